@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -49,28 +50,30 @@ rotation. To generate a secret, run:
 
   echo "whsec_$(head -c 32 /dev/urandom | base64)" >secrets
 
-Forwarding resumes where it stopped, even if the process was killed. If it was
-stopped for longer than the nodes retain events, it starts again with a snapshot of
-the current state.
+Forwarding resumes where it stopped, even if the process was killed. If some events
+are no longer retained by then, the command reports the gap, forwards the remaining
+events, and then forwards a snapshot of the current state.
 
 You can run several processes for the same destination. One forwards the events,
 and another takes over if that process exits.`,
 		Example: `  stockade events
   stockade events --target 10.0.0.1:8400 --to postgres://shop@db/shop
   stockade events --to https://shop.example.com/stock --secrets secrets \
-    --state stock.state`,
+    --state stock.state --types reservation.confirmed,buyer.erased`,
 	}
 	f := cmd.Flags()
 	f.StringSliceVar(&e.targets, "target", nil, "data port of a node to read from, as `HOST:PORT`; the other nodes are discovered from it (repeatable; default: all nodes of the cluster)")
 	f.StringVar(&e.destination, "to", "", "forward events to this `DESTINATION` (default: print them)")
-	f.StringVar(&e.startCursor, "after", "", "start after the event with this `CURSOR`; 0 starts with a snapshot of the current state (default: now, or 0 for PostgreSQL)")
+	f.StringVar(&e.startCursor, "after", "", "start after the event with this `CURSOR`; 0 starts with a snapshot of the current state, and oldest with the oldest retained event (default: now, or 0 for PostgreSQL)")
 	f.StringVar(&e.secretsFile, "secrets", "", "`FILE` that contains the webhook signing secrets")
 	f.StringVar(&e.stateFile, "state", "", "`FILE` that stores the webhook's delivery progress")
+	f.StringSliceVar(&e.webhookTypes, "types", nil, "send only events of these `TYPES` to the webhook, separated by commas (default: all)")
 	f.BoolVar(&e.wantsFullEvents, "full-events", false, "send full events of up to 4 MiB to the webhook, instead of truncating large ones")
 	f.StringVar(&e.metricsAddr, "metrics", "", "serve /metrics on `HOST:PORT`")
 	for _, name := range []string{"to", "secrets", "state"} {
 		_ = cmd.RegisterFlagCompletionFunc(name, completeFiles)
 	}
+	_ = cmd.RegisterFlagCompletionFunc("types", cobra.FixedCompletions(eventTypeNames(), cobra.ShellCompDirectiveNoFileComp))
 	return withSettings(cmd, settings.ForClientCommands, e.run)
 }
 
@@ -80,7 +83,7 @@ const postgresTimeout = time.Minute
 
 // eventsCommand holds the flags of "stockade events", which prints events or forwards them to a sink.
 type eventsCommand struct {
-	targets                                                       []string
+	targets, webhookTypes                                         []string
 	destination, startCursor, secretsFile, stateFile, metricsAddr string
 	wantsFullEvents                                               bool
 }
@@ -96,6 +99,14 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		return usageErrorf(cmd, "--secrets and --state are both required for a webhook, and are not allowed for other destinations")
 	case e.destination == "" && e.metricsAddr != "":
 		return usageErrorf(cmd, "--metrics requires --to")
+	case !isWebhook && len(e.webhookTypes) > 0:
+		return usageErrorf(cmd, "--types requires a webhook in --to")
+	case len(e.webhookTypes) == 0 && cmd.Flags().Changed("types"):
+		return usageErrorf(cmd, "--types is empty: list at least one event type, or omit the flag to send all events")
+	}
+	types, err := parseEventTypes(e.webhookTypes)
+	if err != nil {
+		return usageErrorf(cmd, "--types: %v", err)
 	}
 	c, err := e.connect(cmd, s)
 	if err != nil {
@@ -113,7 +124,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		if _, err := os.Stat(e.secretsFile); err != nil {
 			return usageErrorf(cmd, "--secrets: %v", err)
 		}
-		w.Sink = &sink.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Log: log}
+		w.Sink = &sink.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Types: types, Log: log}
 	case strings.HasPrefix(e.destination, "postgres://") || strings.HasPrefix(e.destination, "postgresql://"):
 		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, ClusterCreatedReservation: newIssuedByClusterCheck(c)}
 		if e.startCursor == "" {
@@ -163,11 +174,23 @@ func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *clien
 	}
 	// A receiver that rejects a large event would block the later events of the same order.
 	truncate := e.isWebhook() && !e.wantsFullEvents
-	c, err = client.New(client.Config{Nodes: e.targets, TLS: tlsConfig, Token: token, TruncateEvents: truncate})
+	c, err = client.New(client.Config{
+		Nodes: e.targets, TLS: tlsConfig, Token: token, TruncateEvents: truncate,
+		ReservedStream: e.destination != "", SpoolDir: e.spoolDir(),
+	})
 	if err != nil {
 		return nil, usageErrorf(cmd, "--target: %v", err)
 	}
 	return c, nil
+}
+
+// spoolDir returns the directory that holds a snapshot during its delivery. The directory of a webhook's state file is
+// known to be writable, and already holds events.
+func (e *eventsCommand) spoolDir() string {
+	if e.isWebhook() {
+		return filepath.Dir(e.stateFile)
+	}
+	return os.TempDir()
 }
 
 // fetchDataPortAddrs returns the data port addresses of all live nodes, which it gets from the admin API.

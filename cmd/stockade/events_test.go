@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"stockade/internal/testutil/clitest"
@@ -43,6 +44,22 @@ func TestFullEventsByDestination(t *testing.T) {
 		node.Close()
 		if !slices.Equal(requestedFull, []bool{c.wantFull}) {
 			t.Errorf("with the flags %q, the requests asked for full events: %v, want %t", c.flags, requestedFull, c.wantFull)
+		}
+	}
+}
+
+func TestInvalidEventTypes(t *testing.T) {
+	webhook := []string{"events", "--to", "http://127.0.0.1:1/", "--secrets", "secrets", "--state", "state", "--types"}
+	for want, args := range map[string][]string{
+		`"reservation.confirmd" is not an event type: choose from reservation.confirmed`: slices.Concat(webhook, []string{"sku.low,reservation.confirmd"}),
+		"choose from buyer.erased, reservation.canceled":                                 slices.Concat(webhook, []string{"orders"}),
+		"--types is empty":           slices.Concat(webhook, []string{""}),
+		"--types requires a webhook": {"events", "--types", "sku.low"},
+	} {
+		var stderr strings.Builder
+		run(t.Context(), args, io.Discard, &stderr)
+		if !strings.Contains(stderr.String(), want) {
+			t.Errorf("the command %q printed %q, want %q", args, stderr.String(), want)
 		}
 	}
 }

@@ -49,17 +49,25 @@ func (b *eventBuffer) add(ctx context.Context, e *api.Event) error {
 	}
 }
 
+// eventBatch contains consecutive lines of the stream.
+type eventBatch struct {
+	events      []api.Event
+	checkpoints []api.Event
+	last        api.Event // The last event or checkpoint.
+}
+
 // collectBatch returns a batch that starts with first, which the caller has received from b.events, and continues
-// with the waiting events. A checkpoint carries only a cursor, and is left out of the batch. The result last is the
-// last event or checkpoint.
-func (b *eventBuffer) collectBatch(first *api.Event) (batch []api.Event, last api.Event) {
+// with the waiting events.
+func (b *eventBuffer) collectBatch(first *api.Event) (batch eventBatch) {
 	var bytes int64
-	for last = *first; ; last = <-b.events {
-		bytes += estimateBytes(&last)
-		if last.Type != "" {
-			batch = append(batch, last)
+	for batch.last = *first; ; batch.last = <-b.events {
+		bytes += estimateBytes(&batch.last)
+		if batch.last.Type == "" {
+			batch.checkpoints = append(batch.checkpoints, batch.last)
+		} else {
+			batch.events = append(batch.events, batch.last)
 		}
-		if len(batch) == maxBatchEvents || len(b.events) == 0 {
+		if len(batch.events) == maxBatchEvents || len(b.events) == 0 {
 			break
 		}
 	}
@@ -68,7 +76,7 @@ func (b *eventBuffer) collectBatch(first *api.Event) (batch []api.Event, last ap
 	case b.freed <- struct{}{}:
 	default: // A signal is already pending.
 	}
-	return batch, last
+	return batch
 }
 
 // estimateBytes returns the approximate size of an event as JSON.

@@ -7,10 +7,7 @@ import (
 	"errors"
 	"iter"
 	"log/slog"
-	"sync"
 	"time"
-
-	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/internal/sleep"
 	"stockade/router/api"
@@ -35,6 +32,8 @@ type Result struct {
 	Delivered int       // The events that the destination accepted, including retries.
 	Abandoned int       // The rejected events that will not be retried.
 	RetryAt   time.Time // When to call Write again, or zero if no event awaits a retry.
+	// OldestWaiting is the timestamp of the oldest event that awaits a retry, or zero if there is none.
+	OldestWaiting time.Time
 }
 
 var (
@@ -50,8 +49,6 @@ const (
 	// standbyPollInterval is how often a standby process checks whether the active one has released the
 	// destination.
 	standbyPollInterval = time.Second
-	// maxCaughtUpEventAge is how old the last written event may be for the export to count as caught up.
-	maxCaughtUpEventAge = 10 * time.Second
 )
 
 // Exporter reads the events of a cluster and writes them to a Sink.
@@ -62,57 +59,20 @@ type Exporter struct {
 	InitialCursor string // The cursor at which an empty destination starts.
 	Log           *slog.Logger
 
-	mu              sync.Mutex
-	behindSince     time.Time // When the export fell behind, or zero if it is caught up.
-	deliveredEvents prometheus.Counter
-	abandonedEvents prometheus.Counter
-}
-
-// RegisterMetrics registers the worker's Prometheus metrics.
-func (w *Exporter) RegisterMetrics(r prometheus.Registerer) {
-	w.deliveredEvents = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "stockade_sink_events_total",
-		Help: "Total number of events that `stockade events` delivered to its destination.",
-	})
-	w.abandonedEvents = prometheus.NewCounter(prometheus.CounterOpts{
-		Name: "stockade_sink_refused_events_total",
-		Help: "Total number of events that `stockade events` stopped retrying because the webhook kept rejecting them. They are saved next to the --state file, in a file with the suffix .refused.",
-	})
-	r.MustRegister(w.deliveredEvents, w.abandonedEvents, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "stockade_sink_behind_seconds",
-		Help: "How long the `stockade events` process has been behind, in seconds. 0 if it is up to date. The value also grows while the cluster or the destination is unreachable.",
-	}, w.lagSeconds))
-}
-
-func (w *Exporter) lagSeconds() float64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.behindSince.IsZero() {
-		return 0
-	}
-	return time.Since(w.behindSince).Seconds()
-}
-
-// setCaughtUp records whether all events are written, for the lag metric.
-func (w *Exporter) setCaughtUp(caughtUp bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if caughtUp {
-		w.behindSince = time.Time{}
-	} else if w.behindSince.IsZero() {
-		w.behindSince = time.Now()
-	}
+	metrics metrics
+	lag     lagTracker
 }
 
 // Run exports events until ctx is done, and then returns nil. It returns an error only if the destination
 // permanently stops accepting events. It retries after all other failures.
 func (w *Exporter) Run(ctx context.Context) error {
+	w.lag.restart()
 	for pause := minBackoff; ctx.Err() == nil; pause = min(2*pause, maxBackoff) {
-		w.setCaughtUp(false)
 		progressed, err := w.openAndExport(ctx)
 		if progressed {
 			pause = minBackoff
 		}
+		w.lag.recordInterruption()
 		if errors.Is(err, errDestinationGone) {
 			return err
 		}
@@ -140,23 +100,39 @@ func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err erro
 		if !errors.Is(err, client.EventsCompacted) || after == client.Present {
 			return progressed, err
 		}
-		w.Log.Warn("some events are no longer retained; restarting from a snapshot of the current state")
-		after = client.Present
+		after = w.recordGap(err, after)
 	}
 }
 
+// recordGap reports that the stream which started at after has ended at a gap. It returns the cursor at which the
+// export continues. The destination stores that cursor with the next write. Until then, a restart finds the gap again.
+func (w *Exporter) recordGap(err error, after string) string {
+	w.metrics.recordGap()
+	if rejection, ok := errors.AsType[*client.Error](err); ok {
+		// A stream that has failed at the recovery cursor itself would fail there again.
+		if recovery := rejection.Problem.RecoveryCursor; recovery != "" && recovery != after {
+			w.Log.Error("some events are no longer retained; delivering the remaining events, and then a snapshot of the current state")
+			return recovery
+		}
+	}
+	w.Log.Error("some events are no longer retained; restarting from a snapshot of the current state")
+	return client.Present
+}
+
 // openWhenUnlocked opens the sink as soon as no other process exports to its destination. While on standby, the
-// worker reports that it is caught up, so that the lag metric raises no alert.
+// exporter reports that it is caught up, so that the lag metric raises no alert.
 func (w *Exporter) openWhenUnlocked(ctx context.Context) (after string, err error) {
 	for onStandby := false; ; onStandby = true {
 		after, err = w.Sink.Open(ctx)
 		if !errors.Is(err, errDestinationLocked) {
-			w.setCaughtUp(false)
+			if onStandby {
+				w.lag.restart()
+			}
 			return after, err
 		}
 		if !onStandby {
 			w.Log.Info("another process is exporting events to this destination; waiting on standby")
-			w.setCaughtUp(true)
+			w.lag.recordStandby()
 		}
 		if !sleep.For(ctx, standbyPollInterval) {
 			return "", ctx.Err()
@@ -182,12 +158,11 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed b
 			}
 		}
 	}()
-	isRecent := false // The last event was recent, or the stream had only a cursor to send.
 	retry := time.NewTimer(0)
 	retry.Stop()
 	defer retry.Stop()
 	for {
-		var batch []api.Event
+		var batch eventBatch
 		select {
 		case e, more := <-buffer.events:
 			if !more {
@@ -196,26 +171,20 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed b
 			if !progressed {
 				w.Log.Info("exporting events", "after", after)
 			}
-			batch, e = buffer.collectBatch(&e)
-			after = e.Cursor
-			isRecent = e.Type == "" || time.Since(e.Timestamp.Time()) < maxCaughtUpEventAge
+			batch = buffer.collectBatch(&e)
+			after = batch.last.Cursor
 		case <-retry.C:
 		}
-		if len(batch) > 0 {
-			w.setCaughtUp(false)
-		}
-		result, err := w.Sink.Write(ctx, batch, after)
+		w.lag.beginWrite(&batch)
+		result, err := w.Sink.Write(ctx, batch.events, after)
 		if err != nil {
 			return progressed, err
 		}
 		progressed = true
-		if w.deliveredEvents != nil {
-			w.deliveredEvents.Add(float64(result.Delivered))
-			w.abandonedEvents.Add(float64(result.Abandoned))
-		}
+		w.lag.endWrite(&batch, result.OldestWaiting)
+		w.metrics.recordWrite(result)
 		if !result.RetryAt.IsZero() {
 			retry.Reset(time.Until(result.RetryAt))
 		}
-		w.setCaughtUp(isRecent && result.RetryAt.IsZero() && len(buffer.events) == 0)
 	}
 }

@@ -154,3 +154,39 @@ func TestWorkerRetriesOpen(t *testing.T) {
 		t.Errorf("the file contains %q (error %v), want 3 lines", text, err)
 	}
 }
+
+// TestRecoveryAfterGap checks at which cursor the export continues, and that it counts each gap.
+func TestRecoveryAfterGap(t *testing.T) {
+	for name, test := range map[string]struct {
+		recoveryCursors map[string]string // The recovery cursor of each expired cursor.
+		want            []string
+	}{
+		"one gap":          {map[string]string{"old": "c1"}, []string{"old", "c1"}},
+		"two gaps":         {map[string]string{"old": "older", "older": "c1"}, []string{"old", "older", "c1"}},
+		"older release":    {map[string]string{"old": ""}, []string{"old", client.Present}},
+		"useless recovery": {map[string]string{"old": "same", "same": "same"}, []string{"old", "same", client.Present}},
+	} {
+		s := newFakeStream(3)
+		var requested []string
+		stream := func(ctx context.Context, after string) iter.Seq2[api.Event, error] {
+			requested = append(requested, after)
+			recovery, isExpired := test.recoveryCursors[after]
+			if !isExpired {
+				return s.read(ctx, after)
+			}
+			problem := &api.Problem{Code: string(client.EventsCompacted), RecoveryCursor: recovery}
+			return func(yield func(api.Event, error) bool) {
+				yield(api.Event{}, &client.Error{Problem: problem, Final: true})
+			}
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		to := notifyingSink{&File{Path: filepath.Join(t.TempDir(), "events")}, s.end(), cancel}
+		w := &Exporter{StreamEvents: stream, Sink: to, InitialCursor: "old", Log: slog.New(slog.DiscardHandler)}
+		if err := w.Run(ctx); err != nil || !slices.Equal(requested, test.want) {
+			t.Errorf("%s: the exporter requested %q and returned %v, want %q", name, requested, err, test.want)
+		}
+		if gaps := w.metrics.gaps.Load(); int(gaps) != len(test.recoveryCursors) {
+			t.Errorf("%s: the exporter counted %d gaps, want %d", name, gaps, len(test.recoveryCursors))
+		}
+	}
+}

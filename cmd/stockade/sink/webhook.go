@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -57,7 +58,9 @@ type Webhook struct {
 	StateFile string // StateFile stores the cursor and the events that await a retry.
 	// SecretsFile has one signing secret per line: the current one, and older ones that receivers may still use.
 	SecretsFile string
-	Log         *slog.Logger
+	// Types lists the event types to deliver. If it is empty, all events are delivered.
+	Types []api.EventType
+	Log   *slog.Logger
 
 	http          http.Client
 	stateLockFile *os.File
@@ -160,9 +163,10 @@ func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (
 		queue.abandoned = nil
 		if len(queue.events) == 0 {
 			delete(h.queues, key)
-		} else if result.RetryAt.IsZero() || queue.retryAt.Before(result.RetryAt) {
-			result.RetryAt = queue.retryAt
+			continue
 		}
+		result.RetryAt = earliest(result.RetryAt, queue.retryAt)
+		result.OldestWaiting = earliest(result.OldestWaiting, queue.events[0].Timestamp.Time())
 	}
 	if err := h.saveAbandoned(abandoned); err != nil {
 		return result, err
@@ -186,7 +190,14 @@ func (h *Webhook) enqueueAndListDueQueues(events []api.Event) (due []*deliveryQu
 		}
 	}
 	for i := range events {
-		if queue := h.enqueue(&events[i]); len(queue.events) == 1 {
+		e := &events[i]
+		if e.Type == api.EventBuyerErased { // The erasure applies even if the receiver does not get its event.
+			h.eraseBuyer(e.Data.BuyerID)
+		}
+		if len(h.Types) > 0 && !slices.Contains(h.Types, e.Type) {
+			continue
+		}
+		if queue := h.enqueue(e); len(queue.events) == 1 {
 			due = append(due, queue)
 		}
 	}
@@ -195,9 +206,6 @@ func (h *Webhook) enqueueAndListDueQueues(events []api.Event) (due []*deliveryQu
 
 // enqueue appends an event to the queue for its ordering key, and returns that queue.
 func (h *Webhook) enqueue(e *api.Event) *deliveryQueue {
-	if e.Type == api.EventBuyerErased {
-		h.eraseBuyer(e.Data.BuyerID)
-	}
 	key := orderingKey(e)
 	queue := h.queues[key]
 	if queue == nil {

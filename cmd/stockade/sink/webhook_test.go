@@ -345,3 +345,34 @@ func TestStateNeedsAFile(t *testing.T) {
 	}
 	_ = h.Close()
 }
+
+// TestWebhookTypes checks that the wanted events keep their order, and that an erasure which is not delivered still
+// applies to the events that await a retry.
+func TestWebhookTypes(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		r := newReceiver(t)
+		r.respond = func(e *api.Event, w http.ResponseWriter) {
+			if e.Data.Reservation.BuyerID != "" {
+				w.WriteHeader(http.StatusInternalServerError)
+			}
+		}
+		s := newFakeStream(8)
+		s.events[0].Type = api.EventConfirmed
+		s.events[0].Data.Reservation.BuyerID = "ann"
+		s.events[6].Type = api.EventShipped
+		s.events[7].Type = api.EventBuyerErased
+		s.events[7].Data = api.EventData{BuyerID: "ann"}
+		h := r.newWebhook()
+		h.Types = []api.EventType{api.EventConfirmed, api.EventShipped}
+		if _, err := h.Open(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		result, err := h.Write(t.Context(), s.events[:7], "c7")
+		if want := s.events[0].Timestamp.Time(); err != nil || !result.OldestWaiting.Equal(want) {
+			t.Errorf("Write returned %+v and the error %v, want an event from %v that awaits a retry", result, err, want)
+		}
+		h.Close()
+		exportAll(t, s, h)
+		r.expectReceived("0-0-0 0-6-0", "", "")
+	})
+}
