@@ -195,6 +195,25 @@ groups:
           summary: No backup has been created for three hours
           description: "{{ if gt $value 1e9 }}This cluster has never been backed up.{{ else }}The last backup was created {{ $value | humanizeDuration }} ago.{{ end }} Changes that are not in a backup cannot be recovered if all disks are lost."
           runbook: docs/runbooks/StockadeBackupOld.md
+      - alert: StockadeEventsLost
+        # increase() of stockade_sink_gaps_total would miss a gap that an exporter finds before its first scrape.
+        expr: time() - (max_over_time(stockade_sink_last_gap_timestamp_seconds[1h]) > 0) < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: An exporter has missed events
+          description: "The event exporter at {{ $labels.instance }} skipped events that the cluster no longer retains. Its destination may lack paid orders."
+          runbook: docs/runbooks/StockadeEventsLost.md
+      - alert: StockadeEventsExpiring
+        # An exporter whose target has no cluster label is compared with the shortest history of all clusters.
+        expr: |
+          stockade_sink_behind_seconds > 60 >= on (cluster) group_left () max by (cluster) (stockade_event_history_age_seconds > 0) / 2
+          or stockade_sink_behind_seconds{cluster=""} > 60 >= scalar(min(max by (cluster) (stockade_event_history_age_seconds > 0))) / 2
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Undelivered events may expire
+          description: "The event exporter at {{ $labels.instance }} is {{ $value | humanizeDuration }} behind, which is at least half of the retained history."
+          runbook: docs/runbooks/StockadeEventsExpiring.md
       - alert: StockadeEventsBehind
         expr: stockade_sink_behind_seconds > 60
         for: 1m

@@ -443,6 +443,38 @@ tests:
             exp_annotations: {"summary": "No backup has been created for three hours", "description": "The last backup was created 3h 59m 0s ago. Changes that are not in a backup cannot be recovered if all disks are lost.", "runbook": "docs/runbooks/StockadeBackupOld.md"}
           - exp_labels: {"cluster": "never", "severity": "warning"}
             exp_annotations: {"summary": "No backup has been created for three hours", "description": "The last backup was created 4h 0m 0s ago. Changes that are not in a backup cannot be recovered if all disks are lost.", "runbook": "docs/runbooks/StockadeBackupOld.md"}
+  - name: StockadeEventsLost fires for a gap before the first scrape, and outlasts a restart
+    interval: 1m
+    input_series:
+      - {series: "stockade_sink_last_gap_timestamp_seconds{instance=\"db:9100\"}", values: "_x4 290x2 0x90"}
+      - {series: "stockade_sink_last_gap_timestamp_seconds{instance=\"hook:9100\"}", values: "0x90"}
+    alert_rule_test:
+      - {alertname: StockadeEventsLost, eval_time: 2m, exp_alerts: []}
+      - alertname: StockadeEventsLost
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {"instance": "db:9100", "severity": "critical"}
+            exp_annotations: {"summary": "An exporter has missed events", "description": "The event exporter at db:9100 skipped events that the cluster no longer retains. Its destination may lack paid orders.", "runbook": "docs/runbooks/StockadeEventsLost.md"}
+      - {alertname: StockadeEventsLost, eval_time: 66m, exp_alerts: []}
+  - name: StockadeEventsExpiring
+    interval: 1m
+    input_series:
+      - {series: "stockade_event_history_age_seconds{cluster=\"a\",instance=\"n1:8401\",shard=\"0\"}", values: "7200x10"}
+      - {series: "stockade_event_history_age_seconds{cluster=\"a\",instance=\"n1:8401\",shard=\"1\"}", values: "0x10"}
+      - {series: "stockade_event_history_age_seconds{cluster=\"b\",instance=\"m1:8401\",shard=\"0\"}", values: "604800x10"}
+      - {series: "stockade_sink_behind_seconds{cluster=\"a\",instance=\"db:9100\"}", values: "3600x10"}
+      - {series: "stockade_sink_behind_seconds{cluster=\"a\",instance=\"hook:9100\"}", values: "3500x10"}
+      - {series: "stockade_sink_behind_seconds{cluster=\"b\",instance=\"file:9100\"}", values: "3600x10"}
+      - {series: "stockade_sink_behind_seconds{instance=\"unlabeled:9100\"}", values: "3600x10"}
+    alert_rule_test:
+      - {alertname: StockadeEventsExpiring, eval_time: 4m, exp_alerts: []}
+      - alertname: StockadeEventsExpiring
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {"cluster": "a", "instance": "db:9100", "severity": "critical"}
+            exp_annotations: {"summary": "Undelivered events may expire", "description": "The event exporter at db:9100 is 1h 0m 0s behind, which is at least half of the retained history.", "runbook": "docs/runbooks/StockadeEventsExpiring.md"}
+          - exp_labels: {"instance": "unlabeled:9100", "severity": "critical"}
+            exp_annotations: {"summary": "Undelivered events may expire", "description": "The event exporter at unlabeled:9100 is 1h 0m 0s behind, which is at least half of the retained history.", "runbook": "docs/runbooks/StockadeEventsExpiring.md"}
   - name: StockadeEventsBehind fires
     interval: 15s
     input_series:
