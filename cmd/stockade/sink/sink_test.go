@@ -190,3 +190,17 @@ func TestRecoveryAfterGap(t *testing.T) {
 		}
 	}
 }
+
+// TestFileResumesAfterSnapshot checks that a file which ends with a snapshot does not ask for another one.
+func TestFileResumesAfterSnapshot(t *testing.T) {
+	s := newFakeStream(3)
+	s.events[0].Type = api.EventSKU
+	s.events[1].Type = api.EventReservation
+	s.events[2] = api.Event{Cursor: "between shards", BehindSince: 1}
+	f := &File{Path: filepath.Join(t.TempDir(), "events")}
+	exportAll(t, s, f)
+	defer f.Close()
+	if after, err := f.Open(t.Context()); err != nil || after != s.end() {
+		t.Errorf("Open returned the cursor %q and the error %v, want %q", after, err, s.end())
+	}
+}
