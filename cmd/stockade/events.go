@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -220,6 +221,10 @@ func (e *eventsCommand) printEvents(cmd *cobra.Command, c *client.Client) error 
 		}
 		if err == nil && event.Type != "" {
 			err = encoder.Encode(&event)
+		}
+		if rejection, ok := errors.AsType[*client.Error](err); ok && errors.Is(err, client.EventsCompacted) {
+			return fmt.Errorf("some events are no longer retained: to skip them, run the command again with --after %s",
+				cmp.Or(rejection.Problem.RecoveryCursor, client.Present))
 		}
 		if err != nil {
 			return err

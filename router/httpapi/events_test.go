@@ -6,12 +6,17 @@ import (
 	"fmt"
 	"hash/crc32"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/shard/shardrpc"
 )
 
 // currentEventCursor returns the cursor of the current end of the event stream.
@@ -95,4 +100,47 @@ func TestEventSourceReceivesProblemsInStream(t *testing.T) {
 	h.do("GET", gone, "", inPage[:2]...).wantProblem(http.StatusGone, "events-compacted")
 	h.do("GET", gone, "", inPage[0], inPage[2]).wantProblem(http.StatusGone, "events-compacted")
 	h.do("GET", "/v1/events?after=x", "", inPage...).wantProblem(http.StatusBadRequest, "invalid-request")
+}
+
+func TestGapHasRecoveryCursor(t *testing.T) {
+	h := newHarness(t)
+	h.members.cluster.Format = format.Version7
+	p := h.do("GET", "/v1/events?after=AQAAAAA", "").wantProblem(http.StatusGone, "events-compacted")
+	var types []api.EventType
+	for _, e := range h.eventsAfter(p.RecoveryCursor) {
+		types = append(types, e.Type)
+	}
+	if created := slices.Index(types, api.EventSKUCreated); created < 0 || created > slices.Index(types, api.EventSKU) {
+		t.Errorf("the recovery cursor returned %q, want the retained events followed by a snapshot", types)
+	}
+}
+
+// TestCheckpointsOfStalledStream checks that no checkpoint says that the stream is up to date while a shard is
+// unreadable, and that a node which can read no shard sends none at all.
+func TestCheckpointsOfStalledStream(t *testing.T) {
+	for unreadableShards, wantStatus := range map[int]int{1: http.StatusOK, shardCount: http.StatusServiceUnavailable} {
+		simtime.Test(t, func(t *testing.T) {
+			h := newHarness(t)
+			request := newRequest("GET", "/v1/events?after="+h.currentEventCursor(), "")
+			h.shards.InterceptEventRead = func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
+				if int(r.Shard) < unreadableShards {
+					return &shardrpc.EventsResponse{Reason: shardrpc.ReasonNotReady}
+				}
+				return nil
+			}
+			response := httptest.NewRecorder()
+			began := time.Now()
+			h.data.ServeHTTP(response, request)
+			if response.Code != wantStatus || response.Body.Len() == 0 {
+				t.Fatalf("with %d unreadable shards, the status is %d, want %d and a body", unreadableShards, response.Code, wantStatus)
+			}
+			for line := range bytes.Lines(response.Body.Bytes()) {
+				var e api.Event
+				err := json.Unmarshal(line, &e)
+				if wantStatus == http.StatusOK && (err != nil || !e.Stalled || e.BehindSince != api.TimeOf(began)) {
+					t.Errorf("the stream has the line %s, want a checkpoint that has been stalled since %v", line, began)
+				}
+			}
+		})
+	}
 }
