@@ -51,7 +51,9 @@ func TestRareAlerts(t *testing.T) {
 		{"a certificate expires, and events are not delivered", func(t *testing.T) {
 			startStalledSink(t, r.monitoredCluster, sink)
 			shortenCertificate(t, filepath.Join(r.monitoredCluster.certsDir, "ca.key"), filepath.Join(r.monitoredCluster.certsDir, "n2"))
-			r.waitForAlert(t, "StockadeEventsBehind", fmt.Sprintf("instance=%q", sink))
+			for _, alert := range []string{"StockadeEventsLost", "StockadeEventsBehind", "StockadeEventsExpiring"} {
+				r.waitForAlert(t, alert, fmt.Sprintf("instance=%q", sink))
+			}
 			r.waitForAlert(t, "StockadeCertificateEnds", fmt.Sprintf("instance=%q", r.nodes[1].Ops))
 		}},
 		{"an API token expires", func(t *testing.T) {
@@ -200,8 +202,9 @@ func startStalledSink(t *testing.T, w *monitoredCluster, metrics string) {
 	if err := os.WriteFile(secrets, []byte("whsec_"+strings.Repeat("c2Vj", 10)+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	const foreignCursor = "AQAAAAA" // The exporter finds a gap as soon as it starts.
 	startServer(t, exec.Command(currentBinary(t), "events", "--to", "http://"+clitest.RandomLoopbackPrefix()+"1:1/stock", "--secrets", secrets,
-		"--state", filepath.Join(dir, "state"), "--target", w.nodes[0].HTTP, "--metrics", metrics), metrics, "/metrics")
+		"--state", filepath.Join(dir, "state"), "--after", foreignCursor, "--target", w.nodes[0].HTTP, "--metrics", metrics), metrics, "/metrics")
 }
 
 // shortenCertificate replaces a process's certificate with one that expires in ten minutes. With shortenedTimes,
