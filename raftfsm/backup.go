@@ -61,6 +61,19 @@ type BackupHeader struct {
 // AnchorShards returns the number of shards that anchor SKUs. They are the shards with the lowest IDs.
 func (h *BackupHeader) AnchorShards() int { return cmp.Or(h.InitialActiveShards, len(h.Shards)) }
 
+// maxLogTimeLag is a generous limit on how far the time of a shard's next entry can be behind the wall clock.
+const maxLogTimeLag = time.Hour
+
+// EarliestLogTime returns the log time from which the backup may lack changes. That is the earliest log time of its
+// shards. The log time of an idle shard stands still, so the result is at most maxLogTimeLag before TakenAt.
+func (h *BackupHeader) EarliestLogTime() allocator.Millis {
+	earliest := h.Shards[0].LogTime
+	for _, s := range h.Shards {
+		earliest = min(earliest, s.LogTime)
+	}
+	return max(earliest, allocator.Millis(h.TakenAt.Add(-maxLogTimeLag).UnixMilli()))
+}
+
 // ShardBackupInfo describes the state of one shard in a BackupHeader.
 type ShardBackupInfo struct {
 	LogTime allocator.Millis         `json:"time"` // The shard's log time.

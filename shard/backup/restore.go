@@ -242,6 +242,7 @@ func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 		Secret:             r.header.HashSecret,
 		AnchorShards:       r.header.AnchorShards(),
 		AllShardsActivated: r.header.AllShardsActivated,
+		BackupAt:           r.header.EarliestLogTime(),
 	})
 	if err != nil || !r.header.SalesStopped {
 		return changed.Cluster, err

@@ -184,7 +184,8 @@ func (s *server) setHashSecret(req request) ([]byte, error) {
 	if len(req.Secret) != len([16]byte{}) {
 		return nil, errors.New("the hash secret has the wrong length")
 	}
-	c, err := s.cfg.ChangeCluster(ctx, clusterconfig.BackupSettingsChange([16]byte(req.Secret), req.AnchorShards, req.AllShardsActivated))
+	change := clusterconfig.BackupSettingsChange([16]byte(req.Secret), req.AnchorShards, req.AllShardsActivated, req.BackupAt)
+	c, err := s.cfg.ChangeCluster(ctx, change)
 	if err != nil {
 		return nil, err
 	}

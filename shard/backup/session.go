@@ -9,6 +9,7 @@ import (
 	"net"
 	"time"
 
+	"stockade/allocator"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 )
@@ -52,6 +53,8 @@ type request struct {
 	Secret             []byte `json:"Secret,omitempty"`
 	AnchorShards       int    `json:"InUse,omitempty"` // This field, the one before and the one after are for opSetHashSecret.
 	AllShardsActivated bool   `json:"Split,omitempty"`
+	// BackupAt is the result of raftfsm.BackupHeader.EarliestLogTime, for opSetHashSecret.
+	BackupAt allocator.Millis `json:"BackupAt,omitzero"`
 	// Cluster is an encoded clusterconfig.Cluster, for opAdoptCluster.
 	Cluster []byte `json:"Cluster,omitempty"`
 }

@@ -54,6 +54,7 @@ type Change struct {
 	hashSecret         string
 	anchorShards       int
 	allShardsActivated bool
+	backupAt           allocator.Millis
 
 	// IdempotencyKey identifies the request across retries. It may be empty, and is ignored before format 6.
 	IdempotencyKey string `json:"Key,omitzero"`
@@ -67,9 +68,13 @@ type Change struct {
 func FinishRemovalChange(id shardrpc.NodeID) Change { return Change{Op: opFinishRemoval, Node: id} }
 
 // BackupSettingsChange returns the change that a restore uses to take over the settings of a backup: the secret for
-// hashing idempotency keys, buyers and IDs, the number of anchor shards, and whether the cluster was split.
-func BackupSettingsChange(secret [hashSecretBytes]byte, inUse int, split bool) Change {
-	return Change{Op: AdoptBackupSettings, hashSecret: hex.EncodeToString(secret[:]), anchorShards: inUse, allShardsActivated: split}
+// hashing idempotency keys, buyers and IDs, the number of anchor shards, and whether the cluster was split. The change
+// also records backupAt, the log time from which the backup may lack changes.
+func BackupSettingsChange(secret [hashSecretBytes]byte, inUse int, split bool, backupAt allocator.Millis) Change {
+	return Change{
+		Op: AdoptBackupSettings, hashSecret: hex.EncodeToString(secret[:]),
+		anchorShards: inUse, allShardsActivated: split, backupAt: backupAt,
+	}
 }
 
 // RejectedError reports that a request is invalid and must not be retried unchanged. Reason says why, and what to
@@ -159,11 +164,15 @@ func (c *Cluster) nextRevision(members []Member) *Cluster {
 func (c *Cluster) withBackupSettings(change Change) *Cluster {
 	inUse := cmp.Or(change.anchorShards, c.Shards)
 	unchanged := change.hashSecret == c.HashSecret && inUse == c.AnchorShards() && change.allShardsActivated == c.AllShardsActivated
-	if change.hashSecret == "" || unchanged {
+	if c.Format < format.Version7 {
+		change.backupAt = 0
+	}
+	if change.hashSecret == "" || unchanged && change.backupAt == c.RestoredBackupAt {
 		return c
 	}
 	next := c.nextRevision(c.Members)
 	next.HashSecret, next.AllShardsActivated = change.hashSecret, change.allShardsActivated
+	next.RestoredBackupAt = change.backupAt
 	if inUse != c.AnchorShards() {
 		next.ConfiguredAnchorShards, next.AnchorShardsBeforeRestore = inUse, c.InitialAnchorShards()
 	}

@@ -113,6 +113,9 @@ type Cluster struct {
 	// PinnedShards lists the shards whose first host an operator has chosen, in ascending order. It is used from format
 	// 6 on.
 	PinnedShards []int `json:"pinned,omitempty"`
+	// RestoredBackupAt is the log time from which the restored backup may lack changes, or 0 if no backup was restored.
+	// It is used from format 7 on.
+	RestoredBackupAt allocator.Millis `json:"restored_backup_at,omitzero"`
 }
 
 // newCluster returns the first configuration of a cluster with the given members. Every node that knows the same
