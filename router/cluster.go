@@ -61,6 +61,11 @@ func (r *clusterOps) CachedCluster(ctx context.Context) (api.Cluster, error) {
 	return status, err
 }
 
+// RestoredBackupAt returns api.Cluster.RestoredBackupAt. Unlike CachedCluster, it reflects a restore immediately.
+func (r *clusterOps) RestoredBackupAt() api.Time {
+	return api.Time(r.members.Cluster().RestoredBackupAt)
+}
+
 // readStatus requests the status of all nodes and merges the responses. The data of a node that is down comes from
 // its last report.
 func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
@@ -72,6 +77,7 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 		Nodes: make([]api.Node, len(statuses)), Shards: make([]api.Shard, r.shardCount),
 	}
 	status.WayBackUntil = api.TimeOf(rollbackWindowEnd(statuses, r.logTime()))
+	status.RestoredBackupAt = r.RestoredBackupAt()
 	status.SalesVersion = SalesState(config).Version
 	if config.Sales.Generation.Stopped() {
 		status.SalesStopped = new(SalesState(config))

@@ -148,6 +148,36 @@ func (c *EventCursor) decodeShards(version byte, raw []byte) bool {
 	return len(raw) == 0
 }
 
+// DecodeEventCursor decodes the cursor of an event or checkpoint without knowing its cluster. It returns nil if text is
+// not such a cursor.
+func DecodeEventCursor(text string) *EventCursor {
+	raw, err := base64.RawURLEncoding.DecodeString(text)
+	if err != nil || len(raw) < 5 || raw[0] != plainCursorVersion && raw[0] != taskCursorVersion {
+		return nil
+	}
+	// Each shard has two varints, and possibly a byte of tasks. Each of these ends with its only byte below 0x80.
+	fields := 0
+	for _, b := range raw[5:] {
+		if b < 0x80 {
+			fields++
+		}
+	}
+	shards := fields / 2
+	if raw[0] == taskCursorVersion {
+		shards = fields / 3
+	}
+	c := &EventCursor{ClusterChecksum: binary.LittleEndian.Uint32(raw[1:]), shards: make([]shardCursor, shards)}
+	if !c.decodeShards(raw[0], raw[5:]) {
+		return nil
+	}
+	return c
+}
+
+// AwaitsSnapshot reports whether the stream has yet to complete a snapshot of any shard.
+func (c *EventCursor) AwaitsSnapshot() bool {
+	return slices.ContainsFunc(c.shards, shardCursor.awaitsSnapshot)
+}
+
 // EventGap is the error for a cursor after which some events are no longer retained.
 type EventGap struct {
 	// RecoveryCursor starts a stream of the retained events after the cursor, followed by a snapshot. It is empty

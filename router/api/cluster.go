@@ -34,6 +34,10 @@ type Cluster struct {
 	// version.
 	WayBackUntil Time `json:"way_back_until,omitzero"`
 
+	// RestoredBackupAt is the time from which changes may be missing, because the cluster was restored from a backup.
+	// It is zero if the cluster was not restored.
+	RestoredBackupAt Time `json:"restored_backup_at,omitzero"`
+
 	// SalesStopped describes the cluster-wide stop of all sales. It is nil unless sales are stopped.
 	SalesStopped *Sales `json:"sales_stopped,omitempty"`
 	// SalesVersion is the current [Sales.Version], whether or not sales are stopped.
@@ -184,6 +188,8 @@ type NodeList struct {
 	ClusterID string `json:"cluster_id"`
 	// Nodes lists the nodes of the cluster.
 	Nodes []NodeAddress `json:"nodes"`
+	// RestoredBackupAt is the same as [Cluster.RestoredBackupAt].
+	RestoredBackupAt Time `json:"restored_backup_at,omitzero"`
 }
 
 // NodeAddress contains the address of a node's data port.
