@@ -2,7 +2,6 @@ package main
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -127,7 +126,12 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		}
 		w.Sink = &sink.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Types: types, Log: log}
 	case strings.HasPrefix(e.destination, "postgres://") || strings.HasPrefix(e.destination, "postgresql://"):
-		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, ClusterCreatedReservation: newIssuedByClusterCheck(c)}
+		httpClient, err := admin.NewHTTPClient(s)
+		if err != nil {
+			return err
+		}
+		cluster := &sink.APICluster{Client: c, HTTP: httpClient}
+		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, Cluster: cluster, Log: log}
 		if e.startCursor == "" {
 			w.InitialCursor = client.Present
 		}
@@ -142,19 +146,6 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		}
 	}
 	return w.Run(cmd.Context())
-}
-
-// newIssuedByClusterCheck returns a function that reports whether the cluster issued a reservation ID. That
-// includes reservations that have been purged, or that the client's token may not read. The cluster returns a field
-// error only for an ID that it did not issue.
-func newIssuedByClusterCheck(c *client.Client) func(ctx context.Context, id string) (bool, error) {
-	return func(ctx context.Context, id string) (bool, error) {
-		_, err := c.Reservation(ctx, id)
-		if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Final {
-			return !errors.Is(err, client.ReservationNotFound) || len(rejection.Problem.Errors) == 0, nil
-		}
-		return true, err
-	}
 }
 
 // connect creates an API client for the nodes in --target. Without --target, it uses all live nodes.

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -59,9 +60,6 @@ func writeReservationEvent(to *sink.Postgres, buyer string) error {
 	}}}, "c1")
 	return err
 }
-
-// ownsAllReservations implements sink.Postgres.ClusterCreatedReservation for a cluster that owns every reservation.
-func ownsAllReservations(context.Context, string) (bool, error) { return true, nil }
 
 // checkLifeOfOrder writes the events of an order with the given number of lines, and checks the totals of its lines
 // after each batch.
@@ -135,7 +133,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	})
 	open := func(t *testing.T, url string) *sink.Postgres {
 		t.Helper()
-		s := &sink.Postgres{URL: url, Timeout: clitest.Timeout, ClusterCreatedReservation: ownsAllReservations}
+		s := &sink.Postgres{URL: url, Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
 		t.Cleanup(func() { s.Close() })
 		if _, err := s.Open(t.Context()); err != nil {
 			t.Fatal(err)
@@ -143,8 +141,13 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		return s
 	}
 
+	t.Run("a restore", func(t *testing.T) { checkRestore(t, db) })
+	t.Run("a restore without a backup time", func(t *testing.T) { checkRestoreWithoutBackupTime(t, db) })
+	t.Run("deleted SKUs", func(t *testing.T) { checkDeletedSKUs(t, db) })
+	t.Run("tables of an earlier release", func(t *testing.T) { checkTablesOfEarlierRelease(t, db) })
+
 	t.Run("a standby sink holds no snapshot", func(t *testing.T) {
-		first, second := open(t, db.url), &sink.Postgres{URL: db.url, Timeout: clitest.Timeout, ClusterCreatedReservation: ownsAllReservations}
+		first, second := open(t, db.url), &sink.Postgres{URL: db.url, Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
 		defer second.Close()
 		if _, err := second.Open(t.Context()); err == nil {
 			t.Fatal("a second sink opened the same tables, want an error")
@@ -167,9 +170,9 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		}
 		first.Close()
 		other := sink.Postgres{
-			URL:                       db.urlFor("postgres", "earlier"),
-			Timeout:                   clitest.Timeout,
-			ClusterCreatedReservation: func(_ context.Context, id string) (bool, error) { return id != "r1", nil },
+			URL:     db.urlFor("postgres", "earlier"),
+			Timeout: clitest.Timeout,
+			Cluster: &fakeCluster{isForeign: true},
 		}
 		defer other.Close()
 		if _, err := other.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "another cluster") || !strings.Contains(err.Error(), "search_path") {
@@ -215,7 +218,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 			GRANT SELECT, INSERT, UPDATE ON stockade_reservations, stockade_lines, stockade_skus, stockade_position TO shop`)
 		var s *sink.Postgres
 		await.Eventually(t, "the lock is free", clitest.Timeout, func() error {
-			s = &sink.Postgres{URL: db.urlFor("shop", "strict"), Timeout: clitest.Timeout, ClusterCreatedReservation: ownsAllReservations}
+			s = &sink.Postgres{URL: db.urlFor("shop", "strict"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
 			_, err := s.Open(t.Context())
 			return err
 		})
@@ -397,13 +400,13 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 			return fmt.Sprintf("postgres:///%s?user=postgres&host=%s", database, pooler)
 		}
 		await.Eventually(t, "PgBouncer accepts connections, and the lock is free", clitest.Timeout, func() error {
-			s := &sink.Postgres{URL: targets("session"), Timeout: clitest.Timeout, ClusterCreatedReservation: ownsAllReservations}
+			s := &sink.Postgres{URL: targets("session"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
 			defer s.Close()
 			_, err := s.Open(t.Context())
 			return err
 		})
 		await.Eventually(t, "the sink rejects transaction pooling", clitest.Timeout, func() error {
-			s := &sink.Postgres{URL: targets("lends"), Timeout: clitest.Timeout, ClusterCreatedReservation: ownsAllReservations}
+			s := &sink.Postgres{URL: targets("lends"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
 			defer s.Close()
 			if _, err := s.Open(t.Context()); err == nil || err.Error() != "PgBouncer must use pool_mode = session for this database" {
 				return fmt.Errorf("%w", err)

@@ -2,9 +2,11 @@ package sink
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,14 +27,16 @@ type Postgres struct {
 	// Timeout limits the write of one batch, so that a server that hangs causes an error.
 	Timeout time.Duration
 
-	// ClusterCreatedReservation reports whether this cluster created a reservation ID. Restoring a backup does not
-	// change the result.
-	ClusterCreatedReservation func(ctx context.Context, id string) (bool, error)
+	// Cluster provides the facts that events lack after a restore or a gap.
+	Cluster Cluster
+	Log     *slog.Logger
 
-	conn              *pgx.Conn
-	canWriteMovements bool
-	canWritePreorders bool
-	charset           *charmap.Charmap // The database's encoding, or nil if it is not in charsets.
+	conn     *pgx.Conn
+	optional optionalSchema
+	charset  *charmap.Charmap // The database's encoding, or nil if it is not in charsets.
+	cursor   string           // The cursor in stockade_position.
+	// snapshotSKUs contains the SKUs that this process has seen in the current snapshot. It is nil between snapshots.
+	snapshotSKUs map[string]bool
 }
 
 // createRequiredTablesSQL creates the required tables in the first schema of the search_path. Reservations stay in
@@ -68,11 +72,6 @@ INSERT INTO stockade_reservations (id, status, buyer_id, reference, created_at, 
 SELECT * FROM unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::timestamptz[], $6::timestamptz[], $7::timestamptz[])
 ON CONFLICT (id) DO UPDATE SET status = excluded.status, buyer_id = excluded.buyer_id, reference = excluded.reference,
   expires_at = excluded.expires_at, ended_at = excluded.ended_at`
-	upsertSKUSQL = `
-INSERT INTO stockade_skus (sku, on_hand, safety_stock, paused, version, policy, created_at, updated_at)
-VALUES ($1, $2, $3, $4, $5, $6, $7, $8)
-ON CONFLICT (sku) DO UPDATE SET on_hand = excluded.on_hand, safety_stock = excluded.safety_stock, paused = excluded.paused,
-  version = excluded.version, policy = excluded.policy, created_at = excluded.created_at, updated_at = excluded.updated_at`
 	eraseBuyersSQL  = `UPDATE stockade_reservations SET buyer_id = '' WHERE buyer_id = ANY($1)`
 	upsertCursorSQL = `INSERT INTO stockade_position (cursor) VALUES ($1) ON CONFLICT (one) DO UPDATE SET cursor = excluded.cursor`
 )
@@ -102,27 +101,22 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 			return "", fmt.Errorf("create tables: %w", err)
 		}
 	}
-	p.canWriteMovements, err = p.ensureOptionalTable(ctx, "stockade_movements", createMovementTablesSQL)
-	if err != nil {
-		return "", fmt.Errorf("check for table stockade_movements: %w", err)
-	}
-	p.canWritePreorders, err = p.ensureOptionalTable(ctx, "stockade_preorders", createPreorderTableSQL)
-	if err != nil {
-		return "", fmt.Errorf("check for table stockade_preorders: %w", err)
+	if err := p.ensureOptionalSchema(ctx); err != nil {
+		return "", err
 	}
 	if err := p.checkTablesBelongToCluster(ctx); err != nil {
 		return "", err
 	}
-	err = p.conn.QueryRow(ctx, `SELECT cursor FROM stockade_position`).Scan(&after)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return "", nil
-	}
-	return after, err
+	p.snapshotSKUs = nil
+	err = p.conn.QueryRow(ctx, `SELECT coalesce(min(cursor), '') FROM stockade_position`).Scan(&p.cursor)
+	return p.cursor, err
 }
 
 // checkTablesBelongToCluster returns an error if another cluster has filled the tables, because this cluster would
 // never update those reservations. It checks only one reservation, so tables that already mix two clusters may pass.
 func (p *Postgres) checkTablesBelongToCluster(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
 	var id string
 	err := p.conn.QueryRow(ctx, `SELECT id FROM stockade_reservations ORDER BY id DESC LIMIT 1`).Scan(&id)
 	if errors.Is(err, pgx.ErrNoRows) {
@@ -130,13 +124,13 @@ func (p *Postgres) checkTablesBelongToCluster(ctx context.Context) error {
 	}
 	ours := false
 	if err == nil {
-		ours, err = p.ClusterCreatedReservation(ctx, id)
+		ours, err = p.Cluster.CreatedReservation(ctx, id)
 	}
 	if err != nil {
 		return fmt.Errorf("check that the tables belong to this cluster: %w", err)
 	}
 	if !ours {
-		return fmt.Errorf("the tables belong to another cluster (this cluster did not create reservation %s): use a different schema by adding search_path=NAME to the URL, or drop the tables", id)
+		return fmt.Errorf("the tables belong to another cluster (this cluster did not create reservation %s): if you are restoring a backup, finish the restore; otherwise, use a different schema by adding search_path=NAME to the URL, or drop the tables", id)
 	}
 	return nil
 }
@@ -211,43 +205,65 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 			p.escapeSKUs(&events[i].Data)
 		}
 	}
+	if isOfAnotherCluster(p.cursor, after) {
+		if err := p.correctAfterRestore(ctx); err != nil {
+			return Result{}, err
+		}
+	}
+	deletions, err := p.findOmittedSKUs(ctx, events, after)
+	if err != nil {
+		return Result{}, fmt.Errorf("find deleted SKUs: %w", err)
+	}
 	batch := new(pgx.Batch)
-	if err := p.queueReservationAndSKUUpdates(batch, events); err != nil {
+	p.queueReservationUpdates(batch, events)
+	if err := p.queueSKUs(batch, events); err != nil {
 		return Result{}, err
 	}
-	if p.canWritePreorders {
-		queuePreorders(batch, events)
-	}
+	p.queueSKUDeletions(batch, deletions)
 	batch.Queue(upsertCursorSQL, after)
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
-	if err := pgx.BeginFunc(ctx, p.conn, func(tx pgx.Tx) error {
-		if p.canWriteMovements {
-			if err := p.queueMovements(ctx, tx, batch, events); err != nil {
-				return err
-			}
-		}
-		return tx.SendBatch(ctx, batch).Close()
-	}); err != nil {
-		return Result{}, fmt.Errorf("write to tables: %w", err)
+	if err := p.commit(ctx, batch, append(slices.Clip(events), deletions...)); err != nil {
+		return Result{}, err
 	}
+	p.cursor = after
 	return Result{Delivered: len(events)}, nil
 }
 
-// storedPolicy is the content of the policy column in stockade_skus. As in the API, only an untracked SKU has the
-// member "tracked".
-type storedPolicy struct {
-	api.Policy
-	Tracked *bool `json:"tracked,omitempty"`
+// commit runs a batch in one transaction, together with the statements that apply the events to lines, movements and
+// pre-orders. Those statements depend on the rows from before the batch.
+func (p *Postgres) commit(ctx context.Context, batch *pgx.Batch, events []api.Event) error {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	err := pgx.BeginFunc(ctx, p.conn, func(tx pgx.Tx) error {
+		orders, err := p.loadOrders(ctx, tx, events)
+		if err != nil {
+			return err
+		}
+		for i := range events {
+			orders.apply(&events[i])
+		}
+		p.queueLines(batch, orders)
+		if p.optional.preorders {
+			queuePreorders(batch, events, orders.reversedSales)
+		}
+		if p.optional.movements {
+			stock, err := loadStockMovements(ctx, tx, events)
+			if err != nil {
+				return err
+			}
+			p.queueMovements(batch, append(orders.movements, stock...))
+		}
+		return tx.SendBatch(ctx, batch).Close()
+	})
+	if err != nil {
+		return fmt.Errorf("write to tables: %w", err)
+	}
+	return nil
 }
 
-// queueReservationAndSKUUpdates adds statements to the batch that update reservations, lines and SKUs. Each reservation
-// and SKU is written once, in its state after the last event.
-func (p *Postgres) queueReservationAndSKUUpdates(batch *pgx.Batch, events []api.Event) error {
+// queueReservationUpdates adds statements to the batch that update stockade_reservations. Each reservation is written
+// once, in its state after the last event.
+func (p *Postgres) queueReservationUpdates(batch *pgx.Batch, events []api.Event) {
 	latest := make(map[string]*api.Reservation)
-	skus := make(map[string]*api.SKUSummary)
-	// later holds the exchanges and late returns of each order since the last event that contains its full state.
-	later := make(map[string][]*api.Event)
 	var erased []string
 	for i := range events {
 		switch e := &events[i]; {
@@ -258,34 +274,18 @@ func (p *Postgres) queueReservationAndSKUUpdates(batch *pgx.Batch, events []api.
 					r.BuyerID = ""
 				}
 			}
-		case e.Data.SKU != nil:
-			skus[e.Data.SKU.SKU] = e.Data.SKU
-		case e.Type == api.EventReturnedLate:
-			later[e.Data.Reservation.ID] = append(later[e.Data.Reservation.ID], e)
-		case e.Type == api.EventExchanged:
-			later[e.Data.Receipt.ID] = []*api.Event{e}
-		case e.Data.Reservation != nil:
+		case e.Data.Reservation != nil && e.Type != api.EventReturnedLate:
 			latest[e.Data.Reservation.ID] = e.Data.Reservation
-			delete(later, e.Data.Reservation.ID)
 		}
 	}
 	if len(erased) > 0 { // This comes first, so that a buyer's newer reservations keep their ID.
 		batch.Queue(eraseBuyersSQL, erased)
 	}
 	p.queueReservations(batch, latest)
-	queueExchangesAndLateReturns(batch, later)
-	for _, s := range skus {
-		policy, err := json.Marshal(&storedPolicy{s.Policy, s.Tracked})
-		if err != nil {
-			return err
-		}
-		batch.Queue(upsertSKUSQL, s.SKU, s.OnHand, s.SafetyStock, s.Paused, int64(s.Version), policy,
-			s.CreatedAt.Time(), s.UpdatedAt.Time())
-	}
-	return nil
+	p.queueRestoreColumns(batch, events)
 }
 
-// queueReservations adds statements to the batch that write all given reservations and their lines.
+// queueReservations adds statements to the batch that write all given reservations.
 func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reservation) {
 	if len(all) == 0 {
 		return
@@ -303,7 +303,6 @@ func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reser
 		ended = append(ended, optionalTime(r.EndedAt))
 	}
 	batch.Queue(upsertReservationsSQL, ids, statuses, buyers, references, created, expires, ended)
-	queueReservationLines(batch, all)
 }
 
 // charsets maps the PostgreSQL names of common single-byte encodings to their character sets. With any other
@@ -336,6 +335,18 @@ func (p *Postgres) escapeSKUs(d *api.EventData) {
 		escape(&d.SKU.SKU)
 		escape(&d.SKU.LimitGroup)
 	}
+}
+
+// escapedCharPattern matches a code point that escapeSKUs has written.
+var escapedCharPattern = regexp.MustCompile(`<U\+[0-9A-F]{4,6}>`)
+
+// unescapeSKU reverses escapeSKUs.
+func unescapeSKU(sku string) string {
+	return escapedCharPattern.ReplaceAllStringFunc(sku, func(escaped string) string {
+		var char rune
+		_, _ = fmt.Sscanf(escaped, "<%U>", &char) // The pattern has validated the text.
+		return string(char)
+	})
 }
 
 // replaceUnsupportedChars substitutes a placeholder for each character that the database cannot store. No

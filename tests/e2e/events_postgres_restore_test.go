@@ -1,0 +1,238 @@
+package e2e
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"testing"
+
+	"stockade/cmd/stockade/sink"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+)
+
+// fakeCluster implements sink.Cluster.
+type fakeCluster struct {
+	isForeign    bool
+	backupAt     api.Time
+	reservations []*api.Reservation
+	unreadableID string // Reading this reservation fails.
+	skus         []string
+}
+
+func (c *fakeCluster) CreatedReservation(context.Context, string) (bool, error) {
+	return !c.isForeign, nil
+}
+
+func (c *fakeCluster) RestoredBackupAt(context.Context) (api.Time, error) { return c.backupAt, nil }
+
+func (c *fakeCluster) Reservation(_ context.Context, id string) (found *api.Reservation, err error) {
+	if id == c.unreadableID {
+		return nil, errors.New("the shard is unavailable")
+	}
+	for _, r := range c.reservations {
+		if r.ID == id {
+			found = r
+		}
+	}
+	return found, nil
+}
+
+func (c *fakeCluster) LacksSKU(_ context.Context, sku string) (bool, error) {
+	return !slices.Contains(c.skus, sku), nil
+}
+
+// cursorAt returns a cursor of a cluster with one shard. The index 0 means that the snapshot is incomplete.
+func cursorAt(cluster, index byte) string {
+	return base64.RawURLEncoding.EncodeToString([]byte{1, cluster, 0, 0, 0, index, 0})
+}
+
+// tableWriter writes events to the tables of one database.
+type tableWriter struct {
+	*sink.Postgres
+	t       *testing.T
+	written int
+}
+
+func openTables(t *testing.T, url string, cluster *fakeCluster) *tableWriter {
+	t.Helper()
+	s := &sink.Postgres{URL: url, Timeout: clitest.Timeout, Cluster: cluster, Log: slog.New(slog.DiscardHandler)}
+	t.Cleanup(func() { s.Close() })
+	w := &tableWriter{Postgres: s, t: t}
+	w.restart()
+	return w
+}
+
+// restart reopens the sink, as a new process would.
+func (w *tableWriter) restart() {
+	w.t.Helper()
+	w.Close()
+	await.Eventually(w.t, "the lock is free", clitest.Timeout, func() error {
+		_, err := w.Open(w.t.Context())
+		return err
+	})
+}
+
+func (w *tableWriter) write(cursor string, events ...api.Event) {
+	w.t.Helper()
+	for i := range events {
+		w.written++
+		events[i].ID = fmt.Sprint(w.written)
+	}
+	if _, err := w.Write(w.t.Context(), events, cursor); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+// expect checks the rows of a query that selects one text.
+func (w *tableWriter) expect(when, query, want string) {
+	w.t.Helper()
+	got := queryValue[string](w.t, w.URL, `SELECT coalesce(string_agg(line, ', ' ORDER BY line COLLATE "C"), '') FROM (`+query+`) AS q (line)`)
+	if got != want {
+		w.t.Errorf("%s, the tables have\n%s, want\n%s", when, got, want)
+	}
+}
+
+// linesOf returns the lines of an order for the SKU "a".
+func linesOf(quantity int64) []api.Line { return []api.Line{{SKU: "a", Quantity: quantity}} }
+
+func orderOf(id string, status api.Status, endedAt api.Time) *api.Reservation {
+	return &api.Reservation{ID: id, Status: status, EndedAt: endedAt, Lines: linesOf(3)}
+}
+
+func orderEvent(kind api.EventType, r *api.Reservation) api.Event {
+	return api.Event{Type: kind, Timestamp: r.EndedAt, Data: api.EventData{Reservation: r}}
+}
+
+func saleEvent(id string, at api.Time) api.Event {
+	r := orderOf(id, api.StatusConfirmed, at)
+	r.BuyerID = "ann"
+	return orderEvent(api.EventConfirmed, r)
+}
+
+// lateReturnEvent returns the event of an order's first return, which is one unit.
+func lateReturnEvent(id string, at api.Time) api.Event {
+	return api.Event{Type: api.EventReturnedLate, Timestamp: at, Data: api.EventData{
+		Reservation: &api.Reservation{ID: id, Status: api.StatusConfirmed, Lines: linesOf(1)},
+		Receipt:     &api.Receipt{ID: id, Lines: linesOf(1), Returned: linesOf(1)},
+	}}
+}
+
+func skuEvent(kind api.EventType, sku string, onHand int64) api.Event {
+	return api.Event{Type: kind, Timestamp: 1000, Data: api.EventData{SKU: &api.SKUSummary{SKU: sku, OnHand: onHand}}}
+}
+
+const (
+	orderStatesQuery = `SELECT concat_ws(' ', id, status, nullif(buyer_id, ''), quantity, shipped, returned, CASE WHEN lost_at IS NOT NULL THEN 'lost' END)
+		FROM stockade_reservations JOIN stockade_lines ON reservation = id WHERE id NOT LIKE 'many%'`
+	salesQuery = `SELECT type || ' ' || sum(quantity) FROM stockade_movements WHERE reservation IS NOT NULL GROUP BY type`
+)
+
+// checkRestore interrupts the corrections after a restore, and then replays events that are older than the states
+// which the sink has read.
+func checkRestore(t *testing.T, db *postgres) {
+	const before, backupAt, after, restored = 1000, 2000, 3000, 4000
+	db.exec(t, "postgres", `CREATE DATABASE restored`)
+	cluster := &fakeCluster{isForeign: true, backupAt: backupAt}
+	w := openTables(t, db.urlFor("postgres", "restored"), cluster)
+	preorder := saleEvent("lost", after)
+	preorder.Data.Reservation.ReadyAt = after
+	shipment := &api.Receipt{ID: "shipped", Lines: linesOf(2), Shipped: linesOf(2)}
+	events := []api.Event{
+		saleEvent("purged", before), lateReturnEvent("purged", after),
+		saleEvent("returned", before), lateReturnEvent("returned", after),
+		saleEvent("returned-again", before), lateReturnEvent("returned-again", after),
+		saleEvent("shipped", before), {Type: api.EventShippedLate, Timestamp: after, Data: api.EventData{Receipt: shipment}},
+		saleEvent("reopened", after), saleEvent("sold-again", after), preorder, lateReturnEvent("lost", after),
+		orderEvent(api.EventExpired, orderOf("expired", api.StatusExpired, after)),
+	}
+	for i := range 600 { // The corrections need two transactions.
+		events = append(events, saleEvent(fmt.Sprint("many", i), after))
+	}
+	w.write(cursorAt(1, 1), events...)
+
+	if _, err := w.Write(t.Context(), nil, cursorAt(2, 1)); err == nil {
+		t.Fatal("the sink accepted the cursor of a cluster that has not been restored yet, want an error")
+	}
+	cluster.isForeign = false
+	cluster.unreadableID = "shipped"
+	returnedAgain := &api.Reservation{ID: "returned-again", Status: api.StatusConfirmed, Lines: linesOf(2), Returned: linesOf(1)}
+	cluster.reservations = []*api.Reservation{
+		orderOf("returned", api.StatusConfirmed, before), returnedAgain, orderOf("shipped", api.StatusConfirmed, before),
+		orderOf("reopened", api.StatusReserved, 0), orderOf("sold-again", api.StatusConfirmed, restored),
+	}
+	if _, err := w.Write(t.Context(), nil, cursorAt(2, 1)); err == nil {
+		t.Fatal("the sink wrote although an order was unreadable, want an error")
+	}
+	w.expect("after the interruption", `SELECT cursor FROM stockade_position`, cursorAt(1, 1))
+	cluster.unreadableID = ""
+	w.restart()
+	w.write(cursorAt(2, 1), saleEvent("sold-again", restored), lateReturnEvent("returned-again", restored))
+	w.expect("after the restore", orderStatesQuery, "expired expired 3 0 0, lost canceled ann 3 0 0 lost, purged confirmed ann 2 0 1, "+
+		"reopened reserved ann 3 0 0, returned confirmed ann 3 0 0, returned-again confirmed ann 2 0 1, shipped confirmed ann 3 0 0, "+
+		"sold-again confirmed ann 3 0 0")
+	w.expect("after the restore", salesQuery, "returned 2, sold 15")
+	w.expect("after the restore", `SELECT reservation FROM stockade_preorders WHERE ready_at IS NOT NULL`, "")
+
+	cluster.reservations = append(cluster.reservations, orderOf("lost", api.StatusConfirmed, after))
+	w.write(cursorAt(3, 1))
+	w.expect("after the restore of a newer backup", orderStatesQuery+` AND id = 'lost'`, "lost confirmed ann 3 0 0")
+	w.expect("after the restore of a newer backup", salesQuery, "returned 2, sold 18")
+}
+
+// checkRestoreWithoutBackupTime checks that an order which an older cluster reopens is sold only once.
+func checkRestoreWithoutBackupTime(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE unknown_time`)
+	w := openTables(t, db.urlFor("postgres", "unknown_time"), new(fakeCluster))
+	w.write(cursorAt(1, 1), saleEvent("absent", 1000), saleEvent("reopened", 1000))
+	w.write(cursorAt(2, 1), orderEvent(api.EventReservation, orderOf("reopened", api.StatusReserved, 0)))
+	w.expect("after the snapshot", salesQuery, "sold 3")
+	w.write(cursorAt(2, 2), saleEvent("reopened", 2000))
+	w.expect("after the confirmation", salesQuery, "sold 6")
+}
+
+func checkDeletedSKUs(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE catalog ENCODING 'LATIN1' TEMPLATE template0 LOCALE 'C'`)
+	w := openTables(t, db.urlFor("postgres", "catalog"), &fakeCluster{skus: []string{"KOŁO", "back", "late"}})
+	const deleted = `SELECT sku FROM stockade_skus WHERE deleted_at IS NOT NULL`
+	for _, sku := range []string{"KOŁO", "back", "late", "gone", "omitted"} {
+		w.write(cursorAt(1, 1), skuEvent(api.EventSKUCreated, sku, 5))
+	}
+	w.write(cursorAt(1, 2), skuEvent(api.EventSKUDeleted, "gone", 0), skuEvent(api.EventSKUDeleted, "back", 0))
+	w.expect("after two deletions", deleted, "back, gone")
+	w.write(cursorAt(1, 3), skuEvent(api.EventSKUCreated, "back", 5))
+	w.write(cursorAt(1, 0), skuEvent(api.EventSKU, "KOŁO", 5), skuEvent(api.EventSKU, "back", 5))
+	w.expect("during a snapshot", deleted, "gone")
+	w.restart()
+	w.write(cursorAt(1, 0), skuEvent(api.EventSKU, "late", 5))
+	w.write(cursorAt(1, 9))
+	w.expect("after the snapshot", deleted, "gone, omitted")
+	w.expect("after the snapshot", `SELECT concat_ws(' ', on_hand, sum(quantity)) FROM stockade_skus JOIN stockade_movements USING (sku)
+		WHERE sku = 'omitted' GROUP BY on_hand`, "0 0")
+}
+
+// checkTablesOfEarlierRelease restores a backup with a role that cannot add the optional tables and columns.
+func checkTablesOfEarlierRelease(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE first_release`)
+	ownerURL := db.urlFor("postgres", "first_release")
+	openTables(t, ownerURL, new(fakeCluster)).Close()
+	db.exec(t, "first_release", `DROP TABLE stockade_movements, stockade_preorders;
+		ALTER TABLE stockade_lines DROP shipped, DROP returned;
+		ALTER TABLE stockade_reservations DROP updated_at, DROP lost_at;
+		ALTER TABLE stockade_skus DROP deleted_at;
+		REVOKE CREATE ON SCHEMA public FROM PUBLIC;
+		CREATE ROLE restricted LOGIN;
+		GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA public TO restricted`)
+	w := openTables(t, db.urlFor("restricted", "first_release"), &fakeCluster{backupAt: 2000})
+	w.write(cursorAt(1, 1), skuEvent(api.EventSKUCreated, "a", 5), saleEvent("kept", 1000), saleEvent("lost", 3000))
+	w.write(cursorAt(2, 1))
+	w.expect("after the restore", `SELECT id || ' ' || status FROM stockade_reservations`, "kept confirmed, lost canceled")
+	w.expect("after the restore", `SELECT on_hand::text FROM stockade_skus`, "0")
+	w.Close()
+	owner := openTables(t, ownerURL, new(fakeCluster))
+	owner.expect("after the owner's first run", orderStatesQuery, "kept confirmed ann 3 0 0, lost canceled ann 3 0 0")
+}
