@@ -45,6 +45,9 @@ func printSettings(cmd *cobra.Command, loaded settings.Values, origins bool) err
 		if known.Name == "token" && v.Text != "" && !strings.HasPrefix(v.Text, "@") {
 			v.Text = "(not shown)"
 		}
+		if known.Name == "to" && strings.Contains(v.Text, "://") { // Any part of a URL can be a secret.
+			v.Text = "(not shown)"
+		}
 		line := known.Name + ": " + yamlScalar(v.Text)
 		if origins {
 			line = fmt.Sprintf("%-44s # %s", line, v.Origin)

@@ -83,7 +83,7 @@ func scopeNames(s settings.Scope) string {
 	for _, c := range []struct {
 		scope settings.Scope
 		name  string
-	}{{settings.ForDev, "dev"}, {settings.ForNode, "node"}, {settings.ForRouter, "router"}, {settings.ForClientCommands, "CLI"}, {settings.ForDoctor, "doctor, support"}} {
+	}{{settings.ForDev, "dev"}, {settings.ForNode, "node"}, {settings.ForRouter, "router"}, {settings.ForClientCommands, "CLI"}, {settings.ForDoctor, "doctor, support"}, {settings.ForEvents, "events"}} {
 		if s&c.scope != 0 {
 			names = append(names, c.name)
 		}

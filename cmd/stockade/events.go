@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -23,7 +22,6 @@ import (
 )
 
 func newEventsCommand() *cobra.Command {
-	e := new(eventsCommand)
 	cmd := &cobra.Command{
 		Use:     "events",
 		Short:   "Stream events, or forward them to PostgreSQL, a webhook or a file",
@@ -55,33 +53,33 @@ are no longer retained by then, the command reports the gap, forwards the remain
 events, and then forwards a snapshot of the current state.
 
 You can run several processes for the same destination. One forwards the events,
-and another takes over if that process exits.`,
+and another takes over if that process exits.
+` + settingsHelp,
 		Example: `  stockade events
   stockade events --target 10.0.0.1:8400 --to postgres://shop@db/shop
   stockade events --to https://shop.example.com/stock --secrets secrets \
     --state stock.state --types reservation.confirmed,buyer.erased`,
 	}
-	f := cmd.Flags()
-	f.StringSliceVar(&e.targets, "target", nil, "data port of a node to read from, as `HOST:PORT`; the other nodes are discovered from it (repeatable; default: all nodes of the cluster)")
-	f.StringVar(&e.destination, "to", "", "forward events to this `DESTINATION` (default: print them)")
-	f.StringVar(&e.startCursor, "after", "", "start after the event with this `CURSOR`; 0 starts with a snapshot of the current state, and oldest with the oldest retained event (default: now, or 0 for PostgreSQL)")
-	f.StringVar(&e.secretsFile, "secrets", "", "`FILE` that contains the webhook signing secrets")
-	f.StringVar(&e.stateFile, "state", "", "`FILE` that stores the webhook's delivery progress")
-	f.StringSliceVar(&e.webhookTypes, "types", nil, "send only events of these `TYPES` to the webhook, separated by commas (default: all)")
-	f.BoolVar(&e.wantsFullEvents, "full-events", false, "send full events of up to 4 MiB to the webhook, instead of truncating large ones")
-	f.StringVar(&e.metricsAddr, "metrics", "", "serve /metrics on `HOST:PORT`")
-	for _, name := range []string{"to", "secrets", "state"} {
-		_ = cmd.RegisterFlagCompletionFunc(name, completeFiles)
-	}
+	withSettings(cmd, eventsScope, func(cmd *cobra.Command, s settings.Values) error {
+		e := &eventsCommand{
+			targets: s.List("target"), webhookTypes: s.List("types"), destination: s.Text("to"), startCursor: s.Text("after"),
+			secretsFile: s.Text("secrets"), stateFile: s.Text("state"), metricsAddr: s.Text("metrics"),
+			wantsFullEvents: s.Bool("full-events"),
+		}
+		return e.run(cmd, s)
+	})
+	_ = cmd.RegisterFlagCompletionFunc("to", completeFiles)
 	_ = cmd.RegisterFlagCompletionFunc("types", cobra.FixedCompletions(eventTypeNames(), cobra.ShellCompDirectiveNoFileComp))
-	return withSettings(cmd, settings.ForClientCommands, e.run)
+	return cmd
 }
+
+const eventsScope = settings.ForClientCommands | settings.ForEvents
 
 // postgresTimeout is how long PostgreSQL may take to write a batch of events. The write needs a few seconds, and
 // the rest allows for locks that other clients hold on the tables.
 const postgresTimeout = time.Minute
 
-// eventsCommand holds the flags of "stockade events", which prints events or forwards them to a sink.
+// eventsCommand holds the settings of "stockade events", which prints events or forwards them to a sink.
 type eventsCommand struct {
 	targets, webhookTypes                                         []string
 	destination, startCursor, secretsFile, stateFile, metricsAddr string
@@ -116,7 +114,8 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	if e.destination == "" {
 		return e.printEvents(cmd, c)
 	}
-	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+	process := server.NewProcess(s, buildVersion(), cmd.ErrOrStderr())
+	log := process.Log
 	w := &sink.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Log: log}
 	switch {
 	case isWebhook:
@@ -145,7 +144,8 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 			return err
 		}
 	}
-	return w.Run(cmd.Context())
+	reload := func() (settings.Values, error) { return settings.Load(cmd.Flags(), eventsScope) }
+	return process.RunExporter(cmd.Context(), reload, w.Run)
 }
 
 // connect creates an API client for the nodes in --target. Without --target, it uses all live nodes.

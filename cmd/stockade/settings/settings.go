@@ -21,10 +21,11 @@ const (
 	ForRouter
 	ForClientCommands // CLI commands that call the API of a running cluster.
 	ForDoctor         // "stockade doctor" and "stockade support", in addition to ForClientCommands.
+	ForEvents         // "stockade events", in addition to ForClientCommands.
 
 	forDevAndNode = ForDev | ForNode
 	forServers    = ForDev | ForNode | ForRouter
-	ForAll        = forServers | ForClientCommands
+	ForAll        = forServers | ForClientCommands | ForEvents
 )
 
 // Setting defines one configuration setting. All sources derive their names from Name, such as --data-dir on the
@@ -138,9 +139,9 @@ var All = []Setting{
 		Help: "allow listening on non-loopback addresses without TLS or required authentication"},
 	{Name: "stop-timeout", Scope: forServers, Kind: durationKind(time.Second, maxStopTimeout), Default: "35s", DevDefault: "15s",
 		Help: "time limit for a graceful shutdown, during which the process finishes its requests and transfers leadership. The default allows for requests that wait up to 30 s for stock"},
-	{Name: "log-format", Scope: forServers, Kind: enumKind("text", "json"), Default: "text",
+	{Name: "log-format", Scope: forServers | ForEvents, Kind: enumKind("text", "json"), Default: "text",
 		Help: "format of the log, which is written to standard error"},
-	{Name: "log-level", Scope: forServers, Kind: enumKind("debug", "info", "warn", "error"), Default: "info", DevDefault: "warn",
+	{Name: "log-level", Scope: forServers | ForEvents, Kind: enumKind("debug", "info", "warn", "error"), Default: "info", DevDefault: "warn",
 		Help: "minimum log level"},
 	{Name: "timer-slack", Scope: forServers, Kind: durationKind(0, time.Second), Default: "1ms",
 		Help: "how long Linux may delay this process's timers. A longer delay means fewer wakeups and less CPU time. Use 0 to keep the system's value"},
@@ -150,6 +151,22 @@ var All = []Setting{
 		Help: "API token, or @FILE to read the token from a file. Prefer a file, because other users of this machine can see command-line flags"},
 	{Name: "ops-url", Scope: ForClientCommands, Kind: urlListKind, Default: "http://127.0.0.1:8401", isList: true,
 		Help: "base URL of the admin port. The default uses https if --certs is set. If you list several URLs, a command tries the next one when a node is unreachable. The health and bench commands are exceptions, and do not fail over"},
+	{Name: "target", Scope: ForEvents, Kind: textKind("HOST:PORT"), isList: true, DefaultDescription: "all nodes of the cluster",
+		Help: "data port of a node to read events from (repeatable). The other nodes are discovered from it"},
+	{Name: "to", Scope: ForEvents, Kind: textKind("DESTINATION"), DefaultDescription: "print the events",
+		Help: "PostgreSQL URL, webhook URL or file to forward events to. Put a URL with a password in the configuration file, because other users of this machine can see command-line flags"},
+	{Name: "after", Scope: ForEvents, Kind: textKind("CURSOR"), DefaultDescription: "now, or 0 for PostgreSQL",
+		Help: "cursor after which a new destination starts. 0 starts with a snapshot of the current state, and oldest starts with the oldest retained event"},
+	{Name: "secrets", Scope: ForEvents, Kind: textKind("FILE"),
+		Help: "file that contains the webhook signing secrets"},
+	{Name: "state", Scope: ForEvents, Kind: textKind("FILE"),
+		Help: "file that stores the webhook's delivery progress"},
+	{Name: "types", Scope: ForEvents, Kind: textKind("TYPE,..."), isList: true, DefaultDescription: "all types",
+		Help: "event types to send to the webhook"},
+	{Name: "full-events", Scope: ForEvents, Kind: boolKind, Default: "false",
+		Help: "send full events of up to 4 MiB to the webhook, instead of truncating large ones"},
+	{Name: "metrics", Scope: ForEvents, Kind: textKind("HOST:PORT"),
+		Help: "listen address for the exporter's /metrics, which uses plain HTTP"},
 }
 
 // findSetting returns the setting with the given name, or nil if there is none.
