@@ -226,6 +226,7 @@ func TestEndedPodsAreNotScraped(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, rules, _ := strings.Cut(string(text), "    relabel_configs:\n")
+	rules, _, _ = strings.Cut(rules, "  - job_name: ")
 	config := "scrape_configs:\n  - job_name: stockade\n    relabel_configs:\n" + rules + "    static_configs:\n"
 	for _, phase := range []string{"Running", "Failed", "Succeeded"} {
 		config += strings.ReplaceAll("      - {targets: [PHASE], labels: {@label_app: stockade, @container_port_name: ops, @name: PHASE, @phase: PHASE}}\n", "PHASE", phase)

@@ -253,6 +253,17 @@ groups:
           summary: A Stockade process is not responding
           description: "Prometheus has been unable to scrape {{ $labels.instance }} for at least 1 minute."
           runbook: docs/runbooks/StockadeDown.md
+      - alert: StockadeExporterDown
+        # The second condition detects an exporter whose target has disappeared in the last day, such as a deleted pod.
+        expr: |-
+          max by (cluster, instance) (up{job="stockade-exporter"}) == 0
+          or group by (cluster, instance) (last_over_time(stockade_sink_behind_seconds[1d])) unless on (instance) up
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: An event exporter is down or absent
+          description: "Prometheus has had no metrics from the event exporter at {{ $labels.instance }} for 2 minutes. Its destination may be receiving no events."
+          runbook: docs/runbooks/StockadeExporterDown.md
       - alert: StockadeCutOff
         expr: count by (cluster, instance) (stockade_shard_reachable == 0 and on (cluster, shard) max by (cluster, shard) (stockade_shard_ready) == 1 unless on (cluster, instance, shard) stockade_shard_idle == 1)
         for: 30s
@@ -275,7 +286,7 @@ groups:
           description: "The cluster has had no failure tolerance for 5 minutes. One more node failure could make a shard unavailable."
           runbook: docs/runbooks/StockadeNoneMayFail.md
       - alert: StockadeRestarts
-        expr: changes(process_start_time_seconds{job="stockade"}[30m]) > 3
+        expr: changes(process_start_time_seconds{job=~"stockade|stockade-exporter"}[30m]) > 3
         labels: {severity: warning}
         annotations:
           summary: A Stockade process is restarting repeatedly

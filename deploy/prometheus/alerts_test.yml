@@ -493,6 +493,23 @@ tests:
       - alertname: StockadeEventsBehind
         eval_time: 4m
         exp_alerts: []
+  - name: StockadeExporterDown
+    interval: 1m
+    input_series:
+      - {series: 'up{job="stockade-exporter",cluster="shop",instance="healthy"}', values: "1x10"}
+      - {series: 'stockade_sink_behind_seconds{cluster="shop",instance="healthy"}', values: "0x10"}
+      - {series: 'up{job="stockade-exporter",cluster="shop",instance="down"}', values: "1x3 0x6"}
+      - {series: 'up{job="stockade-exporter",cluster="shop",instance="absent"}', values: "1x3 stale"}
+      - {series: 'stockade_sink_behind_seconds{cluster="shop",instance="absent"}', values: "0x3 stale"}
+    alert_rule_test:
+      - {alertname: StockadeExporterDown, eval_time: 5m, exp_alerts: []}
+      - alertname: StockadeExporterDown
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {"cluster": "shop", "instance": "down", "severity": "warning"}
+            exp_annotations: {"summary": "An event exporter is down or absent", "description": "Prometheus has had no metrics from the event exporter at down for 2 minutes. Its destination may be receiving no events.", "runbook": "docs/runbooks/StockadeExporterDown.md"}
+          - exp_labels: {"cluster": "shop", "instance": "absent", "severity": "warning"}
+            exp_annotations: {"summary": "An event exporter is down or absent", "description": "Prometheus has had no metrics from the event exporter at absent for 2 minutes. Its destination may be receiving no events.", "runbook": "docs/runbooks/StockadeExporterDown.md"}
   - name: StockadeCertificateEnds
     interval: 1m
     input_series:

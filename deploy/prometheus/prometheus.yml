@@ -1,11 +1,11 @@
 # Prometheus configuration for Stockade. See docs/operations/monitoring.md.
 #
 # List the admin port of every node and router in targets/stockade.yml. Prometheus reloads that file when it changes.
-# Put targets that do not use TLS, such as "stockade events --metrics", in a separate group:
+# Put targets that do not use TLS in a separate group:
 #
 #   - targets: [10.0.0.1:8401, 10.0.0.2:8401, 10.0.0.3:8401]
 #     labels: {cluster: shop}
-#   - targets: [10.0.0.9:9100]
+#   - targets: [10.0.0.4:8401]
 #     labels: {cluster: shop, __scheme__: http}
 #
 # Add two files to this directory:
@@ -31,6 +31,12 @@ scrape_configs:
     authorization: {credentials_file: token}
     file_sd_configs:
       - files: [targets/*.yml]
+  # If you run event exporters, list their --metrics addresses in exporters.yml in this directory:
+  #   - targets: [10.0.0.9:9100]
+  #     labels: {cluster: shop}
+  - job_name: stockade-exporter
+    file_sd_configs:
+      - files: [exporters.yml]
   # If you use the HAProxy configuration in deploy/haproxy, list its metrics address in haproxy.yml in this directory:
   #   - targets: [10.0.0.9:8405]
   - job_name: haproxy

@@ -54,6 +54,7 @@ func TestPrometheus(t *testing.T) {
 		do   func(*testing.T)
 	}{
 		{"a healthy sale", w.checkHealthySale}, {"a forgotten stop of all sales", w.checkSalesStoppedAlert},
+		{"an exporter that is killed", w.checkExporterDownAlert},
 		{"a router that restarts", w.checkRouterRestartAlert}, {"a router that is cut off", w.checkRouterCutOffAlerts},
 		{"a damaged node", w.checkDamagedNodeAlerts}, {"a shop without a token", w.checkRejectedClientAlert}, {"all nodes are killed", w.checkOutageAlerts},
 	} {
@@ -68,9 +69,10 @@ func TestPrometheus(t *testing.T) {
 func writeKubernetesJobConfig(t *testing.T) string {
 	t.Helper()
 	text := testfile.Read(t, "../../deploy/kubernetes/prometheus.yml")
-	before, after, found := strings.Cut(text, "    kubernetes_sd_configs:\n      - role: pod\n        namespaces: {names: [stockade]}\n")
+	const discovery = "    kubernetes_sd_configs:\n      - role: pod\n        namespaces: {names: [stockade]}\n"
 	file := filepath.Join(t.TempDir(), "prometheus.yml")
-	if err := os.WriteFile(file, []byte(before+after), 0o600); err != nil || !found || !strings.Contains(before, "- job_name: stockade\n") {
+	err := os.WriteFile(file, []byte(strings.ReplaceAll(text, discovery, "")), 0o600)
+	if err != nil || !strings.Contains(text, discovery) || !strings.Contains(text, "- job_name: stockade\n") {
 		t.Errorf("want a job named stockade that discovers pods (error %v)", err)
 	}
 	return file
@@ -80,10 +82,12 @@ func writeKubernetesJobConfig(t *testing.T) string {
 // without TLS, such as those of the router.
 type monitoredCluster struct {
 	*prometheusServer
-	nodes    []*process
-	router   *process
-	certsDir string
-	client   *http.Client
+	nodes        []*process
+	router       *process
+	exporterAddr string // The address at which Prometheus scrapes the exporter.
+	exporter     *exec.Cmd
+	certsDir     string
+	client       *http.Client
 }
 
 // monitoredNodeArgs are the flags for the nodes of a monitoredCluster.
@@ -108,9 +112,14 @@ func startMonitoredCluster(t *testing.T, nodes []*process, extraTargets string, 
 		t.Fatal(err)
 	}
 	w.client = &http.Client{Transport: &http.Transport{TLSClientConfig: tls}, Timeout: clitest.Timeout}
+	w.exporterAddr = host + ":9100"
+	w.exporter = exec.Command(currentBinary(t), "events", "--to", filepath.Join(t.TempDir(), "events.jsonl"),
+		"--target", w.nodes[0].HTTP, "--metrics", w.exporterAddr)
+	startServer(t, w.exporter, w.exporterAddr, "/metrics")
 	w.prometheusServer = startPrometheus(t, map[string]string{
-		"ca.crt": testfile.Read(t, filepath.Join(w.certsDir, "ca.crt")),
-		"token":  w.runAdminCommand(t, "token", "make", "prometheus", "--role", "read"),
+		"exporters.yml": fmt.Sprintf("- targets: [%q]\n", w.exporterAddr),
+		"ca.crt":        testfile.Read(t, filepath.Join(w.certsDir, "ca.crt")),
+		"token":         w.runAdminCommand(t, "token", "make", "prometheus", "--role", "read"),
 		"targets/stockade.yml": fmt.Sprintf("- targets: [%q, %q, %q]\n- targets: [%q]\n  labels: {__scheme__: http}\n%s",
 			w.nodes[0].Ops, w.nodes[1].Ops, w.nodes[2].Ops, w.router.Ops, extraTargets),
 	}, strings.NewReplacer(append(times, shortenedTimes...)...))
@@ -169,6 +178,13 @@ func (w *monitoredCluster) checkSalesStoppedAlert(t *testing.T) {
 	w.waitForAlert(t, "StockadeSalesStopped", "")
 	w.runAdminCommand(t, "cluster", "resume-sales")
 	w.waitForValue(t, `count(ALERTS{alertname="StockadeSalesStopped"}) or vector(0)`, "0")
+}
+
+func (w *monitoredCluster) checkExporterDownAlert(t *testing.T) {
+	if err := w.exporter.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	w.waitForAlert(t, "StockadeExporterDown", fmt.Sprintf("instance=%q", w.exporterAddr))
 }
 
 func (w *monitoredCluster) checkRouterRestartAlert(t *testing.T) {
