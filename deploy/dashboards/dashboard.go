@@ -163,6 +163,10 @@ func (l *gridLayout) addPanel(p Panel) {
 		"unit": string(p.Unit), "min": 0,
 		"color": jsonObject{"mode": colorMode(p)}, "thresholds": jsonObject{"mode": "absolute", "steps": steps},
 	}
+	if p.Kind == SingleStat { // Without this mapping, a missing value has the color of the lowest threshold.
+		missing := jsonObject{"match": "null+nan", "result": jsonObject{"text": "No data", "color": "text"}}
+		defaults["mappings"] = []jsonObject{{"type": "special", "options": missing}}
+	}
 	if p.Kind == Graph && p.RedThreshold != nil {
 		defaults["custom"] = jsonObject{"thresholdsStyle": jsonObject{"mode": "line"}} // It is invisible by default.
 	}

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -65,6 +66,20 @@ func TestStockCountsAreExact(t *testing.T) {
 			if p.Unit == Count {
 				t.Errorf("%q has the unit %q, want %q", p.Title, p.Unit, Exact)
 			}
+		}
+	}
+}
+
+// TestMissingExporterIsNotHealthy checks that the panels for events show neither 0 nor green without data.
+func TestMissingExporterIsNotHealthy(t *testing.T) {
+	for _, p := range eventsRow().Panels {
+		if expr := p.Queries[0].Expr; strings.HasSuffix(expr, "vector(0)") {
+			t.Errorf("%q falls back to 0: %s", p.Title, expr)
+		}
+		d := Dashboard{Rows: []Row{{Panels: []Panel{p}}}}
+		encoded, err := d.Encode()
+		if err != nil || p.Kind == SingleStat && !bytes.Contains(encoded, []byte(`"match": "null+nan"`)) {
+			t.Errorf("%q has no color for a missing value (%v)", p.Title, err)
 		}
 	}
 }

@@ -83,7 +83,7 @@ func flashSaleDashboard() Dashboard {
 func serviceDashboard() Dashboard {
 	return Dashboard{
 		UID: "stockade-service", Title: "Stockade: service",
-		Description: "Request rate, errors, latency and saturation.",
+		Description: "Request rate, errors, latency, saturation and event delivery.",
 		Rows: []Row{
 			{"Requests", []Panel{
 				{"Request rate", "Completed requests per second, by operation.", Graph, PerSecond, singleQuery(`sum by (operation) (rate(stockade_http_requests_total[1m]))`, "{{operation}}"), nil},
@@ -107,8 +107,36 @@ func serviceDashboard() Dashboard {
 				{"Request body rejections", "Requests per second that were rejected with 503 because the memory budget for request bodies was used up.", Graph, PerSecond,
 					singleQuery(`sum by (size) (rate(stockade_http_body_rejections_total[1m]))`, "{{size}}"), nil},
 			}},
+			eventsRow(),
 		},
 	}
+}
+
+// eventsRow returns the panels for exporters and the event history. No query falls back to 0, because an exporter that
+// reports nothing would then look up to date.
+func eventsRow() Row {
+	return Row{"Events", []Panel{
+		{"Exporters up", "Event exporters that Prometheus can scrape, including those on standby. An exporter appears only if its target has the cluster label.", SingleStat, Count,
+			singleQuery(`count(stockade_sink_behind_seconds)`, ""), nil},
+		{"Missing exporters", "Event exporters that reported metrics in the last day, but do not now.", SingleStat, Count,
+			singleQuery(`count(last_over_time(stockade_sink_behind_seconds[1d])) - (count(stockade_sink_behind_seconds) or vector(0))`, ""), redThreshold(1)},
+		{"Exporters with gaps", "Running exporters that skipped events in the last day, because the cluster no longer retained them.", SingleStat, Count,
+			singleQuery(`sum(time() - max_over_time(stockade_sink_last_gap_timestamp_seconds[1d]) < bool 86400 and stockade_sink_behind_seconds)`, ""), redThreshold(1)},
+		{"Abandoned webhooks", "Events that the running exporters have stopped retrying since they started. They are saved in a file with the suffix .refused.", SingleStat, Count,
+			singleQuery(`sum(stockade_sink_refused_events_total)`, ""), redThreshold(1)},
+		{"History holes", "Ranges of events that replicas lack. Other replicas normally fill them within minutes.", SingleStat, Count,
+			singleQuery(`sum(stockade_event_history_holes)`, ""), redThreshold(1)},
+		{"Paused histories", "Nodes that store no event history, because their disk is low on space.", SingleStat, Count,
+			singleQuery(`sum(stockade_event_history_paused)`, ""), redThreshold(1)},
+		{"Export lag", "Age of the oldest event that each exporter has not delivered. A break in a line means that the exporter was down.", Graph, Seconds,
+			singleQuery(`stockade_sink_behind_seconds`, "{{instance}}"), redThreshold(60)},
+		{"Exported events", "Events per second that each exporter delivered to its destination.", Graph, PerSecond,
+			singleQuery(`rate(stockade_sink_events_total[1m])`, "{{instance}}"), nil},
+		{"History age", "Age of the oldest event on each node's disk. A consumer that falls further behind misses events.", Graph, Seconds,
+			singleQuery(`stockade_event_history_age_seconds`, "{{instance}}"), nil},
+		{"History size", "Size of each node's event history on disk.", Graph, Bytes,
+			singleQuery(`stockade_event_history_bytes`, "{{instance}}"), nil},
+	}}
 }
 
 func shardsDashboard() Dashboard {
@@ -156,7 +184,7 @@ func nodesDashboard() Dashboard {
 		Description: "Resource usage of nodes and routers, and the connections between them.",
 		Rows: []Row{
 			{"Processes", []Panel{
-				{"Processes up", "Number of nodes and routers that Prometheus can scrape.", SingleStat, Count, singleQuery(`count(stockade_build_info)`, ""), nil},
+				{"Processes up", "Number of nodes, routers and exporters that Prometheus can scrape.", SingleStat, Count, singleQuery(`count(stockade_build_info)`, ""), nil},
 				{"Versions", "The Stockade version that each process is running.", Table, Count, singleQuery(`max by (instance, version) (stockade_build_info)`, ""), nil},
 				{"CPU usage", "CPU usage of each process, in cores.", Graph, Count, singleQuery(`rate(process_cpu_seconds_total{job="stockade"}[1m])`, "{{instance}}"), nil},
 				{"Memory usage", "Resident memory of each process.", Graph, Bytes, singleQuery(`process_resident_memory_bytes{job="stockade"}`, "{{instance}}"), nil},
