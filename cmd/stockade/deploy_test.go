@@ -19,6 +19,7 @@ import (
 // deployFiles lists the files in deploy that configure or start Stockade.
 var deployFiles = []string{
 	"container/Containerfile", "container/compose.yml", "kubernetes/stockade.yaml", "systemd/stockade@.service", "systemd/stockade-backup.service",
+	"systemd/stockade-events@.service", "kubernetes/chart/templates/exporter.yaml",
 }
 
 const deployDir = "../../deploy"
@@ -34,7 +35,7 @@ var (
 // command, and that every probed path exists on the admin port.
 func TestDeployedSettingsExist(t *testing.T) {
 	help := ""
-	for _, command := range []string{"node", "router", "health", "certs create", "sku put", "token create", "backup"} {
+	for _, command := range []string{"node", "router", "health", "certs create", "sku put", "token create", "backup", "events"} {
 		help += runCLI(t, append(strings.Fields(command), "--help")...).Stdout
 	}
 	known := func(flag string) bool {
@@ -126,7 +127,7 @@ func TestKubernetesCertificatesCoverHostNames(t *testing.T) {
 	}
 }
 
-// TestSystemdUnits runs systemd-analyze on the units for a node, a router and backups.
+// TestSystemdUnits runs systemd-analyze on the units for a node, a router, an exporter and backups.
 func TestSystemdUnits(t *testing.T) {
 	if _, err := exec.LookPath("systemd-analyze"); err != nil {
 		t.Skip("systemd-analyze is not installed: make deps installs it")
@@ -136,14 +137,14 @@ func TestSystemdUnits(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	for _, name := range []string{"stockade@.service", "stockade-backup.service", "stockade-backup.timer"} {
+	for _, name := range []string{"stockade@.service", "stockade-events@.service", "stockade-backup.service", "stockade-backup.timer"} {
 		// systemd also checks that the program and the manual pages exist.
 		text := strings.Replace(testfile.Read(t, filepath.Join(deployDir, "systemd", name)), "/usr/local/bin/stockade", executable, 1)
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for _, name := range []string{"stockade@node.service", "stockade@router.service", "stockade-backup.service", "stockade-backup.timer"} {
+	for _, name := range []string{"stockade@node.service", "stockade@router.service", "stockade-events@shop.service", "stockade-backup.service", "stockade-backup.timer"} {
 		if out, err := exec.Command("systemd-analyze", "verify", "--man=no", filepath.Join(dir, name)).CombinedOutput(); err != nil || len(out) > 0 {
 			t.Errorf("systemd-analyze verify %s: %v\n%s", name, err, out)
 		}

@@ -17,6 +17,7 @@ func TestValuesSchema(t *testing.T) {
 	}
 	for change, valid := range map[string]bool{
 		"{}": true,
+		"exporter: {destination: webhook, storage: 1Gi, settings: {STOCKADE_AFTER: 0}}":          true,
 		"{nodes: 5, routers: 0, memory: 1.5Gi, storage: 100G, global: {a: b}}":                   true,
 		"settings: {STOCKADE_IN_USE: 3, STOCKADE_INSECURE: true, GOMEMLIMIT: 3GiB, no_proxy: a}": true,
 		"{imagePullSecrets: [{name: a}], nodeSelector: {a: b}, tolerations: [{key: a}]}":         true,
@@ -24,6 +25,7 @@ func TestValuesSchema(t *testing.T) {
 
 		"nodez: 5": false, "nodes: 2": false, "memory: 4GB": false, "memory: 4": false, "image: {tag: a}": false,
 		"settings: {log-level: debug}": false, "settings: {STOCKADE_JOIN: [a, b]}": false,
+		"exporter: {destination: kafka}": false, "exporter: {to: a}": false,
 		"imagePullSecrets: [a]": false, "nodeSelector: {a: true}": false,
 	} {
 		if err := schema.Validate(chartValues(t, change)); valid != (err == nil) {

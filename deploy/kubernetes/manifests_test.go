@@ -101,6 +101,32 @@ func TestValuesReachAllPods(t *testing.T) {
 	}
 }
 
+// TestExporter checks the exporter's pod for each kind of destination. TestManifests checks that it is off by default.
+func TestExporter(t *testing.T) {
+	for _, destination := range []string{"postgres", "webhook"} {
+		objects := renderObjects(t, `{imagePullSecrets: [{name: registry}], nodeSelector: {pool: shop}, tolerations: [{key: a}],
+			exporter: {destination: `+destination+`, settings: {STOCKADE_AFTER: 0}}}`)
+		pod := objects[len(objects)-1].(*appsv1.StatefulSet).Spec.Template.Spec
+		c := pod.Containers[0]
+		hasState := slices.Contains(c.Args, "--state=/data/webhook.state")
+		if c.Args[0] != "events" || hasState != (destination == "webhook") {
+			t.Errorf("%s: the arguments are %q, want the events command, with a state file only for a webhook", destination, c.Args)
+		}
+		if c.Env[0].ValueFrom.SecretKeyRef == nil || !slices.Contains(c.Env, corev1.EnvVar{Name: "STOCKADE_AFTER", Value: "0"}) {
+			t.Errorf("%s: the environment is %v, want the destination from a secret, and the setting", destination, c.Env)
+		}
+		if len(pod.ImagePullSecrets) != 1 || len(pod.NodeSelector) != 1 || len(pod.Tolerations) != 1 || *pod.EnableServiceLinks {
+			t.Errorf("%s: the pod lacks the values for all pods, or has service links", destination)
+		}
+		if !*c.SecurityContext.ReadOnlyRootFilesystem || !*pod.SecurityContext.RunAsNonRoot || len(pod.Volumes[0].Secret.Items) != 1 {
+			t.Errorf("%s: the pod needs a read-only root and a user, and must mount no private key", destination)
+		}
+		if c.Ports[0].Name != "metrics" {
+			t.Errorf("%s: the port is named %q, but prometheus.yml scrapes the port named metrics", destination, c.Ports[0].Name)
+		}
+	}
+}
+
 // TestEmptyValuesAreOmitted checks that an upgrade keeps the fields that an operator has patched into the objects. An
 // empty list in the manifest would erase them, and the restarted pods could not be scheduled.
 func TestEmptyValuesAreOmitted(t *testing.T) {

@@ -39,11 +39,25 @@ func chartValues(t *testing.T, changes string) object {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := json.Unmarshal(asJSON, &values); err != nil {
+		var layer object
+		if err := json.Unmarshal(asJSON, &layer); err != nil {
 			t.Fatal(err)
 		}
+		mergeValues(values, layer)
 	}
 	return values
+}
+
+// mergeValues copies changes into values. As in Helm, it merges nested objects.
+func mergeValues(values, changes object) {
+	for key, change := range changes {
+		nested, isObject := values[key].(object)
+		if nestedChanges, ok := change.(object); ok && isObject {
+			mergeValues(nested, nestedChanges)
+		} else {
+			values[key] = change
+		}
+	}
 }
 
 // helmFunctions returns the few functions of Helm that the chart uses, so that the tests do not need Helm. The
@@ -70,7 +84,7 @@ func helmFunctions(existing map[string]object) template.FuncMap {
 // executeTemplate renders one template of the chart for the namespace "stockade", in a Kubernetes cluster that has the
 // given objects.
 func executeTemplate(name string, values object, existing map[string]object) (string, error) {
-	chart, err := template.New(name).Funcs(helmFunctions(existing)).ParseFiles("chart/templates/" + name)
+	chart, err := template.New(name).Funcs(helmFunctions(existing)).ParseGlob("chart/templates/*")
 	if err != nil {
 		return "", err
 	}
@@ -104,8 +118,11 @@ func renderObjects(t *testing.T, changes string) (objects []runtime.Object) {
 		t.Fatal(err)
 	}
 	decoder := serializer.NewCodecFactory(scheme, serializer.EnableStrict).UniversalDeserializer()
-	for _, name := range []string{"stockade.yaml", "bind-backups.yaml"} {
+	for _, name := range []string{"stockade.yaml", "bind-backups.yaml", "exporter.yaml"} {
 		for document := range strings.SplitSeq(render(t, name, changes), "\n---\n") {
+			if strings.TrimSpace(document) == "" {
+				continue
+			}
 			decoded, _, err := decoder.Decode([]byte(document), nil, nil)
 			if err != nil {
 				t.Fatalf("cannot decode a manifest: %v\n%s", err, document)

@@ -7,8 +7,8 @@ description: |
   Inventory reservation service that never oversells
   Stockade keeps inventory in memory, replicates it with Raft, and serves
   reservations at flash-sale rates. This package contains the systemd units
-  and the stockade binary, which provides the node, the router and the
-  command-line tools.
+  and the stockade binary, which provides the node, the router, the event
+  exporter and the command-line tools.
 license: Apache-2.0
 section: database
 contents:

@@ -18,14 +18,16 @@ installed() {
 
   $add /package >/said
   grep -q 'systemctl enable --now stockade@node' /said || fail "the first install does not say how to start"
-  for file in lib/systemd/system/stockade@.service share/man/man1/stockade-sku-put.1.gz share/$notices/stockade/THIRD-PARTY-NOTICES.txt; do
+  for file in lib/systemd/system/stockade@.service lib/systemd/system/stockade-events@.service \
+    share/man/man1/stockade-sku-put.1.gz share/$notices/stockade/THIRD-PARTY-NOTICES.txt; do
     [ -s "/usr/$file" ] || fail "/usr/$file is missing"
   done
   # shellcheck disable=SC2016 # it is Perl, as needrestart reads it
   perl -e 'our %nrconf; do "/etc/needrestart/conf.d/stockade.conf"; my $rules = $nrconf{override_rc};
     sub spared { grep { $_[0] =~ /$_/ && !$rules->{$_} } keys %$rules }
-    exit !(spared(q(stockade@node.service)) && spared(q(stockade@router.service)) && !spared("ssh.service"))' ||
-    fail "needrestart is not told to leave nodes and routers alone"
+    exit !(spared(q(stockade@node.service)) && spared(q(stockade@router.service)) &&
+      spared(q(stockade-events@shop.service)) && !spared("ssh.service"))' ||
+    fail "needrestart is not told to leave nodes, routers and exporters alone"
 
   install -d -o stockade /var/lib/stockade
   setpriv --reuid stockade --regid stockade --clear-groups \
@@ -40,6 +42,7 @@ installed() {
   ! grep -v daemon-reload /told || fail "an install or an upgrade starts or stops something"
   $remove stockade >/dev/null
   grep -q '^stop stockade@\*' /told || fail "removing the package leaves the node running"
+  grep -q '^stop .*stockade-events@\*' /told || fail "removing the package leaves the exporters running"
 }
 
 # copy PACKAGE makes the copy, in name spaces of its own.

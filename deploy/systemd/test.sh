@@ -77,6 +77,13 @@ soon logged '"log_level":"debug"'
 [ "$(show MainPID)" = "$pid" ] || fail "the reload has ended the node"
 echo "started after 7 failures, and reloaded"
 
+# The exporter reports that it is ready, and writes to its state directory.
+token=$(on stockade token create events --role read --certs /etc/stockade/certs/a)
+echo "{target: 'shop.test:8400', to: events.jsonl, certs: /etc/stockade/certs/a, token: '$token'}" |
+  podman exec -i "$name" tee /etc/stockade/events-file.yaml >/dev/null
+on systemctl start stockade-events@file || fail "the exporter does not start"
+soon on test -e /var/lib/stockade-events/file/events.jsonl
+
 # The same version once more runs the scripts of an upgrade, and replaces the program.
 with_apt install --reinstall /stockade.deb
 [ "$(show MainPID)" = "$pid" ] || fail "an upgrade has ended the node"
@@ -91,7 +98,7 @@ on systemctl stop stockade@node
 [ "$(show Result)" = success ] || fail "the node did not stop in time"
 on systemctl start stockade@node stockade-backup.timer
 with_apt purge stockade
-! on pgrep -x stockade || fail "the node runs without its package"
+! on pgrep -x stockade || fail "the node or the exporter runs without its package"
 [ "$(on systemctl show -P ActiveState stockade-backup.timer)" = inactive ] || fail "the timer runs without its package"
 on test -d /var/lib/stockade/journal || fail "the data went with the package"
 echo "stopped in time, and with its package"

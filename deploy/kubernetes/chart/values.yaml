@@ -35,6 +35,16 @@ backupStorageClass: ""
 # Memory request and limit of each node. See docs/operations/sizing.md.
 memory: 4Gi
 
+# The event exporter. It needs the secret stockade-exporter, which docs/operations/kubernetes.md describes.
+exporter:
+  # "postgres" or "webhook". If it is empty, the chart runs no exporter.
+  destination: ""
+  # Size of the exporter's volume, which holds a webhook's progress, and a snapshot during its delivery.
+  storage: 5Gi
+  # Settings for the exporter, as environment variables. For example:
+  #   settings: {STOCKADE_TYPES: reservation.confirmed}
+  settings: {}
+
 # Settings for all nodes and routers, as environment variables. See docs/configuration.md. For example:
 #   settings:
 #     STOCKADE_LOG_LEVEL: debug
