@@ -302,10 +302,13 @@ func (r *eventReader) readPageAt(shard allocator.ShardID, at shardCursor) *Event
 	return p
 }
 
-// recordPage moves the cursor to the start of a page that was read, and records the shard's progress.
+// recordPage moves the cursor to the first event of a page that was read, and records the shard's progress.
 func (r *eventReader) recordPage(p *EventPage) {
 	at := &r.cursor.shards[p.shard]
 	at.position = p.from
+	if len(p.Events) == 0 {
+		at.position = p.next // The page may end at a hole, which the next checkpoint must not precede.
+	}
 	at.tasks &^= skipGap // A later gap must be reported again.
 	s := &r.shards[p.shard]
 	s.recordSuccess()
