@@ -6,10 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
+	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/jackc/pgx/v5"
+
 	"stockade/cmd/stockade/sink"
+	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
@@ -235,4 +242,76 @@ func checkTablesOfEarlierRelease(t *testing.T, db *postgres) {
 	w.Close()
 	owner := openTables(t, ownerURL, new(fakeCluster))
 	owner.expect("after the owner's first run", orderStatesQuery, "kept confirmed ann 3 0 0, lost canceled ann 3 0 0")
+}
+
+// TestPostgresAfterRestore follows the manual: it re-enters the orders, and only then starts the exporter, which has
+// only the data port and a token with the read role.
+func TestPostgresAfterRestore(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	db, node := startPostgres(t), startCluster(t)[0]
+	backup := filepath.Join(t.TempDir(), "backup")
+	command := func(args ...string) string {
+		r := runCommand(t, append(args, "--ops-url", "http://"+node.Ops)...)
+		r.ExpectCodeAndStderr(t, clitest.ExitOK)
+		return strings.TrimSpace(r.Stdout)
+	}
+	reserve := func() string {
+		var r api.Reservation
+		apitest.MustCall(t, http.StatusCreated, http.MethodPost, node.HTTP, "/v1/reservations", "", map[string]any{"sku": "a", "quantity": 1}).Decode(t, &r)
+		return r.ID
+	}
+	confirm := func(id string) {
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, node.HTTP, "/v1/reservations/"+id+"/confirm", "", nil)
+	}
+	exportUntil := func(want string, flags ...string) {
+		exporter := exec.Command(currentBinary(t), append([]string{"events", "--to", db.url, "--target", node.HTTP}, flags...)...)
+		exporter.Stderr = t.Output()
+		if err := exporter.Start(); err != nil {
+			t.Fatal(err)
+		}
+		defer func() { _, _ = exporter.Process.Kill(), exporter.Wait() }()
+		await.Eventually(t, "the tables have "+want, clitest.Timeout, func() error { return db.compareTotals(t.Context(), want) })
+	}
+
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/a", "", map[string]int{"on_hand": 3})
+	confirm(reserve())
+	open := reserve()
+	command("backup", "--to", backup)
+	confirm(open)
+	confirm(reserve())
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/lost", "", map[string]int{"on_hand": 1})
+	exportUntil("3 confirmed, 0 lost, 3 sold, 2 SKUs")
+
+	node = startCluster(t)[0]
+	command("restore", backup)
+	var cluster api.Cluster
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, node.Ops, "/v1/cluster", "", nil).Decode(t, &cluster)
+	if cluster.RestoredBackupAt == 0 {
+		t.Error("the restored cluster reports no restored_backup_at")
+	}
+	confirm(open)
+	confirm(reserve())
+	admin := command("token", "create", "admin", "--role", "admin")
+	token := command("token", "create", "exporter", "--role", "read", "--token", admin)
+	exportUntil("3 confirmed, 1 lost, 3 sold, 1 SKUs", "--token", token)
+}
+
+// compareTotals returns an error unless the numbers of orders, sold units and SKUs are as described in want.
+func (p *postgres) compareTotals(ctx context.Context, want string) error {
+	db, err := pgx.Connect(ctx, p.url)
+	if err != nil {
+		return err
+	}
+	defer db.Close(ctx)
+	var got string
+	err = db.QueryRow(ctx, `SELECT format('%s confirmed, %s lost, %s sold, %s SKUs', count(*) FILTER (WHERE status = 'confirmed'), count(lost_at),
+		(SELECT sum(quantity) FROM stockade_movements WHERE type = 'sold'), (SELECT count(*) FROM stockade_skus WHERE deleted_at IS NULL))
+		FROM stockade_reservations`).Scan(&got)
+	if err == nil && got != want {
+		err = fmt.Errorf("the tables have %s", got)
+	}
+	return err
 }
