@@ -1,13 +1,13 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -22,7 +22,6 @@ import (
 )
 
 func newEventsCommand() *cobra.Command {
-	e := new(eventsCommand)
 	cmd := &cobra.Command{
 		Use:     "events",
 		Short:   "Stream events, or forward them to PostgreSQL, a webhook or a file",
@@ -49,38 +48,40 @@ rotation. To generate a secret, run:
 
   echo "whsec_$(head -c 32 /dev/urandom | base64)" >secrets
 
-Forwarding resumes where it stopped, even if the process was killed. If it was
-stopped for longer than the nodes retain events, it starts again with a snapshot of
-the current state.
+Forwarding resumes where it stopped, even if the process was killed. If some events
+are no longer retained by then, the command reports the gap, forwards the remaining
+events, and then forwards a snapshot of the current state.
 
 You can run several processes for the same destination. One forwards the events,
-and another takes over if that process exits.`,
+and another takes over if that process exits.
+` + settingsHelp,
 		Example: `  stockade events
   stockade events --target 10.0.0.1:8400 --to postgres://shop@db/shop
   stockade events --to https://shop.example.com/stock --secrets secrets \
-    --state stock.state`,
+    --state stock.state --types reservation.confirmed,buyer.erased`,
 	}
-	f := cmd.Flags()
-	f.StringSliceVar(&e.targets, "target", nil, "data port of a node to read from, as `HOST:PORT`; the other nodes are discovered from it (repeatable; default: all nodes of the cluster)")
-	f.StringVar(&e.destination, "to", "", "forward events to this `DESTINATION` (default: print them)")
-	f.StringVar(&e.startCursor, "after", "", "start after the event with this `CURSOR`; 0 starts with a snapshot of the current state (default: now, or 0 for PostgreSQL)")
-	f.StringVar(&e.secretsFile, "secrets", "", "`FILE` that contains the webhook signing secrets")
-	f.StringVar(&e.stateFile, "state", "", "`FILE` that stores the webhook's delivery progress")
-	f.BoolVar(&e.wantsFullEvents, "full-events", false, "send full events of up to 4 MiB to the webhook, instead of truncating large ones")
-	f.StringVar(&e.metricsAddr, "metrics", "", "serve /metrics on `HOST:PORT`")
-	for _, name := range []string{"to", "secrets", "state"} {
-		_ = cmd.RegisterFlagCompletionFunc(name, completeFiles)
-	}
-	return withSettings(cmd, settings.ForClientCommands, e.run)
+	withSettings(cmd, eventsScope, func(cmd *cobra.Command, s settings.Values) error {
+		e := &eventsCommand{
+			targets: s.List("target"), webhookTypes: s.List("types"), destination: s.Text("to"), startCursor: s.Text("after"),
+			secretsFile: s.Text("secrets"), stateFile: s.Text("state"), metricsAddr: s.Text("metrics"),
+			wantsFullEvents: s.Bool("full-events"),
+		}
+		return e.run(cmd, s)
+	})
+	_ = cmd.RegisterFlagCompletionFunc("to", completeFiles)
+	_ = cmd.RegisterFlagCompletionFunc("types", cobra.FixedCompletions(eventTypeNames(), cobra.ShellCompDirectiveNoFileComp))
+	return cmd
 }
+
+const eventsScope = settings.ForClientCommands | settings.ForEvents
 
 // postgresTimeout is how long PostgreSQL may take to write a batch of events. The write needs a few seconds, and
 // the rest allows for locks that other clients hold on the tables.
 const postgresTimeout = time.Minute
 
-// eventsCommand holds the flags of "stockade events", which prints events or forwards them to a sink.
+// eventsCommand holds the settings of "stockade events", which prints events or forwards them to a sink.
 type eventsCommand struct {
-	targets                                                       []string
+	targets, webhookTypes                                         []string
 	destination, startCursor, secretsFile, stateFile, metricsAddr string
 	wantsFullEvents                                               bool
 }
@@ -96,6 +97,14 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		return usageErrorf(cmd, "--secrets and --state are both required for a webhook, and are not allowed for other destinations")
 	case e.destination == "" && e.metricsAddr != "":
 		return usageErrorf(cmd, "--metrics requires --to")
+	case !isWebhook && len(e.webhookTypes) > 0:
+		return usageErrorf(cmd, "--types requires a webhook in --to")
+	case len(e.webhookTypes) == 0 && cmd.Flags().Changed("types"):
+		return usageErrorf(cmd, "--types is empty: list at least one event type, or omit the flag to send all events")
+	}
+	types, err := parseEventTypes(e.webhookTypes)
+	if err != nil {
+		return usageErrorf(cmd, "--types: %v", err)
 	}
 	c, err := e.connect(cmd, s)
 	if err != nil {
@@ -105,7 +114,8 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	if e.destination == "" {
 		return e.printEvents(cmd, c)
 	}
-	log := slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+	process := server.NewProcess(s, buildVersion(), cmd.ErrOrStderr())
+	log := process.Log
 	w := &sink.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Log: log}
 	switch {
 	case isWebhook:
@@ -113,9 +123,14 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		if _, err := os.Stat(e.secretsFile); err != nil {
 			return usageErrorf(cmd, "--secrets: %v", err)
 		}
-		w.Sink = &sink.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Log: log}
+		w.Sink = &sink.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Types: types, Log: log}
 	case strings.HasPrefix(e.destination, "postgres://") || strings.HasPrefix(e.destination, "postgresql://"):
-		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, ClusterCreatedReservation: newIssuedByClusterCheck(c)}
+		httpClient, err := admin.NewHTTPClient(s)
+		if err != nil {
+			return err
+		}
+		cluster := &sink.APICluster{Client: c, HTTP: httpClient}
+		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, Cluster: cluster, Log: log}
 		if e.startCursor == "" {
 			w.InitialCursor = client.Present
 		}
@@ -129,20 +144,8 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 			return err
 		}
 	}
-	return w.Run(cmd.Context())
-}
-
-// newIssuedByClusterCheck returns a function that reports whether the cluster issued a reservation ID. That
-// includes reservations that have been purged, or that the client's token may not read. The cluster returns a field
-// error only for an ID that it did not issue.
-func newIssuedByClusterCheck(c *client.Client) func(ctx context.Context, id string) (bool, error) {
-	return func(ctx context.Context, id string) (bool, error) {
-		_, err := c.Reservation(ctx, id)
-		if rejection, ok := errors.AsType[*client.Error](err); ok && rejection.Final {
-			return !errors.Is(err, client.ReservationNotFound) || len(rejection.Problem.Errors) == 0, nil
-		}
-		return true, err
-	}
+	reload := func() (settings.Values, error) { return settings.Load(cmd.Flags(), eventsScope) }
+	return process.RunExporter(cmd.Context(), reload, w.Run)
 }
 
 // connect creates an API client for the nodes in --target. Without --target, it uses all live nodes.
@@ -163,11 +166,23 @@ func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *clien
 	}
 	// A receiver that rejects a large event would block the later events of the same order.
 	truncate := e.isWebhook() && !e.wantsFullEvents
-	c, err = client.New(client.Config{Nodes: e.targets, TLS: tlsConfig, Token: token, TruncateEvents: truncate})
+	c, err = client.New(client.Config{
+		Nodes: e.targets, TLS: tlsConfig, Token: token, TruncateEvents: truncate,
+		ReservedStream: e.destination != "", SpoolDir: e.spoolDir(),
+	})
 	if err != nil {
 		return nil, usageErrorf(cmd, "--target: %v", err)
 	}
 	return c, nil
+}
+
+// spoolDir returns the directory that holds a snapshot during its delivery. The directory of a webhook's state file is
+// known to be writable, and already holds events.
+func (e *eventsCommand) spoolDir() string {
+	if e.isWebhook() {
+		return filepath.Dir(e.stateFile)
+	}
+	return os.TempDir()
 }
 
 // fetchDataPortAddrs returns the data port addresses of all live nodes, which it gets from the admin API.
@@ -197,6 +212,10 @@ func (e *eventsCommand) printEvents(cmd *cobra.Command, c *client.Client) error 
 		}
 		if err == nil && event.Type != "" {
 			err = encoder.Encode(&event)
+		}
+		if rejection, ok := errors.AsType[*client.Error](err); ok && errors.Is(err, client.EventsCompacted) {
+			return fmt.Errorf("some events are no longer retained: to skip them, run the command again with --after %s",
+				cmp.Or(rejection.Problem.RecoveryCursor, client.Present))
 		}
 		if err != nil {
 			return err

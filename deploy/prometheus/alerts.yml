@@ -212,6 +212,25 @@ groups:
           summary: No backup has been created for three hours
           description: "{{ if gt $value 1e9 }}This cluster has never been backed up.{{ else }}The last backup was created {{ $value | humanizeDuration }} ago.{{ end }} Changes that are not in a backup cannot be recovered if all disks are lost."
           runbook: docs/runbooks/StockadeBackupOld.md
+      - alert: StockadeEventsLost
+        # increase() of stockade_sink_gaps_total would miss a gap that an exporter finds before its first scrape.
+        expr: time() - (max_over_time(stockade_sink_last_gap_timestamp_seconds[1h]) > 0) < 3600
+        labels: {severity: critical}
+        annotations:
+          summary: An exporter has missed events
+          description: "The event exporter at {{ $labels.instance }} skipped events that the cluster no longer retains. Its destination may lack paid orders."
+          runbook: docs/runbooks/StockadeEventsLost.md
+      - alert: StockadeEventsExpiring
+        # An exporter whose target has no cluster label is compared with the shortest history of all clusters.
+        expr: |
+          stockade_sink_behind_seconds > 60 >= on (cluster) group_left () max by (cluster) (stockade_event_history_age_seconds > 0) / 2
+          or stockade_sink_behind_seconds{cluster=""} > 60 >= scalar(min(max by (cluster) (stockade_event_history_age_seconds > 0))) / 2
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Undelivered events may expire
+          description: "The event exporter at {{ $labels.instance }} is {{ $value | humanizeDuration }} behind, which is at least half of the retained history."
+          runbook: docs/runbooks/StockadeEventsExpiring.md
       - alert: StockadeEventsBehind
         expr: stockade_sink_behind_seconds > 60
         for: 1m
@@ -251,6 +270,17 @@ groups:
           summary: A Stockade process is not responding
           description: "Prometheus has been unable to scrape {{ $labels.instance }} for at least 1 minute."
           runbook: docs/runbooks/StockadeDown.md
+      - alert: StockadeExporterDown
+        # The second condition detects an exporter whose target has disappeared in the last day, such as a deleted pod.
+        expr: |-
+          max by (cluster, instance) (up{job="stockade-exporter"}) == 0
+          or group by (cluster, instance) (last_over_time(stockade_sink_behind_seconds[1d])) unless on (instance) up
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: An event exporter is down or absent
+          description: "Prometheus has had no metrics from the event exporter at {{ $labels.instance }} for 2 minutes. Its destination may be receiving no events."
+          runbook: docs/runbooks/StockadeExporterDown.md
       - alert: StockadeCutOff
         expr: count by (cluster, instance) (stockade_shard_reachable == 0 and on (cluster, shard) max by (cluster, shard) (stockade_shard_ready) == 1 unless on (cluster, instance, shard) stockade_shard_idle == 1)
         for: 30s
@@ -273,7 +303,7 @@ groups:
           description: "The cluster has had no failure tolerance for 5 minutes. One more node failure could make a shard unavailable."
           runbook: docs/runbooks/StockadeNoneMayFail.md
       - alert: StockadeRestarts
-        expr: changes(process_start_time_seconds{job="stockade"}[30m]) > 3
+        expr: changes(process_start_time_seconds{job=~"stockade|stockade-exporter"}[30m]) > 3
         labels: {severity: warning}
         annotations:
           summary: A Stockade process is restarting repeatedly

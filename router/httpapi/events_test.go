@@ -6,19 +6,23 @@ import (
 	"fmt"
 	"hash/crc32"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/shard/shardrpc"
 )
 
 // currentEventCursor returns the cursor of the current end of the event stream.
 func (h *harness) currentEventCursor() (cursor string) {
-	_ = h.router.StreamEvents(h.t.Context(), "", func(now *router.EventCursor, _ []*router.EventPage) error {
-		text, _ := now.AppendText(nil)
-		cursor = string(text)
+	_ = h.router.StreamEvents(h.t.Context(), router.EventStreamRequest{}, func(batch *router.EventBatch) error {
+		cursor = batch.Cursor.String()
 		return errStreamClosed
 	})
 	return cursor
@@ -78,7 +82,7 @@ func TestEventFormatsAndFilters(t *testing.T) {
 		t.Errorf("the server-sent events are %s, want id, event and data fields for the restock", a.body)
 	}
 	p := h.do("GET", "/v1/events?after=x", "", headers["boss"]).wantProblem(http.StatusBadRequest, "invalid-request")
-	if p.Detail != "The parameter after must be the cursor of an earlier event, or 0." {
+	if p.Detail != "The parameter after must be the cursor of an earlier event, 0 or oldest." {
 		t.Errorf("an invalid cursor returned %+v, want an error about the parameter after", p)
 	}
 }
@@ -96,4 +100,47 @@ func TestEventSourceReceivesProblemsInStream(t *testing.T) {
 	h.do("GET", gone, "", inPage[:2]...).wantProblem(http.StatusGone, "events-compacted")
 	h.do("GET", gone, "", inPage[0], inPage[2]).wantProblem(http.StatusGone, "events-compacted")
 	h.do("GET", "/v1/events?after=x", "", inPage...).wantProblem(http.StatusBadRequest, "invalid-request")
+}
+
+func TestGapHasRecoveryCursor(t *testing.T) {
+	h := newHarness(t)
+	h.members.cluster.Format = format.Version7
+	p := h.do("GET", "/v1/events?after=AQAAAAA", "").wantProblem(http.StatusGone, "events-compacted")
+	var types []api.EventType
+	for _, e := range h.eventsAfter(p.RecoveryCursor) {
+		types = append(types, e.Type)
+	}
+	if created := slices.Index(types, api.EventSKUCreated); created < 0 || created > slices.Index(types, api.EventSKU) {
+		t.Errorf("the recovery cursor returned %q, want the retained events followed by a snapshot", types)
+	}
+}
+
+// TestCheckpointsOfStalledStream checks that no checkpoint says that the stream is up to date while a shard is
+// unreadable, and that a node which can read no shard sends none at all.
+func TestCheckpointsOfStalledStream(t *testing.T) {
+	for unreadableShards, wantStatus := range map[int]int{1: http.StatusOK, shardCount: http.StatusServiceUnavailable} {
+		simtime.Test(t, func(t *testing.T) {
+			h := newHarness(t)
+			request := newRequest("GET", "/v1/events?after="+h.currentEventCursor(), "")
+			h.shards.InterceptEventRead = func(r shardrpc.EventsRequest) *shardrpc.EventsResponse {
+				if int(r.Shard) < unreadableShards {
+					return &shardrpc.EventsResponse{Reason: shardrpc.ReasonNotReady}
+				}
+				return nil
+			}
+			response := httptest.NewRecorder()
+			began := time.Now()
+			h.data.ServeHTTP(response, request)
+			if response.Code != wantStatus || response.Body.Len() == 0 {
+				t.Fatalf("with %d unreadable shards, the status is %d, want %d and a body", unreadableShards, response.Code, wantStatus)
+			}
+			for line := range bytes.Lines(response.Body.Bytes()) {
+				var e api.Event
+				err := json.Unmarshal(line, &e)
+				if wantStatus == http.StatusOK && (err != nil || !e.Stalled || e.BehindSince != api.TimeOf(began)) {
+					t.Errorf("the stream has the line %s, want a checkpoint that has been stalled since %v", line, began)
+				}
+			}
+		})
+	}
 }
