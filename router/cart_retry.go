@@ -124,8 +124,10 @@ func (p *proposal) replan(resp shardrpc.Response, rejection *Rejection) {
 	case c.needsFinalAttempt():
 		next.isFinal = len(plan.unfilled) > 0
 		p.proposeAttempt(next)
-	case slices.Equal(next.lines, c.attempt.lines) && c.confirmsUnfilledLine(&next, rejection):
-		c.attempt = next // The shard has just rejected the closest cart.
+	case p.UnkeyedReservation && slices.Equal(next.lines, c.attempt.lines) && c.confirmsUnfilledLine(&next, rejection):
+		// The shard has just rejected the closest cart. A request with a key must ask again, because a concurrent retry
+		// may have taken the units that the read found missing.
+		c.attempt = next
 		p.finish(resp)
 	default:
 		p.proposeAttempt(next)

@@ -287,3 +287,22 @@ func TestWaitForAlternativeBundles(t *testing.T) {
 		}
 	}
 }
+
+// TestConcurrentRetryTakesLastUnitDuringCartSearch lets a copy of a request reserve the last unit after the request's
+// first attempt, and before the router reads the stock. The request must replay that reservation.
+func TestConcurrentRetryTakesLastUnitDuringCartSearch(t *testing.T) {
+	c := newFakeCluster(t, 1)
+	r := c.routerWithFormat(t, format.Newest)
+	mustCreateSKU(t, r, "none", 0)
+	mustCreateSKU(t, r, "last", 1)
+	c.AlterBucketReport = func(report *allocator.BucketReport) {
+		c.AlterBucketReport = nil
+		retry := *c.AppliedCommands[len(c.AppliedCommands)-1].(*allocator.Reserve)
+		retry.Lines = []allocator.Line{{SKU: "last", Quantity: 1}}
+		c.MustApply(0, retry.AppendTo(nil))
+		*report = c.Ledgers[0].FullBucketReport(report.SKU)
+	}
+	if got := linesOrRejection(r.Reserve(t.Context(), cartRequest("k", anyOf(1, "none", "last")))); got != "[{last 1}]" {
+		t.Errorf("the request got %s, want the reservation of its copy", got)
+	}
+}
