@@ -44,6 +44,7 @@ func (p *Peers) SyncMembers(c *clusterconfig.Cluster, known []clusterconfig.Peer
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.shardDirectory.SetActiveShards(c.ActiveShards())
+	p.shardDirectory.SetHosts(c.Hosts)
 	for id, old := range p.byID {
 		if m, ok := c.Member(id); !ok || m.ServerID() != old.serverID {
 			delete(p.byID, id)

@@ -67,6 +67,7 @@ type member struct {
 
 // shardRoute holds the presumed leader of one shard and its current outage, if any. Directory.mu guards it.
 type shardRoute struct {
+	hosts             []string  // nodes that are assigned a replica; nil if unknown
 	leader            NodeID    // empty if unknown
 	term              uint64    // highest term with a leader in any status; never decreases
 	failingSince      time.Time // first failure since the last success; zero if there is none
@@ -113,6 +114,15 @@ func (d *Directory) ActiveShards() int { return int(d.activeShards.Load()) }
 
 // SetActiveShards sets the number of active shards. Until the first call, all shards count as active.
 func (d *Directory) SetActiveShards(shards int) { d.activeShards.Store(int32(shards)) }
+
+// SetHosts sets the nodes that are assigned a replica of each shard. The caller must not modify the lists afterward.
+func (d *Directory) SetHosts(hostsByShard [][]string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for shard := range min(len(hostsByShard), len(d.routes)) {
+		d.routes[shard].hosts = hostsByShard[shard]
+	}
+}
 
 // SetMember adds or replaces a node, and starts a refresh.
 func (d *Directory) SetMember(id NodeID, node Node) {

@@ -54,6 +54,7 @@ type Dispatcher struct {
 	attemptCounters  *outcomeCounters
 	proposalCounters *outcomeCounters
 	inFlightGauge    prometheus.Gauge
+	awaitedHoles     awaitedHoles
 
 	mu       sync.Mutex
 	inFlight *deadlines.Set[*pendingProposal]

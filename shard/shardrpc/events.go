@@ -3,23 +3,31 @@ package shardrpc
 import (
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
+	"stockade/allocator"
 	"stockade/raftfsm/events"
 )
 
 const (
 	// eventsTimeout limits a read of retained events. It does not apply to a read that starts with a snapshot.
 	eventsTimeout = time.Second
-	// eventSourceLostAfter is how long an unreachable node is still expected to return with events that no other node
-	// has. It is longer than a restart takes.
-	eventSourceLostAfter = 30 * time.Second
+	// MaxHoleWait is how long a reader waits for an unavailable replica that may have events which all other replicas
+	// lack. It is longer than the reboot of a machine.
+	MaxHoleWait = 10 * time.Minute
+	// maxAwaitedHoles bounds the memory of awaitedHoles.
+	maxAwaitedHoles = 4096
 )
 
 // ReadEvents reads a shard's events from r.From onward, from any replica, and returns the position after them.
-// Node.ReadEvents describes consume. ReadEvents tries each node once, and does not wait for new events. It fails
-// with events.ErrNotRetained if no replica retains the events, with the error that consume returned, or with an
-// *UnavailableError.
+// Node.ReadEvents describes consume. ReadEvents tries each node once, and does not wait for new events.
+//
+// It fails with the error that consume returned, with an *UnavailableError, or with events.ErrNotRetained if no
+// replica retains the events. While an unavailable replica may have the events, the error is an *UnavailableError for
+// up to MaxHoleWait. If replicas responded that they lack the events, the returned position is the earliest one from
+// which any of them can continue. After any other failure, it is r.From.
 //
 // A stream that starts at events.EndOfLog or with a snapshot starts after every write that was acknowledged before the
 // call. A follower may not have applied those writes yet, so the leader determines the earliest start.
@@ -40,10 +48,11 @@ func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume fu
 		defer cancel()
 	}
 	var consumeErr error
-	truncated, unreachable := false, false
-	for _, node := range d.dir.eventSources(r) {
+	earliest := events.EndOfLog
+	expired, mayArrive := false, false
+	for _, source := range d.dir.eventSources(r.Shard) {
 		delivered := false
-		a, err := node.ReadEvents(ctx, r, func(entries []byte) error {
+		a, err := source.node.ReadEvents(ctx, r, func(entries []byte) error {
 			delivered = true
 			consumeErr = consume(entries)
 			return consumeErr
@@ -56,33 +65,83 @@ func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume fu
 		case delivered: // The next replica would send the same events again.
 			return r.From, d.unavailableError(r.Shard)
 		case err == nil && a.NotRetained:
-			truncated = true
+			expired = expired || a.Expired
+			if a.Next.Before(earliest) {
+				earliest = a.Next
+			}
 		case err != nil || a.Reason != ReasonNoReplica:
-			unreachable = true
+			mayArrive = mayArrive || source.isWorthAwaiting
 		}
 	}
-	if truncated && !unreachable {
-		return r.From, fmt.Errorf("shard %d: %w", r.Shard, events.ErrNotRetained)
+	switch {
+	case earliest == events.EndOfLog:
+		return r.From, d.unavailableError(r.Shard)
+	case mayArrive && !expired && d.awaitedHoles.waitedFor(r.Shard, r.From) < MaxHoleWait:
+		return earliest, d.unavailableError(r.Shard)
 	}
-	return r.From, d.unavailableError(r.Shard)
+	return earliest, fmt.Errorf("shard %d: %w", r.Shard, events.ErrNotRetained)
+}
+
+// eventSource is a node that may have a shard's events.
+type eventSource struct {
+	node Node
+	// isWorthAwaiting is false if the node is not assigned a replica of the shard, or has been disconnected for
+	// MaxHoleWait.
+	isWorthAwaiting bool
 }
 
 // eventSources lists the nodes to ask for events, in order of preference: the local node, which is the cheapest,
-// then the leader, then the others. It omits other nodes that have been unreachable for eventSourceLostAfter.
-func (d *Directory) eventSources(r EventsRequest) []Node {
+// then the leader, then the others.
+func (d *Directory) eventSources(shard allocator.ShardID) []eventSource {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	var local, leader, others []Node
+	var route shardRoute
+	if int(shard) < len(d.routes) {
+		route = d.routes[shard]
+	}
+	var local, leader, others []eventSource
 	for id, m := range d.members {
+		source := eventSource{node: m.node, isWorthAwaiting: route.hosts == nil || slices.Contains(route.hosts, string(id))}
 		client, remote := m.node.(*Client)
-		switch {
-		case !remote:
-			local = append(local, m.node)
-		case int(r.Shard) < len(d.routes) && d.routes[r.Shard].leader == id:
-			leader = append(leader, m.node)
-		case client.DisconnectedSince().IsZero() || time.Since(client.DisconnectedSince()) < eventSourceLostAfter:
-			others = append(others, m.node)
+		if !remote {
+			local = append(local, source)
+			continue
+		}
+		if since := client.DisconnectedSince(); !since.IsZero() && time.Since(since) >= MaxHoleWait {
+			source.isWorthAwaiting = false
+		}
+		if route.leader == id {
+			leader = append(leader, source)
+		} else {
+			others = append(others, source)
 		}
 	}
-	return append(append(local, leader...), others...)
+	return slices.Concat(local, leader, others)
+}
+
+// awaitedHoles records since when readers have waited at each position. That limits the wait for a replica that is
+// connected, but never becomes ready.
+type awaitedHoles struct {
+	mu    sync.Mutex
+	since map[shardPosition]time.Time
+}
+
+type shardPosition struct {
+	shard    allocator.ShardID
+	position events.Position
+}
+
+// waitedFor returns the time since its first call with the same arguments.
+func (h *awaitedHoles) waitedFor(shard allocator.ShardID, position events.Position) time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	key := shardPosition{shard, position}
+	if since, ok := h.since[key]; ok {
+		return time.Since(since)
+	}
+	if h.since == nil || len(h.since) == maxAwaitedHoles {
+		h.since = make(map[shardPosition]time.Time)
+	}
+	h.since[key] = time.Now()
+	return 0
 }
