@@ -262,28 +262,28 @@ func (e *Event) decode(kind EventKind, b []byte) error {
 	return nil
 }
 
-// ErasedBuyers iterates over the buyer IDs of all EventBuyerErased events in the encoded events.
-func ErasedBuyers(events []byte) iter.Seq[string] {
-	return func(yield func(string) bool) {
+// ErasedBuyers iterates over the buyer ID and the time of each EventBuyerErased in the encoded events.
+func ErasedBuyers(events []byte) iter.Seq2[string, Millis] {
+	return func(yield func(string, Millis) bool) {
 		for kind, event := range eachEvent(events) {
 			var r Result
-			if kind == EventBuyerErased && DecodeResult(event, &r) == nil && !yield(r.Reservation.BuyerID) {
+			if kind == EventBuyerErased && DecodeResult(event, &r) == nil && !yield(r.Reservation.BuyerID, r.At) {
 				return
 			}
 		}
 	}
 }
 
-// AppendEventsWithoutBuyer appends the encoded events to b, and removes the given buyer ID from them. Only
-// EventBuyerErased events keep the ID.
-func AppendEventsWithoutBuyer(b, events []byte, buyerID string) []byte {
+// AppendEventsWithoutBuyers appends the encoded events to b, and removes the buyer IDs for which isErased returns true.
+// Only EventBuyerErased events keep such an ID, because consumers need it to erase their own copies.
+func AppendEventsWithoutBuyers(b, events []byte, isErased func(buyerID []byte) bool) []byte {
 	for kind, event := range eachEvent(events) {
 		start := len(b) + eventHeaderLen
 		b = append(b, byte(kind), 0, 0, 0, 0)
-		if kind == EventBuyerErased || kind.class() != classReservation {
+		if kind == EventBuyerErased || kind.class() != classReservation || len(event) < resultHeaderLen {
 			b = append(b, event...)
 		} else {
-			b = appendWithoutBuyer(append(b, event[:resultHeaderLen]...), event[resultHeaderLen:], buyerID)
+			b = appendWithoutBuyer(append(b, event[:resultHeaderLen]...), event[resultHeaderLen:], isErased)
 		}
 		binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))
 	}

@@ -34,19 +34,19 @@ func LengthPrefixedBuyerID(id string) []byte { return appendText(nil, id) }
 // WithoutBuyer returns the result with the given buyer ID removed from its reservation.
 func (k StoredResult) WithoutBuyer(buyerID string) StoredResult {
 	if k.Flags&ResultFlagReservation != 0 {
-		k.Payload = appendWithoutBuyer(nil, k.Payload, buyerID)
+		k.Payload = appendWithoutBuyer(nil, k.Payload, func(id []byte) bool { return string(id) == buyerID })
 	}
 	return k
 }
 
-// appendWithoutBuyer appends an encoded reservation to b. If the reservation has the given buyer ID, the copy has
-// an empty one.
-func appendWithoutBuyer(b, encoded []byte, id string) []byte {
+// appendWithoutBuyer appends an encoded reservation to b. If isErased returns true for the reservation's buyer ID, the
+// copy has an empty one.
+func appendWithoutBuyer(b, encoded []byte, isErased func(buyerID []byte) bool) []byte {
 	c := byteReader{buf: encoded}
 	c.next(1 + 8 + 8 + 8) // Skip the status byte, ID, Created and Expires.
 	c.uvarint()           // Skip Ended.
 	buyerOffset := c.offset
-	if string(c.text(MaxBuyerIDLen, "buyer too long")) != id {
+	if id := c.text(MaxBuyerIDLen, "buyer too long"); len(id) == 0 || !isErased(id) {
 		return append(b, encoded...)
 	}
 	b = append(b, encoded[:buyerOffset]...)

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+
+	"stockade/raftfsm/events"
 )
 
 // frameWriter writes data in checksummed frames.
@@ -119,6 +121,7 @@ type frameReader struct {
 	payloadBytes  uint64
 	metaRecord    MetaRecord
 	terms         LogTerms
+	erasures      events.ErasureList
 	ended         bool  // The end frame was verified, and nothing follows it.
 	err           error // The first error, which all later reads return.
 }
@@ -173,6 +176,8 @@ func (f *frameReader) readFrame() error {
 		f.metaRecord = MetaRecord{binary.LittleEndian.Uint64(payload), string(payload[8:])}
 	case kind == frameKindTerms && f.frameCount <= 1 && len(payload)%termSpanLen == 0:
 		f.terms = decodeTerms(payload)
+	case kind == frameKindErasures && len(payload)%erasureLen == erasuresHeaderLen:
+		f.readErasures(payload)
 	case kind == frameKindEnd && len(payload) == endFramePayloadLen:
 		return f.verifyEnd(start, payload)
 	default:

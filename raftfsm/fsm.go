@@ -136,6 +136,9 @@ func NewFSM(cfg FSMConfig) (*FSM, error) {
 	if err != nil {
 		return nil, fmt.Errorf("new state machine: %w", err)
 	}
+	if cfg.Events != nil {
+		cfg.Events.Erasures.SetSalt(cfg.ClusterID)
+	}
 	return &FSM{cfg: cfg, state: state}, nil
 }
 
@@ -402,6 +405,7 @@ func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
 		header:     f.snapshotHeader(clusterFormat),
 		syncEvents: f.cfg.SyncEvents,
 	}
+	s.header.Erasures = f.erasuresForSnapshot()
 	f.cfg.Metrics.freezeSeconds.Observe(time.Since(start).Seconds())
 	return s, nil
 }
@@ -458,7 +462,9 @@ func (f *FSM) installState(h SnapshotHeader, state *ledger.State) error {
 	f.syncActiveShards()
 	f.restore = activeRestore{}
 	f.closedForRestore.Store(false)
-	f.cfg.Events.Reset(h.Index + 1)
+	if f.cfg.Events != nil {
+		f.cfg.Events.Install(h.Index+1, h.Erasures)
+	}
 	return nil
 }
 

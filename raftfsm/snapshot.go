@@ -11,6 +11,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 )
 
@@ -34,15 +35,16 @@ import (
 // Frame:
 //
 //	0   kind        1 byte: 1 data, 2 end, 3 the meta record (an 8-byte revision and the content),
-//	                4 the log terms (since format 4, see TermSpan)
+//	                4 the log terms (since format 4, see TermSpan), 5 erasures (since format 7, see erasures.go)
 //	1   length      4 bytes, of the payload, at most maxFramePayload
 //	5   checksum    4 bytes, CRC-32C of the frame's number (8 bytes, from 0),
 //	                kind, length and payload
 //	9   payload
 //
 // The frame's number is not written. It is part of the checksum, so that a missing, duplicated or reordered frame is
-// detected. The meta record comes first if there is one, followed by the terms. The end frame's payload is the number
-// of preceding frames (8 bytes) and of their payload bytes (8 bytes). Nothing follows the end frame.
+// detected. The meta record comes first if there is one, followed by the terms and the erasures. The end frame's
+// payload is the number of preceding frames (8 bytes) and of their payload bytes (8 bytes). Nothing follows the end
+// frame.
 const (
 	snapshotMagic           = "STKDSNAP"
 	snapshotPreambleLen     = 16
@@ -63,6 +65,7 @@ const (
 	frameKindEnd        = 2
 	frameKindMetaRecord = 3
 	frameKindTerms      = 4
+	frameKindErasures   = 5
 	endFramePayloadLen  = 16
 
 	// dataFramePayloadSize is the payload size of the data frames that this release writes. It is large enough to
@@ -83,6 +86,8 @@ type SnapshotHeader struct {
 	Stamp      allocator.Millis
 	MetaRecord MetaRecord // Stored in a separate frame after the header.
 	Terms      LogTerms   // The terms up to Index, also stored in a separate frame.
+	// Erasures is stored in separate frames too. A backup has none, because it has no events.
+	Erasures events.ErasureList
 }
 
 // WriteSnapshot writes a snapshot of view and returns its size. It does not
@@ -105,6 +110,9 @@ func WriteSnapshot(w io.Writer, h SnapshotHeader, view *ledger.View) (int64, err
 		if err := fw.writeTerms(h.Terms); err != nil {
 			return 0, fmt.Errorf("write snapshot: %w", err)
 		}
+	}
+	if err := fw.writeErasures(h.Erasures); err != nil {
+		return 0, fmt.Errorf("write snapshot: %w", err)
 	}
 	if _, err := view.WriteTo(fw); err != nil {
 		return 0, fmt.Errorf("write snapshot: %w", err)
@@ -145,6 +153,7 @@ func readSnapshot(r io.Reader, newest format.Version) (SnapshotHeader, *ledger.S
 			ErrSnapshotDamaged, h.Stamp, state.LogTime())
 	}
 	h.MetaRecord, h.Terms = frames.metaRecord, frames.terms
+	h.Erasures = frames.erasures
 	return h, state, nil
 }
 

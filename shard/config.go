@@ -83,7 +83,7 @@ type Timing struct {
 	Close time.Duration
 }
 
-// Storage holds the settings for the write-ahead log and snapshots.
+// Storage holds the settings for the write-ahead log, snapshots and the event history.
 type Storage struct {
 	// SnapshotEvery is the minimum interval between two checks whether a snapshot is due. Raft randomizes the
 	// interval, up to twice this value.
@@ -95,6 +95,8 @@ type Storage struct {
 	Trailing    uint64
 	SegmentSize int // The size of a preallocated WAL segment, in bytes.
 	CacheSize   int // The number of recent entries that each replica keeps in memory.
+	// EraseEvery is the minimum interval between two rewrites of a replica's event history that remove erased buyers.
+	EraseEvery time.Duration
 }
 
 // DefaultConfig returns the default configuration. The caller must set NodeID, DataDir and Listen, and InitialPeers
@@ -121,6 +123,7 @@ func DefaultConfig() Config {
 			Trailing:      16_384,
 			SegmentSize:   16 << 20,
 			CacheSize:     64,
+			EraseEvery:    12 * time.Hour,
 		},
 	}
 }
@@ -147,7 +150,8 @@ func (t Timing) validate() error {
 
 func (s Storage) validate() error {
 	const minSegmentBytes = 64 << 10
-	if s.SnapshotEvery < 5*time.Millisecond || s.SnapshotAfter < 1 || s.SegmentSize < minSegmentBytes || s.CacheSize < 1 {
+	if s.SnapshotEvery < 5*time.Millisecond || s.SnapshotAfter < 1 || s.SegmentSize < minSegmentBytes || s.CacheSize < 1 ||
+		s.EraseEvery <= 0 {
 		return fmt.Errorf("storage %+v: each size must be positive, and a segment must be at least %d bytes", s, minSegmentBytes)
 	}
 	return nil

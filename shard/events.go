@@ -46,15 +46,33 @@ func (srv rpcServer) ReadEvents(
 		resp.Next, err = r.emitStateAsEvents(ctx, emit)
 		return resp, err
 	}
-	page, err := r.history.Read(req.From)
-	if missing, ok := errors.AsType[*eventstore.MissingError](err); ok {
-		resp.NotRetained = true
-		resp.Next = missing.Next
-		return resp, nil
+	return r.emitPage(req, emit)
+}
+
+// emitPage emits one page of the replica's event history, without the IDs of erased buyers.
+func (r *replica) emitPage(req shardrpc.EventsRequest, emit func(entries []byte) error) (shardrpc.EventsResponse, error) {
+	read := r.history.Read
+	if req.ForBackfill {
+		read = r.history.ReadForBackfill
 	}
-	resp.Next = page.Next
-	if len(page.Entries) > 0 {
-		err = emit(page.Entries)
+	erasedThrough := r.eraser.erasedThrough.Load()
+	page, err := read(req.From)
+	if missing, ok := errors.AsType[*eventstore.MissingError](err); ok {
+		return shardrpc.EventsResponse{NotRetained: true, Expired: missing.Expired, Next: missing.Next}, nil
+	}
+	if err != nil {
+		return shardrpc.EventsResponse{}, err
+	}
+	entries := r.events.Erasures.Filter(page.Entries)
+	if forgotten := r.events.Erasures.List().ForgottenThrough; forgotten > erasedThrough && forgotten >= req.From.Index {
+		return shardrpc.EventsResponse{Reason: shardrpc.ReasonNotReady}, nil // The filter may have missed a buyer.
+	}
+	resp := shardrpc.EventsResponse{Next: page.Next}
+	if req.ForBackfill {
+		resp.StoredAt = page.Time
+	}
+	if len(entries) > 0 {
+		err = emit(entries)
 	}
 	return resp, err
 }

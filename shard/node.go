@@ -369,6 +369,8 @@ func (n *Node) newReplicaEnv() *replicaEnv {
 	return &replicaEnv{
 		cfg: n.cfg, cluster: n.Cluster, memory: n.memoryPressure, reachability: &n.reachability, disks: n.disks,
 		eventStore:      n.eventStore,
+		dispatcher:      n.dispatcher,
+		connectedPeers:  n.peers.connectedIDs,
 		onConfigApplied: n.clusterManager.wake,
 		groupConfig: raftgroup.Config{
 			Self:                  raft.ServerID(n.clusterConfig.Self().ServerID()),

@@ -84,6 +84,9 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 		}
 		return false
 	}
+	if action == placement.Remove && p.awaitsBackfill(ctx, have, want) {
+		return false
+	}
 	description := membershipChangeLogMessages[action]
 	if err := p.group.ChangeMembership(ctx, action, server); err != nil {
 		p.replica.log.Info("cannot change Raft group membership yet", "change", description, "replica", server, "error", err)
@@ -91,6 +94,31 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 	}
 	p.replica.log.Info(description, "replica", server)
 	return true
+}
+
+// awaitsBackfill reports whether an old replica must stay in the group, because a wanted replica may still need its
+// event history. A group with an unreachable server does not wait, because removals precede its repair.
+func (p *placer) awaitsBackfill(ctx context.Context, have []placement.Server, want []string) bool {
+	env := p.replica.env
+	connected := env.connectedPeers()
+	var wantedPeers []shardrpc.NodeID
+	for _, s := range have {
+		node := clusterconfig.NodeOf(s.Name)
+		member, _ := env.cluster().Member(node)
+		switch {
+		case s.Name == p.self:
+		case !s.Voter || member.ServerID() != s.Name || !slices.Contains(connected, node):
+			return false
+		case slices.Contains(want, s.Name):
+			wantedPeers = append(wantedPeers, node)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	statuses := env.fetchStatuses(ctx, wantedPeers)
+	isBackfilling := func(s shardrpc.ShardStatus) bool { return s.Shard == p.replica.shard && s.BackfillPercent != nil }
+	return len(statuses) < len(wantedPeers) || p.replica.backfill.percent() != nil ||
+		slices.ContainsFunc(statuses, func(s shardrpc.Status) bool { return slices.ContainsFunc(s.Shards, isBackfilling) })
 }
 
 // membershipChangeLogMessages contains the log message for each membership change.

@@ -33,6 +33,8 @@ type replica struct {
 	fsm        *raftfsm.FSM
 	events     *events.Log
 	history    *eventstore.History // Contains events and the older events on disk.
+	eraser     *historyEraser
+	backfill   *historyBackfill
 	logTime    *logTimeSync
 	proposer   *raftfsm.Proposer
 	leadership *leadership
@@ -60,6 +62,9 @@ type replicaEnv struct {
 	reachability   *reachability
 	disks          *diskMonitor
 	eventStore     *eventstore.Store
+	historyPacer   historyPacer
+	dispatcher     *shardrpc.Dispatcher
+	connectedPeers func() []shardrpc.NodeID
 	fetchStatuses  func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status
 	// onLeaderReady is called when a local replica becomes the ready leader of its shard.
 	onLeaderReady func(shard allocator.ShardID, term uint64)
@@ -147,6 +152,8 @@ func (r *replica) createHistory() error {
 		ReplayUntil: lastIndex,
 		Log:         r.log,
 	})
+	r.eraser = newHistoryEraser(r)
+	r.backfill = &historyBackfill{replica: r}
 	return err
 }
 
@@ -192,6 +199,7 @@ func (r *replica) start() (err error) {
 	r.frontend = leader.New(cfg)
 	r.tasks.run(func(ctx context.Context) { r.leadership.forEachTerm(ctx, r.leadTerm) })
 	r.tasks.run(r.group.Run)
+	r.tasks.run(r.maintainHistory)
 	r.tasks.run(r.logTime.learnFromLeader)
 	return nil
 }
@@ -278,6 +286,7 @@ func (r *replica) status() shardrpc.ShardStatus {
 		StateHash:       progress.StateHash,
 		ReturnWindow:    progress.ReturnWindow,
 		PeerAcks:        r.group.PeerAcks(),
+		BackfillPercent: r.backfill.percent(),
 	}
 	// A change that failed with the leader's term is no longer pending, so leadership must be checked again.
 	if servers := r.group.CommittedServers(); status.IsReadyLeader && r.isReadyLeader() {

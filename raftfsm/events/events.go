@@ -3,7 +3,6 @@
 package events
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -46,6 +45,9 @@ const FullPageBytes = 16 << 10
 // Log is a bounded buffer of a replica's most recent events. Only one goroutine may call Add and Reset, which do
 // nothing on a nil Log. Any number of goroutines may read concurrently.
 type Log struct {
+	// Erasures contains the erasures among the added events. EntriesFrom applies them.
+	Erasures Erasures
+
 	maxBytes   int                // The capacity of the chunks to retain.
 	onNewChunk func(index uint64) // See OnNewChunk.
 
@@ -82,6 +84,7 @@ func (l *Log) Add(index uint64, events []byte) {
 	if l == nil {
 		return
 	}
+	l.Erasures.record(index, events)
 	if startedChunk := l.add(index, events); startedChunk && l.onNewChunk != nil {
 		l.onNewChunk(index)
 	}
@@ -101,9 +104,6 @@ func (l *Log) add(index uint64, events []byte) (startedChunk bool) {
 	}
 	last := &l.chunks[len(l.chunks)-1]
 	last.entries = AppendEntry(last.entries, Position{Index: index}, events)
-	for buyer := range allocator.ErasedBuyers(events) {
-		l.eraseBuyer(buyer)
-	}
 	return startedChunk
 }
 
@@ -115,26 +115,6 @@ func (l *Log) addChunk(firstIndex uint64, capacity int) {
 		l.bytes -= cap(l.chunks[0].entries)
 		l.firstIndex = l.chunks[1].firstIndex
 		l.chunks = slices.Delete(l.chunks, 0, 1)
-	}
-}
-
-// eraseBuyer removes a buyer ID from all retained events, so that later readers do not receive it. The caller holds
-// mu.
-func (l *Log) eraseBuyer(buyer string) {
-	for i, c := range l.chunks {
-		if !bytes.Contains(c.entries, []byte(buyer)) {
-			continue
-		}
-		entries := make([]byte, 0, cap(c.entries)) // Readers may still be using the old slice.
-		for rest := c.entries; len(rest) > 0; {
-			end := entryHeaderLen + binary.LittleEndian.Uint32(rest[12:])
-			start := len(entries) + entryHeaderLen
-			entries = append(entries, rest[:entryHeaderLen]...)
-			entries = allocator.AppendEventsWithoutBuyer(entries, rest[entryHeaderLen:end], buyer)
-			binary.LittleEndian.PutUint32(entries[start-4:], uint32(len(entries)-start))
-			rest = rest[end:]
-		}
-		l.chunks[i].entries = entries
 	}
 }
 
@@ -150,6 +130,14 @@ func (l *Log) Reset(next uint64) {
 	l.nextIndex = next
 	l.chunks = nil
 	l.bytes = 0
+}
+
+// Install is like Reset, but also replaces the erasures with those of a snapshot. It discards the events first, so that
+// they are never read without their erasures. It advances last, so that the new erasures apply from then on.
+func (l *Log) Install(next uint64, erasures ErasureList) {
+	l.Reset(l.Retained().Next)
+	l.Erasures.Replace(erasures)
+	l.Reset(next)
 }
 
 // StartOver is like Reset, but also declares that the events before the index next do not lead to the new state. The
@@ -184,6 +172,11 @@ func (l *Log) Retained() Range {
 // The page is empty if there are no new events. A position that this replica has not reached is returned unchanged.
 // If the events have been evicted, EntriesFrom returns ErrNotRetained and the oldest retained position.
 func (l *Log) EntriesFrom(at Position) (entries []byte, next Position, err error) {
+	entries, next, err = l.unfilteredEntriesFrom(at)
+	return l.Erasures.Filter(entries), next, err
+}
+
+func (l *Log) unfilteredEntriesFrom(at Position) (entries []byte, next Position, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch {

@@ -67,7 +67,7 @@ type member struct {
 
 // shardRoute holds the presumed leader of one shard and its current outage, if any. Directory.mu guards it.
 type shardRoute struct {
-	hosts             []string  // nodes that are assigned a replica; nil if unknown
+	hosts             []string  // nodes that are assigned a replica
 	leader            NodeID    // empty if unknown
 	term              uint64    // highest term with a leader in any status; never decreases
 	failingSince      time.Time // first failure since the last success; zero if there is none

@@ -25,9 +25,9 @@ const (
 // Node.ReadEvents describes consume. ReadEvents tries each node once, and does not wait for new events.
 //
 // It fails with the error that consume returned, with an *UnavailableError, or with events.ErrNotRetained if no
-// replica retains the events. While an unavailable replica may have the events, the error is an *UnavailableError for
-// up to MaxHoleWait. If replicas responded that they lack the events, the returned position is the earliest one from
-// which any of them can continue. After any other failure, it is r.From.
+// replica retains the events. While an unavailable replica may have the events of a hole, the error is an
+// *UnavailableError for up to MaxHoleWait. If replicas responded that they lack the events, the returned position is the
+// earliest one from which any of them can continue. After any other failure, it is r.From.
 //
 // A stream that starts at events.EndOfLog or with a snapshot starts after every write that was acknowledged before the
 // call. A follower may not have applied those writes yet, so the leader determines the earliest start.
@@ -42,6 +42,22 @@ func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume fu
 		}
 		r.MinReplicaPosition = now
 	}
+	resp, err := d.readFromAnyReplica(ctx, r, consume)
+	return resp.Next, err
+}
+
+// ReadEventsForBackfill is like ReadEvents, but returns one page with the time at which its events were stored.
+func (d *Dispatcher) ReadEventsForBackfill(ctx context.Context, r EventsRequest) (entries []byte, resp EventsResponse, err error) {
+	r.ForBackfill = true
+	resp, err = d.readFromAnyReplica(ctx, r, func(page []byte) error {
+		entries = append(entries, page...)
+		return nil
+	})
+	return entries, resp, err
+}
+
+// readFromAnyReplica implements ReadEvents. After a failure, only the field Next of the response is set.
+func (d *Dispatcher) readFromAnyReplica(ctx context.Context, r EventsRequest, consume func([]byte) error) (EventsResponse, error) {
 	if r.From != (events.Position{}) {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, eventsTimeout)
@@ -49,7 +65,8 @@ func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume fu
 	}
 	var consumeErr error
 	earliest := events.EndOfLog
-	expired, mayArrive := false, false
+	isHole := r.ForBackfill
+	mayArrive := false
 	for _, source := range d.dir.eventSources(r.Shard) {
 		delivered := false
 		a, err := source.node.ReadEvents(ctx, r, func(entries []byte) error {
@@ -59,13 +76,13 @@ func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume fu
 		})
 		switch {
 		case consumeErr != nil:
-			return r.From, consumeErr
+			return EventsResponse{Next: r.From}, consumeErr
 		case err == nil && a.Reason == ReasonNone && !a.NotRetained:
-			return a.Next, nil
+			return a, nil
 		case delivered: // The next replica would send the same events again.
-			return r.From, d.unavailableError(r.Shard)
+			return EventsResponse{Next: r.From}, d.unavailableError(r.Shard)
 		case err == nil && a.NotRetained:
-			expired = expired || a.Expired
+			isHole = isHole || !a.Expired
 			if a.Next.Before(earliest) {
 				earliest = a.Next
 			}
@@ -75,18 +92,18 @@ func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume fu
 	}
 	switch {
 	case earliest == events.EndOfLog:
-		return r.From, d.unavailableError(r.Shard)
-	case mayArrive && !expired && d.awaitedHoles.waitedFor(r.Shard, r.From) < MaxHoleWait:
-		return earliest, d.unavailableError(r.Shard)
+		return EventsResponse{Next: r.From}, d.unavailableError(r.Shard)
+	case isHole && mayArrive && d.awaitedHoles.waitedFor(r.Shard, r.From) < MaxHoleWait:
+		return EventsResponse{Next: earliest}, d.unavailableError(r.Shard)
 	}
-	return earliest, fmt.Errorf("shard %d: %w", r.Shard, events.ErrNotRetained)
+	return EventsResponse{Next: earliest}, fmt.Errorf("shard %d: %w", r.Shard, events.ErrNotRetained)
 }
 
 // eventSource is a node that may have a shard's events.
 type eventSource struct {
 	node Node
-	// isWorthAwaiting is false if the node is not assigned a replica of the shard, or has been disconnected for
-	// MaxHoleWait.
+	// isWorthAwaiting is false for a disconnected node that is not assigned a replica of the shard, and for a node that
+	// has been disconnected for MaxHoleWait.
 	isWorthAwaiting bool
 }
 
@@ -101,14 +118,14 @@ func (d *Directory) eventSources(shard allocator.ShardID) []eventSource {
 	}
 	var local, leader, others []eventSource
 	for id, m := range d.members {
-		source := eventSource{node: m.node, isWorthAwaiting: route.hosts == nil || slices.Contains(route.hosts, string(id))}
+		source := eventSource{node: m.node, isWorthAwaiting: true}
 		client, remote := m.node.(*Client)
 		if !remote {
 			local = append(local, source)
 			continue
 		}
-		if since := client.DisconnectedSince(); !since.IsZero() && time.Since(since) >= MaxHoleWait {
-			source.isWorthAwaiting = false
+		if since := client.DisconnectedSince(); !since.IsZero() {
+			source.isWorthAwaiting = slices.Contains(route.hosts, string(id)) && time.Since(since) < MaxHoleWait
 		}
 		if route.leader == id {
 			leader = append(leader, source)

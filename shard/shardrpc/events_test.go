@@ -45,27 +45,25 @@ func TestEventsThatSomeReplicasLack(t *testing.T) {
 	expired := EventsResponse{NotRetained: true, Expired: true, Next: events.Position{Index: 20}}
 	notReady := EventsResponse{Reason: ReasonNotReady}
 	for name, c := range map[string]struct {
-		responses    []EventsResponse // The fourth node is not assigned a replica.
+		responses    []EventsResponse
 		first, later string
 		next         uint64
 	}{
 		"one replica has the events":   {[]EventsResponse{holeUntil(30), notReady, has}, served, served, 6},
 		"no replica has the events":    {[]EventsResponse{holeUntil(30), holeUntil(10), holeUntil(20)}, gone, gone, 10},
 		"one replica is unavailable":   {[]EventsResponse{holeUntil(30), holeUntil(10), notReady}, unavailable, gone, 10},
-		"the events have expired":      {[]EventsResponse{holeUntil(30), expired, notReady}, gone, gone, 20},
-		"another node is unavailable":  {[]EventsResponse{holeUntil(9), holeUntil(9), holeUntil(9), notReady}, gone, gone, 9},
+		"the events have expired":      {[]EventsResponse{expired, expired, notReady}, gone, gone, 20},
 		"all replicas are unavailable": {[]EventsResponse{notReady, notReady, notReady}, unavailable, unavailable, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
-				ids := []NodeID{"n1", "n2", "n3", "n4"}
+				ids := []NodeID{"n1", "n2", "n3"}
 				nodes := make(map[NodeID]*fakeNode)
 				for i, response := range c.responses {
 					respond := func(EventsRequest, func([]byte) error) (EventsResponse, error) { return response, nil }
 					nodes[ids[i]] = &fakeNode{events: respond}
 				}
 				dispatcher := newTestDispatcher(t, nodes)
-				dispatcher.Directory().SetHosts([][]string{{"n1", "n2", "n3"}})
 				for _, want := range []string{c.first, c.later} {
 					next, err := dispatcher.ReadEvents(t.Context(), EventsRequest{From: events.Position{Index: 5}}, nil)
 					got := served

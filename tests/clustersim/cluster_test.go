@@ -61,6 +61,7 @@ func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
 	c.baseConfig.Retention = 24 * time.Hour
 	c.baseConfig.Storage = shard.Storage{
 		SnapshotEvery: 5 * time.Second, SnapshotAfter: 64, Trailing: 32, SegmentSize: walSegmentSize, CacheSize: 64,
+		EraseEvery: 10 * time.Second,
 	}
 	for i := range hosts {
 		c.hosts = append(c.hosts, newHost(c, i))
