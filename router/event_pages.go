@@ -86,7 +86,7 @@ func (f *eventFeed) readPage(ctx context.Context, key pageKey) *EventPage {
 			return &EventPage{err: ctx.Err()}
 		}
 	}
-	p.next, p.err = f.dispatcher.ReadEvents(ctx, shardrpc.EventsRequest{Shard: key.shard, From: key.from}, p.appendEntries)
+	p.next, p.err = f.fetchPage(ctx, p)
 	close(p.ready)
 	if p.err != nil || p.next == key.from { // Do not cache a failed or empty read.
 		f.mu.Lock()
@@ -97,6 +97,36 @@ func (f *eventFeed) readPage(ctx context.Context, key pageKey) *EventPage {
 		f.mu.Unlock()
 	}
 	return p
+}
+
+// requireCurrentReplicas makes all later pages come from replicas that have applied every acknowledged write. A cached
+// page or a lagging replica could otherwise show a new stream the ID of a buyer who has just been erased.
+func (f *eventFeed) requireCurrentReplicas() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.pages = nil
+	f.pageOrder = nil
+	f.minPositions = make(map[allocator.ShardID]events.Position)
+}
+
+// fetchPage reads the events of a page, and returns the position after them. The first read of each shard after
+// requireCurrentReplicas asks the leader for its position.
+func (f *eventFeed) fetchPage(ctx context.Context, p *EventPage) (events.Position, error) {
+	f.mu.Lock()
+	positions := f.minPositions // If the map is replaced meanwhile, the result is too old for the new one.
+	minPosition, known := positions[p.shard]
+	f.mu.Unlock()
+	if positions != nil && !known {
+		var err error
+		if minPosition, err = f.readEndOfLog(ctx, p.shard); err != nil {
+			return p.from, err
+		}
+		f.mu.Lock()
+		positions[p.shard] = minPosition
+		f.mu.Unlock()
+	}
+	request := shardrpc.EventsRequest{Shard: p.shard, From: p.from, MinReplicaPosition: minPosition}
+	return f.dispatcher.ReadEvents(ctx, request, p.appendEntries)
 }
 
 // cachedPagesPerShard is large enough for readers that poll at different moments.

@@ -39,6 +39,8 @@ type eventFeed struct {
 	mu        sync.Mutex
 	pages     map[pageKey]*EventPage
 	pageOrder []pageKey // The keys of the cached pages, the oldest first.
+	// minPositions has the position that a replica of each shard must have reached. See requireCurrentReplicas.
+	minPositions map[allocator.ShardID]events.Position
 }
 
 // EventStreamRequest describes a stream of events.
@@ -78,6 +80,9 @@ func (f *eventFeed) StreamEvents(ctx context.Context, request EventStreamRequest
 		defer f.readers.Add(-1)
 	default:
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
+	}
+	if request.After != "" {
+		f.requireCurrentReplicas()
 	}
 	r := &eventReader{
 		eventFeed: f, ctx: ctx, cursor: cursor, deliver: deliver,
