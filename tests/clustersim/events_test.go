@@ -84,18 +84,33 @@ type eventReader struct {
 	header          http.Header
 	status          int
 	partialLine     []byte
+	mu              sync.Mutex // guards eventIDsByShard while the reader runs
 	eventIDsByShard map[string][]string
+	buyerIDs        []string // of all reservation events
 	reservations    map[string]api.Reservation
 	onHand          map[string]int64
 	truncated       int // the number of truncated events
 	longestLine     int
 }
 
-// follow reads events until ctx ends. It switches to a random host every few seconds, and when its host goes down.
-func (e *eventReader) follow(ctx context.Context, rng *rand.Rand) {
+func (e *eventReader) resetTables() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	e.eventIDsByShard = map[string][]string{}
 	e.reservations = map[string]api.Reservation{}
 	e.onHand = map[string]int64{}
+}
+
+// receivedIDs returns the IDs of the events so far, by shard. It may be called while the reader runs.
+func (e *eventReader) receivedIDs() map[string][]string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return maps.Clone(e.eventIDsByShard)
+}
+
+// follow reads events until ctx ends. It switches to a random host every few seconds, and when its host goes down.
+func (e *eventReader) follow(ctx context.Context, rng *rand.Rand) {
+	e.resetTables()
 	for ctx.Err() == nil {
 		h := e.sim.hosts[rng.IntN(len(e.sim.hosts))]
 		h.mu.Lock()
@@ -160,7 +175,12 @@ func (e *eventReader) Write(b []byte) (int, error) {
 }
 
 func (e *eventReader) applyEvent(event *api.Event) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
 	e.cursor = event.Cursor
+	if r := event.Data.Reservation; r != nil && r.BuyerID != "" {
+		e.buyerIDs = append(e.buyerIDs, r.BuyerID)
+	}
 	if event.Truncated {
 		e.truncated++
 	}
