@@ -239,6 +239,8 @@ func mergeShardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus
 			Rebuilding:   c.Rebuilding,
 			Applied:      c.AppliedCommands,
 			Hash:         fmt.Sprintf("%016x", c.StateHash),
+
+			EventHistoryPercent: c.BackfillPercent,
 		})
 		if c.node == best.Leader {
 			status.AppliedIndex = c.AppliedIndex

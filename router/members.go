@@ -29,7 +29,7 @@ const configChangeRetryInterval = 50 * time.Millisecond
 // These constants are the kinds of an api.Operation. Each describes a pending step for a node or a replica.
 const (
 	opAwaitUnreachableNode = "awaited" // The shard has no quorum, and the node is unreachable.
-	opAddReplica           = "fills"   // The node is receiving a replica, which does not vote yet.
+	opAddReplica           = "fills"   // The node is receiving a replica, or its event history.
 	opDropReplica          = "drops"   // The node's replica is being removed.
 	opTransferLeadership   = "leads"   // The node is about to become the shard's leader.
 	opRemoveNode           = "leaves"  // The node is being removed from the cluster.
@@ -255,6 +255,13 @@ func pendingShardOperations(config *clusterconfig.Cluster, status *api.Cluster, 
 	for _, h := range hosts {
 		if !slices.Contains(s.Voters, h) {
 			ops = append(ops, api.Operation{Kind: opAddReplica, Node: h, Shard: &s.Shard, Percent: catchUpPercent(s, h)})
+		}
+	}
+	for _, r := range s.Replicas {
+		if r.EventHistoryPercent != nil && slices.Contains(hosts, r.Node) && slices.Contains(s.Voters, r.Node) {
+			ops = append(ops, api.Operation{
+				Kind: opAddReplica, Node: r.Node, Shard: &s.Shard, Percent: r.EventHistoryPercent, EventHistory: true,
+			})
 		}
 	}
 	for _, voter := range s.Voters {

@@ -256,6 +256,9 @@ func describeOperation(o api.Operation) string {
 		if o.Percent != nil {
 			percent = *o.Percent
 		}
+		if o.EventHistory {
+			return fmt.Sprintf("node %s is receiving the event history of shard %d: %d%%", o.Node, shard, percent)
+		}
 		return fmt.Sprintf("node %s is receiving a replica of shard %d: %d%%", o.Node, shard, percent)
 	case "drops":
 		return fmt.Sprintf("shard %d is removing its old replica from node %s", shard, o.Node)

@@ -173,9 +173,11 @@ type Operation struct {
 	Node string `json:"node"`
 	// Shard is the number of the affected shard. It is nil if the operation concerns the whole node.
 	Shard *int `json:"shard,omitzero"`
-	// Percent is the percentage of the shard's log that the new replica has received. It is set only if Kind is
-	// "fills".
+	// Percent is the percentage of the shard's log or event history that the replica has received. It is set only if
+	// Kind is "fills".
 	Percent *int `json:"percent,omitzero"`
+	// EventHistory reports whether a "fills" operation copies the event history. The replica then already votes.
+	EventHistory bool `json:"event_history,omitzero"`
 }
 
 // NodeList lists the nodes that a client of the data port can use.
@@ -236,6 +238,9 @@ type Replica struct {
 	// Rebuilding reports whether the replica has lost its log and is being rebuilt. It does not vote until it
 	// has caught up.
 	Rebuilding bool `json:"rebuilding,omitzero"`
+	// EventHistoryPercent is the percentage of the event history that the replica has. It is set only while the replica
+	// copies missing events from the other replicas.
+	EventHistoryPercent *int `json:"event_history_percent,omitzero"`
 	// Applied is the total number of commands that the replica has applied.
 	Applied uint64 `json:"applied"`
 	// Hash is the rolling hash of the replica's first Applied commands and their results, as 16 hexadecimal

@@ -6,7 +6,7 @@ import {hasRole} from './who.js';
 
 // doing says what is under way. Nodes that are awaited are a problem, and told as one.
 const doing = {
-  fills: (o) => `Copying shard ${o.shard} to ${o.node}: ${o.percent}%`,
+  fills: (o) => `Copying ${o.event_history ? 'the event history of ' : ''}shard ${o.shard} to ${o.node}: ${o.percent}%`,
   drops: (o) => `Removing the old replica of shard ${o.shard} from ${o.node}`,
   leads: (o) => `Transferring leadership of shard ${o.shard} to ${o.node}`,
   leaves: (o) => `Removing ${o.node} from the cluster`,
