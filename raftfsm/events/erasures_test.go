@@ -12,7 +12,8 @@ func TestErasuresApplyOnlyToEarlierEvents(t *testing.T) {
 	l := NewLog(0)
 	add := func(kind allocator.EventKind, buyer string) {
 		index := l.Retained().Next
-		result := allocator.Result{At: allocator.Millis(index), Reservation: allocator.Reservation{BuyerID: buyer}}
+		reservation := allocator.Reservation{ID: allocator.ReservationID{Seq: index}, Status: allocator.StatusReserved, BuyerID: buyer}
+		result := allocator.Result{At: allocator.Millis(index), Reservation: reservation}
 		l.Add(index, allocator.AppendReservationEvent(nil, kind, result.AppendTo(nil)))
 	}
 	check := func(when string, wantPending int, want ...string) {
