@@ -28,7 +28,7 @@ func entryWithChanges() ([]byte, []UnitChange) {
 
 func TestUnitChangesSurviveEncodingAndErasure(t *testing.T) {
 	events, want := entryWithChanges()
-	erased := AppendEventsWithoutBuyer(nil, events, "ann")
+	erased := AppendEventsWithoutBuyers(nil, events, func([]byte) bool { return true })
 	for _, encoded := range [][]byte{events, erased} {
 		if got := slices.Collect(UnitChanges(encoded)); !reflect.DeepEqual(got, want) {
 			t.Errorf("decoded %+v, want %+v", got, want)

@@ -67,17 +67,21 @@ func TestEventHistorySurvives(t *testing.T) {
 	})
 }
 
-// TestMoveOfOnlyReplicaKeepsHistory removes a node whose replicas have no other copies.
+// TestMoveOfOnlyReplicaKeepsHistory removes a node whose replicas have no other copies. Short segments and slow
+// disks make the backfill last longer than the rest of the move.
 func TestMoveOfOnlyReplicaKeepsHistory(t *testing.T) {
 	skipIfShort(t)
 	simulate(t, chooseSeed(t), func(sim *simulation) {
 		takeSnapshotsOften(sim)
 		sim.baseConfig.Replicas = 1
+		sim.baseConfig.EventHistory.MaxAge = 2 * time.Minute
 	}, func(sim *simulation, _ *rand.Rand) {
 		live, stop := sim.followEvents()
 		defer stop()
-		<-time.After(timeToFallBehind)
+		<-time.After(20 * time.Second)
+		setSyncTime(200*time.Millisecond, sim.hosts...)
 		sim.removeNode(sim.hosts[2])
+		setSyncTime(0, sim.hosts...)
 		sim.checkReplay(live, sim.hosts[0], "the move")
 	})
 }
