@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 
 	"stockade/shard/storage/wal"
 )
@@ -33,7 +34,7 @@ func (h *History) load() error {
 		}
 	}
 	h.mu.Lock()
-	h.segments = segments
+	h.segments = slices.Clone(segments) // The loop below can delete from h.segments.
 	h.expiredBefore = h.savedExpiry
 	h.mu.Unlock()
 	for _, s := range segments {
