@@ -135,7 +135,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 			w.InitialCursor = client.Present
 		}
 	default:
-		w.Sink = &sink.File{Path: e.destination}
+		w.Sink = &sink.File{Path: e.destination, Log: log}
 	}
 	registry := server.NewRegistry(buildVersion())
 	w.RegisterMetrics(registry)

@@ -2,11 +2,14 @@ package sink
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"log/slog"
 	"os"
 	"strings"
 
@@ -15,19 +18,22 @@ import (
 )
 
 // File is a Sink that appends events to a file, one JSON document per line. The export resumes at the cursor of the
-// last line, so the file contains each event once.
+// last line, or at a later fileCheckpoint, so the file contains each event once.
 type File struct {
 	Path string
-	file *os.File
+	Log  *slog.Logger
+
+	file              *os.File
+	size              int64
+	isCheckpointStale bool // The last attempt to update the checkpoint failed.
 }
 
 // Open implements Sink. It removes an incomplete last line, and rejects a file that contains other data.
 func (f *File) Open(context.Context) (after string, err error) {
 	if f.file == nil {
-		f.file, err = os.OpenFile(f.Path, os.O_RDWR|os.O_CREATE, 0o600)
-	}
-	if err != nil {
-		return "", err
+		if err := f.openOrCreate(); err != nil {
+			return "", err
+		}
 	}
 	if err := lockFile(f.file); err != nil {
 		return "", err
@@ -49,8 +55,24 @@ func (f *File) Open(context.Context) (after string, err error) {
 	if err := f.file.Truncate(end); err != nil {
 		return "", err
 	}
-	_, err = f.file.Seek(end, io.SeekStart)
-	return e.Cursor, err
+	if f.size, err = f.file.Seek(end, io.SeekStart); err != nil {
+		return "", err
+	}
+	checkpoint, err := f.loadCheckpoint()
+	return cmp.Or(checkpoint, e.Cursor), err
+}
+
+// openOrCreate opens the file. A new file does not inherit the checkpoint of a file that was moved or deleted.
+func (f *File) openOrCreate() (err error) {
+	f.file, err = os.OpenFile(f.Path, os.O_RDWR, 0)
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := f.removeCheckpoint(); err != nil {
+		return err
+	}
+	f.file, err = os.OpenFile(f.Path, os.O_RDWR|os.O_CREATE, 0o600)
+	return err
 }
 
 // startsLikeEvent reports whether a file without a complete line is empty, or contains the start of an event.
@@ -61,22 +83,41 @@ func (f *File) startsLikeEvent() bool {
 	return (err == nil || errors.Is(err, io.EOF)) && strings.HasPrefix(begins, string(head[:n]))
 }
 
-// Write implements Sink.
-func (f *File) Write(_ context.Context, events []api.Event, _ string) (Result, error) {
+// Write implements Sink. A checkpoint that cannot be stored does not stop the export, because the file can be writable
+// in a directory that is not.
+func (f *File) Write(_ context.Context, events []api.Event, after string) (Result, error) {
+	if err := f.appendEvents(events); err != nil {
+		return Result{}, err
+	}
+	result := Result{Delivered: len(events)}
+	if len(events) > 0 && events[len(events)-1].Cursor == after {
+		return result, f.removeCheckpoint()
+	}
+	err := f.saveCheckpoint(after)
+	if err != nil && !f.isCheckpointStale {
+		f.Log.Warn("cannot store the cursor, so a restart would resume after the last event in the file; make the directory writable", "error", err)
+	}
+	f.isCheckpointStale = err != nil
+	return result, nil
+}
+
+// appendEvents appends events to the file, and calls fsync.
+func (f *File) appendEvents(events []api.Event) error {
 	if len(events) == 0 {
-		return Result{}, nil
+		return nil
 	}
 	var lines bytes.Buffer
 	encode := json.NewEncoder(&lines)
 	for i := range events {
 		if err := encode.Encode(&events[i]); err != nil {
-			return Result{}, err
+			return err
 		}
 	}
 	if _, err := f.file.Write(lines.Bytes()); err != nil {
-		return Result{}, err
+		return err
 	}
-	return Result{Delivered: len(events)}, f.file.Sync()
+	f.size += int64(lines.Len())
+	return f.file.Sync()
 }
 
 // Close implements Sink.

@@ -148,7 +148,7 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed b
 	var readErr error // It may be read once the channel is closed.
 	go func() {
 		defer close(buffer.events)
-		for e, err := range withSnapshotEndCursor(w.StreamEvents(ctx, after)) {
+		for e, err := range w.StreamEvents(ctx, after) {
 			if err == nil {
 				err = buffer.add(ctx, &e)
 			}

@@ -204,3 +204,46 @@ func TestFileResumesAfterSnapshot(t *testing.T) {
 		t.Errorf("Open returned the cursor %q and the error %v, want %q", after, err, s.end())
 	}
 }
+
+// TestFileResumesAtCheckpoint checks the cursor at which a file resumes after each step.
+func TestFileResumesAtCheckpoint(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "events")
+	events := newFakeStream(2).events
+	var log bytes.Buffer
+	f := &File{Path: path, Log: slog.New(slog.NewTextHandler(&log, nil))}
+	defer f.Close()
+	write := func(events []api.Event, after string) func() error {
+		return func() error {
+			_, err := f.Write(t.Context(), events, after)
+			return err
+		}
+	}
+	for _, step := range []struct {
+		name string
+		do   func() error
+		want string
+	}{
+		{"new file", func() error { return nil }, ""},
+		{"checkpoint before the first event", write(nil, "start"), "start"},
+		{"rotation", func() error { return errors.Join(f.Close(), os.Remove(path)) }, ""},
+		{"event and checkpoint", write(events[:1], "later"), "later"},
+		{"quiet period", write(nil, "much later"), "much later"},
+		{"crash after an append", func() error { return f.appendEvents(events[1:]) }, "c2"},
+		{"checkpoint that cannot be stored", func() error {
+			return errors.Join(os.Mkdir(path+".cursor.part", 0o700), write(nil, "lost")(), write(nil, "lost too")())
+		}, "c2"},
+	} {
+		if err := errors.Join(step.do(), f.Close()); err != nil {
+			t.Fatalf("%s: %v", step.name, err)
+		}
+		if after, err := f.Open(t.Context()); err != nil || after != step.want {
+			t.Fatalf("%s: Open returned the cursor %q and the error %v, want %q", step.name, after, err, step.want)
+		}
+	}
+	if text, err := os.ReadFile(path); err != nil || bytes.Count(text, []byte("\n")) != len(events) {
+		t.Errorf("the file contains %q (error %v), want only the two events", text, err)
+	}
+	if strings.Count(log.String(), "cannot store the cursor") != 1 {
+		t.Errorf("the log is %q, want one warning", &log)
+	}
+}

@@ -41,8 +41,7 @@ func (h *Webhook) loadState() (after string, err error) {
 	}
 }
 
-// saveState replaces the state file atomically. It calls fsync first, because an empty file after a power failure
-// would skip events.
+// saveState replaces the state file atomically.
 func (h *Webhook) saveState(after string) error {
 	var waiting []api.Event
 	for _, queue := range h.queues {
@@ -52,11 +51,17 @@ func (h *Webhook) saveState(after string) error {
 	if err != nil {
 		return err
 	}
-	part := h.StateFile + ".part"
-	if err := writeAndSync(part, os.O_TRUNC, append([]byte(after+"\n"), text...)); err != nil {
+	return replaceFile(h.StateFile, append([]byte(after+"\n"), text...))
+}
+
+// replaceFile replaces a file atomically. It calls fsync first, because an empty file after a power failure would skip
+// events.
+func replaceFile(name string, text []byte) error {
+	part := name + ".part"
+	if err := writeAndSync(part, os.O_TRUNC, text); err != nil {
 		return err
 	}
-	return os.Rename(part, h.StateFile)
+	return os.Rename(part, name)
 }
 
 // abandonedEventsPath returns the path of the file with the events that are no longer retried. Appending its lines to
