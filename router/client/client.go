@@ -67,6 +67,7 @@ type Config struct {
 	ReservedStream bool
 	// SpoolDir makes [Client.Watch] and [Client.Events] download every snapshot to a private file in this directory
 	// before they yield it. By default, they do so only after a snapshot was interrupted, and use [os.TempDir].
+	// If the directory is not writable or is full, they keep the snapshot compressed in memory.
 	SpoolDir string
 	// DisableBatching gives each call its own request. Set it if a proxy or a tracing library must see each call.
 	DisableBatching bool

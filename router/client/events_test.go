@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -122,9 +123,8 @@ func (n *snapshotNode) RoundTrip(r *http.Request) (*http.Response, error) {
 	var lines []string
 	if r.URL.Query().Get("after") == Present {
 		n.snapshots++
-		padding := strings.Repeat(" ", spoolBufferBytes/10)
 		for i := range snapshotEvents {
-			lines = append(lines, fmt.Sprintf(`{"cursor":"0","id":"%d","type":"sku.present"}%s`, i, padding))
+			lines = append(lines, fmt.Sprintf(`{"cursor":"0","id":"%d","type":"sku.present","padding":"%x"}`, i, randomBytes(spoolBufferBytes/20)))
 			lines = append(lines, `{"cursor":"0","behind_since":"2026-01-01T00:00:00.000Z"}`)
 		}
 	}
@@ -153,7 +153,7 @@ func TestSlowConsumerFinishesSnapshot(t *testing.T) {
 		"patient node":              {24 * time.Hour, "", 1},
 		"node that disconnects":     {time.Minute, "", 2},
 		"spool for every snapshot":  {time.Minute, dir, 1},
-		"spool that cannot be used": {24 * time.Hour, filepath.Join(dir, "missing"), 1},
+		"spool that cannot be used": {time.Minute, filepath.Join(dir, "missing"), 1},
 	} {
 		simtime.Test(t, func(t *testing.T) {
 			node := &snapshotNode{writeTimeout: test.writeTimeout}
@@ -179,5 +179,48 @@ func TestSlowConsumerFinishesSnapshot(t *testing.T) {
 				t.Errorf("%s: received %d events in %d snapshots, want %d in %d", name, len(received), node.snapshots, snapshotEvents, test.wantSnapshots)
 			}
 		})
+	}
+}
+
+// randomBytes returns data that cannot be compressed.
+func randomBytes(n int) []byte {
+	data := make([]byte, n)
+	rand.Read(data)
+	return data
+}
+
+// TestSpoolReleasesFullDisk checks that a spool whose write fails keeps all lines, and gives up its file.
+func TestSpoolReleasesFullDisk(t *testing.T) {
+	s := &spool{dir: t.TempDir()}
+	defer s.clear()
+	var want []string
+	add := func() {
+		want = append(want, fmt.Sprintf("%x", randomBytes(spoolBufferBytes/10)))
+		s.add(fmt.Appendf(nil, "{\"id\":%q}\n", want[len(want)-1]))
+	}
+	for s.file == nil {
+		add()
+	}
+	copyPath := filepath.Join(s.dir, "read-only")
+	data, err := io.ReadAll(io.NewSectionReader(s.file, 0, s.fileBytes))
+	if err := errors.Join(err, os.WriteFile(copyPath, data, 0o600), s.file.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if s.file, err = os.Open(copyPath); err != nil {
+		t.Fatal(err)
+	}
+	for range 15 {
+		add()
+	}
+	if s.file != nil {
+		t.Error("the spool still has its file, want it to release the space")
+	}
+	var got []string
+	err = s.replay(t.Context(), func(e *api.Event) bool {
+		got = append(got, e.ID)
+		return true
+	})
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("replay yielded %d lines and returned %v, want the %d lines that were added", len(got), err, len(want))
 	}
 }

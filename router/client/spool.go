@@ -3,6 +3,7 @@ package client
 import (
 	"bufio"
 	"bytes"
+	"compress/flate"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ const (
 	// maxSnapshotPause is how long after its last event a snapshot counts as complete. Normally a checkpoint marks the
 	// end, but nodes of older releases send none while the stream is busy.
 	maxSnapshotPause = 5 * time.Second
-	// spoolBufferBytes is the size from which a spool moves its lines from memory to its file.
+	// spoolBufferBytes is the size from which a spool moves its compressed lines from memory to its file.
 	spoolBufferBytes = 1 << 20
 )
 
@@ -40,7 +41,7 @@ func (c *Client) readEventsThroughSpool(ctx context.Context, n *node, after stri
 		} else if e.Type == "" && e.BehindSince == 0 {
 			lastSnapshotEventAt = time.Time{}
 		}
-		if time.Since(lastSnapshotEventAt) <= maxSnapshotPause && !s.hasFailed {
+		if time.Since(lastSnapshotEventAt) <= maxSnapshotPause {
 			s.add(text)
 			return true
 		}
@@ -56,23 +57,41 @@ func (c *Client) readEventsThroughSpool(ctx context.Context, n *node, after stri
 	return err
 }
 
-// spool holds lines of a stream, in a file followed by a buffer. The lines contain buyer IDs, so only its owner can
-// read the file.
+// spool holds compressed lines of a stream, in a file followed by a buffer. If the file cannot be written, the lines stay
+// in the buffer. They contain buyer IDs, so only its owner can read the file.
 type spool struct {
-	dir       string
-	file      *os.File
-	fileBytes int64 // The length of the complete writes to file.
-	isLinked  bool  // The file still has a name.
-	buffer    bytes.Buffer
-	hasFailed bool // The file could not be written. The spool keeps its lines, but must not get any more.
+	dir          string
+	compressor   *flate.Writer // It writes to buffer, and is nil while the spool is empty.
+	buffer       bytes.Buffer
+	file         *os.File
+	fileBytes    int64 // The length of the complete writes to file.
+	isLinked     bool  // The file still has a name.
+	isMemoryOnly bool  // The file could not be written.
 }
 
 // add appends a line.
 func (s *spool) add(line []byte) {
-	s.buffer.Write(line)
-	if s.buffer.Len() >= spoolBufferBytes {
-		s.hasFailed = s.flush() != nil
+	if s.compressor == nil {
+		s.compressor, _ = flate.NewWriter(&s.buffer, flate.BestSpeed) // The level is valid.
 	}
+	_, _ = s.compressor.Write(line) // A write to memory cannot fail.
+	if !s.isMemoryOnly && s.buffer.Len() >= spoolBufferBytes && s.flush() != nil {
+		s.moveToMemory()
+	}
+}
+
+// moveToMemory gives up the file, because the consumer may need the space on a full disk. A file that cannot be read
+// stays, so that replay reports the error.
+func (s *spool) moveToMemory() {
+	s.isMemoryOnly = true
+	if data, err := io.ReadAll(s.compressedLines()); err == nil {
+		s.buffer = *bytes.NewBuffer(data)
+		s.removeFile()
+	}
+}
+
+func (s *spool) compressedLines() io.Reader {
+	return io.MultiReader(io.NewSectionReader(s.file, 0, s.fileBytes), bytes.NewReader(s.buffer.Bytes()))
 }
 
 // flush moves the buffer to the file.
@@ -95,11 +114,12 @@ func (s *spool) flush() (err error) {
 
 // replay passes all lines to consume, and clears the spool. It returns errConsumerDone if consume returns false.
 func (s *spool) replay(ctx context.Context, consume func(*api.Event) bool) error {
-	if s.fileBytes == 0 && s.buffer.Len() == 0 {
+	if s.compressor == nil {
 		return nil
 	}
 	defer s.clear()
-	lines := bufio.NewReaderSize(io.MultiReader(io.NewSectionReader(s.file, 0, s.fileBytes), &s.buffer), streamBufferBytes)
+	_ = s.compressor.Close() // It writes only to memory.
+	lines := bufio.NewReaderSize(flate.NewReader(s.compressedLines()), streamBufferBytes)
 	for ctx.Err() == nil {
 		line, err := readLine(lines)
 		if errors.Is(err, io.EOF) {
@@ -119,13 +139,20 @@ func (s *spool) replay(ctx context.Context, consume func(*api.Event) bool) error
 	return ctx.Err()
 }
 
-// clear discards all lines, and removes the file.
+// clear discards all lines.
 func (s *spool) clear() {
-	if s.file != nil {
-		_ = s.file.Close() // The data is no longer needed.
-		if s.isLinked {
-			_ = os.Remove(s.file.Name())
-		}
+	s.removeFile()
+	*s = spool{dir: s.dir}
+}
+
+func (s *spool) removeFile() {
+	if s.file == nil {
+		return
 	}
-	*s = spool{dir: s.dir, hasFailed: s.hasFailed}
+	_ = s.file.Close() // The data is no longer needed.
+	if s.isLinked {
+		_ = os.Remove(s.file.Name())
+	}
+	s.file = nil
+	s.fileBytes = 0
 }
