@@ -89,16 +89,17 @@ func (f *File) Write(_ context.Context, events []api.Event, after string) (Resul
 	if err := f.appendEvents(events); err != nil {
 		return Result{}, err
 	}
-	result := Result{Delivered: len(events)}
+	var err error
 	if len(events) > 0 && events[len(events)-1].Cursor == after {
-		return result, f.removeCheckpoint()
+		err = f.removeCheckpoint()
+	} else {
+		err = f.saveCheckpoint(after)
 	}
-	err := f.saveCheckpoint(after)
 	if err != nil && !f.isCheckpointStale {
 		f.Log.Warn("cannot store the cursor, so a restart would resume after the last event in the file; make the directory writable", "error", err)
 	}
 	f.isCheckpointStale = err != nil
-	return result, nil
+	return Result{Delivered: len(events)}, nil
 }
 
 // appendEvents appends events to the file, and calls fsync.
