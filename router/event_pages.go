@@ -33,6 +33,9 @@ type EventPage struct {
 // Shard returns the shard whose events the page contains.
 func (p *EventPage) Shard() allocator.ShardID { return p.shard }
 
+// isFull reports whether the shard may have had more events than the page contains.
+func (p *EventPage) isFull() bool { return p.size >= events.FullPageBytes }
+
 // Encoded returns the result of encode for each event. Only the first call encodes, and all readers share the
 // result.
 func (p *EventPage) Encoded(encode func(shard allocator.ShardID, e *events.Event) []byte) [][]byte {

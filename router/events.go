@@ -114,8 +114,8 @@ type eventReader struct {
 // shardProgress is the outcome of a reader's last read from a shard.
 type shardProgress struct {
 	isReadable   bool      // The shard responded.
-	hasMore      bool      // The page was full, so more events may follow immediately.
-	lastEventAt  time.Time // The time of the last event in a full page.
+	hasMore      bool      // The page was full or old, so more events may follow immediately.
+	unsentSince  time.Time // The time from which those events may date.
 	failure      error     // The error of the read.
 	failingSince time.Time // The first of the consecutive failures.
 
@@ -221,8 +221,8 @@ func (r *eventReader) behindSince() time.Time {
 		if r.cursor.shards[shard].awaitsSnapshot() {
 			times = append(times, r.startedAt)
 		}
-		if s.hasMore && time.Since(s.lastEventAt) > maxUpToDateEventAge {
-			times = append(times, s.lastEventAt)
+		if s.hasMore && time.Since(s.unsentSince) > maxUpToDateEventAge {
+			times = append(times, s.unsentSince)
 		}
 		if s.failure != nil {
 			times = append(times, s.failingSince)
@@ -296,7 +296,13 @@ func (r *eventReader) startReads() {
 // readPageAt returns the next page of a shard. If the cursor allows it, the page starts after a gap.
 func (r *eventReader) readPageAt(shard allocator.ShardID, at shardCursor) *EventPage {
 	p := r.readPage(r.ctx, pageKey{shard, at.position})
-	for at.tasks&skipGap != 0 && errors.Is(p.err, events.ErrNotRetained) && p.from.Before(p.next) {
+	for p.from.Before(p.next) {
+		isSkippedGap := at.tasks&skipGap != 0 && errors.Is(p.err, events.ErrNotRetained)
+		// If the cursor is at the end of a large log entry, that entry fills the page.
+		isAlreadySent := p.err == nil && p.isFull() && len(p.Events) == 0
+		if !isSkippedGap && !isAlreadySent {
+			break
+		}
 		p = r.readPage(r.ctx, pageKey{shard, p.next})
 	}
 	return p
@@ -312,9 +318,11 @@ func (r *eventReader) recordPage(p *EventPage) {
 	at.tasks &^= skipGap // A later gap must be reported again.
 	s := &r.shards[p.shard]
 	s.recordSuccess()
-	s.hasMore = p.size >= events.FullPageBytes && len(p.Events) > 0
-	if s.hasMore {
-		s.lastEventAt = time.UnixMilli(int64(p.Events[len(p.Events)-1].At))
+	s.hasMore = time.Since(p.readAt) > maxUpToDateEventAge // Another reader has left the page in the cache.
+	s.unsentSince = p.readAt
+	if p.isFull() && len(p.Events) > 0 {
+		s.hasMore = true
+		s.unsentSince = time.UnixMilli(int64(p.Events[len(p.Events)-1].At))
 	}
 }
 

@@ -280,3 +280,38 @@ func TestStreamsCannotLockOutExporter(t *testing.T) {
 		}
 	})
 }
+
+// TestShortPageIsNotUpToDate checks pages that are not full of events, although an old event follows them.
+func TestShortPageIsNotUpToDate(t *testing.T) {
+	for name, first := range map[string]struct {
+		size int
+		age  time.Duration
+	}{
+		"the cursor is at the end of a large entry": {size: events.FullPageBytes},
+		"another stream read the page long ago":     {age: time.Hour},
+	} {
+		runEventTest(t, func(x *eventTest) {
+			cursor, _ := x.router.parseCursor(x.now().cursor)
+			x.reserve(12)
+			time.Sleep(time.Minute)
+			at := &cursor.shards[0]
+			page := &EventPage{
+				pageKey: pageKey{0, events.Position{Index: at.position.Index - 1, NumberInEntry: 1000}}, next: at.position,
+				size: first.size, readAt: time.Now().Add(-first.age), ready: make(chan struct{}),
+			}
+			close(page.ready)
+			x.router.cachePage(page)
+			at.position = page.from
+			r := &eventReader{eventFeed: x.router.eventFeed, ctx: x.t.Context(), cursor: cursor, shards: make([]shardProgress, 3)}
+			r.deliver = func(batch *EventBatch) error {
+				if len(batch.Pages[0].Events) == 0 && batch.BehindSince.IsZero() {
+					x.t.Errorf("%s: the stream is up to date, want it to send the next event or report a lag", name)
+				}
+				return nil
+			}
+			if _, err := r.deliverNewEvents(); err != nil {
+				x.t.Fatal(err)
+			}
+		})
+	}
+}
