@@ -3,6 +3,7 @@
 package sink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"iter"
@@ -61,6 +62,7 @@ type Exporter struct {
 
 	metrics metrics
 	lag     lagTracker
+	lastGap string // A cursor that identifies the last gap.
 }
 
 // Run exports events until ctx is done, and then returns nil. It returns an error only if the destination
@@ -105,18 +107,24 @@ func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err erro
 }
 
 // recordGap reports that the stream which started at after has ended at a gap. It returns the cursor at which the
-// export continues. The destination stores that cursor with the next write. Until then, a restart finds the gap again.
+// export continues. The destination stores that cursor with the next write. Until then, each retry finds the gap again.
 func (w *Exporter) recordGap(err error, after string) string {
-	w.metrics.recordGap()
+	var recovery string
 	if rejection, ok := errors.AsType[*client.Error](err); ok {
-		// A stream that has failed at the recovery cursor itself would fail there again.
-		if recovery := rejection.Problem.RecoveryCursor; recovery != "" && recovery != after {
-			w.Log.Error("some events are no longer retained; delivering the remaining events, and then a snapshot of the current state")
-			return recovery
-		}
+		recovery = rejection.Problem.RecoveryCursor
 	}
-	w.Log.Error("some events are no longer retained; restarting from a snapshot of the current state")
-	return client.Present
+	next := recovery
+	message := "some events are no longer retained; delivering the remaining events, and then a snapshot of the current state"
+	if recovery == "" || recovery == after { // A stream that has failed at the recovery cursor would fail there again.
+		next = client.Present
+		message = "some events are no longer retained; restarting from a snapshot of the current state"
+	}
+	if gap := cmp.Or(recovery, after); gap != w.lastGap || recovery == after {
+		w.lastGap = gap
+		w.metrics.recordGap()
+		w.Log.Error(message)
+	}
+	return next
 }
 
 // openWhenUnlocked opens the sink as soon as no other process exports to its destination. While on standby, the

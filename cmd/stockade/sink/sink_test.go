@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -189,6 +190,20 @@ func TestRecoveryAfterGap(t *testing.T) {
 			t.Errorf("%s: the exporter counted %d gaps, want %d", name, gaps, len(test.recoveryCursors))
 		}
 	}
+}
+
+// TestGapIsCountedOnce lets the destination fail, so that the exporter finds the same gap after each retry.
+func TestGapIsCountedOnce(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		s := newFakeStream(3)
+		s.firstRetained = 2
+		w := &Exporter{StreamEvents: s.read, Sink: &scriptedExport{writeErr: errors.New("out of order")}, Log: slog.New(slog.DiscardHandler)}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := w.Run(ctx); err != nil || w.metrics.gaps.Load() != 1 {
+			t.Errorf("the exporter counted %d gaps and returned %v, want one gap", w.metrics.gaps.Load(), err)
+		}
+	})
 }
 
 // TestFileResumesAfterSnapshot checks that a file which ends with a snapshot does not ask for another one.
