@@ -55,14 +55,14 @@ func reservationID(e *api.Event) string {
 	return ""
 }
 
-// loadOrders reads the stored orders that the events concern. It skips the orders that the events create.
+// loadOrders reads the stored orders that the events concern.
 func (p *Postgres) loadOrders(ctx context.Context, tx pgx.Tx, events []api.Event) (*orderBatch, error) {
 	b := &orderBatch{orders: make(map[string]*order), storedLines: make(map[reservationLineKey]lineUnits)}
 	var ids []string
 	seen := make(map[string]bool)
 	for i := range events {
 		id := reservationID(&events[i])
-		if id != "" && !seen[id] && events[i].Type != api.EventReserved {
+		if id != "" && !seen[id] {
 			ids = append(ids, id)
 		}
 		seen[id] = true
@@ -128,6 +128,9 @@ func (b *orderBatch) replaceOrder(e *api.Event, isConfirmed bool, lines map[stri
 		case o.isConfirmed && isConfirmed:
 			// A row from before the column "returned" existed has 0 there, so only a lower quantity proves a return.
 			returned := min(after.returned-before.returned, max(0, before.quantity-after.quantity))
+			if e.Type == api.EventReturned && len(e.Data.Reservation.Returned) == 0 { // Old formats keep no totals.
+				returned = max(0, before.quantity-after.quantity)
+			}
 			b.movements.add(e, "sold", key, e.Timestamp, after.quantity-before.quantity+returned)
 			b.movements.add(e, "returned", key, e.Timestamp, returned)
 		case isConfirmed:
