@@ -78,7 +78,8 @@ func (p *Postgres) loadOrders(ctx context.Context, tx pgx.Tx, events []api.Event
 	var isConfirmed bool
 	var units lineUnits
 	columns := []any{&key.reservation, &isConfirmed, &key.sku, &units.quantity, &units.shipped, &units.returned}
-	rows, _ := tx.Query(ctx, sql, ids) // ForEachRow returns the query's error.
+	// The query is planned each time, because a plan from before a sale would keep scanning the tables as they grow.
+	rows, _ := tx.Query(ctx, sql, pgx.QueryExecModeCacheDescribe, ids) // ForEachRow returns the query's error.
 	_, err := pgx.ForEachRow(rows, columns, func() error {
 		o := b.findOrAdd(key.reservation)
 		o.isConfirmed = isConfirmed

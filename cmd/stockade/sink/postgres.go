@@ -72,6 +72,13 @@ INSERT INTO stockade_reservations (id, status, buyer_id, reference, created_at, 
 SELECT * FROM unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::timestamptz[], $6::timestamptz[], $7::timestamptz[])
 ON CONFLICT (id) DO UPDATE SET status = excluded.status, buyer_id = excluded.buyer_id, reference = excluded.reference,
   expires_at = excluded.expires_at, ended_at = excluded.ended_at`
+	// upsertReservationsWithUpdateTimeSQL clears lost_at, because the restore of a newer backup can bring back a lost order.
+	upsertReservationsWithUpdateTimeSQL = `
+INSERT INTO stockade_reservations (id, status, buyer_id, reference, created_at, expires_at, ended_at, updated_at)
+SELECT * FROM unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::timestamptz[], $6::timestamptz[], $7::timestamptz[],
+  $8::timestamptz[])
+ON CONFLICT (id) DO UPDATE SET status = excluded.status, buyer_id = excluded.buyer_id, reference = excluded.reference,
+  expires_at = excluded.expires_at, ended_at = excluded.ended_at, updated_at = excluded.updated_at, lost_at = NULL`
 	eraseBuyersSQL  = `UPDATE stockade_reservations SET buyer_id = '' WHERE buyer_id = ANY($1)`
 	upsertCursorSQL = `INSERT INTO stockade_position (cursor) VALUES ($1) ON CONFLICT (one) DO UPDATE SET cursor = excluded.cursor`
 )
@@ -281,17 +288,21 @@ func (p *Postgres) queueReservationUpdates(batch *pgx.Batch, events []api.Event)
 	if len(erased) > 0 { // This comes first, so that a buyer's newer reservations keep their ID.
 		batch.Queue(eraseBuyersSQL, erased)
 	}
-	p.queueReservations(batch, latest)
-	p.queueRestoreColumns(batch, events)
+	updatedAt := lastEventTimes(events)
+	p.queueReservations(batch, latest, updatedAt)
+	for id := range latest {
+		delete(updatedAt, id)
+	}
+	p.queueUpdateTimes(batch, updatedAt) // The events of the remaining orders have only a receipt.
 }
 
 // queueReservations adds statements to the batch that write all given reservations.
-func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reservation) {
+func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reservation, updatedAt map[string]api.Time) {
 	if len(all) == 0 {
 		return
 	}
 	var ids, statuses, buyers, references []string
-	var created, expires []time.Time
+	var created, expires, updated []time.Time
 	var ended []*time.Time
 	for id, r := range all {
 		ids = append(ids, id)
@@ -301,8 +312,13 @@ func (p *Postgres) queueReservations(batch *pgx.Batch, all map[string]*api.Reser
 		created = append(created, r.CreatedAt.Time())
 		expires = append(expires, r.ExpiresAt.Time())
 		ended = append(ended, optionalTime(r.EndedAt))
+		updated = append(updated, updatedAt[id].Time())
 	}
-	batch.Queue(upsertReservationsSQL, ids, statuses, buyers, references, created, expires, ended)
+	if p.optional.restoreColumns {
+		batch.Queue(upsertReservationsWithUpdateTimeSQL, ids, statuses, buyers, references, created, expires, ended, updated)
+	} else {
+		batch.Queue(upsertReservationsSQL, ids, statuses, buyers, references, created, expires, ended)
+	}
 }
 
 // charsets maps the PostgreSQL names of common single-byte encodings to their character sets. With any other

@@ -134,7 +134,7 @@ func (p *Postgres) correctOrders(ctx context.Context, orders []changedOrder) err
 	}
 	batch := new(pgx.Batch)
 	batch.Queue(correctStatusSQL, ids, statuses, ended)
-	p.queueRestoreColumns(batch, events[:len(found)])
+	p.queueUpdateTimes(batch, lastEventTimes(events[:len(found)]))
 	if p.optional.restoreColumns {
 		batch.Queue(markLostSQL, lostIDs, now.Time())
 	}
@@ -191,17 +191,20 @@ func (p *Postgres) loadAsCanceled(ctx context.Context, ids []string, at api.Time
 	return all, err
 }
 
-// queueRestoreColumns adds a statement to the batch that records the time of each reservation's last event. It also
-// clears lost_at, because the restore of a newer backup can bring back a lost order.
-func (p *Postgres) queueRestoreColumns(batch *pgx.Batch, events []api.Event) {
-	if !p.optional.restoreColumns {
-		return
+// queueUpdateTimes adds a statement to the batch that sets updated_at and clears lost_at.
+func (p *Postgres) queueUpdateTimes(batch *pgx.Batch, updatedAt map[string]api.Time) {
+	if p.optional.restoreColumns {
+		queueTimes(batch, markUpdatedSQL, updatedAt)
 	}
-	updatedAt := make(map[string]api.Time)
+}
+
+// lastEventTimes returns the timestamp of each reservation's last event.
+func lastEventTimes(events []api.Event) map[string]api.Time {
+	times := make(map[string]api.Time)
 	for i := range events {
 		if id := reservationID(&events[i]); id != "" {
-			updatedAt[id] = events[i].Timestamp
+			times[id] = events[i].Timestamp
 		}
 	}
-	queueTimes(batch, markUpdatedSQL, updatedAt)
+	return times
 }
