@@ -30,6 +30,10 @@ SELECT count(*) = cardinality($2::text[]) FROM pg_attribute
 WHERE attrelid = to_regclass($1) AND attname = ANY($2::text[]) AND has_column_privilege(attrelid, attnum, 'SELECT')
   AND has_column_privilege(attrelid, attnum, 'INSERT') AND has_column_privilege(attrelid, attnum, 'UPDATE')`
 
+	// limitLockWaitSQL precedes a change of the schema. While that change waits for a long query, all other queries of
+	// the table wait too.
+	limitLockWaitSQL = `SET LOCAL lock_timeout = '1s';`
+
 	addLineTotalsSQL = `
 ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS shipped bigint NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS returned bigint NOT NULL DEFAULT 0`
 	addRestoreColumnsSQL = `
@@ -76,7 +80,7 @@ func (p *Postgres) ensureOptionalPart(ctx context.Context, table string, columns
 	if err := check(); err != nil || isUsable {
 		return isUsable, err
 	}
-	_, err = p.conn.Exec(ctx, create)
+	_, err = p.conn.Exec(ctx, limitLockWaitSQL+create)
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == codeInsufficientPrivilege {
 		return false, nil
 	}
