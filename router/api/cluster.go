@@ -188,6 +188,8 @@ type NodeList struct {
 	ClusterID string `json:"cluster_id"`
 	// Nodes lists the nodes of the cluster.
 	Nodes []NodeAddress `json:"nodes"`
+	// ReturnsForSeconds is the same as [Cluster.ReturnsForSeconds].
+	ReturnsForSeconds int64 `json:"returns_for_seconds,omitzero"`
 	// RestoredBackupAt is the same as [Cluster.RestoredBackupAt].
 	RestoredBackupAt Time `json:"restored_backup_at,omitzero"`
 }

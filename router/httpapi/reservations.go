@@ -241,6 +241,7 @@ func createPurchaseToken(c *call, body *api.PurchaseTokenRequest) error {
 func listNodes(c *call) error {
 	v, err := c.Router.CachedCluster(c.ctx)
 	list := api.NodeList{ClusterID: v.ClusterID, Nodes: make([]api.NodeAddress, len(v.Nodes))}
+	list.ReturnsForSeconds = v.ReturnsForSeconds
 	list.RestoredBackupAt = c.Router.RestoredBackupAt()
 	for i, n := range v.Nodes {
 		list.Nodes[i] = api.NodeAddress{ID: n.ID, HTTP: n.HTTP, Alive: n.Alive, Fallback: n.Fallback}
