@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -26,6 +27,7 @@ import (
 type fakeCluster struct {
 	isForeign    bool
 	backupAt     api.Time
+	purgedBefore api.Time // The start of the return window, or 0 if it covers all orders.
 	reservations []*api.Reservation
 	unreadableID string // Reading this reservation fails.
 	skus         []string
@@ -35,7 +37,9 @@ func (c *fakeCluster) CreatedReservation(context.Context, string) (bool, error) 
 	return !c.isForeign, nil
 }
 
-func (c *fakeCluster) RestoredBackupAt(context.Context) (api.Time, error) { return c.backupAt, nil }
+func (c *fakeCluster) RestoredBackup(context.Context) (api.Time, time.Duration, error) {
+	return c.backupAt, time.Since(c.purgedBefore.Time()), nil
+}
 
 func (c *fakeCluster) Reservation(_ context.Context, id string) (found *api.Reservation, err error) {
 	if id == c.unreadableID {
@@ -189,6 +193,16 @@ func checkRestore(t *testing.T, db *postgres) {
 	w.write(cursorAt(3, 1))
 	w.expect("after the restore of a newer backup", orderStatesQuery+` AND id = 'lost'`, "lost confirmed ann 3 0 0")
 	w.expect("after the restore of a newer backup", salesQuery, "returned 2, sold 18")
+}
+
+// checkRestoreOfPurgedOrders checks that an order which the return window no longer covers is not considered lost.
+func checkRestoreOfPurgedOrders(t *testing.T, db *postgres) {
+	const day = 86_400_000
+	db.exec(t, "postgres", `CREATE DATABASE short_window`)
+	w := openTables(t, db.urlFor("postgres", "short_window"), &fakeCluster{backupAt: day, purgedBefore: 3 * day})
+	w.write(cursorAt(1, 1), saleEvent("old", 2*day), saleEvent("recent", 4*day))
+	w.write(cursorAt(2, 1))
+	w.expect("after the restore", orderStatesQuery, "old confirmed ann 3 0 0, recent canceled ann 3 0 0 lost")
 }
 
 // checkRestoreWithoutBackupTime checks that an order which an older cluster reopens is sold only once.

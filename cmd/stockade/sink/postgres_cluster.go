@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
@@ -19,8 +20,8 @@ type Cluster interface {
 	// CreatedReservation reports whether this cluster created a reservation ID. Restoring a backup does not change
 	// the result.
 	CreatedReservation(ctx context.Context, id string) (bool, error)
-	// RestoredBackupAt returns api.Cluster.RestoredBackupAt.
-	RestoredBackupAt(ctx context.Context) (api.Time, error)
+	// RestoredBackup returns api.Cluster.RestoredBackupAt. If that time is set, it also returns the return window.
+	RestoredBackup(ctx context.Context) (at api.Time, returnWindow time.Duration, err error)
 	// Reservation returns the current state of a reservation, or nil if the cluster does not have it. The error has
 	// the status 403 if the token does not cover the reservation.
 	Reservation(ctx context.Context, id string) (*api.Reservation, error)
@@ -57,9 +58,9 @@ func (c *APICluster) CreatedReservation(ctx context.Context, id string) (bool, e
 	return true, err
 }
 
-// RestoredBackupAt implements Cluster. It asks all nodes until one reports a restore, because a standalone router that
+// RestoredBackup implements Cluster. It asks all nodes until one reports a restore, because a standalone router that
 // was started before the restore may not know of it.
-func (c *APICluster) RestoredBackupAt(ctx context.Context) (api.Time, error) {
+func (c *APICluster) RestoredBackup(ctx context.Context) (at api.Time, returnWindow time.Duration, err error) {
 	var errs []error
 	nodes := c.Client.Nodes()
 	for _, node := range nodes {
@@ -68,16 +69,19 @@ func (c *APICluster) RestoredBackupAt(ctx context.Context) (api.Time, error) {
 		if err == nil {
 			err = json.Unmarshal(body, &list)
 		}
-		if err != nil {
+		switch {
+		case err != nil:
 			errs = append(errs, err)
-		} else if list.RestoredBackupAt != 0 {
-			return list.RestoredBackupAt, nil
+		case list.RestoredBackupAt != 0 && list.ReturnsForSeconds == 0:
+			return 0, 0, errors.New("no shard has reported its return window yet")
+		case list.RestoredBackupAt != 0:
+			return list.RestoredBackupAt, time.Duration(list.ReturnsForSeconds) * time.Second, nil
 		}
 	}
 	if len(errs) < len(nodes) {
-		return 0, nil
+		return 0, 0, nil
 	}
-	return 0, errors.Join(errs...)
+	return 0, 0, errors.Join(errs...)
 }
 
 // Reservation implements Cluster.

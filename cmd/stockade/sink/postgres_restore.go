@@ -27,15 +27,14 @@ const (
 )
 
 const (
-	// selectChangedOrdersSQL takes further conditions. It marks the orders whose absence proves that they are lost. Any
-	// other order was over before the backup or ended without a sale, so the cluster may have purged it.
+	// selectChangedOrdersSQL takes further conditions. Its second column is changedOrder.SoldSince.
 	selectChangedOrdersSQL = `
-SELECT id, ended_at IS NULL OR status = 'confirmed' AND ended_at >= $1 FROM stockade_reservations
-WHERE ended_at IS NULL OR ended_at >= $1`
+SELECT id, CASE WHEN ended_at IS NULL THEN created_at WHEN status = 'confirmed' AND ended_at >= $1 THEN ended_at END
+FROM stockade_reservations WHERE ended_at IS NULL OR ended_at >= $1`
 	orUpdatedSQL       = ` OR updated_at >= $1`
-	unionMovedSQL      = ` UNION ALL SELECT DISTINCT reservation, false FROM stockade_movements WHERE at >= $1 AND reservation IS NOT NULL`
-	unionReadySQL      = ` UNION ALL SELECT reservation, false FROM stockade_preorders WHERE ready_at >= $1`
-	groupChangedSQL    = `SELECT id, bool_or(can_be_lost) FROM (%s) AS changed (id, can_be_lost) GROUP BY id ORDER BY id`
+	unionMovedSQL      = ` UNION ALL SELECT DISTINCT reservation, NULL::timestamptz FROM stockade_movements WHERE at >= $1 AND reservation IS NOT NULL`
+	unionReadySQL      = ` UNION ALL SELECT reservation, NULL::timestamptz FROM stockade_preorders WHERE ready_at >= $1`
+	groupChangedSQL    = `SELECT id, max(sold_since) FROM (%s) AS changed (id, sold_since) GROUP BY id ORDER BY id`
 	selectSoldUnitsSQL = `SELECT reservation, sku, quantity%s FROM stockade_lines WHERE reservation = ANY($1)`
 
 	// correctStatusSQL keeps the other columns, because the cluster drops or rounds them after the retention period.
@@ -50,8 +49,10 @@ FROM unnest($1::text[], $2::timestamptz[]) AS n (id, at) WHERE r.id = n.id`
 
 // changedOrder is a stored reservation that may differ from the restored cluster.
 type changedOrder struct {
-	ID        string
-	CanBeLost bool
+	ID string
+	// SoldSince is the earliest time at which the order can have been sold. It is nil if the order cannot be lost,
+	// because it was sold before the backup, or ended without a sale.
+	SoldSince *time.Time
 }
 
 // isOfAnotherCluster reports whether two cursors were issued by different clusters.
@@ -67,7 +68,7 @@ func (p *Postgres) correctAfterRestore(ctx context.Context) error {
 	if err := p.checkTablesBelongToCluster(ctx); err != nil {
 		return err
 	}
-	backupAt, err := p.Cluster.RestoredBackupAt(ctx)
+	backupAt, returnWindow, err := p.Cluster.RestoredBackup(ctx)
 	if err != nil {
 		return fmt.Errorf("read the time of the restored backup: %w", err)
 	}
@@ -82,7 +83,7 @@ func (p *Postgres) correctAfterRestore(ctx context.Context) error {
 	}
 	p.Log.Info("the cluster was restored from a backup; correcting the tables", "backup_at", backupAt.Time(), "orders", len(changed))
 	for orders := range slices.Chunk(changed, correctionBatchOrders) {
-		if err := p.correctOrders(ctx, orders); err != nil {
+		if err := p.correctOrders(ctx, orders, returnWindow); err != nil {
 			return fmt.Errorf("correct the tables after a restore: %w", err)
 		}
 	}
@@ -110,11 +111,12 @@ func (p *Postgres) listChangedOrders(ctx context.Context, since api.Time) ([]cha
 }
 
 // correctOrders reads orders from the cluster, and writes their states in one transaction.
-func (p *Postgres) correctOrders(ctx context.Context, orders []changedOrder) error {
-	found, lostIDs, err := p.readOrders(ctx, orders)
+func (p *Postgres) correctOrders(ctx context.Context, orders []changedOrder, returnWindow time.Duration) error {
+	found, missing, err := p.readOrders(ctx, orders)
 	if err != nil {
 		return err
 	}
+	lostIDs := p.selectLostOrders(missing, returnWindow)
 	now := api.TimeOf(time.Now())
 	lost, err := p.loadAsCanceled(ctx, lostIDs, now)
 	if err != nil {
@@ -141,8 +143,8 @@ func (p *Postgres) correctOrders(ctx context.Context, orders []changedOrder) err
 	return p.commit(ctx, batch, events)
 }
 
-// readOrders returns the orders that the cluster has, and the IDs of the lost ones.
-func (p *Postgres) readOrders(ctx context.Context, orders []changedOrder) (found []*api.Reservation, lostIDs []string, err error) {
+// readOrders returns the orders that the cluster has, and those that it lacks.
+func (p *Postgres) readOrders(ctx context.Context, orders []changedOrder) (found []*api.Reservation, missing []changedOrder, err error) {
 	states := make([]*api.Reservation, len(orders))
 	isMissing := make([]bool, len(orders))
 	err = readConcurrently(ctx, len(orders), func(ctx context.Context, i int) (err error) {
@@ -155,8 +157,8 @@ func (p *Postgres) readOrders(ctx context.Context, orders []changedOrder) (found
 	})
 	for i, r := range states {
 		switch {
-		case isMissing[i] && orders[i].CanBeLost:
-			lostIDs = append(lostIDs, orders[i].ID)
+		case isMissing[i]:
+			missing = append(missing, orders[i])
 		case r != nil && len(r.Lines) > 0: // A sale from before an upgrade can have lost its lines.
 			if p.charset != nil {
 				p.escapeSKUs(&api.EventData{Reservation: r})
@@ -164,7 +166,26 @@ func (p *Postgres) readOrders(ctx context.Context, orders []changedOrder) (found
 			found = append(found, r)
 		}
 	}
-	return found, lostIDs, err
+	return found, missing, err
+}
+
+// selectLostOrders returns the IDs of the missing orders that the cluster cannot have purged after a sale.
+func (p *Postgres) selectLostOrders(missing []changedOrder, returnWindow time.Duration) (lostIDs []string) {
+	var uncertainIDs []string
+	for _, o := range missing {
+		switch {
+		case o.SoldSince == nil:
+		case time.Since(*o.SoldSince) < returnWindow:
+			lostIDs = append(lostIDs, o.ID)
+		default:
+			uncertainIDs = append(uncertainIDs, o.ID)
+		}
+	}
+	if len(uncertainIDs) > 0 {
+		p.Log.Warn("cannot determine whether orders were lost or purged, because they are older than the return window; "+
+			"compare them with your order system", "reservations", uncertainIDs)
+	}
+	return lostIDs
 }
 
 // loadAsCanceled returns stored orders as if they had been canceled at a given time, with all units that they sold.
