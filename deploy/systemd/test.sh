@@ -87,7 +87,9 @@ soon on test -e /var/lib/stockade-events/file/events.jsonl
 # The same version once more runs the scripts of an upgrade, and replaces the program.
 with_apt install --reinstall /stockade.deb
 [ "$(show MainPID)" = "$pid" ] || fail "an upgrade has ended the node"
-echo "$said" | grep -A 1 deferred | grep -q stockade@node || fail "needrestart has not put the node off: $said"
+for unit in stockade@node stockade-events@file; do
+  echo "$said" | grep -A 2 deferred | grep -q $unit || fail "needrestart has not deferred $unit: $said"
+done
 on mv /etc/needrestart/conf.d/stockade.conf /
 with_apt install --reinstall /stockade.deb
 [ "$(show MainPID)" != "$pid" ] || fail "needrestart leaves the node alone without being told: the test shows nothing"
