@@ -127,6 +127,20 @@ func TestExporter(t *testing.T) {
 	}
 }
 
+// TestExporterWithReusedValues renders the chart as helm upgrade --reuse-values does, which lacks the new defaults.
+func TestExporterWithReusedValues(t *testing.T) {
+	values := chartValues(t, "{}")
+	values["exporter"] = nil // Helm reads a missing key as nil.
+	if text, err := executeTemplate("exporter.yaml", values, nil); err != nil || strings.TrimSpace(text) != "" {
+		t.Errorf("without the value exporter, the template renders %q (%v), want nothing", text, err)
+	}
+	values["exporter"] = object{"destination": "postgres", "storage": nil, "settings": nil}
+	want := render(t, "exporter.yaml", "exporter: {destination: postgres}")
+	if text, err := executeTemplate("exporter.yaml", values, nil); err != nil || text != want {
+		t.Errorf("with only a destination, the template renders (%v)\n%s\nwant the defaults:\n%s", err, text, want)
+	}
+}
+
 // TestEmptyValuesAreOmitted checks that an upgrade keeps the fields that an operator has patched into the objects. An
 // empty list in the manifest would erase them, and the restarted pods could not be scheduled.
 func TestEmptyValuesAreOmitted(t *testing.T) {

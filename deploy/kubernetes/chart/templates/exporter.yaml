@@ -1,4 +1,4 @@
-{{- /* The value "exporter" is missing if an upgrade reuses the values of an earlier chart. */}}
+{{- /* The defaults of "exporter" are missing if an upgrade reuses the values of an earlier chart. */}}
 {{- if and .Values.exporter .Values.exporter.destination -}}
 # Runs "stockade events". See docs/operations/kubernetes.md.
 apiVersion: apps/v1
@@ -68,5 +68,5 @@ spec:
         {{- with .Values.storageClass }}
         storageClassName: {{ toJson . }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.exporter.storage }}}}
+        resources: {requests: {storage: {{ or .Values.exporter.storage "5Gi" }}}}
 {{- end }}
