@@ -55,14 +55,14 @@ func reservationID(e *api.Event) string {
 	return ""
 }
 
-// loadOrders reads the stored orders that the events concern. It skips the orders that the events create.
+// loadOrders reads the stored orders that the events concern.
 func (p *Postgres) loadOrders(ctx context.Context, tx pgx.Tx, events []api.Event) (*orderBatch, error) {
 	b := &orderBatch{orders: make(map[string]*order), storedLines: make(map[reservationLineKey]lineUnits)}
 	var ids []string
 	seen := make(map[string]bool)
 	for i := range events {
 		id := reservationID(&events[i])
-		if id != "" && !seen[id] && events[i].Type != api.EventReserved {
+		if id != "" && !seen[id] {
 			ids = append(ids, id)
 		}
 		seen[id] = true
@@ -78,7 +78,8 @@ func (p *Postgres) loadOrders(ctx context.Context, tx pgx.Tx, events []api.Event
 	var isConfirmed bool
 	var units lineUnits
 	columns := []any{&key.reservation, &isConfirmed, &key.sku, &units.quantity, &units.shipped, &units.returned}
-	rows, _ := tx.Query(ctx, sql, ids) // ForEachRow returns the query's error.
+	// The query is planned each time, because a plan from before a sale would keep scanning the tables as they grow.
+	rows, _ := tx.Query(ctx, sql, pgx.QueryExecModeCacheDescribe, ids) // ForEachRow returns the query's error.
 	_, err := pgx.ForEachRow(rows, columns, func() error {
 		o := b.findOrAdd(key.reservation)
 		o.isConfirmed = isConfirmed
@@ -128,6 +129,9 @@ func (b *orderBatch) replaceOrder(e *api.Event, isConfirmed bool, lines map[stri
 		case o.isConfirmed && isConfirmed:
 			// A row from before the column "returned" existed has 0 there, so only a lower quantity proves a return.
 			returned := min(after.returned-before.returned, max(0, before.quantity-after.quantity))
+			if e.Type == api.EventReturned && len(e.Data.Reservation.Returned) == 0 { // Old formats keep no totals.
+				returned = max(0, before.quantity-after.quantity)
+			}
 			b.movements.add(e, "sold", key, e.Timestamp, after.quantity-before.quantity+returned)
 			b.movements.add(e, "returned", key, e.Timestamp, returned)
 		case isConfirmed:
