@@ -58,7 +58,8 @@ and another takes over if that process exits.
 		Example: `  stockade events
   stockade events --target 10.0.0.1:8400 --to postgres://shop@db/shop
   stockade events --to https://shop.example.com/stock --secrets secrets \
-    --state stock.state --types reservation.confirmed,buyer.erased`,
+    --state stock.state \
+    --types reservation.confirmed,reservation.present,buyer.erased`,
 	}
 	withSettings(cmd, eventsScope, func(cmd *cobra.Command, s settings.Values) error {
 		e := &eventsCommand{

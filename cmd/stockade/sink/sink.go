@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"iter"
 	"log/slog"
 	"time"
@@ -41,6 +42,8 @@ var (
 	errDestinationLocked = errors.New("another process is already exporting events to this destination")
 	// errDestinationGone ends the export permanently.
 	errDestinationGone = errors.New("the destination no longer accepts events")
+	// errInvalidInitialCursor also ends the export, because a retry would send the same cursor.
+	errInvalidInitialCursor = errors.New("the cluster rejected the value of --after")
 )
 
 const (
@@ -66,7 +69,7 @@ type Exporter struct {
 }
 
 // Run exports events until ctx is done, and then returns nil. It returns an error only if the destination
-// permanently stops accepting events. It retries after all other failures.
+// permanently stops accepting events, or if InitialCursor is invalid. It retries after all other failures.
 func (w *Exporter) Run(ctx context.Context) error {
 	w.lag.restart()
 	for pause := minBackoff; ctx.Err() == nil; pause = min(2*pause, maxBackoff) {
@@ -75,7 +78,7 @@ func (w *Exporter) Run(ctx context.Context) error {
 			pause = minBackoff
 		}
 		w.lag.recordInterruption()
-		if errors.Is(err, errDestinationGone) {
+		if errors.Is(err, errDestinationGone) || errors.Is(err, errInvalidInitialCursor) {
 			return err
 		}
 		if ctx.Err() == nil {
@@ -99,6 +102,9 @@ func (w *Exporter) openAndExport(ctx context.Context) (progressed bool, err erro
 	for {
 		wrote, err := w.exportEvents(ctx, after)
 		progressed = progressed || wrote
+		if !progressed && after == w.InitialCursor && after != "" && errors.Is(err, client.Code("invalid-request")) {
+			return false, fmt.Errorf("%w: %w", errInvalidInitialCursor, err)
+		}
 		if !errors.Is(err, client.EventsCompacted) || after == client.Present {
 			return progressed, err
 		}
@@ -122,7 +128,7 @@ func (w *Exporter) recordGap(err error, after string) string {
 	if gap := cmp.Or(recovery, after); gap != w.lastGap || recovery == after {
 		w.lastGap = gap
 		w.metrics.recordGap()
-		w.Log.Error(message)
+		w.Log.Error(message, "after", after, "continues_after", next)
 	}
 	return next
 }

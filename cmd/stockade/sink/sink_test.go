@@ -206,6 +206,21 @@ func TestGapIsCountedOnce(t *testing.T) {
 	})
 }
 
+func TestInvalidInitialCursorEndsExport(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		reject := func(context.Context, string) iter.Seq2[api.Event, error] {
+			return func(yield func(api.Event, error) bool) { yield(api.Event{}, client.Code("invalid-request")) }
+		}
+		to := &File{Path: filepath.Join(t.TempDir(), "events")}
+		w := &Exporter{StreamEvents: reject, Sink: to, InitialCursor: "Oldest", Log: slog.New(slog.DiscardHandler)}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		if err := w.Run(ctx); !errors.Is(err, errInvalidInitialCursor) {
+			t.Errorf("Run returned %v, want errInvalidInitialCursor", err)
+		}
+	})
+}
+
 // TestFileResumesAfterSnapshot checks that a file which ends with a snapshot does not ask for another one.
 func TestFileResumesAfterSnapshot(t *testing.T) {
 	s := newFakeStream(3)
