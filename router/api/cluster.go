@@ -17,8 +17,8 @@ type Cluster struct {
 	Routers []Router `json:"routers,omitempty"`
 	// Shards lists the shards of the cluster, including inactive shards.
 	Shards []Shard `json:"shards"`
-	// FailureTolerance is the number of nodes that can fail now without any shard losing its quorum. A node
-	// whose disk is too slow for elections counts as failed.
+	// FailureTolerance is the number of nodes that can fail now without any shard losing its quorum or its event
+	// history. A node whose disk is too slow for elections counts as failed.
 	FailureTolerance int `json:"failure_tolerance"`
 	// RetentionSeconds is the retention period, in seconds. Canceled and expired reservations and their
 	// idempotency keys are kept for this long.

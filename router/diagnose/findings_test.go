@@ -148,6 +148,13 @@ func TestFailureTolerance(t *testing.T) {
 		"a disk that is slow but supported": {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS = 500 }, 1},
 		"a disk that is too slow":           {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS = 501 }, 0},
 		"a voter that is being rebuilt":     {func(cluster *api.Cluster) { cluster.Shards[1].Replicas[2].Rebuilding = true }, 0},
+		"one replica lacks the event history": {func(cluster *api.Cluster) {
+			cluster.Shards[1].Replicas[2].EventHistoryPercent = new(40)
+		}, 1},
+		"only one replica has the event history": {func(cluster *api.Cluster) {
+			cluster.Shards[1].Replicas[1].EventHistoryPercent = new(90)
+			cluster.Shards[1].Replicas[2].EventHistoryPercent = new(40)
+		}, 0},
 	} {
 		var cluster api.Cluster
 		if err := json.Unmarshal([]byte(healthyCluster), &cluster); err != nil {

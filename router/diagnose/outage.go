@@ -25,23 +25,40 @@ func TolerableVoterFailures(cluster *api.Cluster, s *api.Shard) int {
 
 func quorumSize(s *api.Shard) int { return len(s.Voters)/2 + 1 }
 
-// FailureTolerance returns how many more nodes can fail before a shard stops working. It does not count on a voter
-// that is being rebuilt, or whose disk is too slow for an election.
+// FailureTolerance returns how many more nodes can fail before a shard stops working or loses its event history.
+// Operators wait for it between replacements, which would otherwise delete the last complete history.
 func FailureTolerance(cluster *api.Cluster) int {
 	least := len(cluster.Nodes)
 	for i := range cluster.Shards {
 		s := &cluster.Shards[i]
-		spare := -quorumSize(s)
-		for j := range cluster.Nodes {
-			n := &cluster.Nodes[j]
-			rebuilding := slices.ContainsFunc(s.Replicas, func(r api.Replica) bool { return r.Node == n.ID && r.Rebuilding })
-			if n.Alive && slices.Contains(s.Voters, n.ID) && !rebuilding && FsyncLatency(n) <= MaxFsync {
-				spare++
-			}
-		}
-		least = min(least, spare)
+		least = min(least, workingVoters(cluster, s)-quorumSize(s), completeHistories(cluster, s)-1)
 	}
 	return max(least, 0)
+}
+
+// workingVoters counts the reachable voters of a shard. It omits a voter that is being rebuilt, or whose disk is too
+// slow for an election.
+func workingVoters(cluster *api.Cluster, s *api.Shard) (count int) {
+	for i := range cluster.Nodes {
+		n := &cluster.Nodes[i]
+		rebuilding := slices.ContainsFunc(s.Replicas, func(r api.Replica) bool { return r.Node == n.ID && r.Rebuilding })
+		if n.Alive && slices.Contains(s.Voters, n.ID) && !rebuilding && FsyncLatency(n) <= MaxFsync {
+			count++
+		}
+	}
+	return count
+}
+
+// completeHistories counts the reachable voters of a shard that are not copying its event history.
+func completeHistories(cluster *api.Cluster, s *api.Shard) (count int) {
+	for i := range cluster.Nodes {
+		n := &cluster.Nodes[i]
+		copying := slices.ContainsFunc(s.Replicas, func(r api.Replica) bool { return r.Node == n.ID && r.EventHistoryPercent != nil })
+		if n.Alive && slices.Contains(s.Voters, n.ID) && !copying {
+			count++
+		}
+	}
+	return count
 }
 
 // ActiveShards returns the active shards, which always come first in the list.

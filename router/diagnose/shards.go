@@ -2,22 +2,30 @@ package diagnose
 
 import (
 	"fmt"
+	"slices"
 
 	"stockade/router/api"
 )
 
-// failureToleranceFindings reports that one node failure would interrupt sales although all nodes are up. It
-// ignores clusters of one or two nodes, which can never tolerate a failure. If the cause is a slow disk,
+// failureToleranceFindings reports that one node failure would interrupt sales or lose events although all nodes are
+// up. It ignores clusters of one or two nodes, which can never tolerate a failure. If the cause is a slow disk,
 // slowDiskFindings reports it instead.
 func failureToleranceFindings(cluster *api.Cluster) []api.Trouble {
 	if cluster.FailureTolerance > 0 || len(cluster.Nodes) < 3 || len(nodesWithFsyncAbove(cluster, MaxFsync)) > 0 {
 		return nil
 	}
-	return []api.Trouble{{
+	finding := api.Trouble{
 		Check: checkNameShards, Command: "stockade cluster status", Runbook: "StockadeNoneMayFail",
 		What: "Sales continue, but any node failure would interrupt them: a shard has too few voting replicas.",
 		Do:   "Do not restart any node until the replicas have caught up.",
-	}}
+	}
+	lacksVoters := func(s api.Shard) bool { return workingVoters(cluster, &s) <= quorumSize(&s) }
+	lacksHistories := func(s api.Shard) bool { return completeHistories(cluster, &s) <= 1 }
+	if slices.ContainsFunc(cluster.Shards, lacksHistories) && !slices.ContainsFunc(cluster.Shards, lacksVoters) {
+		finding.What = "Sales continue, but the loss of a node could lose events: several replicas are still copying the event history."
+		finding.Do = "Do not replace any node until the copy has finished."
+	}
+	return []api.Trouble{finding}
 }
 
 // Lag returns how many committed entries a replica still has to apply.
