@@ -95,7 +95,7 @@ type Storage struct {
 	Trailing    uint64
 	SegmentSize int // The size of a preallocated WAL segment, in bytes.
 	CacheSize   int // The number of recent entries that each replica keeps in memory.
-	// EraseEvery is the minimum interval between two rewrites of a replica's event history that remove erased buyers.
+	// EraseEvery is how long a replica collects erasures before one rewrite of its event history applies them all.
 	EraseEvery time.Duration
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
@@ -101,5 +102,34 @@ func TestNoEventHistoryBeforeFormat7(t *testing.T) {
 		if _, err := os.Stat(clusterconfig.EventHistoryDir(n.cfg.DataDir, 0)); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("looking for the event history returned %v, want that it does not exist", err)
 		}
+	})
+}
+
+// TestRestartDoesNotPostponeErasure starts a replica whose snapshot has one erasure, and that learns of a second,
+// overdue erasure a few seconds later.
+func TestRestartDoesNotPostponeErasure(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const eraseEvery = 45 * time.Second
+		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Storage.EraseEvery = eraseEvery })
+		c.startAll()
+		defer c.stopAll()
+		erase := func(buyerID string) (index uint64) {
+			leader := c.waitForLeader(0)
+			c.apply(leader, 0, (&allocator.EraseBuyer{Buyer: allocator.BuyerHash{1}, BuyerID: buyerID}).AppendTo(nil))
+			<-time.After(time.Second)
+			return leader.replica(0).events.Erasures.List().NewestIndex()
+		}
+		first := erase("ann")
+		must(t, c.nodes["n3"].replica(0).group.Raft.Snapshot().Error())
+		c.stop("n3")
+		second := erase("bob")
+		c.stopAll()
+		<-time.After(eraseEvery)
+		c.start("n3")
+		<-time.After(3 * time.Second)
+		c.start("n1", "n2")
+		eventually(t, "the second erasure is applied to the files", func() bool {
+			return second > first && c.nodes["n3"].replica(0).eraser.erasedThrough.Load() == second
+		})
 	})
 }

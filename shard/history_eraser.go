@@ -31,7 +31,7 @@ type historyEraser struct {
 	erasedThrough atomic.Uint64
 	// rewrittenThrough is the same, but starts at zero, because a replay brings erased IDs back into the buffer.
 	rewrittenThrough uint64
-	nextRewrite      time.Time
+	nextRetry        time.Time // The earliest time for a rewrite after a failed one.
 }
 
 // newHistoryEraser returns the eraser of a replica. If the saved progress is unreadable, the eraser assumes none.
@@ -56,16 +56,17 @@ func (e *historyEraser) run(ctx context.Context) bool {
 		}
 		_ = e.saveProgress(forgotten) // After a failure, the next start discards the same events again.
 	}
-	newest := erasures.NewestIndex()
-	if len(erasures.Pending) > 0 && newest > e.rewrittenThrough && !time.Now().Before(e.nextRewrite) {
-		e.nextRewrite = time.Now().Add(interval)
-		if err := e.rewrite(ctx, newest); err != nil && ctx.Err() == nil {
-			e.nextRewrite = time.Now().Add(interval / erasureRetriesPerInterval)
+	// The schedule depends only on the age of the erasures, so that a restart cannot postpone it.
+	now, _ := r.logTime.clock.Reading() // Without a leader, the reading can only be late.
+	oldest, found := erasures.FirstAfter(e.rewrittenThrough)
+	if found && now >= oldest.At+allocator.Millis(interval.Milliseconds()) && !time.Now().Before(e.nextRetry) {
+		if err := e.rewrite(ctx, erasures.NewestIndex()); err != nil && ctx.Err() == nil {
+			e.nextRetry = time.Now().Add(interval / erasureRetriesPerInterval)
 			r.log.Warn("cannot remove erased buyer IDs from the event history on disk; will retry", "error", err)
 		}
 	}
 	lifetime := allocator.Millis(erasureLifetimeInIntervals * interval.Milliseconds())
-	r.events.Erasures.Forget(e.rewrittenThrough, r.logTime.logTimeOrZero()-lifetime)
+	r.events.Erasures.Forget(e.rewrittenThrough, now-lifetime)
 	return true
 }
 
@@ -80,8 +81,7 @@ func (e *historyEraser) rewrite(ctx context.Context, through uint64) error {
 		return err
 	}
 	if r.events.Erasures.List().ForgottenThrough > e.erasedThrough.Load() {
-		e.nextRewrite = time.Time{} // A snapshot has replaced the erasures during the rewrite, so some may have been missed.
-		return nil
+		return nil // A snapshot has replaced the erasures during the rewrite, so some may have been missed.
 	}
 	if err := e.saveProgress(max(through, e.erasedThrough.Load())); err != nil {
 		return err

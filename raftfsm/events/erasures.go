@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"maps"
 	"slices"
+	"sort"
 	"sync"
 
 	"stockade/allocator"
@@ -75,6 +76,15 @@ func (l ErasureList) NewestIndex() uint64 {
 		return l.ForgottenThrough
 	}
 	return l.Pending[len(l.Pending)-1].Index
+}
+
+// FirstAfter returns the oldest pending erasure whose index is higher than the given one.
+func (l ErasureList) FirstAfter(index uint64) (first Erasure, found bool) {
+	i := sort.Search(len(l.Pending), func(i int) bool { return l.Pending[i].Index > index })
+	if i == len(l.Pending) {
+		return Erasure{}, false
+	}
+	return l.Pending[i], true
 }
 
 // Replace replaces the erasures with those of a snapshot.
