@@ -78,6 +78,7 @@ func (d *Dispatcher) readFromAnyReplica(ctx context.Context, r EventsRequest, co
 		case consumeErr != nil:
 			return EventsResponse{Next: r.From}, consumeErr
 		case err == nil && a.Reason == ReasonNone && !a.NotRetained:
+			d.awaitedHoles.forget(r.Shard, r.From)
 			return a, nil
 		case delivered: // The next replica would send the same events again.
 			return EventsResponse{Next: r.From}, d.unavailableError(r.Shard)
@@ -93,7 +94,9 @@ func (d *Dispatcher) readFromAnyReplica(ctx context.Context, r EventsRequest, co
 	switch {
 	case earliest == events.EndOfLog:
 		return EventsResponse{Next: r.From}, d.unavailableError(r.Shard)
-	case isHole && mayArrive && d.awaitedHoles.waitedFor(r.Shard, r.From) < MaxHoleWait:
+	case !isHole || !mayArrive:
+		d.awaitedHoles.forget(r.Shard, r.From)
+	case d.awaitedHoles.waitedFor(r.Shard, r.From) < MaxHoleWait:
 		return EventsResponse{Next: earliest}, d.unavailableError(r.Shard)
 	}
 	return EventsResponse{Next: earliest}, fmt.Errorf("shard %d: %w", r.Shard, events.ErrNotRetained)
@@ -148,7 +151,7 @@ type shardPosition struct {
 	position events.Position
 }
 
-// waitedFor returns the time since its first call with the same arguments.
+// waitedFor returns the time since its first call with the same arguments, or since the first one after forget.
 func (h *awaitedHoles) waitedFor(shard allocator.ShardID, position events.Position) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -161,4 +164,11 @@ func (h *awaitedHoles) waitedFor(shard allocator.ShardID, position events.Positi
 	}
 	h.since[key] = time.Now()
 	return 0
+}
+
+// forget ends the wait at a position, so that the next outage gets the full wait.
+func (h *awaitedHoles) forget(shard allocator.ShardID, position events.Position) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.since, shardPosition{shard, position})
 }

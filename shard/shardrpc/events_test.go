@@ -82,6 +82,28 @@ func TestEventsThatSomeReplicasLack(t *testing.T) {
 	}
 }
 
+// TestLaterOutageGetsNewWait checks that an outage which has ended does not shorten the wait during the next one.
+func TestLaterOutageGetsNewWait(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		hole := EventsResponse{NotRetained: true, Next: events.Position{Index: 9}}
+		var other EventsResponse
+		dispatcher := newTestDispatcher(t, map[NodeID]*fakeNode{
+			"n1": {events: func(EventsRequest, func([]byte) error) (EventsResponse, error) { return hole, nil }},
+			"n2": {events: func(EventsRequest, func([]byte) error) (EventsResponse, error) { return other, nil }},
+		})
+		request := EventsRequest{From: events.Position{Index: 1}}
+		for outage, afterward := range []EventsResponse{{Next: hole.Next}, hole, hole} {
+			other = EventsResponse{Reason: ReasonNotReady}
+			if _, err := dispatcher.ReadEvents(t.Context(), request, nil); err == nil || errors.Is(err, events.ErrNotRetained) {
+				t.Errorf("the read during outage %d returned %v, want an *UnavailableError", outage, err)
+			}
+			other = afterward
+			_, _ = dispatcher.ReadEvents(t.Context(), request, nil)
+			<-time.After(MaxHoleWait)
+		}
+	})
+}
+
 // TestEventsLargerThanOneDocumentArriveWhole sends a page that a few hundred large carts can produce. A reader could
 // never get past a page that the protocol cannot carry.
 func TestEventsLargerThanOneDocumentArriveWhole(t *testing.T) {
