@@ -49,7 +49,7 @@ type historyBackfill struct {
 func (b *historyBackfill) run(ctx context.Context) {
 	r := b.replica
 	holes := r.history.Holes()
-	isUnfinished := b.begin(holes)
+	isUnfinished := !b.begin(holes).IsZero()
 	if !isUnfinished && (len(holes) == 0 || time.Now().Before(b.nextRetry)) {
 		return
 	}
@@ -75,14 +75,14 @@ func (b *historyBackfill) run(ctx context.Context) {
 	b.givenUp = givenUp
 }
 
-// begin starts a backfill if there is a new hole. It reports whether a backfill is in progress.
-func (b *historyBackfill) begin(holes []events.Range) bool {
+// begin starts a backfill if there is a new hole. It returns the start of the current backfill, or zero.
+func (b *historyBackfill) begin(holes []events.Range) time.Time {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.startedAt.IsZero() && b.hasNewHole(holes) {
 		b.startedAt = time.Now()
 	}
-	return !b.startedAt.IsZero()
+	return b.startedAt
 }
 
 // hasNewHole reports whether any hole has not been given up. The caller holds mu.
@@ -136,13 +136,11 @@ func (b *historyBackfill) store(ctx context.Context, page events.Range, resp sha
 }
 
 // percent returns how much of its history the replica has, from 0 to 99. It returns nil if there is no backfill to
-// wait for. A hole counts even before run has seen it, so that a new replica never appears to be complete.
+// wait for. A hole counts even before run has seen it, so that a new replica never appears to be complete, and so that
+// maxBackfillWait also applies while an erasure delays run.
 func (b *historyBackfill) percent() *int {
 	holes := b.replica.history.Holes()
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	hasStarted := !b.startedAt.IsZero()
-	if !hasStarted && !b.hasNewHole(holes) || hasStarted && time.Since(b.startedAt) > maxBackfillWait {
+	if startedAt := b.begin(holes); startedAt.IsZero() || time.Since(startedAt) > maxBackfillWait {
 		return nil
 	}
 	first, missing := b.replica.history.Oldest().Index, uint64(0)
