@@ -1,11 +1,21 @@
 package eventstore
 
-import "context"
+import (
+	"context"
+	"errors"
+	"io/fs"
+)
 
 // DiscardThrough deletes the segments that contain any entry up to an index. Unlike ExpireBefore, it leaves a hole, so
-// that the events are copied from another replica.
+// that the events are copied from another replica. When it returns nil, a power failure cannot bring the segments back.
 func (h *History) DiscardThrough(ctx context.Context, index uint64) error {
 	return h.change(ctx, func() error {
-		return h.deleteSegments(func(s *segment) bool { return s.First <= index })
+		if err := h.deleteSegments(func(s *segment) bool { return s.First <= index }); err != nil {
+			return err
+		}
+		if err := h.store.cfg.Files.SyncDir(h.cfg.Dir); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil // A new replica has no directory yet.
 	})
 }

@@ -226,6 +226,16 @@ func (d *Disk) Remove(path string) error {
 	return d.real.Remove(path)
 }
 
+// SyncDir implements wal.Files.
+func (d *Disk) SyncDir(dir string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.poweredOff {
+		return ErrIO
+	}
+	return d.real.SyncDir(dir)
+}
+
 // Rename implements wal.Files. The new name is durable immediately, but unsynced content is not.
 func (d *Disk) Rename(from, to string) error {
 	d.mu.Lock()

@@ -23,6 +23,8 @@ type Files interface {
 	Open(path string) (File, error)
 	// Remove removes a file.
 	Remove(path string) error
+	// SyncDir makes the earlier removals in a directory durable.
+	SyncDir(dir string) error
 	// Rename renames a file within its directory, and fsyncs the directory. It replaces an existing file atomically.
 	Rename(from, to string) error
 	// Space returns the free and the total bytes of the file system that contains dir.
@@ -86,6 +88,9 @@ func (OS) Open(path string) (File, error) {
 
 // Remove implements Files.
 func (OS) Remove(path string) error { return os.Remove(path) }
+
+// SyncDir implements Files.
+func (OS) SyncDir(dir string) error { return platform.SyncDir(dir) }
 
 // Rename implements Files.
 func (OS) Rename(from, to string) error {
