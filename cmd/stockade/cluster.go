@@ -104,7 +104,7 @@ func nodeRemovalPrinter(node string) func(io.Writer, *api.Operations) {
 	return func(w io.Writer, pending *api.Operations) {
 		newReplicas := make(map[string][]int)
 		for _, o := range pending.Operations {
-			if o.Kind == "fills" && o.Shard != nil {
+			if o.Kind == "fills" && !o.EventHistory && o.Shard != nil {
 				newReplicas[o.Node] = append(newReplicas[o.Node], *o.Shard)
 			}
 		}
