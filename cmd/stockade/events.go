@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -90,9 +91,24 @@ func (e *eventsCommand) isWebhook() bool {
 	return strings.HasPrefix(e.destination, "https://") || strings.HasPrefix(e.destination, "http://")
 }
 
+func (e *eventsCommand) isPostgres() bool {
+	return strings.HasPrefix(e.destination, "postgres://") || strings.HasPrefix(e.destination, "postgresql://")
+}
+
+// urlPattern matches a scheme that is longer than a drive letter, or a password in a URL or a connection string.
+var urlPattern = regexp.MustCompile(`^[^/]{2,}:/|:[^/]*@|password\s*=`)
+
+// resemblesURL reports whether a destination is more likely a mistyped URL than a file name.
+func resemblesURL(destination string) bool {
+	isPath := filepath.IsAbs(destination) || strings.HasPrefix(destination, ".")
+	return !isPath && urlPattern.MatchString(destination)
+}
+
 func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	isWebhook := e.isWebhook()
 	switch {
+	case !isWebhook && !e.isPostgres() && resemblesURL(e.destination): // The error omits the value, which may contain a password.
+		return usageErrorf(cmd, "--to is not a supported URL: start it with postgres:// or https://, or with ./ if it is a file name")
 	case isWebhook != (e.secretsFile != "") || isWebhook != (e.stateFile != ""):
 		return usageErrorf(cmd, "--secrets and --state are both required for a webhook, and are not allowed for other destinations")
 	case e.destination == "" && e.metricsAddr != "":
@@ -124,7 +140,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 			return usageErrorf(cmd, "--secrets: %v", err)
 		}
 		w.Sink = &sink.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Types: types, Log: log}
-	case strings.HasPrefix(e.destination, "postgres://") || strings.HasPrefix(e.destination, "postgresql://"):
+	case e.isPostgres():
 		httpClient, err := admin.NewHTTPClient(s)
 		if err != nil {
 			return err

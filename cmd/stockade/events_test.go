@@ -63,3 +63,22 @@ func TestInvalidEventTypes(t *testing.T) {
 		}
 	}
 }
+
+// TestMistypedDestination checks that a mistyped URL does not become a file name, which errors would log.
+func TestMistypedDestination(t *testing.T) {
+	for _, to := range []string{
+		"postgress://shop:hunter2@db/shop", "postgres:/shop:hunter2@db/shop", "postgres//shop:hunter2@db/shop",
+		"host=db password=hunter2", "htps://shop.example.com/stock?key=hunter2",
+	} {
+		var stderr strings.Builder
+		run(t.Context(), []string{"events", "--to", to, "--target", "not an address"}, io.Discard, &stderr)
+		if got := stderr.String(); !strings.Contains(got, "--to is not a supported URL") || strings.Contains(got, "hunter2") {
+			t.Errorf("--to %q printed %q, want an error about the URL without the password", to, got)
+		}
+	}
+	for _, name := range []string{"", "events.jsonl", "out/12:00.jsonl", "./a:b@c", "/var/a:b@c", "C:/events.jsonl"} {
+		if resemblesURL(name) {
+			t.Errorf("the file name %q is mistaken for a URL", name)
+		}
+	}
+}
