@@ -122,7 +122,7 @@ func TestHoleWaitsForUnreachableReplica(t *testing.T) {
 		}
 		sim.hosts[2].setNonMember(true) // This keeps the node stopped.
 		sim.waitUntilHealthy()
-		<-time.After(40 * time.Second)
+		<-time.After(10 * time.Second)
 		if got := sim.replay(sim.hosts[0]); got.status != http.StatusServiceUnavailable {
 			t.Errorf("reading the oldest events returned %d, want 503", got.status)
 		}
