@@ -178,7 +178,9 @@ func (sim *simulation) buyersOnDisk(dir string) (buyers []string) {
 	buffer := events.NewLog(0)
 	buffer.Reset(math.MaxUint32)
 	store := eventstore.New(eventstore.Config{Limits: eventstore.DefaultLimits(), Files: wal.OS{}, Now: wallNow, Log: log})
-	history := store.NewHistory(eventstore.HistoryConfig{Dir: copied, Buffer: buffer, Enabled: func() bool { return false }, Log: log})
+	history := store.NewHistory(eventstore.HistoryConfig{
+		Dir: copied, Buffer: buffer, Enabled: func() bool { return false }, ReplayUntil: math.MaxUint32, Log: log,
+	})
 	history.Start()
 	defer history.Close()
 	for at := history.Oldest(); at.Index < math.MaxUint32; {
