@@ -1,9 +1,6 @@
 # The configuration of golangci-lint. tidy_test.go checks the rules for which there is no linter.
 version: "2"
 
-run:
-  timeout: 10m
-
 linters:
   default: none
   enable:
