@@ -16,6 +16,7 @@ import (
 	"stockade/shard/raftgroup"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/eventstore"
+	"stockade/shard/storage/wal"
 )
 
 // replica is this node's copy of one shard. It combines a member of the shard's Raft group, the state machine and
@@ -48,6 +49,7 @@ type replica struct {
 
 	tasks           *taskGroup
 	shutdownStarted atomic.Bool
+	closingHistory  atomic.Bool   // The shutdown waits only for the disk to store the event history.
 	stopped         chan struct{} // Closed when Raft and all goroutines have exited.
 }
 
@@ -308,6 +310,7 @@ func (r *replica) close(ctx context.Context) error {
 		go func() {
 			r.group.Shutdown()
 			r.tasks.running.Wait()
+			r.closingHistory.Store(true)
 			r.history.Close()
 			close(r.stopped)
 		}()
@@ -319,6 +322,8 @@ func (r *replica) close(ctx context.Context) error {
 		err := fmt.Errorf("shard %d did not shut down: %w", r.shard, context.Cause(ctx))
 		if hung := r.env.groupConfig.WAL.CheckSlowWrite(); hung != nil {
 			err = fmt.Errorf("%w: %w", err, hung)
+		} else if r.closingHistory.Load() {
+			err = fmt.Errorf("%w: %w: a write to the event history is still pending; check the disk", err, wal.ErrHung)
 		}
 		return err
 	}
