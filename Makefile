@@ -30,7 +30,7 @@ BENCHPKG ?= ./allocator/...
 # How many times make bench, bench-tls, bench-peers and growth repeat each measurement, and how long it lasts. Set BEFORE
 # to the path of another stockade binary to compare it with this build in make bench, bench-tls and growth.
 ROUNDS  ?= 5
-SECONDS ?= $(if $(filter clients%,$(PART)),1,$(if $(filter hot,$(PART)),2,3))
+SECONDS ?= $(if $(filter clients%,$(PART)),1,$(if $(filter hot history%,$(PART)),2,3))
 
 # The version of a release and its target platforms.
 VERSION   ?= $(shell deploy/release/version.sh)
@@ -235,7 +235,7 @@ PART_PEERS = $(if $(filter hot latency socket memory,$(PART)),redis valkey) \
 	$(if $(filter clients clients/php%,$(PART)),phpredis)
 
 bench: ## Install Redis, Valkey, PostgreSQL and etcd and compare Stockade with them, for docs/performance.md (1 hour); PART=clients, PART=clients/node or PART=hot runs one part
-	@$(if $(filter catalogue sellout carts million,$(PART)),true,bench/peers/install.sh $(PART_PEERS))
+	@$(if $(filter catalogue sellout carts million history%,$(PART)),true,bench/peers/install.sh $(PART_PEERS))
 	@$(PEERS) -run '^TestTargets$$/$(PART)'
 
 bench-tls: ROUNDS = 3

@@ -158,9 +158,14 @@ func (s *Servers) startProcess(name string, cmd *exec.Cmd) error {
 
 // await polls ready until it returns nil. It returns an error if a server exits or startTimeout passes.
 func (s *Servers) await(ctx context.Context, ready func(context.Context) error) error {
+	return s.awaitEvery(ctx, 50*time.Millisecond, ready)
+}
+
+// awaitEvery is like await, but polls at the given interval.
+func (s *Servers) awaitEvery(ctx context.Context, interval time.Duration, ready func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	tick := time.NewTicker(50 * time.Millisecond)
+	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	var lastErr error
 	for {

@@ -95,7 +95,7 @@ func (b *benchmark) stockadeSystem(binary build, transportKind transport) *syste
 	s := b.newSystem(binary.label+"Stockade", transportKind)
 	s.name += viaFollower
 	s.launch = func(ctx context.Context) error {
-		if err := s.startNodes(ctx, binary.program, 3); err != nil {
+		if err := s.startNodes(ctx, binary.program, 3, strings.Fields(binary.flag)...); err != nil {
 			return err
 		}
 		s.addr = s.StockadeAddrs[0]

@@ -63,6 +63,11 @@ func TestTargets(t *testing.T) {
 			}
 		})
 	}
+	b.subtest("history", func(b *benchmark) {
+		b.subtest("sales", (*benchmark).measureHistoryCost)
+		b.subtest("consumers", (*benchmark).compareOldAndRecentEvents)
+		b.subtest("restart", (*benchmark).compareHistorySizes)
+	})
 	b.subtest("clients", (*benchmark).compareClients)
 	t.Run("databases", func(t *testing.T) {
 		(&benchmark{T: t, resultTable: b.resultTable}).measurePeerRates(connectionCounts[:1], "pg-skip-locked", "pg-skip-locked-standby", "etcd-txn-three")
@@ -99,6 +104,7 @@ func (b *benchmark) printResults() {
 type build struct {
 	program string
 	label   string // The prefix of the names of its measurements.
+	flag    string // If it is not empty, stockadeSystem adds it to the command line of each node.
 }
 
 // newBenchmark builds the programs. TARGETS_BEFORE may name another Stockade binary, which is measured too.
@@ -117,7 +123,7 @@ func newBenchmark(t *testing.T) *benchmark {
 		if _, err := exec.LookPath(before); err != nil {
 			t.Fatalf("BEFORE must be the path of a stockade binary: %v", err)
 		}
-		b.builds = append(b.builds, build{before, "before: "})
+		b.builds = append(b.builds, build{program: before, label: "before: "})
 	}
 	certs, err := createCertificates(t.Context(), b.builds[0].program, filepath.Join(b.programDir, "certs"))
 	b.must(err)
