@@ -80,10 +80,13 @@ func (c *cluster) fillHistory() {
 		c.mustCreateSKU(sku, 1)
 		lines = append(lines, api.Line{SKU: sku, Quantity: 1})
 	}
-	cart, singleLine := c.reserveLines(lines), c.reserveLines([]api.Line{{SKU: "demo", Quantity: 1}})
+	cart := c.reserveLines(lines)
 	for c.historyMiB() < largeHistoryMiB {
 		c.extendRepeatedly(cart)
 	}
+	// Like a real history, this one ends with a sale. After a restart, the sales history reads the events since the last
+	// stock change that it has saved.
+	singleLine := c.reserveLines([]api.Line{{SKU: "demo", Quantity: 1}})
 	const snapshotCount = "stockade_snapshots_written_total"
 	for before := c.sumMetric(snapshotCount); c.sumMetric(snapshotCount) == before; {
 		c.extendRepeatedly(singleLine)
