@@ -90,6 +90,7 @@ func startNode(t testing.TB, files wal.Files, limits Limits) *testNode {
 			h.Close()
 		}
 	}
+	_ = t.TempDir() // The first call registers the removal of all directories, which must run after the node has stopped.
 	t.Cleanup(n.stop)
 	return n
 }
