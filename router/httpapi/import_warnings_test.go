@@ -183,6 +183,7 @@ func TestImportWarnsAboutUnappliedQuantities(t *testing.T) {
 		{"existing=count", edited("100,90"), "newer counts", 80},
 		{"delivery=2&columns=stock=on_hand", edited("100,5"), "", 85},
 		{"delivery=3&columns=exported_on_hand=", export, "", 185},
+		{"delivery=4&rows=add", "sku,on_hand,exported_on_hand\ntea,100,100\ntea,5,100\n", "", 190},
 	} {
 		h.shards.AdvanceTime(5000)
 		s := h.importFile(step.query, step.file)

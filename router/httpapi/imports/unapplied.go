@@ -11,7 +11,8 @@ var (
 	uneditedCountWarning = &api.ImportWarning{
 		Code: api.ImportWarningQuantityNotApplied,
 		Detail: "No count was recorded for these unedited rows, although the stock has changed since the export. " +
-			"To count them, add the column counted_at with the time of the count. If an earlier import was wrong, undo it.",
+			"If you did not count these SKUs, do nothing. If you counted exactly the exported quantity, enter the time " +
+			"of that count in the column counted_at. If an earlier import was wrong, undo it.",
 	}
 	supersededCountWarning = &api.ImportWarning{
 		Code: api.ImportWarningQuantityNotApplied,
@@ -36,7 +37,7 @@ func (im *Import) unappliedQuantityWarning(row *stockfile.Row, result *api.Impor
 	switch {
 	case result.Problem != nil || row.ExportedOnHand == nil:
 		return nil
-	case row.RestockIsUnedited:
+	case row.RestockIsUnedited && !addsUnits(row):
 		return uneditedRestockWarning
 	case im.RestockReference != "" || !keepsStockOfExistingSKU(result):
 		return nil
@@ -46,6 +47,11 @@ func (im *Import) unappliedQuantityWarning(row *stockfile.Row, result *api.Impor
 		return ignoredCountWarning
 	}
 	return nil
+}
+
+// addsUnits reports whether a row of a delivery has units. An unedited row has some if another row was merged into it.
+func addsUnits(row *stockfile.Row) bool {
+	return row.InitialOrRestockUnits != nil && *row.InitialOrRestockUnits > 0
 }
 
 // hasEditedCount reports whether a row of an export has a count that differs from its exported stock.
