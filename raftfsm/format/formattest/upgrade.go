@@ -1,0 +1,37 @@
+package formattest
+
+import (
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+)
+
+// ReturnWindow is the return window that UpgradeCommands sets. It is a node's default, 60 days.
+const ReturnWindow allocator.Millis = 60 * 24 * 60 * 60 * 1000
+
+// UpgradeCommands returns the commands with which a leader brings a new or older ledger to a format. A test in package
+// raftfsm compares them with what the proposer does.
+//
+// Most tests use package ledgertest instead. These commands are for tests that keep a log, and for the tests inside
+// package ledger, which cannot import ledgertest.
+func UpgradeCommands(to format.Version) []allocator.Command {
+	var commands []allocator.Command
+	switch {
+	case to >= format.Version6:
+		commands = append(commands, &allocator.RaiseRules{To: min(allocator.RulesVersion(to), allocator.NewestRules)})
+	case to == format.Version5:
+		commands = append(commands, &allocator.EnableFormat5{})
+	}
+	if to >= format.Version4 {
+		commands = append(commands, &allocator.SetReturnWindow{Window: ReturnWindow})
+	}
+	return commands
+}
+
+// Supported returns the formats that a cluster can have, from the oldest released one to the newest.
+func Supported() []format.Version {
+	var versions []format.Version
+	for v := format.OldestReleased; v <= format.Newest; v++ {
+		versions = append(versions, v)
+	}
+	return versions
+}
