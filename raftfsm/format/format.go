@@ -32,7 +32,8 @@ type Version uint8
 //	      The event history, with erasures in snapshots and backfill requests.
 //	      The withdrawal of a waiting proposal, and outcome.Withdrawn.
 //	      Stock reads between leaders as peernet frames.
-const Newest Version = 7
+//	8     Event snapshots that include the orders past the retention period. The ledger rules are those of format 7.
+const Newest Version = 8
 
 // OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it
 // does not know its cluster's format.
@@ -45,6 +46,7 @@ const (
 	Version5 Version = 5
 	Version6 Version = 6
 	Version7 Version = 7
+	Version8 Version = 8
 )
 
 // ErrUnknown means that data is intact, but that this release does not know its format.
