@@ -10,17 +10,19 @@ import (
 // CheckInvariants verifies all redundant data. It compares the sums over records with the buckets and counters, the
 // indexes with their targets, and the queues with the due times. It reads the whole state, which takes about a
 // second for ten million reservations. It returns ErrInvariant if it finds a mismatch.
-func (s *persistentState) CheckInvariants() error {
+func (s *persistentState) CheckInvariants() error { return s.checkInvariants(s.sumRecords()) }
+
+// checkInvariants implements CheckInvariants for a caller that already has the result of sumRecords.
+func (s *persistentState) checkInvariants(sums *recordSums) error {
 	if err := s.records.CheckInvariants(); err != nil {
 		return invariantErrorf("%v", err)
 	}
-	sums := s.sumRecords()
 	for _, check := range [...]func() error{
 		s.checkBuckets,
 		s.checkOutboxes,
-		func() error { return s.checkBucketsAgainstRecords(&sums) },
-		func() error { return s.checkBuyerCounters(&sums) },
-		func() error { return s.checkBackorderQueues(&sums) },
+		func() error { return s.checkBucketsAgainstRecords(sums) },
+		func() error { return s.checkBuyerCounters(sums) },
+		func() error { return s.checkBackorderQueues(sums) },
 		s.checkWaitlists,
 		s.checkAllocations,
 	} {
@@ -44,8 +46,8 @@ type recordSums struct {
 	hasInconsistentLine          bool                 // A line has impossible shipped or backordered quantities.
 }
 
-func (s *persistentState) sumRecords() recordSums {
-	sums := recordSums{
+func (s *persistentState) sumRecords() *recordSums {
+	sums := &recordSums{
 		stock:                        &s.stock,
 		reserved:                     make([]allocator.Quantity, s.stock.buckets.Len()),
 		committed:                    make([]allocator.Quantity, s.stock.buckets.Len()),
@@ -176,9 +178,10 @@ func (s *persistentState) checkOutboxes() error {
 // addReceipts adds the sold lines of all receipts to the sums.
 func (sums *recordSums) addReceipts(receipts *records.ReceiptTable) {
 	for _, p := range receipts.Pages {
+		progress := progressReader{rest: p.Progress}
 		for i := range p.Receipts {
 			r := &p.Receipts[i]
-			progress := readProgress(p.Progress, r.RecordIndex)
+			progress.skipTo(r.RecordIndex)
 			for j, l := range p.LinesOf(r) {
 				sums.addSoldLine(l.Bucket, l.Units, p.SoldAt(r), progress.line(j))
 			}
@@ -244,8 +247,11 @@ func (s *persistentState) checkBucketsAgainstRecords(sums *recordSums) error {
 // checkBuyerCounters verifies that the per-buyer counters match the records, their index and their free list.
 func (s *persistentState) checkBuyerCounters(sums *recordSums) error {
 	used, reset := 0, 0
-	buyers := s.buyerCounters.countSKUsByBuyer()
-	if s.buyerCounters.skuCountByBuyer != nil && len(buyers) != len(s.buyerCounters.skuCountByBuyer) {
+	var buyers map[allocator.BuyerHash]uint32
+	if s.buyerCounters.skuCountByBuyer != nil {
+		buyers = s.buyerCounters.countSKUsByBuyer()
+	}
+	if len(buyers) != len(s.buyerCounters.skuCountByBuyer) {
 		return invariantErrorf("counted %d buyers with units, expected %d",
 			len(buyers), len(s.buyerCounters.skuCountByBuyer))
 	}

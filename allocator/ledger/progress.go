@@ -26,6 +26,14 @@ func readProgress(list records.ProgressList, indexInPage uint8) progressReader {
 	return progressReader{rest: list[first:], indexInPage: indexInPage}
 }
 
+// skipTo moves the reader forward to another reservation of the page. A pass over a whole page thus needs no search.
+func (r *progressReader) skipTo(indexInPage uint8) {
+	for len(r.rest) > 0 && r.rest[0].RecordIndex < indexInPage {
+		r.rest = r.rest[1:]
+	}
+	r.indexInPage = indexInPage
+}
+
 // hasEntries reports whether any line that has not been read yet has progress.
 func (r *progressReader) hasEntries() bool {
 	return len(r.rest) > 0 && r.rest[0].RecordIndex == r.indexInPage

@@ -58,8 +58,7 @@ func (s *State) shipWithoutReceipt(cmd *allocator.Ship) (final bool) {
 
 // recomputePurgedUnits derives the purged units of buckets and per-buyer counters after a snapshot was read. These
 // are all sold units that the records and receipts do not account for.
-func (s *State) recomputePurgedUnits() {
-	sums := s.sumRecords()
+func (s *State) recomputePurgedUnits(sums *recordSums) {
 	for bucketNo, sold := range sums.committed {
 		b := s.stock.buckets.Edit(uint32(bucketNo), s.stock.copyOnWriteEpoch)
 		b.purgedCommitted = b.accounts[accountCommitted] - sold

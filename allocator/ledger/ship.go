@@ -225,11 +225,13 @@ func (s *State) countAndUnindexUnshippedSales(bucketNo uint32, before allocator.
 // netShippedUnits returns the units of a sold line that were shipped and not returned. That is all units if the
 // shipment cutoff covers the line, and otherwise the units that were reported for its reservation.
 func (s *stock) netShippedUnits(bucketNo, units uint32, soldAt allocator.Millis, progress records.LineProgress) allocator.Quantity {
-	if s.shippedByCutoff(bucketNo, soldAt, progress) {
+	// Before format 7, both totals could wrap around. Their difference in 32 bits is correct even then.
+	reported := progress.Shipped - progress.ReturnedAfterShipment
+	// The first condition saves reading the bucket, which would probably miss the CPU's cache.
+	if reported == units || s.shippedByCutoff(bucketNo, soldAt, progress) {
 		return allocator.Quantity(units)
 	}
-	// Before format 7, both totals could wrap around. Their difference in 32 bits is correct even then.
-	return allocator.Quantity(progress.Shipped - progress.ReturnedAfterShipment)
+	return allocator.Quantity(reported)
 }
 
 // shippedByCutoff reports whether a line counts as shipped because it was sold before the bucket's shipment cutoff.

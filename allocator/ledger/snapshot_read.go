@@ -46,8 +46,9 @@ func Restore(r io.Reader) (*State, error) {
 	if in.Err != nil {
 		return nil, in.Err
 	}
-	s.recomputePurgedUnits()
-	if err := s.CheckInvariants(); err != nil {
+	sums := s.sumRecords()
+	s.recomputePurgedUnits(sums)
+	if err := s.checkInvariants(sums); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -117,8 +118,9 @@ func (r snapshotReader) readHeaderAndScalars() *State {
 }
 
 func (r snapshotReader) readBuckets(s *State) {
+	var b bucket // The variable escapes to the heap, so all iterations share it.
 	for n := r.U64AtMost(container.MaxIndexValue, "buckets"); n > 0 && r.Err == nil; n-- {
-		var b bucket
+		b = bucket{}
 		r.readBucket(&b)
 		if r.Err != nil {
 			return
@@ -236,6 +238,9 @@ func (r snapshotReader) readMetadata(s *State) {
 	}
 }
 
+// maxPreallocatedMovements limits the memory that a damaged length can claim before the movements have been read.
+const maxPreallocatedMovements = 1 << 16
+
 func (r snapshotReader) readMovementLogs(s *State) {
 	n := uint64(0)
 	if r.Version > 3 {
@@ -244,7 +249,9 @@ func (r snapshotReader) readMovementLogs(s *State) {
 	for i := uint64(0); i < n && r.Err == nil; i++ {
 		j := s.stock.movementLogs.Edit(s.stock.movementLogs.AppendZero(s.stock.copyOnWriteEpoch), s.stock.copyOnWriteEpoch)
 		j.copyOnWriteEpoch = s.stock.copyOnWriteEpoch
-		for m := r.U64AtMost(container.MaxIndexValue, "stock movement count"); m > 0 && r.Err == nil; m-- {
+		m := r.U64AtMost(container.MaxIndexValue, "stock movement count")
+		j.entries = make([]stockMovement, 0, min(m, maxPreallocatedMovements))
+		for ; m > 0 && r.Err == nil; m-- {
 			b := stockMovement{units: r.readQuantity(), at: r.readTime("stock movement time")}
 			r.Check(len(j.entries) == 0 || j.entries[len(j.entries)-1].at < b.at, "stock movements out of order")
 			j.entries = append(j.entries, b)

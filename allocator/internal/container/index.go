@@ -45,6 +45,32 @@ func NewIndex() Index {
 	}
 }
 
+// NewIndexFor returns an empty index with the segments that inserting n values would create. Inserting the values
+// then moves few entries.
+func NewIndexFor(n int) Index {
+	// With more entries per segment on average, nearly all segments would be split.
+	const maxAverageEntries = segmentSplitSlots / 16 * 15
+	depth := uint(0)
+	for n>>depth > maxAverageEntries && depth < maxDirectoryDepth {
+		depth++
+	}
+	if depth == 0 {
+		return NewIndex()
+	}
+	x := Index{
+		directory:      make([]uint32, 1<<depth),
+		segments:       make([]segment, 1<<depth),
+		directoryDepth: depth,
+		totalSlots:     segmentSplitSlots << depth,
+	}
+	for i := range x.segments {
+		x.directory[i] = uint32(i)
+		x.segments[i] = segment{slots: make([]uint64, segmentSplitSlots), depth: uint8(depth)}
+		clear(x.segments[i].slots) // New memory that is read before it is written causes two page faults instead of one.
+	}
+	return x
+}
+
 // startSlot returns the position at which the search for an entry starts. It depends only on the 32 hash bits that
 // are stored in the slot, so entries can be moved without knowing their keys. The directory uses the highest of
 // those bits, and startSlot uses the lowest.
@@ -110,13 +136,49 @@ func (p *Probe) hasNoMatchIn(line *[slotsPerCacheLine]uint64) bool {
 // Insert adds a value that is not in the index yet.
 func (x *Index) Insert(hash uint64, value uint32) {
 	p := x.Probe(hash)
-	for _, ok := p.Next(); ok; _, ok = p.Next() {
-	}
 	x.InsertAt(&p, value)
 }
 
-// InsertAt adds a value at the position where the probe p ended. The index must not have changed since the probe
-// started.
+// InsertAll adds values that are not in the index yet, each with the hash at the same position. In a large index it is
+// faster than Insert, because its cache misses overlap.
+func (x *Index) InsertAll(hashes []uint64, values []uint32) {
+	for i, hash := range hashes {
+		if i%maxPrefetchedHashes == 0 {
+			x.Prefetch(hashes[i:])
+		}
+		x.Insert(hash, values[i])
+	}
+}
+
+// FirstMissing returns the position of the first value that a search for the hash at the same position does not find.
+// It returns false if the index contains all values.
+func (x *Index) FirstMissing(hashes []uint64, values []uint32) (at int, missing bool) {
+	for i, hash := range hashes {
+		if i%maxPrefetchedHashes == 0 {
+			x.Prefetch(hashes[i:])
+		}
+		if _, found := x.segmentFor(hash).find(packSlot(hash, values[i])); !found {
+			return i, true
+		}
+	}
+	return 0, false
+}
+
+func packSlot(hash uint64, value uint32) uint64 { return hash>>32<<32 | uint64(value+1) }
+
+// find returns the position of an entry, and whether it exists.
+func (s *segment) find(slot uint64) (at uint64, found bool) {
+	mask := uint64(len(s.slots) - 1)
+	for at = s.startSlot(slot); s.slots[at] != slot; at = (at + 1) & mask {
+		if s.slots[at] == 0 {
+			return 0, false
+		}
+	}
+	return at, true
+}
+
+// InsertAt adds a value at the first free slot from the position of the probe p. The index must not have changed since
+// the probe started.
 func (x *Index) InsertAt(p *Probe, value uint32) {
 	s := p.segment
 	for s.isFull() {
@@ -124,7 +186,7 @@ func (x *Index) InsertAt(p *Probe, value uint32) {
 		s = x.segmentFor(p.hash)
 		p.nextSlot = s.startSlot(p.hash)
 	}
-	s.put(p.nextSlot&^(slotsPerCacheLine-1), p.hash>>32<<32|uint64(value+1))
+	s.put(p.nextSlot&^(slotsPerCacheLine-1), packSlot(p.hash, value))
 	x.count++
 }
 
@@ -151,14 +213,9 @@ func (s *segment) put(at, slot uint64) {
 // no tombstones.
 func (x *Index) Remove(hash uint64, value uint32) bool {
 	s := x.segmentFor(hash)
-	mask := uint64(len(s.slots) - 1)
-	want := hash>>32<<32 | uint64(value+1)
-	at := s.startSlot(want)
-	for s.slots[at] != want {
-		if s.slots[at] == 0 {
-			return false
-		}
-		at = (at + 1) & mask
+	at, found := s.find(packSlot(hash, value))
+	if !found {
+		return false
 	}
 	s.closeGap(at)
 	s.count--
@@ -237,10 +294,15 @@ func (x *Index) split(s *segment, hash uint64) {
 	}
 }
 
+// maxPrefetchedHashes is the number of hashes that one call of Prefetch handles.
+const maxPrefetchedHashes = 64
+
 // Prefetch loads the start slots of up to 64 hashes into the CPU cache. It looks up all segments first, so that the
 // memory reads of the slots overlap. The result only keeps the compiler from removing the reads.
+//
+//go:noinline
 func (x *Index) Prefetch(hashes []uint64) (sum uint64) {
-	var segments [64]*segment
+	var segments [maxPrefetchedHashes]*segment
 	hashes = hashes[:min(len(hashes), len(segments))]
 	for i, hash := range hashes {
 		segments[i] = x.segmentFor(hash)

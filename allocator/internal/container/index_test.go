@@ -107,3 +107,25 @@ func TestIndexCollisions(t *testing.T) {
 		})
 	}
 }
+
+func TestPresizedIndex(t *testing.T) {
+	for _, n := range []int{1, 960, 961, 15_000, 20_000} {
+		hashes, values := make([]uint64, n), make([]uint32, n)
+		presized, grown := NewIndexFor(n), NewIndex()
+		for i := range n {
+			hashes[i], values[i] = HashPair(HashSeed, uint64(i), 0), uint32(i)
+			grown.Insert(hashes[i], values[i])
+		}
+		presized.InsertAll(hashes, values)
+		if at, missing := presized.FirstMissing(hashes, values); missing || presized.Len() != n {
+			t.Errorf("%d values: Len is %d, and FirstMissing returned %d, %v, want all values", n, presized.Len(), at, missing)
+		}
+		if got, want := presized.MemoryBytes(), grown.MemoryBytes(); got > want {
+			t.Errorf("%d values: the index takes %d bytes, want at most the %d of an index that has grown", n, got, want)
+		}
+		presized.Remove(hashes[n/2], values[n/2])
+		if at, missing := presized.FirstMissing(hashes, values); !missing || at != n/2 {
+			t.Errorf("%d values: FirstMissing returned %d, %v after a removal, want %d, true", n, at, missing, n/2)
+		}
+	}
+}

@@ -90,9 +90,14 @@ func (r *SnapshotReader) Fail(format string, args ...any) {
 // Check calls Fail with the given reason unless ok is true.
 func (r *SnapshotReader) Check(ok bool, reason string) {
 	if !ok {
-		r.Fail("%s", reason)
+		r.failWith(reason)
 	}
 }
+
+// failWith is separate from Check, so that the compiler inlines Check.
+//
+//go:noinline
+func (r *SnapshotReader) failWith(reason string) { r.Fail("%s", reason) }
 
 // Take consumes and returns the next n bytes, at most 512. They are valid until the next read.
 func (r *SnapshotReader) Take(n int) []byte {

@@ -77,15 +77,16 @@ func (t *Table) checkPage(slot uint32, p *Page) (open int, err error) {
 func (t *Table) checkReceipts() error {
 	receipts := &t.Receipts
 	count, lines := 0, 0
+	var keys pageKeys
 	for i, p := range receipts.Pages {
 		_, hasRecords := t.SlotOf(p.Number)
 		if hasRecords || i > 0 && p.Number <= receipts.Pages[i-1].Number || receipts.ReturnWindow == 0 {
 			return fmt.Errorf("invalid receipts for page %d (page has records: %v)", p.Number, hasRecords)
 		}
-		for key, recordIndex := range p.keys() {
-			if !t.keyResolvesTo(key, Handle{p.slot, int(recordIndex)}) {
-				return fmt.Errorf("receipts for page %d: the key at position %d resolves to another position", p.Number, recordIndex)
-			}
+		keys.collectReceipts(p)
+		if at, missing := t.byKey.FirstMissing(keys.hashes, keys.refs); missing {
+			return fmt.Errorf("receipts for page %d: the key at position %d resolves to another position",
+				p.Number, keys.refs[at]%RecordsPerPage)
 		}
 		count += len(p.Receipts)
 		lines += len(p.lines)

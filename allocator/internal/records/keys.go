@@ -50,27 +50,46 @@ func (t *Table) keyAt(h Handle) *allocator.Key {
 	return t.Receipts.keyAt(t.purgedPageNumbersPlusOne[h.Slot], uint8(h.RecordIndex))
 }
 
-// indexReceiptKeys adds the keys of a receipt page from a snapshot to the key index.
-func (t *Table) indexReceiptKeys(p *ReceiptPage) {
-	if !p.hasKeys {
-		return
+// rebuildKeyIndex indexes the keys of all records and receipts after a snapshot was read. Their number is known by
+// then, so the index starts with its final size.
+func (t *Table) rebuildKeyIndex() {
+	t.byKey = container.NewIndexFor(t.count + t.Receipts.countKeys())
+	var keys pageKeys
+	for slot, p := range t.AllPages() {
+		keys.collectRecords(slot, p)
+		t.byKey.InsertAll(keys.hashes, keys.refs)
 	}
-	p.slot = t.addPage(nil)
-	t.purgedPageNumbersPlusOne[p.slot] = p.Number + 1
-	for key, recordIndex := range p.keys() {
-		t.byKey.Insert(container.HashKey(key), p.slot*RecordsPerPage+uint32(recordIndex))
+	for _, p := range t.Receipts.Pages {
+		if !p.hasKeys {
+			continue
+		}
+		p.slot = t.addPage(nil)
+		t.purgedPageNumbersPlusOne[p.slot] = p.Number + 1
+		keys.collectReceipts(p)
+		t.byKey.InsertAll(keys.hashes, keys.refs)
 	}
 }
 
-// keyResolvesTo reports whether the key index maps key to the given handle.
-func (t *Table) keyResolvesTo(key *allocator.Key, to Handle) bool {
-	p := t.byKey.Probe(container.HashKey(key))
-	for ref, ok := p.Next(); ok; ref, ok = p.Next() {
-		if ref == to.Slot*RecordsPerPage+uint32(to.RecordIndex) {
-			return true
-		}
+// pageKeys is a reusable buffer for the entries that one page has in the key index.
+type pageKeys struct {
+	hashes []uint64
+	refs   []uint32
+}
+
+func (k *pageKeys) collectRecords(slot uint32, p *Page) {
+	k.hashes, k.refs = k.hashes[:0], k.refs[:0]
+	for i := range p.Count {
+		k.hashes = append(k.hashes, container.HashKey(&p.Records[i].Key))
+		k.refs = append(k.refs, slot*RecordsPerPage+uint32(i))
 	}
-	return false
+}
+
+func (k *pageKeys) collectReceipts(p *ReceiptPage) {
+	k.hashes, k.refs = k.hashes[:0], k.refs[:0]
+	for key, recordIndex := range p.keys() {
+		k.hashes = append(k.hashes, container.HashKey(key))
+		k.refs = append(k.refs, p.slot*RecordsPerPage+uint32(recordIndex))
+	}
 }
 
 // PurgeReceiptPage removes the receipt page at an index, together with its keys. The page must be an overdue page

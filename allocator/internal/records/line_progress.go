@@ -54,6 +54,9 @@ func (m *LineProgress) SetShippedBySoldBefore(shipped bool) {
 // AwaitsUnits reports whether the line belongs to a pre-order that is still waiting for units.
 func (m LineProgress) AwaitsUnits() bool { return m.CountsAsSoldAt == PreorderStillWaiting }
 
+// sortKey returns a number that orders the entries of a ProgressList.
+func (m *LineProgress) sortKey() uint32 { return uint32(m.RecordIndex)<<16 | uint32(m.LineIndex) }
+
 // ProgressList contains the LineProgress entries of a page, sorted by record index and line.
 type ProgressList []LineProgress
 
@@ -62,7 +65,7 @@ type ProgressList []LineProgress
 func (m ProgressList) Search(recordIndex uint8, line int) (at int, ok bool) {
 	target := LineProgress{RecordIndex: recordIndex, LineIndex: uint16(line)}
 	return slices.BinarySearchFunc(m, target, func(a, b LineProgress) int {
-		return cmp.Or(cmp.Compare(a.RecordIndex, b.RecordIndex), cmp.Compare(a.LineIndex, b.LineIndex))
+		return cmp.Compare(a.sortKey(), b.sortKey())
 	})
 }
 

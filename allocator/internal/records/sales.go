@@ -85,15 +85,29 @@ func (t *Table) IndexSoldLine(bucket uint32, seq uint64) { t.sales.add(bucket, s
 // orderFlagsIndexedAgain mark the sales that can be in a bucket's queue more than once.
 const orderFlagsIndexedAgain = OrderFlagExchanged | OrderFlagShipmentCanceled
 
-// rebuildSalesIndex adds all receipts and sold records to an empty sales index.
-func (t *Table) rebuildSalesIndex() {
-	for _, p := range t.Receipts.Pages {
-		for i := range p.Receipts {
-			r := &p.Receipts[i]
-			for _, line := range p.LinesOf(r) {
+// indexUnshippedReceiptLines adds the lines of a receipt page to the sales index, except those for which shipments
+// cover all units. In a shop that reports shipments, nearly all lines are of that kind.
+func (t *Table) indexUnshippedReceiptLines(p *ReceiptPage) {
+	progress := p.Progress
+	for i := range p.Receipts {
+		r := &p.Receipts[i]
+		for j, line := range p.LinesOf(r) {
+			shipped := uint32(0)
+			if len(progress) > 0 && progress[0].RecordIndex == r.RecordIndex && int(progress[0].LineIndex) == j {
+				shipped = progress[0].Shipped - progress[0].ReturnedAfterShipment
+				progress = progress[1:]
+			}
+			if shipped != line.Units {
 				t.sales.add(line.Bucket, p.Seq(r))
 			}
 		}
+	}
+}
+
+// rebuildSalesIndex adds the receipts and sold records to an empty sales index.
+func (t *Table) rebuildSalesIndex() {
+	for _, p := range t.Receipts.Pages {
+		t.indexUnshippedReceiptLines(p)
 	}
 	for _, p := range t.SortedPages() {
 		for i := range p.Count {

@@ -16,11 +16,13 @@ func (t *Table) ReadSnapshot(from *container.SnapshotReader, buckets, buyerCount
 		r.readReceipts(t)
 	}
 	if r.Err == nil {
+		t.rebuildKeyIndex()
 		t.rebuildSalesIndex()
 	}
 }
 
-// tableReader decodes and validates the records and receipts in a snapshot.
+// tableReader decodes and validates the records and receipts in a snapshot. A snapshot can contain millions of
+// items, so each item is taken from the buffer in a few large parts.
 type tableReader struct {
 	*container.SnapshotReader
 	bucketCount, buyerCounterCount int
@@ -37,12 +39,20 @@ func (r *tableReader) maxLines() uint16 {
 // maxPageLines returns the most lines that the records of one page can use at a time.
 func (r *tableReader) maxPageLines() uint64 { return RecordsPerPage * uint64(r.maxLines()) }
 
-// readLineNumber reads a number of lines or the index of a line.
-func (r *tableReader) readLineNumber() uint16 {
+// sizeInVersion returns the size, in the snapshot's version, of an item that contains one line number.
+func (r *tableReader) sizeInVersion(newestSize int) int {
 	if r.Version < largeCartsVersion {
-		return uint16(r.U8())
+		return newestSize - 1
 	}
-	return r.U16()
+	return newestSize
+}
+
+// cutLineNumber decodes a number of lines or the index of a line from the start of b.
+func (r *tableReader) cutLineNumber(b []byte) (number uint16, rest []byte) {
+	if r.Version < largeCartsVersion {
+		return uint16(b[0]), b[1:]
+	}
+	return binary.LittleEndian.Uint16(b), b[2:]
 }
 
 func (r *tableReader) readRecords(t *Table) {
@@ -79,7 +89,6 @@ func (r *tableReader) readReceipts(table *Table) {
 		r.Check(len(t.Pages) == 0 || p.Number > t.Pages[len(t.Pages)-1].Number, "receipt page out of order")
 		if r.Err == nil {
 			t.add(p)
-			table.indexReceiptKeys(p)
 		}
 	}
 }
@@ -87,31 +96,28 @@ func (r *tableReader) readReceipts(table *Table) {
 // maxPreallocatedLines limits the memory that a damaged number of lines can claim before the lines have been read.
 const maxPreallocatedLines = RecordsPerPage * allocator.MaxLinesFormat5
 
+// lineCounts has the number of lines for each record index of a page. An entry is zero unless it belongs to a
+// reservation with reserved or sold units.
+type lineCounts [RecordsPerPage]uint16
+
 // readReceiptPage reads one page of receipts.
 func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 	p := &ReceiptPage{epoch: epoch, Number: r.U64AtMost(allocator.MaxSeq/RecordsPerPage, "page number")}
 	p.BaseTime = allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page base"))
 	receipts := int(r.U64AtMost(RecordsPerPage, "receipts per page"))
 	lines := int(r.U64AtMost(r.maxPageLines(), "lines per page"))
-	p.Receipts = make([]Receipt, 0, receipts)
+	p.Receipts = make([]Receipt, receipts)
+	var sold lineCounts
 	first := 0
 	for i := 0; i < receipts && r.Err == nil; i++ {
-		e := Receipt{Buyer: r.Bytes16(), soldOffsetSeconds: r.U32(), LineCount: r.readLineNumber(), RecordIndex: r.U8()}
+		e := &p.Receipts[i]
 		e.index = uint8(i)
+		r.readReceipt(e)
 		ascending := i == 0 || e.RecordIndex > p.Receipts[i-1].RecordIndex
 		r.Check(e.LineCount > 0 && e.LineCount <= r.maxLines() && ascending, "bad receipt")
-		if r.Version > 3 {
-			e.Key = r.Bytes16()
-			e.Fingerprint = allocator.Fingerprint(r.U64())
-			e.createdOffsetMillis = r.U32()
-			e.Revision = r.U16()
-			bits := r.Bits(2)
-			e.PartiallySold = bits&1 != 0
-			e.BuyerOnOtherShard = bits&2 != 0
-			p.hasKeys = p.hasKeys || e.Key != (allocator.Key{})
-		}
+		p.hasKeys = p.hasKeys || e.Key != (allocator.Key{})
+		sold[e.RecordIndex] = e.LineCount
 		first += int(e.LineCount)
-		p.Receipts = append(p.Receipts, e)
 	}
 	p.lines = make([]ReceiptLine, 0, min(lines, maxPreallocatedLines))
 	for i := 0; i < lines && r.Err == nil; i++ {
@@ -121,19 +127,16 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 	}
 	r.Check(first == lines, "lines without a receipt")
 	p.indexLines()
-	p.Progress = r.readProgress(func(recordIndex uint8) int {
-		at, ok := p.Search(recordIndex)
-		if !ok {
-			return 0
-		}
-		return int(p.Receipts[at].LineCount)
-	})
-	for i := range p.Receipts {
-		receipt := &p.Receipts[i]
-		p.LastReturnWindowStart = max(p.LastReturnWindowStart, p.Progress.ReturnWindowStart(receipt.RecordIndex, p.BaseTime, p.SoldAt(receipt)))
-	}
+	p.Progress = r.readProgress(&sold)
 	if r.Version > 3 {
-		r.readOperationReceipts(p)
+		p.LastReturnWindowStart = allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page end time"))
+		r.readOperationReceipts(p, &sold)
+	} else {
+		for i := range p.Receipts {
+			receipt := &p.Receipts[i]
+			start := p.Progress.ReturnWindowStart(receipt.RecordIndex, p.BaseTime, p.SoldAt(receipt))
+			p.LastReturnWindowStart = max(p.LastReturnWindowStart, start)
+		}
 	}
 	if r.Version >= textHashesVersion {
 		r.readTextHashes(p)
@@ -141,49 +144,86 @@ func (r *tableReader) readReceiptPage(epoch uint64) *ReceiptPage {
 	return p
 }
 
+// readReceipt reads the receipt of one sale, without its lines.
+func (r *tableReader) readReceipt(e *Receipt) {
+	le := binary.LittleEndian
+	b := r.Take(r.sizeInVersion(receiptBytes))
+	e.Buyer = allocator.BuyerHash(b)
+	e.soldOffsetSeconds = le.Uint32(b[16:])
+	e.LineCount, b = r.cutLineNumber(b[20:])
+	e.RecordIndex = b[0]
+	if r.Version <= 3 {
+		return
+	}
+	keyPart := (*[receiptKeyPartBytes]byte)(r.Take(receiptKeyPartBytes))
+	e.Key = allocator.Key(keyPart[:16])
+	e.Fingerprint = allocator.Fingerprint(le.Uint64(keyPart[16:]))
+	e.createdOffsetMillis = le.Uint32(keyPart[24:])
+	e.Revision = le.Uint16(keyPart[28:])
+	flags := keyPart[30]
+	r.Check(flags>>2 == 0, "unknown flag")
+	e.PartiallySold = flags&1 != 0
+	e.BuyerOnOtherShard = flags&2 != 0
+}
+
 // readOperationReceipts reads the receipts of the idempotent operations in a page.
-func (r *tableReader) readOperationReceipts(p *ReceiptPage) {
-	p.LastReturnWindowStart = allocator.Millis(r.U64AtMost(uint64(allocator.MaxLogTime), "page end time"))
-	for n := r.U64AtMost(RecordsPerPage, "keyed operations per page"); n > 0 && r.Err == nil; n-- {
-		d := OperationReceipt{
-			key:           r.Bytes16(),
-			Fingerprint:   allocator.Fingerprint(r.U64()),
-			BucketPlusOne: r.U32(),
-			recordIndex:   r.U8(),
-			Kind:          allocator.Kind(r.U8()),
-		}
-		_, sold := p.Search(d.recordIndex)
-		ascending := len(p.operations) == 0 || p.operations[len(p.operations)-1].recordIndex < d.recordIndex
-		r.Check(!sold && ascending && d.key != (allocator.Key{}) && int(d.BucketPlusOne) <= r.bucketCount, "bad keyed operation")
-		p.operations = append(p.operations, d)
+func (r *tableReader) readOperationReceipts(p *ReceiptPage, sold *lineCounts) {
+	le := binary.LittleEndian
+	p.operations = make([]OperationReceipt, r.U64AtMost(RecordsPerPage, "keyed operations per page"))
+	for i := 0; i < len(p.operations) && r.Err == nil; i++ {
+		b := (*[operationReceiptBytes]byte)(r.Take(operationReceiptBytes))
+		d := &p.operations[i]
+		d.key = allocator.Key(b[:16])
+		d.Fingerprint = allocator.Fingerprint(le.Uint64(b[16:]))
+		d.BucketPlusOne = le.Uint32(b[24:])
+		d.recordIndex = b[28]
+		d.Kind = allocator.Kind(b[29])
+		validPosition := sold[d.recordIndex] == 0 && (i == 0 || p.operations[i-1].recordIndex < d.recordIndex)
+		r.Check(validPosition && d.key != (allocator.Key{}) && int(d.BucketPlusOne) <= r.bucketCount, "bad keyed operation")
 		p.hasKeys = true
 	}
 }
 
-// readProgress reads the ProgressList of a page. The function lineCount returns the number of lines of the
-// reservation at a record index.
-func (r *tableReader) readProgress(lineCount func(recordIndex uint8) int) (list ProgressList) {
-	for n := r.U64AtMost(r.maxPageLines(), "moves per page"); n > 0 && r.Err == nil; n-- {
-		m := LineProgress{RecordIndex: r.U8(), LineIndex: r.readLineNumber(), Flags: r.Bits(4)}
-		m.LastShippedOffsetSeconds = r.U32()
-		m.Shipped = r.U32()
-		m.Returned = r.U32()
-		m.ReturnedAfterShipment = r.U32()
-		m.Backordered = r.U32()
-		r.Check(r.Version > 3 || m.OrderFlags() == 0, "bad move")
-		r.Check(r.Version > 4 || m.Flags&OrderFlagShipmentCanceled == 0, "bad move")
-		if m.OrderFlags() != 0 {
-			m.CountsAsSoldAt = allocator.Millis(r.U64())
-			r.Check(m.CountsAsSoldAt >= 0 && m.CountsAsSoldAt <= PreorderStillWaiting, "bad move")
-		}
-		at, duplicate := list.Search(m.RecordIndex, int(m.LineIndex))
-		r.Check(!duplicate && at == len(list) && int(m.LineIndex) < lineCount(m.RecordIndex), "bad move")
-		list = append(list, m)
+// readProgress reads the ProgressList of a page.
+func (r *tableReader) readProgress(lines *lineCounts) ProgressList {
+	n := int(r.U64AtMost(r.maxPageLines(), "moves per page"))
+	if n == 0 {
+		return nil
+	}
+	list := make(ProgressList, 0, min(n, maxPreallocatedLines))
+	for i := 0; i < n && r.Err == nil; i++ {
+		list = append(list, LineProgress{})
+		m := &list[i]
+		r.readLineProgress(m)
+		ascending := i == 0 || list[i-1].sortKey() < m.sortKey()
+		r.Check(ascending && m.LineIndex < lines[m.RecordIndex], "bad move")
 	}
 	return list
 }
 
-// installPage adds a page to the table and to its indexes and queues.
+// readLineProgress reads one entry of a ProgressList.
+func (r *tableReader) readLineProgress(m *LineProgress) {
+	le := binary.LittleEndian
+	b := r.Take(r.sizeInVersion(lineProgressBytes))
+	m.RecordIndex = b[0]
+	m.LineIndex, b = r.cutLineNumber(b[1:])
+	m.Flags = b[0]
+	m.LastShippedOffsetSeconds = le.Uint32(b[1:])
+	m.Shipped = le.Uint32(b[5:])
+	m.Returned = le.Uint32(b[9:])
+	m.ReturnedAfterShipment = le.Uint32(b[13:])
+	m.Backordered = le.Uint32(b[17:])
+	if m.Flags&^flagShippedBySoldBefore == 0 {
+		return
+	}
+	r.Check(m.Flags>>4 == 0, "unknown flag")
+	r.Check(r.Version > 3, "bad move")
+	r.Check(r.Version > 4 || m.Flags&OrderFlagShipmentCanceled == 0, "bad move")
+	m.CountsAsSoldAt = allocator.Millis(r.U64())
+	r.Check(m.CountsAsSoldAt >= 0 && m.CountsAsSoldAt <= PreorderStillWaiting, "bad move")
+}
+
+// installPage adds a page to the table and to its queues.
 func (r *tableReader) installPage(t *Table, p *Page) {
 	slot := t.addPage(p)
 	t.currentSlot = slot
@@ -191,9 +231,6 @@ func (r *tableReader) installPage(t *Table, p *Page) {
 	t.openCount += p.OpenCount
 	t.textBytes += int64(len(p.text))
 	t.lineCount += int64(len(p.extraLines))
-	for i := range p.Count {
-		t.byKey.Insert(container.HashKey(&p.Records[i].Key), slot*RecordsPerPage+uint32(i))
-	}
 	if p.OpenCount > 0 {
 		expires, at := p.nextExpiry()
 		t.expiryQueue.set(pageDeadline{allocator.Millis(expires), p.Number, slot, uint32(at)})
@@ -213,6 +250,7 @@ func (r *tableReader) readPage(t *Table) *Page {
 	for i := 0; i < p.Count && r.Err == nil; i++ {
 		r.readRecord(p, i)
 	}
+	p.extraLines = make([]RecordLine, 0, min(lines, maxPreallocatedLines))
 	for i := 0; i < lines && r.Err == nil; i++ {
 		p.extraLines = append(p.extraLines, decodeRecordLine(r.Take(recordLineBytes)))
 	}
@@ -221,16 +259,13 @@ func (r *tableReader) readPage(t *Table) *Page {
 		r.Check(r.isValidRecord(p, &p.Records[i]), "bad record")
 	}
 	if r.Version > 2 && r.Err == nil {
-		p.Progress = r.readProgress(func(recordIndex uint8) int {
-			if int(recordIndex) >= p.Count {
-				return 0
+		var withUnits lineCounts
+		for i := range p.Count {
+			if rec := &p.Records[i]; rec.IsSold() || rec.Status == allocator.StatusReserved {
+				withUnits[i] = rec.LineCount
 			}
-			rec := &p.Records[recordIndex]
-			if !rec.IsSold() && rec.Status != allocator.StatusReserved {
-				return 0
-			}
-			return int(rec.LineCount)
-		})
+		}
+		p.Progress = r.readProgress(&withUnits)
 		t.Receipts.LineProgressCount += len(p.Progress)
 	}
 	return p
@@ -239,7 +274,6 @@ func (r *tableReader) readPage(t *Table) *Page {
 // readRecord reads one record and its expiry time.
 func (r *tableReader) readRecord(p *Page, i int) {
 	rec := &p.Records[i]
-	// A snapshot can contain millions of records, so each is taken from the buffer in a few large parts.
 	b := (*[recordPrefixBytes]byte)(r.Take(recordPrefixBytes))
 	le := binary.LittleEndian
 	rec.Key = allocator.Key(b[:16])
@@ -255,8 +289,8 @@ func (r *tableReader) readRecord(p *Page, i int) {
 	} else {
 		p.setExtraLinesOffset(rec, int(r.U32()))
 	}
-	rec.LineCount = r.readLineNumber()
-	suffix := (*[recordSuffixBytes]byte)(r.Take(recordSuffixBytes))
+	lineCount, suffix := r.cutLineNumber(r.Take(r.sizeInVersion(2 + recordSuffixBytes)))
+	rec.LineCount = lineCount
 	rec.Status = allocator.Status(suffix[0])
 	rec.buyerIDLen = suffix[1]
 	rec.referenceLen = suffix[2]
