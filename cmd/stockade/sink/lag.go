@@ -22,6 +22,7 @@ type lagState struct {
 	oldestInCluster time.Time // The time from which the cluster has unsent events, according to its checkpoints.
 	deliveredUntil  time.Time // The time of the last line that was delivered.
 	isStreaming     bool      // A write has succeeded since the last interruption.
+	standbyVersion  string    // The version of the destination that a standby saw last.
 }
 
 // current returns the lag, which is 0 if all events are delivered.
@@ -46,11 +47,15 @@ func (l *lagTracker) restart() {
 	l.state = lagState{deliveredUntil: time.Now()}
 }
 
-// recordStandby records that another process is responsible for the events.
-func (l *lagTracker) recordStandby() {
+// recordStandby records that another process is responsible for the events. A working exporter writes at each
+// checkpoint, so a destination whose version stops changing counts as a silent stream.
+func (l *lagTracker) recordStandby(version string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.state = lagState{}
+	if version != l.state.standbyVersion {
+		l.state = lagState{deliveredUntil: time.Now(), standbyVersion: version}
+	}
+	l.state.isStreaming = true
 }
 
 // recordInterruption records that the stream or the destination has failed.

@@ -82,3 +82,29 @@ func TestLagIsAgeOfOldestUndeliveredEvent(t *testing.T) {
 		x.send("recovered", api.Event{}, 0, 0)
 	})
 }
+
+// lockedSink is a destination to which another process writes until it freezes.
+type lockedSink struct {
+	scriptedExport
+	freezesAt time.Time
+}
+
+func (s *lockedSink) Open(context.Context) (string, error) {
+	lastWrite := earliest(time.Now(), s.freezesAt).Truncate(15 * time.Second)
+	return "", &lockedError{version: lastWrite.String()}
+}
+
+func TestStandbyReportsLagIfNobodyExports(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		w := &Exporter{Sink: &lockedSink{freezesAt: time.Now().Add(time.Minute)}, Log: slog.New(slog.DiscardHandler)}
+		go func() { _ = w.Run(t.Context()) }() // Run returns nil when the test ends.
+		time.Sleep(59 * time.Second)
+		if lag := w.lag.current(); lag != 0 {
+			t.Errorf("beside a working exporter, the lag is %v, want 0", lag)
+		}
+		time.Sleep(121 * time.Second)
+		if lag := w.lag.current(); lag != 2*time.Minute {
+			t.Errorf("beside a frozen exporter, the lag is %v, want 2m0s", lag)
+		}
+	})
+}

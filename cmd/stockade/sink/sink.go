@@ -19,11 +19,11 @@ import (
 // Sink is a destination for events. Only one goroutine calls its methods.
 type Sink interface {
 	// Open returns the cursor after the last event that the destination has, or an empty string if it has none.
-	// While another process exports to the same destination, Open returns errDestinationLocked and may be called
-	// again.
+	// While another process exports to the same destination, Open returns a *lockedError and may be called again.
 	Open(ctx context.Context) (after string, err error)
 	// Write delivers events and stores the cursor after them. The list is empty if only the cursor has advanced, or
-	// if a retry is due. After an error, the caller closes the sink and opens it again.
+	// if a retry is due. After an error, the caller closes the sink and opens it again. A *lockedError means that
+	// another process has taken over.
 	Write(ctx context.Context, events []api.Event, after string) (Result, error)
 	// Close releases the destination, so that another process can export to it.
 	Close() error
@@ -45,6 +45,14 @@ var (
 	// errInvalidInitialCursor also ends the export, because a retry would send the same cursor.
 	errInvalidInitialCursor = errors.New("the cluster rejected the value of --after")
 )
+
+// lockedError is errDestinationLocked, with evidence of whether the other process is still working.
+type lockedError struct {
+	version string // Changes with each write to the destination.
+}
+
+func (e *lockedError) Error() string { return errDestinationLocked.Error() }
+func (e *lockedError) Unwrap() error { return errDestinationLocked }
 
 const (
 	// minBackoff and maxBackoff bound the delay between failed attempts.
@@ -81,10 +89,10 @@ func (w *Exporter) Run(ctx context.Context) error {
 		if errors.Is(err, errDestinationGone) || errors.Is(err, errInvalidInitialCursor) {
 			return err
 		}
-		if ctx.Err() == nil {
+		if ctx.Err() == nil && !errors.Is(err, errDestinationLocked) {
 			w.Log.Warn("event export failed; retrying", "error", err, "retry_in", pause.String())
-			sleep.For(ctx, pause)
 		}
+		sleep.For(ctx, pause)
 	}
 	return nil
 }
@@ -133,20 +141,21 @@ func (w *Exporter) recordGap(err error, after string) string {
 	return next
 }
 
-// openWhenUnlocked opens the sink as soon as no other process exports to its destination. While on standby, the
-// exporter reports that it is caught up, so that the lag metric raises no alert.
+// openWhenUnlocked opens the sink as soon as no other process exports to its destination.
 func (w *Exporter) openWhenUnlocked(ctx context.Context) (after string, err error) {
 	for onStandby := false; ; onStandby = true {
 		after, err = w.Sink.Open(ctx)
 		if !errors.Is(err, errDestinationLocked) {
-			if onStandby {
-				w.lag.restart()
-			}
+			w.lag.recordInterruption()
 			return after, err
 		}
 		if !onStandby {
 			w.Log.Info("another process is exporting events to this destination; waiting on standby")
-			w.lag.recordStandby()
+		}
+		if locked, ok := errors.AsType[*lockedError](err); ok {
+			w.lag.recordStandby(locked.version)
+		} else {
+			w.lag.restart()
 		}
 		if !sleep.For(ctx, standbyPollInterval) {
 			return "", ctx.Err()
