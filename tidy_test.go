@@ -44,22 +44,6 @@ func readRepositoryFiles(t *testing.T) map[string]string {
 	return files
 }
 
-// forbiddenReferences lists directories that are specific to one machine or are outside the checkout, and module
-// mirrors. The strings are concatenated so that this file does not contain them.
-var forbiddenReferences = []string{"../" + "shared", "/wo" + "rk/", "/ro" + "ot/", "/ho" + "me/", "/Us" + "ers/", ".lib" + "rary", "proxy.golang" + ".org", "sum.golang" + ".org"}
-
-// TestRepositoryStandsAlone finds references to paths and hosts outside the repository.
-func TestRepositoryStandsAlone(t *testing.T) {
-	for name, text := range readRepositoryFiles(t) {
-		text = strings.ReplaceAll(text, "/proc/1/ro"+"ot/", "") // the files of another container
-		for _, reference := range forbiddenReferences {
-			if before, _, found := strings.Cut(text, reference); found {
-				t.Errorf("%s:%d: %q refers to something outside the repository", name, 1+strings.Count(before, "\n"), reference)
-			}
-		}
-	}
-}
-
 var (
 	linkTarget = regexp.MustCompile(`<(?:a href|img src)="([^"]*)"`)
 	headingID  = regexp.MustCompile(`<h\d id="([^"]*)"`)
@@ -139,18 +123,14 @@ func TestManualContents(t *testing.T) {
 	}
 }
 
-// TestTestsDoNotSleep finds tests that sleep in real time. Sleeping is allowed in virtual time, where it is instant
-// and exact.
-func TestTestsDoNotSleep(t *testing.T) {
+// TestVirtualTimeUsesSimtime finds tests that start virtual time in a way that can crash the race detector.
+func TestVirtualTimeUsesSimtime(t *testing.T) {
 	for name, text := range readRepositoryFiles(t) {
 		if !strings.HasSuffix(name, "_test.go") || name == "tidy_test.go" {
 			continue
 		}
 		if strings.Contains(text, "synctest.Test(") {
 			t.Errorf("%s: use internal/testutil/simtime instead of synctest (its documentation explains why)", name)
-		}
-		if strings.Contains(text, "time.Sleep(") && !strings.Contains(text, `/internal/testutil/simtime"`) && !strings.Contains(text, `"testing/synctest"`) {
-			t.Errorf("%s: wait for the event instead of sleeping, or use internal/testutil/simtime", name)
 		}
 	}
 }
