@@ -165,31 +165,40 @@ func TestBuyerUsage(t *testing.T) {
 	for i := range 8 { // The buyers have different home shards.
 		buyer := fmt.Sprint("buyer-", i)
 		counted(buyer, 0)
-		id := mustReserve(t, r, withBuyer(buyer, singleRequest("a", 1, ""))).Reservation.ID
+		mustReserve(t, r, withBuyer(buyer, singleRequest("a", 1, "")))
 		counted(buyer, 1)
 		_, err := r.ReadOrResetBuyerUsage(ctx, "a", buyer, true)
 		if err != nil {
 			t.Error(err)
 		}
 		counted(buyer, 0)
-		_, err = r.act(ctx, allocator.ReservationID{Shard: (id.Shard + 1) % 4, Seq: 1}, api.Action{Op: api.ActionReturn, BuyerID: buyer})
-		if wrong, _ := errors.AsType[*Invalid](err); wrong == nil || *wrong.Errors[0].Pointer != "/buyer_id" {
-			t.Errorf("a return with the wrong buyer returned %v, want an *Invalid for /buyer_id", err)
-		}
 	}
 	if _, err := r.ReadOrResetBuyerUsage(ctx, "none", "ann", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
 		t.Errorf("the usage of an unknown SKU returned %v, want CodeSKUNotFound", err)
 	}
 }
 
+// TestReturnWithWrongBuyerInFormat3 covers the only format in which a return relies on the buyer's home shard.
+func TestReturnWithWrongBuyerInFormat3(t *testing.T) {
+	r := newFakeClusterInFormat(t, 4, format.OldestReleased).router(t)
+	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
+	home := mustReserve(t, r, withBuyer("ann", singleRequest("a", 1, ""))).Reservation.ID.Shard
+	ofAnotherShard := allocator.ReservationID{Shard: (home + 1) % 4, Seq: 1}
+	_, err := r.act(t.Context(), ofAnotherShard, api.Action{Op: api.ActionReturn, BuyerID: "ann"})
+	if wrong, _ := errors.AsType[*Invalid](err); wrong == nil || *wrong.Errors[0].Pointer != "/buyer_id" {
+		t.Errorf("a return with the wrong buyer returned %v, want an *Invalid for /buyer_id", err)
+	}
+}
+
 // TestCancelShipment checks that the retry of a canceled shipment leaves a later shipment alone.
 func TestCancelShipment(t *testing.T) {
 	c := newFakeCluster(t, 3)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	mustCreateSKU(t, r, "a", 5)
 	id := mustShipOrder(t, r, api.Line{SKU: "a", Quantity: 3})
 	cancel := api.Action{Op: api.ActionCancelShipment, IdempotencyKey: "k", HappenedAt: api.Time(c.LogTime)}
-	if _, err := c.routerWithFormat(t, format.Version5).act(t.Context(), id, cancel); !errors.As(err, new(*Unavailable)) {
+	beforeUpgrade := c.router(t, func(r *Router) { r.members.Cluster().Format = format.Version5 })
+	if _, err := beforeUpgrade.act(t.Context(), id, cancel); !errors.As(err, new(*Unavailable)) {
 		t.Errorf("canceling a shipment in format 5 returned %v, want an *Unavailable", err)
 	}
 	for i, step := range []struct {
@@ -212,7 +221,7 @@ func TestCancelShipment(t *testing.T) {
 // TestAdmissionWeighsActionsAndWaitingCarts checks the permits that large requests hold, and that they release them.
 func TestAdmissionWeighsActionsAndWaitingCarts(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.routerWithNewestFormat(t)
+	r := c.router(t)
 	c.InjectFaults(fakeshards.AlwaysFault(fakeshards.HoldProposal))
 	exchange := api.Action{
 		Op: api.ActionExchange, ID: r.IDSalt().Format(allocator.ReservationID{Seq: 1}),

@@ -9,7 +9,6 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -36,7 +35,7 @@ func TestAllItemsOfBatchGetTheirTurn(t *testing.T) {
 		const candidates = 32
 		const items = 2 * maxSearchedCandidates / candidates
 		c := newFakeCluster(t, 1)
-		r := c.routerWithNewestFormat(t)
+		r := c.router(t)
 		var skus []string
 		for i := range candidates {
 			skus = append(skus, fmt.Sprint("sku-", i))
@@ -65,7 +64,7 @@ func TestChangesOfLargeReservationTakeTurns(t *testing.T) {
 		const heldLines = 10 * allocator.MaxCandidates
 		const items = 250
 		c := newFakeCluster(t, 1)
-		r := c.routerWithFormat(t, format.Newest)
+		r := c.router(t)
 		var lines []api.Line
 		for i := range heldLines {
 			lines = append(lines, api.Line{SKU: fmt.Sprint("part-", i), Quantity: 1})

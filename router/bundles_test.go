@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"stockade/allocator"
 	"stockade/router/api"
@@ -23,7 +22,7 @@ func putBundle(t *testing.T, r *Router, sku string, components ...api.Component)
 // TestBundles reserves bundles on several shards, and checks the reserved lines and the remaining availability.
 func TestBundles(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.routerWithNewestFormat(t)
+	r := c.router(t)
 	mustCreateSKU(t, r, "lamp", 11)
 	mustCreateSKU(t, r, "bulb", 13, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 3 })
 	mustCreateSKU(t, r, "mug", 9)
@@ -71,7 +70,7 @@ func TestBundles(t *testing.T) {
 // even after a restock.
 func TestChangeToBundle(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.routerWithNewestFormat(t)
+	r := c.router(t)
 	mustCreateSKU(t, r, "lamp", 3)
 	putBundle(t, r, "bundle", api.Component{SKU: "lamp", Quantity: 2})
 	id := mustReserve(t, r, singleRequest("lamp", 1, "k")).Reservation.ID
@@ -100,7 +99,7 @@ func TestChangeToBundle(t *testing.T) {
 // TestBundleRules checks that a bundle has no stock, that its components must be existing ordinary SKUs, and that
 // its own policy applies.
 func TestBundleRules(t *testing.T) {
-	r := newFakeCluster(t, 4).routerWithNewestFormat(t)
+	r := newFakeCluster(t, 4).router(t)
 	mustCreateSKU(t, r, "lamp", 3)
 	putBundle(t, r, "bundle", api.Component{SKU: "lamp", Quantity: 2})
 	for _, sku := range []string{"bundle", "nothing"} {
@@ -126,8 +125,7 @@ func TestBundleRules(t *testing.T) {
 // for that SKU's components.
 func TestPurchaseTokenCoversFirstCandidate(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.routerWithNewestFormat(t)
-	r.logTime = func() time.Time { return time.UnixMilli(int64(c.LogTime)) }
+	r := c.router(t)
 	mustCreateSKU(t, r, "plain", 1)
 	mustCreateSKU(t, r, "rare", 9, func(p *api.PatchSKURequest) { p.RequireToken = true })
 	mustCreateSKU(t, r, "box", 9)

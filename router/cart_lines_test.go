@@ -21,7 +21,7 @@ func numberedLines(prefix string, n int) []api.Line {
 
 // TestFlexibleCartFingerprintsNeverChange pins the fingerprints of format 5, which retries need across an upgrade.
 func TestFlexibleCartFingerprintsNeverChange(t *testing.T) {
-	r := newFakeCluster(t, 1).routerWithFormat(t, format.Newest)
+	r := newFakeCluster(t, 1).router(t)
 	split := anyOf(4, "m", "b")
 	split.Split, split.AtLeast = true, 2
 	lines := []api.Line{
@@ -47,7 +47,7 @@ func TestFlexibleCartFingerprintsNeverChange(t *testing.T) {
 }
 
 func TestLinesWithSameAnyOfAreMerged(t *testing.T) {
-	r := newFakeCluster(t, 1).routerWithFormat(t, format.Newest)
+	r := newFakeCluster(t, 1).router(t)
 	mustCreateSKU(t, r, "a", 2)
 	mustCreateSKU(t, r, "b", 7)
 	partial := anyOf(9, "a", "b")
@@ -83,7 +83,7 @@ func TestCartSizeIsCountedAfterMerging(t *testing.T) {
 		{format.Version6, 2000, "<nil>"},
 		{format.Version6, 2001, invalid},
 	} {
-		r := newFakeCluster(t, 1).routerWithFormat(t, tc.version)
+		r := newFakeClusterInFormat(t, 1, tc.version).router(t)
 		lines := slices.Repeat(numberedLines("sku-", tc.lines), 2)
 		id := r.IDSalt().Format(allocator.ReservationID{Seq: 1})
 		errs := make(map[string]error)
@@ -106,7 +106,7 @@ func TestCartSizeIsCountedAfterMerging(t *testing.T) {
 // TestBundleComponentsCountAsLines checks the limit on a cart that is too large only after its bundle is expanded.
 func TestBundleComponentsCountAsLines(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	lines := numberedLines("sku-", allocator.MaxLines+1)
 	for _, l := range lines {
 		c.mustStock(l.SKU, 1)
@@ -123,7 +123,7 @@ func TestBundleComponentsCountAsLines(t *testing.T) {
 }
 
 func TestOnlySmallCartsWaitWithAlternatives(t *testing.T) {
-	r := newFakeCluster(t, 1).routerWithFormat(t, format.Newest)
+	r := newFakeCluster(t, 1).router(t)
 	for _, tc := range []struct {
 		lines []api.Line
 		valid bool

@@ -30,7 +30,7 @@ func TestSplitAndPartialLines(t *testing.T) {
 		{stock: [3]int64{1, 0, 1}, ahead: [3]int64{9, 0, 0}, wants: 4, split: true, want: "[{a 3} {c 1}] [{a 2}]"},
 	} {
 		for _, shards := range []int{1, 4} {
-			r := newFakeCluster(t, shards).routerWithNewestFormat(t)
+			r := newFakeCluster(t, shards).router(t)
 			for i, sku := range []string{"a", "b", "c"} {
 				mustCreateSKU(t, r, sku, tc.stock[i], func(p *api.PatchSKURequest) { p.BackorderLimit = tc.ahead[i] })
 			}
@@ -62,7 +62,7 @@ func TestLinesThatShareUnits(t *testing.T) {
 		"[{box 3} {h 2} {m 1}] ":            {some(api.Line{SKU: "set-h", Quantity: 5}), some(api.Line{SKU: "set-m", Quantity: 5})},
 		"rejected: quantity-limit-exceeded": {anyOf(1, "h", "rare"), {SKU: "rare", Quantity: 2}},
 	} {
-		r := newFakeCluster(t, 2).routerWithNewestFormat(t)
+		r := newFakeCluster(t, 2).router(t)
 		mustCreateSKU(t, r, "box", 3)
 		mustCreateSKU(t, r, "rare", 9, func(p *api.PatchSKURequest) { p.MaxPerReservation = 1 })
 		for _, at := range []string{"h", "m"} {
@@ -79,7 +79,7 @@ func TestLinesThatShareUnits(t *testing.T) {
 // TestSplitChangeKeepsPausedUnits checks that a change keeps the units that it holds of a location that is now
 // paused.
 func TestSplitChangeKeepsPausedUnits(t *testing.T) {
-	r := newFakeCluster(t, 1).routerWithNewestFormat(t)
+	r := newFakeCluster(t, 1).router(t)
 	mustCreateSKU(t, r, "h", 3)
 	mustCreateSKU(t, r, "m", 3)
 	l := anyOf(5, "h", "m")
@@ -96,7 +96,7 @@ func TestSplitChangeKeepsPausedUnits(t *testing.T) {
 
 // TestAtLeastWithBundle checks that the scarcest component determines how many bundles a line with at_least gets.
 func TestAtLeastWithBundle(t *testing.T) {
-	r := newFakeCluster(t, 2).routerWithNewestFormat(t)
+	r := newFakeCluster(t, 2).router(t)
 	mustCreateSKU(t, r, "lamp", 4)
 	mustCreateSKU(t, r, "bulb", 5)
 	putBundle(t, r, "set", api.Component{SKU: "lamp", Quantity: 1}, api.Component{SKU: "bulb", Quantity: 2})

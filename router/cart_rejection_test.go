@@ -10,7 +10,7 @@ import (
 // TestRejectionReportsPausedAlternative checks that a pause is blamed only if the whole cart could succeed without it.
 func TestRejectionReportsPausedAlternative(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.routerWithNewestFormat(t)
+	r := c.router(t)
 	mustCreateSKU(t, r, "empty", 0)
 	mustCreateSKU(t, r, "also-empty", 0)
 	mustCreateSKU(t, r, "paused", 3)

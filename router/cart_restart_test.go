@@ -6,7 +6,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -45,7 +44,7 @@ func TestSaleOpensDuringCartSearch(t *testing.T) {
 	} {
 		for _, skew := range []allocator.Millis{-2 * untilOpening, 0, 2 * untilOpening} {
 			c := newFakeCluster(t, 1)
-			r := c.routerWithFormat(t, format.Newest)
+			r := c.router(t)
 			opening := c.LogTime + untilOpening
 			for sku, units := range map[string]int64{"many": 100, "few": 3, "none": 0} {
 				mustCreateSKU(t, r, sku, units, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(opening) })
@@ -63,7 +62,7 @@ func TestSaleOpensDuringCartSearch(t *testing.T) {
 // TestResumeDuringCartSearch resumes all candidates after the first attempt of a request, before the router reads them.
 func TestResumeDuringCartSearch(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	for sku, units := range map[string]int64{"many": 100, "few": 1} {
 		mustCreateSKU(t, r, sku, units)
 		mustPause(t, r, sku)
@@ -79,7 +78,7 @@ func TestResumeDuringCartSearch(t *testing.T) {
 
 // TestCartSearchBeforeRouterLearnsOfResume checks that a router that considers sales stopped finds all available units.
 func TestCartSearchBeforeRouterLearnsOfResume(t *testing.T) {
-	r := newFakeCluster(t, 1).routerWithFormat(t, format.Newest)
+	r := newFakeCluster(t, 1).router(t)
 	mustCreateSKU(t, r, "few", 3)
 	r.members.Cluster().Sales.Generation++
 	if got := linesOrRejection(r.Reserve(t.Context(), cartRequest("k", upToFive("few")))); got != "[{few 3}]" {
@@ -94,7 +93,7 @@ func TestRestockDuringCartSearch(t *testing.T) {
 		api.ActionExchange: {upToFive("ink")},
 	} {
 		c := newFakeCluster(t, 1)
-		r := c.routerWithFormat(t, format.Newest)
+		r := c.router(t)
 		mustCreateSKU(t, r, "pen", 1)
 		mustCreateSKU(t, r, "ink", 0)
 		id := mustReserve(t, r, singleRequest("pen", 1, "")).Reservation.ID
@@ -114,7 +113,7 @@ func TestRestockDuringCartSearch(t *testing.T) {
 // TestStoredRejectionEndsCartSearch opens a sale just before the last attempt of a change, whose SKU is sold out.
 func TestStoredRejectionEndsCartSearch(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	opening := c.LogTime + 1000
 	mustCreateSKU(t, r, "pen", 1)
 	mustCreateSKU(t, r, "ink", 0, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(opening) })
@@ -129,7 +128,7 @@ func TestStoredRejectionEndsCartSearch(t *testing.T) {
 // TestCartSearchEndsIfReadsOverlookUnits checks that a search accepts the closest cart instead of restarting forever.
 func TestCartSearchEndsIfReadsOverlookUnits(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	mustCreateSKU(t, r, "few", 3)
 	c.AlterBucketReport = func(report *allocator.BucketReport) { report.Available = 0 }
 	if got := linesOrRejection(r.Reserve(t.Context(), cartRequest("k", upToFive("few")))); got != "[{few 1}]" {

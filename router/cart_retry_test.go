@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"time"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
@@ -12,18 +11,6 @@ import (
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
-
-// routerWithFormat returns a router for a cluster that uses the given format. Its log time is that of the cluster.
-func (c *fakeCluster) routerWithFormat(t *testing.T, version format.Version) *Router {
-	return c.router(t, func(r *Router) {
-		r.members.(*fakeMembers).cluster.Format = version
-		r.logTime = func() time.Time {
-			c.Mu.Lock()
-			defer c.Mu.Unlock()
-			return time.UnixMilli(int64(c.LogTime))
-		}
-	})
-}
 
 // mustStock creates a SKU directly at its anchor shard, which is faster than a router for thousands of SKUs.
 func (c *fakeCluster) mustStock(sku string, units allocator.Quantity) {
@@ -100,7 +87,7 @@ func TestAlternativesTakeTwoProposals(t *testing.T) {
 		{8, 32, 1}, {8, 32, 3}, {500, 4, 1}, {500, 4, 3}, {2000, 2, 1},
 	} {
 		c := newFakeCluster(t, tc.shards)
-		r := c.routerWithFormat(t, format.Newest)
+		r := c.router(t)
 		var lines []api.Line
 		for i := range tc.lines {
 			var skus []string
@@ -147,7 +134,7 @@ func TestWaitingCartUsesStockedAlternative(t *testing.T) {
 		{[]api.Line{anyOf(1, "a", "b"), anyOf(1, "c", "d")}, 2, []string{"b", "d"}, "[{b 1} {d 1}]"},
 	} {
 		c := newFakeCluster(t, 1)
-		r := c.routerWithFormat(t, format.Newest)
+		r := c.router(t)
 		for sku, units := range map[string]int64{"a": 0, "b": 0, "c": 0, "d": 0, "stocked": 5} {
 			mustCreateSKU(t, r, sku, units)
 		}
@@ -166,7 +153,7 @@ func TestWaitingCartUsesStockedAlternative(t *testing.T) {
 func TestBundlePolicyAppliesAfterWait(t *testing.T) {
 	for _, want := range []string{"[{lamp 1}]", "sku-paused set", "sale-not-open set"} {
 		c := newFakeCluster(t, 1)
-		r := c.routerWithFormat(t, format.Newest)
+		r := c.router(t)
 		mustCreateSKU(t, r, "lamp", 0)
 		put := PutSKURequest{SKU: "set"}
 		put.Components = []api.Component{{SKU: "lamp", Quantity: 1}}
@@ -192,8 +179,8 @@ func TestBundlePolicyAppliesAfterWait(t *testing.T) {
 // TestPolicyOfAlternativeBundle checks that the limit of a bundle applies to the sum of all lines, also if the first
 // attempt did not name the bundle.
 func TestPolicyOfAlternativeBundle(t *testing.T) {
-	for _, version := range []format.Version{format.Version5, format.Newest} {
-		r := newFakeCluster(t, 3).routerWithFormat(t, version)
+	for _, version := range []format.Version{format.Version5, format.Version6, format.Newest} {
+		r := newFakeClusterInFormat(t, 3, version).router(t)
 		mustCreateSKU(t, r, "lamp", 9)
 		mustCreateSKU(t, r, "empty", 0)
 		put := PutSKURequest{SKU: "set"}
@@ -220,7 +207,7 @@ func TestPolicyOfAlternativeBundle(t *testing.T) {
 // TestPurchaseTokenDoesNotCoverAlternativeOfLaterLine checks that a second line cannot use the token of its first
 // candidate for another SKU.
 func TestPurchaseTokenDoesNotCoverAlternativeOfLaterLine(t *testing.T) {
-	r := newFakeCluster(t, 1).routerWithFormat(t, format.Newest)
+	r := newFakeCluster(t, 1).router(t)
 	mustCreateSKU(t, r, "plain", 1)
 	mustCreateSKU(t, r, "rare", 9, func(p *api.PatchSKURequest) { p.RequireToken = true })
 	token, err := r.PurchaseToken(t.Context(), "plain", "")
@@ -241,7 +228,7 @@ func TestPlanIsCorrectedByRejections(t *testing.T) {
 		"incomplete": func(report *allocator.BucketReport) { report.Available, report.ActiveShards = 0, 2 },
 	} {
 		c := newFakeCluster(t, 1)
-		r := c.routerWithFormat(t, format.Newest)
+		r := c.router(t)
 		for sku, units := range map[string]int64{"a": 0, "b": 0, "c": 1} {
 			mustCreateSKU(t, r, sku, units)
 		}
@@ -258,7 +245,7 @@ func TestPlanIsCorrectedByRejections(t *testing.T) {
 // TestRejectionListsAllUnfilledLines checks that a rejection lists every location of the lines that cannot be filled,
 // and no location of a line that can.
 func TestRejectionListsAllUnfilledLines(t *testing.T) {
-	r := newFakeCluster(t, 1).routerWithFormat(t, format.Newest)
+	r := newFakeCluster(t, 1).router(t)
 	for sku, units := range map[string]int64{"a1": 0, "a2": 5, "b1": 1, "b2": 0, "c1": 0, "c2": 1, "d": 0} {
 		mustCreateSKU(t, r, sku, units)
 	}
@@ -274,9 +261,9 @@ func TestRejectionListsAllUnfilledLines(t *testing.T) {
 // TestWaitForAlternativeBundles checks that a request waits for every bundle of a line. In format 5, the shard must
 // first validate each bundle by name.
 func TestWaitForAlternativeBundles(t *testing.T) {
-	for _, version := range []format.Version{format.Version5, format.Newest} {
-		c := newFakeCluster(t, 1)
-		r := c.routerWithFormat(t, version)
+	for _, version := range []format.Version{format.Version5, format.Version6, format.Newest} {
+		c := newFakeClusterInFormat(t, 1, version)
+		r := c.router(t)
 		for _, sku := range []string{"a", "b"} {
 			mustCreateSKU(t, r, sku, 0)
 			putBundle(t, r, "set-"+sku, api.Component{SKU: sku, Quantity: 2})
@@ -292,7 +279,7 @@ func TestWaitForAlternativeBundles(t *testing.T) {
 // first attempt, and before the router reads the stock. The request must replay that reservation.
 func TestConcurrentRetryTakesLastUnitDuringCartSearch(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	mustCreateSKU(t, r, "none", 0)
 	mustCreateSKU(t, r, "last", 1)
 	c.AlterBucketReport = func(report *allocator.BucketReport) {

@@ -12,18 +12,13 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// routerWithNewestFormat returns a router for a cluster that uses the newest format.
-func (c *fakeCluster) routerWithNewestFormat(t *testing.T) *Router {
-	return c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Newest })
-}
-
 // anyOf returns a line that requests units of any one of the SKUs.
 func anyOf(units int64, skus ...string) api.Line { return api.Line{AnyOf: &skus, Quantity: units} }
 
 // TestAnyOf reserves from locations that are empty, paused, unknown or stocked, on several shards.
 func TestAnyOf(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.routerWithNewestFormat(t)
+	r := c.router(t)
 	mustCreateSKU(t, r, "lamp:hamburg", 1)
 	mustCreateSKU(t, r, "lamp:munich", 9, func(p *api.PatchSKURequest) { p.MaxPerBuyer = 4 })
 	mustCreateSKU(t, r, "lamp:paused", 9)
@@ -67,8 +62,8 @@ func TestAnyOf(t *testing.T) {
 // TestAnyOfTakesStockFirst checks that units in stock are preferred to backorders, whatever the order of the
 // locations.
 func TestAnyOfTakesStockFirst(t *testing.T) {
-	c := newFakeCluster(t, 1)
-	r := c.router(t, func(r *Router) { r.members.(*fakeMembers).cluster.Format = format.Version5 })
+	c := newFakeClusterInFormat(t, 1, format.Version5)
+	r := c.router(t)
 	mustCreateSKU(t, r, "empty", 0)
 	mustCreateSKU(t, r, "ahead", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 1 })
 	mustCreateSKU(t, r, "there", 1)
@@ -90,7 +85,7 @@ func TestAnyOfTakesStockFirst(t *testing.T) {
 func TestAnyOfWaitsOnAllCandidates(t *testing.T) {
 	for _, delivered := range []string{"b", ""} {
 		c := newFakeCluster(t, 1)
-		r := c.routerWithNewestFormat(t)
+		r := c.router(t)
 		mustCreateSKU(t, r, "a", 0)
 		mustCreateSKU(t, r, "b", 0)
 		waiting := make(chan struct{}, 2)
@@ -123,7 +118,7 @@ func TestAnyOfWaitsOnAllCandidates(t *testing.T) {
 // or a rejection.
 func TestAnyOfChange(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.routerWithNewestFormat(t)
+	r := c.router(t)
 	mustCreateSKU(t, r, "a", 1)
 	mustCreateSKU(t, r, "b", 5)
 	id := mustReserve(t, r, singleRequest("b", 1, "k")).Reservation.ID
@@ -150,7 +145,7 @@ func TestAnyOfChange(t *testing.T) {
 // preferred SKU is restocked in between.
 func TestAnyOfWithLostResponses(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	r := c.routerWithNewestFormat(t)
+	r := c.router(t)
 	mustCreateSKU(t, r, "a", 0)
 	mustCreateSKU(t, r, "b", 2)
 	c.InjectFaults(fakeshards.FaultSequence(fakeshards.LostResponse, fakeshards.LostResponse, fakeshards.LostRequest))
@@ -166,8 +161,7 @@ func TestAnyOfWithLostResponses(t *testing.T) {
 
 // TestAnyOfValidation covers the requests that the router rejects before a shard sees them.
 func TestAnyOfValidation(t *testing.T) {
-	c := newFakeCluster(t, 1)
-	r := c.routerWithNewestFormat(t)
+	r := newFakeCluster(t, 1).router(t)
 	for _, lines := range [][]api.Line{{anyOf(1, "a", "a")}, {anyOf(1, "a", "b"), anyOf(1, "b", "c")}} {
 		if _, err := r.Reserve(t.Context(), cartRequest("k", lines...)); !isInvalid(err) {
 			t.Errorf("the lines %+v returned %v, want an *Invalid", lines, err)
@@ -176,7 +170,8 @@ func TestAnyOfValidation(t *testing.T) {
 	if _, err := r.Confirm(t.Context(), allocator.ReservationID{Seq: 1}, anyOf(1, "a", "b")); !isInvalid(err) {
 		t.Errorf("a confirm with any_of returned %v, want an *Invalid", err)
 	}
-	if _, err := c.router(t).Reserve(t.Context(), cartRequest("k", anyOf(1, "a", "b"))); fmt.Sprint(err) != "not applied: shard 0: not-ready" {
+	beforeUpgrade := newFakeClusterInFormat(t, 1, format.OldestReleased).router(t)
+	if _, err := beforeUpgrade.Reserve(t.Context(), cartRequest("k", anyOf(1, "a", "b"))); fmt.Sprint(err) != "not applied: shard 0: not-ready" {
 		t.Errorf("any_of before format 4 returned %v, want a not-ready error", err)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/cartplan"
 	"stockade/shard/shardrpc"
@@ -36,7 +35,7 @@ func TestShortagesAreBoundedAndDistinct(t *testing.T) {
 func TestInterruptedSupplyReadsMakeProgress(t *testing.T) {
 	const batches = 3 * maxConcurrentSupplyReads
 	c := newFakeCluster(t, 1)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	lines := make([]cartplan.Line, batches*shardrpc.MaxSKUsPerBucketsRequest)
 	for i := range lines {
 		lines[i] = cartplan.NewLine(api.Line{SKU: fmt.Sprint("sku-", i), Quantity: 1})
@@ -56,7 +55,7 @@ func TestInterruptedSupplyReadsMakeProgress(t *testing.T) {
 // TestPlainBundleReadsOnlyItsAnchor checks that other shards cannot delay the sale or the rejection of a bundle.
 func TestPlainBundleReadsOnlyItsAnchor(t *testing.T) {
 	c := newFakeCluster(t, 3)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	mustCreateSKU(t, r, "part", 1)
 	putBundle(t, r, "set", api.Component{SKU: "part", Quantity: 1})
 	for _, want := range []string{"[{part 1}]", "insufficient-stock part"} {
@@ -74,7 +73,7 @@ func TestUnreadableBundleEndsAtDeadline(t *testing.T) {
 	const maxAttempts = 100
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 3)
-		r := c.routerWithFormat(t, format.Newest)
+		r := c.router(t)
 		mustCreateSKU(t, r, "part", 100)
 		putBundle(t, r, "set", api.Component{SKU: "part", Quantity: 1})
 		line := api.Line{SKU: "set", Quantity: 1}

@@ -5,7 +5,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -15,7 +14,7 @@ import (
 func TestDeleteWithLostResponse(t *testing.T) {
 	for _, recreate := range []bool{false, true} {
 		c := newFakeCluster(t, 1)
-		r := c.routerWithFormat(t, format.Newest)
+		r := c.router(t)
 		mustCreateSKU(t, r, "lamp", 1)
 		mustPause(t, r, "lamp")
 		proposals := 0
@@ -43,7 +42,7 @@ func TestDeleteWithLostResponse(t *testing.T) {
 func TestDeleteMovesAllocationBackOnce(t *testing.T) {
 	const day = 24 * 3_600_000
 	c := newFakeCluster(t, 1)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	mustCreateSKU(t, r, "lamp", 3)
 	mustCreateSKU(t, r, "outlet", 10)
 	allocation := &api.MoveRequest{ToSKU: "outlet", Quantity: 3, BackAt: api.Time(c.LogTime + day)}

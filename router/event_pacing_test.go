@@ -12,7 +12,6 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
-	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
 
@@ -35,8 +34,8 @@ func runPacingTest(t *testing.T, earlierBytes, backlogBytes int, test func(x *pa
 	simtime.Test(t, func(t *testing.T) {
 		x := &pacingTest{eventTest: &eventTest{t: t, cluster: newFakeCluster(t, 1)}}
 		x.cluster.RetainEvents(64 << 20)
-		x.router = x.cluster.routerWithFormat(t, format.Version7)
-		x.shop = x.cluster.routerWithFormat(t, format.Version7)
+		x.router = x.cluster.router(t)
+		x.shop = x.cluster.router(t)
 		x.advanceLogTime()
 		mustCreateSKU(t, x.shop, largeOrderSKU, 1_000_000)
 		x.sell(earlierBytes)

@@ -30,7 +30,6 @@ func runEventTest(t *testing.T, test func(x *eventTest)) {
 	simtime.Test(t, func(t *testing.T) {
 		x := &eventTest{t: t, cluster: newFakeCluster(t, 3)}
 		x.router = x.cluster.router(t)
-		x.router.members.Cluster().Format = format.Version7
 		mustCreateSKU(t, x.router, "cup", 1000)
 		test(x)
 	})

@@ -3,7 +3,6 @@ package router
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"stockade/allocator"
 	"stockade/router/api"
@@ -58,7 +57,7 @@ func TestRejectFromLevels(t *testing.T) {
 func TestLevelsLeaveOtherRejectionsToShard(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	levels := newFakeLevels(c)
-	r := c.router(t, levels.install, func(r *Router) { r.logTime = func() time.Time { return time.UnixMilli(int64(c.LogTime)) } })
+	r := c.router(t, levels.install)
 	for sku, change := range map[string]func(*api.PatchSKURequest){
 		"limited": func(p *api.PatchSKURequest) { p.MaxPerReservation = 2 },
 		"later":   func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(c.LogTime) + 1000 },
@@ -209,7 +208,7 @@ func TestKeyedRequestsIgnoreLevels(t *testing.T) {
 func TestLargeCartsDoNotSubscribeToLevels(t *testing.T) {
 	for lines, want := range map[int]int{maxLinesToUseLevels: 1, maxLinesToUseLevels + 1: 0} {
 		c := newFakeCluster(t, 2)
-		r, levels := c.routerWithNewestFormat(t), newFakeLevels(c)
+		r, levels := c.router(t), newFakeLevels(c)
 		levels.install(r)
 		cart := numberedLines("sku-", lines)
 		for _, l := range cart {

@@ -42,9 +42,8 @@ func TestPolicyFieldsRequireTheirFormat(t *testing.T) {
 		"buyer_required": format.Version4, "backorder_limit": format.Version4, "low_at": format.Version4,
 		"limit_group": format.Version5, "expected_at": format.Version5, "max_hold_seconds": format.Version5,
 	}
-	c := newFakeCluster(t, 2)
 	for version := format.OldestReleased; version <= format.Newest; version++ {
-		r := c.routerWithFormat(t, version)
+		r := newFakeClusterInFormat(t, 2, version).router(t)
 		for _, f := range policy.Fields {
 			err := r.RequireFormatOfPut(putThatSets(&f))
 			if wantError := version < since[f.Name]; (err != nil) != wantError {

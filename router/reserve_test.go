@@ -14,6 +14,8 @@ import (
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testseed"
+	"stockade/raftfsm/format"
+	"stockade/raftfsm/format/formattest"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -83,14 +85,19 @@ func TestBuyerLimitAcrossShards(t *testing.T) {
 	}
 }
 
-func TestOldKeysAreRejected(t *testing.T) {
-	c := newFakeCluster(t, 4)
-	r := c.router(t)
-	mustCreateSKU(t, r, "a", 100)
-	old := fmt.Sprintf("%012x", int64(c.LogTime)-3600_000)
-	_, err := r.Reserve(t.Context(), singleRequest("a", 1, old[:8]+"-"+old[8:]+"-7abc-8def-0123456789ab"))
-	if !isRejectedWith(err, allocator.CodeKeyExpired) {
-		t.Errorf("a key that is an hour old returned %v, want CodeKeyExpired", err)
+// TestOldKeysAreRejectedBeforeFormat5 uses a key that is older than the retention period. Later formats would still
+// have the key if it had bought anything, so they accept it.
+func TestOldKeysAreRejectedBeforeFormat5(t *testing.T) {
+	for _, version := range formattest.Supported() {
+		c := newFakeClusterInFormat(t, 4, version)
+		r := c.router(t)
+		mustCreateSKU(t, r, "a", 100)
+		old := fmt.Sprintf("%012x", int64(c.LogTime)-3600_000)
+		_, err := r.Reserve(t.Context(), singleRequest("a", 1, old[:8]+"-"+old[8:]+"-7abc-8def-0123456789ab"))
+		wantExpired := version < format.Version5
+		if wantExpired && !isRejectedWith(err, allocator.CodeKeyExpired) || !wantExpired && err != nil {
+			t.Errorf("in format %d, a key that is an hour old returned %v, want CodeKeyExpired: %t", version, err, wantExpired)
+		}
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -42,7 +41,7 @@ func expectAvailable(t *testing.T, r *Router, when string, want map[string]alloc
 // TestReturnWithRestockSKU returns units to another SKU and to their own, through a single call and a batch.
 func TestReturnWithRestockSKU(t *testing.T) {
 	for _, shards := range []int{1, 3} {
-		r := newFakeCluster(t, shards).routerWithFormat(t, format.Newest)
+		r := newFakeCluster(t, shards).router(t)
 		for sku, units := range map[string]int64{"hat:leeds": 5, "hat:york": 0, "scarf": 1} {
 			mustCreateSKU(t, r, sku, units)
 		}
@@ -86,7 +85,7 @@ func TestReturnWithRestockSKU(t *testing.T) {
 // restock the units exactly once.
 func TestRetryCompletesInterruptedRestock(t *testing.T) {
 	c := newFakeCluster(t, 3)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	mustCreateSKU(t, r, "a", 1)
 	mustCreateSKU(t, r, "b", 0)
 	id := mustShipOrder(t, r, api.Line{SKU: "a", Quantity: 1})
@@ -114,7 +113,7 @@ func TestRetryCompletesInterruptedRestock(t *testing.T) {
 // TestRejectedRestockAfterReturn checks that the rejection names a target that was deleted between the steps.
 func TestRejectedRestockAfterReturn(t *testing.T) {
 	c := newFakeCluster(t, 1)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	c.mustStock("a", 2)
 	id := mustShipOrder(t, r, api.Line{SKU: "a", Quantity: 2})
 	action := shippedReturn("k", api.Line{SKU: "a", Quantity: 1, RestockSKU: "gone"}, api.Line{SKU: "a", Quantity: 1})
@@ -132,7 +131,7 @@ func TestRetriedReturnAfterSKUWasReplaced(t *testing.T) {
 	const pastRetentionPeriod = 3_600_000
 	for _, delay := range []allocator.Millis{0, pastRetentionPeriod} {
 		c := newFakeCluster(t, 3)
-		r := c.routerWithFormat(t, format.Newest)
+		r := c.router(t)
 		for sku, units := range map[string]int64{"vase": 1, "vase:used": 0, "bowl": 1, "cup": 1} {
 			mustCreateSKU(t, r, sku, units)
 		}
@@ -168,7 +167,7 @@ func TestRetriedReturnAfterSKUWasReplaced(t *testing.T) {
 func TestRetriedReturnAfterReturnWindow(t *testing.T) {
 	const shards, hour = 3, 3_600_000
 	c := newFakeCluster(t, shards)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	for shard := range allocator.ShardID(shards) {
 		c.MustApply(shard, allocator.SetReturnWindow{Window: 24 * hour}.AppendTo(nil))
 	}

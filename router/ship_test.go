@@ -8,7 +8,6 @@ import (
 
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -16,7 +15,7 @@ import (
 func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 1)
-		r := c.router(t, func(r *Router) { r.members.Cluster().Format = format.Newest })
+		r := c.router(t)
 		const skus = 3 * maxShipSoldInFlight
 		for i := range skus {
 			mustCreateSKU(t, r, fmt.Sprint("sku-", i), 1)
@@ -48,7 +47,7 @@ func TestShipSoldLimitsCommandsInFlight(t *testing.T) {
 func TestRetryWithFutureCutoff(t *testing.T) {
 	const sales, day = 12, 24 * 3_600_000
 	c := newFakeCluster(t, 3)
-	r := c.routerWithFormat(t, format.Newest)
+	r := c.router(t)
 	mustCreateSKU(t, r, "mug", 100)
 	tomorrow := api.Time(c.LogTime + day)
 	for i, step := range []struct {

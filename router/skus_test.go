@@ -60,7 +60,8 @@ func TestPatchKeepsConcurrentChange(t *testing.T) {
 	c := newFakeCluster(t, 4)
 	r := c.router(t)
 	ctx := t.Context()
-	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(c.LogTime) + 1 })
+	saleStart := c.LogTime + 1
+	mustCreateSKU(t, r, "a", 10, func(p *api.PatchSKURequest) { p.SaleStartsAt = api.Time(saleStart) })
 	for _, version := range []uint64{0, 3} {
 		calls := 0
 		_, err := r.PatchSKU(ctx, "a", version, func(req *api.PatchSKURequest) error {
@@ -79,7 +80,7 @@ func TestPatchKeepsConcurrentChange(t *testing.T) {
 	}
 	c.SetDown(c.Leader((allocator.AnchorShard("a", 4)+1)%4), true) // The read needs only the anchor shard.
 	now, err := r.ReadAtAnchor(ctx, "a")
-	if p := now.Policy; err != nil || p.Version != 4 || p.MaxPerBuyer != 2 || p.MaxPerReservation != 1 || p.SaleStarts != c.LogTime+1 {
+	if p := now.Policy; err != nil || p.Version != 4 || p.MaxPerBuyer != 2 || p.MaxPerReservation != 1 || p.SaleStarts != saleStart {
 		t.Errorf("the policy is %+v (error %v), want version 4 with all three changes and the original sale start", p, err)
 	}
 	if _, err := r.PatchSKU(ctx, "none", 0, nil); !isRejectedWith(err, allocator.CodeSKUNotFound) {

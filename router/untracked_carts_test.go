@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
@@ -13,7 +12,7 @@ import (
 func TestCartsWithUntrackedSKU(t *testing.T) {
 	for _, shards := range []int{1, 3} {
 		c := newFakeCluster(t, shards)
-		r, levels := c.routerWithFormat(t, format.Newest), newFakeLevels(c)
+		r, levels := c.router(t), newFakeLevels(c)
 		levels.install(r)
 		put := allocator.PutSKU{Key: randomKey(), SKU: "postage", Policy: allocator.Policy{Untracked: true}}
 		c.MustApply(allocator.AnchorShard(put.SKU, shards), put.AppendTo(nil))

@@ -226,7 +226,7 @@ func TestDisconnectWithdrawsWaitingAttempts(t *testing.T) {
 	for attemptCount, request := range map[int]api.ReserveBatchItem{1: waitingRequest(MaxWait, "key"), 2: anyOf} {
 		simtime.Test(t, func(t *testing.T) {
 			c := newFakeCluster(t, 1)
-			r := c.routerWithNewestFormat(t)
+			r := c.router(t)
 			mustCreateSKU(t, r, "a", 0)
 			mustCreateSKU(t, r, "b", 0)
 			waiting := make(chan *shardrpc.Proposal, attemptCount)

@@ -11,6 +11,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/platform"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 )
@@ -120,13 +121,12 @@ func requestsFromOtherNodes(skus []string, every int) [][][]byte {
 
 // eventsBySecond returns, for each second, the encoded events of a third of the sale.
 func eventsBySecond(b *testing.B, skus []string) (entries [][]byte) {
-	shard, err := ledger.New(ledger.Config{Shards: 1})
+	shard := ledgertest.New(b, ledger.Config{Shards: 1})
 	must := func(_ any, err error) {
 		if err != nil {
 			b.Fatal(err)
 		}
 	}
-	must(nil, err)
 	must(nil, shard.BeginBatch(benchmarkStart*1000))
 	for _, sku := range skus {
 		must(shard.Apply((&allocator.PutSKU{SKU: allocator.SKU(sku), HasOnHand: true, OnHand: 1000}).AppendTo(nil), nil))

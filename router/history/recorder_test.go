@@ -9,6 +9,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 )
@@ -34,10 +35,7 @@ func (s eventLogNode) ReadBuckets(context.Context, shardrpc.BucketsRequest) ([]s
 // sellOneOfEach returns the events of reserving one unit of each SKU in a catalog, with 1,000 SKUs per log entry.
 func sellOneOfEach(t *testing.T, skus int) *events.Log {
 	t.Helper()
-	shard, err := ledger.New(ledger.Config{Shards: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	shard := ledgertest.New(t, ledger.Config{Shards: 1})
 	sold := events.NewLog(64 << 20)
 	for i := range skus {
 		if i%1000 == 0 {
@@ -129,10 +127,8 @@ func TestSalesBeforeTheFirstRead(t *testing.T) {
 // TestRestartSkipsEventsWithoutUnitChanges checks that events are not read again after a restart, although they gave the
 // recorder no rows to save.
 func TestRestartSkipsEventsWithoutUnitChanges(t *testing.T) {
-	shard, err := ledger.New(ledger.Config{Shards: 1})
-	if err == nil {
-		err = shard.BeginBatch(allocator.Millis(time.Now().UnixMilli()))
-	}
+	shard := ledgertest.New(t, ledger.Config{Shards: 1})
+	err := shard.BeginBatch(allocator.Millis(time.Now().UnixMilli()))
 	if err == nil {
 		_, err = shard.Apply((&allocator.PutSKU{SKU: "empty", HasOnHand: true}).AppendTo(nil), nil)
 	}

@@ -90,7 +90,6 @@ func TestAuthorizationMatrix(t *testing.T) {
 		for _, token := range testTokens {
 			if h == nil || h.stateFingerprint() != before {
 				h, headers = newHarnessWithTokens(t)
-				h.upgrade()
 				id = h.do("POST", "/v1/reservations", reserveOneDemo, headers["boss"], "Idempotency-Key: order-1").wantReservation(http.StatusCreated).ID
 				before = h.stateFingerprint()
 			}
@@ -161,7 +160,6 @@ func TestRoleOfEveryOperation(t *testing.T) {
 // TestStaffChangesAreAudited checks that the changes of a staff token are logged, including bulk changes.
 func TestStaffChangesAreAudited(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
-	h.upgrade()
 	h.do("POST", "/v1/skus/mug/pause", "", headers["clerk"]).wantStatus(http.StatusOK)
 	h.do("POST", "/v1/bulk", `{"skus":["demo"],"paused":true}`, headers["clerk"]).wantStatus(http.StatusOK)
 	if strings.Count(h.log.String(), `who="token clerk"`) != 2 {
@@ -368,7 +366,6 @@ func TestTokenLifecycle(t *testing.T) {
 // that the token list shows each token's last use.
 func TestTokenExpiryAndLastUse(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
-	h.upgrade()
 	h.enableAuditLog()
 	const expired = `,"expires_at":"2020-01-01T00:00:00Z"}`
 	h.do("GET", "/v1/cluster", "", headers["seller"]).wantStatus(http.StatusOK)

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/history"
@@ -112,7 +111,6 @@ func TestAuditLogWithUnknownOutcomes(t *testing.T) {
 // SKUs.
 func TestAuditLogFilteredBySKU(t *testing.T) {
 	h := newHarness(t)
-	h.members.cluster.Format = format.Newest
 	flushAuditLog := h.enableAuditLog()
 	many := "sku,on_hand\n"
 	for i := range maxLoggedSKUs + 1 {
@@ -140,7 +138,7 @@ func TestAuditLogFilteredBySKU(t *testing.T) {
 
 // TestAuditLogOfSKUOmitsRejectedSKUs applies and undoes a bulk change that rejects a SKU beyond the named ones.
 func TestAuditLogOfSKUOmitsRejectedSKUs(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	flushAuditLog := h.enableAuditLog()
 	file := "sku,on_hand\nsz-empty,0\n"
 	for i := range maxLoggedSKUs + 1 {
@@ -169,7 +167,7 @@ func TestAuditLogOfSKUOmitsRejectedSKUs(t *testing.T) {
 
 // TestAuditLogOmitsRejectedCounts sends a batch in which one count is rejected, and a batch in which all are.
 func TestAuditLogOmitsRejectedCounts(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("hat", 5)
 	h.createSKU("cup", 5)
 	const (

@@ -27,7 +27,7 @@ func TestAdminRequestsAreLogged(t *testing.T) {
 		{"PATCH", "/v1/skus/demo", `{"max_per_buyer":2}`, `before={'max_per_buyer':0,'version':2} after={'max_per_buyer':2,'version':3}`},
 		{"PATCH", "/v1/skus/gone", `{"max_per_buyer":2}`, ""},
 		{"PUT", "/v1/skus/cup", `{"on_hand":7}`, `operation=put_sku target.sku=cup who="token boss" from=192.0.2.1 request_id=r-1 code=ok after={`},
-		{"POST", "/v1/skus/import", `{"sku":"i1","on_hand":7}` + "\n" + `{"sku":"cup","on_hand":7}` + "\n" + `{"sku":"i2","on_hand":7}`, `detail={'created':2,'refused':1,'skus':['i1','i2']}`},
+		{"POST", "/v1/skus/import", `{"sku":"i1","on_hand":7}` + "\n" + `{"sku":"cup","on_hand":7}` + "\n" + `{"sku":"i2","on_hand":7}`, `'created':2,'refused':1,'skus':['i1','i2']}`},
 		{"DELETE", "/v1/skus/demo/buyers/anna", "", `operation=reset_buyer target.sku=demo target.buyer=anna who="token boss"`},
 		{"POST", "/v1/skus/demo/reservations/" + held + "/release", `{"reason":"a bot"}`, `'status':'reserved'} after={`},
 		{"PUT", "/v1/cluster/tokens/new", `{"role":"read","sha256":"` + strings.Repeat("ab", 32) + `"}`, `target.token=new who="token boss" from=192.0.2.1 request_id=r-1 code=ok after={'name':'new',`},

@@ -28,7 +28,7 @@ func TestAuditLogListsSKUWithUnknownOutcome(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
-				h := newUpgradedHarness(t)
+				h := newHarness(t)
 				flushAuditLog := h.enableAuditLog()
 				nextFault := fakeshards.LostResponse
 				h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/eventloop"
@@ -47,7 +48,7 @@ func newBenchmarkHandler(b *testing.B, node shardrpc.Node, shards int, levels fu
 	directory.SetMember("n1", node)
 	dispatcher := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory})
 	b.Cleanup(func() { dispatcher.Close(); directory.Close() })
-	registry, members := prometheus.NewRegistry(), &fakeMembers{cluster: &clusterconfig.Cluster{Shards: shards}}
+	registry, members := prometheus.NewRegistry(), &fakeMembers{cluster: &clusterconfig.Cluster{Format: format.Newest, Shards: shards}}
 	r := router.New(router.Config{Members: members, Dispatcher: dispatcher, Levels: levels(directory), Metrics: router.NewMetrics(registry)})
 	data, _ := New(Config{Router: r, Metrics: NewMetrics(registry), Log: slog.New(slog.DiscardHandler), Access: control})
 	return data

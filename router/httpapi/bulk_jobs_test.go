@@ -85,7 +85,7 @@ const (
 )
 
 func TestBulkRetryKeepsItsSelection(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("empty", 0)
 	const body = `{"filter":"sold_out","delta":5,"expect":1}`
 	h.postBulk("", body, jobKey)
@@ -104,7 +104,7 @@ func TestBulkRetryKeepsItsSelection(t *testing.T) {
 }
 
 func TestFinishedBulkChangeIsNotRepeated(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.do("POST", "/v1/skus/demo/pause", "").wantStatus(http.StatusOK)
 	const body = `{"all":true,"paused":true}`
 	h.postBulk("", body, jobKey)
@@ -116,7 +116,7 @@ func TestFinishedBulkChangeIsNotRepeated(t *testing.T) {
 }
 
 func TestOtherEditsDoNotBlockUndo(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	pause := h.postBulk("", `{"skus":["mug"],"paused":true}`)
 	rules := h.postBulk("", `{"skus":["mug"],"rules":{"max_per_buyer":null,"low_at":2}}`)
 	h.do("PATCH", "/v1/skus/mug", `{"max_per_buyer":3}`).wantStatus(http.StatusOK)
@@ -127,7 +127,7 @@ func TestOtherEditsDoNotBlockUndo(t *testing.T) {
 }
 
 func TestUndoKeepsCountWithBooked(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	done := h.postBulk("", `{"skus":["mug"],"delta":-4}`, jobKey)
 	h.do("POST", "/v1/skus/mug/count", `{"counted":10,"booked":6}`, "Idempotency-Key: c").wantStatus(http.StatusOK)
 	h.wantCounts("undo", h.undoBulk(done), 0, 0, 1)
@@ -157,7 +157,7 @@ func TestStalledBulkChange(t *testing.T) {
 			"outcome": {allocator.KindAppendBulkEntry, outcomeEntry},
 		} {
 			t.Run(action.body+" retried at "+name, func(t *testing.T) {
-				h := newUpgradedHarness(t)
+				h := newHarness(t)
 				resume := h.startStalledBulkChange(body, point.kind, point.nth)
 				h.wantCounts("retry", bulkCounts(h.postBulk("", body, jobKey)), 1, 0, 0)
 				var first api.BulkResult
@@ -171,7 +171,7 @@ func TestStalledBulkChange(t *testing.T) {
 				continue
 			}
 			t.Run(action.body+" undone at "+name, func(t *testing.T) {
-				h := newUpgradedHarness(t)
+				h := newHarness(t)
 				resume := h.startStalledBulkChange(body, point.kind, point.nth)
 				applied := map[string]int{"outcome": 1}[name]
 				h.wantCounts("undo", h.undoBulk(keyedJob), applied, 0, 0)
@@ -184,7 +184,7 @@ func TestStalledBulkChange(t *testing.T) {
 }
 
 func TestFirstBulkRequestOwnsTheKey(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	resume := h.startStalledBulkChange(`{"skus":["mug"],"paused":true}`, allocator.KindAppendBulkEntry, headerEntry)
 	h.postBulk("", `{"skus":["mug"],"delta":1}`, jobKey)
 	resume().wantProblem(http.StatusUnprocessableEntity, "idempotency-key-reused")
@@ -194,7 +194,7 @@ func TestFirstBulkRequestOwnsTheKey(t *testing.T) {
 func TestEditDuringBulkChange(t *testing.T) {
 	const body = `{"skus":["mug"],"paused":true}`
 	t.Run("another field", func(t *testing.T) {
-		h := newUpgradedHarness(t)
+		h := newHarness(t)
 		resume := h.startStalledBulkChange(body, allocator.KindSetPaused, 1)
 		h.do("PATCH", "/v1/skus/mug", `{"max_per_buyer":3}`).wantStatus(http.StatusOK)
 		resume()
@@ -202,7 +202,7 @@ func TestEditDuringBulkChange(t *testing.T) {
 		h.wantCounts("undo", h.undoBulk(keyedJob), 1, 0, 0)
 	})
 	t.Run("manual pause", func(t *testing.T) {
-		h := newUpgradedHarness(t)
+		h := newHarness(t)
 		resume := h.startStalledBulkChange(body, allocator.KindSetPaused, 1)
 		h.do("POST", "/v1/skus/mug/pause", "").wantStatus(http.StatusOK)
 		h.wantCounts("undo", h.undoBulk(keyedJob), 0, 0, 0)
@@ -210,7 +210,7 @@ func TestEditDuringBulkChange(t *testing.T) {
 		h.wantMug("after the undo", 10, true, 0)
 	})
 	t.Run("manual resume", func(t *testing.T) {
-		h := newUpgradedHarness(t)
+		h := newHarness(t)
 		resume := h.startStalledBulkChange(body, allocator.KindAppendBulkEntry, outcomeEntry)
 		h.do("POST", "/v1/skus/mug/resume", "").wantStatus(http.StatusOK)
 		h.postBulk("", body, jobKey)
@@ -224,7 +224,7 @@ func TestEditDuringBulkChange(t *testing.T) {
 func TestEditDuringBulkPolicyChange(t *testing.T) {
 	const body = `{"skus":["mug"],"rules":{"max_per_buyer":2,"max_per_reservation":2}}`
 	t.Run("before the command", func(t *testing.T) {
-		h := newUpgradedHarness(t)
+		h := newHarness(t)
 		resume := h.startStalledBulkChange(body, allocator.KindPutSKU, 1)
 		h.do("PATCH", "/v1/skus/mug", `{"low_at":1}`).wantStatus(http.StatusOK)
 		h.do("PATCH", "/v1/skus/mug", `{"max_per_reservation":5}`).wantStatus(http.StatusOK)
@@ -232,7 +232,7 @@ func TestEditDuringBulkPolicyChange(t *testing.T) {
 		h.wantMug("after the change", 10, false, 2)
 	})
 	t.Run("after the command", func(t *testing.T) {
-		h := newUpgradedHarness(t)
+		h := newHarness(t)
 		resume := h.startStalledBulkChange(body, allocator.KindAppendBulkEntry, outcomeEntry)
 		h.do("PATCH", "/v1/skus/mug", `{"max_per_buyer":null,"max_per_reservation":null}`).wantStatus(http.StatusOK)
 		h.postBulk("", body, jobKey)
@@ -243,7 +243,7 @@ func TestEditDuringBulkPolicyChange(t *testing.T) {
 
 func TestBulkRetryAfterTheSaleHasStarted(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		h := newUpgradedHarness(t)
+		h := newHarness(t)
 		body := fmt.Sprintf(`{"skus":["mug"],"rules":{"sale_starts_at":"%s"}}`, api.TimeOf(time.Now().Add(time.Minute)))
 		h.postBulk("", body, jobKey)
 		<-time.After(3 * time.Minute)
@@ -257,7 +257,7 @@ func TestBulkChangeDuringOutage(t *testing.T) {
 	for name, kind := range map[string]allocator.Kind{"restock": allocator.KindRestock, "seal": allocator.KindSealKey} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
-				h := newUpgradedHarness(t)
+				h := newHarness(t)
 				const body = `{"skus":["mug"],"delta":3}`
 				duringOutage := func(lost allocator.Kind, path, body string) {
 					h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
@@ -285,7 +285,7 @@ func TestBulkChangeDuringOutage(t *testing.T) {
 }
 
 func TestEvictedBulkChange(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	const body = `{"skus":["mug"],"paused":true}`
 	h.postBulk("", body, jobKey)
 	h.shards.Mu.Lock()
@@ -299,9 +299,8 @@ func TestEvictedBulkChange(t *testing.T) {
 }
 
 func TestBulkChangesFromFormat5(t *testing.T) {
-	h := newHarness(t)
+	h := newHarnessInFormat(t, format.Version5)
 	h.enableAuditLog()
-	h.members.cluster.Format = format.Version5
 	const restock = `{"skus":["mug"],"delta":3}`
 	changes := []api.BulkResult{
 		h.postBulk("", restock, jobKey),
@@ -327,7 +326,7 @@ func TestBulkChangesFromFormat5(t *testing.T) {
 
 // TestBulkShipmentKeepsItsCutoff continues an interrupted change whose cutoff is in the future, after another sale.
 func TestBulkShipmentKeepsItsCutoff(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	const body = `{"skus":["mug"],"sold_before":"2099-01-01T00:00:00Z"}`
 	h.sellUnits("mug", 2, "ann")
 	h.shards.AdvanceTime(1000)

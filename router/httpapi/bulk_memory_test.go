@@ -14,7 +14,7 @@ import (
 // TestShortRequestsClaimTheMemoryOfTheirWork sends requests whose size says nothing about their memory to a node that has
 // room for about 250 SKUs.
 func TestShortRequestsClaimTheMemoryOfTheirWork(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	file := "sku,qty\n"
 	for i := range 300 {
 		file += fmt.Sprintf("peg-%03d,1\n", i)
@@ -41,7 +41,7 @@ func TestShortRequestsClaimTheMemoryOfTheirWork(t *testing.T) {
 
 // TestImportClaimsTheMetadataThatItChanges renames SKUs with long metadata, which the short rows are merged with.
 func TestImportClaimsTheMetadataThatItChanges(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	var created, renamed string
 	for i := range 20 {
 		created += fmt.Sprintf(`{"sku":"peg-%d","on_hand":1,"metadata":{"note":%q}}`+"\n", i, strings.Repeat("n", 4000))

@@ -51,7 +51,7 @@ func bulkCounts(r api.BulkResult) [3]int { return [3]int{r.Changed, r.Same, r.Re
 
 // newHarnessWithShirts returns a harness with an audit log and five SKUs whose names start with T.
 func newHarnessWithShirts(t *testing.T) (h *harness, flushAuditLog func()) {
-	h = newUpgradedHarness(t)
+	h = newHarness(t)
 	flushAuditLog = h.enableAuditLog()
 	h.importFile("", `sku,name,qty,Units per buyer,Opens,Ends
 T-1-XL,Grüne Mütze,5,2,,
@@ -217,7 +217,6 @@ func TestStockRoleCannotPauseInBulk(t *testing.T) {
 // TestUndoWithRestrictedToken checks that a token can undo only changes to the SKUs that its prefix covers.
 func TestUndoWithRestrictedToken(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
-	h.upgrade()
 	undo := `{"id":"` + h.postBulk("", `{"skus":["demo"],"paused":true}`, headers["own"]).ID + `"}`
 	h.do("POST", "/v1/bulk/undo", undo, headers["other"]).wantProblem(http.StatusForbidden, problems.Forbidden)
 	if got := bulkCounts(h.postBulk("/undo", undo, headers["own"])); got != [3]int{1, 0, 0} {
@@ -252,7 +251,7 @@ func TestStopSales(t *testing.T) {
 // TestStopBeforeUpgrade checks that a cluster with an older format stops sales by pausing each SKU, and reports
 // that in the response.
 func TestStopBeforeUpgrade(t *testing.T) {
-	h := newHarness(t)
+	h := newHarnessInFormat(t, format.Version4)
 	h.enableAuditLog()
 	var s api.Sales
 	if h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK).decode(&s); s.BySKU == nil || h.listSKUNames("filter=not_paused") != "" {
@@ -266,7 +265,7 @@ func TestStopBeforeUpgrade(t *testing.T) {
 
 // TestBulkDelete deletes a selection in which components sort before their bundles.
 func TestBulkDelete(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	for _, sku := range []string{"d-a", "d-b", "d-held", "d-open"} {
 		h.createSKU(sku, 5)
 	}
@@ -317,9 +316,8 @@ func TestUndoSaysWhatGoesOnSale(t *testing.T) {
 		`"rules":{"max_per_buyer":1}`:                       "&{0 0 []}",
 	} {
 		for _, upgraded := range []bool{false, true} {
-			h := newHarness(t)
+			h := newHarnessInFormat(t, format.Version5)
 			h.enableAuditLog()
-			h.members.cluster.Format = format.Version5
 			if upgraded {
 				h.upgrade()
 			}

@@ -13,7 +13,6 @@ func TestRestrictedTokenCannotUseOtherComponents(t *testing.T) {
 	for _, method := range []string{"PUT", "PATCH"} {
 		h.do(method, "/v1/skus/demo", `{"components":[{"sku":"x","quantity":1}]}`, headers["own"]).wantStatus(http.StatusForbidden)
 	}
-	h.upgrade()
 	h.do("PUT", "/v1/skus/x:set", `{"components":[{"sku":"demo","quantity":1}]}`, headers["boss"]).wantStatus(http.StatusCreated)
 	h.do("PUT", "/v1/skus/x:one", `{"on_hand":1}`, headers["boss"]).wantStatus(http.StatusCreated)
 	own := h.do("POST", "/v1/reservations", `{"sku":"x:one","quantity":1}`, headers["other"]).wantReservation(http.StatusCreated).ID
@@ -33,7 +32,7 @@ func TestRestrictedTokenCannotUseOtherComponents(t *testing.T) {
 
 // TestComponentCannotBeDeletedWhileInBundle checks that a SKU can be deleted only when no bundle contains it.
 func TestComponentCannotBeDeletedWhileInBundle(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	for _, sku := range []string{"lamp", "bulb"} {
 		h.createSKU(sku, 9)
 		h.do("POST", "/v1/skus/"+sku+"/pause", "").wantStatus(http.StatusOK)
@@ -51,7 +50,7 @@ func TestComponentCannotBeDeletedWhileInBundle(t *testing.T) {
 
 // TestBundles reserves a bundle, and checks that the responses list its components.
 func TestBundles(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.do("PUT", "/v1/skus/lamp", `{"on_hand":9}`).wantStatus(http.StatusCreated)
 	h.do("PUT", "/v1/skus/bundle", `{"components":[{"sku":"lamp","quantity":2}],"metadata":{"a":1}}`).wantStatus(http.StatusCreated)
 	const held = `"lines":[{"sku":"lamp","quantity":2}]`

@@ -15,12 +15,7 @@ import (
 // newCountHarness returns a harness whose shards compare times in milliseconds. It also returns a second in the recent
 // past, written without a fraction and without a time zone.
 func newCountHarness(t *testing.T) (h *harness, second string) {
-	h = newUpgradedHarness(t)
-	h.shards.Mu.Lock()
-	for shard := range allocator.ShardID(shardCount) {
-		h.shards.MustApply(shard, (&allocator.RaiseRules{To: allocator.Rules6}).AppendTo(nil))
-	}
-	h.shards.Mu.Unlock()
+	h = newHarness(t)
 	h.shards.AdvanceTime(2000)
 	second = api.Time(h.shards.LogTime).Time().Format("2006-01-02T15:04:05")
 	h.shards.AdvanceTime(2000)
@@ -93,7 +88,7 @@ func TestCountFingerprintHasWrittenTime(t *testing.T) {
 // do not distinguish from an edit of the file.
 func TestUneditedExportChangesNoStock(t *testing.T) {
 	for _, query := range []string{"existing=count", "existing=policy,count", "existing=count&booked=now"} {
-		h := newUpgradedHarness(t)
+		h := newHarness(t)
 		h.createSKU("owed", -2)
 		export := string(h.do("GET", "/v1/skus", "", "Accept: text/csv").wantStatus(http.StatusOK).body)
 		h.shards.AdvanceTime(60_000)

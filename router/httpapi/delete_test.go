@@ -9,7 +9,7 @@ import (
 // TestRecreatedSKUInheritsNothing deletes a SKU and creates it again. Returns, idempotency keys, versions and
 // per-buyer counts of the old SKU must not affect the new one.
 func TestRecreatedSKUInheritsNothing(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	at := h.sellUnits("mug", 4, "ann")
 	held := h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":1,"buyer_id":"bob"}`).wantReservation(http.StatusCreated).ID
 	h.do("POST", "/v1/skus/mug/restock", `{"quantity":5}`, "Idempotency-Key: truck").wantStatus(http.StatusOK)
@@ -42,7 +42,7 @@ func TestRecreatedSKUInheritsNothing(t *testing.T) {
 // TestDeleteWithPreorder checks that a confirmed pre-order prevents the deletion of its SKU, although no shipment
 // of the SKU was ever reported. A pre-order that is returned entirely must not count as ready to ship.
 func TestDeleteWithPreorder(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.do("PUT", "/v1/skus/lamp", `{"on_hand":0,"backorder_limit":9}`).wantStatus(http.StatusCreated)
 	id := h.do("POST", "/v1/reservations", `{"sku":"lamp","quantity":1,"buyer_id":"ann"}`).wantReservation(http.StatusCreated).ID
 	h.do("POST", "/v1/reservations/"+id+"/confirm", "").wantReservation(http.StatusOK)

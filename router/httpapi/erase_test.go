@@ -11,7 +11,7 @@ import (
 // TestEraseBuyer checks that an erasure removes the buyer ID from all reservations, and that the buyer's purchases
 // stay sold.
 func TestEraseBuyer(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	after := h.currentEventCursor()
 	sold := h.sellUnits("demo", 2, "ann")
 	held := h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":1,"buyer_id":"ann"}`).wantReservation(http.StatusCreated).ID

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
-	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -104,7 +103,6 @@ func TestEventSourceReceivesProblemsInStream(t *testing.T) {
 
 func TestGapHasRecoveryCursor(t *testing.T) {
 	h := newHarness(t)
-	h.members.cluster.Format = format.Version7
 	p := h.do("GET", "/v1/events?after=AQAAAAA", "").wantProblem(http.StatusGone, "events-compacted")
 	var types []api.EventType
 	for _, e := range h.eventsAfter(p.RecoveryCursor) {

@@ -40,7 +40,6 @@ func (h *harness) getWorkbook(path string) (file []byte, rows [][]string) {
 // TestSKUWorkbookImportsUnchanged exports SKUs whose names a spreadsheet could misread, and imports them again.
 func TestSKUWorkbookImportsUnchanged(t *testing.T) {
 	h := newHarness(t)
-	h.upgrade()
 	names := []string{"000417", "1E5", "=7*6", "a;=7*6", "-2+3", "_x000D_", "MAR-1"}
 	for _, name := range names {
 		metadata, _ := json.Marshal(map[string]string{"name": name})
@@ -117,7 +116,7 @@ func TestAuditLogWorkbookListsValues(t *testing.T) {
 // TestAuditLogWorkbookDescribesBulkChange checks that the details have the counts, the ID and the reference, but no
 // JSON lists.
 func TestAuditLogWorkbookDescribesBulkChange(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	flush := h.enableAuditLog()
 	h.createSKU("cap", 7)
 	key := strings.Repeat("k", 100) // The CLI's table omits such a long value, but the workbook must not.

@@ -24,6 +24,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
+	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/api"
@@ -109,17 +110,24 @@ func serveOnLoop(h eventloop.Handler, w http.ResponseWriter, r *http.Request) bo
 
 // testIDCodec formats and parses the reservation IDs of the harness's cluster, whose hash secret is empty. An ID
 // that is formatted or parsed without it does not match any reservation.
-var testIDCodec = router.New(router.Config{Members: newFakeMembers()}).IDSalt()
+var testIDCodec = router.New(router.Config{Members: newFakeMembers(format.Newest)}).IDSalt()
 
 // fakeNow is the log time of the harness's cluster.
 const fakeNow = allocator.Millis(1_790_000_000_123)
 
 const shardCount = 3
 
+// newHarness returns a harness whose cluster uses the newest format.
 func newHarness(t testing.TB) *harness {
 	t.Helper()
+	return newHarnessInFormat(t, format.Newest)
+}
+
+func newHarnessInFormat(t testing.TB, version format.Version) *harness {
+	t.Helper()
 	h := &harness{
-		t: t, shards: fakeshards.New(t, shardCount), members: newFakeMembers(), reg: prometheus.NewRegistry(), log: new(bytes.Buffer),
+		t: t, shards: fakeshards.New(t, shardCount, version), members: newFakeMembers(version),
+		reg: prometheus.NewRegistry(), log: new(bytes.Buffer),
 		health: &fakeHealth{started: true, ready: api.Readiness{Ready: true, Shards: []api.ShardReadiness{{Shard: 0, Ready: true}}}},
 	}
 	h.shards.LogTime = fakeNow
@@ -140,6 +148,12 @@ func newHarness(t testing.TB) *harness {
 	h.createSKU("demo", 1000)
 	h.createSKU("mug", 10)
 	return h
+}
+
+// upgrade switches the cluster from an older format to the newest one.
+func (h *harness) upgrade() {
+	h.members.cluster.Format = format.Newest
+	h.shards.Upgrade()
 }
 
 // createSKU creates a SKU directly through the router.
@@ -193,8 +207,10 @@ type fakeMembers struct {
 	cluster *clusterconfig.Cluster
 }
 
-func newFakeMembers() *fakeMembers {
-	m := &fakeMembers{cluster: &clusterconfig.Cluster{ID: "c-1", Shards: shardCount, RetentionMS: (15 * time.Minute).Milliseconds()}}
+func newFakeMembers(version format.Version) *fakeMembers {
+	m := &fakeMembers{cluster: &clusterconfig.Cluster{
+		ID: "c-1", Format: version, Shards: shardCount, RetentionMS: (15 * time.Minute).Milliseconds(),
+	}}
 	for range shardCount {
 		m.cluster.Hosts = append(m.cluster.Hosts, []string{"n1", "n2", "n3"})
 	}

@@ -22,7 +22,7 @@ func TestImportValidatesRowBeforeItsCount(t *testing.T) {
 		"safety stock of available units": {`"safety_stock":26`, allocator.CodeOK},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := newUpgradedHarness(t)
+			h := newHarness(t)
 			h.holdUnits("mug", 4)
 			wantOnHand := int64(10)
 			if tc.want == allocator.CodeOK {
@@ -45,7 +45,7 @@ func TestImportValidatesRowBeforeItsCount(t *testing.T) {
 
 // TestImportReportsPartlyAppliedRow edits a SKU between the count and the policy change of its row.
 func TestImportReportsPartlyAppliedRow(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	flushAuditLog := h.enableAuditLog()
 	stalled := h.stallAt(stallPoint{allocator.KindPutSKU, 1})
 	summary := make(chan api.ImportSummary)

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/fakeshards"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
@@ -65,7 +66,7 @@ func TestImportPlan(t *testing.T) {
 // TestImportGroupsRowsByCause checks that rows share a reason if their errors differ only in values, and only then.
 func TestImportGroupsRowsByCause(t *testing.T) {
 	metadata := func(bytes int) string { return `{"a":"` + strings.Repeat("x", bytes) + `"}` }
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	for _, test := range []struct{ name, query, file, want string }{
 		{"cells", "", "sku,qty\na,many\nb,1.5\nc,few\nd,2.5\n", "2, 4 | 3, 5"},
 		{"quotes in a cell", "", "sku,qty\na,\"a \"\"big\"\" box\"\nb,\"a \"\"small\"\" box\"\n", "2-3"},
@@ -93,7 +94,7 @@ func TestImportGroupsRowsByCause(t *testing.T) {
 // TestImportOfNegativeStockRequiresFormat6 imports the negative stock that a shop platform exports after overselling,
 // into a cluster that has not been upgraded.
 func TestImportOfNegativeStockRequiresFormat6(t *testing.T) {
-	s := newHarness(t).importFile("dry_run=1", "Variant SKU,Variant Inventory Qty\ncup,-2\n")
+	s := newHarnessInFormat(t, format.Version5).importFile("dry_run=1", "Variant SKU,Variant Inventory Qty\ncup,-2\n")
 	if len(s.Reasons) != 1 || !strings.HasPrefix(s.Reasons[0].Detail, "Column Variant Inventory Qty is -2, and negative stock requires") {
 		t.Errorf("the reasons are %+v, want one about negative stock", s.Reasons)
 	}
@@ -101,7 +102,7 @@ func TestImportOfNegativeStockRequiresFormat6(t *testing.T) {
 
 // TestImportExisting imports an edited export. The import must apply only the edits, and only once.
 func TestImportExisting(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("00417", 3)
 	export := string(h.do("GET", "/v1/skus", "", "Accept: text/csv").wantStatus(http.StatusOK).body)
 	if s := h.importFile("existing=policy,count", export); importCounts(&s) != [5]int{0, 0, 3, 0, 0} {
@@ -144,7 +145,7 @@ func TestImportExisting(t *testing.T) {
 // TestImportDatedCounts imports counts that were taken before a restock. The dry run must predict the resulting
 // stock, and the unedited rows of an export must not be recorded as counts.
 func TestImportDatedCounts(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("tea", 10)
 	h.createSKU("jug", 5)
 	h.shards.AdvanceTime(5000)
@@ -171,7 +172,7 @@ func TestImportDatedCounts(t *testing.T) {
 // TestImportPreview checks that the summary shows examples of the new SKUs, how the file was read, and when the
 // SKUs go on sale.
 func TestImportPreview(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	file := "SKU;Name;Stock;Opens\n"
 	for i := range 20 {
 		file += fmt.Sprintf("CUP-%d;Cup;%d;\n", i, 10+i)
@@ -204,7 +205,7 @@ func TestImportPreview(t *testing.T) {
 // TestImportDelivery checks that a restock is applied once per reference and SKU. That also holds for a SKU that
 // the restock created, and on the next day.
 func TestImportDelivery(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("tea", 10)
 	const file = "SKU,Delivered\ntea,5\njug,3\n"
 	for _, want := range [][5]int{{1, 1, 0, 0, 0}, {0, 0, 2, 0, 0}, {0, 0, 2, 0, 0}} {
@@ -231,7 +232,7 @@ func TestImportDelivery(t *testing.T) {
 
 // TestImportRetriesTransientErrors checks that rows are retried while their shard is briefly overloaded.
 func TestImportRetriesTransientErrors(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("tea", 10)
 	tried := 0
 	h.shards.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {

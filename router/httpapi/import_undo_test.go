@@ -61,7 +61,7 @@ func (h *harness) holdUnits(sku string, units int) (reservation api.Reservation)
 }
 
 func TestUndoOfCreatedSKUs(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	done := h.importForUndo("", `{"sku":"n-part","on_hand":5,"safety_stock":1,"backorder_limit":3}
 {"sku":"n-set","on_hand":0,"components":[{"sku":"n-part","quantity":1}]}
 {"sku":"n-owed","on_hand":-2}
@@ -109,7 +109,7 @@ func TestUndoKeepsSKUThatIsRestockedLate(t *testing.T) {
 		{name: "with a shortfall", imported: "-5", wantShort: 2},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			h := newUpgradedHarness(t)
+			h := newHarness(t)
 			done := h.importForUndo("", "sku,qty\nnew,"+tc.imported+"\n")
 			stalled := h.stallAt(stallPoint{allocator.KindDeleteSKU, 1})
 			counts := make(chan [3]int)
@@ -128,7 +128,6 @@ func TestUndoKeepsSKUThatIsRestockedLate(t *testing.T) {
 // TestUndoRestoresOnlyPermittedComponents undoes imports with a token that is restricted to the prefix "de".
 func TestUndoRestoresOnlyPermittedComponents(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
-	h.upgrade()
 	h.createSKU("desk", 5)
 	h.createSKU("x:lamp", 5)
 	importBundleOf := func(component string) (undo string) {
@@ -146,7 +145,7 @@ func TestUndoRestoresOnlyPermittedComponents(t *testing.T) {
 }
 
 func TestUndoOfDelivery(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("cup", 1)
 	h.createSKU("jug", 1)
 	const file = "sku,qty\nmug,5\ncup,5\njug,5\nnew,5\n"
@@ -176,7 +175,7 @@ func TestUndoOfDelivery(t *testing.T) {
 }
 
 func TestUndoOfCounts(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	first := h.importForUndo(asCount, "sku,on_hand\nmug,100\n")
 	second := h.importForUndo(asCount, "sku,on_hand\nmug,4\n")
 	h.do("POST", "/v1/skus/mug/restock", `{"quantity":2}`, "Idempotency-Key: r").wantStatus(http.StatusOK)
@@ -194,7 +193,7 @@ func TestUndoOfCounts(t *testing.T) {
 }
 
 func TestUndoOfImportedPolicies(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	const metadata = `{"name":"Salt & <pepper>"}`
 	h.createSKU("cup", 1)
 	h.do("PATCH", "/v1/skus/mug", `{"metadata":`+metadata+`}`).wantStatus(http.StatusOK)
@@ -230,7 +229,7 @@ func TestUndoOfStalledImport(t *testing.T) {
 	} {
 		for applied, point := range []stallPoint{{row.kind, 1}, {allocator.KindAppendBulkEntry, outcomeEntry}} {
 			t.Run(fmt.Sprintf("%s %q at %s", row.query, row.file, point.kind.Name()), func(t *testing.T) {
-				h := newUpgradedHarness(t)
+				h := newHarness(t)
 				h.shards.AdvanceTime(1000)
 				id, resume := h.startStalledImport(row.query, row.file, h.stallAt(point))
 				h.wantCounts("undo", h.undoBulk(api.BulkResult{ID: id}), applied, 0, 0)
@@ -270,7 +269,7 @@ func (h *harness) startStalledImport(query, file string, stalled <-chan struct{}
 // TestRetriedCreationStaysUndone loses the response to the creation of a SKU, and delays the retry until the undo has
 // deleted that SKU.
 func TestRetriedCreationStaysUndone(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	stalled := make(chan struct{})
 	putFault := fakeshards.FaultSequence(fakeshards.LostResponse, fakeshards.HoldProposal)
 	h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
@@ -291,7 +290,7 @@ func TestRetriedCreationStaysUndone(t *testing.T) {
 
 // TestUndoClosesSaleBeforeItAddsUnits undoes a row that has lowered the stock and opened the sale too early.
 func TestUndoClosesSaleBeforeItAddsUnits(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.do("PATCH", "/v1/skus/mug", `{"sale_starts_at":"2131-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
 	done := h.importForUndo("existing=policy,count&booked=now", `{"sku":"mug","on_hand":0,"sale_starts_at":"2020-01-01T00:00:00Z"}`)
 	stalled := h.stallAt(stallPoint{allocator.KindPutSKU, 1})
@@ -306,7 +305,7 @@ func TestUndoClosesSaleBeforeItAddsUnits(t *testing.T) {
 
 // TestImportRespondsAfterItHasFinished protects clients that look only at the status, and then use the SKUs.
 func TestImportRespondsAfterItHasFinished(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	for i, accept := range []string{"*/*", jsonType} {
 		rec := httptest.NewRecorder()
 		h.admin.ServeHTTP(rec, newRequest("POST", "/v1/skus/import", fmt.Sprintf("sku,qty\nnew-%d,5\n", i), "Accept: "+accept))
@@ -319,7 +318,7 @@ func TestImportRespondsAfterItHasFinished(t *testing.T) {
 // TestImportCreatesSKUsWithoutBulkJobShard imports a row for each shard while the shard of the undo data is down.
 func TestImportCreatesSKUsWithoutBulkJobShard(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		h := newUpgradedHarness(t)
+		h := newHarness(t)
 		down := h.shards.Leader(allocator.BulkJobShard)
 		h.shards.SetDown(down, true)
 		file, reachable := "sku,qty\n", 0
@@ -337,8 +336,7 @@ func TestImportCreatesSKUsWithoutBulkJobShard(t *testing.T) {
 }
 
 func TestImportsThatCannotBeUndone(t *testing.T) {
-	h := newHarness(t)
-	h.members.cluster.Format = format.Version5
+	h := newHarnessInFormat(t, format.Version5)
 	for _, query := range []string{"dry_run=1", ""} {
 		if s := h.importFile(query, "sku,qty\nnew,5\n"); s.Created != 1 || s.ID != "" || !strings.Contains(s.CannotUndo, "upgrade") {
 			t.Errorf("the import with %q returned %+v in format 5, want the SKU created, and a reason instead of an ID", query, s)
@@ -352,7 +350,7 @@ func TestImportsThatCannotBeUndone(t *testing.T) {
 // TestUndoOfRowWithUnknownOutcome loses every response to a restock that was applied.
 func TestUndoOfRowWithUnknownOutcome(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		h := newUpgradedHarness(t)
+		h := newHarness(t)
 		h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
 			if allocator.CommandKind(p.Command) == allocator.KindRestock {
 				return fakeshards.LostResponse

@@ -28,7 +28,7 @@ func warningCodes(s api.ImportSummary) string {
 // and that a doubt about existing SKUs is dropped.
 func TestImportWarnsAboutDoubts(t *testing.T) {
 	const file = "SKU,Stock,Promis\nwine,12,5\nbread,-2,0\n"
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	lines := h.do("POST", "/v1/skus/import?dry_run=1", file).wantStatus(http.StatusOK).body
 	if !strings.Contains(string(lines), `"warning":{"code":"possible-deduction","column":"Promis"`) {
 		t.Errorf("the rows are %s, want a warning about the column Promis", lines)
@@ -45,7 +45,7 @@ func TestImportWarnsAboutDoubts(t *testing.T) {
 // it causes a warning only if the quantity is used.
 func TestNightlyCountBelowPlaceName(t *testing.T) {
 	const file = ",Berlin\nSKU,On hand\ntea,7\n"
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("tea", 10)
 	if s := h.importFile("existing=policy", file); warningCodes(s) != "" || s.Same != 1 {
 		t.Errorf("the policy import returned %+v, want an unchanged row without a warning", s)
@@ -61,12 +61,11 @@ func TestNightlyImportWithTrackingColumn(t *testing.T) {
 	const query = "existing=policy,count&booked=now"
 	const before = "sku,On hand,Runs low at,Never out of stock\nlamp,4,1,no\nebook,10,2,yes\n"
 	const after = before + "voucher,0,2,yes\n"
-	h := newUpgradedHarness(t)
-	h.members.cluster.Format = format.Version5
+	h := newHarnessInFormat(t, format.Version5)
 	if s := h.importFile(query, before); s.Units != 14 || warningCodes(s) != "still-tracked:Never out of stock" {
 		t.Errorf("in format 5, the import returned %+v, want 14 units and a warning", s)
 	}
-	h.members.cluster.Format = format.Newest
+	h.upgrade()
 	s := h.importFile(query, strings.Replace(after, "ebook,10", "ebook,0", 1))
 	const want = "still-tracked:Never out of stock untracked:Never out of stock"
 	if importCounts(&s) != [5]int{1, 1, 1, 0, 0} || warningCodes(s) != want || h.stockLevels("ebook").OnHand != 0 {
@@ -86,7 +85,7 @@ func TestNightlyImportWithTrackingColumn(t *testing.T) {
 
 // TestImportOfEditedAvailable checks that an edit of the column that an import ignores causes a warning.
 func TestImportOfEditedAvailable(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("tea", 10)
 	const headings = "sku,available,on_hand,booked,exported_available\n"
 	for row, want := range map[string]string{
@@ -107,7 +106,7 @@ func TestImportOfEditedAvailable(t *testing.T) {
 
 // TestImportOfSKUInOtherCase checks that a new SKU is compared with the existing ones.
 func TestImportOfSKUInOtherCase(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("Tee-Black", 10)
 	s := h.importFile("delivery=7", "sku,qty\ntee-BLACK,5\ncap,1\n")
 	if warningCodes(s) != "similar-sku:" || !strings.Contains(s.Warnings[0].Detail, "tee-BLACK differs from the existing SKU Tee-Black") {
@@ -117,7 +116,7 @@ func TestImportOfSKUInOtherCase(t *testing.T) {
 
 // TestImportAsksForQuantityOnlyIfNeeded checks that an update of policies does not ask which column is the quantity.
 func TestImportAsksForQuantityOnlyIfNeeded(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("tea", 10)
 	for sku, want := range map[string]bool{"tea": false, "new": true} {
 		s := h.importFile("existing=policy", "SKU,Max per buyer,In stock [Leeds]\n"+sku+",2,5\n")
@@ -129,7 +128,7 @@ func TestImportAsksForQuantityOnlyIfNeeded(t *testing.T) {
 
 // TestImportOfPoliciesAndCountsAsksForQuantity checks that the question remains if the import has dropped the counts.
 func TestImportOfPoliciesAndCountsAsksForQuantity(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("tea", 10)
 	s := h.importFile("existing=policy,count&booked=now", "SKU,Max per buyer,In stock [Leeds]\ntea,2,5\n")
 	if !slices.ContainsFunc(s.Reading.Parts, func(p api.ImportPart) bool { return p.Asked }) {
@@ -141,7 +140,7 @@ func TestImportOfPoliciesAndCountsAsksForQuantity(t *testing.T) {
 // row of a SKU that is already untracked.
 func TestNightlyImportOfUntrackedSKUWithQuantity(t *testing.T) {
 	const file = "SKU,On hand,Manage stock\nebook,9,no\nlamp,4,no\ntea,7,yes\n"
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.do("PUT", "/v1/skus/ebook", `{"tracked":false}`).wantStatus(http.StatusCreated)
 	s := h.importFile("existing=count&booked=now", file)
 	if warningCodes(s) != "still-tracked:Manage stock" || s.Refused != 0 || h.stockLevels("lamp").OnHand != 4 {
@@ -152,7 +151,7 @@ func TestNightlyImportOfUntrackedSKUWithQuantity(t *testing.T) {
 // TestImportWarnsAboutWithdrawnItems checks that a withdrawn row causes a warning only if it adds stock.
 func TestImportWarnsAboutWithdrawnItems(t *testing.T) {
 	const warning = "possibly-not-for-sale:Expired ?"
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	for _, step := range []struct{ units, want string }{{"5", warning}, {"5", ""}, {"3", ""}, {"8", warning}} {
 		s := h.importFile("existing=count&booked=now", "SKU,On hand,Expired\njam,"+step.units+",yes\n")
 		if warningCodes(s) != step.want || s.Refused != 0 {
@@ -163,7 +162,7 @@ func TestImportWarnsAboutWithdrawnItems(t *testing.T) {
 
 // TestImportWarnsAboutUnappliedQuantities corrects a mistyped count in the ways that do not change the stock.
 func TestImportWarnsAboutUnappliedQuantities(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("tea", 100)
 	export := string(h.do("GET", "/v1/skus?prefix=tea", "", "Accept: text/csv").wantStatus(http.StatusOK).body)
 	edited := func(cells string) string { return strings.Replace(export, "tea,100,100,", "tea,"+cells+",", 1) }
@@ -201,7 +200,7 @@ func TestImportWarnsAboutUnappliedQuantities(t *testing.T) {
 
 // TestTrackingMessagesNameTheirSKUs checks files in which only some marks of items as not tracked are followed.
 func TestTrackingMessagesNameTheirSKUs(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	s := h.importFile("", "SKU,Qty,Manage stock\ncap,3,yes\ngift,0,no\ncard,,no\nodd,4,no\n")
 	if len(s.Warnings) != 2 || !strings.HasPrefix(s.Warnings[0].Detail, `2 SKUs ("gift", "card"): `) ||
 		!strings.HasPrefix(s.Warnings[1].Detail, `1 SKU ("odd"): `) {
@@ -215,7 +214,7 @@ func TestTrackingMessagesNameTheirSKUs(t *testing.T) {
 
 // TestGroupedReasonAttributesItsValues checks that a summary does not present the values of one row as those of all.
 func TestGroupedReasonAttributesItsValues(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.importFile("delivery=7", "sku,qty\ncap,1\njug,1\n")
 	for rows, want := range map[string]string{
 		"cap,10\n":        "SKU cap was already restocked",

@@ -17,24 +17,6 @@ import (
 	"stockade/router/api"
 )
 
-// newUpgradedHarness returns a harness whose cluster uses the newest format.
-func newUpgradedHarness(t *testing.T) *harness {
-	h := newHarness(t)
-	h.upgrade()
-	return h
-}
-
-// upgrade switches the cluster to the newest format.
-func (h *harness) upgrade() {
-	h.members.cluster.Format = format.Newest
-	h.shards.Mu.Lock()
-	defer h.shards.Mu.Unlock()
-	for shard := range allocator.ShardID(shardCount) {
-		h.shards.MustApply(shard, (&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow}).AppendTo(nil))
-		h.shards.MustApply(shard, (&allocator.RaiseRules{To: allocator.NewestRules}).AppendTo(nil))
-	}
-}
-
 // purgeReservations lets the retention period pass, so that the buyer's existing reservations are purged.
 func (h *harness) purgeReservations(buyer string, headers ...string) {
 	h.t.Helper()
@@ -69,7 +51,7 @@ func (h *harness) stockLevels(sku string) (s api.Sums) {
 // TestShipping ships orders from several shards. A shipment must reduce the on-hand level but not the available
 // level. It must also reach the anchor shard, so that the SKU list shows the same level.
 func TestShipping(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	var orders []string
 	for i := range 6 {
 		orders = append(orders, h.sellUnits("demo", 3, fmt.Sprint("b-", i)))
@@ -105,7 +87,7 @@ func TestShipping(t *testing.T) {
 // TestReturnFromPartlyShippedOrder returns units of an order that has two shipped units and one unshipped unit.
 // While both kinds exist, the request must say which one it means.
 func TestReturnFromPartlyShippedOrder(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	at := h.sellUnits("mug", 3, "ann")
 	h.do("POST", at+"/ship", `{"lines":[{"sku":"mug","quantity":2}]}`, "Idempotency-Key: p").wantReservation(http.StatusOK)
 	one := func(more string) string { return `{"lines":[{"sku":"mug","quantity":1}]` + more + `}` }
@@ -130,7 +112,7 @@ func TestReturnFromPartlyShippedOrder(t *testing.T) {
 // TestSalesOutsideShorterReturnWindow counts the sales that a shorter return window would purge, both with a full
 // record and with only a receipt.
 func TestSalesOutsideShorterReturnWindow(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.sellUnits("mug", 2, "ann")
 	h.shards.AdvanceTime(20 * 60 * 1000)
 	h.sellUnits("mug", 1, "bob")
@@ -148,7 +130,7 @@ func TestSalesOutsideShorterReturnWindow(t *testing.T) {
 // TestShipSoldBefore covers shops that do not report each shipment, and instead mark all sales before a time as
 // shipped.
 func TestShipSoldBefore(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	at := h.sellUnits("mug", 2, "ann")
 	h.sellUnits("mug", 1, "bob")
 	h.shards.AdvanceTime(1000)
@@ -172,7 +154,7 @@ func TestShipSoldBefore(t *testing.T) {
 // TestNewOperationsRequireUpgrade checks that operations which older nodes do not support get not-ready until the
 // cluster is upgraded.
 func TestNewOperationsRequireUpgrade(t *testing.T) {
-	h := newHarness(t)
+	h := newHarnessInFormat(t, format.OldestReleased)
 	at := h.sellUnits("mug", 1, "ann")
 	h.do("POST", at+"/ship", "").wantProblem(http.StatusServiceUnavailable, "not-ready")
 	h.do("POST", "/v1/waitlist", `{"sku":"demo","quantity":1,"buyer_id":"ann"}`).wantProblem(http.StatusServiceUnavailable, "not-ready")
@@ -185,7 +167,7 @@ func TestNewOperationsRequireUpgrade(t *testing.T) {
 // TestShippingAfterRetentionPeriod ships and returns a sale whose full record has been purged. The events must
 // contain a receipt. Only the return event also contains a reservation field, for clients of earlier releases.
 func TestShippingAfterRetentionPeriod(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	at := h.sellUnits("demo", 2, "ann")
 	h.purgeReservations("ann")
 	if r := h.do("GET", at, "").wantReservation(http.StatusOK); r.Status != api.StatusConfirmed || r.BuyerID != "" {
@@ -227,7 +209,7 @@ func (h *harness) recordCount(sku, key string, counted, booked int64) (now api.S
 // TestFutureMovementTimeIsRejected checks that a stock movement or count with a time in the future is rejected and
 // changes nothing.
 func TestFutureMovementTimeIsRejected(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	at := h.sellUnits("demo", 1, "ann")
 	before := h.stockLevels("demo")
 	for path, body := range map[string]string{
@@ -247,7 +229,7 @@ func TestFutureMovementTimeIsRejected(t *testing.T) {
 // TestCountWithLaterMovements ships and restocks units between an inventory count and its submission, and submits
 // the count several times.
 func TestCountWithLaterMovements(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	shipped, waiting := h.sellUnits("demo", 5, "ann"), h.sellUnits("demo", 2, "bob")
 	p := h.do("POST", "/v1/skus/demo/count", `{"counted":993,"booked":1000}`, "Idempotency-Key: k").wantProblem(http.StatusConflict, "shipping-unknown")
 	if !strings.Contains(p.Detail, "Mark its earlier sales as shipped") {
@@ -271,7 +253,7 @@ func TestCountWithLaterMovements(t *testing.T) {
 // TestCountCreatesShortfall counts fewer units than are reserved. Units that are released on any shard must cover
 // the shortfall first.
 func TestCountCreatesShortfall(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	var held []string
 	for i := range 4 {
 		held = append(held, h.do("POST", "/v1/reservations", fmt.Sprintf(`{"sku":"mug","quantity":2,"buyer_id":"b%d"}`, i)).wantReservation(http.StatusCreated).ID)
@@ -292,7 +274,7 @@ func TestCountCreatesShortfall(t *testing.T) {
 // TestBackorders reserves more units than are in stock, on several shards. The responses must show the backordered
 // units, and a restock must cover those first.
 func TestBackorders(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.do("PATCH", "/v1/skus/mug", `{"backorder_limit":6}`).wantStatus(http.StatusOK)
 	reserve := func(buyer string, units int) api.Reservation {
 		t.Helper()
@@ -336,7 +318,7 @@ func TestBackorders(t *testing.T) {
 
 // TestCountBatch checks that each count in a batch is accepted or rejected individually.
 func TestCountBatch(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.sellUnits("mug", 1, "ann")
 	body := `{"counts":[{"sku":"demo","idempotency_key":"n","counted":990,"booked":1000,"reason":"night"},{"sku":"mug","idempotency_key":"n","counted":1,"booked":10},
 		{"sku":"none","idempotency_key":"n","counted":1,"booked":1},{"sku":"demo","counted":1,"booked":1}]}`
@@ -363,7 +345,6 @@ func TestCountBatch(t *testing.T) {
 // record has been purged.
 func TestRestrictedTokenShipsAfterRetentionPeriod(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
-	h.upgrade()
 	at := "/v1/reservations/" + h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":1,"buyer_id":"ann"}`, headers["boss"]).wantReservation(http.StatusCreated).ID
 	h.do("POST", at+"/confirm", "", headers["own"]).wantReservation(http.StatusOK)
 	h.purgeReservations("ann", headers["boss"])
@@ -373,7 +354,7 @@ func TestRestrictedTokenShipsAfterRetentionPeriod(t *testing.T) {
 
 // TestAvailabilityOfSeveralSKUs reads the availability of a list of SKUs, and of pages of SKUs.
 func TestAvailabilityOfSeveralSKUs(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	var list api.AvailabilityList
 	h.do("POST", "/v1/availability", `{"skus":["mug","none","demo"]}`).wantStatus(http.StatusOK).decode(&list)
 	if len(list.Data) != 2 || list.Data[0].SKU != "mug" || list.Data[0].Available != 10 || list.Data[1].Available != 1000 || !slices.Equal(list.Unknown, []string{"none"}) {
@@ -394,7 +375,7 @@ func TestAvailabilityOfSeveralSKUs(t *testing.T) {
 // TestChangeLineToZeroUnits checks that a line with quantity 0 releases its units, and that the lines of the
 // response can be sent again as a change.
 func TestChangeLineToZeroUnits(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	id := h.do("POST", "/v1/reservations", `{"lines":[{"sku":"demo","quantity":2},{"sku":"mug","quantity":1}]}`).wantReservation(http.StatusCreated).ID
 	change := func(key, lines string) *testResponse {
 		return h.do("POST", "/v1/reservations/"+id+"/change", `{"lines":`+lines+`}`, "Idempotency-Key: "+key)
@@ -414,7 +395,7 @@ func TestChangeLineToZeroUnits(t *testing.T) {
 
 // TestFindReservations finds what a buyer holds and has bought, also as a guest, by buyer, key and reference.
 func TestFindReservations(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	sold := path.Base(h.sellUnits("mug", 1, "ann"))
 	guest := h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":1,"reference":"order 7"}`, "Idempotency-Key: cart-7").wantReservation(http.StatusCreated).ID
 	h.do("POST", "/v1/reservations/"+guest+"/change", `{"buyer_id":"ann"}`, "Idempotency-Key: login").wantReservation(http.StatusOK)
@@ -439,7 +420,8 @@ func TestFindReservations(t *testing.T) {
 // TestOldTimestampInIdempotencyKey uses an old UUIDv7 as the key of a shipment and a return. The key is rejected
 // only if the request lists lines, because only then could a late duplicate have an additional effect.
 func TestOldTimestampInIdempotencyKey(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarnessInFormat(t, format.Version4)
+	h.upgrade() // Keys from before the upgrade may have been purged.
 	at := h.sellUnits("mug", 4, "ann")
 	made := uint64(h.shards.LogTime) - 60*60*1000
 	key := fmt.Sprintf("Idempotency-Key: %08x-%04x-7000-8000-000000000000", made>>16, made&0xffff)

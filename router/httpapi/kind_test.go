@@ -49,7 +49,6 @@ func TestTokenOfAnotherBuyerBlamesNoUnprotectedSKU(t *testing.T) {
 // replays the rejection even after sales resume, so the caller must stop retrying.
 func TestStoredPauseIsNotTemporary(t *testing.T) {
 	h := newHarness(t)
-	h.upgrade()
 	id := h.reserveWithKey("ann", "order", "demo").wantReservation(http.StatusCreated).ID
 	change := func(key string) *testResponse {
 		return h.do("POST", "/v1/reservations/"+id+"/change", `{"lines":`+oneOfEach("mug")+`}`, "Idempotency-Key: "+key)

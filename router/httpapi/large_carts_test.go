@@ -30,7 +30,7 @@ func cartOf(n int) string {
 
 // TestLargeCarts reserves carts up to the limit, and reads the event of each in its default and its full form.
 func TestLargeCarts(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	for i := range allocator.MaxLines {
 		h.createSKU(longSKU(i), 10)
 	}
@@ -67,7 +67,7 @@ func (h *harness) wantReservedEvent(after string, lines int, truncated bool) {
 // TestLineLimits checks that each limit on lines has an error that names it, and that repeated SKUs count once.
 func TestLineLimits(t *testing.T) {
 	repeat := func(item string, n int) string { return "[" + strings.Repeat(item+",", n-1) + item + "]" }
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("a", 10_000)
 	const line = `{"sku":"a","quantity":1}`
 	longestCart := `{"lines":` + repeat(line, 10_000) + `}`

@@ -13,7 +13,7 @@ import (
 
 // TestMove allocates units to SKUs on the same anchor shard and on other shards.
 func TestMove(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.do("PUT", "/v1/skus/lamp", `{"on_hand":100}`).wantStatus(http.StatusCreated)
 	after := h.currentEventCursor()
 	left := int64(100)
@@ -101,7 +101,6 @@ func TestMove(t *testing.T) {
 // TestRestrictedTokenCannotMoveToOtherSKUs checks that a token's SKU prefix also applies to the target of a move.
 func TestRestrictedTokenCannotMoveToOtherSKUs(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
-	h.upgrade()
 	h.do("PUT", "/v1/skus/x:lamp", `{"on_hand":1}`, headers["boss"]).wantStatus(http.StatusCreated)
 	h.do("POST", "/v1/skus/demo/move", `{"to_sku":"x:lamp","quantity":1}`, headers["own"]).wantProblem(http.StatusForbidden, "forbidden")
 }
@@ -109,7 +108,7 @@ func TestRestrictedTokenCannotMoveToOtherSKUs(t *testing.T) {
 // TestDeleteBeforeUnitsArrive deletes a SKU while units that were temporarily allocated to it are still in transit.
 // They must return to their source.
 func TestDeleteBeforeUnitsArrive(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	for i := range 2 * shardCount { // This covers targets on the source's anchor shard and on other shards.
 		to := fmt.Sprint("partner-", i)
 		h.do("PUT", "/v1/skus/"+to, `{"on_hand":0}`).wantStatus(http.StatusCreated)

@@ -91,7 +91,6 @@ func (h *harness) wantStatusOfAll(ids []string, want api.Status) {
 // TestClearWaitlist clears a waitlist that needs several commands, and checks that offers and later entries stay.
 func TestClearWaitlist(t *testing.T) {
 	h := newHarness(t)
-	h.upgrade()
 	h.createSKU("poster", 0)
 	entries := h.joinWaitlistOfPoster(520)
 	h.do("POST", "/v1/skus/poster/restock", `{"quantity":1}`, "Idempotency-Key: k").wantStatus(http.StatusOK)
@@ -122,7 +121,6 @@ func TestClearWaitlist(t *testing.T) {
 func TestClearWaitlistReportsPendingShards(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
-		h.upgrade()
 		h.createSKU("poster", 0)
 		entries := h.joinWaitlistOfPoster(dropBuyers)
 		h.shards.HoldShardMessages = true

@@ -11,7 +11,7 @@ import (
 // TestPreorders sells backordered units on several shards. A restock that is too small must go to the earliest
 // orders, which are then listed as ready.
 func TestPreorders(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.do("PUT", "/v1/skus/game", `{"on_hand":0,"backorder_limit":9,"expected_at":"2999-01-01T00:00:00Z"}`).wantStatus(http.StatusCreated)
 	wantAvailability := func(available, inStock int64) {
 		t.Helper()

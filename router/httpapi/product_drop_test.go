@@ -25,7 +25,6 @@ const (
 // shoe-40 is sold out, and the bundle kit contains one cap.
 func newDropHarness(t *testing.T) *harness {
 	h := newHarness(t)
-	h.upgrade()
 	const policy = `{"on_hand":%d,"require_token":true,"max_per_buyer":2,"limit_group":%q}`
 	for sku, units := range map[string]int{"shoe-40": 0, "shoe-41": 50, "shoe-42": 50} {
 		h.do("PUT", "/v1/skus/"+sku, fmt.Sprintf(policy, units, "shoe")).wantStatus(http.StatusCreated)
@@ -218,7 +217,6 @@ func TestExchangeWithinLimitGroup(t *testing.T) {
 // limit group.
 func TestLimitGroupNeedsUnrestrictedToken(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
-	h.upgrade()
 	h.do("PATCH", "/v1/skus/demo", `{"max_per_buyer":1,"limit_group":"demo"}`, headers["own"]).wantStatus(http.StatusOK)
 	h.do("POST", "/v1/tokens", `{"limit_group":"demo"}`, headers["own"]).wantProblem(http.StatusForbidden, problems.Forbidden)
 	h.do("DELETE", "/v1/skus/demo/buyers", "", headers["own"]).wantProblem(http.StatusForbidden, problems.Forbidden)

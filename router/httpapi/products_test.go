@@ -11,7 +11,7 @@ import (
 // TestExchangeAfterRetentionPeriod lets a buyer who has reached a limit group's limit exchange a unit for another
 // size, from the location that has stock. A retry must not apply the exchange twice.
 func TestExchangeAfterRetentionPeriod(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	for sku, units := range map[string]string{"tee-s": "2", "tee-m:a": "0", "tee-m:b": "5"} {
 		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":`+units+`,"max_per_buyer":2,"limit_group":"tee"}`).wantStatus(http.StatusCreated)
 	}
@@ -54,7 +54,7 @@ func TestExchangeAfterRetentionPeriod(t *testing.T) {
 
 // TestContradictoryProductRequestsAreRejected covers requests with fields that could not take effect as written.
 func TestContradictoryProductRequestsAreRejected(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	order := h.sellUnits("demo", 1, "ann")
 	for _, row := range [][3]string{
 		{"PATCH", "/v1/skus/demo", `{"limit_group":"tee"}`},

@@ -10,7 +10,7 @@ import (
 
 // TestFindOrdersAfterRetention finds orders in several shards by a reference or a buyer ID as people type them.
 func TestFindOrdersAfterRetention(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.createSKU("hat", 100)
 	for _, buyer := range []string{"Buyer.One@example.com", "two@example.com", "three@example.com"} {
 		body := fmt.Sprintf(`{"sku":"hat","quantity":1,"buyer_id":%q,"reference":"#W-1"}`, buyer)
@@ -18,7 +18,7 @@ func TestFindOrdersAfterRetention(t *testing.T) {
 		h.do("POST", "/v1/reservations/"+id+"/confirm", "").wantStatus(http.StatusOK)
 	}
 	h.shards.AdvanceTime(20 * 60 * 1000)
-	h.upgrade() // A command in each shard triggers the purge.
+	h.shards.TickAll()
 	for query, want := range map[string]int{
 		"reference=%23W-1":                         3,
 		"reference=w-1":                            0,

@@ -106,7 +106,7 @@ func TestPutDefaults(t *testing.T) {
 
 // TestPatchSKU checks that a merge patch changes only the fields that it names, and that null resets a field.
 func TestPatchSKU(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	// full has a non-default value for every field of PUT except on_hand, components and tracked, which have their
 	// own tests.
 	full := map[string]any{
@@ -382,7 +382,6 @@ func TestNodes(t *testing.T) {
 // a path.
 func TestUnusualSKUNames(t *testing.T) {
 	h := newHarness(t)
-	h.members.cluster.Format = format.Newest
 	for _, name := range []string{"212/W0-54", "TEE BLACK XL", "Mütze-M", "HC|PINK", "SET#2", "CREAM (50ml)", "..", "~x", "100%", strings.Repeat("é", 64)} {
 		at := "/v1/skus/" + api.SKUSegment(name)
 		var sku api.SKU

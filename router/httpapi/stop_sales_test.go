@@ -18,7 +18,7 @@ const (
 
 // TestDelayedResume sends a request to resume sales after a newer stop.
 func TestDelayedResume(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	var cluster api.Cluster
 	h.do("GET", "/v1/cluster", "").decode(&cluster)
 	var firstStop api.Sales
@@ -41,7 +41,7 @@ func TestDelayedResume(t *testing.T) {
 
 // TestStopWithUsedKey checks that a used key prevents a stop only if the request has a version.
 func TestStopWithUsedKey(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	var resumed api.Sales
 	for i := range 2 {
 		var stopped api.Sales

@@ -26,7 +26,7 @@ func TestUndoLeavesShortfall(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			h := newUpgradedHarness(t)
+			h := newHarness(t)
 			h.do("PUT", "/v1/skus/kite", `{"on_hand":0,"backorder_limit":4}`).wantStatus(http.StatusCreated)
 			h.do("POST", "/v1/skus/kite/ship", `{"sold_before":"2000-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
 			h.sellUnits("kite", 4, "ann")
@@ -52,7 +52,7 @@ func TestUndoLeavesShortfall(t *testing.T) {
 
 // TestUndoReportsNoShortfallThatItsPolicyCovers undoes a row whose safety stock needs the counted units.
 func TestUndoReportsNoShortfallThatItsPolicyCovers(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	done := h.importForUndo("existing=policy,count&booked=now", "sku,on_hand,safety_stock\nmug,30,25\n")
 	if preview := h.previewAndUndo(done, 1, 0, 0); preview.Shortfall != 0 {
 		t.Errorf("the dry run returned %+v, want no shortfall", preview)
@@ -62,7 +62,7 @@ func TestUndoReportsNoShortfallThatItsPolicyCovers(t *testing.T) {
 // TestUndoRecognizesUndoOfEarlierRelease continues an undo that removed the units without allowing a shortfall, and that
 // was interrupted before it stored the outcome.
 func TestUndoRecognizesUndoOfEarlierRelease(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.postBulk("", `{"skus":["mug"],"delta":3}`, jobKey)
 	now := api.Time(h.shards.LogTime)
 	earlier := &api.AdjustRequest{Delta: -3, Reason: "undone", HappenedAt: now}
@@ -74,7 +74,7 @@ func TestUndoRecognizesUndoOfEarlierRelease(t *testing.T) {
 }
 
 func TestRestockWithKeyOfUndoneDelivery(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	done := h.importForUndo(asDelivery, "sku,qty\nmug,6\n")
 	restock := func() *testResponse {
 		return h.do("POST", "/v1/skus/mug/restock", `{"quantity":6,"reference":"DN-1"}`, "Idempotency-Key: DN-1")
@@ -87,7 +87,7 @@ func TestRestockWithKeyOfUndoneDelivery(t *testing.T) {
 }
 
 func TestUndoRevertsDeliveryOfKeptSKU(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	done := h.importForUndo(asDelivery, "sku,qty\nnew,60\n")
 	held := h.holdUnits("new", 2)
 	if preview := h.previewAndUndo(done, 0, 0, 1); preview.Shortfall != 2 {

@@ -13,7 +13,7 @@ import (
 
 // newHarnessWithPostage returns an upgraded harness that also has the untracked SKU postage.
 func newHarnessWithPostage(t *testing.T) *harness {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.do("PUT", "/v1/skus/postage", `{"tracked":false}`).wantStatus(http.StatusCreated)
 	return h
 }
@@ -103,12 +103,11 @@ func TestUntrackedSKUHasNoStock(t *testing.T) {
 // their export.
 func TestImportOfUntrackedAndNegativeStock(t *testing.T) {
 	const file = "sku,on_hand,tracked\npostage,0,false\noversold,-3,true\nplain,5,true\n"
-	h := newUpgradedHarness(t)
-	h.members.cluster.Format = format.Version5
+	h := newHarnessInFormat(t, format.Version5)
 	if got := h.importFile("dry_run=1", file); got.Created != 1 || got.Refused != 2 {
 		t.Errorf("an import in format 5 returned %+v, want one created and two rejected rows", got)
 	}
-	h.members.cluster.Format = format.Newest
+	h.upgrade()
 	if got := h.importFile("", file); got.Created != 3 || got.Units != 5 {
 		t.Errorf("the import returned %+v, want three SKUs with 5 units", got)
 	}

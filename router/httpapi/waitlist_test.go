@@ -12,7 +12,7 @@ import (
 // TestWaitlist puts buyers from several shards on the waitlist of a sold-out SKU. Units must go to them in order,
 // before any new buyer.
 func TestWaitlist(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	sold := h.sellUnits("mug", 10, "zoe")
 	ids, after := make(map[string]string), h.currentEventCursor()
 	for i, buyer := range []string{"ann", "bob", "cyd", "dan", "eve"} {

@@ -18,7 +18,7 @@ func TestLossBeyondAvailableStock(t *testing.T) {
 		loss        = `{"delta":-13,"reason":"stolen"}`
 		allowedLoss = `{"delta":-13,"reason":"stolen","allow_negative":true}`
 	)
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	p := h.do("POST", "/v1/skus/mug/adjust", loss, "Idempotency-Key: k").wantProblem(http.StatusConflict, "below-reserved")
 	if p.Hint == nil || p.Hint.Options[0].Name != "allow_negative" {
 		t.Errorf("the hint is %+v, want it to name allow_negative", p.Hint)
@@ -47,9 +47,8 @@ func TestLossBeyondAvailableStock(t *testing.T) {
 
 // TestWarehouseEventsRequireFormat6 checks that no shard receives a command that a node of format 5 cannot apply.
 func TestWarehouseEventsRequireFormat6(t *testing.T) {
-	h := newHarness(t)
+	h := newHarnessInFormat(t, format.Version5)
 	order := h.sellUnits("mug", 1, "ann")
-	h.members.cluster.Format = format.Version5
 	before := h.shards.AppliedCommandCount()
 	for _, request := range []struct{ method, path, body string }{
 		{"PUT", "/v1/skus/new", `{"tracked":false}`},
@@ -68,7 +67,7 @@ func TestWarehouseEventsRequireFormat6(t *testing.T) {
 
 // TestCancelShipment cancels a shipment with a single request and with a batch, and checks the event.
 func TestCancelShipment(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	order := h.sellUnits("mug", 3, "ann")
 	h.do("POST", order+"/ship", "").wantStatus(http.StatusOK)
 	cursor := h.currentEventCursor()
@@ -125,7 +124,6 @@ func TestRestockSKUValidation(t *testing.T) {
 // TestRestockSKUNeedsPermission checks that a restricted token cannot put returned units into a SKU of others.
 func TestRestockSKUNeedsPermission(t *testing.T) {
 	h, headers := newHarnessWithTokens(t)
-	h.upgrade()
 	h.createSKU("demo:outlet", 0)
 	order := "/v1/reservations/" + h.do("POST", "/v1/reservations", reserveOneDemo, headers["own"]).wantReservation(http.StatusCreated).ID
 	h.do("POST", order+"/confirm", "", headers["own"]).wantStatus(http.StatusOK)
@@ -141,7 +139,7 @@ func TestRestockSKUNeedsPermission(t *testing.T) {
 
 // TestAuditStateExcludesShortfall checks that the audit log does not report missing units as on hand.
 func TestAuditStateExcludesShortfall(t *testing.T) {
-	h := newUpgradedHarness(t)
+	h := newHarness(t)
 	h.sellUnits("mug", 8, "ann")
 	h.do("POST", "/v1/skus/mug/adjust", `{"delta":-7,"reason":"stolen","allow_negative":true}`).wantStatus(http.StatusOK)
 	c := &call{portHandler: h.admin.(*portHandler), request: request{pathArgs: pathArgs{"mug"}}}

@@ -30,7 +30,7 @@ func TestNoWriteDeadlineWhileSKUsChange(t *testing.T) {
 		"/v1/bulk":        `{"skus":["mug"],"rules":{"max_per_buyer":2}}`,
 	} {
 		for _, accept := range []string{jsonType, ndjsonType} {
-			h := newUpgradedHarness(t)
+			h := newHarness(t)
 			response := &deadlineRecorder{httptest.NewRecorder(), time.Now().Add(time.Minute)}
 			hasNoDeadline := false
 			h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
@@ -51,7 +51,7 @@ func TestNoWriteDeadlineWhileSKUsChange(t *testing.T) {
 // TestStreamedImportKeepsItsTimeout checks that X-Timeout-Ms still applies after the header has been sent.
 func TestStreamedImportKeepsItsTimeout(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		h := newUpgradedHarness(t)
+		h := newHarness(t)
 		h.stallAt(stallPoint{allocator.KindPutSKU, 1})
 		startedAt := time.Now()
 		request := newRequest("POST", "/v1/skus/import", "sku,qty\nnew,5\n", "Accept: "+ndjsonType, "X-Timeout-Ms: 100")

@@ -9,10 +9,14 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/events"
+	"stockade/raftfsm/format"
+	"stockade/raftfsm/format/formattest"
 	"stockade/shard/shardrpc"
 )
 
@@ -54,19 +58,27 @@ const (
 	HoldProposal              // The proposal is not applied until ApplyHeldProposals is called.
 )
 
-// New returns a cluster whose shards are led by the nodes n1, n2 and n3 in turn.
-func New(t testing.TB, shards int) *Cluster {
+// New returns a cluster in the given format, whose shards are led by the nodes n1, n2 and n3 in turn.
+func New(t testing.TB, shards int, version format.Version) *Cluster {
 	t.Helper()
 	c := &Cluster{nodes: []shardrpc.NodeID{"n1", "n2", "n3"}, LogTime: 1_800_000_000_000, down: make(map[shardrpc.NodeID]bool)}
 	for i := range shards {
-		s, err := ledger.New(ledger.Config{Shard: allocator.ShardID(i), Shards: shards})
-		if err != nil {
-			t.Fatal(err)
-		}
-		c.Ledgers = append(c.Ledgers, s)
+		config := ledger.Config{Shard: allocator.ShardID(i), Shards: shards}
+		c.Ledgers = append(c.Ledgers, ledgertest.NewInFormat(t, config, version))
 		c.events = append(c.events, events.NewLog(1<<16))
 	}
 	return c
+}
+
+// Upgrade brings every shard to the newest format.
+func (c *Cluster) Upgrade() {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	for shard := range c.Ledgers {
+		for _, command := range formattest.UpgradeCommands(format.Newest) {
+			c.MustApply(allocator.ShardID(shard), command.AppendTo(nil))
+		}
+	}
 }
 
 // Leader returns the node that leads a shard.
@@ -131,6 +143,13 @@ func (c *Cluster) ApplyHeldProposals() {
 	}
 }
 
+// Now returns the log time, which does not pass by itself.
+func (c *Cluster) Now() time.Time {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	return time.UnixMilli(int64(c.LogTime))
+}
+
 // AdvanceTime moves the log time forward.
 func (c *Cluster) AdvanceTime(span allocator.Millis) {
 	c.Mu.Lock()
@@ -156,6 +175,15 @@ func (c *Cluster) MustApply(shard allocator.ShardID, cmd []byte) allocator.Resul
 		panic(err)
 	}
 	return res
+}
+
+// TickAll lets every shard do the work that is due, such as expiring and purging reservations.
+func (c *Cluster) TickAll() {
+	c.Mu.Lock()
+	defer c.Mu.Unlock()
+	for shard := range c.Ledgers {
+		c.tick(allocator.ShardID(shard))
+	}
 }
 
 // tick advances the log time by a millisecond, and lets a shard do the work that is due. The caller must hold c.Mu.
