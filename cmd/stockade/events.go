@@ -38,7 +38,8 @@ With --to, the command forwards the events to one of these destinations:
     creates the tables if they do not exist.
   - An https:// URL. Each event is sent as one webhook request, signed according to
     the Standard Webhooks specification. Webhooks require --secrets and --state.
-  - A file name. Each event is appended to the file as one line.
+  - A file name. Each event is appended to the file as one line. You can rotate
+    the file by renaming it. The position is kept in FILE.cursor.
 
 Webhooks receive the event of a very large cart in a truncated form, so that no
 event exceeds 60 KiB. If the receiver accepts requests of 4 MiB, pass --full-events
@@ -72,6 +73,7 @@ and another takes over if that process exits.
 	})
 	_ = cmd.RegisterFlagCompletionFunc("to", completeFiles)
 	_ = cmd.RegisterFlagCompletionFunc("types", cobra.FixedCompletions(eventTypeNames(), cobra.ShellCompDirectiveNoFileComp))
+	cmd.AddCommand(newEventsResendCommand())
 	return cmd
 }
 

@@ -220,6 +220,14 @@ groups:
           summary: An exporter has missed events
           description: "The event exporter at {{ $labels.instance }} skipped events that the cluster no longer retains. Its destination may lack paid orders."
           runbook: docs/runbooks/StockadeEventsLost.md
+      - alert: StockadeEventsAbandoned
+        # Unlike stockade_sink_refused_events_total, the file's size survives a restart and drops after a resend.
+        expr: stockade_sink_refused_file_bytes > 0
+        labels: {severity: critical}
+        annotations:
+          summary: An exporter has abandoned webhook events
+          description: "The event exporter at {{ $labels.instance }} has stopped retrying events that its webhook kept rejecting. The shop may lack paid orders until you resend them."
+          runbook: docs/runbooks/StockadeEventsAbandoned.md
       - alert: StockadeEventsExpiring
         # An exporter whose target has no cluster label is compared with the shortest history of all clusters.
         expr: |

@@ -537,6 +537,18 @@ tests:
             exp_annotations: {"summary": "Undelivered events may expire", "description": "The event exporter at db:9100 is 1h 0m 0s behind, which is at least half of the retained history.", "runbook": "docs/runbooks/StockadeEventsExpiring.md"}
           - exp_labels: {"instance": "unlabeled:9100", "severity": "critical"}
             exp_annotations: {"summary": "Undelivered events may expire", "description": "The event exporter at unlabeled:9100 is 1h 0m 0s behind, which is at least half of the retained history.", "runbook": "docs/runbooks/StockadeEventsExpiring.md"}
+  - name: StockadeEventsAbandoned fires until the resend
+    interval: 1m
+    input_series:
+      - {series: 'stockade_sink_refused_file_bytes{instance="hook:9100"}', values: "0x3 400x120 0x5"}
+    alert_rule_test:
+      - {alertname: StockadeEventsAbandoned, eval_time: 2m, exp_alerts: []}
+      - alertname: StockadeEventsAbandoned
+        eval_time: 2h
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: "hook:9100"}
+            exp_annotations: {"summary": "An exporter has abandoned webhook events", "description": "The event exporter at hook:9100 has stopped retrying events that its webhook kept rejecting. The shop may lack paid orders until you resend them.", "runbook": "docs/runbooks/StockadeEventsAbandoned.md"}
+      - {alertname: StockadeEventsAbandoned, eval_time: 2h7m, exp_alerts: []}
   - name: StockadeEventsBehind fires
     interval: 15s
     input_series:

@@ -72,11 +72,16 @@ func (b *eventBuffer) collectBatch(first *api.Event) (batch eventBatch) {
 		}
 	}
 	b.bytes.Add(-bytes)
-	select {
-	case b.freed <- struct{}{}:
-	default: // A signal is already pending.
-	}
+	notify(b.freed)
 	return batch
+}
+
+// notify sends a signal, unless one is already pending.
+func notify(signal chan<- struct{}) {
+	select {
+	case signal <- struct{}{}:
+	default:
+	}
 }
 
 // estimateBytes returns the approximate size of an event as JSON.

@@ -43,9 +43,9 @@ func TestBatchesAreBounded(t *testing.T) {
 }
 
 func TestLargeEventsCountMoreTowardTheRetryLimit(t *testing.T) {
-	for lines, want := range map[int]int64{1: 1, 32: 1, 2000: 13} {
-		queue := deliveryQueue{events: []api.Event{cartEvent(lines)}}
-		if got := queue.weight(); got != want {
+	for lines, want := range map[int]int{1: 1, 16: 1, 2000: 52} {
+		event := cartEvent(lines)
+		if got := eventWeight(&event); got != want {
 			t.Errorf("an event with %d lines has the weight %d, want %d", lines, got, want)
 		}
 	}

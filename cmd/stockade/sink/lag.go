@@ -18,19 +18,18 @@ type lagTracker struct {
 // lagState contains the evidence of undelivered events. A zero time means that there is no such evidence.
 type lagState struct {
 	oldestInWrite   time.Time // The oldest event of a write that has not succeeded yet.
-	oldestWaiting   time.Time // The oldest event that awaits a retry.
 	oldestInCluster time.Time // The time from which the cluster has unsent events, according to its checkpoints.
 	deliveredUntil  time.Time // The time of the last line that was delivered.
 	isStreaming     bool      // A write has succeeded since the last interruption.
 	standbyVersion  string    // The version of the destination that a standby saw last.
 }
 
-// current returns the lag, which is 0 if all events are delivered.
-func (l *lagTracker) current() time.Duration {
+// current returns the lag, which is 0 if all events are delivered. oldestQueued comes from the deliveryStatus.
+func (l *lagTracker) current(oldestQueued time.Time) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := &l.state
-	oldest := earliest(s.oldestInWrite, s.oldestWaiting, s.oldestInCluster)
+	oldest := earliest(s.oldestInWrite, oldestQueued, s.oldestInCluster)
 	if !s.isStreaming || time.Since(s.deliveredUntil) > maxStreamSilence {
 		oldest = earliest(oldest, s.deliveredUntil)
 	}
@@ -79,13 +78,12 @@ func (l *lagTracker) beginWrite(batch *eventBatch) {
 	l.state.oldestInWrite = earliest(l.state.oldestInWrite, oldest)
 }
 
-// endWrite records that a batch was written. oldestWaiting is Result.OldestWaiting.
-func (l *lagTracker) endWrite(batch *eventBatch, oldestWaiting time.Time) {
+// endWrite records that a batch was written.
+func (l *lagTracker) endWrite(batch *eventBatch) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := &l.state
 	s.oldestInWrite = time.Time{}
-	s.oldestWaiting = oldestWaiting
 	for i := range batch.checkpoints {
 		checkpoint := &batch.checkpoints[i]
 		if checkpoint.Stalled { // A new stream does not know how far behind an unreadable shard already was.
@@ -94,13 +92,9 @@ func (l *lagTracker) endWrite(batch *eventBatch, oldestWaiting time.Time) {
 			s.oldestInCluster = checkpoint.BehindSince.Time()
 		}
 	}
-	switch {
-	case batch.last.Type != "":
+	s.deliveredUntil = time.Now()
+	if batch.last.Type != "" {
 		s.deliveredUntil = batch.last.Timestamp.Time()
-	case batch.last.Cursor != "":
-		s.deliveredUntil = time.Now()
-	default: // The write was only a retry.
-		return
 	}
 	s.isStreaming = true
 }

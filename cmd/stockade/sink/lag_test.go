@@ -58,7 +58,7 @@ func (x *scriptedExport) send(step string, line api.Event, wait, wantLag time.Du
 	x.lines <- line
 	time.Sleep(wait)
 	synctest.Wait()
-	if lag := x.exporter.lag.current(); lag != wantLag {
+	if lag := x.exporter.currentLag(); lag != wantLag {
 		x.t.Errorf("%s: the lag is %v, want %v", step, lag, wantLag)
 	}
 }
@@ -99,11 +99,11 @@ func TestStandbyReportsLagIfNobodyExports(t *testing.T) {
 		w := &Exporter{Sink: &lockedSink{freezesAt: time.Now().Add(time.Minute)}, Log: slog.New(slog.DiscardHandler)}
 		go func() { _ = w.Run(t.Context()) }() // Run returns nil when the test ends.
 		time.Sleep(59 * time.Second)
-		if lag := w.lag.current(); lag != 0 {
+		if lag := w.currentLag(); lag != 0 {
 			t.Errorf("beside a working exporter, the lag is %v, want 0", lag)
 		}
 		time.Sleep(121 * time.Second)
-		if lag := w.lag.current(); lag != 2*time.Minute {
+		if lag := w.currentLag(); lag != 2*time.Minute {
 			t.Errorf("beside a frozen exporter, the lag is %v, want 2m0s", lag)
 		}
 	})

@@ -1,5 +1,8 @@
 // Package sink exports the events of a cluster to PostgreSQL tables, a webhook or a file. It implements the command
 // "stockade events". Each destination stores its own cursor, so the export resumes there after any failure.
+//
+// The stored cursor passes an event only when that event has been delivered, is stored for an automatic retry, or was
+// abandoned with an alert.
 package sink
 
 import (
@@ -21,9 +24,9 @@ type Sink interface {
 	// Open returns the cursor after the last event that the destination has, or an empty string if it has none.
 	// While another process exports to the same destination, Open returns a *lockedError and may be called again.
 	Open(ctx context.Context) (after string, err error)
-	// Write delivers events and stores the cursor after them. The list is empty if only the cursor has advanced, or
-	// if a retry is due. After an error, the caller closes the sink and opens it again. A *lockedError means that
-	// another process has taken over.
+	// Write delivers events and stores the cursor after them. The list is empty if only the cursor has advanced.
+	// After an error, the caller closes the sink and opens it again. A *lockedError means that another process has
+	// taken over.
 	Write(ctx context.Context, events []api.Event, after string) (Result, error)
 	// Close releases the destination, so that another process can export to it.
 	Close() error
@@ -31,11 +34,22 @@ type Sink interface {
 
 // Result is the outcome of a Write.
 type Result struct {
-	Delivered int       // The events that the destination accepted, including retries.
-	Abandoned int       // The rejected events that will not be retried.
-	RetryAt   time.Time // When to call Write again, or zero if no event awaits a retry.
-	// OldestWaiting is the timestamp of the oldest event that awaits a retry, or zero if there is none.
-	OldestWaiting time.Time
+	Delivered int // The events that the destination accepted. A backgroundSink reports them in its status instead.
+}
+
+// backgroundSink is a Sink that delivers events and stores its cursor after Write has returned.
+type backgroundSink interface {
+	// running returns a context that ends, with the cause, when the deliveries of the open sink stop.
+	running() context.Context
+	// status may be called at any time, by any goroutine.
+	status() deliveryStatus
+}
+
+// deliveryStatus describes the work of a backgroundSink.
+type deliveryStatus struct {
+	delivered, abandoned int64 // The events since the process started.
+	abandonedFileBytes   int64
+	oldestQueued         time.Time // The timestamp of the oldest undelivered event, or zero.
 }
 
 var (
@@ -154,8 +168,6 @@ func (w *Exporter) openWhenUnlocked(ctx context.Context) (after string, err erro
 		}
 		if locked, ok := errors.AsType[*lockedError](err); ok {
 			w.lag.recordStandby(locked.version)
-		} else {
-			w.lag.restart()
 		}
 		if !sleep.For(ctx, standbyPollInterval) {
 			return "", ctx.Err()
@@ -181,9 +193,10 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed b
 			}
 		}
 	}()
-	retry := time.NewTimer(0)
-	retry.Stop()
-	defer retry.Stop()
+	running := ctx
+	if background, ok := w.Sink.(backgroundSink); ok {
+		running = background.running()
+	}
 	for {
 		var batch eventBatch
 		select {
@@ -195,19 +208,16 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed b
 				w.Log.Info("exporting events", "after", after)
 			}
 			batch = buffer.collectBatch(&e)
-			after = batch.last.Cursor
-		case <-retry.C:
+		case <-running.Done():
+			return progressed, context.Cause(running)
 		}
 		w.lag.beginWrite(&batch)
-		result, err := w.Sink.Write(ctx, batch.events, after)
+		result, err := w.Sink.Write(ctx, batch.events, batch.last.Cursor)
 		if err != nil {
 			return progressed, err
 		}
 		progressed = true
-		w.lag.endWrite(&batch, result.OldestWaiting)
-		w.metrics.recordWrite(result)
-		if !result.RetryAt.IsZero() {
-			retry.Reset(time.Until(result.RetryAt))
-		}
+		w.lag.endWrite(&batch)
+		w.metrics.deliveredEvents.Add(int64(result.Delivered))
 	}
 }

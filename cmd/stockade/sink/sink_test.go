@@ -69,7 +69,7 @@ type notifyingSink struct {
 
 func (u notifyingSink) Write(ctx context.Context, events []api.Event, after string) (Result, error) {
 	result, err := u.Sink.Write(ctx, events, after)
-	if err == nil && after == u.end && result.RetryAt.IsZero() {
+	if err == nil && after == u.end {
 		u.done()
 	}
 	return result, err
@@ -255,12 +255,17 @@ func TestFileResumesAtCheckpoint(t *testing.T) {
 	}{
 		{"new file", func() error { return nil }, ""},
 		{"checkpoint before the first event", write(nil, "start"), "start"},
-		{"rotation", func() error { return errors.Join(f.Close(), os.Remove(path)) }, ""},
+		{"rotation", func() error { return errors.Join(f.Close(), os.Remove(path)) }, "start"},
 		{"event and checkpoint", write(events[:1], "later"), "later"},
 		{"quiet period", write(nil, "much later"), "much later"},
-		{"crash after an append", func() error { return f.appendEvents(events[1:]) }, "c2"},
+		{"crash after an append", func() error { return appendEvents(f.output, events[1:]) }, "c2"},
 		{"checkpoint that cannot be stored", func() error {
-			return errors.Join(os.Mkdir(path+".cursor.part", 0o700), write(nil, "lost")(), write(nil, "lost too")())
+			return errors.Join(os.Mkdir(path+".cursor.tmp", 0o700), write(nil, "lost")(), write(nil, "lost too")())
+		}, "lost too"},
+		{"restart without that checkpoint", func() error {
+			err := f.Close()
+			*f = File{Path: path, Log: slog.New(slog.DiscardHandler)}
+			return err
 		}, "c2"},
 	} {
 		if err := errors.Join(step.do(), f.Close()); err != nil {

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
 
@@ -30,7 +31,8 @@ type receiver struct {
 	dir  string
 	keys [][]byte
 	// respond can reject an event by writing a status. If it is nil, the receiver accepts all events.
-	respond func(e *api.Event, w http.ResponseWriter)
+	respond  func(e *api.Event, w http.ResponseWriter)
+	hangsFor string // The ID of an event whose requests get no response.
 
 	mu       sync.Mutex
 	requests int
@@ -59,6 +61,10 @@ func (r *receiver) newWebhook() *Webhook {
 
 // RoundTrip implements http.RoundTripper.
 func (r *receiver) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.Header.Get("webhook-id") == r.hangsFor {
+		<-req.Context().Done()
+		return nil, req.Context().Err()
+	}
 	time.Sleep(time.Millisecond) // Let other requests overlap with this one.
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -93,6 +99,23 @@ func (r *receiver) expectReceived(want ...string) {
 	}
 }
 
+// exportFor runs an exporter for a period of virtual time.
+func exportFor(t *testing.T, period time.Duration, s *fakeStream, h *Webhook) *Exporter {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), period)
+	defer cancel()
+	w := &Exporter{StreamEvents: s.read, Sink: h, Log: h.Log}
+	noError(t, w.Run(ctx))
+	return w
+}
+
+func noError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestWebhook checks that a receiver with occasional failures gets the events of each reservation in order. Each
 // request is signed with both secrets, and a retry has the same ID.
 func TestWebhook(t *testing.T) {
@@ -103,8 +126,8 @@ func TestWebhook(t *testing.T) {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 		}
-		exportAll(t, newFakeStream(6), r.newWebhook())
-		exportAll(t, newFakeStream(12), r.newWebhook())
+		exportFor(t, time.Minute, newFakeStream(6), r.newWebhook())
+		exportFor(t, time.Minute, newFakeStream(12), r.newWebhook())
 		r.expectReceived("0-0-0 0-3-0 0-6-0 0-9-0", "0-1-0 0-4-0 0-7-0 0-10-0", "0-2-0 0-5-0 0-8-0 0-11-0")
 	})
 }
@@ -124,20 +147,11 @@ func TestRejectedEventIsRetried(t *testing.T) {
 			}
 		}
 		for _, n := range []int{6, 9} {
-			s, h := newFakeStream(n), r.newWebhook()
-			after, err := h.Open(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			first, _ := strconv.Atoi(strings.TrimPrefix(after, "c"))
-			if result, err := h.Write(t.Context(), s.events[first:], s.end()); err != nil || result.RetryAt.IsZero() {
-				t.Fatalf("Write returned %+v and the error %v, want a retry time", result, err)
-			}
-			h.Close()
+			exportFor(t, time.Second, newFakeStream(n), r.newWebhook())
 		}
 		r.expectReceived("0-0-0", "", "0-2-0 0-5-0 0-8-0")
 		r.respond = nil
-		exportAll(t, newFakeStream(9), r.newWebhook())
+		exportFor(t, time.Minute, newFakeStream(9), r.newWebhook())
 		r.expectReceived("0-0-0 0-3-0 0-6-0", "0-1-0 0-4-0 0-7-0", "0-2-0 0-5-0 0-8-0")
 	})
 }
@@ -155,20 +169,13 @@ func TestErasedBuyer(t *testing.T) {
 				w.WriteHeader(http.StatusBadRequest)
 			}
 		}
-		h := r.newWebhook()
-		if _, err := h.Open(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := h.Write(t.Context(), s.events, s.end()); err != nil {
-			t.Fatal(err)
-		}
-		h.Close()
+		exportFor(t, time.Second, s, r.newWebhook())
 		r.respond = func(e *api.Event, _ http.ResponseWriter) {
 			if e.Data.Reservation != nil && e.Data.Reservation.BuyerID != "" {
 				t.Errorf("the event %s has a buyer ID, want it to be erased", e.Type)
 			}
 		}
-		exportAll(t, s, r.newWebhook())
+		exportFor(t, time.Minute, s, r.newWebhook())
 		r.expectReceived("0-0-0", "0-1-0")
 		if len(r.received["ann"]) != 1 {
 			t.Errorf("the receiver accepted %v, want one erasure event for ann", r.received)
@@ -185,81 +192,49 @@ func streamWithDistinctReservations(n int) *fakeStream {
 	return s
 }
 
-// TestManyRejectedEvents checks that rejected events are abandoned once too many await a retry, while other events
-// are still delivered. Appending the abandoned events to the state file delivers them.
-func TestManyRejectedEvents(t *testing.T) {
+// TestPartialOutageLosesNothing fails half of the requests for ten seconds, during a burst.
+func TestPartialOutageLosesNothing(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		const n = 2*maxEventsAwaitingRetry + 400
-		r, s := newReceiver(t), streamWithDistinctReservations(n)
-		r.respond = func(e *api.Event, w http.ResponseWriter) {
-			if id := e.Data.Reservation.ID; (id[len(id)-1]-'0')%2 == 1 {
-				w.WriteHeader(http.StatusUnprocessableEntity)
+		const n = 2500
+		r, began := newReceiver(t), time.Now()
+		r.respond = func(_ *api.Event, w http.ResponseWriter) {
+			if time.Since(began) < 10*time.Second && r.requests%2 == 0 {
+				w.WriteHeader(http.StatusInternalServerError)
 			}
 		}
-		h := r.newWebhook()
-		if _, err := h.Open(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		result, err := h.Write(t.Context(), s.events, s.end())
-		if err != nil || result.Delivered != n/2 || result.Abandoned == 0 || result.Abandoned > n/2-maxEventsAwaitingRetry || len(r.received) != n/2 {
-			t.Fatalf("Write returned %+v (error %v) and delivered %d of %d events, want half delivered and some abandoned",
-				result, err, len(r.received), n)
-		}
-		h.Close()
-		refused, err := os.ReadFile(h.abandonedEventsPath())
-		if err != nil {
-			t.Fatal(err)
-		}
-		if err := writeAndSync(h.StateFile, os.O_APPEND, refused); err != nil {
-			t.Fatal(err)
-		}
-		r.respond = nil
-		exportAll(t, s, r.newWebhook())
+		exportFor(t, time.Minute, streamWithDistinctReservations(n), r.newWebhook())
 		if len(r.received) != n {
 			t.Errorf("%d events were delivered, want %d", len(r.received), n)
 		}
 	})
 }
 
-// TestReceiverIsDown checks that a receiver gets few requests during an outage of hours, and all events afterwards.
-func TestReceiverIsDown(t *testing.T) {
+// TestHungRequestDelaysOnlyItsReservation also checks that the saved state includes the event in flight.
+func TestHungRequestDelaysOnlyItsReservation(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		const n, hours = maxEventsAwaitingRetry + 200, 2
-		r := newReceiver(t)
-		down := time.Now().Add(hours * time.Hour)
-		asked := 0
-		r.respond = func(_ *api.Event, w http.ResponseWriter) {
-			if time.Now().Before(down) {
-				w.WriteHeader(http.StatusInternalServerError)
-				asked++
-			}
+		r, s := newReceiver(t), newFakeStream(6)
+		r.hangsFor = "0-0-0"
+		h := r.newWebhook()
+		_, err := h.Open(t.Context())
+		noError(t, err)
+		began := time.Now()
+		for _, e := range s.events {
+			_, err := h.Write(t.Context(), []api.Event{e}, e.Cursor)
+			noError(t, err)
 		}
-		exportAll(t, streamWithDistinctReservations(n), r.newWebhook())
-		if len(r.received) != n || time.Since(down) > 2*maxRetryDelay || asked > hours*500 {
-			t.Errorf("%d events arrived within %s after an outage with %d requests, want %d within %s and at most %d requests",
-				len(r.received), time.Since(down), asked, n, 2*maxRetryDelay, hours*500)
+		if waited := time.Since(began); waited > time.Second {
+			t.Errorf("the writes took %v, want no wait for the hung request", waited)
 		}
-	})
-}
+		time.Sleep(time.Second)
+		stateAtCrash := testfile.Read(t, h.StateFile)
+		noError(t, h.Close())
+		r.expectReceived("", "0-1-0 0-4-0", "0-2-0 0-5-0")
 
-// TestReceiverRestarts checks that simultaneous failures raise the backoff only once, so delivery resumes quickly
-// after a short outage. After a long outage, no event waits much longer than maxBackoff.
-func TestReceiverRestarts(t *testing.T) {
-	for away, within := range map[time.Duration]time.Duration{time.Second: 3 * time.Second, time.Hour: 2 * maxBackoff} {
-		simtime.Test(t, func(t *testing.T) {
-			const n = 100
-			r, down := newReceiver(t), time.Now().Add(away)
-			r.respond = func(_ *api.Event, w http.ResponseWriter) {
-				if time.Now().Before(down) {
-					w.WriteHeader(http.StatusBadGateway)
-				}
-			}
-			exportAll(t, streamWithDistinctReservations(n), r.newWebhook())
-			if len(r.received) != n || time.Since(down) > within {
-				t.Errorf("%d events arrived within %s after the outage, want %d within %s", len(r.received), time.Since(down), n, within)
-			}
-		})
-	}
+		noError(t, os.WriteFile(h.StateFile, []byte(stateAtCrash), 0o600))
+		r.hangsFor = ""
+		exportFor(t, time.Second, s, r.newWebhook())
+		r.expectReceived("0-0-0 0-3-0", "0-1-0 0-4-0", "0-2-0 0-5-0")
+	})
 }
 
 // TestRetryAfterIsRespected checks both forms of the Retry-After header: seconds and a date.
@@ -283,7 +258,7 @@ func TestRetryAfterIsRespected(t *testing.T) {
 				}
 			}
 		}
-		exportAll(t, newFakeStream(1), r.newWebhook())
+		exportFor(t, 6*time.Minute, newFakeStream(1), r.newWebhook())
 		r.expectReceived("0-0-0")
 	})
 }
@@ -364,15 +339,12 @@ func TestWebhookTypes(t *testing.T) {
 		s.events[7].Data = api.EventData{BuyerID: "ann"}
 		h := r.newWebhook()
 		h.Types = []api.EventType{api.EventConfirmed, api.EventShipped}
-		if _, err := h.Open(t.Context()); err != nil {
-			t.Fatal(err)
+		exportFor(t, time.Second, &fakeStream{events: s.events[:7]}, h)
+		w := exportFor(t, time.Second, &fakeStream{events: s.events[:7]}, h)
+		if lag := w.currentLag(); lag != 2*time.Second {
+			t.Errorf("the lag is %v, want the 2s for which the first event has failed", lag)
 		}
-		result, err := h.Write(t.Context(), s.events[:7], "c7")
-		if want := s.events[0].Timestamp.Time(); err != nil || !result.OldestWaiting.Equal(want) {
-			t.Errorf("Write returned %+v and the error %v, want an event from %v that awaits a retry", result, err, want)
-		}
-		h.Close()
-		exportAll(t, s, h)
+		exportFor(t, time.Minute, s, h)
 		r.expectReceived("0-0-0 0-6-0", "", "")
 	})
 }

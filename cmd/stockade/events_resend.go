@@ -1,0 +1,52 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/sink"
+)
+
+// resendResult is the output of "stockade events resend".
+type resendResult struct {
+	Events int `json:"events"`
+}
+
+func newEventsResendCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "resend",
+		Short: "Resend the webhook events that an exporter has abandoned",
+		Long: `Resend the events in the .refused file next to a webhook's state file. Fix the endpoint
+first, and run this command on the exporter's machine or in its container.
+
+A running exporter sends the events as soon as its retry queue has room. A stopped
+exporter sends them after its next start. The events keep their IDs, and can arrive
+after newer events of the same reservation or SKU.`,
+		Example: `  stockade events resend --state stock.state`,
+		RunE:    runEventsResend,
+	}
+	cmd.Flags().String("state", "", "the exporter's state `FILE`")
+	cmd.Flags().Bool("json", false, "print the number of events as JSON")
+	_ = cmd.RegisterFlagCompletionFunc("state", completeFiles)
+	return cmd
+}
+
+func runEventsResend(cmd *cobra.Command, _ []string) error {
+	stateFile, _ := cmd.Flags().GetString("state") // The flag exists.
+	if stateFile == "" {
+		return usageErrorf(cmd, "--state is required: pass the same file as for the exporter")
+	}
+	events, err := sink.RequestResend(stateFile)
+	if err != nil {
+		return err
+	}
+	return printDocument(cmd, resendResult{events}, func(w io.Writer, r resendResult) {
+		if r.Events == 0 {
+			fmt.Fprintln(w, "There are no abandoned events.")
+			return
+		}
+		fmt.Fprintf(w, "Abandoned events to resend: %d. The exporter sends them now, or after its next start.\n", r.Events)
+	})
+}
