@@ -10,6 +10,7 @@ import (
 	"stockade/internal/sleep"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
+	"stockade/shard/storage/eventstore"
 )
 
 const (
@@ -58,9 +59,12 @@ func (b *historyBackfill) run(ctx context.Context) {
 	for _, hole := range holes {
 		lost, err := b.fill(ctx, hole)
 		givenUp = append(givenUp, lost...)
-		if errors.Is(err, errEventsUnavailable) {
+		switch {
+		case errors.Is(err, errEventsUnavailable):
 			mustRepeat = true
-		} else if err != nil {
+		case errors.Is(err, eventstore.ErrNotWriting):
+			// The disk is low on space. The hole counts as new when the history lists it again.
+		case err != nil:
 			givenUp = append(givenUp, hole) // The history reports why it cannot be written.
 		}
 	}
@@ -105,6 +109,7 @@ func (b *historyBackfill) fill(ctx context.Context, hole events.Range) (lost []e
 			MinReplicaPosition: events.Position{Index: r.events.Erasures.List().ForgottenThrough + 1},
 		})
 		page := events.Range{First: rest.First, Next: min(resp.Next.Index, rest.Next)}
+		awaitsEarlierEvents := unavailable != nil || len(lost) > 0 || r.history.IsShortened()
 		switch {
 		case page.IsEmpty() || ctx.Err() != nil:
 			return lost, errEventsUnavailable
@@ -112,7 +117,7 @@ func (b *historyBackfill) fill(ctx context.Context, hole events.Range) (lost []e
 			err = b.store(ctx, page, resp, entries)
 		case !errors.Is(err, events.ErrNotRetained):
 			unavailable, err = errEventsUnavailable, nil
-		case unavailable == nil && page.Next <= r.history.Oldest().Index:
+		case resp.Expired && !awaitsEarlierEvents && page.Next <= r.history.Oldest().Index:
 			err = r.history.ExpireBefore(ctx, page.Next) // The shard's history starts after this page.
 		default:
 			lost, err = append(lost, page), nil

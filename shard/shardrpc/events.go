@@ -25,7 +25,7 @@ const (
 // Node.ReadEvents describes consume. ReadEvents tries each node once, and does not wait for new events.
 //
 // It fails with the error that consume returned, with an *UnavailableError, or with events.ErrNotRetained if no
-// replica retains the events. While an unavailable replica may have the events of a hole, the error is an
+// replica retains the events. While an unavailable replica may have the events, the error is an
 // *UnavailableError for up to MaxHoleWait. If replicas responded that they lack the events, the returned position is the
 // earliest one from which any of them can continue. After any other failure, it is r.From.
 //
@@ -46,7 +46,8 @@ func (d *Dispatcher) ReadEvents(ctx context.Context, r EventsRequest, consume fu
 	return resp.Next, err
 }
 
-// ReadEventsForBackfill is like ReadEvents, but returns one page with the time at which its events were stored.
+// ReadEventsForBackfill is like ReadEvents, but returns one page with the time at which its events were stored. With
+// events.ErrNotRetained, resp.Expired is false if a replica that is no longer awaited may still have the events.
 func (d *Dispatcher) ReadEventsForBackfill(ctx context.Context, r EventsRequest) (entries []byte, resp EventsResponse, err error) {
 	r.ForBackfill = true
 	resp, err = d.readFromAnyReplica(ctx, r, func(page []byte) error {
@@ -56,7 +57,8 @@ func (d *Dispatcher) ReadEventsForBackfill(ctx context.Context, r EventsRequest)
 	return entries, resp, err
 }
 
-// readFromAnyReplica implements ReadEvents. After a failure, only the field Next of the response is set.
+// readFromAnyReplica implements ReadEvents. After a failure, the response has only two fields. Next is the position
+// that ReadEvents returns, and Expired reports that every assigned replica has responded that it lacks the events.
 func (d *Dispatcher) readFromAnyReplica(ctx context.Context, r EventsRequest, consume func([]byte) error) (EventsResponse, error) {
 	if r.From != (events.Position{}) {
 		var cancel context.CancelFunc
@@ -65,8 +67,11 @@ func (d *Dispatcher) readFromAnyReplica(ctx context.Context, r EventsRequest, co
 	}
 	var consumeErr error
 	earliest := events.EndOfLog
-	isHole := r.ForBackfill
+	// Each node applies its own limits, so an absent replica may have events that the others have given up. Only a
+	// consumer that asks for the oldest events does not wait for those, because it has no position to lose.
+	mustWait := r.ForBackfill || r.From.Index > 1
 	mayArrive := false
+	allResponded := true
 	for _, source := range d.dir.eventSources(r.Shard) {
 		delivered := false
 		a, err := source.node.ReadEvents(ctx, r, func(entries []byte) error {
@@ -83,23 +88,24 @@ func (d *Dispatcher) readFromAnyReplica(ctx context.Context, r EventsRequest, co
 		case delivered: // The next replica would send the same events again.
 			return EventsResponse{Next: r.From}, d.unavailableError(r.Shard)
 		case err == nil && a.NotRetained:
-			isHole = isHole || !a.Expired
+			mustWait = mustWait || !a.Expired
 			if a.Next.Before(earliest) {
 				earliest = a.Next
 			}
 		case err != nil || a.Reason != ReasonNoReplica || source.isAssigned:
 			mayArrive = mayArrive || source.isWorthAwaiting
+			allResponded = allResponded && !source.isAssigned
 		}
 	}
 	switch {
 	case earliest == events.EndOfLog:
 		return EventsResponse{Next: r.From}, d.unavailableError(r.Shard)
-	case !isHole || !mayArrive:
+	case !mustWait || !mayArrive:
 		d.awaitedHoles.forget(r.Shard, r.From)
 	case d.awaitedHoles.waitedFor(r.Shard, r.From) < MaxHoleWait:
 		return EventsResponse{Next: earliest}, d.unavailableError(r.Shard)
 	}
-	return EventsResponse{Next: earliest}, fmt.Errorf("shard %d: %w", r.Shard, events.ErrNotRetained)
+	return EventsResponse{Next: earliest, Expired: allResponded}, fmt.Errorf("shard %d: %w", r.Shard, events.ErrNotRetained)
 }
 
 // eventSource is a node that may have a shard's events.

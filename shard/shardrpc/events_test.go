@@ -55,7 +55,8 @@ func TestEventsThatSomeReplicasLack(t *testing.T) {
 		"one replica is unavailable":   {[]EventsResponse{holeUntil(30), holeUntil(10), notReady}, unavailable, gone, 10},
 		"one node is starting":         {[]EventsResponse{holeUntil(30), holeUntil(10), noReplica}, unavailable, gone, 10},
 		"one node is not a host":       {[]EventsResponse{holeUntil(30), holeUntil(10), holeUntil(20), noReplica}, gone, gone, 10},
-		"the events have expired":      {[]EventsResponse{expired, expired, notReady}, gone, gone, 20},
+		"the events have expired":      {[]EventsResponse{expired, expired, expired}, gone, gone, 20},
+		"one replica may keep more":    {[]EventsResponse{expired, expired, notReady}, unavailable, gone, 20},
 		"all replicas are unavailable": {[]EventsResponse{notReady, notReady, notReady}, unavailable, unavailable, 5},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -84,6 +85,21 @@ func TestEventsThatSomeReplicasLack(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestOldestEventsNeedNotAllReplicas checks that a consumer can start at the oldest event while a node is down.
+func TestOldestEventsNeedNotAllReplicas(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		expired := EventsResponse{NotRetained: true, Expired: true, Next: events.Position{Index: 9}}
+		dispatcher := newTestDispatcher(t, map[NodeID]*fakeNode{
+			"n1": {events: func(EventsRequest, func([]byte) error) (EventsResponse, error) { return expired, nil }},
+			"n2": {events: func(EventsRequest, func([]byte) error) (EventsResponse, error) { return EventsResponse{}, io.EOF }},
+		})
+		next, err := dispatcher.ReadEvents(t.Context(), EventsRequest{From: events.Position{Index: 1}}, nil)
+		if !errors.Is(err, events.ErrNotRetained) || next != expired.Next {
+			t.Errorf("ReadEvents returned %v, %v, want %v and ErrNotRetained", next, err, expired.Next)
+		}
+	})
 }
 
 // TestLaterOutageGetsNewWait checks that an outage which has ended does not shorten the wait during the next one.

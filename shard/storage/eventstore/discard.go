@@ -10,12 +10,18 @@ import (
 // that the events are copied from another replica. When it returns nil, a power failure cannot bring the segments back.
 func (h *History) DiscardThrough(ctx context.Context, index uint64) error {
 	return h.change(ctx, func() error {
-		if err := h.deleteSegments(func(s *segment) bool { return s.First <= index }); err != nil {
-			return err
-		}
-		if err := h.store.cfg.Files.SyncDir(h.cfg.Dir); !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
-		return nil // A new replica has no directory yet.
+		return h.discardSegments(func(s *segment) bool { return s.First <= index })
 	})
+}
+
+// discardSegments durably deletes the segments that match. A segment that came back after a power failure could contain
+// buyer IDs that were erased in the meantime. The caller holds writing.
+func (h *History) discardSegments(matches func(*segment) bool) error {
+	if err := h.deleteSegments(matches); err != nil {
+		return err
+	}
+	if err := h.store.cfg.Files.SyncDir(h.cfg.Dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil // A new replica has no directory yet.
 }

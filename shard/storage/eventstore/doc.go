@@ -4,7 +4,8 @@
 // the files. A Store belongs to the node, and deletes the oldest segments of all histories.
 //
 // Sales take priority. A failed or slow disk operation never stops the node or delays a command. The entries that
-// were not stored form a hole, which History.Backfill fills with the events of another replica.
+// were not stored, or were evicted for lack of disk space, form a hole. History.Backfill fills it with the events of
+// another replica.
 //
 // # Files
 //

@@ -70,6 +70,8 @@ type testNode struct {
 	skip  atomic.Int64 // Added to the time.
 	stop  func()
 	older atomic.Bool // The cluster uses format 6.
+
+	snapshotBytes atomic.Int64
 }
 
 func startNode(t testing.TB, files wal.Files, limits Limits) *testNode {
@@ -79,6 +81,8 @@ func startNode(t testing.TB, files wal.Files, limits Limits) *testNode {
 		Files:  files,
 		Now:    func() time.Time { return time.Now().Add(time.Duration(n.skip.Load())) },
 		Log:    slog.New(slog.DiscardHandler),
+
+		SnapshotBytes: n.snapshotBytes.Load,
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup

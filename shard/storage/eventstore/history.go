@@ -59,6 +59,8 @@ type History struct {
 	mu            sync.Mutex // Guards the following fields. It is never held during I/O.
 	segments      []*segment
 	expiredBefore uint64
+	evictedBefore uint64 // Missing events before this index are stored only while the disk has spare room.
+	evictedMillis int64  // The time of the newest evicted block, or 0 if this process has evicted none.
 }
 
 // semaphore is a lock whose wait can be canceled. Unlike a mutex, it also lets virtual time advance in tests.
@@ -143,12 +145,13 @@ func (h *History) path(name string) string { return filepath.Join(h.cfg.Dir, nam
 // buffer. The ranges are in order. The first one starts at index 1 if the replica has never had the shard's earlier
 // events, for example because it is new. Fill a hole with Backfill, or give up the first one with ExpireBefore.
 //
-// Holes returns nil while the history is not being written. See ErrNotWriting.
+// Holes returns nil while the history is not being written. See ErrNotWriting. It omits evicted events until the disk
+// has room for them.
 func (h *History) Holes() []events.Range {
 	if !h.isWriting() {
 		return nil
 	}
-	return h.missing(events.Range{Next: h.cfg.Buffer.Retained().First})
+	return h.missing(events.Range{First: h.firstWithRoom(), Next: h.cfg.Buffer.Retained().First})
 }
 
 // Oldest returns the position of the oldest event that Read can return.

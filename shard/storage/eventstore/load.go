@@ -44,6 +44,7 @@ func (h *History) load() error {
 		}
 	}
 	h.reportWrite(h.expireBefore(h.savedExpiry))
+	h.inferEviction()
 	return nil
 }
 

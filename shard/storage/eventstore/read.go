@@ -24,7 +24,7 @@ type Page struct {
 type MissingError struct {
 	// Expired is true if the replica has given up the events. It is false for a hole, which may still be filled.
 	Expired bool
-	// Next is the first later position that the replica can read.
+	// Next is the first later position that the replica can read. After expired events, it can also be the start of a hole.
 	Next events.Position
 }
 
@@ -93,11 +93,16 @@ func (h *History) explainMissing(at events.Position, err error) error {
 	if !errors.Is(err, errNotStored) {
 		return err
 	}
-	hasNoHistory := !h.isWriting() && h.usage().bytes == 0
-	return &MissingError{
-		Expired: at.Index < h.firstUnexpired() || hasNoHistory,
-		Next:    events.Position{Index: h.nextAvailable(at.Index)},
+	missing := &MissingError{Next: events.Position{Index: h.nextAvailable(at.Index)}}
+	keepsHistory := h.store.isTurnedOn() && h.cfg.Enabled()
+	switch first := h.firstUnexpired(); {
+	case !keepsHistory && h.usage().bytes == 0:
+		missing.Expired = true
+	case at.Index < first:
+		missing.Expired = true
+		missing.Next.Index = min(missing.Next.Index, first) // A hole may follow, which the reader must not skip.
 	}
+	return missing
 }
 
 func (h *History) readBuffer(at events.Position) (Page, error) {

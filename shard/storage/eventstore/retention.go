@@ -29,7 +29,7 @@ func (s *Store) hasExpired(unixMillis int64) bool {
 	return s.cfg.Now().Sub(time.UnixMilli(unixMillis)) >= s.cfg.MaxAge
 }
 
-// These are the bounds of the free space that the history leaves to the write-ahead log and snapshots.
+// These are the bounds of the space that the history leaves free in addition to Config.SnapshotBytes.
 const (
 	minReserveBytes = 256 << 20
 	maxReserveBytes = 16 << 30
@@ -41,13 +41,19 @@ func reserveBytes(historyBytes int64) int64 {
 	return min(max(historyBytes, minReserveBytes), maxReserveBytes)
 }
 
-// freeBytes returns the free space. If the file system does not report its space, freeBytes assumes enough.
+// spareRoomBytes is the free space beyond the reserve from which evicted events are stored again. It is several
+// segments, so a backfill stops before it causes another eviction.
+const spareRoomBytes = 8 * maxSegmentBytes
+
+// freeBytes returns the space that the node's next snapshots leave free, which can be negative. If the file system does
+// not report its space, freeBytes assumes enough.
 func (s *Store) freeBytes() int64 {
+	const plenty = math.MaxInt64 / 2
 	free, total, err := s.cfg.Files.Space(s.cfg.DataDir)
 	if err != nil || total == 0 {
-		return maxReserveBytes
+		return plenty
 	}
-	return int64(min(free, maxReserveBytes))
+	return int64(min(free, plenty)) - s.cfg.SnapshotBytes()
 }
 
 // enforceLimits deletes the oldest segments of the histories until the limits hold and the reserve is free.
@@ -55,20 +61,26 @@ func (s *Store) enforceLimits(ctx context.Context, histories []*History) {
 	freeBytes := s.freeBytes()
 	for {
 		oldest, u, totalBytes := findOldest(histories)
+		s.lacksSpareRoom.Store(freeBytes < reserveBytes(totalBytes)+spareRoomBytes)
 		if oldest == nil {
 			break
 		}
+		var err error
 		switch {
-		case !s.isTurnedOn() || s.hasExpired(u.firstSegmentMillis):
+		case s.hasExpired(u.firstSegmentMillis):
+			err = oldest.ExpireBefore(ctx, u.firstSegmentNext)
+		case !s.isTurnedOn():
+			err = oldest.evictBefore(ctx, u.firstSegmentNext, u.firstSegmentMillis)
 		case totalBytes > s.cfg.MaxBytes:
 			s.metrics.deletedForSize.Inc()
+			err = oldest.ExpireBefore(ctx, u.firstSegmentNext) // A backfill would exceed the limit again.
 		case freeBytes < reserveBytes(totalBytes):
 			s.metrics.deletedForSpace.Inc()
+			err = oldest.evictBefore(ctx, u.firstSegmentNext, u.firstSegmentMillis)
 		default:
 			s.setLowOnSpace(false)
 			return
 		}
-		err := oldest.ExpireBefore(ctx, u.firstSegmentNext)
 		if ctx.Err() != nil || errors.Is(err, ErrNotWriting) {
 			return // The node or the replica is closing.
 		}

@@ -115,15 +115,8 @@ func (d *smallDisk) Space(string) (free, total uint64, err error) {
 
 func TestReserve(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		var n *testNode
-		disk, dir := &smallDisk{Disk: newDisk(1)}, t.TempDir()
-		disk.used = func() int64 {
-			_, _, used := findOldest(n.all())
-			return used
-		}
-		disk.room.Store(300 << 10)
-		n = startNode(t, disk, testLimits)
-		r := n.open(dir, 1, 0)
+		n, r, disk := openOnSmallDisk(t, 300<<10)
+		dir := r.cfg.Dir
 		r.apply(801)
 		passTime(retentionInterval)
 		if got := bytesIn(t, dir); got > 300<<10 || got < 250<<10 || testutil.ToFloat64(n.metrics.deletedForSpace) == 0 {

@@ -30,6 +30,9 @@ type Config struct {
 	Now     func() time.Time
 	Log     *slog.Logger
 	Metrics prometheus.Registerer // Optional.
+	// SnapshotBytes returns the disk space that the node's next snapshots need. The histories leave that space free in
+	// addition to the reserve. The field is optional.
+	SnapshotBytes func() int64
 }
 
 // Store keeps the histories of a node's replicas within the limits, and keeps them from filling the disk. Its methods
@@ -39,6 +42,8 @@ type Store struct {
 	metrics    *metrics
 	wake       chan struct{} // Asks Run to check the limits.
 	lowOnSpace atomic.Bool   // The reserve is not free even without any history.
+	// lacksSpareRoom is set while the disk has no room for evicted events. See spareRoomBytes.
+	lacksSpareRoom atomic.Bool
 	// verifying is held while a reader verifies a segment. That takes the memory for the whole file, so many readers
 	// could otherwise fill the node's memory. It is acquired before any lock of a history.
 	verifying semaphore
@@ -49,6 +54,9 @@ type Store struct {
 
 // New returns a store without histories. The caller must call Run.
 func New(cfg Config) *Store {
+	if cfg.SnapshotBytes == nil {
+		cfg.SnapshotBytes = func() int64 { return 0 }
+	}
 	s := &Store{cfg: cfg, wake: make(chan struct{}, 1), verifying: make(semaphore, 1)}
 	s.metrics = newMetrics(cfg.Metrics, s)
 	return s

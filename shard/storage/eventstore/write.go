@@ -99,14 +99,16 @@ func (h *History) awaitWrite(durable bool) error {
 func (h *History) writeBuffer(durable bool) error {
 	var err error
 	if h.isWriting() {
-		for _, gap := range h.missing(h.cfg.Buffer.Retained()) {
+		wanted := h.cfg.Buffer.Retained()
+		wanted.First = max(wanted.First, h.firstWithRoom())
+		for _, gap := range h.missing(wanted) {
 			err = errors.Join(err, h.writeRange(gap, durable))
 		}
 	}
 	if durable {
 		err = errors.Join(err, h.syncSegment(&h.live), h.syncSegment(&h.backfill))
 	}
-	return errors.Join(err, h.expireBefore(h.cfg.Buffer.StartIndex()))
+	return errors.Join(err, h.expireBefore(max(h.cfg.Buffer.StartIndex(), h.evictedExpiry())))
 }
 
 // writeRange copies a range from the buffer. Unless durable is set, it postpones the newest entries while they have no
@@ -153,7 +155,7 @@ func (h *History) Backfill(ctx context.Context, r events.Range, at time.Time, en
 		return fmt.Errorf("backfill log entries %d to %d: the events are malformed or belong to other entries", r.First, r.Next-1)
 	}
 	return h.change(ctx, func() error {
-		if !h.isWriting() {
+		if !h.isWriting() || r.First < h.firstWithRoom() {
 			return ErrNotWriting
 		}
 		if h.store.hasExpired(at.UnixMilli()) {
