@@ -28,12 +28,15 @@ import (
 type replicaSet struct {
 	env *replicaEnv // Set by start.
 	// metrics outlive a removed replica, because they cannot be registered twice.
-	metrics map[allocator.ShardID]*raftfsm.Metrics
-	// opened contains the replicas that have not been closed. Only the goroutine that opens the node modifies it,
-	// and later only clusterManager.run.
-	opened              []*replica
+	metrics             map[allocator.ShardID]*raftfsm.Metrics
 	published           atomic.Pointer[replicaList] // nil until all initial replicas run.
 	leaderReadyCallback atomic.Pointer[func(allocator.ShardID, uint64)]
+
+	// mu guards the following fields once the node is open. Only clusterManager.run modifies opened from then on, so it
+	// may read that field without the lock.
+	mu     sync.Mutex
+	opened []*replica // The replicas that close must stop.
+	closed bool       // close has been called.
 }
 
 // replicaList is an immutable list of the running replicas.
@@ -138,13 +141,27 @@ func (s *replicaSet) add(shard allocator.ShardID, hosts []string) error {
 	if err != nil {
 		return err
 	}
-	s.opened = append(s.opened, r)
-	if err := r.start(); err != nil {
+	err = r.start()
+	if !s.register(r) {
+		return errors.Join(err, r.close(context.Background())) // The node was closed while the replica started.
+	}
+	if err != nil {
 		return err
 	}
 	s.publish()
 	r.log.Info("opened new replica; waiting for data from the leader")
 	return nil
+}
+
+// register adds a replica to the opened replicas. It returns false if the set is closed, and the caller must then close
+// the replica.
+func (s *replicaSet) register(r *replica) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.closed {
+		s.opened = append(s.opened, r)
+	}
+	return !s.closed
 }
 
 const (
@@ -163,7 +180,9 @@ func (s *replicaSet) remove(ctx context.Context, r *replica) error {
 		r.log.Warn("cannot stop relocated replica; will retry", "error", err)
 		return nil
 	}
+	s.mu.Lock()
 	s.opened = slices.DeleteFunc(s.opened, func(o *replica) bool { return o == r })
+	s.mu.Unlock()
 	s.publish()
 	dir := clusterconfig.ReplicaDir(s.env.cfg.DataDir, int(r.shard))
 	deletedDir := dir + deletedReplicaDirSuffix
@@ -307,7 +326,12 @@ func (s *replicaSet) drainAndTransferLeadership(ctx context.Context, log *slog.L
 	})
 }
 
-// close closes all opened replicas. It stops waiting when ctx ends.
+// close closes all opened replicas. It stops waiting when ctx ends. A replica that add is still starting is closed as
+// soon as it has started.
 func (s *replicaSet) close(ctx context.Context) error {
-	return forEachConcurrently(s.opened, func(r *replica) error { return r.close(ctx) })
+	s.mu.Lock()
+	s.closed = true
+	opened := slices.Clone(s.opened)
+	s.mu.Unlock()
+	return forEachConcurrently(opened, func(r *replica) error { return r.close(ctx) })
 }

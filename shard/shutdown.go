@@ -116,6 +116,7 @@ func (n *Node) closeResources(ctx context.Context) error {
 func (n *Node) closeWAL(ctx context.Context) error {
 	closed := make(chan error, 1)
 	go func() {
+		n.clusterManager.running.Wait() // The manager may still be starting a replica.
 		for _, r := range n.replicas.opened {
 			<-r.stopped
 		}

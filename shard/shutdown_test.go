@@ -98,3 +98,29 @@ func TestCloseDoesNotWaitForEventRetention(t *testing.T) {
 		close(disk.released)
 	})
 }
+
+// TestCloseStopsStartingReplica covers a new replica that finishes its start only after Close has timed out. The
+// write-ahead log must stay open for it, and the replica must then stop.
+func TestCloseStopsStartingReplica(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, nil)
+		c.startAll()
+		n := c.waitForLeader(0)
+		n.tasks.stop() // The test takes the place of the cluster manager.
+		n.clusterManager.running.Wait()
+		must(t, n.replicas.remove(t.Context(), n.replica(0)))
+		starting := make(chan struct{})
+		n.clusterManager.running.Go(func() {
+			<-starting
+			_ = n.replicas.add(0, []string{"n1"})
+		})
+		_ = n.Close(t.Context())
+		close(starting)
+		n.clusterManager.running.Wait()
+		if r := n.replica(0); r != nil {
+			t.Error("the replica runs after Close, want it to be closed")
+			must(t, r.close(t.Context()))
+		}
+		must(t, n.wal.Failure())
+	})
+}
