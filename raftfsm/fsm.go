@@ -1,9 +1,9 @@
 package raftfsm
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -67,24 +67,29 @@ type FSMConfig struct {
 // goroutine. The other methods are safe for concurrent use.
 type FSM struct {
 	cfg              FSMConfig
-	awaitedEntries   atomic.Int32 // The number of entries from this process whose results are awaited.
-	closedForRestore atomic.Bool  // Mirrors restore, so that IsRestoring needs no lock.
+	awaitedEntries   atomic.Int32  // The number of entries from this process whose results are awaited.
+	closedForRestore atomic.Bool   // Mirrors restore, so that IsRestoring needs no lock.
+	applyingIndex    atomic.Uint64 // See ApplyingIndex.
 
 	sortedSKUs sortedSKUCache
 
 	// mu guards the following fields. Readers take a shared lock. Take mu before the clock's lock. Do not call
 	// OnApplied, OnMetaRecord or Fatal while holding it.
-	mu              sync.RWMutex
-	state           *ledger.State
-	metaRecord      MetaRecord
-	restore         activeRestore
-	index           uint64 // The index of the last applied command or configuration entry.
-	term            uint64
-	terms           LogTerms // The terms of the entries up to index.
-	failed          bool
-	scratchResults  []byte                           // A reusable buffer for results that no caller awaits.
-	commandBuf      [ledger.PrefetchBatchSize][]byte // A reusable buffer for commands of the current entry.
-	resultsSizeHint int                              // The size of the last results that were returned to a caller.
+	mu               sync.RWMutex
+	state            *ledger.State           // It is nil while a snapshot is being loaded. See lockState.
+	stateCtx         context.Context         // Ends when state is discarded.
+	discardViews     context.CancelCauseFunc // Ends stateCtx.
+	stateLoaded      chan struct{}           // Closed when state is no longer nil.
+	lastRestoreIndex uint64                  // See Progress.LastRestoreIndex.
+	metaRecord       MetaRecord
+	restore          activeRestore
+	index            uint64 // The index of the last applied command or configuration entry.
+	term             uint64
+	terms            LogTerms // The terms of the entries up to index.
+	failed           bool
+	scratchResults   []byte                           // A reusable buffer for results that no caller awaits.
+	commandBuf       [ledger.PrefetchBatchSize][]byte // A reusable buffer for commands of the current entry.
+	resultsSizeHint  int                              // The size of the last results that were returned to a caller.
 
 	cachedProgress progressCache
 }
@@ -102,6 +107,8 @@ type Progress struct {
 	// Index and Term identify the last applied command or configuration entry. Raft does not pass its other entries
 	// (barriers and no-ops) to a state machine.
 	Index, Term uint64
+	// LastRestoreIndex is the index of the last entry that this process has applied during the restore of a backup, or 0.
+	LastRestoreIndex uint64
 
 	LogTime allocator.Millis // The log time.
 
@@ -139,7 +146,9 @@ func NewFSM(cfg FSMConfig) (*FSM, error) {
 	if cfg.Events != nil {
 		cfg.Events.Erasures.SetSalt(cfg.ClusterID)
 	}
-	return &FSM{cfg: cfg, state: state}, nil
+	f := &FSM{cfg: cfg, state: state}
+	f.stateCtx, f.discardViews = context.WithCancelCause(context.Background())
+	return f, nil
 }
 
 // AppliedEntry is the state machine's response to a commands entry. It contains the result of each command. Its
@@ -184,7 +193,9 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	}
 	start := time.Now()
 	sawMetaRecord := false
+	defer f.applyingIndex.Store(0)
 	for i, log := range logs {
+		f.applyingIndex.Store(log.Index)
 		response, err := f.applyEntry(log)
 		if err != nil {
 			shard := f.cfg.Ledger.Shard
@@ -202,6 +213,9 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	return responses
 }
 
+// ApplyingIndex returns the index of the entry that is being applied, or 0 if the state machine is idle.
+func (f *FSM) ApplyingIndex() uint64 { return f.applyingIndex.Load() }
+
 func (f *FSM) notifyMetaRecord() {
 	if f.cfg.OnMetaRecord != nil {
 		f.cfg.OnMetaRecord(f.MetaRecord())
@@ -216,6 +230,9 @@ func (f *FSM) applyEntry(log *raft.Log) (response any, err error) {
 	skip, err := f.isAlreadyApplied(log)
 	if skip || err != nil {
 		return nil, err
+	}
+	if f.restore.backupID != 0 {
+		f.lastRestoreIndex = log.Index
 	}
 	// Configuration entries advance the index too, because it shows how much of the log the replica has processed.
 	if log.Type == raft.LogCommand {
@@ -308,6 +325,7 @@ func (f *FSM) applyCommands(log *raft.Log) (response any, err error) {
 func (f *FSM) publishProgress() {
 	f.mu.RLock()
 	p := Progress{Index: f.index, Term: f.term, LogTime: f.state.LogTime()}
+	p.LastRestoreIndex = f.lastRestoreIndex
 	p.AppliedCommands = f.state.AppliedCommands()
 	p.StateHash = f.state.Hash()
 	p.NextScheduledWorkAt, p.HasScheduledWork = f.state.NextDueTime()
@@ -342,11 +360,32 @@ func (f *FSM) hasFailed() bool {
 
 // Read calls read with the state while no entry is being applied. Several readers may run concurrently. The
 // function must neither modify the state nor keep references into it. It should return quickly, because it delays
-// commands.
+// commands. While a snapshot is being loaded, Read waits for the new state.
 func (f *FSM) Read(read func(*ledger.State)) {
-	f.mu.RLock()
+	f.lockState(f.mu.RLocker())
 	defer f.mu.RUnlock()
 	read(f.state)
+}
+
+// lockState acquires lock, which is mu or its read lock, as soon as there is a state. Only a follower is ever without a
+// state, and it rejects requests meanwhile, so only a read that it accepted earlier can have to wait.
+func (f *FSM) lockState(lock sync.Locker) {
+	lock.Lock()
+	for f.state == nil {
+		loaded := f.stateLoaded
+		lock.Unlock()
+		<-loaded
+		lock.Lock()
+	}
+}
+
+// StateContext returns a context that ends when the current state is discarded for a snapshot. A view keeps the whole
+// state in memory. A caller that uses a view for long must therefore call StateContext before Freeze, and drop the view
+// when the context ends.
+func (f *FSM) StateContext() context.Context {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.stateCtx
 }
 
 // Progress returns the progress as of the last completed batch. It never waits for a batch that is being applied.
@@ -368,7 +407,7 @@ func (f *FSM) Terms() LogTerms {
 // entry that is being applied, and then takes microseconds.
 func (f *FSM) Freeze() (SnapshotHeader, *ledger.View) {
 	clusterFormat := f.cfg.Format()
-	f.mu.Lock()
+	f.lockState(&f.mu)
 	defer f.mu.Unlock()
 	return f.snapshotHeader(clusterFormat), f.state.Freeze()
 }
@@ -386,111 +425,3 @@ func (f *FSM) snapshotHeader(clusterFormat format.Version) SnapshotHeader {
 		Terms:      slices.Clone(f.terms),
 	}
 }
-
-// Snapshot implements raft.FSM. It takes only microseconds, because Persist does the encoding. It fails while a
-// backup is being restored into the shard, so that the log keeps all entries of the restore.
-func (f *FSM) Snapshot() (raft.FSMSnapshot, error) {
-	start, clusterFormat := time.Now(), f.cfg.Format()
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	switch {
-	case f.failed:
-		return nil, fmt.Errorf("take snapshot: %w", ErrFSMFailed)
-	case f.restore.backupID != 0:
-		return nil, fmt.Errorf("take snapshot: %w", errRestoring)
-	}
-	s := &fsmSnapshot{
-		metrics:    f.cfg.Metrics,
-		view:       f.state.Freeze(),
-		header:     f.snapshotHeader(clusterFormat),
-		syncEvents: f.cfg.SyncEvents,
-	}
-	s.header.Erasures = f.erasuresForSnapshot()
-	f.cfg.Metrics.freezeSeconds.Observe(time.Since(start).Seconds())
-	return s, nil
-}
-
-// Restore implements raft.FSM. It builds and verifies the new state before it replaces the old one, so an error
-// leaves the old state in place. Raft closes r.
-func (f *FSM) Restore(r io.ReadCloser) error {
-	err := f.restoreSnapshot(r)
-	if err != nil {
-		err = fmt.Errorf("shard %d: %w", f.cfg.Ledger.Shard, err)
-	}
-	return err
-}
-
-func (f *FSM) restoreSnapshot(r io.Reader) error {
-	header, state, err := readSnapshot(r, f.cfg.NewestFormat)
-	if err != nil {
-		return err
-	}
-	if err := f.installState(header, state); err != nil {
-		return err
-	}
-	f.cfg.Clock.Observe(header.Stamp, false)
-	f.publishProgress()
-	f.notifyMetaRecord()
-	return nil
-}
-
-// installState replaces the state with one from a snapshot, if the snapshot belongs to this shard.
-func (f *FSM) installState(h SnapshotHeader, state *ledger.State) error {
-	if h.ClusterID != f.cfg.ClusterID {
-		return fmt.Errorf("%w: it belongs to cluster %q, but this node belongs to %q",
-			ErrSnapshotForeign, h.ClusterID, f.cfg.ClusterID)
-	}
-	if h.Shard != f.cfg.Ledger.Shard {
-		return fmt.Errorf("%w: it belongs to shard %d", ErrSnapshotForeign, h.Shard)
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.failed {
-		return fmt.Errorf("restore snapshot: %w", ErrFSMFailed)
-	}
-	if want, got := f.state.Config(), state.Config(); !got.CompatibleWith(want) {
-		return fmt.Errorf("%w: its settings are %+v, but this shard's are %+v", ErrSnapshotForeign, got, want)
-	}
-	f.state = state
-	f.metaRecord = h.MetaRecord
-	f.index = h.Index
-	f.term = h.Term
-	f.terms = h.Terms
-	if len(f.terms) == 0 && h.Index > 0 {
-		f.terms = LogTerms{{h.Term, h.Index, h.Index}} // Snapshots before format 4 contain no terms.
-	}
-	f.syncActiveShards()
-	f.restore = activeRestore{}
-	f.closedForRestore.Store(false)
-	if f.cfg.Events != nil {
-		f.cfg.Events.Install(h.Index+1, h.Erasures)
-	}
-	return nil
-}
-
-// fsmSnapshot is a frozen state that Raft writes to disk on a separate goroutine, while entries continue to be
-// applied.
-type fsmSnapshot struct {
-	metrics    *Metrics
-	view       *ledger.View
-	header     SnapshotHeader
-	syncEvents func()
-}
-
-// Persist implements raft.FSMSnapshot.
-func (s *fsmSnapshot) Persist(sink raft.SnapshotSink) error {
-	start := time.Now()
-	if _, err := WriteSnapshot(sink, s.header, s.view); err != nil {
-		return errors.Join(err, sink.Cancel())
-	}
-	if s.syncEvents != nil {
-		s.syncEvents()
-	}
-	if err := sink.Close(); err != nil {
-		return fmt.Errorf("close snapshot: %w", err)
-	}
-	s.metrics.snapshotSeconds.Observe(time.Since(start).Seconds())
-	return nil
-}
-
-func (s *fsmSnapshot) Release() { s.view = nil }

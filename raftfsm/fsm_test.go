@@ -182,25 +182,27 @@ func TestFSMRejectsForeignSnapshots(t *testing.T) {
 		if !errors.Is(err, ErrSnapshotForeign) {
 			t.Errorf("%s: Restore returned %v, want ErrSnapshotForeign", name, err)
 		}
-		if _, n := m.hash(); n != 0 || m.Progress().Index != 0 {
+		if m.Progress().Index != 0 {
 			t.Errorf("%s: the state was replaced", name)
 		}
 	}
 }
 
-func TestFSMKeepsItsStateWhenARestoreFails(t *testing.T) {
+func TestFSMStopsWhenARestoreFails(t *testing.T) {
 	m := fsmWithReservations(t, 2)
-	hash, count := m.hash()
 	snapshot := snapshotOf(t, m)
 	snapshot[len(snapshot)/2] ^= 1
 	if err := m.Restore(io.NopCloser(bytes.NewReader(snapshot))); !errors.Is(err, ErrSnapshotDamaged) {
 		t.Fatalf("Restore returned %v, want ErrSnapshotDamaged", err)
 	}
-	if h, n := m.hash(); h != hash || n != count || m.Progress().Index != 3 {
-		t.Error("a failed Restore changed the state")
+	before := m.Progress()
+	m.Apply(commandLog(before.Index+1, 2, 1, reserveCommand(9)))
+	if after := m.Progress(); after != before {
+		t.Errorf("the progress is %+v after a failed Restore, want it to stay %+v", after, before)
 	}
-	m.Apply(commandLog(4, 2, 1, reserveCommand(9)))
-	m.requireHealthy(t)
+	if _, err := m.Snapshot(); !errors.Is(err, ErrFSMFailed) {
+		t.Errorf("Snapshot returned %v after a failed Restore, want ErrFSMFailed", err)
+	}
 }
 
 func TestFSMRestoresAnOlderSnapshot(t *testing.T) {

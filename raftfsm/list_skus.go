@@ -32,7 +32,7 @@ func (f *FSM) tryListWithoutFreezing(read func(*ledger.View, ledger.SKUIndex)) b
 	f.sortedSKUs.mu.Lock()
 	state, names := f.sortedSKUs.state, f.sortedSKUs.names
 	f.sortedSKUs.mu.Unlock()
-	f.mu.RLock()
+	f.lockState(f.mu.RLocker())
 	defer f.mu.RUnlock()
 	view, known := f.state.UnfrozenView(names)
 	known = known && state.Value() == f.state
@@ -47,7 +47,7 @@ func (f *FSM) freezeWithSortedSKUs() (*ledger.View, ledger.SKUIndex) {
 	l := &f.sortedSKUs
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f.mu.Lock()
+	f.lockState(&f.mu)
 	view, state := f.state.Freeze(), weak.Make(f.state)
 	f.mu.Unlock()
 	if state != l.state {

@@ -136,7 +136,7 @@ func (f *FSM) IsRestoring() bool { return f.closedForRestore.Load() }
 
 // RestoreState returns the progress of the shard's current restore.
 func (f *FSM) RestoreState() RestoreState {
-	f.mu.RLock()
+	f.lockState(f.mu.RLocker())
 	defer f.mu.RUnlock()
 	return RestoreState{ShardEmpty: isEmpty(f.state), BackupID: f.restore.backupID, SnapshotLoaded: f.restore.loaded}
 }

@@ -77,7 +77,7 @@ func TestStuckFollowerRaisesAlarm(t *testing.T) {
 // another snapshot.
 func TestRepeatedSnapshotsRaiseAlarm(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Storage.Trailing = 0 })
+		c := newTestCluster(t, 3, 1, func(cfg *Config) { keepEntries(cfg, 0) })
 		c.startAll()
 		defer c.stopAll()
 		c.waitForPlacement()
@@ -91,7 +91,7 @@ func TestRepeatedSnapshotsRaiseAlarm(t *testing.T) {
 			for j := range 3 {
 				c.createSKU(leader, 0, fmt.Sprintf("sku-%d-%d", i, j))
 			}
-			must(t, leader.replica(0).group.Raft.Snapshot().Error())
+			snapshotWithoutAbsentees(t, leader)
 			<-time.After(5 * time.Second) // The leader's failed attempts must not count.
 			c.net.Isolate(string(follower.ID()), false)
 			eventually(t, "the follower has caught up", func() bool { return hasSKU(follower, 0, fmt.Sprintf("sku-%d-2", i)) })

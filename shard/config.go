@@ -86,14 +86,7 @@ type Timing struct {
 
 // Storage holds the settings for the write-ahead log, snapshots and the event history.
 type Storage struct {
-	// SnapshotEvery is the minimum interval between two checks whether a snapshot is due. Raft randomizes the
-	// interval, up to twice this value.
-	SnapshotEvery time.Duration
-	// SnapshotAfter is the number of new log entries after which a snapshot is due.
-	SnapshotAfter uint64
-	// Trailing is the number of entries that stay in the log after a snapshot. A follower that lags by fewer
-	// entries catches up without a snapshot.
-	Trailing    uint64
+	Snapshots   raftgroup.SnapshotPolicy
 	SegmentSize int // The size of a preallocated WAL segment, in bytes.
 	CacheSize   int // The number of recent entries that each replica keeps in memory.
 	// EraseEvery is how long a replica collects erasures before one rewrite of its event history applies them all.
@@ -119,12 +112,10 @@ func DefaultConfig() Config {
 			Close:    10 * time.Second,
 		},
 		Storage: Storage{
-			SnapshotEvery: 30 * time.Second,
-			SnapshotAfter: 16_384,
-			Trailing:      16_384,
-			SegmentSize:   16 << 20,
-			CacheSize:     64,
-			EraseEvery:    12 * time.Hour,
+			Snapshots:   raftgroup.SnapshotPolicy{CheckInterval: 30 * time.Second, Entries: 16_384, Adaptive: true},
+			SegmentSize: 16 << 20,
+			CacheSize:   64,
+			EraseEvery:  12 * time.Hour,
 		},
 	}
 }
@@ -151,8 +142,8 @@ func (t Timing) validate() error {
 
 func (s Storage) validate() error {
 	const minSegmentBytes = 64 << 10
-	if s.SnapshotEvery < 5*time.Millisecond || s.SnapshotAfter < 1 || s.SegmentSize < minSegmentBytes || s.CacheSize < 1 ||
-		s.EraseEvery <= 0 {
+	if s.Snapshots.CheckInterval < 5*time.Millisecond || s.Snapshots.Entries < 1 || s.SegmentSize < minSegmentBytes ||
+		s.CacheSize < 1 || s.EraseEvery <= 0 {
 		return fmt.Errorf("storage %+v: each size must be positive, and a segment must be at least %d bytes", s, minSegmentBytes)
 	}
 	return nil
@@ -170,9 +161,6 @@ func (c Config) raftConfig() raft.Config {
 		MaxAppendEntries:   raftgroup.MaxAppendEntries,
 		BatchApplyCh:       true,
 		ShutdownOnRemove:   false, // A removed replica must keep responding to requests.
-		TrailingLogs:       c.Storage.Trailing,
-		SnapshotInterval:   c.Storage.SnapshotEvery,
-		SnapshotThreshold:  c.Storage.SnapshotAfter,
 		LogLevel:           "INFO",
 		NoLegacyTelemetry:  true,
 		PreVoteDisabled:    false,

@@ -74,7 +74,7 @@ func TestEventsSurvivePowerFailureAfterSnapshot(t *testing.T) {
 // TestEventsSurviveRestartWithEmptyLog checks that startup keeps the events of entries that only a snapshot includes.
 func TestEventsSurviveRestartWithEmptyLog(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		c := newTestCluster(t, 1, 1, func(cfg *Config) { cfg.Storage.Trailing = 0 })
+		c := newTestCluster(t, 1, 1, func(cfg *Config) { keepEntries(cfg, 0) })
 		c.startAll()
 		defer c.stopAll()
 		n := c.waitForLeader(0)

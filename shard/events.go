@@ -5,7 +5,9 @@ import (
 	"errors"
 	"time"
 
+	"stockade/allocator/ledger"
 	"stockade/internal/sleep"
+	"stockade/raftfsm"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/eventstore"
@@ -30,6 +32,10 @@ func (srv rpcServer) ReadEvents(
 		return resp, nil
 	}
 	if leader, _ := r.group.Leader(); leader == "" || r.fsm.IsRestoring() || r.group.IsRebuilding() || !r.events.HasReached(req.From) {
+		resp.Reason = shardrpc.ReasonNotReady
+		return resp, nil
+	}
+	if req.From == (events.Position{}) && r.group.IsCatchingUp() { // Only its stored events are certain to be available.
 		resp.Reason = shardrpc.ReasonNotReady
 		return resp, nil
 	}
@@ -89,16 +95,39 @@ func (r *replica) awaitPosition(ctx context.Context, position events.Position) b
 
 // emitStateAsEvents emits events that describe the whole current state of the shard, for a reader without a
 // position. It returns the position at which the reader continues.
+//
+// It fails if the replica installs a snapshot meanwhile. A separate goroutine owns the frozen view, so that a reader
+// that is stuck in emit cannot keep the old state in memory. That goroutine ends with ctx.
 func (r *replica) emitStateAsEvents(ctx context.Context, emit func(entries []byte) error) (events.Position, error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stop := context.AfterFunc(r.fsm.StateContext(), func() { cancel(raftfsm.ErrStateReplaced) })
+	defer stop()
 	header, view := r.fsm.Freeze()
-	position := events.Position{Index: header.Index}
-	var entries []byte
+	pages := make(chan []byte)
+	go sendStateAsEvents(ctx, view, header.Index, pages)
+	for page := range pages {
+		if err := emit(page); err != nil {
+			return events.Position{}, err
+		}
+	}
+	if err := context.Cause(ctx); err != nil {
+		return events.Position{}, err
+	}
+	return events.Position{Index: header.Index + 1}, nil
+}
+
+// sendStateAsEvents sends the events that describe a view of the entries up to index. It closes pages when it has sent
+// all events or ctx has ended.
+func sendStateAsEvents(ctx context.Context, view *ledger.View, index uint64, pages chan<- []byte) {
+	defer close(pages)
+	position := events.Position{Index: index}
 	for encoded, n := range view.CurrentStateEvents() {
-		entries = events.AppendEntry(entries[:0], position, encoded)
-		if err := errors.Join(ctx.Err(), emit(entries)); err != nil {
-			return position, err
+		select {
+		case pages <- events.AppendEntry(nil, position, encoded):
+		case <-ctx.Done():
+			return
 		}
 		position.NumberInEntry += uint32(n)
 	}
-	return events.Position{Index: header.Index + 1}, nil
 }

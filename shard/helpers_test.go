@@ -312,3 +312,17 @@ func (c *shiftedClock) Wall() time.Time { return c.Clock.Wall().Add(time.Duratio
 func slowNetwork(delay time.Duration) *memnet.Network {
 	return memnet.NewWithLinks(memnet.NewLinks(func() time.Duration { return delay }, []byte(peernet.Magic)))
 }
+
+// keepEntries makes a node keep a fixed number of log entries after each snapshot.
+func keepEntries(cfg *Config, trailing uint64) {
+	cfg.Storage.Snapshots.Adaptive = false
+	cfg.Storage.Snapshots.Trailing = trailing
+}
+
+// snapshotWithoutAbsentees takes a snapshot of shard 0, once the node no longer keeps its log for followers that have
+// just become silent.
+func snapshotWithoutAbsentees(t testing.TB, n *Node) {
+	t.Helper()
+	<-time.After(5 * time.Second)
+	must(t, n.replica(0).group.Raft.Snapshot().Error())
+}

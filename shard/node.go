@@ -383,6 +383,8 @@ func (n *Node) newReplicaEnv() *replicaEnv {
 			WAL:                   n.wal,
 			Net:                   n.raftNet,
 			Raft:                  n.cfg.raftConfig(),
+			Snapshots:             n.cfg.Storage.Snapshots,
+			SnapshotTurn:          raftgroup.NewSnapshotTurn(),
 			PeerStatusesAtStartup: n.prefetchStartupStatuses(),
 			WallClock:             n.cfg.Clock.Wall,
 			Metrics:               raftgroup.NewMetrics(n.cfg.Metrics),

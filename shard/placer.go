@@ -166,9 +166,9 @@ func (p *placer) readyServers(ctx context.Context, servers ...string) (ready []r
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	wouldVote := func(s shardrpc.ShardStatus) bool { return s.Shard == p.replica.shard && !s.Rebuilding }
+	isReady := func(s shardrpc.ShardStatus) bool { return s.Shard == p.replica.shard && !s.Rebuilding && !s.CatchingUp }
 	for _, status := range p.replica.env.fetchStatuses(ctx, slices.Collect(maps.Keys(names))) {
-		if slices.ContainsFunc(status.Shards, wouldVote) {
+		if slices.ContainsFunc(status.Shards, isReady) {
 			ready = append(ready, readyServer{names[status.Node], diskOf(&status)})
 		}
 	}

@@ -219,9 +219,9 @@ func newPowerLossCluster(t *testing.T, dir string) *powerLossCluster {
 	l := &powerLossCluster{t: t}
 	l.c = newTestCluster(t, 3, powerLossShards, func(cfg *Config) {
 		cfg.Storage.SegmentSize = testSegment
-		cfg.Storage.SnapshotEvery = time.Second
-		cfg.Storage.SnapshotAfter = 24
-		cfg.Storage.Trailing = 8
+		cfg.Storage.Snapshots.CheckInterval = time.Second
+		cfg.Storage.Snapshots.Entries = 24
+		keepEntries(cfg, 8)
 	})
 	l.c.dir, l.c.disks = dir, nil // Only real files can be recorded.
 	for i := range l.sku {

@@ -57,7 +57,7 @@ func TestReplicaIsRebuilt(t *testing.T) {
 func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) {
-			cfg.Storage.Trailing = 0
+			keepEntries(cfg, 0)
 		})
 		c.startAll()
 		defer c.stopAll()
@@ -69,7 +69,7 @@ func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
 		c.createSKU(leader, 0, "a")
 		c.stop("n2")
 		c.moveReplicaAway("n2")
-		must(t, leader.replica(0).group.Raft.Snapshot().Error())
+		snapshotWithoutAbsentees(t, leader)
 		c.start("n2")
 		eventually(t, "n2 votes again", func() bool { return !c.isRebuilding("n2") })
 	})

@@ -10,6 +10,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/raftfsm"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/levels"
 	"stockade/shard/shardrpc"
@@ -27,6 +28,10 @@ func (srv rpcServer) Propose(p *shardrpc.Proposal) {
 	r := srv.node.replicas.get(p.Shard)
 	if r == nil {
 		p.Done(shardrpc.Response{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonNoReplica, Shard: p.Shard})
+		return
+	}
+	if r.group.IsCatchingUp() { // The frontend could wait for the state, which would block the caller's other requests.
+		p.Done(r.Response(raftfsm.Completion{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonNotLeader}))
 		return
 	}
 	r.frontend.Propose(p)

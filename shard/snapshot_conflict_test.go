@@ -25,7 +25,7 @@ type conflictCase struct {
 
 func (k conflictCase) startCluster(t *testing.T) *testCluster {
 	c := newTestCluster(t, 3, 1, func(cfg *Config) {
-		cfg.Storage.Trailing = 0
+		keepEntries(cfg, 0)
 	})
 	c.startAll()
 	return c

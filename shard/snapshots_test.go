@@ -120,7 +120,7 @@ func TestForeignSnapshotIsRejected(t *testing.T) {
 func TestFollowerCatchesUpBySnapshot(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 3, 1, func(cfg *Config) {
-			cfg.Storage.Trailing = 2
+			keepEntries(cfg, 2)
 		})
 		c.startAll()
 		defer c.stopAll()
@@ -133,7 +133,7 @@ func TestFollowerCatchesUpBySnapshot(t *testing.T) {
 		for i := range 40 {
 			c.createLargeSKU(leader, 0, "sku-"+strconv.Itoa(i))
 		}
-		must(t, leader.replica(0).group.Raft.Snapshot().Error())
+		snapshotWithoutAbsentees(t, leader)
 		c.createSKU(leader, 0, "last")
 		c.net.Isolate(string(late), false)
 		node := c.nodes[string(late)]

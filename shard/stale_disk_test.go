@@ -37,7 +37,7 @@ type divergenceCase struct {
 
 func testQuorumFromStaleDisks(t *testing.T, other divergenceCase) {
 	simtime.Test(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Storage.Trailing = 0 })
+		c := newTestCluster(t, 3, 1, func(cfg *Config) { keepEntries(cfg, 0) })
 		clear(c.disks) // Use real files, which can be copied.
 		c.startAll()
 		defer c.stopAll()
@@ -63,7 +63,7 @@ func testQuorumFromStaleDisks(t *testing.T, other divergenceCase) {
 			c.createSKU(c.waitForLeader(0), 0, fmt.Sprintf("after-%d", i))
 		}
 		if other.compacted {
-			must(t, c.waitForLeader(0).replica(0).group.Raft.Snapshot().Error())
+			snapshotWithoutAbsentees(t, c.waitForLeader(0))
 		}
 		for range 2 { // A restart must fail in the same way.
 			c.start("n1")

@@ -96,7 +96,7 @@ func takeSnapshot(t *testing.T, data, peer string) string {
 	t.Helper()
 	cfg := shard.DefaultConfig()
 	cfg.NodeID, cfg.DataDir, cfg.Listen, cfg.Shards = "n1", data, peer, 1
-	cfg.Storage.SnapshotAfter, cfg.Storage.SnapshotEvery = 1, 20*time.Millisecond
+	cfg.Storage.Snapshots.Entries, cfg.Storage.Snapshots.CheckInterval = 1, 20*time.Millisecond
 	cfg.Logger = slog.New(slog.DiscardHandler)
 	node, err := shard.Open(t.Context(), cfg)
 	if err != nil {

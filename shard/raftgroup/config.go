@@ -23,7 +23,9 @@ type Config struct {
 	Bootstrapped bool
 	WAL          *wal.WAL
 	Net          *raftnet.Net
-	Raft         raft.Config // The group sets LocalID, Logger and NotifyCh itself.
+	Raft         raft.Config // The group sets LocalID, Logger, NotifyCh and the snapshot settings itself.
+	Snapshots    SnapshotPolicy
+	SnapshotTurn SnapshotTurn // Shared by the replicas of a node.
 	// PeerStatusesAtStartup returns the statuses that the other nodes reported when this node started. See
 	// peer_acks.go.
 	PeerStatusesAtStartup func(context.Context) []shardrpc.Status

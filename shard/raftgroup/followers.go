@@ -27,6 +27,9 @@ type follower struct {
 	lastAck      ackPosition
 	respondedAt  time.Time // When the follower last accepted a request.
 	snapshotLoop snapshotLoopDetector
+	// installing lists the last index of each snapshot that the follower is receiving or loading. It responds to nothing
+	// else meanwhile. There can be several, because a request can outlast its term.
+	installing []uint64
 }
 
 func newFollowerTracker() *followerTracker {
@@ -60,6 +63,40 @@ func (f *followerTracker) progress(id raft.ServerID) (index uint64, respondedAt 
 	defer f.mu.Unlock()
 	target := f.get(id)
 	return target.lastAck.index, target.respondedAt
+}
+
+// beginInstall records that a follower is installing the snapshot that ends at index, until end is called.
+func (f *followerTracker) beginInstall(id raft.ServerID, index uint64) (end func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	target := f.get(id)
+	target.installing = append(target.installing, index)
+	return func() {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		i := slices.Index(target.installing, index)
+		target.installing = slices.Delete(target.installing, i, i+1)
+	}
+}
+
+// slowestPosition returns the lowest index after which a follower will continue. It ignores absent followers, and
+// returns false if there is no other.
+func (f *followerTracker) slowestPosition(now time.Time) (index uint64, ok bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	var positions []uint64
+	for _, target := range f.byID {
+		switch {
+		case len(target.installing) > 0:
+			positions = append(positions, target.installing...)
+		case target.lastAck.index > 0 && now.Sub(target.respondedAt) < responsiveWindow:
+			positions = append(positions, target.lastAck.index)
+		}
+	}
+	if len(positions) == 0 {
+		return 0, false
+	}
+	return slices.Min(positions), true
 }
 
 // recordSnapshotInstall records that a follower accepted a snapshot, and reports whether to raise an alarm.

@@ -9,6 +9,7 @@
 //   - election.go lets elections succeed on slow disks.
 //   - heartbeats.go keeps a leader from stepping down while its followers respond slowly.
 //   - commitnotice.go informs followers of the last commit without delay.
+//   - compactor.go, snapshot_policy.go and state_machine.go fit snapshots and the log to the size of the state.
 //   - watchdog.go and followers.go detect a stuck leader and stuck followers.
 package raftgroup
 
@@ -16,15 +17,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
+	"math"
 	"os"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
 	"stockade/raftfsm"
-	"stockade/raftfsm/format"
 	"stockade/shard/storage/snapshots"
 	"stockade/shard/storage/wal"
 )
@@ -35,6 +36,10 @@ type Group struct {
 	Raft *raft.Raft // Set by Start.
 
 	cfg               Config
+	ctx               context.Context // Ends with PrepareShutdown.
+	cancel            context.CancelFunc
+	fsm               *raftfsm.FSM
+	compactor         *compactor
 	logAdapter        *logAdapter
 	logStore          *wal.Log
 	snapshots         *snapshots.Store
@@ -53,6 +58,7 @@ type Group struct {
 // anything.
 func Open(cfg Config) (g *Group, err error) {
 	g = &Group{cfg: cfg, logAdapter: newLogAdapter(cfg.Log), logStore: cfg.WAL.Log(int(cfg.Shard))}
+	g.ctx, g.cancel = context.WithCancel(context.Background())
 	return g, cfg.WAL.RunAndCatchFailure(g.open)
 }
 
@@ -123,12 +129,17 @@ func (g *Group) raftConfig(notifications chan<- bool) *raft.Config {
 	conf.LocalID = g.cfg.Self
 	conf.Logger = g.logAdapter.logger()
 	conf.NotifyCh = notifications
+	// The compactor starts snapshots and trims the log.
+	conf.SnapshotInterval = 24 * time.Hour
+	conf.SnapshotThreshold = math.MaxUint64
+	conf.TrailingLogs = math.MaxUint64
 	return &conf
 }
 
 // Start starts Raft with the given state machine. Raft sends true to notifications when it gains leadership and
 // false when it loses it, and blocks until the value is received.
 func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
+	g.fsm = fsm
 	g.logTracker.appliedTerms = fsm.Terms
 	filter := newRPCFilter(g.logTracker, g.cfg.Log)
 	if g.logStore.Votes().Withheld() || g.hadStateOnDisk {
@@ -138,10 +149,11 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 		filter.coldStart.recordLeaderContact() // A new replica needs no cold start.
 	}
 	g.transport = newTransport(&g.cfg, filter, g.logTracker.leaderProgress)
+	g.compactor = &compactor{policy: g.cfg.Snapshots, fsm: fsm, log: g.logStore, snapshots: g.snapshots, followers: g.transport.followers}
 	votes := voteWriter{Votes: g.logStore.Votes(), logTracker: g.logTracker, elections: &filter.elections}
 	return g.cfg.WAL.RunAndCatchFailure(func() (err error) {
 		g.Raft, err = raft.NewRaft(
-			g.raftConfig(notifications), failStopFSM{fsm, g}, g.logStore, votes, g.snapshots, g.transport)
+			g.raftConfig(notifications), stateMachine{fsm, g}, g.logStore, votes, g.snapshots, g.transport)
 		if err == nil {
 			g.logTracker.raft.Store(g.Raft)
 			g.barriers = newBarrierBatcher(g.Raft)
@@ -150,31 +162,13 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 	})
 }
 
-// failStopFSM wraps the state machine so that a failure to restore a snapshot stops the node. Raft would only log the
-// error and fall back to an older snapshot.
-type failStopFSM struct {
-	*raftfsm.FSM
-	group *Group
-}
-
-// Restore implements raft.FSM. On an error it fails the WAL, which stops the node, and still returns nil.
-func (f failStopFSM) Restore(content io.ReadCloser) error {
-	err := f.FSM.Restore(content)
-	if err != nil && !errors.Is(err, format.ErrUnknown) {
-		err = f.group.snapshots.DamageError(err)
-	}
-	if err != nil {
-		f.group.cfg.WAL.FailAndExitGoroutine(err)
-	}
-	return nil
-}
-
-// Run serves the transport, rebuilds the replica if necessary, and tracks the leader. It returns after ctx has
-// ended and PrepareShutdown has been called.
+// Run serves the transport, takes snapshots, rebuilds the replica if necessary, and tracks the leader. It returns after
+// ctx has ended and Shutdown has been called.
 func (g *Group) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	running.Go(g.transport.Run) // It returns after PrepareShutdown.
+	running.Go(g.transport.Run)                                               // It returns after PrepareShutdown.
+	running.Go(func() { g.compactor.run(ctx, func() { g.Raft.Snapshot() }) }) // Raft logs a failed snapshot.
 	running.Go(func() {
 		r := &rebuilder{
 			cfg:               &g.cfg,
@@ -187,10 +181,11 @@ func (g *Group) Run(ctx context.Context) {
 	g.leader.watch(ctx, g.Raft)
 }
 
-// PrepareShutdown closes the transport and waits for pending barriers until ctx ends. Both would otherwise block
-// Shutdown.
+// PrepareShutdown cancels a snapshot that is being written, closes the transport, and waits for pending barriers until
+// ctx ends. Each of them would otherwise block Shutdown.
 func (g *Group) PrepareShutdown(ctx context.Context) {
 	g.logAdapter.shuttingDown.Store(true)
+	g.cancel()
 	if g.transport != nil {
 		_ = g.transport.Close() // This comes first, so that nothing waits for an RPC.
 	}

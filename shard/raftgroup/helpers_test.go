@@ -137,6 +137,8 @@ func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 		})
 		must(t, err)
 		s.Group, err = Open(Config{
+			Snapshots:             SnapshotPolicy{CheckInterval: time.Hour, Entries: 1000},
+			SnapshotTurn:          NewSnapshotTurn(),
 			Self:                  raft.ServerID(name),
 			Dir:                   filepath.Join(dir, "replica"),
 			WAL:                   log,

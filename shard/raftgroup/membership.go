@@ -29,6 +29,21 @@ func (g *Group) SnapshotIndex() uint64 { return g.snapshots.LastEntry().Index }
 // IsRebuilding reports whether this replica withholds its votes because it may lack acknowledged entries.
 func (g *Group) IsRebuilding() bool { return g.transport.filter.votes.isWithheld() }
 
+// IsCatchingUp reports whether this replica is installing a snapshot, or was far behind when the leader last sent its
+// commit index. Its state may be unavailable meanwhile.
+func (g *Group) IsCatchingUp() bool { return g.transport.filter.catchingUp.Load() && !g.IsLeader() }
+
+// AppliedIndex returns the index of the last entry that this replica has applied. Raft's own applied index includes
+// entries that are only queued for the state machine, and stands still during a long replay. The state machine's index
+// omits barriers.
+func (g *Group) AppliedIndex() uint64 {
+	queued := g.Raft.AppliedIndex()
+	if applying := g.fsm.ApplyingIndex(); applying > 0 {
+		return applying - 1
+	}
+	return max(queued, g.fsm.Progress().Index)
+}
+
 // HighestKnownCommitIndex returns the highest commit index that this replica has reached or has received from a leader.
 func (g *Group) HighestKnownCommitIndex() uint64 {
 	return max(g.Raft.CommitIndex(), g.transport.filter.highestLeaderCommit.Load())

@@ -36,11 +36,18 @@ type rpcFilter struct {
 	// highestLeaderCommit is the highest commit index that any leader has sent. Raft's own commit index never
 	// exceeds the local log, so it does not show that the replica lags.
 	highestLeaderCommit atomic.Uint64
+	// catchingUp is true if the leader's last request was a snapshot, or found the replica far behind. Such a request
+	// takes long, so highestLeaderCommit is outdated when it ends. Only the next request shows how far the leader is.
+	catchingUp atomic.Bool
 }
 
 func newRPCFilter(state logState, log *slog.Logger) *rpcFilter {
 	return &rpcFilter{toRaft: make(chan raft.RPC), state: state, log: log}
 }
+
+// maxReadyLag is how many committed entries a replica may have left to apply without counting as catching up. The
+// health checks use the same limit.
+const maxReadyLag = 512
 
 var errDivergedLog = errors.New("this replica has committed conflicting entries and is shutting down")
 
@@ -80,6 +87,9 @@ func (f *rpcFilter) Admit(rpc *raft.RPC) bool {
 		}
 		f.peerAcks.record(raft.ServerID(req.ID), ackPosition{req.Term, req.LeaderCommitIndex})
 		f.observeCommit(req.LeaderCommitIndex)
+		if req.Term >= f.state.currentTerm() && req.LeaderCommitIndex > 0 { // A heartbeat has no commit index.
+			f.catchingUp.Store(f.highestLeaderCommit.Load() > f.state.appliedIndex()+maxReadyLag)
+		}
 		limitCommitIndex(req)
 		f.stripAppliedEntries(req)
 	case *raft.RequestVoteRequest:
@@ -103,6 +113,10 @@ func (f *rpcFilter) Admit(rpc *raft.RPC) bool {
 		if f.state.failIfTermsDiverge(snapshot.Terms) {
 			rpc.Respond(nil, errDivergedLog)
 			return false
+		}
+		if req.Term >= f.state.currentTerm() {
+			f.catchingUp.Store(true)
+			rpc.Reader = newProgressReader(rpc.Reader, req.Size, f.log, "receiving snapshot from the leader")
 		}
 	}
 	return true

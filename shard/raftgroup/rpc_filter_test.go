@@ -346,3 +346,27 @@ func FuzzRPCFilter(f *testing.F) {
 		}
 	})
 }
+
+// TestCatchingUpEndsWithAnAppend checks that a replica does not rely on the commit index from before a long request.
+func TestCatchingUpEndsWithAnAppend(t *testing.T) {
+	state := &fakeLogState{term: 2}
+	filter := newRPCFilter(state, testLogger())
+	for _, step := range []struct {
+		name    string
+		applied uint64
+		request any
+		want    bool
+	}{
+		{"an ordinary append", 10, appendRequest(11, 11), false},
+		{"a snapshot", 11, &raft.InstallSnapshotRequest{Term: 2, LastLogIndex: 100}, true},
+		{"a heartbeat", 100, appendRequest(0, 0), true},
+		{"an append with a backlog", 100, appendRequest(100, 35_000), true},
+		{"an append without a backlog", 35_000, appendRequest(35_000, 35_010), false},
+	} {
+		state.applied = step.applied
+		filter.Admit(&raft.RPC{Command: step.request, Reader: strings.NewReader("")})
+		if got := filter.catchingUp.Load(); got != step.want {
+			t.Errorf("catchingUp is %v after %s, want %v", got, step.name, step.want)
+		}
+	}
+}

@@ -122,17 +122,22 @@ func (t *transport) InstallSnapshot(
 	if err := t.checkTerm(req.Term); err != nil {
 		return err
 	}
+	if err := t.FailSlowlyIfAbsent(id, req.Term); err != nil {
+		return err
+	}
+	endInstall := t.followers.beginInstall(id, req.LastLogIndex)
+	defer endInstall()
 	err := t.Transport.InstallSnapshot(id, a, req, resp, data)
 	if err != nil || !resp.Success {
-		return err // Count only accepted snapshots. Raft also sends to dead followers.
+		return err // Count only accepted snapshots.
 	}
 	t.followers.recordAck(id, time.Now(), ackPosition{req.Term, req.LastLogIndex})
 	peer := clusterconfig.NodeOf(id)
 	t.metrics.snapshotsSent.WithLabelValues(shardLabel(t.shard), string(peer)).Inc()
 	if t.followers.recordSnapshotInstall(id, time.Now()) {
 		t.metrics.countAlarm(t.shard, peer, alarmRepeatedSnapshots)
-		t.log.Error("follower repeatedly needs snapshots; check whether it is slow or often "+
-			"disconnected. If it is neither, move its replica directory away and restart its node", "peer", peer, "snapshots", snapshotAlarmCount, "within", snapshotAlarmWindow)
+		t.log.Error("follower repeatedly needs snapshots; check whether its disk or network is slow, and whether it is often restarted or disconnected",
+			"peer", peer, "snapshots", snapshotAlarmCount, "within", snapshotAlarmWindow)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"stockade/internal/testutil/memnet"
 	"stockade/shard"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/raftgroup"
 	"stockade/shard/shardrpc"
 )
 
@@ -60,7 +61,8 @@ func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
 	c.baseConfig.Shards, c.baseConfig.Logger = shards, newNodeLogger()
 	c.baseConfig.Retention = 24 * time.Hour
 	c.baseConfig.Storage = shard.Storage{
-		SnapshotEvery: 5 * time.Second, SnapshotAfter: 64, Trailing: 32, SegmentSize: walSegmentSize, CacheSize: 64,
+		Snapshots:   raftgroup.SnapshotPolicy{CheckInterval: 5 * time.Second, Entries: 64, Trailing: 32},
+		SegmentSize: walSegmentSize, CacheSize: 64,
 		EraseEvery: 10 * time.Second,
 	}
 	for i := range hosts {

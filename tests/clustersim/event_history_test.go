@@ -25,9 +25,9 @@ const timeToFallBehind = 6 * time.Second
 
 // takeSnapshotsOften makes the Raft logs short, so that only the event history can provide old events.
 func takeSnapshotsOften(sim *simulation) {
-	sim.baseConfig.Storage.SnapshotEvery = time.Second
-	sim.baseConfig.Storage.SnapshotAfter = 8
-	sim.baseConfig.Storage.Trailing = 4
+	sim.baseConfig.Storage.Snapshots.CheckInterval = time.Second
+	sim.baseConfig.Storage.Snapshots.Entries = 8
+	sim.baseConfig.Storage.Snapshots.Trailing = 4
 	sim.maxOrderPause = time.Second
 }
 

@@ -86,8 +86,8 @@ func openWholesaler(t *testing.T, seed uint64, hosts, activeShards int) *wholesa
 	sim := newSimulation(t, seed)
 	sim.cluster = newCluster(t, seed, hosts, defaultShards)
 	sim.baseConfig.InUse = activeShards
-	sim.baseConfig.Storage.SnapshotAfter = 8
-	sim.baseConfig.Storage.Trailing = 4
+	sim.baseConfig.Storage.Snapshots.Entries = 8
+	sim.baseConfig.Storage.Snapshots.Trailing = 4
 	if err := sim.openAll(); err != nil {
 		t.Fatal(err)
 	}
@@ -246,7 +246,7 @@ func (w *wholesaler) catchUpFromSnapshot() {
 			w.t.Fatal(err)
 		}
 	}
-	<-time.After(2 * w.baseConfig.Storage.SnapshotEvery)
+	<-time.After(2 * w.baseConfig.Storage.Snapshots.CheckInterval)
 	w.waitUntilHealthy()
 	w.checkReplicasAgree()
 }

@@ -92,9 +92,9 @@ func TestCatchUpBySnapshots(t *testing.T) {
 	prepare := func(sim *simulation) {
 		sim.maxOrderPause = 40 * time.Millisecond
 		// The logs retain only a few seconds of entries.
-		sim.baseConfig.Storage.SnapshotEvery = time.Second
-		sim.baseConfig.Storage.SnapshotAfter = 8
-		sim.baseConfig.Storage.Trailing = 4
+		sim.baseConfig.Storage.Snapshots.CheckInterval = time.Second
+		sim.baseConfig.Storage.Snapshots.Entries = 8
+		sim.baseConfig.Storage.Snapshots.Trailing = 4
 	}
 	simulate(t, seed, prepare, func(sim *simulation, rng *rand.Rand) {
 		for range 5 {

@@ -27,9 +27,9 @@ func TestRollingUpgrade(t *testing.T) {
 	const before, after = format.Newest, format.Newest + 1
 	seed := chooseSeed(t)
 	simulate(t, seed, func(sim *simulation) {
-		sim.baseConfig.Storage.SnapshotEvery = 2 * time.Second
-		sim.baseConfig.Storage.SnapshotAfter = 8
-		sim.baseConfig.Storage.Trailing = 4
+		sim.baseConfig.Storage.Snapshots.CheckInterval = 2 * time.Second
+		sim.baseConfig.Storage.Snapshots.Entries = 8
+		sim.baseConfig.Storage.Snapshots.Trailing = 4
 	}, func(sim *simulation, rng *rand.Rand) {
 		for _, step := range []struct {
 			host int

@@ -210,6 +210,8 @@ func replicaNotCaughtUpReason(local *shardrpc.ShardStatus) string {
 		return "the local replica has not received the commit index from the leader yet"
 	case lag > diagnose.MaxReplicaLag:
 		return fmt.Sprintf("the local replica has not yet applied %d of %d log entries", lag, local.CommitIndex)
+	case local.CatchingUp:
+		return "the local replica is still catching up with the leader"
 	}
 	return ""
 }

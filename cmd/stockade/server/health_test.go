@@ -40,6 +40,7 @@ func TestReady(t *testing.T) {
 		{"new leader", shardrpc.ShardStatus{Leader: "a", LeaderSince: since}, "still applying earlier log entries", api.TimeOf(since)},
 		{"far behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 899 - diagnose.MaxReplicaLag}, "not yet applied 513 of 900 log entries", -1},
 		{"has just heard of its leader", shardrpc.ShardStatus{Leader: "b"}, "not received the commit index", -1},
+		{"outdated commit index", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900, CatchingUp: true}, "still catching up", -1},
 		{"being rebuilt", shardrpc.ShardStatus{Leader: "b", Rebuilding: true}, "cannot vote yet", -1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -132,8 +132,12 @@ func buildNodeConfig(s settings.Values) (shard.Config, error) {
 	cfg.Shards, cfg.InUse = s.Int("shards"), s.Int("in-use")
 	cfg.Retention = s.Duration("retention")
 	cfg.ReturnWindow = s.Duration("returns-for")
-	entries := uint64(s.Int("snapshot-entries"))
-	cfg.Storage.SnapshotAfter, cfg.Storage.Trailing = entries, entries
+	if s.IsSet("snapshot-entries") {
+		policy := &cfg.Storage.Snapshots
+		policy.Adaptive = false
+		policy.Entries = uint64(s.Int("snapshot-entries"))
+		policy.Trailing = policy.Entries
+	}
 	cfg.EventHistory.MaxAge = s.Duration("event-history-age")
 	cfg.EventHistory.MaxBytes = s.Size("event-history-size")
 	cfg.NodeID = shardrpc.NodeID(s.Text("id"))

@@ -267,8 +267,12 @@ func (l logLines) Write(b []byte) (int, error) {
 // that are kept after a snapshot, so that the setting bounds the log.
 func TestSnapshotEntries(t *testing.T) {
 	cfg, err := buildNodeConfig(nodeSettings(t, "--snapshot-entries", "300", "--data-dir", t.TempDir()))
-	if after, behind := cfg.Storage.SnapshotAfter, cfg.Storage.Trailing; err != nil || after != 300 || behind != 300 {
-		t.Errorf("a snapshot after %d entries, with %d behind it, %v; want 300 of each", after, behind, err)
+	if got := cfg.Storage.Snapshots; err != nil || got.Entries != 300 || got.Trailing != 300 || got.Adaptive {
+		t.Errorf("the snapshot policy is %+v (error %v), want a fixed 300 entries and 300 trailing ones", got, err)
+	}
+	cfg, err = buildNodeConfig(nodeSettings(t, "--data-dir", t.TempDir()))
+	if got := cfg.Storage.Snapshots; err != nil || !got.Adaptive {
+		t.Errorf("the default snapshot policy is %+v (error %v), want an adaptive one", got, err)
 	}
 }
 

@@ -5,6 +5,8 @@
 //   - A power failure leaves either the old snapshots or a complete new one.
 //   - Damage is detected before Raft starts. Raft itself would skip a damaged snapshot and load an older one, and
 //     the replica would come back without entries that it had acknowledged.
+//   - A snapshot reaches the disk in small pieces, so that the log's fsyncs never wait for all of it.
+//   - Opening a snapshot reads none of its content.
 package snapshots
 
 import (
@@ -54,6 +56,7 @@ type Store struct {
 	*raft.FileSnapshotStore
 	cfg             Config
 	newestLastEntry atomic.Pointer[LastEntry]
+	newestSize      atomic.Int64
 	// lastCreationTime holds the time at which the last snapshot was created. It is empty during a creation, and so
 	// also acts as a lock.
 	lastCreationTime chan time.Time
@@ -76,11 +79,13 @@ func Open(cfg Config) (*Store, error) {
 		return nil, fmt.Errorf("open snapshots: %w", err)
 	}
 	s.FileSnapshotStore = fileStore
-	last, leftovers, err := s.verify()
+	newest, leftovers, err := s.verify()
 	if err != nil {
 		return nil, err
 	}
+	last := LastEntry{newest.Index, newest.Term}
 	s.newestLastEntry.Store(&last)
+	s.newestSize.Store(newest.Size)
 	// The log may be emptied on the strength of the newest snapshot, so that snapshot's name must be durable first.
 	if err := platform.SyncDir(s.path()); err != nil {
 		return nil, fmt.Errorf("fsync snapshot directory in %s: %w", cfg.Dir, err)
@@ -104,6 +109,9 @@ func (s *Store) path(snapshot ...string) string {
 // LastEntry returns the last entry that the newest snapshot covers.
 func (s *Store) LastEntry() LastEntry { return *s.newestLastEntry.Load() }
 
+// NewestSize returns the size of the newest snapshot in bytes, or 0 if there is none.
+func (s *Store) NewestSize() int64 { return s.newestSize.Load() }
+
 // DamageError wraps err, a failure to load the store's snapshots, as NewDamageError does.
 func (s *Store) DamageError(err error) error { return s.damageErrorAt(s.path(), err) }
 
@@ -120,7 +128,7 @@ func NewDamageError(replicaDir, path string, err error) error {
 	return &wal.DamageError{Path: path, Offset: -1, Problem: "cannot read the snapshot: " + err.Error(), Repair: wal.ReplicaRepairAdvice(replicaDir)}
 }
 
-// Create implements raft.SnapshotStore.
+// Create implements raft.SnapshotStore. It returns a *Sink.
 func (s *Store) Create(
 	version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport,
 ) (raft.SnapshotSink, error) {
@@ -136,7 +144,7 @@ func (s *Store) Create(
 	if err := platform.SyncDir(s.path(k.ID() + tmpSuffix)); err != nil {
 		return nil, s.stopNodeAfterWriteError(errors.Join(err, k.Cancel()))
 	}
-	return &sink{SnapshotSink: k, store: s, last: LastEntry{index, term}}, nil
+	return &Sink{SnapshotSink: k, store: s, last: LastEntry{index, term}}, nil
 }
 
 // stopNodeAfterWriteError stops the node because a snapshot could not be written, and returns the error that it
@@ -153,38 +161,10 @@ func (s *Store) recordWrittenAndCheckLog(last LastEntry, size int64) {
 	for old := s.newestLastEntry.Load(); last.Index > old.Index && !s.newestLastEntry.CompareAndSwap(old, &last); {
 		old = s.newestLastEntry.Load()
 	}
+	if s.LastEntry() == last {
+		s.newestSize.Store(size)
+	}
 	s.cfg.Logger.Debug("snapshot written", "index", last.Index, "term", last.Term, "bytes", size)
 	s.cfg.OnWritten(size)
 	s.exitOnLogConflict(last)
-}
-
-// sink is a snapshot that is being written. It stops the node if a write fails.
-type sink struct {
-	raft.SnapshotSink
-	store *Store
-	last  LastEntry
-	size  int64
-}
-
-// Write implements io.Writer.
-func (s *sink) Write(b []byte) (int, error) {
-	n, err := s.SnapshotSink.Write(b)
-	s.size += int64(n)
-	if err != nil {
-		return n, s.store.stopNodeAfterWriteError(err)
-	}
-	return n, nil
-}
-
-// Close implements io.Closer. When it returns nil the snapshot is durable.
-func (s *sink) Close() error {
-	err := s.SnapshotSink.Close()
-	if err == nil {
-		err = writeMetaChecksum(s.store.path(s.ID()))
-	}
-	if err != nil {
-		return s.store.stopNodeAfterWriteError(err)
-	}
-	s.store.recordWrittenAndCheckLog(s.last, s.size)
-	return nil
 }

@@ -3,6 +3,7 @@ package snapshots
 import (
 	"bytes"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -164,7 +165,7 @@ func TestIncompleteSnapshotsAreRemoved(t *testing.T) {
 func TestUnwritableSnapshotStopsTheNode(t *testing.T) {
 	var fatal error
 	s := &Store{cfg: Config{Dir: "DIR", Fatal: func(err error) { fatal = err }}}
-	if _, err := (&sink{SnapshotSink: brokenSink{}, store: s}).Write([]byte("x")); err == nil || fatal == nil {
+	if _, err := (&Sink{SnapshotSink: brokenSink{}, store: s}).Write([]byte("x")); err == nil || fatal == nil {
 		t.Fatal("the write did not both fail and stop the node")
 	}
 	for _, want := range []string{"cannot write a snapshot to DIR", "no space left", "The node is exiting"} {
@@ -177,3 +178,53 @@ func TestUnwritableSnapshotStopsTheNode(t *testing.T) {
 type brokenSink struct{ raft.SnapshotSink }
 
 func (brokenSink) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
+
+// Both the state machine and Raft close a local snapshot.
+func TestSnapshotIsCountedOnce(t *testing.T) {
+	cfg := testConfig(t.TempDir())
+	written := 0
+	cfg.OnWritten = func(int64) { written++ }
+	s, err := Open(cfg)
+	check(t, err)
+	k, err := s.Create(raft.SnapshotVersionMax, 5, 1, raft.Configuration{}, 1, nil)
+	check(t, err)
+	check(t, k.Close())
+	check(t, k.Close())
+	if written != 1 {
+		t.Errorf("OnWritten was called %d times, want once", written)
+	}
+}
+
+func TestLargeSnapshotIsFlushedInPieces(t *testing.T) {
+	dir := t.TempDir()
+	k, err := openStore(t, dir).Create(raft.SnapshotVersionMax, 5, 1, raft.Configuration{}, 1, nil)
+	check(t, err)
+	const pieces, pieceBytes = 10, flushBytes / 4
+	for range pieces {
+		_, err := k.Write(make([]byte, pieceBytes))
+		check(t, err)
+		if sink := k.(*Sink); sink.size-sink.flushedSize >= flushBytes {
+			t.Fatalf("%d bytes are not flushed, want fewer than %d", sink.size-sink.flushedSize, flushBytes)
+		}
+	}
+	check(t, k.Close())
+	if got := openStore(t, dir).NewestSize(); got != pieces*pieceBytes {
+		t.Errorf("NewestSize returned %d, want %d", got, pieces*pieceBytes)
+	}
+}
+
+// A leader opens its snapshot for every attempt to reach a follower, so Open must not read the content. A follower
+// must still never receive all of a corrupt snapshot.
+func TestContentIsVerifiedWhileItIsRead(t *testing.T) {
+	for stored, wantComplete := range map[string]bool{"state": true, "stale": false, "sta": false} {
+		s := openStore(t, t.TempDir())
+		id := writeSnapshot(t, s, LastEntry{5, 1})
+		check(t, os.WriteFile(s.path(id, StateFile), []byte(stored), atomicfile.FileMode))
+		meta, content, err := s.Open(id)
+		check(t, err)
+		if _, err := io.CopyN(io.Discard, content, meta.Size); (err == nil) != wantComplete {
+			t.Errorf("copying the content %q returned %v, want a complete copy: %v", stored, err, wantComplete)
+		}
+		check(t, content.Close())
+	}
+}

@@ -18,16 +18,16 @@ import (
 	"stockade/internal/atomicfile"
 )
 
-// verify checks the metadata of all snapshots and the whole content of the newest one. It returns the last entry of
+// verify checks the metadata of all snapshots and the whole content of the newest one. It returns the metadata of
 // the newest snapshot, and the paths of the incomplete snapshots that crashes have left.
-func (s *Store) verify() (last LastEntry, leftovers []string, err error) {
+func (s *Store) verify() (newest raft.SnapshotMeta, leftovers []string, err error) {
 	entries, err := os.ReadDir(s.path())
 	if err != nil {
-		return last, nil, fmt.Errorf("read snapshots: %w", err)
+		return newest, nil, fmt.Errorf("read snapshots: %w", err)
 	}
 	all, err := s.List() // newest first; omits snapshots with unreadable metadata
 	if err != nil {
-		return last, nil, err
+		return newest, nil, err
 	}
 	for _, e := range entries {
 		snapshot := s.path(e.Name())
@@ -37,18 +37,18 @@ func (s *Store) verify() (last LastEntry, leftovers []string, err error) {
 			leftovers = append(leftovers, snapshot)
 		default:
 			if err := checkMeta(snapshot); err != nil {
-				return last, nil, s.damageErrorAt(filepath.Join(snapshot, metaFile), err)
+				return newest, nil, s.damageErrorAt(filepath.Join(snapshot, metaFile), err)
 			}
 		}
 	}
 	if len(all) == 0 {
-		return last, leftovers, nil
+		return newest, leftovers, nil
 	}
-	meta, content, err := s.Open(all[0].ID) // verifies the checksum
+	meta, content, err := s.FileSnapshotStore.Open(all[0].ID) // verifies the checksum
 	if err != nil {
-		return last, nil, s.damageErrorAt(s.path(all[0].ID), err)
+		return newest, nil, s.damageErrorAt(s.path(all[0].ID), err)
 	}
-	return LastEntry{meta.Index, meta.Term}, leftovers, content.Close()
+	return *meta, leftovers, content.Close()
 }
 
 // isPartlyRemoved reports whether a crash interrupted the removal of a snapshot. That is the case if its metadata

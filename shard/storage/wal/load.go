@@ -15,9 +15,9 @@ func (w *writer) load() (last []byte, err error) {
 	if err := w.findSegments(); err != nil {
 		return nil, err
 	}
-	l := loader{writer: w, locationsByShard: make([]map[uint64]entryLocation, len(wal.logs))}
+	l := loader{writer: w, locationsByShard: make([]locationTable, len(wal.logs))}
 	for i := range l.locationsByShard {
-		l.locationsByShard[i] = make(map[uint64]entryLocation)
+		l.locationsByShard[i] = make(locationTable)
 	}
 	for _, s := range append(slices.Clone(w.sealed), w.active) {
 		if err := l.loadSegment(s); err != nil {
@@ -125,10 +125,26 @@ func (s *segment) readAll() ([]byte, error) {
 	return b, err
 }
 
+// locationTable maps log indexes to locations. It stores them in pages, because a log can have millions of entries with
+// consecutive indexes.
+type locationTable map[uint64]*[locationsPerPage]entryLocation
+
+const locationsPerPage = 256
+
+// slot returns the place for the location of an entry. The location is zero if it has not been set.
+func (t locationTable) slot(index uint64) *entryLocation {
+	page := t[index/locationsPerPage]
+	if page == nil {
+		page = new([locationsPerPage]entryLocation)
+		t[index/locationsPerPage] = page
+	}
+	return &page[index%locationsPerPage]
+}
+
 // loader is a recordVisitor that replays the frames in order. For each index, the last entry wins.
 type loader struct {
 	writer           *writer
-	locationsByShard []map[uint64]entryLocation // by shard and index
+	locationsByShard []locationTable
 	lastFrame        []byte
 
 	// The following fields describe the current frame.
@@ -142,7 +158,7 @@ func (l *loader) entry(shard uint16, index uint64, offset, size uint32) {
 		l.sawUnknownShard = true
 		return
 	}
-	l.locationsByShard[shard][index] = entryLocation{l.segment.fileNumber, l.recordsOffset + offset, size}
+	*l.locationsByShard[shard].slot(index) = entryLocation{l.segment.fileNumber, l.recordsOffset + offset, size}
 }
 
 func (l *loader) bounds(shard uint16, b bounds) {
@@ -227,8 +243,8 @@ func (l *loader) buildLogs() error {
 		log.entryLocations = make([]entryLocation, log.currentBounds.len())
 		for i := range log.entryLocations {
 			index := log.currentBounds.first + uint64(i)
-			at, ok := l.locationsByShard[shard][index]
-			if !ok {
+			at := *l.locationsByShard[shard].slot(index)
+			if at == (entryLocation{}) {
 				return wal.damageError(wal.cfg.Dir, -1, "entry %d of shard %d is missing (the log covers entries %d to %d)", index, shard, log.currentBounds.first, log.currentBounds.last)
 			}
 			log.entryLocations[i] = at

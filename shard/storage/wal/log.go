@@ -84,6 +84,38 @@ func (l *Log) bounds() bounds {
 	return l.currentBounds
 }
 
+// BytesAfter returns the size of the durable entries that follow index.
+func (l *Log) BytesAfter(index uint64) (bytes int64) {
+	l.wal.mu.Lock()
+	defer l.wal.mu.Unlock()
+	for _, at := range l.entryLocations[l.countThrough(index):] {
+		bytes += int64(at.size)
+	}
+	return bytes
+}
+
+// LastIndexBeyond returns the last entry that must be deleted so that the entries up to index take at most maxBytes. It
+// returns 0 if they all fit.
+func (l *Log) LastIndexBeyond(index uint64, maxBytes int64) uint64 {
+	l.wal.mu.Lock()
+	defer l.wal.mu.Unlock()
+	for i, at := range slices.Backward(l.entryLocations[:l.countThrough(index)]) {
+		maxBytes -= int64(at.size)
+		if maxBytes < 0 {
+			return l.currentBounds.first + uint64(i)
+		}
+	}
+	return 0
+}
+
+// countThrough returns the number of entries up to and including index. The caller must hold WAL.mu.
+func (l *Log) countThrough(index uint64) int {
+	if index < l.currentBounds.first {
+		return 0
+	}
+	return int(min(index-l.currentBounds.first+1, uint64(len(l.entryLocations))))
+}
+
 // StoreLog implements raft.LogStore.
 func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 

@@ -84,28 +84,29 @@ func (w *writer) rotate() error {
 	if err := w.writeFrame(frame); err != nil {
 		return err
 	}
-	if err := w.recycleSegments(free); err != nil {
-		return err
-	}
+	w.recycleSegments(free)
 	if len(w.spare) == 0 && w.pendingSegment == nil {
 		w.createSegmentAsync()
 	}
 	return w.compactSparsestSegment()
 }
 
-// recycleSegments keeps the freed segments as spares, up to maxSpareSegments, and deletes the rest.
-func (w *writer) recycleSegments(free []*segment) error {
+// recycleSegments keeps the freed segments as spares, up to maxSpareSegments, and deletes the rest. A snapshot can free
+// dozens of segments at once, so they are deleted in the background. A segment that survives a crash becomes a spare.
+func (w *writer) recycleSegments(free []*segment) {
 	wal := w.wal
-	for _, s := range free {
-		if len(w.spare) < maxSpareSegments {
-			w.spare = append(w.spare, s)
-			continue
-		}
-		if err := errors.Join(s.Close(), wal.cfg.Files.Remove(s.path)); err != nil {
-			return err
-		}
+	kept := min(len(free), max(0, maxSpareSegments-len(w.spare)))
+	w.spare = append(w.spare, free[:kept]...)
+	if kept == len(free) {
+		return
 	}
-	return nil
+	wal.done.Go(func() {
+		for _, s := range free[kept:] {
+			if err := errors.Join(s.Close(), wal.cfg.Files.Remove(s.path)); err != nil {
+				wal.fail(fmt.Errorf("cannot delete a segment of the write-ahead log: %w. %s", err, failedWriteAdvice))
+			}
+		}
+	})
 }
 
 // compactSparsestSegment adds copies of the live entries of the sparsest segment to the next batch, if any segment

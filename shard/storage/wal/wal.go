@@ -35,8 +35,8 @@ type Config struct {
 
 // WAL stores the Raft logs and votes of all replicas of a node. All methods are safe for concurrent use.
 //
-// Until Close, one goroutine writes and one watches for write timeouts. A third creates a segment when one is
-// needed.
+// Until Close, one goroutine writes and one watches for write timeouts. Others create and delete
+// segments.
 type WAL struct {
 	writeMonitor // also holds the Config
 	votes        *voteStore

@@ -52,7 +52,7 @@ func decodeInstallSnapshot(body []byte, from raft.RPCHeader) (*raft.InstallSnaps
 	return r, d.err
 }
 
-// InstallSnapshot implements raft.Transport.
+// InstallSnapshot implements raft.Transport. The caller should call FailSlowlyIfAbsent first.
 func (t *Transport) InstallSnapshot(
 	id raft.ServerID, _ raft.ServerAddress,
 	req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,

@@ -10,12 +10,12 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 
-	"stockade/internal/sleep"
 	"stockade/shard/transport/peernet"
 )
 
@@ -60,13 +60,6 @@ func (n *Net) transport(shard uint16) *Transport {
 // maxQueuedRequests limits the requests that wait for a shard's Raft. Each leader sends three at a time (a
 // heartbeat, entries and a commit notice), and a few more heartbeats to a slow follower. Each candidate sends one.
 const maxQueuedRequests = 32
-
-// While a follower is disconnected, a request with entries waits for up to reconnectTimeout before it fails, and
-// checks for a connection every reconnectPollInterval. See Transport.conn.
-const (
-	reconnectTimeout      = 10 * time.Second
-	reconnectPollInterval = 50 * time.Millisecond
-)
 
 var (
 	errQueueFull = errors.New("the replica has too many pending requests")
@@ -121,6 +114,9 @@ type Transport struct {
 	cancel     context.CancelFunc
 
 	pendingAppends atomic.Int32 // the requests with entries that are queued or being handled
+	// closedReplicas contains the servers that rejected the last heartbeat because their replica was not open. It maps
+	// each raft.ServerID to the term of that heartbeat.
+	closedReplicas sync.Map
 }
 
 // incomingRequest is a Raft request from another node that waits in a shard's queue.
@@ -270,37 +266,13 @@ func (c *pendingCall) HandleResponse(body []byte, err error) {
 	c.done <- err
 }
 
-// conn returns the connection to a server, or an error if there is none.
-//
-// If wait is true, conn delays that error until the server has reconnected or reconnectTimeout has passed. Raft
-// doubles its pause after each failure, up to ten seconds, so without the delay a replica that has returned would
-// receive no entries for that long. The call still fails after a reconnect, because the request may be outdated by
-// then and Raft must build a new one.
-func (t *Transport) conn(id raft.ServerID, wait bool) (*peernet.Conn, error) {
-	peer := t.net.endpoint.Peer(string(id))
-	c, err := peer.Conn(t.ctx)
-	if err == nil || !wait {
-		return c, err
-	}
-	waitCtx, cancel := context.WithTimeout(t.ctx, reconnectTimeout)
-	defer cancel()
-	for sleep.For(waitCtx, reconnectPollInterval) {
-		if _, retryErr := peer.Conn(t.ctx); retryErr == nil {
-			break
-		}
-	}
-	return nil, err
-}
-
 // roundTrip sends a Raft request to a server and waits for the response.
 func (t *Transport) roundTrip(id raft.ServerID, k peernet.Kind, m peernet.Message) (response, error) {
-	r, isAppend := m.(*appendEntriesMessage)
-	isHeartbeat := isAppend && IsHeartbeat((*raft.AppendEntriesRequest)(r))
 	delay := time.Duration(0)
-	if isHeartbeat {
+	if r, ok := m.(*appendEntriesMessage); ok && IsHeartbeat((*raft.AppendEntriesRequest)(r)) {
 		delay = t.net.cfg.HeartbeatDelay
 	}
-	conn, err := t.conn(id, isAppend && !isHeartbeat)
+	conn, err := t.net.endpoint.Peer(string(id)).Conn(t.ctx)
 	if err != nil {
 		return response{}, err
 	}
@@ -341,7 +313,15 @@ func (*Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft
 func (t *Transport) AppendEntries(
 	id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
+	if !IsHeartbeat(req) {
+		if err := t.FailSlowlyIfAbsent(id, req.Term); err != nil {
+			return err
+		}
+	}
 	a, err := t.roundTrip(id, peernet.KindAppendEntries, (*appendEntriesMessage)(req))
+	if IsHeartbeat(req) {
+		t.recordHeartbeatResult(id, req.Term, err)
+	}
 	resp.Term, resp.LastLog = a.term, a.lastIndex
 	resp.Success = a.flags&flagSuccessOrLeadershipTransfer != 0
 	resp.NoRetryBackoff = a.flags&flagNoBackoff != 0

@@ -112,6 +112,32 @@ func TestAppendWaitsForReconnect(t *testing.T) {
 	})
 }
 
+// A node that starts is connected while it still loads its replicas. An append must wait for the replica too.
+func TestAppendWaitsForLoadingReplica(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		withTwoNodes(t, memnet.New(), func(a, b *testNode) {
+			tr := a.startTransport(1)
+			heartbeat := func() {
+				_ = tr.AppendEntries("b", "b", &raft.AppendEntriesRequest{Term: 1}, new(raft.AppendEntriesResponse))
+			}
+			heartbeat()
+			const loading = 30 * time.Second
+			loaded := time.Now().Add(loading)
+			timer := time.AfterFunc(loading, func() {
+				startFakeFollower(b.startTransport(1))
+				heartbeat()
+			})
+			defer timer.Stop()
+			if _, err := appendEntries(tr, 1); err == nil || time.Now().Before(loaded) {
+				t.Fatalf("the append returned %v, %v before the replica was open, want an error after that", err, time.Until(loaded))
+			}
+			if _, err := appendEntries(tr, 1); err != nil || time.Since(loaded) > time.Second {
+				t.Errorf("the append returned %v, %v after the replica was open, want success within 1s", err, time.Since(loaded))
+			}
+		})
+	})
+}
+
 // Closing a transport ends its requests in both directions.
 func TestClosedTransport(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
