@@ -98,7 +98,7 @@ func (r *core) admitSyncOperation(ctx context.Context, prio priority) (bounded c
 	if err := r.acquirePermits(ctx, prio, onePermit); err != nil {
 		return nil, nil, err
 	}
-	bounded, cancel := withDeadlineTimer(ctx)
+	bounded, cancel := r.withDeadlineTimer(ctx)
 	release = func() {
 		cancel()
 		r.releasePermits(onePermit)
@@ -109,10 +109,10 @@ func (r *core) admitSyncOperation(ctx context.Context, prio priority) (bounded c
 // withDeadlineTimer returns a context with a timer for the deadline of ctx, or for the default timeout. Only
 // operations that block on a context need the timer. Proposals carry their deadline instead, because a timer per
 // request would take 3 % of a reservation's CPU time.
-func withDeadlineTimer(ctx context.Context) (context.Context, context.CancelFunc) {
+func (r *core) withDeadlineTimer(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		deadline = time.Now().Add(shardrpc.DefaultTimeout)
+		deadline = time.Now().Add(r.defaultTimeout)
 	}
 	return context.WithDeadline(ctx, deadline)
 }

@@ -13,7 +13,7 @@ import (
 //
 // The cut of a SKU has only the anchor's report, and is empty if the batch did not return that report.
 func (r *core) newAnchorReadBatcher(anchor allocator.ShardID) *cutBatcher {
-	return &cutBatcher{fetch: func(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
+	return &cutBatcher{timeout: r.defaultTimeout, fetch: func(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 		cuts := make([]shardrpc.SKUReadResult, len(skus))
 		reports, _ := r.dispatcher.ReadBucketsOfShard(ctx, anchor, skus) // ReadAtAnchor reads a missing SKU by itself.
 		for i := range min(len(reports), len(skus)) {
@@ -46,7 +46,7 @@ func (r *skuOps) ReadAtAnchor(ctx context.Context, sku string) (allocator.Bucket
 // readFullReportAtAnchor is like ReadAtAnchor, but sends its own request and omits nothing. It retries until the
 // deadline of ctx or the default timeout.
 func (r *skuOps) readFullReportAtAnchor(ctx context.Context, sku allocator.SKU) (allocator.BucketReport, error) {
-	ctx, cancel := withDeadlineTimer(ctx)
+	ctx, cancel := r.withDeadlineTimer(ctx)
 	defer cancel()
 	anchor := allocator.AnchorShard(sku, r.anchorShardCount)
 	if ctx.Err() != nil {

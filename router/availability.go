@@ -26,7 +26,7 @@ func (r *stockOps) AvailabilityAsync(ctx context.Context, sku string, strong boo
 		}
 	}
 	go func() {
-		ctx, cancel := withDeadlineTimer(ctx)
+		ctx, cancel := r.withDeadlineTimer(ctx)
 		a, err := r.availabilityFromShards(ctx, allocator.SKU(sku), strong)
 		cancel()
 		r.releasePermits(onePermit)

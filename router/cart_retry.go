@@ -14,9 +14,9 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// maxSupplyReadTime limits how long a cart search waits for a shard that does not respond to a read. The read also
+// maxSupplyReadTime returns how long a cart search waits for a shard that does not respond to a read. The read also
 // takes at most half of the request's remaining time, which leaves the rest for the next attempt.
-const maxSupplyReadTime = time.Second
+func (r *core) maxSupplyReadTime() time.Duration { return r.defaultTimeout / 2 }
 
 // replanBackoffStep is how much the minimum interval between two plans of a search grows with each plan. A read that
 // fails teaches the search nothing, and a leader in the same process can repeat its rejection without any delay.
@@ -103,7 +103,7 @@ func (p *proposal) replan(resp shardrpc.Response, rejection *Rejection) {
 	c.replans++
 	c.nextReplanAt = time.Now().Add(time.Duration(c.replans) * replanBackoffStep)
 
-	ctx, cancel := context.WithTimeout(context.Background(), min(maxSupplyReadTime, time.Until(p.Deadline)/2))
+	ctx, cancel := context.WithTimeout(context.Background(), min(p.router.maxSupplyReadTime(), time.Until(p.Deadline)/2))
 	switch {
 	case c.dependsOnStock():
 		p.router.readSupply(ctx, c.lines, &c.supply)

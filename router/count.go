@@ -64,7 +64,7 @@ func (r *skuOps) PreviewCounts(ctx context.Context, items []*api.CountItem) ([]i
 		for n, i := range group.indexes {
 			counts[n] = allocator.CountedStock{Units: allocator.Quantity(items[i].Counted), At: allocator.Millis(items[i].CountedAt)}
 		}
-		ctx, cancel := withDeadlineTimer(ctx)
+		ctx, cancel := r.withDeadlineTimer(ctx)
 		defer cancel()
 		onHand, err := r.dispatcher.PreviewCounts(ctx, group.anchor, group.skus, counts)
 		if err != nil {

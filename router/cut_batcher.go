@@ -41,7 +41,8 @@ const maxConcurrentCutBatches = 2
 // cutBatcher combines concurrent reads of stock levels into batches, so that each read gets cheaper as the load
 // grows. It is safe for concurrent use.
 type cutBatcher struct {
-	fetch func(context.Context, []allocator.SKU) []shardrpc.SKUReadResult
+	fetch   func(context.Context, []allocator.SKU) []shardrpc.SKUReadResult
+	timeout time.Duration // The time limit of each fetch.
 
 	mu              sync.Mutex
 	queued          []*cutBatch // The batches that have not started.
@@ -99,7 +100,7 @@ func (b *cutBatcher) enqueue(sku allocator.SKU) (batch *cutBatch, index int) {
 // batch still need the result if one cancels.
 func (b *cutBatcher) run() {
 	for next := b.nextBatch(); next != nil; next = b.nextBatch() {
-		ctx, cancel := context.WithTimeout(context.Background(), shardrpc.DefaultTimeout)
+		ctx, cancel := context.WithTimeout(context.Background(), b.timeout)
 		next.cuts = b.fetch(ctx, next.skus)
 		cancel()
 		close(next.done)

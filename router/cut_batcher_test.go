@@ -20,7 +20,7 @@ func TestCutBatcherSharesReads(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var asked []int // The number of SKUs in each batch.
 		var mu sync.Mutex
-		l := &cutBatcher{fetch: func(ctx context.Context, skus []allocator.SKU) (all []shardrpc.SKUReadResult) {
+		l := &cutBatcher{timeout: shardrpc.DefaultTimeout, fetch: func(ctx context.Context, skus []allocator.SKU) (all []shardrpc.SKUReadResult) {
 			mu.Lock()
 			asked = append(asked, len(skus))
 			mu.Unlock()
@@ -61,7 +61,7 @@ func TestCutBatcherSharesReads(t *testing.T) {
 func TestCutBatcherSkipsAbandonedBatches(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var asked atomic.Int64
-		l := &cutBatcher{fetch: func(_ context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
+		l := &cutBatcher{timeout: shardrpc.DefaultTimeout, fetch: func(_ context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 			asked.Add(1)
 			<-time.After(time.Second)
 			return make([]shardrpc.SKUReadResult, len(skus))

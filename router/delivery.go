@@ -102,7 +102,7 @@ func (r *skuOps) readFingerprints(
 	for i, sku := range group.skus {
 		keys[i] = r.hasher.commandKey(domain, string(sku), key)
 	}
-	ctx, cancel := withDeadlineTimer(ctx)
+	ctx, cancel := r.withDeadlineTimer(ctx)
 	defer cancel()
 	return r.dispatcher.ReadFingerprints(ctx, group.anchor, group.skus, keys)
 }

@@ -152,7 +152,7 @@ func (s *shardProgress) recordFailure(err error) {
 
 // resolveStartPositions replaces each events.EndOfLog in the cursor with the shard's current position.
 func (r *eventReader) resolveStartPositions() error {
-	ctx, cancel := context.WithTimeout(r.ctx, shardrpc.DefaultTimeout)
+	ctx, cancel := context.WithTimeout(r.ctx, r.defaultTimeout)
 	defer cancel()
 	for shard := range r.cursor.shards {
 		for r.cursor.shards[shard].position == events.EndOfLog {

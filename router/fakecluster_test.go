@@ -10,9 +10,11 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/shardrpc"
 )
 
 // fakeCluster is a fakeshards.Cluster for which tests can create routers.
@@ -42,8 +44,10 @@ func (c *fakeCluster) routerWithSecret(t *testing.T, secret [16]byte, change ...
 		ID: "c1", Format: c.format, Shards: len(c.Ledgers),
 		HashSecret: hex.EncodeToString(secret[:]), RetentionMS: (15 * time.Minute).Milliseconds(),
 	}}
-	r := New(Config{Members: members, Dispatcher: c.Dispatcher(t), Metrics: NewMetrics(prometheus.NewRegistry())})
-	r.logTime = c.Now
+	r := New(Config{
+		Members: members, Dispatcher: c.Dispatcher(t), Metrics: NewMetrics(prometheus.NewRegistry()),
+		DefaultTimeout: simtime.Timeout(shardrpc.DefaultTimeout), LogTime: c.Now,
+	})
 	for _, f := range change {
 		f(r)
 	}

@@ -69,7 +69,7 @@ func (r *skuOps) ClearWaitlist(ctx context.Context, sku, key string) (cleared ap
 	if err := r.requireFormat(format.Version7); err != nil {
 		return cleared, false, err
 	}
-	ctx, cancel := withDeadlineTimer(ctx)
+	ctx, cancel := r.withDeadlineTimer(ctx)
 	defer cancel()
 	cmd := &allocator.ClearWaitlist{
 		Key:         r.hasher.commandKey(domainClearWaitlist, sku, key),

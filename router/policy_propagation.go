@@ -50,7 +50,7 @@ func (r *skuOps) awaitShards(
 	now := time.Now()
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		deadline = now.Add(shardrpc.DefaultTimeout)
+		deadline = now.Add(r.defaultTimeout)
 	}
 	requestCtx := ctx
 	ctx, cancel := context.WithDeadline(ctx, deadlineWithMargin(deadline, now, policyWaitDeadlineMargin))

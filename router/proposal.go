@@ -106,7 +106,7 @@ func (p *proposal) prepare(ctx context.Context, r *core, done func(allocator.Res
 	p.Abandoned = &p.finished
 	p.Done = p.onResponse
 	p.Span = trace.FromContext(ctx)
-	p.Deadline, p.WaitQueueDeadline = proposalDeadlines(ctx, time.Now(), p.maxWait)
+	p.Deadline, p.WaitQueueDeadline = r.proposalDeadlines(ctx, time.Now(), p.maxWait)
 	if p.search != nil {
 		// A cart search waits only if no candidate has the units.
 		p.search.waitUntil = p.WaitQueueDeadline

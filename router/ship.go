@@ -53,7 +53,7 @@ func (r *skuOps) ShipSold(ctx context.Context, sku, key string, req *api.ShipSKU
 func (r *skuOps) proposeShipSold(
 	ctx context.Context, shard allocator.ShardID, cmd *allocator.ShipSoldBefore,
 ) (allocator.Result, error) {
-	waiting, cancel := withDeadlineTimer(ctx)
+	waiting, cancel := r.withDeadlineTimer(ctx)
 	defer cancel()
 	select {
 	case r.shipSoldSlots[shard] <- struct{}{}:

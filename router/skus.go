@@ -24,7 +24,7 @@ type skuOps struct {
 func newSKUOps(r *core) skuOps {
 	s := skuOps{
 		core:          r,
-		policyReads:   &cutBatcher{fetch: r.readPolicyVersions},
+		policyReads:   &cutBatcher{timeout: r.defaultTimeout, fetch: r.readPolicyVersions},
 		anchorReads:   make([]*cutBatcher, r.anchorShardCount),
 		shipSoldSlots: make([]chan struct{}, r.shardCount),
 	}

@@ -48,10 +48,10 @@ func (w *waitLimiter) tryAcquire(n int64) bool {
 // proposalDeadlines returns the deadline of a command that is submitted now, and the end of its wait for units.
 // waitUntil is zero if wait is 0. If ctx has no deadline, the deadline is the default timeout after the end of the
 // wait.
-func proposalDeadlines(ctx context.Context, now time.Time, wait time.Duration) (deadline, waitUntil time.Time) {
+func (r *core) proposalDeadlines(ctx context.Context, now time.Time, wait time.Duration) (deadline, waitUntil time.Time) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		deadline = now.Add(shardrpc.DefaultTimeout + wait)
+		deadline = now.Add(r.defaultTimeout + wait)
 	}
 	if wait == 0 {
 		return deadline, waitUntil
@@ -74,7 +74,7 @@ func (r *core) cancelAbandoned(resp shardrpc.Response) {
 	r.metrics.abandonedReservations.Inc()
 	cancel := allocator.Cancel{ID: res.Reservation.ID}
 	r.dispatcher.Propose(&shardrpc.Proposal{
-		Shard: cancel.ID.Shard, Command: encodeCommand(&cancel), Deadline: time.Now().Add(shardrpc.DefaultTimeout),
+		Shard: cancel.ID.Shard, Command: encodeCommand(&cancel), Deadline: time.Now().Add(r.defaultTimeout),
 		Done: func(shardrpc.Response) {}, // If the cancel fails, the reservation expires.
 	})
 }

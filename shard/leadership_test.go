@@ -19,6 +19,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/pauses"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
@@ -133,6 +134,7 @@ func TestLeadershipNotificationsNeverBlockRaft(t *testing.T) {
 // TestReadyMeansApplied checks that a new leader becomes ready only after it has applied all committed entries. The
 // restarted replica must apply its whole log.
 func TestReadyMeansApplied(t *testing.T) {
+	pauses.SkipRealCluster(t)
 	const entries = 400
 	c := newTestCluster(t, 1, 1, nil)
 	c.startAll()
@@ -180,6 +182,7 @@ func TestReadyForOneTerm(t *testing.T) {
 // Raft's VerifyLeader would not guarantee that, and it also counts non-voters and old responses. The test runs in
 // real time, because virtual time does not advance while a goroutine waits for a mutex.
 func TestBarrierMeansApplied(t *testing.T) {
+	pauses.SkipRealCluster(t)
 	c := newTestCluster(t, 1, 1, nil)
 	c.startAll()
 	defer c.stopAll()

@@ -15,6 +15,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/pauses"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/shard/cluster/clusterconfig"
@@ -24,6 +25,7 @@ import (
 
 // TestNodesOnTCP runs three nodes on real loopback connections.
 func TestNodesOnTCP(t *testing.T) {
+	pauses.SkipRealCluster(t)
 	c := newTestCluster(t, 3, 2, func(cfg *Config) { cfg.Clock = nil })
 	taken := &reservedPorts{}
 	for i := range c.base.InitialPeers {

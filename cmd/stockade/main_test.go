@@ -15,6 +15,7 @@ import (
 	"stockade/internal/platform"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/pauses"
 )
 
 // TestMain gives the tests their own temporary directory, so that leftovers on the machine, such as those of a killed
@@ -60,6 +61,7 @@ type runningCommand struct {
 // The test's cleanup stops it.
 func startCLI(t *testing.T, args ...string) *runningCommand {
 	t.Helper()
+	pauses.SkipRealCluster(t)
 	file := filepath.Join(t.TempDir(), "addrs.json")
 	ctx, cancel := context.WithCancel(t.Context())
 	r := &runningCommand{stdout: new(clitest.SyncBuffer), stderr: new(clitest.SyncBuffer), cancel: cancel, code: make(chan int, 1)}

@@ -19,6 +19,7 @@ import (
 	"stockade/cmd/stockade/settings"
 	"stockade/cmd/stockade/sink"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/pauses"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
@@ -63,6 +64,7 @@ func TestMetricsPage(t *testing.T) {
 // startMetricsCluster starts a new three-node cluster that runs until the test ends.
 func startMetricsCluster(t *testing.T, shards int) []*server.Service {
 	t.Helper()
+	pauses.SkipRealCluster(t)
 	p := server.NewProcess(nodeSettings(t), "test", io.Discard)
 	nodes, initial := make([]*server.Service, 3), make([]clusterconfig.Peer, 3)
 	start := func(ctx context.Context) error {

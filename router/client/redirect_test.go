@@ -19,7 +19,9 @@ func TestRedirectLoopEnds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	response, err := newDefaultHTTPClient(nil).Do(request)
+	client := newDefaultHTTPClient(nil)
+	client.Transport = server.Client().Transport // This transport has no timeouts.
+	response, err := client.Do(request)
 	if err == nil {
 		_ = response.Body.Close()
 	}

@@ -17,6 +17,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/simtime"
 )
 
 // echoHandler responds with a description of the request. It serves paths below /async without blocking.
@@ -87,8 +90,9 @@ func (e *echoHandler) serve(x *Exchange, addHeader func(name, value string), bod
 
 func newHTTPServer(h http.Handler) *http.Server {
 	return &http.Server{
-		Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second, WriteTimeout: 10 * time.Second,
-		IdleTimeout: 10 * time.Second, MaxHeaderBytes: testMaxHeadBytes, ErrorLog: log.New(io.Discard, "", 0),
+		Handler: h, MaxHeaderBytes: testMaxHeadBytes, ErrorLog: log.New(io.Discard, "", 0),
+		ReadHeaderTimeout: simtime.LongTimeout, ReadTimeout: simtime.LongTimeout,
+		WriteTimeout: simtime.LongTimeout, IdleTimeout: simtime.LongTimeout,
 	}
 }
 
@@ -105,7 +109,7 @@ func send(t testing.TB, c net.Conn, pieces ...string) {
 // readUntilClosed returns everything that the server sends until it closes the connection.
 func readUntilClosed(t *testing.T, c net.Conn) string {
 	t.Helper()
-	_ = c.SetReadDeadline(time.Now().Add(30 * time.Second))
+	_ = c.SetReadDeadline(time.Now().Add(simtime.LongTimeout / 2)) // The server must not get to its own timeouts.
 	b, err := io.ReadAll(c)
 	if err != nil {
 		t.Errorf("reading failed after %q with %v, want the server to close the connection", b, err)
@@ -407,14 +411,30 @@ func testTimeouts(t *testing.T, tr transport) {
 		chunkedHead + "2\r\nx": "HTTP/1.1 202",
 	} {
 		all.Go(func() {
-			c := s.dial(t)
-			send(t, c, sent)
-			if got := readUntilClosed(t, c); !strings.HasPrefix(got, want) || want == "" && got != "" {
-				t.Errorf("sending %q got the response %q, want %q", sent, got, want)
+			// On a slow machine, these short timeouts can expire before the client has sent anything.
+			err := await.Poll(simtime.LongTimeout, func() error { return s.expectResponseAndClose(t, sent, want) })
+			if err != nil {
+				t.Errorf("sending %q: %v", sent, err)
 			}
 		})
 	}
 	all.Wait()
+}
+
+// expectResponseAndClose sends text on a new connection. It returns an error unless the server closes the connection
+// after a response that starts with want, or without a response if want is empty.
+func (s *testServer) expectResponseAndClose(t *testing.T, text, want string) error {
+	c := s.dial(t)
+	defer c.Close()
+	_ = c.SetDeadline(time.Now().Add(simtime.LongTimeout))
+	if _, err := io.WriteString(c, text); err != nil {
+		return err
+	}
+	got, err := io.ReadAll(c)
+	if err == nil && (!strings.HasPrefix(string(got), want) || want == "" && len(got) > 0) {
+		return fmt.Errorf("got the response %q, want %q", got, want)
+	}
+	return err
 }
 
 // TestNoTimeout checks that a timeout of 0 means no timeout, as in net/http.

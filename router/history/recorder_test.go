@@ -10,6 +10,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/ledgertest"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 )
@@ -91,21 +92,23 @@ func TestRestartCountsRemainingEvents(t *testing.T) {
 
 // TestQueryIncludesUnflushedCounts checks that a query returns a sale without waiting for the periodic flush.
 func TestQueryIncludesUnflushedCounts(t *testing.T) {
-	s := openStore(t, t.TempDir())
-	defer s.Close()
-	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": sizeLimitedNode{Store: s}}
-	r := NewRecorder(Config{
-		ProcessName: "n1", ShardCount: 1, LocalNode: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes },
+	simtime.Test(t, func(t *testing.T) {
+		s := openStore(t, t.TempDir())
+		defer s.Close()
+		nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": sizeLimitedNode{Store: s}}
+		r := NewRecorder(Config{
+			ProcessName: "n1", ShardCount: 1, LocalNode: eventLogNode{Log: sellOneOfEach(t, 1000)}, Store: s, Log: slog.Default(), Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes },
+		})
+		stop := make(chan struct{})
+		go r.Run(stop)
+		defer r.Wait()
+		defer close(stop)
+		r.CountResponse("c-1", "ok", time.Now())
+		rows, unreachable := r.QueryRows(t.Context(), RowQuery{SKU: "c-1", To: 1 << 40})
+		if len(unreachable) > 0 || len(rows["0"]) != 1 || rows["0"][0].Reserved != 1 || len(rows["n1"]) != 1 {
+			t.Errorf("got the rows %+v and the unreachable nodes %v, want one row from the shard and one from n1", rows, unreachable)
+		}
 	})
-	stop := make(chan struct{})
-	go r.Run(stop)
-	defer r.Wait()
-	defer close(stop)
-	r.CountResponse("c-1", "ok", time.Now())
-	rows, unreachable := r.QueryRows(t.Context(), RowQuery{SKU: "c-1", To: 1 << 40})
-	if len(unreachable) > 0 || len(rows["0"]) != 1 || rows["0"][0].Reserved != 1 || len(rows["n1"]) != 1 {
-		t.Errorf("got the rows %+v and the unreachable nodes %v, want one row from the shard and one from n1", rows, unreachable)
-	}
 }
 
 // TestSalesBeforeTheFirstRead checks that a new node counts the sales from before its recorder started.

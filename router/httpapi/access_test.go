@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/openapitest"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/access"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -93,7 +94,7 @@ func TestAuthorizationMatrix(t *testing.T) {
 				id = h.do("POST", "/v1/reservations", reserveOneDemo, headers["boss"], "Idempotency-Key: order-1").wantReservation(http.StatusCreated).ID
 				before = h.stateFingerprint()
 			}
-			requestHeaders := []string{"X-Timeout-Ms: 1000"}
+			var requestHeaders []string
 			if header := headers[token.Name]; header != "" {
 				requestHeaders = append(requestHeaders, header)
 			}
@@ -267,27 +268,29 @@ func TestRestrictedTokenInBatches(t *testing.T) {
 }
 
 func TestTokenRateLimit(t *testing.T) {
-	for _, path := range []string{"/v1/reservations/batch", "/v1/skus/import"} { // Each item counts as one request.
-		h, headers := newHarnessWithTokens(t)
-		h.members.cluster.Tokens[0].RateLimit = 3 // This is the token "boss".
-		body := `{"sku":"a1","on_hand":1}` + "\n" + `{"sku":"a2","on_hand":1}` + "\n" + `{"sku":"a3","on_hand":1}`
-		if strings.HasSuffix(path, "batch") {
-			body = `{"reservations":[` + reserveOneDemo + `,` + reserveOneDemo + `,` + reserveOneDemo + `]}`
+	simtime.Test(t, func(t *testing.T) {
+		for _, path := range []string{"/v1/reservations/batch", "/v1/skus/import"} { // Each item counts as one request.
+			h, headers := newHarnessWithTokens(t)
+			h.members.cluster.Tokens[0].RateLimit = 3 // This is the token "boss".
+			body := `{"sku":"a1","on_hand":1}` + "\n" + `{"sku":"a2","on_hand":1}` + "\n" + `{"sku":"a3","on_hand":1}`
+			if strings.HasSuffix(path, "batch") {
+				body = `{"reservations":[` + reserveOneDemo + `,` + reserveOneDemo + `,` + reserveOneDemo + `]}`
+			}
+			h.do("POST", path, body, headers["boss"]).wantStatus(http.StatusOK)
+			h.do("GET", "/v1/nodes", "", headers["boss"]).wantProblem(http.StatusTooManyRequests, problems.RateLimited)
 		}
-		h.do("POST", path, body, headers["boss"]).wantStatus(http.StatusOK)
-		h.do("GET", "/v1/nodes", "", headers["boss"]).wantProblem(http.StatusTooManyRequests, problems.RateLimited)
-	}
-	h, headers := newHarnessWithTokens(t)
-	h.members.cluster.Tokens[0].RateLimit = 1 // This is the token "boss".
-	first := h.do("GET", "/v1/nodes", "", headers["boss"]).wantStatus(http.StatusOK)
-	if got := first.Header.Get("RateLimit") + " " + first.Header.Get("RateLimit-Policy"); got != `"requests";r=0 "requests";q=1;w=1` {
-		t.Errorf("the RateLimit headers are %s, want none remaining of 1 per second", got)
-	}
-	asked := h.shardRequestCount()
-	a := h.do("POST", "/v1/reservations", reserveOneDemo, headers["boss"])
-	if p := a.wantProblem(http.StatusTooManyRequests, problems.RateLimited); !p.Retryable || a.Header.Get("Retry-After") != "1" || h.shardRequestCount() != asked {
-		t.Errorf("got %+v with headers %v, want a retryable problem with Retry-After: 1 and no shard request", p, a.Header)
-	}
+		h, headers := newHarnessWithTokens(t)
+		h.members.cluster.Tokens[0].RateLimit = 1 // This is the token "boss".
+		first := h.do("GET", "/v1/nodes", "", headers["boss"]).wantStatus(http.StatusOK)
+		if got := first.Header.Get("RateLimit") + " " + first.Header.Get("RateLimit-Policy"); got != `"requests";r=0 "requests";q=1;w=1` {
+			t.Errorf("the RateLimit headers are %s, want none remaining of 1 per second", got)
+		}
+		asked := h.shardRequestCount()
+		a := h.do("POST", "/v1/reservations", reserveOneDemo, headers["boss"])
+		if p := a.wantProblem(http.StatusTooManyRequests, problems.RateLimited); !p.Retryable || a.Header.Get("Retry-After") != "1" || h.shardRequestCount() != asked {
+			t.Errorf("got %+v with headers %v, want a retryable problem with Retry-After: 1 and no shard request", p, a.Header)
+		}
+	})
 }
 
 // TestActionsHaveTheirOwnQuota checks that polling and actions on reservations cannot use up each other's quota.

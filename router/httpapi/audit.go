@@ -50,7 +50,7 @@ func (c *call) recordStateBeforeAndAfter(change func() error) error {
 // readAuditState returns the state of the object that the route changes. It returns nil if the object does not
 // exist or cannot be read in time, because a failed read must not prevent the change.
 func (c *call) readAuditState() any {
-	ctx, cancel := context.WithTimeout(c.ctx, readBackTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
 	defer cancel()
 	if state, err := c.route.readAuditState(ctx, c); err == nil {
 		return state

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -23,45 +24,47 @@ func newCountHarness(t *testing.T) (h *harness, second string) {
 }
 
 func TestTimeWithoutFractionIsEndOfSecond(t *testing.T) {
-	ways := map[string]func(h *harness, sku, at string){
-		"count": func(h *harness, sku, at string) {
-			body := fmt.Sprintf(`{"counted":10,"counted_at":%q}`, at)
-			h.do("POST", "/v1/skus/"+sku+"/count", body, "Idempotency-Key: c").wantStatus(http.StatusOK)
-		},
-		"batch": func(h *harness, sku, at string) {
-			body := fmt.Sprintf(`{"counts":[{"sku":%q,"idempotency_key":"c","counted":10,"counted_at":%q}]}`, sku, at)
-			h.do("POST", "/v1/counts/batch", body).wantStatus(http.StatusOK)
-		},
-		"column": func(h *harness, sku, at string) {
-			h.importFile("existing=count", "sku,on_hand,counted_at\n"+sku+",10,"+at+"\n")
-		},
-		"parameter": func(h *harness, sku, at string) {
-			h.importFile("existing=count&counted_at="+at, "sku,on_hand\n"+sku+",10\n")
-		},
-	}
-	h, second := newCountHarness(t)
-	for way, count := range ways {
-		for i, tc := range []struct {
-			counted, restocked string
-			want               int64
-		}{
-			{".050Z", ".400Z", 110},
-			{".000Z", ".001Z", 110},
-			{".400Z", ".400Z", 10},
-			{"Z", ".999Z", 10},
-			{".998Z", "Z", 110},
-			{"Z", "Z", 10},
-		} {
-			sku := fmt.Sprint(way, "-", i)
-			h.createSKU(sku, 7)
-			count(h, sku, second+tc.counted)
-			restock := fmt.Sprintf(`{"quantity":100,"happened_at":%q}`, second+tc.restocked)
-			h.do("POST", "/v1/skus/"+sku+"/restock", restock, "Idempotency-Key: r").wantStatus(http.StatusOK)
-			if got := h.stockLevels(sku).OnHand; got != tc.want {
-				t.Errorf("%s at %s, restock at %s: %d on hand, want %d", way, tc.counted, tc.restocked, got, tc.want)
+	simtime.Test(t, func(t *testing.T) {
+		ways := map[string]func(h *harness, sku, at string){
+			"count": func(h *harness, sku, at string) {
+				body := fmt.Sprintf(`{"counted":10,"counted_at":%q}`, at)
+				h.do("POST", "/v1/skus/"+sku+"/count", body, "Idempotency-Key: c").wantStatus(http.StatusOK)
+			},
+			"batch": func(h *harness, sku, at string) {
+				body := fmt.Sprintf(`{"counts":[{"sku":%q,"idempotency_key":"c","counted":10,"counted_at":%q}]}`, sku, at)
+				h.do("POST", "/v1/counts/batch", body).wantStatus(http.StatusOK)
+			},
+			"column": func(h *harness, sku, at string) {
+				h.importFile("existing=count", "sku,on_hand,counted_at\n"+sku+",10,"+at+"\n")
+			},
+			"parameter": func(h *harness, sku, at string) {
+				h.importFile("existing=count&counted_at="+at, "sku,on_hand\n"+sku+",10\n")
+			},
+		}
+		h, second := newCountHarness(t)
+		for way, count := range ways {
+			for i, tc := range []struct {
+				counted, restocked string
+				want               int64
+			}{
+				{".050Z", ".400Z", 110},
+				{".000Z", ".001Z", 110},
+				{".400Z", ".400Z", 10},
+				{"Z", ".999Z", 10},
+				{".998Z", "Z", 110},
+				{"Z", "Z", 10},
+			} {
+				sku := fmt.Sprint(way, "-", i)
+				h.createSKU(sku, 7)
+				count(h, sku, second+tc.counted)
+				restock := fmt.Sprintf(`{"quantity":100,"happened_at":%q}`, second+tc.restocked)
+				h.do("POST", "/v1/skus/"+sku+"/restock", restock, "Idempotency-Key: r").wantStatus(http.StatusOK)
+				if got := h.stockLevels(sku).OnHand; got != tc.want {
+					t.Errorf("%s at %s, restock at %s: %d on hand, want %d", way, tc.counted, tc.restocked, got, tc.want)
+				}
 			}
 		}
-	}
+	})
 }
 
 // TestCountFingerprintHasWrittenTime checks that a time without a fraction has the fingerprint of the start of its

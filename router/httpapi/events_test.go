@@ -43,74 +43,80 @@ func (h *harness) eventsAfter(after string) (all []api.Event) {
 // TestEventFormatsAndFilters covers NDJSON and server-sent events, and the filtering by SKU and by token. The
 // harness checks each line against the OpenAPI document.
 func TestEventFormatsAndFilters(t *testing.T) {
-	h, headers := newHarnessWithTokens(t)
-	read := func(query, who string) string {
-		t.Helper()
-		var types []string
-		for line := range bytes.Lines(h.do("GET", "/v1/events"+query, "", headers[who]).wantStatus(http.StatusOK).body) {
-			var e api.Event
-			if err := json.Unmarshal(line, &e); err != nil || e.Cursor == "" {
-				t.Fatalf("got error %v for the line %s, want an event with a cursor", err, line)
+	simtime.Test(t, func(t *testing.T) {
+		h, headers := newHarnessWithTokens(t)
+		read := func(query, who string) string {
+			t.Helper()
+			var types []string
+			for line := range bytes.Lines(h.do("GET", "/v1/events"+query, "", headers[who]).wantStatus(http.StatusOK).body) {
+				var e api.Event
+				if err := json.Unmarshal(line, &e); err != nil || e.Cursor == "" {
+					t.Fatalf("got error %v for the line %s, want an event with a cursor", err, line)
+				}
+				if e.ID != "" {
+					types = append(types, string(e.Type))
+				}
 			}
-			if e.ID != "" {
-				types = append(types, string(e.Type))
+			slices.Sort(types)
+			return strings.Join(types, " ")
+		}
+		cursor := h.currentEventCursor()
+		h.do("POST", "/v1/reservations", reserveOneDemo, headers["boss"]).wantStatus(http.StatusCreated)
+		h.do("POST", "/v1/skus/mug/restock", `{"quantity":1}`, "Idempotency-Key: k", headers["boss"]).wantStatus(http.StatusOK)
+		for _, row := range []struct{ query, who, want string }{
+			{"", "boss", "reservation.reserved sku.restocked"},
+			{"&sku=mug", "boss", "sku.restocked"},
+			{"", "own", "reservation.reserved"},
+			{"&sku=mug", "own", ""},
+		} {
+			if types := read("?after="+cursor+row.query, row.who); types != row.want {
+				t.Errorf("query %q with token %s returned the events %q, want %q", row.query, row.who, types, row.want)
 			}
 		}
-		slices.Sort(types)
-		return strings.Join(types, " ")
-	}
-	cursor := h.currentEventCursor()
-	h.do("POST", "/v1/reservations", reserveOneDemo, headers["boss"]).wantStatus(http.StatusCreated)
-	h.do("POST", "/v1/skus/mug/restock", `{"quantity":1}`, "Idempotency-Key: k", headers["boss"]).wantStatus(http.StatusOK)
-	for _, row := range []struct{ query, who, want string }{
-		{"", "boss", "reservation.reserved sku.restocked"},
-		{"&sku=mug", "boss", "sku.restocked"},
-		{"", "own", "reservation.reserved"},
-		{"&sku=mug", "own", ""},
-	} {
-		if types := read("?after="+cursor+row.query, row.who); types != row.want {
-			t.Errorf("query %q with token %s returned the events %q, want %q", row.query, row.who, types, row.want)
+		if got := read("?after=0", "boss"); !strings.Contains(got, "sku.present") {
+			t.Errorf("after=0 returned the events %q, want a snapshot with sku.present", got)
 		}
-	}
-	if got := read("?after=0", "boss"); !strings.Contains(got, "sku.present") {
-		t.Errorf("after=0 returned the events %q, want a snapshot with sku.present", got)
-	}
-	a := h.do("GET", "/v1/events?sku=mug&after="+cursor, "", headers["boss"], "Accept: text/event-stream").wantStatus(http.StatusOK)
-	first, _, _ := strings.Cut(string(a.body), "\n\n")
-	if fields := strings.Split(first, "\n"); len(fields) != 3 || !strings.HasPrefix(fields[0], "id: ") || fields[1] != "event: sku.restocked" || !strings.HasPrefix(fields[2], fmt.Sprintf(`data: {"id":"%08x-`, crc32.ChecksumIEEE([]byte("c-1")))) {
-		t.Errorf("the server-sent events are %s, want id, event and data fields for the restock", a.body)
-	}
-	p := h.do("GET", "/v1/events?after=x", "", headers["boss"]).wantProblem(http.StatusBadRequest, "invalid-request")
-	if p.Detail != "The parameter after must be the cursor of an earlier event, 0 or oldest." {
-		t.Errorf("an invalid cursor returned %+v, want an error about the parameter after", p)
-	}
+		a := h.do("GET", "/v1/events?sku=mug&after="+cursor, "", headers["boss"], "Accept: text/event-stream").wantStatus(http.StatusOK)
+		first, _, _ := strings.Cut(string(a.body), "\n\n")
+		if fields := strings.Split(first, "\n"); len(fields) != 3 || !strings.HasPrefix(fields[0], "id: ") || fields[1] != "event: sku.restocked" || !strings.HasPrefix(fields[2], fmt.Sprintf(`data: {"id":"%08x-`, crc32.ChecksumIEEE([]byte("c-1")))) {
+			t.Errorf("the server-sent events are %s, want id, event and data fields for the restock", a.body)
+		}
+		p := h.do("GET", "/v1/events?after=x", "", headers["boss"]).wantProblem(http.StatusBadRequest, "invalid-request")
+		if p.Detail != "The parameter after must be the cursor of an earlier event, 0 or oldest." {
+			t.Errorf("an invalid cursor returned %+v, want an error about the parameter after", p)
+		}
+	})
 }
 
 // TestEventSourceReceivesProblemsInStream checks that a browser's EventSource receives a recoverable error as an
 // event, because it does not reconnect after any status but 200. All other clients get the error's HTTP status.
 func TestEventSourceReceivesProblemsInStream(t *testing.T) {
-	h := newHarness(t)
-	const gone = "/v1/events?after=AQAAAAA" // This cursor belongs to another cluster.
-	inPage := []string{"Accept: text/event-stream", "Sec-Fetch-Mode: cors", "Cache-Control: no-cache"}
-	a := h.do("GET", gone, "", inPage...).wantStatus(http.StatusOK)
-	if text := string(a.body); !strings.HasPrefix(text, "id: 0\nevent: problem\ndata: {") || !strings.Contains(text, `"code":"events-compacted"`) || !strings.HasSuffix(text, "}\n\n") {
-		t.Errorf("the stream is %q, want an events-compacted problem event with id 0", text)
-	}
-	h.do("GET", gone, "", inPage[:2]...).wantProblem(http.StatusGone, "events-compacted")
-	h.do("GET", gone, "", inPage[0], inPage[2]).wantProblem(http.StatusGone, "events-compacted")
-	h.do("GET", "/v1/events?after=x", "", inPage...).wantProblem(http.StatusBadRequest, "invalid-request")
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		const gone = "/v1/events?after=AQAAAAA" // This cursor belongs to another cluster.
+		inPage := []string{"Accept: text/event-stream", "Sec-Fetch-Mode: cors", "Cache-Control: no-cache"}
+		a := h.do("GET", gone, "", inPage...).wantStatus(http.StatusOK)
+		if text := string(a.body); !strings.HasPrefix(text, "id: 0\nevent: problem\ndata: {") || !strings.Contains(text, `"code":"events-compacted"`) || !strings.HasSuffix(text, "}\n\n") {
+			t.Errorf("the stream is %q, want an events-compacted problem event with id 0", text)
+		}
+		h.do("GET", gone, "", inPage[:2]...).wantProblem(http.StatusGone, "events-compacted")
+		h.do("GET", gone, "", inPage[0], inPage[2]).wantProblem(http.StatusGone, "events-compacted")
+		h.do("GET", "/v1/events?after=x", "", inPage...).wantProblem(http.StatusBadRequest, "invalid-request")
+	})
 }
 
 func TestGapHasRecoveryCursor(t *testing.T) {
-	h := newHarness(t)
-	p := h.do("GET", "/v1/events?after=AQAAAAA", "").wantProblem(http.StatusGone, "events-compacted")
-	var types []api.EventType
-	for _, e := range h.eventsAfter(p.RecoveryCursor) {
-		types = append(types, e.Type)
-	}
-	if created := slices.Index(types, api.EventSKUCreated); created < 0 || created > slices.Index(types, api.EventSKU) {
-		t.Errorf("the recovery cursor returned %q, want the retained events followed by a snapshot", types)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		p := h.do("GET", "/v1/events?after=AQAAAAA", "").wantProblem(http.StatusGone, "events-compacted")
+		var types []api.EventType
+		for _, e := range h.eventsAfter(p.RecoveryCursor) {
+			types = append(types, e.Type)
+		}
+		if created := slices.Index(types, api.EventSKUCreated); created < 0 || created > slices.Index(types, api.EventSKU) {
+			t.Errorf("the recovery cursor returned %q, want the retained events followed by a snapshot", types)
+		}
+	})
 }
 
 // TestCheckpointsOfStalledStream checks that no checkpoint says that the stream is up to date while a shard is

@@ -24,6 +24,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/access"
@@ -131,7 +132,7 @@ func newHarnessInFormat(t testing.TB, version format.Version) *harness {
 		health: &fakeHealth{started: true, ready: api.Readiness{Ready: true, Shards: []api.ShardReadiness{{Shard: 0, Ready: true}}}},
 	}
 	h.shards.LogTime = fakeNow
-	h.router = router.New(router.Config{Members: h.members, Dispatcher: h.shards.Dispatcher(t), Metrics: router.NewMetrics(h.reg)})
+	h.router = h.newRouter(h.shards.Dispatcher(t), h.reg)
 	h.data, h.admin = New(Config{
 		Router: h.router, Metrics: NewMetrics(h.reg), Log: slog.New(slog.NewTextHandler(h.log, nil)), Access: access.New(h.members.Cluster, false),
 		Health: h.health, MetricsPage: promhttp.HandlerFor(h.reg, promhttp.HandlerOpts{}), Backups: h,
@@ -148,6 +149,14 @@ func newHarnessInFormat(t testing.TB, version format.Version) *harness {
 	h.createSKU("demo", 1000)
 	h.createSKU("mug", 10)
 	return h
+}
+
+// newRouter returns a router whose results do not depend on the speed of the machine.
+func (h *harness) newRouter(dispatcher *shardrpc.Dispatcher, registry *prometheus.Registry) *router.Router {
+	return router.New(router.Config{
+		Members: h.members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry),
+		DefaultTimeout: simtime.Timeout(shardrpc.DefaultTimeout), LogTime: h.shards.Now,
+	})
 }
 
 // upgrade switches the cluster from an older format to the newest one.

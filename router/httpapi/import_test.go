@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -232,16 +233,18 @@ func TestImportDelivery(t *testing.T) {
 
 // TestImportRetriesTransientErrors checks that rows are retried while their shard is briefly overloaded.
 func TestImportRetriesTransientErrors(t *testing.T) {
-	h := newHarness(t)
-	h.createSKU("tea", 10)
-	tried := 0
-	h.shards.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
-		if tried++; tried <= 3 {
-			return fakeshards.Overload
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.createSKU("tea", 10)
+		tried := 0
+		h.shards.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
+			if tried++; tried <= 3 {
+				return fakeshards.Overload
+			}
+			return fakeshards.NoFault
+		})
+		if s := h.importFile("delivery=7", "sku,qty\ntea,5\njug,3\ncup,2\n"); importCounts(&s) != [5]int{2, 1, 0, 0, 0} || h.stockLevels("tea").OnHand != 15 || h.stockLevels("jug").OnHand != 3 {
+			t.Errorf("the import returned %+v, want 2 created and 1 changed, with 15 of tea and 3 of jug", s)
 		}
-		return fakeshards.NoFault
 	})
-	if s := h.importFile("delivery=7", "sku,qty\ntea,5\njug,3\ncup,2\n"); importCounts(&s) != [5]int{2, 1, 0, 0, 0} || h.stockLevels("tea").OnHand != 15 || h.stockLevels("jug").OnHand != 3 {
-		t.Errorf("the import returned %+v, want 2 created and 1 changed, with 15 of tea and 3 of jug", s)
-	}
 }

@@ -36,8 +36,7 @@ func TestLargeCarts(t *testing.T) {
 	}
 	for _, size := range []int{1, 33, 127, 128, 256, allocator.MaxLines} {
 		cursor := h.currentEventCursor()
-		// With the race detector on a busy machine, the largest cart can take longer than the default timeout.
-		response := h.do("POST", "/v1/reservations", cartOf(size), "X-Timeout-Ms: 30000")
+		response := h.do("POST", "/v1/reservations", cartOf(size))
 		if got := response.wantReservation(http.StatusCreated); len(got.Lines) != size {
 			t.Fatalf("the reservation has %d lines, want %d", len(got.Lines), size)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -108,28 +109,30 @@ func TestRestrictedTokenCannotMoveToOtherSKUs(t *testing.T) {
 // TestDeleteBeforeUnitsArrive deletes a SKU while units that were temporarily allocated to it are still in transit.
 // They must return to their source.
 func TestDeleteBeforeUnitsArrive(t *testing.T) {
-	h := newHarness(t)
-	for i := range 2 * shardCount { // This covers targets on the source's anchor shard and on other shards.
-		to := fmt.Sprint("partner-", i)
-		h.do("PUT", "/v1/skus/"+to, `{"on_hand":0}`).wantStatus(http.StatusCreated)
-		h.do("POST", "/v1/skus/"+to+"/pause", "").wantStatus(http.StatusOK)
-		reads := 0
-		h.shards.Mu.Lock()
-		h.shards.HoldShardMessages = true
-		h.shards.AlterBucketReport = func(*allocator.BucketReport) {
-			if reads++; reads == 100 {
-				h.shards.DeliverAll()
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		for i := range 2 * shardCount { // This covers targets on the source's anchor shard and on other shards.
+			to := fmt.Sprint("partner-", i)
+			h.do("PUT", "/v1/skus/"+to, `{"on_hand":0}`).wantStatus(http.StatusCreated)
+			h.do("POST", "/v1/skus/"+to+"/pause", "").wantStatus(http.StatusOK)
+			reads := 0
+			h.shards.Mu.Lock()
+			h.shards.HoldShardMessages = true
+			h.shards.AlterBucketReport = func(*allocator.BucketReport) {
+				if reads++; reads == 100 {
+					h.shards.DeliverAll()
+				}
+			}
+			h.shards.Mu.Unlock()
+			h.do("POST", "/v1/skus/demo/move", `{"to_sku":"`+to+`","quantity":5,"back_at":"2100-01-02T03:04:05Z"}`).wantStatus(http.StatusOK)
+			h.do("DELETE", "/v1/skus/"+to, "").wantStatus(http.StatusNoContent)
+			h.shards.Mu.Lock()
+			h.shards.HoldShardMessages = false
+			h.shards.DeliverAll()
+			h.shards.Mu.Unlock()
+			if now := h.stockLevels("demo"); now.OnHand != 1000 {
+				t.Fatalf("after deleting %s, the source has %d on hand, want 1000", to, now.OnHand)
 			}
 		}
-		h.shards.Mu.Unlock()
-		h.do("POST", "/v1/skus/demo/move", `{"to_sku":"`+to+`","quantity":5,"back_at":"2100-01-02T03:04:05Z"}`).wantStatus(http.StatusOK)
-		h.do("DELETE", "/v1/skus/"+to, "").wantStatus(http.StatusNoContent)
-		h.shards.Mu.Lock()
-		h.shards.HoldShardMessages = false
-		h.shards.DeliverAll()
-		h.shards.Mu.Unlock()
-		if now := h.stockLevels("demo"); now.OnHand != 1000 {
-			t.Fatalf("after deleting %s, the source has %d on hand, want 1000", to, now.OnHand)
-		}
-	}
+	})
 }

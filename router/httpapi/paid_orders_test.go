@@ -1,10 +1,8 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 	"testing"
-	"time"
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
@@ -29,11 +27,9 @@ func TestActionsOutlastReadsUnderOverload(t *testing.T) {
 		return fakeshards.NoFault
 	})
 	defer h.shards.ApplyHeldProposals()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
 	held := api.ReserveBatchItem{ReserveRequest: api.ReserveRequest{SKU: "mug", Quantity: 1, BuyerID: "ann"}}
 	for range requestsThatExcludeReads {
-		h.router.ReserveAsync(ctx, &held, func(allocator.Result, error) {})
+		h.router.ReserveAsync(t.Context(), &held, func(allocator.Result, error) {})
 	}
 	h.do("GET", "/v1/reservations/"+paid, "", headers["own"]).wantProblem(http.StatusServiceUnavailable, "overloaded")
 

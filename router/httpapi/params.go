@@ -13,15 +13,10 @@ import (
 
 	"stockade/router/api"
 	"stockade/router/httpapi/input"
-	"stockade/shard/shardrpc"
 )
 
-// These constants limit the X-Timeout-Ms header.
-const (
-	// defaultTimeout applies without the header. Time in the wait queue is added to it.
-	defaultTimeout = shardrpc.DefaultTimeout
-	maxTimeout     = 30 * time.Second // A longer request would only occupy space in the queues.
-)
+// maxTimeout limits the X-Timeout-Ms header. A longer request would only occupy space in the queues.
+const maxTimeout = 30 * time.Second
 
 // These are the headers that the API uses, in canonical form.
 const (
@@ -101,7 +96,7 @@ func (q *request) readIdempotencyKey() string {
 }
 
 // parseTimeout returns the value of X-Timeout-Ms, or defaultTimeout if the header is missing or invalid.
-func (q *request) parseTimeout() (timeout time.Duration, given bool) {
+func (q *request) parseTimeout(defaultTimeout time.Duration) (timeout time.Duration, given bool) {
 	value, given := q.singleHeader(headerTimeout)
 	if !given {
 		return defaultTimeout, false

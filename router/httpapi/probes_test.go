@@ -10,7 +10,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
@@ -28,7 +27,7 @@ func newFiveNodeHarness(t *testing.T, self shardrpc.NodeID) *harness {
 	directory.SetMember("n5", follower)
 	directory.SetActiveShards(1)
 	registry := prometheus.NewRegistry()
-	h.router = router.New(router.Config{Members: h.members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry)})
+	h.router = h.newRouter(dispatcher, registry)
 	h.data, h.admin = New(Config{
 		Router: h.router, Metrics: NewMetrics(registry), Log: slog.New(slog.DiscardHandler), Health: h.health, Node: self,
 	})
@@ -79,7 +78,7 @@ func TestSlowDiskIsOnlyAWarning(t *testing.T) {
 	node, _ := dispatcher.Directory().Member("n3")
 	dispatcher.Directory().SetMember("n3", slowDiskNode{node})
 	registry := prometheus.NewRegistry()
-	h.router = router.New(router.Config{Members: h.members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry)})
+	h.router = h.newRouter(dispatcher, registry)
 	h.data, h.admin = New(Config{Router: h.router, Metrics: NewMetrics(registry), Log: slog.New(slog.DiscardHandler), Health: h.health})
 	var readiness api.Readiness
 	h.do("GET", "/readyz?strict=1&verbose=1", "").wantStatus(http.StatusOK).decode(&readiness)

@@ -10,6 +10,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -249,19 +250,21 @@ func TestBatchWithOnlyInvalidItems(t *testing.T) {
 // TestBatchFailure covers a batch whose request to the shard is lost. Each batch has one item, because a second
 // item might find no leader and fail with a different error.
 func TestBatchFailure(t *testing.T) {
-	for item, hint := range map[string]string{
-		reserveOneDemo: "may apply it twice",
-		`{"idempotency_key":"k","sku":"demo","quantity":1}`: "the same Idempotency-Key",
-	} {
-		h := newHarness(t)
-		h.shards.InjectFaults(fakeshards.AlwaysFault(fakeshards.LostRequest))
-		var b api.BatchAnswer
-		h.do("POST", "/v1/reservations/batch", `{"reservations":[`+item+`]}`, "X-Timeout-Ms: 50").wantStatus(http.StatusOK).decode(&b)
-		p := b.Results[0].Problem
-		if b.Results[0].Status != http.StatusGatewayTimeout || p.Code != problems.UnknownOutcome || !strings.Contains(p.Detail, hint) {
-			t.Errorf("the item %s returned %+v, want outcome-unknown with %q", item, p, hint)
+	simtime.Test(t, func(t *testing.T) {
+		for item, hint := range map[string]string{
+			reserveOneDemo: "may apply it twice",
+			`{"idempotency_key":"k","sku":"demo","quantity":1}`: "the same Idempotency-Key",
+		} {
+			h := newHarness(t)
+			h.shards.InjectFaults(fakeshards.AlwaysFault(fakeshards.LostRequest))
+			var b api.BatchAnswer
+			h.do("POST", "/v1/reservations/batch", `{"reservations":[`+item+`]}`, "X-Timeout-Ms: 50").wantStatus(http.StatusOK).decode(&b)
+			p := b.Results[0].Problem
+			if b.Results[0].Status != http.StatusGatewayTimeout || p.Code != problems.UnknownOutcome || !strings.Contains(p.Detail, hint) {
+				t.Errorf("the item %s returned %+v, want outcome-unknown with %q", item, p, hint)
+			}
 		}
-	}
+	})
 }
 
 // TestBatchNotAdmitted checks that an overloaded router rejects a batch as a whole.

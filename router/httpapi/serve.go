@@ -145,7 +145,7 @@ func (c *call) dispatch() error {
 		c.route.handleRaw(c)
 		return nil
 	}
-	timeout, given := c.parseTimeout()
+	timeout, given := c.parseTimeout(c.Router.DefaultTimeout())
 	switch {
 	case !given && c.route.noDefaultTimeout:
 	case c.route.canRunOnEventLoop:

@@ -18,6 +18,7 @@ import (
 
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/openapitest"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/problems"
@@ -207,38 +208,42 @@ func TestRequestID(t *testing.T) {
 
 // TestTimeout checks that X-Timeout-Ms sets the deadline of the handler's context.
 func TestTimeout(t *testing.T) {
-	h := newHarness(t)
-	for header, want := range map[string]time.Duration{"": 2 * time.Second, "30000": 30 * time.Second, "500": 500 * time.Millisecond} {
-		var headers []string
-		if header != "" {
-			headers = append(headers, "X-Timeout-Ms: "+header)
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		for header, want := range map[string]time.Duration{"": 2 * time.Second, "30000": 30 * time.Second, "500": 500 * time.Millisecond} {
+			var headers []string
+			if header != "" {
+				headers = append(headers, "X-Timeout-Ms: "+header)
+			}
+			h.do("GET", "/v1/reservations/"+unknownReservationID, "", headers...)
+			if h.lastTimeout != want {
+				t.Errorf("%q: the deadline was %s away, want %s", header, h.lastTimeout, want)
+			}
 		}
-		h.do("GET", "/v1/reservations/"+unknownReservationID, "", headers...)
-		if h.lastTimeout > want || h.lastTimeout < want-400*time.Millisecond {
-			t.Errorf("%q: the deadline was %s away, want %s", header, h.lastTimeout, want)
-		}
-	}
+	})
 }
 
 // TestReserveDeadline checks that X-Timeout-Ms limits a reserve request including its wait time. Without the
 // header, the handler sets no deadline, because the router adds the default timeout to wait_ms.
 func TestReserveDeadline(t *testing.T) {
-	h := newHarness(t)
-	for _, path := range []string{"/v1/reservations", "/v1/reservations/batch"} {
-		body := `{"sku":"demo","quantity":1,"wait_ms":25000}`
-		if strings.HasSuffix(path, "batch") {
-			body = `{"reservations":[` + body + `]}`
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		for _, path := range []string{"/v1/reservations", "/v1/reservations/batch"} {
+			body := `{"sku":"demo","quantity":1,"wait_ms":25000}`
+			if strings.HasSuffix(path, "batch") {
+				body = `{"reservations":[` + body + `]}`
+			}
+			h.lastTimeout = 0
+			h.do("POST", path, body).wantStatus(h.successStatus(path))
+			if h.lastTimeout != 0 {
+				t.Errorf("%s without X-Timeout-Ms has a deadline in %v, want none", path, h.lastTimeout)
+			}
+			h.do("POST", path, body, "X-Timeout-Ms: 700").wantStatus(h.successStatus(path))
+			if d := h.lastTimeout; d != 700*time.Millisecond {
+				t.Errorf("%s has a deadline in %v, want 700 ms", path, d)
+			}
 		}
-		h.lastTimeout = 0
-		h.do("POST", path, body).wantStatus(h.successStatus(path))
-		if h.lastTimeout != 0 {
-			t.Errorf("%s without X-Timeout-Ms has a deadline in %v, want none", path, h.lastTimeout)
-		}
-		h.do("POST", path, body, "X-Timeout-Ms: 700").wantStatus(h.successStatus(path))
-		if d := h.lastTimeout; d <= 0 || d > 700*time.Millisecond {
-			t.Errorf("%s has a deadline in %v, want at most 700 ms", path, d)
-		}
-	}
+	})
 }
 
 // successStatus returns the status of a successful reserve request or batch at path.

@@ -15,13 +15,11 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-const (
-	// readBackTimeout limits a read of a SKU for the response or the audit log of a change. An unreachable shard
-	// must not delay the response to a change that has succeeded.
-	readBackTimeout = 500 * time.Millisecond
+const defaultPageSize = 100
 
-	defaultPageSize = 100
-)
+// readBackTimeout returns the time limit for reading a SKU for the response or the audit log of a change. An
+// unreachable shard must not delay the response to a change that has succeeded.
+func (c *call) readBackTimeout() time.Duration { return c.Router.DefaultTimeout() / 4 }
 
 // putSKU handles PUT /v1/skus/{sku}.
 func putSKU(c *call, body *api.PutSKURequest) error {
@@ -138,7 +136,7 @@ func (c *call) readBackAndWriteSKU(res router.SKUChangeResult, err error) error 
 	if res.Created {
 		status = http.StatusCreated
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, readBackTimeout)
+	ctx, cancel := context.WithTimeout(c.ctx, c.readBackTimeout())
 	defer cancel()
 	stock, err := c.Router.Stock(ctx, c.pathArgs[0], true)
 	if err != nil {

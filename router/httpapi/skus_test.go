@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -106,57 +107,59 @@ func TestPutDefaults(t *testing.T) {
 
 // TestPatchSKU checks that a merge patch changes only the fields that it names, and that null resets a field.
 func TestPatchSKU(t *testing.T) {
-	h := newHarness(t)
-	// full has a non-default value for every field of PUT except on_hand, components and tracked, which have their
-	// own tests.
-	full := map[string]any{
-		"safety_stock": 5.0, "backorder_limit": 3.0, "expected_at": "2026-12-01T00:00:00.000Z", "low_at": 20.0, "max_per_reservation": 4.0, "max_per_buyer": 2.0, "default_ttl_seconds": 60.0, "max_ttl_seconds": 120.0,
-		"limit_group": "Tees", "max_hold_seconds": 900.0, "late_confirm": "reject", "sale_starts_at": "2026-11-27T18:00:00.000Z", "sale_ends_at": "2026-11-28T18:00:00.000Z", "watch": true, "require_token": true, "buyer_required": true,
-		"metadata": map[string]any{"a": 1.0, "b": map[string]any{"c": "d", "e": 2.0}},
-	}
-	for name := range fieldNames(api.PutSKURequest{}) {
-		if _, ok := full[name]; !ok && name != "on_hand" && name != "components" && name != "tracked" {
-			t.Errorf("%s is not tested", name)
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		// full has a non-default value for every field of PUT except on_hand, components and tracked, which have their
+		// own tests.
+		full := map[string]any{
+			"safety_stock": 5.0, "backorder_limit": 3.0, "expected_at": "2026-12-01T00:00:00.000Z", "low_at": 20.0, "max_per_reservation": 4.0, "max_per_buyer": 2.0, "default_ttl_seconds": 60.0, "max_ttl_seconds": 120.0,
+			"limit_group": "Tees", "max_hold_seconds": 900.0, "late_confirm": "reject", "sale_starts_at": "2026-11-27T18:00:00.000Z", "sale_ends_at": "2026-11-28T18:00:00.000Z", "watch": true, "require_token": true, "buyer_required": true,
+			"metadata": map[string]any{"a": 1.0, "b": map[string]any{"c": "d", "e": 2.0}},
 		}
-	}
-	body, _ := json.Marshal(full)
-	h.do("PUT", "/v1/skus/demo", string(body)).wantStatus(http.StatusOK)
-	// shown returns the values that GET reports for those fields.
-	shown := func() map[string]any {
-		var all map[string]any
-		h.do("GET", "/v1/skus/demo", "").wantStatus(http.StatusOK).decode(&all)
-		maps.DeleteFunc(all, func(name string, _ any) bool { return full[name] == nil })
-		return all
-	}
-	defaults := map[string]any{
-		"safety_stock": 0.0, "backorder_limit": 0.0, "low_at": 0.0, "max_per_reservation": 0.0, "max_per_buyer": 0.0, "default_ttl_seconds": 120.0, "max_ttl_seconds": 2592000.0,
-		"late_confirm": "retake", "watch": false, "require_token": false, "buyer_required": false,
-	}
-	for name, was := range full {
-		value, _ := json.Marshal(was)
-		for _, patch := range []struct {
-			body string
-			want any
-		}{{"null", defaults[name]}, {string(value), was}} {
-			if name == "max_per_buyer" && patch.body == "null" { // limit_group requires a limit.
-				patch.body, patch.want = "1", 1.0
-			}
-			h.do("PATCH", "/v1/skus/demo", `{"`+name+`":`+patch.body+`}`, "Content-Type: application/merge-patch+json").wantStatus(http.StatusOK)
-			want := maps.Clone(full)
-			want[name] = patch.want
-			if patch.want == nil {
-				delete(want, name)
-			}
-			if got := shown(); !reflect.DeepEqual(got, want) {
-				t.Errorf("%s set to %s: got %v, want %v", name, patch.body, got, want)
+		for name := range fieldNames(api.PutSKURequest{}) {
+			if _, ok := full[name]; !ok && name != "on_hand" && name != "components" && name != "tracked" {
+				t.Errorf("%s is not tested", name)
 			}
 		}
-	}
-	var s api.SKU
-	h.do("PATCH", "/v1/skus/demo", `{"metadata":{"a":null,"b":{"c":12345678901234567890,"<":1.50,"x":{"y":null}}}}`).wantStatus(http.StatusOK).decode(&s)
-	if got := string(s.Metadata); got != `{"b":{"<":1.50,"c":12345678901234567890,"e":2,"x":{}}}` {
-		t.Errorf("the metadata is %s, want the merged object with its numbers as written", got)
-	}
+		body, _ := json.Marshal(full)
+		h.do("PUT", "/v1/skus/demo", string(body)).wantStatus(http.StatusOK)
+		// shown returns the values that GET reports for those fields.
+		shown := func() map[string]any {
+			var all map[string]any
+			h.do("GET", "/v1/skus/demo", "").wantStatus(http.StatusOK).decode(&all)
+			maps.DeleteFunc(all, func(name string, _ any) bool { return full[name] == nil })
+			return all
+		}
+		defaults := map[string]any{
+			"safety_stock": 0.0, "backorder_limit": 0.0, "low_at": 0.0, "max_per_reservation": 0.0, "max_per_buyer": 0.0, "default_ttl_seconds": 120.0, "max_ttl_seconds": 2592000.0,
+			"late_confirm": "retake", "watch": false, "require_token": false, "buyer_required": false,
+		}
+		for name, was := range full {
+			value, _ := json.Marshal(was)
+			for _, patch := range []struct {
+				body string
+				want any
+			}{{"null", defaults[name]}, {string(value), was}} {
+				if name == "max_per_buyer" && patch.body == "null" { // limit_group requires a limit.
+					patch.body, patch.want = "1", 1.0
+				}
+				h.do("PATCH", "/v1/skus/demo", `{"`+name+`":`+patch.body+`}`, "Content-Type: application/merge-patch+json").wantStatus(http.StatusOK)
+				want := maps.Clone(full)
+				want[name] = patch.want
+				if patch.want == nil {
+					delete(want, name)
+				}
+				if got := shown(); !reflect.DeepEqual(got, want) {
+					t.Errorf("%s set to %s: got %v, want %v", name, patch.body, got, want)
+				}
+			}
+		}
+		var s api.SKU
+		h.do("PATCH", "/v1/skus/demo", `{"metadata":{"a":null,"b":{"c":12345678901234567890,"<":1.50,"x":{"y":null}}}}`).wantStatus(http.StatusOK).decode(&s)
+		if got := string(s.Metadata); got != `{"b":{"<":1.50,"c":12345678901234567890,"e":2,"x":{}}}` {
+			t.Errorf("the metadata is %s, want the merged object with its numbers as written", got)
+		}
+	})
 }
 
 // TestPatchIsValidatedAgainstCurrentPolicy checks that a patch is rejected if the policy would be invalid after
@@ -251,61 +254,65 @@ func TestStockChanges(t *testing.T) {
 // applied it, or which shards have not. In the second case, the SKU cannot be read back, but the request still
 // succeeds.
 func TestChangesReportWhenTheyTakeEffect(t *testing.T) {
-	h := newHarness(t)
-	anchor := allocator.AnchorShard("demo", shardCount)
-	for _, row := range []struct{ method, path, body string }{
-		{"POST", "/v1/skus/demo/pause", ""}, {"POST", "/v1/skus/demo/resume", ""}, {"PUT", "/v1/skus/demo", "{}"},
-	} {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		anchor := allocator.AnchorShard("demo", shardCount)
+		for _, row := range []struct{ method, path, body string }{
+			{"POST", "/v1/skus/demo/pause", ""}, {"POST", "/v1/skus/demo/resume", ""}, {"PUT", "/v1/skus/demo", "{}"},
+		} {
+			var sku api.SKU
+			h.do(row.method, row.path, row.body).wantStatus(http.StatusOK).decode(&sku)
+			if sku.EffectiveAt == 0 || sku.PendingShards != nil {
+				t.Errorf("%s returned %+v, want an effective time and no pending shards", row.path, sku.Effect)
+			}
+			h.shards.SetDown(h.shards.Leader(anchor+1), true)
+			var v api.SKUVersion
+			a := h.do(row.method, row.path, row.body, "X-Timeout-Ms: 100").wantStatus(http.StatusOK)
+			a.decode(&v)
+			if !slices.Equal(v.PendingShards, []int{int(anchor+1) % shardCount}) || bytes.Contains(a.body, []byte("effective_at")) || a.Header.Get("ETag") != `"`+strconv.FormatUint(v.Version, 10)+`"` {
+				t.Errorf("%s with an unreachable shard returned %s, want that shard as pending, no effective_at and a matching ETag", row.path, a.body)
+			}
+			h.shards.SetDown(h.shards.Leader(anchor+1), false)
+		}
 		var sku api.SKU
-		h.do(row.method, row.path, row.body).wantStatus(http.StatusOK).decode(&sku)
-		if sku.EffectiveAt == 0 || sku.PendingShards != nil {
-			t.Errorf("%s returned %+v, want an effective time and no pending shards", row.path, sku.Effect)
+		h.do("GET", "/v1/skus/demo", "").wantStatus(http.StatusOK).decode(&sku)
+		if sku.EffectiveAt != 0 || sku.PendingShards != nil {
+			t.Errorf("a GET returned %+v, want no effective time and no pending shards", sku.Effect)
 		}
-		h.shards.SetDown(h.shards.Leader(anchor+1), true)
-		var v api.SKUVersion
-		a := h.do(row.method, row.path, row.body, "X-Timeout-Ms: 100").wantStatus(http.StatusOK)
-		a.decode(&v)
-		if !slices.Equal(v.PendingShards, []int{int(anchor+1) % shardCount}) || bytes.Contains(a.body, []byte("effective_at")) || a.Header.Get("ETag") != `"`+strconv.FormatUint(v.Version, 10)+`"` {
-			t.Errorf("%s with an unreachable shard returned %s, want that shard as pending, no effective_at and a matching ETag", row.path, a.body)
-		}
-		h.shards.SetDown(h.shards.Leader(anchor+1), false)
-	}
-	var sku api.SKU
-	h.do("GET", "/v1/skus/demo", "").wantStatus(http.StatusOK).decode(&sku)
-	if sku.EffectiveAt != 0 || sku.PendingShards != nil {
-		t.Errorf("a GET returned %+v, want no effective time and no pending shards", sku.Effect)
-	}
+	})
 }
 
 // TestListSKUs covers paging and the optional available field.
 func TestListSKUs(t *testing.T) {
-	h := newHarness(t)
-	var p api.SKUPage
-	h.do("GET", "/v1/skus", "").wantStatus(http.StatusOK).decode(&p)
-	if len(p.Data) != 2 || p.NextCursor != nil {
-		t.Errorf("got %+v, want 2 SKUs and no next cursor", p)
-	}
-	h.do("GET", "/v1/skus?limit=1", "").wantStatus(http.StatusOK).decode(&p)
-	if len(p.Data) != 1 || p.NextCursor == nil {
-		t.Errorf("with limit=1: got %+v, want 1 SKU and a next cursor", p)
-	}
-	if p.Data[0].Available != nil {
-		t.Errorf("got %+v, want no available field without with=available", p.Data[0])
-	}
-	// A sold-out SKU must show 0, not omit the field.
-	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":10}`).wantStatus(http.StatusCreated)
-	h.do("GET", "/v1/skus?with=available", "").wantStatus(http.StatusOK).decode(&p)
-	for i, want := range []int64{1000, 0} {
-		if got := p.Data[i].Available; got == nil || *got != want {
-			t.Errorf("%s has %v available, want %d", p.Data[i].SKU, got, want)
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		var p api.SKUPage
+		h.do("GET", "/v1/skus", "").wantStatus(http.StatusOK).decode(&p)
+		if len(p.Data) != 2 || p.NextCursor != nil {
+			t.Errorf("got %+v, want 2 SKUs and no next cursor", p)
 		}
-	}
-	h.shards.SetDown("n2", true)
-	h.do("GET", "/v1/skus?with=available", "", "X-Timeout-Ms: 50").wantProblem(http.StatusServiceUnavailable, problems.ShardUnavailable)
-	bad := h.do("GET", "/v1/skus?cursor=bad", "").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
-	if got := errorLocations(t, bad.Errors); got[0] != "parameter cursor" {
-		t.Errorf("got errors at %q, want one at the parameter cursor", got)
-	}
+		h.do("GET", "/v1/skus?limit=1", "").wantStatus(http.StatusOK).decode(&p)
+		if len(p.Data) != 1 || p.NextCursor == nil {
+			t.Errorf("with limit=1: got %+v, want 1 SKU and a next cursor", p)
+		}
+		if p.Data[0].Available != nil {
+			t.Errorf("got %+v, want no available field without with=available", p.Data[0])
+		}
+		// A sold-out SKU must show 0, not omit the field.
+		h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":10}`).wantStatus(http.StatusCreated)
+		h.do("GET", "/v1/skus?with=available", "").wantStatus(http.StatusOK).decode(&p)
+		for i, want := range []int64{1000, 0} {
+			if got := p.Data[i].Available; got == nil || *got != want {
+				t.Errorf("%s has %v available, want %d", p.Data[i].SKU, got, want)
+			}
+		}
+		h.shards.SetDown("n2", true)
+		h.do("GET", "/v1/skus?with=available", "", "X-Timeout-Ms: 50").wantProblem(http.StatusServiceUnavailable, problems.ShardUnavailable)
+		bad := h.do("GET", "/v1/skus?cursor=bad", "").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+		if got := errorLocations(t, bad.Errors); got[0] != "parameter cursor" {
+			t.Errorf("got errors at %q, want one at the parameter cursor", got)
+		}
+	})
 }
 
 // TestGetAndResetBuyer reads and resets the units that count toward a per-buyer limit. A buyer ID may contain any

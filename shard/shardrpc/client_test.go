@@ -199,18 +199,20 @@ func TestProposalArrivesAsItWasSent(t *testing.T) {
 }
 
 func TestNothingIsSentWithoutAConnection(t *testing.T) {
-	w := &testServer{rejectDials: true}
-	w.start(t, &fakeNode{})
-	defer w.stop()
-	c := w.client(t, "n1")
-	got := newResponseCollector(t)
-	c.Propose(got.proposal("x", time.Second))
-	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonUnreachable || r.UnavailableSince.IsZero() {
-		t.Errorf("got response %+v, want NotApplied with ReasonUnreachable and the start of the outage", r)
-	}
-	if _, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "a"}); !errors.Is(err, ErrUnreachable) {
-		t.Errorf("a read returned %v, want ErrUnreachable", err)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		w := &testServer{rejectDials: true}
+		w.start(t, &fakeNode{})
+		defer w.stop()
+		c := w.client(t, "n1")
+		got := newResponseCollector(t)
+		c.Propose(got.proposal("x", time.Second))
+		if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonUnreachable || r.UnavailableSince.IsZero() {
+			t.Errorf("got response %+v, want NotApplied with ReasonUnreachable and the start of the outage", r)
+		}
+		if _, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "a"}); !errors.Is(err, ErrUnreachable) {
+			t.Errorf("a read returned %v, want ErrUnreachable", err)
+		}
+	})
 }
 
 func TestProposalsOutOfBoundsAreNotSent(t *testing.T) {

@@ -143,13 +143,15 @@ func TestHintsAreFollowedAtOnce(t *testing.T) {
 // TestStockUnreachableNamesTheOtherShard checks that ReasonStockUnreachable names the unreachable shard, and that
 // other reasons name the home shard.
 func TestStockUnreachableNamesTheOtherShard(t *testing.T) {
-	missing := Response{Outcome: NotApplied, Reason: ReasonStockUnreachable, Shard: 5}
-	for want, r := range map[int]Response{5: missing, 0: {Outcome: NotApplied, Reason: ReasonOverloaded, Shard: 7}} {
-		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {propose: (&scriptedNode{responses: []Response{r}}).propose}})
-		if got := d.ProposeAndWait(t.Context(), 0, []byte("x")); int(got.Shard) != want {
-			t.Errorf("%v: names shard %d, want %d", r.Reason, got.Shard, want)
+	simtime.Test(t, func(t *testing.T) {
+		missing := Response{Outcome: NotApplied, Reason: ReasonStockUnreachable, Shard: 5}
+		for want, r := range map[int]Response{5: missing, 0: {Outcome: NotApplied, Reason: ReasonOverloaded, Shard: 7}} {
+			d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {propose: (&scriptedNode{responses: []Response{r}}).propose}})
+			if got := d.ProposeAndWait(t.Context(), 0, []byte("x")); int(got.Shard) != want {
+				t.Errorf("%v: names shard %d, want %d", r.Reason, got.Shard, want)
+			}
 		}
-	}
+	})
 }
 
 // TestCircularLeaderHints checks that two nodes that name each other as the leader do not cause a busy loop.
@@ -243,23 +245,25 @@ func TestDispatcherLimitsProposalsInFlight(t *testing.T) {
 }
 
 func TestProposalsRejectedAtAdmission(t *testing.T) {
-	d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {}})
-	got := newResponseCollector(t)
-	d.Propose(got.proposal("late", -time.Second))
-	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonDeadline {
-		t.Errorf("an expired proposal got %+v, want NotApplied with ReasonDeadline", r)
-	}
-	p := got.proposal("beyond", time.Second)
-	p.Shard = 7
-	d.Propose(p)
-	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonInvalid {
-		t.Errorf("a proposal for an unknown shard got %+v, want NotApplied with ReasonInvalid", r)
-	}
-	d.Close()
-	d.Propose(got.proposal("closed", time.Second))
-	if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonStopping {
-		t.Errorf("after Close, got response %+v, want NotApplied with ReasonStopping", r)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {}})
+		got := newResponseCollector(t)
+		d.Propose(got.proposal("late", -time.Second))
+		if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonDeadline {
+			t.Errorf("an expired proposal got %+v, want NotApplied with ReasonDeadline", r)
+		}
+		p := got.proposal("beyond", time.Second)
+		p.Shard = 7
+		d.Propose(p)
+		if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonInvalid {
+			t.Errorf("a proposal for an unknown shard got %+v, want NotApplied with ReasonInvalid", r)
+		}
+		d.Close()
+		d.Propose(got.proposal("closed", time.Second))
+		if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonStopping {
+			t.Errorf("after Close, got response %+v, want NotApplied with ReasonStopping", r)
+		}
+	})
 }
 
 func TestOutcomesAfterDispatcherClose(t *testing.T) {
@@ -283,13 +287,15 @@ func TestOutcomesAfterDispatcherClose(t *testing.T) {
 }
 
 func TestDoWithCanceledContext(t *testing.T) {
-	d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {propose: func(*Proposal) {}}})
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if r := d.ProposeAndWait(ctx, 0, []byte("x")); r.Outcome != Unknown {
-		t.Errorf("Do returned %+v, want Unknown", r)
-	}
-	d.Close()
+	simtime.Test(t, func(t *testing.T) {
+		d := newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {propose: func(*Proposal) {}}})
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		if r := d.ProposeAndWait(ctx, 0, []byte("x")); r.Outcome != Unknown {
+			t.Errorf("Do returned %+v, want Unknown", r)
+		}
+		d.Close()
+	})
 }
 
 func TestUnavailableErrorText(t *testing.T) {

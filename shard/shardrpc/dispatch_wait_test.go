@@ -44,24 +44,26 @@ func TestEveryAttemptCarriesWaitUntil(t *testing.T) {
 
 // TestWaitUntilIsSentAsDuration checks that WaitQueueDeadline survives the conversion to a duration and back.
 func TestWaitUntilIsSentAsDuration(t *testing.T) {
-	got := make(chan time.Time, 1)
-	node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
-		got <- p.WaitQueueDeadline
-		p.Done(Response{Outcome: Applied})
-	}}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	p := newResponseCollector(t).proposal("x", time.Minute)
-	p.WaitQueueDeadline = time.Now().Add(10 * time.Second)
-	c.Propose(p)
-	if at := <-got; at.Sub(p.WaitQueueDeadline).Abs() > 5*time.Second {
-		t.Errorf("WaitUntil arrived as %v, want about %v", at, p.WaitQueueDeadline)
-	}
-	again := newResponseCollector(t).proposal("y", time.Minute)
-	again.WaitQueueDeadline = time.Now().Add(-time.Second) // already over, as may happen at a second attempt
-	c.Propose(again)
-	if at := <-got; !at.IsZero() {
-		t.Errorf("a WaitUntil in the past arrived as %v, want zero", at)
-	}
+	simtime.Test(t, func(t *testing.T) {
+		got := make(chan time.Time, 1)
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
+			got <- p.WaitQueueDeadline
+			p.Done(Response{Outcome: Applied})
+		}}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		p := newResponseCollector(t).proposal("x", time.Minute)
+		p.WaitQueueDeadline = time.Now().Add(10 * time.Second)
+		c.Propose(p)
+		if at := <-got; at.Sub(p.WaitQueueDeadline).Abs() > time.Millisecond {
+			t.Errorf("WaitUntil arrived as %v, want about %v", at, p.WaitQueueDeadline)
+		}
+		again := newResponseCollector(t).proposal("y", time.Minute)
+		again.WaitQueueDeadline = time.Now().Add(-time.Second) // already over, as may happen at a second attempt
+		c.Propose(again)
+		if at := <-got; !at.IsZero() {
+			t.Errorf("a WaitUntil in the past arrived as %v, want zero", at)
+		}
+	})
 }
 
 // TestDoEndsWithItsContext checks that Do returns Unknown after a cancellation, and the proposal's own outcome at

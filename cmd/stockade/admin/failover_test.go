@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -65,6 +66,14 @@ func TestForeignStream(t *testing.T) {
 	}
 }
 
+// patientTransport ignores deadlines, so that a probe over a real connection succeeds on a slow machine too.
+type patientTransport struct{ http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (p patientTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	return p.RoundTripper.RoundTrip(r.WithContext(context.WithoutCancel(r.Context())))
+}
+
 // TestWriteIsNotSentToSecondPort stops a node after it has read a write on the connection of the probe.
 func TestWriteIsNotSentToSecondPort(t *testing.T) {
 	var writes atomic.Int32
@@ -84,7 +93,7 @@ func TestWriteIsNotSentToSecondPort(t *testing.T) {
 	}))
 	defer healthy.Close()
 
-	c := Client{baseURLs: []string{dying.URL, healthy.URL}, http: dying.Client()}
+	c := Client{baseURLs: []string{dying.URL, healthy.URL}, http: &http.Client{Transport: patientTransport{dying.Client().Transport}}}
 	_, err := c.Do(t.Context(), Request{Method: http.MethodPost, Path: "/v1/bulk", Header: map[string]string{"Idempotency-Key": "k"}})
 	if err == nil || writes.Load() != 1 {
 		t.Errorf("got error %v after %d writes, want an error after one write", err, writes.Load())

@@ -14,6 +14,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/ledgertest"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
@@ -97,6 +98,10 @@ func (c *Cluster) Dispatcher(t testing.TB) *shardrpc.Dispatcher {
 	t.Cleanup(func() {
 		d.Close()
 		dir.Close()
+		if simtime.IsVirtual() {
+			// A read that requests share can outlive them, and must end before virtual time stops.
+			time.Sleep(shardrpc.DefaultTimeout)
+		}
 	})
 	return d
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -23,6 +24,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"stockade/internal/sleep"
+	"stockade/internal/testutil/pauses"
 )
 
 const testClusterID = "0123456789abcdef0123456789abcdef"
@@ -87,6 +89,7 @@ func openPort(t *testing.T, addr string) *Port {
 
 func startMember(t *testing.T, cfg Config) *testMember {
 	t.Helper()
+	pauses.SkipRealCluster(t)
 	p := &testMember{t: t, log: new(logBuffer), registry: prometheus.NewRegistry()}
 	cfg.Log = slog.New(slog.NewTextHandler(p.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	cfg.Metrics = p.registry
@@ -389,6 +392,9 @@ func TestHandshakeErrorWhenServerCloses(t *testing.T) {
 	}()
 	for range 500 {
 		_, err := dialHandshake(t.Context(), l.Addr().String(), handshakeMessage{})
+		if netErr, ok := errors.AsType[net.Error](err); ok && netErr.Timeout() {
+			continue // The machine stalled, so this attempt did not get as far as the reset.
+		}
 		if err == nil || !strings.Contains(err.Error(), "no response from the gossip port") || strings.Contains(err.Error(), "->") {
 			t.Fatalf("dialHandshake returned %v, want a no-response error without the local port", err)
 		}

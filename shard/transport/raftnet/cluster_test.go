@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/shard/transport/peernet"
 )
@@ -60,7 +61,8 @@ func openNodeOn(t testing.TB, n network, listen string) *testNode {
 		Dial: func(ctx context.Context, to string) (net.Conn, error) { return n.Dial(ctx, to, to) },
 	})
 	h := &testNode{listener: l, Net: New(e, Config{
-		Self: raft.ServerID(name), Shards: 16, Timeout: 10 * time.Second, HeartbeatDelay: 50 * time.Millisecond, Log: log,
+		Self: raft.ServerID(name), Shards: 16, Timeout: simtime.Timeout(10 * time.Second),
+		HeartbeatDelay: 50 * time.Millisecond, Log: log,
 	})}
 	h.done.Go(func() {
 		for {
