@@ -47,7 +47,7 @@ SHELL = .ci/time-step $@
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help test test-race check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members console manifests shop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
+.PHONY: help test test-race check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members upgrades console manifests shop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -227,6 +227,10 @@ failover: ## Measure failover time: kill a leader KILLS times (default 50) under
 members: LIVE = 100000
 members: ## Measure the effect on clients of adding, removing, replacing and restarting nodes, with LIVE open reservations (default 100000)
 	@MEMBERS_LIVE=$(LIVE) $(GO) test -count 1 -run '^TestMembersUnderLoad$$' -v ./tests/e2e
+
+upgrades: ## Upgrade a cluster under load from every release; check covers only the oldest and the newest (requires the Git history)
+	@ALL_UPGRADES=1 $(GO) test -timeout 1h -count 1 -v ./tests/e2e \
+	  -run '^(TestUpgradeFromRelease|TestSaleSellsOutDuringUpgrade|TestDistributionWithFormat5Nodes)$$'
 
 mutants: ## Inject known bugs one at a time and check that a test catches each (several minutes)
 	@bench/mutants.sh
