@@ -240,7 +240,8 @@ func (s *replicaSet) servingReplica(
 	if r = s.get(shard); r == nil {
 		return nil, shardrpc.ReasonNoReplica, ""
 	}
-	if reason, leader = r.checkServing(ctx, strong); reason != shardrpc.ReasonNone {
+	needsBarrier := strong || !r.group.HasReadLease() // Without the lease, a successor may have newer data.
+	if reason, leader = r.checkServing(ctx, needsBarrier); reason != shardrpc.ReasonNone {
 		r = nil
 	}
 	return r, reason, leader

@@ -8,6 +8,7 @@
 //   - coldstart.go avoids reusing terms after a long time without a leader.
 //   - election.go lets elections succeed on slow disks.
 //   - heartbeats.go keeps a leader from stepping down while its followers respond slowly.
+//   - read_lease.go keeps such a leader from serving reads once it could have a successor.
 //   - commitnotice.go informs followers of the last commit without delay.
 //   - compactor.go, snapshot_policy.go and state_machine.go fit snapshots and the log to the size of the state.
 //   - watchdog.go and followers.go detect a stuck leader and stuck followers.

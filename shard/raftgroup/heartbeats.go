@@ -13,7 +13,7 @@ import (
 //
 // While a follower is slow but keeps responding, its heartbeats are therefore sent in the background, and Raft sees each
 // succeed at once. That is safe, because Raft uses a heartbeat's response only for the lease and for VerifyLeader.
-// No guarantee depends on the lease, and Stockade does not call VerifyLeader.
+// Stockade does not call VerifyLeader, and reads rely on readLease, which counts only real responses.
 
 const (
 	// A follower counts as slow for slowFollowerPeriod after a round trip that took more than slowRoundTripPercent of

@@ -33,6 +33,7 @@ type transport struct {
 	followers  *followerTracker
 	notifier   *commitNotifier
 	heartbeats *heartbeatSender
+	readLease  readLease
 	log        *slog.Logger
 	shard      allocator.ShardID
 	wallClock  func() time.Time
@@ -81,10 +82,12 @@ func (t *transport) AppendEntries(
 
 // appendAndRecordAck sends a request to a follower, waits for the response, and records a success.
 func (t *transport) appendAndRecordAck(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	sentAt := time.Now()
 	err := t.Transport.AppendEntries(id, raft.ServerAddress(id), req, resp)
 	if err != nil || !resp.Success {
 		return err
 	}
+	t.readLease.renew(id, sentRequest{req.Term, sentAt})
 	t.filter.coldStart.recordLeaderContact()
 	// Raft has counted this node toward the quorum since it appended the entries, so they must be durable before
 	// Raft sees the follower's acknowledgment. See logTracker.canDeferSync.
@@ -168,4 +171,12 @@ func (t *transport) RequestPreVote(
 		return errSupportingCandidate
 	}
 	return t.Transport.RequestPreVote(id, a, req, resp)
+}
+
+// TimeoutNow implements raft.Transport. The request asks a follower to take over, so it suspends the read lease.
+func (t *transport) TimeoutNow(
+	id raft.ServerID, a raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse,
+) error {
+	t.readLease.suspend(t.filter.state.currentTerm())
+	return t.Transport.TimeoutNow(id, a, req, resp)
 }

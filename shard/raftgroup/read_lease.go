@@ -1,0 +1,80 @@
+package raftgroup
+
+import (
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// readLease tells a leader whether it can serve a read that may be slightly stale without a barrier. Being Raft's leader
+// is not enough, because heartbeatSender keeps an isolated leader in office after its successor was elected.
+//
+// A follower that accepts a request supports no other candidate for one heartbeat timeout, which is at least as long as
+// the lease. The lease counts from when the request was sent, so a delayed response cannot extend it.
+//
+// The zero value is ready to use.
+type readLease struct {
+	mu             sync.Mutex
+	accepted       map[raft.ServerID]sentRequest // The newest request that each follower has accepted.
+	latestTakeover sentRequest
+}
+
+// sentRequest records in which term and when the leader sent a request.
+type sentRequest struct {
+	term   uint64
+	sentAt time.Time
+}
+
+// isRecent reports whether the request was sent in the given term, and less than maxAge ago.
+func (r sentRequest) isRecent(term uint64, maxAge time.Duration) bool {
+	return r.term == term && time.Since(r.sentAt) < maxAge
+}
+
+// renew records that a follower has accepted a request.
+func (l *readLease) renew(id raft.ServerID, request sentRequest) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.accepted == nil {
+		l.accepted = make(map[raft.ServerID]sentRequest)
+	}
+	if !request.sentAt.Before(l.accepted[id].sentAt) {
+		l.accepted[id] = request
+	}
+}
+
+// suspend makes the lease invalid for the duration of an election. The leader calls it before it asks a follower to
+// take over, because the voters in that election do not wait for the heartbeat timeout.
+func (l *readLease) suspend(term uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.latestTakeover = sentRequest{term, time.Now()}
+}
+
+// isValid reports whether a quorum of the servers has accepted requests of a term that were sent within the duration of
+// the lease.
+func (l *readLease) isValid(self raft.ServerID, servers []raft.Server, term uint64, duration time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.latestTakeover.isRecent(term, maxElectionTime) {
+		return false
+	}
+	voters, supporters := 0, 0
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if s.ID == self || l.accepted[s.ID].isRecent(term, duration) {
+			supporters++
+		}
+	}
+	return supporters > voters/2
+}
+
+// HasReadLease reports whether a quorum has followed this leader so recently that it cannot have elected a successor.
+// That depends on the clocks of several machines, so a linearizable read must call Barrier instead.
+func (g *Group) HasReadLease() bool {
+	servers := g.Raft.GetConfiguration().Configuration().Servers
+	return g.transport.readLease.isValid(g.cfg.Self, servers, g.Raft.CurrentTerm(), g.cfg.Raft.LeaderLeaseTimeout)
+}
