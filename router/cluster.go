@@ -246,7 +246,8 @@ func mergeShardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus
 			Applied:      c.AppliedCommands,
 			Hash:         fmt.Sprintf("%016x", c.StateHash),
 
-			EventHistoryPercent: c.BackfillPercent,
+			EventHistoryPercent:   c.BackfillPercent,
+			EventHistoryShortened: c.HistoryShortened,
 		})
 		if c.node == best.Leader {
 			status.AppliedIndex = c.AppliedIndex

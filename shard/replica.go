@@ -290,6 +290,8 @@ func (r *replica) status() shardrpc.ShardStatus {
 		ReturnWindow:    progress.ReturnWindow,
 		PeerAcks:        r.group.PeerAcks(),
 		BackfillPercent: r.backfill.percent(),
+
+		HistoryShortened: r.history.IsShortened(),
 	}
 	// A change that failed with the leader's term is no longer pending, so leadership must be checked again.
 	if servers := r.group.CommittedServers(); status.IsReadyLeader && r.isReadyLeader() {

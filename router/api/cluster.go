@@ -249,6 +249,8 @@ type Replica struct {
 	// EventHistoryPercent is the percentage of the event history that the replica has. It is set only while the replica
 	// copies missing events from the other replicas.
 	EventHistoryPercent *int `json:"event_history_percent,omitzero"`
+	// EventHistoryShortened reports whether the replica lacks events because its node is low on disk space.
+	EventHistoryShortened bool `json:"event_history_shortened,omitzero"`
 	// Applied is the total number of commands that the replica has applied.
 	Applied uint64 `json:"applied"`
 	// Hash is the rolling hash of the replica's first Applied commands and their results, as 16 hexadecimal

@@ -48,6 +48,11 @@ func TestFindings(t *testing.T) {
 		"majority lost":                  {func(cluster *api.Cluster) { down(cluster, "bc"); leaderless(cluster, 0, 1) }, []string{"severe nodes All sales are unavailable: nodes b and c are down."}},
 		"idle shard without a leader": {func(cluster *api.Cluster) { cluster.Shards[1].Idle = true; leaderless(cluster, 1) },
 			[]string{"warning shards Sales continue, but backups are unavailable: shard 1 has no leader."}},
+		"two nodes have no room for the event history": {func(cluster *api.Cluster) {
+			cluster.Shards[1].Replicas[1].EventHistoryShortened = true
+			cluster.Shards[1].Replicas[2].EventHistoryShortened = true
+			cluster.FailureTolerance = 0
+		}, []string{"warning shards Sales continue, but the loss of a node could lose events: low disk space"}},
 		"a replica is being rebuilt": {func(cluster *api.Cluster) { cluster.FailureTolerance = 0 }, []string{"warning shards Sales continue, but any node failure would interrupt them"}},
 		"a replica lags": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[1].AppliedIndex = 9000 - MaxReplicaLag - 1 },
 			[]string{"warning replicas Sales continue, but node b is too far behind to take over from another node: it has 513 unapplied log entries in shard 0."}},
@@ -151,6 +156,10 @@ func TestFailureTolerance(t *testing.T) {
 		"one replica lacks the event history": {func(cluster *api.Cluster) {
 			cluster.Shards[1].Replicas[2].EventHistoryPercent = new(40)
 		}, 1},
+		"only one replica has room for the event history": {func(cluster *api.Cluster) {
+			cluster.Shards[1].Replicas[1].EventHistoryShortened = true
+			cluster.Shards[1].Replicas[2].EventHistoryShortened = true
+		}, 0},
 		"only one replica has the event history": {func(cluster *api.Cluster) {
 			cluster.Shards[1].Replicas[1].EventHistoryPercent = new(90)
 			cluster.Shards[1].Replicas[2].EventHistoryPercent = new(40)

@@ -49,12 +49,14 @@ func workingVoters(cluster *api.Cluster, s *api.Shard) (count int) {
 	return count
 }
 
-// completeHistories counts the reachable voters of a shard that are not copying its event history.
+// completeHistories counts the reachable voters of a shard that have its whole event history.
 func completeHistories(cluster *api.Cluster, s *api.Shard) (count int) {
 	for i := range cluster.Nodes {
 		n := &cluster.Nodes[i]
-		copying := slices.ContainsFunc(s.Replicas, func(r api.Replica) bool { return r.Node == n.ID && r.EventHistoryPercent != nil })
-		if n.Alive && slices.Contains(s.Voters, n.ID) && !copying {
+		lacksEvents := slices.ContainsFunc(s.Replicas, func(r api.Replica) bool {
+			return r.Node == n.ID && (r.EventHistoryPercent != nil || r.EventHistoryShortened)
+		})
+		if n.Alive && slices.Contains(s.Voters, n.ID) && !lacksEvents {
 			count++
 		}
 	}

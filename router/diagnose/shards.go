@@ -3,6 +3,7 @@ package diagnose
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"stockade/router/api"
 )
@@ -24,8 +25,25 @@ func failureToleranceFindings(cluster *api.Cluster) []api.Trouble {
 	if slices.ContainsFunc(cluster.Shards, lacksHistories) && !slices.ContainsFunc(cluster.Shards, lacksVoters) {
 		finding.What = "Sales continue, but the loss of a node could lose events: several replicas are still copying the event history."
 		finding.Do = "Do not replace any node until the copy has finished."
+		if nodes := nodesWithShortenedHistory(cluster); len(nodes) > 0 {
+			finding.What = "Sales continue, but the loss of a node could lose events: low disk space has shortened the event history."
+			finding.Do = "Free up disk space on " + strings.Join(nodes, ", ") + ". Do not replace any node until the events are copied back."
+		}
 	}
 	return []api.Trouble{finding}
+}
+
+// nodesWithShortenedHistory returns the sorted IDs of the nodes that have no room for their whole event history.
+func nodesWithShortenedHistory(cluster *api.Cluster) (nodes []string) {
+	for i := range cluster.Shards {
+		for _, r := range cluster.Shards[i].Replicas {
+			if r.EventHistoryShortened {
+				nodes = append(nodes, r.Node)
+			}
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
 }
 
 // Lag returns how many committed entries a replica still has to apply.
