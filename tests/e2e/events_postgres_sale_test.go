@@ -84,8 +84,12 @@ func checkUpgradeDuringReport(t *testing.T, db *postgres) {
 	if _, err := report.Exec(t.Context(), `BEGIN; SELECT FROM stockade_skus`); err != nil {
 		t.Fatal(err)
 	}
-	_, err = w.Open(t.Context())
-	if pgErr, ok := errors.AsType[*pgconn.PgError](err); !ok || pgErr.Code != codeLockNotAvailable {
-		t.Errorf("Open returned %v, want a lock timeout", err)
-	}
+	await.Eventually(t, "Open returns a lock timeout", clitest.Timeout, func() error {
+		w.Close()
+		_, err := w.Open(t.Context())
+		if pgErr, ok := errors.AsType[*pgconn.PgError](err); !ok || pgErr.Code != codeLockNotAvailable {
+			return fmt.Errorf("it returned %w", err)
+		}
+		return nil
+	})
 }

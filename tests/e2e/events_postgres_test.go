@@ -34,12 +34,24 @@ func (p *postgres) exec(t *testing.T, database, sql string) {
 	}
 }
 
+// waitUntilReady waits until the server accepts connections.
+func (p *postgres) waitUntilReady(t *testing.T) {
+	t.Helper()
+	await.Eventually(t, "PostgreSQL accepts connections", clitest.Timeout, func() error {
+		c, err := pgx.Connect(t.Context(), p.url)
+		if err == nil {
+			err = c.Close(t.Context())
+		}
+		return err
+	})
+}
+
 // urlFor returns the URL for connecting to a database with a role.
 func (p *postgres) urlFor(role, database string) string {
 	return fmt.Sprintf("postgres:///%s?user=%s&host=%s", database, role, p.dir)
 }
 
-// queryValue returns the single value that a query selects.
+// queryValue returns the single value that a query selects. It also works through a transaction pooler.
 func queryValue[T any](t *testing.T, url, sql string) (value T) {
 	t.Helper()
 	db, err := pgx.Connect(t.Context(), url)
@@ -47,7 +59,7 @@ func queryValue[T any](t *testing.T, url, sql string) (value T) {
 		t.Fatal(err)
 	}
 	defer db.Close(t.Context())
-	if err := db.QueryRow(t.Context(), sql).Scan(&value); err != nil {
+	if err := db.QueryRow(t.Context(), sql, pgx.QueryExecModeExec).Scan(&value); err != nil {
 		t.Fatalf("the query %s failed: %v", sql, err)
 	}
 	return value
@@ -124,21 +136,10 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		t.Skip("starts processes: make check")
 	}
 	db := startPostgres(t)
-	await.Eventually(t, "PostgreSQL accepts connections", clitest.Timeout, func() error {
-		c, err := pgx.Connect(t.Context(), db.url)
-		if err == nil {
-			err = c.Close(t.Context())
-		}
-		return err
-	})
+	db.waitUntilReady(t)
 	open := func(t *testing.T, url string) *sink.Postgres {
 		t.Helper()
-		s := &sink.Postgres{URL: url, Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
-		t.Cleanup(func() { s.Close() })
-		if _, err := s.Open(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		return s
+		return openTables(t, url, new(fakeCluster)).Postgres
 	}
 
 	t.Run("a restore", func(t *testing.T) { checkRestore(t, db) })
@@ -150,22 +151,6 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	t.Run("an upgrade during a report", func(t *testing.T) { checkUpgradeDuringReport(t, db) })
 	t.Run("deleted SKUs", func(t *testing.T) { checkDeletedSKUs(t, db) })
 	t.Run("tables of an earlier release", func(t *testing.T) { checkTablesOfEarlierRelease(t, db) })
-
-	t.Run("a standby sink holds no snapshot", func(t *testing.T) {
-		first, second := open(t, db.url), &sink.Postgres{URL: db.url, Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
-		defer second.Close()
-		if _, err := second.Open(t.Context()); err == nil {
-			t.Fatal("a second sink opened the same tables, want an error")
-		}
-		if n := queryValue[int](t, db.url, `SELECT count(*) FROM pg_stat_activity WHERE backend_xmin IS NOT NULL AND pid <> pg_backend_pid()`); n != 0 {
-			t.Errorf("%d connections hold a snapshot, want none", n)
-		}
-		first.Close()
-		await.Eventually(t, "the second sink takes over", clitest.Timeout, func() error {
-			_, err := second.Open(t.Context())
-			return err
-		})
-	})
 
 	t.Run("tables of another cluster", func(t *testing.T) {
 		db.exec(t, "postgres", `CREATE DATABASE earlier`)
@@ -398,7 +383,6 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	t.Run("PgBouncer", func(t *testing.T) {
 		db.startPooler(t, `
 session = host=%[1]s dbname=postgres user=postgres pool_mode=session
-lends = host=%[1]s dbname=postgres user=postgres pool_mode=transaction
 postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default_transaction_read_only = on'`)
 		pooler := db.dir + "/pooler"
 		targets := func(database string) string {
@@ -409,14 +393,6 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 			defer s.Close()
 			_, err := s.Open(t.Context())
 			return err
-		})
-		await.Eventually(t, "the sink rejects transaction pooling", clitest.Timeout, func() error {
-			s := &sink.Postgres{URL: targets("lends"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
-			defer s.Close()
-			if _, err := s.Open(t.Context()); err == nil || err.Error() != "PgBouncer must use pool_mode = session for this database" {
-				return fmt.Errorf("%w", err)
-			}
-			return nil
 		})
 		// The first of the two servers is read-only, like a standby.
 		s := open(t, fmt.Sprintf("postgres:///postgres?user=postgres&host=%s,%s", pooler, db.dir))

@@ -30,6 +30,12 @@ ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity, shipp
 // lineUnits contains the numbers in a row of stockade_lines. The quantity excludes returned units.
 type lineUnits struct{ quantity, shipped, returned int64 }
 
+// lineQuantity is a row of a query that selects a number of units for each line.
+type lineQuantity struct {
+	Reservation, SKU string
+	Quantity         int64
+}
+
 // order is the state of a reservation from which its lines and movements are derived.
 type order struct {
 	isConfirmed bool
@@ -78,8 +84,7 @@ func (p *Postgres) loadOrders(ctx context.Context, tx pgx.Tx, events []api.Event
 	var isConfirmed bool
 	var units lineUnits
 	columns := []any{&key.reservation, &isConfirmed, &key.sku, &units.quantity, &units.shipped, &units.returned}
-	// The query is planned each time, because a plan from before a sale would keep scanning the tables as they grow.
-	rows, _ := tx.Query(ctx, sql, pgx.QueryExecModeCacheDescribe, ids) // ForEachRow returns the query's error.
+	rows, _ := tx.Query(ctx, sql, ids) // ForEachRow returns the query's error.
 	_, err := pgx.ForEachRow(rows, columns, func() error {
 		o := b.findOrAdd(key.reservation)
 		o.isConfirmed = isConfirmed

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -31,40 +32,19 @@ type Postgres struct {
 	Cluster Cluster
 	Log     *slog.Logger
 
-	conn     *pgx.Conn
+	conn           *pgx.Conn
+	connInUse      chan struct{} // It holds a value during a transaction.
+	lease          lease
+	stall          stall
+	renewals       sync.WaitGroup
+	cancelRenewals context.CancelFunc
+
 	optional optionalSchema
 	charset  *charmap.Charmap // The database's encoding, or nil if it is not in charsets.
 	cursor   string           // The cursor in stockade_position.
 	// snapshotSKUs contains the SKUs that this process has seen in the current snapshot. It is nil between snapshots.
 	snapshotSKUs map[string]bool
 }
-
-// createRequiredTablesSQL creates the required tables in the first schema of the search_path. Reservations stay in
-// these tables after the cluster has purged them.
-const createRequiredTablesSQL = `
-CREATE TABLE IF NOT EXISTS stockade_reservations (
-  id text PRIMARY KEY, status text NOT NULL, buyer_id text NOT NULL, reference text NOT NULL,
-  created_at timestamptz NOT NULL, expires_at timestamptz NOT NULL, ended_at timestamptz);
-CREATE TABLE IF NOT EXISTS stockade_lines (
-  reservation text, sku text, quantity bigint NOT NULL, PRIMARY KEY (reservation, sku));
-CREATE TABLE IF NOT EXISTS stockade_skus (
-  sku text PRIMARY KEY, on_hand bigint NOT NULL, safety_stock bigint NOT NULL, paused boolean NOT NULL,
-  version bigint NOT NULL, policy jsonb NOT NULL, created_at timestamptz NOT NULL, updated_at timestamptz NOT NULL);
-CREATE TABLE IF NOT EXISTS stockade_position (one boolean PRIMARY KEY DEFAULT true CHECK (one), cursor text NOT NULL);`
-
-// countRequiredTablesSQL counts the required tables that exist. Checking first lets a role without the CREATE privilege
-// use them.
-const countRequiredTablesSQL = `SELECT count(*) FROM pg_tables WHERE schemaname = current_schema()
-  AND tablename IN ('stockade_reservations', 'stockade_lines', 'stockade_skus', 'stockade_position')`
-
-// tryLockTablesSQL takes the lock that lets one process write the tables of a schema. The lock lasts as long as the
-// connection. The exporter polls for it, because a blocked statement would hold its snapshot and keep the database
-// from vacuuming dead rows.
-const tryLockTablesSQL = `SELECT pg_try_advisory_lock(hashtext('stockade events'), hashtext(coalesce(current_schema(), '')))`
-
-// setKeepAliveSQL makes the server notice when this machine disappears, so that it releases the lock. PgBouncer
-// rejects these settings as connection parameters, so they are sent as statements.
-const setKeepAliveSQL = `SET tcp_keepalives_idle = 10; SET tcp_keepalives_interval = 5; SET tcp_keepalives_count = 3`
 
 const (
 	upsertReservationsSQL = `
@@ -79,12 +59,12 @@ SELECT * FROM unnest($1::text[], $2::text[], $3::text[], $4::text[], $5::timesta
   $8::timestamptz[])
 ON CONFLICT (id) DO UPDATE SET status = excluded.status, buyer_id = excluded.buyer_id, reference = excluded.reference,
   expires_at = excluded.expires_at, ended_at = excluded.ended_at, updated_at = excluded.updated_at, lost_at = NULL`
-	eraseBuyersSQL  = `UPDATE stockade_reservations SET buyer_id = '' WHERE buyer_id = ANY($1)`
-	upsertCursorSQL = `INSERT INTO stockade_position (cursor) VALUES ($1) ON CONFLICT (one) DO UPDATE SET cursor = excluded.cursor`
+	eraseBuyersSQL = `UPDATE stockade_reservations SET buyer_id = '' WHERE buyer_id = ANY($1)`
 )
 
 // Open implements Sink.
 func (p *Postgres) Open(ctx context.Context) (after string, err error) {
+	p.stopRenewals()
 	if p.conn == nil {
 		if err := p.connect(ctx); err != nil {
 			return "", err
@@ -92,47 +72,60 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	var locked bool
-	if err := p.conn.QueryRow(ctx, tryLockTablesSQL).Scan(&locked); err != nil {
-		return "", fmt.Errorf("lock tables: %w", err)
+	stored, err := p.readPosition(ctx)
+	if err != nil {
+		return "", fmt.Errorf("read the stored cursor: %w", err)
 	}
-	if !locked {
-		return "", errDestinationLocked
+	if !p.lease.observe(stored) {
+		return "", &lockedError{version: stored.version}
 	}
-	var tableCount int
-	if err := p.conn.QueryRow(ctx, countRequiredTablesSQL).Scan(&tableCount); err != nil {
-		return "", fmt.Errorf("check for tables: %w", err)
-	}
-	if tableCount < 4 {
-		if _, err := p.conn.Exec(ctx, createRequiredTablesSQL); err != nil {
-			return "", fmt.Errorf("create tables: %w", err)
+	err = p.takeOver(ctx)
+	if errors.Is(err, errDestinationLocked) {
+		if err := p.endStalledTransaction(ctx); err != nil {
+			return "", fmt.Errorf("check the exporter that has locked the tables: %w", err)
 		}
+		return "", &lockedError{version: stored.version}
 	}
-	if err := p.ensureOptionalSchema(ctx); err != nil {
+	if err != nil {
 		return "", err
 	}
-	if err := p.checkTablesBelongToCluster(ctx); err != nil {
-		return "", err
-	}
+	p.cursor = stored.cursor
 	p.snapshotSKUs = nil
-	err = p.conn.QueryRow(ctx, `SELECT coalesce(min(cursor), '') FROM stockade_position`).Scan(&p.cursor)
-	return p.cursor, err
+	p.startRenewals()
+	return p.cursor, nil
+}
+
+// takeOver prepares the tables, and makes this process the active exporter.
+func (p *Postgres) takeOver(ctx context.Context) error {
+	id, err := readSampleID(ctx, p.conn)
+	if err != nil {
+		return err
+	}
+	if err := p.checkTablesBelongToCluster(ctx, id); err != nil {
+		return err
+	}
+	return p.transact(ctx, "", func(tx pgx.Tx) error { return p.ensureSchema(ctx, tx) })
+}
+
+// readSampleID returns the ID of one stored reservation, or an empty string if there is none.
+func readSampleID(ctx context.Context, conn *pgx.Conn) (id string, err error) {
+	exists, err := hasTables(ctx, conn, "stockade_reservations")
+	if err == nil && exists {
+		err = conn.QueryRow(ctx, `SELECT coalesce(max(id), '') FROM stockade_reservations`).Scan(&id)
+	}
+	if err != nil {
+		return "", fmt.Errorf("read a stored reservation: %w", err)
+	}
+	return id, nil
 }
 
 // checkTablesBelongToCluster returns an error if another cluster has filled the tables, because this cluster would
 // never update those reservations. It checks only one reservation, so tables that already mix two clusters may pass.
-func (p *Postgres) checkTablesBelongToCluster(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
-	var id string
-	err := p.conn.QueryRow(ctx, `SELECT id FROM stockade_reservations ORDER BY id DESC LIMIT 1`).Scan(&id)
-	if errors.Is(err, pgx.ErrNoRows) {
+func (p *Postgres) checkTablesBelongToCluster(ctx context.Context, id string) error {
+	if id == "" {
 		return nil
 	}
-	ours := false
-	if err == nil {
-		ours, err = p.Cluster.CreatedReservation(ctx, id)
-	}
+	ours, err := p.Cluster.CreatedReservation(ctx, id)
 	if err != nil {
 		return fmt.Errorf("check that the tables belong to this cluster: %w", err)
 	}
@@ -155,43 +148,21 @@ func (p *Postgres) connect(ctx context.Context) error {
 		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}
 	config.RuntimeParams["client_encoding"] = "UTF8" // The default is the database's encoding.
-	config.AfterConnect = func(ctx context.Context, c *pgconn.PgConn) error { return c.Exec(ctx, setKeepAliveSQL).Close() }
+	// A named statement would belong to one session of a pooler. Its plan would also keep scanning tables that were
+	// small before a sale.
+	config.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
 	p.conn, err = pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return err
 	}
 	p.charset = charsets[p.conn.PgConn().ParameterStatus("server_encoding")]
-	return p.rejectTransactionPooling(ctx)
-}
-
-// rejectTransactionPooling returns an error if a connection pooler shares server connections between clients. The
-// advisory lock would then belong to whichever client gets the server connection next.
-func (p *Postgres) rejectTransactionPooling(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
-	pid := func(c *pgx.Conn) (pid uint32, err error) {
-		err = c.QueryRow(ctx, `SELECT pg_backend_pid()`, pgx.QueryExecModeSimpleProtocol).Scan(&pid)
-		return pid, err
-	}
-	first, err := pid(p.conn)
-	if err != nil || first == p.conn.PgConn().PID() { // Equal process IDs mean that there is no pooler.
-		return err
-	}
-	other, err := pgx.ConnectConfig(ctx, p.conn.Config())
-	if err != nil {
-		return fmt.Errorf("open a second connection to the pooler: %w", err)
-	}
-	defer func() { _ = other.Close(ctx) }()
-	otherPID, err := pid(other)
-	again, err2 := pid(p.conn)
-	if err = errors.Join(err, err2); err == nil && (otherPID == first || again != first) {
-		err = errors.New("PgBouncer must use pool_mode = session for this database")
-	}
-	return err
+	p.connInUse = make(chan struct{}, 1)
+	return nil
 }
 
 // Close implements Sink.
 func (p *Postgres) Close() error {
+	p.stopRenewals()
 	if p.conn == nil {
 		return nil
 	}
@@ -227,8 +198,7 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 		return Result{}, err
 	}
 	p.queueSKUDeletions(batch, deletions)
-	batch.Queue(upsertCursorSQL, after)
-	if err := p.commit(ctx, batch, append(slices.Clip(events), deletions...)); err != nil {
+	if err := p.commit(ctx, batch, append(slices.Clip(events), deletions...), after); err != nil {
 		return Result{}, err
 	}
 	p.cursor = after
@@ -236,11 +206,11 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 }
 
 // commit runs a batch in one transaction, together with the statements that apply the events to lines, movements and
-// pre-orders. Those statements depend on the rows from before the batch.
-func (p *Postgres) commit(ctx context.Context, batch *pgx.Batch, events []api.Event) error {
+// pre-orders. Those statements depend on the rows from before the batch. An empty cursor keeps the stored one.
+func (p *Postgres) commit(ctx context.Context, batch *pgx.Batch, events []api.Event, cursor string) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	err := pgx.BeginFunc(ctx, p.conn, func(tx pgx.Tx) error {
+	err := p.transact(ctx, cursor, func(tx pgx.Tx) error {
 		orders, err := p.loadOrders(ctx, tx, events)
 		if err != nil {
 			return err

@@ -65,7 +65,7 @@ func isOfAnotherCluster(stored, next string) bool {
 // the cluster was not restored from a backup of the cluster that filled the tables.
 func (p *Postgres) correctAfterRestore(ctx context.Context) error {
 	// This check comes first. It passes only once a restore is complete, so the time below is final.
-	if err := p.checkTablesBelongToCluster(ctx); err != nil {
+	if err := p.checkClusterIsRestored(ctx); err != nil {
 		return err
 	}
 	backupAt, returnWindow, err := p.Cluster.RestoredBackup(ctx)
@@ -91,6 +91,21 @@ func (p *Postgres) correctAfterRestore(ctx context.Context) error {
 	return nil
 }
 
+// checkClusterIsRestored returns an error unless the new cluster recognizes the stored reservations.
+func (p *Postgres) checkClusterIsRestored(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	var id string
+	err := p.transact(ctx, "", func(tx pgx.Tx) (err error) {
+		id, err = readSampleID(ctx, tx.Conn())
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return p.checkTablesBelongToCluster(ctx, id)
+}
+
 // listChangedOrders returns the reservations that are open or have changed since a time. Movements and pre-orders
 // reveal the changes to rows that have no updated_at.
 func (p *Postgres) listChangedOrders(ctx context.Context, since api.Time) ([]changedOrder, error) {
@@ -106,8 +121,7 @@ func (p *Postgres) listChangedOrders(ctx context.Context, since api.Time) ([]cha
 	if p.optional.preorders {
 		sql += unionReadySQL
 	}
-	rows, _ := p.conn.Query(ctx, fmt.Sprintf(groupChangedSQL, sql), since.Time()) // CollectRows returns the query's error.
-	return pgx.CollectRows(rows, pgx.RowToStructByPos[changedOrder])
+	return queryAll(ctx, p, pgx.RowToStructByPos[changedOrder], fmt.Sprintf(groupChangedSQL, sql), since.Time())
 }
 
 // correctOrders reads orders from the cluster, and writes their states in one transaction.
@@ -140,7 +154,7 @@ func (p *Postgres) correctOrders(ctx context.Context, orders []changedOrder, ret
 	if p.optional.restoreColumns {
 		batch.Queue(markLostSQL, lostIDs, now.Time())
 	}
-	return p.commit(ctx, batch, events)
+	return p.commit(ctx, batch, events, "")
 }
 
 // readOrders returns the orders that the cluster has, and those that it lacks.
@@ -202,13 +216,11 @@ func (p *Postgres) loadAsCanceled(ctx context.Context, ids []string, at api.Time
 	if p.optional.lineTotals {
 		plusReturned = " + returned"
 	}
-	var id string
-	var line api.Line
-	rows, _ := p.conn.Query(ctx, fmt.Sprintf(selectSoldUnitsSQL, plusReturned), ids)
-	_, err := pgx.ForEachRow(rows, []any{&id, &line.SKU, &line.Quantity}, func() error {
-		byID[id].Lines = append(byID[id].Lines, line)
-		return nil
-	})
+	lines, err := queryAll(ctx, p, pgx.RowToStructByPos[lineQuantity], fmt.Sprintf(selectSoldUnitsSQL, plusReturned), ids)
+	for _, l := range lines {
+		r := byID[l.Reservation]
+		r.Lines = append(r.Lines, api.Line{SKU: l.SKU, Quantity: l.Quantity})
+	}
 	return all, err
 }
 

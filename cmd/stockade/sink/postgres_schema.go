@@ -5,8 +5,26 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 )
+
+// createRequiredTablesSQL creates the required tables in the first schema of the search_path. Reservations stay in
+// these tables after the cluster has purged them.
+const createRequiredTablesSQL = `
+CREATE TABLE IF NOT EXISTS stockade_reservations (
+  id text PRIMARY KEY, status text NOT NULL, buyer_id text NOT NULL, reference text NOT NULL,
+  created_at timestamptz NOT NULL, expires_at timestamptz NOT NULL, ended_at timestamptz);
+CREATE TABLE IF NOT EXISTS stockade_lines (
+  reservation text, sku text, quantity bigint NOT NULL, PRIMARY KEY (reservation, sku));
+CREATE TABLE IF NOT EXISTS stockade_skus (
+  sku text PRIMARY KEY, on_hand bigint NOT NULL, safety_stock bigint NOT NULL, paused boolean NOT NULL,
+  version bigint NOT NULL, policy jsonb NOT NULL, created_at timestamptz NOT NULL, updated_at timestamptz NOT NULL);
+CREATE TABLE IF NOT EXISTS stockade_position (one boolean PRIMARY KEY DEFAULT true CHECK (one), cursor text NOT NULL);`
+
+// hasTablesSQL returns whether all listed tables exist.
+const hasTablesSQL = `
+SELECT count(*) = cardinality($1::text[]) FROM pg_tables WHERE schemaname = current_schema() AND tablename = ANY($1::text[])`
 
 // optionalSchema records which tables and columns the role may use, beyond those of the first release. The exporter
 // fills the rest of the tables if it can neither create nor use one of these.
@@ -41,8 +59,29 @@ ALTER TABLE stockade_reservations ADD COLUMN IF NOT EXISTS updated_at timestampt
 	addDeletedAtSQL = `ALTER TABLE stockade_skus ADD COLUMN IF NOT EXISTS deleted_at timestamptz`
 )
 
+// hasTables reports whether all named tables exist.
+func hasTables(ctx context.Context, conn *pgx.Conn, names ...string) (exist bool, err error) {
+	err = conn.QueryRow(ctx, hasTablesSQL, names).Scan(&exist)
+	return exist, err
+}
+
+// ensureSchema creates the missing tables and columns. It checks first, so that a role without the CREATE privilege can
+// use existing tables.
+func (p *Postgres) ensureSchema(ctx context.Context, tx pgx.Tx) error {
+	exist, err := hasTables(ctx, tx.Conn(), "stockade_reservations", "stockade_lines", "stockade_skus", "stockade_position")
+	if err != nil {
+		return fmt.Errorf("check for tables: %w", err)
+	}
+	if !exist {
+		if _, err := tx.Exec(ctx, createRequiredTablesSQL); err != nil {
+			return fmt.Errorf("create tables: %w", err)
+		}
+	}
+	return p.ensureOptionalSchema(ctx, tx)
+}
+
 // ensureOptionalSchema creates the optional tables and columns as far as the role may, and sets p.optional.
-func (p *Postgres) ensureOptionalSchema(ctx context.Context) error {
+func (p *Postgres) ensureOptionalSchema(ctx context.Context, tx pgx.Tx) error {
 	for _, part := range []struct {
 		table    string
 		columns  []string // Empty if the whole table is optional.
@@ -55,7 +94,7 @@ func (p *Postgres) ensureOptionalSchema(ctx context.Context) error {
 		{"stockade_movements", nil, createMovementTableSQL, &p.optional.movements},
 		{"stockade_preorders", nil, createPreorderTableSQL, &p.optional.preorders},
 	} {
-		isUsable, err := p.ensureOptionalPart(ctx, part.table, part.columns, part.create)
+		isUsable, err := ensureOptionalPart(ctx, tx, part.table, part.columns, part.create)
 		if err != nil {
 			return fmt.Errorf("check or extend table %s: %w", part.table, err)
 		}
@@ -70,17 +109,20 @@ func (p *Postgres) ensureOptionalSchema(ctx context.Context) error {
 
 // ensureOptionalPart creates a table or columns if they are missing, and reports whether the role may use them. A
 // missing permission is not an error.
-func (p *Postgres) ensureOptionalPart(ctx context.Context, table string, columns []string, create string) (isUsable bool, err error) {
+func ensureOptionalPart(ctx context.Context, tx pgx.Tx, table string, columns []string, create string) (isUsable bool, err error) {
 	check := func() error {
 		if len(columns) == 0 {
-			return p.conn.QueryRow(ctx, canInsertSQL, table).Scan(&isUsable)
+			return tx.QueryRow(ctx, canInsertSQL, table).Scan(&isUsable)
 		}
-		return p.conn.QueryRow(ctx, canUseColumnsSQL, table, columns).Scan(&isUsable)
+		return tx.QueryRow(ctx, canUseColumnsSQL, table, columns).Scan(&isUsable)
 	}
 	if err := check(); err != nil || isUsable {
 		return isUsable, err
 	}
-	_, err = p.conn.Exec(ctx, limitLockWaitSQL+create)
+	err = pgx.BeginFunc(ctx, tx, func(savepoint pgx.Tx) error {
+		_, err := savepoint.Exec(ctx, limitLockWaitSQL+create)
+		return err
+	})
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == codeInsufficientPrivilege {
 		return false, nil
 	}

@@ -146,8 +146,7 @@ func (p *Postgres) listUnseenSKUs(ctx context.Context, events []api.Event) ([]st
 	if p.optional.deletedAt {
 		sql += whereNotDeletedSQL
 	}
-	rows, _ := p.conn.Query(ctx, sql) // CollectRows returns the query's error.
-	stored, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	stored, err := queryAll(ctx, p, pgx.RowTo[string], sql)
 	return slices.DeleteFunc(stored, func(sku string) bool { return p.snapshotSKUs[sku] || deleted[sku] }), err
 }
 
