@@ -34,6 +34,9 @@ const (
 	skipGap cursorTasks = 1 << iota
 	// snapshotAfterChanges sends a snapshot once the retained events have been sent.
 	snapshotAfterChanges
+	// sendReceipts sends the orders that have only a receipt. It requires format 8, and excludes the other tasks. In the
+	// encoding, shardCursor.lastReceiptSeq follows it.
+	sendReceipts
 )
 
 // firstEventPosition precedes all events. Unlike the zero position, it does not ask for a snapshot.
@@ -48,8 +51,9 @@ type EventCursor struct {
 
 // shardCursor is the part of an EventCursor for one shard.
 type shardCursor struct {
-	position events.Position
-	tasks    cursorTasks
+	position       events.Position
+	tasks          cursorTasks
+	lastReceiptSeq uint64 // The progress of the task sendReceipts.
 }
 
 // startsWithSnapshot reports whether the shard has no position yet, because its first snapshot is incomplete.
@@ -63,7 +67,9 @@ func (s shardCursor) awaitsSnapshot() bool {
 // Advance moves the cursor past an event of a page. Events of a snapshot have no position, so a reader that
 // disconnects during a shard's snapshot receives that snapshot again.
 func (c *EventCursor) Advance(p *EventPage, e *events.Event) {
-	if p.from != (events.Position{}) {
+	if p.HasReceipts {
+		c.shards[p.shard].lastReceiptSeq = e.Reservation.ID.Seq
+	} else if p.from != (events.Position{}) {
 		c.shards[p.shard].position = events.Position{Index: e.Position.Index, NumberInEntry: e.Position.NumberInEntry + 1}
 	}
 }
@@ -81,6 +87,9 @@ func (c *EventCursor) AppendText(b []byte) ([]byte, error) {
 		raw = binary.AppendUvarint(raw, uint64(s.position.NumberInEntry))
 		if version == taskCursorVersion {
 			raw = append(raw, byte(s.tasks))
+		}
+		if s.awaitsReceipts() {
+			raw = binary.AppendUvarint(raw, s.lastReceiptSeq)
 		}
 	}
 	return base64.RawURLEncoding.AppendEncode(b, raw), nil
@@ -108,7 +117,7 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 	case SnapshotCursor:
 		return f.newCursor(shardCursor{}), nil
 	case OldestCursor:
-		return f.newCursor(shardCursor{firstEventPosition, skipGap}), f.requireFormat(format.Version7)
+		return f.newCursor(shardCursor{position: firstEventPosition, tasks: skipGap}), f.requireFormat(format.Version7)
 	}
 	invalid := invalidField(api.FieldError{
 		Parameter: "after", Detail: "must be the cursor of an earlier event, " + SnapshotCursor + " or " + OldestCursor,
@@ -121,31 +130,43 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 	if binary.LittleEndian.Uint32(raw[1:]) != c.ClusterChecksum {
 		return nil, f.gapAt(c)
 	}
-	if !c.decodeShards(raw[0], raw[5:]) {
+	if !c.decodeShards(raw[0], raw[5:]) || len(c.shards) != f.shardCount {
 		return nil, invalid
+	}
+	if c.AwaitsReceipts() {
+		return c, f.requireFormat(format.Version8)
 	}
 	return c, nil
 }
 
 // decodeShards sets the positions and tasks of all shards, and reports whether raw is valid.
 func (c *EventCursor) decodeShards(version byte, raw []byte) bool {
-	for i := range c.shards {
+	c.shards = nil
+	for len(raw) > 0 {
 		index, n := binary.Uvarint(raw)
 		number, m := binary.Uvarint(raw[max(n, 0):])
 		if n <= 0 || m <= 0 || number > 1<<32-1 {
 			return false
 		}
-		c.shards[i].position = events.Position{Index: index, NumberInEntry: uint32(number)}
+		s := shardCursor{position: events.Position{Index: index, NumberInEntry: uint32(number)}}
 		raw = raw[n+m:]
 		if version == taskCursorVersion {
-			if len(raw) == 0 || cursorTasks(raw[0]) > skipGap|snapshotAfterChanges {
+			if len(raw) == 0 || cursorTasks(raw[0]) > sendReceipts {
 				return false
 			}
-			c.shards[i].tasks = cursorTasks(raw[0])
+			s.tasks = cursorTasks(raw[0])
 			raw = raw[1:]
 		}
+		if s.awaitsReceipts() {
+			s.lastReceiptSeq, n = binary.Uvarint(raw)
+			if n <= 0 {
+				return false
+			}
+			raw = raw[n:]
+		}
+		c.shards = append(c.shards, s)
 	}
-	return len(raw) == 0
+	return true
 }
 
 // DecodeEventCursor decodes the cursor of an event or checkpoint without knowing its cluster. It returns nil if text is
@@ -155,18 +176,7 @@ func DecodeEventCursor(text string) *EventCursor {
 	if err != nil || len(raw) < 5 || raw[0] != plainCursorVersion && raw[0] != taskCursorVersion {
 		return nil
 	}
-	// Each shard has two varints, and possibly a byte of tasks. Each of these ends with its only byte below 0x80.
-	fields := 0
-	for _, b := range raw[5:] {
-		if b < 0x80 {
-			fields++
-		}
-	}
-	shards := fields / 2
-	if raw[0] == taskCursorVersion {
-		shards = fields / 3
-	}
-	c := &EventCursor{ClusterChecksum: binary.LittleEndian.Uint32(raw[1:]), shards: make([]shardCursor, shards)}
+	c := &EventCursor{ClusterChecksum: binary.LittleEndian.Uint32(raw[1:])}
 	if !c.decodeShards(raw[0], raw[5:]) {
 		return nil
 	}
@@ -197,7 +207,7 @@ func (f *eventFeed) gapAt(c *EventCursor) *EventGap {
 	recovery := EventCursor{ClusterChecksum: c.ClusterChecksum}
 	for _, s := range c.shards {
 		if !s.startsWithSnapshot() {
-			s.tasks = skipGap | snapshotAfterChanges
+			s = shardCursor{position: s.position, tasks: skipGap | snapshotAfterChanges}
 		}
 		recovery.shards = append(recovery.shards, s)
 	}

@@ -116,11 +116,11 @@ func (p *eventPacer) isAboutToExpire(cursor *EventCursor) bool {
 	return false
 }
 
-// pace records that pages were sent, and pauses or resumes the shards that are behind. The reader keeps polling, so the
-// client still receives checkpoints and the events of the other shards.
+// pace records that pages were sent, and pauses or resumes the receipts and the shards that are behind. The reader keeps
+// polling, so the client still receives checkpoints and the events of the other shards.
 func (r *eventReader) pace(pages []*EventPage) {
 	mustWait := false
-	if slices.ContainsFunc(r.shards, func(s shardProgress) bool { return s.isBehind() }) {
+	if r.cursor.AwaitsReceipts() || slices.ContainsFunc(r.shards, func(s shardProgress) bool { return s.isBehind() }) {
 		if r.pacer == nil {
 			r.pacer = r.startPacer(r.ctx)
 		}
@@ -128,8 +128,16 @@ func (r *eventReader) pace(pages []*EventPage) {
 	} else {
 		r.stopPacer()
 	}
+	r.areReceiptsPaused = mustWait
 	for shard, s := range r.shards {
 		r.shards[shard].isPaused = mustWait && s.isBehind() && s.failure == nil
+	}
+}
+
+// chargePacer records that a page is sent between two polls.
+func (r *eventReader) chargePacer(p *EventPage) {
+	if r.pacer != nil {
+		r.pacer.allowance -= float64(p.size)
 	}
 }
 

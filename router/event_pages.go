@@ -20,6 +20,9 @@ type pageKey struct {
 type EventPage struct {
 	pageKey
 	Events []events.Event
+	// HasReceipts is true if the events are snapshots of orders that have only a receipt.
+	HasReceipts bool
+
 	next   events.Position // The position after the last event, or after the gap if err is ErrNotRetained.
 	size   int             // The size of the events in bytes, as the shard sent them.
 	readAt time.Time       // When the read began. The page may lack later events.

@@ -6,6 +6,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/sleep"
+	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
 
@@ -73,6 +74,9 @@ func (r *eventReader) deliverSnapshot(shard allocator.ShardID) error {
 		at.position = next
 	}
 	at.tasks = 0
+	if r.includesReceipts && r.requireFormat(format.Version8) == nil {
+		at.tasks = sendReceipts
+	}
 	return r.send(EventBatch{NeedsCheckpoint: true})
 }
 
@@ -111,6 +115,7 @@ func (r *eventReader) deliverChangesThrough(shard allocator.ShardID, index uint6
 			}
 			continue
 		}
+		r.chargePacer(p)
 		if err := r.sendChanges([]*EventPage{p.throughIndex(index)}); err != nil {
 			return err
 		}

@@ -47,6 +47,7 @@ type eventFeed struct {
 type EventStreamRequest struct {
 	After            string // The cursor at which the stream starts. If it is empty, the stream starts now.
 	UsesReservedSlot bool   // The stream may use a slot that is reserved for exporters.
+	IncludesReceipts bool   // From format 8 on, each snapshot is followed by the orders that have only a receipt.
 }
 
 // EventBatch contains the next events of a stream, and the state of the stream after them.
@@ -84,8 +85,13 @@ func (f *eventFeed) StreamEvents(ctx context.Context, request EventStreamRequest
 	if request.After != "" {
 		f.requireCurrentReplicas()
 	}
+	if !request.IncludesReceipts { // The client would mistake them for complete reservations.
+		for shard := range cursor.shards {
+			cursor.shards[shard].endReceipts()
+		}
+	}
 	r := &eventReader{
-		eventFeed: f, ctx: ctx, cursor: cursor, deliver: deliver,
+		eventFeed: f, ctx: ctx, cursor: cursor, deliver: deliver, includesReceipts: request.IncludesReceipts,
 		startedAt: time.Now(), shards: make([]shardProgress, f.shardCount),
 	}
 	if err := r.resolveStartPositions(); err != nil {
@@ -113,6 +119,9 @@ type eventReader struct {
 	startedAt time.Time
 	shards    []shardProgress
 	pacer     *eventPacer // It is nil unless the stream is behind.
+
+	includesReceipts  bool
+	areReceiptsPaused bool // The pacer has postponed the next receipts.
 
 	hasBegun   bool  // deliver has received a batch that was not cut off.
 	deliverErr error // The error with which deliver has ended the stream.
@@ -179,6 +188,10 @@ func (r *eventReader) run() error {
 		if err == nil {
 			err = r.deliverDueSnapshots()
 		}
+		hasSentReceipts := false
+		if err == nil {
+			hasSentReceipts, err = r.deliverDueReceipts()
+		}
 		if err == nil {
 			err = r.stallError(eventStallTimeout)
 		}
@@ -189,6 +202,9 @@ func (r *eventReader) run() error {
 				_ = r.send(EventBatch{NeedsCheckpoint: true})
 			}
 			return err
+		}
+		if hasSentReceipts && r.ctx.Err() == nil {
+			continue
 		}
 		if wait := time.Until(due); wait > 0 && !sleep.For(r.ctx, wait) {
 			if err := r.stallError(0); err != nil {
@@ -231,7 +247,7 @@ func (r *eventReader) send(batch EventBatch) error {
 func (r *eventReader) behindSince() time.Time {
 	var times []time.Time
 	for shard, s := range r.shards {
-		if r.cursor.shards[shard].awaitsSnapshot() {
+		if at := r.cursor.shards[shard]; at.awaitsSnapshot() || at.awaitsReceipts() {
 			times = append(times, r.startedAt)
 		}
 		if s.isBehind() {

@@ -48,6 +48,9 @@ func (srv rpcServer) ReadEvents(
 	if resp.Reason != shardrpc.ReasonNone {
 		return resp, nil
 	}
+	if req.ReceiptsAfter != nil {
+		return r.emitReceipts(*req.ReceiptsAfter, emit)
+	}
 	if req.From == (events.Position{}) {
 		resp.Next, err = r.emitStateAsEvents(ctx, emit)
 		return resp, err
@@ -79,6 +82,16 @@ func (r *replica) emitPage(req shardrpc.EventsRequest, emit func(entries []byte)
 	}
 	if len(entries) > 0 {
 		err = emit(entries)
+	}
+	return resp, err
+}
+
+// emitReceipts emits one page of the sales that have only a receipt.
+func (r *replica) emitReceipts(afterSeq uint64, emit func(entries []byte) error) (resp shardrpc.EventsResponse, err error) {
+	encoded, index := r.fsm.ReceiptEvents(afterSeq)
+	resp.Next = events.Position{Index: index + 1}
+	if len(encoded) > 0 {
+		err = emit(events.AppendEntry(nil, events.Position{Index: index}, encoded))
 	}
 	return resp, err
 }

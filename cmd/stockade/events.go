@@ -150,6 +150,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		}
 		cluster := &sink.APICluster{Client: c, HTTP: httpClient}
 		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, Cluster: cluster, Log: log}
+		w.StreamEvents = sink.LogReceiptProgress(c.Events, log)
 		if e.startCursor == "" {
 			w.InitialCursor = client.Present
 		}
@@ -187,7 +188,7 @@ func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *clien
 	truncate := e.isWebhook() && !e.wantsFullEvents
 	c, err = client.New(client.Config{
 		Nodes: e.targets, TLS: tlsConfig, Token: token, TruncateEvents: truncate,
-		ReservedStream: e.destination != "", SpoolDir: e.spoolDir(),
+		ReservedStream: e.destination != "", IncludeReceipts: e.isPostgres(), SpoolDir: e.spoolDir(),
 	})
 	if err != nil {
 		return nil, usageErrorf(cmd, "--target: %v", err)

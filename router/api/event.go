@@ -4,6 +4,10 @@ package api
 // for exporters. Its value is "true".
 const HeaderReservedStream = "X-Reserved-Stream"
 
+// HeaderIncludeReceipts is the request header with which an event stream asks for the orders that are past the retention
+// period, after each snapshot. Its value is "true". See [EventData.FromReceipt].
+const HeaderIncludeReceipts = "X-Include-Receipts"
+
 // EventType identifies the kind of an [Event].
 type EventType string
 
@@ -122,6 +126,9 @@ type EventData struct {
 	// Reference is the reference of a restock, the reason for an adjustment or inventory count, or the other SKU
 	// of a move.
 	Reference string `json:"reference,omitempty"`
+	// FromReceipt is set in an [EventReservation] for an order that is past the retention period. Reservation then has no
+	// BuyerID or Reference, and its ExpiresAt and EndedAt are the approximate time of the sale.
+	FromReceipt bool `json:"from_receipt,omitzero"`
 }
 
 // Receipt is the compact record of a confirmed reservation, which remains after the retention period.

@@ -66,6 +66,9 @@ type Config struct {
 	// ReservedStream lets [Client.Watch] and [Client.Events] use the few slots that each node reserves for exporters,
 	// so that other streams cannot lock them out. Set it only for a consumer that must not miss events.
 	ReservedStream bool
+	// IncludeReceipts makes [Client.Watch] and [Client.Events] follow each snapshot with the orders that are past the
+	// retention period. See [api.EventData.FromReceipt]. A cluster ignores it before format 8.
+	IncludeReceipts bool
 	// SpoolDir makes [Client.Watch] and [Client.Events] download every snapshot to a private file in this directory
 	// before they yield it. By default, they do so only after a snapshot was interrupted, and use [os.TempDir].
 	// If the directory is not writable or is full, they keep the snapshot compressed in memory.
@@ -83,6 +86,7 @@ type Client struct {
 	authorization      []string // The Authorization header, or nil if there is no token.
 	truncateEvents     bool
 	reservedStream     bool
+	includeReceipts    bool
 	spoolDir           string
 	nodes              *nodeList
 	retryBudget        *retryBudget
@@ -114,7 +118,7 @@ func New(cfg Config) (*Client, error) {
 	c := &Client{
 		defaultCallTimeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, http: cfg.HTTP,
 		nodes: nodes, retryBudget: newRetryBudget(time.Now()), truncateEvents: cfg.TruncateEvents,
-		reservedStream: cfg.ReservedStream, spoolDir: cfg.SpoolDir,
+		reservedStream: cfg.ReservedStream, includeReceipts: cfg.IncludeReceipts, spoolDir: cfg.SpoolDir,
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 		disableBatching: cfg.DisableBatching,
 

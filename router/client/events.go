@@ -164,6 +164,9 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 	if c.reservedStream {
 		req.Header.Set(api.HeaderReservedStream, "true")
 	}
+	if c.includeReceipts {
+		req.Header.Set(api.HeaderIncludeReceipts, "true")
+	}
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
 	}

@@ -24,8 +24,9 @@ const (
 	spoolBufferBytes = 1 << 20
 )
 
+// isSnapshotEvent reports whether a reconnect would repeat the event. That excludes the receipts after a snapshot.
 func isSnapshotEvent(e *api.Event) bool {
-	return e.Type == api.EventReservation || e.Type == api.EventSKU
+	return e.Type == api.EventReservation && !e.Data.FromReceipt || e.Type == api.EventSKU
 }
 
 // readEventsThroughSpool is like readFullEvents, but downloads a snapshot before it passes the first event to consume.
@@ -38,7 +39,7 @@ func (c *Client) readEventsThroughSpool(ctx context.Context, n *node, after stri
 	err := c.readFullEvents(ctx, n, after, func(e *api.Event, text []byte) bool {
 		if isSnapshotEvent(e) {
 			lastSnapshotEventAt = time.Now()
-		} else if e.Type == "" && e.BehindSince == 0 {
+		} else if e.Type == "" && e.BehindSince == 0 || e.Data.FromReceipt {
 			lastSnapshotEventAt = time.Time{}
 		}
 		if time.Since(lastSnapshotEventAt) <= maxSnapshotPause {

@@ -86,7 +86,11 @@ func streamEvents(c *call) error {
 		isFirstReleaseClient: isFirstReleaseGoClient(c.r.Header),
 		lastCheckpoint:       time.Now(),
 	}
-	request := router.EventStreamRequest{After: after, UsesReservedSlot: c.r.Header.Get(api.HeaderReservedStream) == "true"}
+	request := router.EventStreamRequest{
+		After:            after,
+		UsesReservedSlot: c.r.Header.Get(api.HeaderReservedStream) == "true",
+		IncludesReceipts: c.r.Header.Get(api.HeaderIncludeReceipts) == "true",
+	}
 	err := c.Router.StreamEvents(c.ctx, request, w.writeBatch)
 	if c.status != 0 {
 		return nil // The response has begun. The client gets the error when it reconnects.
@@ -165,7 +169,7 @@ func (w *eventWriter) writeBatch(batch *router.EventBatch) error {
 	cursor := batch.Cursor
 	for _, p := range batch.Pages {
 		texts := p.Encoded(func(b []byte, e *events.Event) []byte {
-			return w.appendEventJSON(b, cursor.ClusterChecksum, p.Shard(), e)
+			return w.appendEventJSON(b, cursor.ClusterChecksum, p, e)
 		})
 		for i := range p.Events {
 			e := &p.Events[i]
@@ -175,7 +179,7 @@ func (w *eventWriter) writeBatch(batch *router.EventBatch) error {
 			}
 			text := texts[i]
 			if len(text) > maxUntruncatedEventBytes && !w.wantsFullEvents {
-				text = w.encodeTruncatedEvent(cursor.ClusterChecksum, p.Shard(), *e)
+				text = w.encodeTruncatedEvent(cursor.ClusterChecksum, p, *e)
 			}
 			w.appendEvent(cursor, e, text)
 			if len(w.out) > eventFlushBytes {
@@ -292,13 +296,16 @@ func (w *eventWriter) isVisibleToClient(e *events.Event) bool {
 
 // appendEventJSON appends the JSON form of api.Event without the opening brace and the cursor. The event's ID includes
 // the cluster, because log positions start over when a backup is restored into another cluster.
-func (w *eventWriter) appendEventJSON(b []byte, cluster uint32, shard allocator.ShardID, e *events.Event) []byte {
+func (w *eventWriter) appendEventJSON(b []byte, cluster uint32, p *router.EventPage, e *events.Event) []byte {
 	b = append(b, `"id":"`...)
 	if e.Kind == allocator.EventReservationSnapshot || e.Kind == allocator.EventSKUSnapshot {
 		// A snapshot event must not have the ID of a real event at the same position.
 		b = append(b, "present-"...)
 	}
-	b = fmt.Appendf(b, "%08x-%d-%d-%d", cluster, shard, e.Position.Index, e.Position.NumberInEntry)
+	b = fmt.Appendf(b, "%08x-%d-%d-%d", cluster, p.Shard(), e.Position.Index, e.Position.NumberInEntry)
+	if p.HasReceipts { // Many pages of receipts can have the same position.
+		b = fmt.Appendf(b, "-%d", e.Reservation.ID.Seq)
+	}
 	b = append(append(b, `","type":"`...), eventTypes[e.Kind]...)
 	b = appendTime(append(b, '"'), `,"timestamp":`, e.Event.At)
 	switch {
@@ -308,6 +315,9 @@ func (w *eventWriter) appendEventJSON(b []byte, cluster uint32, shard allocator.
 		return append(appendString(append(b, `,"data":{"buyer_id":`...), e.Reservation.BuyerID), "}}"...)
 	case !e.Kind.IsSKUEvent():
 		b = appendReservation(append(b, `,"data":{"reservation":`...), w.idSalt, &e.Reservation)
+		if p.HasReceipts {
+			b = append(b, `,"from_receipt":true`...)
+		}
 		return append(b, "}}"...)
 	}
 	sku := router.SummaryDocument(&e.SKU)
@@ -321,9 +331,9 @@ func (w *eventWriter) appendEventJSON(b []byte, cluster uint32, shard allocator.
 }
 
 // encodeTruncatedEvent is like appendEventJSON, but includes only the first lines of the event's reservation.
-func (w *eventWriter) encodeTruncatedEvent(cluster uint32, shard allocator.ShardID, e events.Event) []byte {
+func (w *eventWriter) encodeTruncatedEvent(cluster uint32, p *router.EventPage, e events.Event) []byte {
 	e.Reservation = truncateReservation(e.Reservation)
-	return appendTruncatedMarker(w.appendEventJSON(nil, cluster, shard, &e))
+	return appendTruncatedMarker(w.appendEventJSON(nil, cluster, p, &e))
 }
 
 // appendReceiptData appends the data of an event about a sale whose record may have been purged. Only a return also

@@ -14,6 +14,7 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
+	"stockade/router"
 	"stockade/router/api"
 )
 
@@ -437,7 +438,7 @@ func TestLateShipmentEventHasReservationID(t *testing.T) {
 	e := &events.Event{}
 	e.Kind, e.Reservation.Lines = allocator.EventShippedAfterPurge, []allocator.Line{{SKU: "demo", Quantity: 1}}
 	w := &eventWriter{call: &call{portHandler: &portHandler{idSalt: testIDCodec}}}
-	if text := string(w.appendEventJSON(nil, 1, 0, e)); !strings.Contains(text, `"receipt":{"id":"r-`) {
+	if text := string(w.appendEventJSON(nil, 1, new(router.EventPage), e)); !strings.Contains(text, `"receipt":{"id":"r-`) {
 		t.Errorf("the event is %s, want a receipt with the reservation ID", text)
 	}
 }

@@ -110,7 +110,7 @@ func TestTruncatedEventsFitReleasedClients(t *testing.T) {
 		e.Kind = kind
 		e.Reservation = largestReservation()
 		e.Reservation.Backordered = e.Reservation.Lines
-		text := w.encodeTruncatedEvent(0, 0, e)
+		text := w.encodeTruncatedEvent(0, new(router.EventPage), e)
 		var decoded api.Event
 		err := json.Unmarshal(append([]byte("{"), text...), &decoded)
 		if err != nil || !decoded.Truncated || len(text) > maxUntruncatedEventBytes {

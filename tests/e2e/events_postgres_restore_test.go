@@ -14,8 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
 	"stockade/cmd/stockade/sink"
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
@@ -253,9 +251,10 @@ func checkTablesOfEarlierRelease(t *testing.T, db *postgres) {
 	w.write(cursorAt(2, 1))
 	w.expect("after the restore", `SELECT id || ' ' || status FROM stockade_reservations`, "kept confirmed, lost canceled")
 	w.expect("after the restore", `SELECT on_hand::text FROM stockade_skus`, "0")
+	w.write(cursorAt(2, 2), receiptEvent("kept", 0), receiptEvent("old", 0))
 	w.Close()
 	owner := openTables(t, ownerURL, new(fakeCluster))
-	owner.expect("after the owner's first run", orderStatesQuery, "kept confirmed ann 3 0 0, lost canceled ann 3 0 0")
+	owner.expect("after the owner's first run", orderStatesQuery, "kept confirmed ann 3 0 0, lost canceled ann 3 0 0, old confirmed 3 0 0")
 }
 
 // TestPostgresAfterRestore follows the manual: it re-enters the orders, and only then starts the exporter, which has
@@ -315,17 +314,7 @@ func TestPostgresAfterRestore(t *testing.T) {
 
 // compareTotals returns an error unless the numbers of orders, sold units and SKUs are as described in want.
 func (p *postgres) compareTotals(ctx context.Context, want string) error {
-	db, err := pgx.Connect(ctx, p.url)
-	if err != nil {
-		return err
-	}
-	defer db.Close(ctx)
-	var got string
-	err = db.QueryRow(ctx, `SELECT format('%s confirmed, %s lost, %s sold, %s SKUs', count(*) FILTER (WHERE status = 'confirmed'), count(lost_at),
+	return p.compareText(ctx, `SELECT format('%s confirmed, %s lost, %s sold, %s SKUs', count(*) FILTER (WHERE status = 'confirmed'), count(lost_at),
 		(SELECT sum(quantity) FROM stockade_movements WHERE type = 'sold'), (SELECT count(*) FROM stockade_skus WHERE deleted_at IS NULL))
-		FROM stockade_reservations`).Scan(&got)
-	if err == nil && got != want {
-		err = fmt.Errorf("the tables have %s", got)
-	}
-	return err
+		FROM stockade_reservations`, want)
 }

@@ -48,6 +48,9 @@ type orderBatch struct {
 	storedLines   map[reservationLineKey]lineUnits // The lines before the batch.
 	movements     movementList
 	reversedSales []string // The orders that stopped being confirmed.
+
+	changedByReceipt   map[string]*api.Event        // By reservation.
+	returnsWithoutSale map[reservationLineKey]int64 // See Postgres.returnsWithoutSale.
 }
 
 // reservationID returns the ID of the reservation that an event concerns, or an empty string.
@@ -63,7 +66,12 @@ func reservationID(e *api.Event) string {
 
 // loadOrders reads the stored orders that the events concern.
 func (p *Postgres) loadOrders(ctx context.Context, tx pgx.Tx, events []api.Event) (*orderBatch, error) {
-	b := &orderBatch{orders: make(map[string]*order), storedLines: make(map[reservationLineKey]lineUnits)}
+	b := &orderBatch{
+		orders:             make(map[string]*order),
+		storedLines:        make(map[reservationLineKey]lineUnits),
+		changedByReceipt:   make(map[string]*api.Event),
+		returnsWithoutSale: p.returnsWithoutSale,
+	}
 	var ids []string
 	seen := make(map[string]bool)
 	for i := range events {
@@ -109,12 +117,28 @@ func (b *orderBatch) apply(e *api.Event) {
 		b.applyLateReturn(e)
 	case e.Type == api.EventExchanged:
 		b.applyExchange(e)
+	case e.Data.FromReceipt:
+		b.applyReceipt(e)
 	case r != nil:
 		b.replaceOrder(e, r.Status == api.StatusConfirmed, combineLines(r.Lines, r.Shipped, r.Returned))
 	}
 	if e.Data.Receipt != nil {
 		b.applyReceiptTotals(e)
 	}
+}
+
+// newlyReturnedUnits returns the units of a sold line that were returned between its stored state and an event. The
+// result is negative if a restore has undone a return.
+func newlyReturnedUnits(e *api.Event, before, after lineUnits) int64 {
+	removed := max(0, before.quantity-after.quantity)
+	switch {
+	case e.Type == api.EventReturned && len(e.Data.Reservation.Returned) == 0: // Old formats keep no totals.
+		return removed
+	case e.Data.FromReceipt && removed > 0: // The stored total can come from an event that followed a missed return.
+		return min(after.returned, removed)
+	}
+	// A row from before the column "returned" existed has 0 there, so only a lower quantity proves a return.
+	return min(after.returned-before.returned, removed)
 }
 
 // replaceOrder gives an order a new state. A line that is no longer listed keeps its row with the quantity 0, so that
@@ -132,16 +156,13 @@ func (b *orderBatch) replaceOrder(e *api.Event, isConfirmed bool, lines map[stri
 		before := o.lines[sku]
 		switch {
 		case o.isConfirmed && isConfirmed:
-			// A row from before the column "returned" existed has 0 there, so only a lower quantity proves a return.
-			returned := min(after.returned-before.returned, max(0, before.quantity-after.quantity))
-			if e.Type == api.EventReturned && len(e.Data.Reservation.Returned) == 0 { // Old formats keep no totals.
-				returned = max(0, before.quantity-after.quantity)
-			}
+			returned := newlyReturnedUnits(e, before, after)
 			b.movements.add(e, "sold", key, e.Timestamp, after.quantity-before.quantity+returned)
 			b.movements.add(e, "returned", key, e.Timestamp, returned)
 		case isConfirmed:
 			b.movements.add(e, "sold", key, e.Data.Reservation.EndedAt, after.quantity+after.returned)
-			b.movements.add(e, "returned", key, e.Timestamp, after.returned)
+			b.movements.add(e, "returned", key, e.Timestamp, after.returned-b.returnsWithoutSale[key])
+			delete(b.returnsWithoutSale, key)
 		case o.isConfirmed:
 			b.movements.add(e, "sold", key, e.Timestamp, -before.quantity-before.returned)
 			b.movements.add(e, "returned", key, e.Timestamp, -before.returned)
@@ -180,21 +201,25 @@ func (b *orderBatch) applyLateReturn(e *api.Event) {
 	if receipt := e.Data.Receipt; receipt != nil {
 		totals = combineLines(nil, nil, receipt.Returned)
 	}
-	var lines map[string]lineUnits // It stays nil for an order that was purged before the exporter's first run.
+	var stored order // It stays empty if the tables lack the order.
 	if o := b.orders[r.ID]; o != nil {
-		lines = o.lines
+		stored = *o
 	}
 	for _, returned := range r.Lines {
 		units := returned.Quantity
-		if line, isStored := lines[returned.SKU]; isStored {
+		if line, isStored := stored.lines[returned.SKU]; isStored {
 			if total := totals[returned.SKU].returned; total > 0 {
 				units = min(units, max(0, total-line.returned))
 			}
 			line.quantity -= units
 			line.returned += units
-			lines[returned.SKU] = line
+			stored.lines[returned.SKU] = line
 		}
-		b.movements.add(e, "returned", reservationLineKey{r.ID, returned.SKU}, e.Timestamp, units)
+		key := reservationLineKey{r.ID, returned.SKU}
+		b.movements.add(e, "returned", key, e.Timestamp, units)
+		if !stored.isConfirmed && b.returnsWithoutSale != nil {
+			b.returnsWithoutSale[key] += units
+		}
 	}
 }
 

@@ -44,6 +44,9 @@ type Postgres struct {
 	cursor   string           // The cursor in stockade_position.
 	// snapshotSKUs contains the SKUs that this process has seen in the current snapshot. It is nil between snapshots.
 	snapshotSKUs map[string]bool
+	// returnsWithoutSale contains the returned units in stockade_movements whose sale the tables lack. The receipt that
+	// supplies the sale must not add them again. The map is nil until the first receipt arrives.
+	returnsWithoutSale map[reservationLineKey]int64
 }
 
 const (
@@ -91,6 +94,7 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 	}
 	p.cursor = stored.cursor
 	p.snapshotSKUs = nil
+	p.returnsWithoutSale = nil
 	p.startRenewals()
 	return p.cursor, nil
 }
@@ -192,6 +196,9 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 	if err != nil {
 		return Result{}, fmt.Errorf("find deleted SKUs: %w", err)
 	}
+	if err := p.loadReturnsWithoutSale(ctx, events); err != nil {
+		return Result{}, fmt.Errorf("find the returns of missing orders: %w", err)
+	}
 	batch := new(pgx.Batch)
 	p.queueReservationUpdates(batch, events)
 	if err := p.queueSKUs(batch, events); err != nil {
@@ -218,6 +225,7 @@ func (p *Postgres) commit(ctx context.Context, batch *pgx.Batch, events []api.Ev
 		for i := range events {
 			orders.apply(&events[i])
 		}
+		p.queueReceipts(batch, orders)
 		p.queueLines(batch, orders)
 		if p.optional.preorders {
 			queuePreorders(batch, events, orders.reversedSales)
@@ -251,7 +259,7 @@ func (p *Postgres) queueReservationUpdates(batch *pgx.Batch, events []api.Event)
 					r.BuyerID = ""
 				}
 			}
-		case e.Data.Reservation != nil && e.Type != api.EventReturnedLate:
+		case e.Data.Reservation != nil && e.Type != api.EventReturnedLate && !e.Data.FromReceipt:
 			latest[e.Data.Reservation.ID] = e.Data.Reservation
 		}
 	}

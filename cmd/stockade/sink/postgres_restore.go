@@ -31,7 +31,8 @@ const (
 	selectChangedOrdersSQL = `
 SELECT id, CASE WHEN ended_at IS NULL THEN created_at WHEN status = 'confirmed' AND ended_at >= $1 THEN ended_at END
 FROM stockade_reservations WHERE ended_at IS NULL OR ended_at >= $1`
-	orUpdatedSQL       = ` OR updated_at >= $1`
+	// orUpdatedSQL omits the rows that came from receipts. There can be millions, and the next receipts correct them.
+	orUpdatedSQL       = ` OR updated_at >= $1 AND expires_at <> ended_at`
 	unionMovedSQL      = ` UNION ALL SELECT DISTINCT reservation, NULL::timestamptz FROM stockade_movements WHERE at >= $1 AND reservation IS NOT NULL`
 	unionReadySQL      = ` UNION ALL SELECT reservation, NULL::timestamptz FROM stockade_preorders WHERE ready_at >= $1`
 	groupChangedSQL    = `SELECT id, max(sold_since) FROM (%s) AS changed (id, sold_since) GROUP BY id ORDER BY id`
@@ -231,11 +232,11 @@ func (p *Postgres) queueUpdateTimes(batch *pgx.Batch, updatedAt map[string]api.T
 	}
 }
 
-// lastEventTimes returns the timestamp of each reservation's last event.
+// lastEventTimes returns the timestamp of each reservation's last event, except for those that queueReceipts writes.
 func lastEventTimes(events []api.Event) map[string]api.Time {
 	times := make(map[string]api.Time)
 	for i := range events {
-		if id := reservationID(&events[i]); id != "" {
+		if id := reservationID(&events[i]); id != "" && !events[i].Data.FromReceipt {
 			times[id] = events[i].Timestamp
 		}
 	}

@@ -88,7 +88,7 @@ func (p *Postgres) queueSKUDeletions(batch *pgx.Batch, deletions []api.Event) {
 // and the token may not cover all SKUs.
 func (p *Postgres) findOmittedSKUs(ctx context.Context, events []api.Event, after string) ([]api.Event, error) {
 	hasSnapshotEvent := slices.ContainsFunc(events, func(e api.Event) bool {
-		return e.Type == api.EventSKU || e.Type == api.EventReservation
+		return e.Type == api.EventSKU || e.Type == api.EventReservation && !e.Data.FromReceipt
 	})
 	if !hasSnapshotEvent && !awaitsSnapshot(p.cursor) && !isOfAnotherCluster(p.cursor, after) {
 		return nil, nil

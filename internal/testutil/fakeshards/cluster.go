@@ -483,6 +483,11 @@ func (n *node) ReadEvents(
 		for some := range n.cluster.Ledgers[r.Shard].Freeze().CurrentStateEvents() {
 			pages = append(pages, events.AppendEntry(nil, events.Position{Index: a.Next.Index - 1}, some))
 		}
+	} else if r.ReceiptsAfter != nil {
+		_, a.Next, err = n.cluster.events[r.Shard].EntriesFrom(events.EndOfLog)
+		if some := n.cluster.Ledgers[r.Shard].ReceiptEvents(*r.ReceiptsAfter); some != nil {
+			pages = append(pages, events.AppendEntry(nil, events.Position{Index: a.Next.Index - 1}, some))
+		}
 	} else {
 		var page []byte
 		page, a.Next, err = n.cluster.events[r.Shard].EntriesFrom(r.From)

@@ -474,6 +474,12 @@ export interface EventData {
   left?: number
   /** The `reference` of a restock, the `reason` of an adjustment or inventory count, or the other SKU of a move. */
   reference?: string
+  /**
+   * Marks a `reservation.present` event for an order that is past the retention period. Its `reservation` has no
+   * `buyer_id` or `reference`, and its `expires_at` and `ended_at` are the approximate time of the sale. Only a stream
+   * with the header `X-Include-Receipts: true` has such events.
+   */
+  from_receipt?: boolean
 }
 
 /** One invalid part of a request. Exactly one of `pointer`, `header` and `parameter` identifies the part. */

@@ -512,6 +512,11 @@ class EventData(TypedDict):
     """
     reference: NotRequired[str]
     """The `reference` of a restock, the `reason` of an adjustment or inventory count, or the other SKU of a move."""
+    from_receipt: NotRequired[bool]
+    """Marks a `reservation.present` event for an order that is past the retention period. Its `reservation` has no
+    `buyer_id` or `reference`, and its `expires_at` and `ended_at` are the approximate time of the sale. Only a stream
+    with the header `X-Include-Receipts: true` has such events.
+    """
 
 
 class FieldError(TypedDict):

@@ -1,0 +1,144 @@
+package e2e
+
+import (
+	"context"
+	"errors"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"testing"
+	"time"
+
+	"stockade/internal/sleep"
+	"stockade/internal/testutil/agedshop"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router"
+	"stockade/router/api"
+)
+
+// receiptEvent describes an order of three units that is past the retention period.
+func receiptEvent(id string, returned int64) api.Event {
+	r := &api.Reservation{ID: id, Status: api.StatusConfirmed, EndedAt: 2000, Lines: linesOf(3 - returned), Returned: linesOf(returned)}
+	return api.Event{Type: api.EventReservation, Timestamp: 9000, Data: api.EventData{Reservation: r, FromReceipt: true}}
+}
+
+// checkReceipts writes receipts for each state in which a gap can leave an order.
+func checkReceipts(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE receipts`)
+	w := openTables(t, db.urlFor("postgres", "receipts"), new(fakeCluster))
+	open := orderOf("open", api.StatusReserved, 0)
+	open.BuyerID = "bob"
+	open.Reference = "order-1"
+	secondReturn := lateReturnEvent("missed-return", 3000)
+	secondReturn.Data.Receipt.Returned = linesOf(2)
+	w.write(cursorAt(1, 1), saleEvent("correct", 1000), saleEvent("missed-return", 1000), secondReturn,
+		orderEvent(api.EventReserved, open), lateReturnEvent("open", 3000), lateReturnEvent("returned-before", 3000))
+	const versionQuery = `SELECT xmin::text FROM stockade_reservations WHERE id = 'correct'`
+	version := queryValue[string](t, w.URL, versionQuery)
+	w.restart()
+	w.write(cursorAt(1, 2), receiptEvent("missing", 0), lateReturnEvent("returned-during", 3000))
+	for _, when := range []string{"after the receipts", "after the same receipts again"} {
+		w.write(cursorAt(1, 3), receiptEvent("correct", 0), receiptEvent("missed-return", 2), receiptEvent("open", 1),
+			receiptEvent("returned-before", 1), receiptEvent("returned-during", 1))
+		w.expect(when, orderStatesQuery, "correct confirmed ann 3 0 0, missed-return confirmed ann 1 0 2, missing confirmed 3 0 0, "+
+			"open confirmed bob 2 0 1, returned-before confirmed 2 0 1, returned-during confirmed 2 0 1")
+		w.expect(when, `SELECT concat_ws(' ', id, nullif(reference, ''), extract(epoch FROM ended_at)::int)
+			FROM stockade_reservations WHERE buyer_id <> ''`, "correct 1, missed-return 1, open order-1 2")
+		w.expect(when, salesQuery, "returned 5, sold 18")
+		w.expect(when, versionQuery, version)
+	}
+}
+
+// TestPostgresGetsOldOrders restores a shop whose orders the tables lack, and exports them during a sale. The database
+// stalls meanwhile, and the exporter is killed. OLD_ORDERS sets the size of the shop. The test logs the sale's latency.
+func TestPostgresGetsOldOrders(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	orders := int(numberFromEnv(t, "OLD_ORDERS", 20_000))
+	timeout := 2*clitest.Timeout + time.Duration(orders)*time.Millisecond
+	shop := agedshop.Generate(t, agedshop.Config{Orders: orders})
+	backup := shop.BackupFile(t)
+	var units int64
+	for _, sold := range shop.UnitsSold {
+		units += sold
+	}
+	debug.FreeOSMemory() // The nodes need the memory of the generated ledgers.
+	nodes := newNodes(t.TempDir())
+	for _, p := range nodes {
+		p.startWithCleanup(t)
+	}
+	startAll(t, nodes)
+	runCommand(t, "restore", backup, "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
+
+	db := startPostgres(t)
+	tables := openTables(t, db.url, new(fakeCluster))
+	tables.write(cursorAt(1, 1)) // The cursor is from before the restore.
+	tables.Close()
+	// The database stalls once it has some old orders, for as long as the test holds a lock.
+	stall := openSession(t, db.url, `SELECT pg_advisory_lock(1);
+		CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+			PERFORM pg_advisory_xact_lock(1) FROM stockade_reservations WHERE buyer_id = '' AND status = 'confirmed' LIMIT 1;
+			RETURN NULL;
+		END $$;
+		CREATE TRIGGER stall BEFORE INSERT ON stockade_reservations EXECUTE FUNCTION stall()`)
+
+	buyers := newExportBuyers(t, nodes[0])
+	stopSale := buyers.startSteadySale(t, "before the export")
+	time.Sleep(min(time.Duration(orders)*50*time.Microsecond, 20*time.Second))
+	stopSale()
+	stopSale = buyers.startSteadySale(t, "during the export")
+	defer stopSale()
+	exporter := startExporter(t, currentBinary(t), nodes[0], "--to", db.url)
+	await.Eventually(t, "the database stalls", timeout, func() error {
+		if queryValue[bool](t, db.url, `SELECT bool_and(granted) FROM pg_locks WHERE locktype = 'advisory'`) {
+			return errors.New("the exporter is not waiting")
+		}
+		return nil
+	})
+	exporter.kill(t)
+	stall.Close(t.Context())
+	observer := openSession(t, db.url, `DROP TRIGGER stall ON stockade_reservations`)
+	exporter.start(t)
+	await.Eventually(t, "the exporter has written all receipts", timeout, func() error {
+		var cursor string
+		err := observer.QueryRow(t.Context(), `SELECT cursor FROM stockade_position`).Scan(&cursor)
+		if err == nil && router.DecodeEventCursor(cursor).AwaitsReceipts() {
+			return errors.New("some remain")
+		}
+		return err
+	})
+	stopSale()
+	await.Eventually(t, "the tables have all orders", timeout, func() error {
+		return db.compareSales(t.Context(), orders+len(buyers.confirmed), units+int64(len(buyers.confirmed)))
+	})
+	t.Logf("the exporter's log:\n%s", exporter.logTail())
+}
+
+// startSteadySale starts up to 400 checkouts per second. The returned function stops them, and logs their latency.
+func (b *exportBuyers) startSteadySale(t *testing.T, phase string) (stop func()) {
+	const buyers, pause = 8, 20 * time.Millisecond
+	ctx, cancel := context.WithCancel(t.Context())
+	began := time.Now()
+	latencies := make([][]time.Duration, buyers)
+	var running sync.WaitGroup
+	for i := range buyers {
+		running.Go(func() {
+			for more := true; more; more = sleep.For(ctx, pause) {
+				start := time.Now()
+				b.checkOut(t)
+				latencies[i] = append(latencies[i], time.Since(start))
+			}
+		})
+	}
+	return sync.OnceFunc(func() {
+		cancel()
+		running.Wait()
+		all := slices.Concat(latencies...)
+		slices.Sort(all)
+		t.Logf("%s: %d checkouts in %v, median %v, p99 %v, maximum %v",
+			phase, len(all), time.Since(began), all[len(all)/2], all[len(all)*99/100], all[len(all)-1])
+	})
+}
