@@ -19,6 +19,10 @@ BULK_SKUS ?= 20000
 MOMENTS  ?= 500
 TIMEOUT  ?= 10h
 
+# For make test-paused: the largest number of pauses in each package, and the packages.
+PAUSES   ?= 30
+PACKAGES ?= $$($(GO) list ./... | grep -Ev '/tests/(e2e|clustersim)$$')
+
 # How long make chaos runs (make soak has its own default), and how many leaders make failover kills.
 MINUTES ?= 10
 KILLS   ?= 50
@@ -47,7 +51,7 @@ SHELL = .ci/time-step $@
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help test test-race check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members upgrades console manifests shop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
+.PHONY: help test test-race test-paused check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members upgrades console manifests shop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -67,6 +71,12 @@ SLOW_TESTS = TestAuthorizationMatrix TestAutomaticUpgrade TestBackupAndRestoreUn
 # the packages that "go run" has compiled.
 test: ## Test every package, and a sale on three real nodes with a failover; needs only Go
 	@$(SHORT_TEST) -skip "^($$(echo $(SLOW_TESTS) | tr ' ' '|'))\$$" ./...
+
+# A paused process uses no CPU, so many packages are tested at once.
+test-paused: ## Run the unit tests, and pause their processes at random for three seconds; TEST_SEED repeats a run (a few minutes)
+	@$(GO) build -o bin/pausetest ./internal/testutil/pauses/pausetest
+	@seed=$${TEST_SEED:-$$(date +%s)} && echo "TEST_SEED=$$seed" && \
+	  $(TEST) -short -timeout 30m -p 12 -count 1 -v -exec "'$(CURDIR)/bin/pausetest' -seed $$seed -pauses $(PAUSES)" $(PACKAGES)
 
 # These packages start no goroutines, so they need no race detector. Other packages do read a ledger while it changes,
 # and run several ledgers at once, so the ledger's tests of those two cases get the detector.

@@ -127,18 +127,20 @@ func TestLaterOutageGetsNewWait(t *testing.T) {
 // TestEventsLargerThanOneDocumentArriveWhole sends a page that a few hundred large carts can produce. A reader could
 // never get past a page that the protocol cannot carry.
 func TestEventsLargerThanOneDocumentArriveWhole(t *testing.T) {
-	pages := [][]byte{bytes.Repeat([]byte("0123456"), peerhttp.MaxDocumentSize/7), []byte("next page")}
-	node := &fakeNode{status: leaderStatus("n1", 1, 0)}
-	node.events = func(_ EventsRequest, consume func([]byte) error) (EventsResponse, error) {
-		return EventsResponse{}, errors.Join(consume(pages[0]), consume(pages[1]))
-	}
-	c := waitConnected(t, startServer(t, node).client(t, "n1"))
-	var got [][]byte
-	_, err := c.ReadEvents(t.Context(), EventsRequest{}, func(entries []byte) error {
-		got = append(got, bytes.Clone(entries))
-		return nil
+	simtime.Test(t, func(t *testing.T) {
+		pages := [][]byte{bytes.Repeat([]byte("0123456"), peerhttp.MaxDocumentSize/7), []byte("next page")}
+		node := &fakeNode{status: leaderStatus("n1", 1, 0)}
+		node.events = func(_ EventsRequest, consume func([]byte) error) (EventsResponse, error) {
+			return EventsResponse{}, errors.Join(consume(pages[0]), consume(pages[1]))
+		}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		var got [][]byte
+		_, err := c.ReadEvents(t.Context(), EventsRequest{}, func(entries []byte) error {
+			got = append(got, bytes.Clone(entries))
+			return nil
+		})
+		if err != nil || !slices.EqualFunc(got, pages, bytes.Equal) {
+			t.Errorf("received %d pages and the error %v, want both pages unchanged", len(got), err)
+		}
 	})
-	if err != nil || !slices.EqualFunc(got, pages, bytes.Equal) {
-		t.Errorf("received %d pages and the error %v, want both pages unchanged", len(got), err)
-	}
 }
