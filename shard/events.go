@@ -35,7 +35,8 @@ func (srv rpcServer) ReadEvents(
 		resp.Reason = shardrpc.ReasonNotReady
 		return resp, nil
 	}
-	if req.From == (events.Position{}) && r.group.IsCatchingUp() { // Only its stored events are certain to be available.
+	readsState := req.From == (events.Position{}) || req.ReceiptsAfter != nil
+	if readsState && r.group.IsCatchingUp() { // Only its stored events are certain to be available.
 		resp.Reason = shardrpc.ReasonNotReady
 		return resp, nil
 	}

@@ -311,12 +311,13 @@ func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 // openEventStore starts to keep the event histories of the node's replicas within their limits.
 func (n *Node) openEventStore(ctx context.Context) {
 	n.eventStore = eventstore.New(eventstore.Config{
-		Limits:  n.cfg.EventHistory,
-		DataDir: n.cfg.DataDir,
-		Files:   n.cfg.Files,
-		Now:     n.cfg.Clock.Wall,
-		Log:     n.log,
-		Metrics: n.cfg.Metrics,
+		Limits:        n.cfg.EventHistory,
+		DataDir:       n.cfg.DataDir,
+		Files:         n.cfg.Files,
+		SnapshotBytes: n.replicas.nextSnapshotBytes,
+		Now:           n.cfg.Clock.Wall,
+		Log:           n.log,
+		Metrics:       n.cfg.Metrics,
 	})
 	var dirs []string
 	for shard := range n.Cluster().Shards {

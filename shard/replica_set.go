@@ -267,6 +267,14 @@ func (s *replicaSet) leaderlessSince(shard allocator.ShardID) time.Time {
 	return time.Time{}
 }
 
+// nextSnapshotBytes returns an estimate of the disk space that the next snapshots of all running replicas need.
+func (s *replicaSet) nextSnapshotBytes() (bytes int64) {
+	for _, r := range s.all() {
+		bytes += r.group.NextSnapshotBytes()
+	}
+	return bytes
+}
+
 // frontends returns the leader.Frontend of each running replica.
 func (s *replicaSet) frontends() (all []*leader.Frontend) {
 	for _, r := range s.all() {

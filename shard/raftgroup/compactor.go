@@ -101,5 +101,7 @@ func (c *compactor) lastIndexBeyondLimit(index uint64) uint64 {
 	return c.log.LastIndexBeyond(index, catchUpBytes(c.snapshots.NewestSize()))
 }
 
-// NextSnapshotBytes returns an estimate of the disk space that the replica's next snapshot needs.
-func (g *Group) NextSnapshotBytes() int64 { return g.compactor.nextSnapshotBytes.Load() }
+// NextSnapshotBytes returns an estimate of the disk space that the replica's next snapshot still needs.
+func (g *Group) NextSnapshotBytes() int64 {
+	return max(0, g.compactor.nextSnapshotBytes.Load()-g.snapshots.IncompleteBytes())
+}

@@ -30,6 +30,7 @@ func (s *Sink) LastEntry() LastEntry { return s.last }
 func (s *Sink) Write(b []byte) (int, error) {
 	n, err := s.SnapshotSink.Write(b)
 	s.size += int64(n)
+	s.store.incompleteBytes.Add(int64(n))
 	if err == nil && s.size-s.flushedSize >= flushBytes {
 		err = s.flush()
 	}
@@ -49,6 +50,13 @@ func (s *Sink) flush() error {
 	return errors.Join(platform.WriteBack(file), file.Close())
 }
 
+// Cancel implements raft.SnapshotSink. Both the state machine and Raft cancel a local snapshot that fails.
+func (s *Sink) Cancel() error {
+	s.store.incompleteBytes.Add(-s.size)
+	s.size = 0
+	return s.SnapshotSink.Cancel()
+}
+
 // Close implements io.Closer. When it returns nil the snapshot is durable. Both the state machine and Raft close a
 // local snapshot, and the second call does nothing.
 func (s *Sink) Close() error {
@@ -63,6 +71,7 @@ func (s *Sink) Close() error {
 		return s.store.stopNodeAfterWriteError(err)
 	}
 	s.durable = true
+	s.store.incompleteBytes.Add(-s.size)
 	s.store.recordWrittenAndCheckLog(s.last, s.size)
 	return nil
 }

@@ -57,6 +57,7 @@ type Store struct {
 	cfg             Config
 	newestLastEntry atomic.Pointer[LastEntry]
 	newestSize      atomic.Int64
+	incompleteBytes atomic.Int64
 	// lastCreationTime holds the time at which the last snapshot was created. It is empty during a creation, and so
 	// also acts as a lock.
 	lastCreationTime chan time.Time
@@ -111,6 +112,9 @@ func (s *Store) LastEntry() LastEntry { return *s.newestLastEntry.Load() }
 
 // NewestSize returns the size of the newest snapshot in bytes, or 0 if there is none.
 func (s *Store) NewestSize() int64 { return s.newestSize.Load() }
+
+// IncompleteBytes returns the disk space of the snapshots that are being written.
+func (s *Store) IncompleteBytes() int64 { return s.incompleteBytes.Load() }
 
 // DamageError wraps err, a failure to load the store's snapshots, as NewDamageError does.
 func (s *Store) DamageError(err error) error { return s.damageErrorAt(s.path(), err) }
