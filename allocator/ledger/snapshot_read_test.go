@@ -3,12 +3,12 @@ package ledger_test
 import (
 	"bytes"
 	"flag"
-	"runtime"
 	"runtime/debug"
 	"testing"
 
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/agedshop"
+	"stockade/internal/testutil/heapsize"
 )
 
 var benchOrders = flag.Int("orders", 500_000, "the number of orders in BenchmarkRestoreFullShop")
@@ -27,21 +27,16 @@ func encodeState(t testing.TB, state *ledger.State) []byte {
 	return snapshot.Bytes()
 }
 
-// The total of all allocations is an upper bound for the peak of the heap, whenever the garbage collector runs.
 func TestRestoreAllocatesLittleMoreThanTheState(t *testing.T) {
 	snapshot := fullShopSnapshot(t, 20_000)
-	var before, after runtime.MemStats
-	runtime.GC()
-	runtime.GC() // A sync.Pool keeps its items for one collection.
-	runtime.ReadMemStats(&before)
-	state, err := ledger.Restore(bytes.NewReader(snapshot))
+	var state *ledger.State
+	var err error
+	before := heapsize.Live()
+	allocated := heapsize.AllocatedDuring(func() { state, err = ledger.Restore(bytes.NewReader(snapshot)) })
 	if err != nil {
 		t.Fatal(err)
 	}
-	runtime.GC()
-	runtime.ReadMemStats(&after)
-	allocated := after.TotalAlloc - before.TotalAlloc
-	live := after.HeapAlloc - before.HeapAlloc
+	live := heapsize.Live() - before
 	if allocated > live+live/10 {
 		t.Errorf("Restore allocated %d bytes for a state of %d bytes, want at most a tenth more", allocated, live)
 	}

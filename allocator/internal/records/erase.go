@@ -74,7 +74,7 @@ func (t *Table) eraseFromReceipts(cmd *allocator.EraseBuyer) (erased allocator.Q
 	for at, p := range t.Receipts.Pages {
 		for i := 0; p.Number%cmd.Parts == cmd.Part && i < len(p.Receipts); i++ {
 			if p.Receipts[i].Buyer == cmd.Buyer {
-				p = t.Receipts.Edit(at)
+				p = t.Receipts.editReceipts(at)
 				p.Receipts[i].Buyer = allocator.BuyerHash{}
 				p.buyerIDHashes = p.buyerIDHashes.without(i)
 				erased++

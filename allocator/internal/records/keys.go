@@ -142,7 +142,7 @@ func (t *Table) FreeKeyForReuse(h Handle) {
 // operation's receipt.
 func (t *Table) DeleteOperationReceipt(h Handle) {
 	page, _ := t.Receipts.Search(t.purgedPageNumbersPlusOne[h.Slot] - 1)
-	p := t.Receipts.Edit(page)
+	p := t.Receipts.editReceipts(page)
 	at, _ := p.findOperation(uint8(h.RecordIndex))
 	t.byKey.Remove(container.HashKey(&p.operations[at].key), h.Slot*RecordsPerPage+uint32(h.RecordIndex))
 	p.operations = slices.Delete(p.operations, at, at+1)

@@ -72,6 +72,8 @@ type ReceiptPage struct {
 	referenceHashes, buyerIDHashes textHashes // See text_hashes.go.
 	HasTextHashes                  bool       // The page was created under the rules of format 6.
 
+	sharesReceipts bool // A frozen view may use the same Receipts and operations.
+
 	hasKeys bool   // The table's key index contains keys of this page.
 	slot    uint32 // The page's slot, if hasKeys is set. It may differ between replicas.
 }
@@ -201,17 +203,30 @@ func (t *ReceiptTable) add(p *ReceiptPage) {
 }
 
 // Edit returns the page at an index for writing. It first copies the page if that is from an earlier epoch.
+//
+// Shipments and returns touch pages all over the table, so the copy has only its own lines and Progress. It shares
+// Receipts and operations with frozen views. Use editReceipts to modify those lists.
 func (t *ReceiptTable) Edit(page int) *ReceiptPage {
 	p := t.Pages[page]
 	if p.epoch != t.epoch {
 		fresh := *p
 		fresh.epoch = t.epoch
-		fresh.Receipts = slices.Clone(p.Receipts)
+		fresh.sharesReceipts = true
 		fresh.lines = slices.Clone(p.lines)
 		fresh.Progress = slices.Clone(p.Progress)
-		fresh.operations = slices.Clone(p.operations)
 		p = &fresh
 		t.Pages[page] = p
+	}
+	return p
+}
+
+// editReceipts works like Edit, but the caller may also modify Receipts and operations.
+func (t *ReceiptTable) editReceipts(page int) *ReceiptPage {
+	p := t.Edit(page)
+	if p.sharesReceipts {
+		p.Receipts = slices.Clone(p.Receipts)
+		p.operations = slices.Clone(p.operations)
+		p.sharesReceipts = false
 	}
 	return p
 }
@@ -219,7 +234,7 @@ func (t *ReceiptTable) Edit(page int) *ReceiptPage {
 // ReplaceLines replaces the lines of a receipt after an exchange. The number of lines must not decrease.
 func (t *ReceiptTable) ReplaceLines(seq uint64, lines []RecordLine) {
 	page, at, _ := t.Find(seq)
-	p := t.Edit(page)
+	p := t.editReceipts(page)
 	r := &p.Receipts[at]
 	added := len(lines) - int(r.LineCount)
 	p.lines = slices.Insert(p.lines, p.firstLine(r), make([]ReceiptLine, added)...)
