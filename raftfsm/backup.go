@@ -213,7 +213,7 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 			return h, totals, fmt.Errorf("%w: unexpected data in place of shard %d of %d", ErrBackupDamaged, i, len(vectors))
 		}
 		sums.addShard(allocator.ShardID(i), state)
-		totals.add(state)
+		totals.Add(TotalsOf(state))
 		newestSales = max(newestSales, state.SalesGeneration())
 		if visit != nil {
 			visit(state)
@@ -226,11 +226,28 @@ func VerifyBackup(r io.Reader, visit func(*ledger.State)) (h BackupHeader, total
 	return b.Header, totals, sums.verify()
 }
 
-func (t *BackupTotals) add(s *ledger.State) {
+// VerifyBackupChecksums reads a whole backup and verifies its header and its checksums. Unlike VerifyBackup, it does
+// not decode the shards, so it needs little memory.
+func VerifyBackupChecksums(r io.Reader) (BackupHeader, error) {
+	b, err := NewBackupReader(r)
+	if err != nil {
+		return BackupHeader{}, err
+	}
+	_, err = io.Copy(io.Discard, b.frames)
+	return b.Header, wrapBackupError(err)
+}
+
+// TotalsOf returns the totals of one shard.
+func TotalsOf(s *ledger.State) BackupTotals {
 	skus, units := s.AnchoredTotals()
-	t.SKUs += skus
-	t.OnHandUnits += int64(units)
-	t.OpenReservations += s.Stats().OpenReservations
+	return BackupTotals{SKUs: skus, OnHandUnits: int64(units), OpenReservations: s.Stats().OpenReservations}
+}
+
+// Add adds the totals of another shard.
+func (t *BackupTotals) Add(shard BackupTotals) {
+	t.SKUs += shard.SKUs
+	t.OnHandUnits += shard.OnHandUnits
+	t.OpenReservations += shard.OpenReservations
 }
 
 // transferChecksums compares the units that each shard has sent with the units that the other shards have received, for

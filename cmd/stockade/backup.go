@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/shirou/gopsutil/v4/disk"
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/admin"
@@ -48,7 +49,8 @@ then does the file appear, and only then are older backups deleted.
 
 With --every, the command takes backups on a schedule until you stop it. With
 --keep, it deletes this cluster's oldest backups from the directory. It leaves
-backups of other clusters and unrelated files alone.
+backups of other clusters and unrelated files alone. It warns if the disk is too
+small for the number of backups to keep.
 
 Any node can serve a backup, but a standalone router cannot. If you list several
 nodes in --ops-url, the command tries them in order until one sends a complete
@@ -149,10 +151,27 @@ func (b *backupCommand) saveAndPrune(cmd *cobra.Command) error {
 	if b.keepCount == 0 {
 		return nil
 	}
-	if err := removeOldBackups(backup.File, backup.ClusterID, b.keepCount); err != nil {
+	kept, err := removeOldBackups(backup.File, backup.ClusterID, b.keepCount)
+	if err != nil {
 		return fmt.Errorf("the backup was saved, but older backups could not be deleted: %w", err)
 	}
+	b.warnIfDiskWillFill(cmd.ErrOrStderr(), kept, backup.Bytes)
 	return nil
+}
+
+// warnIfDiskWillFill prints a warning if the disk will be full before --keep deletes a backup. Every later backup
+// would then fail.
+func (b *backupCommand) warnIfDiskWillFill(w io.Writer, kept int, backupBytes int64) {
+	space, err := disk.Usage(b.destination)
+	if err != nil {
+		return // The backup has succeeded, and the warning is optional.
+	}
+	// The oldest backup is deleted only after the next one has been written.
+	if fitting := int64(kept) + int64(space.Free)/backupBytes; fitting <= int64(b.keepCount) {
+		fmt.Fprintf(w, "Warning: backups will fail when %s is full. It has space for %s of this size, "+
+			"but needs space for one more than --keep %d. Enlarge the disk or lower --keep.\n",
+			b.destination, wording.Count(fitting, "backup"), b.keepCount)
+	}
 }
 
 // saveFromAnyNode tries the nodes in order until one sends a complete backup. If all nodes fail, the returned error
@@ -297,6 +316,8 @@ Sales stay stopped if they were stopped when the backup was taken, or if you fir
 run "stockade cluster stop-sales" on the new cluster. Otherwise, the cluster sells
 as soon as the restore completes.
 
+The command has no time limit. It prints its progress, unless you pass --json.
+
 If a restore fails partway, the cluster sells nothing until you repeat the restore
 successfully.`,
 		Example: "  stockade restore stockade.backup --ops-url http://10.0.0.1:8401",
@@ -315,7 +336,12 @@ successfully.`,
 		}
 		progressBar := newProgressReader(cmd, file)
 		defer progressBar.clear()
+		stopProgress := func() {}
+		if !wantsJSON(cmd) {
+			stopProgress = showRestoreProgress(cmd.Context(), cmd.OutOrStdout(), client)
+		}
 		body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodPost, Path: "/v1/cluster/restore", Body: progressBar})
+		stopProgress()
 		if err != nil {
 			return translateError(cmd, "", err)
 		}
@@ -372,6 +398,9 @@ func (p *progressReader) Read(b []byte) (int, error) {
 	if now := time.Now(); p.terminal != nil && now.After(p.nextUpdate) {
 		p.nextUpdate = now.Add(progressRedrawInterval)
 		fmt.Fprintf(p.terminal, "\r\x1b[K%s", wording.Size(p.bytesRead))
+	}
+	if err != nil {
+		p.clear()
 	}
 	return n, err
 }

@@ -91,6 +91,16 @@ func TestBackupKeepDeletesOnlyOwnBackups(t *testing.T) {
 	}
 }
 
+func TestBackupWarnsIfKeptBackupsCannotFit(t *testing.T) {
+	node := serveBackup(t, emptyBackup(t, "0123456789abcdef"), false)
+	for keep, wantWarning := range map[string]bool{"2": false, "1000000000000000000": true} {
+		r := runCLI(t, "backup", "--to", t.TempDir(), "--keep", keep, "--ops-url", node)
+		if r.ExitCode != exitOK || strings.Contains(r.Stderr, "lower --keep") != wantWarning {
+			t.Errorf("--keep %s exited with %d and printed %q, want success (with a warning: %v)", keep, r.ExitCode, r.Stderr, wantWarning)
+		}
+	}
+}
+
 // TestDamagedBackupDoesNotCount checks responses that end normally although the backup is damaged, as they do behind an
 // HTTP/1.0 proxy. The command must keep the older backup, and must try the next node.
 func TestDamagedBackupDoesNotCount(t *testing.T) {

@@ -94,11 +94,12 @@ func removeAbandonedTempFiles(dir string) {
 
 // removeOldBackups deletes the oldest backups of a cluster from the directory of justSaved, until keep backups
 // remain. It always keeps justSaved, even if other backups have later timestamps. It does not touch other files.
-func removeOldBackups(justSaved, clusterID string, keep int) error {
+// It returns the number of remaining backups.
+func removeOldBackups(justSaved, clusterID string, keep int) (int, error) {
 	dir := filepath.Dir(justSaved)
 	old, err := fs.Glob(os.DirFS(dir), backupPrefix+"*"+backupSuffix)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	old = slices.DeleteFunc(old, func(name string) bool {
 		return name == filepath.Base(justSaved) || !isBackupOfCluster(dir, name, clusterID)
@@ -106,10 +107,10 @@ func removeOldBackups(justSaved, clusterID string, keep int) error {
 	slices.Sort(old)
 	for _, name := range old[:max(0, len(old)-keep+1)] {
 		if err := os.Remove(filepath.Join(dir, name)); err != nil {
-			return err
+			return 0, err
 		}
 	}
-	return nil
+	return min(len(old)+1, keep), nil
 }
 
 // newestBackupPerCluster returns the path of each cluster's newest backup in dir, based on the file names. It returns

@@ -44,7 +44,7 @@ balancers should use /readyz instead, which succeeds in that case.
 
 With --live, the check fails only if the process does not respond. Use this mode
 for a liveness probe that restarts a container.`,
-		Example: "  stockade health --wait 60s\n  stockade health --ops-url http://10.0.0.1:8401 --json",
+		Example: "  stockade health --wait 10m\n  stockade health --ops-url http://10.0.0.1:8401 --json",
 	}
 	cmd.Flags().BoolVar(&live, "live", false, "check only that the process responds")
 	cmd.Flags().Var((*settings.DurationFlag)(&wait), "wait", "retry for up to this long until the check succeeds")

@@ -17,3 +17,15 @@ type Restored struct {
 	// expire immediately.
 	Reservations int `json:"reservations"`
 }
+
+// RestoreProgress describes a restore that is running.
+type RestoreProgress struct {
+	// Phase is the current step. The last two steps are repeated for each shard.
+	//
+	//   - "verifying": the node is checking the backup.
+	//   - "replicating": a shard's data is being copied to its replicas.
+	//   - "loading": the replicas are loading that data into memory.
+	Phase string `json:"phase"`
+	// Percent is the percentage of the backup that has been verified or, in the later phases, copied.
+	Percent int `json:"percent"`
+}

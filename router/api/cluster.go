@@ -157,6 +157,8 @@ type ReturnsFor struct {
 type Operations struct {
 	// Operations lists the pending operations. The list is empty when all changes are complete.
 	Operations []Operation `json:"operations"`
+	// Restore is the progress of a restore that was sent to the responding node. It is nil if there is none.
+	Restore *RestoreProgress `json:"restore,omitzero"`
 	// FailureTolerance is the number of nodes that could fail after the removal without any shard losing its
 	// quorum. It is set only in the preview of a removal.
 	FailureTolerance *int `json:"failure_tolerance,omitzero"`

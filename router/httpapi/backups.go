@@ -21,6 +21,8 @@ const streamIdleTimeout = time.Minute
 type Backups interface {
 	Backup(ctx context.Context, w io.Writer) error
 	Restore(ctx context.Context, r io.Reader) (api.Restored, error)
+	// RestoreProgress returns nil unless a call of Restore is working on a backup.
+	RestoreProgress() *api.RestoreProgress
 }
 
 // createBackup handles GET /v1/cluster/backup. If the backup fails after the response has begun, createBackup
@@ -50,11 +52,13 @@ func restoreBackup(c *call) error {
 		return err
 	}
 	connection := http.NewResponseController(c.w)
+	// A restore can take minutes, and HTTP/2 resets the stream as soon as its write deadline passes.
+	_ = connection.SetWriteDeadline(time.Time{})
 	restored, err := c.Backups.Restore(c.ctx, uploadReader{c.r.Body, connection})
 	if err == nil {
 		c.record.auditDetail = &restored
 	}
-	_ = connection.SetWriteDeadline(time.Now().Add(streamIdleTimeout)) // The original write deadline may have passed.
+	_ = connection.SetWriteDeadline(time.Now().Add(streamIdleTimeout))
 	return c.writeJSONOrFail(&restored, err)
 }
 

@@ -32,7 +32,11 @@ func listClusterOperations(c *call) error {
 	if err != nil {
 		return err
 	}
-	return c.writeJSONOrFail(c.Router.PendingOperations(&v), nil)
+	pending := c.Router.PendingOperations(&v)
+	if c.Backups != nil {
+		pending.Restore = c.Backups.RestoreProgress()
+	}
+	return c.writeJSONOrFail(pending, nil)
 }
 
 // previewNodeRemoval handles GET /v1/cluster/nodes/{node}/removal, which shows what deleting the node would do.

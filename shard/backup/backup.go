@@ -11,6 +11,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -26,6 +27,7 @@ type Service struct {
 	cfg            Config
 	server         server
 	lastBackupTime prometheus.Gauge // The time of the last backup through this node.
+	runningRestore atomic.Pointer[progressTracker]
 }
 
 // New returns a Service and registers its handler for backup streams from other nodes.

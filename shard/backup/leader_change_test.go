@@ -47,7 +47,8 @@ func newRunWithFormerLeader(t *testing.T, reason shardrpc.Reason) *restoreRun {
 	run := &restoreRun{
 		service:        service,
 		ctx:            t.Context(),
-		header:         &raftfsm.BackupHeader{BackupID: 1},
+		header:         raftfsm.BackupHeader{BackupID: 1},
+		progress:       &progressTracker{log: slog.New(slog.DiscardHandler)},
 		leaderSessions: []*session{sess},
 	}
 	t.Cleanup(run.closeSessions)
@@ -96,7 +97,8 @@ func TestLoadShardFailsOnFormerLeader(t *testing.T) {
 		}()
 		run := &restoreRun{
 			ctx:            t.Context(),
-			header:         &raftfsm.BackupHeader{BackupID: 1},
+			header:         raftfsm.BackupHeader{BackupID: 1},
+			progress:       &progressTracker{log: slog.New(slog.DiscardHandler)},
 			leaderSessions: []*session{newSession(local)},
 		}
 		wantNotLeaderError(t, run.loadShard(0, strings.NewReader("snapshot")))

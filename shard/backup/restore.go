@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,8 @@ import (
 )
 
 // A restore loads a backup into an empty cluster, in these steps:
-//   - The coordinator verifies the whole backup, and closes all shards.
+//   - The coordinator verifies the backup's checksums, and checks that the cluster can take the backup.
+//   - The coordinator verifies the backup's contents, and closes all shards.
 //   - The cluster configuration takes over the backup's active shards and hash secret. Without the secret,
 //     idempotency keys and IDs would no longer match.
 //   - If sales were stopped in the backup, the configuration stops them too. A restore never resumes sales.
@@ -26,6 +28,9 @@ import (
 //
 // If a restore fails midway, the shards stay closed and the restore can be repeated. Loaded shards are not loaded
 // again.
+//
+// Verifying the contents takes as much memory as a shard's state, and a node has no room for two states. The
+// coordinator therefore does so only while the cluster holds no data.
 
 // reopenTimeout limits the final steps of a restore. They continue if the client disconnects, because otherwise
 // only some of the shards would be open.
@@ -40,6 +45,8 @@ var (
 	// ErrNodeUnreachable means that a node is unreachable. Every node must adopt the backup's hash secret before sales
 	// resume.
 	ErrNodeUnreachable = errors.New("a restore requires all nodes to be running")
+
+	errRestoreRunning = errors.New("this node is already restoring a backup: wait until that restore has ended")
 )
 
 // IncompleteRestoreError means that a restore failed midway and left the shards closed.
@@ -68,31 +75,43 @@ func (s *Service) Restore(ctx context.Context, backup io.Reader) (RestoreResult,
 	}
 	// Remove is needed on Windows, where the file still has a name.
 	defer func() { _ = errors.Join(file.Close(), os.Remove(file.Name())) }()
-	var result RestoreResult
-	result.BackupHeader, result.BackupTotals, err = raftfsm.VerifyBackup(file, nil)
+	header, err := raftfsm.VerifyBackupChecksums(file)
 	if err != nil {
-		return result, err
+		return RestoreResult{}, err
 	}
-	switch cluster := s.cfg.Cluster(); {
-	case len(result.Shards) != cluster.Shards || result.RetentionMS != cluster.RetentionMS:
-		return result, fmt.Errorf("%w: start a new cluster with --shards %d --retention %v",
-			ErrSettingsMismatch, len(result.Shards), time.Duration(result.RetentionMS)*time.Millisecond)
-	case result.Format > cluster.Format:
-		return result, fmt.Errorf("%w: the backup has format %d, but the cluster uses format %d until its upgrade is finalized: run stockade cluster upgrade",
-			ErrSettingsMismatch, result.Format, cluster.Format)
+	if err := s.checkSettings(&header); err != nil {
+		return RestoreResult{}, err
 	}
-	if _, err := file.Seek(0, io.SeekStart); err != nil {
-		return result, err
+	progress, err := newProgressTracker(file, s.cfg.Log)
+	if err != nil {
+		return RestoreResult{}, err
 	}
-	r := &restoreRun{service: s, ctx: ctx, header: &result.BackupHeader}
+	if !s.runningRestore.CompareAndSwap(nil, progress) {
+		return RestoreResult{}, errRestoreRunning
+	}
+	defer s.runningRestore.Store(nil)
+	r := &restoreRun{service: s, ctx: ctx, header: header, progress: progress}
 	defer r.closeSessions()
-	if err := r.run(file); err != nil {
-		return result, err
+	if err := r.run(); err != nil {
+		return RestoreResult{}, err
 	}
-	result.FinishedAt = s.cfg.Clock.Wall().UTC()
+	result := RestoreResult{BackupHeader: r.header, BackupTotals: r.totals(), FinishedAt: s.cfg.Clock.Wall().UTC()}
 	s.cfg.Log.Warn("backup restored",
 		"of_cluster", result.ClusterID, "taken", result.TakenAt, "skus", result.SKUs, "reservations", result.OpenReservations)
 	return result, nil
+}
+
+// checkSettings returns ErrSettingsMismatch if the cluster's fixed settings or its format do not fit a backup.
+func (s *Service) checkSettings(h *raftfsm.BackupHeader) error {
+	switch cluster := s.cfg.Cluster(); {
+	case len(h.Shards) != cluster.Shards || h.RetentionMS != cluster.RetentionMS:
+		return fmt.Errorf("%w: start a new cluster with --shards %d --retention %v",
+			ErrSettingsMismatch, len(h.Shards), time.Duration(h.RetentionMS)*time.Millisecond)
+	case h.Format > cluster.Format:
+		return fmt.Errorf("%w: the backup has format %d, but the cluster uses format %d until its upgrade is finalized: run stockade cluster upgrade",
+			ErrSettingsMismatch, h.Format, cluster.Format)
+	}
+	return nil
 }
 
 // spoolToTempFile copies a backup to a temporary file in the data directory. It unlinks the file immediately, so
@@ -119,21 +138,35 @@ func (s *Service) spoolToTempFile(backup io.Reader) (*os.File, error) {
 type restoreRun struct {
 	service        *Service
 	ctx            context.Context // The context of the client's request.
-	header         *raftfsm.BackupHeader
+	header         raftfsm.BackupHeader
+	progress       *progressTracker
 	leaderSessions []*session // Indexed by shard.
 	nodeSessions   map[shardrpc.NodeID]*session
+
+	verifiedTotals *raftfsm.BackupTotals   // Nil unless this attempt has verified the backup's contents.
+	reportedTotals []*raftfsm.BackupTotals // Indexed by shard. An entry is nil if the leader runs an older release.
 }
 
 func (r *restoreRun) closeSessions() {
 	for _, sess := range slices.AppendSeq(slices.Clone(r.leaderSessions), maps.Values(r.nodeSessions)) {
 		_ = sess.Close()
 	}
+	r.leaderSessions, r.nodeSessions = nil, nil
 }
 
-func (r *restoreRun) run(file io.Reader) error {
+func (r *restoreRun) run() error {
 	states, err := r.openSessions()
 	if err != nil {
 		return err
+	}
+	if r.needsVerification(states) {
+		if err := r.verifyContents(states); err != nil {
+			return err
+		}
+		r.closeSessions() // The cluster may have changed during the verification.
+		if states, err = r.openSessions(); err != nil {
+			return err
+		}
 	}
 	switch chooseRestorePlan(states) {
 	case planReject:
@@ -142,15 +175,63 @@ func (r *restoreRun) run(file io.Reader) error {
 	case planFinishOpening:
 		return r.reopenShards(states)
 	}
-	if err := r.restoreAllShards(file); err != nil {
+	if err := r.restoreAllShards(); err != nil {
 		return &IncompleteRestoreError{err}
 	}
 	return nil
 }
 
+// needsVerification reports whether this attempt must verify the backup's contents. If a shard has loaded the backup,
+// an earlier attempt has verified them.
+func (r *restoreRun) needsVerification(states []raftfsm.RestoreState) bool {
+	plan := chooseRestorePlan(states)
+	if slices.Contains(r.reportedTotals, nil) {
+		return plan != planReject // Only the verification can provide the totals.
+	}
+	hasLoadedBackup := func(s raftfsm.RestoreState) bool { return s.SnapshotLoaded && s.BackupID == r.header.BackupID }
+	return plan == planLoad && !slices.ContainsFunc(states, hasLoadedBackup)
+}
+
+// verifyContents decodes and checks every shard of the backup. It first makes the shards drop the states that an
+// unfinished restore of another backup has left, which this restore would replace anyway.
+func (r *restoreRun) verifyContents(states []raftfsm.RestoreState) error {
+	replacesStates := chooseRestorePlan(states) == planLoad
+	for shard, s := range states {
+		if !replacesStates || !s.SnapshotLoaded {
+			continue
+		}
+		// The second step waits for another log entry, from which the followers learn that the first is committed.
+		for _, step := range [...]op{opCloseShard, opGetRestoreState} {
+			if _, err := r.callLeader(r.ctx, shard, request{Op: step, RestoreID: r.header.BackupID}); err != nil {
+				return &IncompleteRestoreError{err}
+			}
+		}
+	}
+	header, totals, err := raftfsm.VerifyBackup(r.progress.readBackup(r.ctx, PhaseVerifying), nil)
+	if err != nil {
+		return cmp.Or(context.Cause(r.ctx), err)
+	}
+	r.header, r.verifiedTotals = header, &totals
+	return nil
+}
+
+// totals returns the totals of a restore that has succeeded.
+func (r *restoreRun) totals() (sum raftfsm.BackupTotals) {
+	if r.verifiedTotals != nil {
+		return *r.verifiedTotals
+	}
+	for _, shard := range r.reportedTotals {
+		if shard != nil {
+			sum.Add(*shard)
+		}
+	}
+	return sum
+}
+
 // openSessions connects to all leaders and all nodes. It returns the restore state of each shard, which shows how
 // far an earlier attempt got.
 func (r *restoreRun) openSessions() (states []raftfsm.RestoreState, err error) {
+	r.reportedTotals = make([]*raftfsm.BackupTotals, len(r.header.Shards))
 	for shard := range r.header.Shards {
 		sess, resp, err := r.service.openLeaderSession(r.ctx, allocator.ShardID(shard), request{Op: opGetRestoreState})
 		if err != nil {
@@ -158,6 +239,7 @@ func (r *restoreRun) openSessions() (states []raftfsm.RestoreState, err error) {
 		}
 		r.leaderSessions = append(r.leaderSessions, sess)
 		states = append(states, resp.RestoreState)
+		r.reportedTotals[shard] = resp.Totals
 	}
 	r.nodeSessions = make(map[shardrpc.NodeID]*session)
 	for _, m := range r.service.cfg.Cluster().Members {
@@ -205,7 +287,7 @@ func chooseRestorePlan(states []raftfsm.RestoreState) restorePlan {
 
 // restoreAllShards closes all shards, loads their states from the backup, switches all nodes to the backup's hash
 // secret, and opens the shards.
-func (r *restoreRun) restoreAllShards(file io.Reader) error {
+func (r *restoreRun) restoreAllShards() error {
 	for shard := range r.leaderSessions {
 		if _, err := r.callLeader(r.ctx, shard, request{Op: opCloseShard, RestoreID: r.header.BackupID}); err != nil {
 			return err
@@ -215,7 +297,7 @@ func (r *restoreRun) restoreAllShards(file io.Reader) error {
 	if err != nil {
 		return err
 	}
-	backup, err := raftfsm.NewBackupReader(file)
+	backup, err := raftfsm.NewBackupReader(r.progress.readBackup(r.ctx, PhaseReplicating))
 	if err != nil {
 		return err
 	}
@@ -264,6 +346,7 @@ func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 // loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it. It fails if the
 // leader has changed, because the snapshot can be read only once.
 func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
+	r.progress.begin(PhaseReplicating)
 	sess := r.leaderSessions[shard]
 	stop := context.AfterFunc(r.ctx, func() { _ = sess.Close() })
 	defer stop()
@@ -280,6 +363,7 @@ func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
 	}
 	var resp response
 	if err == nil {
+		r.progress.begin(PhaseLoading)
 		err = sess.receive(&resp)
 	}
 	if err == nil && resp.UnavailableReason != shardrpc.ReasonNone {
@@ -288,6 +372,7 @@ func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
 	if err = resp.callOrResponseError(err); err != nil {
 		return fmt.Errorf("restore shard %d: %w", shard, errors.Join(context.Cause(r.ctx), err))
 	}
+	r.reportedTotals[shard] = resp.Totals
 	return nil
 }
 

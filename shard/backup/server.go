@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -107,6 +108,7 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 			resp.Error = err.Error()
 		}
 		resp.RestoreState = r.FSM.RestoreState()
+		r.FSM.Read(func(state *ledger.State) { resp.Totals = new(raftfsm.TotalsOf(state)) })
 		if err := sess.send(resp); err != nil {
 			return err
 		}

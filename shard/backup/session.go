@@ -68,6 +68,8 @@ type response struct {
 	AllShardsActivated bool                    `json:"Split,omitempty"` // For opFreeze: the node knows that the cluster was split.
 	RestoreState       raftfsm.RestoreState    `json:"Restore"`         // For the operations of a restore.
 	Cluster            []byte                  `json:"Cluster"`         // For opSetHashSecret: the new configuration.
+	// Totals describes the shard's state, for the operations of a restore. Releases before format 8 omit it.
+	Totals *raftfsm.BackupTotals `json:"Totals,omitempty"`
 }
 
 // callOrResponseError returns err if it is not nil, and otherwise the error in the response, if any.

@@ -31,6 +31,15 @@ func (b nodeBackups) Restore(ctx context.Context, r io.Reader) (api.Restored, er
 	}, toBackupProblem(err)
 }
 
+// RestoreProgress implements httpapi.Backups.
+func (b nodeBackups) RestoreProgress() *api.RestoreProgress {
+	progress, running := b.node.RestoreProgress()
+	if !running {
+		return nil
+	}
+	return &api.RestoreProgress{Phase: string(progress.Phase), Percent: progress.Percent}
+}
+
 // toBackupProblem converts a node's backup or restore error to the corresponding API error. It returns nil for nil.
 func toBackupProblem(err error) error {
 	code := problems.BackupOrRestoreIncomplete
