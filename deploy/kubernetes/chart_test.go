@@ -94,3 +94,25 @@ func TestScalingDownSparesReadyNodes(t *testing.T) {
 		}
 	}
 }
+
+// TestBackupVolumeSize checks that an upgrade resizes the backup volume only on request. A volume cannot shrink, and
+// not every storage class can enlarge one.
+func TestBackupVolumeSize(t *testing.T) {
+	installed := map[string]object{
+		"PersistentVolumeClaim/stockade-backups": {"spec": object{"resources": object{"requests": object{"storage": "30Gi"}}}},
+	}
+	for _, c := range []struct {
+		changes  string
+		existing map[string]object
+		want     string
+	}{
+		{"{}", nil, "100Gi"},
+		{"{}", installed, "30Gi"},
+		{"backupStorage: 200Gi", installed, "200Gi"},
+	} {
+		rendered, err := executeTemplate("stockade.yaml", chartValues(t, c.changes), c.existing)
+		if err != nil || !strings.Contains(rendered, "{storage: "+c.want+"}") {
+			t.Errorf("with %s and the objects %v, no claim has the size %s (error: %v)", c.changes, c.existing, c.want, err)
+		}
+	}
+}

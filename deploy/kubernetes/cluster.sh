@@ -152,7 +152,7 @@ END
       cat <<END
 ---
 {apiVersion: v1, kind: PersistentVolume, metadata: {name: n$n-$class}, spec: {storageClassName: $class,
-capacity: {storage: 20Gi}, accessModes: [ReadWriteOnce], local: {path: /var/lib/volumes/$class},
+capacity: {storage: 100Gi}, accessModes: [ReadWriteOnce], local: {path: /var/lib/volumes/$class},
 nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: kubernetes.io/hostname, operator: In, values: [n$n]}]}]}}}}
 END
     done

@@ -203,7 +203,7 @@ metadata:
   annotations: {helm.sh/resource-policy: keep} # keeps the backups after helm uninstall
 spec:
   accessModes: [ReadWriteOnce]
-  resources: {requests: {storage: 20Gi}}
+  resources: {requests: {storage: 100Gi}}
 ---
 apiVersion: batch/v1
 kind: CronJob

@@ -21,9 +21,13 @@ nodes: 3
 # Number of standalone routers. The stockade-http and stockade-ops Services send all traffic to the routers.
 routers: 2
 
-# Size of each node's volume and of the backup volume.
+# Size of each node's volume.
 # To increase it after installation, follow docs/operations/kubernetes.md.
 storage: 20Gi
+
+# Size of the backup volume, which needs space for 101 backups.
+# If it is empty, a new volume gets 100Gi, and an existing volume keeps its size.
+backupStorage: ""
 
 # Storage class of all volumes. If it is empty, Kubernetes uses its default class.
 storageClass: ""

@@ -235,7 +235,11 @@ spec:
   {{- with or .Values.backupStorageClass .Values.storageClass }}
   storageClassName: {{ toJson . }}
   {{- end }}
-  resources: {requests: {storage: {{ .Values.storage }}}}
+  {{- $backupStorage := "100Gi" }}
+  {{- with lookup "v1" "PersistentVolumeClaim" .Release.Namespace "stockade-backups" }}
+  {{- $backupStorage = .spec.resources.requests.storage }}
+  {{- end }}
+  resources: {requests: {storage: {{ or .Values.backupStorage $backupStorage }}}}
 ---
 apiVersion: batch/v1
 kind: CronJob
