@@ -13,7 +13,6 @@ import (
 func TestApplyAllocatesNothing(t *testing.T) {
 	c := newTestShard(t)
 	c.mustApply(&allocator.PutSKU{SKU: "b", HasOnHand: true, OnHand: allocator.MaxQuantity, Policy: allocator.Policy{MaxPerBuyer: allocator.MaxOnHand}})
-	c.mustApply(&allocator.EnableFormat5{})
 	old := c.reserve(50)
 	c.mustApply(&allocator.Confirm{ID: old})
 	for range records.RecordsPerPage {

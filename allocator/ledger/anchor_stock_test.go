@@ -7,10 +7,8 @@ import (
 // Counts and deletions are guarded by whether shipments are reported for a SKU. A write-off at another shard is not a
 // shipment, although it reaches the anchor in the same kind of message.
 func TestWriteOffInOtherShardIsNotAShipment(t *testing.T) {
-	sc := &script{shards: map[int]*State{}}
+	sc := &script{t: t, shards: map[int]*State{}}
 	sc.run(`cluster shards=2
-rules to=6
-@1 rules to=6
 begin 1000
 @1 begin 1000
 put a on_hand=2

@@ -13,7 +13,6 @@ import (
 func TestLargeRestockFillsPreordersInOrder(t *testing.T) {
 	const orders = 5000
 	s := newFixtureWithConfig(t, ledger.Config{Shards: 1})
-	s.mustApply(&allocator.EnableFormat5{})
 	s.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: orders}})
 	for range orders {
 		id := s.mustApply(&allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}).Reservation.ID

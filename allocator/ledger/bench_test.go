@@ -63,11 +63,7 @@ func newBenchState(b *testing.B) *benchState {
 	if testing.Short() {
 		f.want = benchOpenReservationsShort
 	}
-	var err error
-	f.s, err = New(Config{Shards: 16, Shard: allocator.AnchorShard("demo", 16), Retention: benchRetention})
-	if err != nil {
-		b.Fatal(err)
-	}
+	f.s = newTestState(b, Config{Shards: 16, Shard: allocator.AnchorShard("demo", 16), Retention: benchRetention})
 	f.begin(b, 1_700_000_000_000)
 	f.mustApply(b, (&allocator.PutSKU{SKU: "demo", HasOnHand: true, OnHand: allocator.MaxQuantity}).AppendTo(nil))
 	for i := range f.cmds {
@@ -331,10 +327,8 @@ func BenchmarkReceipts(b *testing.B) {
 		want = benchOpenReservationsShort
 	}
 	f := &benchState{}
-	f.s, _ = New(Config{Shards: 1, Retention: benchRetention})
+	f.s = newTestState(b, Config{Shards: 1, Retention: benchRetention})
 	f.begin(b, 1_700_000_000_000)
-	f.mustApply(b, (&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow}).AppendTo(nil))
-	f.mustApply(b, (&allocator.RaiseRules{To: allocator.NewestRules}).AppendTo(nil))
 	lines := []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 1}, {SKU: "c", Quantity: 1}}
 	for _, l := range lines {
 		f.mustApply(b, (&allocator.PutSKU{SKU: l.SKU, HasOnHand: true, OnHand: allocator.MaxQuantity}).AppendTo(nil))

@@ -16,10 +16,7 @@ type jobShard struct {
 }
 
 func newJobShard(t *testing.T, shards int) *jobShard {
-	state, err := New(Config{Shards: shards})
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := newTestState(t, Config{Shards: shards})
 	s := &jobShard{state, t}
 	s.begin(1000)
 	return s

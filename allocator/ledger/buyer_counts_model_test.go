@@ -68,7 +68,6 @@ func TestBuyerCountsMatchModel(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := newFixtureWithConfig(t, ledger.Config{Shards: 1, Retention: fixtureRetention})
 			r := &countsRun{shardFixture: s, rnd: rand.New(rand.NewPCG(seed, 0))}
-			r.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 			for _, sku := range countsRunSizes {
 				r.mustApply(&allocator.PutSKU{SKU: sku, HasOnHand: true})
 			}

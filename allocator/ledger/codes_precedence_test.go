@@ -60,7 +60,8 @@ func (s *shardFixture) rejectedReserve(holds reasonSet) *allocator.Reserve {
 		s.mustApply(first)
 	}
 	if holds(allocator.CodeKeyExpired) {
-		c.KeyTime = s.LogTime() - fixtureRetention - 1
+		s.MarkRestoredFromBackup(s.LogTime())
+		c.KeyTime = s.LogTime() - 1
 	}
 	if holds(allocator.CodeSKUNotFound) {
 		c.Lines = append(c.Lines, allocator.Line{SKU: skuAnchoredAt("nowhere", 0), Quantity: 2})
@@ -156,7 +157,7 @@ var codesByStatus = []struct {
 		allocator.CodeLinesExceedReservation, allocator.CodeTTLLimitExceeded, allocator.CodeReservationNotConfirmed},
 	{allocator.StatusConfirmed,
 		allocator.CodeOK, allocator.CodeReservationConfirmed, allocator.CodeReservationConfirmed, allocator.CodeOK,
-		allocator.CodeOK, allocator.CodeReservationConfirmed, allocator.CodeLinesExceedReservation},
+		allocator.CodeReservationConfirmed, allocator.CodeReservationConfirmed, allocator.CodeLinesExceedReservation},
 	{allocator.StatusCanceled,
 		allocator.CodeReservationCanceled, allocator.CodeOK, allocator.CodeReservationCanceled, allocator.CodeReservationNotConfirmed,
 		allocator.CodeReservationCanceled, allocator.CodeReservationCanceled, allocator.CodeReservationNotConfirmed},
@@ -244,7 +245,11 @@ func TestLateConfirm(t *testing.T) {
 			}
 			continue
 		}
-		r := s.expectCode(c, allocator.CodeReservationExpired)
+		want := allocator.CodeReservationExpired
+		if against&^units == paused { // The confirmation may succeed after the pause.
+			want = allocator.CodeSKUPaused
+		}
+		r := s.expectCode(c, want)
 		if mendable := against == units; mendable != (len(r.Shortages) == 1) {
 			t.Errorf("reasons %05b: Confirm returned the shortages %+v, want one only if just units are missing", set, r.Shortages)
 		}

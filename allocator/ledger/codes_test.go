@@ -12,6 +12,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
+	"stockade/raftfsm/format"
 )
 
 const fixtureRetention = 1000
@@ -23,16 +25,20 @@ type shardFixture struct {
 	keys uint32
 }
 
-func newFixture(t testing.TB) *shardFixture {
-	return newFixtureWithConfig(t, ledger.Config{Shards: 2, Retention: fixtureRetention, ExpiryPerStamp: 1000})
-}
+var fixtureConfig = ledger.Config{Shards: 2, Retention: fixtureRetention, ExpiryPerStamp: 1000}
+
+func newFixture(t testing.TB) *shardFixture { return newFixtureWithConfig(t, fixtureConfig) }
 
 func newFixtureWithConfig(t testing.TB, c ledger.Config) *shardFixture {
+	return fixtureOf(t, ledgertest.New(t, c))
+}
+
+func newFixtureInFormat(t testing.TB, v format.Version) *shardFixture {
+	return fixtureOf(t, ledgertest.NewInFormat(t, fixtureConfig, v))
+}
+
+func fixtureOf(t testing.TB, s *ledger.State) *shardFixture {
 	t.Helper()
-	s, err := ledger.New(c)
-	if err != nil {
-		t.Fatal(err)
-	}
 	sh := &shardFixture{TB: t, State: s}
 	sh.begin(10_000)
 	return sh
@@ -222,11 +228,17 @@ var codeCases = []struct {
 		s.mustApply(&c)
 		return &allocator.Adjust{Key: c.Key, SKU: a, Delta: 1, Reason: "x"}
 	}},
-	{allocator.CodeKeyExpired, "a key older than the retention", func(s *shardFixture) allocator.Command {
+	{allocator.CodeKeyExpired, "a key older than the retention in format 4", func(s *shardFixture) allocator.Command {
+		*s = *newFixtureInFormat(s.TB, format.Version4)
 		return &allocator.Reserve{Key: s.nextKey(), KeyTime: s.LogTime() - fixtureRetention - 1,
 			Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
 	}},
-	{allocator.CodeOK, "a key just as old as the retention", func(s *shardFixture) allocator.Command {
+	{allocator.CodeOK, "a key older than the retention", func(s *shardFixture) allocator.Command {
+		return &allocator.Reserve{Key: s.nextKey(), KeyTime: 1,
+			Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
+	}},
+	{allocator.CodeOK, "a key just as old as the retention in format 4", func(s *shardFixture) allocator.Command {
+		*s = *newFixtureInFormat(s.TB, format.Version4)
 		return &allocator.Reserve{Key: s.nextKey(), KeyTime: s.LogTime() - fixtureRetention,
 			Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
 	}},
@@ -283,14 +295,12 @@ var codeCases = []struct {
 	}},
 	{allocator.CodeBookedTooHigh, "count", func(s *shardFixture) allocator.Command {
 		a := s.createSKU("a", 5, unrestrictedPolicy())
-		s.mustApply(&allocator.EnableFormat5{})
 		return &allocator.InventoryCount{Key: s.nextKey(), SKU: a, Counted: 5, Booked: 6}
 	}},
 	{allocator.CodeCountTooOld, "a count from before the movement log starts", func(s *shardFixture) allocator.Command {
 		a := s.createSKU("a", 5, unrestrictedPolicy())
-		s.begin(s.LogTime() + 5000)
-		s.mustApply(&allocator.EnableFormat5{})
-		return &allocator.InventoryCount{Key: s.nextKey(), SKU: a, Counted: 5, At: s.LogTime() - 2000}
+		s.begin(s.LogTime() + threeDays + 1)
+		return &allocator.InventoryCount{Key: s.nextKey(), SKU: a, Counted: 5, At: s.LogTime() - threeDays - 1}
 	}},
 	{allocator.CodeSKUExists, "create again", func(s *shardFixture) allocator.Command {
 		return &allocator.PutSKU{SKU: s.createSKU("a", 5, unrestrictedPolicy()), HasOnHand: true, OnHand: 1, Policy: unrestrictedPolicy()}
@@ -339,13 +349,11 @@ var codeCases = []struct {
 		return &allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 0, p), Quantity: 1}}, HasAlternatives: true, NoBackorder: allocator.NewLineSet(0)}
 	}},
 	{allocator.CodeWouldSucceed, "reserve only to obtain a rejection", func(s *shardFixture) allocator.Command {
-		s.mustApply(&allocator.RaiseRules{To: allocator.Rules7})
 		lines := []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}
 		return &allocator.Reserve{Key: s.nextKey(), Lines: lines, RejectOnly: true}
 	}},
 	{allocator.CodeNotWithinLimitGroup, "exchange a SKU without a limit group", func(s *shardFixture) allocator.Command {
 		lines := []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}
-		s.mustApply(&allocator.RaiseRules{To: allocator.Rules7})
 		id := s.reserveUnits(lines[0].SKU, 1, 9)
 		s.mustApply(&allocator.Confirm{ID: id})
 		return &allocator.Exchange{Key: s.nextKey(), ID: id, RemovedLines: lines, WithinLimitGroup: true}
@@ -353,13 +361,11 @@ var codeCases = []struct {
 	{allocator.CodeReservationBackordered, "ship all of a pre-order", func(s *shardFixture) allocator.Command {
 		p := unrestrictedPolicy()
 		p.BackorderLimit = 1
-		s.mustApply(&allocator.EnableFormat5{})
 		id := s.reserveUnits(s.createSKU("a", 0, p), 1, 9)
 		s.mustApply(&allocator.Confirm{ID: id})
 		return &allocator.Ship{ID: id}
 	}},
 	{allocator.CodeReservationShipped, "exchange shipped units", func(s *shardFixture) allocator.Command {
-		s.mustApply(&allocator.EnableFormat5{})
 		sku := s.createSKU("a", 5, unrestrictedPolicy())
 		id := s.reserveUnits(sku, 1, 9)
 		s.mustApply(&allocator.Confirm{ID: id})
@@ -367,11 +373,10 @@ var codeCases = []struct {
 		return &allocator.Exchange{Key: s.nextKey(), ID: id, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}
 	}},
 	{allocator.CodeExchangeExceedsCartLimits, "exchange for too many SKUs", func(s *shardFixture) allocator.Command {
-		s.mustApply(&allocator.EnableFormat5{})
 		c := &allocator.Exchange{Key: s.nextKey(), ID: s.reserveUnits(s.createSKU("a", 5, unrestrictedPolicy()), 1, 9)}
 		s.mustApply(&allocator.Confirm{ID: c.ID})
-		for i := range allocator.MaxLinesFormat5 {
-			c.Lines = append(c.Lines, allocator.Line{SKU: allocator.SKU([]byte{'b', 'a' + byte(i/26), 'a' + byte(i%26)}), Quantity: 1})
+		for i := range allocator.MaxLines {
+			c.Lines = append(c.Lines, allocator.Line{SKU: allocator.SKU(fmt.Sprintf("b%04d", i)), Quantity: 1})
 		}
 		return c
 	}},
@@ -394,7 +399,6 @@ var codeCases = []struct {
 		p := unrestrictedPolicy()
 		p.MaxPerBuyer = 2
 		id := s.reserveUnits(s.createSKU("a", 5, p), 1, 9)
-		s.mustApply(&allocator.EnableFormat5{})
 		return &allocator.Change{Key: s.nextKey(), ID: id, NewBuyer: allocator.BuyerHash{8}, NewBuyerID: "buyer-8"}
 	}},
 	{allocator.CodeWaitlistFull, "wait", func(s *shardFixture) allocator.Command {
@@ -435,10 +439,7 @@ func (s *shardFixture) waitCommand(id allocator.SKU, qty allocator.Quantity) all
 
 // resetToSplitCluster replaces the state with shard 0 of a cluster that has just been split.
 func (s *shardFixture) resetToSplitCluster() {
-	state, err := ledger.New(ledger.Config{Shards: 2, InUse: 1, Retention: fixtureRetention})
-	if err != nil {
-		s.Fatal(err)
-	}
+	state := ledgertest.New(s, ledger.Config{Shards: 2, InUse: 1, Retention: fixtureRetention})
 	s.State = state
 	s.begin(10_000)
 	s.SetActiveShardCount(2)

@@ -18,10 +18,7 @@ type transferCluster struct {
 func newTransferCluster(t *testing.T) *transferCluster {
 	var ch transferCluster
 	for i := range ch.shards {
-		s, err := New(Config{Shard: allocator.ShardID(i), Shards: 3})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := newTestState(t, Config{Shard: allocator.ShardID(i), Shards: 3})
 		ch.shards[i] = &testShard{State: s, t: t}
 	}
 	return &ch

@@ -9,10 +9,7 @@ import (
 // TestRecreatedSKUIsFoundInOneProbe deletes and recreates a SKU many times. The deleted incarnations must not slow
 // down the lookup of the name.
 func TestRecreatedSKUIsFoundInOneProbe(t *testing.T) {
-	s, err := New(Config{Shards: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newTestState(t, Config{Shards: 1})
 	do := func(c allocator.Command) {
 		out, err := s.Apply(c.AppendTo(nil), nil)
 		if err != nil || allocator.ResultCode(out) != allocator.CodeOK {

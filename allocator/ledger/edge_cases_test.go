@@ -14,6 +14,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 )
 
 func TestReadsWithOddArguments(t *testing.T) {
@@ -146,10 +147,7 @@ func TestConfigIsChecked(t *testing.T) {
 			t.Errorf("New(%+v) succeeded, want an error", c)
 		}
 	}
-	s, err := ledger.New(ledger.Config{Shard: allocator.MaxShards - 1, Shards: allocator.MaxShards})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := ledgertest.New(t, ledger.Config{Shard: allocator.MaxShards - 1, Shards: allocator.MaxShards})
 	if c := s.Config(); c.Retention != allocator.DefaultRetention || c.ExpiryPerStamp != ledger.DefaultExpiriesPerTimestamp {
 		t.Errorf("Config returned %+v, want the default retention period and expiry limit", c)
 	}
@@ -172,10 +170,7 @@ func TestAnchorsAreEvenlyDistributed(t *testing.T) {
 // TestInactiveShardsGetNoMessages checks that the only active shard anchors every SKU and sends no messages to the
 // others. A snapshot must keep that configuration.
 func TestInactiveShardsGetNoMessages(t *testing.T) {
-	s, err := ledger.New(ledger.Config{Shards: 6, InUse: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := ledgertest.New(t, ledger.Config{Shards: 6, InUse: 1})
 	for i := range 20 {
 		sku := allocator.SKU(fmt.Sprint("sku-", i))
 		for _, c := range []allocator.Command{
@@ -392,10 +387,7 @@ func TestTimesInSlowlyFillingPage(t *testing.T) {
 // TestEmptyStateSnapshot restores the empty state of the smallest and of the largest cluster.
 func TestEmptyStateSnapshot(t *testing.T) {
 	for _, shards := range []int{1, allocator.MaxShards} {
-		s, err := ledger.New(ledger.Config{Shards: shards})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := ledgertest.New(t, ledger.Config{Shards: shards})
 		if !checkRestore(t, snapshotBytes(t, s.Freeze())) {
 			t.Errorf("Restore rejected the empty snapshot of a cluster with %d shards, want success", shards)
 		}

@@ -54,7 +54,7 @@ func (f *eventTables) applyEvents(t *testing.T, events []byte) {
 func TestEventsTellEverything(t *testing.T) {
 	log := generateLog(t, 182, replayLength())
 	consumer, now := newEventTables(), newEventTables()
-	state, again := newState(t), newState(t)
+	state, again := newReplayState(t), newReplayState(t)
 	for i, b := range log {
 		for _, s := range []*ledger.State{state, again} {
 			begin(t, s, b.timestamp)
@@ -100,7 +100,7 @@ func TestEventsTellEverything(t *testing.T) {
 }
 
 func TestDecodeEventsRejectsTruncation(t *testing.T) {
-	s := newState(t)
+	s := newReplayState(t)
 	begin(t, s, 5000)
 	for _, b := range generateLog(t, 3, 10) {
 		begin(t, s, b.timestamp)
@@ -121,15 +121,6 @@ func TestDecodeEventsRejectsTruncation(t *testing.T) {
 			t.Errorf("decoding truncated events returned %v, want %v", last, allocator.ErrMalformedEvent)
 		}
 	}
-}
-
-func newState(t *testing.T) *ledger.State {
-	t.Helper()
-	s, err := ledger.New(replayConfig)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
 }
 
 func restoreView(t *testing.T, v *ledger.View) *ledger.State {

@@ -43,7 +43,6 @@ func TestExchangeAfterPurgeEnforcesBuyerLimit(t *testing.T) {
 		},
 	} {
 		s, p := newFixture(t), unrestrictedPolicy()
-		s.mustApply(&allocator.EnableFormat5{})
 		p.MaxPerBuyer, p.LimitGroup = 2, allocator.NewLimitGroup("tee")
 		small, medium := []allocator.Line{{SKU: s.createSKU("s", 9, p), Quantity: 2}}, []allocator.Line{{SKU: s.createSKU("m", 9, p), Quantity: 2}}
 		c := &allocator.Exchange{ID: before(s, &allocator.Reserve{Key: s.nextKey(), Lines: small}), Key: s.nextKey(), Lines: medium}

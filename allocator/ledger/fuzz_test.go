@@ -13,6 +13,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/fuzzing"
+	"stockade/raftfsm/format"
 )
 
 // These are the memory limits of the decoders, as bytes per input byte plus a fixed amount. A message of 40 bytes
@@ -314,7 +315,9 @@ func TestInvalidCommandsAreRejected(t *testing.T) {
 // FuzzApply applies every input that the decoder accepts to a shard with stock.
 func FuzzApply(f *testing.F) {
 	seedCommands(f)
-	images := [][]byte{sampleSnapshot(f), sampleFormat5Snapshot(f), sampleResetSnapshot(f)}
+	images := [][]byte{
+		sampleSnapshot(f, format.Newest), sampleSnapshot(f, format.OldestReleased), sampleFormat5Snapshot(f), sampleResetSnapshot(f),
+	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if ledger.ValidateCommand(data) != nil {
 			return
@@ -353,8 +356,8 @@ func checkApply(t *testing.T, image, data []byte) {
 }
 
 // sampleSnapshot returns a snapshot with some data of every type.
-func sampleSnapshot(t testing.TB) []byte {
-	s := newFixture(t)
+func sampleSnapshot(t testing.TB, v format.Version) []byte {
+	s := newFixtureInFormat(t, v)
 	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 10
 	a, b := s.createSKU("a", 50, p), s.createSKU("b", 50, unrestrictedPolicy())
@@ -375,8 +378,7 @@ func sampleSnapshot(t testing.TB) []byte {
 // sampleFormat5Snapshot returns a snapshot with the data that format 5 added: the keys in receipts, movement logs,
 // and movements that are not yet sent to the anchor.
 func sampleFormat5Snapshot(t testing.TB) []byte {
-	s := newFixture(t)
-	s.mustApply(&allocator.EnableFormat5{})
+	s := newFixtureInFormat(t, format.Version5)
 	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 10
 	a, c := s.createSKU("a", 50, p), skuAnchoredAt("c", 1)
@@ -397,7 +399,6 @@ func sampleFormat5Snapshot(t testing.TB) []byte {
 // sampleResetSnapshot returns a snapshot with both kinds of reset, an outdated counter and a grown line.
 func sampleResetSnapshot(t testing.TB) []byte {
 	s := newFixture(t)
-	s.mustApply(&allocator.RaiseRules{To: allocator.Rules7})
 	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 10
 	a := s.createSKU("a", 50, p)
@@ -555,8 +556,9 @@ func exerciseState(t *testing.T, s *ledger.State) {
 }
 
 func FuzzRestore(f *testing.F) {
-	snapshot := sampleSnapshot(f)
+	snapshot := sampleSnapshot(f, format.Newest)
 	f.Add(snapshot)
+	f.Add(sampleSnapshot(f, format.OldestReleased))
 	f.Add(sampleFormat5Snapshot(f))
 	f.Add(sampleResetSnapshot(f))
 	f.Add(snapshotBytes(f, newFixture(f).Freeze()))
@@ -567,7 +569,7 @@ func FuzzRestore(f *testing.F) {
 // TestRestoreDamage truncates a snapshot at every length and flips bits
 // everywhere.
 func TestRestoreDamage(t *testing.T) {
-	checkCorruptedSnapshots(t, sampleSnapshot(t))
+	checkCorruptedSnapshots(t, sampleSnapshot(t, format.OldestReleased))
 	checkCorruptedSnapshots(t, sampleFormat5Snapshot(t))
 	checkCorruptedSnapshots(t, sampleResetSnapshot(t))
 }

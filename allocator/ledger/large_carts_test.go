@@ -8,6 +8,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/internal/records"
+	"stockade/raftfsm/format"
 )
 
 // cartLines returns lines with the given quantity for the SKUs with the numbers from first to end, excluding end.
@@ -18,10 +19,12 @@ func cartLines(first, end int, quantity allocator.Quantity) (lines []allocator.L
 	return lines
 }
 
-// newCatalogShard returns a shard of format 5 that has the SKUs of cartLines(0, skus, …).
+// newCatalogShard returns a shard that has the SKUs of cartLines(0, skus, …).
 func newCatalogShard(t testing.TB, skus int, onHand allocator.Quantity, policy allocator.Policy) *testShard {
-	c := newTestShard(t)
-	c.mustApply(&allocator.EnableFormat5{})
+	return newTestShard(t).withCatalog(skus, onHand, policy)
+}
+
+func (c *testShard) withCatalog(skus int, onHand allocator.Quantity, policy allocator.Policy) *testShard {
 	for _, l := range cartLines(0, skus, 0) {
 		c.mustApply(&allocator.PutSKU{SKU: l.SKU, HasOnHand: true, OnHand: onHand, Policy: policy})
 	}
@@ -79,7 +82,6 @@ func TestLargeCartLifeCycle(t *testing.T) {
 func runCartLifeCycle(t *testing.T, n int, purgeRecord bool) {
 	all := func(quantity allocator.Quantity) []allocator.Line { return cartLines(0, n, quantity) }
 	c := newCatalogShard(t, n, 2, allocator.Policy{BackorderLimit: 9})
-	c.mustApply(&allocator.RaiseRules{To: allocator.Rules6})
 	id := c.reserveLines(all(3))
 	c.reserveLines(all(1)) // This cart expires. Its progress follows that of the first one in the page.
 
@@ -125,8 +127,8 @@ func runCartLifeCycle(t *testing.T, n int, purgeRecord bool) {
 }
 
 func TestLineLimitDependsOnRules(t *testing.T) {
-	for _, limit := range []int{allocator.MaxLinesFormat5, allocator.MaxLines} {
-		c := newCatalogShard(t, limit+2, 9, allocator.Policy{})
+	for v, limit := range map[format.Version]int{format.Version5: allocator.MaxLinesFormat5, format.Newest: allocator.MaxLines} {
+		c := newTestShardInFormat(t, v).withCatalog(limit+2, 9, allocator.Policy{})
 		id := c.reserveLines(cartLines(0, limit, 1))
 		// The change empties the first three lines and adds two, so only the first emptied line can stay.
 		changed := c.mustApply(&allocator.Change{Key: c.nextKey(), ID: id, Lines: cartLines(3, limit+2, 1)})

@@ -15,7 +15,9 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/testseed"
+	"stockade/raftfsm/format"
 )
 
 // readBack writes a snapshot of a state and restores it. It returns an error if that fails, or if the restored state
@@ -66,7 +68,9 @@ func TestLimits(t *testing.T) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := newLimitsRun(t, seed)
 			r.runSteps(60)
-			r.raiseRules(allocator.NewestRules)
+			for _, shard := range r.shards {
+				ledgertest.Upgrade(t, shard, format.Newest)
+			}
 			r.runSteps(40)
 		})
 	}
@@ -74,14 +78,14 @@ func TestLimits(t *testing.T) {
 
 func newLimitsRun(t testing.TB, seed uint64) *limitsRun {
 	r := &limitsRun{TB: t, rnd: rand.New(rand.NewPCG(seed, 0)), beganInFormat6: seed%2 == 0}
+	first := format.Newest
+	if r.beganInFormat6 {
+		first = format.Version6
+	}
 	shards := 1 + int(seed%3)
 	for i := range shards {
 		cfg := ledger.Config{Shard: allocator.ShardID(i), Shards: shards}
-		r.shards = append(r.shards, newFixtureWithConfig(t, cfg).State)
-	}
-	r.raiseRules(allocator.Rules6)
-	if !r.beganInFormat6 {
-		r.raiseRules(allocator.NewestRules)
+		r.shards = append(r.shards, fixtureOf(t, ledgertest.NewInFormat(t, cfg, first)).State)
 	}
 	for _, sku := range limitsSKUs {
 		r.putSKU(sku, true)
@@ -161,12 +165,6 @@ func checkOutputs(s *ledger.State) error {
 		}
 	}
 	return errors.Join(s.CheckInvariants(), readBack(s))
-}
-
-func (r *limitsRun) raiseRules(to allocator.RulesVersion) {
-	for shard := range allocator.ShardID(len(r.shards)) {
-		r.apply(shard, &allocator.RaiseRules{To: to})
-	}
 }
 
 // advanceTime moves the clocks forward, sometimes so far that records or receipts are purged.

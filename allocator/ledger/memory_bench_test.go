@@ -53,14 +53,9 @@ func BenchmarkMemory(b *testing.B) {
 // measureBytesPerItem adds items to a new shard, and returns the average growth of the live heap.
 func measureBytesPerItem(b *testing.B, add func(*testShard), purged bool) float64 {
 	// The retention period is long enough for a page of records to fill up before it is closed.
-	state, err := New(Config{Shards: 1, Retention: 300})
-	if err != nil {
-		b.Fatal(err)
-	}
+	state := newTestState(b, Config{Shards: 1, Retention: 300})
 	c := &testShard{State: state, t: b}
 	c.begin(1_700_000_000_000) // The size of a stored result depends on its timestamps.
-	c.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
-	c.mustApply(&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow})
 	c.mustApply(&allocator.PutSKU{SKU: "limited", HasOnHand: true, OnHand: numMeasuredItems, Policy: allocator.Policy{MaxPerBuyer: 1}})
 	for _, line := range cartLines(0, 5, 0) {
 		c.mustApply(&allocator.PutSKU{SKU: line.SKU, HasOnHand: true, OnHand: numMeasuredItems})

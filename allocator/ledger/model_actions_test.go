@@ -273,7 +273,12 @@ func (w *modelCluster) shipSoldBefore() {
 			return
 		}
 	}
-	w.applyAndCheck(shard, &allocator.ShipSoldBefore{SKU: sku, Before: before, At: w.drawEventTime(shard)})
+	c := &allocator.ShipSoldBefore{SKU: sku, Before: before, At: w.drawEventTime(shard)}
+	if m.usesRules7() && before > m.now {
+		c.Before = allocator.MaxLogTime
+		c.Key = allocator.Key{15: sku[0]} // The next future cutoff for the SKU is a retry.
+	}
+	w.applyAndCheck(shard, c)
 }
 
 // returnOldSale returns units of an old reservation, whose record may have been purged.
@@ -462,6 +467,9 @@ func (w *modelCluster) drawPolicy(now allocator.Millis) allocator.Policy {
 func (w *modelCluster) putSKU() {
 	sku := w.drawSKU()
 	c := w.drawPut(sku, w.pick(3, "create") == 0)
+	if c.OnHand > 0 && w.shards[w.anchor(sku)].model.usesRules6() && w.pick(3, "negative") == 2 {
+		c.OnHand, c.Policy.SafetyStock = -5, 0
+	}
 	c.IfNoneMatch = w.pick(6, "ifNoneMatch") == 5
 	if !c.IfNoneMatch && w.pick(3, "ifMatch") == 2 {
 		c.IfMatch = uint64(rapid.IntRange(1, 4).Draw(w.T, "version"))
@@ -495,6 +503,7 @@ func (w *modelCluster) updateStockAlerts() {
 func (w *modelCluster) restock() {
 	c := &allocator.Restock{Key: w.newKey(), SKU: w.drawSKU(), Quantity: allocator.Quantity(1 + w.pick(30, "quantity")>>w.pick(4, "small")), Reference: "truck"}
 	c.Quantity = w.sometimesMaxQuantity(c.Quantity)
+	c.KeyTime = w.drawMovementKeyTime(w.anchor(c.SKU))
 	c.At = w.drawEventTime(w.anchor(c.SKU))
 	w.keyedCommands = append(w.keyedCommands, c)
 	w.applyAndCheck(w.anchor(c.SKU), c)
@@ -505,6 +514,8 @@ func (w *modelCluster) adjust() {
 	if c.Delta == 0 {
 		c.Delta = 1
 	}
+	c.KeyTime = w.drawMovementKeyTime(w.anchor(c.SKU))
+	c.AllowNegative = c.Delta < 0 && w.shards[w.anchor(c.SKU)].model.usesRules6() && w.pick(2, "allowNegative") > 0
 	c.ClusterAvailable, c.At = w.drawClusterAvailable(c.SKU), w.drawEventTime(w.anchor(c.SKU))
 	w.keyedCommands = append(w.keyedCommands, c)
 	w.applyAndCheck(w.anchor(c.SKU), c)
@@ -518,6 +529,11 @@ func (w *modelCluster) count() {
 	}
 	c.ClusterAvailable, c.ReplayOnly = w.drawClusterAvailable(c.SKU), w.pick(8, "repeat") == 7
 	c.At = w.drawEventTime(w.anchor(c.SKU))
+	if last := w.lastCount; last != nil && last.At != 0 && w.pick(4, "recount") == 3 {
+		c.SKU, c.At = last.SKU, last.At
+		c.ClusterAvailable = w.drawClusterAvailable(c.SKU)
+	}
+	w.lastCount = c
 	if c.At != 0 {
 		c.Booked = 0
 	} else if w.pick(12, "wrong") == 11 {

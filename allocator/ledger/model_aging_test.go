@@ -6,10 +6,34 @@ import (
 	"pgregory.net/rapid"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/raftfsm/format/formattest"
 )
 
-func (w *modelCluster) enableFormat5() {
-	w.applyAndCheck(w.pick(len(w.shards), "shard"), &allocator.EnableFormat5{})
+// drawFormat draws the newest format in half of the cases, and otherwise an older one.
+func drawFormat(t *rapid.T) format.Version {
+	if !rapid.Bool().Draw(t, "older format") {
+		return format.Newest
+	}
+	formats := formattest.Supported()
+	return rapid.SampledFrom(formats[:len(formats)-1]).Draw(t, "format")
+}
+
+// upgrade upgrades one shard, so that shards with different rules exchange messages.
+func (w *modelCluster) upgrade() { w.upgradeShard(w.pick(len(w.shards), "shard"), drawFormat(w.T)) }
+
+func (w *modelCluster) upgradeShard(shard int, to format.Version) {
+	for _, command := range formattest.UpgradeCommands(to) {
+		w.applyAndCheck(shard, command)
+	}
+}
+
+// drawMovementKeyTime sometimes draws a time for the key of a stock movement, if the shard's rules allow one.
+func (w *modelCluster) drawMovementKeyTime(shard int) allocator.Millis {
+	if !w.shards[shard].model.usesRules6() || w.pick(4, "keyTells") < 3 {
+		return 0
+	}
+	return w.drawKeyTime(shard)
 }
 
 // drawEventTime draws the time of a physical event, which is often zero for now. A non-zero time enables format 5,
@@ -19,7 +43,7 @@ func (w *modelCluster) drawEventTime(shard int) allocator.Millis {
 	if m.format5Since == 0 && w.pick(30, "first") < 29 || w.pick(2, "dated") == 0 {
 		return 0
 	}
-	return max(1, m.now-rapid.SampledFrom([]allocator.Millis{0, 300, 1000, 2500, -1500}).Draw(w.T, "ago"))
+	return max(1, m.now-rapid.SampledFrom([]allocator.Millis{0, 300, 1000, 2500, -1500, 1, -2500}).Draw(w.T, "ago"))
 }
 
 // drawClusterAvailable sometimes returns the statement that all shards together have at most one unit of a SKU.

@@ -45,7 +45,7 @@ func (m *model) newReservation(
 		key: c.Key, buyer: c.Buyer, firstBuyer: c.Buyer, counted: map[allocator.SKU]bool{}, shipped: map[allocator.SKU]allocator.Quantity{},
 		returned: map[allocator.SKU]allocator.Quantity{}, returnedShipped: map[allocator.SKU]allocator.Quantity{},
 		shippedByCutoff: map[allocator.SKU]bool{}, deletedSKUNames: map[allocator.SKU]allocator.SKU{}, hadAlternatives: c.HasAlternatives,
-		backordered: map[allocator.SKU]allocator.Quantity{},
+		backordered: map[allocator.SKU]allocator.Quantity{}, exempt: map[allocator.SKU]allocator.Quantity{},
 	}
 	h.Reservation = allocator.Reservation{
 		ID: id, Status: status, Lines: slices.Clone(c.Lines),
@@ -166,7 +166,8 @@ func (m *model) takeUnits(h *modelReservation, l allocator.Line) {
 }
 
 func (m *model) countLine(h *modelReservation, l allocator.Line) {
-	h.counted[l.SKU] = h.buyer != (allocator.BuyerHash{}) && m.buckets[l.SKU].Policy.MaxPerBuyer > 0
+	delete(h.exempt, l.SKU)
+	h.counted[l.SKU] = h.countsNewUnits(l.SKU)
 	if h.counted[l.SKU] {
 		m.bought[buyerAndSKU{h.buyer, l.SKU}] += l.Quantity
 	}
@@ -285,6 +286,7 @@ func (m *model) confirmExpired(h *modelReservation, sold map[allocator.SKU]alloc
 	for i, l := range h.Lines {
 		h.Lines[i].Quantity = sold[l.SKU]
 		h.counted[l.SKU] = false
+		delete(h.exempt, l.SKU)
 		if sold[l.SKU] > 0 {
 			m.takeUnits(h, h.Lines[i])
 		}
@@ -376,6 +378,11 @@ func (m *model) change(c *allocator.Change) allocator.Result {
 		h.buyer = c.NewBuyer
 		h.BuyerID = c.NewBuyerID
 		h.buyerOnOtherShard = !m.countsAllUnitsOfBuyer()
+		for _, l := range h.Lines {
+			if h.buyerOnOtherShard && h.predatesReset(l.SKU) {
+				h.exempt[l.SKU] = l.Quantity
+			}
+		}
 	}
 	m.growLines(h, lines)
 	if moves && m.countsAllUnitsOfBuyer() {
@@ -404,6 +411,10 @@ func (m *model) validateChange(
 	if moves {
 		buyer = c.NewBuyer
 	}
+	ttl := c.TTL
+	if !m.usesRules6() { // Older formats also validate the time that is left.
+		ttl = max(ttl, h.Expires-m.now)
+	}
 	for i, l := range lines {
 		b, has := m.buckets[l.SKU], quantityOf(h.Lines, l.SKU)
 		if b == nil {
@@ -428,9 +439,8 @@ func (m *model) validateChange(
 			m.validateBuyerLimit(v, buyer, l, 0)
 		}
 		if more.Quantity <= 0 {
-			// The rejection reports the resulting TTL, which can be longer after a waitlist offer.
 			if c.TTL > b.Policy.MaxTTL {
-				m.validateTTL(v, l.SKU, max(h.Expires-m.now, c.TTL))
+				m.validateTTL(v, l.SKU, ttl)
 			}
 			continue
 		}
@@ -438,11 +448,15 @@ func (m *model) validateChange(
 			v.reject(allocator.Result{Code: allocator.CodeTokenRequired, SKU: l.SKU})
 		}
 		uncounted := has
-		if h.counted[l.SKU] && !moves {
+		switch {
+		case moves:
+		case h.counted[l.SKU]:
 			uncounted = 0
+		default:
+			uncounted = h.countableUnits(l.SKU)
 		}
 		m.validatePolicy(v, buyer, l, b.Policy)
-		m.validateTTL(v, l.SKU, max(h.Expires-m.now, c.TTL))
+		m.validateTTL(v, l.SKU, ttl)
 		if !unknown {
 			m.validateBuyerLimit(v, buyer, more, uncounted)
 		}
@@ -489,6 +503,7 @@ func (m *model) growLines(h *modelReservation, lines []allocator.Line) {
 		if l.Quantity == has {
 			continue
 		}
+		h.Expires = min(h.Expires, m.now+b.Policy.MaxTTL) // Older formats have rejected a change that this shortens.
 		b.Available -= l.Quantity - has
 		b.Reserved += l.Quantity - has
 		backordered := m.issueBackorderedUnits(b, l.Quantity-has)
@@ -497,9 +512,9 @@ func (m *model) growLines(h *modelReservation, lines []allocator.Line) {
 		switch who := (buyerAndSKU{h.buyer, l.SKU}); {
 		case h.counted[l.SKU]:
 			m.bought[who] += l.Quantity - has
-		case h.buyer != (allocator.BuyerHash{}) && b.Policy.MaxPerBuyer > 0:
+		case h.countsNewUnits(l.SKU):
 			h.counted[l.SKU] = true
-			m.bought[who] += l.Quantity
+			m.bought[who] += l.Quantity - h.exempt[l.SKU]
 		}
 		h.Lines = slices.DeleteFunc(h.Lines, func(old allocator.Line) bool { return old.SKU == l.SKU })
 		h.Lines = append(h.Lines, l)
@@ -518,6 +533,9 @@ func (m *model) countBuyer(c *allocator.CountBuyerUnits) allocator.Result {
 	who := buyerAndSKU{c.Buyer, c.SKU}
 	r := allocator.Result{UnitCount: m.bought[who]}
 	if c.Reset {
+		if m.usesRules7() && m.buckets[c.SKU] != nil {
+			m.exemptFromLimit(who)
+		}
 		delete(m.bought, who)
 		delete(m.purgedBought, who)
 		for _, h := range m.reservations {
@@ -537,6 +555,7 @@ func (m *model) eraseBuyer(c *allocator.EraseBuyer, got allocator.Result) alloca
 		}
 	}
 	for _, sku := range slices.Collect(maps.Keys(m.buckets)) {
+		delete(m.buckets[sku].lastSeqAtReset, c.Buyer)
 		delete(m.bought, buyerAndSKU{c.Buyer, sku})
 		delete(m.purgedBought, buyerAndSKU{c.Buyer, sku})
 	}

@@ -10,9 +10,10 @@ import (
 	"stockade/allocator"
 )
 
-// modelMovement is the change of a SKU's book inventory within one second.
+// modelMovement is the change of a SKU's book inventory.
 type modelMovement struct {
-	second, units allocator.Quantity
+	at    allocator.Millis
+	units allocator.Quantity
 }
 
 const threeDays = allocator.Millis(3 * 24 * 3600 * 1000)
@@ -99,12 +100,9 @@ func (m *model) replayFromReceipt(rec *modelRecord, k modelOp, got allocator.Res
 			return r, false
 		}
 		r = m.withReceipt(h, r)
-		r.Reservation.Status = allocator.StatusReserved
-		r.Reservation.CurrentStatus = allocator.StatusConfirmed
+		r.Reservation.Status = h.replayedStatus()
+		r.Reservation.CurrentStatus = h.statusNow()
 		r.Reservation.Ended = 0
-		if h.waited {
-			r.Reservation.Status = allocator.StatusWaiting
-		}
 		r.Reservation.BuyerID, r.Reservation.Reference = rec.result.Reservation.BuyerID, rec.result.Reservation.Reference
 		if h.buyer != h.firstBuyer {
 			r.Reservation.BuyerID = ""
@@ -118,8 +116,8 @@ func (m *model) replayFromReceipt(rec *modelRecord, k modelOp, got allocator.Res
 	}
 	if k.sku != "" {
 		if b := m.buckets[k.sku]; b != nil {
-			r.PolicyVersion = b.Policy.Version
-			if k.kind == allocator.KindInventoryCount {
+			r.PolicyVersion, r.InternalChanges = b.Policy.Version, b.Policy.InternalChanges
+			if k.returnsStock {
 				r.Stock = b.stock()
 			}
 		}
@@ -192,26 +190,18 @@ func (m *model) buyerCountedElsewhere(h *modelReservation) bool {
 	return h.buyerOnOtherShard && !m.countsAllUnitsOfBuyer()
 }
 
-// clampToSaleTimeBeforeRules6 returns the time of a shipment or return, which is never before the sale. Zero means now.
-func clampToSaleTime(sold, at allocator.Millis) allocator.Millis {
-	if at == 0 {
-		return 0
+// clampToSaleTime returns the time of a shipment or return. Before format 6, it cannot precede the sale. Zero means now.
+func (m *model) clampToSaleTime(sold, at allocator.Millis) allocator.Millis {
+	if at == 0 || m.usesRules6() {
+		return at
 	}
 	return max(sold, at)
 }
 
-// secondOf returns the second that contains a time. A time that is zero or in the future means now.
-func (m *model) secondOf(at allocator.Millis) allocator.Quantity {
-	if at == 0 {
-		at = m.now
-	}
-	return allocator.Quantity(min(at, m.now) / 1000)
-}
-
 // logMovement records a change of the book inventory.
-func (b *modelBucket) logMovement(second, units allocator.Quantity) {
-	b.movements = append(b.movements, modelMovement{second, units})
-	slices.SortStableFunc(b.movements, func(x, y modelMovement) int { return cmp.Compare(x.second, y.second) })
+func (b *modelBucket) logMovement(at allocator.Millis, units allocator.Quantity) {
+	b.movements = append(b.movements, modelMovement{at, units})
+	slices.SortStableFunc(b.movements, func(x, y modelMovement) int { return cmp.Compare(x.at, y.at) })
 }
 
 // recordStockMovement records at the anchor that units came in or went out. permanent is true if the SKU keeps
@@ -221,7 +211,7 @@ func (m *model) recordStockMovement(b *modelBucket, units allocator.Quantity, at
 	if m.format5Since == 0 || units == 0 {
 		return
 	}
-	b.logMovement(m.secondOf(at), units)
+	b.logMovement(m.movementTime(b, at), units)
 	if before := max(0, b.Available-b.NotInWarehouse-units); permanent && units > 0 {
 		for i := range b.ReceivedAllocations {
 			if l := &b.ReceivedAllocations[i]; l.BackAt <= m.now {
@@ -238,31 +228,35 @@ func (m *model) recordStockMovement(b *modelBucket, units allocator.Quantity, at
 
 // includedInLastCount reports whether a movement at the given time happened before the last inventory count.
 func (m *model) includedInLastCount(b *modelBucket, at allocator.Millis) bool {
-	return at != 0 && b.lastCountAt != 0 && m.secondOf(at) <= allocator.Quantity(b.lastCountAt/1000)
+	return at != 0 && m.movementTime(b, at) <= b.lastCountAt
 }
 
-// bookInventoryAt returns the book inventory at the end of a second.
-func (b *modelBucket) bookInventoryAt(second allocator.Quantity) allocator.Quantity {
+// bookInventoryAt returns the book inventory at a time.
+func (b *modelBucket) bookInventoryAt(at allocator.Millis) allocator.Quantity {
 	booked := b.stock().Booked
 	for _, c := range b.movements {
-		if c.second > second {
+		if c.at > at {
 			booked -= c.units
 		}
 	}
 	return booked
 }
 
-// sendOldestMovement sends the anchor the oldest second of movements that it does not know yet.
-func (m *model) sendOldestMovement(b *modelBucket) {
-	for !b.shipmentReportInFlight && len(b.movements) > 0 {
-		second, units := b.movements[0].second, allocator.Quantity(0)
-		for len(b.movements) > 0 && b.movements[0].second == second {
+// sendMovements sends the anchor a batch of movements, once it has acknowledged the previous batch. Before format 6, a
+// batch has only the oldest movement.
+func (m *model) sendMovements(b *modelBucket) {
+	if b.shipmentReportsInFlight > 0 {
+		return
+	}
+	for len(b.movements) > 0 && (m.usesRules6() || b.shipmentReportsInFlight == 0) {
+		at, units := b.movements[0].at, allocator.Quantity(0)
+		for len(b.movements) > 0 && b.movements[0].at == at {
 			units += b.movements[0].units
 			b.movements = b.movements[1:]
 		}
 		if units != 0 {
-			b.shipmentReportInFlight = true
-			m.send(int(allocator.AnchorShard(b.SKU, m.cfg.Shards)), modelMessage{kind: allocator.MessageShippedAt, sku: b.SKU, name: b.SKU, qty: units, ticket: uint64(second*1000 + 999)})
+			b.shipmentReportsInFlight++
+			m.notifyAnchor(b, allocator.MessageShippedAt, units, uint64(at))
 		}
 	}
 }
@@ -275,7 +269,7 @@ func (m *model) validateBookInventory(
 ) (r allocator.Result, refused bool) {
 	lately := b.stock().Booked
 	for _, change := range b.movements {
-		lately = max(lately, b.bookInventoryAt(change.second))
+		lately = max(lately, b.bookInventoryAt(change.at))
 	}
 	refused = c.Booked > b.cameIn || c.Booked > lately && got.Code == allocator.CodeBookedTooHigh
 	return allocator.Result{Code: allocator.CodeBookedTooHigh, SKU: c.SKU, Requested: c.Booked, Limit: got.Limit}, m.format5Since != 0 && refused

@@ -43,7 +43,7 @@ func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
 		}
 	}
 	b.removeEmptyAllocations()
-	return allocator.Result{PolicyVersion: b.Policy.Version}
+	return b.result()
 }
 
 // resolveMoveTarget returns this shard's bucket of the SKU that receives a move, or nil if that SKU does not exist.
@@ -143,8 +143,10 @@ func (w *modelCluster) drawKnownPolicy(sku allocator.SKU) (p allocator.Policy, o
 	if b == nil {
 		return p, false
 	}
-	w.stalePolicies[sku] = b.Policy
-	return b.Policy, true
+	p = b.Policy
+	p.InternalChanges = 0 // A command does not carry this count.
+	w.stalePolicies[sku] = p
+	return p, true
 }
 
 // move moves units to another SKU, usually as an allocation with a due time.

@@ -17,6 +17,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
+	"stockade/raftfsm/format"
 )
 
 const retention = 400 // A short period lets records be purged within one program.
@@ -46,6 +48,7 @@ type modelCluster struct {
 	network       []packet
 	ids           []allocator.ReservationID
 	keyedCommands []allocator.Command // The commands with an idempotency key, for retries.
+	lastCount     *allocator.InventoryCount
 	keys          uint32
 	lastSeq       []uint64 // The last reservation sequence number of each shard.
 	deleted       map[allocator.SKU]bool
@@ -65,15 +68,7 @@ func TestModelCluster(t *testing.T) {
 
 func runRandomProgram(t *rapid.T, shards int) {
 	w := newModelCluster(t, shards)
-	if w.pick(3, "facts") > 0 {
-		w.applyAndCheck(w.pick(shards, "shard"), &allocator.EnableFormat5{})
-	}
 	w.createInitialSKUs()
-	if w.pick(3, "facts") == 2 {
-		for i := range w.shards {
-			w.applyAndCheck(i, &allocator.EnableFormat5{})
-		}
-	}
 	actions := w.actions()
 	rounds := 3 // Repeat takes 30 steps on average.
 	if testing.Short() {
@@ -87,15 +82,17 @@ func runRandomProgram(t *rapid.T, shards int) {
 
 func newModelCluster(t *rapid.T, shards int) *modelCluster {
 	w := &modelCluster{T: t, lastSeq: make([]uint64, shards), deleted: make(map[allocator.SKU]bool), stalePolicies: make(map[allocator.SKU]allocator.Policy)}
+	first := drawFormat(t)
 	expiries := rapid.SampledFrom([]int{1, 2, 5, 1000}).Draw(t, "expiriesPerStamp")
 	for i := range shards {
 		cfg := ledger.Config{Shard: allocator.ShardID(i), Shards: shards, Retention: retention, ExpiryPerStamp: expiries}
-		s, err := ledger.New(cfg)
-		if err != nil {
-			t.Fatalf("New(%+v) returned %v, want no error", cfg, err)
-		}
-		w.shards = append(w.shards, &shardPair{real: s, model: newModel(cfg), pastReports: map[allocator.SKU][]allocator.BucketReport{}})
+		// The model must see the commands that set the format, so the ledger starts without them.
+		s := ledgertest.NewInFormat(t, cfg, format.OldestReleased)
+		pair := &shardPair{real: s, model: newModel(cfg), pastReports: map[allocator.SKU][]allocator.BucketReport{}}
+		pair.model.actualAvailable = func(sku allocator.SKU) allocator.Quantity { return pair.real.BriefBucketReport(sku).Available }
+		w.shards = append(w.shards, pair)
 		w.begin(i, 1000)
+		w.upgradeShard(i, first)
 	}
 	return w
 }
@@ -129,7 +126,7 @@ func (w *modelCluster) actions() map[string]func(*rapid.T) {
 	add(1, "count buyer", w.countBuyer)
 	add(1, "erase buyer", w.eraseBuyer)
 	add(1, "keep receipts", w.setReturnWindow)
-	add(1, "enable format 5", w.enableFormat5)
+	add(1, "upgrade", w.upgrade)
 	add(1, "put", w.putSKU)
 	add(1, "pause", w.pause)
 	add(1, "restock", w.restock)
@@ -311,6 +308,9 @@ func (w *modelCluster) checkBucket(m *shardPair, sku allocator.SKU) {
 			sku, got.StateHash, m.real.Hash(), got.Created, got.Updated)
 	}
 	want.SKU, want.StateHash, want.Updated = sku, got.StateHash, got.Updated
+	// These fields serve only the undo of a count, which the model does not have.
+	want.Counts.Chain = got.Counts.Chain
+	want.Counts.UntimedAt, want.Counts.PreviousTimedAt = got.Counts.UntimedAt, got.Counts.PreviousTimedAt
 	if !want.HasBucket {
 		want.SKU = got.SKU // The report of an unknown SKU need not contain the name.
 	}

@@ -143,13 +143,18 @@ func (m *model) returnSelectedUnits(
 	for i, l := range h.Lines {
 		qty, left := unshipped[l.SKU]+shipped[l.SKU], l.Quantity-h.netShipped(l.SKU)-unshipped[l.SKU]
 		h.Lines[i].Quantity -= qty
-		if c.WriteOff && m.format5Since != 0 {
+		if c.WriteOff && m.usesRules6() { // Backordered units are released instead (docs/reference/fulfillment.md).
+			released := max(0, h.backordered[l.SKU]-left) // The units that have arrived are written off first.
+			m.reduceLineBackordered(h, l.SKU, released, h.Lines[i].Quantity)
+			m.restoreReturnedUnits(h.modelSKU(l.SKU), released, 0, false, c.At)
+			unshipped[l.SKU] -= released
+		} else if c.WriteOff && m.format5Since != 0 {
 			m.capBackorderedAfterShipment(h, l.SKU, left)
 		} else {
 			m.reduceLineBackordered(h, l.SKU, unshipped[l.SKU], h.Lines[i].Quantity)
 		}
-		m.restoreReturnedUnits(h.modelSKU(l.SKU), unshipped[l.SKU], shipped[l.SKU], c.WriteOff, clampToSaleTime(h.soldAt, c.At))
-		if m.receipts[h.ID] != nil {
+		m.restoreReturnedUnits(h.modelSKU(l.SKU), unshipped[l.SKU], shipped[l.SKU], c.WriteOff, m.clampToSaleTime(h.soldAt, c.At))
+		if m.receipts[h.ID] != nil && !h.predatesReset(l.SKU) {
 			m.uncountPurgedUnits(buyerAndSKU{h.buyer, h.modelSKU(l.SKU)}, qty)
 		} else {
 			m.uncount(h, l.SKU, qty)
@@ -172,6 +177,9 @@ func (m *model) restoreReturnedUnits(
 		b.Committed -= unshipped
 		b.Shipped -= shipped
 		b.Available += unshipped + shipped
+		if m.usesRules6() && shipped > 0 && !b.IsAnchor && !b.Policy.Deleted {
+			m.sendReturnToAnchor(b, shipped, at)
+		}
 	}
 	m.reportShippedUnits(b, at)
 }
@@ -201,7 +209,9 @@ func (m *model) returnUnitsSoldBeforeReceipts(c *allocator.Return) allocator.Res
 		m.purgedSold[l.SKU] -= l.Quantity
 		m.purgedShipped[l.SKU] -= shipped
 		m.restoreReturnedUnits(l.SKU, l.Quantity-shipped, shipped, c.WriteOff, c.At)
-		m.uncountPurgedUnits(buyerAndSKU{c.Buyer, l.SKU}, l.Quantity)
+		if c.ID.Seq > m.buckets[l.SKU].lastSeqAtReset[c.Buyer] {
+			m.uncountPurgedUnits(buyerAndSKU{c.Buyer, l.SKU}, l.Quantity)
+		}
 	}
 	return allocator.Result{Reservation: allocator.Reservation{ID: c.ID, Status: allocator.StatusConfirmed}}
 }
@@ -243,7 +253,7 @@ func (m *model) ship(c *allocator.Ship, got allocator.Result) allocator.Result {
 	r := allocator.Result{Replayed: c.Key == allocator.Key{}}
 	for _, l := range h.Lines {
 		if qty := shipped[l.SKU]; qty > 0 && (m.format5Since == 0 || !h.shippedByCutoff[l.SKU]) {
-			m.shipLine(h, l.SKU, qty, clampToSaleTime(h.soldAt, c.At))
+			m.shipLine(h, l.SKU, qty, m.clampToSaleTime(h.soldAt, c.At))
 			r.Replayed = false
 		}
 	}
@@ -322,7 +332,7 @@ func (m *model) shipUnitsSoldBefore(c *allocator.ShipSoldBefore) allocator.Resul
 		b.markShipped(m.purgedSold[c.SKU] - m.purgedShipped[c.SKU])
 		m.purgedShipped[c.SKU] = m.purgedSold[c.SKU]
 	}
-	m.reportShippedUnits(b, clampToSaleTime(before, c.At))
+	m.reportShippedUnits(b, m.clampToSaleTime(before, c.At))
 	return allocator.Result{}
 }
 
@@ -336,15 +346,15 @@ func (b *modelBucket) markShipped(qty allocator.Quantity) {
 func (m *model) reportShippedUnits(b *modelBucket, at allocator.Millis) {
 	units := b.Shipped - b.shippedReported
 	switch {
-	case b.Policy.Deleted || m.format5Since == 0 && b.shipmentReportInFlight:
+	case b.Policy.Deleted || m.format5Since == 0 && b.shipmentReportsInFlight > 0:
 		return
 	case b.IsAnchor:
 		m.recordStockMovement(b, -units, at, false)
 	case m.format5Since != 0:
-		b.logMovement(m.secondOf(at), units)
-		m.sendOldestMovement(b)
+		b.logMovement(m.effectiveTime(at), units)
+		m.sendMovements(b)
 	case units != 0:
-		b.shipmentReportInFlight = true
+		b.shipmentReportsInFlight++
 		m.send(int(allocator.AnchorShard(b.SKU, m.cfg.Shards)), modelMessage{kind: allocator.MessageShipped, sku: b.SKU, name: b.SKU, qty: units})
 	}
 	b.shippedReported = b.Shipped
@@ -365,8 +375,8 @@ func (m *model) applyInventoryCount(c *allocator.InventoryCount, got allocator.R
 		return bundleRejection(c.SKU)
 	}
 	m.ensureReceiptsEnabled()
-	booked, second := c.Booked, m.secondOf(c.At)
-	switch at := allocator.Millis(second*1000 + 999); {
+	booked := c.Booked
+	switch at := m.countTime(b, c.At); {
 	case c.At == 0:
 		if r, refused := m.validateBookInventory(b, c, got); refused {
 			return r
@@ -374,25 +384,36 @@ func (m *model) applyInventoryCount(c *allocator.InventoryCount, got allocator.R
 	case at < m.format5Since || at < m.now-threeDays:
 		return allocator.Result{Code: allocator.CodeCountTooOld, SKU: c.SKU}
 	case at < b.lastCountAt:
-		return allocator.Result{PolicyVersion: b.Policy.Version, Stock: b.stock()}
+		return b.resultWithStock()
 	default:
-		booked = b.bookInventoryAt(second)
+		booked = b.bookInventoryAt(at)
 	}
 	change := c.Counted - booked - b.CountCorrection
-	missing := b.NotInWarehouse - b.Policy.BackorderLimit - change
-	if missing > b.Available && c.ClusterAvailable.SKU != c.SKU { // Another shard may have the units.
-		return belowReservedResult(allocator.Shortage{SKU: c.SKU, Requested: missing, Available: b.Available, HasBucket: true})
+	if r, needed := b.needsUnitsOfOtherShards(change, c.ClusterAvailable); needed {
+		return r
+	}
+	if c.At != 0 {
+		m.recordCountTime(b, c.At)
 	}
 	b.applyCountCorrection(change)
-	if c.At != 0 {
-		b.lastCountAt = allocator.Millis(second*1000 + 999)
-	}
+	return m.finishCorrection(b)
+}
+
+// needsUnitsOfOtherShards returns the rejection for a count or a loss whose missing units another shard may have.
+func (b *modelBucket) needsUnitsOfOtherShards(change allocator.Quantity, left allocator.ClusterAvailable) (allocator.Result, bool) {
+	missing := b.NotInWarehouse - b.Policy.BackorderLimit - change
+	shortage := allocator.Shortage{SKU: b.SKU, Requested: missing, Available: b.Available, HasBucket: true}
+	return belowReservedResult(shortage), missing > b.Available && left.SKU != b.SKU
+}
+
+// finishCorrection returns the result of a count or a loss. For a shortfall, it asks the other shards for their units.
+func (m *model) finishCorrection(b *modelBucket) allocator.Result {
 	if m.format5Since != 0 && m.cfg.Shards > 1 && b.Policy.AnchorNeedsStock && b.shortfall() > 0 {
 		b.Updated = m.now
-		m.broadcastPolicy(c.SKU)
+		m.broadcastPolicy(b.SKU)
 	}
-	m.reconcile([]allocator.SKU{c.SKU})
-	return allocator.Result{PolicyVersion: b.Policy.Version, Stock: b.stock()}
+	m.reconcile([]allocator.SKU{b.SKU})
+	return b.resultWithStock()
 }
 
 // applyCountCorrection changes the on-hand stock without changing the book inventory.
@@ -421,7 +442,7 @@ func (m *model) reconcile(skus []allocator.SKU) {
 		}
 	}
 	for _, sku := range skus {
-		if b := m.buckets[sku]; b != nil && !b.Policy.Deleted && (b.IsAnchor || b.Policy.AnchorNeedsStock) {
+		if b := m.buckets[sku]; b != nil && !b.Policy.Deleted && (b.IsAnchor || b.keepsStockAtAnchor()) {
 			m.reconcileBucket(b)
 		}
 	}
@@ -431,10 +452,7 @@ func (m *model) reconcile(skus []allocator.SKU) {
 // it sends the surplus to the anchor.
 func (m *model) reconcileBucket(b *modelBucket) {
 	if !b.IsAnchor {
-		if free := b.Available - b.pulled; b.Policy.AnchorNeedsStock && free > 0 {
-			m.transferOut(&allocator.TransferOut{SKU: b.SKU, To: allocator.AnchorShard(b.SKU, m.cfg.Shards), Quantity: free})
-			b.NotInWarehouse = min(b.NotInWarehouse, b.Available)
-		}
+		m.sendSurplusToAnchor(b, true)
 		return
 	}
 	b.releaseSetAsideUnits()
@@ -447,6 +465,9 @@ func (m *model) reconcileBucket(b *modelBucket) {
 	waits := len(b.waitlist)+len(b.tickets[allocator.MessageBackorderSold])+len(b.tickets[allocator.MessageBackorderReserved]) > 0
 	if short := b.NotInWarehouse > b.Policy.BackorderLimit || (waits || b.shortfall() > 0) && m.cfg.Shards > 1; b.Policy.AnchorNeedsStock != short {
 		b.Policy.AnchorNeedsStock = short
+		if m.usesRules6() { // The version that clients see stays the same.
+			b.Policy.InternalChanges++
+		}
 		b.Policy.Version++
 		m.broadcastPolicy(b.SKU)
 	}
@@ -457,7 +478,7 @@ func (m *model) deleteSKU(c *allocator.DeleteSKU) allocator.Result {
 	switch {
 	case b == nil:
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
-	case c.IfMatch != 0 && c.IfMatch != b.Policy.Version:
+	case c.IfMatch != 0 && c.IfMatch != b.Policy.PublicVersion():
 		return allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU}
 	case !b.Policy.Paused && (b.Policy.SaleEnds == 0 || m.now < b.Policy.SaleEnds):
 		return allocator.Result{Code: allocator.CodeSKUOnSale, SKU: c.SKU}
@@ -470,9 +491,10 @@ func (m *model) deleteSKU(c *allocator.DeleteSKU) allocator.Result {
 	b.ReceivedAllocations = nil
 	m.broadcastPolicy(c.SKU)
 	m.maxDeletedVersion, m.maxDeletedIncarnation = max(m.maxDeletedVersion, b.Policy.Version), max(m.maxDeletedIncarnation, b.Policy.Incarnation)
+	m.maxDeletedPublicVersion = max(m.maxDeletedPublicVersion, b.Policy.PublicVersion())
 	m.retireBucket(b)
 	m.scheduleLimitBackfill(b, b.Policy.MaxPerBuyer)
-	return allocator.Result{PolicyVersion: b.Policy.Version}
+	return b.result()
 }
 
 // retireBucket marks a SKU as deleted. The model stores it under another name from then on, so that a new SKU of

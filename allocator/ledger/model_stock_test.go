@@ -16,9 +16,10 @@ func (m *model) anchors(sku allocator.SKU) bool {
 func (m *model) createBucket(sku allocator.SKU, p allocator.Policy) *modelBucket {
 	b := &modelBucket{
 		m: m, index: len(m.buckets), tickets: map[allocator.MessageKind][]modelTicket{},
-		sent:     map[allocator.ShardID]allocator.Quantity{},
-		acked:    map[allocator.ShardID]allocator.Quantity{},
-		received: map[allocator.ShardID]allocator.Quantity{},
+		lastSeqAtReset: map[allocator.BuyerHash]uint64{},
+		sent:           map[allocator.ShardID]allocator.Quantity{},
+		acked:          map[allocator.ShardID]allocator.Quantity{},
+		received:       map[allocator.ShardID]allocator.Quantity{},
 	}
 	b.BucketReport = allocator.BucketReport{
 		Shard: m.cfg.Shard, SKU: sku, HasBucket: true, IsAnchor: m.anchors(sku), Policy: p, Created: m.now,
@@ -33,7 +34,7 @@ func (m *model) putSKU(c *allocator.PutSKU) allocator.Result {
 	if b == nil && !c.HasOnHand && !c.Policy.IsBundle {
 		v.reject(allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU})
 	}
-	if c.IfNoneMatch && b != nil || c.IfMatch != 0 && (b == nil || b.Policy.Version != c.IfMatch) {
+	if c.IfNoneMatch && b != nil || c.IfMatch != 0 && (b == nil || b.Policy.PublicVersion() != c.IfMatch) {
 		v.reject(allocator.Result{Code: allocator.CodePreconditionFailed, SKU: c.SKU})
 	}
 	if b != nil && c.HasOnHand {
@@ -53,10 +54,12 @@ func (m *model) putSKU(c *allocator.PutSKU) allocator.Result {
 
 func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 	p := c.Policy
-	if p.SafetyStock > c.OnHand {
-		return belowReservedResult(allocator.Shortage{SKU: c.SKU, Requested: p.SafetyStock, Available: c.OnHand})
+	onHand := max(0, c.OnHand)
+	if p.SafetyStock > onHand {
+		return belowReservedResult(allocator.Shortage{SKU: c.SKU, Requested: p.SafetyStock, Available: onHand})
 	}
 	p.Version = 1 + m.maxDeletedVersion
+	p.InternalChanges = m.maxDeletedVersion - m.maxDeletedPublicVersion
 	p.Paused = c.Paused
 	p.AnchorNeedsStock = false
 	p.Deleted = false
@@ -68,17 +71,20 @@ func (m *model) createSKU(c *allocator.PutSKU) allocator.Result {
 	if p.Incarnation != 0 {
 		m.broadcastPolicy(c.SKU)
 	}
-	b.InitialAndRestocked, b.cameIn = c.OnHand, c.OnHand
+	b.InitialAndRestocked, b.cameIn = onHand, onHand
 	b.SafetyStock = p.SafetyStock
-	b.Available = c.OnHand - p.SafetyStock
+	b.Available = onHand - p.SafetyStock
+	if c.OnHand < 0 {
+		b.NotInWarehouse = -c.OnHand // The SKU starts with a shortfall.
+	}
 	b.Metadata = slices.Clone(c.Metadata)
 	if p.BackorderLimit+p.LowAt > 0 {
 		m.ensureReceiptsEnabled()
 	}
 	if m.returnWindow != 0 {
-		b.alertLevel = alertLevelFor(p, b.Available+p.BackorderLimit)
+		b.alertLevel = alertLevelFor(p, max(0, b.Available-b.NotInWarehouse+p.BackorderLimit))
 	}
-	return allocator.Result{PolicyVersion: p.Version, CreatedSKU: true}
+	return allocator.Result{PolicyVersion: p.Version, InternalChanges: p.InternalChanges, CreatedSKU: true}
 }
 
 func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result {
@@ -88,6 +94,7 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 		return b.notEnoughInStockResult(more)
 	}
 	p.Version = b.Policy.Version + 1
+	p.InternalChanges = b.Policy.InternalChanges
 	p.Paused = b.Policy.Paused
 	p.AnchorNeedsStock = b.Policy.AnchorNeedsStock
 	p.Deleted = false
@@ -103,7 +110,18 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 		m.ensureReceiptsEnabled()
 	}
 	m.reconcile([]allocator.SKU{c.SKU})
-	return allocator.Result{PolicyVersion: b.Policy.Version}
+	return b.result()
+}
+
+// result returns the result of a successful command on a SKU.
+func (b *modelBucket) result() allocator.Result {
+	return allocator.Result{PolicyVersion: b.Policy.Version, InternalChanges: b.Policy.InternalChanges}
+}
+
+func (b *modelBucket) resultWithStock() allocator.Result {
+	r := b.result()
+	r.Stock = b.stock()
+	return r
 }
 
 // notEnoughInStockResult returns the rejection for removing more available units than are in stock.
@@ -143,9 +161,12 @@ func (m *model) setPaused(c *allocator.SetPaused) allocator.Result {
 	if b.Policy.Paused != c.Paused {
 		b.Policy.Paused = c.Paused
 		b.Policy.Version++
+		if m.usesRules6() {
+			b.LastPauseOrResume = allocator.PauseChange{Version: b.Policy.PublicVersion()}
+		}
 		m.broadcastPolicy(c.SKU)
 	}
-	return allocator.Result{PolicyVersion: b.Policy.Version}
+	return b.result()
 }
 
 // alertLevelFor returns 0 if a SKU has enough units, 1 if it is low, and 2 if it is sold out. The model also uses 3
@@ -181,6 +202,9 @@ func bundleRejection(sku allocator.SKU) allocator.Result {
 }
 
 func (m *model) restock(c *allocator.Restock) allocator.Result {
+	if m.keyMayHaveBeenPurged(c.Kind(), c.KeyTime) {
+		return allocator.Result{Code: allocator.CodeKeyExpired}
+	}
 	b := m.buckets[c.SKU]
 	if b == nil {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
@@ -192,10 +216,13 @@ func (m *model) restock(c *allocator.Restock) allocator.Result {
 	b.Available += c.Quantity
 	b.alertQuietUntil = 0
 	m.recordStockMovement(b, c.Quantity, c.At, true)
-	return allocator.Result{PolicyVersion: b.Policy.Version}
+	return b.result()
 }
 
 func (m *model) adjust(c *allocator.Adjust) allocator.Result {
+	if m.keyMayHaveBeenPurged(c.Kind(), c.KeyTime) {
+		return allocator.Result{Code: allocator.CodeKeyExpired}
+	}
 	b := m.buckets[c.SKU]
 	if b == nil {
 		return allocator.Result{Code: allocator.CodeSKUNotFound, SKU: c.SKU}
@@ -203,13 +230,16 @@ func (m *model) adjust(c *allocator.Adjust) allocator.Result {
 	if b.Policy.IsBundle {
 		return bundleRejection(c.SKU)
 	}
+	if c.AllowNegative {
+		return m.recordLoss(b, c)
+	}
 	if c.Delta < 0 && -c.Delta > b.Available+b.setAsideUnits-b.NotInWarehouse && !m.includedInLastCount(b, c.At) {
 		return b.notEnoughInStockResult(-c.Delta)
 	}
 	b.NetAdjustment += c.Delta
 	b.Available += c.Delta
 	m.recordStockMovement(b, c.Delta, c.At, true)
-	return allocator.Result{PolicyVersion: b.Policy.Version}
+	return b.result()
 }
 
 func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
@@ -222,24 +252,37 @@ func (m *model) transferOut(c *allocator.TransferOut) allocator.Result {
 	grant := min(b.Available, c.Quantity)
 	switch {
 	case grant > 0:
-		b.Available -= grant
-		b.sent[c.To] += grant
-		backordered, kind := m.issueBackorderedUnits(b, grant), allocator.MessageBackorderUnits
-		if m.format5Since == 0 {
-			kind = allocator.MessageBackorderUnitsFormat4
-		}
-		if grant > backordered {
-			m.send(int(c.To), modelMessage{kind: allocator.MessageUnits, sku: c.SKU, name: c.SKU, qty: grant - backordered})
-		}
-		if backordered > 0 {
-			m.send(int(c.To), modelMessage{kind: kind, sku: c.SKU, name: c.SKU, qty: backordered})
-		}
-		m.stats.Transfers++
-		m.stats.UnitsSent += grant
+		m.sendUnits(b, c.To, grant, false)
 	case c.OpenBucket:
 		m.send(int(c.To), modelMessage{kind: allocator.MessagePolicy, sku: c.SKU, name: c.SKU})
 	}
 	return allocator.Result{UnitCount: grant}
+}
+
+// sendUnits transfers available units. released means that a reservation has just released them.
+func (m *model) sendUnits(b *modelBucket, to allocator.ShardID, units allocator.Quantity, released bool) {
+	inStockKind, backorderKind := allocator.MessageUnits, allocator.MessageBackorderUnits
+	switch {
+	case m.format5Since == 0:
+		backorderKind = allocator.MessageBackorderUnitsFormat4
+	case m.usesRules6() && released:
+		inStockKind, backorderKind = allocator.MessageReleasedUnits, allocator.MessageReleasedBackorderUnits
+	}
+	m.takeForTransfer(b, to, units)
+	backordered := m.issueBackorderedUnits(b, units)
+	if units > backordered {
+		m.send(int(to), modelMessage{kind: inStockKind, sku: b.SKU, name: b.SKU, qty: units - backordered})
+	}
+	if backordered > 0 {
+		m.send(int(to), modelMessage{kind: backorderKind, sku: b.SKU, name: b.SKU, qty: backordered})
+	}
+}
+
+func (m *model) takeForTransfer(b *modelBucket, to allocator.ShardID, units allocator.Quantity) {
+	b.Available -= units
+	b.sent[to] += units
+	m.stats.Transfers++
+	m.stats.UnitsSent += units
 }
 
 func (m *model) transferIn(c *allocator.TransferIn) allocator.Result {
@@ -257,7 +300,8 @@ func (m *model) transferIn(c *allocator.TransferIn) allocator.Result {
 }
 
 func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
-	if msg.Kind >= allocator.MessageBackorderUnits || msg.Policy.RestockExpectedAt != 0 {
+	msg.Policy.InternalChanges = 0 // Only the anchor keeps this count.
+	if msg.Kind.ConcernsBackorders() || msg.Policy.RestockExpectedAt != 0 {
 		m.enableFormat5()
 	}
 	b := m.findOrCreateBucket(msg)
@@ -265,7 +309,7 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 		m.onWaitlistMessage(b, from, msg)
 		return
 	}
-	if b != nil && msg.Kind >= allocator.MessageBackorderReserved {
+	if b != nil && isBackorderNotification(msg.Kind) {
 		m.onBackorderMessage(b, from, msg)
 		return
 	}
@@ -277,7 +321,8 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 		if m.ensureReceiptsEnabled(); msg.Kind == allocator.MessageShippedAt {
 			m.enableFormat5()
 		}
-		b.ShipmentsReported, b.ShippedElsewhere = true, b.ShippedElsewhere+msg.Quantity
+		b.ShipmentsReported = b.ShipmentsReported || !m.usesRules6() // The message may stem from a write-off.
+		b.ShippedElsewhere += msg.Quantity
 		m.recordStockMovement(b, -msg.Quantity, allocator.Millis(msg.ReservationSeqOrTime), false)
 		return
 	}
@@ -290,7 +335,7 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 	if msg.Kind == allocator.MessageBackorderUnitsFormat4 && m.format5Since != 0 {
 		m.adjustIssuedBackorders(b, msg.Quantity)
 	}
-	if msg.Kind == allocator.MessageBackorderUnitsFormat4 || msg.Kind >= allocator.MessageBackorderUnits {
+	if msg.Kind == allocator.MessageBackorderUnitsFormat4 || msg.Kind.ConcernsBackorders() {
 		m.releaseBackorderedUnits(b, msg.Quantity)
 	}
 	switch {
@@ -299,15 +344,20 @@ func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
 	case msg.Kind == allocator.MessageStockMoved:
 		b.ShippedElsewhere -= msg.Quantity
 		m.onMovedUnitsReceived(b, msg.Quantity, msg.SourceSKU, msg.BackAt)
+	case msg.Kind == allocator.MessageReturnedUnits && !b.Policy.Deleted:
+		b.ShippedElsewhere -= msg.Quantity
+		m.recordStockMovement(b, msg.Quantity, allocator.Millis(msg.ReservationSeqOrTime), false)
 	case msg.Kind == allocator.MessagePolicy:
 		b.pulled = 0
 	case msg.Kind == allocator.MessageWaitlistOffer, msg.Kind == allocator.MessageWaitlistBackorderOffer:
 		m.applyWaitlistOffer(b, msg.ReservationSeqOrTime, msg.Quantity)
-	case b.Policy.AnchorNeedsStock && !b.IsAnchor && from == allocator.AnchorShard(msg.SKU, m.cfg.Shards):
+	case b.keepsStockAtAnchor() && !b.IsAnchor && from == allocator.AnchorShard(msg.SKU, m.cfg.Shards):
 		b.pulled += msg.Quantity
 	}
 	if b.Policy.Deleted {
 		m.writeOffDeletedStock(b)
+	} else if m.usesRules6() {
+		m.afterUnitsOrPolicyArrived(b, msg.Kind)
 	}
 }
 
@@ -336,7 +386,7 @@ func (m *model) transferAck(c *allocator.TransferAck) allocator.Result {
 			b.acked[c.To] += msg.units()
 			continue
 		}
-		b.shipmentReportInFlight = false
+		b.shipmentReportsInFlight--
 		m.reportShippedUnits(b, 0)
 	}
 	return allocator.Result{SeqPartsOrTime: acked}
@@ -352,7 +402,11 @@ func (msg *modelMessage) units() allocator.Quantity {
 
 // isNotification reports whether messages of a kind carry neither units nor a policy.
 func isNotification(k allocator.MessageKind) bool {
-	return k == allocator.MessageShipped || k == allocator.MessageShippedAt || k == allocator.MessageWaitlistJoinedOrLeft || k >= allocator.MessageBackorderReserved
+	return k == allocator.MessageShipped || k == allocator.MessageShippedAt || k == allocator.MessageWaitlistJoinedOrLeft || isBackorderNotification(k)
+}
+
+func isBackorderNotification(k allocator.MessageKind) bool {
+	return k >= allocator.MessageBackorderReserved && k <= allocator.MessageBackorderTotalChanged
 }
 
 // reportsShipment reports whether the message informs the anchor of shipped units.
@@ -374,6 +428,9 @@ func (m *model) report(sku allocator.SKU) allocator.BucketReport {
 	r := allocator.BucketReport{}
 	if b := m.buckets[sku]; b != nil {
 		r = b.BucketReport
+		if m.usesRules6() && b.IsAnchor {
+			r.Counts = allocator.CountState{Correction: b.CountCorrection, TimedAt: b.lastCountAt}
+		}
 		r.UsesFormat5Rules, r.ShortfallSinceFormat5 = m.format5Since != 0, b.shortfall()
 		for peer := range allocator.ShardID(m.cfg.Shards) {
 			if f := (allocator.TransferFlow{Peer: peer, Sent: b.sent[peer], Acked: b.acked[peer], Received: b.received[peer]}); f.Sent+f.Received > 0 {

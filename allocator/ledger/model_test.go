@@ -4,7 +4,7 @@ package ledger_test
 // the command and result types with the implementation. model_program_test.go compares the two.
 //
 // The model takes from the implementation's result only what the specification leaves open, such as the ID of a new
-// reservation and whether an expired record or receipt has been purged yet. It covers the rules up to format 5.
+// reservation and whether an expired record or receipt has been purged yet. It covers the rules of all formats.
 
 import (
 	"maps"
@@ -24,23 +24,29 @@ type buyerAndSKU struct {
 // modelBucket is one SKU's stock in one shard.
 type modelBucket struct {
 	allocator.BucketReport
-	sent, acked, received  map[allocator.ShardID]allocator.Quantity
-	alertLevel             int                // The last alert level. See alertLevelFor.
-	alertQuietUntil        allocator.Millis   // No alert reports a higher level before this time.
-	lastCountAt            allocator.Millis   // The time of the last count that stated its time.
-	movements              []modelMovement    // Sorted by time. A non-anchor shard keeps only the unsent movements.
-	cameIn                 allocator.Quantity // Anchor only: all units that ever came in.
-	shippedReported        allocator.Quantity // The shipped units that were reported to the anchor.
-	shipmentReportInFlight bool
-	pulled                 allocator.Quantity // The requested units that stay in a non-anchor shard.
-	index                  int                // The position in the order of creation.
-	waitlist               []modelTicket      // Only the anchor has a waitlist.
-	setsAsideUnits         bool               // Incoming units are set aside for the first entry.
-	setAsideDeadline       allocator.Millis
-	setAsideUnits          allocator.Quantity
-	issuedBackorders       allocator.Quantity                      // Anchor only.
-	tickets                map[allocator.MessageKind][]modelTicket // The anchor's backorder tickets.
-	m                      *model
+	sent, acked, received   map[allocator.ShardID]allocator.Quantity
+	alertLevel              int                                         // The last alert level. See alertLevelFor.
+	alertQuietUntil         allocator.Millis                            // No alert reports a higher level before this time.
+	lastCountAt             allocator.Millis                            // The time of the last count that stated its time.
+	futureCount             struct{ stated, recorded allocator.Millis } // See countTime.
+	lastSeqAtReset          map[allocator.BuyerHash]uint64
+	movements               []modelMovement    // Sorted by time. A non-anchor shard keeps only the unsent movements.
+	cameIn                  allocator.Quantity // Anchor only: all units that ever came in.
+	shippedReported         allocator.Quantity // The shipped units that were reported to the anchor.
+	shipmentReportsInFlight int
+	pulled                  allocator.Quantity // The requested units that stay in a non-anchor shard.
+	index                   int                // The position in the order of creation.
+	waitlist                []modelTicket      // Only the anchor has a waitlist.
+	setsAsideUnits          bool               // Incoming units are set aside for the first entry.
+	setAsideDeadline        allocator.Millis
+	setAsideUnits           allocator.Quantity
+	issuedBackorders        allocator.Quantity                      // Anchor only.
+	tickets                 map[allocator.MessageKind][]modelTicket // The anchor's backorder tickets.
+	m                       *model
+
+	// surplusMayStay is set by the upgrade to format 6, which does not itself send any units to the anchor. The model
+	// follows the implementation in which later command does that.
+	surplusMayStay bool
 }
 
 // modelReservation is a reservation together with its internal state.
@@ -49,9 +55,10 @@ type modelReservation struct {
 	m                   *model
 	key                 allocator.Key
 	buyer               allocator.BuyerHash
-	counted             map[allocator.SKU]bool // The lines that count against the per-buyer limit.
-	lateConfirmRejected bool                   // A late confirmation was rejected.
-	buyerOnOtherShard   bool                   // A change replaced the buyer with one whom another shard counts.
+	counted             map[allocator.SKU]bool               // The lines that count against the per-buyer limit.
+	exempt              map[allocator.SKU]allocator.Quantity // The units from before a reset of the buyer's count.
+	lateConfirmRejected bool                                 // A late confirmation was rejected.
+	buyerOnOtherShard   bool                                 // A change replaced the buyer with one whom another shard counts.
 	partiallyConfirmed  bool
 	receiptHasKey       bool
 	receiptPurged       bool
@@ -71,6 +78,7 @@ type modelReservation struct {
 	deletedSKUNames                    map[allocator.SKU]allocator.SKU // The model's names for the deleted SKUs of the lines.
 
 	waited   bool // The reservation started on a waitlist.
+	offered  bool
 	offerTTL allocator.Millis
 }
 
@@ -107,21 +115,25 @@ type model struct {
 	keys         map[allocator.Key]*modelRecord
 	bought       map[buyerAndSKU]allocator.Quantity
 	// These fields count the sold units whose records have been purged.
-	purgedSold            map[allocator.SKU]allocator.Quantity
-	purgedShipped         map[allocator.SKU]allocator.Quantity // The shipped part of purgedSold.
-	purgedBought          map[buyerAndSKU]allocator.Quantity
-	receipts              map[allocator.ReservationID]*modelReservation // The sales without a record.
-	returnWindow          allocator.Millis                              // Zero until receipts are enabled.
-	maxDeletedVersion     uint64
-	maxDeletedIncarnation allocator.Millis
-	lastSeqBeforeReceipts uint64
-	lastSeq               uint64           // The highest sequence number so far.
-	outbox                [][]modelMessage // Indexed by destination.
-	format5Since          allocator.Millis // Zero until format 5 is enabled.
-	keysUncertainUntil    allocator.Millis // Keys up to this time may have been used.
-	vector                allocator.TransferVector
-	applied               uint64
-	stats                 allocator.Stats // Only the cumulative counters.
+	purgedSold              map[allocator.SKU]allocator.Quantity
+	purgedShipped           map[allocator.SKU]allocator.Quantity // The shipped part of purgedSold.
+	purgedBought            map[buyerAndSKU]allocator.Quantity
+	receipts                map[allocator.ReservationID]*modelReservation // The sales without a record.
+	returnWindow            allocator.Millis                              // Zero until receipts are enabled.
+	maxDeletedVersion       uint64
+	maxDeletedPublicVersion uint64
+	maxDeletedIncarnation   allocator.Millis
+	lastSeqBeforeReceipts   uint64
+	lastSeq                 uint64           // The highest sequence number so far.
+	outbox                  [][]modelMessage // Indexed by destination.
+	format5Since            allocator.Millis // Zero until format 5 is enabled.
+	rules                   allocator.RulesVersion
+	keysUncertainUntil      allocator.Millis // Keys up to this time may have been used.
+	vector                  allocator.TransferVector
+	applied                 uint64
+	stats                   allocator.Stats // Only the cumulative counters.
+
+	actualAvailable func(allocator.SKU) allocator.Quantity // Reads the implementation. See surplusMayStay.
 }
 
 func newModel(cfg ledger.Config) *model {
@@ -180,7 +192,7 @@ func (m *model) backfillLimit(sku allocator.SKU, hasReceipt func(allocator.Reser
 		mine := func(who buyerAndSKU, _ allocator.Quantity) bool { return who.sku == sku }
 		maps.DeleteFunc(m.bought, mine)
 		maps.DeleteFunc(m.purgedBought, mine)
-		for _, h := range m.reservations {
+		for _, h := range slices.Concat(m.reservations, slices.Collect(maps.Values(m.receipts))) {
 			maps.DeleteFunc(h.counted, func(name allocator.SKU, _ bool) bool { return h.modelSKU(name) == sku })
 		}
 		return
@@ -192,14 +204,14 @@ func (m *model) backfillLimit(sku allocator.SKU, hasReceipt func(allocator.Reser
 		}
 	}
 	for id, h := range m.receipts {
-		if units := quantityOf(h.Lines, sku); h.buyer != (allocator.BuyerHash{}) && h.modelSKU(sku) == sku && hasReceipt(id) {
+		if units := quantityOf(h.Lines, sku); h.buyer != (allocator.BuyerHash{}) && h.modelSKU(sku) == sku && hasReceipt(id) && !h.predatesReset(sku) {
 			m.bought[buyerAndSKU{h.buyer, sku}] += units
 			m.purgedBought[buyerAndSKU{h.buyer, sku}] += units
 		}
 	}
 	for _, h := range m.reservations {
 		open := h.isOpen() || h.Status == allocator.StatusConfirmed
-		if units := quantityOf(h.Lines, sku); open && units > 0 && h.modelSKU(sku) == sku && h.buyer != (allocator.BuyerHash{}) && !h.counted[sku] && !m.buyerCountedElsewhere(h) {
+		if units := quantityOf(h.Lines, sku); open && units > 0 && h.modelSKU(sku) == sku && h.buyer != (allocator.BuyerHash{}) && !h.counted[sku] && !m.buyerCountedElsewhere(h) && !h.predatesReset(sku) {
 			h.counted[sku] = true
 			m.bought[buyerAndSKU{h.buyer, sku}] += units
 		}
@@ -243,6 +255,7 @@ func (m *model) release(h *modelReservation) {
 }
 
 func (m *model) uncount(h *modelReservation, sku allocator.SKU, qty allocator.Quantity) {
+	qty = h.giveUpUnits(sku, qty)
 	if h.counted[sku] {
 		m.bought[buyerAndSKU{h.buyer, h.modelSKU(sku)}] -= qty
 	}
@@ -269,9 +282,7 @@ func (m *model) apply(cmd allocator.Command, got allocator.Result) allocator.Res
 }
 
 func (m *model) dispatch(cmd allocator.Command, got allocator.Result) allocator.Result {
-	if requiresFormat5(cmd) {
-		m.enableFormat5()
-	}
+	m.raiseRulesFor(cmd)
 	switch c := cmd.(type) {
 	case *allocator.Reserve:
 		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.reserve(c, got.Reservation.ID) })
@@ -292,7 +303,8 @@ func (m *model) dispatch(cmd allocator.Command, got allocator.Result) allocator.
 	case *allocator.Ship:
 		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.ship(c, got) })
 	case *allocator.ShipSoldBefore:
-		return m.shipUnitsSoldBefore(c)
+		op := modelOp{key: c.Key, kind: c.Kind(), sku: c.SKU, replayOnly: c.Before <= m.now} // Only a future cutoff needs its key.
+		return m.applyIdempotently(op, got, func() allocator.Result { return m.shipUnitsSoldBefore(c) })
 	case *allocator.InventoryCount:
 		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.applyInventoryCount(c, got) })
 	case *allocator.SetReturnWindow:
@@ -338,8 +350,9 @@ type modelOp struct {
 	body            allocator.Fingerprint
 	hasAlternatives bool // Attempts with other lines follow if this one is rejected.
 
-	fromShipped bool // The command returns shipped units, which may become possible later.
-	replayOnly  bool // The command is a count or a move that may only replay a stored result.
+	returnsStock bool // The result contains the stock levels.
+	fromShipped  bool // The command returns shipped units, which may become possible later.
+	replayOnly   bool // The command may replay a stored result, but stores none.
 }
 
 func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) modelOp {
@@ -352,10 +365,11 @@ func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) m
 	case *allocator.Restock:
 		r.sku = c.SKU
 	case *allocator.Adjust:
-		r.sku = c.SKU
+		r.sku, r.returnsStock = c.SKU, c.AllowNegative
 	case *allocator.MoveStock:
 		r.sku, r.replayOnly = c.SKU, c.ReplayOnly
 	case *allocator.InventoryCount:
+		r.returnsStock = true
 		r.sku, r.replayOnly = c.SKU, c.ReplayOnly
 	case *allocator.Return:
 		r.fromShipped, r.id = c.From == allocator.FromShipped, c.ID
@@ -397,17 +411,14 @@ func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() all
 		first := rec.result
 		first.Replayed = true
 		if rec.reservation != nil {
-			if rec.reservation.Revision > 0 || rec.reservation.hadAlternatives || rec.reservation.waited {
+			if rec.reservation.replaysCurrentState() {
 				first.Reservation = rec.reservation.asResult()
-				first.Reservation.Status, first.Reservation.Ended = allocator.StatusReserved, 0
+				first.Reservation.Status, first.Reservation.Ended = rec.reservation.replayedStatus(), 0
 				if rec.reservation.Revision == 0 && !rec.reservation.waited {
 					first.Reservation.Expires = rec.result.Reservation.Expires
 				}
 			}
-			if rec.reservation.waited {
-				first.Reservation.Status = allocator.StatusWaiting
-			}
-			first.Reservation.CurrentStatus, first.Reservation.Backordered = rec.reservation.Status, rec.reservation.asResult().Backordered
+			first.Reservation.CurrentStatus, first.Reservation.Backordered = rec.reservation.statusNow(), rec.reservation.asResult().Backordered
 			first.Reservation.PreorderFilledAt = rec.reservation.asResult().PreorderFilledAt
 		}
 		return first
@@ -427,7 +438,7 @@ func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() all
 	if keep && k.key != (allocator.Key{}) {
 		rec := &modelRecord{kind: k.kind, body: k.body, result: r}
 		rec.result.At = m.now
-		if m.returnWindow != 0 {
+		if m.returnWindow != 0 && k.kind != allocator.KindShipSoldBefore {
 			rec.bucket = m.buckets[k.sku]
 		}
 		if k.kind == allocator.KindReserve || k.kind == allocator.KindJoinWaitlist {
@@ -495,7 +506,7 @@ func (m *model) keepPurgedSale(h *modelReservation) {
 		if m.returnWindow == 0 {
 			m.purgedSold[h.modelSKU(l.SKU)] += l.Quantity
 		}
-		if h.counted[l.SKU] {
+		if h.counted[l.SKU] && !h.predatesReset(l.SKU) {
 			m.purgedBought[buyerAndSKU{h.buyer, h.modelSKU(l.SKU)}] += l.Quantity
 		}
 	}

@@ -96,13 +96,18 @@ func (m *model) onWaitlistMessage(b *modelBucket, from allocator.ShardID, msg al
 	}
 }
 
-// endWaitlistEntryWithoutOffer ends a waiting reservation that has received no offer.
+// endWaitlistEntry ends a waiting reservation that has received no offer.
 func (m *model) endWaitlistEntry(h *modelReservation, s allocator.Status) {
+	m.updateWaitlistAtAnchor(m.buckets[h.modelSKU(h.Lines[0].SKU)], modelTicket{id: h.ID})
+	m.endUnlistedEntry(h, s)
+}
+
+// endUnlistedEntry ends a waiting reservation that the anchor has removed from the waitlist.
+func (m *model) endUnlistedEntry(h *modelReservation, s allocator.Status) {
 	l := h.Lines[0]
 	b := m.buckets[h.modelSKU(l.SKU)]
 	m.uncount(h, l.SKU, l.Quantity)
 	b.WaitlistEntries--
-	m.updateWaitlistAtAnchor(b, modelTicket{id: h.ID})
 	h.lateConfirmRejected = true
 	m.end(h, s)
 }
@@ -162,10 +167,7 @@ func (m *model) sendWaitlistOffer(b *modelBucket, t modelTicket) {
 		b.issuedBackorders += t.qty
 	}
 	if t.qty > 0 {
-		b.Available -= t.qty
-		b.sent[t.id.Shard] += t.qty
-		m.stats.Transfers++
-		m.stats.UnitsSent += t.qty
+		m.takeForTransfer(b, t.id.Shard, t.qty)
 	}
 	m.send(int(t.id.Shard), modelMessage{kind: kind, sku: m.modelNameOf(b), name: b.SKU, qty: t.qty, ticket: t.id.Seq})
 }
@@ -173,6 +175,10 @@ func (m *model) sendWaitlistOffer(b *modelBucket, t modelTicket) {
 func (m *model) applyWaitlistOffer(b *modelBucket, seq uint64, qty allocator.Quantity) {
 	h := m.findReservation(allocator.ReservationID{Shard: m.cfg.Shard, Seq: seq})
 	if h == nil || h.Status != allocator.StatusWaiting {
+		return
+	}
+	if m.usesRules7() && (qty == 0 || m.offerExceedsBuyerLimit(h, b)) {
+		m.endUnlistedEntry(h, allocator.StatusCanceled)
 		return
 	}
 	if qty == 0 {
@@ -186,7 +192,11 @@ func (m *model) applyWaitlistOffer(b *modelBucket, seq uint64, qty allocator.Qua
 		m.requestBackorderTicket(allocator.MessageBackorderReserved, h, b.SKU, h.backordered[b.SKU])
 	}
 	b.WaitlistEntries--
-	h.Status, h.Expires = allocator.StatusReserved, m.now+h.offerTTL
+	h.Status, h.Expires = allocator.StatusReserved, m.offerExpiry(h, b.Policy)
+	h.offered = true
+	if m.usesRules7() && !h.counted[b.SKU] { // An entry from before a reset counts again.
+		m.countLine(h, h.Lines[0])
+	}
 }
 
 func (m *model) closeWaitlist(b *modelBucket) {

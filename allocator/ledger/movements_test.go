@@ -24,8 +24,8 @@ func runLines(t *testing.T, sc *script, lines ...string) (output string) {
 func TestMovementLogLengthIsBounded(t *testing.T) {
 	t.Parallel()
 	const start, movements = 1_000_000, movementLogMergeThreshold + 100
-	sc := &script{shards: map[int]*State{}}
-	runLines(t, sc, "cluster", "begin 2000000", "rules to=6", "put a key=p on_hand=0", "counted a key=c n=0 at=1000500")
+	sc := &script{t: t, shards: map[int]*State{}}
+	runLines(t, sc, "cluster", "begin 2000000", "put a key=p on_hand=0", "counted a key=c n=0 at=1000500")
 	s := sc.state()
 	for i := range allocator.Millis(movements) {
 		s.appendToMovementLog(0, start+i, 1)
@@ -48,8 +48,8 @@ func TestPendingMovementsReachAnchorInOneBatch(t *testing.T) {
 	anchor := int(allocator.AnchorShard("a", 2))
 	atAnchor, atHome := fmt.Sprintf("@%d ", anchor), fmt.Sprintf("@%d ", 1-anchor)
 	deliver := fmt.Sprint(atHome, "deliver to=", anchor)
-	sc := &script{shards: map[int]*State{}}
-	runLines(t, sc, "cluster shards=2", "@0 begin 9000", "@1 begin 9000", "@0 rules to=6", "@1 rules to=6",
+	sc := &script{t: t, shards: map[int]*State{}}
+	runLines(t, sc, "cluster shards=2", "@0 begin 9000", "@1 begin 9000",
 		atAnchor+"put a key=p on_hand=100", fmt.Sprint(atAnchor, "send a n=100 to=", 1-anchor),
 		fmt.Sprint(atAnchor, "deliver to=", 1-anchor), atHome+"reserve key=k a=100", atHome+"confirm #1",
 		atAnchor+"counted a key=c n=80 at=5020 left=a:0")

@@ -11,7 +11,6 @@ import (
 
 func newLimitedSKUFixture(t *testing.T, units allocator.Quantity) (*shardFixture, allocator.SKU) {
 	s := newFixture(t)
-	s.mustApply(&allocator.RaiseRules{To: allocator.Rules7})
 	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 1
 	return s, s.createSKU("a", units, p)

@@ -9,6 +9,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/internal/records"
+	"stockade/raftfsm/format"
 )
 
 // TestStructSizes checks the sizes that determine the memory per reservation. It also checks that the most numerous
@@ -53,11 +54,10 @@ type testShard struct {
 	keys uint64
 }
 
-func newTestShard(t testing.TB) *testShard {
-	s, err := New(Config{Shards: 1, Retention: 100})
-	if err != nil {
-		t.Fatal(err)
-	}
+func newTestShard(t testing.TB) *testShard { return newTestShardInFormat(t, format.Newest) }
+
+func newTestShardInFormat(t testing.TB, v format.Version) *testShard {
+	s := newTestStateInFormat(t, Config{Shards: 1, Retention: 100}, v)
 	c := &testShard{State: s, t: t}
 	c.begin(1000)
 	c.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: allocator.MaxQuantity})
@@ -113,6 +113,7 @@ func (c *testShard) checkInvariants() {
 // change.
 func TestViewOutlivesItsPages(t *testing.T) {
 	c := newTestShard(t)
+	c.mustApply(&allocator.SetReturnWindow{Window: 1}) // Receipts must be purged too before a slot is reused.
 	type kept struct {
 		view  *View
 		image []byte
@@ -217,7 +218,7 @@ func TestPurgeIsBounded(t *testing.T) {
 // TestRecordOutlivesItsKey retries a key with a creation time at every millisecond. The record must replay its
 // result until the key is rejected as too old, without a gap.
 func TestRecordOutlivesItsKey(t *testing.T) {
-	c := newTestShard(t)
+	c := newTestShardInFormat(t, format.Version4) // Later formats accept an old key if its reservation sold nothing.
 	made := c.LogTime()
 	cmd := &allocator.Reserve{KeyTime: made, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}
 	for i := range byte(records.RecordsPerPage - 1) {

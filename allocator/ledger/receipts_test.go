@@ -6,6 +6,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/raftfsm/format"
 )
 
 const fixtureReturnWindow = 60_000
@@ -78,7 +79,7 @@ func TestRefundTwice(t *testing.T) {
 // TestReturnsOfSalesBeforeReceipts checks that units sold before receipts were enabled can be returned up to their
 // total. Such a return must not take units from sales that have a receipt.
 func TestReturnsOfSalesBeforeReceipts(t *testing.T) {
-	s := newFixture(t)
+	s := newFixtureInFormat(t, format.OldestReleased)
 	a := s.createSKU("a", 5, unrestrictedPolicy())
 	old := s.sell(a, 1, 1)
 	s.purgeRecords()
@@ -97,7 +98,7 @@ func TestReturnsOfSalesBeforeReceipts(t *testing.T) {
 // TestSnapshotVersionWithoutReceipts checks that a state without receipts is written in the snapshot version that
 // nodes of format 3 can read.
 func TestSnapshotVersionWithoutReceipts(t *testing.T) {
-	s := newFixture(t)
+	s := newFixtureInFormat(t, format.OldestReleased)
 	for _, want := range []byte{2, 3} {
 		var image bytes.Buffer
 		if _, err := s.Freeze().WriteTo(&image); err != nil || image.Bytes()[8] != want {
@@ -110,7 +111,7 @@ func TestSnapshotVersionWithoutReceipts(t *testing.T) {
 // TestSnapshotKeepsIncarnation checks that a snapshot keeps the incarnation of a recreated SKU that the shard knows
 // only from a message.
 func TestSnapshotKeepsIncarnation(t *testing.T) {
-	s := newFixture(t)
+	s := newFixtureInFormat(t, format.OldestReleased)
 	p := unrestrictedPolicy()
 	p.Version, p.Incarnation = 4, 1000
 	again := skuAnchoredAt("again", 1)

@@ -13,6 +13,9 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
+	"stockade/raftfsm/format"
+	"stockade/raftfsm/format/formattest"
 )
 
 // logEntry is one batch of commands, with the results of the first run.
@@ -48,33 +51,39 @@ type logGenerator struct {
 	keys           uint64
 }
 
-// generateLog creates a log of n entries. The rules of format 5 start in the middle, and the newest rules in the
-// last quarter.
+// newReplayState returns the state to which a generated log applies.
+func newReplayState(t testing.TB) *ledger.State {
+	return ledgertest.NewInFormat(t, replayConfig, format.OldestReleased)
+}
+
+// generateLog creates a log of n entries. Its first half passes through the older formats, and its second half has the
+// newest format.
 func generateLog(t testing.TB, seed uint64, n int) []logEntry {
-	state, err := ledger.New(replayConfig)
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := newReplayState(t)
 	r := &logGenerator{t: t, rnd: rand.New(rand.NewPCG(seed, 1)), state: state, nextMessageSeq: [replayShards]uint64{1, 1, 1}}
 	for i := range 40 {
 		r.skus = append(r.skus, allocator.SKU("sku-"+string(rune('a'+i%26))+string(rune('0'+i/26))))
 	}
 	log := make([]logEntry, 0, n)
 	stamp := allocator.Millis(5000)
+	formats, current := formattest.Supported(), format.OldestReleased
 	for i := range n {
 		if r.rnd.IntN(4) > 0 {
 			stamp += allocator.Millis(r.rnd.IntN(60))
 		}
 		cmds := make([]allocator.Command, r.rnd.IntN(30))
-		if i == n/2 {
-			cmds = []allocator.Command{&allocator.EnableFormat5{}}
-		}
-		if i == 3*n/4 {
-			cmds = []allocator.Command{&allocator.RaiseRules{To: allocator.NewestRules}}
+		if due := formats[min(i, n/2)*(len(formats)-1)/(n/2)]; due > current {
+			current = due
+			cmds = append(formattest.UpgradeCommands(due), r.drawReturnWindow())
 		}
 		log = append(log, r.applyEntry(stamp, cmds))
 	}
 	return log
+}
+
+// drawReturnWindow returns a command that sets a window so short that receipts are purged within the log.
+func (r *logGenerator) drawReturnWindow() allocator.Command {
+	return &allocator.SetReturnWindow{Window: allocator.Millis(3000 + r.rnd.IntN(20_000))}
 }
 
 // applyEntry applies the commands as one log entry. It replaces each nil command with a random one.
@@ -201,7 +210,7 @@ func (r *logGenerator) drawEventTime() allocator.Millis {
 // a change of the return window.
 func (r *logGenerator) drawCommandForOldSale() allocator.Command {
 	if r.rnd.IntN(4) == 0 {
-		return &allocator.SetReturnWindow{Window: allocator.Millis(3000 + r.rnd.IntN(20_000))}
+		return r.drawReturnWindow()
 	}
 	id := r.ids[r.rnd.IntN(len(r.ids))]
 	switch r.rnd.IntN(5) {
@@ -219,7 +228,7 @@ func (r *logGenerator) drawCommandForOldSale() allocator.Command {
 func (r *logGenerator) drawWait() allocator.Command {
 	return &allocator.JoinWaitlist{
 		Key: r.nextKey(), TTL: allocator.Millis(1 + r.rnd.IntN(800)), Buyer: allocator.BuyerHash{byte(r.rnd.IntN(25)), 1}, BuyerID: "buyer",
-		Lines: []allocator.Line{{SKU: r.drawSKU(), Quantity: allocator.Quantity(1 + r.rnd.IntN(600))}},
+		Lines: []allocator.Line{{SKU: r.drawSKU(), Quantity: allocator.Quantity(1 + r.rnd.IntN(600)>>r.rnd.IntN(8))}},
 	}
 }
 
@@ -317,10 +326,7 @@ func (r *logGenerator) drawTransfer() allocator.Command {
 // may replace the state.
 func replayLog(t *testing.T, log []logEntry, disturb func(*ledger.State, allocator.Millis) *ledger.State) *ledger.State {
 	t.Helper()
-	s, err := ledger.New(replayConfig)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newReplayState(t)
 	for i, b := range log {
 		begin(t, s, b.timestamp)
 		for j, cmd := range b.cmds {
@@ -440,12 +446,7 @@ func TestDifferentLogsHaveDifferentHashes(t *testing.T) {
 // The states differ, so the hashes must differ too.
 func TestHashCoversExpiriesAndTimestamps(t *testing.T) {
 	run := func(expiries int, later allocator.Millis) *shardFixture {
-		state, err := ledger.New(ledger.Config{Shards: 2, Retention: fixtureRetention, ExpiryPerStamp: expiries})
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := &shardFixture{TB: t, State: state}
-		s.begin(10_000)
+		s := newFixtureWithConfig(t, ledger.Config{Shards: 2, Retention: fixtureRetention, ExpiryPerStamp: expiries})
 		a := s.createSKU("a", 5, unrestrictedPolicy())
 		s.reserveUnits(a, 1, 0)
 		s.reserveUnits(a, 1, 0)
@@ -523,10 +524,7 @@ func TestViewsOutlivePurgedPages(t *testing.T) {
 // It is most useful with the race detector.
 func TestViewsWithConcurrentApply(t *testing.T) {
 	log := generateLog(t, 3, replayLength()/3)
-	s, err := ledger.New(replayConfig)
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := newReplayState(t)
 	type written struct{ before, after []byte }
 	var open []chan written
 	for i, b := range log {

@@ -50,7 +50,8 @@ func TestEndedRecordsArePurged(t *testing.T) {
 	if got := s.FullBucketReport(a).Committed; got != n/2 {
 		t.Errorf("committed %d, want %d: units outlive their records", got, n/2)
 	}
-	s.expectCode(&allocator.Confirm{ID: ids[0]}, allocator.CodeReservationNotFound)
+	s.expectCode(&allocator.Cancel{ID: ids[0]}, allocator.CodeReservationConfirmed) // A sale leaves a receipt.
+	s.expectCode(&allocator.Confirm{ID: ids[1]}, allocator.CodeReservationNotFound)
 }
 
 // TestManyKeys uses tens of thousands of keys and buyers at once, and releases
@@ -205,12 +206,7 @@ func TestFutureKeyTimeIsNotOld(t *testing.T) {
 
 // TestExpiryContinuesAtNextTimestamp makes more reservations due than can expire at one timestamp.
 func TestExpiryContinuesAtNextTimestamp(t *testing.T) {
-	state, err := ledger.New(ledger.Config{Shards: 2, Retention: fixtureRetention, ExpiryPerStamp: 10})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &shardFixture{TB: t, State: state}
-	s.begin(10_000)
+	s := newFixtureWithConfig(t, ledger.Config{Shards: 2, Retention: fixtureRetention, ExpiryPerStamp: 10})
 	a := s.createSKU("a", 100, unrestrictedPolicy())
 	for range 35 {
 		s.reserveUnits(a, 1, 0)
@@ -259,8 +255,10 @@ func TestReplaysReturnOriginalResult(t *testing.T) {
 		for i, c := range cmds {
 			want := answers[i]
 			want.Replayed, want.At = true, s.LogTime()
-			if c == allocator.Command(hold) {
-				want.Reservation.CurrentStatus = allocator.StatusConfirmed
+			if c == allocator.Command(hold) { // A confirmed reservation shows its current lines. All its units were returned.
+				want.Reservation.Lines = []allocator.Line{{SKU: a}}
+				want.Reservation.Returned = []allocator.Line{{SKU: a, Quantity: 7}}
+				want.Reservation.CurrentStatus = allocator.StatusCanceled
 			}
 			if got := s.expectCode(c, allocator.CodeOK); !sameResult(got, want) {
 				t.Errorf("replay of %T:\n got %+v\nwant %+v", c, got, want)

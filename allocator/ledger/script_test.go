@@ -9,17 +9,24 @@ package ledger
 // A command is a verb followed by arguments, each of which is name=value or a bare word. The prefix "@2 " sends the
 // command to shard 2 instead of shard 0. #1 is the reservation with sequence number 1. scriptVerbs in
 // script_verbs_test.go lists the verbs.
+//
+// The verb "cluster" starts a new cluster in the newest format. With since=5, the output must be the same in every
+// format from 5 on. With format=5, the cluster starts in that format only. The scripts in testdata/older-formats
+// keep the output of released formats where it differs from today's, and must never change.
 
 import (
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/raftfsm/format/formattest"
 )
 
 var recordScripts = flag.Bool("record", false, "record the output of the scripts again")
@@ -29,17 +36,24 @@ func TestScripts(t *testing.T) {
 	if err != nil || len(paths) == 0 {
 		t.Fatalf("found no scripts in testdata (error: %v), want at least one", err)
 	}
-	for _, path := range paths {
-		t.Run(filepath.Base(path), func(t *testing.T) { runScript(t, path) })
+	older, _ := filepath.Glob("testdata/older-formats/*.txt") // The pattern is valid.
+	for _, path := range append(paths, older...) {
+		t.Run(strings.TrimPrefix(filepath.ToSlash(path), "testdata/"), func(t *testing.T) {
+			// The newest format comes first, because it is the one that is recorded.
+			for _, v := range slices.Backward(formattest.Supported()) {
+				runScript(t, path, v)
+			}
+		})
 	}
 }
 
-func runScript(t *testing.T, path string) {
+func runScript(t *testing.T, path string, v format.Version) {
+	record := *recordScripts && v == format.Newest
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	sc := &script{shards: map[int]*State{}}
+	sc := &script{t: t, format: v, shards: map[int]*State{}}
 	var fresh []string
 	for _, block := range strings.Split(strings.TrimSpace(string(text)), "\n\n") {
 		input, want, isCommands := strings.Cut(block, "\n----")
@@ -49,11 +63,11 @@ func runScript(t *testing.T, path string) {
 		}
 		got := sc.run(input)
 		fresh = append(fresh, input+"\n----"+got)
-		if got != want && !*recordScripts {
-			t.Fatalf("%s:\n%s\n---- got:%s\n---- want:%s", path, input, got, want)
+		if got != want && !record {
+			t.Fatalf("%s in format %d:\n%s\n---- got:%s\n---- want:%s", path, v, input, got, want)
 		}
 	}
-	if *recordScripts {
+	if record {
 		if err := os.WriteFile(path, []byte(strings.Join(fresh, "\n\n")+"\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -62,6 +76,8 @@ func runScript(t *testing.T, path string) {
 
 // script is a running script with its small cluster.
 type script struct {
+	t            *testing.T
+	format       format.Version // The format of this run. See clusterFormat.
 	shards       map[int]*State
 	numShards    int
 	currentShard int // The shard that the current line addresses.

@@ -2,12 +2,14 @@ package ledger
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"stockade/allocator"
 	"stockade/allocator/internal/records"
+	"stockade/raftfsm/format"
 )
 
 // scriptVerbs maps each verb of the scripts to its implementation. The trailing comments list the arguments.
@@ -15,7 +17,8 @@ var scriptVerbs map[string]func(sc *script, a *arguments) string
 
 func init() {
 	scriptVerbs = map[string]func(sc *script, a *arguments) string{
-		"cluster": (*script).cluster, // shards= in_use= retention= expiries=
+		"cluster": (*script).cluster, // shards= in_use= retention= expiries= since= format=
+		"upgrade": (*script).upgrade, // to=
 		"begin":   (*script).begin,   // stamp
 		"restart": (*script).restart,
 		"split":   (*script).split,
@@ -101,10 +104,6 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 	"sales": func(_ *script, a *arguments) allocator.Command {
 		return &allocator.SetSalesState{Generation: allocator.SalesGeneration(a.number("turn"))}
 	},
-	"rules": func(_ *script, a *arguments) allocator.Command { // to=
-		return &allocator.RaiseRules{To: allocator.RulesVersion(a.number("to"))}
-	},
-	"facts": func(*script, *arguments) allocator.Command { return &allocator.EnableFormat5{} },
 	"ship": func(sc *script, a *arguments) allocator.Command { // #id key= keytime= at= SKU=quantity...
 		return &allocator.Ship{Key: key16(a.text("key")), KeyTime: allocator.Millis(a.number("keytime")), At: allocator.Millis(a.number("at")), ID: a.id(sc), Lines: a.lines()}
 	},
@@ -237,12 +236,29 @@ func (sc *script) state() *State { return sc.shards[sc.currentShard] }
 func (sc *script) cluster(a *arguments) string {
 	sc.numShards = max(1, int(a.number("shards")))
 	for i := range sc.numShards {
-		s, err := New(Config{Shard: allocator.ShardID(i), Shards: sc.numShards, InUse: int(a.number("in_use")), Retention: allocator.Millis(a.number("retention")), ExpiryPerStamp: int(a.number("expiries"))})
-		if err != nil {
-			return err.Error()
+		cfg := Config{
+			Shard: allocator.ShardID(i), Shards: sc.numShards, InUse: int(a.number("in_use")),
+			Retention: allocator.Millis(a.number("retention")), ExpiryPerStamp: int(a.number("expiries")),
 		}
-		sc.shards[i] = s
+		sc.shards[i] = newTestStateInFormat(sc.t, cfg, sc.clusterFormat(a))
 	}
+	return ""
+}
+
+// clusterFormat returns the format that is closest to the format of this run, among those that a cluster allows.
+func (sc *script) clusterFormat(a *arguments) format.Version {
+	if only := a.number("format"); only != 0 {
+		return format.Version(only)
+	}
+	if since := a.number("since"); since != 0 {
+		return max(format.Version(since), sc.format)
+	}
+	return format.Newest
+}
+
+// upgrade brings one shard to a format, by default the newest.
+func (sc *script) upgrade(a *arguments) string {
+	upgradeTestState(sc.t, sc.state(), cmp.Or(format.Version(a.number("to")), format.Newest))
 	return ""
 }
 

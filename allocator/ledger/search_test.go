@@ -7,6 +7,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
+	"stockade/raftfsm/format"
 )
 
 // searchFixture is a shard with receipts and one SKU.
@@ -15,10 +17,8 @@ type searchFixture struct {
 	sku allocator.SKU
 }
 
-func newSearchFixture(t *testing.T, rules allocator.Command) searchFixture {
-	s := newFixture(t)
-	s.mustApply(&allocator.SetReturnWindow{Window: allocator.MaxReturnWindow})
-	s.mustApply(rules)
+func newSearchFixture(t *testing.T, v format.Version) searchFixture {
+	s := newFixtureInFormat(t, v)
 	return searchFixture{s, s.createSKU("a", 100, unrestrictedPolicy())}
 }
 
@@ -64,7 +64,7 @@ func expectFound(t *testing.T, view *ledger.View, f allocator.ReservationFilter,
 // TestSearchFindsReceiptsLikeRecords checks that searches have the same results for records, for receipts, and for
 // receipts that were restored from a snapshot.
 func TestSearchFindsReceiptsLikeRecords(t *testing.T) {
-	s := newSearchFixture(t, &allocator.RaiseRules{To: allocator.Rules6})
+	s := newSearchFixture(t, format.Newest)
 	s.sellTo("", "")
 	first := s.sellTo("Ann.One@x", "#W-1001")
 	second := s.sellTo("bob", "#W-1001")
@@ -100,7 +100,7 @@ func TestSearchFindsReceiptsLikeRecords(t *testing.T) {
 // TestErasedBuyerIsNotFoundInAnySpelling also checks that the erasure affects neither the search by reference nor an
 // earlier view.
 func TestErasedBuyerIsNotFoundInAnySpelling(t *testing.T) {
-	s := newSearchFixture(t, &allocator.RaiseRules{To: allocator.Rules6})
+	s := newSearchFixture(t, format.Newest)
 	id := s.sellTo("Ann", "W-1")
 	s.purgeRecords()
 	before := s.Freeze()
@@ -115,7 +115,7 @@ func TestErasedBuyerIsNotFoundInAnySpelling(t *testing.T) {
 func TestReceiptsOfFormat5HaveNoTextHashes(t *testing.T) {
 	var images [][]byte
 	for _, restores := range []bool{false, true} {
-		s := newSearchFixture(t, &allocator.EnableFormat5{})
+		s := newSearchFixture(t, format.Version5)
 		s.sellTo("Ann", "W-1")
 		soldAt := s.LogTime()
 		s.purgeRecords()
@@ -123,7 +123,7 @@ func TestReceiptsOfFormat5HaveNoTextHashes(t *testing.T) {
 		if restores {
 			s.restart()
 		}
-		s.mustApply(&allocator.RaiseRules{To: allocator.Rules6})
+		ledgertest.Upgrade(t, s.State, format.Newest)
 		s.purgeRecords()
 		view := s.Freeze()
 		images = append(images, snapshotBytes(t, view))

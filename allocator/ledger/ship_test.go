@@ -33,7 +33,6 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 	name := func(i int) allocator.SKU { return allocator.SKU(fmt.Sprint("sku-", i)) }
 	for _, stored := range []string{"records", "receipts", "snapshot"} {
 		c := newTestShard(t)
-		c.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 		earlier := make([]allocator.ReservationID, skus)
 		for i := range skus {
 			c.mustApply(&allocator.PutSKU{SKU: name(i), HasOnHand: true, OnHand: 1, Policy: allocator.Policy{BackorderLimit: 5}})
@@ -89,7 +88,6 @@ func TestShipSoldIgnoresOtherSKUs(t *testing.T) {
 func TestSalesIndexDropsPurgedSales(t *testing.T) {
 	t.Parallel()
 	c := newTestShard(t)
-	c.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 	c.mustApply(&allocator.SetReturnWindow{Window: 2000})
 	c.mustApply(&allocator.PutSKU{SKU: "preordered", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: 1}})
 	lines := []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "preordered", Quantity: 1}}
@@ -115,7 +113,6 @@ func TestSalesIndexDropsPurgedSales(t *testing.T) {
 func TestShipSoldWithFutureCutoff(t *testing.T) {
 	t.Parallel()
 	c := newTestShard(t)
-	c.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 	c.sellOne("a")
 	c.begin(c.LogTime() + 1)
 	c.mustApply(&allocator.ShipSoldBefore{SKU: "a", Before: c.LogTime() + 60_000})

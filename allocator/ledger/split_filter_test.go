@@ -21,12 +21,7 @@ func numberedReserve(key, buyer uint64) *allocator.Reserve {
 // TestSplitFilter checks that the filter matches all keys and counted buyers of shard 0, and few other requests.
 func TestSplitFilter(t *testing.T) {
 	const sales, lookups = 2000, 20_000
-	state, err := ledger.New(ledger.Config{Shards: 2, InUse: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &shardFixture{TB: t, State: state}
-	s.begin(10_000)
+	s := newFixtureWithConfig(t, ledger.Config{Shards: 2, InUse: 1})
 	policy := unrestrictedPolicy()
 	policy.MaxPerBuyer = 1
 	s.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: sales, Policy: policy})
@@ -66,7 +61,6 @@ func TestSplitFilter(t *testing.T) {
 // the new home shard would reserve the units again for a retry.
 func TestSplitFilterMatchesPurgedOrders(t *testing.T) {
 	s := newFixtureWithConfig(t, ledger.Config{Shards: 2, InUse: 1, Retention: fixtureRetention})
-	s.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 	s.mustApply(&allocator.SetReturnWindow{Window: fixtureReturnWindow})
 	s.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 1, Policy: unrestrictedPolicy()})
 	order := numberedReserve(1000, 0)

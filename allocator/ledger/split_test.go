@@ -8,6 +8,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 )
 
 // TestSplit runs the scenario of tests/model/split.pml against the ledger. A buyer and a guest reserve, cancel,
@@ -59,7 +60,9 @@ func TestSplit(t *testing.T) {
 				}
 				w.do(int(c.ID.Shard), c)
 			},
-			"enable format 5": func(t *rapid.T) { w.do(w.drawIndex.Draw(t, "shard"), &allocator.EnableFormat5{}) },
+			"upgrade": func(t *rapid.T) {
+				ledgertest.Upgrade(t, w.shards[w.drawIndex.Draw(t, "shard")], drawFormat(t))
+			},
 			"time passes": func(t *rapid.T) {
 				w.now += 60
 				for _, s := range w.shards {
@@ -90,9 +93,9 @@ type splitCluster struct {
 func newSplitCluster(t *rapid.T) *splitCluster {
 	w := &splitCluster{t: t, now: 1000, movedRequests: map[string]bool{}, idByRequest: map[string]allocator.ReservationID{}}
 	policy := allocator.Policy{Version: 1, MaxPerBuyer: splitLimit, DefaultTTL: 100, MaxTTL: 100}
+	first := drawFormat(t)
 	for i := range w.shards {
-		s, err := ledger.New(ledger.Config{Shard: allocator.ShardID(i), Shards: 2, InUse: 1})
-		w.must(err)
+		s := ledgertest.NewInFormat(t, ledger.Config{Shard: allocator.ShardID(i), Shards: 2, InUse: 1}, first)
 		w.must(s.BeginBatch(w.now))
 		w.shards[i] = s
 	}
@@ -182,10 +185,7 @@ func (w *splitCluster) check(t *rapid.T) {
 // TestSplitChangesLevels checks that a split changes the level fingerprint of every SKU, even a sold-out one. A
 // subscriber that receives only changed levels therefore learns of the split.
 func TestSplitChangesLevels(t *testing.T) {
-	s, err := ledger.New(ledger.Config{Shards: 2, InUse: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := ledgertest.New(t, ledger.Config{Shards: 2, InUse: 1})
 	if _, err := s.Apply((&allocator.PutSKU{SKU: "a", HasOnHand: true}).AppendTo(nil), nil); err != nil {
 		t.Fatal(err)
 	}
@@ -200,12 +200,7 @@ func TestSplitChangesLevels(t *testing.T) {
 // keeps the full capacity, because its entries can last for weeks.
 func TestSplitWaitlistCapacity(t *testing.T) {
 	for shard, places := range []int{ledger.MaxWaitlistEntries, ledger.MaxWaitlistEntries / 2} {
-		state, err := ledger.New(ledger.Config{Shard: allocator.ShardID(shard), Shards: 2, InUse: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		s := &shardFixture{TB: t, State: state}
-		s.begin(10_000)
+		s := newFixtureWithConfig(t, ledger.Config{Shard: allocator.ShardID(shard), Shards: 2, InUse: 1})
 		if shard == 0 {
 			s.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: unrestrictedPolicy()})
 			s.SetActiveShardCount(2)
@@ -235,7 +230,7 @@ func TestSplitCart(t *testing.T) {
 	a, b := s.createSKU("a", 5, unrestrictedPolicy()), s.createSKU("b", 5, limited)
 	cart := s.reserveUnits(a, 1, 9)
 	s.SetActiveShardCount(2)
-	r := s.expectCode(&allocator.Change{ID: cart, Key: s.nextKey(), Lines: []allocator.Line{{SKU: a, Quantity: 1}, {SKU: b, Quantity: 1}}}, allocator.CodeBuyerLimitExceeded)
+	r := s.expectCode(&allocator.Change{ID: cart, Key: s.nextKey(), Lines: []allocator.Line{{SKU: a, Quantity: 1}, {SKU: b, Quantity: 1}}}, allocator.CodeBuyerCountedElsewhere)
 	if r.Available != 0 {
 		t.Errorf("the rejection says that the buyer can get %d more units, want 0", r.Available)
 	}
@@ -244,10 +239,7 @@ func TestSplitCart(t *testing.T) {
 // A split gives the buyer of an older order another home shard. The rejection must name that cause, and not a limit
 // that the buyer has not reached.
 func TestExchangeAfterSplit(t *testing.T) {
-	s, err := ledger.New(ledger.Config{Shards: 2, InUse: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := ledgertest.New(t, ledger.Config{Shards: 2, InUse: 1})
 	apply := func(c allocator.Command) (r allocator.Result) {
 		out, err := s.Apply(c.AppendTo(nil), nil)
 		if err != nil || allocator.DecodeResult(out, &r) != nil {
@@ -256,7 +248,6 @@ func TestExchangeAfterSplit(t *testing.T) {
 		return r
 	}
 	begin(t, s, 1000)
-	apply(&allocator.RaiseRules{To: allocator.Rules6})
 	apply(&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 9})
 	apply(&allocator.PutSKU{SKU: "b", HasOnHand: true, OnHand: 9, Policy: allocator.Policy{MaxPerBuyer: 3}})
 	a, b := []allocator.Line{{SKU: "a", Quantity: 1}}, []allocator.Line{{SKU: "b", Quantity: 1}}

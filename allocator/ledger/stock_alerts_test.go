@@ -7,6 +7,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
+	"stockade/raftfsm/format"
 )
 
 // TestStockAlerts proposes the pending alerts after each command, as a leader would. Each change of the level must
@@ -84,7 +86,8 @@ func TestStockAlerts(t *testing.T) {
 // TestStockAlertsAfterUpgrade enables stock alerts while a SKU is sold out at its anchor but has units in another
 // shard. The transfer of those units must cause no alert, but their sale must.
 func TestStockAlertsAfterUpgrade(t *testing.T) {
-	s := newFixtureWithConfig(t, ledger.Config{Shards: 2, Shard: allocator.AnchorShard("mug", 2)})
+	cfg := ledger.Config{Shards: 2, Shard: allocator.AnchorShard("mug", 2)}
+	s := fixtureOf(t, ledgertest.NewInFormat(t, cfg, format.OldestReleased))
 	var alerts []allocator.EventKind
 	do := func(c allocator.Command) (r allocator.Result) {
 		t.Helper()

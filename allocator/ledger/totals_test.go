@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/ledgertest"
+	"stockade/raftfsm/format"
 )
 
 // cycleUnits is the largest quantity that leaves one unit of a full line unshipped, which an exchange requires.
@@ -17,9 +19,8 @@ type largeOrder struct {
 	lines []allocator.Line // The cycleUnits of the SKU.
 }
 
-func newLargeOrder(t *testing.T, rules allocator.RulesVersion) *largeOrder {
-	s := newFixture(t)
-	s.mustApply(&allocator.RaiseRules{To: rules})
+func newLargeOrder(t *testing.T, v format.Version) *largeOrder {
+	s := newFixtureInFormat(t, v)
 	sku := s.createSKU("stamp", 0, allocator.Policy{Untracked: true})
 	return &largeOrder{s, s.sell(sku, allocator.MaxQuantity, 0), []allocator.Line{{SKU: sku, Quantity: cycleUnits}}}
 }
@@ -48,7 +49,7 @@ func (o *largeOrder) shipAndReplace(times int) {
 func TestExchangeLimitsUnitsEverSold(t *testing.T) {
 	for _, purged := range []bool{false, true} {
 		t.Run(fmt.Sprint("purged ", purged), func(t *testing.T) {
-			o := newLargeOrder(t, allocator.Rules7)
+			o := newLargeOrder(t, format.Newest)
 			if purged {
 				o.purgeAllRecords()
 			}
@@ -67,7 +68,7 @@ func TestExchangeLimitsUnitsEverSold(t *testing.T) {
 }
 
 func TestWrappedReturnedTotalIsRestored(t *testing.T) {
-	o := newLargeOrder(t, allocator.Rules6)
+	o := newLargeOrder(t, format.Version6)
 	o.shipAndReplace(1)
 	for range 4 {
 		o.mustApply(o.returnFrom(allocator.FromUnshipped))
@@ -81,7 +82,7 @@ func TestWrappedReturnedTotalIsRestored(t *testing.T) {
 }
 
 func TestWrappedShippedTotalIsRestored(t *testing.T) {
-	o := newLargeOrder(t, allocator.Rules6)
+	o := newLargeOrder(t, format.Version6)
 	o.shipAndReplace(4)
 	o.mustApply(o.ship())
 	o.restart()
@@ -94,7 +95,7 @@ func TestWrappedShippedTotalIsRestored(t *testing.T) {
 	// This shipment stopped all replicas of that release.
 	o.expectCode(o.ship(), allocator.CodeLinesExceedReservation)
 
-	o.mustApply(&allocator.RaiseRules{To: allocator.Rules7})
+	ledgertest.Upgrade(t, o.State, format.Newest)
 	o.mustApply(o.returnFrom(allocator.FromShipped))
 	o.restart()
 }
@@ -102,7 +103,7 @@ func TestWrappedShippedTotalIsRestored(t *testing.T) {
 // TestExchangeOfWrappedLineKeepsItsResult adds a unit to an order that has shipped completely. The release with format 6
 // accepted that exchange if the shipped total had wrapped around, and its log must keep that result.
 func TestExchangeOfWrappedLineKeepsItsResult(t *testing.T) {
-	o := newLargeOrder(t, allocator.Rules6)
+	o := newLargeOrder(t, format.Version6)
 	o.shipAndReplace(4)
 	o.mustApply(&allocator.Ship{ID: o.id})
 	added := []allocator.Line{{SKU: o.createSKU("nut", 1, unrestrictedPolicy()), Quantity: 1}}
@@ -112,12 +113,11 @@ func TestExchangeOfWrappedLineKeepsItsResult(t *testing.T) {
 
 func TestExhaustedSKUOnlyCompletesItsOrders(t *testing.T) {
 	const limit = allocator.MaxSKUTotal / 2 // The fixture has two shards.
-	s := newFixture(t)
-	s.mustApply(&allocator.RaiseRules{To: allocator.Rules6})
+	s := newFixtureInFormat(t, format.Version6)
 	sku, other := s.createSKU("bolt", 10, unrestrictedPolicy()), s.createSKU("nut", 10, unrestrictedPolicy())
 	s.AddPastSales(sku, limit-10)
 	open := s.reserveUnits(sku, 2, 0) // The rules of format 6 have no limit.
-	s.mustApply(&allocator.RaiseRules{To: allocator.Rules7})
+	ledgertest.Upgrade(t, s.State, format.Newest)
 
 	for _, cmd := range []allocator.Command{
 		&allocator.Reserve{Key: s.nextKey(), Lines: []allocator.Line{{SKU: sku, Quantity: 1}}},
@@ -146,7 +146,6 @@ func TestLargeBookInventoryIsReported(t *testing.T) {
 	}
 	const adjustments = 1<<50/allocator.MaxQuantity + 1
 	s := newFixture(t)
-	s.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
 	sku := s.createSKU("bolt", 0, unrestrictedPolicy())
 	count := &allocator.InventoryCount{SKU: sku, At: s.LogTime()}
 	s.mustApply(count)
@@ -174,7 +173,6 @@ func TestLargeBookInventoryIsReported(t *testing.T) {
 // TestSurplusAboveMaxOnHandReachesAnchor gives a shard more units than one message can carry, as returns can.
 func TestSurplusAboveMaxOnHandReachesAnchor(t *testing.T) {
 	s := newFixture(t)
-	s.mustApply(&allocator.RaiseRules{To: allocator.Rules7})
 	sku := skuAnchoredAt("bolt", 1)
 	s.mustApply(&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{
 		{Kind: allocator.MessageUnits, SKU: sku, Quantity: allocator.MaxOnHand, Policy: allocator.Policy{Version: 1}},

@@ -15,7 +15,6 @@ type countedSKU struct {
 // newCountedSKU creates a SKU with 10 units at log time 10,000, and advances the log time to 20,000.
 func newCountedSKU(t *testing.T) countedSKU {
 	s := newFixture(t)
-	s.mustApply(&allocator.RaiseRules{To: allocator.Rules6})
 	sku := s.createSKU("mug", 10, allocator.Policy{})
 	s.begin(20_000)
 	return countedSKU{s, sku}

@@ -9,6 +9,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
+	"stockade/raftfsm/format"
 )
 
 // changeTotals has the sum of the reported unit changes of each SKU.
@@ -85,7 +87,6 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFixtureWithConfig(t, ledger.Config{Shards: 1})
-			s.mustApply(&allocator.EnableFormat5{})
 			s.mustApply(&allocator.PutSKU{SKU: "hat", HasOnHand: true, OnHand: 5})
 			s.mustApply(&allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: 5})
 			reservation := s.mustApply(&allocator.Reserve{Key: s.nextKey(), TTL: 1000, Lines: hats(3)}).Reservation.ID
@@ -148,12 +149,13 @@ func (s *scarceStockFixture) command() allocator.Command {
 func TestUnitChangesExplainTheStock(t *testing.T) {
 	accepted := make(map[allocator.Kind]bool)
 	for seed := range uint64(8) {
-		s := &scarceStockFixture{shardFixture: newFixtureWithConfig(t, ledger.Config{Shards: 1, Retention: 4000}), random: rand.New(rand.NewPCG(seed, 0))}
-		s.mustApply(&allocator.EnableFormat5{})
-		s.mustApply(&allocator.SetReturnWindow{Window: 1_000_000})
-		if seed%2 == 0 {
-			s.mustApply(&allocator.RaiseRules{To: allocator.NewestRules})
+		v := format.Newest
+		if seed%2 == 1 {
+			v = format.Version5
 		}
+		state := ledgertest.NewInFormat(t, ledger.Config{Shards: 1, Retention: 4000}, v)
+		s := &scarceStockFixture{shardFixture: fixtureOf(t, state), random: rand.New(rand.NewPCG(seed, 0))}
+		s.mustApply(&allocator.SetReturnWindow{Window: 1_000_000})
 		s.mustApply(&allocator.PutSKU{SKU: "backordered", HasOnHand: true, Policy: allocator.Policy{BackorderLimit: 6}})
 		s.mustApply(&allocator.PutSKU{SKU: "hat", HasOnHand: true})
 		s.mustApply(&allocator.PutSKU{SKU: "mug", HasOnHand: true})
@@ -187,7 +189,7 @@ func TestUnitChangesExplainTheStock(t *testing.T) {
 
 // TestUnitChangesOfOneShardAmongSeveral covers transfers, offers from other shards and the rules of all formats.
 func TestUnitChangesOfOneShardAmongSeveral(t *testing.T) {
-	s, totals := newState(t), changeTotals{}
+	s, totals := newReplayState(t), changeTotals{}
 	for _, entry := range generateLog(t, 182, replayLength()) {
 		begin(t, s, entry.timestamp)
 		for _, command := range entry.cmds {

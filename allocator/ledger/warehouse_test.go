@@ -31,6 +31,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/testseed"
 )
 
@@ -146,16 +147,12 @@ func newWarehouse(t testing.TB, seed uint64, shards int) *warehouse {
 		shelf: unitsBySKU{}, committed: unitsBySKU{}, buyerLimits: unitsBySKU{}, backorderLimits: unitsBySKU{}, readyEvents: map[allocator.ReservationID]int{}, bought: map[buyerAndSKU]allocator.Quantity{},
 	}
 	for i := range shards {
-		s, err := ledger.New(ledger.Config{Shard: allocator.ShardID(i), Shards: shards})
-		if err != nil {
-			t.Fatal(err)
-		}
+		s := ledgertest.New(t, ledger.Config{Shard: allocator.ShardID(i), Shards: shards})
 		h.shards = append(h.shards, s)
 	}
 	h.advanceTime(1000)
 	for i := range h.shards {
 		h.apply(i, &allocator.SetReturnWindow{Window: returnWindow})
-		h.apply(i, &allocator.RaiseRules{To: allocator.NewestRules})
 	}
 	for _, sku := range warehouseSKUs {
 		h.shelf[sku] = 10

@@ -1,0 +1,175 @@
+package ledger_test
+
+// This part of the reference model covers the rules of format 6 and later that clients can observe. Write a new rule
+// from the manual, not from the ledger, and name the page that states it.
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"stockade/allocator"
+)
+
+const (
+	immediateOfferTime allocator.Millis = 10_000 // See offerExpiry.
+	futureCountLead    allocator.Millis = 2000   // See countTime.
+)
+
+func (m *model) usesRules6() bool { return m.rules >= allocator.Rules6 }
+func (m *model) usesRules7() bool { return m.rules >= allocator.Rules7 }
+
+// raiseRulesFor switches to the rules that a command needs.
+func (m *model) raiseRulesFor(cmd allocator.Command) {
+	if requiresFormat5(cmd) {
+		m.enableFormat5()
+	}
+	if c, ok := cmd.(allocator.VersionedCommand); ok && c.RequiredRules() > m.rules {
+		for _, b := range m.buckets {
+			b.surplusMayStay = b.surplusMayStay || !m.usesRules6() && !b.Policy.AnchorNeedsStock
+		}
+		m.rules = c.RequiredRules()
+		m.enableFormat5()
+	}
+}
+
+// effectiveTime returns the time that applies to a count or a movement. A time that is zero or in the future means now
+// (docs/reference/inventory.md). Format 5 uses the end of the second.
+func (m *model) effectiveTime(at allocator.Millis) allocator.Millis {
+	at = min(cmp.Or(at, m.now), m.now)
+	if m.usesRules6() {
+		return at
+	}
+	return at/1000*1000 + 999
+}
+
+// isRecordedAtArrival reports whether a count or a movement comes after all that arrived before it, even within one
+// millisecond.
+func (m *model) isRecordedAtArrival(stated allocator.Millis) bool {
+	return m.usesRules6() && (stated == 0 || stated > m.now)
+}
+
+// movementTime returns the time that applies to a movement at the anchor.
+func (m *model) movementTime(b *modelBucket, stated allocator.Millis) allocator.Millis {
+	if m.isRecordedAtArrival(stated) {
+		return max(m.now, b.lastCountAt+1)
+	}
+	return m.effectiveTime(stated)
+}
+
+// countTime returns the time that applies to a count. If a count was dated far ahead, a later count with the same date
+// gets the same time (docs/reference/inventory.md). That applies only to the last such count.
+func (m *model) countTime(b *modelBucket, stated allocator.Millis) allocator.Millis {
+	if stated != 0 && stated == b.futureCount.stated {
+		return b.futureCount.recorded
+	}
+	if !m.isRecordedAtArrival(stated) {
+		return m.effectiveTime(stated)
+	}
+	at := max(m.now, b.lastCountAt)
+	for _, movement := range b.movements {
+		at = max(at, movement.at)
+	}
+	return at
+}
+
+// recordCountTime remembers the time of a count that stated one.
+func (m *model) recordCountTime(b *modelBucket, stated allocator.Millis) {
+	b.lastCountAt = m.countTime(b, stated)
+	if m.usesRules7() && stated > m.now+futureCountLead {
+		b.futureCount.stated, b.futureCount.recorded = stated, b.lastCountAt
+	}
+}
+
+// recordLoss applies a negative adjustment that may leave a shortfall.
+func (m *model) recordLoss(b *modelBucket, c *allocator.Adjust) allocator.Result {
+	if r, needed := b.needsUnitsOfOtherShards(c.Delta, c.ClusterAvailable); needed && !m.includedInLastCount(b, c.At) {
+		return r
+	}
+	b.takeLoss(-c.Delta)
+	m.recordStockMovement(b, c.Delta, c.At, true)
+	return m.finishCorrection(b)
+}
+
+// takeLoss records a loss that may exceed the available units. The rest becomes a shortfall (docs/guides/stock.md).
+func (b *modelBucket) takeLoss(units allocator.Quantity) {
+	b.applyCountCorrection(-units)
+	b.CountCorrection += units // Unlike a count, a loss also changes the book inventory.
+}
+
+// offerExpiry returns when an offer expires. The SKU's TTL limit applies only to an offer that is made soon after the
+// buyer joined (docs/selling/waitlists.md).
+func (m *model) offerExpiry(h *modelReservation, p allocator.Policy) allocator.Millis {
+	if m.usesRules6() && m.now-h.Created <= immediateOfferTime {
+		return m.now + min(h.offerTTL, p.MaxTTL)
+	}
+	return m.now + h.offerTTL
+}
+
+// offerExceedsBuyerLimit reports whether an entry must be canceled when its turn comes (docs/selling/waitlists.md).
+func (m *model) offerExceedsBuyerLimit(h *modelReservation, b *modelBucket) bool {
+	units := m.bought[buyerAndSKU{h.buyer, h.modelSKU(b.SKU)}]
+	if !h.counted[b.SKU] {
+		units += h.Lines[0].Quantity
+	}
+	return b.Policy.MaxPerBuyer > 0 && units > b.Policy.MaxPerBuyer
+}
+
+// exemptFromLimit applies a reset. The units that the buyer has now never count again (docs/reference/buyers.md).
+func (m *model) exemptFromLimit(who buyerAndSKU) {
+	m.buckets[who.sku].lastSeqAtReset[who.buyer] = m.lastSeq
+	for _, h := range slices.Concat(m.reservations, slices.Collect(maps.Values(m.receipts))) {
+		if h.buyer == who.buyer && h.modelSKU(who.sku) == who.sku {
+			h.counted[who.sku] = false
+			h.exempt[who.sku] = quantityOf(h.Lines, who.sku)
+		}
+	}
+}
+
+// predatesReset reports whether a reservation is older than the last reset of its buyer's count.
+func (h *modelReservation) predatesReset(sku allocator.SKU) bool {
+	return h.ID.Seq <= h.m.buckets[h.modelSKU(sku)].lastSeqAtReset[h.buyer]
+}
+
+// countsNewUnits reports whether the units that a line gains count for its buyer. After a reset, they count even while
+// the SKU has no limit.
+func (h *modelReservation) countsNewUnits(sku allocator.SKU) bool {
+	return h.buyer != (allocator.BuyerHash{}) && (h.m.buckets[h.modelSKU(sku)].Policy.MaxPerBuyer > 0 || h.predatesReset(sku))
+}
+
+// countableUnits returns the units of a line that can count toward the buyer's limit.
+func (h *modelReservation) countableUnits(sku allocator.SKU) allocator.Quantity {
+	return quantityOf(h.Lines, sku) - h.exempt[sku]
+}
+
+// giveUpUnits returns how many of the units that a line gives up are countable. Units from before a reset go first,
+// because returning them does not lower the new count (docs/reference/buyers.md).
+func (h *modelReservation) giveUpUnits(sku allocator.SKU, units allocator.Quantity) allocator.Quantity {
+	older := min(units, h.exempt[sku])
+	h.exempt[sku] -= older
+	return units - older
+}
+
+// replayedStatus returns the status in the replay of the request that created a reservation (docs/api.md).
+func (h *modelReservation) replayedStatus() allocator.Status {
+	showsOffer := h.offered && h.m.usesRules6()
+	if h.waited && !showsOffer {
+		return allocator.StatusWaiting
+	}
+	return allocator.StatusReserved
+}
+
+// statusNow returns the current status in that replay. An order whose units were all returned counts as canceled
+// (docs/reference/objects.md).
+func (h *modelReservation) statusNow() allocator.Status {
+	hasUnits := slices.ContainsFunc(h.Lines, func(l allocator.Line) bool { return l.Quantity > 0 })
+	if h.m.usesRules6() && h.Status == allocator.StatusConfirmed && !hasUnits {
+		return allocator.StatusCanceled
+	}
+	return h.Status
+}
+
+// replaysCurrentState reports whether that replay shows the current lines instead of the original ones (docs/api.md).
+func (h *modelReservation) replaysCurrentState() bool {
+	return h.Revision > 0 || h.hadAlternatives || h.waited || h.m.usesRules6() && h.Status == allocator.StatusConfirmed
+}
