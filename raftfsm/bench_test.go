@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/format"
 )
 
@@ -73,6 +74,7 @@ func newBenchFSM(b *testing.B) *FSM {
 	if err != nil {
 		b.Fatal(err)
 	}
+	ledgertest.Upgrade(b, f.state, format.Newest)
 	f.Apply(commandLog(1, 1, millis(testEpoch), putSKUCommand()))
 	return f
 }

@@ -93,7 +93,7 @@ func newCluster(t *testing.T, size int) *cluster {
 func (c *cluster) newNode(name string, members raft.Configuration, skew time.Duration) *clusterNode {
 	c.t.Helper()
 	n := &clusterNode{name: name, clocks: &skewedClock{simtime.Clock{}, skew}, notify: make(chan bool, 64), done: make(chan struct{})}
-	n.testFSM = newTestFSM(c.t, func(cfg *FSMConfig) {
+	n.testFSM = newUnusedFSM(c.t, func(cfg *FSMConfig) {
 		cfg.Clock = NewLogClock(n.clocks)
 	})
 	n.trans = raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{

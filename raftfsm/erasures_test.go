@@ -6,16 +6,14 @@ import (
 	"testing"
 
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 )
 
 // TestSnapshotCarriesErasures writes and reads lists that need no frame, one frame and several frames.
 func TestSnapshotCarriesErasures(t *testing.T) {
-	state, err := ledger.New(ledger.Config{Shards: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := ledgertest.New(t, ledger.Config{Shards: 1})
 	many := make([]events.Erasure, 2*maxErasuresPerFrame+1)
 	for i := range many {
 		many[i] = events.Erasure{Buyer: events.BuyerDigest{byte(i), 15: 1}, Index: uint64(10 + i), At: 7}

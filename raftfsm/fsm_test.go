@@ -110,7 +110,8 @@ func TestFSMStopsPermanentlyAfterAnError(t *testing.T) {
 	damaged.Data[len(damaged.Data)-1] ^= 1
 	newer := commandLog(2, 1, 1, reserveCommand(1))
 	newer.Data = resealEntry(newer.Data, func(b []byte) { b[1]++ })
-	audit := (&allocator.VerifyStateHash{AppliedCommands: 1, Hash: 42}).AppendTo(nil)
+	_, applied := fsmWithReservations(t, 0).hash()
+	audit := (&allocator.VerifyStateHash{AppliedCommands: applied, Hash: 42}).AppendTo(nil)
 	for name, test := range map[string]struct {
 		log  *raft.Log
 		want error
@@ -249,7 +250,7 @@ func TestFSMPersistCancelsOnWriteError(t *testing.T) {
 // however late it is written.
 func TestFSMSnapshotExcludesLaterEntries(t *testing.T) {
 	m := fsmWithReservations(t, 100)
-	want, _ := m.hash()
+	want, count := m.hash()
 	s, err := m.Snapshot()
 	if err != nil {
 		t.Fatal(err)
@@ -265,8 +266,8 @@ func TestFSMSnapshotExcludesLaterEntries(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if state.Hash() != want || state.AppliedCommands() != 101 {
-		t.Errorf("the snapshot has %d commands and hash %x, want 101 and %x", state.AppliedCommands(), state.Hash(), want)
+	if state.Hash() != want || state.AppliedCommands() != count {
+		t.Errorf("the snapshot has %d commands and hash %x, want %d and %x", state.AppliedCommands(), state.Hash(), count, want)
 	}
 }
 

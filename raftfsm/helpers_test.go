@@ -11,6 +11,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 )
@@ -75,8 +76,18 @@ type testFSM struct {
 	applied []uint64 // The indexes that OnApplied was called with.
 }
 
-// newTestFSM returns an FSM for testConfig. If change is not nil, it can modify the configuration.
+// newTestFSM returns an FSM for testConfig whose ledger already has the cluster's format. If change is not nil, it can
+// modify the configuration.
 func newTestFSM(t *testing.T, change func(*FSMConfig)) *testFSM {
+	t.Helper()
+	m := newUnusedFSM(t, change)
+	ledgertest.Upgrade(t, m.state, m.cfg.Format())
+	return m
+}
+
+// newUnusedFSM is like newTestFSM, but the ledger has applied no command. It is for tests whose log sets the format,
+// as that of a proposer does.
+func newUnusedFSM(t *testing.T, change func(*FSMConfig)) *testFSM {
 	t.Helper()
 	m := &testFSM{registry: prometheus.NewRegistry()}
 	cfg := FSMConfig{

@@ -45,7 +45,7 @@ func withProposerAndFSM(t *testing.T, changeFSM func(*FSMConfig), change func(*L
 
 func newProposerHarness(t *testing.T, changeFSM func(*FSMConfig), change func(*Limits)) *proposerHarness {
 	t.Helper()
-	m := newTestFSM(t, changeFSM)
+	m := newUnusedFSM(t, changeFSM)
 	limits := DefaultLimits()
 	limits.MaxInFlight = 2 // This covers more cases than the default of 1.
 	if change != nil {

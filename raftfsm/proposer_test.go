@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -13,6 +14,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
+	"stockade/raftfsm/format/formattest"
 	"stockade/raftfsm/outcome"
 )
 
@@ -334,6 +336,26 @@ func TestReceiptsStartWithFormat4(t *testing.T) {
 	})
 }
 
+// TestUpgradeCommandsMatchProposer checks that tests prepare their ledgers with the commands that a leader proposes.
+func TestUpgradeCommandsMatchProposer(t *testing.T) {
+	for _, v := range formattest.Supported() {
+		simtime.Test(t, func(t *testing.T) {
+			r := newProposerHarness(t, func(c *FSMConfig) {
+				c.Format = func() format.Version { return v }
+				c.ReturnWindow = func() allocator.Millis { return formattest.ReturnWindow }
+			}, nil)
+			defer r.stop()
+			var got [][]byte
+			for _, command := range formattest.UpgradeCommands(v) {
+				got = append(got, command.AppendTo(nil))
+			}
+			if want := r.maintenanceCommands(r.machine.Progress(), 0); !slices.EqualFunc(got, want, slices.Equal) {
+				t.Errorf("format %d: tests apply the commands %x, want %x as a leader proposes", v, got, want)
+			}
+		})
+	}
+}
+
 // TestLeaderOnlyLengthensReturnWindow checks that the proposer never shortens the return window, because its own
 // setting and its copy of the cluster configuration may be stale.
 func TestLeaderOnlyLengthensReturnWindow(t *testing.T) {
@@ -365,7 +387,7 @@ func TestProposerStartIsIdempotentWithinATerm(t *testing.T) {
 
 func TestProposerNeedsAClock(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		m := newTestFSM(t, nil)
+		m := newUnusedFSM(t, nil)
 		p, err := NewProposer(ProposerConfig{Raft: &fakeRaft{fsm: m.FSM}, FSM: m.FSM, Limits: DefaultLimits(), ReturnWindow: testReturnWindow})
 		if err != nil {
 			t.Fatal(err)
@@ -477,7 +499,7 @@ func TestProposerCloses(t *testing.T) {
 }
 
 func TestNewProposerChecksItsConfiguration(t *testing.T) {
-	m := newTestFSM(t, nil)
+	m := newUnusedFSM(t, nil)
 	good := ProposerConfig{Raft: &fakeRaft{}, FSM: m.FSM, Limits: DefaultLimits(), ReturnWindow: testReturnWindow}
 	for name, change := range map[string]func(*ProposerConfig){
 		"no raft":         func(c *ProposerConfig) { c.Raft = nil },

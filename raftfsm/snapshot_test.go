@@ -12,6 +12,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/fuzzing"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
 )
@@ -218,8 +219,12 @@ func TestSnapshotFixtures(t *testing.T) {
 		if !reflect.DeepEqual(header, want) {
 			t.Errorf("header is %+v, want %+v", header, want)
 		}
-		if state.AppliedCommands() != commands {
-			t.Errorf("%d commands applied, want %d", state.AppliedCommands(), commands)
+		wantApplied := uint64(commands)
+		if state.UsesFormat5() { // Older fixtures were written without the commands that set the format.
+			wantApplied += uint64(len(formattest.UpgradeCommands(written)))
+		}
+		if state.AppliedCommands() != wantApplied {
+			t.Errorf("%d commands applied, want %d", state.AppliedCommands(), wantApplied)
 		}
 		if got := state.FullBucketReport(testSKU); got.Reserved != commands-1 || got.Available != testStock-(commands-1) {
 			t.Errorf("reserved %d, available %d, want %d reserved and the rest available", got.Reserved, got.Available, commands-1)
@@ -339,10 +344,7 @@ func FuzzReadSnapshot(f *testing.F) {
 
 // seedSnapshot returns a small snapshot and its header, as a seed for fuzzing.
 func seedSnapshot(f *testing.F) (snapshot, header []byte) {
-	state, err := ledger.New(testConfig)
-	if err != nil {
-		f.Fatal(err)
-	}
+	state := ledgertest.New(f, testConfig)
 	var out bytes.Buffer
 	if _, err := WriteSnapshot(&out, SnapshotHeader{Format: format.Newest, ClusterID: testCluster}, state.Freeze()); err != nil {
 		f.Fatal(err)

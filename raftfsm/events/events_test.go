@@ -7,16 +7,14 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 )
 
 // encodeEvents returns n encoded events for the entry at an index. The quantity of each event, index*100 + number,
 // identifies it.
 func encodeEvents(t *testing.T, index uint64, n int) []byte {
 	t.Helper()
-	s, err := ledger.New(ledger.Config{Shards: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := ledgertest.New(t, ledger.Config{Shards: 1})
 	if err := s.BeginBatch(1000); err != nil {
 		t.Fatal(err)
 	}
@@ -107,10 +105,7 @@ func TestOldEventsAreEvicted(t *testing.T) {
 
 // TestErasedBuyer checks that, after an erasure, only the erasure event still contains the buyer ID.
 func TestErasedBuyer(t *testing.T) {
-	s, err := ledger.New(ledger.Config{Shards: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	s := ledgertest.New(t, ledger.Config{Shards: 1})
 	ann, l := allocator.BuyerHash{1}, NewLog(0)
 	id := allocator.ReservationID{Seq: 1}
 	for i, c := range []allocator.Command{

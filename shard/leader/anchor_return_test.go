@@ -10,9 +10,6 @@ import (
 // createWithBackorders creates a SKU at shard 0 and puts every shard on the newest rules.
 func createWithBackorders(t *testing.T, c *simCluster, onHand, limit allocator.Quantity) allocator.SKU {
 	t.Helper()
-	for _, s := range c.shards {
-		s.proposeAndWait(t, &allocator.RaiseRules{To: allocator.NewestRules}, time.Minute)
-	}
 	sku := skuAnchoredAt(0, len(c.shards), "lamp")
 	create := &allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: onHand, Policy: allocator.Policy{BackorderLimit: limit}}
 	c.shards[0].proposeAndWait(t, create, time.Minute)

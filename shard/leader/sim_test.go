@@ -18,6 +18,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/sleep"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/shard/levels"
@@ -61,12 +62,9 @@ func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, o
 	c := &simCluster{jitter: 4 * time.Millisecond, rand: rand.New(rand.NewPCG(seed, 0))}
 	metrics := NewMetrics(prometheus.NewRegistry())
 	for i := range allocator.ShardID(shards) {
-		st, err := ledger.New(ledger.Config{
+		st := ledgertest.New(t, ledger.Config{
 			Shard: i, Shards: shards, Retention: allocator.DefaultRetention, ExpiryPerStamp: 4096,
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
 		c.shards = append(c.shards, &simShard{cluster: c, shard: i, state: st, nextApply: make(chan struct{})})
 	}
 	for _, s := range c.shards {

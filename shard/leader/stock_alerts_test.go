@@ -17,7 +17,6 @@ func TestSoldOutIsReportedOnce(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku, buyers := skuAnchoredAt(0, 3, "lamp"), c.shards[1]
 		c.createSKU(t, sku, 4)
-		c.shards[0].proposeAndWait(t, &allocator.SetReturnWindow{Window: allocator.MaxReturnWindow}, time.Minute)
 		var reported []allocator.Quantity
 		c.shards[0].intercept = func(it *raftfsm.Item) bool {
 			if cmd, err := allocator.DecodeCommand(it.Command); err == nil && cmd.Kind() == allocator.KindReportStockLevel {
@@ -109,7 +108,6 @@ func TestSoldOutSKUsCostFewReads(t *testing.T) {
 	var notes levelReports
 	var sent traffic
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
-		c.shards[0].mustApply(t, &allocator.SetReturnWindow{Window: allocator.MaxReturnWindow})
 		catalogue := skusAnchoredAt(0, 2, skus)
 		c.createMany(t, catalogue, 1)
 		for i, sku := range catalogue[1:] {

@@ -12,6 +12,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/sleep"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
 )
@@ -174,10 +175,7 @@ func (c successorCluster) ReadStock(_ context.Context, r shardrpc.StockRequest) 
 // TestDeposedLeaderDoesNotRejectAKeyThatItsSuccessorServed retries a successful reservation at a deposed leader. That
 // leader has seen neither the restock nor the reservation, and a read correctly shows that the SKU is sold out.
 func TestDeposedLeaderDoesNotRejectAKeyThatItsSuccessorServed(t *testing.T) {
-	state, err := ledger.New(ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 4096})
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := ledgertest.New(t, ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 4096})
 	successor := &simShard{state: state, nextApply: make(chan struct{})}
 	readFromSuccessor := func(_ *simShard, cfg *Config) { cfg.Cluster = successorCluster{cfg.Cluster, successor} }
 	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {

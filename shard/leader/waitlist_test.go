@@ -14,7 +14,6 @@ import (
 func TestWaitlistAndWaitQueueShareOneOrder(t *testing.T) {
 	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
 		s := c.shards[0]
-		s.proposeAndWait(t, &allocator.EnableFormat5{}, time.Minute)
 		c.createSKU(t, "a", 0)
 		var served []func() bool
 		for i := range 6 {
@@ -53,7 +52,6 @@ func TestWaitlistAndWaitQueueShareOneOrder(t *testing.T) {
 func TestWaitlistBehindQueueAccumulatesUnits(t *testing.T) {
 	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
 		s := c.shards[0]
-		s.proposeAndWait(t, &allocator.EnableFormat5{}, time.Minute)
 		c.createSKU(t, "a", 0)
 		inLine := s.propose(newReserve(1, "a", 1), time.Minute, 30*time.Second)
 		<-time.After(100 * time.Millisecond)

@@ -10,6 +10,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
@@ -22,10 +23,7 @@ type fakeReplica struct {
 
 func newFakeReplica(t *testing.T, shard allocator.ShardID, shards int) *fakeReplica {
 	t.Helper()
-	state, err := ledger.New(ledger.Config{Shard: shard, Shards: shards})
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := ledgertest.New(t, ledger.Config{Shard: shard, Shards: shards})
 	return &fakeReplica{state: state}
 }
 

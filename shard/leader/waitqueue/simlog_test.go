@@ -129,7 +129,8 @@ func (sh *simShard) snapshot() {
 
 // replay builds a replica from the snapshot and the log.
 func (sh *simShard) replay() *ledger.State {
-	st, err := ledger.New(sh.state.Config())
+	var err error
+	st := sh.sim.newLedger(sh.state.Config())
 	if len(sh.log.snapshot) > 0 {
 		st, err = ledger.Restore(bytes.NewReader(sh.log.snapshot))
 		if sh.shard == 0 {

@@ -25,8 +25,7 @@ type task struct {
 	lastCommitAt time.Time // when the most recently proposed attempt is applied
 }
 
-// recordRejectedReport records that a shard has rejected an adjustment or a return. A shard starts with the rules of
-// format 3, and the first command that needs newer rules switches it to those.
+// recordRejectedReport records that a shard has rejected an adjustment or a return.
 func (t *task) recordRejectedReport(sh *simShard, code allocator.Code) {
 	if sh.state.UsesFormat5() {
 		t.rejectionNotStored = true

@@ -38,10 +38,7 @@ type simShard struct {
 }
 
 func newSimShard(sim *simulation, shard allocator.ShardID) *simShard {
-	st, err := ledger.New(ledger.Config{Shard: shard, Shards: sim.plan.shards, InUse: sim.activeShards})
-	if err != nil {
-		panic(err)
-	}
+	st := sim.newLedger(ledger.Config{Shard: shard, Shards: sim.plan.shards, InUse: sim.activeShards})
 	sh := &simShard{
 		sim: sim, shard: shard, state: st, skew: sim.randomDuration(20 * time.Millisecond),
 		touched: map[allocator.SKU]bool{}, published: map[allocator.SKU]ledger.LevelFingerprint{}, activeShards: sim.activeShards,

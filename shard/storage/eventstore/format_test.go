@@ -15,6 +15,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/fuzzing"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
@@ -26,8 +27,7 @@ const sampleMillis = 946_684_800_000
 
 // sampleSegment returns a segment for the entries 3 to 9. Entry 4 creates a SKU, and entry 9 reserves two of its units.
 func sampleSegment(t testing.TB) []byte {
-	state, err := ledger.New(ledger.Config{Shards: 1, Retention: allocator.DefaultRetention})
-	must(t, err)
+	state := ledgertest.New(t, ledger.Config{Shards: 1, Retention: allocator.DefaultRetention})
 	entry := func(index uint64, command allocator.Command) []byte {
 		must(t, state.BeginBatch(sampleMillis))
 		_, err := state.Apply(command.AppendTo(nil), nil)
