@@ -2,6 +2,8 @@
 # Injects known bugs into a copy of HEAD, one at a time, and runs the test that must catch each.
 # An argument selects the bugs whose description contains that text. The script fails if a bug
 # survives, if the text to replace does not occur exactly once, or if the test also fails without the bug.
+#
+# A bug in the ledger takes effect only under the newest rules. A test that runs only older formats therefore misses it.
 set -euo pipefail
 GO=${GO:-go}
 only=${1:-}
@@ -13,9 +15,33 @@ cd "$copy"
 bad=0
 declare -A passes # tests that pass without a bug
 
+cat >allocator/ledger/mutants.go <<'EOF'
+package ledger
+
+import (
+	"unsafe"
+
+	"stockade/allocator"
+)
+
+func (s *persistentState) newest() bool { return s.rules == allocator.NewestRules }
+
+// A stock does not know the rules, but it is always a field of a persistentState.
+func (s *stock) newest() bool {
+	return (*persistentState)(unsafe.Add(unsafe.Pointer(s), -int(unsafe.Offsetof(persistentState{}.stock)))).newest()
+}
+
+func bugIf[T any](active bool, wrong, right T) T {
+	if active {
+		return wrong
+	}
+	return right
+}
+EOF
+
 # runs PACKAGE TEST
 runs() {
-	"$GO" test -count=1 -timeout 5m -run "^$2" "$1" >"$copy.log" 2>&1
+	RAPID_NOFAILFILE=true RAPID_SHRINKTIME=0s "$GO" test -count=1 -failfast -timeout 5m -run "^$2" "$1" >"$copy.log" 2>&1
 }
 
 # plant WHAT FILE OLD NEW PACKAGE TEST: OLD is text that FILE has once.
@@ -26,6 +52,8 @@ plant() {
 	local without=${text/"$3"/}
 	if [[ $text == "$without" || $without == *"$3"* ]]; then
 		verdict="NOT APPLIED: $2 does not contain this text exactly once: $3"
+	elif [[ $2 == allocator/ledger/* && $4 != *"s.newest()"* ]]; then
+		verdict="NOT APPLIED: a bug in the ledger must depend on s.newest()"
 	else
 		printf '%s\n' "${text/"$3"/"$4"}" >"$2"
 		if ! "$GO" vet "$5" >"$copy.log" 2>&1; then
@@ -52,28 +80,30 @@ protocol=(./shard/leader/waitqueue 'TestProtocol$')
 model=(./allocator/ledger '(TestModel|TestScripts|TestPrecedence|TestReservePrecedence)')
 
 # The stock of one shard.
-plant "the last unit is sold twice" allocator/ledger/reserve.go \
-	'case line.Quantity <= b.reservableUnits():' 'case line.Quantity <= b.reservableUnits()+1:' "${protocol[@]}"
+oversell=("the last unit is sold twice" allocator/ledger/reserve.go
+	'case line.Quantity <= b.reservableUnits():' 'case line.Quantity <= b.reservableUnits()+bugIf[allocator.Quantity](s.newest(), 1, 0):')
+plant "${oversell[@]}" "${protocol[@]}"
+plant "${oversell[@]}" ./allocator/ledger 'TestModelOneShard$'
 plant "a retry reserves stock again" allocator/ledger/reserve.go \
-	'if seen {' 'if seen && cmd.KeyTime != 0 {' "${protocol[@]}"
+	'if seen {' 'if seen && (cmd.KeyTime != 0 || !s.newest()) {' "${protocol[@]}"
 plant "a key reused with a different body replays the first response" allocator/ledger/reserve_replay.go \
-	'r.Fingerprint != cmd.Fingerprint || ' '' "${model[@]}"
+	'r.Fingerprint != cmd.Fingerprint || ' 'r.Fingerprint != cmd.Fingerprint && !s.newest() || ' "${model[@]}"
 plant "a buyer gets one unit more than the limit" allocator/ledger/reserve.go \
-	'total > b.policy.MaxPerBuyer' 'total > b.policy.MaxPerBuyer+1' "${model[@]}"
+	'total > b.policy.MaxPerBuyer' 'total > b.policy.MaxPerBuyer+bugIf[allocator.Quantity](s.newest(), 1, 0)' "${model[@]}"
 plant "a canceled reservation does not release its units" allocator/ledger/confirm_cancel.go \
-	's.releaseAllUnits(h)' '' "${model[@]}"
+	's.releaseAllUnits(h)' 'if !s.newest() { s.releaseAllUnits(h) }' "${model[@]}"
 plant "a reservation expires a millisecond early" allocator/ledger/expiry.go \
 	'NextExpiry()
 		if !ok || at > s.clock.now {' 'NextExpiry()
-		if !ok || at > s.clock.now+1 {' ./allocator/ledger Test
+		if !ok || at > s.clock.now+bugIf[allocator.Millis](s.newest(), 1, 0) {' ./allocator/ledger Test
 
 # Units that move between shards.
 plant "a transfer is applied twice" allocator/ledger/transfer.go \
-	'if cmd.FirstSeq+uint64(i) <= last {' 'if false {' "${protocol[@]}"
+	'if cmd.FirstSeq+uint64(i) <= last {' 'if cmd.FirstSeq+uint64(i) <= last && !s.newest() {' "${protocol[@]}"
 plant "a snapshot loses the record of received transfers" allocator/ledger/snapshot_read.go \
-	's.lastReceivedSeq[i] = r.' 's.lastReceivedSeq[i] = 0 * r.' "${protocol[@]}"
+	's.lastReceivedSeq[i] = r.' 's.lastReceivedSeq[i] = bugIf[uint64](s.newest(), 0, 1) * r.' "${protocol[@]}"
 plant "an old policy overwrites a newer one" allocator/ledger/transfer.go \
-	'&& policy.Version > b.policy.Version' '&& policy.Version != b.policy.Version' "${model[@]}"
+	'&& policy.Version > b.policy.Version' '&& (policy.Version > b.policy.Version || s.newest() && policy.Version < b.policy.Version)' "${model[@]}"
 plant "units in transit are not counted" allocator/cut.go \
 	'return c.Available() + c.InTransit()' 'return c.Available()' "${protocol[@]}"
 plant "a transfer that timed out is not retried" shard/leader/outbox/sender.go \
@@ -83,13 +113,13 @@ plant "the newer of two competing requests keeps its units" shard/leader/waitque
 plant "stale stock levels justify a rejection" allocator/cut.go \
 	'const MaxRejectionCutAgeMillis = 50' 'const MaxRejectionCutAgeMillis = 50_000' ./shard/levels TestLevels
 plant "after shard activation, the old home shard still accepts some moved keys" allocator/ledger/reserve.go \
-	's.reassignedToOtherHome(&cmd.Key, &cmd.Buyer)' 's.reassignedToOtherHome(&cmd.Key, &cmd.Buyer) && cmd.Key[9]%4 != 1' "${protocol[@]}"
+	's.reassignedToOtherHome(&cmd.Key, &cmd.Buyer)' 's.reassignedToOtherHome(&cmd.Key, &cmd.Buyer) && (cmd.Key[9]%4 != 1 || !s.newest())' "${protocol[@]}"
 plant "the new home shard does not consult the old one" shard/leader/waitqueue/split.go \
 	'filter.MayStayAtShard0(command)' 'filter.MayStayAtShard0(command) && filter == nil' "${protocol[@]}"
 plant "after shard activation, a SKU's additional shards are not reported" allocator/ledger/read.go \
-	'activeShards: s.numActiveShards, hasBucket: true' 'activeShards: s.cfg.InUse, hasBucket: true' "${protocol[@]}"
+	'activeShards: s.numActiveShards, hasBucket: true' 'activeShards: bugIf(s.newest(), s.cfg.InUse, s.numActiveShards), hasBucket: true' "${protocol[@]}"
 plant "a moved buyer can reserve at the old home shard again" allocator/ledger/reserve.go \
-	' || s.reassignedToOtherHome(&allocator.Key{}, buyer)' '' "${protocol[@]}"
+	' || s.reassignedToOtherHome(&allocator.Key{}, buyer)' ' || !s.newest() && s.reassignedToOtherHome(&allocator.Key{}, buyer)' "${protocol[@]}"
 
 # Raft and time.
 plant "a strong read does not wait for committed entries to be applied" shard/raftgroup/barrier.go \
@@ -105,11 +135,11 @@ plant "new directory entries are not fsynced" internal/atomicfile/atomicfile.go 
 
 # Pre-orders and products.
 plant "a SKU-wide shipment includes pre-orders whose units have not arrived" allocator/ledger/ship.go \
-	'max(soldAt, progress.CountsAsSoldAt) < s.at' 'soldAt < s.at' ./allocator/ledger 'TestDays$'
+	'max(soldAt, progress.CountsAsSoldAt) < s.at' 'bugIf(s.newest(), soldAt, max(soldAt, progress.CountsAsSoldAt)) < s.at' ./allocator/ledger 'TestDays$'
 plant "lines of one cart are not summed for a shared limit" allocator/ledger/limit_group.go \
-	'totals[*group] = total + change' 'totals[*group] = total + 0*change' ./allocator/ledger 'TestDays$'
+	'totals[*group] = total + change' 'totals[*group] = total + bugIf(s.newest(), 0, change)' ./allocator/ledger 'TestDays$'
 plant "an earlier SKU-wide shipment includes units added by an exchange" allocator/ledger/exchange.go \
-	'l.detachFromShipmentCutoff(max(s.clock.now, 1))' 'l.detachFromShipmentCutoff(0)' ./allocator/ledger 'TestDays$'
+	'l.detachFromShipmentCutoff(max(s.clock.now, 1))' 'l.detachFromShipmentCutoff(bugIf(s.newest(), 0, max(s.clock.now, 1)))' ./allocator/ledger 'TestDays$'
 
 # Overload.
 plant "the write queue is not fair across SKUs" raftfsm/queue.go \
