@@ -1,0 +1,254 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"runtime/debug"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/agedshop"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+	"stockade/router/diagnose"
+)
+
+const (
+	// agedPollInterval is long enough that status requests take little CPU time from the cluster.
+	agedPollInterval = 200 * time.Millisecond
+	// shortLogEntries is the value of --snapshot-entries for a node with a short log.
+	shortLogEntries = 256
+)
+
+// agedConfig describes a full cluster and its load.
+type agedConfig struct {
+	orders       int
+	activeShards int
+	binary       string        // Empty for the current version.
+	fsyncDelay   time.Duration // Added to every fsync of every node.
+	shortLog     bool          // All nodes always have a short log.
+	rate         int           // The checkouts per second of the steady load.
+	newOrders    int           // The number of checkouts for which the nodes need memory.
+	callTimeout  time.Duration // Zero for the client's default.
+	waitTimeout  time.Duration // Ends the wait for a cluster that is stuck.
+}
+
+// agedConfigFromEnv reads the variables that all tests of a full cluster share.
+func agedConfigFromEnv(t *testing.T, orders, rate int) agedConfig {
+	return agedConfig{
+		orders:       orders,
+		activeShards: int(numberFromEnv(t, "AGED_SHARDS", 1)),
+		binary:       os.Getenv("AGED_BINARY"),
+		fsyncDelay:   time.Duration(numberFromEnv(t, "AGED_FSYNC_MS", 0)) * time.Millisecond,
+		rate:         rate,
+		newOrders:    rate * 15 * 60,
+		waitTimeout:  5 * time.Minute,
+	}
+}
+
+// agedCluster is a cluster of three nodes that holds a generated shop.
+type agedCluster struct {
+	agedConfig
+	shop        *agedshop.Shop // Its ledgers have been released.
+	memoryLimit int64
+	nodes       []*process
+	buyers      *agedBuyers
+	meter       *agedMeter // Measures the current step.
+}
+
+// startAgedCluster generates a shop, and restores it into a new cluster that runs until the test ends.
+func startAgedCluster(t *testing.T, cfg agedConfig) *agedCluster {
+	shopConfig := agedshop.Config{Orders: cfg.orders, Seed: chooseSeed(t), ActiveShards: cfg.activeShards}
+	if cfg.binary == "" {
+		cfg.binary = currentBinary(t)
+	} else {
+		shopConfig.Format = format.Version7 // Every release since 8f88d4b7 can restore this format.
+	}
+	c := &agedCluster{agedConfig: cfg, shop: agedshop.Generate(t, shopConfig), nodes: newNodes(t.TempDir())}
+	backup := c.shop.BackupFile(t)
+	c.memoryLimit = memoryLimitFromManual(c.shop, cfg.newOrders)
+	c.shop.Ledgers = nil
+	debug.FreeOSMemory()
+	t.Logf("orders: %d, active shards: %d, fsync delay: %v, memory limit: %d MiB, seed: %d",
+		cfg.orders, cfg.activeShards, cfg.fsyncDelay, c.memoryLimit>>20, shopConfig.Seed)
+
+	for _, p := range c.nodes {
+		c.configure(p, cfg.shortLog)
+		p.startWithCleanup(t)
+	}
+	startAll(t, c.nodes)
+	c.buyers = newAgedBuyers(t, c)
+	fmt.Fprintln(t.Output(), agedTableHeading)
+	c.measure(t, "restore", noCheckouts, func(t *testing.T) {
+		c.waitUntilSettled(t)
+		c.runCommand(t, "restore", backup)
+	})
+	return c
+}
+
+// memoryLimitFromManual returns the memory limit of a node whose machine is sized by docs/operations/sizing.md.
+func memoryLimitFromManual(shop *agedshop.Shop, newOrders int) int64 {
+	const (
+		restOfNodeBytes     = 100e6
+		reservationBytes    = 143
+		unshippedOrderBytes = 83
+		shippedOrderBytes   = 192
+		referenceBytes      = 8
+		furtherLineBytes    = 62
+		limitedBuyerBytes   = 59
+		skuBytes            = 657
+		machineFactor       = 2.5
+		limitShareOfMachine = 0.9
+	)
+	lines := 0
+	for _, units := range shop.UnitsSold {
+		lines += int(units)
+	}
+	sum := restOfNodeBytes + shop.Orders*(shippedOrderBytes+referenceBytes) + (lines-shop.Orders)*furtherLineBytes
+	sum += newOrders * (reservationBytes + unshippedOrderBytes + referenceBytes)
+	for _, state := range shop.Ledgers {
+		stats := state.Stats()
+		sum += stats.SKUs*skuBytes + stats.BuyerCounters*limitedBuyerBytes
+	}
+	return int64(float64(sum) * machineFactor * limitShareOfMachine)
+}
+
+// configure prepares the next start of a node.
+func (c *agedCluster) configure(p *process, shortLog bool) {
+	p.program = c.binary
+	p.commandPrefix = []string{"env", fmt.Sprintf("GOMEMLIMIT=%d", c.memoryLimit), "GODEBUG=gctrace=1"}
+	if shortLog {
+		p.commandPrefix = append(p.commandPrefix, "STOCKADE_SNAPSHOT_ENTRIES="+strconv.Itoa(shortLogEntries))
+	}
+	if c.fsyncDelay > 0 {
+		// With -D, the node remains the test's child, and strace exits with it. The filter lets all other system
+		// calls run at full speed.
+		inject := fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%d", c.fsyncDelay.Microseconds())
+		p.commandPrefix = append(p.commandPrefix,
+			"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync", "-e", inject)
+	}
+}
+
+func (c *agedCluster) runningNodes() []*process {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(p *process) bool { return !p.isRunning() })
+}
+
+func (c *agedCluster) nodesExcept(excluded *process) []*process {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(p *process) bool { return p == excluded })
+}
+
+// roles returns the leader and the followers of shard 0.
+func (c *agedCluster) roles(t *testing.T) (leader *process, followers []*process) {
+	leader = leaderOfFirstShard(t, c.runningNodes())
+	return leader, c.nodesExcept(leader)
+}
+
+// runCommand runs a command of the cluster's binary. It retries twice, because an election can interrupt a command.
+func (c *agedCluster) runCommand(t *testing.T, args ...string) {
+	t.Helper()
+	for range 3 {
+		err := c.tryCommand(t, args...)
+		if err == nil {
+			return
+		}
+		t.Log(err)
+		c.waitUntilSettled(t)
+	}
+	t.Fatalf("stockade %v failed three times", args)
+}
+
+func (c *agedCluster) tryCommand(t *testing.T, args ...string) error {
+	args = append(args, "--ops-url", "http://"+c.runningNodes()[0].Ops)
+	if out, err := exec.CommandContext(t.Context(), c.binary, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("stockade %v: %w: %s", args, err, out)
+	}
+	return nil
+}
+
+// waitFor is like await.Eventually, but polls less often.
+func (c *agedCluster) waitFor(t *testing.T, condition string, check func() error) {
+	t.Helper()
+	await.Eventually(t, condition, c.waitTimeout, func() error {
+		err := check()
+		if err != nil {
+			<-time.After(agedPollInterval)
+		}
+		return err
+	})
+}
+
+func clusterStatusAt(t *testing.T, p *process) (status api.Cluster) {
+	t.Helper()
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Ops, "/v1/cluster", "", nil).Decode(t, &status)
+	return status
+}
+
+// waitUntilSettled waits until all replicas have caught up and all leaders are in place.
+func (c *agedCluster) waitUntilSettled(t *testing.T) {
+	t.Helper()
+	c.waitFor(t, "the cluster has settled", func() error {
+		for _, p := range c.nodes {
+			requireRunning(t, p)
+		}
+		status := clusterStatusAt(t, c.nodes[0])
+		if len(status.Operations) > 0 || status.FailureTolerance < 1 {
+			return fmt.Errorf("the pending operations are %+v, and the cluster tolerates %d failures", status.Operations, status.FailureTolerance)
+		}
+		for _, shard := range status.Shards {
+			if shard.Leader == nil || shard.Lag > diagnose.MaxReplicaLag {
+				return fmt.Errorf("a shard has no leader, or a replica lags: %+v", shard)
+			}
+		}
+		return nil
+	})
+}
+
+func requireRunning(t *testing.T, p *process) {
+	t.Helper()
+	if !p.isRunning() {
+		t.Fatalf("%s exited:\n%s", p.id, p.logTail())
+	}
+}
+
+func (c *agedCluster) kill(t *testing.T, p *process) {
+	c.meter.collect(t, p)
+	p.kill(t)
+}
+
+func (c *agedCluster) stop(t *testing.T, p *process) {
+	c.meter.collect(t, p)
+	p.stop(t)
+}
+
+// bringBack starts a node with the cluster's usual settings. See startAndCheckReadiness.
+func (c *agedCluster) bringBack(t *testing.T, p *process) {
+	c.configure(p, c.shortLog)
+	c.startAndCheckReadiness(t, p)
+}
+
+// waitForFirstSnapshots waits until every node would start from a snapshot, as in a cluster that grew by selling.
+func (c *agedCluster) waitForFirstSnapshots(t *testing.T) {
+	c.waitForSnapshots(t, make([]uint64, c.activeShards), c.nodes)
+}
+
+// waitForSnapshots waits until the nodes have a snapshot of each active shard that is newer than the shard's index.
+func (c *agedCluster) waitForSnapshots(t *testing.T, indexes []uint64, nodes []*process) {
+	c.waitFor(t, "the nodes have written snapshots", func() (err error) {
+		for _, p := range nodes {
+			requireRunning(t, p)
+			for shard, index := range indexes {
+				if newest, _ := snapshotsOnDisk(p, shard); newest <= index {
+					err = errors.Join(err, fmt.Errorf("%s has no snapshot of shard %d after index %d", p.id, shard, index))
+				}
+			}
+		}
+		return err
+	})
+}

@@ -1,0 +1,218 @@
+package e2e
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/prometheus/common/expfmt"
+	"github.com/prometheus/common/model"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/shard/cluster/clusterconfig"
+)
+
+const (
+	agedTableHeading = "step               seconds  checkouts  failed  longest pause  snapshots sent  peak live heap   peak RSS"
+	agedTableRow     = "%-18s %7.1f %10d %7d %11d ms %15d %11d MiB %6d MiB\n"
+
+	snapshotsSentMetric = "stockade_snapshots_sent_total"
+	collectGarbagePath  = "/debug/pprof/heap?gc=1"
+	// fullHeapRatio is the share of the memory limit at which a node stops all sales.
+	fullHeapRatio = 0.65
+)
+
+var (
+	liveHeapInGCTrace = regexp.MustCompile(`\d+->\d+->(\d+) MB`)
+	peakRSSInStatus   = regexp.MustCompile(`VmHWM:\s*(\d+) kB`)
+)
+
+// measure runs a step under a load, and waits until the cluster has settled. It then prints and checks the step's
+// figures, even if the step has failed.
+func (c *agedCluster) measure(t *testing.T, name string, load checkoutSchedule, step func(*testing.T)) (sales *checkoutRun) {
+	for _, p := range c.nodes {
+		if !p.isRunning() { // An earlier step has failed.
+			c.bringBack(t, p)
+		}
+	}
+	c.meter = newAgedMeter(t, c.nodes)
+	sales = c.buyers.start(load)
+	defer func() {
+		sales.stop()
+		c.report(t, name, sales)
+	}()
+	step(t)
+	c.waitUntilSettled(t)
+	return sales
+}
+
+func (c *agedCluster) report(t *testing.T, step string, sales *checkoutRun) {
+	m := c.meter
+	for _, p := range c.runningNodes() {
+		measureLiveHeap(t, p) // A short step may have had no collection.
+		m.collect(t, p)
+	}
+	var peakHeap int64
+	for p, offset := range m.logOffsets {
+		peakHeap = max(peakHeap, peakLiveHeap(t, p, offset))
+	}
+	sent := 0
+	for route, count := range m.snapshotsSent {
+		sent += count
+		if count > 1 {
+			t.Errorf("%s: %d snapshots were sent by %s, want at most 1", step, count, route)
+		}
+	}
+	fmt.Fprintf(t.Output(), agedTableRow, step, sales.duration.Seconds(), sales.succeeded+sales.failed, sales.failed,
+		sales.longestPause.Milliseconds(), sent, peakHeap>>20, m.peakRSS>>20)
+	if sales.failed > 0 {
+		t.Errorf("%s: %d checkouts failed, want 0; the first error is: %v", step, sales.failed, sales.firstErr)
+	}
+	// The client's retries can hide a short stop of sales.
+	if full := int64(fullHeapRatio * float64(c.memoryLimit)); peakHeap >= full {
+		t.Errorf("%s: the live heap reached %d MiB, want less than the %d MiB at which sales stop", step, peakHeap>>20, full>>20)
+	}
+}
+
+// agedMeter gathers the nodes' figures for one step.
+type agedMeter struct {
+	logOffsets    map[*process]int                // The lengths of the logs before the step.
+	sentBefore    map[*process]map[string]float64 // The counters of the processes that have run since then.
+	snapshotsSent map[string]int                  // By sender, receiver and shard, because a new leader starts over.
+	peakRSS       int64
+}
+
+func newAgedMeter(t *testing.T, nodes []*process) *agedMeter {
+	m := &agedMeter{
+		logOffsets:    make(map[*process]int),
+		sentBefore:    make(map[*process]map[string]float64),
+		snapshotsSent: make(map[string]int),
+	}
+	for _, p := range nodes {
+		m.logOffsets[p] = len(readProcessLog(t, p))
+		m.sentBefore[p] = readCounter(t, p, snapshotsSentMetric)
+		const resetPeakRSS = "5"
+		if err := os.WriteFile(procFile(p, "clear_refs"), []byte(resetPeakRSS), 0); err != nil {
+			t.Logf("the peak RSS includes earlier steps: %v", err)
+		}
+	}
+	return m
+}
+
+// collect reads the figures that a process loses when it exits. Call it once, when the process or the step ends.
+func (m *agedMeter) collect(t *testing.T, p *process) {
+	for labels, count := range readCounter(t, p, snapshotsSentMetric) {
+		m.snapshotsSent[p.id+" to "+labels] += int(count - m.sentBefore[p][labels])
+	}
+	delete(m.sentBefore, p)
+	status, err := os.ReadFile(procFile(p, "status"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.peakRSS = max(m.peakRSS, largestMatch(peakRSSInStatus, status)<<10)
+}
+
+func procFile(p *process, name string) string {
+	return filepath.Join("/proc", strconv.Itoa(p.cmd.Process.Pid), name)
+}
+
+func readProcessLog(t *testing.T, p *process) []byte {
+	log, err := os.ReadFile(filepath.Join(p.dir, p.id+".log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return log
+}
+
+// largestMatch returns the largest number that a pattern captures in a text, or 0 if there is no match.
+func largestMatch(pattern *regexp.Regexp, text []byte) (largest int64) {
+	for _, match := range pattern.FindAllSubmatch(text, -1) {
+		number, _ := strconv.ParseInt(string(match[1]), 10, 64) // The patterns capture only digits.
+		largest = max(largest, number)
+	}
+	return largest
+}
+
+// readCounter returns the values of one of a node's counters, by labels such as "peer=n1 shard=0".
+func readCounter(t *testing.T, p *process, name string) map[string]float64 {
+	t.Helper()
+	page := apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Ops, "/metrics", "", nil)
+	parser := expfmt.NewTextParser(model.UTF8Validation)
+	families, err := parser.TextToMetricFamilies(bytes.NewReader(page.Body))
+	if err != nil {
+		t.Fatalf("read the metrics of %s: %v", p.id, err)
+	}
+	values := make(map[string]float64)
+	for _, series := range families[name].GetMetric() {
+		var labels []string
+		for _, label := range series.GetLabel() {
+			if label.GetName() != "cluster" {
+				labels = append(labels, label.GetName()+"="+label.GetValue())
+			}
+		}
+		values[strings.Join(labels, " ")] = series.GetCounter().GetValue()
+	}
+	return values
+}
+
+// peakLiveHeap returns the largest live heap that a node's garbage collector has logged after an offset in the log.
+func peakLiveHeap(t *testing.T, p *process, logOffset int) int64 {
+	return largestMatch(liveHeapInGCTrace, readProcessLog(t, p)[logOffset:]) << 20
+}
+
+// measureLiveHeap makes a node collect garbage, and returns its live heap.
+func measureLiveHeap(t *testing.T, p *process) int64 {
+	offset := len(readProcessLog(t, p))
+	for range 10 { // A log message can interrupt the collector's line.
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Ops, collectGarbagePath, "", nil)
+		if heap := peakLiveHeap(t, p, offset); heap > 0 {
+			return heap
+		}
+	}
+	t.Fatalf("%s logs no garbage collections", p.id)
+	return 0
+}
+
+// keepCollectingGarbage makes a node collect garbage until stop is called. Only a collection measures the live heap,
+// and a node can double its heap without one.
+func keepCollectingGarbage(p *process) (stop func()) {
+	stopping, stopped := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(stopped)
+		for {
+			began := time.Now()
+			_, _ = apitest.Call(http.MethodGet, p.Ops, collectGarbagePath, "", nil) // It fails while the node starts.
+			select {
+			case <-stopping:
+				return
+			case <-time.After(max(50*time.Millisecond, 3*time.Since(began))):
+			}
+		}
+	}()
+	return func() {
+		close(stopping)
+		<-stopped
+	}
+}
+
+// snapshotsOnDisk returns the index of a replica's newest complete snapshot, and whether another is being written.
+func snapshotsOnDisk(p *process, shard int) (newest uint64, writing bool) {
+	// The directory is missing until the node has opened the replica.
+	entries, _ := os.ReadDir(filepath.Join(clusterconfig.ReplicaDir(p.dataDir(), shard), "snapshots"))
+	for _, entry := range entries {
+		var term, index uint64
+		if strings.HasSuffix(entry.Name(), ".tmp") {
+			writing = true
+		} else if _, err := fmt.Sscanf(entry.Name(), "%d-%d-", &term, &index); err == nil {
+			newest = max(newest, index)
+		}
+	}
+	return newest, writing
+}
