@@ -54,9 +54,15 @@ func TestEveryOrderReachesEveryDestination(t *testing.T) {
 			faults[i].inject()
 		}
 	}
-	await.Eventually(t, "every destination has every order", 2*clitest.Timeout, func() error {
-		return errors.Join(x.compareTables(), x.compareOrders("webhook", x.receiver.orders()), x.compareOrders("files", x.ordersInFiles()))
-	})
+	for _, compare := range []func() error{
+		func() error { return x.compareOrders("webhook", x.receiver.orders()) },
+		func() error { return x.compareOrders("files", x.ordersInFiles()) },
+		x.compareTables,
+	} {
+		if err := await.Poll(2*clitest.Timeout, compare); err != nil {
+			t.Errorf("after the faults have ended: %v", err)
+		}
+	}
 	if sold := reconcileStock(t, x.node.addresses, exportedSKU).Committed; sold != int64(len(x.buyers.confirmed)) {
 		t.Errorf("the cluster has sold %d units, want the %d of the tables", sold, len(x.buyers.confirmed))
 	}
@@ -122,14 +128,19 @@ func (x *faultyExport) pauseUpTo(limit time.Duration) {
 	time.Sleep(time.Duration(x.rng.Int64N(int64(limit))))
 }
 
-// failSomeRequests rejects more than a thousand deliveries, and fails transactions when they commit.
+// failSomeRequests rejects more than a thousand orders, and fails transactions when they commit.
 func (x *faultyExport) failSomeRequests() {
 	x.db.exec(x.t, "postgres", `CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'injected fault'; END $$;
 		CREATE CONSTRAINT TRIGGER fail AFTER UPDATE ON stockade_position INITIALLY DEFERRED
 		FOR EACH ROW WHEN (txid_current() % 4 < 2) EXECUTE FUNCTION fail()`)
 	x.receiver.setFaults(0.5, nil)
-	x.buyers.buy(x.t, 4000)
-	time.Sleep(2 * time.Second)
+	x.buyers.buy(x.t, 3000)
+	await.Eventually(x.t, "the receiver has rejected enough orders", 2*clitest.Timeout, func() error {
+		if n := x.receiver.rejectedOrders(); n < 1200 {
+			return fmt.Errorf("it has rejected %d", n)
+		}
+		return nil
+	})
 	x.receiver.setFaults(0, nil)
 	x.db.exec(x.t, "postgres", `DROP FUNCTION fail CASCADE`)
 }
@@ -232,12 +243,13 @@ func (x *faultyExport) ordersInFiles() map[string]bool {
 	return orders
 }
 
-// faultyReceiver is a webhook endpoint that fails a share of its requests.
+// faultyReceiver is a webhook endpoint that fails the requests for a share of the orders.
 type faultyReceiver struct {
 	mu           sync.Mutex
 	rng          *rand.Rand
 	failingShare float64
-	hangUntil    chan struct{} // if set, a failing request gets no response until the channel is closed
+	hangUntil    chan struct{}   // if set, a failing request gets no response until the channel is closed
+	rejected     map[string]bool // the orders that keep failing until the next setFaults
 	accepted     map[string]bool
 }
 
@@ -246,15 +258,28 @@ func (r *faultyReceiver) setFaults(failingShare float64, hangUntil chan struct{}
 	defer r.mu.Unlock()
 	r.failingShare = failingShare
 	r.hangUntil = hangUntil
+	r.rejected = make(map[string]bool)
+}
+
+func (r *faultyReceiver) rejectedOrders() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.rejected)
 }
 
 func (r *faultyReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	var e api.Event
-	err := json.NewDecoder(req.Body).Decode(&e)
+	if err := json.NewDecoder(req.Body).Decode(&e); err != nil { // The exporter was killed while it sent the request.
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+	id := e.Data.Reservation.ID
 	r.mu.Lock()
-	fails := err != nil || r.rng.Float64() < r.failingShare
-	if !fails {
-		r.accepted[e.Data.Reservation.ID] = true
+	fails := r.rejected[id] || r.rng.Float64() < r.failingShare
+	if fails {
+		r.rejected[id] = true
+	} else {
+		r.accepted[id] = true
 	}
 	hangUntil := r.hangUntil
 	r.mu.Unlock()
