@@ -107,11 +107,12 @@ func TestBackupVolumeSize(t *testing.T) {
 		want     string
 	}{
 		{"{}", nil, "100Gi"},
+		{"storage: 500Gi", nil, "500Gi"},
 		{"{}", installed, "30Gi"},
 		{"backupStorage: 200Gi", installed, "200Gi"},
 	} {
 		rendered, err := executeTemplate("stockade.yaml", chartValues(t, c.changes), c.existing)
-		if err != nil || !strings.Contains(rendered, "{storage: "+c.want+"}") {
+		if err != nil || !strings.Contains(rendered, "\n  resources: {requests: {storage: "+c.want+"}") {
 			t.Errorf("with %s and the objects %v, no claim has the size %s (error: %v)", c.changes, c.existing, c.want, err)
 		}
 	}

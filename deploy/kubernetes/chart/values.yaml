@@ -26,7 +26,7 @@ routers: 2
 storage: 20Gi
 
 # Size of the backup volume, which needs space for 101 backups.
-# If it is empty, a new volume gets 100Gi, and an existing volume keeps its size.
+# If it is empty, an existing volume keeps its size. A new volume gets 100Gi, or the value of storage if you changed that.
 backupStorage: ""
 
 # Storage class of all volumes. If it is empty, Kubernetes uses its default class.

@@ -236,6 +236,9 @@ spec:
   storageClassName: {{ toJson . }}
   {{- end }}
   {{- $backupStorage := "100Gi" }}
+  {{- if ne (print .Values.storage) "20Gi" }}
+  {{- $backupStorage = .Values.storage }}
+  {{- end }}
   {{- with lookup "v1" "PersistentVolumeClaim" .Release.Namespace "stockade-backups" }}
   {{- $backupStorage = .spec.resources.requests.storage }}
   {{- end }}
