@@ -207,7 +207,13 @@ func previewRemoval(
 	}
 	ops = pendingOperations(next, &status)
 	for i := range status.Shards {
-		status.Shards[i].Voters = next.Hosts[i]
+		s := &status.Shards[i]
+		s.Voters = next.Hosts[i]
+		for _, voter := range s.Voters { // The removal waits until the new replicas have caught up.
+			if !slices.ContainsFunc(s.Replicas, func(r api.Replica) bool { return r.Node == voter }) {
+				s.Replicas = append(s.Replicas, api.Replica{Node: voter, AppliedIndex: s.CommitIndex})
+			}
+		}
 	}
 	tolerance := diagnose.FailureTolerance(&status)
 	ops.FailureTolerance = &tolerance

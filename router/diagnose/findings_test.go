@@ -205,3 +205,23 @@ func TestOutageMentionsNetwork(t *testing.T) {
 		t.Errorf("Outage returned %+v, want advice to check the network", out)
 	}
 }
+
+func TestFailureToleranceWaitsForCatchUp(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*api.Shard)
+		want   int
+	}{
+		"caught up": {func(*api.Shard) {}, 1},
+		"loading":   {func(s *api.Shard) { s.Replicas = s.Replicas[:2] }, 0},
+		"behind":    {func(s *api.Shard) { s.Replicas[2].AppliedIndex = s.CommitIndex - MaxReplicaLag - 1 }, 0},
+	} {
+		var cluster api.Cluster
+		if err := json.Unmarshal([]byte(healthyCluster), &cluster); err != nil {
+			t.Fatal(err)
+		}
+		tc.change(&cluster.Shards[0])
+		if got := FailureTolerance(&cluster); got != tc.want {
+			t.Errorf("%s: FailureTolerance returned %d, want %d", name, got, tc.want)
+		}
+	}
+}

@@ -36,17 +36,24 @@ func FailureTolerance(cluster *api.Cluster) int {
 	return max(least, 0)
 }
 
-// workingVoters counts the reachable voters of a shard. It omits a voter that is being rebuilt, or whose disk is too
-// slow for an election.
+// workingVoters counts the reachable voters of a shard. It omits a voter whose replica is not up to date, or whose
+// disk is too slow for an election.
 func workingVoters(cluster *api.Cluster, s *api.Shard) (count int) {
 	for i := range cluster.Nodes {
 		n := &cluster.Nodes[i]
-		rebuilding := slices.ContainsFunc(s.Replicas, func(r api.Replica) bool { return r.Node == n.ID && r.Rebuilding })
-		if n.Alive && slices.Contains(s.Voters, n.ID) && !rebuilding && FsyncLatency(n) <= MaxFsync {
+		if n.Alive && slices.Contains(s.Voters, n.ID) && isUpToDate(s, n.ID) && FsyncLatency(n) <= MaxFsync {
 			count++
 		}
 	}
 	return count
+}
+
+// isUpToDate reports whether a node's replica could help to commit a write now. A node that starts reports no replica
+// until it has loaded its snapshots.
+func isUpToDate(s *api.Shard, node string) bool {
+	return slices.ContainsFunc(s.Replicas, func(r api.Replica) bool {
+		return r.Node == node && !r.Rebuilding && Lag(s.CommitIndex, r.AppliedIndex) <= MaxReplicaLag
+	})
 }
 
 // completeHistories counts the reachable voters of a shard that have its whole event history.

@@ -17,7 +17,7 @@ func failureToleranceFindings(cluster *api.Cluster) []api.Trouble {
 	}
 	finding := api.Trouble{
 		Check: checkNameShards, Command: "stockade cluster status", Runbook: "StockadeNoneMayFail",
-		What: "Sales continue, but any node failure would interrupt them: a shard has too few voting replicas.",
+		What: "Sales continue, but any node failure would interrupt them: a shard has too few voting replicas that are up to date.",
 		Do:   "Do not restart any node until the replicas have caught up.",
 	}
 	lacksVoters := func(s api.Shard) bool { return workingVoters(cluster, &s) <= quorumSize(&s) }
