@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -67,8 +68,13 @@ func (c slowSnapshotConn) Write(b []byte) (int, error) {
 
 // TestOneSnapshotSuffices lets the leader take several snapshots while a follower is still receiving the first.
 func TestOneSnapshotSuffices(t *testing.T) {
+	t.Run("default", func(t *testing.T) { testOneSnapshotSuffices(t, nil) })
+	t.Run("fixed", func(t *testing.T) { testOneSnapshotSuffices(t, func(cfg *Config) { keepEntries(cfg, 1) }) })
+}
+
+func testOneSnapshotSuffices(t *testing.T, change func(*Config)) {
 	simtime.Test(t, func(t *testing.T) {
-		c := newTestCluster(t, 3, 1, func(cfg *Config) { keepEntries(cfg, 1) })
+		c := newTestCluster(t, 3, 1, change)
 		var delayedWrites atomic.Int64
 		c.configureNode = func(cfg *Config) { cfg.Network = slowSnapshotNetwork{cfg.Network, &delayedWrites} }
 		c.startAll()
@@ -81,6 +87,9 @@ func TestOneSnapshotSuffices(t *testing.T) {
 			c.createLargeSKU(leader, 0, fmt.Sprint("large-", i))
 		}
 		snapshotWithoutAbsentees(t, leader)
+		c.createSKU(leader, 0, "between")
+		snapshotWithoutAbsentees(t, leader)
+		sentIndex := leader.replica(0).group.SnapshotIndex()
 		c.net.Isolate(string(follower.ID()), false)
 		eventually(t, "the leader sends a snapshot", func() bool { return delayedWrites.Load() > 0 })
 		for round := range 3 {
@@ -96,8 +105,8 @@ func TestOneSnapshotSuffices(t *testing.T) {
 			t.Errorf("the leader sent %v snapshots, want 1", sent)
 		}
 		<-time.After(2 * c.base.Storage.Snapshots.CheckInterval)
-		if first, want := firstLogIndex(leader), leader.replica(0).group.SnapshotIndex(); first < want {
-			t.Errorf("the leader's log starts at %d after the follower has caught up, want it trimmed to %d", first, want)
+		if first := firstLogIndex(leader); first <= sentIndex {
+			t.Errorf("the leader's log starts at %d after the follower has caught up, want it trimmed beyond %d", first, sentIndex)
 		}
 	})
 }
@@ -155,5 +164,27 @@ func TestInstallationEndsEventSnapshot(t *testing.T) {
 		if !errors.Is(err, raftfsm.ErrStateReplaced) {
 			t.Errorf("ReadEvents returned %v, want ErrStateReplaced", err)
 		}
+	})
+}
+
+// TestLeaderReplacesCorruptSnapshot checks that a follower neither loads a corrupt snapshot nor waits for it forever.
+func TestLeaderReplacesCorruptSnapshot(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 1, func(cfg *Config) { keepEntries(cfg, 0) })
+		c.startAll()
+		defer c.stopAll()
+		c.waitForPlacement()
+		leader := c.waitForLeader(0)
+		follower := c.otherNode(leader)
+		c.net.Isolate(string(follower.ID()), true)
+		c.createLargeSKU(leader, 0, "large")
+		snapshotWithoutAbsentees(t, leader)
+		corruptByte(t, filepath.Join(listSnapshots(t, leader.cfg)[0], "state.bin"), 0.5)
+		c.net.Isolate(string(follower.ID()), false)
+		<-time.After(3 * c.base.Storage.Snapshots.CheckInterval)
+		if len(follower.Fatal()) > 0 {
+			t.Fatalf("the follower stopped with %v, want it to keep running", <-follower.Fatal())
+		}
+		eventually(t, "the follower has caught up", func() bool { return hasSKU(follower, 0, "large") })
 	})
 }

@@ -7,7 +7,6 @@ import (
 
 	"stockade/allocator/ledger"
 	"stockade/internal/sleep"
-	"stockade/raftfsm"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/eventstore"
@@ -110,13 +109,11 @@ func (r *replica) awaitPosition(ctx context.Context, position events.Position) b
 // emitStateAsEvents emits events that describe the whole current state of the shard, for a reader without a
 // position. It returns the position at which the reader continues.
 //
-// It fails if the replica installs a snapshot meanwhile. A separate goroutine owns the frozen view, so that a reader
+// It fails if the context of viewContext ends meanwhile. A separate goroutine owns the frozen view, so that a reader
 // that is stuck in emit cannot keep the old state in memory. That goroutine ends with ctx.
 func (r *replica) emitStateAsEvents(ctx context.Context, emit func(entries []byte) error) (events.Position, error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stop := context.AfterFunc(r.fsm.StateContext(), func() { cancel(raftfsm.ErrStateReplaced) })
-	defer stop()
+	ctx, release := r.viewContext(ctx)
+	defer release()
 	header, view := r.fsm.Freeze()
 	pages := make(chan []byte)
 	go sendStateAsEvents(ctx, view, header.Index, pages)

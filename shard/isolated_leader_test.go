@@ -42,6 +42,9 @@ func TestIsolatedLeaderServesNoStock(t *testing.T) {
 		c.net.Links().Pause(string(leader.ID()), true)
 		defer c.net.Links().UnblockAll()
 		<-time.After(c.base.Timing.Election)
+		if !leader.replica(0).isReadyLeader() {
+			t.Fatal("the leader has already stepped down, want its slow followers to delay that")
+		}
 		if servesStock(t, leader) {
 			t.Error("the leader served a read although it could have a successor, want a rejection")
 		}

@@ -122,7 +122,7 @@ func (r *replica) leadTerm(ctx context.Context) {
 	defer background.Wait()
 	background.Go(func() {
 		defer end() // The watchdog also returns when it stops the node.
-		r.group.RunWatchdog(ctx)
+		r.group.RunWatchdog(ctx, r.fetchAppliedIndex)
 	})
 	if !r.prepareToLead(ctx, term) {
 		return
@@ -131,6 +131,20 @@ func (r *replica) leadTerm(ctx context.Context) {
 	r.env.onLeaderReady(r.shard, term)
 	background.Go(func() { newPlacer(r, term).run(ctx) })
 	r.frontend.Run(ctx) // This blocks until the term ends.
+}
+
+// fetchAppliedIndex implements raftgroup.AppliedIndexFunc.
+func (r *replica) fetchAppliedIndex(ctx context.Context, node shardrpc.NodeID) uint64 {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	for _, status := range r.env.fetchStatuses(ctx, []shardrpc.NodeID{node}) {
+		for _, s := range status.Shards {
+			if s.Shard == r.shard {
+				return s.AppliedIndex
+			}
+		}
+	}
+	return 0
 }
 
 // prepareToLead retries tryPrepareToLead until the replica is ready to serve as the leader. It returns false if the

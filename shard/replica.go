@@ -236,6 +236,10 @@ func (r *replica) checkServing(ctx context.Context, strong bool) (reason shardrp
 	return reason, leader
 }
 
+// needsBarrier reports whether a read must wait for a Raft barrier. Without the read lease, even a read that may be
+// slightly stale must wait, because a successor may have newer data.
+func (r *replica) needsBarrier(strong bool) bool { return strong || !r.group.HasReadLease() }
+
 // checkLeader returns ReasonNone if this replica is the ready leader. Otherwise, it returns the reason and the
 // current leader, if known.
 func (r *replica) checkLeader() (shardrpc.Reason, shardrpc.NodeID) {

@@ -56,7 +56,7 @@ func (c *raftStateCollector) collectReplica(ch chan<- prometheus.Metric, r *repl
 	gauge(c.salesStopped, oneIf(r.fsm.Progress().SalesGeneration.Stopped()))
 	gauge(c.term, r.group.Raft.CurrentTerm())
 	gauge(c.commit, r.group.Raft.CommitIndex())
-	gauge(c.applied, r.group.Raft.AppliedIndex())
+	gauge(c.applied, r.group.AppliedIndex())
 	if leading {
 		// A node that is being replaced has two server IDs, the old and the new incarnation.
 		nodes := make(map[shardrpc.NodeID]uint64)

@@ -240,8 +240,7 @@ func (s *replicaSet) servingReplica(
 	if r = s.get(shard); r == nil {
 		return nil, shardrpc.ReasonNoReplica, ""
 	}
-	needsBarrier := strong || !r.group.HasReadLease() // Without the lease, a successor may have newer data.
-	if reason, leader = r.checkServing(ctx, needsBarrier); reason != shardrpc.ReasonNone {
+	if reason, leader = r.checkServing(ctx, r.needsBarrier(strong)); reason != shardrpc.ReasonNone {
 		r = nil
 	}
 	return r, reason, leader
@@ -253,7 +252,13 @@ func (s *replicaSet) replicaForBackup(shard allocator.ShardID) *backup.Replica {
 	if r == nil {
 		return nil
 	}
-	return &backup.Replica{Group: r.group, FSM: r.fsm, LogTime: r.logTime.logTimeOrZero, CheckServing: r.checkServing}
+	return &backup.Replica{
+		Group:        r.group,
+		FSM:          r.fsm,
+		LogTime:      r.logTime.logTimeOrZero,
+		CheckServing: r.checkServing,
+		ViewContext:  r.viewContext,
+	}
 }
 
 // leaderlessSince returns the time since which the local replica of a shard has known no leader. It returns the

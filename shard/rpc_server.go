@@ -37,13 +37,12 @@ func (srv rpcServer) Propose(p *shardrpc.Proposal) {
 	r.frontend.Propose(p)
 }
 
-// ReadBuckets implements shardrpc.Node. Linearizable reads of several shards run in parallel, because each waits
-// for a barrier to commit.
+// ReadBuckets implements shardrpc.Node. Reads that must wait for a barrier run in parallel.
 func (srv rpcServer) ReadBuckets(ctx context.Context, req shardrpc.BucketsRequest) ([]shardrpc.BucketResponse, error) {
 	all := make([]shardrpc.BucketResponse, len(req.Shards))
 	var wg sync.WaitGroup
 	for i, shard := range req.Shards {
-		if !req.Strong {
+		if r := srv.node.replicas.get(shard); r == nil || !r.needsBarrier(req.Strong) {
 			all[i] = srv.readBucket(ctx, shard, req)
 			continue
 		}

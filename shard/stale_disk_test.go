@@ -51,7 +51,7 @@ func testQuorumFromStaleDisks(t *testing.T, other divergenceCase) {
 			c.createSKU(c.waitForLeader(0), 0, fmt.Sprintf("lost-%d", i))
 		}
 		if other.returningCompacted {
-			must(t, c.nodes["n1"].replica(0).group.Raft.Snapshot().Error())
+			snapshotWithoutAbsentees(t, c.nodes["n1"])
 		}
 		c.stop("n1")
 		c.stop("n3")

@@ -43,4 +43,6 @@ type Replica struct {
 	// CheckServing returns ReasonNone if the replica may serve a read. Otherwise, it returns the reason and the
 	// current leader, if known. If strong is true, it waits until a read is linearizable.
 	CheckServing func(ctx context.Context, strong bool) (shardrpc.Reason, shardrpc.NodeID)
+	// ViewContext returns a context that ends when the replica needs the memory of a frozen view.
+	ViewContext func(context.Context) (ctx context.Context, release func())
 }

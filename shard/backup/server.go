@@ -60,8 +60,9 @@ func (s *server) serveBackup(sess *session, shard allocator.ShardID) error {
 	if reason, leader := r.CheckServing(ctx, true); reason != shardrpc.ReasonNone {
 		return sess.send(response{UnavailableReason: reason, Leader: leader})
 	}
-	// If this replica is deposed and installs a snapshot, the view must not keep its old state in memory.
-	stop := context.AfterFunc(r.FSM.StateContext(), func() { _ = sess.Close() })
+	viewCtx, release := r.ViewContext(s.cfg.Streams.Context())
+	defer release()
+	stop := context.AfterFunc(viewCtx, func() { _ = sess.Close() })
 	defer stop()
 	for {
 		header, view := r.FSM.Freeze()

@@ -21,12 +21,13 @@ type compactor struct {
 	log       *wal.Log
 	snapshots *snapshots.Store
 	followers *followerTracker
+	turn      SnapshotTurn
 
 	isWriting         atomic.Bool  // A local snapshot is in progress.
 	nextSnapshotBytes atomic.Int64 // See Group.NextSnapshotBytes.
 
 	mu sync.Mutex
-	// coveredThrough is the last entry of the last snapshot that this process has taken. obsoleteThrough is the last
+	// coveredThrough is the last entry of a snapshot that Raft has recorded. obsoleteThrough is the last
 	// entry that the policy no longer keeps.
 	coveredThrough, obsoleteThrough uint64
 }
@@ -43,10 +44,35 @@ func (c *compactor) run(ctx context.Context, startSnapshot func()) {
 		}
 		growth := c.growth(newestSince)
 		c.nextSnapshotBytes.Store(growth.nextSnapshotBytes())
-		if !isWriting && !c.fsm.IsRestoring() && c.policy.isDue(growth) {
+		isDue := c.policy.isDue(growth) || c.snapshots.HasCorruptSnapshot()
+		if isDue && !isWriting && !c.shouldPostpone(growth) {
 			startSnapshot()
 		}
 	}
+}
+
+// shouldPostpone reports whether a snapshot that is due should wait for the next check.
+func (c *compactor) shouldPostpone(growth logGrowth) bool {
+	if c.fsm.IsRestoring() || c.turn.isTaken() { // A view that waits for its turn would collect copies of changed data.
+		return true
+	}
+	// If the log starts right after the newest snapshot, Raft knows the term of the entry before the log only until
+	// the next snapshot. A follower at that entry needs the term to continue.
+	first, _ := c.log.FirstIndex() // FirstIndex cannot fail.
+	slowest, ok := c.followers.slowestPosition(time.Now())
+	needsNewest := ok && slowest+1 == first && slowest == c.snapshots.LastEntry().Index
+	return needsNewest && growth.bytes < catchUpBytes(growth.snapshotBytes)
+}
+
+// resume derives the obsolete entries from the stored snapshots, because the last process may have stopped before it
+// could delete them. It must be called before Raft starts.
+func (c *compactor) resume() error {
+	stored, err := c.snapshots.List()
+	if len(stored) >= 2 && c.policy.Adaptive {
+		c.coveredThrough = stored[0].Index
+		c.obsoleteThrough = min(stored[1].Index, stored[0].Index)
+	}
+	return err
 }
 
 // growth measures the change since the newest snapshot, which was first seen at the given time.
@@ -103,5 +129,9 @@ func (c *compactor) lastIndexBeyondLimit(index uint64) uint64 {
 
 // NextSnapshotBytes returns an estimate of the disk space that the replica's next snapshot still needs.
 func (g *Group) NextSnapshotBytes() int64 {
-	return max(0, g.compactor.nextSnapshotBytes.Load()-g.snapshots.IncompleteBytes())
+	size := g.compactor.nextSnapshotBytes.Load()
+	if g.IsCatchingUp() {
+		size = max(size, g.transport.filter.incomingSnapshotBytes.Load())
+	}
+	return max(0, size-g.snapshots.IncompleteBytes())
 }

@@ -80,7 +80,7 @@ func (f *followerTracker) beginInstall(id raft.ServerID, index uint64) (end func
 }
 
 // slowestPosition returns the lowest index after which a follower will continue. It ignores absent followers, and
-// returns false if there is no other.
+// returns false if no follower is present.
 func (f *followerTracker) slowestPosition(now time.Time) (index uint64, ok bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -150,7 +150,17 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 		filter.coldStart.recordLeaderContact() // A new replica needs no cold start.
 	}
 	g.transport = newTransport(&g.cfg, filter, g.logTracker.leaderProgress)
-	g.compactor = &compactor{policy: g.cfg.Snapshots, fsm: fsm, log: g.logStore, snapshots: g.snapshots, followers: g.transport.followers}
+	g.compactor = &compactor{
+		policy:    g.cfg.Snapshots,
+		fsm:       fsm,
+		log:       g.logStore,
+		snapshots: g.snapshots,
+		followers: g.transport.followers,
+		turn:      g.cfg.SnapshotTurn,
+	}
+	if err := g.compactor.resume(); err != nil {
+		return err
+	}
 	votes := voteWriter{Votes: g.logStore.Votes(), logTracker: g.logTracker, elections: &filter.elections}
 	return g.cfg.WAL.RunAndCatchFailure(func() (err error) {
 		g.Raft, err = raft.NewRaft(

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// readLease tells a leader whether it can serve a read that may be slightly stale without a barrier. Being Raft's leader
-// is not enough, because heartbeatSender keeps an isolated leader in office after its successor was elected.
+// readLease decides whether a leader can serve a read that may be slightly stale without a barrier. Being Raft's leader
+// is not enough, because heartbeatSender lets an isolated node remain the leader after its successor was elected.
 //
 // A follower that accepts a request supports no other candidate for one heartbeat timeout, which is at least as long as
 // the lease. The lease counts from when the request was sent, so a delayed response cannot extend it.

@@ -39,6 +39,8 @@ type rpcFilter struct {
 	// catchingUp is true if the leader's last request was a snapshot, or found the replica far behind. Such a request
 	// takes long, so highestLeaderCommit is outdated when it ends. Only the next request shows how far the leader is.
 	catchingUp atomic.Bool
+	// incomingSnapshotBytes is the size of the last snapshot that a leader has started to send.
+	incomingSnapshotBytes atomic.Int64
 }
 
 func newRPCFilter(state logState, log *slog.Logger) *rpcFilter {
@@ -116,6 +118,7 @@ func (f *rpcFilter) Admit(rpc *raft.RPC) bool {
 		}
 		if req.Term >= f.state.currentTerm() {
 			f.catchingUp.Store(true)
+			f.incomingSnapshotBytes.Store(req.Size)
 			rpc.Reader = newProgressReader(rpc.Reader, req.Size, f.log, "receiving snapshot from the leader")
 		}
 	}

@@ -29,6 +29,8 @@ type SnapshotTurn chan struct{}
 // NewSnapshotTurn returns a SnapshotTurn that no replica has taken.
 func NewSnapshotTurn() SnapshotTurn { return make(SnapshotTurn, 1) }
 
+func (t SnapshotTurn) isTaken() bool { return len(t) > 0 }
+
 // stateMachine is the raft.FSM of a group. It adds the group's part to the taking and loading of snapshots.
 type stateMachine struct {
 	*raftfsm.FSM

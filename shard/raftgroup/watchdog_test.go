@@ -77,3 +77,19 @@ func TestStuckFollowerIsNoticed(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowerThatAppliesItsLogIsNotStuck(t *testing.T) {
+	var detector stuckFollowerDetector
+	now := time.Now()
+	state := followerState{lag: 100, ackedIndex: 1_000_000, responsive: true}
+	for range 30 {
+		now = now.Add(watchdogInterval)
+		state.appliedIndex += 1000
+		if detector.shouldAlarm(now, state) {
+			t.Fatal("got an alarm while the follower applies entries, want none")
+		}
+	}
+	if !detector.shouldAlarm(now.Add(stuckFollowerTimeout), state) {
+		t.Error("got no alarm after the follower stopped applying entries, want one")
+	}
+}

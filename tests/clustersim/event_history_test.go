@@ -21,7 +21,7 @@ import (
 )
 
 // timeToFallBehind is long enough for a stopped replica to need a snapshot.
-const timeToFallBehind = 6 * time.Second
+const timeToFallBehind = 9 * time.Second
 
 // takeSnapshotsOften makes the Raft logs short, so that only the event history can provide old events.
 func takeSnapshotsOften(sim *simulation) {

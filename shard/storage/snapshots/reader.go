@@ -3,6 +3,7 @@ package snapshots
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"hash"
 	"hash/crc64"
@@ -14,9 +15,14 @@ import (
 	"stockade/internal/atomicfile"
 )
 
+var errChecksumMismatch = errors.New("checksum mismatch")
+
 // Open implements raft.SnapshotStore. The content is verified while it is read. Raft's own store first reads the whole
 // file, which a leader would repeat for every attempt to reach an absent follower.
 func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	if corrupt := s.corruptID.Load(); corrupt != nil && *corrupt == id {
+		return nil, nil, fmt.Errorf("%s: %w", s.path(id, StateFile), errChecksumMismatch)
+	}
 	encoded, err := atomicfile.ReadFile(s.path(id, metaFile))
 	if err != nil {
 		return nil, nil, err
@@ -33,16 +39,21 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, err
 	}
 	content := &verifyingReader{file: file, bytesLeft: meta.Size, sum: crc64.New(crc64.MakeTable(crc64.ECMA)), wantSum: meta.CRC}
+	content.onMismatch = func() {
+		s.cfg.Logger.Error("a snapshot is corrupt; check the disk", "path", file.Name())
+		s.corruptID.Store(&id)
+	}
 	return &meta.SnapshotMeta, content, nil
 }
 
 // verifyingReader reads the content of a snapshot. It withholds the last bytes of a corrupt snapshot, so that a
 // follower never receives all of it.
 type verifyingReader struct {
-	file      *os.File
-	bytesLeft int64
-	sum       hash.Hash64
-	wantSum   []byte
+	file       *os.File
+	bytesLeft  int64
+	sum        hash.Hash64
+	wantSum    []byte
+	onMismatch func()
 }
 
 // Read implements io.Reader.
@@ -52,7 +63,8 @@ func (r *verifyingReader) Read(b []byte) (int, error) {
 	r.bytesLeft -= int64(n)
 	atEnd := r.bytesLeft <= 0 || err == io.EOF
 	if atEnd && !bytes.Equal(r.sum.Sum(nil), r.wantSum) {
-		return 0, fmt.Errorf("%s: checksum mismatch", r.file.Name())
+		r.onMismatch()
+		return 0, fmt.Errorf("%s: %w", r.file.Name(), errChecksumMismatch)
 	}
 	return n, err
 }

@@ -58,6 +58,7 @@ type Store struct {
 	newestLastEntry atomic.Pointer[LastEntry]
 	newestSize      atomic.Int64
 	incompleteBytes atomic.Int64
+	corruptID       atomic.Pointer[string] // The snapshot in which a reader has found damage, until another is written.
 	// lastCreationTime holds the time at which the last snapshot was created. It is empty during a creation, and so
 	// also acts as a lock.
 	lastCreationTime chan time.Time
@@ -113,6 +114,9 @@ func (s *Store) LastEntry() LastEntry { return *s.newestLastEntry.Load() }
 // NewestSize returns the size of the newest snapshot in bytes, or 0 if there is none.
 func (s *Store) NewestSize() int64 { return s.newestSize.Load() }
 
+// HasCorruptSnapshot reports whether a reader has found damage since the newest snapshot was written.
+func (s *Store) HasCorruptSnapshot() bool { return s.corruptID.Load() != nil }
+
 // IncompleteBytes returns the disk space of the snapshots that are being written.
 func (s *Store) IncompleteBytes() int64 { return s.incompleteBytes.Load() }
 
@@ -167,6 +171,7 @@ func (s *Store) recordWrittenAndCheckLog(last LastEntry, size int64) {
 	}
 	if s.LastEntry() == last {
 		s.newestSize.Store(size)
+		s.corruptID.Store(nil)
 	}
 	s.cfg.Logger.Debug("snapshot written", "index", last.Index, "term", last.Term, "bytes", size)
 	s.cfg.OnWritten(size)

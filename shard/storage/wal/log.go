@@ -321,11 +321,7 @@ func (l *Log) deleteEntries(low, high uint64) (written <-chan struct{}, err erro
 	default:
 		return nil, fmt.Errorf("cannot delete entries %d to %d from the middle of the log of shard %d", low, high, l.shard)
 	}
-	for _, p := range deleted {
-		if p != (entryLocation{}) {
-			wal.nextBatch.freedBytes[p.fileNumber] += int64(p.size)
-		}
-	}
+	wal.nextBatch.addFreedBytes(deleted)
 	l.appendBoundsRecord()
 	return wal.nextBatch.done, nil
 }

@@ -105,6 +105,20 @@ func newBatch() *batch {
 	return &batch{frame: newFrame(nil), freedBytes: make(map[uint32]int64), done: make(chan struct{})}
 }
 
+// addFreedBytes records the deletion of entries. It updates the map once for each run of entries in one file, because
+// all appends wait meanwhile, and there can be a million entries.
+func (b *batch) addFreedBytes(deleted []entryLocation) {
+	var runBytes int64
+	for i, at := range deleted {
+		runBytes += int64(at.size)
+		endsRun := i == len(deleted)-1 || deleted[i+1].fileNumber != at.fileNumber
+		if endsRun && runBytes > 0 { // An entry that is not written yet has no file and no size.
+			b.freedBytes[at.fileNumber] += runBytes
+			runBytes = 0
+		}
+	}
+}
+
 func (b *batch) isEmpty() bool { return len(b.frame) == frameHeaderLen && !b.isProbe }
 
 // maxReusedFrameSize is the capacity of the largest frame buffer that is reused. It is more than a frame needs at

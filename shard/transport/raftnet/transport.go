@@ -114,6 +114,7 @@ type Transport struct {
 	cancel     context.CancelFunc
 
 	pendingAppends atomic.Int32 // the requests with entries that are queued or being handled
+	pendingVotes   atomic.Int32 // the vote requests that are queued or being handled
 	// closedReplicas contains the servers that rejected the last heartbeat because their replica was not open. It maps
 	// each raft.ServerID to the term of that heartbeat.
 	closedReplicas sync.Map
@@ -163,13 +164,14 @@ func (t *Transport) Close() error {
 // Raft handles no request while it writes entries. If heartbeats waited too, slow disks would make the leader step
 // down for lack of contact. Such a heartbeat can be acknowledged without Raft, because it would change nothing: it
 // carries no commit index, and the pending entries reset the election timer. The acknowledgment proves no log
-// position and no durable term, and no read depends on it.
+// position and no durable term, but it renews the leader's read lease. It is therefore not given while the replica
+// may be about to vote.
 func (t *Transport) canAcknowledgeDirectly(command any) bool {
 	req, ok := command.(*raft.AppendEntriesRequest)
 	if !ok || !IsHeartbeat(req) || t.filter == nil {
 		return false
 	}
-	return t.pendingAppends.Load() > 0 && req.Term == t.filter.CurrentTerm()
+	return t.pendingAppends.Load() > 0 && t.pendingVotes.Load() == 0 && req.Term == t.filter.CurrentTerm()
 }
 
 // tryEnqueue queues a request. It returns false if the queue is full.
@@ -177,6 +179,9 @@ func (t *Transport) tryEnqueue(r incomingRequest) bool {
 	if req, ok := r.command.(*raft.AppendEntriesRequest); ok && len(req.Entries) > 0 {
 		r.hasEntries = true
 		t.pendingAppends.Add(1)
+	}
+	if _, ok := r.command.(*raft.RequestVoteRequest); ok {
+		t.pendingVotes.Add(1)
 	}
 	select {
 	case t.queue <- r:
@@ -191,6 +196,9 @@ func (t *Transport) tryEnqueue(r incomingRequest) bool {
 func (t *Transport) finish(r incomingRequest) {
 	if r.hasEntries {
 		t.pendingAppends.Add(-1)
+	}
+	if _, ok := r.command.(*raft.RequestVoteRequest); ok {
+		t.pendingVotes.Add(-1)
 	}
 }
 

@@ -1,0 +1,43 @@
+package shard
+
+import (
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/shardrpc"
+)
+
+// TestSlowReaderGivesWayToSales changes the memory usage while a consumer is stuck in an event snapshot.
+func TestSlowReaderGivesWayToSales(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		var usedPercent atomic.Int64
+		c := newTestCluster(t, 1, 1, func(cfg *Config) {
+			cfg.MemoryUsedRatio = func() float64 { return float64(usedPercent.Load()) / 100 }
+		})
+		c.startAll()
+		defer c.stopAll()
+		n := c.waitForLeader(0)
+		c.createSKU(n, 0, "shoe")
+		for _, tc := range []struct {
+			before, during int64
+			want           error
+		}{
+			{60, 90, nil},
+			{60, 96, errViewTooOld},
+			{100, 100, nil},
+		} {
+			usedPercent.Store(tc.before)
+			_, err := n.LocalRPC().ReadEvents(t.Context(), shardrpc.EventsRequest{}, func([]byte) error {
+				usedPercent.Store(tc.during)
+				time.Sleep(2 * viewCheckInterval)
+				return nil
+			})
+			if !errors.Is(err, tc.want) {
+				t.Errorf("ReadEvents returned %v when the memory went from %d%% to %d%%, want %v", err, tc.before, tc.during, tc.want)
+			}
+		}
+	})
+}
