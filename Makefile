@@ -51,7 +51,7 @@ SHELL = .ci/time-step $@
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help test test-race test-paused check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members upgrades console manifests shop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
+.PHONY: help test test-race test-paused check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members aged bench-aged upgrades console manifests shop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -241,6 +241,18 @@ members: ## Measure the effect on clients of adding, removing, replacing and res
 upgrades: ## Upgrade a cluster under load from every release; check covers only the oldest and the newest (requires the Git history)
 	@ALL_UPGRADES=1 $(GO) test -timeout 1h -count 1 -v ./tests/e2e \
 	  -run '^(TestUpgradeFromRelease|TestSaleSellsOutDuringUpgrade|TestDistributionWithFormat5Nodes)$$'
+
+# tests/README.md describes these variables.
+AGED = AGED_ORDERS=$(or $(ORDERS),5000000) AGED_SHARDS=$(SHARDS) AGED_FSYNC_MS=$(FSYNC_MS) AGED_BINARY=$(abspath $(BINARY)) \
+	AGED_ABSENT_SECONDS=$(ABSENT_SECONDS) $(TEST) -timeout 3h -count 1 -v ./tests/e2e
+AGED_STEPS = ^($$(echo '$(or $(STEPS),.*)' | tr ' ,' '||'))\$$
+
+aged: ## Restart, kill and replace the nodes of a cluster with ORDERS orders (default 5000000) during a sale (requires Linux)
+	$(if $(FSYNC_MS),$(call install,strace:strace))
+	@$(AGED) -run "^TestAged\$$/$(AGED_STEPS)"
+
+bench-aged: ## Measure snapshots, restarts and throughput of a cluster with ORDERS orders (default 5000000; requires Linux)
+	@$(AGED) -run "^TestAgedBenchmark\$$/$(AGED_STEPS)"
 
 mutants: ## Inject known bugs one at a time and check that a test catches each (several minutes)
 	@bench/mutants.sh
