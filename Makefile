@@ -125,9 +125,9 @@ PACKERS = npm:nodejs+npm /usr/bin/pip3:python3-pip+python3-venv runc:runc podman
 cc: ## Install a C compiler for the race detector, if none is installed
 	$(call install,$(firstword $(CC)):gcc+libc6-dev)
 
-deps: cc ## Install any missing tools for check (curl, Spin, strace, Prometheus, HAProxy, systemd, PostgreSQL, PgBouncer, Chromium, Node.js, PHP, pip, Flake8)
+deps: cc ## Install any missing tools for check (curl, Spin, strace, Prometheus, HAProxy, systemd, PostgreSQL, PgBouncer, logrotate, Chromium, Node.js, PHP, pip, Flake8)
 	@bench/peers/install.sh postgresql
-	$(call install,chromium:chromium curl:curl spin:spin strace:strace promtool:prometheus haproxy:haproxy pgbouncer:pgbouncer systemd-analyze:systemd \
+	$(call install,chromium:chromium curl:curl spin:spin strace:strace promtool:prometheus haproxy:haproxy pgbouncer:pgbouncer logrotate:logrotate systemd-analyze:systemd \
 	  $(PACKERS) php:php-cli+php-curl+php-zip composer:composer phpcs:php-codesniffer flake8:flake8)
 
 lint: lint-clients lint-go ## Run golangci-lint and the linters for the client libraries and the example shop (the first run takes 2 minutes to build the linter)

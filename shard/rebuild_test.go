@@ -61,6 +61,7 @@ func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
 		})
 		c.startAll()
 		defer c.stopAll()
+		c.waitForPlacement()
 		if c.waitForLeader(0).ID() == "n2" {
 			must(t, c.waitForLeader(0).replica(0).group.Raft.LeadershipTransfer().Error())
 			eventually(t, "another one leads", func() bool { return c.waitForLeader(0).ID() != "n2" })

@@ -124,6 +124,7 @@ func TestFollowerCatchesUpBySnapshot(t *testing.T) {
 		})
 		c.startAll()
 		defer c.stopAll()
+		c.waitForPlacement()
 		leader := c.waitForLeader(0)
 		late := shardrpc.NodeID("n1")
 		if leader.ID() == late {

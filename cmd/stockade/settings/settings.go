@@ -125,6 +125,7 @@ var All = []Setting{
 	{Name: "returns-for", Scope: forDevAndNode, Kind: durationKind(minRetention, maxReturnWindow), Default: "60d",
 		Help: "return window: how long sold units can be returned, and how long the idempotency keys of sales and stock movements are kept. To shorten the window of an existing cluster, use stockade cluster set instead"},
 	{Name: "snapshot-entries", Scope: forDevAndNode, Kind: intKind(minSnapshotEntries, maxSnapshotEntries),
+		Default:            strconv.FormatUint(shard.DefaultConfig().Storage.Snapshots.Entries, 10),
 		DefaultDescription: "at least 16384, and more for a large shard",
 		Help:               "number of new log entries that triggers a shard snapshot (checked every 30 to 60 s). The same number of entries stays in the log after a snapshot, so that slow replicas can catch up"},
 	{Name: "event-history-age", Scope: forDevAndNode, Kind: durationKind(minEventHistoryAge, maxEventHistoryAge),
