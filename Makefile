@@ -231,6 +231,10 @@ test-systemd: ## Test the package under systemd in a container; the first run do
 alerts: deps ## Check with Prometheus that each fault triggers its alert, and that a rolling restart triggers none (6 minutes)
 	@ALERTS=1 $(GO) test -count 1 -run '^(TestPrometheus|TestRareAlerts)$$' -v ./tests/e2e
 
+.PHONY: bench-webhook
+bench-webhook: ## Measure webhook delivery, also with a hung request; BEFORE is the absolute path of a binary to compare
+	@WEBHOOK_ROUNDS=7 WEBHOOK_BEFORE=$(BEFORE) $(GO) test -count 1 -run '^TestWebhookSpeed$$' -v ./tests/e2e
+
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)
 	@FAILOVER_KILLS=$(KILLS) FAILOVER_ROUTERS=$(ROUTERS) $(GO) test -timeout 24h -count 1 -run '^TestFailover$$' -v ./tests/e2e
 
