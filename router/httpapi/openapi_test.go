@@ -190,9 +190,11 @@ func TestOpenAPIDescribesTheWebhook(t *testing.T) {
 	const operation = "/webhooks/event/post"
 	var header http.Header
 	var body []byte
+	received := make(chan struct{})
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		header = r.Header
 		body, _ = io.ReadAll(r.Body)
+		close(received)
 	}))
 	defer receiver.Close()
 	dir := t.TempDir()
@@ -206,9 +208,10 @@ func TestOpenAPIDescribesTheWebhook(t *testing.T) {
 	}
 	defer webhook.Close()
 	event := api.Event{Cursor: "c1", ID: "e1", Type: api.EventBuyerErased, Timestamp: 1, Data: api.EventData{BuyerID: "ann"}}
-	if result, err := webhook.Write(t.Context(), []api.Event{event}, event.Cursor); err != nil || result.Delivered != 1 {
-		t.Fatalf("delivered %d events: %v", result.Delivered, err)
+	if _, err := webhook.Write(t.Context(), []api.Event{event}, event.Cursor); err != nil {
+		t.Fatal(err)
 	}
+	<-received
 
 	doc := loadOpenAPI()
 	if err := doc.CheckSchema(operation+"/requestBody/content/"+openapitest.EscapePointerToken(header.Get("Content-Type"))+"/schema", body); err != nil {
