@@ -20,11 +20,7 @@ func TestCancellationWithCause(t *testing.T) {
 		<-r.Context().Done()
 	}))
 	defer server.Close()
-	c, err := New(Config{Nodes: []string{server.URL}, FixedNodes: true, Timeout: maxRequestTimeout})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := newRealTimeClient(t, server.URL)
 	if _, err := c.Reserve(ctx, "", reserveOneUnit); !errors.Is(err, context.Canceled) || !errors.Is(err, ErrUnknown) {
 		t.Errorf("Reserve returned %v, want context.Canceled and ErrUnknown", err)
 	}

@@ -432,7 +432,9 @@ func TestMisconfigurationFailsImmediately(t *testing.T) {
 		{strings.Replace(plain.URL, "http:", "https:", 1), "k", "HTTP response to HTTPS"},
 		{plain.URL, "k\n", "idempotency key"},
 	} {
-		c, err := New(Config{Nodes: []string{row.node}, FixedNodes: true, Token: "stk_shop_1\n", Timeout: time.Hour})
+		c, err := New(Config{
+			Nodes: []string{row.node}, FixedNodes: true, Token: "stk_shop_1\n", Timeout: time.Hour, AttemptTimeout: maxRequestTimeout,
+		})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -209,3 +209,14 @@ func runInVirtualTime(t *testing.T, cfg Config, f *fakeNodes, test func(t *testi
 func allowOneBatchInFlight(c *Client) {
 	c.reserveLane.maxInFlight, c.actionLane.maxInFlight = 1, 1
 }
+
+// newRealTimeClient returns a client for a server with real connections. Its timeouts outlast a stalled machine.
+func newRealTimeClient(t *testing.T, node string) *Client {
+	t.Helper()
+	c, err := New(Config{Nodes: []string{node}, FixedNodes: true, Timeout: simtime.LongTimeout, AttemptTimeout: maxRequestTimeout})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}

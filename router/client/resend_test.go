@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"sync/atomic"
 	"testing"
-	"time"
 )
 
 // TestResentRequestKeepsUnknownOutcome loses a response on a reused connection, which makes net/http resend the request
@@ -27,11 +26,7 @@ func TestResentRequestKeepsUnknownOutcome(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	c, err := New(Config{Nodes: []string{s.URL}, FixedNodes: true, Timeout: time.Hour, AttemptTimeout: maxRequestTimeout})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
+	c := newRealTimeClient(t, s.URL)
 	if _, err := c.Reserve(t.Context(), "", reserveOneUnit); err != nil {
 		t.Fatalf("the first call returned %v, want success", err)
 	}
