@@ -117,7 +117,8 @@ plant "after shard activation, the old home shard still accepts some moved keys"
 plant "the new home shard does not consult the old one" shard/leader/waitqueue/split.go \
 	'filter.MayStayAtShard0(command)' 'filter.MayStayAtShard0(command) && filter == nil' "${protocol[@]}"
 plant "after shard activation, a SKU's additional shards are not reported" allocator/ledger/read.go \
-	'activeShards: s.numActiveShards, hasBucket: true' 'activeShards: bugIf(s.newest(), s.cfg.InUse, s.numActiveShards), hasBucket: true' "${protocol[@]}"
+	'activeShards: s.numActiveShards, hasBucket: true' 'activeShards: bugIf(s.newest(), s.cfg.InUse, s.numActiveShards), hasBucket: true' \
+	./allocator/ledger 'TestSplitChangesLevels$'
 plant "a moved buyer can reserve at the old home shard again" allocator/ledger/reserve.go \
 	' || s.reassignedToOtherHome(&allocator.Key{}, buyer)' ' || !s.newest() && s.reassignedToOtherHome(&allocator.Key{}, buyer)' "${protocol[@]}"
 

@@ -14,6 +14,7 @@ import (
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/format"
+	"stockade/raftfsm/format/formattest"
 )
 
 const fixtureRetention = 1000
@@ -301,6 +302,13 @@ var codeCases = []struct {
 		a := s.createSKU("a", 5, unrestrictedPolicy())
 		s.begin(s.LogTime() + threeDays + 1)
 		return &allocator.InventoryCount{Key: s.nextKey(), SKU: a, Counted: 5, At: s.LogTime() - threeDays - 1}
+	}},
+	{allocator.CodeReturnPeriodOver, "restock for a return whose key may be purged", func(s *shardFixture) allocator.Command {
+		a, soldAt := s.createSKU("a", 5, unrestrictedPolicy()), s.LogTime()
+		s.sell(a, 1, 0)
+		s.purgeRecords()
+		s.begin(s.LogTime() + formattest.ReturnWindow)
+		return &allocator.Restock{Key: s.nextKey(), SKU: a, Quantity: 1, FollowsReturn: true, ReturnedAfter: soldAt}
 	}},
 	{allocator.CodeSKUExists, "create again", func(s *shardFixture) allocator.Command {
 		return &allocator.PutSKU{SKU: s.createSKU("a", 5, unrestrictedPolicy()), HasOnHand: true, OnHand: 1, Policy: unrestrictedPolicy()}

@@ -64,10 +64,9 @@ func (w *modelCluster) receiptOnlySales() (old []allocator.ReservationID) {
 	return old
 }
 
-// fillPage creates enough reservations to fill most of a page, because only full pages are purged. It cancels most
+// fillPage creates enough reservations to fill most of a page, and cancels most
 // of them at once, so that few units are needed.
-func (w *modelCluster) fillPage() {
-	shard := w.pick(len(w.shards), "shard")
+func (w *modelCluster) fillPage(shard int) {
 	sku := w.drawSKU()
 	ttl := w.drawDuration("ttl")
 	ids := len(w.ids)
@@ -82,11 +81,13 @@ func (w *modelCluster) fillPage() {
 	w.check(shard)
 }
 
-// purgeAndRetry creates so many records that the earlier ones are purged and only receipts remain. It then retries
-// some earlier commands.
+// purgeAndRetry lets the records be purged, so that only receipts remain. It then retries some earlier commands.
 func (w *modelCluster) purgeAndRetry() {
 	for range 2 {
-		w.fillPage()
+		// Before format 6, only full pages are purged.
+		if shard := w.pick(len(w.shards), "shard"); !w.shards[shard].model.usesRules6() {
+			w.fillPage(shard)
+		}
 	}
 	w.advancePastRetention()
 	for range 5 {

@@ -140,7 +140,7 @@ func (w *modelCluster) actions() map[string]func(*rapid.T) {
 	add(1, "restart", w.restart)
 	add(1, "freeze", w.freeze)
 	add(1, "audit", w.verifyHash)
-	add(1, "burst", w.fillPage)
+	add(1, "burst", func() { w.fillPage(w.pick(len(w.shards), "shard")) })
 	add(2, "leap", w.advancePastRetention)
 	add(2, "grow old", w.purgeAndRetry)
 	return acts

@@ -2,6 +2,7 @@ package ledger_test
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"stockade/allocator"
@@ -37,7 +38,13 @@ func (s *shardFixture) returnCommand(id allocator.ReservationID, lines ...alloca
 // TestRefundTwice returns the same units with two keys after the records are purged. The second return must not
 // take the units of other buyers.
 func TestRefundTwice(t *testing.T) {
-	s := newFixture(t)
+	for _, v := range []format.Version{format.Version4, format.Newest} {
+		t.Run(fmt.Sprint("format ", v), func(t *testing.T) { checkRefundTwice(t, v) })
+	}
+}
+
+func checkRefundTwice(t *testing.T, v format.Version) {
+	s := newFixtureInFormat(t, v)
 	p := unrestrictedPolicy()
 	p.MaxPerBuyer = 2
 	a := s.createSKU("a", 6, p)

@@ -39,15 +39,28 @@ func TestScripts(t *testing.T) {
 	older, _ := filepath.Glob("testdata/older-formats/*.txt") // The pattern is valid.
 	for _, path := range append(paths, older...) {
 		t.Run(strings.TrimPrefix(filepath.ToSlash(path), "testdata/"), func(t *testing.T) {
-			// The newest format comes first, because it is the one that is recorded.
-			for _, v := range slices.Backward(formattest.Supported()) {
-				runScript(t, path, v)
+			for _, v := range scriptFormats() {
+				if dependsOnFormat := runScript(t, path, v); !dependsOnFormat {
+					break
+				}
 			}
 		})
 	}
 }
 
-func runScript(t *testing.T, path string, v format.Version) {
+// scriptFormats returns the formats in which a script runs. The newest comes first, because it is the one that is
+// recorded. A short test runs each cluster only in its newest and its oldest format.
+func scriptFormats() []format.Version {
+	if testing.Short() {
+		return []format.Version{format.Newest, format.OldestReleased}
+	}
+	formats := formattest.Supported()
+	slices.Reverse(formats)
+	return formats
+}
+
+// runScript runs a script once. It reports whether the script has a cluster that can run in several formats.
+func runScript(t *testing.T, path string, v format.Version) bool {
 	record := *recordScripts && v == format.Newest
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -72,15 +85,17 @@ func runScript(t *testing.T, path string, v format.Version) {
 			t.Fatal(err)
 		}
 	}
+	return sc.hasFormatRange
 }
 
 // script is a running script with its small cluster.
 type script struct {
-	t            *testing.T
-	format       format.Version // The format of this run. See clusterFormat.
-	shards       map[int]*State
-	numShards    int
-	currentShard int // The shard that the current line addresses.
+	t              *testing.T
+	format         format.Version // The format of this run. See clusterFormat.
+	hasFormatRange bool           // A cluster has the argument since.
+	shards         map[int]*State
+	numShards      int
+	currentShard   int // The shard that the current line addresses.
 }
 
 // run runs the lines of a block and returns their output. Each output line is preceded by a line break.

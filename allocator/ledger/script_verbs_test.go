@@ -251,6 +251,7 @@ func (sc *script) clusterFormat(a *arguments) format.Version {
 		return format.Version(only)
 	}
 	if since := a.number("since"); since != 0 {
+		sc.hasFormatRange = true
 		return max(format.Version(since), sc.format)
 	}
 	return format.Newest
