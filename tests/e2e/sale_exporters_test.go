@@ -55,14 +55,19 @@ func startExporters(t *testing.T, cluster *secureCluster, db *postgres) *saleExp
 	return e
 }
 
+// maxFailuresPerEvent keeps the exporter's retry delay, which doubles with each failure, within the tests' timeout.
+const maxFailuresPerEvent = 3
+
 // webhookReceiver verifies and records every delivery of a webhook.
 type webhookReceiver struct {
 	t      *testing.T
 	secret string
 
-	mu         sync.Mutex
-	deliveries []api.Event
-	stalled    chan string // if set, receives the ID of the next event, whose delivery gets no response
+	mu            sync.Mutex
+	deliveries    []api.Event
+	stalled       chan string    // if set, receives the ID of the next event, whose delivery gets no response
+	flakyRequests int            // the number of coming requests of which every second one fails
+	failures      map[string]int // by event ID
 }
 
 func (r *webhookReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
@@ -76,6 +81,10 @@ func (r *webhookReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		r.t.Errorf("the webhook received an invalid request: %v", err)
 		return
 	}
+	if r.takeFailure(event.ID) {
+		w.WriteHeader(http.StatusInternalServerError)
+		return
+	}
 	r.mu.Lock()
 	r.deliveries = append(r.deliveries, event)
 	stalled := r.stalled
@@ -85,6 +94,35 @@ func (r *webhookReceiver) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		stalled <- event.ID
 		<-req.Context().Done()
 	}
+}
+
+// failHalfOf rejects every second one of the next requests.
+func (r *webhookReceiver) failHalfOf(requests int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.flakyRequests = requests
+}
+
+// takeFailure reports whether the current request fails. No event fails more than maxFailuresPerEvent times.
+func (r *webhookReceiver) takeFailure(id string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.flakyRequests = max(r.flakyRequests-1, 0)
+	if r.flakyRequests%2 == 0 || r.failures[id] == maxFailuresPerEvent {
+		return false
+	}
+	if r.failures == nil {
+		r.failures = make(map[string]int)
+	}
+	r.failures[id]++
+	return true
+}
+
+// failedEvents returns the number of events that have failed at least once.
+func (r *webhookReceiver) failedEvents() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.failures)
 }
 
 // stallNextDelivery leaves the next delivery without a response. The channel receives the ID of its event.

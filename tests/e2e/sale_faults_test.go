@@ -28,6 +28,7 @@ type saleFault struct {
 var saleFaults = []saleFault{
 	{"a bot exhausts the shop's rate limit", (*wholeSale).exhaustRateLimit},
 	{"the shop is killed during a call", (*wholeSale).killShop},
+	{"the webhook fails half of its requests", (*wholeSale).failHalfOfWebhooks},
 	{"the leader is killed", (*wholeSale).killLeader},
 	{"the exporters are killed during a delivery", (*wholeSale).killExporters},
 	{"the shop is killed while a node is down", (*wholeSale).killShop},
@@ -54,6 +55,21 @@ func (s *wholeSale) killShop(t *testing.T) bool {
 	})
 	s.shop.start(t)
 	return interrupted
+}
+
+// failHalfOfWebhooks starts a partial outage of the webhook, which continues during the next faults.
+func (s *wholeSale) failHalfOfWebhooks(t *testing.T) bool {
+	receiver := s.exporters.receiver
+	before := receiver.failedEvents()
+	receiver.failHalfOf(s.buyers / 2 * 2) // With an even number, the first request fails.
+	s.restock(t, shoeSizes[1], 1)         // The exporter now has an event, even if all buyers are waiting.
+	await.Eventually(t, "the webhook rejects an event", clitest.Timeout, func() error {
+		if receiver.failedEvents() == before {
+			return errors.New("no request has failed")
+		}
+		return nil
+	})
+	return true
 }
 
 // killExporters kills and restarts both exporters. One has written rows but not its cursor, and the other has sent an

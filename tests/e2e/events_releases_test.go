@@ -1,0 +1,125 @@
+package e2e
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
+	"stockade/router/client"
+)
+
+// TestExportsOfReleasesContinue hands a webhook's state file and an output file from each release to the current
+// version, and back. Each exporter is stopped with an event that the webhook has rejected.
+func TestExportsOfReleasesContinue(t *testing.T) {
+	t.Parallel()
+	for _, r := range releases {
+		t.Run(r.commit, func(t *testing.T) {
+			programs := []string{r.binaryPath(t), currentBinary(t), r.binaryPath(t)}
+			if r == firstRelease { // Its state file cannot contain events.
+				programs = programs[:2]
+			}
+			x := newExportHandover(t)
+			for i, program := range programs {
+				x.runExporters(t, program, i)
+			}
+		})
+	}
+}
+
+// exportHandover is a webhook and a file to which several versions export in turn. Each event has a unique reference.
+type exportHandover struct {
+	node         *process
+	output       string
+	webhookFlags []string
+	references   []string
+
+	mu                 sync.Mutex
+	rejectedReference  string
+	accepted, rejected string // the concatenated request bodies
+}
+
+func newExportHandover(t *testing.T) *exportHandover {
+	dir := t.TempDir()
+	x := &exportHandover{node: startSingleNode(t, dir, "node", ""), output: filepath.Join(dir, "events.jsonl")}
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, x.node.Ops, "/v1/skus/mug", "", map[string]int{"on_hand": 100})
+	server := httptest.NewServer(x)
+	t.Cleanup(server.Close)
+	secrets := testfile.Write(t, "secrets", client.NewWebhookSecret())
+	x.webhookFlags = []string{"--to", server.URL, "--secrets", secrets, "--state", filepath.Join(dir, "state")}
+	return x
+}
+
+func (x *exportHandover) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	body, err := io.ReadAll(r.Body)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if err != nil || strings.Contains(string(body), x.rejectedReference) {
+		x.rejected += string(body)
+		w.WriteHeader(http.StatusInternalServerError)
+		return
+	}
+	x.accepted += string(body)
+}
+
+func (x *exportHandover) runExporters(t *testing.T, program string, turn int) {
+	rejected := fmt.Sprint("rejected-", turn)
+	x.mu.Lock()
+	x.rejectedReference = rejected
+	x.mu.Unlock()
+	x.reserve(t, fmt.Sprint("while-stopped-", turn))
+	var exporters []*process
+	for _, flags := range [][]string{x.webhookFlags, {"--to", x.output}} {
+		p := &process{id: "exporter", dir: t.TempDir(), command: slices.Concat([]string{program, "events", "--target", x.node.HTTP}, flags)}
+		if turn == 0 { // In later turns, the flag would hide a lost position.
+			p.command = append(p.command, "--after", "oldest")
+		}
+		p.startWithCleanup(t)
+		exporters = append(exporters, p)
+	}
+	await.Eventually(t, "the exporters catch up", clitest.Timeout, x.compare)
+	x.reserve(t, rejected)
+	await.Eventually(t, "the webhook rejects an event", clitest.Timeout, x.compare)
+	for _, p := range exporters {
+		p.stop(t)
+	}
+}
+
+func (x *exportHandover) reserve(t *testing.T, reference string) {
+	body := map[string]any{"sku": "mug", "quantity": 1, "reference": reference}
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, x.node.HTTP, "/v1/reservations", "", body)
+	x.references = append(x.references, reference)
+}
+
+// compare returns an error unless both destinations have all events.
+func (x *exportHandover) compare() error {
+	text, err := os.ReadFile(x.output)
+	if err != nil {
+		return err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, reference := range x.references {
+		if n := strings.Count(string(text), reference); n != 1 {
+			return fmt.Errorf("the file has the event %s %d times, want once", reference, n)
+		}
+		bodies := x.accepted
+		if reference == x.rejectedReference {
+			bodies = x.rejected
+		}
+		if !strings.Contains(bodies, reference) {
+			return fmt.Errorf("the webhook lacks the event %s", reference)
+		}
+	}
+	return nil
+}
