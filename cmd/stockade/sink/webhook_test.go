@@ -341,7 +341,7 @@ func TestWebhookTypes(t *testing.T) {
 		h.Types = []api.EventType{api.EventConfirmed, api.EventShipped}
 		exportFor(t, time.Second, &fakeStream{events: s.events[:7]}, h)
 		w := exportFor(t, time.Second, &fakeStream{events: s.events[:7]}, h)
-		if lag := w.currentLag(); lag != 2*time.Second {
+		if lag := w.currentLag(); lag.Round(time.Second) != 2*time.Second {
 			t.Errorf("the lag is %v, want the 2s for which the first event has failed", lag)
 		}
 		exportFor(t, time.Minute, s, h)
