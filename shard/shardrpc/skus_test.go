@@ -6,13 +6,15 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/ledgertest"
 )
 
 // BenchmarkSKUs reads pages of 100 SKUs from all over a catalog, and searches the catalog for a word that it does
 // not contain.
 func BenchmarkSKUs(b *testing.B) {
 	for _, size := range []int{10_000, 1_000_000} {
-		s, err := ledger.New(ledger.Config{Shards: 1})
+		s := ledgertest.New(b, ledger.Config{Shards: 1})
+		var err error
 		name := func(i int) allocator.SKU { return allocator.SKU(fmt.Sprintf("ART-%07d", i*7919%size)) }
 		for i := 0; i < size && err == nil; i++ {
 			put := allocator.PutSKU{SKU: name(i), HasOnHand: true, OnHand: 1, Policy: allocator.Policy{DefaultTTL: 1, MaxTTL: 1}, Metadata: []byte(`{"name":"Desk lamp"}`)}
