@@ -58,6 +58,9 @@ func newFakeServer(stock map[string]int64) *fakeServer {
 func (s *fakeServer) reserve(key string, q *api.ReserveRequest) api.BatchResult {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if r, isRetry := s.reservations[key]; isRetry {
+		return api.BatchResult{Status: http.StatusCreated, Reservation: r}
+	}
 	if left := s.stock[q.SKU]; left < q.Quantity {
 		return api.BatchResult{Status: http.StatusConflict, Problem: &api.Problem{
 			Status: http.StatusConflict, Code: "insufficient-stock", SKU: q.SKU, Available: &left,
