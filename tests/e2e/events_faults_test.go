@@ -135,12 +135,15 @@ func (x *faultyExport) failSomeRequests() {
 		FOR EACH ROW WHEN (txid_current() % 4 < 2) EXECUTE FUNCTION fail()`)
 	x.receiver.setFaults(0.5, nil)
 	x.buyers.buy(x.t, 3000)
-	await.Eventually(x.t, "the receiver has rejected enough orders", 2*clitest.Timeout, func() error {
+	err := await.Poll(2*clitest.Timeout, func() error {
 		if n := x.receiver.rejectedOrders(); n < 1200 {
-			return fmt.Errorf("it has rejected %d", n)
+			return fmt.Errorf("the receiver has rejected only %d orders, want about 1,500", n)
 		}
 		return nil
 	})
+	if err != nil {
+		x.t.Errorf("rejected orders keep the exporter from sending the others: %v", err)
+	}
 	x.receiver.setFaults(0, nil)
 	x.db.exec(x.t, "postgres", `DROP FUNCTION fail CASCADE`)
 }
