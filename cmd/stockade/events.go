@@ -155,7 +155,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 			w.InitialCursor = client.Present
 		}
 	default:
-		w.Sink = &sink.File{Path: e.destination, Log: log}
+		w.Sink = &sink.File{Path: e.destination, InitialCursor: e.startCursor, Log: log}
 	}
 	registry := server.NewRegistry(buildVersion())
 	w.RegisterMetrics(registry)

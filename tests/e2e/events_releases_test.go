@@ -31,7 +31,7 @@ func TestExportsOfReleasesContinue(t *testing.T) {
 			}
 			x := newExportHandover(t)
 			for i, program := range programs {
-				x.runExporters(t, program, i)
+				x.runExporters(t, program, i, r != firstRelease || i > 0)
 			}
 		})
 	}
@@ -40,6 +40,7 @@ func TestExportsOfReleasesContinue(t *testing.T) {
 // exportHandover is a webhook and a file to which several versions export in turn. Each event has a unique reference.
 type exportHandover struct {
 	node         *process
+	state        string
 	output       string
 	webhookFlags []string
 	references   []string
@@ -56,7 +57,8 @@ func newExportHandover(t *testing.T) *exportHandover {
 	server := httptest.NewServer(x)
 	t.Cleanup(server.Close)
 	secrets := testfile.Write(t, "secrets", client.NewWebhookSecret())
-	x.webhookFlags = []string{"--to", server.URL, "--secrets", secrets, "--state", filepath.Join(dir, "state")}
+	x.state = filepath.Join(dir, "state")
+	x.webhookFlags = []string{"--to", server.URL, "--secrets", secrets, "--state", x.state}
 	return x
 }
 
@@ -72,7 +74,7 @@ func (x *exportHandover) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	x.accepted += string(body)
 }
 
-func (x *exportHandover) runExporters(t *testing.T, program string, turn int) {
+func (x *exportHandover) runExporters(t *testing.T, program string, turn int, storesEvents bool) {
 	rejected := fmt.Sprint("rejected-", turn)
 	x.mu.Lock()
 	x.rejectedReference = rejected
@@ -90,6 +92,13 @@ func (x *exportHandover) runExporters(t *testing.T, program string, turn int) {
 	await.Eventually(t, "the exporters catch up", clitest.Timeout, x.compare)
 	x.reserve(t, rejected)
 	await.Eventually(t, "the webhook rejects an event", clitest.Timeout, x.compare)
+	await.Eventually(t, "the exporter saves its state", clitest.Timeout, func() error {
+		text, err := os.ReadFile(x.state)
+		if err == nil && storesEvents && !strings.Contains(string(text), rejected) {
+			return fmt.Errorf("the state file lacks the event %s", rejected)
+		}
+		return err
+	})
 	for _, p := range exporters {
 		p.stop(t)
 	}

@@ -19,8 +19,9 @@ import (
 // The active exporter holds two locks. A lock file excludes a standby during a rotation. The lock on the output
 // excludes older releases, and is the only lock in a directory that is not writable.
 type File struct {
-	Path string
-	Log  *slog.Logger
+	Path          string
+	InitialCursor string // The value of --after. A File warns if a checkpoint overrides it for an empty output.
+	Log           *slog.Logger
 
 	lock, output *os.File
 	// position outlives Close. It replaces the stored checkpoint in a directory that is not writable.
@@ -40,7 +41,11 @@ func (f *File) Open(context.Context) (after string, err error) {
 	if err := f.recoverPosition(); err != nil {
 		return "", err
 	}
-	return f.position.Cursor, nil
+	after = f.position.Cursor
+	if f.position.FileSize == 0 && after != "" && f.InitialCursor != "" && f.InitialCursor != after {
+		f.Log.Warn("ignoring --after, because the export continues a rotated file; to start over, delete the output and its cursor file", "cursor_file", f.checkpointPath())
+	}
+	return after, nil
 }
 
 func (f *File) acquireLocks() (err error) {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"stockade/internal/atomicfile"
@@ -99,13 +100,16 @@ func (f *File) savePosition() {
 	f.isCheckpointStale = err != nil
 }
 
+// rotationSuffix matches the number or date that a rotation adds to a name.
+var rotationSuffix = regexp.MustCompile(`^[._-][0-9][0-9T:._-]*$`)
+
 // findRenamedOutput returns the path and the end of an earlier output, if it is still readable in the same directory.
-// The name must start like the output's, because another exporter's file can reuse the inode of a deleted file.
+// The name must be a rotated one, because another exporter's file can reuse the inode of a deleted file.
 func (f *File) findRenamedOutput(inode uint64) (path string, end fileCheckpoint, found bool) {
 	dir, name := filepath.Dir(f.Path), filepath.Base(f.Path)
 	entries, _ := os.ReadDir(dir) // Without the earlier output, the export at worst repeats its last write.
 	for _, entry := range entries {
-		if !strings.HasPrefix(entry.Name(), name) || !entry.Type().IsRegular() {
+		if suffix, isRelated := strings.CutPrefix(entry.Name(), name); !isRelated || !rotationSuffix.MatchString(suffix) || !entry.Type().IsRegular() {
 			continue
 		}
 		if info, err := entry.Info(); err != nil || inodeOf(info) != inode {

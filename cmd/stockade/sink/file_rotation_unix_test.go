@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -114,4 +115,25 @@ func TestTakeoverFromOlderRelease(t *testing.T) {
 	noError(t, errors.Join(err, older.Close()))
 	exportAll(t, newFakeStream(2), standby)
 	expectCursors(t, path, "c2")
+}
+
+// TestReusedInodeIsIgnored gives the inode of a deleted output to a file of another exporter.
+func TestReusedInodeIsIgnored(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "events")
+	exportAll(t, newFakeStream(1), &File{Path: path})
+	noError(t, os.WriteFile(path, []byte(`{"cursor":"c2"}`+"\n"), 0o600))
+	noError(t, os.Rename(path, path+"-eu.cursor"))
+	exportAll(t, newFakeStream(3), &File{Path: path})
+	expectCursors(t, path, "c2 c3")
+}
+
+func TestIgnoredInitialCursorIsLogged(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "events")
+	exportAll(t, newFakeStream(1), &File{Path: path})
+	noError(t, os.Remove(path))
+	var log strings.Builder
+	exportAll(t, newFakeStream(2), &File{Path: path, InitialCursor: "0", Log: slog.New(slog.NewTextHandler(&log, nil))})
+	if !strings.Contains(log.String(), "ignoring --after") {
+		t.Errorf("the log is %q, want a warning about --after", log.String())
+	}
 }

@@ -8,6 +8,10 @@ import (
 // maxStreamSilence is how long a healthy stream can be silent. Nodes send a checkpoint every 15 seconds.
 const maxStreamSilence = 20 * time.Second
 
+// takeoverProbation is how long an exporter that has failed keeps its lag on standby. Two failing exporters take turns,
+// and would otherwise reset each other's lag. The period exceeds the timeout of a write, and ends before an alert fires.
+const takeoverProbation = 80 * time.Second
+
 // lagTracker determines the age of the oldest undelivered event. That event can be in the exporter, in the cluster as
 // a checkpoint has reported, or unknown because the stream is silent. A lagTracker is safe for concurrent use.
 type lagTracker struct {
@@ -21,6 +25,7 @@ type lagState struct {
 	oldestInCluster time.Time // The time from which the cluster has unsent events, according to its checkpoints.
 	deliveredUntil  time.Time // The time of the last line that was delivered.
 	isStreaming     bool      // A write has succeeded since the last interruption.
+	failedAt        time.Time // The last failure of this process.
 	standbyVersion  string    // The version of the destination that a standby saw last.
 }
 
@@ -51,13 +56,23 @@ func (l *lagTracker) restart() {
 func (l *lagTracker) recordStandby(version string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if time.Since(l.state.failedAt) < takeoverProbation {
+		return
+	}
 	if version != l.state.standbyVersion {
 		l.state = lagState{deliveredUntil: time.Now(), standbyVersion: version}
 	}
 	l.state.isStreaming = true
 }
 
-// recordInterruption records that the stream or the destination has failed.
+// recordFailure records that the stream or the destination has failed.
+func (l *lagTracker) recordFailure() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.state.failedAt = time.Now()
+}
+
+// recordInterruption records that an export or a standby has ended.
 func (l *lagTracker) recordInterruption() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

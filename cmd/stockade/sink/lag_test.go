@@ -108,3 +108,28 @@ func TestStandbyReportsLagIfNobodyExports(t *testing.T) {
 		}
 	})
 }
+
+// contestedSink is a destination at which two failing exporters take turns.
+type contestedSink struct {
+	scriptedExport
+	opens int
+}
+
+func (s *contestedSink) Open(context.Context) (string, error) {
+	s.opens++
+	if s.opens%6 == 1 {
+		return "", errors.New("out of order")
+	}
+	return "", &lockedError{version: time.Now().String()}
+}
+
+func TestFailingExportersKeepTheirLag(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		w := &Exporter{Sink: new(contestedSink), Log: slog.New(slog.DiscardHandler)}
+		go func() { _ = w.Run(t.Context()) }() // Run returns nil when the test ends.
+		time.Sleep(10 * time.Minute)
+		if lag := w.currentLag(); lag != 10*time.Minute {
+			t.Errorf("the lag is %v, want 10m0s", lag)
+		}
+	})
+}

@@ -25,8 +25,8 @@ type Sink interface {
 	// While another process exports to the same destination, Open returns a *lockedError and may be called again.
 	Open(ctx context.Context) (after string, err error)
 	// Write delivers events and stores the cursor after them. The list is empty if only the cursor has advanced.
-	// After an error, the caller closes the sink and opens it again. A *lockedError means that another process has
-	// taken over.
+	// After an error, the caller closes the sink and opens it again. errDestinationLocked means that another process
+	// has taken over.
 	Write(ctx context.Context, events []api.Event, after string) (Result, error)
 	// Close releases the destination, so that another process can export to it.
 	Close() error
@@ -104,6 +104,7 @@ func (w *Exporter) Run(ctx context.Context) error {
 			return err
 		}
 		if ctx.Err() == nil && !errors.Is(err, errDestinationLocked) {
+			w.lag.recordFailure()
 			w.Log.Warn("event export failed; retrying", "error", err, "retry_in", pause.String())
 		}
 		sleep.For(ctx, pause)
@@ -196,6 +197,8 @@ func (w *Exporter) exportEvents(ctx context.Context, after string) (progressed b
 	running := ctx
 	if background, ok := w.Sink.(backgroundSink); ok {
 		running = background.running()
+		// If the sink fails in the background, its writes may not have been stored.
+		defer func() { progressed = progressed && running.Err() == nil }()
 	}
 	for {
 		var batch eventBatch

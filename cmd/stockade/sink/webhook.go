@@ -18,8 +18,8 @@ import (
 // of the same reservation or SKU are delivered in order. Delivery is at least once, and a repeated event has the
 // same webhook-id.
 //
-// Deliveries run in the background. Until the queue is full, a slow or rejected event delays only the later events of
-// the same reservation or SKU.
+// Deliveries run in the background. While the queue and the concurrent requests are below their limits, a slow or
+// rejected event delays only the later events of the same reservation or SKU.
 type Webhook struct {
 	URL       string
 	StateFile string // StateFile stores the cursor and the events that await a retry.
@@ -51,8 +51,39 @@ func (h *Webhook) Open(ctx context.Context) (after string, err error) {
 	if err != nil {
 		return "", err
 	}
+	if err := h.abandonExcludedTypes(&state); err != nil {
+		return "", err
+	}
 	h.dispatcher.Store(startDispatcher(ctx, h, newDeliveryQueue(&h.pacer, state, time.Now()), keys))
 	return state.cursor, nil
+}
+
+func (h *Webhook) isExcluded(e api.Event) bool {
+	return len(h.Types) > 0 && !slices.Contains(h.Types, e.Type)
+}
+
+// abandonExcludedTypes frees a full queue of the events that Types no longer lists. The exporter cannot distinguish a
+// very long run of rejected events from an outage, so an operator needs this way to get past them.
+func (h *Webhook) abandonExcludedTypes(state *webhookState) error {
+	var excluded []api.Event
+	weight := 0
+	for _, e := range state.events {
+		weight += eventWeight(&e.Event)
+		if h.isExcluded(e.Event) {
+			excluded = append(excluded, e.Event)
+		}
+	}
+	if weight < fullQueueWeight || len(excluded) == 0 {
+		return nil
+	}
+	file := abandonedFileOf(h.StateFile)
+	if err := file.add(excluded); err != nil {
+		return err
+	}
+	h.abandoned.Add(int64(len(excluded)))
+	h.Log.Error("giving up on webhook delivery of queued events that --types excludes", "events", len(excluded), "kept_in", file.path)
+	state.events = slices.DeleteFunc(state.events, func(e storedEvent) bool { return h.isExcluded(e.Event) })
+	return state.save(h.StateFile)
 }
 
 func (h *Webhook) lockState() (err error) {
@@ -72,9 +103,7 @@ func (h *Webhook) lockState() (err error) {
 func (h *Webhook) Write(ctx context.Context, events []api.Event, after string) (Result, error) {
 	events = slices.Clone(events)
 	erased := applyErasures(events) // An erasure applies even if the receiver does not get its event.
-	if len(h.Types) > 0 {
-		events = slices.DeleteFunc(events, func(e api.Event) bool { return !slices.Contains(h.Types, e.Type) })
-	}
+	events = slices.DeleteFunc(events, h.isExcluded)
 	return Result{}, h.dispatcher.Load().add(ctx, events, after, erased)
 }
 

@@ -88,3 +88,32 @@ func TestResendInPortions(t *testing.T) {
 		}
 	})
 }
+
+// TestTypesFreeFullQueue stops an exporter that is blocked in the middle of a batch, and restarts it with fewer types.
+func TestTypesFreeFullQueue(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const rejected = 30
+		r, s := newReceiver(t), streamWithDistinctReservations(rejected+1)
+		for i := range rejected { // Large events fill the queue with few requests.
+			s.events[i].Data.Reservation.Lines = []api.Line{{SKU: strings.Repeat("x", maxQueueWeight/20*bytesPerWeight)}}
+		}
+		s.events[rejected].Type = api.EventConfirmed
+		r.respond = func(e *api.Event, w http.ResponseWriter) {
+			if e.Type != api.EventConfirmed {
+				w.WriteHeader(http.StatusBadRequest)
+			}
+		}
+		h := r.newWebhook()
+		exportFor(t, minBackoff/2, s, h)
+		state, err := loadWebhookState(h.StateFile)
+		noError(t, err)
+		queued := len(state.events)
+		if queued == 0 || queued >= rejected || state.cursor != s.events[queued-1].Cursor {
+			t.Fatalf("the state has %d events and the cursor %s, want a full queue and its last cursor", queued, state.cursor)
+		}
+		h.Types = []api.EventType{api.EventConfirmed}
+		if status := exportFor(t, time.Second, s, h).backgroundStatus(); status.delivered != 1 || status.abandoned != int64(queued) {
+			t.Errorf("the status is %+v, want 1 delivered and %d abandoned events", status, queued)
+		}
+	})
+}

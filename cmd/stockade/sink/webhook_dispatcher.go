@@ -205,8 +205,9 @@ func (d *dispatcher) resendIfRequested() error {
 		return nil
 	}
 	events, err := d.abandonedFile.readFirst(resendWeight)
-	if err != nil {
-		return err
+	if err != nil { // The other deliveries do not depend on this file.
+		d.webhook.Log.Error("cannot read the abandoned events; fix the file, and run 'stockade events resend' again", "error", err)
+		return d.abandonedFile.endResend()
 	}
 	if len(events) == 0 {
 		return d.abandonedFile.endResend()

@@ -103,7 +103,11 @@ func (p *pacer) takeRetry(now time.Time) bool {
 
 // takeProbe reports whether a new event may test the receiver now, and counts it if so.
 func (p *pacer) takeProbe(now time.Time) bool {
-	if now.Sub(p.lastProbe) < p.interval(now) {
+	interval := minBackoff // A receiver that responds may only be rejecting a long run of events.
+	if p.isOverloaded {
+		interval = p.interval(now)
+	}
+	if now.Sub(p.lastProbe) < interval {
 		return false
 	}
 	p.lastProbe = now

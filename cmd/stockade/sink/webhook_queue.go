@@ -93,7 +93,7 @@ func (q *deliveryQueue) restore(now time.Time, events []storedEvent) {
 	for _, e := range events {
 		q.erasedBuyers.eraseFrom(&e.Event)
 		age := time.Duration(e.FailingSeconds) * time.Second
-		if l, isNew := q.enqueue(&e.Event, q.pacer.workingTimeAt(now)-age); isNew {
+		if l, isNew := q.enqueue(&e.Event, q.pacer.workingTime-age); isNew {
 			q.scheduleRetry(l, now)
 		}
 	}

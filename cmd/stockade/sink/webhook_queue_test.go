@@ -164,3 +164,19 @@ func TestAgeSurvivesRestarts(t *testing.T) {
 		s.expect("after day "+strconv.Itoa(day+1), s.offered-1, wantAbandoned)
 	}
 }
+
+func TestProbesPassLongRunOfRejectedEvents(t *testing.T) {
+	s := newQueueSimulation(t)
+	s.emit(7001, "")
+	s.run(10*time.Minute, rejectFirst(7000))
+	s.expect("after ten minutes", 1, 0)
+}
+
+func TestReopeningKeepsAge(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	state := webhookState{events: []storedEvent{{cartEvent(1), 1800}}}
+	q := newDeliveryQueue(&pacer{lastSuccess: now.Add(-time.Minute)}, state, now)
+	if age := q.state().events[0].FailingSeconds; age != 1800 {
+		t.Errorf("the event has failed for %d seconds, want 1800", age)
+	}
+}

@@ -348,3 +348,15 @@ func TestWebhookTypes(t *testing.T) {
 		r.expectReceived("0-0-0 0-6-0", "", "")
 	})
 }
+
+func TestUnwritableStateBacksOff(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		r := newReceiver(t)
+		h := r.newWebhook()
+		noError(t, os.Mkdir(h.StateFile+".tmp", 0o700))
+		exportFor(t, time.Minute, newFakeStream(1), h)
+		if r.requests > 20 {
+			t.Errorf("the event was sent %d times in a minute, want at most 20", r.requests)
+		}
+	})
+}
