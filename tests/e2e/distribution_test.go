@@ -19,6 +19,7 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 	const shards, onHand = 3, 30
 	const distributionTimeout = 5 * time.Second
 	from := releases[2]
+	from.skipIfIntermediate(t)
 	nodes := newNodes(t.TempDir(), from.activeShardFlags(shards)...)
 	for _, node := range nodes {
 		node.program = from.binaryPath(t)

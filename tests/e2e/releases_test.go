@@ -1,7 +1,7 @@
 package e2e
 
 import (
-	"errors"
+	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -29,22 +29,34 @@ var releases = []*release{
 	{commit: "3bb0ae7", format: 4},
 	{commit: "123f7c7d", format: 5},
 	{commit: "c6dbdf9e", format: 6},
+	{commit: "8f88d4b7", format: 7},
 }
 
-var firstRelease = releases[0]
+var (
+	firstRelease  = releases[0]
+	newestRelease = releases[len(releases)-1]
+)
 
-var errNotInHistory = errors.New("the release is not in the Git history of this checkout")
+// allUpgradesEnv names the environment variable that "make upgrades" sets.
+const allUpgradesEnv = "ALL_UPGRADES"
 
-// binaryPath returns the path of the release's binary, which it builds from the Git history on first use.
+// skipIfIntermediate leaves the upgrades from all but the first and the newest release to "make upgrades". Otherwise,
+// each release would add a build and a cluster to CI.
+func (r *release) skipIfIntermediate(t *testing.T) {
+	t.Helper()
+	if r != firstRelease && r != newestRelease {
+		numberFromEnvOrSkip(t, allUpgradesEnv, "upgrades")
+	}
+}
+
+// binaryPath returns the path of the release's binary, which it builds from the Git history on first use. The test
+// fails without that history, because a skipped test would hide that no upgrade was checked.
 func (r *release) binaryPath(t *testing.T) string {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
 	r.built.Do(func() { r.path, r.err = buildCommit(r.commit) })
-	if errors.Is(r.err, errNotInHistory) {
-		t.Skip(r.err)
-	}
 	if r.err != nil {
 		t.Fatal(r.err)
 	}
@@ -68,7 +80,9 @@ func buildCommit(commit string) (string, error) {
 	}
 	archive := exec.Command("git", "-C", "../..", "archive", "--output", filepath.Join(dir, "source.tar"), commit)
 	if out, err := archive.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w: git archive: %w: %s", errNotInHistory, err, out)
+		return "", fmt.Errorf("cannot read release %s from the Git history: %w: %s\n"+
+			`Run "git fetch --unshallow" in a shallow clone, or use "git clone" instead of a source archive`,
+			commit, err, bytes.TrimSpace(out))
 	}
 	// The compiler has a low priority, so that it does not slow down the clusters of other tests.
 	build := exec.Command("sh", "-c", "tar -xf source.tar && nice go build -trimpath -o stockade ./cmd/stockade")

@@ -290,6 +290,60 @@ var scenarios = []scenario{
 			r.expect("@ink", stockTotals{OnHand: 1})
 		},
 	}},
+	{"token, exchange and reset in a limit group", format.Version7, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			const size = `{"on_hand":5,"max_per_buyer":1,"limit_group":"@boots","require_token":true}`
+			r.create("@small", size)
+			r.create("@large", size)
+			r.create("@postage", `{"on_hand":5}`)
+			r.buyWithGroupToken(`"lines":[{"sku":"@small","quantity":1},{"sku":"@postage","quantity":1}]`)
+			r.expect("@small", stockTotals{OnHand: 5, Committed: 1})
+			r.expect("@postage", stockTotals{OnHand: 5, Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/reservations/$id/exchange",
+				`{"lines":[{"sku":"@large","quantity":1}],"instead_of":[{"sku":"@small","quantity":1}],"within_limit_group":true}`)
+			r.mustSucceed("DELETE /v1/skus/@small/buyers", "@reset", "")
+			r.expect("@small", stockTotals{OnHand: 5})
+			r.expect("@large", stockTotals{OnHand: 5, Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.buyWithGroupToken(`"sku":"@large","quantity":1`) // Without the reset, this would exceed the limit.
+			r.expect("@large", stockTotals{OnHand: 5, Committed: 2})
+		},
+	}},
+	{"cleared waitlist and keyed shipment by time", format.Version7, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@lens", `{"on_hand":1}`)
+			r.reserve(`"sku":"@lens","quantity":1`)
+			r.Values["sold"] = r.confirm().field("ended_at")
+			entry := r.mustSucceed("POST /v1/waitlist", "@join", `{"sku":"@lens","quantity":1,"buyer_id":"@ann"}`)
+			r.Values["entry"] = entry.field("id")
+			r.expect("@lens", stockTotals{OnHand: 1, Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.mustSucceed("DELETE /v1/skus/@lens/waitlist", "@clear", "")
+			r.expectField("/v1/reservations/$entry", "status", "canceled")
+			r.timeAfter("@lens", r.Values["sold"]) // The shipment covers only earlier sales.
+			r.post("/v1/skus/@lens/ship", `{"sold_before":"2100-01-01T00:00:00Z"}`)
+			r.expect("@lens", stockTotals{})
+		},
+		func(r *scenarioRun) {
+			// The canceled entry gets no offer, and retries of the shipment do not ship the new order.
+			r.post("/v1/skus/@lens/restock", `{"quantity":2}`)
+			r.reserve(`"sku":"@lens","quantity":1`)
+			r.confirm()
+			r.expect("@lens", stockTotals{OnHand: 2, Committed: 1})
+		},
+	}},
+}
+
+// buyWithGroupToken reserves and confirms units for the buyer "@ann", with a purchase token for the limit group "@boots".
+func (r *scenarioRun) buyWithGroupToken(fields string) {
+	r.driver.t.Helper()
+	token := r.mustSucceed("POST /v1/tokens", "", `{"limit_group":"@boots","buyer_id":"@ann"}`).field("token")
+	r.Values["id"] = r.mustSucceed("POST /v1/reservations", token, `{"buyer_id":"@ann",`+fields+`}`).field("id")
+	r.confirm()
 }
 
 // These scenarios undo a bulk job.

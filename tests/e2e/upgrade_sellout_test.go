@@ -21,6 +21,7 @@ import (
 func TestSaleSellsOutDuringUpgrade(t *testing.T) {
 	t.Parallel()
 	from := releases[slices.IndexFunc(releases, func(r *release) bool { return r.format == format.Version6 })]
+	from.skipIfIntermediate(t)
 	u := &upgradeRun{t: t, nodes: newNodes(t.TempDir(), from.activeShardFlags(6)...)}
 	for _, node := range u.nodes {
 		node.program = from.binaryPath(t)

@@ -28,11 +28,12 @@ import (
 
 // TestUpgradeFromRelease upgrades a cluster with six active shards while it sells, as docs/operations/upgrades.md
 // describes. It starts from every release, because users may skip versions. The checks after each restart are described
-// at [upgrade.check].
+// at [upgradeRun.check].
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
 	for _, from := range releases {
 		t.Run(from.commit, func(t *testing.T) {
+			from.skipIfIntermediate(t)
 			t.Parallel()
 			upgradeFrom(t, from)
 		})
