@@ -8,8 +8,10 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
@@ -17,11 +19,17 @@ import (
 	"stockade/router/api"
 )
 
+// These constants bound how long a test reads an event stream. A busy machine needs more than the minimum.
+const (
+	minEventReadTime = 150 * time.Millisecond
+	maxEventReadTime = 3 * time.Second
+)
+
 // eventCursor returns the current position of a process's event stream.
 func eventCursor(t *testing.T, p *process) (cursor string) {
 	t.Helper()
 	await.Eventually(t, p.id+" reports a cursor", clitest.Timeout, func() error {
-		events, err := readEvents(p, "")
+		events, err := readEvents(p, "", minEventReadTime)
 		if err == nil {
 			cursor = events[len(events)-1].Cursor
 		}
@@ -33,10 +41,13 @@ func eventCursor(t *testing.T, p *process) (cursor string) {
 // expectSameEvents waits until all processes report the same events of the scenarios after a cursor.
 func expectSameEvents(t *testing.T, all []*process, cursor string) {
 	t.Helper()
+	nextReadTime := minEventReadTime
 	await.Eventually(t, "all processes report the same events", clitest.Timeout, func() error {
+		readTime := nextReadTime
+		nextReadTime = min(2*readTime, maxEventReadTime)
 		var first map[string]string
 		for i, p := range all {
-			events, err := readEvents(p, cursor)
+			events, err := readEvents(p, cursor, readTime)
 			if err != nil {
 				return err
 			}
@@ -52,9 +63,9 @@ func expectSameEvents(t *testing.T, all []*process, cursor string) {
 	})
 }
 
-// readEvents reads a process's event stream for a short time, starting after a cursor or at the current position.
+// readEvents reads a process's event stream for the given time, starting after a cursor or at the current position.
 // It returns at least one event or checkpoint, or an error.
-func readEvents(p *process, cursor string) (events []api.Event, err error) {
+func readEvents(p *process, cursor string, readTime time.Duration) (events []api.Event, err error) {
 	address := "http://" + p.HTTP + "/v1/events"
 	if cursor != "" {
 		address += "?after=" + url.QueryEscape(cursor)
@@ -63,7 +74,7 @@ func readEvents(p *process, cursor string) (events []api.Event, err error) {
 	if err != nil {
 		return nil, err
 	}
-	request.Header.Set("X-Timeout-Ms", "150")
+	request.Header.Set("X-Timeout-Ms", strconv.FormatInt(readTime.Milliseconds(), 10))
 	got, err := apitest.Send(apitest.Client, request)
 	if err != nil || got.Status != http.StatusOK || len(got.Body) == 0 {
 		return nil, errors.Join(err, fmt.Errorf("%s returned %d %s", p.id, got.Status, got.Body))
