@@ -32,6 +32,8 @@ const (
 	maxResponseBytes = 32 << 20
 	// maxPreallocatedBytes limits the buffer that is allocated before a response body is read.
 	maxPreallocatedBytes = 1 << 20
+	// codeNotReady is the error that a node returns for as long as it loads its data.
+	codeNotReady = "not-ready"
 )
 
 // request is an HTTP request that can be sent to any node.
@@ -76,7 +78,7 @@ type rawResponse struct {
 }
 
 // send sends one attempt to a node, and returns the result and the response body. It records whether the node
-// responded. A cancellation by the caller does not count as a failure of the node. If there is no response after
+// is usable. A cancellation by the caller does not count as a failure of the node. If there is no response after
 // probeDelay, send checks whether the node is responsive.
 func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.Duration) (attemptResult, []byte) {
 	attempt, abandon := context.WithCancelCause(ctx)
@@ -87,8 +89,7 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	stopMonitor()
 	stopWatchingClose()
 	switch {
-	case response.status != 0:
-		c.nodes.recordSuccess(n)
+	case response.status != 0: // The node's health depends on the decoded response.
 	case c.lifetime.Err() != nil:
 		response.err = fmt.Errorf("%w: %w", ErrClosed, context.Canceled)
 	case ctx.Err() == nil:
@@ -98,6 +99,11 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 		response.err = fmt.Errorf("%w: %w", ctx.Err(), response.err)
 	}
 	result := response.classify(n)
+	if result.problem != nil && result.problem.Code == codeNotReady {
+		c.nodes.recordFailure(n, time.Now())
+	} else if response.status != 0 {
+		c.nodes.recordSuccess(n)
+	}
 	c.batchLimits.recordRateLimit(response.rateLimitPolicy, &result)
 	return result, response.body
 }

@@ -126,10 +126,11 @@ func (c *Client) isUnresponsive(n *node, headStart time.Duration) bool {
 	}
 }
 
-// probe signals on responded if the node responds, with any status.
+// probe signals on responded if the node responds. A 503 does not count, because a node that is starting responds
+// faster than a busy one, but cannot take its place.
 func (c *Client) probe(ctx context.Context, n *node, responded chan<- struct{}) {
 	response := c.roundTrip(ctx, n, &request{method: http.MethodHead, path: probePath, timeout: responsivenessCheckTimeout})
-	if response.status != 0 {
+	if response.status != 0 && response.status != http.StatusServiceUnavailable {
 		responded <- struct{}{}
 	}
 }

@@ -79,7 +79,7 @@ func parseBaseURL(address string) (string, error) {
 // paused. If every node is paused, it returns the node whose pause ends first.
 //
 // A first attempt, which has no node to avoid, goes to a fallback node only if all preferred nodes are paused. A retry
-// can go to any node, because the preferred nodes may all be responding with errors, which does not pause them.
+// can go to any node, because the preferred nodes may all be responding with errors that do not pause them.
 func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -349,7 +349,8 @@ class Client {
     const probe = async (target) => {
       if (target !== node) await sleep(this.#probeDelay)
       const started = performance.now()
-      await this.#fetch(target, probePath, { method: 'HEAD', signal: probes.signal })
+      const { status } = await this.#fetch(target, probePath, { method: 'HEAD', signal: probes.signal })
+      if (status === 503) throw new Error('the node is still starting')
       if (target !== node) await sleep(performance.now() - started)
       return target
     }

@@ -116,9 +116,10 @@ final class NodeMonitor
         $this->probes[$node] = $probe;
     }
 
+    /** The 503 of a node that is starting does not count as a response. */
     private static function hasResponded(\CurlHandle $probe): bool
     {
-        return curl_getinfo($probe, CURLINFO_RESPONSE_CODE) !== 0;
+        return !in_array(curl_getinfo($probe, CURLINFO_RESPONSE_CODE), [0, 503], true);
     }
 
     /** Ends the current check. */

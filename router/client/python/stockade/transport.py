@@ -124,13 +124,14 @@ class Transport:
         return answer
 
     def _probe(self, at: int, timeout: float) -> bool:
-        """Reports whether a node responds, with any status."""
+        """Reports whether a node responds. The 503 of a node that is starting does not count."""
         try:
             with closing(self.new_connection(at)) as connection:
-                Exchange(connection).send("HEAD", self.url(at, PROBE_PATH), None, self.headers, timeout).close()
+                response = Exchange(connection).send("HEAD", self.url(at, PROBE_PATH), None, self.headers, timeout)
+                response.close()
         except NETWORK_ERRORS:
             return False
-        return True
+        return response.status != 503
 
     def url(self, at: int, path: str) -> str:
         return self.nodes[at].path.rstrip("/") + path
