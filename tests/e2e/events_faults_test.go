@@ -56,7 +56,7 @@ func TestEveryOrderReachesEveryDestination(t *testing.T) {
 	}
 	for _, compare := range []func() error{
 		func() error { return x.compareOrders("webhook", x.receiver.orders()) },
-		func() error { return x.compareOrders("files", x.ordersInFiles()) },
+		x.compareFiles,
 		x.compareTables,
 	} {
 		if err := await.Poll(2*clitest.Timeout, compare); err != nil {
@@ -231,19 +231,26 @@ func (x *faultyExport) compareOrders(destination string, delivered map[string]bo
 	return nil
 }
 
-// ordersInFiles returns the confirmed orders in all files. A missing file or an incomplete line contributes none.
-func (x *faultyExport) ordersInFiles() map[string]bool {
+// compareFiles returns an error unless all lines of the files are valid, and have each confirmation exactly once.
+func (x *faultyExport) compareFiles() error {
 	orders := make(map[string]bool)
 	for _, name := range x.files {
-		text, _ := os.ReadFile(name)
+		text, _ := os.ReadFile(name) // A rotation may have found no file.
 		for line := range bytes.Lines(text) {
 			var e api.Event
-			if json.Unmarshal(line, &e) == nil && e.Type == api.EventConfirmed {
-				orders[e.Data.Reservation.ID] = true
+			if err := json.Unmarshal(line, &e); err != nil {
+				return fmt.Errorf("%s has the invalid line %q: %w", name, line, err)
 			}
+			if e.Type != api.EventConfirmed {
+				continue
+			}
+			if orders[e.Data.Reservation.ID] {
+				return fmt.Errorf("%s repeats event %s", name, e.ID)
+			}
+			orders[e.Data.Reservation.ID] = true
 		}
 	}
-	return orders
+	return x.compareOrders("files", orders)
 }
 
 // faultyReceiver is a webhook endpoint that fails the requests for a share of the orders.

@@ -48,6 +48,10 @@ func checkReceipts(t *testing.T, db *postgres) {
 		w.expect(when, salesQuery, "returned 5, sold 18")
 		w.expect(when, versionQuery, version)
 	}
+	withoutTotals := receiptEvent("open", 1)
+	withoutTotals.Data.Reservation.Returned = nil
+	w.write(cursorAt(1, 4), withoutTotals)
+	w.expect("after a receipt without totals", salesQuery, "returned 5, sold 18")
 }
 
 // TestPostgresGetsOldOrders restores a shop whose orders the tables lack, and exports them during a sale. The database

@@ -1,7 +1,9 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	"stockade/internal/testutil/await"
@@ -9,6 +11,7 @@ import (
 )
 
 // TestPostgresBesideReleasedExporters lets the current exporter and a released one take turns on the release's tables.
+// The newest release connects through session pooling.
 func TestPostgresBesideReleasedExporters(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
@@ -25,13 +28,30 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 					return db.compareText(t.Context(), query, fmt.Sprint(len(buyers.confirmed)))
 				})
 			}
-			released := startExporter(t, binary, node, "--to", db.url)
+			url := db.url
+			if r == releases[len(releases)-1] {
+				db.waitUntilReady(t)
+				db.startPooler(t, "\npostgres = host=%s user=postgres pool_mode=session")
+				url += "/pooler"
+			}
+			released := startExporter(t, binary, node, "--to", url+"&application_name=released")
 			sellAndExport("with the released exporter")
-			startExporter(t, currentBinary(t), node, "--to", db.url)
+			current := startExporter(t, currentBinary(t), node, "--to", db.url)
+			await.Eventually(t, "the current exporter waits on standby", clitest.Timeout, func() error {
+				if !strings.Contains(current.logTail(), "standby") {
+					return errors.New("its log does not say so")
+				}
+				return nil
+			})
 			sellAndExport("with both exporters")
 			released.kill(t)
 			sellAndExport("after the upgrade")
 			released.start(t)
+			await.Eventually(t, "the released exporter has its session lock", clitest.Timeout, func() error {
+				const query = `SELECT count(*)::text FROM pg_locks JOIN pg_stat_activity USING (pid)
+					WHERE locktype = 'advisory' AND granted AND application_name = 'released'`
+				return db.compareText(t.Context(), query, "1")
+			})
 			sellAndExport("after the return of the released exporter")
 			released.kill(t)
 			sellAndExport("after the second upgrade")

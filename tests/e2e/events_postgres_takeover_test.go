@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"stockade/cmd/stockade/sink"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
@@ -25,6 +26,7 @@ func TestPostgresTakeover(t *testing.T) {
 	db.waitUntilReady(t)
 	for name, check := range map[string]func(t *testing.T, url string){
 		"stale_writer":   checkStaleWriter,
+		"newcomer":       checkNewcomerWaits,
 		"renewal":        checkLeaseRenewal,
 		"session_lock":   checkSessionLock,
 		"frozen_halfway": checkFrozenHalfway,
@@ -52,10 +54,8 @@ func (p *postgres) startTransactionPooler(t *testing.T) string {
 // checkStaleWriter replaces an exporter during a snapshot, when the cursor does not move.
 func checkStaleWriter(t *testing.T, url string) {
 	first := openTables(t, url, new(fakeCluster))
-	first.write(cursorAt(1, 0), skuEvent(api.EventSKU, "a", 5))
-	second := openTables(t, url, new(fakeCluster))
-	second.write(cursorAt(1, 0), saleEvent("r", 1000))
-	second.Close()
+	first.write(cursorAt(1, 0), saleEvent("r", 1000))
+	openSession(t, url, `UPDATE stockade_position SET cursor = cursor`) // Another exporter writes.
 
 	stale := orderEvent(api.EventReservation, orderOf("r", api.StatusReserved, 0))
 	if _, err := first.Write(t.Context(), []api.Event{stale}, cursorAt(1, 0)); err == nil {
@@ -85,6 +85,22 @@ func checkLeaseRenewal(t *testing.T, url string) {
 	})
 	w.expect("after the renewal", `SELECT cursor FROM stockade_position`, cursorAt(1, 1))
 	w.write(cursorAt(1, 2))
+}
+
+// checkNewcomerWaits starts a second exporter. It may take over only if a slow machine has delayed the first one's
+// renewal, so the test then tries again.
+func checkNewcomerWaits(t *testing.T, url string) {
+	active := openTables(t, url, new(fakeCluster))
+	await.Eventually(t, "a new exporter leaves the active one alone", clitest.Timeout, func() error {
+		active.restart()
+		newcomer := &sink.Postgres{URL: url, Timeout: active.Timeout, Cluster: active.Cluster, Log: active.Log}
+		defer newcomer.Close()
+		if _, err := newcomer.Open(t.Context()); err == nil {
+			return errors.New("it took over")
+		}
+		return nil
+	})
+	active.write(cursorAt(1, 1))
 }
 
 // openSession runs statements on a connection that stays open until the test ends.

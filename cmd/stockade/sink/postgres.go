@@ -75,7 +75,7 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	stored, err := p.readPosition(ctx)
+	stored, err := p.watchPosition(ctx)
 	if err != nil {
 		return "", fmt.Errorf("read the stored cursor: %w", err)
 	}

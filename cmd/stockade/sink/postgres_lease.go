@@ -23,14 +23,20 @@ const (
 	leaseRenewalInterval = 2 * time.Second
 	// leaseDuration is how long the position must be unchanged before a standby takes over.
 	leaseDuration = 3 * leaseRenewalInterval
+	// initialWatch is how long a new process watches the position for an active exporter. It is shorter than the lease,
+	// because it delays every restart.
+	initialWatch = leaseRenewalInterval * 3 / 2
 )
 
 const (
 	// lockKeySQL is the key of the advisory lock for the tables of a schema. Exporters before format 8 hold this lock for
 	// their whole session, and do not check the position.
 	lockKeySQL = `hashtext('stockade events'), hashtext(coalesce(current_schema(), ''))`
-	// tryLockSQL does not wait, because a blocked statement would keep the database from vacuuming dead rows.
-	tryLockSQL = `SELECT pg_try_advisory_xact_lock(` + lockKeySQL + `), set_config('idle_in_transaction_session_timeout', $1, true)`
+	// tryLockSQL does not wait, because a blocked statement would keep the database from vacuuming dead rows. Its
+	// settings make the server release the lock if this process freezes or its machine disappears.
+	tryLockSQL = `SELECT pg_try_advisory_xact_lock(` + lockKeySQL + `), set_config('idle_in_transaction_session_timeout', $1, true),
+  set_config('tcp_keepalives_idle', '5', true), set_config('tcp_keepalives_interval', '5', true),
+  set_config('tcp_keepalives_count', '2', true)`
 
 	selectPositionSQL = `SELECT cursor, xmin::text FROM stockade_position`
 	insertPositionSQL = `INSERT INTO stockade_position (cursor) VALUES ($1) ON CONFLICT DO NOTHING RETURNING xmin::text`
@@ -49,18 +55,32 @@ type position struct {
 type lease struct {
 	position   position // The row that this exporter read or wrote last.
 	isKnown    bool
+	isLost     bool      // A transaction has found another position, so further ones need not take the lock.
 	takenUntil time.Time // When the lease of another exporter expires.
 }
 
-// observe records the stored position, and reports whether this exporter may try to write. The first call always
-// returns true, so that a restarted exporter does not wait for its own lease.
+// observe records the stored position, and reports whether this exporter may try to write.
 func (l *lease) observe(stored position) bool {
 	if l.isKnown && stored != l.position {
 		l.takenUntil = time.Now().Add(leaseDuration)
 	}
 	l.position = stored
 	l.isKnown = true
+	l.isLost = false
 	return !time.Now().Before(l.takenUntil)
+}
+
+// watchPosition returns the stored position. The first call takes long enough to notice an active exporter.
+func (p *Postgres) watchPosition(ctx context.Context) (position, error) {
+	stored, err := p.readPosition(ctx)
+	if err != nil || p.lease.isKnown || stored == (position{}) {
+		return stored, err
+	}
+	p.lease.observe(stored)
+	if !sleep.For(ctx, initialWatch) {
+		return stored, ctx.Err()
+	}
+	return p.readPosition(ctx)
 }
 
 // readPosition reads the position without the lock, so that a standby does not disturb the active exporter.
@@ -86,6 +106,9 @@ func (p *Postgres) transact(ctx context.Context, cursor string, work func(tx pgx
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+	if p.lease.isLost {
+		return errDestinationLocked
+	}
 	var next position
 	// With a stricter default isolation, the statements would miss a commit that came just before the lock.
 	err := pgx.BeginTxFunc(ctx, p.conn, pgx.TxOptions{IsoLevel: pgx.ReadCommitted}, func(tx pgx.Tx) (err error) {
@@ -96,6 +119,7 @@ func (p *Postgres) transact(ctx context.Context, cursor string, work func(tx pgx
 			return err
 		}
 		next, err = replacePosition(ctx, tx, p.lease.position, cursor)
+		p.lease.isLost = errors.Is(err, errDestinationLocked)
 		return err
 	})
 	if err == nil {
@@ -117,7 +141,8 @@ func queryAll[T any](ctx context.Context, p *Postgres, scan pgx.RowToFunc[T], sq
 // lockTables excludes other exporters until the transaction ends, or returns errDestinationLocked.
 func lockTables(ctx context.Context, tx pgx.Tx) error {
 	var isLocked bool
-	if err := tx.QueryRow(ctx, tryLockSQL, fmt.Sprint(maxTransactionStall.Milliseconds())).Scan(&isLocked, nil); err != nil {
+	row := tx.QueryRow(ctx, tryLockSQL, fmt.Sprint(maxTransactionStall.Milliseconds()))
+	if err := row.Scan(&isLocked, nil, nil, nil, nil); err != nil {
 		return fmt.Errorf("lock tables: %w", err)
 	}
 	if !isLocked {

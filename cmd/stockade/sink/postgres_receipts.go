@@ -64,7 +64,15 @@ func (p *Postgres) loadReturnsWithoutSale(ctx context.Context, events []api.Even
 func (b *orderBatch) applyReceipt(e *api.Event) {
 	r := e.Data.Reservation
 	before := *b.findOrAdd(r.ID)
-	b.replaceOrder(e, true, combineLines(r.Lines, r.Shipped, r.Returned))
+	lines := combineLines(r.Lines, r.Shipped, r.Returned)
+	for sku, line := range lines {
+		// The totals of an old order may be unknown. Only a higher quantity proves that a return was undone.
+		if stored := before.lines[sku]; line.quantity <= stored.quantity {
+			line.returned = max(line.returned, stored.returned)
+			lines[sku] = line
+		}
+	}
+	b.replaceOrder(e, true, lines)
 	if !before.isConfirmed || !maps.Equal(before.lines, b.orders[r.ID].lines) {
 		b.changedByReceipt[r.ID] = e
 	}
@@ -138,7 +146,7 @@ func (r *receiptProgress) observe(e *api.Event) {
 		r.orders = 0
 	case r.isInSnapshot:
 		r.log.Warn("the tables may lack orders that are past the retention period, because the cluster sends them only " +
-			"from format 8 on; finalize the upgrade, and then run: UPDATE stockade_position SET cursor = '0'")
+			"from format 8 on; to list all orders, finalize the upgrade and export into a new schema")
 	}
 	r.isInSnapshot = false
 }
