@@ -190,6 +190,7 @@ func (f *fakeCluster) config(workload string) Config {
 	c.Connections = 4
 	c.Warmup = 0
 	c.Duration = 300 * time.Millisecond
+	c.Timeout = 30 * time.Second // This is the longest valid timeout.
 	c.RetryFraction = 0.2
 	c.Seed = 7
 	return c

@@ -164,10 +164,11 @@ func TestInterruptedRun(t *testing.T) {
 	cfg.Arrivals = Constant
 	cfg.Rate = 100
 	cfg.Duration = time.Hour
-	cfg.Timeout = 30 * time.Second
 	ctx, stop := context.WithCancel(t.Context())
 	r, err := Run(ctx, cfg, "test", func(l Progress) {
-		if l.Phase == "run" {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if l.Phase == "run" && f.reservationCount > 0 {
 			stop()
 		}
 	})
