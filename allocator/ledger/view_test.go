@@ -9,6 +9,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/heapsize"
+	"stockade/internal/testutil/ledgertest"
 )
 
 func orderKey(kind byte, order int) allocator.Key {
@@ -33,17 +34,13 @@ func applyOK(t *testing.T, state *ledger.State, cmd allocator.Command) (result a
 // generated shop have only a few orders each.
 func shippedOrdersSnapshot(t *testing.T, orders int) (snapshot []byte, ids []allocator.ReservationID) {
 	t.Helper()
-	state, err := ledger.New(ledger.Config{Shards: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
+	state := ledgertest.New(t, ledger.Config{Shards: 1})
 	advanceTime := func() {
 		if err := state.BeginBatch(state.LogTime() + allocator.DefaultRetention); err != nil {
 			t.Fatal(err)
 		}
 	}
 	advanceTime()
-	applyOK(t, state, &allocator.RaiseRules{To: allocator.NewestRules})
 	applyOK(t, state, &allocator.SetReturnWindow{Window: allocator.MaxReturnWindow})
 	applyOK(t, state, &allocator.PutSKU{SKU: "mug", HasOnHand: true, OnHand: allocator.Quantity(orders)})
 	for order := range orders {
