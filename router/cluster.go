@@ -221,6 +221,10 @@ func shardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus) (li
 	return list
 }
 
+// equivalentHistoryPercent is how much of a shard's longest event history a replica must have to count as a copy. Nodes
+// with equally small disks all delete their oldest events, but not at the same moment.
+const equivalentHistoryPercent = 90
+
 // mergeShardReports combines the nodes' reports on a shard into the shard's status.
 func mergeShardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus) api.Shard {
 	status := api.Shard{Shard: int(shard), Voters: []string{}, Replicas: []api.Replica{}}
@@ -236,6 +240,10 @@ func mergeShardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus
 		status.Voters = append(status.Voters, string(id))
 	}
 	slices.Sort(status.Voters)
+	var longestHistory uint64
+	for _, c := range list {
+		longestHistory = max(longestHistory, c.HistoryEntries)
+	}
 	slowest := best.AppliedIndex
 	for _, c := range list {
 		status.CommitIndex, slowest = max(status.CommitIndex, c.CommitIndex), min(slowest, c.AppliedIndex)
@@ -247,7 +255,7 @@ func mergeShardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus
 			Hash:         fmt.Sprintf("%016x", c.StateHash),
 
 			EventHistoryPercent:   c.BackfillPercent,
-			EventHistoryShortened: c.HistoryShortened,
+			EventHistoryShortened: c.HistoryShortened && 100*c.HistoryEntries < equivalentHistoryPercent*longestHistory,
 		})
 		if c.node == best.Leader {
 			status.AppliedIndex = c.AppliedIndex

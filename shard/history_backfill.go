@@ -54,6 +54,7 @@ func (b *historyBackfill) run(ctx context.Context) {
 	if !isUnfinished && (len(holes) == 0 || time.Now().Before(b.nextRetry)) {
 		return
 	}
+	b.nextRetry = time.Now().Add(backfillRetryInterval)
 	var givenUp []events.Range
 	mustRepeat := false
 	for _, hole := range holes {
@@ -68,11 +69,12 @@ func (b *historyBackfill) run(ctx context.Context) {
 			givenUp = append(givenUp, hole) // The history reports why it cannot be written.
 		}
 	}
-	b.nextRetry = time.Now().Add(backfillRetryInterval)
 	if mustRepeat {
 		return
 	}
-	_ = r.history.Sync() // After a failure, the history has a new hole.
+	if !slices.Equal(givenUp, holes) {
+		_ = r.history.Sync() // After a failure, the history has a new hole.
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.startedAt = time.Time{}
@@ -121,6 +123,9 @@ func (b *historyBackfill) fill(ctx context.Context, hole events.Range) (lost []e
 			err = r.history.ExpireBefore(ctx, page.Next) // The shard's history starts after this page.
 		default:
 			lost, err = append(lost, page), nil
+			if !resp.Expired {
+				b.nextRetry = time.Now() // An absent replica may have the only copy, so its return must be noticed at once.
+			}
 		}
 		if err != nil {
 			return lost, err
@@ -137,7 +142,15 @@ func (b *historyBackfill) store(ctx context.Context, page events.Range, resp sha
 		return errEventsUnavailable
 	}
 	r := b.replica
-	return r.history.Backfill(ctx, page, resp.StoredAt, r.events.Erasures.Filter(page.Select(entries)))
+	if err := r.history.Backfill(ctx, page, resp.StoredAt, r.events.Erasures.Filter(page.Select(entries))); err != nil {
+		return err
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.startedAt.IsZero() {
+		b.startedAt = time.Now() // A hole that was given up can be filled after all, so percent must report the copy.
+	}
+	return nil
 }
 
 // percent returns how much of its history the replica has, from 0 to 99. It returns nil if there is no backfill to

@@ -74,8 +74,10 @@ func TestHistoryReturnsAfterLowDiskSpace(t *testing.T) {
 				if got := c.hasFirstEvent(name); got == isCrowded {
 					t.Errorf("%s (low on space: %v) has the first event: %v, want %v", name, isCrowded, got, !got)
 				}
-				if got := c.nodes[name].status().Shards[0].HistoryShortened; got != isCrowded {
-					t.Errorf("%s reports a shortened history: %v, want %v", name, got, isCrowded)
+				status := c.nodes[name].status().Shards[0]
+				if status.HistoryShortened != isCrowded || (status.HistoryEntries == 0) != isCrowded {
+					t.Errorf("%s reports a history of %d entries (shortened: %v), want it empty and shortened: %v",
+						name, status.HistoryEntries, status.HistoryShortened, isCrowded)
 				}
 			}
 		}
@@ -98,7 +100,7 @@ func TestHistoryReturnsAfterLongOutageOfLastCopy(t *testing.T) {
 		}
 		<-time.After(shardrpc.MaxHoleWait)
 		c.start("n3")
-		<-time.After(2 * backfillRetryInterval)
+		<-time.After(15 * time.Second) // The failure tolerance is too high until the copy starts, so that must be soon.
 		for name := range c.nodes {
 			if !c.hasFirstEvent(name) {
 				t.Errorf("%s lacks the first event, want it copied from n3", name)

@@ -296,6 +296,7 @@ func (r *replica) status() shardrpc.ShardStatus {
 		BackfillPercent: r.backfill.percent(),
 
 		HistoryShortened: r.history.IsShortened(),
+		HistoryEntries:   r.history.StoredEntries(),
 	}
 	// A change that failed with the leader's term is no longer pending, so leadership must be checked again.
 	if servers := r.group.CommittedServers(); status.IsReadyLeader && r.isReadyLeader() {

@@ -251,7 +251,8 @@ type Replica struct {
 	// EventHistoryPercent is the percentage of the event history that the replica has. It is set only while the replica
 	// copies missing events from the other replicas.
 	EventHistoryPercent *int `json:"event_history_percent,omitzero"`
-	// EventHistoryShortened reports whether the replica lacks events because its node is low on disk space.
+	// EventHistoryShortened reports whether low disk space has left the replica with less than 90% of the shard's longest
+	// event history.
 	EventHistoryShortened bool `json:"event_history_shortened,omitzero"`
 	// Applied is the total number of commands that the replica has applied.
 	Applied uint64 `json:"applied"`

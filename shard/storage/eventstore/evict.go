@@ -62,3 +62,13 @@ func (h *History) IsShortened() bool {
 	}
 	return h.store.lowOnSpace.Load() || len(h.missing(events.Range{Next: h.firstWithRoom()})) > 0
 }
+
+// StoredEntries returns the number of log entries that the segments cover. An entry counts twice if segments overlap.
+func (h *History) StoredEntries() (count uint64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, s := range h.segments {
+		count += s.Next - s.First
+	}
+	return count
+}
