@@ -132,7 +132,7 @@ func buildNodeConfig(s settings.Values) (shard.Config, error) {
 	cfg.Shards, cfg.InUse = s.Int("shards"), s.Int("in-use")
 	cfg.Retention = s.Duration("retention")
 	cfg.ReturnWindow = s.Duration("returns-for")
-	if s.IsSet("snapshot-entries") {
+	if s.Text("snapshot-entries") != settings.Auto {
 		policy := &cfg.Storage.Snapshots
 		policy.Adaptive = false
 		policy.Entries = uint64(s.Int("snapshot-entries"))

@@ -73,6 +73,19 @@ func intKind(low, high int) Kind {
 	}}
 }
 
+// Auto is the value of a setting that the program adapts by itself.
+const Auto = "auto"
+
+// intOrAutoKind returns a Kind that accepts Auto, and integers from low to high.
+func intOrAutoKind(low, high int) Kind {
+	return Kind{Placeholder: "COUNT", validate: func(text string) error {
+		if err := intKind(low, high).validate(text); err != nil && text != Auto {
+			return fmt.Errorf("%w, or %s", err, Auto)
+		}
+		return nil
+	}}
+}
+
 // durationKind returns a Kind that accepts durations from low to high.
 func durationKind(low, high time.Duration) Kind {
 	example := formatDuration(high)
