@@ -105,6 +105,7 @@ check-commands:
 check-computing:
 	@nice -n 19 $(MAKE) -j1 -o deps lint-go manifests sim systems SEEDS=800 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=30m
 	@nice -n 19 $(TEST) -timeout 30m ./allocator/...
+	@nice -n 19 $(TEST) -timeout 30m -run 'Keeps?OneState|DropsAnUnfinishedRestore' ./shard
 	@cd tests/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
 
 # install takes a list of COMMAND:PACKAGE+PACKAGE entries, and installs the Debian packages of each missing command.
@@ -244,7 +245,7 @@ members: ## Measure the effect on clients of adding, removing, replacing and res
 
 upgrades: ## Upgrade a cluster under load from every release; check covers only the oldest and the newest (requires the Git history)
 	@ALL_UPGRADES=1 $(GO) test -timeout 1h -count 1 -v ./tests/e2e \
-	  -run '^(TestUpgradeFromRelease|TestSaleSellsOutDuringUpgrade|TestDistributionWithFormat5Nodes)$$'
+	  -run '^(TestUpgradeFromRelease|TestSaleSellsOutDuringUpgrade|TestDistributionWithFormat5Nodes|TestExportsOfReleasesContinue|TestPostgresBesideReleasedExporters)$$'
 
 # tests/README.md describes these variables.
 AGED = AGED_ORDERS=$(or $(ORDERS),5000000) AGED_SHARDS=$(SHARDS) AGED_FSYNC_MS=$(FSYNC_MS) AGED_BINARY=$(abspath $(BINARY)) \

@@ -62,7 +62,12 @@ func TestAnyOf(t *testing.T) {
 // TestAnyOfTakesStockFirst checks that units in stock are preferred to backorders, whatever the order of the
 // locations.
 func TestAnyOfTakesStockFirst(t *testing.T) {
-	c := newFakeClusterInFormat(t, 1, format.Version5)
+	t.Run("format 5", func(t *testing.T) { testAnyOfTakesStockFirst(t, format.Version5) })
+	t.Run("newest format", func(t *testing.T) { testAnyOfTakesStockFirst(t, format.Newest) })
+}
+
+func testAnyOfTakesStockFirst(t *testing.T, version format.Version) {
+	c := newFakeClusterInFormat(t, 1, version)
 	r := c.router(t)
 	mustCreateSKU(t, r, "empty", 0)
 	mustCreateSKU(t, r, "ahead", 0, func(p *api.PatchSKURequest) { p.BackorderLimit = 1 })

@@ -223,7 +223,8 @@ func newPowerLossCluster(t *testing.T, dir string) *powerLossCluster {
 		cfg.Storage.Snapshots.Entries = 24
 		keepEntries(cfg, 8)
 	})
-	l.c.dir, l.c.disks = dir, nil // Only real files can be recorded.
+	l.c.configureNode = func(cfg *Config) { cfg.Storage.Snapshots.Adaptive = cfg.NodeID == "n3" } // Cover both policies.
+	l.c.dir, l.c.disks = dir, nil                                                                 // Only real files can be recorded.
 	for i := range l.sku {
 		l.sku[i] = skuAnchoredOn(allocator.ShardID(i), powerLossShards, "hot")
 	}

@@ -61,7 +61,7 @@ func scriptFormats() []format.Version {
 
 // runScript runs a script once. It reports whether the script has a cluster that can run in several formats.
 func runScript(t *testing.T, path string, v format.Version) bool {
-	record := *recordScripts && v == format.Newest
+	record := *recordScripts && v == format.Newest && !strings.Contains(path, "older-formats")
 	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

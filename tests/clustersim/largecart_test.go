@@ -246,7 +246,7 @@ func (w *wholesaler) catchUpFromSnapshot() {
 			w.t.Fatal(err)
 		}
 	}
-	<-time.After(2 * w.baseConfig.Storage.Snapshots.CheckInterval)
+	<-time.After(3 * w.baseConfig.Storage.Snapshots.CheckInterval)
 	w.waitUntilHealthy()
 	w.checkReplicasAgree()
 }

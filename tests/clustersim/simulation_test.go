@@ -78,7 +78,11 @@ func TestRandomFaults(t *testing.T) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
 			t.Logf("to repeat: %s=%d %s=%d go test -count=1 -run '^TestRandomFaults$' ./tests/clustersim",
 				testseed.Env, seed, faultsEnv, faultsPerRun)
-			sim := simulate(t, seed, func(sim *simulation) { sim.faultCount = int(faultsPerRun) }, (*simulation).injectFaults)
+			configure := func(sim *simulation) {
+				sim.faultCount = int(faultsPerRun)
+				sim.baseConfig.Storage.Snapshots.Adaptive = seed%2 == 0
+			}
+			sim := simulate(t, seed, configure, (*simulation).injectFaults)
 			virtualTime += sim.duration
 			for fault, runs := range sim.faultCounts {
 				faultCounts[fault] += runs

@@ -38,6 +38,10 @@ type agedConfig struct {
 	newOrders    int           // The number of checkouts for which the nodes need memory.
 	callTimeout  time.Duration // Zero for the client's default.
 	waitTimeout  time.Duration // Ends the wait for a cluster that is stuck.
+
+	// maxInstallHeapRatio limits a node's live heap while it installs a snapshot, relative to its steady live heap.
+	maxInstallHeapRatio float64
+	commandAttempts     int
 }
 
 // agedConfigFromEnv reads the variables that all tests of a full cluster share.
@@ -50,6 +54,9 @@ func agedConfigFromEnv(t *testing.T, orders, rate int) agedConfig {
 		rate:         rate,
 		newOrders:    rate * 15 * 60,
 		waitTimeout:  5 * time.Minute,
+
+		maxInstallHeapRatio: 1.2,
+		commandAttempts:     1,
 	}
 }
 
@@ -150,10 +157,10 @@ func (c *agedCluster) roles(t *testing.T) (leader *process, followers []*process
 	return leader, c.nodesExcept(leader)
 }
 
-// runCommand runs a command of the cluster's binary. It retries twice, because an election can interrupt a command.
+// runCommand runs a command of the cluster's binary, and fails the test if no attempt succeeds.
 func (c *agedCluster) runCommand(t *testing.T, args ...string) {
 	t.Helper()
-	for range 3 {
+	for range c.commandAttempts {
 		err := c.tryCommand(t, args...)
 		if err == nil {
 			return
@@ -161,7 +168,7 @@ func (c *agedCluster) runCommand(t *testing.T, args ...string) {
 		t.Log(err)
 		c.waitUntilSettled(t)
 	}
-	t.Fatalf("stockade %v failed three times", args)
+	t.Fatalf("stockade %v failed", args)
 }
 
 func (c *agedCluster) tryCommand(t *testing.T, args ...string) error {

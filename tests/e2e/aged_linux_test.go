@@ -15,9 +15,6 @@ import (
 	"stockade/router/api"
 )
 
-// maxInstallHeapRatio limits a node's live heap while it installs a snapshot, relative to its steady live heap.
-const maxInstallHeapRatio = 1.2
-
 // followerAbsentAfter is longer than a leader keeps its log for a follower that does not respond.
 const followerAbsentAfter = 5 * time.Second
 
@@ -33,6 +30,8 @@ func TestAgedSmall(t *testing.T) {
 	t.Parallel()
 	cfg := agedConfigFromEnv(t, 250_000, 100)
 	cfg.shortLog = true
+	cfg.maxInstallHeapRatio = 1.5 // The garbage of a slow collection counts as live, which matters in a small heap.
+	cfg.commandAttempts = 3       // An election can interrupt a command.
 	cfg.callTimeout = clitest.Timeout
 	runAgedSteps(t, cfg, "rolling-restart") // Most of that step is a wait for leaders to move.
 }
@@ -41,6 +40,7 @@ func runAgedSteps(t *testing.T, cfg agedConfig, skipped ...string) {
 	c := startAgedCluster(t, cfg)
 	load := checkoutsPerSecond(cfg.rate)
 	c.measure(t, "first-snapshot", load, c.waitForFirstSnapshots)
+	stepsRun := 0
 	// The two steps after absent-follower restart the nodes whose logs it has shortened, with their usual settings.
 	for _, step := range []struct {
 		name string
@@ -55,8 +55,14 @@ func runAgedSteps(t *testing.T, cfg agedConfig, skipped ...string) {
 		{"return-window", c.endReturnWindowOfSale},
 	} {
 		if !slices.Contains(skipped, step.name) {
-			t.Run(step.name, func(t *testing.T) { c.measure(t, step.name, load, step.run) })
+			t.Run(step.name, func(t *testing.T) {
+				stepsRun++
+				c.measure(t, step.name, load, step.run)
+			})
 		}
+	}
+	if stepsRun == 0 {
+		t.Error("no step has the selected name; tests/README.md lists the steps")
 	}
 	c.reconcile(t)
 }
@@ -101,8 +107,8 @@ func (c *agedCluster) keepFollowerDownUntilSnapshot(t *testing.T) {
 	steadyHeap = max(steadyHeap, measureLiveHeap(t, absent)) // The sale has added orders.
 	ratio := float64(peakHeap) / float64(steadyHeap)
 	t.Logf("peak live heap while installing: %d MiB, which is %.2f times the steady %d MiB", peakHeap>>20, ratio, steadyHeap>>20)
-	if ratio > maxInstallHeapRatio {
-		t.Errorf("the live heap of %s grew to %.2f times its steady size, want at most %v", absent.id, ratio, maxInstallHeapRatio)
+	if ratio > c.maxInstallHeapRatio {
+		t.Errorf("the live heap of %s grew to %.2f times its steady size, want at most %v", absent.id, ratio, c.maxInstallHeapRatio)
 	}
 }
 

@@ -16,6 +16,7 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) {
+			r.skipIfIntermediate(t)
 			t.Parallel()
 			binary := r.binaryPath(t)
 			db, node := startPostgres(t), startDev(t)

@@ -25,6 +25,7 @@ func TestExportsOfReleasesContinue(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) {
+			r.skipIfIntermediate(t)
 			programs := []string{r.binaryPath(t), currentBinary(t), r.binaryPath(t)}
 			if r == firstRelease { // Its state file cannot contain events.
 				programs = programs[:2]

@@ -27,8 +27,8 @@ import (
 )
 
 // TestUpgradeFromRelease upgrades a cluster with six active shards while it sells, as docs/operations/upgrades.md
-// describes. It starts from every release, because users may skip versions. The checks after each restart are described
-// at [upgradeRun.check].
+// describes. "make upgrades" starts from every release, because users may skip versions. The checks after each restart
+// are described at [upgradeRun.check].
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
 	for _, from := range releases {
