@@ -118,9 +118,9 @@ func (c *cluster) warmUp(p requestTemplate) {
 
 // measureIdleCPU returns the CPU time that the nodes use without requests, in milliseconds per second.
 func (c *cluster) measureIdleCPU() float64 {
-	<-time.After(time.Second) // Let the startup finish.
+	time.Sleep(time.Second) // Let the startup finish.
 	before := c.totalCPUTime()
-	<-time.After(measurementDuration)
+	time.Sleep(measurementDuration)
 	return (c.totalCPUTime() - before).Seconds() * 1000 / measurementDuration.Seconds()
 }
 

@@ -180,7 +180,7 @@ func (c *cluster) awaitQuiet() {
 	for deadline := time.Now().Add(quietTimeout); time.Now().Before(deadline); {
 		pending := c.sumMetric("stockade_shard_distribution_pending_skus")
 		transfers := c.transferCount()
-		<-time.After(quietPeriod)
+		time.Sleep(quietPeriod)
 		if pending == 0 && c.transferCount() == transfers {
 			c.flushSalesHistory()
 			return

@@ -25,17 +25,17 @@ func TestSoldOutIsReportedOnce(t *testing.T) {
 			return false
 		}
 		res, _ := buyers.proposeAndWait(t, newReserve(1, sku, 4), time.Minute)
-		<-time.After(30 * time.Second)
+		time.Sleep(30 * time.Second)
 		if len(reported) > 0 {
 			t.Errorf("while all units were reserved, the anchor reported the levels %v, want no report", reported)
 		}
 		buyers.proposeAndWait(t, &allocator.Confirm{ID: res.Reservation.ID}, time.Minute)
-		<-time.After(30 * time.Second)
+		time.Sleep(30 * time.Second)
 		if len(reported) != 1 || reported[0] != 0 {
 			t.Errorf("after all units were sold, the reported levels are %v, want [0]", reported)
 		}
 		buyers.proposeAndWait(t, &allocator.Return{ID: res.Reservation.ID, Key: allocator.Key{3}, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}, time.Minute)
-		<-time.After(2 * time.Minute)
+		time.Sleep(2 * time.Minute)
 		if len(reported) != 2 || reported[1] != 1 {
 			t.Errorf("after one unit was returned, the reported levels are %v, want [0 1]", reported)
 		}
@@ -84,20 +84,20 @@ func TestStockAlertsCountAllShards(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku := skuAnchoredAt(0, 3, "lamp")
 		c.shards[0].mustApply(t, &allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: 30, Policy: allocator.Policy{LowAt: 12}})
-		<-time.After(distributionTime)
+		time.Sleep(distributionTime)
 		c.shards[0].sell(t, 1, sku, 13) // The anchor has kept LowAt+1 units.
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		notes.expect(t, "only the anchor is empty", sku, "[]")
 		c.shards[1].sell(t, 2, sku, 10)
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		notes.expect(t, "two shards are empty", sku, "[7]")
 		last := c.shards[2].sell(t, 3, sku, 7)
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 		notes.expect(t, "all shards are empty", sku, "[7 0]")
 
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 		c.shards[2].mustApply(t, &allocator.Return{ID: last, Key: allocator.Key{3}, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}})
-		<-time.After(backInStockScanInterval + time.Second)
+		time.Sleep(backInStockScanInterval + time.Second)
 		notes.expect(t, "after a return", sku, "[7 0 1]")
 		c.expectLevels(t, "after a return", sku, 0, 0, 1)
 	}, notes.record)
@@ -113,15 +113,15 @@ func TestSoldOutSKUsCostFewReads(t *testing.T) {
 		for i, sku := range catalogue[1:] {
 			c.shards[1].sell(t, i, sku, 1)
 		}
-		<-time.After(time.Minute)
+		time.Sleep(time.Minute)
 
 		before := sent.reads.Load()
-		<-time.After(10 * backInStockScanInterval)
+		time.Sleep(10 * backInStockScanInterval)
 		if reads := sent.reads.Load() - before; reads == 0 || reads > 10 {
 			t.Errorf("expected up to 10 reads in an idle cluster, got %d", reads)
 		}
 		c.shards[1].sell(t, skus, catalogue[0], 1)
-		<-time.After(2 * alertScanInterval)
+		time.Sleep(2 * alertScanInterval)
 		notes.expect(t, "among many sold-out SKUs", catalogue[0], "[0]")
 	}, notes.record, sent.record)
 }

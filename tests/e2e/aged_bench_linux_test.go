@@ -53,7 +53,7 @@ func (c *agedCluster) sellWithoutFollower(t *testing.T) {
 	written := 0
 	previous, _ := snapshotsOnDisk(leader, 0)
 	for end := time.Now().Add(absence); time.Now().Before(end); {
-		<-time.After(agedPollInterval)
+		time.Sleep(agedPollInterval)
 		if newest, _ := snapshotsOnDisk(leader, 0); newest != previous {
 			written++
 			previous = newest
@@ -102,7 +102,7 @@ func (c *agedCluster) compareThroughputWithEmptyCluster(t *testing.T) {
 	cfg := c.agedConfig
 	cfg.orders = 0
 	empty := startAgedCluster(t, cfg).measure(t, "throughput-empty", checkoutsAtFullSpeed, func(*testing.T) {
-		<-time.After(full.duration)
+		time.Sleep(full.duration)
 	})
 	t.Logf("checkouts/s: %.0f full, %.0f empty, ratio %.2f", full.perSecond(), empty.perSecond(), full.perSecond()/empty.perSecond())
 	t.Logf("p99: %v full, %v empty, ratio %.2f", full.p99(), empty.p99(), full.p99().Seconds()/empty.p99().Seconds())

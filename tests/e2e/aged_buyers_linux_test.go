@@ -70,7 +70,7 @@ func checkoutsPerSecond(rate int) checkoutSchedule {
 	return func(ctx context.Context, checkOut func()) {
 		var running sync.WaitGroup
 		for due := time.Now(); ctx.Err() == nil; due = due.Add(time.Second / time.Duration(rate)) {
-			<-time.After(time.Until(due))
+			time.Sleep(time.Until(due))
 			running.Go(checkOut)
 		}
 		running.Wait()

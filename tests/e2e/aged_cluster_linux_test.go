@@ -185,7 +185,7 @@ func (c *agedCluster) waitFor(t *testing.T, condition string, check func() error
 	await.Eventually(t, condition, c.waitTimeout, func() error {
 		err := check()
 		if err != nil {
-			<-time.After(agedPollInterval)
+			time.Sleep(agedPollInterval)
 		}
 		return err
 	})

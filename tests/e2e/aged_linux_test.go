@@ -86,7 +86,7 @@ func (c *agedCluster) keepFollowerDownUntilSnapshot(t *testing.T) {
 	}
 	steadyHeap := measureLiveHeap(t, absent)
 	c.kill(t, absent)
-	<-time.After(followerAbsentAfter)
+	time.Sleep(followerAbsentAfter)
 	outOfReach := c.appliedIndexes(t)
 	for shard := range outOfReach {
 		outOfReach[shard] += 2 * shortLogEntries

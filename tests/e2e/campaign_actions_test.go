@@ -70,7 +70,7 @@ func (c *campaign) runStockChanges() {
 	r := rand.New(rand.NewPCG(c.seed, uint64(c.buyerCount)+1))
 	missing, found := map[string]int{}, map[string]int{}
 	for n := 0; !c.stopping.Load() && !c.t.Failed(); n++ {
-		<-time.After(time.Duration(r.Int64N(int64(maxStockChangePause))))
+		time.Sleep(time.Duration(r.Int64N(int64(maxStockChangePause))))
 		long, brief := saleSKUs(c.currentSale.Load())
 		sku := []string{long, brief}[r.IntN(2)]
 		call := checker.Call{Client: c.buyerCount, Kind: checker.Adjust, Key: fmt.Sprintf("stock-%d", n), SKU: sku, Units: -1 - r.IntN(maxUnitsRemoved)}

@@ -164,7 +164,7 @@ func (c *campaign) start() {
 		c.clients.Go(func() {
 			b := &campaignBuyer{campaign: c, number: i, rand: rand.New(rand.NewPCG(c.seed, uint64(i)+1))}
 			for n := 0; !c.stopping.Load() && !c.t.Failed(); n++ {
-				<-time.After(time.Duration(b.rand.Int64N(int64(maxOrderPause))))
+				time.Sleep(time.Duration(b.rand.Int64N(int64(maxOrderPause))))
 				b.placeOrder(fmt.Sprintf("campaign-%d-%d", i, n))
 			}
 		})
@@ -209,7 +209,7 @@ func (b *campaignBuyer) placeOrder(key string) {
 		wait *= 2 // The next call can come after the original expiry.
 		b.extend(call, wait)
 	}
-	<-time.After(time.Duration(b.rand.Int64N(int64(wait) + 1)))
+	time.Sleep(time.Duration(b.rand.Int64N(int64(wait) + 1)))
 	if action == "" {
 		return
 	}
@@ -280,7 +280,7 @@ func (c *campaign) send(addr, path, key string, body any) (apitest.Response, err
 	if err == nil {
 		return resp, nil
 	}
-	<-time.After(maxOrderPause / 4)
+	time.Sleep(maxOrderPause / 4)
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return apitest.Response{Status: http.StatusServiceUnavailable}, err
 	}
@@ -354,7 +354,7 @@ func failOnViolations(t *testing.T, report checker.Report) {
 // readFinalState reads the recent reservations and all stock levels, and checks that the replicas agree.
 func (c *campaign) readFinalState() checker.FinalState {
 	final := checker.FinalState{StatusByReservationID: map[string]checker.Outcome{}, ReservationUnits: map[string]int{}, ReservedOrCommitted: map[string]int{}, OnHand: map[string]int{}}
-	<-time.After(3 * briefTTL) // Short reservations expire, including the extended ones.
+	time.Sleep(3 * briefTTL) // Short reservations expire, including the extended ones.
 	final.At = c.recorder.SinceStart(time.Now())
 	for id, at := range c.lastResponseAt {
 		if time.Since(at) > maxVerifiedAge {

@@ -61,7 +61,7 @@ func (c *chaosTest) run(duration time.Duration) {
 		_, _ = c.shardProgress.readApplied(c.nodes) // Commands that were applied earlier do not count as progress.
 		faults[c.injectProcessFault(r)]++
 		longest = max(longest, c.waitForProgress())
-		<-time.After(time.Duration(r.Int64N(int64(maxFaultPause))))
+		time.Sleep(time.Duration(r.Int64N(int64(maxFaultPause))))
 	}
 	c.campaign.stop()
 	c.t.Logf("%d completed calls; faults: %v; longest time from the end of a fault to progress in every shard: %v",
@@ -77,7 +77,7 @@ func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
 	switch r.IntN(4) {
 	case 0:
 		c.signalAll(victims, syscall.SIGSTOP)
-		<-time.After(time.Duration(r.Int64N(int64(4 * time.Second))))
+		time.Sleep(time.Duration(r.Int64N(int64(4 * time.Second))))
 		c.signalAll(victims, syscall.SIGCONT)
 		return "stopped " + strconv.Itoa(len(victims))
 	case 1:
@@ -93,7 +93,7 @@ func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
 		for _, p := range victims {
 			p.kill(c.t)
 		}
-		<-time.After(time.Duration(r.Int64N(int64(2 * time.Second))))
+		time.Sleep(time.Duration(r.Int64N(int64(2 * time.Second))))
 		startAll(c.t, victims)
 		return "killed " + strconv.Itoa(len(victims))
 	}

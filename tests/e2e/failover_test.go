@@ -170,7 +170,7 @@ type leaderKill struct {
 
 // killLeader kills the leader of a shard, and restarts it after a while.
 func (l *openLoop) killLeader(shard int) leaderKill {
-	<-time.After(failoverWindow)
+	time.Sleep(failoverWindow)
 	leaders := l.waitForLeaders()
 	victim := l.nodes[slices.IndexFunc(l.nodes, func(p *process) bool { return p.id == leaders[shard] })]
 	k := leaderKill{at: time.Since(l.began)}
@@ -180,10 +180,10 @@ func (l *openLoop) killLeader(shard int) leaderKill {
 			k.ledShards = append(k.ledShards, s)
 		}
 	}
-	<-time.After(electionTime + failoverWindow)
+	time.Sleep(electionTime + failoverWindow)
 	victim.start(l.t)
 	victim.waitUntilReady(l.t)
-	<-time.After(electionTime) // The replicas of the node catch up.
+	time.Sleep(electionTime) // The replicas of the node catch up.
 	return k
 }
 

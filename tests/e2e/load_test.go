@@ -73,7 +73,7 @@ func reserveWithClient(t *testing.T, cfg client.Config, sku string, during func(
 				case err == nil:
 					sold.Add(1)
 				case errors.Is(err, client.InsufficientStock):
-					<-time.After(reservePause)
+					time.Sleep(reservePause)
 				default:
 					t.Errorf("caller %d: Reserve returned %v, want success or insufficient stock", i, err)
 					return

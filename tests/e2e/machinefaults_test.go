@@ -150,7 +150,7 @@ func (l *machineFaultRun) startMonitoring(all []*process) {
 			for !l.campaign.stopping.Load() {
 				// The result is ignored, because HAProxy runs its own checks.
 				_, _ = apitest.Call(http.MethodGet, p.Ops, "/readyz", "", nil)
-				<-time.After(2 * time.Second)
+				time.Sleep(2 * time.Second)
 			}
 		})
 	}
@@ -226,7 +226,7 @@ func (l *machineFaultRun) injectFaults(duration time.Duration) {
 			l.t.Logf("all buyers at HAProxy were served after %v", served)
 			l.t.Logf("%s the fault took %v, and all shards made progress after %v",
 				time.Now().Format(time.TimeOnly), time.Since(began).Round(time.Second), l.waitForProgress())
-			<-time.After(pauseBetweenFaults)
+			time.Sleep(pauseBetweenFaults)
 		}
 	}
 }
@@ -252,7 +252,7 @@ func (l *machineFaultRun) killAndRestart(duration time.Duration, victims ...*pro
 		for _, p := range victims {
 			p.kill(l.t)
 		}
-		<-time.After(duration)
+		time.Sleep(duration)
 		startAll(l.t, victims)
 	})
 }
@@ -271,7 +271,7 @@ func (l *machineFaultRun) pauseNode() {
 	a, _, _ := l.shuffledNodes()
 	l.alerts.recordFault(faultDown, []*process{a}, func() {
 		a.signal(l.t, syscall.SIGSTOP)
-		<-time.After(l.randomFaultDuration())
+		time.Sleep(l.randomFaultDuration())
 		a.signal(l.t, syscall.SIGCONT)
 	})
 }
@@ -280,7 +280,7 @@ func (l *machineFaultRun) partitionNode() {
 	a, b, c := l.shuffledNodes()
 	l.alerts.recordFault(faultPartitioned, []*process{a}, func() {
 		l.dropTraffic(a, hostOf(b), hostOf(c), hostOf(l.router))
-		<-time.After(l.randomFaultDuration())
+		time.Sleep(l.randomFaultDuration())
 		l.restoreTraffic(a)
 	})
 }
@@ -289,7 +289,7 @@ func (l *machineFaultRun) cutOneLink() {
 	a, b, _ := l.shuffledNodes()
 	l.alerts.recordFault(faultLinkCut, []*process{a, b}, func() {
 		l.dropTraffic(a, hostOf(b))
-		<-time.After(l.randomFaultDuration())
+		time.Sleep(l.randomFaultDuration())
 		l.restoreTraffic(a)
 	})
 }
@@ -298,7 +298,7 @@ func (l *machineFaultRun) dropAllPackets() {
 	a, _, _ := l.shuffledNodes()
 	l.alerts.recordFault(faultDown, []*process{a}, func() {
 		l.dropTraffic(a)
-		<-time.After(l.randomFaultDuration())
+		time.Sleep(l.randomFaultDuration())
 		l.restoreTraffic(a)
 	})
 }
@@ -308,7 +308,7 @@ func (l *machineFaultRun) exhaustDisk() {
 	a, _, _ := l.shuffledNodes()
 	l.alerts.recordFault(faultLowDisk, []*process{a}, func() {
 		l.fillDisk(a, "50000")
-		<-time.After(90 * time.Second)
+		time.Sleep(90 * time.Second)
 	})
 	l.alerts.recordFault(faultFullDisk, []*process{a}, func() {
 		l.fillDisk(a, "0")
@@ -320,7 +320,7 @@ func (l *machineFaultRun) exhaustDisk() {
 		}
 	})
 	l.alerts.recordFault(faultDown, []*process{a}, func() {
-		<-time.After(l.randomFaultDuration())
+		time.Sleep(l.randomFaultDuration())
 		l.freeDisk(a)
 		startAll(l.t, []*process{a})
 	})
@@ -348,7 +348,7 @@ func (l *machineFaultRun) slowDownLeader() {
 	err := await.Poll(clitest.Timeout, checkOthersLead)
 	if err == nil {
 		l.t.Logf("%s gave up its shards after %v of fsyncs of %v", slow.id, time.Since(began).Round(time.Second), delay)
-		<-time.After(slowDiskDuration)
+		time.Sleep(slowDiskDuration)
 		err = checkOthersLead()
 	}
 	restore()
@@ -386,7 +386,7 @@ func (l *machineFaultRun) exhaustMemory() {
 	a.commandPrefix = append(slices.Clone(usual), "env", "GOMEMLIMIT=10MiB")
 	l.alerts.recordFault(faultLowMemory, []*process{a}, func() {
 		a.restart(l.t)
-		<-time.After(90 * time.Second)
+		time.Sleep(90 * time.Second)
 	})
 	page, err := apitest.Call(http.MethodGet, a.Ops, "/metrics", "", nil)
 	l.t.Logf("%s uses %s of its memory (%v)", a.id, memoryUsedMetric.FindSubmatch(page.Body), err)
@@ -413,7 +413,7 @@ func (l *machineFaultRun) replaceNode() {
 	l.alerts.recordFault(faultDown, []*process{a}, func() {
 		a.kill(l.t)
 		l.replaceDisk(a, "")
-		<-time.After(5 * time.Second)
+		time.Sleep(5 * time.Second)
 		l.runAdminCommand("cluster", "replace", a.id)
 		startAll(l.t, []*process{a})
 	})
@@ -426,7 +426,7 @@ func (l *machineFaultRun) takeStaleDiskCopy(p *process) (dir string) {
 	p.wait(l.t)
 	dir = l.copyDisk(p)
 	startAll(l.t, []*process{p})
-	<-time.After(20 * time.Second)
+	time.Sleep(20 * time.Second)
 	return dir
 }
 
@@ -440,9 +440,9 @@ func (l *machineFaultRun) restoreStaleDiskWhilePeerDown() {
 	dir := l.takeStaleDiskCopy(a)
 	l.alerts.recordFault(faultDown, []*process{a, b}, func() {
 		b.kill(l.t)
-		<-time.After(5 * time.Second)
+		time.Sleep(5 * time.Second)
 		l.restartFromStaleDisk(a, dir)
-		<-time.After(5 * time.Second)
+		time.Sleep(5 * time.Second)
 		startAll(l.t, []*process{b})
 	})
 }

@@ -40,12 +40,12 @@ func TestMembersUnderLoad(t *testing.T) {
 	reserveThousands(t, all[0], api.ReserveRequest{SKU: "failover", Quantity: 1, TTLSeconds: 3600}, live/1000)
 
 	m := &membershipLoad{openLoop: newOpenLoop(t, all[:3], all[:3]), t: t}
-	m.runPhase("nothing changes", func() { <-time.After(failoverWindow) })
+	m.runPhase("nothing changes", func() { time.Sleep(failoverWindow) })
 	m.runPhase("one shard becomes six", func() {
 		if r := runCommand(t, "cluster", "split", "--yes"); r.ExitCode != clitest.ExitOK {
 			t.Fatal(r.Stderr)
 		}
-		<-time.After(failoverWindow)
+		time.Sleep(failoverWindow)
 	})
 	m.runPhase("3 nodes become 5", func() {
 		for _, p := range all[3:] {

@@ -84,11 +84,11 @@ func testAllNodesDown(t *testing.T) {
 	for _, p := range routers {
 		s.running.Go(func() { throttle(s.ctx, p) })
 	}
-	<-time.After(5 * time.Second)
+	time.Sleep(5 * time.Second)
 	for _, p := range nodes {
 		p.kill(t)
 	}
-	<-time.After(30 * time.Second)
+	time.Sleep(30 * time.Second)
 	startAll(t, nodes)
 	waiting := s.waiting.Load()
 	took, err := s.waitUntilServed()
@@ -102,9 +102,9 @@ func testAllNodesDown(t *testing.T) {
 func throttle(ctx context.Context, p *process) {
 	for ctx.Err() == nil {
 		_ = p.cmd.Process.Signal(syscall.SIGSTOP)
-		<-time.After(90 * time.Millisecond)
+		time.Sleep(90 * time.Millisecond)
 		_ = p.cmd.Process.Signal(syscall.SIGCONT)
-		<-time.After(10 * time.Millisecond)
+		time.Sleep(10 * time.Millisecond)
 	}
 }
 
@@ -169,7 +169,7 @@ func (l *buyerLoad) buy(key string) {
 			}
 		}
 		markWaiting()
-		<-time.After(time.Second)
+		time.Sleep(time.Second)
 	}
 	slowTimer.Stop()
 	markWaiting()

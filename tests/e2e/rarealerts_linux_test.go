@@ -184,7 +184,7 @@ func (r *rareAlertsCluster) startOverload(t *testing.T) (end func()) {
 			for !over.Load() {
 				single := api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 5}
 				_, _ = apitest.Call(http.MethodPost, r.nodes[0].HTTP, "/v1/reservations/batch", "", batchOfThousand(single))
-				<-time.After(100 * time.Millisecond) // A rejection returns immediately.
+				time.Sleep(100 * time.Millisecond) // A rejection returns immediately.
 			}
 		})
 	}

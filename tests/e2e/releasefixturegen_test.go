@@ -63,7 +63,7 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	driver.advance(r.format)
 	driver.finish()
 	filler := reserveFiller(t, node)
-	<-time.After(fixtureRetention + 5*time.Second) // Polling would fill the log with reads.
+	time.Sleep(fixtureRetention + 5*time.Second) // Polling would fill the log with reads.
 	await.Eventually(t, "a shard purges its oldest records", clitest.Timeout, func() error {
 		// A long-lived record can keep the oldest block of one shard, so try reservations of both shards.
 		for _, id := range filler[:16] {

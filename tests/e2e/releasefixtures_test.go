@@ -115,7 +115,7 @@ func withFixture(t *testing.T, r *release, f func(t *testing.T, dir string, mani
 	emptyPools()
 	defer emptyPools()
 	simtime.Test(t, func(t *testing.T) {
-		<-time.After(time.Until(manifest.StoppedAt))
+		time.Sleep(time.Until(manifest.StoppedAt))
 		f(t, dir, &manifest)
 	})
 }

@@ -146,7 +146,7 @@ func (o *modelOrder) statusInReplay() api.Status {
 func (s *modelShop) sendReserve(o *modelOrder) {
 	// The router fills such a line from the figures in rejections, which can be this old.
 	if o.cart[0].InParts() {
-		<-time.After(allocator.MaxRejectionCutAgeMillis * time.Millisecond)
+		time.Sleep(allocator.MaxRejectionCutAgeMillis * time.Millisecond)
 	}
 	got := s.send(o.reserveRequest(o.cart))
 	switch {

@@ -142,7 +142,7 @@ func (s *soakRun) moveLeaders() {
 		<-pace.C
 		victim := s.nodes[i%len(s.nodes)]
 		victim.signal(s.t, syscall.SIGSTOP)
-		<-time.After(soakPauseDuration)
+		time.Sleep(soakPauseDuration)
 		victim.signal(s.t, syscall.SIGCONT)
 	}
 }

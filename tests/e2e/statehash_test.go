@@ -27,7 +27,7 @@ func checkReplicasAgree(t *testing.T, nodes []*process) {
 			t.Errorf("the replicas did not converge within %v: %v", clitest.Timeout, err)
 			return
 		}
-		<-time.After(50 * time.Millisecond)
+		time.Sleep(50 * time.Millisecond)
 	}
 	for _, s := range view.Shards {
 		for _, r := range s.Replicas[1:] {

@@ -36,7 +36,7 @@ func TestEvictedEventsWaitForSpareRoom(t *testing.T) {
 		n, r, disk := openOnSmallDisk(t, 300<<10)
 		r.apply(801)
 		disk.room.Store(spareRoomBytes / 2)
-		passTime(2 * retentionInterval)
+		time.Sleep(2 * retentionInterval)
 		evicted := events.Range{First: 1, Next: r.Oldest().Index}
 		r.Close()
 		r = n.open(r.cfg.Dir, 801, 0)
@@ -48,7 +48,7 @@ func TestEvictedEventsWaitForSpareRoom(t *testing.T) {
 		}
 
 		disk.room.Store(2 * spareRoomBytes)
-		passTime(2 * retentionInterval)
+		time.Sleep(2 * retentionInterval)
 		r.expectHoles(evicted)
 		r.fillHoles(time.Now())
 		r.expectEntries(1, 801)
@@ -62,13 +62,13 @@ func TestEvictedEventsInBuffer(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n, r, _ := openOnSmallDisk(t, 1)
 		r.apply(10)
-		passTime(10 * retentionInterval)
+		time.Sleep(10 * retentionInterval)
 		if got := testutil.ToFloat64(n.metrics.deletedForSpace); got != 1 {
 			t.Errorf("%v segments were evicted, want 1", got)
 		}
 		r.expectShortened(true)
 		n.skip.Add(int64(testLimits.MaxAge))
-		passTime(2 * writeInterval)
+		time.Sleep(2 * writeInterval)
 		r.expectShortened(false)
 	})
 }
@@ -100,7 +100,7 @@ func TestReserveFitsNextSnapshots(t *testing.T) {
 			{room - 2*spareRoomBytes, false},
 		} {
 			n.snapshotBytes.Store(step.snapshotBytes)
-			passTime(2 * retentionInterval)
+			time.Sleep(2 * retentionInterval)
 			if got := r.IsShortened(); got != step.wantShortened {
 				t.Errorf("with snapshots of %d bytes, IsShortened returned %v, want %v", step.snapshotBytes, got, !got)
 			}

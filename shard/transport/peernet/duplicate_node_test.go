@@ -33,7 +33,7 @@ func TestDuplicateNode(t *testing.T) {
 		if _, err := copied.Peer("a").Conn(t.Context()); err == nil {
 			t.Error("the copy is connected, want it rejected")
 		}
-		<-time.After(duplicateExitDelay + time.Second)
+		time.Sleep(duplicateExitDelay + time.Second)
 		if err := ended.Load(); err == nil || !errors.Is(*err, ErrDuplicateNode) {
 			t.Error("the copy's duplicate callback was not called with the duplicate-node error")
 		}
@@ -45,7 +45,7 @@ func TestDuplicateNode(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		for copied.Peer("a").CurrentConn() == nil && ctx.Err() == nil {
-			<-time.After(livenessInterval)
+			time.Sleep(livenessInterval)
 		}
 		check(t, ctx.Err())
 		w.UnblockAll()
@@ -72,9 +72,9 @@ func TestConnectionClearsDuplicateRejection(t *testing.T) {
 		a := openNode(t, n, "a")
 		_, err := a.Peer("c").Conn(t.Context())
 		check(t, err)
-		<-time.After(duplicateExitDelay)
+		time.Sleep(duplicateExitDelay)
 		w.Pause("a", true)
-		<-time.After(2 * idleTimeout)
+		time.Sleep(2 * idleTimeout)
 		w.UnblockAll()
 		c.shutdown()
 		a.shutdown()
