@@ -234,7 +234,8 @@ func (e *eventsCommand) printEvents(cmd *cobra.Command, c *client.Client) error 
 			err = encoder.Encode(&event)
 		}
 		if rejection, ok := errors.AsType[*client.Error](err); ok && errors.Is(err, client.EventsCompacted) {
-			return fmt.Errorf("some events are no longer retained: to skip them, run the command again with --after %s",
+			return fmt.Errorf("some events are no longer retained, or the cluster was restored from a backup: "+
+				"to skip the gap, run the command again with --after %s",
 				cmp.Or(rejection.Problem.RecoveryCursor, client.Present))
 		}
 		if err != nil {

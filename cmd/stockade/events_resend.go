@@ -6,13 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"stockade/cmd/stockade/settings"
 	"stockade/cmd/stockade/sink"
 )
-
-// resendResult is the output of "stockade events resend".
-type resendResult struct {
-	Events int `json:"events"`
-}
 
 func newEventsResendCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -25,28 +21,28 @@ A running exporter sends the events as soon as its retry queue has room. A stopp
 exporter sends them after its next start. The events keep their IDs, and can arrive
 after newer events of the same reservation or SKU.`,
 		Example: `  stockade events resend --state stock.state`,
-		RunE:    runEventsResend,
 	}
-	cmd.Flags().String("state", "", "the exporter's state `FILE`")
 	cmd.Flags().Bool("json", false, "print the number of events as JSON")
-	_ = cmd.RegisterFlagCompletionFunc("state", completeFiles)
-	return cmd
+	return withSettings(cmd, settings.ForEventsResend, runEventsResend)
 }
 
-func runEventsResend(cmd *cobra.Command, _ []string) error {
-	stateFile, _ := cmd.Flags().GetString("state") // The flag exists.
+func runEventsResend(cmd *cobra.Command, s settings.Values) error {
+	stateFile := s.Text("state")
 	if stateFile == "" {
 		return usageErrorf(cmd, "--state is required: pass the same file as for the exporter")
 	}
-	events, err := sink.RequestResend(stateFile)
+	summary, err := sink.RequestResend(stateFile)
 	if err != nil {
 		return err
 	}
-	return printDocument(cmd, resendResult{events}, func(w io.Writer, r resendResult) {
+	return printDocument(cmd, summary, func(w io.Writer, r sink.ResendSummary) {
 		if r.Events == 0 {
 			fmt.Fprintln(w, "There are no abandoned events.")
 			return
 		}
 		fmt.Fprintf(w, "Abandoned events to resend: %d. The exporter sends them now, or after its next start.\n", r.Events)
+		if r.Warning != "" {
+			fmt.Fprintf(w, "Warning: %s.\n", r.Warning)
+		}
 	})
 }

@@ -22,6 +22,7 @@ const (
 	ForClientCommands // CLI commands that call the API of a running cluster.
 	ForDoctor         // "stockade doctor" and "stockade support", in addition to ForClientCommands.
 	ForEvents         // "stockade events", in addition to ForClientCommands.
+	ForEventsResend   // "stockade events resend".
 
 	forDevAndNode = ForDev | ForNode
 	forServers    = ForDev | ForNode | ForRouter
@@ -170,7 +171,7 @@ var All = []Setting{
 		Help: "cursor after which a new destination starts. 0 starts with a snapshot of the current state, and oldest starts with the oldest retained event"},
 	{Name: "secrets", Scope: ForEvents, Kind: textKind("FILE"),
 		Help: "file that contains the webhook signing secrets"},
-	{Name: "state", Scope: ForEvents, Kind: textKind("FILE"),
+	{Name: "state", Scope: ForEvents | ForEventsResend, Kind: textKind("FILE"),
 		Help: "file that stores the webhook's delivery progress"},
 	{Name: "types", Scope: ForEvents, Kind: textKind("TYPE,..."), isList: true, DefaultDescription: "all types",
 		Help: "event types to send to the webhook"},

@@ -9,7 +9,7 @@ import (
 const maxStreamSilence = 20 * time.Second
 
 // takeoverProbation is how long an exporter that has failed keeps its lag on standby. Two failing exporters take turns,
-// and would otherwise reset each other's lag. The period exceeds the timeout of a write, and ends before an alert fires.
+// and would otherwise reset each other's lag. The period exceeds the timeout of a write.
 const takeoverProbation = 80 * time.Second
 
 // lagTracker determines the age of the oldest undelivered event. That event can be in the exporter, in the cluster as

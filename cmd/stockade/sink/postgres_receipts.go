@@ -97,11 +97,8 @@ func (p *Postgres) queueReceipts(batch *pgx.Batch, b *orderBatch) {
 	}
 }
 
-// eventStream is the type of Exporter.StreamEvents.
-type eventStream = func(ctx context.Context, after string) iter.Seq2[api.Event, error]
-
 // LogReceiptProgress wraps a stream that requests receipts. It logs their progress, and warns if the cluster omits them.
-func LogReceiptProgress(stream eventStream, log *slog.Logger) eventStream {
+func LogReceiptProgress(stream EventStream, log *slog.Logger) EventStream {
 	return func(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 		return func(yield func(api.Event, error) bool) {
 			progress := receiptProgress{log: log, isInSnapshot: after == client.Present || awaitsSnapshot(after)}

@@ -77,10 +77,12 @@ const (
 	standbyPollInterval = time.Second
 )
 
+// EventStream streams the events after a cursor, as client.Client.Events does.
+type EventStream = func(ctx context.Context, after string) iter.Seq2[api.Event, error]
+
 // Exporter reads the events of a cluster and writes them to a Sink.
 type Exporter struct {
-	// StreamEvents streams the events after a cursor, as client.Client.Events does.
-	StreamEvents  func(ctx context.Context, after string) iter.Seq2[api.Event, error]
+	StreamEvents  EventStream
 	Sink          Sink
 	InitialCursor string // The cursor at which an empty destination starts.
 	Log           *slog.Logger
@@ -143,15 +145,16 @@ func (w *Exporter) recordGap(err error, after string) string {
 		recovery = rejection.Problem.RecoveryCursor
 	}
 	next := recovery
-	message := "some events are no longer retained; delivering the remaining events, and then a snapshot of the current state"
+	action := "delivering the remaining events, and then a snapshot of the current state"
 	if recovery == "" || recovery == after { // A stream that has failed at the recovery cursor would fail there again.
 		next = client.Present
-		message = "some events are no longer retained; restarting from a snapshot of the current state"
+		action = "restarting from a snapshot of the current state"
 	}
 	if gap := cmp.Or(recovery, after); gap != w.lastGap || recovery == after {
 		w.lastGap = gap
 		w.metrics.recordGap()
-		w.Log.Error(message, "after", after, "continues_after", next)
+		w.Log.Error("some events are no longer retained, or the cluster was restored from a backup; "+action,
+			"after", after, "continues_after", next)
 	}
 	return next
 }

@@ -62,19 +62,21 @@ func (h *Webhook) isExcluded(e api.Event) bool {
 	return len(h.Types) > 0 && !slices.Contains(h.Types, e.Type)
 }
 
-// abandonExcludedTypes frees a full queue of the events that Types no longer lists. The exporter cannot distinguish a
+// abandonExcludedTypes frees the queue of the events that Types no longer lists. The exporter cannot distinguish a
 // very long run of rejected events from an outage, so an operator needs this way to get past them.
 func (h *Webhook) abandonExcludedTypes(state *webhookState) error {
 	var excluded []api.Event
-	weight := 0
 	for _, e := range state.events {
-		weight += eventWeight(&e.Event)
 		if h.isExcluded(e.Event) {
 			excluded = append(excluded, e.Event)
 		}
 	}
-	if weight < fullQueueWeight || len(excluded) == 0 {
+	if len(excluded) == 0 {
 		return nil
+	}
+	// If the state file is not writable, each retry of Open would add the same events again.
+	if err := state.save(h.StateFile); err != nil {
+		return err
 	}
 	file := abandonedFileOf(h.StateFile)
 	if err := file.add(excluded); err != nil {

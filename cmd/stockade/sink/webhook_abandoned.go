@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"stockade/internal/atomicfile"
 	"stockade/internal/platform"
@@ -26,33 +25,46 @@ func abandonedFileOf(stateFile string) abandonedFile {
 	return abandonedFile{path: stateFile + ".refused", requestPath: stateFile + ".resend"}
 }
 
-// RequestResend asks the exporter of a state file to resend its abandoned events, and returns their number. If the
-// exporter is stopped, it resends them after its next start.
-func RequestResend(stateFile string) (events int, err error) {
-	info, err := os.Stat(stateFile)
-	if err != nil {
-		return 0, fmt.Errorf("cannot find the state file: %w: set --state to the exporter's state file", err)
-	}
-	if !info.Mode().IsRegular() || strings.HasSuffix(stateFile, ".refused") {
-		return 0, fmt.Errorf("%s is not a state file: set --state to the same file as for the exporter", stateFile)
+// ResendSummary describes the file of abandoned events at the time of a resend request.
+type ResendSummary struct {
+	Events  int    `json:"events"`
+	Warning string `json:"warning,omitempty"` // Warning reports the lines that cannot be resent.
+}
+
+// RequestResend asks the exporter of a state file to resend its abandoned events. If the exporter is stopped, it
+// resends them after its next start.
+func RequestResend(stateFile string) (ResendSummary, error) {
+	if err := checkStateFile(stateFile); err != nil {
+		return ResendSummary{}, err
 	}
 	f := abandonedFileOf(stateFile)
+	summary, err := f.summarize()
+	switch {
+	case err != nil:
+		return summary, err
+	case summary.Events > 0:
+		return summary, atomicfile.WriteFile(f.requestPath, nil)
+	case summary.Warning != "":
+		return summary, errors.New(summary.Warning)
+	}
+	return summary, nil
+}
+
+func (f abandonedFile) summarize() (summary ResendSummary, err error) {
 	err = f.scan(func(_ []byte, e *api.Event) bool {
 		if e != nil {
-			events++
+			summary.Events++
+		} else {
+			summary.Warning = f.damageWarning()
 		}
 		return true
 	})
-	if err != nil {
-		return 0, err
-	}
-	if events > 0 {
-		return events, atomicfile.WriteFile(f.requestPath, nil)
-	}
-	if f.size() > 0 {
-		return 0, fmt.Errorf("%s contains only lines that are not events: repair the lines, or delete the file", f.path)
-	}
-	return 0, nil
+	return summary, err
+}
+
+func (f abandonedFile) damageWarning() string {
+	return fmt.Sprintf("%s has lines that are not events, which keep the alert StockadeEventsAbandoned firing: "+
+		"when only those lines remain, repair them and run 'stockade events resend' again, or delete the file", f.path)
 }
 
 func (f abandonedFile) isResendRequested() bool {

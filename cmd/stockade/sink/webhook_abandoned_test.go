@@ -43,8 +43,8 @@ func TestAbandonEraseAndResend(t *testing.T) {
 			}
 		}
 		time.AfterFunc(10*time.Second, func() {
-			if n, err := RequestResend(h.StateFile); n != 1 || err != nil {
-				t.Errorf("RequestResend returned %d and the error %v, want 1", n, err)
+			if got, err := RequestResend(h.StateFile); got.Events != 1 || err != nil {
+				t.Errorf("RequestResend returned %d and the error %v, want 1", got.Events, err)
 			}
 		})
 		exportFor(t, time.Minute, s, h)
@@ -114,6 +114,21 @@ func TestTypesFreeFullQueue(t *testing.T) {
 		h.Types = []api.EventType{api.EventConfirmed}
 		if status := exportFor(t, time.Second, s, h).backgroundStatus(); status.delivered != 1 || status.abandoned != int64(queued) {
 			t.Errorf("the status is %+v, want 1 delivered and %d abandoned events", status, queued)
+		}
+	})
+}
+
+// TestTypesAbandonQueuedEventOnce uses a queue that has room, and a state file that is not writable at first.
+func TestTypesAbandonQueuedEventOnce(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		r, s := withOverdueEvent(t)
+		h := r.newWebhook()
+		h.Types = []api.EventType{api.EventConfirmed}
+		noError(t, os.Mkdir(h.StateFile+".tmp", 0o700))
+		exportFor(t, time.Second, s, h)
+		noError(t, os.RemoveAll(h.StateFile+".tmp"))
+		if status := exportFor(t, time.Second, s, h).backgroundStatus(); status.abandoned != 1 || r.requests != 0 {
+			t.Errorf("%d events were abandoned after %d requests, want 1 event and no request", status.abandoned, r.requests)
 		}
 	})
 }

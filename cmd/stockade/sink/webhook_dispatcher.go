@@ -210,6 +210,9 @@ func (d *dispatcher) resendIfRequested() error {
 		return d.abandonedFile.endResend()
 	}
 	if len(events) == 0 {
+		if d.abandonedFile.size() > 0 {
+			d.webhook.Log.Error(d.abandonedFile.damageWarning())
+		}
 		return d.abandonedFile.endResend()
 	}
 	d.webhook.Log.Info("resending abandoned events", "events", len(events))

@@ -54,6 +54,24 @@ func loadWebhookState(path string) (state webhookState, err error) {
 	}
 }
 
+// checkStateFile returns an error unless an exporter has used the path as its state file.
+func checkStateFile(path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return fmt.Errorf("cannot find the state file: %w: set --state to the full path of the exporter's state file", err)
+	}
+	notStateFile := fmt.Errorf("%s is not a state file of a webhook exporter: set --state to the same file as for the exporter", path)
+	// Cursors are opaque, so only the files next to a state file distinguish it from other files of one line.
+	_, lockErr := os.Stat(path + ".lock")
+	if !info.Mode().IsRegular() || lockErr != nil && abandonedFileOf(path).size() == 0 {
+		return notStateFile
+	}
+	if _, err := os.Stat((&File{Path: path}).checkpointPath()); err == nil {
+		return notStateFile // The output of a File has a lock file too.
+	}
+	return nil
+}
+
 // save replaces a state file atomically.
 func (s webhookState) save(path string) error {
 	lines, err := encodeJSONLines(s.events)
