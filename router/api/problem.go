@@ -173,3 +173,7 @@ type Pages struct {
 	// Pages lists the paths and their descriptions.
 	Pages []Page `json:"pages"`
 }
+
+// HeaderNodeStarting is the response header with which a node that is still starting marks its 503. Another node may
+// serve the request at once. Its value is "true".
+const HeaderNodeStarting = "X-Node-Starting"

@@ -32,8 +32,6 @@ const (
 	maxResponseBytes = 32 << 20
 	// maxPreallocatedBytes limits the buffer that is allocated before a response body is read.
 	maxPreallocatedBytes = 1 << 20
-	// codeNotReady is the error that a node returns for as long as it loads its data.
-	codeNotReady = "not-ready"
 )
 
 // request is an HTTP request that can be sent to any node.
@@ -75,6 +73,7 @@ type rawResponse struct {
 	err              error
 	certainlyNotSent bool // The request was certainly not sent.
 	wasResent        bool // The response is not for the first transmission of the request.
+	nodeIsStarting   bool // The node rejects all requests, because it is still loading its data.
 }
 
 // send sends one attempt to a node, and returns the result and the response body. It records whether the node
@@ -89,7 +88,10 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	stopMonitor()
 	stopWatchingClose()
 	switch {
-	case response.status != 0: // The node's health depends on the decoded response.
+	case response.nodeIsStarting:
+		c.nodes.recordFailure(n, time.Now())
+	case response.status != 0:
+		c.nodes.recordSuccess(n)
 	case c.lifetime.Err() != nil:
 		response.err = fmt.Errorf("%w: %w", ErrClosed, context.Canceled)
 	case ctx.Err() == nil:
@@ -99,11 +101,6 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 		response.err = fmt.Errorf("%w: %w", ctx.Err(), response.err)
 	}
 	result := response.classify(n)
-	if result.problem != nil && result.problem.Code == codeNotReady {
-		c.nodes.recordFailure(n, time.Now())
-	} else if response.status != 0 {
-		c.nodes.recordSuccess(n)
-	}
 	c.batchLimits.recordRateLimit(response.rateLimitPolicy, &result)
 	return result, response.body
 }
@@ -144,6 +141,7 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 	}
 	response = rawResponse{status: res.StatusCode, body: body, requestID: res.Header.Get("Request-Id")}
 	response.wasResent = dial.connsObtained.Load() > 1
+	response.nodeIsStarting = res.Header.Get(api.HeaderNodeStarting) != ""
 	response.rateLimitPolicy = res.Header.Get("Ratelimit-Policy")
 	if seconds, err := strconv.Atoi(res.Header.Get("Retry-After")); err == nil && seconds > 0 {
 		response.retryAfter = time.Duration(min(seconds, maxRetryAfterSeconds)) * time.Second
@@ -204,6 +202,8 @@ type attemptResult struct {
 	// The request was sent more than once. If a reused connection breaks, net/http resends a request that has an
 	// idempotency key, although the first transmission may have taken effect.
 	wasResent bool
+	// The node is still loading its data, so its Retry-After header does not apply to other nodes.
+	nodeIsStarting bool
 }
 
 // leavesCallOutcomeUnknown reports whether the outcome of a call is unknown after this attempt, given whether it was
@@ -244,6 +244,7 @@ func (o attemptOutcome) isRetryable() bool {
 func (response *rawResponse) classify(n *node) attemptResult {
 	result := attemptResult{node: n, err: response.err, retryAfter: response.retryAfter, requestID: response.requestID}
 	result.wasResent = response.wasResent
+	result.nodeIsStarting = response.nodeIsStarting
 	switch {
 	case response.certainlyNotSent && isTLSMisconfigured(response.err):
 		result.outcome = outcomeUnsendable

@@ -89,6 +89,8 @@ func (k *call) abortReason() error {
 // retryDelay returns how long to wait before the attempt that follows the given result.
 func (k *call) retryDelay(result attemptResult) time.Duration {
 	switch {
+	case result.nodeIsStarting && k.attempts < k.client.nodes.size():
+		return 0
 	case result.retryAfter > 0:
 		return jitterRetryAfter(result.retryAfter)
 	case (result.outcome == outcomeNodeUnreachable || result.outcome == outcomeUnsendable) && k.attempts <= k.client.nodes.size():

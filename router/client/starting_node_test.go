@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/router/api"
 )
 
 // nodesWithOneStarting simulates threeNodes. The last node is loading its data, and rejects all requests at once.
@@ -20,7 +21,10 @@ type nodesWithOneStarting struct {
 func (n *nodesWithOneStarting) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Host == threeNodes[2] {
 		n.rejected.Add(1)
-		return toHTTPResponse(problemReply(http.StatusServiceUnavailable, "not-ready"))
+		response, err := toHTTPResponse(problemReply(http.StatusServiceUnavailable, "not-ready"))
+		response.Header.Set("Retry-After", "1")
+		response.Header.Set(api.HeaderNodeStarting, "true")
+		return response, err
 	}
 	if !sleep(r.Context(), n.delay) {
 		return nil, r.Context().Err()
@@ -39,8 +43,12 @@ func reserveWhileNodeStarts(t *testing.T, calls int, delay time.Duration) int64 
 		defer sleep(t.Context(), responsivenessCheckTimeout) // The last check of a node must end.
 		defer c.Close()
 		for range calls {
+			began := time.Now()
 			if _, err := c.Reserve(t.Context(), "", reserveOneUnit); err != nil {
 				t.Fatalf("Reserve returned %v, want success", err)
+			}
+			if lost := time.Since(began) - delay; lost >= time.Second {
+				t.Fatalf("the starting node delayed a call by %v of virtual time, want an immediate retry on another node", lost)
 			}
 		}
 	})

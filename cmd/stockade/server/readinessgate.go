@@ -54,6 +54,7 @@ func (g *startupGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", api.ProblemType)
 	w.Header().Set("Retry-After", "1")
+	w.Header().Set(api.HeaderNodeStarting, "true")
 	w.WriteHeader(http.StatusServiceUnavailable)
 	// A write error means that the client has disconnected.
 	_ = json.NewEncoder(w).Encode(problems.New(problems.NotReady, "The node is still starting. Retry shortly."))

@@ -26,7 +26,8 @@ func TestReadinessGate(t *testing.T) {
 	if err := json.Unmarshal(w.Body.Bytes(), &p); err != nil || w.Code != http.StatusServiceUnavailable {
 		t.Fatalf("/readyz returned %d %s (%v) before open, want a 503 problem document", w.Code, w.Body, err)
 	}
-	if p.Code != problems.NotReady || p.Title == "" || !p.Retryable || w.Header().Get("Retry-After") == "" {
+	if p.Code != problems.NotReady || p.Title == "" || !p.Retryable || w.Header().Get("Retry-After") == "" ||
+		w.Header().Get(api.HeaderNodeStarting) == "" {
 		t.Errorf("the problem is %+v, want a retryable not-ready problem with Retry-After", p)
 	}
 	g.open(http.NotFoundHandler())
