@@ -40,6 +40,7 @@ func (r *replica) maintainHistory(ctx context.Context) {
 type historyBackfill struct {
 	replica   *replica
 	nextRetry time.Time
+	needsSync bool // Pages were stored since the last fsync.
 
 	mu        sync.Mutex
 	startedAt time.Time      // The start of the current backfill, or zero if there is none.
@@ -70,9 +71,11 @@ func (b *historyBackfill) run(ctx context.Context) {
 		}
 	}
 	if mustRepeat {
+		b.nextRetry = time.Now() // A returning replica is connected before it can serve.
 		return
 	}
-	if !slices.Equal(givenUp, holes) {
+	if b.needsSync {
+		b.needsSync = false
 		_ = r.history.Sync() // After a failure, the history has a new hole.
 	}
 	b.mu.Lock()
@@ -145,6 +148,7 @@ func (b *historyBackfill) store(ctx context.Context, page events.Range, resp sha
 	if err := r.history.Backfill(ctx, page, resp.StoredAt, r.events.Erasures.Filter(page.Select(entries))); err != nil {
 		return err
 	}
+	b.needsSync = true
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.startedAt.IsZero() {

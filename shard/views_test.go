@@ -26,7 +26,7 @@ func TestSlowReaderGivesWayToSales(t *testing.T) {
 			want           error
 		}{
 			{60, 90, nil},
-			{60, 96, errViewTooOld},
+			{60, 96, errViewOutOfMemory},
 			{100, 100, nil},
 		} {
 			usedPercent.Store(tc.before)

@@ -20,6 +20,8 @@ const repeatSuppressionPeriod = 10 * time.Second
 // repeat them during an outage, so they are logged at debug level, and the node logs the outage once.
 var routineErrors = map[string]bool{
 	"failed to make requestVote RPC":            true,
+	"failed to get log":                         true, // A follower needs a snapshot.
+	"failed to send snapshot to":                true, // Raft has already logged the cause.
 	"failed to heartbeat to":                    true,
 	"failed to appendEntries to":                true,
 	"failed to pipeline appendEntries":          true,

@@ -62,9 +62,11 @@ func TestEvictedEventsInBuffer(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n, r, _ := openOnSmallDisk(t, 1)
 		r.apply(10)
+		time.Sleep(3 * retentionInterval) // The events can take two writes, with an eviction after each.
+		evictions := testutil.ToFloat64(n.metrics.deletedForSpace)
 		time.Sleep(10 * retentionInterval)
-		if got := testutil.ToFloat64(n.metrics.deletedForSpace); got != 1 {
-			t.Errorf("%v segments were evicted, want 1", got)
+		if got := testutil.ToFloat64(n.metrics.deletedForSpace); evictions == 0 || got != evictions {
+			t.Errorf("the evictions went from %v to %v without new events, want a constant number above 0", evictions, got)
 		}
 		r.expectShortened(true)
 		n.skip.Add(int64(testLimits.MaxAge))

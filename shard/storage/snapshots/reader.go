@@ -15,13 +15,11 @@ import (
 	"stockade/internal/atomicfile"
 )
 
-var errChecksumMismatch = errors.New("checksum mismatch")
-
 // Open implements raft.SnapshotStore. The content is verified while it is read. Raft's own store first reads the whole
 // file, which a leader would repeat for every attempt to reach an absent follower.
 func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	if corrupt := s.corruptID.Load(); corrupt != nil && *corrupt == id {
-		return nil, nil, fmt.Errorf("%s: %w", s.path(id, StateFile), errChecksumMismatch)
+		return nil, nil, fmt.Errorf("%s is corrupt", s.path(id, StateFile))
 	}
 	encoded, err := atomicfile.ReadFile(s.path(id, metaFile))
 	if err != nil {
@@ -39,8 +37,8 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 		return nil, nil, err
 	}
 	content := &verifyingReader{file: file, bytesLeft: meta.Size, sum: crc64.New(crc64.MakeTable(crc64.ECMA)), wantSum: meta.CRC}
-	content.onMismatch = func() {
-		s.cfg.Logger.Error("a snapshot is corrupt; check the disk", "path", file.Name())
+	content.onDamage = func(err error) {
+		s.cfg.Logger.Error("a snapshot is corrupt; check the disk", "error", err)
 		s.corruptID.Store(&id)
 	}
 	return &meta.SnapshotMeta, content, nil
@@ -49,11 +47,11 @@ func (s *Store) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 // verifyingReader reads the content of a snapshot. It withholds the last bytes of a corrupt snapshot, so that a
 // follower never receives all of it.
 type verifyingReader struct {
-	file       *os.File
-	bytesLeft  int64
-	sum        hash.Hash64
-	wantSum    []byte
-	onMismatch func()
+	file      *os.File
+	bytesLeft int64
+	sum       hash.Hash64
+	wantSum   []byte
+	onDamage  func(error)
 }
 
 // Read implements io.Reader.
@@ -61,10 +59,12 @@ func (r *verifyingReader) Read(b []byte) (int, error) {
 	n, err := r.file.Read(b)
 	r.sum.Write(b[:n])
 	r.bytesLeft -= int64(n)
-	atEnd := r.bytesLeft <= 0 || err == io.EOF
+	atEnd := r.bytesLeft <= 0 || errors.Is(err, io.EOF)
 	if atEnd && !bytes.Equal(r.sum.Sum(nil), r.wantSum) {
-		r.onMismatch()
-		return 0, fmt.Errorf("%s: %w", r.file.Name(), errChecksumMismatch)
+		n, err = 0, fmt.Errorf("%s: checksum mismatch", r.file.Name())
+	}
+	if err != nil && !errors.Is(err, io.EOF) {
+		r.onDamage(err)
 	}
 	return n, err
 }
