@@ -84,7 +84,7 @@ func (p *Postgres) Open(ctx context.Context) (after string, err error) {
 	}
 	err = p.takeOver(ctx)
 	if errors.Is(err, errDestinationLocked) {
-		if err := p.endStalledTransaction(ctx); err != nil {
+		if err := pgx.BeginFunc(ctx, p.conn, func(tx pgx.Tx) error { return p.endStalledTransaction(ctx, tx) }); err != nil {
 			return "", fmt.Errorf("check the exporter that has locked the tables: %w", err)
 		}
 		return "", &lockedError{version: stored.version}
