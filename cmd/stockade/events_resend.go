@@ -19,7 +19,10 @@ first, and run this command on the exporter's machine or in its container.
 
 A running exporter sends the events as soon as its retry queue has room. A stopped
 exporter sends them after its next start. The events keep their IDs, and can arrive
-after newer events of the same reservation or SKU.`,
+after newer events of the same reservation or SKU.
+
+Events that the exporter's --types excludes stay in the file. If the exporter restarts
+during a resend, run this command again for the remaining events.`,
 		Example: `  stockade events resend --state stock.state`,
 	}
 	cmd.Flags().Bool("json", false, "print the number of events as JSON")

@@ -43,7 +43,7 @@ func (f *File) Open(context.Context) (after string, err error) {
 	}
 	after = f.position.Cursor
 	if f.position.FileSize == 0 && after != "" && f.InitialCursor != "" && f.InitialCursor != after {
-		f.Log.Warn("ignoring --after, because the export continues a rotated file; to start over, delete the output and its cursor file", "cursor_file", f.checkpointPath())
+		f.Log.Warn("ignoring --after, which applies only to the first run; continuing at the stored cursor", "cursor_file", f.checkpointPath())
 	}
 	return after, nil
 }

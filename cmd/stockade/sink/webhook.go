@@ -32,6 +32,8 @@ type Webhook struct {
 	http          http.Client
 	stateLockFile *os.File
 	pacer         pacer // It outlives a dispatcher, so that a broken stream does not end a pause.
+	// eventsToResend is how many abandoned events a resend has yet to queue. It also outlives a dispatcher.
+	eventsToResend int
 	// dispatcher is nil on standby. It remains after Close, because its events still count toward the lag.
 	dispatcher           atomic.Pointer[dispatcher]
 	delivered, abandoned atomic.Int64
@@ -96,6 +98,7 @@ func (h *Webhook) lockState() (err error) {
 	h.stateLockFile, err = acquireLockFile(h.StateFile)
 	if errors.Is(err, errDestinationLocked) {
 		h.dispatcher.Store(nil)
+		h.eventsToResend = 0 // The other process can change the abandoned events.
 		return &lockedError{version: versionOfFiles(h.StateFile)}
 	}
 	return err

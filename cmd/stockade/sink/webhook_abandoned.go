@@ -72,7 +72,7 @@ func (f abandonedFile) isResendRequested() bool {
 	return err == nil
 }
 
-func (f abandonedFile) endResend() error { return os.Remove(f.requestPath) }
+func (f abandonedFile) removeRequest() error { return os.Remove(f.requestPath) }
 
 // size returns the size of the file in bytes, or 0 if there is no file.
 func (f abandonedFile) size() int64 {
@@ -98,23 +98,26 @@ func (f abandonedFile) add(events []api.Event) error {
 	return errors.Join(appendEvents(file, events), file.Close(), platform.SyncDir(filepath.Dir(f.path)))
 }
 
-// readFirst returns the first events, until they reach a total weight.
-func (f abandonedFile) readFirst(weight int) (events []storedEvent, err error) {
+// readFirst returns the first n events that are not excluded. It stops early when they reach a total weight.
+func (f abandonedFile) readFirst(n, weight int, isExcluded func(api.Event) bool) (events []storedEvent, err error) {
 	err = f.scan(func(_ []byte, e *api.Event) bool {
-		if e != nil {
+		if e != nil && !isExcluded(*e) {
 			events = append(events, storedEvent{Event: *e})
 			weight -= eventWeight(e)
 		}
-		return weight > 0
+		return len(events) < n && weight > 0
 	})
 	return events, err
 }
 
-// removeFirst removes the first n events.
-func (f abandonedFile) removeFirst(n int) error {
-	return f.rewrite(func(*api.Event) bool {
+// removeFirst removes the first n events that are not excluded.
+func (f abandonedFile) removeFirst(n int, isExcluded func(api.Event) bool) error {
+	return f.rewrite(func(e *api.Event) bool {
+		if n == 0 || isExcluded(*e) {
+			return true
+		}
 		n--
-		return n < 0
+		return false
 	})
 }
 

@@ -89,6 +89,42 @@ func TestResendInPortions(t *testing.T) {
 	})
 }
 
+// TestResendOmitsLaterAndExcludedEvents returns a resent event to the file between two portions, as if the exporter had
+// abandoned it again.
+func TestResendOmitsLaterAndExcludedEvents(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const n = resendWeight + 10
+		r, events := newReceiver(t), streamWithDistinctReservations(n+1).events
+		events[0].Type = api.EventConfirmed
+		h := r.newWebhook()
+		h.Types = []api.EventType{api.EventReserved}
+		exportFor(t, time.Second, newFakeStream(0), h)
+		file := abandonedFileOf(h.StateFile)
+		noError(t, file.add(events))
+		_, err := RequestResend(h.StateFile)
+		noError(t, err)
+		time.AfterFunc(filePollInterval*3/2, func() {
+			if err := file.add(events[1:2]); err != nil {
+				t.Error(err)
+			}
+		})
+		exportFor(t, time.Minute, newFakeStream(0), h)
+		exportFor(t, time.Minute, newFakeStream(0), r.newWebhook()) // A restart must not repeat the request.
+		r.expectReceived("", "0-1-0")
+		if len(r.received) != n || r.requests != n {
+			t.Errorf("%d requests delivered %d events, want %d of each", r.requests, len(r.received), n)
+		}
+		var left []string
+		noError(t, file.scan(func(_ []byte, e *api.Event) bool {
+			left = append(left, e.ID)
+			return true
+		}))
+		if got, want := strings.Join(left, " "), "0-0-0 0-1-0"; got != want {
+			t.Errorf("the file has the events %.80q, want %q", got, want)
+		}
+	})
+}
+
 // TestTypesFreeFullQueue stops an exporter that is blocked in the middle of a batch, and restarts it with fewer types.
 func TestTypesFreeFullQueue(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {

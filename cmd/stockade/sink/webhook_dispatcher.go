@@ -171,7 +171,7 @@ func (d *dispatcher) maintainFiles() error {
 			}
 			sleep.For(d.ctx, minSavePause+time.Duration(d.queueWeight())*savePausePerWeight)
 		case <-poll.C:
-			if err := errors.Join(d.reloadSigningKeys(), d.resendIfRequested()); err != nil {
+			if err := errors.Join(d.reloadSigningKeys(), d.startRequestedResend(), d.continueResend()); err != nil {
 				return err
 			}
 		case <-d.ctx.Done():
@@ -198,29 +198,73 @@ func (d *dispatcher) save() (err error) {
 	return state.save(d.webhook.StateFile)
 }
 
-// resendIfRequested moves a portion of the abandoned events back into the queue. They are durable in the state file
-// before they leave their own file.
-func (d *dispatcher) resendIfRequested() error {
-	if !d.abandonedFile.isResendRequested() || d.queueWeight() >= fullQueueWeight {
+// startRequestedResend accepts a request to resend the events that are abandoned now. The resend omits the events that
+// are abandoned later, because it would never end if the receiver still rejects them.
+func (d *dispatcher) startRequestedResend() error {
+	if !d.abandonedFile.isResendRequested() {
 		return nil
 	}
-	events, err := d.abandonedFile.readFirst(resendWeight)
-	if err != nil { // The other deliveries do not depend on this file.
-		d.webhook.Log.Error("cannot read the abandoned events; fix the file, and run 'stockade events resend' again", "error", err)
-		return d.abandonedFile.endResend()
+	if err := d.abandonedFile.removeRequest(); err != nil {
+		return err
 	}
-	if len(events) == 0 {
-		if d.abandonedFile.size() > 0 {
-			d.webhook.Log.Error(d.abandonedFile.damageWarning())
+	h := d.webhook
+	var included, excluded, damaged int
+	err := d.abandonedFile.scan(func(_ []byte, e *api.Event) bool {
+		switch {
+		case e == nil:
+			damaged++
+		case h.isExcluded(*e):
+			excluded++
+		default:
+			included++
 		}
-		return d.abandonedFile.endResend()
+		return true
+	})
+	h.eventsToResend = included
+	if err != nil {
+		d.cancelResend(err)
 	}
-	d.webhook.Log.Info("resending abandoned events", "events", len(events))
+	if damaged > 0 {
+		h.Log.Error(d.abandonedFile.damageWarning())
+	}
+	if excluded > 0 {
+		h.Log.Warn("not resending abandoned events that --types excludes", "events", excluded, "kept_in", d.abandonedFile.path)
+	}
+	return nil
+}
+
+// continueResend moves a portion of the abandoned events back into the queue. They are durable in the state file
+// before they leave their own file.
+func (d *dispatcher) continueResend() error {
+	h := d.webhook
+	if h.eventsToResend == 0 || d.queueWeight() >= fullQueueWeight {
+		return nil
+	}
+	events, err := d.abandonedFile.readFirst(h.eventsToResend, resendWeight, h.isExcluded)
+	if err != nil {
+		d.cancelResend(err)
+		return nil
+	}
+	if len(events) == 0 { // An operator has deleted the file.
+		h.eventsToResend = 0
+		return nil
+	}
+	h.Log.Info("resending abandoned events", "events", len(events), "remaining", h.eventsToResend-len(events))
 	d.update(func(now time.Time) { d.queue.restore(now, events) })
 	if err := d.save(); err != nil {
 		return err
 	}
-	return d.abandonedFile.removeFirst(len(events))
+	if err := d.abandonedFile.removeFirst(len(events), h.isExcluded); err != nil {
+		return err
+	}
+	h.eventsToResend -= len(events)
+	return nil
+}
+
+// cancelResend ends a resend whose file is unreadable. The other deliveries do not depend on that file.
+func (d *dispatcher) cancelResend(err error) {
+	d.webhook.eventsToResend = 0
+	d.webhook.Log.Error("cannot read the abandoned events; fix the file, and run 'stockade events resend' again", "error", err)
 }
 
 func (d *dispatcher) reloadSigningKeys() error {
