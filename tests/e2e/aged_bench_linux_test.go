@@ -69,7 +69,6 @@ func (c *agedCluster) sellWithoutFollower(t *testing.T) {
 func (c *agedCluster) timeRestartWithLongestLog(t *testing.T) {
 	_, followers := c.roles(t)
 	follower := followers[0]
-	indexes := c.appliedIndexes(t)
 	sales := c.buyers.start(checkoutsAtFullSpeed)
 	defer sales.stop()
 	await.Eventually(t, follower.id+" starts a snapshot", c.waitTimeout, func() error {
@@ -83,9 +82,23 @@ func (c *agedCluster) timeRestartWithLongestLog(t *testing.T) {
 	t.Logf("a snapshot was due after %d more checkouts in %.0f s, of which %d failed",
 		sales.succeeded+sales.failed, sales.duration.Seconds(), sales.failed)
 	// The nodes share the CPU, so their snapshots must not overlap with this measurement or the next.
-	c.waitForSnapshots(t, indexes[:1], c.runningNodes())
+	c.waitForDueSnapshots(t)
 	c.timeStart(t, follower)
-	c.waitForSnapshots(t, indexes[:1], c.nodes)
+	c.waitForDueSnapshots(t)
+}
+
+// waitForDueSnapshots waits until the running nodes have checked whether a snapshot is due, and have written it.
+func (c *agedCluster) waitForDueSnapshots(t *testing.T) {
+	const longestCheckInterval = time.Minute
+	time.Sleep(longestCheckInterval)
+	c.waitFor(t, "no node writes a snapshot", func() error {
+		for _, p := range c.runningNodes() {
+			if _, writing := snapshotsOnDisk(p, 0); writing {
+				return errors.New(p.id + " is still writing")
+			}
+		}
+		return nil
+	})
 }
 
 // compareThroughputWithEmptyCluster sells until every node has written a snapshot. It then ends the cluster, and sells
