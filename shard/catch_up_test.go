@@ -115,7 +115,7 @@ func testOneSnapshotSuffices(t *testing.T, change func(*Config)) {
 // absent follower needs that much, and an erased buyer must not stay longer.
 func TestSnapshotsFollowTheAmountOfChange(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		c := newTestCluster(t, 1, 1, func(cfg *Config) { cfg.Storage.Snapshots.Entries = 10 })
+		c := newTestCluster(t, 1, 1, func(cfg *Config) { cfg.Storage.Snapshots.Entries = 5 })
 		c.startAll()
 		defer c.stopAll()
 		n := c.waitForLeader(0)
@@ -131,11 +131,11 @@ func TestSnapshotsFollowTheAmountOfChange(t *testing.T) {
 		}
 		createAndCount("a", 100, 1)
 		previous := n.replica(0).group.SnapshotIndex()
-		createAndCount("b", 15, 1)
-		if got := n.replica(0).group.NextSnapshotBytes(); got < 115*4000 {
-			t.Errorf("NextSnapshotBytes returned %d, want room for 115 SKUs of 4,000 bytes", got)
+		createAndCount("b", 8, 1)
+		if got := n.replica(0).group.NextSnapshotBytes(); got < 108*4000 {
+			t.Errorf("NextSnapshotBytes returned %d, want room for 108 SKUs of 4,000 bytes", got)
 		}
-		createAndCount("c", 15, 2)
+		createAndCount("c", 8, 2)
 		if first := firstLogIndex(n); first != previous+1 {
 			t.Errorf("the log starts at %d, want it to follow the previous snapshot at %d", first, previous)
 		}

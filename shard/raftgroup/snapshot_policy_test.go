@@ -13,8 +13,8 @@ func TestSnapshotIsDue(t *testing.T) {
 	}{
 		"few entries":       {logGrowth{entries: 999, bytes: large, elapsed: time.Hour}, false, false},
 		"first snapshot":    {logGrowth{entries: 1000, bytes: 1}, true, true},
-		"little change":     {logGrowth{entries: 999_999, bytes: large/4 - 1, elapsed: 44 * time.Minute, snapshotBytes: large}, false, true},
-		"a quarter":         {logGrowth{entries: 1000, bytes: large / 4, snapshotBytes: large}, true, true},
+		"little change":     {logGrowth{entries: 999_999, bytes: large/8 - 1, elapsed: 44 * time.Minute, snapshotBytes: large}, false, true},
+		"an eighth":         {logGrowth{entries: 1000, bytes: large / 8, snapshotBytes: large}, true, true},
 		"a million entries": {logGrowth{entries: 1_000_000, snapshotBytes: large}, true, true},
 		"old snapshot":      {logGrowth{entries: 1000, elapsed: 45 * time.Minute, snapshotBytes: large}, true, true},
 		"restore":           {logGrowth{entries: 5, hasRestore: true}, true, false},
