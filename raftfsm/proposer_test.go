@@ -303,7 +303,7 @@ func TestIDsAreNotReusedAfterLogLoss(t *testing.T) {
 	for term := range uint64(2) {
 		withProposerAndFSM(t, newest, nil, func(r *proposerHarness) {
 			r.raft.set(func(f *fakeRaft) { f.autoCommit = true })
-			time.Sleep(time.Duration(term) * time.Minute)
+			<-time.After(time.Duration(term) * time.Minute)
 			r.start(2 + term)
 			for _, sub := range r.submitReserves(0, 10) {
 				id := decodeResult(t, sub.wait().Result).Reservation.ID

@@ -66,7 +66,7 @@ func testNodesIsCached(t *testing.T) {
 	if n := alive(t.Context()); n != 3 {
 		t.Errorf("a request within the cache TTL sees %d live nodes, want 3", n)
 	}
-	time.Sleep(clusterStatusCacheTTL)
+	<-time.After(clusterStatusCacheTTL)
 	if n := alive(t.Context()); n != 2 {
 		t.Errorf("a request after the cache TTL sees %d live nodes, want 2", n)
 	}

@@ -24,7 +24,7 @@ func TestCutBatcherSharesReads(t *testing.T) {
 			mu.Lock()
 			asked = append(asked, len(skus))
 			mu.Unlock()
-			time.Sleep(time.Millisecond)
+			<-time.After(time.Millisecond)
 			for _, sku := range skus {
 				all = append(all, shardrpc.SKUReadResult{Cut: allocator.Cut{{SKU: sku}}})
 			}
@@ -63,7 +63,7 @@ func TestCutBatcherSkipsAbandonedBatches(t *testing.T) {
 		var asked atomic.Int64
 		l := &cutBatcher{timeout: shardrpc.DefaultTimeout, fetch: func(_ context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 			asked.Add(1)
-			time.Sleep(time.Second)
+			<-time.After(time.Second)
 			return make([]shardrpc.SKUReadResult, len(skus))
 		}}
 		for i := range 10 * shardrpc.MaxSKUsPerBucketsRequest {

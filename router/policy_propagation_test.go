@@ -74,7 +74,7 @@ func TestPauseWaitsForItsMessages(t *testing.T) {
 			got, _ := r.SetPaused(t.Context(), "a", true)
 			done <- got
 		}()
-		time.Sleep(300 * time.Millisecond)
+		<-time.After(300 * time.Millisecond)
 		if len(done) != 0 {
 			t.Fatal("SetPaused returned before its messages were delivered")
 		}
@@ -100,7 +100,7 @@ func TestConcurrentChangesShareReads(t *testing.T) {
 		c.HoldShardMessages = true
 		before, ask := c.BucketReads, r.policyReads.fetch
 		r.policyReads.fetch = func(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
-			time.Sleep(2 * time.Millisecond) // Simulate network latency.
+			<-time.After(2 * time.Millisecond) // Simulate network latency.
 			return ask(ctx, skus)
 		}
 		var changing sync.WaitGroup
@@ -111,7 +111,7 @@ func TestConcurrentChangesShareReads(t *testing.T) {
 				}
 			})
 		}
-		time.Sleep(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond)
 		c.Mu.Lock()
 		c.HoldShardMessages = false
 		c.DeliverAll()
@@ -182,11 +182,11 @@ func TestOldPolicyInTransit(t *testing.T) {
 			got, _ := r.SetPaused(t.Context(), "a", true)
 			done <- got
 		}()
-		time.Sleep(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond)
 		c.Mu.Lock()
 		c.DeliverBetween(anchor, giver)
 		c.Mu.Unlock()
-		time.Sleep(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond)
 		if len(done) != 0 {
 			t.Fatal("SetPaused returned while a transfer with the old policy was in transit")
 		}
@@ -198,7 +198,7 @@ func TestOldPolicyInTransit(t *testing.T) {
 		if !opened.HasBucket || opened.Policy.Paused || opened.Available != 3 {
 			t.Fatalf("test setup: the transfer created the bucket %+v, want 3 unpaused units", opened)
 		}
-		time.Sleep(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond)
 		if len(done) != 0 {
 			t.Fatal("SetPaused returned while a shard was still selling")
 		}

@@ -238,7 +238,7 @@ func TestReadsNameUnavailableShard(t *testing.T) {
 				t.Errorf("%s: got %+v, want an *Unavailable for shard 1 with the start of the outage", name, err)
 			}
 		}
-		time.Sleep(5 * time.Second) // Let the last batched availability read time out.
+		<-time.After(5 * time.Second) // Let the last batched availability read time out.
 	})
 }
 

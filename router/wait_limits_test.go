@@ -316,7 +316,7 @@ func TestAbandonedBatchIsNotRetried(t *testing.T) {
 			out, _ := collectOutcomes(ctx, r.ReserveBatchAsync, []api.ReserveBatchItem{singleRequest("a", 1, "k")})
 			got <- out
 		}()
-		time.Sleep(300 * time.Millisecond)
+		<-time.After(300 * time.Millisecond)
 		leave()
 		var unknown *UnknownOutcome
 		if out := <-got; !errors.As(out[0].Err, &unknown) {
@@ -324,7 +324,7 @@ func TestAbandonedBatchIsNotRetried(t *testing.T) {
 		}
 		before := c.AppliedCommandCount()
 		c.InjectFaults(fakeshards.AlwaysFault(fakeshards.NoFault))
-		time.Sleep(5 * time.Second)
+		<-time.After(5 * time.Second)
 		if after := c.AppliedCommandCount(); after != before {
 			t.Errorf("%d commands were applied after the client disconnected, want 0", after-before)
 		}

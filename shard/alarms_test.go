@@ -60,7 +60,7 @@ func TestStuckFollowerRaisesAlarm(t *testing.T) {
 		if hasSKU(stuck, 0, "large") || !leader.replica(0).isReadyLeader() {
 			t.Error("the follower received the entry or the leader is not ready, want a stuck follower and a ready leader")
 		}
-		time.Sleep(90 * time.Second)
+		<-time.After(90 * time.Second)
 		if n := countAlarms(t, leader, stuck, "stuck"); n != 2 {
 			t.Errorf("got %v alarms within 90s of the first, want 2 in total", n)
 		}
@@ -92,7 +92,7 @@ func TestRepeatedSnapshotsRaiseAlarm(t *testing.T) {
 				c.createSKU(leader, 0, fmt.Sprintf("sku-%d-%d", i, j))
 			}
 			snapshotWithoutAbsentees(t, leader)
-			time.Sleep(5 * time.Second) // The leader's failed attempts must not count.
+			<-time.After(5 * time.Second) // The leader's failed attempts must not count.
 			c.net.Isolate(string(follower.ID()), false)
 			eventually(t, "the follower has caught up", func() bool { return hasSKU(follower, 0, fmt.Sprintf("sku-%d-2", i)) })
 		}

@@ -61,7 +61,7 @@ type slowSnapshotConn struct {
 func (c slowSnapshotConn) Write(b []byte) (int, error) {
 	if len(b) >= 32<<10 {
 		c.delayedWrites.Add(1)
-		time.Sleep(3 * time.Second)
+		<-time.After(3 * time.Second)
 	}
 	return c.Conn.Write(b)
 }
@@ -104,7 +104,7 @@ func testOneSnapshotSuffices(t *testing.T, change func(*Config)) {
 		if sent := sumCounter(t, leader, "stockade_snapshots_sent_total"); sent != 1 {
 			t.Errorf("the leader sent %v snapshots, want 1", sent)
 		}
-		time.Sleep(2 * c.base.Storage.Snapshots.CheckInterval)
+		<-time.After(2 * c.base.Storage.Snapshots.CheckInterval)
 		if first := firstLogIndex(leader); first <= sentIndex {
 			t.Errorf("the leader's log starts at %d after the follower has caught up, want it trimmed beyond %d", first, sentIndex)
 		}
@@ -124,7 +124,7 @@ func TestSnapshotsFollowTheAmountOfChange(t *testing.T) {
 			for i := range skus {
 				c.createLargeSKU(n, 0, fmt.Sprint(prefix, i))
 			}
-			time.Sleep(2 * c.base.Storage.Snapshots.CheckInterval)
+			<-time.After(2 * c.base.Storage.Snapshots.CheckInterval)
 			if got := sumCounter(t, n, "stockade_snapshots_written_total"); got != wantSnapshots {
 				t.Fatalf("the node has written %v snapshots, want %v", got, wantSnapshots)
 			}
@@ -181,7 +181,7 @@ func TestLeaderReplacesCorruptSnapshot(t *testing.T) {
 		snapshotWithoutAbsentees(t, leader)
 		corruptByte(t, filepath.Join(listSnapshots(t, leader.cfg)[0], "state.bin"), 0.5)
 		c.net.Isolate(string(follower.ID()), false)
-		time.Sleep(3 * c.base.Storage.Snapshots.CheckInterval)
+		<-time.After(3 * c.base.Storage.Snapshots.CheckInterval)
 		if len(follower.Fatal()) > 0 {
 			t.Fatalf("the follower stopped with %v, want it to keep running", <-follower.Fatal())
 		}

@@ -53,7 +53,7 @@ func TestEventsSurvivePowerFailureAfterSnapshot(t *testing.T) {
 		}
 		start := events.Position{Index: 1}
 		want := eventPositions(t, n, start)
-		time.Sleep(2 * time.Second) // The last events are written, but not fsynced.
+		<-time.After(2 * time.Second) // The last events are written, but not fsynced.
 
 		disk, oldDir := c.disks["n1"], c.config("n1").DataDir
 		disk.PowerOff()
@@ -116,7 +116,7 @@ func TestRestartDoesNotPostponeErasure(t *testing.T) {
 		erase := func(buyerID string) (index uint64) {
 			leader := c.waitForLeader(0)
 			c.apply(leader, 0, (&allocator.EraseBuyer{Buyer: allocator.BuyerHash{1}, BuyerID: buyerID}).AppendTo(nil))
-			time.Sleep(time.Second)
+			<-time.After(time.Second)
 			return leader.replica(0).events.Erasures.List().NewestIndex()
 		}
 		first := erase("ann")
@@ -124,9 +124,9 @@ func TestRestartDoesNotPostponeErasure(t *testing.T) {
 		c.stop("n3")
 		second := erase("bob")
 		c.stopAll()
-		time.Sleep(eraseEvery)
+		<-time.After(eraseEvery)
 		c.start("n3")
-		time.Sleep(3 * time.Second)
+		<-time.After(3 * time.Second)
 		c.start("n1", "n2")
 		eventually(t, "the second erasure is applied to the files", func() bool {
 			return second > first && c.nodes["n3"].replica(0).eraser.erasedThrough.Load() == second

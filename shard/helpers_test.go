@@ -323,6 +323,6 @@ func keepEntries(cfg *Config, trailing uint64) {
 // just become silent.
 func snapshotWithoutAbsentees(t testing.TB, n *Node) {
 	t.Helper()
-	time.Sleep(5 * time.Second)
+	<-time.After(5 * time.Second)
 	must(t, n.replica(0).group.Raft.Snapshot().Error())
 }

@@ -40,7 +40,7 @@ func startHistoryCluster(t *testing.T) *historyCluster {
 	c.configureNode = func(cfg *Config) { cfg.Files = crowdedDisk{cfg.Files, c.isCrowded[string(cfg.NodeID)]} }
 	c.startAll()
 	c.createSKU(c.waitForLeader(0), 0, "sku")
-	time.Sleep(time.Second)
+	<-time.After(time.Second)
 	c.positions = eventPositions(t, c.waitForLeader(0), events.Position{Index: 1})
 	for _, n := range c.nodes {
 		must(t, n.replica(0).group.Raft.Snapshot().Error())
@@ -54,7 +54,7 @@ func startHistoryCluster(t *testing.T) *historyCluster {
 // setCrowded takes away or returns the free space of a node, and gives the node time to react.
 func (c *historyCluster) setCrowded(name string, isCrowded bool) {
 	c.isCrowded[name].Store(isCrowded)
-	time.Sleep(5 * time.Second)
+	<-time.After(5 * time.Second)
 }
 
 // hasFirstEvent reports whether a node can read the first event without the help of another.
@@ -98,9 +98,9 @@ func TestHistoryReturnsAfterLongOutageOfLastCopy(t *testing.T) {
 			c.setCrowded("n1", isCrowded)
 			c.setCrowded("n2", isCrowded)
 		}
-		time.Sleep(shardrpc.MaxHoleWait)
+		<-time.After(shardrpc.MaxHoleWait)
 		c.start("n3")
-		time.Sleep(15 * time.Second) // The failure tolerance is too high until the copy starts, so that must be soon.
+		<-time.After(15 * time.Second) // The failure tolerance is too high until the copy starts, so that must be soon.
 		for name := range c.nodes {
 			if !c.hasFirstEvent(name) {
 				t.Errorf("%s lacks the first event, want it copied from n3", name)

@@ -32,16 +32,16 @@ func TestIsolatedLeaderServesNoStock(t *testing.T) {
 		defer c.net.Links().WaitConnsClosed()
 		c.startAll()
 		defer c.stopAll()
-		time.Sleep(15 * time.Second) // A new cluster moves its leader once.
+		<-time.After(15 * time.Second) // A new cluster moves its leader once.
 		delay.Store(int64(c.base.Timing.Lease / 4))
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		delay.Store(0)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 
 		leader := c.waitForLeader(0)
 		c.net.Links().Pause(string(leader.ID()), true)
 		defer c.net.Links().UnblockAll()
-		time.Sleep(c.base.Timing.Election)
+		<-time.After(c.base.Timing.Election)
 		if !leader.replica(0).isReadyLeader() {
 			t.Fatal("the leader has already stepped down, want its slow followers to delay that")
 		}
@@ -57,11 +57,11 @@ func TestReadsOfHealthyLeaderWriteNothing(t *testing.T) {
 		c := newTestCluster(t, 3, 1, nil)
 		c.startAll()
 		defer c.stopAll()
-		time.Sleep(15 * time.Second) // A new cluster moves its leader once.
+		<-time.After(15 * time.Second) // A new cluster moves its leader once.
 		leader := c.waitForLeader(0)
 		log := leader.replica(0).group.Raft
 		for range 200 {
-			time.Sleep(17 * time.Millisecond)
+			<-time.After(17 * time.Millisecond)
 			before := log.LastIndex()
 			if served := servesStock(t, leader); !served || log.LastIndex() != before {
 				t.Fatalf("a read appended %d entries (served: %v), want it served without any", log.LastIndex()-before, served)

@@ -35,7 +35,7 @@ func TestCommitWaitsForLeaderFsync(t *testing.T) {
 						})
 					}
 				}
-				time.Sleep(time.Second)
+				<-time.After(time.Second)
 				if len(answer) > 0 || hasSKU(leader, 0, "a") {
 					t.Error("the entry was committed before the leader's fsync, want it to wait")
 				}

@@ -332,12 +332,12 @@ func TestFailedLeadershipTransfersBackOff(t *testing.T) {
 		eventually(t, "the first host leads", func() bool { return c.waitForLeader(0).ID() == "n1" })
 		must(t, c.waitForLeader(0).replica(0).group.TransferLeadership(t.Context(), ""))
 		slow.Store(true)
-		time.Sleep(5 * time.Minute)
+		<-time.After(5 * time.Minute)
 		if n := strings.Count(log.take(), "leadership transfer failed"); n == 0 || n > 8 {
 			t.Errorf("%d leadership transfers failed in 5 minutes, want 1 to 8", n)
 		}
 		slow.Store(false)
-		time.Sleep(leaderTransferDelay << maxLeaderTransferDelayDoublings)
+		<-time.After(leaderTransferDelay << maxLeaderTransferDelayDoublings)
 		eventually(t, "n1 leads once its disk is fast again", func() bool { return c.waitForLeader(0).ID() == "n1" })
 	})
 }
@@ -353,7 +353,7 @@ func TestSlowResponsesCauseNoElection(t *testing.T) {
 		c.startAll()
 		defer c.stopAll()
 		defer delay.Store(0)
-		time.Sleep(15 * time.Second) // A new cluster moves its leader once.
+		<-time.After(15 * time.Second) // A new cluster moves its leader once.
 		node := c.waitForLeader(0)
 		leader := node.replica(0).group.Raft
 		term := leader.CurrentTerm()
@@ -362,7 +362,7 @@ func TestSlowResponsesCauseNoElection(t *testing.T) {
 		lease := c.base.Timing.Lease
 		for oneWay := lease / 20; oneWay <= lease*3/4; oneWay += lease / 20 {
 			delay.Store(int64(oneWay))
-			time.Sleep(2 * time.Second)
+			<-time.After(2 * time.Second)
 			if leader.State() != raft.Leader || leader.CurrentTerm() != term {
 				t.Fatalf("with round trips of %v, the node is %v in term %d, want the leader of term %d",
 					2*oneWay, leader.State(), leader.CurrentTerm(), term)
@@ -371,7 +371,7 @@ func TestSlowResponsesCauseNoElection(t *testing.T) {
 
 		c.net.Links().Pause(string(node.ID()), true)
 		defer c.net.Links().UnblockAll()
-		time.Sleep(3*lease + lease/5)
+		<-time.After(3*lease + lease/5)
 		if leader.State() == raft.Leader {
 			t.Error("the node still leads after three leases without a response, want it to step down")
 		}

@@ -22,7 +22,7 @@ func TestLogTimeOutlivesRestarts(t *testing.T) {
 		defer c.stopAll()
 		first := c.waitForLeader(0)
 		c.createSKU(first, 0, "sku")
-		time.Sleep(2 * time.Minute)
+		<-time.After(2 * time.Minute)
 		for _, p := range c.base.InitialPeers {
 			if p.ID != first.ID() {
 				c.stop(string(p.ID))

@@ -322,7 +322,7 @@ func (l *powerLossCluster) sellWithoutNode(name string) {
 	delete(l.c.nodes, name)
 	for range 3 {
 		l.sell(30)
-		time.Sleep(3 * time.Second) // Snapshots are taken meanwhile.
+		<-time.After(3 * time.Second) // Snapshots are taken meanwhile.
 	}
 	l.c.net.Isolate(name, false)
 	l.c.nodes[name] = lost

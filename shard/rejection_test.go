@@ -73,7 +73,7 @@ func TestRetryIsNotRejectedWhileOriginalIsInLog(t *testing.T) {
 		slow, leader = 300*time.Millisecond, n.ID()
 		mu.Unlock()
 		other := propose(reserve(4, "hot", 1), time.Minute)
-		time.Sleep(10 * time.Millisecond) // That command gets its own log entry.
+		<-time.After(10 * time.Millisecond) // That command gets its own log entry.
 		propose(&allocator.Cancel{ID: held.Reservation.ID}, time.Minute)
 		first := propose(reserve(5, "hot", 1), 400*time.Millisecond)
 		early := propose(reserve(5, "hot", 1), time.Minute)
@@ -146,7 +146,7 @@ func TestRejectedConfirmStaysRejected(t *testing.T) {
 		ask(putSKU("hot", 1))
 		confirm := &allocator.Confirm{ID: ask(reserve(1, sku, 1)).Reservation.ID}
 		adjust := &allocator.Adjust{Key: allocator.Key{9}, SKU: sku, Delta: -1, Reason: "broken"}
-		time.Sleep(2 * time.Second) // The reservation expires.
+		<-time.After(2 * time.Second) // The reservation expires.
 		other := ask(reserve(2, sku, 1))
 		if r := ask(adjust); r.Code != allocator.CodeTooFewAvailableToRemove || r.Requested != 1 || r.Available != 0 {
 			t.Errorf("Adjust returned %+v, want CodeTooFewAvailableToRemove with 1 requested and 0 available", r)
@@ -188,12 +188,12 @@ func TestConcurrentConfirmsGetSameResult(t *testing.T) {
 			sku := fmt.Sprintf("hot-%d", i)
 			c.apply(n, 0, putSKU(sku, 1).AppendTo(nil))
 			confirm := &allocator.Confirm{ID: attempt(reserve(1000+i, allocator.SKU(sku), 1)).Reservation.ID}
-			time.Sleep(2 * time.Second) // The reservation expires.
+			<-time.After(2 * time.Second) // The reservation expires.
 			other := attempt(reserve(2000+i, allocator.SKU(sku), 1))
 			var both [2]allocator.Code
 			var under sync.WaitGroup
 			under.Go(func() { both[0] = attempt(confirm).Code })
-			time.Sleep(time.Duration(i) * commit / 5)
+			<-time.After(time.Duration(i) * commit / 5)
 			under.Go(func() { c.apply(n, 0, (&allocator.Cancel{ID: other.Reservation.ID}).AppendTo(nil)) })
 			under.Go(func() { both[1] = attempt(confirm).Code })
 			under.Wait()
@@ -252,7 +252,7 @@ func TestUnreachableStockNamesItsShard(t *testing.T) {
 		c.stop("n4") // Shard 1 is on n4, n1 and n2. Shard 0 is on n1, n2 and n3.
 		c.stop("n1")
 		c.waitForLeader(0)
-		time.Sleep(3 * time.Second)
+		<-time.After(3 * time.Second)
 		for i := range 5 {
 			cmd := &allocator.Reserve{Fingerprint: 1, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}
 			cmd.Key[0], cmd.Key[1] = 7, byte(i)

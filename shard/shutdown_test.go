@@ -28,7 +28,7 @@ func TestCloseDoesNotWaitForDials(t *testing.T) {
 				c.net.BreakConnections(name, other)
 			}
 		}
-		time.Sleep(time.Second) // The node's heartbeats are dialing by now.
+		<-time.After(time.Second) // The node's heartbeats are dialing by now.
 		start := time.Now()
 		if err := old.Close(context.Background()); err != nil {
 			t.Error(err)
@@ -54,7 +54,7 @@ func TestCloseReportsHungDisk(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
 		defer cancel()
 		go old.Dispatcher().ProposeAndWait(ctx, 0, putSKU("a", 1).AppendTo(nil)) // Close waits for this proposal.
-		time.Sleep(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond)
 		err := old.Close(ctx)
 		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, wal.ErrHung) {
 			t.Fatalf("Close returned %v, want DeadlineExceeded and wal.ErrHung", err)
@@ -89,7 +89,7 @@ func TestCloseDoesNotWaitForEventRetention(t *testing.T) {
 		c.startAll()
 		c.waitForLeader(0)
 		disk.hung.Store(true)
-		time.Sleep(2 * time.Second)
+		<-time.After(2 * time.Second)
 		release := time.AfterFunc(time.Hour, func() { close(disk.released) })
 		c.stopAll()
 		if !release.Stop() {

@@ -61,7 +61,7 @@ func TestSlowFollowerKeepsUp(t *testing.T) {
 		for range 500 {
 			must(t, leader.Barrier(t.Context()))
 		}
-		time.Sleep(3 * time.Second)
+		<-time.After(3 * time.Second)
 		if got, want := follower.Raft.LastIndex(), leader.Raft.LastIndex(); got != want {
 			t.Errorf("the slow follower has %d entries, want %d", got, want)
 		}
@@ -76,7 +76,7 @@ func TestStatusDescribesIdleNode(t *testing.T) {
 		c.disks["n1"] = simdisk.New(1, func() time.Duration { return fsync })
 		c.startAll()
 		defer c.stopAll()
-		time.Sleep(3 * peerPollInterval)
+		<-time.After(3 * peerPollInterval)
 		s := c.nodes["n1"].status()
 		if s.FsyncLatency.Duration() != fsync || s.SlowDisk || s.RoundTrips["n2"].Duration() != 2*delay {
 			t.Errorf("the fsync latency is %v (slow: %v) and the round trip %v, want %v, not slow, and %v",

@@ -73,7 +73,7 @@ func TestSnapshotsAreUsed(t *testing.T) {
 type slowRegisterer struct{ prometheus.Registerer }
 
 func (r slowRegisterer) MustRegister(collectors ...prometheus.Collector) {
-	time.Sleep(2 * time.Second)
+	<-time.After(2 * time.Second)
 	r.Registerer.MustRegister(collectors...)
 }
 

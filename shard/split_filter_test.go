@@ -40,7 +40,7 @@ func TestSplitFilterIsReplaced(t *testing.T) {
 			t.Errorf("right after a restore, the filter is %q, want none", got)
 		}
 		expectFilter("after a restore", "\x02")
-		time.Sleep(splitFilterMaxAge + time.Second)
+		<-time.After(splitFilterMaxAge + time.Second)
 		expectFilter("after the maximum age", "\x03")
 	})
 }

@@ -24,11 +24,11 @@ func TestAutomaticUpgrade(t *testing.T) {
 		c.stop("n1")
 		c.base.NewestFormat = newFormat
 		c.start("n1")
-		time.Sleep(autoUpgradeDelay - time.Minute)
+		<-time.After(autoUpgradeDelay - time.Minute)
 		if now := c.nodes["n1"].Cluster().Format; now != oldFormat {
 			t.Errorf("the cluster uses format %d within the rollback window, want %d", now, oldFormat)
 		}
-		time.Sleep(2 * time.Minute)
+		<-time.After(2 * time.Minute)
 		if now := c.nodes["n1"].Cluster().Format; now != newFormat {
 			t.Errorf("the cluster uses format %d after the rollback window, want %d", now, newFormat)
 		}
@@ -73,7 +73,7 @@ func TestRollbackWindow(t *testing.T) {
 		var nodes [3]*rollbackWindow // An element is nil while its node is down.
 		start := time.Now()
 		pass := func(d time.Duration) {
-			for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(peerPollInterval) {
+			for end := time.Now().Add(d); time.Now().Before(end); <-time.After(peerPollInterval) {
 				for i, n := range nodes {
 					if n != nil {
 						n.update(statusesSeenBy(nodes[:], i))

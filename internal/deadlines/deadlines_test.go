@@ -59,7 +59,7 @@ func TestClearStopsTheTimer(t *testing.T) {
 		if got := p.TakeAll(); !slices.Equal(got, []int{7}) {
 			t.Errorf("Clear returned %v, want [7]", got)
 		}
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 		synctest.Wait()
 		if fired {
 			t.Error("the timer fired after clear")

@@ -37,7 +37,7 @@ func TestSlowStockReadsPauseOnlyWithoutAConsole(t *testing.T) {
 			source.BusySKUs = func() []allocator.SKU { return []allocator.SKU{"shoes"} }
 			source.Stock = func(ctx context.Context, sku string, strong bool) (router.Stock, error) {
 				reads++
-				time.Sleep(300 * time.Millisecond)
+				<-time.After(300 * time.Millisecond)
 				return new(fakeRouter).Stock(ctx, sku, strong)
 			}
 			sampler := &skuSampler{source: &source}

@@ -246,7 +246,7 @@ func TestBulkRetryAfterTheSaleHasStarted(t *testing.T) {
 		h := newHarness(t)
 		body := fmt.Sprintf(`{"skus":["mug"],"rules":{"sale_starts_at":"%s"}}`, api.TimeOf(time.Now().Add(time.Minute)))
 		h.postBulk("", body, jobKey)
-		time.Sleep(3 * time.Minute)
+		<-time.After(3 * time.Minute)
 		h.wantCounts("replay", bulkCounts(h.postBulk("", body, jobKey)), 1, 0, 0)
 	})
 }
@@ -270,7 +270,7 @@ func TestBulkChangeDuringOutage(t *testing.T) {
 						t.Errorf("POST /v1/bulk%s during the outage returned %+v, want one retryable SKU", path, got)
 					}
 					h.shards.InjectFaults(nil)
-					time.Sleep(time.Minute)
+					<-time.After(time.Minute)
 					h.shards.AdvanceTime(120_000)
 				}
 				duringOutage(kind, "", body)

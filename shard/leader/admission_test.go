@@ -27,7 +27,7 @@ func TestRejectionsCostNoLogEntry(t *testing.T) {
 		for i, s := range c.shards { // Each shard must first find the SKU sold out once.
 			s.proposeAndWait(t, newReserve(300+i, "hot", 1), time.Minute)
 		}
-		time.Sleep(100 * time.Millisecond) // Let the acknowledgements arrive.
+		<-time.After(100 * time.Millisecond) // Let the acknowledgements arrive.
 		before := c.appliedCommands()
 		for i := range 100 {
 			res, _ := c.shards[i%4].proposeAndWait(t, newReserve(1000+i, "hot", 1), time.Minute)
@@ -69,7 +69,7 @@ func TestBundlesCostNoLogEntry(t *testing.T) {
 				t.Fatalf("request %d returned %+v, want a result that identifies the bundle", i, res)
 			}
 			if i == 7 {
-				time.Sleep(100 * time.Millisecond) // Let the acknowledgements arrive.
+				<-time.After(100 * time.Millisecond) // Let the acknowledgements arrive.
 				before = c.appliedCommands()
 			}
 		}
@@ -140,7 +140,7 @@ func TestDeposedLeaderRejectsNothing(t *testing.T) {
 			t.Fatalf("a request for the sold-out SKU returned %v, want insufficient stock", res.Code)
 		}
 		deposed.Store(true)
-		time.Sleep(2 * waitqueue.MaxViewAgeToReject) // The view from before the election expires.
+		<-time.After(2 * waitqueue.MaxViewAgeToReject) // The view from before the election expires.
 		for i := range 2 {
 			_, r := home.proposeAndWait(t, newReserve(20+i, "hot", 1), 500*time.Millisecond)
 			if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonDeadline {
@@ -175,13 +175,13 @@ func TestWaitQueueServesInArrivalOrder(t *testing.T) {
 				},
 			})
 			synctest.Wait()
-			time.Sleep(20 * time.Millisecond)
+			<-time.After(20 * time.Millisecond)
 		}
 		began := time.Now()
 		wait(10, 30*time.Second)
 		wait(11, time.Second)
 		wait(12, 30*time.Second)
-		time.Sleep(5 * time.Second)
+		<-time.After(5 * time.Second)
 		if rejected.Load() != 1 || len(order) != 0 {
 			t.Fatalf("after 5 s, %d requests were rejected and %d served, want 1 and 0", rejected.Load(), len(order))
 		}
@@ -215,7 +215,7 @@ func TestWaitQueueServesInArrivalOrder(t *testing.T) {
 func TestPauseRejectsQueuedRequests(t *testing.T) {
 	runCluster(t, 4, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "hot", 1)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		anchor := c.shards[allocator.AnchorShard("hot", 4)]
 		anchor.proposeAndWait(t, newReserve(1, "hot", 1), time.Minute)
 		responses := make(chan allocator.Code, 2)
@@ -226,7 +226,7 @@ func TestPauseRejectsQueuedRequests(t *testing.T) {
 				Done: func(r shardrpc.Response) { responses <- allocator.ResultCode(r.Result) },
 			})
 		}
-		time.Sleep(2 * time.Second)
+		<-time.After(2 * time.Second)
 		anchor.proposeAndWait(t, &allocator.SetPaused{SKU: "hot", Paused: true}, time.Minute)
 		began := time.Now()
 		for range 2 {
@@ -245,7 +245,7 @@ func TestWaitQueueIsBounded(t *testing.T) {
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
 		anchor := allocator.AnchorShard("far", 2)
 		c.createSKU(t, "far", 1)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		home := c.shards[1-anchor]
 		home.proposeAndWait(t, newReserve(0, "far", 1), time.Minute) // This opens the bucket and takes the only unit.
 		c.shards[anchor].setDown(true)
@@ -302,7 +302,7 @@ func TestStaleReportCausesNoRejection(t *testing.T) {
 			t.Fatalf("a request for the empty SKU returned %v, want insufficient stock", res.Code)
 		}
 		c.shards[1].proposeAndWait(t, &allocator.Restock{Key: allocator.Key{3}, SKU: sku, Quantity: 1}, time.Minute)
-		time.Sleep(waitqueue.MaxViewAgeToReject) // A router delays the response to a restock by this time.
+		<-time.After(waitqueue.MaxViewAgeToReject) // A router delays the response to a restock by this time.
 		if res, r := home.proposeAndWait(t, newReserve(2, sku, 1), time.Second); r.Outcome == shardrpc.Applied && res.Code != allocator.CodeOK {
 			t.Errorf("a request after the restock returned %+v, want no rejection", res)
 		}
@@ -340,7 +340,7 @@ func TestRetryOfQueuedCommandIsNotRejected(t *testing.T) {
 			hold := newReserve(8, sku, 3)
 			hold.TTL = 1000
 			res, _ := home.proposeAndWait(t, hold, time.Minute)
-			time.Sleep(2 * time.Second)
+			<-time.After(2 * time.Second)
 			if late, _ := home.proposeAndWait(t, &allocator.Extend{ID: res.Reservation.ID, TTL: 1}, time.Minute); late.Code != allocator.CodeReservationExpired {
 				t.Fatalf("extending the reservation returned %v, want it to have expired", late.Code)
 			}

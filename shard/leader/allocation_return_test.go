@@ -51,17 +51,17 @@ func testAllocationMovesBack(t *testing.T, backorderLimit allocator.Quantity) {
 		hold := newReserve(2, partner, 4)
 		hold.TTL = 2 * 60 * 60 * 1000
 		held, _ := c.shards[0].proposeAndWait(t, hold, time.Minute)
-		time.Sleep(59 * time.Minute)
+		<-time.After(59 * time.Minute)
 		check("before the allocation is due", 80, 10)
-		time.Sleep(2 * time.Minute)
+		<-time.After(2 * time.Minute)
 		check("after the allocation is due", 90, 0)
 		before, barriers := c.appliedCommands(), c.barriers
-		time.Sleep(10 * time.Minute)
+		<-time.After(10 * time.Minute)
 		if more := c.appliedCommands() - before; more > 0 || c.barriers > barriers {
 			t.Errorf("while the remaining units were reserved, got %d commands and %d barriers, want none", more, c.barriers-barriers)
 		}
 		c.shards[0].proposeAndWait(t, &allocator.Cancel{ID: held.Reservation.ID}, time.Minute)
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 		check("after the cancellation", 94, 0)
 		if rest := c.shards[1].report(partner).ReceivedAllocations; len(rest) > 0 {
 			t.Errorf("the remaining allocations are %+v, want none", rest)

@@ -45,7 +45,7 @@ func TestUnusedUnitsOfSKUWithBackorderLimitGoBack(t *testing.T) {
 		if res, _ := c.shards[1].proposeAndWait(t, cart, time.Minute); res.Code != allocator.CodeInsufficientStock {
 			t.Fatalf("expected the cart to be rejected, got %v", res.Code)
 		}
-		time.Sleep(3 * anchorReturnScanInterval)
+		<-time.After(3 * anchorReturnScanInterval)
 
 		res, _ := c.shards[2].proposeAndWait(t, newReserve(2, sku, 100), time.Minute)
 		expectInStock(t, res)
@@ -61,10 +61,10 @@ func TestWaitingRequestKeepsNoUnitsFromAnchor(t *testing.T) {
 		entry.Buyer, entry.TTL = allocator.BuyerHash{1}, 600_000
 		c.shards[0].proposeAndWait(t, (*allocator.JoinWaitlist)(entry), time.Minute)
 		waiting := c.shards[1].propose(newReserve(2, sku, 2), time.Minute, 30*time.Second)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 
 		before := c.appliedCommands()
-		time.Sleep(5 * time.Second)
+		<-time.After(5 * time.Second)
 		if commands := c.appliedCommands() - before; commands != 0 {
 			t.Errorf("expected the unit to stay at the anchor while the request waits, but %d commands were applied", commands)
 		}

@@ -107,16 +107,16 @@ func TestNewStockIsDistributed(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku, anchor := skuAnchoredAt(0, 3, "lamp"), c.shards[0]
 		c.createSKU(t, sku, 30)
-		time.Sleep(distributionDelay / 2)
+		<-time.After(distributionDelay / 2)
 		c.expectLevels(t, "right after creation", sku, 30, 0, 0)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.expectLevels(t, "after the delay", sku, 10, 10, 10)
 
 		c.shards[1].mustApply(t, newReserve(1, sku, 9))
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.expectLevels(t, "after a sale", sku, 10, 1, 10)
 		anchor.mustApply(t, &allocator.Restock{Key: allocator.Key{5}, SKU: sku, Quantity: 15})
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.expectLevels(t, "after a restock", sku, 14, 12, 10)
 
 		metrics := anchor.frontend.Metrics
@@ -131,10 +131,10 @@ func TestFirstPullDistributesOldStock(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku := skuAnchoredAt(0, 3, "lamp")
 		c.createUndistributed(sku, 61)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.expectLevels(t, "without demand", sku, 61, 0, 0)
 		c.shards[1].mustApply(t, newReserve(1, sku, 1))
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.expectLevels(t, "after the first pull", sku, 30, 10, 20)
 	})
 }
@@ -144,13 +144,13 @@ func TestUnsoldStockStaysWhereItIs(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku, buyers := skuAnchoredAt(0, 3, "lamp"), c.shards[1]
 		c.createSKU(t, sku, 30)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		held := buyers.mustApply(t, newReserve(1, sku, 18))
 		buyers.mustApply(t, &allocator.Cancel{ID: held.Reservation.ID})
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 
 		commands, reads := c.appliedCommands(), sent.reads.Load()
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 		if c.appliedCommands() != commands || sent.reads.Load() != reads {
 			t.Errorf("expected an idle cluster, got %d commands and %d reads", c.appliedCommands()-commands, sent.reads.Load()-reads)
 		}
@@ -163,9 +163,9 @@ func TestReturnedUnitsAreNotDistributedAgain(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku := skuAnchoredAt(0, 3, "lamp")
 		c.createSKU(t, sku, 30)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.shards[1].mustApply(t, &allocator.TransferOut{SKU: sku, To: 0, Quantity: 10})
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 		c.expectLevels(t, "after the return", sku, 20, 0, 10)
 	})
 }
@@ -182,7 +182,7 @@ func TestCatalogueSellsOutWithFewPulls(t *testing.T) {
 			orders = append(orders, catalogue...)
 		}
 		c.createMany(t, catalogue, units)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 
 		random := rand.New(rand.NewPCG(1, 1))
 		for i, sku := range orders {
@@ -245,9 +245,9 @@ func TestCorrectionsOfDistributedStock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 				c.createSKU(t, sku, 30)
-				time.Sleep(distributionTime)
+				<-time.After(distributionTime)
 				c.shards[0].mustApply(t, correction)
-				time.Sleep(distributionTime)
+				<-time.After(distributionTime)
 				if available, _, inTransit := c.totalLevels(sku); available != 2 || inTransit != 0 {
 					t.Errorf("expected 2 available units, got %d, and %d in transit", available, inTransit)
 				}
@@ -262,9 +262,9 @@ func TestCorrectionsOfDistributedStock(t *testing.T) {
 func TestDistributedStockReturnsWhenBackordersAreAllowed(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku := createWithBackorders(t, c, 30, 0)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.shards[0].mustApply(t, &allocator.PutSKU{Key: allocator.Key{5}, SKU: sku, Policy: allocator.Policy{BackorderLimit: 5}})
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.expectLevels(t, "with a backorder limit", sku, 35, 0, 0)
 	})
 }
@@ -276,7 +276,7 @@ func TestDistributionStaysWithinItsBudget(t *testing.T) {
 		anchor := c.shards[0]
 		skus := skusAnchoredAt(0, shards, budget/(shards-1)+10)
 		c.createMany(t, skus[:len(skus)-1], 2*shards)
-		time.Sleep(2 * distributionTime)
+		<-time.After(2 * distributionTime)
 		buckets := 0
 		for _, s := range c.shards[1:] {
 			s.Read(func(state *ledger.State) { buckets += len(state.SKUs()) })
@@ -290,7 +290,7 @@ func TestDistributionStaysWithinItsBudget(t *testing.T) {
 		c.createSKU(t, late, 100*shards+1)
 		c.shards[1].mustApply(t, newReserve(1, late, 1))
 		anchor.mustApply(t, &allocator.Restock{Key: allocator.Key{5}, SKU: late, Quantity: 100 * shards})
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		if units, other := c.shards[1].report(late).Available, c.shards[2].report(late); units != 200 || other.HasBucket {
 			t.Errorf("expected 200 units in shard 1 and no bucket in shard 2, got %d units and bucket %v", units, other.HasBucket)
 		}
@@ -316,7 +316,7 @@ func TestLargeImportIsDistributedInBatches(t *testing.T) {
 	}
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
 		c.createMany(t, skusAnchoredAt(0, 2, skus), 4)
-		time.Sleep(5 * time.Second)
+		<-time.After(5 * time.Second)
 		c.shards[1].Read(func(state *ledger.State) {
 			if got := len(state.SKUs()); got != skus {
 				t.Errorf("expected %d distributed SKUs after 5 seconds, got %d", skus, got)
@@ -343,14 +343,14 @@ func TestDistributionWaitsForDelivery(t *testing.T) {
 	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
 		stalled.Store(true)
 		c.createMany(t, skusAnchoredAt(0, 2, skus), 4)
-		time.Sleep(2 * distributionTime)
+		<-time.After(2 * distributionTime)
 		c.shards[0].Read(func(state *ledger.State) {
 			if backlog := state.UnacknowledgedMessageCount(1); backlog >= maxOutboxBacklogToDistribute+maxTransfersPerBatch {
 				t.Errorf("expected the outbox to stop growing at %d messages, got %d", maxOutboxBacklogToDistribute, backlog)
 			}
 		})
 		stalled.Store(false)
-		time.Sleep(2 * distributionTime)
+		<-time.After(2 * distributionTime)
 		c.shards[1].Read(func(state *ledger.State) {
 			if got := len(state.SKUs()); got != skus {
 				t.Errorf("expected %d distributed SKUs after delivery resumed, got %d", skus, got)
@@ -364,7 +364,7 @@ func TestDistributionSkipsAnUnreachableShard(t *testing.T) {
 		sku := skuAnchoredAt(0, 3, "lamp")
 		c.shards[2].setDown(true)
 		c.createSKU(t, sku, 30)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.expectLevels(t, "while shard 2 is down", sku, 20, 10, 0)
 	})
 }
@@ -374,9 +374,9 @@ func TestDistributionRepeatsAnIncompleteRead(t *testing.T) {
 		sku := skuAnchoredAt(0, 3, "lamp")
 		c.shards[2].setDown(true)
 		c.createSKU(t, sku, 30)
-		time.Sleep(distributionDelay + levelReadPause/2)
+		<-time.After(distributionDelay + levelReadPause/2)
 		c.shards[2].setDown(false)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.expectLevels(t, "after shard 2 responded", sku, 10, 10, 10)
 	})
 }
@@ -386,10 +386,10 @@ func TestDistributionWaitsForFreeMemory(t *testing.T) {
 		sku := skuAnchoredAt(0, 3, "lamp")
 		c.createSKU(t, sku, 30)
 		c.shards[0].full.Store(true)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.expectLevels(t, "while memory is full", sku, 30, 0, 0)
 		c.shards[0].full.Store(false)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.expectLevels(t, "after memory was freed", sku, 10, 10, 10)
 	})
 }
@@ -398,7 +398,7 @@ func TestOneShardDistributesNothing(t *testing.T) {
 	var sent traffic
 	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "lamp", 30)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		if reads := sent.reads.Load(); reads != 0 {
 			t.Errorf("expected no reads, got %d", reads)
 		}

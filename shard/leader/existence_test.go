@@ -19,7 +19,7 @@ import (
 func TestNonexistentSKUsCostNoLogEntry(t *testing.T) {
 	runCluster(t, 4, 1, func(t *testing.T, c *simCluster) {
 		c.createSKU(t, "real", 40)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		home := c.shards[1]
 		before := c.appliedCommands()
 		var wg sync.WaitGroup
@@ -113,9 +113,9 @@ func TestExistenceChecksAreBatched(t *testing.T) {
 		if responses != 1002 || a.requestCount() != 2 {
 			t.Errorf("after checking a cached SKU, got %d results from %d requests, want 1002 from 2", responses, a.requestCount())
 		}
-		time.Sleep(absentCacheTTL)
+		<-time.After(absentCacheTTL)
 		ask("sku-7")
-		time.Sleep(2 * minExistenceQueryInterval)
+		<-time.After(2 * minExistenceQueryInterval)
 		if a.requestCount() != 3 {
 			t.Errorf("after the cache entry expired, got %d requests, want 3", a.requestCount())
 		}
@@ -187,12 +187,12 @@ func TestChecksOfAbsentSKUsAreRateLimited(t *testing.T) {
 			for i := range 6000 {
 				checker.check(allocator.SKU(fmt.Sprint("sku-", i)), time.Now().Add(time.Hour), func(existenceResult) { responses.Add(1) })
 			}
-			time.Sleep(time.Second)
+			<-time.After(time.Second)
 			if n := int(responses.Load()); n > limit || exist && n != 6000 || n < absentSKUBurst {
 				t.Errorf("exist=%v: got %d results in the first second, want %d to %d, and all for existing SKUs",
 					exist, n, absentSKUBurst, limit)
 			}
-			time.Sleep(6 * time.Second)
+			<-time.After(6 * time.Second)
 			if n := responses.Load(); n != 6000 {
 				t.Errorf("exist=%v: got %d results in total, want 6000", exist, n)
 			}

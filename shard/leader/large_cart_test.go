@@ -56,7 +56,7 @@ func (c *simCluster) moveAwayFromAnchors(lines []allocator.Line) {
 		anchor := c.anchorOf(line.SKU)
 		anchor.apply(allocator.TransferOut{SKU: line.SKU, To: 1 + anchor.shard%2, Quantity: line.Quantity}.AppendTo(nil))
 	}
-	time.Sleep(time.Second)
+	<-time.After(time.Second)
 }
 
 // TestLargeCartNeedsLinearWork reserves a cart at a shard that has never seen two thirds of its SKUs. Pulls are slow,

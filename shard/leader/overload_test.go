@@ -75,7 +75,7 @@ func TestLargeCartsBeyondTheTransferCapacity(t *testing.T) {
 					if response.Outcome == shardrpc.Applied {
 						return
 					}
-					time.Sleep(100 * time.Millisecond)
+					<-time.After(100 * time.Millisecond)
 				}
 			})
 		}
@@ -109,7 +109,7 @@ func TestSlowClusterStillMovesUnits(t *testing.T) {
 	starve := func(_ *simShard, cfg *Config) { cfg.Cluster = starvedCluster{cfg.Cluster, &delay} }
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		c.placeUnits("elsewhere", 1, 1)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		delay.Store(int64(max(pullTimeout, deliveryTimeout) * 6 / 5))
 		result, response := c.shards[0].proposeAndWait(t, newReserve(1, "elsewhere", 1), time.Minute)
 		if response.Outcome != shardrpc.Applied || result.Code != allocator.CodeOK {

@@ -50,7 +50,7 @@ func TestPullsSellToZero(t *testing.T) {
 				}
 				wg.Wait()
 				c.setLoss(0)
-				time.Sleep(time.Second) // Let the acknowledgements arrive.
+				<-time.After(time.Second) // Let the acknowledgements arrive.
 				available, reserved, inTransit := c.totalLevels("hot")
 				if sold.Load() != int64(units) || reserved != units || available != 0 || inTransit != 0 {
 					t.Errorf("%d units: sold %d, reserved %d, available %d, in transit %d; want all units sold and reserved",
@@ -147,7 +147,7 @@ func TestTransfersSurviveLoss(t *testing.T) {
 					c.shards[from].proposeAndWait(t, out, time.Minute)
 				}
 				c.setLoss(0)
-				time.Sleep(10 * time.Second)
+				<-time.After(10 * time.Second)
 				available, _, inTransit := c.totalLevels("moving")
 				if balance := c.balance(t, "moving"); available != 1000 || inTransit != 0 || !balance.Balanced {
 					t.Errorf("got %d available units, %d in transit and the balance %+v, want 1000, 0 and balanced stock",

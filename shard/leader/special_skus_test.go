@@ -51,7 +51,7 @@ func TestBundleIsCheckedButNeverShort(t *testing.T) {
 			t.Errorf("the rejection names %q, want the nonexistent bundle", result.SKU)
 		}
 		c.createBundle(t, "set", 0)
-		time.Sleep(absentCacheTTL)
+		<-time.After(absentCacheTTL)
 		home.expectCode(t, newBundleReserve(2), allocator.CodeOK)
 		result := home.expectCode(t, newBundleReserve(3), allocator.CodeInsufficientStock)
 		if result.SKU != "mug" || len(result.Shortages) > 1 {
@@ -80,7 +80,7 @@ func TestLongWaitEndsWithTheSaleOfItsBundle(t *testing.T) {
 				c.createSKU(t, "mug", 0)
 				c.createBundle(t, "set", home.Now()+allocator.Millis(saleLasts.Milliseconds()))
 				response := home.propose(newBundleReserve(1), time.Hour, time.Minute)
-				time.Sleep(time.Second)
+				<-time.After(time.Second)
 				if _, waiting := home.frontend.BucketAndQueueLen("set"); waiting != 0 {
 					t.Errorf("%d requests wait for units of the bundle, want 0", waiting)
 				}
@@ -113,13 +113,13 @@ func TestUntrackedSKUIsNeverShort(t *testing.T) {
 		}
 
 		waiting := home.propose(newCart(2), time.Hour, time.Minute)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		home.expectCode(t, newReserve(3, "postage", 1000), allocator.CodeOK)
 		c.anchorOf("mug").expectCode(t, &allocator.Restock{Key: allocator.Key{4}, SKU: "mug", Quantity: 1}, allocator.CodeOK)
 		if result := decodeApplied(t, <-waiting); result.Code != allocator.CodeOK {
 			t.Errorf("the waiting cart returned %v after a restock, want success", result.Code)
 		}
-		time.Sleep(5 * time.Second) // Let any distribution happen.
+		<-time.After(5 * time.Second) // Let any distribution happen.
 		for _, s := range c.shards {
 			if bucket := s.report("postage"); bucket.UnitsFromOtherShards() != 0 {
 				t.Errorf("shard %d received %d untracked units, want 0", s.shard, bucket.UnitsFromOtherShards())
@@ -135,11 +135,11 @@ func TestLossTakesTheUnitsOfAllShards(t *testing.T) {
 			runWithOneAndThreeShards(t, "vase", func(t *testing.T, c *simCluster, home *simShard) {
 				c.createSKU(t, "vase", 30)
 				home.expectCode(t, newReserve(1, "vase", 4), allocator.CodeOK)
-				time.Sleep(5 * time.Second) // Let the anchor distribute the stock.
+				<-time.After(5 * time.Second) // Let the anchor distribute the stock.
 				anchor := c.anchorOf("vase")
 				adjust := &allocator.Adjust{Key: allocator.Key{3}, SKU: "vase", Delta: -loss, AllowNegative: true}
 				anchor.expectCode(t, adjust, allocator.CodeOK)
-				time.Sleep(time.Second)
+				<-time.After(time.Second)
 				available, _, inTransit := c.totalLevels("vase")
 				if bucket := anchor.report("vase"); available+inTransit != 0 || bucket.Shortfall() != wantShortfall {
 					t.Errorf("%d units are left with a shortfall of %d, want 0 and %d",

@@ -14,32 +14,20 @@ import (
 // units, but not while they are only reserved. A returned unit must be reported too, even if the cluster is
 // otherwise idle.
 func TestSoldOutIsReportedOnce(t *testing.T) {
+	var reports levelReports
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku, buyers := skuAnchoredAt(0, 3, "lamp"), c.shards[1]
 		c.createSKU(t, sku, 4)
-		var reported []allocator.Quantity
-		c.shards[0].intercept = func(it *raftfsm.Item) bool {
-			if cmd, err := allocator.DecodeCommand(it.Command); err == nil && cmd.Kind() == allocator.KindReportStockLevel {
-				reported = append(reported, cmd.(*allocator.ReportStockLevel).Unsold)
-			}
-			return false
-		}
 		res, _ := buyers.proposeAndWait(t, newReserve(1, sku, 4), time.Minute)
-		time.Sleep(30 * time.Second)
-		if len(reported) > 0 {
-			t.Errorf("while all units were reserved, the anchor reported the levels %v, want no report", reported)
-		}
+		<-time.After(30 * time.Second)
+		reports.expect(t, "while all units were reserved", sku, "[]")
 		buyers.proposeAndWait(t, &allocator.Confirm{ID: res.Reservation.ID}, time.Minute)
-		time.Sleep(30 * time.Second)
-		if len(reported) != 1 || reported[0] != 0 {
-			t.Errorf("after all units were sold, the reported levels are %v, want [0]", reported)
-		}
+		<-time.After(30 * time.Second)
+		reports.expect(t, "after all units were sold", sku, "[0]")
 		buyers.proposeAndWait(t, &allocator.Return{ID: res.Reservation.ID, Key: allocator.Key{3}, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}, time.Minute)
-		time.Sleep(2 * time.Minute)
-		if len(reported) != 2 || reported[1] != 1 {
-			t.Errorf("after one unit was returned, the reported levels are %v, want [0 1]", reported)
-		}
-	})
+		<-time.After(2 * time.Minute)
+		reports.expect(t, "after one unit was returned", sku, "[0 1]")
+	}, reports.record)
 }
 
 // levelReports records the levels that anchors propose for stock alerts.
@@ -84,20 +72,20 @@ func TestStockAlertsCountAllShards(t *testing.T) {
 	runCluster(t, 3, 1, func(t *testing.T, c *simCluster) {
 		sku := skuAnchoredAt(0, 3, "lamp")
 		c.shards[0].mustApply(t, &allocator.PutSKU{SKU: sku, HasOnHand: true, OnHand: 30, Policy: allocator.Policy{LowAt: 12}})
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		c.shards[0].sell(t, 1, sku, 13) // The anchor has kept LowAt+1 units.
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		notes.expect(t, "only the anchor is empty", sku, "[]")
 		c.shards[1].sell(t, 2, sku, 10)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		notes.expect(t, "two shards are empty", sku, "[7]")
 		last := c.shards[2].sell(t, 3, sku, 7)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		notes.expect(t, "all shards are empty", sku, "[7 0]")
 
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 		c.shards[2].mustApply(t, &allocator.Return{ID: last, Key: allocator.Key{3}, Lines: []allocator.Line{{SKU: sku, Quantity: 1}}})
-		time.Sleep(backInStockScanInterval + time.Second)
+		<-time.After(backInStockScanInterval + time.Second)
 		notes.expect(t, "after a return", sku, "[7 0 1]")
 		c.expectLevels(t, "after a return", sku, 0, 0, 1)
 	}, notes.record)
@@ -113,15 +101,15 @@ func TestSoldOutSKUsCostFewReads(t *testing.T) {
 		for i, sku := range catalogue[1:] {
 			c.shards[1].sell(t, i, sku, 1)
 		}
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 
 		before := sent.reads.Load()
-		time.Sleep(10 * backInStockScanInterval)
+		<-time.After(10 * backInStockScanInterval)
 		if reads := sent.reads.Load() - before; reads == 0 || reads > 10 {
 			t.Errorf("expected up to 10 reads in an idle cluster, got %d", reads)
 		}
 		c.shards[1].sell(t, skus, catalogue[0], 1)
-		time.Sleep(2 * alertScanInterval)
+		<-time.After(2 * alertScanInterval)
 		notes.expect(t, "among many sold-out SKUs", catalogue[0], "[0]")
 	}, notes.record, sent.record)
 }

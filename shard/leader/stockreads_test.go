@@ -66,7 +66,7 @@ func TestSlowShardDelaysOnlyRejections(t *testing.T) {
 		for i := range skus {
 			c.placeUnits(allocator.SKU(fmt.Sprint("sku-", i)), 1, 1)
 		}
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		home := c.shards[0]
 		for i := range skus {
 			began := time.Now()
@@ -98,7 +98,7 @@ func TestHopelessCartsShareReadsAndPullNothing(t *testing.T) {
 		c.placeUnits("a", 1, 5000)
 		c.placeUnits("b", 1, 0)
 		c.placeUnits("c", 2, 1)
-		time.Sleep(1100 * time.Millisecond) // The next scan for stock alerts comes after the carts.
+		<-time.After(1100 * time.Millisecond) // The next scan for stock alerts comes after the carts.
 		sent.reads.Store(0)
 		var responses []<-chan shardrpc.Response
 		for n := range 1000 {

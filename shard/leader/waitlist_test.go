@@ -32,11 +32,11 @@ func TestWaitlistAndWaitQueueShareOneOrder(t *testing.T) {
 					return held
 				})
 			}
-			time.Sleep(100 * time.Millisecond)
+			<-time.After(100 * time.Millisecond)
 		}
 		for units := 1; units <= len(served); units++ {
 			s.proposeAndWait(t, &allocator.Restock{SKU: "a", Quantity: 1}, time.Minute)
-			time.Sleep(time.Second)
+			<-time.After(time.Second)
 			synctest.Wait()
 			for i, has := range served {
 				if has() != (i < units) {
@@ -54,13 +54,13 @@ func TestWaitlistBehindQueueAccumulatesUnits(t *testing.T) {
 		s := c.shards[0]
 		c.createSKU(t, "a", 0)
 		inLine := s.propose(newReserve(1, "a", 1), time.Minute, 30*time.Second)
-		time.Sleep(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond)
 		entry := newReserve(2, "a", 3)
 		entry.Buyer, entry.TTL = allocator.BuyerHash{1}, 600_000
 		s.proposeAndWait(t, (*allocator.JoinWaitlist)(entry), time.Minute)
 		s.proposeAndWait(t, &allocator.Restock{SKU: "a", Quantity: 2}, time.Minute)
 		<-inLine
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		if res, _ := s.proposeAndWait(t, newReserve(3, "a", 1), time.Minute); res.Code != allocator.CodeInsufficientStock {
 			t.Errorf("a new request returned %v, want insufficient stock", res.Code)
 		}
@@ -77,7 +77,7 @@ func TestAnyOfAttemptsWaitConcurrently(t *testing.T) {
 		first, second := newReserve(1, "a", 1), newReserve(1, "b", 1)
 		first.HasAlternatives, second.HasAlternatives = true, true
 		atA, atB := s.propose(first, time.Minute, 30*time.Second), s.propose(second, time.Minute, 30*time.Second)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		s.proposeAndWait(t, &allocator.Restock{SKU: "b", Quantity: 1}, time.Minute)
 		if res, _ := s.proposeAndWait(t, newReserve(2, "b", 1), time.Minute); res.Code != allocator.CodeInsufficientStock {
 			t.Errorf("a later request returned %v, want insufficient stock", res.Code)

@@ -27,7 +27,7 @@ func startWaiting(t *testing.T, home *simShard, command allocator.Command) visit
 		Caller:            caller,
 		Done:              func(r shardrpc.Response) { v.response <- r },
 	})
-	time.Sleep(20 * time.Millisecond)
+	<-time.After(20 * time.Millisecond)
 	return v
 }
 
@@ -62,13 +62,13 @@ func TestReleasedUnitGoesToConnectedVisitor(t *testing.T) {
 				second := startWaiting(t, home, newReserve(11, "hot", 1))
 				first.leave()
 				if row.retry != nil {
-					time.Sleep(withdrawalInterval - time.Millisecond)
+					<-time.After(withdrawalInterval - time.Millisecond)
 					first = startWaiting(t, home, row.retry)
 				}
 				if row.retryLeaves {
 					first.leave()
 				}
-				time.Sleep(row.releaseAfter)
+				<-time.After(row.releaseAfter)
 				home.proposeAndWait(t, &allocator.Cancel{ID: held.Reservation.ID}, time.Minute)
 				if got := first.getsUnits(); got != row.firstKeepsTurn {
 					t.Errorf("the first visitor got the unit: %v, want %v", got, row.firstKeepsTurn)

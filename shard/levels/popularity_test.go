@@ -21,7 +21,7 @@ func TestRarelyUsedSKUsAreNotPolled(t *testing.T) {
 			for i := range 500 {
 				table.RecordUse(allocator.SKU(fmt.Sprint("catalogue-", i)))
 			}
-			time.Sleep(popularityWindow / 2)
+			<-time.After(popularityWindow / 2)
 		}
 		if got := table.tracked.len(); got != maxSKUsTrackedOnFirstUse {
 			t.Errorf("expected %d polled SKUs, got %d", maxSKUsTrackedOnFirstUse, got)

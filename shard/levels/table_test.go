@@ -87,7 +87,7 @@ func (s *fakeStream) Poll(_ context.Context, r shardrpc.LevelsRequest) (shardrpc
 	}
 	if late := f.delay; late > 0 {
 		f.mu.Unlock()
-		time.Sleep(late)
+		<-time.After(late)
 		f.mu.Lock()
 	}
 	f.activePolls--
@@ -138,7 +138,7 @@ func useFor(l *Table, d time.Duration, skus ...allocator.SKU) {
 		for _, sku := range skus {
 			l.RecordUse(sku)
 		}
-		time.Sleep(min(d, time.Second))
+		<-time.After(min(d, time.Second))
 	}
 }
 
@@ -210,11 +210,11 @@ func TestLevelsBecomeStale(t *testing.T) {
 		synctest.Wait() // Also wait for the polls that are due right now.
 		n1.set(func(f *fakeLeader) { f.proves = false })
 		_, asOf, _ := l.Cut("a")
-		time.Sleep(time.Until(asOf.Add(MaxAgeToReject)))
+		<-time.After(time.Until(asOf.Add(MaxAgeToReject)))
 		if _, now, _ := l.Cut("a"); !now.Equal(asOf) || !l.SoldOut("a", 8) {
 			t.Errorf("at MaxAgeToReject, asOf has advanced by %v and SoldOut is %v, want 0s and true", now.Sub(asOf), l.SoldOut("a", 8))
 		}
-		time.Sleep(1)
+		<-time.After(1)
 		if l.SoldOut("a", 8) || len(l.ShardsWithStock("a")) != 2 {
 			t.Error("beyond MaxAgeToReject, the levels are sold out or list no shards, want them usable only for routing")
 		}
@@ -241,7 +241,7 @@ func TestIdleTimeDoesNotCountAsAge(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		l, n1, _ := newTestTable(t)
 		useFor(l, time.Second, "a")
-		time.Sleep(time.Hour)
+		<-time.After(time.Hour)
 		n1.set(func(f *fakeLeader) { f.delay = 30 * time.Millisecond })
 		useFor(l, time.Second, "a")
 		var m dto.Metric
@@ -338,9 +338,9 @@ func TestUnusedLevelsAreDropped(t *testing.T) {
 		if cachedUnits(l, "b") != 7 {
 			t.Errorf("after using the SKU again, got %d units, want 7", cachedUnits(l, "b"))
 		}
-		time.Sleep(trackingTTL + time.Second)
+		<-time.After(trackingTTL + time.Second)
 		n1.takeRequests()
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 		if n := len(n1.takeRequests()); n > 0 {
 			t.Errorf("an idle table sent %d polls, want 0", n)
 		}
@@ -462,7 +462,7 @@ func TestPeerTermsAreConfirmed(t *testing.T) {
 		}
 		before := l.terms.nextSequence()
 		l.extendTermPolling()
-		time.Sleep(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond)
 		if at := l.terms.lastSeqConfirmedInTerm("n1", 1, 7); at <= before || at >= l.terms.nextSequence() {
 			t.Errorf("the term is confirmed at sequence %d, want after %d and before now", at, before)
 		}
@@ -471,10 +471,10 @@ func TestPeerTermsAreConfirmed(t *testing.T) {
 				t.Errorf("the term %v is confirmed, want it unconfirmed", no)
 			}
 		}
-		time.Sleep(2 * termPollDuration)
+		<-time.After(2 * termPollDuration)
 		n1.takeRequests()
 		l.extendTermPolling()
-		time.Sleep(2 * termPollDuration)
+		<-time.After(2 * termPollDuration)
 		if n := len(n1.takeRequests()); n < 90 || n > 110 {
 			t.Errorf("got %d polls for terms, want 90 to 110", n)
 		}
@@ -490,7 +490,7 @@ func BenchmarkSoldOut(b *testing.B) {
 	defer l.Close()
 	for !l.SoldOut("a", 4) {
 		l.RecordUse("a")
-		time.Sleep(time.Millisecond)
+		<-time.After(time.Millisecond)
 	}
 	b.ReportAllocs()
 	b.RunParallel(func(p *testing.PB) {

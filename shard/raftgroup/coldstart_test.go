@@ -31,7 +31,7 @@ func TestTermsAfterAFullStop(t *testing.T) {
 		if got := ask(8); got != 0 {
 			t.Errorf("a vote request in a normal failover was raised to term %d, want it to be sent", got)
 		}
-		time.Sleep(leaderlessTimeForColdStart)
+		<-time.After(leaderlessTimeForColdStart)
 		if got := ask(8); got == 0 {
 			t.Error("a vote request after a minute without a leader was sent, want its term to be raised")
 		}

@@ -18,7 +18,7 @@ func TestCommitNoticeCounts(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		servers := startReplicas(t, "a.00000000", "b.00000000", "c.00000000")
 		leader, _ := waitForLeader(t, servers)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		synctest.Wait()
 		var notices atomic.Int64
 		notifier := leader.transport.notifier
@@ -31,7 +31,7 @@ func TestCommitNoticeCounts(t *testing.T) {
 
 		var revision uint64
 		for range 50 {
-			time.Sleep(commitNoticeDelay / 2)
+			<-time.After(commitNoticeDelay / 2)
 			revision = commitNextRecord(t, leader)
 		}
 		if got := notices.Load(); got != 0 {
@@ -39,13 +39,13 @@ func TestCommitNoticeCounts(t *testing.T) {
 		}
 		lastIndex := leader.Raft.LastIndex()
 
-		time.Sleep(2 * commitNoticeDelay)
+		<-time.After(2 * commitNoticeDelay)
 		for _, s := range servers {
 			if got := s.fsm.MetaRecord().Revision; got != revision {
 				t.Errorf("expected %s to have applied revision %d, got %d", s.cfg.Self, revision, got)
 			}
 		}
-		time.Sleep(20 * time.Second)
+		<-time.After(20 * time.Second)
 		// The slower follower needs no notice if the last entry was already committed when it was sent to that follower.
 		if got := notices.Load(); got != 1 && got != 2 {
 			t.Errorf("expected a notice for one or both followers and none while idle, got %d", got)
@@ -100,7 +100,7 @@ func TestCommitNoticeContent(t *testing.T) {
 					mu.Lock()
 					state = next
 					mu.Unlock()
-					time.Sleep(time.Second)
+					<-time.After(time.Second)
 				}
 
 				mu.Lock()

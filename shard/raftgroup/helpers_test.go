@@ -47,7 +47,7 @@ func must(t testing.TB, err error) {
 // eventually polls until f returns true, and fails the test after 30 seconds. In virtual time, the waiting is free.
 func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(30 * time.Second); !f(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(30 * time.Second); !f(); <-time.After(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("timed out after 30s waiting until %s", what)
 		}

@@ -30,7 +30,7 @@ func newRemoteNode(b *testing.B) Node {
 	c := NewClient(ClientConfig{Node: "n1", Cluster: testCluster, Address: l.Addr().String()})
 	b.Cleanup(c.Close)
 	for c.currentConnAndCloseStaleHTTP() == nil {
-		time.Sleep(time.Millisecond)
+		<-time.After(time.Millisecond)
 	}
 	return c
 }

@@ -33,7 +33,7 @@ func TestDirectoryDiscoversLeaders(t *testing.T) {
 			"n1": &fakeNode{status: leaderStatus("n1", 1, 0, 2)},
 			"n2": &fakeNode{status: leaderStatus("n2", 1, 1)},
 		})
-		time.Sleep(2 * refreshInterval) // the first round may include only one member
+		<-time.After(2 * refreshInterval) // the first round may include only one member
 		synctest.Wait()
 		for shard, want := range []NodeID{"n1", "n2", "n1", ""} {
 			if got := d.leaderName(allocator.ShardID(shard)); got != want {
@@ -55,11 +55,11 @@ func TestDirectoryTracksLogTime(t *testing.T) {
 		status := leaderStatus("n1", 1, 0)
 		status.Shards[0].LogTime = allocator.Millis(reported.UnixMilli())
 		d := newTestDirectory(t, 1, map[NodeID]Node{"n1": &fakeNode{status: status}})
-		time.Sleep(logTimeRefreshAge)
+		<-time.After(logTimeRefreshAge)
 		if now := d.EstimatedLogTime(); !now.Equal(reported.Add(logTimeRefreshAge)) {
 			t.Errorf("Now returned %v, want one second after %v", now, reported)
 		}
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 		d.EstimatedLogTime() // triggers a refresh
 		synctest.Wait()
 		if now := d.EstimatedLogTime(); !now.Equal(reported) {
@@ -79,7 +79,7 @@ func TestDirectoryLimitsRefreshRate(t *testing.T) {
 		for time.Since(before) < time.Second {
 			d.Leader(0)
 			rounds++
-			time.Sleep(time.Millisecond)
+			<-time.After(time.Millisecond)
 		}
 		maxRequests := int64(time.Second/refreshInterval) + 1
 		if got := asked.Load(); got < maxRequests/2 || got > maxRequests {
@@ -164,7 +164,7 @@ func TestDirectoryKeepsTheFirstFailureSinceTheLastSuccess(t *testing.T) {
 		d := newTestDirectory(t, 1, nil)
 		first := time.Now()
 		d.RecordFailure(0, ReasonNotLeader, time.Time{})
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		d.RecordFailure(0, ReasonUnreachable, time.Time{})
 		if reason, since := d.Outage(0); reason != ReasonUnreachable || !since.Equal(first) {
 			t.Errorf("got %v since %v, want the last reason since %v", reason, since, first)
@@ -196,20 +196,20 @@ func TestOutageBeginsAfterTheLastSuccess(t *testing.T) {
 			}
 		}
 		hour := time.Now()
-		time.Sleep(time.Hour)
+		<-time.After(time.Hour)
 		d.RecordSuccess(0)
 		worked := time.Now()
 		leaderlessSince = hour
 		want("the replica here is cut off, requests succeed", time.Time{})
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 		d.RecordFailure(0, ReasonUnreachable, hour)
 		want("both are older than the last success", worked)
 
-		time.Sleep(time.Minute)
+		<-time.After(time.Minute)
 		d.RecordSuccess(0)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		leaderlessSince = time.Now()
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		d.RecordFailure(0, ReasonNotLeader, time.Time{})
 		want("the replica here noticed first", leaderlessSince)
 		broke := leaderlessSince.Add(-time.Millisecond)
@@ -256,7 +256,7 @@ func TestFetchStatusesIgnoresOtherCallersErrors(t *testing.T) {
 		})
 		statuses := make(chan []MemberStatus)
 		go func() { statuses <- d.FetchStatuses(t.Context()) }()
-		time.Sleep(time.Minute / 2)
+		<-time.After(time.Minute / 2)
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
 		if m := d.FetchStatuses(canceled)[0]; !errors.Is(m.Err, context.Canceled) {
@@ -280,13 +280,13 @@ func TestLogTimeIsRequestedOnlyFromItsLeader(t *testing.T) {
 			"n1": &fakeNode{status: status, onStatus: func() { toLeader.Add(1) }},
 			"n2": &fakeNode{onStatus: func() { toOther.Add(1) }},
 		})
-		time.Sleep(2 * logTimeRefreshAge)
+		<-time.After(2 * logTimeRefreshAge)
 		toLeader.Store(0)
 		toOther.Store(0)
 		for range 100 {
 			d.EstimatedLogTime()
 		}
-		time.Sleep(logTimeRefreshAge / 2)
+		<-time.After(logTimeRefreshAge / 2)
 		if toLeader.Load() != 1 || toOther.Load() != 0 {
 			t.Errorf("sent %d status requests to the leader and %d to the other node, want 1 and 0", toLeader.Load(), toOther.Load())
 		}

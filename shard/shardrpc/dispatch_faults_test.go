@@ -67,9 +67,9 @@ func faultyRun(seed uint64, faults int) []string {
 	d := NewDispatcher(DispatcherConfig{Directory: dir})
 	for i := range faultyProposals {
 		c.send(d, fmt.Sprintf("%d", i), i%3 == 0)
-		time.Sleep(time.Duration(i%7) * time.Millisecond)
+		<-time.After(time.Duration(i%7) * time.Millisecond)
 	}
-	time.Sleep(2 * faultyTimeout) // after all deadlines and late applications
+	<-time.After(2 * faultyTimeout) // after all deadlines and late applications
 	synctest.Wait()
 	dir.Close()
 	return c.violations()

@@ -80,7 +80,7 @@ func TestEventsThatSomeReplicasLack(t *testing.T) {
 					if got != want || next.Index != c.next {
 						t.Errorf("the events are %s and continue at %d, want %s and %d", got, next.Index, want, c.next)
 					}
-					time.Sleep(MaxHoleWait)
+					<-time.After(MaxHoleWait)
 				}
 			})
 		})
@@ -119,7 +119,7 @@ func TestLaterOutageGetsNewWait(t *testing.T) {
 			}
 			other = afterward
 			_, _ = dispatcher.ReadEvents(t.Context(), request, nil)
-			time.Sleep(MaxHoleWait)
+			<-time.After(MaxHoleWait)
 		}
 	})
 }

@@ -31,7 +31,7 @@ func TestBackupAndRestoreUnderFaults(t *testing.T) {
 	sim := simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		for i := range 4 {
 			sim.waitUntilHealthy()
-			time.Sleep(time.Duration(rng.Int64N(int64(2 * time.Second))))
+			<-time.After(time.Duration(rng.Int64N(int64(2 * time.Second))))
 			all = append(all, sim.takeBackup(rng, i%2 == 1))
 		}
 	})
@@ -51,7 +51,7 @@ func (sim *simulation) takeBackup(rng *rand.Rand, killLeader bool) (s savedBacku
 	sim.reservations.mu.Unlock()
 	leader, killErr := sim.waitForLeader(rng.IntN(defaultShards)), make(chan error, 1)
 	go func() {
-		time.Sleep(time.Duration(rng.Int64N(int64(10 * time.Millisecond))))
+		<-time.After(time.Duration(rng.Int64N(int64(10 * time.Millisecond))))
 		if killLeader {
 			sim.logf("%s is killed during a backup", leader.name)
 			killErr <- leader.kill()
@@ -87,7 +87,7 @@ func (s *savedBackup) restoreAndVerify(t *testing.T, c *cluster, skus []string) 
 		killErr <- nil
 	} else {
 		go func() {
-			time.Sleep(50 * time.Millisecond)
+			<-time.After(50 * time.Millisecond)
 			killErr <- sim.waitForLeader(0).kill()
 		}()
 	}

@@ -42,7 +42,7 @@ func TestBulkJobSurvivesKills(t *testing.T) {
 		c.baseConfig.InUse = 1 + int(seed%2)
 		defer func() {
 			c.close()
-			time.Sleep(abandonedRequestTime)
+			<-time.After(abandonedRequestTime)
 		}()
 		if err := c.openAll(); err != nil {
 			t.Fatal(err)
@@ -141,7 +141,7 @@ func (s *bulkShop) sendAndKillNode(path, key string, body any) {
 	victim := s.randomHost()
 	go func() { _, _ = victim.call(true, "POST", path, key, body) }() // The call ends when the node is killed.
 	window := 200*time.Millisecond + time.Duration(s.size)*killWindowPerSKU
-	time.Sleep(time.Duration(s.random.Int64N(int64(window))))
+	<-time.After(time.Duration(s.random.Int64N(int64(window))))
 	if err := victim.kill(); err != nil {
 		s.t.Fatal(err)
 	}
@@ -155,7 +155,7 @@ func (s *bulkShop) sendAndKillNode(path, key string, body any) {
 // retryUntilDone retries a request until no SKU is left. An attempt that times out keeps running beside the next
 // one.
 func (s *bulkShop) retryUntilDone(path, key string, body any) api.BulkResult {
-	for deadline := time.Now().Add(retryTimeout); time.Now().Before(deadline); time.Sleep(5 * time.Second) {
+	for deadline := time.Now().Add(retryTimeout); time.Now().Before(deadline); <-time.After(5 * time.Second) {
 		response, err := s.randomHost().call(true, "POST", path, key, body)
 		if err != nil || response.status >= http.StatusInternalServerError {
 			continue
@@ -177,7 +177,7 @@ func (s *bulkShop) retryUntilDone(path, key string, body any) api.BulkResult {
 
 // readSKUs returns one page of SKUs, and retries until the cluster responds.
 func (s *bulkShop) readSKUs(query string) (page api.SKUPage) {
-	for deadline := time.Now().Add(retryTimeout); time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
+	for deadline := time.Now().Add(retryTimeout); time.Now().Before(deadline); <-time.After(100 * time.Millisecond) {
 		response, err := s.hosts[0].call(true, "GET", "/v1/skus?"+query, "", nil)
 		if err == nil && response.status == http.StatusOK && json.Unmarshal(response.body, &page) == nil {
 			return page

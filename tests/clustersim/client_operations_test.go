@@ -39,7 +39,7 @@ func (c *client) extend(reserveCall checker.Call, id string, ttl time.Duration) 
 		return ttl, fmt.Errorf("extending %s returned %s %s, want success", id, got.Outcome, got.Code)
 	}
 	if ttl == shortTTL { // The next call comes around the original expiry.
-		time.Sleep(time.Duration(c.rand.Int64N(int64(2 * shortTTL))))
+		<-time.After(time.Duration(c.rand.Int64N(int64(2 * shortTTL))))
 	}
 	return longer, nil
 }
@@ -100,7 +100,7 @@ func (c *client) returnUnits(reserveCall checker.Call, id string) error {
 func (c *client) runStockChanges() {
 	surplus, found := map[string]int{}, map[string]int{}
 	for n := 0; !c.sim.stopping.Load() && !c.sim.t.Failed(); n++ {
-		time.Sleep(time.Duration(c.rand.Int64N(int64(20 * c.sim.maxOrderPause))))
+		<-time.After(time.Duration(c.rand.Int64N(int64(20 * c.sim.maxOrderPause))))
 		sku := c.sim.skus[c.rand.IntN(len(c.sim.skus))]
 		req := request{admin: true, Call: checker.Call{Kind: checker.Restock, Key: fmt.Sprintf("stock-%d", n), SKU: sku, Units: 1 + c.rand.IntN(2)}}
 		req.body = map[string]any{"quantity": req.Units}

@@ -174,14 +174,14 @@ func (c *client) sendWithRetries(req request) (checker.Response, error) {
 		if time.Now().After(deadline) {
 			return got, fmt.Errorf("no final response within %v; last attempt: %w, %d %s", retryTimeout, err, resp.status, resp.body)
 		}
-		time.Sleep(time.Duration(10+c.rand.IntN(200)) * time.Millisecond)
+		<-time.After(time.Duration(10+c.rand.IntN(200)) * time.Millisecond)
 	}
 }
 
 // runOrders places orders until the simulation stops.
 func (c *client) runOrders() {
 	for n := 0; !c.sim.stopping.Load() && !c.sim.t.Failed(); n++ {
-		time.Sleep(time.Duration(c.rand.Int64N(int64(c.sim.maxOrderPause))))
+		<-time.After(time.Duration(c.rand.Int64N(int64(c.sim.maxOrderPause))))
 		if err := c.placeOrder(fmt.Sprintf("key-%d-%d", c.number, n)); err != nil {
 			c.sim.t.Errorf("client %d, order %d: %v", c.number, n, err)
 		}
@@ -228,7 +228,7 @@ func (c *client) placeOrder(key string) error {
 // finishReservation confirms or cancels a reservation, or leaves it open. It first changes or extends some
 // reservations. It then ships or returns some of the confirmed ones.
 func (c *client) finishReservation(reserveCall checker.Call, id string, ttl time.Duration) (err error) {
-	time.Sleep(time.Duration(c.rand.Int64N(int64(time.Second))))
+	<-time.After(time.Duration(c.rand.Int64N(int64(time.Second))))
 	if c.rand.IntN(4) == 0 {
 		if reserveCall.Units, err = c.changeCart(reserveCall, id); err != nil {
 			return err

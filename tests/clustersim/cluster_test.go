@@ -125,5 +125,5 @@ func (c *cluster) close() {
 		h.closingNodes.Wait()
 	}
 	c.net.Links().WaitConnsClosed()
-	time.Sleep(lastSyncTime)
+	<-time.After(lastSyncTime)
 }

@@ -211,7 +211,7 @@ func (c *comparison) record(call scriptCall, response document) {
 // SKU about a second after a change, and a read can coincide with that once per SKU. A state that differs is therefore
 // read again.
 func (c *comparison) settle() {
-	time.Sleep(settleTime)
+	<-time.After(settleTime)
 	c.after = c.one.readAll()
 	c.afterSeveral = c.several.readAll()
 	pause := settleTime
@@ -219,7 +219,7 @@ func (c *comparison) settle() {
 		if maps.EqualFunc(c.after, c.afterSeveral, maps.Equal) {
 			break
 		}
-		time.Sleep(pause)
+		<-time.After(pause)
 		c.afterSeveral = c.several.readAll()
 		pause = transferTime
 	}
@@ -247,7 +247,7 @@ func (c *comparison) awaitExpiries() {
 	waited := false
 	for _, expiry := range expiries {
 		if remaining := time.Until(expiry); remaining > 0 && remaining < longestStep {
-			time.Sleep(remaining)
+			<-time.After(remaining)
 			waited = true
 		}
 	}

@@ -56,14 +56,14 @@ func openShop(t *testing.T, nodes, shards, activeShards int) *shopCluster {
 	if err := c.openAll(); err != nil {
 		t.Fatalf("start the cluster: %v", err)
 	}
-	time.Sleep(electionTime)
+	<-time.After(electionTime)
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	if _, err := c.hosts[0].runningNode().Change(ctx, clusterconfig.BackupSettingsChange(shopSecret, activeShards, false, 0)); err != nil {
 		c.close()
 		t.Fatalf("set the hash secret: %v", err)
 	}
-	time.Sleep(time.Second) // All nodes learn the secret.
+	<-time.After(time.Second) // All nodes learn the secret.
 	for _, h := range c.hosts {
 		h.dataHandler, h.adminHandler = newHandlers(h.runningNode(), c.baseConfig.Logger)
 	}
@@ -81,7 +81,7 @@ func (s *shopCluster) run(step scriptStep, moment func(placeholder string) strin
 			continue
 		}
 		waiting.Go(func() { responses[i] = s.send(call) })
-		time.Sleep(queueTime)
+		<-time.After(queueTime)
 	}
 	waiting.Wait()
 	return responses

@@ -110,15 +110,15 @@ func (s *catalogueShop) expectFewPulls(when string, skus, units int) {
 func TestDistributedCatalogue(t *testing.T) {
 	const skus, onHand = 30, 30
 	withCatalogue(t, 3, skus, onHand, func(shop *catalogueShop) {
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		if units := shop.counterSum(distributedUnits); units != skus*onHand*2/3 {
 			shop.t.Errorf("expected %d distributed units, got %v", skus*onHand*2/3, units)
 		}
 		shop.expectFewPulls("new stock", skus, onHand/2)
 
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		before := shop.unitsSent(skus)
-		time.Sleep(10 * time.Second)
+		<-time.After(10 * time.Second)
 		if sent := shop.unitsSent(skus) - before; sent != 0 {
 			shop.t.Errorf("expected no transfers in an idle cluster, but %d units moved", sent)
 		}
@@ -129,7 +129,7 @@ func TestDistributedCatalogue(t *testing.T) {
 			shop.t.Error("expected pulls for the last units, got none")
 		}
 		shop.restockEach(skus, onHand)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		shop.expectFewPulls("after a restock", skus, onHand/2)
 	})
 }
@@ -139,18 +139,18 @@ func TestFailoverDuringDistribution(t *testing.T) {
 	const skus, units = 30, 12
 	const failoverTime = 4 * time.Second
 	withCatalogue(t, 3, skus, 0, func(shop *catalogueShop) {
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		shop.restockEach(skus, units)
 		for waited := time.Duration(0); shop.counterSum(distributedUnits) == 0; waited += time.Millisecond {
 			if waited > distributionTime {
 				shop.t.Fatal("expected the restock to be distributed, but no units were sent")
 			}
-			time.Sleep(time.Millisecond)
+			<-time.After(time.Millisecond)
 		}
 		if err := shop.hosts[2].kill(); err != nil {
 			shop.t.Fatal(err)
 		}
-		time.Sleep(failoverTime)
+		<-time.After(failoverTime)
 		shop.expectAll("after the failover", shop.sellEach(skus, units), http.StatusCreated)
 		shop.expectSoldOut(skus, units)
 	})
@@ -170,9 +170,9 @@ func TestDistributionAfterSplit(t *testing.T) {
 		if err != nil {
 			shop.t.Fatal(err)
 		}
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		shop.expectAll("after the split", shop.sellEach(skus, 5), http.StatusCreated)
-		time.Sleep(distributionTime)
+		<-time.After(distributionTime)
 		if shop.counterSum(distributedUnits) == 0 {
 			shop.t.Error("expected the first pulls to trigger a distribution, but no units were sent")
 		}

@@ -55,7 +55,7 @@ func TestErasureCoversEventHistory(t *testing.T) {
 		for _, downtime := range []time.Duration{timeToFallBehind, 6 * eraseEvery} {
 			sim.hosts[1].stop(t)
 			erase()
-			time.Sleep(downtime)
+			<-time.After(downtime)
 			sim.restartStoppedNodes()
 			sim.checkReplicaNeverServesOthers(sim.hosts[1], remaining)
 			sim.checkBuyersInReads(remaining)
@@ -131,7 +131,7 @@ func (sim *simulation) checkReplicaNeverServesOthers(h *host, want []string) {
 				return nil
 			})
 		}
-		time.Sleep(20 * time.Millisecond)
+		<-time.After(20 * time.Millisecond)
 	}
 }
 
@@ -152,7 +152,7 @@ func (sim *simulation) buyersIn(entries []byte) (buyers []string) {
 func (sim *simulation) waitForBuyersOnDisk(want []string) {
 	sim.t.Helper()
 	sim.eventually("the files contain the right buyers", 2*sim.baseConfig.Storage.EraseEvery, func() error {
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		for _, h := range sim.hosts {
 			var got []string
 			for shard := range defaultShards {

@@ -78,13 +78,13 @@ func TestMoveWaitsForBackfill(t *testing.T) {
 	}, func(sim *simulation, _ *rand.Rand) {
 		live, stop := sim.followEvents()
 		defer stop()
-		time.Sleep(30 * time.Second)
+		<-time.After(30 * time.Second)
 		old := sim.hosts[2]
 		setSyncTime(300*time.Millisecond, sim.hosts...)
 		old.setNonMember(true)
 		sim.changeMember(clusterconfig.Remove, old)
 		for range 100 {
-			time.Sleep(100 * time.Millisecond)
+			<-time.After(100 * time.Millisecond)
 			for _, h := range sim.members() {
 				status, _ := h.status()
 				for _, s := range status.Shards {
@@ -109,7 +109,7 @@ func TestHoleWaitsForUnreachableReplica(t *testing.T) {
 	simulate(t, chooseSeed(t), takeSnapshotsOften, func(sim *simulation, _ *rand.Rand) {
 		live, stop := sim.followEvents()
 		defer stop()
-		time.Sleep(timeToFallBehind)
+		<-time.After(timeToFallBehind)
 		for _, h := range sim.hosts {
 			h.stop(t)
 		}
@@ -122,7 +122,7 @@ func TestHoleWaitsForUnreachableReplica(t *testing.T) {
 		}
 		sim.hosts[2].setNonMember(true) // This keeps the node stopped.
 		sim.waitUntilHealthy()
-		time.Sleep(10 * time.Second)
+		<-time.After(10 * time.Second)
 		if got := sim.replay(sim.hosts[0]); got.status != http.StatusServiceUnavailable {
 			t.Errorf("reading the oldest events returned %d, want 503", got.status)
 		}
@@ -142,7 +142,7 @@ func (sim *simulation) followEvents() (live *eventReader, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var reading sync.WaitGroup
 	reading.Go(func() { live.follow(ctx, rand.New(rand.NewPCG(sim.seed, 2))) })
-	time.Sleep(time.Second)
+	<-time.After(time.Second)
 	return live, func() {
 		cancel()
 		reading.Wait()
@@ -187,7 +187,7 @@ func (sim *simulation) leaveHole(h *host) {
 	if err := h.kill(); err != nil {
 		sim.t.Error(err)
 	}
-	time.Sleep(timeToFallBehind)
+	<-time.After(timeToFallBehind)
 	sim.waitUntilHealthy()
 }
 
@@ -221,7 +221,7 @@ func (sim *simulation) replaceNode(h *host) {
 	sim.changeMember(clusterconfig.Replace, h)
 	sim.restartStoppedNodes()
 	sim.eventually("no operation is pending", startTimeout, func() error {
-		time.Sleep(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond)
 		if ops := sim.pendingOperations(); len(ops) > 0 {
 			return fmt.Errorf("%+v", ops)
 		}
@@ -253,7 +253,7 @@ func (sim *simulation) pendingOperations() []api.Operation {
 // waitForCompleteHistories waits until each replica can serve all its events without the help of another.
 func (sim *simulation) waitForCompleteHistories() {
 	sim.eventually("all histories are complete", startTimeout, func() error {
-		time.Sleep(200 * time.Millisecond)
+		<-time.After(200 * time.Millisecond)
 		for _, h := range sim.members() {
 			status, err := h.status()
 			if err != nil {

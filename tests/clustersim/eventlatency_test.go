@@ -26,7 +26,7 @@ func TestEventLatency(t *testing.T) {
 			for _, h := range shop.hosts {
 				streams = append(streams, shop.openStream(h, ""))
 			}
-			time.Sleep(45 * time.Millisecond)
+			<-time.After(45 * time.Millisecond)
 		}
 		due := map[string]time.Time{}
 		for i := range 60 {
@@ -34,12 +34,12 @@ func TestEventLatency(t *testing.T) {
 			if i%15 == 0 {
 				pause = 5*time.Second + time.Duration(i)*time.Millisecond
 			}
-			time.Sleep(pause)
+			<-time.After(pause)
 			reservation := shop.reserve(1)
 			due["reservation.reserved "+reservation.ID] = time.Now()
 			due["reservation.expired "+reservation.ID] = toVirtualTime(reservation.ExpiresAt.Time())
 		}
-		time.Sleep(10 * time.Second)
+		<-time.After(10 * time.Second)
 
 		for _, stream := range streams {
 			received := stream.close()
@@ -62,14 +62,14 @@ func TestStreamStartsAfterAcknowledgedWrites(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withQuietShop(t, func(shop *quietShop) {
 				reservation := shop.reserve(600)
-				time.Sleep(5 * time.Second)
+				<-time.After(5 * time.Second)
 				shop.follower.disk.StallSyncs(lag > 0)
 				shop.post("/v1/reservations/"+reservation.ID+"/confirm", nil, http.StatusOK)
 				fromSnapshot := shop.openStream(shop.follower, "0")
 				fromNow := shop.openStream(shop.follower, "")
-				time.Sleep(lag)
+				<-time.After(lag)
 				shop.follower.disk.StallSyncs(false)
-				time.Sleep(5 * time.Second)
+				<-time.After(5 * time.Second)
 
 				got := fromSnapshot.close()
 				if len(got) != 1 || got[0].name != "reservation.present "+reservation.ID || got[0].status != "confirmed" {
@@ -99,7 +99,7 @@ func withQuietShop(t *testing.T, test func(*quietShop)) {
 		if err := shop.openAll(); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(20 * time.Second) // The preferred host takes over the leadership.
+		<-time.After(20 * time.Second) // The preferred host takes over the leadership.
 		replicas := shop.hosts[0].runningNode().Cluster().Hosts[0]
 		if len(replicas) != 3 {
 			t.Fatalf("expected 3 replicas, got %v", replicas)

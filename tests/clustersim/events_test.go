@@ -40,7 +40,7 @@ func TestEventsSurviveFailovers(t *testing.T) {
 		}
 		sim.stopping.Store(true)
 		sim.clientsRunning.Wait()
-		time.Sleep(10 * time.Second) // Short reservations expire, and the readers receive those events.
+		<-time.After(10 * time.Second) // Short reservations expire, and the readers receive those events.
 		stop()
 		reading.Wait()
 		checkEventReaders(sim, readers)
@@ -60,7 +60,7 @@ func (sim *simulation) injectLeaderFault(rng *rand.Rand, kind int) {
 	case 1:
 		sim.logf("%s is partitioned", h.name)
 		sim.net.Isolate(h.name, true)
-		time.Sleep(3 * time.Second)
+		<-time.After(3 * time.Second)
 		sim.net.Isolate(h.name, false)
 	case 2:
 		sim.logf("%s is stopped", h.name)
@@ -71,7 +71,7 @@ func (sim *simulation) injectLeaderFault(rng *rand.Rand, kind int) {
 			sim.t.Error(err)
 		}
 	}
-	time.Sleep(time.Duration(rng.Int64N(int64(2 * time.Second))))
+	<-time.After(time.Duration(rng.Int64N(int64(2 * time.Second))))
 }
 
 // eventReader reads the event stream from random hosts, and builds tables from the events. It implements
@@ -117,7 +117,7 @@ func (e *eventReader) follow(ctx context.Context, rng *rand.Rand) {
 		handler, down := h.dataHandler, h.down
 		h.mu.Unlock()
 		if handler == nil {
-			time.Sleep(50 * time.Millisecond)
+			<-time.After(50 * time.Millisecond)
 			continue
 		}
 		readCtx, disconnect := context.WithTimeout(ctx, time.Second+time.Duration(rng.Int64N(int64(5*time.Second))))

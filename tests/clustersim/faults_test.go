@@ -148,7 +148,7 @@ func slowDisks(sim *simulation, rng *rand.Rand) (func() error, error) {
 		sim.logf("fsyncs of %s take %v", h.name, duration)
 		setSyncTime(duration, h)
 	}
-	time.Sleep(time.Duration(rng.Int64N(int64(6 * time.Second))))
+	<-time.After(time.Duration(rng.Int64N(int64(6 * time.Second))))
 	return func() error { setSyncTime(0, hosts...); return nil }, nil
 }
 

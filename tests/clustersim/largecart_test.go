@@ -97,7 +97,7 @@ func openWholesaler(t *testing.T, seed uint64, hosts, activeShards int) *wholesa
 // closeAndDrain stops the cluster, and waits until the requests of killed nodes have given up.
 func (w *wholesaler) closeAndDrain() {
 	w.close()
-	time.Sleep(abandonedRequestTime)
+	<-time.After(abandonedRequestTime)
 }
 
 // wholesaleSKU returns a name that is long enough to make the events of a cart exceed maxShortEventBytes.
@@ -136,7 +136,7 @@ func (w *wholesaler) retry(method, path, key string, body, into any) error {
 		transient := err != nil || status >= http.StatusInternalServerError || status == http.StatusTooManyRequests
 		switch {
 		case transient && time.Now().Before(deadline):
-			time.Sleep(100 * time.Millisecond)
+			<-time.After(100 * time.Millisecond)
 		case status/100 != 2:
 			return errors.Join(fmt.Errorf("%s %s returned %d %.500s, want success", method, path, status, response.body), err)
 		case into == nil:
@@ -154,7 +154,7 @@ func (w *wholesaler) postDuringKill(path, key string, body any) (order api.Reser
 	result := make(chan error, 1)
 	go func() { result <- w.retry(http.MethodPost, path, key, body, nil) }()
 	if w.random.IntN(2) == 0 {
-		time.Sleep(time.Duration(w.random.Int64N(int64(wholesaleKillWindow))))
+		<-time.After(time.Duration(w.random.Int64N(int64(wholesaleKillWindow))))
 		if err := victim.kill(); err != nil {
 			w.t.Error(err)
 		}
@@ -212,7 +212,7 @@ func (w *wholesaler) sellWhileReadingEvents() []api.Reservation {
 		reading.Go(func() { reader.follow(ctx, rand.New(rand.NewPCG(w.seed, uint64(i)))) })
 	}
 	orders := w.sell()
-	time.Sleep(10 * time.Second) // The readers catch up.
+	<-time.After(10 * time.Second) // The readers catch up.
 	stop()
 	reading.Wait()
 
@@ -246,7 +246,7 @@ func (w *wholesaler) catchUpFromSnapshot() {
 			w.t.Fatal(err)
 		}
 	}
-	time.Sleep(3 * w.baseConfig.Storage.Snapshots.CheckInterval)
+	<-time.After(3 * w.baseConfig.Storage.Snapshots.CheckInterval)
 	w.waitUntilHealthy()
 	w.checkReplicasAgree()
 }

@@ -151,7 +151,7 @@ func (sim *simulation) commitConfigChange(change clusterconfig.Change) {
 // replicas are in place.
 func (sim *simulation) changeWithFault(rng *rand.Rand, change func()) {
 	change()
-	time.Sleep(time.Duration(rng.Int64N(int64(4 * time.Second))))
+	<-time.After(time.Duration(rng.Int64N(int64(4 * time.Second))))
 	leader := sim.waitForLeader(0)
 	heal := noHeal
 	switch rng.IntN(4) {
@@ -170,7 +170,7 @@ func (sim *simulation) changeWithFault(rng *rand.Rand, change func()) {
 	case 3:
 		heal, _ = breakConnections(sim, rng)
 	}
-	time.Sleep(time.Duration(rng.Int64N(int64(4 * time.Second))))
+	<-time.After(time.Duration(rng.Int64N(int64(4 * time.Second))))
 	if err := heal(); err != nil {
 		sim.t.Error(err)
 	}

@@ -43,10 +43,10 @@ func (sim *simulation) recoverFromSurvivors(rng *rand.Rand) (s savedBackup, err 
 	sim.reservations.mu.Lock()
 	s.reservationIDs = slices.Clone(sim.reservations.ids)
 	sim.reservations.mu.Unlock()
-	time.Sleep(time.Second)
+	<-time.After(time.Second)
 	sim.logf("%s is partitioned, and then all nodes are killed; the other survivor is %s", first.name, second.name)
 	sim.net.Isolate(first.name, true)
-	time.Sleep(time.Duration(rng.Int64N(int64(time.Second))))
+	<-time.After(time.Duration(rng.Int64N(int64(time.Second))))
 	for _, h := range sim.hosts {
 		if err := h.kill(); err != nil {
 			sim.t.Error(err)

@@ -37,14 +37,14 @@ func withCatalogue(t *testing.T, shards, skus, onHand int, test func(*catalogueS
 		if err := shop.openAll(); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(20 * time.Second) // The preferred hosts take over the leadership.
+		<-time.After(20 * time.Second) // The preferred hosts take over the leadership.
 		created := countStatuses(skus, 32, func(i int) int {
 			path := "/v1/skus/" + catalogueSKU(i)
 			response, _ := shop.hosts[0].call(true, http.MethodPut, path, "", map[string]any{"on_hand": onHand})
 			return response.status
 		})
 		shop.expectAll("create SKUs", created, http.StatusCreated)
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		test(shop)
 	})
 }
@@ -170,7 +170,7 @@ func TestRejectionsResumeAfterFailover(t *testing.T) {
 		send := func(i int) int { return shop.reserve(shop.hosts[0], i) }
 		time.AfterFunc(10*time.Millisecond, func() { shop.hosts[2].setPaused(true) })
 		countStatuses(skus, 64, send)
-		time.Sleep(2 * time.Second)
+		<-time.After(2 * time.Second)
 		shop.expectAll("after the failover", countStatuses(skus, 64, send), http.StatusConflict)
 		shop.hosts[2].setPaused(false)
 	})

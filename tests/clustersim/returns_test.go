@@ -72,7 +72,7 @@ func (c apiClient) waitForPurge() {
 	// Unlike a sale, this reservation leaves no receipt.
 	next := "/v1/reservations/" + created.Results[0].Reservation.ID
 	for range 60 {
-		time.Sleep(time.Second)
+		<-time.After(time.Second)
 		if resp, err := c.host.call(false, http.MethodGet, next, "", nil); err == nil && resp.status == http.StatusNotFound {
 			return
 		}

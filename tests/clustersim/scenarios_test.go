@@ -38,10 +38,10 @@ func (sim *simulation) rejoinDuringSuccession(rng *rand.Rand) {
 			h.disk.StallSyncs(true)
 		}
 	}
-	time.Sleep(2*time.Second + time.Duration(rng.Int64N(int64(2*time.Second))))
+	<-time.After(2*time.Second + time.Duration(rng.Int64N(int64(2*time.Second))))
 	sim.logf("%s is reconnected", old.name)
 	sim.net.Isolate(old.name, false)
-	time.Sleep(time.Duration(rng.Int64N(int64(200 * time.Millisecond))))
+	<-time.After(time.Duration(rng.Int64N(int64(200 * time.Millisecond))))
 	sim.logf("the disks work again")
 	for _, h := range sim.hosts {
 		h.disk.StallSyncs(false)
@@ -75,7 +75,7 @@ func TestStopWithAHungDisk(t *testing.T) {
 			h := sim.randomHost(rng)
 			sim.logf("%s is stopped while its disk stalls", h.name)
 			h.disk.StallSyncs(true)
-			time.Sleep(time.Duration(rng.Int64N(int64(30 * time.Millisecond))))
+			<-time.After(time.Duration(rng.Int64N(int64(30 * time.Millisecond))))
 			h.stop(sim.t)
 			h.disk.StallSyncs(false)
 			sim.restartStoppedNodes()
@@ -110,15 +110,15 @@ func (sim *simulation) faultDuringCatchUp(rng *rand.Rand) {
 	h := sim.randomHost(rng)
 	sim.logf("%s is partitioned until it needs snapshots", h.name)
 	sim.net.Isolate(h.name, true)
-	time.Sleep(20 * time.Second)
+	<-time.After(20 * time.Second)
 	sim.logf("%s is reconnected", h.name)
 	sim.net.Isolate(h.name, false)
-	time.Sleep(time.Duration(rng.Int64N(int64(2 * time.Second))))
+	<-time.After(time.Duration(rng.Int64N(int64(2 * time.Second))))
 	switch rng.IntN(4) {
 	case 0:
 		sim.logf("%s is paused", h.name)
 		h.setPaused(true)
-		time.Sleep(time.Duration(rng.Int64N(int64(30 * time.Second))))
+		<-time.After(time.Duration(rng.Int64N(int64(30 * time.Second))))
 		h.setPaused(false)
 	case 1:
 		sim.logf("%s is killed", h.name)

@@ -302,9 +302,9 @@ func (sim *simulation) injectFaults(rng *rand.Rand) {
 			if f.name == "a file is damaged" {
 				break
 			}
-			time.Sleep(time.Duration(rng.Int64N(int64(time.Second))))
+			<-time.After(time.Duration(rng.Int64N(int64(time.Second))))
 		}
-		time.Sleep(time.Duration(rng.Int64N(int64(4 * time.Second))))
+		<-time.After(time.Duration(rng.Int64N(int64(4 * time.Second))))
 		sim.logf("the faults end")
 		healedAt, before := time.Now(), sim.progressCounters()
 		for _, heal := range heals {
@@ -315,7 +315,7 @@ func (sim *simulation) injectFaults(rng *rand.Rand) {
 		}
 		sim.restartStoppedNodes()
 		sim.waitForProgressSince(healedAt, before)
-		time.Sleep(time.Duration(rng.Int64N(int64(2 * time.Second))))
+		<-time.After(time.Duration(rng.Int64N(int64(2 * time.Second))))
 	}
 }
 
@@ -442,7 +442,7 @@ func (sim *simulation) powerCycleAll() {
 // readFinalState reads all reservations and stock levels into finalState, and checks that the replicas agree.
 func (sim *simulation) readFinalState() {
 	sim.retryAbandonedRequests()
-	time.Sleep(2 * mediumTTL) // Only reservations with longTTL stay open.
+	<-time.After(2 * mediumTTL) // Only reservations with longTTL stay open.
 	sim.finalState.At = sim.recorder.SinceStart(time.Now())
 	for _, id := range sim.reservations.ids {
 		got := sim.readReservation(id)

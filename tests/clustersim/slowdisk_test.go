@@ -58,7 +58,7 @@ func (c *slowDiskCluster) start() {
 	c.buyer.Go(func() {
 		for i := 0; !c.stopping.Load(); i++ {
 			_ = c.reserve(c.hosts[i%len(c.hosts)]) // This is only load.
-			time.Sleep(300 * time.Millisecond)
+			<-time.After(300 * time.Millisecond)
 		}
 	})
 }
@@ -114,7 +114,7 @@ func (c *slowDiskCluster) waitForLeaders(what string, timeout time.Duration, isW
 		if time.Since(began) > timeout {
 			c.t.Fatalf("timed out after %v waiting until %s: the leaders are %v", timeout, what, leaders)
 		}
-		time.Sleep(100 * time.Millisecond)
+		<-time.After(100 * time.Millisecond)
 	}
 }
 
@@ -130,7 +130,7 @@ func (c *slowDiskCluster) waitForPreferredLeaders() {
 func (c *slowDiskCluster) expectStableLeaders(duration time.Duration) {
 	c.t.Helper()
 	before := c.leaders()
-	time.Sleep(duration)
+	<-time.After(duration)
 	if after := c.leaders(); !slices.Equal(before, after) {
 		c.t.Errorf("the leaders changed from %v to %v, want no election", before, after)
 	}
@@ -209,7 +209,7 @@ func TestDrainAndHandoffBesideSlowDisk(t *testing.T) {
 		slow := c.leaders()[0].host
 		setSyncTime(5*time.Second, slow)
 		c.changeWithLongTimeout(slow, "/v1/cluster/shards/1/handoff")
-		time.Sleep(slowLeaderBound)
+		<-time.After(slowLeaderBound)
 		c.changeQuickly(slow, "/v1/cluster/nodes/"+slow.name+"/drain")
 		to := c.hostOtherThan(c.leaders()[0].host)
 		if to == slow {
@@ -229,13 +229,13 @@ func TestSlowFollower(t *testing.T) {
 		leader := c.leaders()[0].host
 		slow := c.hostOtherThan(leader)
 		setSyncTime(slowestSupportedSync, slow)
-		time.Sleep(slowLeaderBound)
+		<-time.After(slowLeaderBound)
 		c.expectNormalLatency()
 		if err := leader.kill(); err != nil {
 			t.Fatal(err)
 		}
 		c.waitForLeaders("the cluster has failed over", slowElectionBound, anyHost)
-		time.Sleep(slowElectionBound) // A slow leader may still pass leadership on, but only once.
+		<-time.After(slowElectionBound) // A slow leader may still pass leadership on, but only once.
 		c.expectStableLeaders(10 * time.Second)
 	})
 }

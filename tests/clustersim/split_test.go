@@ -42,7 +42,7 @@ func (sim *simulation) splitDuringFaults(rng *rand.Rand) {
 	var split sync.WaitGroup
 	after := time.Duration(rng.Int64N(int64(8 * time.Second)))
 	split.Go(func() {
-		time.Sleep(after)
+		<-time.After(after)
 		sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.ActivateAllShards})
 	})
 	sim.injectFaults(rng)

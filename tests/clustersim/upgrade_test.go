@@ -69,7 +69,7 @@ func (sim *simulation) replaceVersion(rng *rand.Rand, h *host, newest format.Ver
 	} else if err := h.kill(); err != nil {
 		sim.t.Error(err)
 	}
-	time.Sleep(6 * time.Second)
+	<-time.After(6 * time.Second)
 	h.newestFormat = newest
 	sim.restartStoppedNodes()
 	sim.waitUntilHealthy()

@@ -135,7 +135,7 @@ func (s *stream) forward(in, out net.Conn, direction string) {
 		if s.links.markerPrefix != nil && bytes.HasPrefix(p.data, s.links.markerPrefix) {
 			s.sawMarkerPrefix.Store(true)
 		}
-		time.Sleep(time.Until(p.due))
+		<-time.After(time.Until(p.due))
 		s.waitUnblocked(direction)
 		if _, err := out.Write(p.data); err != nil {
 			break

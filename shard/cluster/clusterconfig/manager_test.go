@@ -103,7 +103,7 @@ func (h *testNetwork) start(cfg Config, listen string, d Dialer) (*runningNode, 
 		r.cluster, err = f.FormOrJoin(ctx)
 	}
 	if err != nil {
-		time.Sleep(time.Second) // Let the other nodes receive the error.
+		<-time.After(time.Second) // Let the other nodes receive the error.
 		r.stop(h.t)
 		return nil, err
 	}

@@ -154,7 +154,7 @@ func TestDiskFaults(t *testing.T) {
 				r.expectEntries(1, 251)
 				setFault(disk, true)
 				r.applyAtOnce(301)
-				time.Sleep(2 * writeInterval)
+				passTime(2 * writeInterval)
 				applyDuringFault(801)
 				if len(r.Holes()) == 0 || testutil.ToFloat64(n.metrics.writeFailures) == 0 {
 					t.Errorf("the holes are %v, want a hole and counted failures", r.Holes())

@@ -132,9 +132,11 @@ func (r *testReplica) applyAtOnce(next uint64) {
 func (r *testReplica) apply(next uint64) {
 	for r.buffer.Retained().Next < next {
 		r.applyAtOnce(min(next, r.buffer.Retained().Next+10))
-		time.Sleep(writeInterval + time.Millisecond)
+		passTime(writeInterval + time.Millisecond)
 	}
 }
+
+func passTime(d time.Duration) { <-time.After(d) }
 
 // readFrom reads until the newest event or an error.
 func (r *testReplica) readFrom(index uint64) (entries []byte, next uint64, err error) {
@@ -246,7 +248,7 @@ type watchedFile struct {
 
 func (f watchedFile) ReadAt(b []byte, at int64) (int, error) {
 	f.disk.bytesRead.Add(int64(len(b)))
-	time.Sleep(f.disk.readTime)
+	passTime(f.disk.readTime)
 	return f.File.ReadAt(b, at)
 }
 

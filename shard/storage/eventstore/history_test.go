@@ -253,7 +253,7 @@ func TestRewrite(t *testing.T) {
 				if _, next, err := r.readFrom(1); err != nil {
 					t.Errorf("a read during the rewrite failed at %d: %v", next, err)
 				}
-				time.Sleep(time.Second / 4)
+				passTime(time.Second / 4)
 			}
 		})
 		must(t, r.Rewrite(t.Context(), 397, hideSecret))

@@ -21,7 +21,7 @@ func TestAgeLimit(t *testing.T) {
 		r := n.open(dir, 1, 0)
 		skipDays := func(days int64) {
 			n.skip.Add(days * int64(24*time.Hour))
-			time.Sleep(2 * retentionInterval)
+			passTime(2 * retentionInterval)
 		}
 		r.apply(101)
 		skipDays(6)
@@ -52,7 +52,7 @@ func TestExpiredEventsAreNotOfferedForBackfill(t *testing.T) {
 		r := n.open(t.TempDir(), 1, 0)
 		r.apply(12)
 		n.skip.Add(int64(testLimits.MaxAge))
-		time.Sleep(2 * retentionInterval)
+		passTime(2 * retentionInterval)
 		r.expectEntries(1, 12)
 		_, err := r.ReadForBackfill(events.Position{Index: 1})
 		want := MissingError{Expired: true, Next: events.Position{Index: 12}}
@@ -71,7 +71,7 @@ func TestSizeLimitCoversAllReplicas(t *testing.T) {
 		earlier, later := n.open(dirs[0], 1, 0), n.open(dirs[1], 1, 0)
 		earlier.apply(501)
 		later.apply(501)
-		time.Sleep(retentionInterval)
+		passTime(retentionInterval)
 		if got := bytesIn(t, dirs...); got > limit || got < limit*9/10 {
 			t.Errorf("the files have %d bytes, want slightly less than %d", got, limit)
 		}
@@ -118,7 +118,7 @@ func TestReserve(t *testing.T) {
 		n, r, disk := openOnSmallDisk(t, 300<<10)
 		dir := r.cfg.Dir
 		r.apply(801)
-		time.Sleep(retentionInterval)
+		passTime(retentionInterval)
 		if got := bytesIn(t, dir); got > 300<<10 || got < 250<<10 || testutil.ToFloat64(n.metrics.deletedForSpace) == 0 {
 			t.Errorf("the files have %d bytes, want slightly less than 300 KiB, and counted deletions", got)
 		}
@@ -133,7 +133,7 @@ func TestReserve(t *testing.T) {
 
 		disk.room.Store(1 << 20)
 		first := r.buffer.Retained().First
-		time.Sleep(3 * retentionInterval)
+		passTime(3 * retentionInterval)
 		r.apply(1401)
 		r.expectEntries(first, 1401)
 	})

@@ -265,7 +265,7 @@ func (d *Disk) Space(string) (free, total uint64, err error) {
 // NoteExternalSyncs implements wal.Files. It takes the time of that many fsyncs, but never stalls or fails.
 func (d *Disk) NoteExternalSyncs(count int) {
 	for range count {
-		time.Sleep(d.syncTime())
+		<-time.After(d.syncTime())
 	}
 }
 
@@ -369,7 +369,7 @@ func (f *file) Sync() error {
 	if stalled != nil {
 		<-stalled
 	}
-	time.Sleep(d.syncTime())
+	<-time.After(d.syncTime())
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.poweredOff {

@@ -229,7 +229,7 @@ func TestRetainPeers(t *testing.T) {
 			check(t, err)
 			a.RetainPeers(func(name string) bool { return name != "b" })
 			<-conn.ctx.Done()
-			time.Sleep(time.Minute)
+			<-time.After(time.Minute)
 			if before.CurrentConn() != nil || len(a.allConns()) != 0 {
 				t.Error("the removed peer was redialed")
 			}

@@ -33,7 +33,7 @@ func TestDuplicateNode(t *testing.T) {
 		if _, err := copied.Peer("a").Conn(t.Context()); err == nil {
 			t.Error("the copy is connected, want it rejected")
 		}
-		time.Sleep(duplicateExitDelay + time.Second)
+		<-time.After(duplicateExitDelay + time.Second)
 		if err := ended.Load(); err == nil || !errors.Is(*err, ErrDuplicateNode) {
 			t.Error("the copy's duplicate callback was not called with the duplicate-node error")
 		}
@@ -45,7 +45,7 @@ func TestDuplicateNode(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
 		for copied.Peer("a").CurrentConn() == nil && ctx.Err() == nil {
-			time.Sleep(livenessInterval)
+			<-time.After(livenessInterval)
 		}
 		check(t, ctx.Err())
 		w.UnblockAll()
@@ -72,9 +72,9 @@ func TestConnectionClearsDuplicateRejection(t *testing.T) {
 		a := openNode(t, n, "a")
 		_, err := a.Peer("c").Conn(t.Context())
 		check(t, err)
-		time.Sleep(duplicateExitDelay)
+		<-time.After(duplicateExitDelay)
 		w.Pause("a", true)
-		time.Sleep(2 * idleTimeout)
+		<-time.After(2 * idleTimeout)
 		w.UnblockAll()
 		c.shutdown()
 		a.shutdown()

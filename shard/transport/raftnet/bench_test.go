@@ -140,11 +140,11 @@ func BenchmarkIdle(b *testing.B) {
 	for _, tt := range benchTransports {
 		b.Run(tt.name, func(b *testing.B) {
 			openGroups(b, tt.open(b, 16))
-			time.Sleep(time.Second)
+			<-time.After(time.Second)
 			before := platform.CPUTime()
 			b.ResetTimer()
 			for range b.N {
-				time.Sleep(10 * time.Millisecond)
+				<-time.After(10 * time.Millisecond)
 			}
 			b.ReportMetric(float64((platform.CPUTime()-before).Microseconds())/float64(b.N)/10, "cpu-ms/s")
 		})

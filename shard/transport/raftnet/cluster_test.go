@@ -181,7 +181,7 @@ func openReplica(t testing.TB, trans raft.Transport, group []raft.ServerID, chan
 // waitForLeader waits until one of the replicas is the verified leader, and returns it.
 func waitForLeader(t testing.TB, group []*replica) *replica {
 	t.Helper()
-	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(10 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < time.Minute; <-time.After(10 * time.Millisecond) {
 		for _, r := range group {
 			if r.State() == raft.Leader && r.VerifyLeader().Error() == nil {
 				return r
@@ -195,7 +195,7 @@ func waitForLeader(t testing.TB, group []*replica) *replica {
 // waitForApplied waits until the last entry that every replica has applied is last.
 func waitForApplied(t testing.TB, group []*replica, last string) {
 	t.Helper()
-	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(10 * time.Millisecond) {
+	for began := time.Now(); time.Since(began) < time.Minute; <-time.After(10 * time.Millisecond) {
 		same := true
 		for _, r := range group {
 			_, got := r.fsm.state()

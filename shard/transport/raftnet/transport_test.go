@@ -268,7 +268,7 @@ func TestHeartbeatsDoNotWaitForWrites(t *testing.T) {
 				}
 			})
 			running.Go(func() { send(raft.AppendEntriesRequest{Term: term, Entries: []*raft.Log{{Index: 1, Term: term}}}) })
-			time.Sleep(time.Second)
+			<-time.After(time.Second)
 			if !send(raft.AppendEntriesRequest{Term: term}) {
 				t.Error("a heartbeat waited for the write, want it acknowledged at once")
 			}
