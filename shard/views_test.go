@@ -22,21 +22,24 @@ func TestSlowReaderGivesWayToSales(t *testing.T) {
 		n := c.waitForLeader(0)
 		c.createSKU(n, 0, "shoe")
 		for _, tc := range []struct {
-			before, during int64
-			want           error
+			percents []int64
+			want     error
 		}{
-			{60, 90, nil},
-			{60, 96, errViewOutOfMemory},
-			{100, 100, nil},
+			{[]int64{60, 90}, nil},
+			{[]int64{60, 96}, errViewOutOfMemory},
+			{[]int64{100, 100}, nil},
+			{[]int64{100, 60, 96}, errViewOutOfMemory},
 		} {
-			usedPercent.Store(tc.before)
+			usedPercent.Store(tc.percents[0])
 			_, err := n.LocalRPC().ReadEvents(t.Context(), shardrpc.EventsRequest{}, func([]byte) error {
-				usedPercent.Store(tc.during)
-				time.Sleep(2 * viewCheckInterval)
+				for _, percent := range tc.percents[1:] {
+					usedPercent.Store(percent)
+					time.Sleep(2 * viewCheckInterval)
+				}
 				return nil
 			})
 			if !errors.Is(err, tc.want) {
-				t.Errorf("ReadEvents returned %v when the memory went from %d%% to %d%%, want %v", err, tc.before, tc.during, tc.want)
+				t.Errorf("ReadEvents returned %v when the memory usage was %v percent, want %v", err, tc.percents, tc.want)
 			}
 		}
 	})
