@@ -135,7 +135,7 @@ func TestSnapshotsFollowTheAmountOfChange(t *testing.T) {
 		if got := n.replica(0).group.NextSnapshotBytes(); got < 108*4000 {
 			t.Errorf("NextSnapshotBytes returned %d, want room for 108 SKUs of 4,000 bytes", got)
 		}
-		createAndCount("c", 8, 2)
+		createAndCount("c", 12, 2)
 		if first := firstLogIndex(n); first != previous+1 {
 			t.Errorf("the log starts at %d, want it to follow the previous snapshot at %d", first, previous)
 		}
@@ -186,5 +186,27 @@ func TestLeaderReplacesCorruptSnapshot(t *testing.T) {
 			t.Fatalf("the follower stopped with %v, want it to keep running", <-follower.Fatal())
 		}
 		eventually(t, "the follower has caught up", func() bool { return hasSKU(follower, 0, "large") })
+	})
+}
+
+// TestIdleLeaderInformsReturningFollower checks that a follower need not wait for Raft's CommitTimeout to become ready.
+func TestIdleLeaderInformsReturningFollower(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const commitTimeout = 10 * time.Second
+		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Timing.Commit = commitTimeout })
+		c.startAll()
+		defer c.stopAll()
+		c.waitForPlacement()
+		leader := c.waitForLeader(0)
+		c.createSKU(leader, 0, "shoe")
+		eventually(t, "all replicas have the SKU", func() bool { return c.allHaveSKU("shoe") })
+		name := string(c.otherNode(leader).ID())
+		c.stop(name)
+		<-time.After(2 * commitTimeout)
+		c.start(name)
+		<-time.After(commitTimeout / 2)
+		if c.nodes[name].status().Shards[0].CommitIndex == 0 {
+			t.Error("the follower has not received the commit index")
+		}
 	})
 }

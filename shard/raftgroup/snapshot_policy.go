@@ -6,7 +6,7 @@ import "time"
 const (
 	// snapshotBytesPerLogByte is how many bytes of snapshots a replica writes for each byte of its log. A restart
 	// applies a byte of the log about ten times as slowly as it loads a byte of a snapshot.
-	snapshotBytesPerLogByte = 8
+	snapshotBytesPerLogByte = 6
 	// maxEntriesBetweenSnapshots limits the entries that a restart must apply again.
 	maxEntriesBetweenSnapshots = 1_000_000
 	// maxSnapshotAge limits how long a busy shard keeps erased buyers on disk. It is shorter than the hour after which

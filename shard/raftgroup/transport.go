@@ -77,7 +77,19 @@ func (t *transport) AppendEntries(
 	if raftnet.IsHeartbeat(req) {
 		return t.heartbeats.send(id, req, resp)
 	}
-	return t.appendAndRecordAck(id, req, resp)
+	err := t.appendAndRecordAck(id, req, resp)
+	if errors.Is(err, raftnet.ErrJustReturned) && t.isIdleSince(req) {
+		// Without new entries, Raft would retry only after its CommitTimeout, and the follower would not be ready until then.
+		return t.appendAndRecordAck(id, req, resp)
+	}
+	return err
+}
+
+// isIdleSince reports whether req carries only the commit index, and the log has not changed since Raft built it.
+func (t *transport) isIdleSince(req *raft.AppendEntriesRequest) bool {
+	now, leading := t.notifier.leaderProgress()
+	then := logProgress{commitIndex: req.LeaderCommitIndex, lastIndex: req.PrevLogEntry}
+	return leading && now == then && t.checkTerm(req.Term) == nil
 }
 
 // appendAndRecordAck sends a request to a follower, waits for the response, and records a success.

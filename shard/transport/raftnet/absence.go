@@ -2,6 +2,7 @@ package raftnet
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -16,12 +17,14 @@ const (
 	returnPollInterval = 50 * time.Millisecond
 )
 
-// FailSlowlyIfAbsent returns nil at once if a follower is present. Otherwise, it returns an error when the follower has
-// returned or returnTimeout has passed.
+// ErrJustReturned means that a request was not sent, because it had to wait for the follower and may be outdated.
+var ErrJustReturned = errors.New("the follower was absent and has just returned")
+
+// FailSlowlyIfAbsent returns nil at once if a follower is present. Otherwise, it returns ErrJustReturned when the
+// follower has returned, or another error when returnTimeout has passed.
 //
 // Raft doubles its pause after each failure, up to ten seconds, so without the delay a replica that has returned would
-// receive nothing for that long. The call fails even after a return, because the request may be outdated by then and
-// Raft must build a new one.
+// receive nothing for that long.
 func (t *Transport) FailSlowlyIfAbsent(id raft.ServerID, term uint64) error {
 	err := t.checkPresent(id, term)
 	if err == nil {
@@ -31,7 +34,7 @@ func (t *Transport) FailSlowlyIfAbsent(id raft.ServerID, term uint64) error {
 	defer cancel()
 	for sleep.For(ctx, returnPollInterval) {
 		if t.checkPresent(id, term) == nil {
-			break
+			return ErrJustReturned
 		}
 	}
 	return err

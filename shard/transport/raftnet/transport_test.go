@@ -102,8 +102,8 @@ func TestAppendWaitsForReconnect(t *testing.T) {
 			const away = 3 * time.Second
 			back := time.Now().Add(away)
 			time.AfterFunc(away, func() { n.Isolate("b", false) })
-			if _, err := appendEntries(tr, 1); !errors.Is(err, peernet.ErrUnreachable) || time.Now().Before(back) {
-				t.Errorf("the append returned %v, %v before b was back, want ErrUnreachable after that", err, time.Until(back))
+			if _, err := appendEntries(tr, 1); !errors.Is(err, ErrJustReturned) || time.Now().Before(back) {
+				t.Errorf("the append returned %v, %v before b was back, want ErrJustReturned after that", err, time.Until(back))
 			}
 			if _, err := appendEntries(tr, 1); err != nil || time.Since(back) > time.Second {
 				t.Errorf("the append returned %v, %v after b was back, want success within 1s", err, time.Since(back))
