@@ -1,5 +1,6 @@
 #!/bin/sh
 # Starts Stockade and the shop, and stops both on Ctrl-C. Usage: run.sh STOCKADE_BINARY
+# SHOP_PAIRS is the initial stock of each size.
 set -eu
 
 stockade=${1:?usage: run.sh STOCKADE_BINARY}
@@ -30,7 +31,7 @@ create_sku() {
     "$stockade" sku put "$@" --ops-url "$admin_url" >/dev/null
 }
 for size in 41 42 43; do
-  create_sku shoe-$size --on-hand 3 --limit-group shoe --max-per-buyer 2 --buyer-required --require-token
+  create_sku shoe-$size --on-hand "${SHOP_PAIRS:-3}" --limit-group shoe --max-per-buyer 2 --buyer-required --require-token
 done
 create_sku socks --on-hand 100
 
