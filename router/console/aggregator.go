@@ -86,6 +86,14 @@ func (v *ViewerState) fillStockGaps(m *api.Moment) {
 	}
 }
 
+// carryStockForward gives each second without stock levels those of the second before it. Nodes stop sampling a SKU
+// when its demand ends, which would leave the chart blank from then on.
+func carryStockForward(seconds []api.Second) {
+	for i := 1; i < len(seconds); i++ {
+		seconds[i].Stock = cmp.Or(seconds[i].Stock, seconds[i-1].Stock)
+	}
+}
+
 // secondsWithStock converts the seconds to their API form, with the stock levels of one SKU where it was sampled.
 func secondsWithStock(sku string, seconds []clusterSecond) []api.Second {
 	all := make([]api.Second, len(seconds))
@@ -125,6 +133,9 @@ func (agg *Aggregator) NextUpdate(ctx context.Context, r Router, sku string, vie
 	m.Problems = findProblems(m)
 	m.State = describeSaleState(m, time.Now())
 	m.Health = summarizeHealth(m)
+	if m.SKU != nil { // This comes last, because the forecast must use only measured levels.
+		carryStockForward(m.Seconds)
+	}
 	if viewer.SKU == m.Name { // After a change of SKU, the viewer needs all seconds again.
 		m.Seconds = slices.DeleteFunc(m.Seconds, func(s api.Second) bool { return s.At <= viewer.LastUpdateAt-lateSampleToleranceSeconds })
 	}

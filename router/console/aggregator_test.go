@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -137,6 +138,31 @@ func TestAggregator(t *testing.T) {
 		time.Sleep(SampleRetention + 10*time.Second)
 		if m, _ = w.NextUpdate(t.Context(), r, "", new(ViewerState)); len(m.Seconds) > int(SampleRetention/time.Second) {
 			t.Errorf("%d seconds were retained, want at most %v", len(m.Seconds), SampleRetention)
+		}
+	})
+}
+
+// TestQuietSKUKeepsItsLastLevels opens the page of a SKU that was last sampled some seconds ago.
+func TestQuietSKUKeepsItsLastLevels(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		agg := &Aggregator{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil }}
+		lastSale := []api.BusySKU{{SKU: "hat", Sums: api.Sums{OnHand: 7}}}
+		for _, skus := range [][]api.BusySKU{nil, lastSale, nil, nil, nil} {
+			agg.addSample(&Sample{At: time.Now().Unix(), SKUs: skus})
+			time.Sleep(time.Second)
+		}
+		m, err := agg.NextUpdate(t.Context(), new(fakeRouter), "hat", new(ViewerState))
+		if err != nil {
+			t.Fatal(err)
+		}
+		onHand := make([]int64, len(m.Seconds))
+		for i, s := range m.Seconds {
+			if s.Stock != nil {
+				onHand[i] = s.Stock.OnHand
+			}
+		}
+		if want := []int64{0, 7, 7, 7, 10}; !slices.Equal(onHand, want) {
+			t.Errorf("the chart has %v units on hand, want %v", onHand, want)
 		}
 	})
 }
