@@ -39,7 +39,7 @@ const CONTROLS = new Map(Object.entries({
 
 // ADVICE_BY_CODE names the buttons that resolve an error.
 const ADVICE_BY_CODE = new Map([
-  ['shipments-never-reported', 'To mark the sales, select the SKUs in the list and click “Mark as shipped”.'],
+  ['shipping-unknown', 'To mark the sales, select the SKUs in the list and click “Mark as shipped”.'],
 ]);
 
 /** @typedef {{code?: string, hint?: {options: {name: string, value: string}[]}}} Hinted */
