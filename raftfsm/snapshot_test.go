@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"reflect"
@@ -264,7 +265,8 @@ func TestReceiptFixtures(t *testing.T) {
 			(&allocator.Reserve{Key: testKey(5), Buyer: buyer, Lines: caps(2)}).AppendTo(nil),
 			(&allocator.ResetBuyerCounts{Key: testKey(6), SKU: "cap"}).AppendTo(nil),
 			(&allocator.CountBuyerUnits{SKU: "cap", Buyer: buyer, Reset: true}).AppendTo(nil)))
-		capCart := m.state.Freeze().SearchReservations(allocator.ReservationFilter{SKU: "cap"}, 1)[0].ID
+		capCarts, _ := m.state.Freeze().SearchReservations(allocator.ReservationFilter{SKU: "cap"}, 1, context.Background().Err)
+		capCart := capCarts[0].ID
 		m.Apply(commandLog(5, 1, dropped, (&allocator.Change{Key: testKey(7), ID: capCart, Lines: caps(3)}).AppendTo(nil)))
 		m.requireHealthy(t)
 		return snapshotOf(t, m)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/binary"
-	"slices"
 	"time"
 
 	"stockade/allocator"
@@ -28,6 +27,15 @@ type ReservationQuery struct {
 	Limit        int
 }
 
+// priority returns the query's priority under overload. A scan of all orders gives way to checkouts. The other queries
+// are cheap, and a cancellation by key or an erasure depends on them.
+func (q *ReservationQuery) priority() priority {
+	if q.Key == "" && (q.IncludeSold || q.IncludeEnded) {
+		return priorityRead
+	}
+	return priorityHighest
+}
+
 // SearchResult is one page of the reservations that match a query.
 type SearchResult struct {
 	Reservations []allocator.Reservation // The oldest first.
@@ -41,16 +49,13 @@ type SearchResult struct {
 // shard, and other queries read all active shards.
 func (r *stockOps) SearchReservations(ctx context.Context, query ReservationQuery) (SearchResult, error) {
 	after, err := decodeSearchCursor(query.Cursor, r.shardCount)
-	if err == nil && (query.IncludeSold || query.IncludeEnded) {
-		err = r.requireFormat4()
-	}
-	if err == nil && query.Preorders != 0 {
-		err = r.requireFormat(format.Version5)
+	if err == nil {
+		err = r.requireFormatForSearch(&query)
 	}
 	if err != nil {
 		return SearchResult{}, err
 	}
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, query.priority())
 	if err != nil {
 		return SearchResult{}, err
 	}
@@ -85,13 +90,6 @@ func (r *stockOps) SearchReservations(ctx context.Context, query ReservationQuer
 		result.IncompleteUntil = allocator.Millis(r.logTime().UnixMilli()) - allocator.Millis(r.members.Cluster().RetentionMS)
 	}
 	found := result.Reservations
-	slices.SortFunc(found, func(a, b allocator.Reservation) int {
-		return cmp.Or(
-			cmp.Compare(a.Created, b.Created),
-			cmp.Compare(a.ID.Shard, b.ID.Shard),
-			cmp.Compare(a.ID.Seq, b.ID.Seq),
-		)
-	})
 	if n, isFull := pageLength(found, query.Limit); isFull {
 		result.Reservations = found[:n]
 		for _, reservation := range result.Reservations {
@@ -100,6 +98,19 @@ func (r *stockOps) SearchReservations(ctx context.Context, query ReservationQuer
 		result.NextCursor = encodeSearchCursor(after)
 	}
 	return result, nil
+}
+
+// requireFormatForSearch returns an error if the leader of a shard may run a release that would omit matches.
+func (r *stockOps) requireFormatForSearch(query *ReservationQuery) error {
+	switch {
+	case query.Preorders != 0:
+		return r.requireFormat(format.Version5)
+	case !query.IncludeSold && !query.IncludeEnded:
+		return nil
+	case query.BuyerID == "" && query.Key == "" && query.Reference == "":
+		return r.requireFormat(format.Version8)
+	}
+	return r.requireFormat4()
 }
 
 // maxPageLines is the number of lines above which a page of reservations ends early. A shard ends its results by the
@@ -150,10 +161,26 @@ func (r *stockOps) searchShards(
 		return err
 	})
 	for i := range responses {
-		result.Reservations = append(result.Reservations, responses[i].Reservations...)
+		result.Reservations = mergeOldestFirst(result.Reservations, responses[i].Reservations)
 		result.IncompleteUntil = max(result.IncompleteUntil, responses[i].UnhashedSalesUntil)
 	}
 	return result, err
+}
+
+// mergeOldestFirst merges the results of different shards, and keeps the order within each. Sorting would let the cursor
+// skip orders, because a receipt from before format 5 reports its confirmation as the time of creation.
+func mergeOldestFirst(a, b []allocator.Reservation) []allocator.Reservation {
+	merged := make([]allocator.Reservation, 0, len(a)+len(b))
+	for len(a) > 0 && len(b) > 0 {
+		if a[0].Created <= b[0].Created {
+			merged = append(merged, a[0])
+			a = a[1:]
+		} else {
+			merged = append(merged, b[0])
+			b = b[1:]
+		}
+	}
+	return append(append(merged, a...), b...)
 }
 
 // encodeSearchCursor encodes the sequence number of the last reservation that was returned from each shard.

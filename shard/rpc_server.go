@@ -249,11 +249,11 @@ func (srv rpcServer) SearchReservations(ctx context.Context, req shardrpc.Search
 	_, view := r.fsm.Freeze()
 	if req.CountSoldBefore != 0 {
 		resp.SoldCount = view.CountSalesBefore(req.CountSoldBefore)
-	} else {
-		resp.Reservations = view.SearchReservations(req.Filter, req.Limit)
-		resp.UnhashedSalesUntil = view.UnhashedSalesUntil(req.Filter)
+		return resp, nil
 	}
-	return resp, nil
+	resp.UnhashedSalesUntil = view.UnhashedSalesUntil(req.Filter)
+	resp.Reservations, err = view.SearchReservations(req.Filter, req.Limit, ctx.Err)
+	return resp, err
 }
 
 // advertisedAddress returns the peer address that this node reports in its status. That is normally the address

@@ -353,7 +353,8 @@ func BenchmarkReceipts(b *testing.B) {
 		view := f.s.Freeze()
 		b.ReportMetric(float64(time.Since(start).Microseconds()), "freeze-µs")
 		start = time.Now()
-		if found := view.SearchReservations(allocator.ReservationFilter{Reference: "order-7", IncludeSold: true}, 10); len(found) != 1 {
+		filter := allocator.ReservationFilter{Reference: "order-7", IncludeSold: true}
+		if found, _ := view.SearchReservations(filter, 10, b.Context().Err); len(found) != 1 {
 			b.Fatalf("the search found %d orders, want 1", len(found))
 		}
 		b.ReportMetric(time.Since(start).Seconds()*1000, "search-ms")

@@ -205,7 +205,7 @@ func TestLargeCartsAreWeighted(t *testing.T) {
 			t.Errorf("a chunk has %d events, want at most %d", count, records.RecordsPerPage)
 		}
 	}
-	found := view.SearchReservations(allocator.ReservationFilter{IncludeEnded: true}, carts)
+	found, _ := view.SearchReservations(allocator.ReservationFilter{IncludeEnded: true}, carts, t.Context().Err)
 	if want := maxLinesInSearchResult/n + 1; len(found) != want {
 		t.Errorf("the search returned %d carts, want %d", len(found), want)
 	}

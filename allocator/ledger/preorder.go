@@ -35,6 +35,9 @@ func (s *State) markAsPreorderIfBackordered(sale *loadedSale) {
 	if sale.firstBackorderedLine() < 0 {
 		return
 	}
+	if sale.receiptOnly {
+		s.records.Receipts.NotePreorder(sale.id.Seq)
+	}
 	for i, l := range sale.lines {
 		m := &sale.lines[i].progress
 		m.SetShippedBySoldBefore(s.stock.shippedByCutoff(l.bucket, sale.soldAt, *m))

@@ -473,7 +473,9 @@ func (sc *script) get(a *arguments) string {
 func (sc *script) search(a *arguments) string {
 	text := "open:"
 	preorders := map[string]allocator.PreorderFilter{"waiting": allocator.PreordersWaiting, "ready": allocator.PreordersReady}[a.text("preorders")]
-	for _, r := range sc.state().Freeze().SearchReservations(allocator.ReservationFilter{SKU: allocator.SKU(a.bare[0]), IncludeSold: preorders != 0, Preorders: preorders}, 10) {
+	filter := allocator.ReservationFilter{SKU: allocator.SKU(a.bare[0]), IncludeSold: preorders != 0, Preorders: preorders}
+	found, _ := sc.state().Freeze().SearchReservations(filter, 10, func() error { return nil })
+	for _, r := range found {
 		text += fmt.Sprintf(" #%d", r.ID.Seq)
 	}
 	return text

@@ -15,7 +15,7 @@ func matchesPreorderFilter(filter allocator.PreorderFilter, progress records.Pro
 		return true
 	}
 	first := progress.Get(indexInPage, 0)
-	return first.Flags&records.OrderFlagPreorder != 0 && first.AwaitsUnits() == (filter == allocator.PreordersWaiting)
+	return first.IsPreorder() && first.AwaitsUnits() == (filter == allocator.PreordersWaiting)
 }
 
 // FindReservationByKey returns the reservation that was created with the filter's idempotency key. It returns nil
@@ -37,50 +37,6 @@ func (s *persistentState) FindReservationByKey(f allocator.ReservationFilter) (f
 		return nil
 	}
 	return s.stock.appendReceiptIfMatches(nil, &f, s.cfg.Shard, p, at)
-}
-
-// maxLinesInSearchResult is the total number of lines above which a search ends early.
-const maxLinesInSearchResult = 250 * allocator.MaxLinesFormat5
-
-// SearchReservations returns up to limit reservations that match a filter, oldest first. It stops early after the
-// reservation that brings the total number of lines above maxLinesInSearchResult. It scans every page that can contain
-// a match, which takes a few milliseconds per hundred thousand reservations.
-func (v *View) SearchReservations(f allocator.ReservationFilter, limit int) (found []allocator.Reservation) {
-	receiptPages := v.records.Receipts.Pages
-	// There can be millions of receipts, so they are searched only by buyer, by reference or for pre-orders.
-	isSelective := f.Buyer != (allocator.BuyerHash{}) || f.Reference != "" || f.Preorders != 0
-	if !isSelective || !f.IncludeSold && !f.IncludeEnded {
-		receiptPages = nil
-	}
-	matcher := records.NewReceiptMatcher(&f)
-	numCounted, numLines := 0, 0
-	hasRoom := func() bool {
-		for ; numCounted < len(found); numCounted++ {
-			numLines += len(found[numCounted].Lines)
-		}
-		return len(found) < limit && numLines <= maxLinesInSearchResult
-	}
-	searchReceiptsBefore := func(before uint64) {
-		for len(receiptPages) > 0 && receiptPages[0].Number < before && hasRoom() {
-			p := receiptPages[0]
-			for at, ok := matcher.Next(p, 0); ok && hasRoom(); at, ok = matcher.Next(p, at+1) {
-				found = v.stock.appendReceiptIfMatches(found, &f, v.cfg.Shard, p, at)
-			}
-			receiptPages = receiptPages[1:]
-		}
-	}
-	for _, p := range v.records.SortedPages() {
-		searchReceiptsBefore(p.Number)
-		mayMatch := (p.OpenCount > 0 || f.IncludeSold || f.IncludeEnded) && p.Seq(p.Count-1) > f.AfterSeq
-		for at := 0; mayMatch && at < p.Count && hasRoom(); at++ {
-			found = v.stock.appendRecordIfMatches(found, &f, v.cfg.Shard, p, at)
-		}
-		if !hasRoom() {
-			return found
-		}
-	}
-	searchReceiptsBefore(allocator.MaxSeq)
-	return found
 }
 
 // UnhashedSalesUntil returns the time of the latest sale that a search with the filter may miss, because its receipt

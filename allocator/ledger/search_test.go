@@ -52,11 +52,7 @@ func saleFilter(buyerID, reference string, mode allocator.MatchMode) allocator.R
 
 func expectFound(t *testing.T, view *ledger.View, f allocator.ReservationFilter, want ...allocator.ReservationID) {
 	t.Helper()
-	var got []allocator.ReservationID
-	for _, r := range view.SearchReservations(f, 10) {
-		got = append(got, r.ID)
-	}
-	if !slices.Equal(got, want) {
+	if got, _ := searchIDs(view, f, 10); !slices.Equal(got, want) {
 		t.Errorf("buyer %q and reference %q in mode %d find %v, want %v", f.BuyerID, f.Reference, f.MatchMode, got, want)
 	}
 }

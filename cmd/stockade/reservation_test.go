@@ -58,6 +58,9 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "reservation return "+order.ID+" hat:leeds=1 --restock-sku hat:york --happened-at now", "hat:leeds 2 2 1 0")
 	expect(exitOK, "reservation find --reference w-1", order.ID+" confirmed")
 	expect(exitOK, "reservation find --reference w-2", "No reservations found")
+	expect(exitOK, "reservation find --sku hat:leeds", order.ID+" confirmed")
+	expect(exitOK, "reservation find --sku vase", "No reservations found")
+	expect(exitError, "reservation find --sku hat:leds", "hat:leds")
 	expect(exitOK, "reservation get "+order.ID, "postage 1 1 0 0")
 	expect(exitOK, "sku get hat:york --strong", "shortfall 1")
 

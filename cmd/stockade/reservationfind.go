@@ -3,10 +3,12 @@ package main
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
+	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
 )
 
@@ -14,58 +16,73 @@ func newReservationFindCommand() *cobra.Command {
 	cmd := withAPIFlags(&cobra.Command{
 		Use:        "find",
 		SuggestFor: []string{"search", "list"},
-		Short:      "Find reservations and orders by reference or buyer",
-		Long: `Find reservations by reference, by buyer or by both, oldest first. The search
-ignores letter case, surrounding spaces and a leading #.
+		Short:      "Find reservations and orders by reference, buyer or SKU",
+		Long: `Find reservations by reference, buyer or SKU, oldest first. A reservation must
+match all flags that you pass. For references and buyers, the search ignores
+letter case, surrounding spaces and a leading #.
 
 Confirmed orders are found for the whole return window. Expired and canceled
 reservations are found only within the retention period. With --json, the
 command prints one line of JSON per reservation.`,
 		Example: `  stockade reservation find --reference W-10023
-  stockade reservation find --buyer ann@example.com`,
+  stockade reservation find --buyer ann@example.com
+  stockade reservation find --sku sneaker-42 --json > orders.jsonl`,
 		Args: cobra.NoArgs,
 	})
 	reference := cmd.Flags().String("reference", "", "the complete reference, such as an order number")
 	buyer := cmd.Flags().String("buyer", "", "the complete buyer ID")
+	sku := cmd.Flags().String("sku", "", "a SKU that the reservations contain")
+	_ = cmd.RegisterFlagCompletionFunc("sku", completeSKU) // It fails only for an unknown flag.
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		if *reference == "" && *buyer == "" {
-			return usageErrorf(cmd, "pass --reference or --buyer")
+		if *reference == "" && *buyer == "" && *sku == "" {
+			return usageErrorf(cmd, "pass --reference, --buyer or --sku")
 		}
-		query := map[string]string{
-			"reference": *reference, "buyer": *buyer, "spelling": "any", "ended": "1", "limit": strconv.Itoa(listPageSize),
-		}
-		found, err := fetchReservations(cmd, query)
-		if err != nil {
+		count, err := printFoundReservations(cmd, map[string]string{
+			"reference": *reference, "buyer": *buyer, "sku": *sku,
+			"spelling": "any", "ended": "1", "limit": strconv.Itoa(listPageSize),
+		})
+		if err != nil || count > 0 {
 			return err
 		}
-		err = printList(cmd, found.Data, showFoundReservations)
-		if found.IncompleteUntil != 0 {
-			fmt.Fprintf(cmd.ErrOrStderr(), "Orders confirmed up to %s may be missing, because they were\n"+
-				"stored before the upgrade to format 6. Search for them by the exact buyer ID.\n", found.IncompleteUntil)
+		// A misspelled SKU must not look like an empty list. The check comes last, because a deleted SKU can have orders.
+		if *sku != "" {
+			if _, err := callAPI(cmd, admin.Request{Method: http.MethodGet, Path: skuPath(*sku, "")}); err != nil {
+				return err
+			}
 		}
-		return err
+		if !wantsJSON(cmd) {
+			fmt.Fprintln(cmd.OutOrStdout(), "No reservations found.")
+		}
+		return nil
 	}
 	return cmd
 }
 
-// fetchReservations runs a search, and combines all of its pages into one.
-func fetchReservations(cmd *cobra.Command, query map[string]string) (*api.ReservationPage, error) {
-	all := new(api.ReservationPage)
-	err := fetchAllPages(cmd, "/v1/reservations", query, func(page *api.ReservationPage) (*string, error) {
-		all.Data = append(all.Data, page.Data...)
-		all.IncompleteUntil = max(all.IncompleteUntil, page.IncompleteUntil)
-		return page.NextCursor, nil
+// printFoundReservations runs a search, and returns the number of results. It prints each page on arrival, because a
+// SKU can have millions of orders.
+func printFoundReservations(cmd *cobra.Command, query map[string]string) (count int, err error) {
+	var incompleteUntil api.Time
+	err = fetchAllPages(cmd, "/v1/reservations", query, func(page *api.ReservationPage) (*string, error) {
+		incompleteUntil = max(incompleteUntil, page.IncompleteUntil)
+		withHeading := count == 0 && len(page.Data) > 0
+		count += len(page.Data)
+		return page.NextCursor, printList(cmd, page.Data, func(w io.Writer, found []api.Reservation) {
+			showFoundReservations(w, found, withHeading)
+		})
 	})
-	return all, err
+	if incompleteUntil != 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Orders confirmed up to %s may be missing, because they were\n"+
+			"stored before the upgrade to format 6. Search for them by the exact buyer ID.\n", incompleteUntil)
+	}
+	return count, err
 }
 
-func showFoundReservations(w io.Writer, found []api.Reservation) {
-	if len(found) == 0 {
-		fmt.Fprintln(w, "No reservations found.")
-	} else {
-		fmt.Fprintln(w, "RESERVATION\tSTATUS\tCREATED\tLINES")
+func showFoundReservations(w io.Writer, found []api.Reservation, withHeading bool) {
+	const row = "%s\t%-9s\t%s\t%s\n" // Only the width of the status could differ between pages.
+	if withHeading {
+		fmt.Fprintf(w, row, "RESERVATION", "STATUS", "CREATED", "LINES")
 	}
 	for _, r := range found {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, r.Status, r.CreatedAt, formatCartLines(r.Lines))
+		fmt.Fprintf(w, row, r.ID, r.Status, r.CreatedAt, formatCartLines(r.Lines))
 	}
 }

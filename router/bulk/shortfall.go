@@ -58,7 +58,7 @@ func (s shortfalls) report(ctx context.Context, r *router.Router, progress *Prog
 }
 
 // withReadyPreorders returns the shortfalls of the SKUs that are in a ready pre-order. It lists the ready pre-orders of
-// all SKUs, because each search scans all sales.
+// all SKUs, because each search reads all pre-orders.
 func (s shortfalls) withReadyPreorders(ctx context.Context, r *router.Router) (shortfalls, error) {
 	affected := make(shortfalls)
 	query := router.ReservationQuery{IncludeSold: true, Preorders: allocator.PreordersReady, Limit: shardrpc.MaxSearchResults}

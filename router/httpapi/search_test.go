@@ -3,8 +3,10 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
@@ -31,6 +33,47 @@ func TestFindOrdersAfterRetention(t *testing.T) {
 		h.do("GET", "/v1/reservations?"+query, "").wantStatus(http.StatusOK).decode(&page)
 		if len(page.Data) != want || page.IncompleteUntil != 0 || want > 0 && page.Data[0].Reference != "" {
 			t.Errorf("%s returns %+v, want a complete result with %d purged orders", query, page, want)
+		}
+	}
+}
+
+// TestListOrdersOfSKU pages through old orders in several shards. They are confirmed in reverse order, which the
+// receipts of format 4 report as the order of creation.
+func TestListOrdersOfSKU(t *testing.T) {
+	for _, version := range []format.Version{format.Version4, format.Version7} {
+		h := newHarnessInFormat(t, version)
+		h.createSKU("hat", 100)
+		h.sellUnits("mug", 1, "ann")
+		var want []string
+		for range 20 {
+			want = append(want, h.do("POST", "/v1/reservations", `{"sku":"hat","quantity":1}`).wantReservation(http.StatusCreated).ID)
+		}
+		for _, id := range slices.Backward(want) {
+			h.shards.AdvanceTime(1000)
+			h.do("POST", "/v1/reservations/"+id+"/confirm", "").wantStatus(http.StatusOK)
+		}
+		h.shards.AdvanceTime(20 * 60 * 1000)
+		h.shards.TickAll()
+
+		const firstPage = "/v1/reservations?sku=hat&limit=3"
+		h.do("GET", firstPage, "").wantStatus(http.StatusServiceUnavailable) // An older leader would omit the orders.
+		h.upgrade()
+		var got []string
+		for path := firstPage; ; {
+			var page api.ReservationPage
+			h.do("GET", path, "").wantStatus(http.StatusOK).decode(&page)
+			for _, order := range page.Data {
+				got = append(got, order.ID)
+			}
+			if page.NextCursor == nil {
+				break
+			}
+			path = firstPage + "&cursor=" + *page.NextCursor
+		}
+		slices.Sort(got)
+		slices.Sort(want)
+		if !slices.Equal(got, want) {
+			t.Errorf("format %d: the pages list %v, want %v", version, got, want)
 		}
 	}
 }

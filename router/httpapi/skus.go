@@ -209,8 +209,8 @@ func listOpenReservationsOfSKU(c *call) error {
 	return c.writeReservationPage(found, err)
 }
 
-// findReservations handles GET /v1/reservations. It searches open and confirmed reservations by buyer, key or
-// reference, or lists pre-orders.
+// findReservations handles GET /v1/reservations. It searches open and confirmed reservations by buyer, key,
+// reference or SKU, or lists pre-orders.
 func findReservations(c *call) error {
 	query := router.ReservationQuery{
 		BuyerID:      c.query.Get("buyer"),
@@ -224,8 +224,8 @@ func findReservations(c *call) error {
 		IncludeEnded: c.boolParam("ended"),
 		MatchMode:    matchModesByName[c.query.Get("spelling")],
 	}
-	if query.BuyerID+query.Key+query.Reference == "" && query.Preorders == 0 {
-		c.addParamError("buyer", "is missing: at least one of buyer, key, reference, and preorders is required")
+	if query.BuyerID+query.Key+query.Reference+query.SKU == "" && query.Preorders == 0 {
+		c.addParamError("buyer", "is missing: at least one of buyer, key, reference, sku, and preorders is required")
 		return c.validationError()
 	}
 	return c.writeReservationPage(c.Router.SearchReservations(c.ctx, query))

@@ -51,6 +51,9 @@ func (m *LineProgress) SetShippedBySoldBefore(shipped bool) {
 	}
 }
 
+// IsPreorder reports whether the line belongs to a pre-order, whether or not its units have arrived.
+func (m LineProgress) IsPreorder() bool { return m.Flags&OrderFlagPreorder != 0 }
+
 // AwaitsUnits reports whether the line belongs to a pre-order that is still waiting for units.
 func (m LineProgress) AwaitsUnits() bool { return m.CountsAsSoldAt == PreorderStillWaiting }
 
@@ -103,12 +106,15 @@ func (m ProgressList) ReturnWindowStart(recordIndex uint8, base, sold allocator.
 	return sold
 }
 
+// HasPreorders reports whether any line belongs to a pre-order.
+func (m ProgressList) HasPreorders() bool { return slices.ContainsFunc(m, LineProgress.IsPreorder) }
+
 // PreorderFilledAt returns the time at which the last backordered unit of a pre-order arrived. It returns zero if the
 // reservation is not a pre-order or is still waiting for units.
 func (m ProgressList) PreorderFilledAt(recordIndex uint8) (ready allocator.Millis) {
 	at, _ := m.Search(recordIndex, 0)
 	for ; at < len(m) && m[at].RecordIndex == recordIndex; at++ {
-		if m[at].Flags&OrderFlagPreorder == 0 || m[at].AwaitsUnits() {
+		if !m[at].IsPreorder() || m[at].AwaitsUnits() {
 			break
 		}
 		ready = max(ready, m[at].CountsAsSoldAt)

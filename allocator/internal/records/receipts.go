@@ -72,6 +72,10 @@ type ReceiptPage struct {
 	referenceHashes, buyerIDHashes textHashes // See text_hashes.go.
 	HasTextHashes                  bool       // The page was created under the rules of format 6.
 
+	// MayHavePreorders is set if Progress has or had a pre-order, so that a search can skip all other pages. It is not
+	// part of a snapshot.
+	MayHavePreorders bool
+
 	sharesReceipts bool // A frozen view may use the same Receipts and operations.
 
 	hasKeys bool   // The table's key index contains keys of this page.
@@ -192,6 +196,7 @@ func (t *ReceiptTable) IsPastReturnWindow(seq uint64) bool {
 func (t *ReceiptTable) add(p *ReceiptPage) {
 	at, _ := t.Search(p.Number)
 	t.Pages = slices.Insert(t.Pages, at, p)
+	p.MayHavePreorders = p.Progress.HasPreorders()
 	if at < t.OverduePreorderPages {
 		t.OverduePreorderPages++
 	}
@@ -245,6 +250,12 @@ func (t *ReceiptTable) ReplaceLines(seq uint64, lines []RecordLine) {
 		p.LinesOf(r)[i] = ReceiptLine{l.Bucket, l.Units}
 		t.sales.add(l.Bucket, seq)
 	}
+}
+
+// NotePreorder must be called when a sale that already has a receipt becomes a pre-order.
+func (t *ReceiptTable) NotePreorder(seq uint64) {
+	page, _, _ := t.Find(seq)
+	t.Edit(page).MayHavePreorders = true
 }
 
 // NextPurgeAt returns the time at which the first page that is not overdue may be purged. It returns false if there
@@ -314,6 +325,9 @@ func (t *ReceiptTable) memoryBytes() int64 {
 func (p *ReceiptPage) Seq(r *Receipt) uint64 {
 	return p.Number*RecordsPerPage + uint64(r.RecordIndex) + 1
 }
+
+// AllLines returns the lines of all receipts in the page.
+func (p *ReceiptPage) AllLines() []ReceiptLine { return p.lines }
 
 // LinesOf returns the lines of a receipt.
 func (p *ReceiptPage) LinesOf(r *Receipt) []ReceiptLine {

@@ -124,6 +124,11 @@ func (m *ReceiptMatcher) Next(p *ReceiptPage, from int) (at int, ok bool) {
 	return 0, false
 }
 
+// MatchesAll reports whether the filter has neither a buyer nor a reference.
+func (m *ReceiptMatcher) MatchesAll() bool {
+	return len(m.reference) == 0 && m.filter.Buyer == (allocator.BuyerHash{})
+}
+
 // hasBuyer reports whether the receipt at an index has the filter's buyer, or the filter has no buyer.
 func (m *ReceiptMatcher) hasBuyer(p *ReceiptPage, at int, buyerIDHash textHash) bool {
 	var none allocator.BuyerHash

@@ -456,16 +456,17 @@ func (n *node) ReadSplitFilter(context.Context) (shardrpc.SplitFilterResponse, e
 
 func (n *node) ReadConsoleSamples(context.Context, int64) ([]byte, error) { return nil, nil }
 
-func (n *node) SearchReservations(_ context.Context, r shardrpc.SearchRequest) (a shardrpc.SearchResponse, err error) {
+func (n *node) SearchReservations(ctx context.Context, r shardrpc.SearchRequest) (a shardrpc.SearchResponse, err error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
 	a.Reason, a.Leader = n.checkLeader(r.Shard)
 	if a.Reason == shardrpc.ReasonNone {
 		view := n.cluster.Ledgers[r.Shard].Freeze()
-		a.Reservations, a.SoldCount = view.SearchReservations(r.Filter, r.Limit), view.CountSalesBefore(r.CountSoldBefore)
+		a.Reservations, err = view.SearchReservations(r.Filter, r.Limit, ctx.Err)
+		a.SoldCount = view.CountSalesBefore(r.CountSoldBefore)
 		a.UnhashedSalesUntil = view.UnhashedSalesUntil(r.Filter)
 	}
-	return a, nil
+	return a, err
 }
 
 func (n *node) ReadEvents(
