@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net/http"
 	"os"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,26 +26,41 @@ type errorTranslator struct {
 	flags *pflag.FlagSet
 	// The idempotency key that the command generated. It is empty if the user passed a key.
 	generatedIdempotencyKey string
+	sku                     string // The command's SKU argument, or "" if it has none.
 }
 
 // argumentByField maps API fields to the names of the corresponding arguments in usage lines.
 var argumentByField = map[string]string{"sku": "SKU", "buyer": "BUYER", "quantity": "UNITS", "id": "ID"}
 
-// adviceByCode names the settings and commands that resolve an error.
+// adviceByCode names the settings and commands that resolve an error. The word SKU is a placeholder.
 var adviceByCode = map[string]string{
 	problems.Unauthorized:            "to send a token, set STOCKADE_TOKEN or --token",
 	problems.ShipmentsNeverReported:  "to mark sales as shipped, run: stockade sku ship SKU --sold-before TIME",
-	allocator.CodeSKUOnSale.String(): "to pause the SKU, run: stockade sku pause SKU",
+	allocator.CodeSKUOnSale.String(): "related command: stockade sku pause SKU",
 	allocator.CodeSKUExists.String(): "related commands: stockade sku set, stockade sku restock, stockade sku count",
 }
 
 // formatProblem formats an API error as one line, which ends with advice if there is any.
 func (t errorTranslator) formatProblem(p *admin.Problem) string {
 	advice := formatAdvice(p.Code, p.Hint)
+	if t.sku != "" && p.Hint == nil {
+		advice = strings.Replace(advice, "SKU", quoteForShell(t.sku), 1)
+	}
 	if t.generatedIdempotencyKey != "" {
 		advice = t.retryAdvice()
 	}
 	return withAdvice(p.OneLine(t.flagOrArgumentName), advice)
+}
+
+// plainShellWord matches the arguments that need no quotes in a shell.
+var plainShellWord = regexp.MustCompile(`^[\w./:@+-]+$`)
+
+// quoteForShell returns an argument as the user must type it.
+func quoteForShell(argument string) string {
+	if plainShellWord.MatchString(argument) {
+		return argument
+	}
+	return "'" + strings.ReplaceAll(argument, "'", `'\''`) + "'"
 }
 
 // formatAdvice returns the flags that a hint names or, without a hint, the advice for an error code. It returns "" if
@@ -129,7 +145,10 @@ func translateError(cmd *cobra.Command, generatedKey string, err error) error {
 			return translatedError{err: err, message: mistake + " (stockade explain " + p.Code + ")"}
 		}
 	}
-	t := errorTranslator{cmd.Flags(), generatedKey}
+	t := errorTranslator{flags: cmd.Flags(), generatedIdempotencyKey: generatedKey}
+	if strings.HasPrefix(cmd.Use, cmd.Name()+" SKU") {
+		t.sku = cmd.Flags().Arg(0)
+	}
 	switch {
 	case isProblem:
 		return translatedError{err, t.formatProblem(p), generatedKey}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/allocator"
 	"stockade/internal/testutil/testfile"
 	"stockade/router"
 	"stockade/router/api"
@@ -110,5 +111,18 @@ func TestRejectionTextIsPrintedOnce(t *testing.T) {
 	r.ExpectCodeAndStderr(t, exitError)
 	if want := "stockade: That is too much. (stockade explain some-code)\n"; r.Stderr != want {
 		t.Errorf("the error is %q, want %q", r.Stderr, want)
+	}
+}
+
+// TestAdviceNamesTheSKU checks that the user can paste the suggested command, and is not also sent to the API.
+func TestAdviceNamesTheSKU(t *testing.T) {
+	for sku, argument := range map[string]string{"mug": "mug", "Ann's mug": `'Ann'\''s mug'`} {
+		rejection := &router.Rejection{Code: allocator.CodeSKUOnSale, SKU: allocator.SKU(sku)}
+		url := serveProblem(t, *problems.Describe(rejection, problems.Origin{Op: "delete_sku"}), new(string))
+		r := runCLI(t, "sku", "delete", sku, "--ops-url", url)
+		r.ExpectCodeAndStderr(t, exitError, "stockade sku pause "+argument+"\n")
+		if strings.Contains(r.Stderr, "/pause") {
+			t.Errorf("the error is %q, want it to name no route", r.Stderr)
+		}
 	}
 }

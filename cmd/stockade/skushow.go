@@ -103,7 +103,7 @@ func showSKUWithWarnings(w io.Writer, sku *api.SKU) {
 // showStockLevels prints a SKU's on-hand stock and its breakdown.
 func showStockLevels(w io.Writer, sku *api.SKU) {
 	fmt.Fprintf(w, "on hand\t%d\n", sku.OnHand)
-	fmt.Fprintf(w, "  available\t%d\n", sku.Available)
+	fmt.Fprintf(w, "  available\t%d%s\n", sku.Available, backorderNote(sku))
 	fmt.Fprintf(w, "  reserved\t%d\n", sku.Reserved)
 	fmt.Fprintf(w, "  committed\t%d\n", sku.Committed)
 	fmt.Fprintf(w, "  in transit\t%d%s\n", sku.InTransit, inTransitNote(sku.InTransit))
@@ -119,6 +119,15 @@ func showStockLevels(w io.Writer, sku *api.SKU) {
 		fmt.Fprintf(w, "  allocated\t%d (temporarily, from %s; unsold units return at %s)\n", b.Quantity, b.From, b.BackAt)
 	}
 	fmt.Fprintf(w, "book inventory\t%d\n", sku.Booked)
+}
+
+// backorderNote returns the explanation that follows the available units if some of them are not on hand, or "".
+func backorderNote(sku *api.SKU) string {
+	inStock := max(0, sku.OnHand-sku.Reserved-sku.Committed-sku.SafetyStock)
+	if sku.BackorderLimit == 0 || inStock >= sku.Available {
+		return ""
+	}
+	return fmt.Sprintf(" (%d on hand, and %d that can be backordered)", inStock, sku.Available-inStock)
 }
 
 // inTransitNote returns the explanation that follows a nonzero number of in-transit units, or "" for zero units.

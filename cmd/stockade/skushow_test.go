@@ -75,3 +75,17 @@ func TestSKUShowsProductName(t *testing.T) {
 		t.Errorf("got\n%s\nwant it to start with %q", out.String(), want)
 	}
 }
+
+func TestSKUShowsWhichAvailableUnitsAreOnHand(t *testing.T) {
+	for want, sums := range map[string]api.Sums{
+		"9 (6 on hand, and 3 that can be backordered)": {OnHand: 18, Available: 9, Committed: 12},
+		"1 (0 on hand, and 1 that can be backordered)": {OnHand: 18, Available: 1, Reserved: 20, Backordered: 2},
+		"0": {OnHand: 18, Committed: 21, Backordered: 3},
+	} {
+		var out strings.Builder
+		showSKU(&out, &api.SKU{AsOf: 1, Sums: sums, Policy: api.Policy{BackorderLimit: 3}})
+		if !strings.Contains(out.String(), "available\t"+want+"\n") {
+			t.Errorf("got\n%s\nwant available to be %q", out.String(), want)
+		}
+	}
+}

@@ -229,9 +229,12 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	def := byResultCode[r.Code]
 	p := New(def.Code, "")
 	p.Hint = def.hintByOp[o.Op]
+	// For a line with alternatives, Available describes only one of the SKUs.
+	noneLeft := r.Requested == 1 || (r.Available == 0 && len(r.AnyOf) == 0)
+	advice := def.adviceFor(o.Op, noneLeft)
 	p.Detail = expandTemplate(def.detailTemplateByOp[o.Op], r, o.IDSalt, p)
 	if p.Detail == "" {
-		p.Detail = cmp.Or(expandTemplate(def.detailTemplate, r, o.IDSalt, p), def.fallbackDetail, def.What) + " " + def.adviceFor(o.Op)
+		p.Detail = cmp.Or(expandTemplate(def.detailTemplate, r, o.IDSalt, p), def.fallbackDetail, def.What) + " " + advice
 	}
 	if r.Code == allocator.CodePreconditionFailed && o.CreateOnly {
 		p.Detail = cmp.Or(expandTemplate(skuExistsDetail, r, o.IDSalt, p), p.Detail)
@@ -249,10 +252,10 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 		p.Detail = "The original request with this key differs in " + strings.ReplaceAll(strings.Join(r.DifferingFields, " and "), "/", "") + ". " + p.Detail
 	}
 	if len(r.AnyOf) > 0 {
-		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be reserved. " + def.adviceFor(o.Op)
+		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be reserved. " + advice
 	}
 	if r.LineAllowedSplit && r.Code == allocator.CodeInsufficientStock {
-		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " do not have enough stock between them. " + def.adviceFor(o.Op)
+		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " do not have enough stock between them. " + advice
 	}
 	if r.BadTokenSignature {
 		p.Detail = badTokenSignatureDetail

@@ -69,6 +69,8 @@ type definition struct {
 	// as the default.
 	fallbackDetail string
 	adviceByOp     map[string]string
+	// adviceIfNoneLeftByOp takes precedence over adviceByOp if a request for fewer units cannot succeed either.
+	adviceIfNoneLeftByOp map[string]string
 
 	hintByOp map[string]*api.Hint // The options that the detail refers to, by operation.
 }
@@ -76,8 +78,14 @@ type definition struct {
 // anyOp is the key of the advice for operations that have no entry of their own.
 const anyOp = "*"
 
-// adviceFor returns the sentences that end the detail of a response to op.
-func (p *definition) adviceFor(op string) string {
+// adviceFor returns the sentences that end the detail of a response to op. noneLeft means that not even one unit
+// is available to the request.
+func (p *definition) adviceFor(op string, noneLeft bool) string {
+	if noneLeft {
+		if advice := cmp.Or(p.adviceIfNoneLeftByOp[op], p.adviceIfNoneLeftByOp[anyOp]); advice != "" {
+			return advice
+		}
+	}
 	return cmp.Or(p.adviceByOp[op], p.adviceByOp[anyOp], p.Do)
 }
 

@@ -138,6 +138,7 @@ func TestAdviceFitsTheOperation(t *testing.T) {
 		{allocator.CodeReturnPeriodOver, "return", "/restock", "new reservation"},
 		{allocator.CodeReturnPeriodOver, "exchange", "new reservation", "/restock"},
 		{allocator.CodeReservationExpired, "return", "nothing to return", "new reservation"},
+		{allocator.CodeReservationShipped, "exchange", "/cancel-shipment", "Use /return"},
 		{allocator.CodeSKUNotFound, "delete_sku", "deleted", "create"},
 		{allocator.CodeQuantityLimitExceeded, "join_waitlist", "per reservation", "in total"},
 		{allocator.CodeTooFewAvailableToRemove, "adjust", "same idempotency key", "new"},
@@ -146,6 +147,27 @@ func TestAdviceFitsTheOperation(t *testing.T) {
 		detail := Describe(&router.Rejection{Code: tc.code, SKU: "demo"}, Origin{Op: tc.op}).Detail
 		if !strings.Contains(detail, tc.want) || strings.Contains(detail, tc.unwanted) {
 			t.Errorf("%s for %s: got %q, want %q and no %q", tc.code, tc.op, detail, tc.want, tc.unwanted)
+		}
+	}
+}
+
+func TestFewerUnitsAreAdvisedOnlyIfSomeAreLeft(t *testing.T) {
+	for _, tc := range []struct {
+		code allocator.Code
+		op   string
+	}{
+		{allocator.CodeInsufficientStock, "reserve"},
+		{allocator.CodeBuyerLimitExceeded, "reserve"},
+		{allocator.CodeBuyerLimitExceeded, "join_waitlist"},
+		{allocator.CodeTooFewAvailableToRemove, "adjust"},
+		{allocator.CodeTooFewAvailableToRemove, "move"},
+	} {
+		for _, units := range []struct{ requested, available allocator.Quantity }{{1, 0}, {3, 0}, {3, 2}} {
+			rejection := &router.Rejection{Code: tc.code, SKU: "demo", Requested: units.requested, Available: units.available}
+			detail := Describe(rejection, Origin{Op: tc.op}).Detail
+			if want := units.available > 0; strings.Contains(detail, "fewer units") != want {
+				t.Errorf("%s for %s: got %q, want advice to use fewer units: %t", tc.code, tc.op, detail, want)
+			}
 		}
 	}
 }

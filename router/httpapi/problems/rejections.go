@@ -199,7 +199,7 @@ var rejectionDefinitions = []definition{
 			Status: http.StatusConflict,
 			Title:  "Reservation already shipped",
 			What:   "An exchange requires unshipped units, but all units of this reservation were shipped or returned.",
-			Do:     "Create a new reservation for the replacement units. Use /return when the shipped units come back.",
+			Do:     "When the shipped units have come back, use /cancel-shipment, and then repeat the exchange with a new Idempotency-Key. After the sale has ended, also set within_limit_group. If the units were already returned with /return, create a new reservation while the SKU is on sale.",
 		},
 	},
 	{
@@ -340,6 +340,7 @@ var rejectionDefinitions = []definition{
 	{
 		resultCode:     allocator.CodeSKUOnSale,
 		detailTemplate: "Cannot delete SKU {sku} while it is on sale.",
+		adviceByOp:     map[string]string{anyOp: "Pause it, wait until its open reservations have ended, and then delete it."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "SKU still on sale",
@@ -435,9 +436,10 @@ var rejectionDefinitions = []definition{
 		detailTemplate: "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. This buyer can reserve {available} more, but the request is for {requested}.",
 		detailTemplateByOp: map[string]string{
 			"exchange": "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The exchange needs {requested} more, but the limit allows {available}. The reservation is unchanged.",
-			"change":   "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The change needs {requested} more, but the limit allows {available}. The reservation is unchanged. Request fewer units or cancel the buyer's other reservations, and retry with a new Idempotency-Key.",
+			"change":   "SKU {sku} has a per-buyer limit of {limit}, shared with any SKUs in its limit_group. The change needs {requested} more, but the limit allows {available}. The reservation is unchanged. Keep the cart within the limit or cancel the buyer's other reservations, and retry with a new Idempotency-Key.",
 			"confirm":  "The reservation expired, and confirming it now would exceed the per-buyer limit of {limit} for SKU {sku}. It needs {requested}, but this buyer can get only {available} more.",
 		},
+		adviceIfNoneLeftByOp: map[string]string{anyOp: "If the buyer has an open reservation or waitlist entry, use or cancel it."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Per-buyer limit exceeded",
@@ -486,6 +488,7 @@ var rejectionDefinitions = []definition{
 			"exchange": "Not enough stock of SKU {sku} for the exchange: {requested} needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 			"change":   "Not enough stock of SKU {sku} for the change: {requested} more needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 		},
+		adviceIfNoneLeftByOp: map[string]string{anyOp: "Retry later in case other reservations are released."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Insufficient stock",
@@ -508,6 +511,11 @@ var rejectionDefinitions = []definition{
 			"put_sku":     lowerSafetyStockAdvice + rejectedPutKeyAdvice,
 			"patch_sku":   lowerSafetyStockAdvice,
 			"import_skus": lowerSafetyStockAdvice,
+		},
+		adviceIfNoneLeftByOp: map[string]string{
+			"adjust":      "If the units are really gone, allow negative stock, which records them as a shortfall. Otherwise, pause the SKU and wait until its open reservations end. You can retry with the same idempotency key.",
+			"change_skus": "Wait until the open reservations end. To record a loss anyway, send delta with allow_negative.",
+			"move":        "Wait until units are available, and retry with a new Idempotency-Key.",
 		},
 		hintByOp: map[string]*api.Hint{"adjust": api.NewHint("allow_negative", "true")},
 		Explanation: api.Explanation{
