@@ -352,6 +352,38 @@ func TestTrackingMarks(t *testing.T) {
 	})
 }
 
+// TestTrackingMarksAreCanceledInEveryLanguage checks that no language can mark an item as not tracked without also
+// being able to contradict the mark.
+func TestTrackingMarksAreCanceledInEveryLanguage(t *testing.T) {
+	for _, language := range []struct {
+		manageStock, no, parent string
+		cancelingCells          map[string]string // The keys are headings.
+	}{
+		{"Manage stock", "no", "Parent", map[string]string{
+			"Stock status": "Sold out", "In stock?": "no", "Type": "grouped", "Use default: Manage stock": "yes",
+		}},
+		{"Bestand verwalten", "nein", "Übergeordnetes Produkt", map[string]string{
+			"Lagerstatus": "Nicht vorrätig", "stock_status": "Ausverkauft", "Vorrätig?": "nein", "Typ": "Variables Produkt",
+			"Standard verwenden: Bestand verwalten": "ja",
+		}},
+		{"Gérer le stock", "non", "Produit parent", map[string]string{
+			"État du stock": "Rupture de stock", "stock_status": "Épuisé", "En stock ?": "non", "Type de produit": "Groupé",
+			"Utiliser la configuration : Gérer le stock": "oui",
+		}},
+		{"Gestionar inventario", "no", "Superior", map[string]string{
+			"Estado del inventario": "Agotado", "stock_status": "Sin existencias", "¿En inventario?": "no", "Tipo": "variable",
+			"Usar configuración: Gestionar inventario": "sí",
+		}},
+	} {
+		for heading, cell := range language.cancelingCells {
+			file := fmt.Sprintf("sku,qty,%s,%s\nA,0,%s,%s\nB,0,%[3]s,\n", language.manageStock, heading, language.no, cell)
+			checkExamples(t, []example{{heading + ": " + cell, file, "", "A=0; B=untracked"}})
+		}
+		file := fmt.Sprintf("sku,qty,%s,%s\nA,5,1,\nB,,%s,A\n", language.manageStock, language.parent, language.no)
+		checkExamples(t, []example{{language.parent, file, "", "A=5; B=0"}})
+	}
+}
+
 // TestNoNeedlessQuestions checks files in which all answers would give the same result, or the file shows the answer.
 func TestNoNeedlessQuestions(t *testing.T) {
 	checkExamples(t, []example{

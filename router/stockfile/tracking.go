@@ -26,6 +26,7 @@ const (
 	// flagPrefixPattern matches what can precede the words of a normalized yes/no heading.
 	flagPrefixPattern = `^(meta|product|variant|item)?(is|enable|use)?`
 	stockNounPattern  = `(stock|inventory|quantity|qty)(item|level)?`
+	itemTypePattern   = `(product|item|detailed)?type(id)?`
 )
 
 var (
@@ -43,7 +44,7 @@ var (
 
 	// itemTypeHeading matches the normalized heading of a column with the type of an item, and serviceType the types that
 	// accounting systems give to items without stock.
-	itemTypeHeading = regexp.MustCompile(`^(product|item|detailed)?type(id)?$`)
+	itemTypeHeading = matchAnyOf(itemTypePattern)
 	serviceType     = regexp.MustCompile(`^(?i)(service|non.?(inventory|stock)( item| part)?)$`)
 
 	// notTrackedCell matches the words, other than "no", with which a tracking column marks an item.
@@ -58,15 +59,55 @@ type trackingOverride struct {
 	cancels func(cell string) bool
 }
 
+// soldOutWordsPattern matches the normalized words for "out of stock".
+const soldOutWordsPattern = `outofstock|soldout|` +
+	`nicht(vorratig|auflager)|ausverkauft|` +
+	`(en)?rupture(destock)?|horsstock|epuisee?|` +
+	`agotad[oa]|(sin|fuerade)(stock|existencias?|inventario)`
+
+// These patterns match the normalized headings and cells that cancel a mark. Each has one entry for each language of
+// trackedHeading: English, German, French and Spanish. A missing language would let sold-out items sell without limit.
+var (
+	usesDefaultHeading = matchAnyOf(
+		`use(config|global|default).*(managestock|track).*`,
+		`(konfig|global|standard).*bestand(verwalten|verfolgen).*`,
+		`utiliser.*(config|global|defaut).*gererlestock.*`,
+		`(usar|utilizar).*(config|global|predeterminad).*gestionar(inventario|stock).*`,
+	)
+	stockStatusHeading = matchAnyOf(
+		`(meta)?((is)?instock|stockstatus)`,
+		`(ist)?(vorratig|auflager)|(lager|(lager)?bestands?)status`,
+		`(est)?enstock|(etat|statut)(du|des?)?stocks?`,
+		`(esta)?en(stock|inventario|existencias?)|hayexistencias|estado(del?|delas)?(stock|inventario|existencias)`,
+	)
+	soldOutCell = matchAnyOf(soldOutWordsPattern)
+
+	parentTypeHeading = matchAnyOf(
+		itemTypePattern,
+		`(produkt|artikel)?typ`,
+		`type(deproduit|darticle)`,
+		`tipo(deproducto|dearticulo)?`,
+	)
+	parentTypeCell = matchAnyOf(
+		`(variable|configurable|grouped|bundle)(product)?`,
+		`(variabel|variables|(konfigurierbar|gruppiert)(es)?|bundel)(produkt)?`,
+		`(produit)?(variable|configurable|groupe|lot)`,
+		`(producto)?(variable|configurable|agrupado|paquete)`,
+	)
+)
+
 var trackingOverrides = []trackingOverride{
 	// The shop's default applies instead of the item's own setting.
-	{regexp.MustCompile(`^use(config|global|default).*(managestock|track)`), isTrue},
+	{usesDefaultHeading, isTrue},
 	// The shop does not count the item, but someone has marked it as sold out.
-	{regexp.MustCompile(`^(meta)?((is)?instock|stockstatus)$`), func(cell string) bool {
-		return isFalse(cell) || normalizeForMatching(cell) == "outofstock"
-	}},
+	{stockStatusHeading, func(cell string) bool { return isFalse(cell) || soldOutCell.MatchString(normalizeForMatching(cell)) }},
 	// The stock of the item is that of its variants or its components.
-	{itemTypeHeading, regexp.MustCompile(`^(?i)(variable|configurable|grouped|bundle)$`).MatchString},
+	{parentTypeHeading, func(cell string) bool { return parentTypeCell.MatchString(normalizeForMatching(cell)) }},
+}
+
+// matchAnyOf compiles a pattern that matches a text if one of the alternatives matches all of it.
+func matchAnyOf(alternatives ...string) *regexp.Regexp {
+	return regexp.MustCompile(`^(` + strings.Join(alternatives, "|") + `)$`)
 }
 
 // lastNameIn returns the normalized last part of a nested heading such as stock_item.manage_stock.

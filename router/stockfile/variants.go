@@ -13,9 +13,15 @@ import (
 var (
 	// handleHeading matches a column in which all rows of a product have the same value. The first one has its details.
 	handleHeading = regexp.MustCompile(`^(url|product)?handle$`)
-	// parentHeading matches a column with the SKU or the ID of the row that describes a variant's product.
-	parentHeading = regexp.MustCompile(`^(post|product)?parent(sku|id|productid)?$`)
-	idHeading     = regexp.MustCompile(`^(post|product)?id$`)
+	// parentHeading matches a column with the SKU or the ID of the row that describes a variant's product. A parent with
+	// stock cancels a variant's mark as not tracked, so the pattern covers the languages of trackedHeading.
+	parentHeading = matchAnyOf(
+		`(post|product)?parent(sku|id|productid)?`,
+		`ubergeordnet(esprodukt)?`,
+		`produitparent`,
+		`(producto)?(padre|superior)`,
+	)
+	idHeading = regexp.MustCompile(`^(post|product)?id$`)
 )
 
 // variantColumns contains the columns that connect a variant with its product. A column that the file lacks is nil.

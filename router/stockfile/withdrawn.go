@@ -21,7 +21,7 @@ const (
 	keepPrefix = "keep:"
 
 	withdrawnWordsPattern = `draft|archived|inactive|disabled|unpublished|discontinued|deleted|retired|suspended|paused|` +
-		`outofstock|soldout|entwurf|archiviert|inaktiv|brouillon|borrador`
+		`entwurf|archiviert|inaktiv|brouillon|borrador|` + soldOutWordsPattern
 )
 
 // These patterns match normalized text.
