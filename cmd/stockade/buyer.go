@@ -56,11 +56,15 @@ confirmation.`,
 // reservations.
 func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
 	const maxListed = 10
-	found, err := fetchReservations(cmd, map[string]string{"buyer": args[0], "ended": "1"})
+	var all []api.Reservation
+	query := map[string]string{"buyer": args[0], "ended": "1"}
+	err = fetchAllPages(cmd, "/v1/reservations", query, func(page *api.ReservationPage) (*string, error) {
+		all = append(all, page.Data...)
+		return page.NextCursor, nil
+	})
 	if err != nil {
 		return "", err
 	}
-	all := found.Data
 	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], wording.Count(len(all), "record"))
 	for _, r := range all[max(0, len(all)-maxListed):] {
 		contents := strings.TrimSpace(formatCartLines(r.Lines) + " " + r.Reference)
