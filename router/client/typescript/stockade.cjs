@@ -31,6 +31,7 @@ const probePath = '/problems/overloaded'
  * @property {string} [requestId]
  * @property {unknown} [cause]
  * @property {boolean} [unresponsive] Whether the attempt was abandoned because the node is unresponsive.
+ * @property {boolean} [unbuildable] Whether the request cannot be built for any node.
  * @property {boolean} [expired] Whether the attempt was never sent, because the call had timed out or was aborted.
  * @property {boolean} [resendAlone] Whether the call needs a request of its own, because a batch could not serve it.
  * @property {boolean} [mayHaveTakenEffect] With resendAlone, whether the batch may have executed the call.
@@ -76,11 +77,13 @@ const newKey = () => {
 /** Sends requests, and retries them according to the API's retry rules. */
 class Client {
   #nodes
-  /** The node for the next attempt. */
-  #current
+  /** @type {Set<string>} The nodes for which no request can be built. */
+  #unusableNodes = new Set()
+  #transport
   /** @type {Map<string, { started: number, firstToRespond: Promise<string> }>} The latest check of each node. */
   #checks = new Map()
-  #token
+  /** @type {Record<string, string>} The header with the token, if there is one. */
+  #credentials
   #timeout
   #probeDelay
   #singleLane = new Lane(singleLimits)
@@ -92,12 +95,12 @@ class Client {
    * @param {string | string[]} nodes
    * @param {api.Options} options
    */
-  constructor(nodes, { token = '', timeout = 10_000, batch = true } = {}) {
+  constructor(nodes, { token = '', timeout = 10_000, batch = true, transport = 'fetch' } = {}) {
     if (![nodes].flat()[0]) throw new TypeError("at least one node address is required")
     const urls = [nodes].flat().map((node) => (node.includes('://') ? node : `http://${node}`).replace(/\/$/, ''))
-    this.#nodes = [...new Set(urls)]
-    this.#current = urls[0] ?? ''
-    this.#token = token.trim()
+    this.#nodes = new NodeSelector(urls)
+    this.#transport = transportNamed(transport)
+    this.#credentials = token.trim() ? { Authorization: `Bearer ${token.trim()}` } : {}
     this.#timeout = timeout
     this.#probeDelay = Math.min(timeout / probeDelayDivisor, maxProbeDelay)
     if (batch && !hasRequestScopedIO) this.#batcher = new Batcher((call, url, body) => this.#postBatch(call, url, body))
@@ -137,7 +140,7 @@ class Client {
       unknown = leavesUnknown(method, answer, unknown)
       if (isRejection(answer) || !(await this.#prepareRetry(call, answer))) break
     }
-    throw failure(failed, { unknown, key: item?.key ?? composed?.headers.get('Idempotency-Key') ?? undefined })
+    throw failure(failed, { unknown, key: item?.key ?? composed?.headers['Idempotency-Key'] })
   }
 
   /**
@@ -188,7 +191,7 @@ class Client {
 
   /** @type {(wait: number, item: QueuedItem | undefined, signal: AbortSignal | undefined) => Call} */
   #startCall(wait, item, signal) {
-    return { end: Date.now() + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#current, item, signal }
+    return { end: Date.now() + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#nodes.current, item, signal }
   }
 
   /**
@@ -200,6 +203,8 @@ class Client {
     if (call.signal?.aborted) return abortedAnswer(call)
     if (hasRequestScopedIO) return sendAlone()
     const result = await this.#laneOf(call).enqueue(call)
+    // Without the await, this call would resume after the others in its batch, and miss their next batch.
+    if ('sendBatch' in result) return await result.sendBatch()
     if (!('release' in result)) return result
     try {
       return call.signal?.aborted ? abortedAnswer(call) : await sendAlone()
@@ -216,24 +221,33 @@ class Client {
 
   /** @type {PostBatch} */
   #postBatch(call, url, body) {
-    const headers = new Headers({ 'Content-Type': 'application/json' })
+    const headers = { 'Content-Type': 'application/json' }
     return this.#attempt(call, 'POST', { url, headers, body, wait: 0 }, ['results'])
   }
 
   /**
-   * Makes one attempt of a call at the current node.
+   * Makes one attempt of a call.
    *
    * @param {Call} call
    * @param {string} method
    * @param {ReturnType<typeof compose>} request
    * @param {string[] | null} responseFields
+   * @returns {Promise<Answer>}
    */
-  #attempt(call, method, { url, headers, body }, responseFields) {
-    call.node = this.#current
+  async #attempt(call, method, { url, headers, body }, responseFields) {
+    call.node = this.#nodes.choose(call, method)
     const time = attemptTimeout(call, Date.now())
     const limit = Math.min(time, call.end - Date.now()) + slack
-    headers.set('X-Timeout-Ms', `${time}`)
-    return this.#exchange(call, url, limit, { method, headers, ...(body && { body }) }, responseFields)
+    Object.assign(headers, this.#credentials, { 'X-Timeout-Ms': `${time}` })
+    try {
+      const response = await this.#exchange(call, url, limit, { method, headers, body })
+      this.#batcher?.observeRateLimit(response)
+      if (method === 'POST') this.#nodes.prefer(response.headers.get('X-Preferred-Node'))
+      return answerOf(response, responseFields)
+    } catch (cause) {
+      if (cause instanceof Error && 'digest' in cause) throw cause // Next.js throws this to opt out of static rendering.
+      return this.#unanswered(call.node, cause)
+    }
   }
 
   /**
@@ -243,7 +257,7 @@ class Client {
    */
   async #prepareRetry(call, { unresponsive, retryAfter = 0 }) {
     if (call.signal?.aborted) return false
-    this.#leave(call.node)
+    this.#nodes.leave(call.node)
     if (unresponsive) call.grace = failoverGrace
     const pause = retryAfter > 0 ? retryAfter * (1000 + Math.random() * 500) : backoff(call.retries)
     if (Date.now() + pause > call.end + call.grace) return false
@@ -252,26 +266,22 @@ class Client {
     return true
   }
 
-  /** @type {(call: Call, url: string, limit: number, init: RequestInit, responseFields: string[] | null) => Promise<Answer>} */
-  async #exchange({ node, signal }, url, limit, init, responseFields) {
-    const attempt = new AbortController()
-    const timer = setTimeout(() => attempt.abort(new DOMException('the attempt timed out', 'TimeoutError')), Math.max(1, limit))
-    const stopMonitor = this.#monitor(node, attempt)
-    const abort = () => attempt.abort(signal?.reason)
+  /** @type {(call: Call, url: string, limit: number, request: OutgoingRequest) => Promise<CompleteResponse>} */
+  async #exchange({ node, signal }, url, limit, request) {
+    const exchange = this.#transport(node + url, request)
+    const timer = setTimeout(() => exchange.abort(new DOMException('the attempt timed out', 'TimeoutError')), Math.max(1, limit))
+    /** @type {Error | undefined} */
+    let unresponsive
+    const stopMonitor = this.#monitor(node, (reason) => {
+      unresponsive = reason
+      exchange.abort(reason)
+    })
+    const abort = () => exchange.abort(signal?.reason)
     signal?.addEventListener('abort', abort)
     try {
-      const answer = await this.#fetch(node, url, { signal: attempt.signal, ...init })
-      const { status, headers } = answer
-      this.#batcher?.observeRateLimit(answer)
-      const text = await answer.text()
-      if (status === 204 && !responseFields?.length) return { status, body: undefined }
-      const body = answer.ok && responseFields && parseDocument(text, responseFields)
-      const requestId = headers.get('Request-Id') ?? undefined
-      if (body) return { status, body, text, requestId }
-      return { status, text, requestId, retryAfter: Number(headers.get('Retry-After')) }
-    } catch (cause) {
-      if (cause instanceof Error && 'digest' in cause) throw cause // Next.js throws this to opt out of static rendering.
-      return { status: 0, node, cause, unresponsive: attempt.signal.reason instanceof UnresponsiveError }
+      return await exchange.response
+    } catch (error) {
+      throw unresponsive ?? error // Some implementations of fetch drop the reason for an abort.
     } finally {
       clearTimeout(timer)
       stopMonitor()
@@ -279,29 +289,27 @@ class Client {
     }
   }
 
-  /** @type {(node: string, url: string, init: RequestInit) => Promise<Response>} */
-  #fetch(node, url, init) {
-    const headers = init.headers instanceof Headers ? init.headers : new Headers()
-    if (this.#token) headers.set('Authorization', `Bearer ${this.#token}`)
-    return fetch(node + url, { redirect: 'manual', cache: 'no-store', ...init, ...http1Options(), headers })
-  }
-
   /**
-   * Moves on from a node that failed, by default to the next one. Calls that fail together move on only once.
+   * Describes an attempt without a response. A malformed address ends the call only if all addresses are malformed.
    *
-   * @type {(node: string, next?: string) => void}
+   * @type {(node: string, cause: unknown) => Answer}
    */
-  #leave(node, next = this.#nodes[(this.#nodes.indexOf(node) + 1) % this.#nodes.length] ?? node) {
-    if (this.#current === node) this.#current = next
+  #unanswered(node, cause) {
+    if (cause instanceof InvalidHeaderError) return { status: 0, node, cause, unbuildable: true }
+    if (cause instanceof UnbuildableError) {
+      this.#unusableNodes.add(node)
+      return { status: 0, node, cause, unbuildable: this.#unusableNodes.size === this.#nodes.all.length }
+    }
+    return { status: 0, node, cause, unresponsive: cause instanceof UnresponsiveError }
   }
 
   /**
    * Aborts an attempt if its node turns out to be unresponsive. Returns a function that stops the monitoring.
    *
-   * @type {(node: string, attempt: AbortController) => () => void}
+   * @type {(node: string, abort: (reason: Error) => void) => () => void}
    */
-  #monitor(node, attempt) {
-    if (this.#nodes.length === 1) return () => {}
+  #monitor(node, abort) {
+    if (this.#nodes.all.length === 1) return () => {}
     let stopped = false
     /** @param {number} since */
     const check = async (since) => {
@@ -311,8 +319,8 @@ class Client {
         timer = setTimeout(check, recheckInterval, performance.now())
         return
       }
-      this.#leave(node, first)
-      attempt.abort(new UnresponsiveError('the node is unresponsive'))
+      this.#nodes.leave(node, first)
+      abort(new UnresponsiveError('the node is unresponsive'))
     }
     let timer = setTimeout(check, this.#probeDelay, performance.now())
     return () => {
@@ -343,24 +351,33 @@ class Client {
    * @type {(node: string) => Promise<string>}
    */
   async #firstToRespond(node) {
-    const probes = new AbortController()
-    const timer = setTimeout(() => probes.abort(), checkTimeout)
+    /** @type {Set<Exchange>} */
+    const pending = new Set()
+    let hasEnded = false
+    const end = () => {
+      hasEnded = true
+      for (const exchange of pending) exchange.abort()
+    }
+    const timer = setTimeout(end, checkTimeout)
     /** @param {string} target */
     const probe = async (target) => {
       if (target !== node) await sleep(this.#probeDelay)
       const started = performance.now()
-      const { status } = await this.#fetch(target, probePath, { method: 'HEAD', signal: probes.signal })
+      if (hasEnded) throw new Error('the check has ended')
+      const exchange = this.#transport(target + probePath, { method: 'HEAD', headers: this.#credentials })
+      pending.add(exchange)
+      const { status } = await exchange.response.finally(() => pending.delete(exchange))
       if (status === 503) throw new Error('the node is still starting')
       if (target !== node) await sleep(performance.now() - started)
       return target
     }
     try {
-      return await Promise.any(this.#nodes.map(probe))
+      return await Promise.any(this.#nodes.all.map(probe))
     } catch {
       return node
     } finally {
       clearTimeout(timer)
-      probes.abort()
+      end()
     }
   }
 
@@ -373,7 +390,7 @@ class Client {
     let after = request.after
     let hasSeenSnapshot = false
     for (let failures = 0, began = false; ; failures++) {
-      const node = this.#current
+      const node = this.#nodes.current
       try {
         const events = this.#streamInFull(node, method, path, { ...request, after })
         for await (const event of hasSeenSnapshot ? spoolSnapshot(events) : events) {
@@ -386,9 +403,10 @@ class Client {
         throw new Error('the event stream ended')
       } catch (error) {
         const refused = ((/** @type {api.StockadeError} */ (error)).problem?.status ?? 500) < 500
-        if (!refused) this.#leave(node)
-        if (refused || (!began && failures + 1 >= this.#nodes.length)) {
-          throw error instanceof StockadeError ? error : failure({ status: 0, node, cause: error })
+        const answer = this.#unanswered(node, error)
+        if (!refused) this.#nodes.leave(node)
+        if (refused || (!began && failures + 1 >= this.#nodes.all.length)) {
+          throw error instanceof StockadeError ? error : failure(answer)
         }
       }
       await sleep(backoff(failures))
@@ -416,7 +434,8 @@ class Client {
     const dead = new AbortController()
     let timer = setTimeout(() => dead.abort(), silence)
     try {
-      const answer = await this.#fetch(node, url, { signal: dead.signal }).finally(this.#monitor(node, dead))
+      const stopMonitor = this.#monitor(node, (reason) => dead.abort(reason))
+      const answer = await openWithFetch(node + url, { method: 'GET', headers: this.#credentials }, dead.signal).finally(stopMonitor)
       if (!answer.ok || !answer.body) throw failure({ status: answer.status, text: await answer.text() })
       let rest = ''
       for await (const part of answer.body.pipeThrough(new TextDecoderStream())) {
@@ -436,6 +455,211 @@ class Client {
     }
   }
 }
+
+/** A node is not preferred for this many milliseconds after a failed attempt. */
+const failureMemory = 60_000
+
+/** Chooses the node for each attempt. See docs/clients.md. */
+class NodeSelector {
+  /** @type {string | undefined} The node that the cluster has last named for writes. */
+  #preferred
+  /** @type {Map<string, number>} */
+  #failedAt = new Map()
+  #byHostAndPort
+
+  /** @param {string[]} urls */
+  constructor(urls) {
+    this.all = [...new Set(urls)]
+    /** The node for all attempts that do not go to the preferred node. */
+    this.current = urls[0] ?? ''
+    this.#byHostAndPort = new Map(urls.map((url) => [url.split('://')[1]?.toLowerCase(), url]))
+  }
+
+  /** @type {(call: Call, method: string) => string} */
+  choose({ retries, wait }, method) {
+    const mayPrefer = method === 'POST' && retries === 0 && wait === 0
+    return mayPrefer && this.#preferred ? this.#preferred : this.current
+  }
+
+  /**
+   * Prefers the node that the response to a POST request names. Any other value ends the preference.
+   *
+   * @type {(hostAndPort: string | null) => void}
+   */
+  prefer(hostAndPort) {
+    const node = hostAndPort ? this.#byHostAndPort.get(hostAndPort.toLowerCase()) : undefined
+    this.#preferred = node && !this.#hasFailedRecently(node) ? node : undefined
+  }
+
+  /**
+   * Moves on from a node that failed, by default to the next one. Calls that fail together move on only once.
+   *
+   * @type {(node: string, next?: string) => void}
+   */
+  leave(node, next = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node) {
+    this.#failedAt.set(node, performance.now())
+    this.#preferred = undefined
+    if (this.current === node) this.current = next
+  }
+
+  /** @type {(node: string) => boolean} */
+  #hasFailedRecently(node) {
+    return performance.now() - (this.#failedAt.get(node) ?? -Infinity) < failureMemory
+  }
+}
+
+// A transport sends one HTTP request. The default is fetch, because applications mock it, wrap it and configure its
+// proxy, and no documented interface shows whether they have done so.
+
+/**
+ * @typedef {object} OutgoingRequest
+ * @property {string} method
+ * @property {Record<string, string>} headers
+ * @property {string | undefined} [body]
+ */
+
+/** @typedef {Pick<Response, 'status' | 'ok'> & { headers: Pick<Headers, 'get'>, text: string }} CompleteResponse */
+
+/**
+ * @typedef {object} Exchange A request in progress. It has no AbortSignal, because creating one is expensive.
+ * @property {Promise<CompleteResponse>} response
+ * @property {(reason?: unknown) => void} abort Closes the connection, unless the response is complete.
+ */
+
+/** @typedef {(url: string, request: OutgoingRequest) => Exchange} Transport */
+
+/** Reports that a request was not sent, because it cannot be built for its node. */
+class UnbuildableError extends Error {}
+
+/** Reports that a request cannot be built for any node. */
+class InvalidHeaderError extends UnbuildableError {}
+
+/** @type {(name: string) => Transport} */
+function transportNamed(name) {
+  if (name === 'fetch') return sendWithFetch
+  if (name !== 'node:http') throw new TypeError(`invalid transport '${name}': use 'fetch' or 'node:http'`)
+  // Unlike require, getBuiltinModule does not break a bundle for a browser or an edge runtime.
+  const http = globalThis.process?.getBuiltinModule?.('node:http')
+  const https = globalThis.process?.getBuiltinModule?.('node:https')
+  if (!http || !https) throw new TypeError("the transport 'node:http' needs Node.js 20.16, 22.3 or later: upgrade, or omit the option")
+  return (url, request) => sendWithNode(/^https:/i.test(url) ? https : http, url, request)
+}
+
+/**
+ * Throws an UnbuildableError for the mistakes that fetch would report like a failure of the network.
+ *
+ * @type {(url: string, request: OutgoingRequest) => void}
+ */
+function validateRequest(url, { headers }) {
+  for (const [name, value] of Object.entries(headers)) {
+    // The message omits the value, which can be the token.
+    if (/[^\t -~\x80-\xff]/.test(value)) throw new InvalidHeaderError(`the header ${name} has an invalid character: use only printable ASCII`)
+  }
+  if (!/^\s*https?:/i.test(url)) throw new UnbuildableError('the address must start with http:// or https://')
+}
+
+/** @type {(module: Pick<typeof import('node:http'), 'request'>, url: string, request: OutgoingRequest) => Exchange} */
+function sendWithNode(module, url, request) {
+  validateRequest(url, request)
+  /** @type {import('node:http').ClientRequest} */
+  let outgoing
+  try {
+    outgoing = module.request(url, { method: request.method, headers: request.headers })
+  } catch (cause) {
+    throw new UnbuildableError(String(cause), { cause })
+  }
+  // Node.js would send the body of a DELETE request without its length.
+  if (request.body) outgoing.setHeader('Content-Length', Buffer.byteLength(request.body))
+  /** @type {Exchange['abort']} */
+  let abort = () => {}
+  const response = new Promise((resolve, reject) => {
+    abort = (reason) => {
+      reject(reason)
+      outgoing.destroy()
+    }
+    /** @param {Error} cause */
+    const fail = (cause) => reject(new Error('the request failed', { cause }))
+    outgoing.on('error', fail)
+    outgoing.on('response', (incoming) => {
+      const status = incoming.statusCode ?? 0
+      const headers = { get: (/** @type {string} */ name) => incoming.headers[name.toLowerCase()]?.toString() ?? null }
+      /** @type {Buffer[]} */
+      const parts = []
+      incoming.on('error', fail)
+      incoming.on('data', (part) => parts.push(part))
+      incoming.on('end', () => resolve({ status, ok: status >= 200 && status < 300, headers, text: Buffer.concat(parts).toString() }))
+    })
+  })
+  outgoing.end(request.body)
+  return { response, abort }
+}
+
+/** @type {Transport} */
+function sendWithFetch(url, request) {
+  const controller = new AbortController()
+  const response = openWithFetch(url, request, controller.signal).then(async (opened) => {
+    return { status: opened.status, ok: opened.ok, headers: opened.headers, text: await opened.text() }
+  })
+  return { response, abort: (reason) => controller.abort(reason) }
+}
+
+/**
+ * Sends a request with fetch, and returns the response before its body has arrived.
+ *
+ * @type {(url: string, request: OutgoingRequest, signal: AbortSignal) => Promise<Response>}
+ */
+async function openWithFetch(url, request, signal) {
+  validateRequest(url, request)
+  const { method, headers, body } = request
+  /** @type {RequestInit} */
+  const init = { redirect: 'manual', cache: 'no-store', signal, method, headers: new Headers(headers), ...http1Options() }
+  if (body) init.body = body
+  try {
+    return await fetch(url, init)
+  } catch (cause) {
+    throw isConstructionError(cause, url, init) ? new UnbuildableError(String(cause), { cause }) : cause
+  }
+}
+
+/**
+ * Reports whether fetch failed in its first step, which constructs a Request. The errors must be equal, because a wrapper
+ * of fetch may have corrected the request and sent it.
+ *
+ * @type {(fetchError: unknown, url: string, init: RequestInit) => boolean}
+ */
+function isConstructionError(fetchError, url, init) {
+  try {
+    new Request(url, init)
+    return false
+  } catch (error) {
+    return String(error) === String(fetchError)
+  }
+}
+
+/**
+ * Returns the options that make fetch use HTTP/1.1, which nodes serve faster than HTTP/2.
+ *
+ * Node.js implements fetch with undici, which offers HTTP/2 since version 8. Requests still pass through the global
+ * dispatcher, so that the application's proxy and TLS settings apply. Other versions and runtimes get no options,
+ * because the dispatcher's interface can change with each major version.
+ *
+ * @returns {object}
+ */
+function http1Options() {
+  const current = globalDispatcher(2)
+  if (!current || !globalThis.process?.versions?.undici?.startsWith('8.')) return {}
+  /** @type {(options: object, handler: object) => boolean} */
+  const dispatch = (options, handler) => {
+    // An application can replace fetch with that of an older undici, whose handlers need the older interface.
+    const dispatcher = 'onRequestStart' in handler ? current : globalDispatcher(1)
+    return dispatcher.dispatch({ ...options, allowH2: false }, handler)
+  }
+  return { dispatcher: { dispatch, isMockActive: current.isMockActive } }
+}
+
+/** Returns undici's global dispatcher for a version of its interface, or undefined if there is none. */
+const globalDispatcher = (/** @type {number} */ version) =>
+  Reflect.get(globalThis, Symbol.for(`undici.globalDispatcher.${version}`))
 
 /**
  * A snapshot counts as complete after this many milliseconds without one of its events. Normally a checkpoint marks the
@@ -539,9 +763,14 @@ const hasRequestScopedIO =
  */
 
 /**
+ * @typedef {object} BatchTurn The duty of the first call in a batch to send the batch.
+ * @property {() => Promise<Answer>} sendBatch Returns the result of that call.
+ */
+
+/**
  * @typedef {object} Ticket One attempt of a call in a queue.
  * @property {Call} call
- * @property {(result: Turn | Answer) => void} resolve
+ * @property {(result: Turn | BatchTurn | Answer) => void} resolve
  */
 
 /**
@@ -576,10 +805,11 @@ class Lane {
   }
 
   /**
-   * Queues an attempt. Returns its result if the attempt was part of a batch or expired. Otherwise, the caller gets a
-   * turn and sends the request itself, so that tracing libraries and frameworks see the caller's asynchronous context.
+   * Queues an attempt. Returns its result if the attempt expired or joined the batch of another call. Otherwise, the
+   * caller gets a turn and sends the request itself, so that tracing libraries and frameworks see the caller's
+   * asynchronous context. The lane sends nothing, because it runs in the context of whichever call last woke it.
    *
-   * @type {(call: Call) => Promise<Turn | Answer>}
+   * @type {(call: Call) => Promise<Turn | BatchTurn | Answer>}
    */
   enqueue(call) {
     return new Promise((resolve) => {
@@ -609,9 +839,8 @@ class Lane {
   #dispatch() {
     if (!this.#timer) this.#advanceClock()
     while (this.#queue.length > 0 && this.#hasFreeSlot()) {
-      const tickets = this.#takeTickets()
-      if (tickets.length > 1) this.#batchSender?.send(tickets).finally(this.#occupySlot())
-      else tickets[0]?.resolve({ release: this.#occupySlot() })
+      const [first, ...others] = this.#takeTickets()
+      first?.resolve(this.#startTurn(first.call, others))
     }
     if (this.#queue.length > 0) {
       this.#timer ??= setInterval(() => this.#checkQueue(), queueCheckInterval)
@@ -619,6 +848,14 @@ class Lane {
       clearInterval(this.#timer)
       this.#timer = undefined
     }
+  }
+
+  /** @type {(call: Call, others: Ticket[]) => Turn | BatchTurn} */
+  #startTurn(call, others) {
+    const release = this.#occupySlot()
+    if (others.length === 0) return { release }
+    const sendBatch = () => new Promise((resolve) => this.#batchSender?.send([{ call, resolve }, ...others]).finally(release))
+    return { sendBatch }
   }
 
   #checkQueue() {
@@ -849,7 +1086,7 @@ class Batcher {
   /**
    * Adapts the size of batches to the rate limit that a response reports.
    *
-   * @type {(response: Response) => void}
+   * @type {(response: CompleteResponse) => void}
    */
   observeRateLimit(response) {
     const limit = response.headers.get('RateLimit-Policy')?.match(/"requests";q=(\d+)/)?.[1]
@@ -891,7 +1128,7 @@ class Batcher {
 /**
  * Reports whether a response comes from a node that has recognized the token, and would therefore show its rate limit.
  *
- * @type {(response: Response) => boolean}
+ * @type {(response: CompleteResponse) => boolean}
  */
 const followsRateLimitCheck = ({ ok, status, headers }) =>
   ok || (status !== 401 && isRejection({ status }) && headers.get('Content-Type') === 'application/problem+json')
@@ -1224,6 +1461,15 @@ const attemptTimeout = ({ end, grace, wait }, now) => Math.max(1, Math.min(end +
 /** @type {(call: Call, now: number) => boolean} */
 const isOverdue = ({ end, grace }, now) => now >= end + grace
 
+/** @type {(response: CompleteResponse, responseFields: string[] | null) => Answer} */
+const answerOf = ({ status, ok, headers, text }, responseFields) => {
+  if (status === 204 && !responseFields?.length) return { status, body: undefined }
+  const body = ok && responseFields && parseDocument(text, responseFields)
+  const requestId = headers.get('Request-Id') ?? undefined
+  if (body) return { status, body, text, requestId }
+  return { status, text, requestId, retryAfter: Number(headers.get('Retry-After')) }
+}
+
 /** @type {(call: Call, when: string) => Answer} */
 const expiredAnswer = ({ node }, when) => ({ status: 0, node, cause: new Error(`the call timed out ${when}`), expired: true })
 
@@ -1234,7 +1480,7 @@ const abortedAnswer = ({ node, signal }) => ({ status: 0, node, cause: signal?.r
 const retryLaterStatuses = [408, 429, 503]
 
 /** @type {(answer: Answer) => boolean} */
-const isRejection = ({ status }) => status >= 300 && status < 500 && !retryLaterStatuses.includes(status)
+const isRejection = ({ status, unbuildable }) => unbuildable || (status >= 300 && status < 500 && !retryLaterStatuses.includes(status))
 
 /**
  * Reports whether the outcome of a call is unknown after a failed attempt, given whether it was unknown before.
@@ -1278,12 +1524,16 @@ function distributeFields(method, path, rest) {
     return value
   }
   const url = path.replace(/{(\w+)}/g, (_, name) => segment(name, take(name)))
-  const headers = new Headers()
+  /** @type {Record<string, string>} */
+  const headers = {}
   if (method === 'GET') return { url: `${url}?${new URLSearchParams(rest)}`, headers, wait: 0 }
-  headers.set('Content-Type', 'application/json')
-  for (const [name, header] of Object.entries(headerFields)) if (name in rest) headers.set(header, take(name))
+  headers['Content-Type'] = 'application/json'
+  for (const [name, header] of Object.entries(headerFields)) if (name in rest) headers[header] = headerValue(take(name))
   return { url, headers, wait: Number(rest.wait_ms ?? 0), body: JSON.stringify(rest) }
 }
+
+/** Converts a value as fetch does, so that a key means the same with each transport. */
+const headerValue = (/** @type {unknown} */ value) => String(value).replace(/^[\t\n\r ]+|[\t\n\r ]+$/g, '')
 
 /**
  * Encodes a path segment. SKU names that a proxy might change are encoded in base64url.
@@ -1349,38 +1599,24 @@ const errorKind = (stated, unknown, retryable) => {
 
 /** @type {(answer: Answer, fields?: { unknown?: boolean, key?: string }) => api.StockadeError} */
 const failure = (answer, fields = {}) => {
-  const { status, text = '', node, cause, requestId } = answer
+  const { cause, requestId } = answer
   const problem = problemOf(answer)
-  const reason = problem ? `${problem.code}: ${problem.detail}` : status ? `unexpected response with HTTP status ${status}: ${text.slice(0, 200)}` : `no response from ${node}: ${why(cause)}`
+  const reason = problem ? `${problem.code}: ${problem.detail}` : describeFailure(answer)
   const again = fields.unknown && fields.key ? `; outcome unknown: retry with idempotency key ${fields.key}` : ''
   const kind = errorKind(problem?.kind, fields.unknown ?? false, !isRejection(answer))
   return Object.assign(new StockadeError(reason + again, { cause }), { kind, code: problem?.code, problem, requestId, ...fields })
 }
 
 /**
- * Returns the options that make fetch use HTTP/1.1, which nodes serve faster than HTTP/2.
+ * Describes a failed attempt that has no problem document.
  *
- * Node.js implements fetch with undici, which offers HTTP/2 since version 8. Requests still pass through the global
- * dispatcher, so that the application's proxy and TLS settings apply. Other versions and runtimes get no options,
- * because the dispatcher's interface can change with each major version.
- *
- * @returns {object}
+ * @type {(answer: Answer) => string}
  */
-function http1Options() {
-  const current = globalDispatcher(2)
-  if (!current || !globalThis.process?.versions?.undici?.startsWith('8.')) return {}
-  /** @type {(options: object, handler: object) => boolean} */
-  const dispatch = (options, handler) => {
-    // An application can replace fetch with that of an older undici, whose handlers need the older interface.
-    const dispatcher = 'onRequestStart' in handler ? current : globalDispatcher(1)
-    return dispatcher.dispatch({ ...options, allowH2: false }, handler)
-  }
-  return { dispatcher: { dispatch, isMockActive: current.isMockActive } }
+const describeFailure = ({ status, text = '', node, cause }) => {
+  if (status) return `unexpected response with HTTP status ${status}: ${text.slice(0, 200)}`
+  if (cause instanceof UnbuildableError) return `cannot build a request for ${node}: ${cause.message}`
+  return `no response from ${node}: ${why(cause)}`
 }
-
-/** Returns undici's global dispatcher for a version of its interface, or undefined if there is none. */
-const globalDispatcher = (/** @type {number} */ version) =>
-  Reflect.get(globalThis, Symbol.for(`undici.globalDispatcher.${version}`))
 
 /** @type {(error: unknown) => { message?: string, code?: string }} */
 const causeOf = (error) => Object(Object(error).cause) // The error from fetch has the details in its cause.
@@ -1389,11 +1625,12 @@ const causeOf = (error) => Object(Object(error).cause) // The error from fetch h
 const why = (error) => causeOf(error).message || causeOf(error).code || String(error)
 
 /**
- * Reports whether the connection could not be established, on platforms that report it.
+ * Reports whether the request could not be built, or the platform says that the connection could not be established.
  *
  * @type {(error: unknown) => boolean}
  */
-const unsent = (error) => /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(causeOf(error).code ?? '')
+const unsent = (error) =>
+  error instanceof UnbuildableError || /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(causeOf(error).code ?? '')
 
 /** @type {(attempt: number) => number} */
 const backoff = (attempt) => Math.random() * Math.min(1000, 20 * 2 ** attempt)

@@ -2310,6 +2310,11 @@ export interface Options {
    * Set it to false if a proxy or a tracing library must see each call as its own request.
    */
   batch?: boolean | undefined
+  /**
+   * The interface that sends the calls. The default is 'fetch'. On Node.js, 'node:http' needs much less CPU time, but
+   * bypasses the mocks, wrappers and dispatchers of fetch. Event streams always use fetch.
+   */
+  transport?: 'fetch' | 'node:http' | undefined
 }
 
 /**
