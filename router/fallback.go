@@ -16,8 +16,8 @@ const minNonLeadersPerActiveShard = 4
 // markFallbackNodes sets Fallback on the nodes that should receive requests only if the others fail. These are the
 // leaders of the active shards, provided that enough other nodes can take their share of the requests.
 //
-// The rule ignores the load. Sparing an idle leader costs nothing, and a rule that moved load away from a node because
-// of its load would oscillate.
+// The rule ignores the load. Sparing an idle leader costs no throughput, and load balancers follow a change too slowly
+// for a rule like that of PreferredNode.
 func markFallbackNodes(cluster *api.Cluster) {
 	activeShards := 0
 	leaders := make(map[string]bool)

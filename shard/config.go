@@ -55,6 +55,9 @@ type Config struct {
 	// limit.
 	MemoryUsedRatio func() float64
 
+	// HasSpareCPU provides shardrpc.Status.HasSpareCPU. If it is nil, the node reports false.
+	HasSpareCPU func() bool
+
 	// GossipsAddress is true if the other nodes learn this node's address through gossip (Node.SetPeerAddress).
 	// Listen may then differ from the address in their configuration.
 	GossipsAddress bool

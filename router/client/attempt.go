@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/url"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -70,6 +71,7 @@ type rawResponse struct {
 	retryAfter       time.Duration
 	requestID        string
 	rateLimitPolicy  string
+	preferredNode    string
 	err              error
 	certainlyNotSent bool // The request was certainly not sent.
 	wasResent        bool // The response is not for the first transmission of the request.
@@ -92,6 +94,9 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 		c.nodes.recordFailure(n, time.Now())
 	case response.status != 0:
 		c.nodes.recordSuccess(n)
+		if r.method == http.MethodPost {
+			c.nodes.setPreferred(response.preferredNode)
+		}
 	case c.lifetime.Err() != nil:
 		response.err = fmt.Errorf("%w: %w", ErrClosed, context.Canceled)
 	case ctx.Err() == nil:
@@ -143,6 +148,7 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 	response.wasResent = dial.connsObtained.Load() > 1
 	response.nodeIsStarting = res.Header.Get(api.HeaderNodeStarting) != ""
 	response.rateLimitPolicy = res.Header.Get("Ratelimit-Policy")
+	response.preferredNode = res.Header.Get(api.HeaderPreferredNode)
 	if seconds, err := strconv.Atoi(res.Header.Get("Retry-After")); err == nil && seconds > 0 {
 		response.retryAfter = time.Duration(min(seconds, maxRetryAfterSeconds)) * time.Second
 	}
@@ -179,11 +185,15 @@ func (d *connectionTrace) neverConnected(err error) bool {
 	return d.connsObtained.Load() == 0 && (d.connRequested.Load() || ok && dial.Op == "dial")
 }
 
-// isTLSMisconfigured reports whether the client does not trust the node's certificate, or the node does not use
-// TLS. Such an error persists until the configuration of the client or the node changes.
-func isTLSMisconfigured(err error) bool {
+// isMisconfigured reports whether the node's address is malformed, the client does not trust the node's certificate, or
+// the node does not use TLS. Such an error persists until the configuration of the client or the node changes.
+func isMisconfigured(err error) bool {
+	if urlErr, ok := errors.AsType[*url.Error](err); ok && urlErr.Op == "parse" {
+		return true
+	}
+	_, malformed := errors.AsType[*net.AddrError](err)
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	return untrusted || errors.Is(err, http.ErrSchemeMismatch)
+	return malformed || untrusted || errors.Is(err, http.ErrSchemeMismatch)
 }
 
 // maxRetryAfterSeconds caps the delay that the client accepts from a Retry-After header.
@@ -246,7 +256,7 @@ func (response *rawResponse) classify(n *node) attemptResult {
 	result.wasResent = response.wasResent
 	result.nodeIsStarting = response.nodeIsStarting
 	switch {
-	case response.certainlyNotSent && isTLSMisconfigured(response.err):
+	case response.certainlyNotSent && isMisconfigured(response.err):
 		result.outcome = outcomeUnsendable
 		return result
 	case response.certainlyNotSent:

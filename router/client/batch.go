@@ -66,7 +66,7 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 		delay = min(delay, a.call.probeDelay())
 	}
 	r := &request{method: http.MethodPost, path: route.path, body: route.encode(batch), timeout: c.batchTimeout(deadline)}
-	result, body := c.send(c.lifetime, c.nodes.pick(time.Now(), nodeToAvoid), r, delay)
+	result, body := c.send(c.lifetime, c.nodes.pickForWrite(time.Now(), nodeToAvoid), r, delay)
 	if result.outcome == outcomeRejected {
 		c.batchLimits.recordRejection(result.problem.Status, time.Now())
 	}

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"time"
 )
 
@@ -63,6 +65,9 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 			}
 		default:
 			k.unsendableAttempts = 0
+		}
+		if result.node != nil && !errors.Is(k.ctx.Err(), context.Canceled) {
+			k.client.nodes.suspendPreference(result.node, time.Now())
 		}
 		now, wait := time.Now(), k.retryDelay(result)
 		if now.Add(wait).After(k.deadline) {
@@ -140,5 +145,14 @@ func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
 	}
 	now := time.Now()
 	r.timeout = k.attemptTimeoutAt(now)
-	return k.client.send(k.ctx, k.client.nodes.pick(now, k.lastResult.node), r, k.probeDelay())
+	return k.client.send(k.ctx, k.pickNode(r, now), r, k.probeDelay())
+}
+
+// pickNode chooses the node for a request of the call. Requests that wait for units stay spread over the nodes, because
+// each node limits their number.
+func (k *call) pickNode(r *request, now time.Time) *node {
+	if r.method == http.MethodPost && k.waitForUnits == 0 {
+		return k.client.nodes.pickForWrite(now, k.lastResult.node)
+	}
+	return k.client.nodes.pick(now, k.lastResult.node)
 }

@@ -47,6 +47,7 @@ type fakeReply struct {
 	status     int
 	retryAfter string
 	policy     string // The RateLimit-Policy header.
+	preferred  string // The X-Preferred-Node header.
 	body       any
 	err        error
 }
@@ -145,6 +146,9 @@ func toHTTPResponse(a fakeReply) (*http.Response, error) {
 	r := &http.Response{StatusCode: a.status, Header: http.Header{}, Body: io.NopCloser(bytes.NewReader([]byte(body)))}
 	if a.retryAfter != "" {
 		r.Header.Set("Retry-After", a.retryAfter)
+	}
+	if a.preferred != "" {
+		r.Header.Set(api.HeaderPreferredNode, a.preferred)
 	}
 	if a.policy != "" {
 		r.Header.Set("RateLimit-Policy", a.policy)

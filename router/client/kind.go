@@ -66,5 +66,5 @@ func asStreamError(err error) error {
 	if _, ok := errors.AsType[*streamError](err); ok {
 		return err
 	}
-	return &streamError{cause: err, isRetryable: !isFinalStreamError(err) && !isTLSMisconfigured(err)}
+	return &streamError{cause: err, isRetryable: !isFinalStreamError(err) && !isMisconfigured(err)}
 }

@@ -29,6 +29,7 @@ type node struct {
 	baseURL                   string // The scheme, host and port.
 	consecutiveFailures       int    // The number of consecutive failures.
 	pausedUntil               time.Time
+	notPreferredUntil         time.Time
 	latestResponsivenessCheck *responsivenessCheck // The latest check, or nil. It is guarded by nodeList.mu.
 }
 
@@ -39,7 +40,8 @@ type nodeList struct {
 	discovered      []*node // The nodes that the cluster has reported. The list is empty at first.
 	roundRobinIndex int
 
-	preferred []*node // The discovered nodes that the cluster does not report as fallback nodes.
+	regular   []*node // The discovered nodes that the cluster does not report as fallback nodes.
+	preferred *node   // The node that the cluster has last named for writes, or nil.
 }
 
 func newNodeList(cfg *Config) (*nodeList, error) {
@@ -78,13 +80,13 @@ func parseBaseURL(address string) (string, error) {
 // pick returns the next node that is not paused, in round-robin order. It returns avoid only if all other nodes are
 // paused. If every node is paused, it returns the node whose pause ends first.
 //
-// A first attempt, which has no node to avoid, goes to a fallback node only if all preferred nodes are paused. A retry
-// can go to any node, because the preferred nodes may all be responding with errors that do not pause them.
+// A first attempt, which has no node to avoid, goes to a fallback node only if all regular nodes are paused. A retry
+// can go to any node, because the regular nodes may all be responding with errors that do not pause them.
 func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.roundRobinIndex++
-	lists := [][]*node{l.preferred, l.discovered, l.seeds}
+	lists := [][]*node{l.regular, l.discovered, l.seeds}
 	if avoid != nil {
 		lists = lists[1:]
 	}
@@ -184,12 +186,12 @@ func (l *nodeList) baseURLs() []string {
 	return bases
 }
 
-// setDiscovered replaces the lists of discovered and preferred nodes.
-func (l *nodeList) setDiscovered(found, preferred []*node) {
+// setDiscovered replaces the lists of discovered and regular nodes.
+func (l *nodeList) setDiscovered(found, regular []*node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.discovered = found
-	l.preferred = preferred
+	l.regular = regular
 }
 
 // runDiscovery refreshes the list of nodes periodically until ctx ends. It refreshes the list sooner after a node
@@ -222,7 +224,7 @@ func (c *Client) discoverNodes(ctx context.Context) {
 		c.nodes.recordFailure(from, time.Now()) // The next refresh asks another node.
 		return
 	}
-	var found, preferred []*node
+	var found, regular []*node
 	for _, n := range list.Nodes {
 		base, err := discoveredBaseURL(from.baseURL, n)
 		if err != nil {
@@ -237,11 +239,11 @@ func (c *Client) discoverNodes(ctx context.Context) {
 		}
 		found = append(found, member)
 		if !n.Fallback {
-			preferred = append(preferred, member)
+			regular = append(regular, member)
 		}
 	}
 	if len(found) > 0 {
-		c.nodes.setDiscovered(found, preferred)
+		c.nodes.setDiscovered(found, regular)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -60,6 +61,28 @@ func TestUnencodableCallFailsAlone(t *testing.T) {
 			others.Wait()
 			if n := len(f.requests()); n != 4 {
 				t.Errorf("%s: the valid calls needed %d requests, want 4", name, n)
+			}
+		})
+	}
+}
+
+// TestMalformedAddressIsInvalid uses addresses that New accepts, but for which net/http cannot make a request.
+func TestMalformedAddressIsInvalid(t *testing.T) {
+	for _, address := range []string{"127.0.0.1:84000", "[::1%25zz]:84000"} {
+		simtime.Test(t, func(t *testing.T) {
+			c, err := New(Config{Nodes: []string{address}, FixedNodes: true})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer c.Close()
+			_, err = c.Reserve(t.Context(), "", reserveOneUnit)
+			if e, ok := errors.AsType[*Error](err); !ok || e.Kind != api.KindInvalid || e.Unknown || e.Attempts != 1 {
+				t.Errorf("%s: Reserve returned %v of kind %s, want invalid after one attempt", address, err, KindOf(err))
+			}
+			for _, err := range c.Watch(t.Context(), "") {
+				if KindOf(err) != api.KindInvalid {
+					t.Errorf("%s: Watch returned %v of kind %s, want invalid", address, err, KindOf(err))
+				}
 			}
 		})
 	}

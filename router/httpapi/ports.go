@@ -35,12 +35,13 @@ type Config struct {
 	History *history.Recorder
 	// ShuttingDown is closed when the process is about to stop, which ends all streams.
 	ShuttingDown <-chan struct{}
+	// Node is empty on a standalone router.
+	Node shardrpc.NodeID
 
 	// Only the admin port uses the following fields.
 	Health            Health
-	MetricsPage       http.Handler    // MetricsPage serves /metrics.
-	Backups           Backups         // Backups is nil on a standalone router.
-	Node              shardrpc.NodeID // Node is empty on a standalone router.
+	MetricsPage       http.Handler // MetricsPage serves /metrics.
+	Backups           Backups      // Backups is nil on a standalone router.
 	ConsoleAggregator *console.Aggregator
 	// Demo stops and restarts the nodes of a demo cluster. It is nil in all other clusters.
 	Demo http.Handler
@@ -61,6 +62,7 @@ func New(c Config) (data, admin http.Handler) {
 	dataHandler, adminHandler := newPortHandler(c, dataRoutes), newPortHandler(c, routes)
 	dataHandler.portName, dataHandler.otherPort = "data port", adminHandler
 	adminHandler.portName, adminHandler.otherPort = "admin port", dataHandler
+	dataHandler.namesPreferredNode = c.Node != ""
 	return dataHandler, adminHandler
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/eventloop"
 )
@@ -26,6 +27,10 @@ type response struct {
 
 	status          int    // status is 0 until the response has begun.
 	problemCodeOrOK string // The error code for the metrics and the log, or codeOK.
+
+	// preferredNodeSource is set if the response may name a preferred node. It is queried when the response is written,
+	// because the leader can fail during the request.
+	preferredNodeSource *router.Router
 }
 
 var newline = []byte("\n")
@@ -125,10 +130,16 @@ func (r *response) headerWithDefaults() http.Header {
 	return r.w.Header()
 }
 
-// setCommonHeaders sets the headers that every response has.
+// setCommonHeaders sets the headers that do not depend on the content of the response.
 func (r *response) setCommonHeaders() {
 	r.setHeader("Cache-Control", "no-store")
 	r.setHeaderBytes(headerRequestID, r.id)
+	if r.preferredNodeSource == nil {
+		return
+	}
+	if address := r.preferredNodeSource.PreferredNode(); address != "" {
+		r.setHeader(api.HeaderPreferredNode, address)
+	}
 }
 
 // setHeader sets a header whose name is in canonical form. It may be called only once for each name.

@@ -36,6 +36,8 @@ type portHandler struct {
 	portName  string       // portName is "data port" or "admin port", for error messages.
 	otherPort *portHandler // otherPort is nil in some tests.
 
+	namesPreferredNode bool // It is true for the data port of a node. The clients of a standalone router stay there.
+
 	deniedClients *rejectlog.Log // deniedClients limits how often a client's denied requests are logged.
 }
 
@@ -136,6 +138,9 @@ func (c *call) dispatch() error {
 	if err := c.authorize(); err != nil {
 		return err
 	}
+	if c.mayPreferNode() {
+		c.preferredNodeSource = c.Router
+	}
 	if c.isRestrictedToPrefix() {
 		c.ctx = router.WithComponentAccessCheck(c.ctx, c.authorizeSKU)
 	}
@@ -163,6 +168,13 @@ func (c *call) dispatch() error {
 		return err
 	}
 	return c.route.handle(c)
+}
+
+// mayPreferNode reports whether the response may name a preferred node. A rate limit applies to each node separately,
+// so using only one node would lower it.
+func (c *call) mayPreferNode() bool {
+	isRateLimited := c.token != nil && c.token.RateLimit > 0
+	return c.namesPreferredNode && c.route.method == http.MethodPost && !isRateLimited
 }
 
 // checkOrigin returns an error for a write request from a web page of another origin.

@@ -15,28 +15,36 @@ const logTimeRefreshAge = time.Second
 type logTimeSample struct {
 	logTime    time.Time
 	receivedAt time.Time // on this process's monotonic clock
+	refreshAge time.Duration
 }
 
 // needsRefresh reports whether the sample is missing or too old.
 func (s *logTimeSample) needsRefresh() bool {
-	return s == nil || time.Since(s.receivedAt) > logTimeRefreshAge
+	return s == nil || time.Since(s.receivedAt) > s.refreshAge
 }
 
 // EstimatedLogTime estimates the current log time, which is the clock that leaders use to start sales and expire
 // reservations. It uses the log time of shard 0, because every cluster has that shard and the others differ by a few
 // seconds at most. Until the leader of shard 0 has reported its log time, it returns the wall-clock time.
 func (d *Directory) EstimatedLogTime() time.Time {
-	r := d.logTime.Load()
-	if r.needsRefresh() {
+	r := d.pollLogTime()
+	if r == nil {
+		return d.wallClock()
+	}
+	return r.logTime.Add(time.Since(r.receivedAt))
+}
+
+// pollLogTime returns the latest sample, which may be nil. If that needs a refresh, it schedules a request for the
+// status of the leader of shard 0.
+func (d *Directory) pollLogTime() *logTimeSample {
+	sample := d.logTime.Load()
+	if sample.needsRefresh() {
 		select {
 		case d.logTimeRequested <- struct{}{}:
 		default: // A request is already scheduled.
 		}
 	}
-	if r == nil {
-		return d.wallClock()
-	}
-	return r.logTime.Add(time.Since(r.receivedAt))
+	return sample
 }
 
 // refreshLogTime requests the status of the leader of shard 0 whenever a new sample is wanted, until ctx ends. It
@@ -59,8 +67,13 @@ func (d *Directory) refreshLogTime(ctx context.Context) {
 }
 
 // learnLogTime stores the log time from s if s is the status of the leader of shard 0.
-func (d *Directory) learnLogTime(s *ShardStatus) {
-	if s.Shard == 0 && s.IsReadyLeader && s.LogTime > 0 {
-		d.logTime.Store(&logTimeSample{time.UnixMilli(int64(s.LogTime)), time.Now()})
+func (d *Directory) learnLogTime(s *ShardStatus, hasSpareCPU bool) {
+	if s.Shard != 0 || !s.IsReadyLeader || s.LogTime <= 0 {
+		return
 	}
+	refreshAge := logTimeRefreshAge
+	if hasSpareCPU {
+		refreshAge = spareCPURefreshAge
+	}
+	d.logTime.Store(&logTimeSample{time.UnixMilli(int64(s.LogTime)), time.Now(), refreshAge})
 }

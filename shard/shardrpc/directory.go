@@ -432,5 +432,5 @@ func (d *Directory) learnLeaderAndLogTime(id NodeID, s *ShardStatus) {
 		r.leader = s.Leader
 	}
 	r.term = s.Term
-	d.learnLogTime(s)
+	d.learnLogTime(s, d.members[id].status.HasSpareCPU)
 }

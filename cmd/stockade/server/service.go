@@ -150,6 +150,7 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 	cfg.HandleSalesHistoryRequest = func(ctx context.Context, request []byte) ([]byte, error) {
 		return s.salesHistoryStore.Load().HandleRequest(ctx, request)
 	}
+	cfg.HasSpareCPU = newCPUMonitor().hasSpareCPU
 	if err := s.gossip.openPort(ctx); err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ namespace Stockade;
  *
  * @phpstan-type Call array{end: float, wait: float, grace: float, retries: int, node: int}
  * @phpstan-type Answer array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool,
- *     unresponsive?: bool, id?: ?string}
+ *     unresponsive?: bool, unbuildable?: bool, id?: ?string}
  */
 abstract class Client
 {
@@ -32,13 +32,15 @@ abstract class Client
     private const HEADERS = ['key' => 'Idempotency-Key', 'if_match' => 'If-Match', 'if_none_match' => 'If-None-Match'];
     /** The constructor loads these classes, so that an application without an autoloader need not know them. */
     private const INTERNAL_CLASSES = [
-        'NodeMonitor', 'PersistentSocket', 'ResponseParser', 'SocketTransport', 'TlsSettings', 'TransportError',
+        'NodeMonitor', 'NodeSelector', 'PersistentSocket', 'ResponseParser', 'SocketTransport', 'TlsSettings',
+        'TransportError',
     ];
 
     /** @var list<string> */
     private array $nodes;
-    /** The index of the node for the next attempt. */
-    private int $current = 0;
+    private NodeSelector $selector;
+    /** @var array<int, true> The nodes whose addresses cURL has rejected. */
+    private array $malformed = [];
     /** @var array<int, SocketTransport> The transports of the nodes that the client has used, by node. */
     private array $sockets = [];
     /** Sends the requests that a SocketTransport declines. */
@@ -66,6 +68,7 @@ abstract class Client
                 require __DIR__ . "/$name.php";
             }
         }
+        $this->selector = new NodeSelector($this->nodes);
     }
 
     /**
@@ -250,11 +253,11 @@ abstract class Client
     {
         $wait = $waitMilliseconds / 1000.0;
         $end = microtime(true) + $this->timeout + $wait;
-        return ['end' => $end, 'wait' => $wait, 'grace' => 0.0, 'retries' => 0, 'node' => $this->current];
+        return ['end' => $end, 'wait' => $wait, 'grace' => 0.0, 'retries' => 0, 'node' => $this->selector->current()];
     }
 
     /**
-     * Makes one attempt of a call at the current node.
+     * Makes one attempt of a call.
      *
      * @param Call $call
      * @param array{string, list<string>, string} $request The result of compose.
@@ -263,24 +266,33 @@ abstract class Client
     private function attempt(array &$call, string $method, array $request): array
     {
         [$url, $headers, $body] = $request;
-        $call['node'] = $this->current;
+        $mayPrefer = $method === 'POST' && $call['retries'] === 0 && $call['wait'] <= 0;
+        $node = $mayPrefer ? $this->selector->preferred() : $this->selector->current();
+        $call['node'] = $node;
         $remaining = $call['end'] - microtime(true);
         $limit = max(0.001, min($remaining + $call['grace'], self::ATTEMPT + $call['wait'], 30));
         $headers[] = 'X-Timeout-Ms: ' . (int) ($limit * 1000);
         $deadline = microtime(true) + max(0.001, min($limit, $remaining) + self::SLACK);
         try {
-            return $this->roundTrip($method, [$url, $headers, $body], $deadline);
+            $answer = $this->roundTrip($node, $method, [$url, $headers, $body], $deadline);
         } catch (TransportError $error) {
-            $this->current = $error->replacement ?? $this->current;
+            if ($error->replacement !== null) {
+                $this->selector->leave($node, $error->replacement);
+            }
             return [
                 'status' => 0,
-                'text' => $this->unanswered($call['node'], $error->getMessage()),
+                'text' => $this->unanswered($node, $error->getMessage()),
                 'body' => null,
                 'retryAfter' => 0,
                 'unsent' => $error->unsent,
                 'unresponsive' => $error->replacement !== null,
+                'unbuildable' => $error->malformedAddress && $this->recordMalformed($node),
             ];
         }
+        if ($answer['status'] < 300 || self::isRejection($answer)) {
+            $this->selector->recordSuccess($node);
+        }
+        return $answer;
     }
 
     /**
@@ -291,7 +303,7 @@ abstract class Client
      */
     private function prepareRetry(array &$call, array $answer): bool
     {
-        $this->leave($call['node']);
+        $this->selector->leave($call['node']);
         if ($answer['unresponsive'] ?? false) {
             $call['grace'] = self::FAILOVER_GRACE;
         }
@@ -311,6 +323,9 @@ abstract class Client
      */
     private static function isRejection(array $answer): bool
     {
+        if ($answer['unbuildable'] ?? false) {
+            return true;
+        }
         $status = $answer['status'];
         return $status >= 300 && $status < 500 && !in_array($status, self::RETRY_LATER_STATUSES, true);
     }
@@ -348,13 +363,13 @@ abstract class Client
     {
         $hasSeenSnapshot = false;
         for ($failures = 0, $began = false;; $failures++) {
-            $node = $this->current;
+            $node = $this->selector->current();
             $events = $this->streamInFull($method, $path, $given);
             foreach ($hasSeenSnapshot ? self::spoolSnapshot($events) : $events as $event) {
                 if ($event instanceof StockadeError) {
                     $refused = ($event->problem['status'] ?? 500) < 500;
                     if (!$refused) {
-                        $this->leave($node);
+                        $this->selector->leave($node);
                     }
                     if ($refused || !$began && $failures + 1 >= count($this->nodes)) {
                         throw $event;
@@ -393,6 +408,10 @@ abstract class Client
         }, $path);
         $headers = ['Content-Type: application/json', 'Expect:'];
         if ($this->token !== null) {
+            if (preg_match('/[[:cntrl:]]/', trim($this->token))) {
+                $reason = 'invalid API token: it must be a single line without control characters';
+                throw new StockadeError($reason, key: $given['key'] ?? null);
+            }
             $headers[] = 'Authorization: Bearer ' . trim($this->token);
         }
         if ($method === 'GET') {
@@ -424,23 +443,25 @@ abstract class Client
     }
 
     /**
-     * Sends a request to the current node. Throws a TransportError if no complete response arrives.
+     * Sends a request to a node. Throws a TransportError if no complete response arrives.
      *
      * @param array{string, list<string>, string} $request
      * @return Answer
      */
-    private function roundTrip(string $method, array $request, float $deadline): array
+    private function roundTrip(int $node, string $method, array $request, float $deadline): array
     {
-        $node = $this->current;
         $started = microtime(true);
         $this->sockets[$node] ??= new SocketTransport($this->nodes[$node], $this->ca);
-        $response = $this->sockets[$node]->send($method, $request, $deadline, $this->monitor());
+        $response = $this->sockets[$node]->send($method, $request, $deadline, $this->monitor($node));
+        if ($method === 'POST') { // With cURL, a second node would cost each web request another connection.
+            $this->selector->prefer($response?->headers['x-preferred-node'] ?? '');
+        }
         if ($response !== null) {
             return self::answer($response->status, $response->headers, $response->body);
         }
-        $monitor = $this->monitor();
+        $monitor = $this->monitor($node);
         $monitor->countWait(min(microtime(true) - $started, $monitor->probeDelay));
-        return $this->roundTripWithCurl($method, $request, $deadline, $monitor);
+        return $this->roundTripWithCurl($node, $method, $request, $deadline, $monitor);
     }
 
     /**
@@ -463,12 +484,17 @@ abstract class Client
      * @param array{string, list<string>, string} $request
      * @return Answer
      */
-    private function roundTripWithCurl(string $method, array $request, float $deadline, NodeMonitor $monitor): array
-    {
+    private function roundTripWithCurl(
+        int $node,
+        string $method,
+        array $request,
+        float $deadline,
+        NodeMonitor $monitor,
+    ): array {
         [$url, $headers, $body] = $request;
         $received = [];
         $this->curl ??= curl_init();
-        curl_setopt_array($this->curl, $this->options($this->current, $url) + [
+        curl_setopt_array($this->curl, $this->options($node, $url) + [
             CURLOPT_CUSTOMREQUEST => $method,
             CURLOPT_POSTFIELDS => $body,
             CURLOPT_HTTPHEADER => $headers,
@@ -517,7 +543,10 @@ abstract class Client
     private static function curlError(\CurlHandle $curl, ?int $replacement = null): TransportError
     {
         $reason = $replacement === null ? curl_error($curl) : NodeMonitor::UNRESPONSIVE;
-        return new TransportError($reason, curl_getinfo($curl, CURLINFO_PRETRANSFER_TIME) == 0, $replacement);
+        $unsent = curl_getinfo($curl, CURLINFO_PRETRANSFER_TIME) == 0;
+        $isMalformed = $unsent && $replacement === null
+            && in_array(curl_errno($curl), [CURLE_URL_MALFORMAT, CURLE_UNSUPPORTED_PROTOCOL], true);
+        return new TransportError($reason, $unsent, $replacement, $isMalformed);
     }
 
     /** Advances all transfers. Returns the cURL result code of the attempt if it has ended, and null otherwise. */
@@ -532,10 +561,10 @@ abstract class Client
         return null;
     }
 
-    /** Returns a monitor for an attempt at the current node. */
-    private function monitor(): NodeMonitor
+    /** Returns a monitor for an attempt at a node. */
+    private function monitor(int $node): NodeMonitor
     {
-        return new NodeMonitor($this->nodes, $this->current, $this->timeout, $this->connectionOptions());
+        return new NodeMonitor($this->nodes, $node, $this->timeout, $this->connectionOptions());
     }
 
     /** Waits briefly for a monitored cURL attempt. Returns the node to switch to if its node is unresponsive. */
@@ -550,12 +579,11 @@ abstract class Client
         return $replacement;
     }
 
-    /** Moves on from a node that failed to the next one, unless the client has already left that node. */
-    private function leave(int $node): void
+    /** Records that the address of a node is malformed, and reports whether all addresses are. */
+    private function recordMalformed(int $node): bool
     {
-        if ($this->current === $node) {
-            $this->current = ($node + 1) % count($this->nodes);
-        }
+        $this->malformed[$node] = true;
+        return count($this->malformed) === count($this->nodes);
     }
 
     private function unanswered(int $node, string $reason): string
@@ -660,7 +688,7 @@ abstract class Client
     private function stream(string $url, array $headers): \Generator
     {
         $text = '';
-        $node = $this->current;
+        $node = $this->selector->current();
         $curl = curl_init();
         curl_setopt_array($curl, $this->options($node, $url) + [
             CURLOPT_HTTPHEADER => $headers,
@@ -674,7 +702,7 @@ abstract class Client
         ]);
         $transfer = curl_multi_init();
         curl_multi_add_handle($transfer, $curl);
-        $monitor = count($this->nodes) > 1 ? $this->monitor() : null;
+        $monitor = count($this->nodes) > 1 ? $this->monitor($node) : null;
         $monitor?->join($transfer);
         do {
             $running = self::advance($transfer, $curl) === null;
@@ -693,13 +721,14 @@ abstract class Client
                 $monitor?->stop();
                 curl_multi_select($transfer);
             } elseif (($replacement = self::waitForTransfers($transfer, $monitor)) !== null) {
-                $this->current = $replacement;
+                $this->selector->leave($node, $replacement);
                 yield new StockadeError($this->unanswered($node, NodeMonitor::UNRESPONSIVE), retryable: true);
                 return;
             }
         } while ($running);
         $reason = $text ?: $this->unanswered($node, curl_error($curl) ?: 'the event stream ended');
         $answer = ['status' => $status, 'text' => $reason, 'body' => json_decode($text, true)];
+        $answer['unbuildable'] = self::curlError($curl)->malformedAddress && $this->recordMalformed($node);
         yield self::error($answer, false, null);
     }
 

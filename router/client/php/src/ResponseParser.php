@@ -15,7 +15,8 @@ final class ResponseParser
     private const MAX_HEADER_BYTES = 300 * 1024;
 
     /** Matches the lines of the headers that the parser and the client use. */
-    private const USED_HEADERS = '/^(connection|content-length|transfer-encoding|request-id|retry-after):(.*)/im';
+    private const USED_HEADERS
+        = '/^(connection|content-length|transfer-encoding|request-id|retry-after|x-preferred-node):(.*)/im';
 
     /** The status is 0 until the header section is complete. */
     public int $status = 0;
