@@ -38,6 +38,7 @@ type rpcFilter struct {
 	highestLeaderCommit atomic.Uint64
 	// catchingUp is true if the leader's last request was a snapshot, or found the replica far behind. Such a request
 	// takes long, so highestLeaderCommit is outdated when it ends. Only the next request shows how far the leader is.
+	// The commit index of an idle leader stays current, and its next request comes only seconds later.
 	catchingUp atomic.Bool
 	// incomingSnapshotBytes is the size of the last snapshot that a leader has started to send.
 	incomingSnapshotBytes atomic.Int64
@@ -90,7 +91,9 @@ func (f *rpcFilter) Admit(rpc *raft.RPC) bool {
 		f.peerAcks.record(raft.ServerID(req.ID), ackPosition{req.Term, req.LeaderCommitIndex})
 		f.observeCommit(req.LeaderCommitIndex)
 		if req.Term >= f.state.currentTerm() && req.LeaderCommitIndex > 0 { // A heartbeat has no commit index.
-			f.catchingUp.Store(f.highestLeaderCommit.Load() > f.state.appliedIndex()+maxReadyLag)
+			isFarBehind := f.highestLeaderCommit.Load() > f.state.appliedIndex()+maxReadyLag
+			leaderIsIdle := len(req.Entries) == 0 && req.PrevLogEntry == req.LeaderCommitIndex
+			f.catchingUp.Store(isFarBehind && !leaderIsIdle)
 		}
 		limitCommitIndex(req)
 		f.stripAppliedEntries(req)

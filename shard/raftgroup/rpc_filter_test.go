@@ -362,6 +362,7 @@ func TestCatchingUpEndsWithAnAppend(t *testing.T) {
 		{"a heartbeat", 100, appendRequest(0, 0), true},
 		{"an append with a backlog", 100, appendRequest(100, 35_000), true},
 		{"an append without a backlog", 35_000, appendRequest(35_000, 35_010), false},
+		{"the commit index of an idle leader", 35_010, appendRequest(70_000, 70_000), false},
 	} {
 		state.applied = step.applied
 		filter.Admit(&raft.RPC{Command: step.request, Reader: strings.NewReader("")})
