@@ -129,7 +129,7 @@ cc: ## Install a C compiler for the race detector, if none is installed
 deps: cc ## Install any missing tools for check (curl, Spin, strace, Prometheus, HAProxy, systemd, PostgreSQL, PgBouncer, logrotate, Chromium, Node.js, PHP, pip, Flake8)
 	@bench/peers/install.sh postgresql
 	$(call install,chromium:chromium curl:curl spin:spin strace:strace promtool:prometheus haproxy:haproxy pgbouncer:pgbouncer logrotate:logrotate systemd-analyze:systemd \
-	  $(PACKERS) php:php-cli+php-curl+php-zip composer:composer phpcs:php-codesniffer flake8:flake8)
+	  $(PACKERS) php:php-cli+php-curl+php-zip cgi-fcgi:libfcgi-bin+php-fpm+php-apcu composer:composer phpcs:php-codesniffer flake8:flake8)
 
 lint: lint-clients lint-go ## Run golangci-lint and the linters for the client libraries and the example shop (the first run takes 2 minutes to build the linter)
 
@@ -290,6 +290,11 @@ growth: PART = short
 growth: ROUNDS = $(if $(filter minute,$(PART)),1,3)
 growth: ## Measure whole sales on 1, 3 and 9 active shards and redraw docs/evaluating/growth.svg (3 minutes, requires root); PART=minute measures one long sale instead
 	@export GROWTH_PICTURE=$(abspath docs/evaluating/growth.svg) && $(PEERS) -run '^TestGrowth$$/$(PART)'
+
+peak: ROUNDS = 2
+peak: SECONDS = 10
+peak: ## Compare the peak throughput with and without a preferred node, under equal CPU limits (requires root)
+	@export PEAK_SECONDS=$(SECONDS) && $(PEERS) -run '^TestPeak$$'
 
 bench-go: ## Run the Go benchmarks that match BENCH (default all) in BENCHPKG (default ./allocator/...)
 	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(BENCHPKG)

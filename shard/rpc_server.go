@@ -202,6 +202,7 @@ func (srv rpcServer) Status(context.Context) (shardrpc.Status, error) {
 		MemoryBytes:          processMemoryBytes(),
 		StartedAt:            n.startedAt,
 		RoundTrips:           n.roundTrips.shortest(),
+		HasSpareCPU:          n.cfg.HasSpareCPU != nil && n.cfg.HasSpareCPU(),
 	}
 	if space, err := disk.Usage(n.cfg.DataDir); err == nil {
 		s.DiskFreeBytes = space.Free

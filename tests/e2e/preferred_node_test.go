@@ -1,0 +1,32 @@
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+)
+
+// TestNodeNamesPreferredNode checks that a real node measures its CPU time, and names an address that clients have.
+func TestNodeNamesPreferredNode(t *testing.T) {
+	t.Parallel()
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	dev := startDev(t, "--nodes", "1", "--in-use", "1")
+	apitest.MustCall(t, http.StatusCreated, http.MethodPut, dev.Ops, "/v1/skus/plenty", "", map[string]any{"on_hand": 1_000_000})
+	// If its start has made the node busy, the node needs half a minute of low load.
+	await.Eventually(t, "the node prefers itself", time.Minute+clitest.Timeout, func() error {
+		request := api.ReserveRequest{SKU: "plenty", Quantity: 1}
+		response := apitest.MustCall(t, http.StatusCreated, http.MethodPost, dev.HTTP, "/v1/reservations", "", &request)
+		if got := response.Header.Get(api.HeaderPreferredNode); got != dev.HTTP {
+			return fmt.Errorf("the preferred node is %q, want %q", got, dev.HTTP)
+		}
+		return nil
+	})
+}
