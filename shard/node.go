@@ -308,6 +308,10 @@ func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 	return n.port.Dial(ctx, string(node), addr)
 }
 
+// SpareDiskBytes returns the free space that neither the next snapshots nor the event history's reserve need. It can be
+// negative.
+func (n *Node) SpareDiskBytes() int64 { return n.eventStore.SpareBytes() }
+
 // openEventStore starts to keep the event histories of the node's replicas within their limits.
 func (n *Node) openEventStore(ctx context.Context) {
 	n.eventStore = eventstore.New(eventstore.Config{

@@ -116,6 +116,7 @@ func TestBadValues(t *testing.T) {
 		{"retention", "1s", "must be a duration from 1m to 30d"},
 		{"snapshot-entries", "5", "must be an integer from 100 to 1000000"},
 		{"event-history-age", "1m", "must be a duration from 10m to 365d"},
+		{"sales-history-size", "0", "must be a size from 256MiB to 64GiB"},
 		{"event-history-size", "4", "must be 0 or a size from 64MiB to 256GiB"},
 		{"event-history-size", "1MiB", "must be 0 or a size from 64MiB to 256GiB"},
 		{"event-history-size", "-4GiB", "must be 0 or a size from 64MiB to 256GiB"},

@@ -16,6 +16,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
+	"stockade/router/history"
 )
 
 // This file downloads exports. Behind an HTTP/1.0 proxy, a truncated response can end like a complete one, so each kind
@@ -34,7 +35,12 @@ func download(cmd *cobra.Command, r admin.Request, mediaType, file string, check
 	receivedType := ""
 	r.Method = http.MethodGet
 	r.Header = map[string]string{"Accept": mediaType}
-	r.OnSuccess = func(h http.Header) { receivedType = h.Get("Content-Type") }
+	r.OnSuccess = func(h http.Header) {
+		receivedType = h.Get("Content-Type")
+		if warning := h.Get(history.WarningHeader); warning != "" {
+			fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", warning)
+		}
+	}
 	response, err := client.Stream(cmd.Context(), r)
 	if err != nil {
 		return translateError(cmd, "", err)

@@ -27,7 +27,11 @@ func newSalesReportCommand() *cobra.Command {
 		Use:   "sales FILE",
 		Short: "Export the sales of a period",
 		Long: `Export the sales of a period, with one row for each SKU that had requests, sales,
-releases or returns. The name of FILE must end in .xlsx.`,
+releases or returns. The name of FILE must end in .xlsx.
+
+If the history of the period is incomplete, the command prints a warning, which is
+also the last row of the workbook. During a large sale, the export slows down so
+that it does not delay buyers.`,
 	}
 	sku := cmd.Flags().String("sku", "", "export the sales history of this `SKU` instead, with one row per interval")
 	return withReportFlags(cmd, "24h", func(query map[string]string) admin.Request {

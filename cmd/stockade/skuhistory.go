@@ -13,6 +13,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/settings"
 	"stockade/router/api"
+	"stockade/router/history"
 )
 
 func newSKUHistoryCommand() *cobra.Command {
@@ -68,11 +69,13 @@ func resolveRelativeTime(text string) (string, error) {
 func showHistory(w io.Writer, h *api.History) {
 	if len(h.Data) > 0 {
 		showHistoryRows(w, h)
+	} else if len(h.Gaps) > 0 {
+		fmt.Fprintln(w, "No reservations, sales or rejections are recorded for this period.")
 	} else {
 		fmt.Fprintln(w, "No reservations, sales or rejections in this period. The last ten seconds are not available yet. To see the full history, use --since 60d.")
 	}
-	if len(h.Silent) > 0 {
-		fmt.Fprintf(w, "No response from %s. The history may be incomplete.\n", strings.Join(h.Silent, ", "))
+	if warning := history.Warning(h.Gaps, h.Silent, time.Local); warning != "" {
+		fmt.Fprintln(w, "\nWarning:", warning)
 	}
 }
 

@@ -33,6 +33,7 @@ type Version uint8
 //	      The withdrawal of a waiting proposal, and outcome.Withdrawn.
 //	      Stock reads between leaders as peernet frames.
 //	8     Event snapshots that include the orders past the retention period. The ledger rules are those of format 7.
+//	      A sales history with totals, and with more than 256 MiB.
 const Newest Version = 8
 
 // OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it

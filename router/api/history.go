@@ -25,6 +25,17 @@ type History struct {
 	// Silent lists the IDs of nodes that did not respond. Data that only these nodes have is missing from the
 	// result.
 	Silent []string `json:"silent"`
+	// Gaps lists the parts of the period whose history is incomplete, oldest first. Sales in these parts may be
+	// missing from the result.
+	Gaps []Period `json:"gaps"`
+}
+
+// Period is a time range.
+type Period struct {
+	// Since is the start of the period.
+	Since Time `json:"since"`
+	// Until is the end of the period.
+	Until Time `json:"until"`
 }
 
 // HistoryRow contains a SKU's activity during one interval of a [History], and its stock levels at the end of
@@ -68,6 +79,36 @@ type SalesPage struct {
 	// Silent lists the IDs of nodes that did not respond. Data that only these nodes have is missing from the
 	// result.
 	Silent []string `json:"silent"`
+	// Gaps lists the parts of the period whose history is incomplete, oldest first. Sales in these parts may be
+	// missing from the result.
+	Gaps []Period `json:"gaps"`
+}
+
+// SalesSummary contains the totals of all SKUs in the last 24 hours. See [SKUSale] for what the totals include.
+type SalesSummary struct {
+	// Since is the start of the period.
+	Since Time `json:"since"`
+	// Until is the end of the period.
+	Until Time `json:"until"`
+	// Held is the number of units that were reserved.
+	Held int64 `json:"held"`
+	// Sold is the number of units that were confirmed or were taken in an exchange.
+	Sold int64 `json:"sold"`
+	// Freed is the number of reserved units that were released without a sale.
+	Freed int64 `json:"freed"`
+	// Returned is the number of sold units that were returned or were given up in an exchange.
+	Returned int64 `json:"returned"`
+	// RefusedGone is the number of reservation requests that were rejected for insufficient stock.
+	RefusedGone int64 `json:"refused_gone"`
+	// RefusedOther is the number of reservation requests that failed for any other reason. A failure that names no
+	// SKU counts once for each SKU in the request.
+	RefusedOther int64 `json:"refused_other"`
+	// Silent lists the IDs of nodes that did not respond. Data that only these nodes have is missing from the
+	// result.
+	Silent []string `json:"silent"`
+	// Gaps lists the parts of the period whose history is incomplete, oldest first. Sales in these parts may be
+	// missing from the result.
+	Gaps []Period `json:"gaps"`
 }
 
 // SKUSale contains the totals of one SKU in a sales report.

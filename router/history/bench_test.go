@@ -65,7 +65,7 @@ func recordSale(b *testing.B, skus []string, entries [][]byte, incoming [][][]by
 	defer s.Close()
 	log, random := events.NewLog(64<<20), rand.New(rand.NewPCG(0, 0))
 	r := NewRecorder(Config{ProcessName: "n0", ShardCount: 1, LocalNode: eventLogNode{Log: log}, Store: s, Log: slog.Default(), Nodes: singleNodeCluster(sizeLimitedNode{Store: s})})
-	r.eventPositions["0"] = events.Position{Index: 1}
+	r.progress["0"].Next = events.Position{Index: 1}
 	for second := range saleSeconds {
 		countResponsesOfSecond(r, second, skus, random)
 		log.Add(uint64(second+1), entries[second])

@@ -30,6 +30,22 @@ func openStore(t *testing.T, dir string) *Store {
 	return s
 }
 
+// storedRows returns the response of one node to a query.
+func (s *Store) storedRows(query *RowQuery) (map[string][]Row, error) {
+	var decoded response
+	encoded, err := s.HandleRequest(context.Background(), encodeMessage(request{Rows: query}))
+	if err == nil {
+		err = decodeMessage(encoded, &decoded)
+	}
+	return decoded.Rows, err
+}
+
+// mergedRows returns the rows from all nodes, and the nodes that did not respond.
+func (r *Recorder) mergedRows(ctx context.Context, query RowQuery) (map[string][]Row, []string) {
+	rows, missing, _ := r.queryRows(ctx, query, func(int64) error { return nil })
+	return rows, missing.Unreachable
+}
+
 // TestStore writes rows for two seconds, adds to them, and reopens the store. The rows must be compacted to a
 // minute after a day, and deleted after 60 days.
 func TestStore(t *testing.T) {
@@ -39,7 +55,7 @@ func TestStore(t *testing.T) {
 	key := Key{SKU: "hat", Source: "0"}
 	for _, rows := range [][]Row{{{At: at, Reserved: 3}, {At: at + 5, Sold: 1, Stock: &ShardStock{Reserved: 2, Committed: 1}}}, {{At: at, Reserved: 4, Responses: map[string]int64{"ok": 2}}, {At: at + 5, Reserved: 1}}} {
 		m := &Batch{Series: []Series{{key, rows}, {Key{"hat-2", "0"}, rows}}, AuditRecords: []AuditRecord{{ID: "x", At: at * 1000, Op: "pause"}}}
-		if err := s.WriteBatch(m, map[string]events.Position{"0": {Index: 7}}); err != nil {
+		if err := s.WriteBatch(m, map[string]*shardProgress{"0": {Next: events.Position{Index: 7}}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -48,15 +64,15 @@ func TestStore(t *testing.T) {
 	}
 	s = openStore(t, dir)
 	defer s.Close()
-	if place := s.EventPosition("0"); place.Index != 7 || s.EventPosition("1").Index != 1 {
-		t.Errorf("the event positions are %v and %v, want the indexes 7 and 1", place, s.EventPosition("1"))
+	if place := s.readProgress("0").Next; place.Index != 7 || s.readProgress("1").Next.Index != 1 {
+		t.Errorf("the event positions are %v and %v, want the indexes 7 and 1", place, s.readProgress("1").Next)
 	}
 	want := []Row{{At: at, Reserved: 7, Responses: map[string]int64{"ok": 2}}, {At: at + 5, Reserved: 1, Sold: 1, Stock: &ShardStock{Reserved: 3, Committed: 1}}}
 	minute := &RowQuery{SKU: "hat", From: at, To: at + 60}
-	if got, err := s.ReadRows(minute); err != nil || !reflect.DeepEqual(got, map[string][]Row{"0": want}) {
+	if got, err := s.storedRows(minute); err != nil || !reflect.DeepEqual(got, map[string][]Row{"0": want}) {
 		t.Errorf("after reopening, got the rows %+v (error %v), want %+v", got, err, want)
 	}
-	if records, err := s.ReadAuditLog(&AuditQuery{From: at, Before: AuditCursorAt(at*1000 + 1), Limit: 9}); err != nil || len(records) != 1 {
+	if records, err := s.ReadAuditLog(t.Context(), &AuditQuery{From: at, Before: AuditCursorAt(at*1000 + 1), Limit: 9}); err != nil || len(records) != 1 {
 		t.Errorf("after reopening, got the audit records %+v (error %v), want one", records, err)
 	}
 	for _, c := range []struct {
@@ -64,12 +80,12 @@ func TestStore(t *testing.T) {
 		want  map[string][]Row
 	}{
 		{secondRowsRetention + 2*time.Hour, map[string][]Row{"0": {{At: at, Reserved: 8, Sold: 1, Responses: map[string]int64{"ok": 2}, Stock: &ShardStock{Reserved: 3, Committed: 1}}}}},
-		{historyRetention + 2*time.Hour, map[string][]Row{}},
+		{historyRetention + 2*time.Hour, nil},
 	} {
 		if err := s.EnforceRetention(time.Unix(at, 0).Add(c.later)); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := s.ReadRows(minute); err != nil || !reflect.DeepEqual(got, c.want) {
+		if got, err := s.storedRows(minute); err != nil || !reflect.DeepEqual(got, c.want) {
 			t.Errorf("after %v, got the rows %+v (error %v), want %+v", c.later, got, err, c.want)
 		}
 	}
@@ -105,7 +121,7 @@ func TestCorruptFileIsReplaced(t *testing.T) {
 			t.Error(err)
 		}
 		for _, one := range all.Series {
-			if rows, err := s.ReadRows(&RowQuery{SKU: one.SKU, To: 2}); err != nil || len(rows) != 1 {
+			if rows, err := s.storedRows(&RowQuery{SKU: one.SKU, To: 2}); err != nil || len(rows) != 1 {
 				t.Fatalf("got for %s the rows %v (error %v), want one source", one.SKU, rows, err)
 			}
 		}
@@ -146,7 +162,7 @@ func TestLargeBatchIsSentInParts(t *testing.T) {
 	r := NewRecorder(Config{ProcessName: "n1", Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
 	r.sendBatch(m)
 	for _, one := range m.Series {
-		if rows, _ := r.QueryRows(t.Context(), RowQuery{SKU: one.SKU, To: 2}); len(rows["n1"]) != 1 {
+		if rows, _ := r.mergedRows(t.Context(), RowQuery{SKU: one.SKU, To: 2}); len(rows["n1"]) != 1 {
 			t.Fatalf("got for %s the rows %v, want one row from n1", one.SKU, rows)
 		}
 	}
@@ -209,7 +225,7 @@ func TestEraseBuyer(t *testing.T) {
 	if unreachable := r.EraseBuyer(t.Context(), "ann"); len(unreachable) > 0 {
 		t.Fatalf("the nodes %v did not respond to the erasure, want all to respond", unreachable)
 	}
-	records, err := s.ReadAuditLog(&AuditQuery{Before: AuditCursorAt(at + 1000), Limit: 10})
+	records, err := s.ReadAuditLog(t.Context(), &AuditQuery{Before: AuditCursorAt(at + 1000), Limit: 10})
 	text, _ := json.Marshal(records)
 	if err != nil || len(records) != 4 || strings.Contains(string(text), "ann") || !strings.Contains(string(text), "bob") {
 		t.Errorf("the audit log is %s (error %v), want 4 records that name bob but not ann", text, err)

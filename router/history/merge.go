@@ -4,31 +4,58 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 )
+
+// mergeParts combines the rows in the responses for consecutive parts of a period, by source.
+func mergeParts(parts [][]response, step time.Duration) map[string][]Row {
+	merged := make(map[string][]Row)
+	for _, nodes := range parts {
+		copies := make([]map[string][]Row, len(nodes))
+		for i := range nodes {
+			copies[i] = nodes[i].Rows
+		}
+		for source, rows := range mergeCopies(copies) {
+			if earlier := merged[source]; earlier != nil {
+				rows = sumByStep(append(earlier, rows...), max(step, time.Second))
+			}
+			merged[source] = rows
+		}
+	}
+	return merged
+}
 
 // mergeCopies combines the rows that several nodes have of one SKU, by source. The rows of each node must be sorted
 // by time.
 func mergeCopies(nodes []map[string][]Row) map[string][]Row {
-	type sourceMinute struct {
-		source string
-		minute int64
-	}
-	copies := make(map[sourceMinute][][]Row)
+	copies := make(map[string][][]Row)
 	for _, node := range nodes {
 		for source, rows := range node {
-			for minute, part := range byMinute(rows) {
-				key := sourceMinute{source, minute}
-				copies[key] = append(copies[key], part)
-			}
+			copies[source] = append(copies[source], rows)
 		}
 	}
 	merged := make(map[string][]Row)
-	for key, all := range copies {
-		merged[key.source] = append(merged[key.source], mergeMinute(all)...)
+	for source, all := range copies {
+		merged[source] = mergeSource(all)
 	}
-	for _, rows := range merged {
-		sortRows(rows)
+	return merged
+}
+
+// mergeSource combines the copies that the nodes have of one source.
+func mergeSource(copies [][]Row) (merged []Row) {
+	if len(copies) == 1 {
+		return copies[0]
 	}
+	minutes := make(map[int64][][]Row)
+	for _, rows := range copies {
+		for minute, part := range byMinute(rows) {
+			minutes[minute] = append(minutes[minute], part)
+		}
+	}
+	for _, all := range minutes {
+		merged = append(merged, mergeMinute(all)...)
+	}
+	sortRows(merged)
 	return merged
 }
 
@@ -49,7 +76,7 @@ func mergeMinute(copies [][]Row) []Row {
 		merged = append(merged, mergeSeconds(groups[first]))
 	}
 	return slices.MaxFunc(merged, func(a, b []Row) int {
-		return cmp.Or(cmp.Compare(totalActivity(a), totalActivity(b)), cmp.Compare(len(a), len(b)))
+		return cmp.Or(compareCopies(a, b), cmp.Compare(len(a), len(b)))
 	})
 }
 
@@ -75,6 +102,19 @@ func firstSecondActivity(rows []Row) int64 {
 	return rows[0].totalRequestsAndUnits()
 }
 
+// compareCopies returns a positive number if a is more complete than b. Sales decide first, because stock movements can
+// cancel each other out, so that an incomplete copy has the larger sum.
+func compareCopies(a, b []Row) int {
+	return cmp.Or(cmp.Compare(totalSales(a), totalSales(b)), cmp.Compare(totalActivity(a), totalActivity(b)))
+}
+
+func totalSales(rows []Row) (total int64) {
+	for i := range rows {
+		total += rows[i].Reserved + rows[i].Sold + rows[i].Released + rows[i].Returned
+	}
+	return total
+}
+
 func totalActivity(rows []Row) (total int64) {
 	for i := range rows {
 		total += rows[i].totalRequestsAndUnits()
@@ -93,8 +133,8 @@ func (r *Row) totalRequestsAndUnits() int64 {
 
 // moreCompleteThan compares two copies of a row. Of two copies with equal activity, the one with stock levels wins.
 func (r *Row) moreCompleteThan(other *Row) bool {
-	if r.totalRequestsAndUnits() != other.totalRequestsAndUnits() {
-		return r.totalRequestsAndUnits() > other.totalRequestsAndUnits()
+	if order := compareCopies([]Row{*r}, []Row{*other}); order != 0 {
+		return order > 0
 	}
 	return r.Stock != nil && other.Stock == nil
 }

@@ -123,7 +123,7 @@ func (c *testCluster) sellWith(flush func(*Recorder)) {
 func (c *testCluster) storedCounts() map[shardrpc.NodeID]int64 {
 	counts := make(map[shardrpc.NodeID]int64)
 	for id, node := range c.nodes {
-		rows, err := node.store.ReadRows(&RowQuery{SKU: "sku-0", From: testMinute, To: testMinute + 60})
+		rows, err := node.store.storedRows(&RowQuery{SKU: "sku-0", From: testMinute, To: testMinute + 60})
 		if err != nil {
 			c.t.Fatal(err)
 		}
@@ -162,12 +162,13 @@ func (c *testCluster) expectCompleteReports(failed ...shardrpc.NodeID) {
 	span := RowQuery{SKU: "sku-0", From: testMinute, To: testMinute + 60}
 	var first []SKUSales
 	for _, process := range c.processes() {
-		rows, unreachable := process.QueryRows(c.t.Context(), span)
+		rows, unreachable := process.mergedRows(c.t.Context(), span)
 		if got := reservationsIn(rows); got != c.sold || !slices.Equal(unreachable, wantSilent) {
 			c.t.Fatalf("history at %s: expected %d reservations with %v silent, got %d with %v silent",
 				process.cfg.ProcessName, c.sold, wantSilent, got, unreachable)
 		}
-		sales, _, _ := process.QuerySales(c.t.Context(), span, "", 100)
+		page, _ := process.QuerySales(c.t.Context(), span.period(), "", 100)
+		sales := page.Sales
 		if first == nil {
 			first = sales
 		}
@@ -302,7 +303,7 @@ func TestAuditRecordsAndTokenUsesReachAllNodes(t *testing.T) {
 		r.sendBatch(r.takeBatch())
 	})
 	for id, node := range c.nodes {
-		records, notesErr := node.store.ReadAuditLog(&AuditQuery{Before: AuditCursorAt(1), Limit: 9})
+		records, notesErr := node.store.ReadAuditLog(t.Context(), &AuditQuery{Before: AuditCursorAt(1), Limit: 9})
 		uses, usesErr := node.store.readTokenUses()
 		if err := errors.Join(notesErr, usesErr); err != nil || len(records) != 1 || len(uses) != 1 {
 			t.Errorf("expected one note and one token use on %s, got %v and %v (error %v)", id, records, uses, err)

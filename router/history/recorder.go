@@ -1,15 +1,18 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"stockade/allocator"
 	"stockade/raftfsm/events"
+	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
 
@@ -36,6 +39,10 @@ const (
 	// maxStockReadSKUsPerPoll limits the SKUs whose stock levels are read from a shard in each poll, which runs once a
 	// second.
 	maxStockReadSKUsPerPoll = 100
+	// maxCountDelay is how long after its time something is normally counted.
+	maxCountDelay = 5 * time.Second
+	// A node is busy if its replicas reserve at least busyUnitsPerSecond units.
+	busyUnitsPerSecond = 100
 )
 
 // Batch contains data that a Store writes together.
@@ -73,6 +80,29 @@ type Config struct {
 	LocalNode   shardrpc.Node                            // It is nil in a standalone router.
 	Store       *Store                                   // It is nil in a standalone router.
 	Log         *slog.Logger
+
+	// The remaining fields are optional.
+	Cluster        func() Cluster // By default, all shards are active, and the format is the newest.
+	MaxBytes       int64          // The size limit of the Store. The default is DefaultMaxBytes.
+	SpareDiskBytes func() int64   // Returns the free disk space that the node does not need otherwise.
+}
+
+// Cluster contains the parts of the cluster's current configuration that affect the history.
+type Cluster struct {
+	Format           format.Version
+	ActiveShards     int
+	RestoredBackupAt int64 // The Unix time of the backup that was restored, or 0.
+}
+
+func (cfg Config) withDefaults() Config {
+	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, DefaultMaxBytes)
+	if cfg.Cluster == nil {
+		cfg.Cluster = func() Cluster { return Cluster{Format: format.Newest, ActiveShards: cfg.ShardCount} }
+	}
+	if cfg.SpareDiskBytes == nil {
+		cfg.SpareDiskBytes = func() int64 { return cfg.MaxBytes }
+	}
+	return cfg
 }
 
 // Recorder counts the responses of a process, and the unit changes in the shards that have a replica on its node.
@@ -82,13 +112,18 @@ type Recorder struct {
 	cfg           Config
 	flushRequests chan chan struct{} // Run closes each channel that it receives, after a flush.
 	done          chan struct{}      // It is closed when Run returns.
+	lastFlush     atomic.Pointer[flushState]
+	summary       chan cachedSummary // It holds one value, except while QuerySummary has taken it.
 
 	// Only Run uses these fields.
-	unsavedUnitRows  map[rowKey]*Row            // The unit counts that are not saved yet.
-	maxUnitRows      int                        // At this size of unsavedUnitRows, no more events are read until a flush.
-	eventPositions   map[string]events.Position // The next event to count in each shard, by source.
-	hasUnsavedEvents bool                       // Events were read since the last flush, even if they changed no units.
-	wasNodeConnected map[shardrpc.NodeID]bool   // Whether each other node was connected at the last check.
+	unsavedUnitRows    map[rowKey]*Row           // The unit counts that are not saved yet.
+	maxUnitRows        int                       // At this size of unsavedUnitRows, no more events are read until a flush.
+	progress           map[string]*shardProgress // By source. It includes unsavedUnitRows.
+	hasUnsavedProgress bool                      // A position has advanced since the last flush, even if no units changed.
+	isBuildingTotals   bool                      // The store may lack totals.
+	reservedUnits      int64                     // The units that were reserved since the last tick.
+	isBusy             bool                      // See busyUnitsPerSecond.
+	wasNodeConnected   map[shardrpc.NodeID]bool  // Whether each other node was connected at the last check.
 
 	mu             sync.Mutex
 	responseCounts map[responseKey]*int64
@@ -115,16 +150,23 @@ type responseKey struct {
 // NewRecorder returns a Recorder that counts immediately. The caller must call Run to save the counts.
 func NewRecorder(cfg Config) *Recorder {
 	r := &Recorder{
-		cfg:              cfg,
+		cfg:              cfg.withDefaults(),
+		summary:          make(chan cachedSummary, 1),
 		flushRequests:    make(chan chan struct{}),
 		done:             make(chan struct{}),
 		unsavedUnitRows:  make(map[rowKey]*Row),
 		maxUnitRows:      maxBufferedRows,
-		eventPositions:   make(map[string]events.Position),
+		progress:         make(map[string]*shardProgress),
 		wasNodeConnected: make(map[shardrpc.NodeID]bool),
 		responseCounts:   make(map[responseKey]*int64),
 	}
+	r.summary <- cachedSummary{}
 	if cfg.Store != nil {
+		for shard := range cfg.ShardCount {
+			source := strconv.Itoa(shard)
+			r.progress[source] = cfg.Store.readProgress(source)
+		}
+		r.publishFlush(time.Time{})
 		cfg.Store.recorder.Store(r)
 	}
 	return r
@@ -189,9 +231,13 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 		var flushed chan struct{}
 		select {
 		case <-tick.C:
+			r.isBusy = r.reservedUnits >= busyUnitsPerSecond
+			r.reservedUnits = 0
+			r.continueBuildingTotals()
 		case flushed = <-r.flushRequests:
 		case <-stop:
 			running = false
+			r.hasUnsavedProgress = true // The covered periods grow without events too.
 		}
 		if r.cfg.Store != nil {
 			r.countShardEvents()
@@ -230,6 +276,13 @@ func (r *Recorder) flushAndWait(ctx context.Context) {
 	select {
 	case <-flushed:
 	case <-ctx.Done():
+	}
+}
+
+// flushThrough calls flushAndWait, unless everything before a Unix time has been flushed.
+func (r *Recorder) flushThrough(ctx context.Context, to int64) {
+	if r != nil && r.lastFlush.Load().at.Add(-maxCountDelay).Unix() < to {
+		r.flushAndWait(ctx)
 	}
 }
 
@@ -295,10 +348,7 @@ func (r *Recorder) countShardEvents() {
 	defer cancel()
 	for shard := range r.cfg.ShardCount {
 		source := strconv.Itoa(shard)
-		at, known := r.eventPositions[source]
-		if !known {
-			at = r.cfg.Store.EventPosition(source)
-		}
+		progress := r.progress[source]
 		touched := make(map[string]rowKey) // The newest row of each SKU that changed.
 		// Consecutive changes mostly belong to the same row, so they are summed before the row is looked up.
 		var last rowKey
@@ -314,22 +364,32 @@ func (r *Recorder) countShardEvents() {
 			sum = Row{}
 		}
 		for len(r.unsavedUnitRows) < r.maxUnitRows {
-			query := shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: at}
+			query := shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: progress.Next}
 			page, err := r.cfg.LocalNode.ReadEvents(ctx, query, func(entries []byte) error {
-				r.hasUnsavedEvents = true
 				for m := range events.UnitChanges(entries) {
 					if at := rowTime(int64(m.At/1000), len(r.unsavedUnitRows)); last.at != at || last.SKU != string(m.SKU) {
 						startRow(rowKey{Key{string(m.SKU), source}, at})
 					}
 					sum.addUnitChange(&m)
+					progress.noteUnitChange(int64(m.At / 1000))
+					r.reservedUnits += int64(m.Reserved)
 				}
 				return nil
 			})
-			if err != nil || page.Reason != shardrpc.ReasonNone || page.Next == at {
+			if err != nil || page.Reason != shardrpc.ReasonNone {
+				progress.noteUnreadable(page.Reason != shardrpc.ReasonNoReplica)
 				break
 			}
-			at = page.Next // If events were purged, this is the oldest retained position.
-			r.eventPositions[source] = at
+			if page.Next == progress.Next {
+				progress.noteCaughtUp(time.Now())
+				break
+			}
+			if page.NotRetained {
+				progress.skipTo(page.Next)
+			} else {
+				progress.Next = page.Next
+			}
+			r.hasUnsavedProgress = true
 		}
 		startRow(rowKey{})
 		r.addStockLevelsToRows(ctx, allocator.ShardID(shard), touched)
@@ -389,24 +449,4 @@ func (r *Recorder) addStockLevelsToRows(ctx context.Context, shard allocator.Sha
 		}
 		r.unsavedUnitRows[touched[string(skus[i])]].Stock = now
 	}
-}
-
-// saveUnitRows writes the unit counts and event positions to the local store, and enforces the store's retention
-// limits.
-func (r *Recorder) saveUnitRows(now time.Time) {
-	if r.cfg.Store == nil {
-		return
-	}
-	var err error
-	if r.hasUnsavedEvents { // An idle node does not write to the disk.
-		err = r.cfg.Store.WriteBatch(&Batch{Series: groupIntoSeries(r.unsavedUnitRows)}, r.eventPositions)
-		r.hasUnsavedEvents = err != nil
-	}
-	if err == nil {
-		err = r.cfg.Store.EnforceRetention(now)
-	}
-	if err != nil {
-		r.cfg.Log.Warn("failed to save recent sales history", "error", err)
-	}
-	clear(r.unsavedUnitRows)
 }

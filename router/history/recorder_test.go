@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"testing"
@@ -23,10 +24,10 @@ type eventLogNode struct {
 
 func (s eventLogNode) ReadEvents(_ context.Context, q shardrpc.EventsRequest, take func([]byte) error) (shardrpc.EventsResponse, error) {
 	entries, next, err := s.EntriesFrom(q.From)
-	if err == nil {
-		err = take(entries)
+	if errors.Is(err, events.ErrNotRetained) {
+		return shardrpc.EventsResponse{Next: next, NotRetained: true}, nil
 	}
-	return shardrpc.EventsResponse{Next: next}, err
+	return shardrpc.EventsResponse{Next: next}, take(entries)
 }
 
 func (s eventLogNode) ReadBuckets(context.Context, shardrpc.BucketsRequest) ([]shardrpc.BucketResponse, error) {
@@ -76,7 +77,7 @@ func TestRestartCountsRemainingEvents(t *testing.T) {
 		r.Run(stop)
 		counted := int64(0)
 		for i := range skus {
-			rows, err := s.ReadRows(&RowQuery{SKU: fmt.Sprint("c-", i), To: 1 << 31})
+			rows, err := s.storedRows(&RowQuery{SKU: fmt.Sprint("c-", i), To: 1 << 31})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -104,7 +105,7 @@ func TestQueryIncludesUnflushedCounts(t *testing.T) {
 		defer r.Wait()
 		defer close(stop)
 		r.CountResponse("c-1", "ok", time.Now())
-		rows, unreachable := r.QueryRows(t.Context(), RowQuery{SKU: "c-1", To: 1 << 40})
+		rows, unreachable := r.mergedRows(t.Context(), RowQuery{SKU: "c-1", To: 1 << 40})
 		if len(unreachable) > 0 || len(rows["0"]) != 1 || rows["0"][0].Reserved != 1 || len(rows["n1"]) != 1 {
 			t.Errorf("got the rows %+v and the unreachable nodes %v, want one row from the shard and one from n1", rows, unreachable)
 		}
@@ -122,7 +123,7 @@ func TestSalesBeforeTheFirstRead(t *testing.T) {
 	stop := make(chan struct{})
 	close(stop)
 	r.Run(stop)
-	if rows, err := s.ReadRows(&RowQuery{SKU: "c-1", To: 1 << 40}); len(rows["0"]) != 1 {
+	if rows, err := s.storedRows(&RowQuery{SKU: "c-1", To: 1 << 40}); len(rows["0"]) != 1 {
 		t.Errorf("got the rows %+v (error %v), want one with the reservation", rows, err)
 	}
 }
@@ -151,7 +152,7 @@ func TestRestartSkipsEventsWithoutUnitChanges(t *testing.T) {
 		t.Fatalf("the events changed units: %v", r.unsavedUnitRows)
 	}
 	r.saveUnitRows(time.Now())
-	if at := s.EventPosition("0"); at.Index != 2 {
+	if at := s.readProgress("0").Next; at.Index != 2 {
 		t.Errorf("a restart would continue at entry %d, want 2", at.Index)
 	}
 }

@@ -3,6 +3,7 @@ package history
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -15,8 +16,6 @@ const (
 	secondRowsRetention = 24 * time.Hour
 	// historyRetention is how long sales data and audit records are retained.
 	historyRetention = 60 * 24 * time.Hour
-	// maxFileBytes limits the bytes in use in the file.
-	maxFileBytes = 256 << 20
 	// The audit records and their SKU lists are each guaranteed 1/auditLogSizeDivisor of the limit. The rest is
 	// guaranteed to the sales data.
 	auditLogSizeDivisor = 4
@@ -26,6 +25,8 @@ const (
 	// One transaction compacts or trims about 1/transactionSizeDivisor of the limit, because it holds those pages
 	// in memory and the recorder counts nothing meanwhile.
 	transactionSizeDivisor = 32
+	// maxTransactionBytes replaces that share in a large file.
+	maxTransactionBytes = 8 << 20
 )
 
 // cleanup is one transaction that shrinks an hour of the file.
@@ -39,8 +40,11 @@ func (s *Store) EnforceRetention(now time.Time) error {
 			next = s.nextCleanup(tx, now)
 			return nil
 		})
-		if err != nil || next == nil {
+		if err != nil {
 			return err
+		}
+		if next == nil {
+			return s.shrinkFileIfOversized(now)
 		}
 		if err := s.update(next); err != nil {
 			return err
@@ -54,12 +58,12 @@ func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time) cleanup {
 	minutes := oldestHourBucket(tx, kindMinuteRows)
 	records := oldestHourBucket(tx, kindAuditRecords)
 	skuLists := oldestHourBucket(tx, kindSKULists)
-	step := s.maxBytes / transactionSizeDivisor
+	step := min(s.maxBytes/transactionSizeDivisor, maxTransactionBytes)
 	switch {
 	case isHourOlderThan(seconds, secondRowsRetention, now):
 		return compactHourToMinutes(seconds, step)
 	case isHourOlderThan(minutes, historyRetention, now):
-		return deleteHour(minutes)
+		return deleteSalesHour(minutes)
 	case isHourOlderThan(records, historyRetention, now):
 		return deleteHour(records)
 	case isHourOlderThan(skuLists, historyRetention, now):
@@ -73,7 +77,9 @@ func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time) cleanup {
 	case isHourOlderThan(seconds, 0, now), bytesOfKind(tx, kindSecondRows) > s.maxBytes/currentHourSizeDivisor:
 		return compactHourToMinutes(seconds, step)
 	case minutes != nil:
-		return deleteHour(minutes)
+		s.log.Warn("deleting the oldest hour of the sales history early; raise --sales-history-size or free up disk space",
+			"hour", hourStart(minutes), "limit_bytes", s.maxBytes)
+		return deleteSalesHour(minutes)
 	}
 	return nil
 }
@@ -106,8 +112,7 @@ func bytesInUse(tx *bbolt.Tx) int64 {
 // bytesOfKind returns the size of all hour buckets of a kind. It visits all their pages, so call it only for a full
 // file.
 func bytesOfKind(tx *bbolt.Tx, kind byte) (size int64) {
-	const lastHour = 1<<32 - 1
-	for _, hour := range listHourBuckets(tx, []byte{kind}, 0, lastHour*3600) {
+	for _, hour := range listHourBuckets(tx, []byte{kind}, 0, endOfTime) {
 		stats := tx.Bucket(hour).Stats()
 		size += int64(stats.BranchAlloc + stats.LeafAlloc + stats.InlineBucketInuse)
 	}
@@ -116,6 +121,31 @@ func bytesOfKind(tx *bbolt.Tx, kind byte) (size int64) {
 
 func deleteHour(hour []byte) cleanup {
 	return func(tx *bbolt.Tx) error { return tx.DeleteBucket(hour) }
+}
+
+// deleteSalesHour deletes an hour of rows per minute, and the totals that include them.
+func deleteSalesHour(hour []byte) cleanup {
+	start := hourStart(hour).Unix()
+	return func(tx *bbolt.Tx) error {
+		return errors.Join(
+			tx.DeleteBucket(hour),
+			deleteBucketIfExists(tx, hourBucketName(kindCatalogTotals, start)),
+			discardDailyTotals(tx, start),
+			noteDeletedBefore(tx, start+secondsPerHour),
+		)
+	}
+}
+
+// noteDeletedBefore records that the node no longer covers anything before a time.
+func noteDeletedBefore(tx *bbolt.Tx, at int64) error {
+	return putStateNumber(tx, deletedBeforeKey, max(uint64(at), getStateNumber(tx, deletedBeforeKey)))
+}
+
+func deleteBucketIfExists(tx *bbolt.Tx, name []byte) error {
+	if tx.Bucket(name) == nil {
+		return nil
+	}
+	return tx.DeleteBucket(name)
 }
 
 // trimOldest deletes the oldest audit records or SKU lists of an hour, until it has deleted size bytes or the whole
@@ -152,6 +182,7 @@ func compactHourToMinutes(hour []byte, size int64) cleanup {
 		if err != nil {
 			return err
 		}
+		minutes.FillPercent = sortedFillPercent
 		var keys [][]byte
 		from, to := seconds.Cursor(), minutes.Cursor()
 		key, value := from.First()

@@ -50,7 +50,7 @@ func (s *smallStore) write(at int64, skus, records int) {
 // sold returns the sales of the first SKU in a period.
 func (s *smallStore) sold(from, to int64) (units int64) {
 	s.t.Helper()
-	rows, err := s.ReadRows(&RowQuery{SKU: "sku-0000", From: from, To: to})
+	rows, err := s.storedRows(&RowQuery{SKU: "sku-0000", From: from, To: to})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -62,7 +62,7 @@ func (s *smallStore) sold(from, to int64) (units int64) {
 
 func (s *smallStore) auditLog() []AuditRecord {
 	s.t.Helper()
-	records, err := s.ReadAuditLog(&AuditQuery{Before: AuditCursorAt((saleStart + week) * 1000), Limit: 1 << 20})
+	records, err := s.ReadAuditLog(s.t.Context(), &AuditQuery{Before: AuditCursorAt((saleStart + week) * 1000), Limit: 1 << 20})
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -114,7 +114,7 @@ func TestLongSaleDeletesOnlyTheOldestSales(t *testing.T) {
 	if got := len(s.auditLog()); got != s.records {
 		t.Errorf("the audit log has %d entries, want all %d", got, s.records)
 	}
-	if pieces, err := s.ReadAuditLog(&AuditQuery{Before: AuditCursorAt(saleStart * 1000), UndoChangeID: "change", Limit: 9}); len(pieces) != 1 {
+	if pieces, err := s.ReadAuditLog(s.t.Context(), &AuditQuery{Before: AuditCursorAt(saleStart * 1000), UndoChangeID: "change", Limit: 9}); len(pieces) != 1 {
 		t.Errorf("found %d undo chunks (error %v), want 1", len(pieces), err)
 	}
 	oldest, newest := s.sold(0, saleStart+3600), s.sold(saleStart+3600*(hours-3), saleStart+week)

@@ -28,6 +28,10 @@ type Row struct {
 	WaitlistSetAsideDelta int64          `json:"w,omitempty"`
 	Responses             ResponseCounts `json:"a,omitempty"`
 	Stock                 *ShardStock    `json:"n,omitempty"` // The shard's levels at the end of the interval, if they were read.
+
+	// Replenished adds up the increases of the available units in the stored rows that this row sums up. It is set only
+	// in daily totals and in the results of queries for sums.
+	Replenished int64 `json:"g,omitempty"`
 }
 
 // ResponseCounts maps a problem code, or "ok" for a successful reservation, to a number of responses. Rows share
@@ -36,7 +40,7 @@ type ResponseCounts map[string]int64
 
 // sharedSuccessCounts has at index n the counts for n successful reservations and no other responses. Nearly all
 // rows of a large catalog use one of these, because a separate map would cost more than the rest of the row.
-var sharedSuccessCounts = func() (all [10]ResponseCounts) {
+var sharedSuccessCounts = func() (all [100]ResponseCounts) {
 	for n := range all {
 		all[n] = ResponseCounts{codeOK: int64(n)}
 	}
@@ -166,6 +170,7 @@ func (r *Row) add(o *Row) {
 	r.Returned += o.Returned
 	r.RemovedFromCommitted += o.RemovedFromCommitted
 	r.WaitlistSetAsideDelta += o.WaitlistSetAsideDelta
+	r.Replenished += o.Replenished
 	if r.Stock == nil {
 		r.Stock = o.Stock
 	} else {
@@ -183,6 +188,11 @@ func (r *Row) reservedChange() int64 {
 
 // committedChange returns by how much the committed units changed.
 func (r *Row) committedChange() int64 { return r.Sold - r.RemovedFromCommitted }
+
+// availableChange returns by how much the available units changed.
+func (r *Row) availableChange() int64 {
+	return r.OnHandChange - r.reservedChange() - r.committedChange()
+}
 
 // hasSalesActivity reports whether the row has requests, sales, releases or returns, rather than only stock movements.
 func (r *Row) hasSalesActivity() bool {

@@ -32,6 +32,7 @@ func appendRows(b []byte, rows []Row) []byte {
 			b = appendField(b, `"h":`, s.Reserved)
 			b = append(appendField(b, `"s":`, s.Committed), '}')
 		}
+		b = appendField(b, `"g":`, r.Replenished)
 		b = append(b, '}')
 	}
 	return append(b, ']')
@@ -42,10 +43,11 @@ const successCountJSONPrefix = `{"` + codeOK + `":`
 
 // UnmarshalJSON implements json.Unmarshaler.
 func (c *ResponseCounts) UnmarshalJSON(text []byte) error {
-	// The input is valid JSON, so the value is one digit.
-	if rest, ok := bytes.CutPrefix(text, []byte(successCountJSONPrefix)); ok && len(rest) == len("1}") {
-		*c = newResponseCounts(codeOK, int64(rest[0]-'0'))
-		return nil
+	if rest, ok := bytes.CutPrefix(text, []byte(successCountJSONPrefix)); ok {
+		if n, err := strconv.ParseInt(string(bytes.TrimSuffix(rest, []byte("}"))), 10, 64); err == nil {
+			*c = newResponseCounts(codeOK, n)
+			return nil
+		}
 	}
 	*c = nil // The old map may be shared, so it must not be reused.
 	return unmarshal(text, (*map[string]int64)(c))

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/s2"
+	"go.etcd.io/bbolt"
 
 	"stockade/shard/shardrpc"
 )
@@ -23,6 +24,8 @@ type request struct {
 	SKUPage    *SKUPageQuery `json:"totals,omitempty"`
 	TokenUses  bool          `json:"uses,omitempty"`  // Requests the last use of each token.
 	EraseBuyer string        `json:"erase,omitempty"` // Erases this buyer ID from all audit records.
+
+	CatalogTotals *Period `json:"catalog,omitempty"` // Releases before format 8 ignore it.
 }
 
 // RowQuery selects the rows of one SKU in a time range.
@@ -33,7 +36,11 @@ type RowQuery struct {
 	Step time.Duration `json:"Step"` // The interval by which rows are summed, at least a second.
 	// SkipFlush lets a node respond without first saving the counts that its Recorder has in memory.
 	SkipFlush bool `json:"Kept,omitempty"`
+	// SumsOnly omits Row.Stock and sets Row.Replenished. A node can then use daily totals, if Step consists of whole days.
+	SumsOnly bool `json:"SumsOnly,omitempty"`
 }
+
+func (q *RowQuery) period() Period { return Period{q.From, q.To} }
 
 // AuditQuery selects the newest audit records in a time range.
 type AuditQuery struct {
@@ -59,10 +66,11 @@ func (q *AuditQuery) matchesSKU(record *AuditRecord) bool {
 
 // response is the result of a request. Only the field that corresponds to the query is set.
 type response struct {
-	Rows               map[string][]Row            `json:"rows,omitempty"` // By source.
-	AuditRecords       []AuditRecord               `json:"notes,omitempty"`
-	RowsBySKUAndSource map[string]map[string][]Row `json:"totals,omitempty"` // By SKU, then by source.
-	TokenUses          map[string]TokenUse         `json:"uses,omitempty"`
+	Rows         map[string][]Row       `json:"rows,omitempty"` // By source.
+	AuditRecords []AuditRecord          `json:"notes,omitempty"`
+	RowsBySKU    map[string]encodedRows `json:"totals,omitempty"`
+	Status       *nodeStatus            `json:"status,omitempty"` // It accompanies Rows and RowsBySKU.
+	TokenUses    map[string]TokenUse    `json:"uses,omitempty"`
 }
 
 // encodeMessage returns a request or a response as JSON. It compresses the JSON, because nodes limit the size of
@@ -95,17 +103,29 @@ func (s *Store) HandleRequest(ctx context.Context, encoded []byte) ([]byte, erro
 		err = s.receiveBatch(q.Write)
 	case q.Rows != nil:
 		if !q.Rows.SkipFlush {
-			s.recorder.Load().flushAndWait(ctx)
+			s.recorder.Load().flushThrough(ctx, q.Rows.To)
 		}
-		result.Rows, err = s.ReadRows(q.Rows)
+		result.Status, err = s.viewWithStatus(func(tx *bbolt.Tx) (err error) {
+			result.Rows, err = newScanner(tx, q.Rows).read(ctx, q.Rows.SKU)
+			return err
+		})
 	case q.SKUPage != nil:
-		s.recorder.Load().flushAndWait(ctx)
-		result.RowsBySKUAndSource, err = s.ReadSKUPage(q.SKUPage)
+		s.recorder.Load().flushThrough(ctx, q.SKUPage.To)
+		result.Status, err = s.viewWithStatus(func(tx *bbolt.Tx) (err error) {
+			result.RowsBySKU, err = readSKUPage(ctx, tx, q.SKUPage)
+			return err
+		})
+	case q.CatalogTotals != nil:
+		s.recorder.Load().flushThrough(ctx, q.CatalogTotals.To)
+		result.Status, err = s.viewWithStatus(func(tx *bbolt.Tx) (err error) {
+			result.Rows, err = readCatalogTotals(ctx, tx, *q.CatalogTotals)
+			return err
+		})
 	case q.AuditLog != nil:
 		if q.AuditLog.UndoChangeID != "" {
 			s.recorder.Load().flushAndWait(ctx)
 		}
-		result.AuditRecords, err = s.ReadAuditLog(q.AuditLog)
+		result.AuditRecords, err = s.ReadAuditLog(ctx, q.AuditLog)
 	case q.TokenUses:
 		s.recorder.Load().flushAndWait(ctx)
 		result.TokenUses, err = s.readTokenUses()
@@ -118,19 +138,34 @@ func (s *Store) HandleRequest(ctx context.Context, encoded []byte) ([]byte, erro
 	return encodeMessage(result), nil
 }
 
-// QueryRows returns the rows of a SKU by source, merged from all nodes. It also lists the nodes that did not
-// respond.
-func (r *Recorder) QueryRows(ctx context.Context, query RowQuery) (rows map[string][]Row, unreachable []string) {
-	return decodeAndMergeRows(r.callAllNodes(ctx, request{Rows: &query}))
+// viewWithStatus flushes the write buffer, calls view, and returns the status that belongs to the rows. If the flush
+// fails, as on a full disk, it still reads the rows that are in the file.
+func (s *Store) viewWithStatus(read func(*bbolt.Tx) error) (status *nodeStatus, err error) {
+	s.flushBufferOrLog()
+	flush := new(flushState)
+	if r := s.recorder.Load(); r != nil {
+		flush = r.lastFlush.Load()
+	}
+	err = s.view(func(tx *bbolt.Tx) error {
+		status = readStatus(tx, flush)
+		return read(tx)
+	})
+	return status, err
 }
 
-func decodeAndMergeRows(encoded []encodedResponse) (rows map[string][]Row, unreachable []string) {
-	all, unreachable := decodeResponses(encoded)
-	rowsByNode := make([]map[string][]Row, len(all))
-	for i := range all {
-		rowsByNode[i] = all[i].Rows
-	}
-	return mergeCopies(rowsByNode), unreachable
+// queryRows returns the rows of a SKU by source, merged from all nodes. Before it decodes responses, it passes their size
+// to admit. It fails only with the error of that function.
+func (r *Recorder) queryRows(ctx context.Context, query RowQuery, admit func(jsonBytes int64) error) (map[string][]Row, Completeness, error) {
+	parts, missing, err := r.fetchInParts(query.period(), func(part Period) ([]response, []string, error) {
+		query.From, query.To = part.From, part.To
+		encoded := r.callAllNodes(ctx, request{Rows: &query})
+		if err := admit(uncompressedBytes(encoded)); err != nil {
+			return nil, nil, err
+		}
+		all, unreachable := decodeResponses(encoded)
+		return all, unreachable, nil
+	})
+	return mergeParts(parts, query.Step), missing, err
 }
 
 // QueryAuditLog returns the matching audit records from all nodes, newest first and without duplicates. It also

@@ -3,6 +3,7 @@ package history
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -10,51 +11,70 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// SKUPageQuery selects one page of SKUs in the order of their names, with their rows in a time range.
+// SKUPageQuery selects one page of SKUs in the order of their names, with the sums of their rows in a time range.
 type SKUPageQuery struct {
 	From  int64         `json:"From"` // The start in Unix seconds. To is exclusive.
 	To    int64         `json:"To"`
 	Step  time.Duration `json:"Step"`
 	After string        `json:"After"` // The page starts after this SKU.
 	Limit int           `json:"Most"`
+	// SKUs is a sorted list that replaces After and Limit. Releases before format 8 ignore it.
+	SKUs []string `json:"SKUs,omitempty"`
 }
 
-// salesReportIntervals is the number of intervals into which a report divides its time range. Copies are merged per
-// interval, so the gap of a node that was down is filled from another node.
-const salesReportIntervals = 24
+const (
+	// salesReportIntervals is about the highest number of intervals into which a report divides its time range. Copies
+	// are merged per interval, and sellouts are searched per interval.
+	salesReportIntervals = 24
+	// A report of more than maxSecondsWithoutTotals has intervals of whole days, so that nodes can use daily totals.
+	maxSecondsWithoutTotals = 2 * secondsPerDay
+)
 
-// ReadSKUPage returns this node's rows for one page of SKUs, by SKU and source.
-func (s *Store) ReadSKUPage(query *SKUPageQuery) (found map[string]map[string][]Row, err error) {
-	found = make(map[string]map[string][]Row)
-	err = s.flushAndView(func(tx *bbolt.Tx) error {
-		for _, sku := range listSKUs(tx, query) {
-			found[sku], err = readRows(tx, &RowQuery{SKU: sku, From: query.From, To: query.To, Step: query.Step})
-			if err != nil {
-				return err
-			}
+// reportStep returns the length of a report's intervals.
+func reportStep(period Period) time.Duration {
+	seconds := min(period.To-period.From, int64(historyRetention/time.Second))
+	unit := time.Minute
+	if seconds > maxSecondsWithoutTotals {
+		unit = day
+	}
+	return (time.Duration(seconds) * time.Second / salesReportIntervals).Truncate(unit) + unit
+}
+
+// encodedRows contains lists of rows as JSON, by source. The copies of most lists are equal, so a reader decodes only one.
+type encodedRows map[string]json.RawMessage
+
+// readSKUPage returns this node's rows for one page of SKUs. The page includes SKUs whose only rows are just outside
+// the time range.
+func readSKUPage(ctx context.Context, tx *bbolt.Tx, query *SKUPageQuery) (map[string]encodedRows, error) {
+	found := make(map[string]encodedRows)
+	rows := newScanner(tx, &RowQuery{From: query.From, To: query.To, Step: query.Step, SumsOnly: true})
+	sku := query.After
+	for i := range max(query.Limit, len(query.SKUs)) {
+		if i < len(query.SKUs) {
+			sku = query.SKUs[i]
+		} else if sku = rows.skuAfter(sku); sku == "" {
+			break
 		}
-		return nil
-	})
-	return found, err
-}
-
-// listSKUs returns one page of the SKUs that have rows in the hours that overlap the query's range.
-func listSKUs(tx *bbolt.Tx, query *SKUPageQuery) []string {
-	all := make(map[string]bool)
-	for _, hour := range listHourBuckets(tx, []byte{kindMinuteRows, kindSecondRows}, query.From, query.To) {
-		c := tx.Bucket(hour).Cursor()
-		last := query.After
-		for range query.Limit {
-			k, _ := c.Seek([]byte(last + "\x01")) // Skip all rows of the previous SKU.
-			if k == nil {
-				break
-			}
-			sku, _, _ := bytes.Cut(k, []byte{0})
-			last = string(sku)
-			all[last] = true
+		bySource, err := rows.read(ctx, sku)
+		if err != nil {
+			return nil, err
+		}
+		found[sku] = make(encodedRows)
+		for source, sums := range bySource {
+			found[sku][source] = appendRows(nil, sums)
 		}
 	}
-	return slices.Sorted(maps.Keys(all))[:min(len(all), query.Limit)]
+	return found, nil
+}
+
+// SalesPage is one page of a sales report.
+type SalesPage struct {
+	Sales []SKUSales
+	Next  string // The SKU after which the next page starts. It is empty on the last page.
+	Completeness
+	IsClusterBusy bool // A large sale is in progress.
+
+	hasLegacyNode bool
 }
 
 // SKUSales contains the activity of one SKU in a time range.
@@ -62,69 +82,104 @@ type SKUSales struct {
 	SKU          string
 	IntervalRows []Row // One row per interval, summed over all sources.
 	Step         time.Duration
+
+	// laterAvailableChange is the change of the available units since the time range. It is nil if that is unknown.
+	laterAvailableChange *int64
 }
 
-// QuerySales returns one page of the SKUs that had sales activity in a time range, merged from all nodes. The page
-// covers up to limit SKUs after the given one. next is the value of after for the next page, or empty on the last
-// page. It also lists the nodes that did not respond.
-func (r *Recorder) QuerySales(
-	ctx context.Context, period RowQuery, after string, limit int,
-) (sales []SKUSales, next string, unreachable []string) {
-	step := (time.Duration(period.To-period.From) * time.Second / salesReportIntervals).Truncate(time.Minute) + time.Minute
-	query := &SKUPageQuery{From: period.From, To: period.To, Step: step, After: after, Limit: limit}
-	all, unreachable := r.queryAllNodes(ctx, request{SKUPage: query})
-	rowsBySKU := make(map[string][]map[string][]Row)
-	for i := range all {
-		for sku, rows := range all[i].RowsBySKUAndSource {
-			rowsBySKU[sku] = append(rowsBySKU[sku], rows)
+// QuerySales returns one page of the SKUs that had sales activity in a period, merged from all nodes. The page covers up
+// to limit SKUs after the given one.
+func (r *Recorder) QuerySales(ctx context.Context, period Period, after string, limit int) (SalesPage, error) {
+	page, err := r.querySKUPage(ctx, period, SKUPageQuery{After: after, Limit: limit})
+	if err != nil {
+		return page, err
+	}
+	page.Sales = slices.DeleteFunc(page.Sales, func(s SKUSales) bool {
+		return !slices.ContainsFunc(s.IntervalRows, func(r Row) bool { return r.hasSalesActivity() })
+	})
+	if page.hasLegacyNode { // Its rows lack Row.Replenished.
+		return page, nil
+	}
+	return page, r.addLaterChanges(ctx, page.Sales, period.To)
+}
+
+// querySKUPage completes a query with a period, and merges the responses of all nodes.
+func (r *Recorder) querySKUPage(ctx context.Context, period Period, query SKUPageQuery) (SalesPage, error) {
+	query.Step = reportStep(period)
+	parts, missing, err := r.fetchInParts(period, func(part Period) ([]response, []string, error) {
+		query.From, query.To = part.From, part.To
+		all, unreachable := r.queryAllNodes(ctx, request{SKUPage: &query})
+		return all, unreachable, ctx.Err()
+	})
+	if err != nil {
+		return SalesPage{}, err
+	}
+	page := SalesPage{Completeness: missing}
+	var skus []string
+	for _, node := range slices.Concat(parts...) {
+		skus = slices.AppendSeq(skus, maps.Keys(node.RowsBySKU))
+		if isFromLegacyNode(node) {
+			page.hasLegacyNode = true
+		} else if node.Status.IsBusy {
+			page.IsClusterBusy = true
 		}
 	}
-	skus := slices.Sorted(maps.Keys(rowsBySKU))
-	if len(skus) >= limit {
-		skus = skus[:limit]
-		next = skus[limit-1]
+	slices.Sort(skus)
+	skus = slices.Compact(skus)
+	if query.Limit > 0 && len(skus) >= query.Limit {
+		skus = skus[:query.Limit]
+		page.Next = skus[query.Limit-1]
 	}
 	for _, sku := range skus {
-		var rows []Row
-		for _, ofSource := range mergeCopies(rowsBySKU[sku]) {
-			rows = append(rows, ofSource...)
+		rows, err := mergeSKU(parts, sku)
+		if err != nil {
+			return SalesPage{}, err
 		}
-		steps := sumByStep(rows, step)
-		if slices.ContainsFunc(steps, func(r Row) bool { return r.hasSalesActivity() }) {
-			sales = append(sales, SKUSales{SKU: sku, IntervalRows: steps, Step: step})
-		}
+		page.Sales = append(page.Sales, SKUSales{SKU: sku, IntervalRows: rows, Step: query.Step})
 	}
-	return sales, next, unreachable
+	return page, nil
 }
 
-// CodeInsufficientStock is the response code of a request that was rejected because too few units were available.
-const CodeInsufficientStock = "insufficient-stock"
-
-// SellOutCandidateQueries returns queries for the intervals in which the SKU may have sold out, earliest first. These
-// are the last two intervals with reservations up to each rejection, release or restock. If no units are available now,
-// the last interval with reservations is included too.
-func (s *SKUSales) SellOutCandidateQueries(available int64) (windows []RowQuery) {
-	const maxWindows = 8
-	var reservationSteps []int64
-	addLastSteps := func(last int) {
-		for _, at := range reservationSteps[max(0, len(reservationSteps)-last):] {
-			if len(windows) == 0 || windows[len(windows)-1].From < at {
-				end := at + int64(s.Step/time.Second)
-				windows = append(windows, RowQuery{SKU: s.SKU, From: at, To: end, Step: time.Second, SkipFlush: true})
+// mergeSKU returns one row for each interval in which a SKU has any, summed over all sources.
+func mergeSKU(parts [][]response, sku string) ([]Row, error) {
+	sums := make(map[int64]*Row)
+	for _, nodes := range parts {
+		copies, err := decodeDistinctCopies(nodes, sku)
+		if err != nil {
+			return nil, err
+		}
+		for _, rows := range mergeCopies(copies) {
+			for i := range rows {
+				if sum := sums[rows[i].At]; sum != nil {
+					sum.add(&rows[i])
+				} else {
+					sums[rows[i].At] = &rows[i]
+				}
 			}
 		}
 	}
-	for _, r := range s.IntervalRows {
-		if r.Reserved > 0 {
-			reservationSteps = append(reservationSteps, r.At)
-		}
-		replenished := max(0, r.OnHandChange+r.RemovedFromCommitted) // Restocks and returns. A shipment adds up to zero.
-		if r.Responses[CodeInsufficientStock]+r.Released+replenished > 0 && len(windows) < maxWindows {
-			addLastSteps(2)
+	merged := make([]Row, 0, len(sums))
+	for _, at := range slices.Sorted(maps.Keys(sums)) {
+		merged = append(merged, *sums[at])
+	}
+	return merged, nil
+}
+
+// decodeDistinctCopies returns each node's rows of a SKU by source, without the lists that an earlier node has too.
+func decodeDistinctCopies(nodes []response, sku string) ([]map[string][]Row, error) {
+	copies := make([]map[string][]Row, len(nodes))
+	for i := range nodes {
+		copies[i] = make(map[string][]Row)
+		for source, text := range nodes[i].RowsBySKU[sku] {
+			if slices.ContainsFunc(nodes[:i], func(earlier response) bool { return bytes.Equal(earlier.RowsBySKU[sku][source], text) }) {
+				continue
+			}
+			var rows []Row
+			if err := unmarshal(text, &rows); err != nil {
+				return nil, err
+			}
+			copies[i][source] = rows
 		}
 	}
-	if available == 0 {
-		addLastSteps(1)
-	}
-	return windows
+	return copies, nil
 }

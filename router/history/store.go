@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -18,8 +19,6 @@ import (
 	"github.com/klauspost/compress/s2"
 	"go.etcd.io/bbolt"
 	bbolterrors "go.etcd.io/bbolt/errors"
-
-	"stockade/raftfsm/events"
 )
 
 const (
@@ -31,33 +30,50 @@ const (
 // hours since 1970 as a big-endian uint32.
 //
 // The key of a list of rows consists of the SKU, the source and the minute of the hour, separated by zero bytes,
-// which no SKU contains. In a bucket of rows per minute, the minute is always 0.
+// which no SKU contains. The minute is 0, except in a bucket of rows per second.
 const (
-	kindSecondRows   = 's'
-	kindMinuteRows   = 'm'
-	kindAuditRecords = 'n' // The keys are audit cursors.
-	kindSKULists     = 'c' // See skuListKey.
+	kindSecondRows    = 's'
+	kindMinuteRows    = 'm'
+	kindAuditRecords  = 'n' // The keys are audit cursors.
+	kindSKULists      = 'c' // See skuListKey.
+	kindDailyTotals   = 'd' // The name has the first hour of the day.
+	kindCatalogTotals = 't'
 )
 
-// eventPositionsBucket stores, for each shard, the log index from which events remain to be counted.
-var eventPositionsBucket = []byte("places")
+// sortedFillPercent fills the pages of a bucket whose keys arrive in order. By default, bbolt leaves them half empty.
+const sortedFillPercent = 1.0
+
+// stateBucket stores the progress of each shard (see progressKey), and the following numbers.
+var (
+	stateBucket      = []byte("places")
+	deletedBeforeKey = []byte("deleted before") // The Unix time before which rows may have been deleted.
+	format8Key       = []byte("format 8")       // See enableFormat8.
+)
 
 // Store keeps a node's part of the sales history and the audit log in a bbolt file. It is safe for concurrent use.
 type Store struct {
-	path     string
-	log      *slog.Logger
-	maxBytes int64 // The limit for the bytes in use in the file.
+	path string
+	log  *slog.Logger
+
+	// Only the goroutine that maintains the store uses these fields.
+	maxBytes     int64     // The limit for the bytes in use in the file.
+	rowsPerBuild int       // See defaultRowsPerBuild.
+	rewrittenAt  time.Time // The last attempt to shrink the file.
 
 	recorder atomic.Pointer[Recorder] // The local Recorder, if any. Queries flush it first.
 	buffer   writeBuffer
 
-	writeMu sync.Mutex
-	db      atomic.Pointer[bbolt.DB] // It is replaced only while writeMu is held.
+	writeMu  sync.Mutex
+	reopenMu sync.RWMutex             // Readers hold it, so that they never find db closed. It is acquired after writeMu.
+	db       atomic.Pointer[bbolt.DB] // It is replaced only while writeMu is held.
 }
 
 // OpenStore opens or creates the store in a data directory. It replaces a corrupt file with an empty one.
 func OpenStore(dir string, log *slog.Logger) (*Store, error) {
-	s := &Store{path: filepath.Join(dir, fileName), log: log, maxBytes: maxFileBytes}
+	s := &Store{path: filepath.Join(dir, fileName), log: log, maxBytes: DefaultMaxBytes, rowsPerBuild: defaultRowsPerBuild}
+	if err := s.removeCopy(); err != nil {
+		return nil, err
+	}
 	err := s.open()
 	if isCorruption(err) {
 		err = s.replaceCorruptFile(err)
@@ -107,8 +123,10 @@ func recoverCorruption(work func() error) (err error) {
 
 // view runs a read-only transaction. If the file is corrupt, it replaces the file and returns the error.
 func (s *Store) view(read func(*bbolt.Tx) error) error {
+	s.reopenMu.RLock()
 	db := s.db.Load()
 	err := recoverCorruption(func() error { return db.View(read) })
+	s.reopenMu.RUnlock()
 	if isCorruption(err) {
 		s.writeMu.Lock()
 		defer s.writeMu.Unlock()
@@ -117,13 +135,6 @@ func (s *Store) view(read func(*bbolt.Tx) error) error {
 		}
 	}
 	return err
-}
-
-// flushAndView flushes the write buffer, and then calls view. If the flush fails, as on a full disk, it still reads
-// the rows that are in the file.
-func (s *Store) flushAndView(read func(*bbolt.Tx) error) error {
-	s.flushBufferOrLog()
-	return s.view(read)
 }
 
 // update runs a read-write transaction. If the file is corrupt, it replaces the file and returns the error.
@@ -146,7 +157,10 @@ func (s *Store) replaceCorruptFile(cause error) error {
 	if err := os.Rename(s.path, s.path+".damaged"); err != nil {
 		return err
 	}
-	return s.open()
+	if err := s.open(); err != nil {
+		return err
+	}
+	return s.db.Load().Update(func(tx *bbolt.Tx) error { return noteDeletedBefore(tx, time.Now().Unix()+1) })
 }
 
 // hourBucketName returns the name of the bucket for a kind of data at a time in Unix seconds.
@@ -159,10 +173,10 @@ func appendRowKey(b []byte, k Key, minute int64) []byte {
 	return append(append(b, k.Source...), 0, byte(minute%60))
 }
 
-// WriteBatch adds a batch to the file. It saves the shards' event positions in the same transaction, so that each
+// WriteBatch adds a batch to the file. It saves the shards' progress in the same transaction, so that each
 // event is counted once. It does nothing if there is nothing to save.
-func (s *Store) WriteBatch(batch *Batch, positions map[string]events.Position) error {
-	if batch.isEmpty() && len(positions) == 0 {
+func (s *Store) WriteBatch(batch *Batch, progress map[string]*shardProgress) error {
+	if batch.isEmpty() && len(progress) == 0 {
 		return nil
 	}
 	return s.update(func(tx *bbolt.Tx) error {
@@ -179,21 +193,27 @@ func (s *Store) WriteBatch(batch *Batch, positions map[string]events.Position) e
 				return err
 			}
 		}
-		return errors.Join(putSKUListParts(tx, batch.SKUListParts), putTokenUses(tx, batch.TokenUses), putPositions(tx, positions))
+		return errors.Join(putSKUListParts(tx, batch.SKUListParts), putTokenUses(tx, batch.TokenUses), putProgress(tx, progress))
 	})
 }
 
-// putRows adds rows to the buckets of rows per second. It sorts the rows of each series in place.
+// putRows adds rows to the buckets of rows per second, and keeps the totals consistent with them. It sorts the rows of
+// each series in place.
 func putRows(tx *bbolt.Tx, all []Series) error {
 	var c *bbolt.Cursor
 	var hour int64
 	var key []byte
+	totals := make(catalogTotals)
 	for _, series := range all {
 		sortRows(series.Rows)
+		totals.add(series.Source, series.Rows)
 		for minute, rows := range byMinute(series.Rows) {
 			if c == nil || hour != minute/60 {
 				b, err := tx.CreateBucketIfNotExists(hourBucketName(kindSecondRows, minute*60))
 				if err != nil {
+					return err
+				}
+				if err := discardDailyTotals(tx, minute*60); err != nil {
 					return err
 				}
 				c, hour = b.Cursor(), minute/60
@@ -204,32 +224,34 @@ func putRows(tx *bbolt.Tx, all []Series) error {
 			}
 		}
 	}
+	return totals.save(tx)
+}
+
+func putState(tx *bbolt.Tx, key, value []byte) error {
+	state, err := tx.CreateBucketIfNotExists(stateBucket)
+	if err != nil {
+		return err
+	}
+	return state.Put(key, value)
+}
+
+func getState(tx *bbolt.Tx, key []byte) []byte {
+	if state := tx.Bucket(stateBucket); state != nil {
+		return state.Get(key)
+	}
 	return nil
 }
 
-func putPositions(tx *bbolt.Tx, positions map[string]events.Position) error {
-	b, err := tx.CreateBucketIfNotExists(eventPositionsBucket)
-	for shard, at := range positions {
-		if err == nil {
-			err = b.Put([]byte(shard), binary.BigEndian.AppendUint64(nil, at.Index))
-		}
-	}
-	return err
+func putStateNumber(tx *bbolt.Tx, key []byte, n uint64) error {
+	return putState(tx, key, binary.BigEndian.AppendUint64(nil, n))
 }
 
-// EventPosition returns the position up to which the events of a shard are counted. If none are counted, it returns
-// the position of the shard's first log entry.
-func (s *Store) EventPosition(shard string) (at events.Position) {
-	at = events.Position{Index: 1}
-	_ = s.view(func(tx *bbolt.Tx) error { // After an error, counting starts from the first entry.
-		if b := tx.Bucket(eventPositionsBucket); b != nil {
-			if v := b.Get([]byte(shard)); len(v) == 8 {
-				at = events.Position{Index: binary.BigEndian.Uint64(v)}
-			}
-		}
-		return nil
-	})
-	return at
+// getStateNumber returns 0 if the key does not exist.
+func getStateNumber(tx *bbolt.Tx, key []byte) uint64 {
+	if value := getState(tx, key); len(value) == 8 {
+		return binary.BigEndian.Uint64(value)
+	}
+	return 0
 }
 
 // addRows adds rows to those stored under a key, summed by step. It takes a cursor because Bucket.Get would
@@ -259,45 +281,8 @@ func decodeRows(value []byte) (rows []Row, err error) {
 	return rows, nil
 }
 
-// ReadRows returns this node's rows of a SKU, by source.
-func (s *Store) ReadRows(query *RowQuery) (found map[string][]Row, err error) {
-	err = s.flushAndView(func(tx *bbolt.Tx) (err error) {
-		found, err = readRows(tx, query)
-		return err
-	})
-	return found, err
-}
-
-func readRows(tx *bbolt.Tx, query *RowQuery) (map[string][]Row, error) {
-	found := make(map[string][]Row)
-	prefix := []byte(query.SKU + "\x00")
-	step := max(query.Step, time.Second)
-	for _, hour := range listHourBuckets(tx, []byte{kindMinuteRows, kindSecondRows}, query.From, query.To) {
-		c := tx.Bucket(hour).Cursor()
-		for k, v := c.Seek(prefix); bytes.HasPrefix(k, prefix); k, v = c.Next() {
-			minute := hourStart(hour).Unix() + 60*int64(k[len(k)-1])
-			if hour[0] == kindSecondRows && (minute+60 <= query.From || minute >= query.To) {
-				continue
-			}
-			rows, err := decodeRows(v)
-			if err != nil {
-				return nil, err
-			}
-			source := string(k[len(prefix) : len(k)-2])
-			rows = slices.DeleteFunc(rows, func(r Row) bool { return r.At < query.From || r.At >= query.To })
-			if len(rows) > 0 {
-				found[source] = append(found[source], sumByStep(rows, step)...)
-			}
-		}
-	}
-	for source := range found {
-		found[source] = sumByStep(found[source], step)
-	}
-	return found, nil
-}
-
 // ReadAuditLog returns this node's matching audit records, newest first.
-func (s *Store) ReadAuditLog(query *AuditQuery) (all []AuditRecord, err error) {
+func (s *Store) ReadAuditLog(ctx context.Context, query *AuditQuery) (all []AuditRecord, err error) {
 	if len(query.Before) < len(AuditCursorAt(0)) {
 		return nil, errors.New("audit log cursor is too short")
 	}
@@ -308,6 +293,9 @@ func (s *Store) ReadAuditLog(query *AuditQuery) (all []AuditRecord, err error) {
 			c := tx.Bucket(hour).Cursor()
 			k, v := seekBefore(c, query.Before)
 			for ; bytes.Compare(k, from) >= 0 && len(all) < query.Limit; k, v = c.Prev() {
+				if err := ctx.Err(); err != nil {
+					return err
+				}
 				id := string(k[min(len(k), len(from)):]) // The ID follows the time in the key.
 				if !query.matchesUndoOrAuditID(id) {
 					continue

@@ -20,30 +20,38 @@ const (
 )
 
 // QueryTimeline returns the sales and stock levels of a SKU in a time range, merged from all nodes. now is the
-// SKU's current state. It also lists the nodes that did not respond.
+// SKU's current state.
 //
 // It calls claimMemory with the total memory that it is about to use, and fails only with the error of that function.
 func (r *Recorder) QueryTimeline(
 	ctx context.Context, query RowQuery, now api.SKU, claimMemory func(totalBytes int64) error,
-) (data []api.HistoryRow, unreachable []string, err error) {
-	responses := r.callAllNodes(ctx, request{Rows: &query})
-	memory := memoryPerResponseByte * uncompressedBytes(responses)
-	if err := claimMemory(memory); err != nil {
-		return nil, nil, err
+) (data []api.HistoryRow, missing Completeness, err error) {
+	var memory int64
+	claimForResponses := func(jsonBytes int64) error {
+		memory += memoryPerResponseByte * jsonBytes
+		return claimMemory(memory)
 	}
-	rows, unreachable := decodeAndMergeRows(responses)
-	if err := claimMemory(memory + memoryPerTimelineRow*countIntervals(rows)); err != nil {
-		return nil, nil, err
+	rows, missing, err := r.queryRows(ctx, query, claimForResponses)
+	if err != nil {
+		return nil, missing, err
+	}
+	memory += memoryPerTimelineRow * countIntervals(rows)
+	if err := claimMemory(memory); err != nil {
+		return nil, missing, err
 	}
 	lacksStockReading := func(b api.Bucket) bool {
 		return !slices.ContainsFunc(rows[strconv.Itoa(b.Shard)], func(r Row) bool { return r.Stock != nil })
 	}
 	// If a shard has no stock reading in the range, its levels are derived by undoing all later changes.
 	if end := time.Now().Unix() + 1; query.To < end && slices.ContainsFunc(now.Buckets, lacksStockReading) {
-		later, _ := r.QueryRows(ctx, RowQuery{SKU: query.SKU, From: query.To, To: end, Step: time.Hour, SkipFlush: query.SkipFlush})
+		laterQuery := RowQuery{SKU: query.SKU, From: query.To, To: end, Step: day, SkipFlush: query.SkipFlush, SumsOnly: true}
+		later, _, err := r.queryRows(ctx, laterQuery, claimForResponses)
+		if err != nil {
+			return nil, missing, err
+		}
 		now = rewindSKU(now, later)
 	}
-	return BuildTimeline(rows, &now), unreachable, nil
+	return BuildTimeline(rows, &now), missing, nil
 }
 
 // countIntervals returns the number of intervals for which any source has a row.

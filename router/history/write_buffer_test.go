@@ -1,6 +1,7 @@
 package history
 
 import (
+	"context"
 	"fmt"
 	"reflect"
 	"testing"
@@ -29,7 +30,7 @@ func sendCatalogCounts(t *testing.T, s *Store, skus int) {
 func rowsOnDisk(t *testing.T, s *Store) (rows []Row) {
 	t.Helper()
 	err := s.view(func(tx *bbolt.Tx) error {
-		found, err := readRows(tx, &RowQuery{SKU: "c-0", To: 3600})
+		found, err := newScanner(tx, &RowQuery{To: 3600}).read(t.Context(), "c-0")
 		rows = found["n1"]
 		return err
 	})
@@ -43,8 +44,11 @@ func rowsOnDisk(t *testing.T, s *Store) (rows []Row) {
 func TestWriteBufferIsFlushed(t *testing.T) {
 	for name, write := range map[string]func(*Store) error{
 		"a minute": func(*Store) error { time.Sleep(maxBufferDelay + time.Second); return nil },
-		"rows":     func(s *Store) error { _, err := s.ReadRows(&RowQuery{SKU: "other"}); return err },
-		"totals":   func(s *Store) error { _, err := s.ReadSKUPage(&SKUPageQuery{}); return err },
+		"rows":     func(s *Store) error { _, err := s.storedRows(&RowQuery{SKU: "other"}); return err },
+		"totals": func(s *Store) error {
+			_, err := s.HandleRequest(context.Background(), encodeMessage(request{SKUPage: &SKUPageQuery{}}))
+			return err
+		},
 		"too many": func(s *Store) error {
 			return s.receiveBatch(&Batch{Series: append(batchWithSKUs(largeCatalogSeriesThreshold).Series, Series{Key{"hat", "n2"}, make([]Row, maxBufferedRows)})})
 		},
@@ -61,7 +65,7 @@ func TestWriteBufferIsFlushed(t *testing.T) {
 				defer s.Close()
 				sendCatalogCounts(t, s, largeCatalogSeriesThreshold+1)
 				sendCatalogCounts(t, s, largeCatalogSeriesThreshold+1)
-				if records, err := s.ReadAuditLog(&AuditQuery{Before: AuditCursorAt(1), Limit: 9}); err != nil || len(records) != 1 || rowsOnDisk(t, s) != nil {
+				if records, err := s.ReadAuditLog(t.Context(), &AuditQuery{Before: AuditCursorAt(1), Limit: 9}); err != nil || len(records) != 1 || rowsOnDisk(t, s) != nil {
 					t.Errorf("the file has the audit records %v and the rows %v (error %v), want one record and no rows", records, rowsOnDisk(t, s), err)
 				}
 				err := write(s)

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"stockade/internal/sleep"
 )
 
 // streamFile responds with the file that write produces. If write fails after the response has begun, streamFile
@@ -30,6 +32,15 @@ func (c *call) streamFile(mediaType, name string, write func(io.Writer) error) e
 		panic(http.ErrAbortHandler)
 	}
 	return err
+}
+
+// maxDownloadSilence limits the pauses between two writes of a download, so that no timeout closes the connection.
+const maxDownloadSilence = streamIdleTimeout / 2
+
+// pauseDownload waits for up to d. It does not wait before the download has begun. It returns false if the request has
+// ended.
+func (c *call) pauseDownload(d time.Duration) bool {
+	return sleep.For(c.ctx, min(d, time.Until(c.downloadWrittenAt.Add(maxDownloadSilence))))
 }
 
 // writeAsGzip wraps the output of write in the gzip format, without spending CPU time on compression. It omits the
@@ -81,6 +92,7 @@ func (w *downloadWriter) Write(p []byte) (int, error) {
 		}
 		w.c.w.WriteHeader(http.StatusOK)
 	}
+	w.c.downloadWrittenAt = time.Now()
 	err := w.connection.SetWriteDeadline(time.Now().Add(streamIdleTimeout))
 	if err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return 0, err

@@ -30,6 +30,10 @@ const exportPageSize = 1000
 // download does not hold memory that batches of reservations need.
 const memoryPerExport = 10 << 20
 
+// During a large sale, the export of a sales report pauses after each page for exportPauseFactor times as long as the
+// page took.
+const exportPauseFactor = 15
+
 // These are the widths of columns, in characters.
 const (
 	skuWidth      = 24
@@ -118,7 +122,7 @@ func (c *call) forEachExportedSKU(s router.SKUSelection, write func(sku *api.SKU
 }
 
 // exportSalesReport handles GET /v1/sales for clients that accept a workbook.
-func exportSalesReport(c *call, timeRange history.RowQuery) error {
+func exportSalesReport(c *call, timeRange history.Period) error {
 	zone := c.timeZone()
 	columns := []xlsx.Column{
 		{Heading: "SKU", Width: skuWidth, IsText: true},
@@ -131,14 +135,20 @@ func exportSalesReport(c *call, timeRange history.RowQuery) error {
 		{Heading: "Available now"},
 		{Heading: "Returned"},
 	}
+	probe, err := c.History.QuerySales(c.ctx, timeRange, "", 1) // The header must precede the first page.
+	if err != nil {
+		return err
+	}
+	missing := probe.Completeness
+	c.setWarningHeader(missing)
 	return c.streamWorkbook("Sales", columns, func(table *xlsx.Writer) error {
-		var unreachable []string
 		for after := ""; ; {
-			page, last, err := c.readSalesPage(timeRange, after, exportPageSize)
+			start := time.Now()
+			data, page, err := c.readSalesPage(timeRange, after, exportPageSize)
 			if err != nil {
 				return err
 			}
-			for _, s := range page.Data {
+			for _, s := range data {
 				var available any // A deleted SKU has no stock.
 				if s.Available != nil {
 					available = stockCell(*s.Available, s.Tracked)
@@ -149,17 +159,20 @@ func exportSalesReport(c *call, timeRange history.RowQuery) error {
 					return err
 				}
 			}
-			unreachable = append(unreachable, page.Silent...)
-			if last == "" {
-				return warnIfIncomplete(table, unreachable)
+			missing.Include(page.Completeness)
+			if page.Next == "" {
+				return c.warnIfIncomplete(table, missing)
 			}
-			after = last
+			if page.IsClusterBusy && !c.pauseDownload(exportPauseFactor*time.Since(start)) {
+				return c.ctx.Err()
+			}
+			after = page.Next
 		}
 	})
 }
 
 // exportSalesHistory handles GET /v1/skus/{sku}/history for clients that accept a workbook.
-func exportSalesHistory(c *call, h *api.History) error {
+func exportSalesHistory(c *call, h *api.History, missing history.Completeness) error {
 	zone := c.timeZone()
 	columns := []xlsx.Column{
 		timeColumn("Time", zone),
@@ -175,6 +188,7 @@ func exportSalesHistory(c *call, h *api.History) error {
 		{Heading: "Rejected: out of stock"},
 		{Heading: "Rejected: other"},
 	}
+	c.setWarningHeader(missing)
 	return c.streamWorkbook("Sales history", columns, func(table *xlsx.Writer) error {
 		for _, r := range h.Data {
 			err := table.WriteRow(timeCell(r.At, zone), r.Held, r.Sold, r.Freed, r.Returned,
@@ -184,12 +198,12 @@ func exportSalesHistory(c *call, h *api.History) error {
 				return err
 			}
 		}
-		return warnIfIncomplete(table, h.Silent)
+		return c.warnIfIncomplete(table, missing)
 	})
 }
 
 // exportAuditLog handles GET /v1/diary for clients that accept a workbook. It lists the newest entry first.
-func exportAuditLog(c *call, timeRange history.RowQuery) error {
+func exportAuditLog(c *call, timeRange history.Period) error {
 	zone := c.timeZone()
 	columns := []xlsx.Column{
 		timeColumn("Time", zone),
@@ -210,7 +224,7 @@ func exportAuditLog(c *call, timeRange history.RowQuery) error {
 		Limit:  exportPageSize,
 	}
 	return c.streamWorkbook("Audit log", columns, func(table *xlsx.Writer) error {
-		var unreachable []string
+		var missing history.Completeness
 		for {
 			records, silent := c.History.QueryAuditLog(c.ctx, query)
 			for _, n := range slices.Backward(toAPIAuditEntries(records, query.SKU)) {
@@ -224,9 +238,9 @@ func exportAuditLog(c *call, timeRange history.RowQuery) error {
 					return err
 				}
 			}
-			unreachable = append(unreachable, silent...)
+			missing.Include(history.Completeness{Unreachable: silent})
 			if len(records) < query.Limit {
-				return warnIfIncomplete(table, unreachable)
+				return c.warnIfIncomplete(table, missing)
 			}
 			query.Before = records[len(records)-1].Cursor()
 		}
@@ -276,11 +290,21 @@ func stockCell(units int64, tracked *bool) any {
 	return units
 }
 
-// warnIfIncomplete ends a report with a warning if some nodes did not respond.
-func warnIfIncomplete(table *xlsx.Writer, unreachable []string) error {
-	if len(unreachable) == 0 {
-		return nil
+// warnIfIncomplete ends a report with a warning if something may be missing.
+func (c *call) warnIfIncomplete(table *xlsx.Writer, missing history.Completeness) error {
+	if warning := c.describeMissing(missing); warning != "" {
+		return table.WriteRow(warning)
 	}
-	nodes := strings.Join(slices.Compact(slices.Sorted(slices.Values(unreachable))), ", ")
-	return table.WriteRow("No response from " + nodes + ". This report may be incomplete.")
+	return nil
+}
+
+// setWarningHeader lets a client show the warning of a workbook without opening the file.
+func (c *call) setWarningHeader(missing history.Completeness) {
+	if warning := c.describeMissing(missing); warning != "" {
+		c.w.Header().Set(history.WarningHeader, warning)
+	}
+}
+
+func (c *call) describeMissing(missing history.Completeness) string {
+	return history.Warning(toAPIPeriods(missing.Gaps), missing.Unreachable, c.timeZone())
 }

@@ -33,7 +33,7 @@ var autoHistoryRowIntervals = []time.Duration{time.Second, 10 * time.Second, tim
 
 // parseTimeRange reads the parameters since and until. By default, the range ends now and has the given length. The
 // error includes all validation errors of the request.
-func (c *call) parseTimeRange(defaultLength time.Duration) (s history.RowQuery, err error) {
+func (c *call) parseTimeRange(defaultLength time.Duration) (s history.Period, err error) {
 	now := api.TimeOf(time.Now().Add(time.Second))
 	to, from := now, api.Time(0)
 	for name, at := range map[string]*api.Time{"since": &from, "until": &to} {
@@ -47,7 +47,7 @@ func (c *call) parseTimeRange(defaultLength time.Duration) (s history.RowQuery, 
 	if from >= to {
 		c.addParamError("since", "must be before until")
 	}
-	return history.RowQuery{From: int64(from) / 1000, To: (int64(to) + 999) / 1000}, c.validationError()
+	return history.Period{From: int64(from) / 1000, To: (int64(to) + 999) / 1000}, c.validationError()
 }
 
 // chooseHistoryStep returns the shortest of autoHistoryRowIntervals that divides a range of the given length into at
@@ -69,10 +69,10 @@ func getSalesHistory(c *call) error {
 		return err
 	}
 	seconds := timeRange.To - timeRange.From // A time.Duration would overflow after 292 years.
-	timeRange.Step, _ = time.ParseDuration(c.query.Get("step") + "s")
-	if timeRange.Step == 0 {
-		timeRange.Step = chooseHistoryStep(seconds)
-	} else if seconds/int64(timeRange.Step/time.Second) > maxHistoryRows {
+	step, _ := time.ParseDuration(c.query.Get("step") + "s")
+	if step == 0 {
+		step = chooseHistoryStep(seconds)
+	} else if seconds/int64(step/time.Second) > maxHistoryRows {
 		c.addParamError("step", "is too small for this time range: the response would exceed "+strconv.Itoa(maxHistoryRows)+" rows")
 		return c.validationError()
 	}
@@ -81,12 +81,11 @@ func getSalesHistory(c *call) error {
 		return err
 	}
 	current := stock.Document()
-	rowQuery := timeRange
-	rowQuery.SKU = current.SKU
+	rowQuery := history.RowQuery{SKU: current.SKU, From: timeRange.From, To: timeRange.To, Step: step}
 	if seconds <= maxHistoryRows {
 		rowQuery.Step = time.Second // This yields the exact second in which the SKU sold out.
 	}
-	rows, unreachable, err := c.History.QueryTimeline(c.ctx, rowQuery, current, c.claimMemory)
+	rows, missing, err := c.History.QueryTimeline(c.ctx, rowQuery, current, c.claimMemory)
 	if err != nil {
 		return err
 	}
@@ -104,18 +103,27 @@ func getSalesHistory(c *call) error {
 		SKU:         current.SKU,
 		Since:       api.Time(timeRange.From * 1000),
 		Until:       api.Time(timeRange.To * 1000),
-		StepSeconds: int64(timeRange.Step / time.Second),
+		StepSeconds: int64(step / time.Second),
 		Tracked:     current.Tracked,
 		Data:        append([]api.HistoryRow{}, rows...),
 		Notes:       toAPIAuditEntries(entries, current.SKU),
-		Silent:      append([]string{}, unreachable...),
+		Silent:      append([]string{}, missing.Unreachable...),
+		Gaps:        toAPIPeriods(missing.Gaps),
 	}
 	h.SoldOutAt = firstSoldOutAt(h.Data)
-	h.Data = history.SumByInterval(h.Data, timeRange.Step)
+	h.Data = history.SumByInterval(h.Data, step)
 	if c.accepts(xlsx.MediaType) {
-		return exportSalesHistory(c, &h)
+		return exportSalesHistory(c, &h, missing)
 	}
 	return c.writeJSONOrFail(&h, nil)
+}
+
+func toAPIPeriods(periods []history.Period) []api.Period {
+	converted := make([]api.Period, len(periods))
+	for i, p := range periods {
+		converted[i] = api.Period{Since: api.Time(p.From * 1000), Until: api.Time(p.To * 1000)}
+	}
+	return converted
 }
 
 // listAuditLog handles GET /v1/diary.

@@ -534,6 +534,7 @@ var validRequests = []struct{ method, path, body string }{
 	{"GET", "/v1/skus/demo/history", ""},
 	{"GET", "/v1/diary", ""},
 	{"GET", "/v1/sales", ""},
+	{"GET", "/v1/sales/summary", ""},
 	{"POST", "/v1/stock", `{"skus":["demo"]}`},
 	{"GET", "/v1/nodes", ""},
 	{"GET", "/v1/events", ""},

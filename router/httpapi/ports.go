@@ -319,6 +319,10 @@ var adminRoutes = []route{
 		handle: getSalesReport,
 	},
 	{
+		method: "GET", path: "/v1/sales/summary", op: "get_sales_summary", role: roleRead,
+		noDefaultTimeout: true, handle: getSalesSummary,
+	},
+	{
 		method: "POST", path: "/v1/stock", op: "get_skus", role: roleRead,
 		handlerChecksSKUPrefix: true, idempotent: true, handle: withBody(getSKUs),
 	},

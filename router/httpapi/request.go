@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"stockade/router"
 	"stockade/router/api"
@@ -38,6 +39,8 @@ type request struct {
 	bodyClaim     budget.Claim // The request's part of the memory budget.
 	hasWholeBody  bool         // The body was read to its end.
 	bodyRejection error        // The temporary reason why the body was not accepted.
+
+	downloadWrittenAt time.Time // downloadWrittenAt is when a download last sent data.
 }
 
 // readBody reads the whole body into c.body, and reports whether there is a body to decode. It records a validation

@@ -27,17 +27,47 @@ func getSalesReport(c *call) error {
 	if c.accepts(xlsx.MediaType) {
 		return exportSalesReport(c, timeRange)
 	}
-	page, last, err := c.readSalesPage(timeRange, string(after), c.pageSize())
-	page.NextCursor = nextCursorOrNil(base64.RawURLEncoding.EncodeToString([]byte(last)))
-	// The original write deadline may have passed.
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
-	return c.writeJSONOrFail(&page, err)
+	data, page, err := c.readSalesPage(timeRange, string(after), c.pageSize())
+	return c.writeReport(&api.SalesPage{
+		Since:      api.Time(timeRange.From * 1000),
+		Until:      api.Time(timeRange.To * 1000),
+		Data:       data,
+		NextCursor: nextCursorOrNil(base64.RawURLEncoding.EncodeToString([]byte(page.Next))),
+		Silent:     append([]string{}, page.Unreachable...),
+		Gaps:       toAPIPeriods(page.Gaps),
+	}, err)
 }
 
-// readSalesPage returns the part of a sales report that follows the SKU after. last is the SKU after which the next
-// page starts, or "" if there is no next page.
-func (c *call) readSalesPage(timeRange history.RowQuery, after string, limit int) (page api.SalesPage, last string, err error) {
-	sales, last, unreachable := c.History.QuerySales(c.ctx, timeRange, after, limit)
+// getSalesSummary handles GET /v1/sales/summary.
+func getSalesSummary(c *call) error {
+	summary, err := c.History.QuerySummary(c.ctx)
+	return c.writeReport(&api.SalesSummary{
+		Since:        api.Time(summary.Period.From * 1000),
+		Until:        api.Time(summary.Period.To * 1000),
+		Held:         summary.Total.Reserved,
+		Sold:         summary.Total.Sold,
+		Freed:        summary.Total.Released,
+		Returned:     summary.Total.Returned,
+		RefusedGone:  summary.Total.Responses[history.CodeInsufficientStock],
+		RefusedOther: countOtherRejections(summary.Total.Responses),
+		Silent:       append([]string{}, summary.Unreachable...),
+		Gaps:         toAPIPeriods(summary.Gaps),
+	}, err)
+}
+
+// writeReport is like writeJSONOrFail, for a request whose original write deadline may have passed.
+func (c *call) writeReport(report any, err error) error {
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(writeTimeout))
+	return c.writeJSONOrFail(report, err)
+}
+
+// readSalesPage returns the totals that follow the SKU after in a sales report, and the page that they are from.
+func (c *call) readSalesPage(timeRange history.Period, after string, limit int) ([]api.SKUSale, history.SalesPage, error) {
+	page, err := c.History.QuerySales(c.ctx, timeRange, after, limit)
+	if err != nil {
+		return nil, page, err
+	}
+	sales := page.Sales
 	names := make([]allocator.SKU, len(sales))
 	for i := range sales {
 		names[i] = allocator.SKU(sales[i].SKU)
@@ -45,29 +75,24 @@ func (c *call) readSalesPage(timeRange history.RowQuery, after string, limit int
 	names = slices.DeleteFunc(names, func(sku allocator.SKU) bool { return !allocator.ValidSKU(sku) })
 	current, err := c.Router.SKUDocuments(c.ctx, names)
 	if err != nil {
-		return page, "", err
+		return nil, page, err
 	}
 	bySKU := make(map[string]*api.SKU)
 	for i := range current {
 		bySKU[current[i].SKU] = &current[i]
 	}
-	page = api.SalesPage{
-		Since:  api.Time(timeRange.From * 1000),
-		Until:  api.Time(timeRange.To * 1000),
-		Data:   make([]api.SKUSale, len(sales)),
-		Silent: append([]string{}, unreachable...),
-	}
+	data := make([]api.SKUSale, len(sales))
 	const parallel = 4 // Each summary may query all nodes.
-	_ = router.InParallel(parallel, len(sales), func(i int) error {
-		page.Data[i] = c.summarizeSales(&sales[i], bySKU[sales[i].SKU], timeRange)
-		return nil
+	err = router.InParallel(parallel, len(sales), func(i int) error {
+		data[i] = c.summarizeSales(&sales[i], bySKU[sales[i].SKU], timeRange)
+		return c.ctx.Err()
 	})
-	return page, last, nil
+	return data, page, err
 }
 
 // summarizeSales adds up the sales history of one SKU, and finds when it first sold out. current is nil if the SKU
 // was deleted.
-func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within history.RowQuery) api.SKUSale {
+func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within history.Period) api.SKUSale {
 	s := api.SKUSale{SKU: sale.SKU}
 	for _, r := range sale.IntervalRows {
 		s.Held += r.Reserved
@@ -85,12 +110,16 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 	if !api.IsTracked(current.Tracked) {
 		return s
 	}
-	for _, window := range sale.SellOutCandidateQueries(current.Available) {
+	available := current.Available
+	if available == 0 {
+		available = min(0, current.OnHand+current.BackorderLimit-current.Reserved-current.Committed-current.SafetyStock)
+	}
+	for _, window := range sale.SellOutCandidateQueries(available) {
 		window.From, window.To = max(window.From, within.From), min(window.To, within.To)
 		// A window covers only one interval of the report, so it claims no memory.
 		rows, _, _ := c.History.QueryTimeline(c.ctx, window, *current, func(int64) error { return nil })
 		s.SoldOutAt = firstSoldOutAt(rows)
-		if s.SoldOutAt != 0 {
+		if s.SoldOutAt != 0 || c.ctx.Err() != nil {
 			break
 		}
 	}

@@ -147,6 +147,7 @@ func (c *openAPIChecker) checkBulkChanges() {
 	c.expect(200, "", "POST /v1/bulk/undo", "", `{"id":"`+done.ID+`"}`)
 	c.expect(400, "invalid-request", "POST /v1/bulk/undo", "", `{"id":"none"}`)
 	c.expect(200, "", "GET /v1/sales", "", "")
+	c.expect(200, "", "GET /v1/sales/summary", "", "")
 	c.expect(400, "invalid-request", "GET /v1/sales?since=x", "", "")
 	c.expect(200, "", "POST /v1/stock", "", `{"skus":["imported-1"]}`)
 	c.expect(400, "invalid-request", "POST /v1/stock", "", `{}`)

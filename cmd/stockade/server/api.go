@@ -31,6 +31,7 @@ type backend struct {
 	backups            httpapi.Backups
 	onHashSecretChange func(callback func(context.Context) error) // Registers a callback for a new hash secret.
 	busySKUs           func() []allocator.SKU
+	spareDiskBytes     func() int64
 }
 
 // nodeClients returns a client for each node of the cluster.
@@ -54,6 +55,16 @@ func (b *backend) salesHistoryNodes() map[shardrpc.NodeID]shardrpc.Node {
 		return nil
 	}
 	return map[shardrpc.NodeID]shardrpc.Node{b.self: b.localNode}
+}
+
+// salesHistoryCluster returns the current configuration for the sales history.
+func (b *backend) salesHistoryCluster() history.Cluster {
+	cluster := b.clusterConfig.Cluster()
+	return history.Cluster{
+		Format:           cluster.Format,
+		ActiveShards:     cluster.ActiveShards(),
+		RestoredBackupAt: int64(cluster.RestoredBackupAt / 1000),
+	}
 }
 
 // zones returns the zone of each node.
@@ -95,6 +106,7 @@ func (s *Service) startAPI(b backend) error {
 	s.salesHistoryRecorder = history.NewRecorder(history.Config{
 		ProcessName: cmp.Or(string(b.self), s.Addresses.HTTP), ShardCount: shards, Nodes: a.salesHistoryNodes, Zones: a.zones,
 		LocalNode: b.localNode, Store: s.salesHistoryStore.Load(), Log: s.log,
+		Cluster: a.salesHistoryCluster, MaxBytes: s.salesHistoryMaxBytes, SpareDiskBytes: b.spareDiskBytes,
 	})
 	go s.salesHistoryRecorder.Run(s.stopping)
 	if b.onHashSecretChange != nil {

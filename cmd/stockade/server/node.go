@@ -84,6 +84,7 @@ func (p *Process) OpenNode(ctx context.Context, s settings.Values) (*Service, er
 	cfg.Traces = trace.New(s.Text("otlp"), string(cfg.NodeID), p.version, p.Log)
 	service.gossip = gossipSvc
 	service.nodeConfig = cfg
+	service.salesHistoryMaxBytes = s.Size("sales-history-size")
 	return service, nil
 }
 

@@ -44,6 +44,7 @@ type Service struct {
 	consoleRecorder      console.Recorder
 	salesHistoryRecorder *history.Recorder             // Set by startAPI.
 	salesHistoryStore    atomic.Pointer[history.Store] // The node's sales history. Nil for a standalone router.
+	salesHistoryMaxBytes int64                         // The size limit of salesHistoryStore.
 	gossip               *gossipService                // Nil when gossip is off.
 	ownRouterStatus      *api.Router                   // Set only for a standalone router without gossip.
 	// closeBackend stops the components behind the HTTP servers. It completes the requests in flight, transfers
@@ -183,6 +184,7 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 		backups:            nodeBackups{node},
 		onHashSecretChange: node.OnHashSecretChange,
 		busySKUs:           node.AnchoredSKUsByDemand,
+		spareDiskBytes:     node.SpareDiskBytes,
 	})
 }
 

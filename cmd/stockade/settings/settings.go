@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/router/history"
 	"stockade/shard"
 )
 
@@ -82,6 +83,8 @@ const (
 	maxEventHistoryAge   = 365 * 24 * time.Hour
 	minEventHistoryBytes = 64 << 20
 	maxEventHistoryBytes = 256 << 30
+	// maxSalesHistoryBytes bounds the time for which shrinking the file delays writes to the sales history.
+	maxSalesHistoryBytes = 64 << 30
 )
 
 // devDefaultShards is the default number of shards for "stockade dev". All nodes share one disk there, and fewer shards
@@ -133,6 +136,9 @@ var All = []Setting{
 	{Name: "event-history-size", Scope: forDevAndNode, Kind: optionalSizeKind(minEventHistoryBytes, maxEventHistoryBytes),
 		Default: formatSize(shard.DefaultConfig().EventHistory.MaxBytes),
 		Help:    "disk space for the events of all shards on the node, from 64MiB to 256GiB. Above this size, the node deletes its oldest events. Use 0 to keep events only in memory"},
+	{Name: "sales-history-size", Scope: forDevAndNode, Kind: sizeKind(history.MinMaxBytes, maxSalesHistoryBytes),
+		Default: formatSize(history.DefaultMaxBytes),
+		Help:    "disk space for the sales history and the audit log on the node, from 256MiB to 64GiB. Above this size, or if the disk is low on space, the node deletes the oldest data"},
 	{Name: "id", Scope: ForNode | ForRouter, Kind: identifierKind("ID"),
 		Help: "permanent node ID. Required on the first start and verified on later starts. A router defaults to its hostname plus a random suffix"},
 	{Name: "initial-cluster", Scope: ForNode | ForRouter, Kind: memberListKind, isList: true,

@@ -19,6 +19,17 @@ var sizeUnits = map[string]float64{
 
 var errInvalidSize = errors.New("must be a size such as 500MiB or 4GiB")
 
+// sizeKind returns a Kind that accepts sizes from low to high bytes.
+func sizeKind(low, high int64) Kind {
+	return Kind{Placeholder: "SIZE", validate: func(text string) error {
+		size, err := parseSize(text)
+		if err != nil || size < low || size > high {
+			return fmt.Errorf("must be a size from %s to %s, such as 4GiB", formatSize(low), formatSize(high))
+		}
+		return nil
+	}}
+}
+
 // optionalSizeKind returns a Kind that accepts 0, and sizes from low to high bytes.
 func optionalSizeKind(low, high int64) Kind {
 	return Kind{Placeholder: "SIZE", validate: func(text string) error {

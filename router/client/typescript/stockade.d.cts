@@ -555,6 +555,12 @@ export interface History {
   silent: string[]
   /** `false` for an untracked SKU, which never sells out. Absent for all other SKUs. */
   tracked?: boolean
+  /**
+   * The parts of the period whose history is incomplete, oldest first. Sales in these parts may be missing from the
+   * result. The causes are the limits of age and size, low disk space, a restore, and nodes that were replaced or did
+   * not respond.
+   */
+  gaps?: Period[]
 }
 
 /** The activity of a SKU during one interval, and its stock levels at the end of the interval. */
@@ -700,6 +706,14 @@ export interface Notes {
   next_cursor: string | null
   /** The IDs of nodes that did not respond. Data that only these nodes have is missing from the result. */
   silent: string[]
+}
+
+/** A time range. */
+export interface Period {
+  /** The start of the period. */
+  since: string
+  /** The end of the period. */
+  until: string
 }
 
 /**
@@ -1278,6 +1292,12 @@ export interface SalesPage {
   next_cursor: string | null
   /** The IDs of nodes that did not respond. Data that only these nodes have is missing from the result. */
   silent: string[]
+  /**
+   * The parts of the period whose history is incomplete, oldest first. Sales in these parts may be missing from the
+   * result. The causes are the limits of age and size, low disk space, a restore, and nodes that were replaced or did
+   * not respond.
+   */
+  gaps?: Period[]
 }
 
 /** The readiness of one shard, as this process sees it. */
@@ -3659,14 +3679,17 @@ export class Stockade {
    * requests were rejected. The result includes only SKUs with reservation activity in the period. The default period
    * is the last 24 hours.
    *
-   * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+   * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`. The
+   * report is complete if `gaps` and `silent` are empty on every page. Data older than a day has a resolution of one
+   * minute, and a minute counts if it starts within the period.
    *
    * The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old units,
    * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus
    * `returned`.
    *
    * To export the whole report as an Excel workbook, send `Accept:
-   * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
+   * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`, and
+   * slows down during a large sale. If the report is incomplete, its last row is a warning.
    */
   listSales(request?: ListSalesRequest): Promise<SalesPage>
 

@@ -56,6 +56,12 @@ func (s *Store) freeBytes() int64 {
 	return int64(min(free, plenty)) - s.cfg.SnapshotBytes()
 }
 
+// SpareBytes returns the disk space that other files can take before events are evicted. It can be negative.
+func (s *Store) SpareBytes() int64 {
+	_, _, totalBytes := findOldest(s.all())
+	return s.freeBytes() - reserveBytes(totalBytes)
+}
+
 // enforceLimits deletes the oldest segments of the histories until the limits hold and the reserve is free.
 func (s *Store) enforceLimits(ctx context.Context, histories []*History) {
 	freeBytes := s.freeBytes()

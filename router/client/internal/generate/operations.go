@@ -67,9 +67,9 @@ func (op operation) AllowsNoArguments() bool {
 // CanWait reports whether a request of the operation can wait for units.
 func (op operation) CanWait() bool { return op.ID == "reserve" || op.ID == "reserve_batch" }
 
-// excludedOperations lists operations that the generated clients omit: the import of whole files, node discovery, and
-// the stock reconciliation, which is a troubleshooting tool.
-var excludedOperations = []string{"import_skus", "nodes", "audit"}
+// excludedOperations lists operations that the generated clients omit: the import of whole files, node discovery, the
+// console's sales summary, and the stock reconciliation, which is a troubleshooting tool.
+var excludedOperations = []string{"import_skus", "nodes", "audit", "get_sales_summary"}
 
 // Operations returns the operations that the generated clients offer. It omits cluster administration.
 func (api *spec) Operations() ([]operation, error) {

@@ -43,7 +43,7 @@ namespace Stockade;
  * @phpstan-type HeldLine array{sku: string, quantity: int}
  * @phpstan-type Hint array{options: list<HintOption>}
  * @phpstan-type HintOption array{name: string, value: string}
- * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, sold_out_at?: string, data: list<HistoryRow>, notes: list<Note>, silent: list<string>, tracked?: bool}
+ * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, sold_out_at?: string, data: list<HistoryRow>, notes: list<Note>, silent: list<string>, tracked?: bool, gaps?: list<Period>}
  * @phpstan-type HistoryRow array{at: string, held: int, sold: int, freed: int, returned: int, answers: array<string, mixed>, on_hand: int, available: int, reserved: int, committed: int}
  * @phpstan-type ImportColumn array{heading: string, field?: string, example?: string}
  * @phpstan-type ImportOption array{value: string, result?: string}
@@ -53,6 +53,7 @@ namespace Stockade;
  * @phpstan-type Line array{sku: string, quantity: int}
  * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool, sku_uncertain?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
+ * @phpstan-type Period array{since: string, until: string}
  * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid', sku?: string, requested?: int, available?: int, limit?: int, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading, hint?: Hint, recovery_cursor?: string}
  * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'sku-untracked'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-tracking-fixed'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
  * @phpstan-type PurchaseToken array{token: string, expires_at: string}
@@ -67,7 +68,7 @@ namespace Stockade;
  * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, returned: int, refused_gone: int, refused_other: int, sold_out_at?: string, available?: int, tracked?: bool}
  * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, low_stock?: bool, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string, tracked?: bool}
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
- * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>}
+ * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>, gaps?: list<Period>}
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
  * @phpstan-type Shortage array{sku: string, requested: int, available: int}
  * @phpstan-type UnitsOnSale array{sku: string, units: int}
@@ -1690,14 +1691,17 @@ class Stockade extends Client
      * many requests were rejected. The result includes only SKUs with reservation activity in the period. The default
      * period is the last 24 hours.
      *
-     * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+     * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`. The
+     * report is complete if `gaps` and `silent` are empty on every page. Data older than a day has a resolution of one
+     * minute, and a minute counts if it starts within the period.
      *
      * The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old units,
      * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus
      * `returned`.
      *
      * To export the whole report as an Excel workbook, send `Accept:
-     * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
+     * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`, and
+     * slows down during a large sale. If the report is incomplete, its last row is a warning.
      *
      * @param string|null $since The start of the period. The default is 24 hours before `until`.
      * @param string|null $until The end of the period. The default is now.

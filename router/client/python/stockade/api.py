@@ -596,6 +596,11 @@ class History(TypedDict):
     """The IDs of nodes that did not respond. Data that only these nodes have is missing from the result."""
     tracked: NotRequired[bool]
     """`false` for an untracked SKU, which never sells out. Absent for all other SKUs."""
+    gaps: NotRequired[list[Period]]
+    """The parts of the period whose history is incomplete, oldest first. Sales in these parts may be missing from the
+    result. The causes are the limits of age and size, low disk space, a restore, and nodes that were replaced or did
+    not respond.
+    """
 
 
 class HistoryRow(TypedDict):
@@ -743,6 +748,15 @@ class Notes(TypedDict):
     """The value to pass as `cursor` to get the next page, or `null` on the last page."""
     silent: list[str]
     """The IDs of nodes that did not respond. Data that only these nodes have is missing from the result."""
+
+
+class Period(TypedDict):
+    """A time range."""
+
+    since: str
+    """The start of the period."""
+    until: str
+    """The end of the period."""
 
 
 class Problem(TypedDict):
@@ -1220,6 +1234,11 @@ class SalesPage(TypedDict):
     """The value to pass as `cursor` to get the next page, or `null` on the last page."""
     silent: list[str]
     """The IDs of nodes that did not respond. Data that only these nodes have is missing from the result."""
+    gaps: NotRequired[list[Period]]
+    """The parts of the period whose history is incomplete, oldest first. Sales in these parts may be missing from the
+    result. The causes are the limits of age and size, low disk space, a restore, and nodes that were replaced or did
+    not respond.
+    """
 
 
 class ShardReadiness(TypedDict):
@@ -3513,13 +3532,16 @@ class Stockade(Client):
         period is the last 24 hours.
 
         A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+        The report is complete if `gaps` and `silent` are empty on every page. Data older than a day has a resolution of
+        one minute, and a minute counts if it starts within the period.
 
         The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old
         units, and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are
         `sold` minus `returned`.
 
         To export the whole report as an Excel workbook, send `Accept:
-        application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
+        application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`, and
+        slows down during a large sale. If the report is incomplete, its last row is a warning.
 
         Args:
             since: The start of the period. The default is 24 hours before `until`.
@@ -4884,13 +4906,16 @@ class AsyncStockade(AsyncClient):
         period is the last 24 hours.
 
         A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
+        The report is complete if `gaps` and `silent` are empty on every page. Data older than a day has a resolution of
+        one minute, and a minute counts if it starts within the period.
 
         The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old
         units, and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are
         `sold` minus `returned`.
 
         To export the whole report as an Excel workbook, send `Accept:
-        application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`.
+        application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`, and
+        slows down during a large sale. If the report is incomplete, its last row is a warning.
 
         Args:
             since: The start of the period. The default is 24 hours before `until`.
@@ -5004,6 +5029,7 @@ __all__ = [
     "Line",
     "Note",
     "Notes",
+    "Period",
     "Problem",
     "ProblemCode",
     "PurchaseToken",

@@ -1,0 +1,52 @@
+package history
+
+import (
+	"strconv"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"stockade/raftfsm/events"
+)
+
+// This file fills a store that no node is using, for tests and benchmarks that need months of history.
+
+// LoadHour adds series as rows per minute, and sorts them in place. All rows must be in one hour. The store no longer
+// calls fsync afterward.
+func (s *Store) LoadHour(all []Series) error {
+	if len(all) == 0 {
+		return nil
+	}
+	s.db.Load().NoSync = true
+	return s.update(func(tx *bbolt.Tx) error {
+		minutes, err := tx.CreateBucketIfNotExists(hourBucketName(kindMinuteRows, all[0].Rows[0].At))
+		if err != nil {
+			return err
+		}
+		minutes.FillPercent = sortedFillPercent
+		cursor := minutes.Cursor()
+		for _, series := range coalesceSeries(all) {
+			if err := addRows(cursor, appendRowKey(nil, series.Key, 0), series.Rows, time.Minute); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// FinishLoad switches the store to format 8, builds all totals, and records that the store covers a period for all
+// shards. LoadHour must not be called afterward.
+func (s *Store) FinishLoad(covered Period, shardCount int) error {
+	err := s.enableFormat8()
+	for added := err == nil; added; {
+		added, err = s.buildSomeTotals(time.Now())
+	}
+	if err != nil {
+		return err
+	}
+	progress := make(map[string]*shardProgress)
+	for shard := range shardCount {
+		progress[strconv.Itoa(shard)] = &shardProgress{Next: events.Position{Index: 1}, Covered: []Period{covered}}
+	}
+	return s.WriteBatch(new(Batch), progress)
+}

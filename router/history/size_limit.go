@@ -1,0 +1,80 @@
+package history
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"stockade/internal/platform"
+)
+
+const (
+	// DefaultMaxBytes is the default size limit of a store.
+	DefaultMaxBytes = 4 << 30
+	// MinMaxBytes is the lowest size limit. Low disk space does not reduce the limit below it either.
+	MinMaxBytes = legacyMaxBytes
+
+	// A file is rewritten once its size exceeds oversizePercent of the limit. The margin leaves room for the pages
+	// that transactions copy.
+	oversizePercent = 150
+	// minRewriteInterval keeps a failing rewrite from occupying the disk.
+	minRewriteInterval = 10 * time.Minute
+)
+
+// setSizeLimit sets the limit for EnforceRetention. The data may not exceed the spare disk space, so that there is
+// room for the copy that shrinks the file.
+func (s *Store) setSizeLimit(configuredBytes, spareDiskBytes int64) {
+	s.maxBytes = legacyMaxBytes
+	if s.usesFormat8() {
+		s.maxBytes = max(min(configuredBytes, spareDiskBytes), MinMaxBytes)
+	}
+}
+
+// shrinkFileIfOversized returns disk space after the limit has fallen. bbolt reuses the pages of deleted data, but never
+// truncates its file. Writes wait until the file is rewritten.
+func (s *Store) shrinkFileIfOversized(now time.Time) error {
+	var size int64
+	err := s.view(func(tx *bbolt.Tx) error {
+		size = tx.Size()
+		return nil
+	})
+	if err != nil || size <= s.maxBytes*oversizePercent/100 || now.Sub(s.rewrittenAt) < minRewriteInterval {
+		return err
+	}
+	s.rewrittenAt = now
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	if err := s.writeCompactCopy(); err != nil {
+		return errors.Join(err, s.removeCopy())
+	}
+	s.reopenMu.Lock()
+	defer s.reopenMu.Unlock()
+	err = s.db.Load().Close() // Windows cannot replace an open file.
+	if err == nil {
+		err = os.Rename(s.copyPath(), s.path)
+	}
+	return errors.Join(err, platform.SyncDir(filepath.Dir(s.path)), s.open(), s.removeCopy())
+}
+
+func (s *Store) copyPath() string { return s.path + ".tmp" }
+
+func (s *Store) writeCompactCopy() error {
+	compact, err := bbolt.Open(s.copyPath(), 0o600, &bbolt.Options{Timeout: lockTimeout})
+	if err != nil {
+		return err
+	}
+	err = recoverCorruption(func() error { return bbolt.Compact(compact, s.db.Load(), maxTransactionBytes) })
+	return errors.Join(err, compact.Close())
+}
+
+// removeCopy deletes the copy of an unfinished rewrite, if there is one.
+func (s *Store) removeCopy() error {
+	if err := os.Remove(s.copyPath()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}

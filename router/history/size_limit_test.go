@@ -1,0 +1,68 @@
+package history
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"go.etcd.io/bbolt"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/format"
+)
+
+// TestSizeLimitAndTotalsWaitForFormat8 checks that a rollback finds nothing that it would delete rows for.
+func TestSizeLimitAndTotalsWaitForFormat8(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newSteppedNode(t)
+		n.sellAfter(0)
+		n.sellAfter(2 * day)
+		for _, step := range []struct {
+			format                format.Version
+			spareBytes, wantLimit int64
+			wantTotals            int
+		}{
+			{format.Version7, 1 << 40, legacyMaxBytes, 0},
+			{format.Version8, 1 << 40, DefaultMaxBytes, 2},
+			{format.Version8, 1 << 30, 1 << 30, 2},
+			{format.Version8, -1, MinMaxBytes, 2},
+		} {
+			n.cluster.Format = step.format
+			n.cfg.SpareDiskBytes = func() int64 { return step.spareBytes }
+			n.flush()
+			for n.isBuildingTotals {
+				n.continueBuildingTotals()
+			}
+			noError(t, n.store.view(func(tx *bbolt.Tx) error {
+				totals := len(listHourBuckets(tx, []byte{kindDailyTotals, kindCatalogTotals}, 0, endOfTime))
+				if totals != step.wantTotals || n.store.maxBytes != step.wantLimit {
+					t.Errorf("got the limit %d and %d buckets of totals, want %+v", n.store.maxBytes, totals, step)
+				}
+				return nil
+			}))
+		}
+	})
+}
+
+func TestLowerLimitReturnsDiskSpace(t *testing.T) {
+	s := openSmallStore(t)
+	s.maxBytes = DefaultMaxBytes
+	const hours = 20
+	for hour := range int64(hours) {
+		s.write(saleStart+secondsPerHour*hour, 1000, 1)
+	}
+	before, err := os.Stat(s.path)
+	noError(t, err)
+	s.maxBytes = 512 << 10
+	end := saleStart + hours*secondsPerHour
+	noError(t, s.EnforceRetention(time.Unix(end, 0)))
+	after, err := os.Stat(s.path)
+	noError(t, err)
+	if after.Size() > before.Size()/2 {
+		t.Errorf("the file has %d bytes, want at most half of the earlier %d", after.Size(), before.Size())
+	}
+	s.write(end, 1, 1)
+	if sold, records := s.sold(end-2*secondsPerHour, end+1), len(s.auditLog()); sold != 3 || records != s.records {
+		t.Errorf("got %d recent sales and %d audit records, want 3 and %d", sold, records, s.records)
+	}
+}

@@ -1,0 +1,32 @@
+package history
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"stockade/router/api"
+)
+
+// WarningHeader is the HTTP header in which an export repeats its Warning.
+const WarningHeader = "Report-Warning"
+
+// maxGapsInWarning keeps a warning short enough for a header and a cell.
+const maxGapsInWarning = 5
+
+// Warning tells the reader of a report what may be missing. It returns "" if the report is complete.
+func Warning(gaps []api.Period, unreachable []string, zone *time.Location) string {
+	const layout = time.DateTime + " MST"
+	var sentences []string
+	for i, gap := range gaps[:min(len(gaps), maxGapsInWarning)] {
+		if i == maxGapsInWarning-1 {
+			gap.Until = gaps[len(gaps)-1].Until
+		}
+		sentences = append(sentences, fmt.Sprintf("Sales from %s to %s may be missing, because the history of that period is incomplete.",
+			gap.Since.Time().In(zone).Format(layout), gap.Until.Time().In(zone).Format(layout)))
+	}
+	if len(unreachable) > 0 {
+		sentences = append(sentences, "No response from "+strings.Join(unreachable, ", ")+". This report may be incomplete.")
+	}
+	return strings.Join(sentences, " ")
+}

@@ -1,0 +1,102 @@
+package httpapi
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/events"
+	"stockade/router/api"
+	"stockade/router/history"
+	"stockade/shard/shardrpc"
+)
+
+// historyLatency is how long a sellingNode takes for a query.
+const historyLatency = 100 * time.Millisecond
+
+// sellingNode has one shard, which reserves units of the SKU demo in one log entry per second.
+type sellingNode struct {
+	historyNode
+	unitsPerSecond allocator.Quantity
+}
+
+func (n sellingNode) CallSalesHistory(ctx context.Context, request []byte) ([]byte, error) {
+	time.Sleep(historyLatency)
+	return n.HandleRequest(ctx, request)
+}
+
+func (n sellingNode) ReadEvents(_ context.Context, q shardrpc.EventsRequest, emit func([]byte) error) (shardrpc.EventsResponse, error) {
+	page := shardrpc.EventsResponse{Next: events.Position{Index: uint64(time.Now().Unix())}}
+	if q.From == page.Next {
+		return page, nil
+	}
+	changes := []allocator.UnitChange{{SKU: []byte("demo"), Reserved: n.unitsPerSecond}}
+	return page, emit(events.AppendEntry(nil, q.From, allocator.AppendUnitChanges(nil, allocator.Millis(time.Now().UnixMilli()), changes)))
+}
+
+func (sellingNode) ReadBuckets(context.Context, shardrpc.BucketsRequest) ([]shardrpc.BucketResponse, error) {
+	return nil, nil
+}
+
+// enableSalesHistory gives the admin port the history of a sellingNode, in which each of many SKUs has the given row.
+func (h *harness) enableSalesHistory(skus int, row history.Row, unitsPerSecond allocator.Quantity) {
+	port := h.admin.(*portHandler)
+	store, err := history.OpenStore(h.t.TempDir(), port.Log)
+	if err != nil {
+		h.t.Fatal(err)
+	}
+	row.At = time.Now().Unix()
+	var all []history.Series
+	for i := range skus {
+		sku := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i)))
+		all = append(all, history.Series{Key: history.Key{SKU: sku, Source: "0"}, Rows: []history.Row{row}})
+	}
+	if err := store.LoadHour(all); err != nil {
+		h.t.Fatal(err)
+	}
+	node := sellingNode{historyNode{Store: store}, unitsPerSecond}
+	port.History = history.NewRecorder(history.Config{
+		ShardCount: 1, LocalNode: node, Store: store, Log: port.Log,
+		Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return map[shardrpc.NodeID]shardrpc.Node{"n1": node} },
+	})
+	go port.History.Run(h.t.Context().Done())
+	h.t.Cleanup(func() {
+		port.History.Wait()
+		_ = store.Close()
+	})
+}
+
+func TestSalesSummary(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		responses := history.ResponseCounts{codeOK: 9, history.CodeInsufficientStock: 5, "paused": 6}
+		h.enableSalesHistory(10, history.Row{Reserved: 1, Sold: 2, Released: 3, Returned: 4, Responses: responses}, 0)
+		var s api.SalesSummary
+		h.do("GET", "/v1/sales/summary", "").wantStatus(http.StatusOK).decode(&s)
+		want := [...]int64{10, 20, 30, 40, 50, 60}
+		if got := [...]int64{s.Held, s.Sold, s.Freed, s.Returned, s.RefusedGone, s.RefusedOther}; got != want || len(s.Gaps) > 0 {
+			t.Errorf("the summary is %+v, want the totals %v and no gaps", s, want)
+		}
+	})
+}
+
+func TestSalesExportPausesOnlyDuringLargeSale(t *testing.T) {
+	for unitsPerSecond, wantPause := range map[allocator.Quantity]bool{1: false, 1000: true} {
+		simtime.Test(t, func(t *testing.T) {
+			h := newHarness(t)
+			h.enableSalesHistory(exportPageSize, history.Row{Sold: 1}, unitsPerSecond)
+			time.Sleep(3 * time.Second)
+			start := time.Now()
+			_, rows := h.getWorkbook("/v1/sales")
+			paused := time.Since(start) > exportPauseFactor*historyLatency
+			if wantRows := exportPageSize + 2; paused != wantPause || len(rows) != wantRows {
+				t.Errorf("at %d units per second, paused is %t with %d rows, want %t with %d", unitsPerSecond, paused, len(rows), wantPause, wantRows)
+			}
+		})
+	}
+}
