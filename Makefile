@@ -51,7 +51,7 @@ SHELL = .ci/time-step $@
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help test test-race test-paused check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members aged bench-aged upgrades console manifests shop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
+.PHONY: help test test-race test-paused check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members aged bench-aged bench-reports upgrades console manifests shop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -258,6 +258,9 @@ aged: ## Restart, kill and replace the nodes of a cluster with ORDERS orders (de
 
 bench-aged: ## Measure snapshots, restarts and throughput of a cluster with ORDERS orders (default 5000000; requires Linux)
 	@$(AGED) -run "^TestAgedBenchmark\$$/$(AGED_STEPS)"
+
+bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS orders (default 5000000; requires Linux)
+	@AGED_ROUND_SECONDS=$(ROUND_SECONDS) $(AGED) -run "^TestAgedReports\$$/$(AGED_STEPS)"
 
 mutants: ## Inject known bugs one at a time and check that a test catches each (several minutes)
 	@bench/mutants.sh

@@ -34,6 +34,7 @@ type Version uint8
 //	      Stock reads between leaders as peernet frames.
 //	8     Event snapshots that include the orders past the retention period. The ledger rules are those of format 7.
 //	      A sales history with totals, and with more than 256 MiB.
+//	      Searches by SKU alone that include receipts.
 const Newest Version = 8
 
 // OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it
