@@ -76,6 +76,8 @@ func TestBulkChanges(t *testing.T) {
 		step{"focus", b.checkFocusAfterActions},
 		step{"silent stream", b.checkSilentStream},
 		step{"buyer ID", b.checkBuyerRequiredWarnings},
+		step{"limit scope", b.checkLimitScope},
+		step{"orders of a SKU", b.checkSKUOrders},
 		step{"next drop", b.checkNextDrop},
 		step{"low stock", b.checkLowStock},
 	)
@@ -93,6 +95,7 @@ func (b *browser) checkChangesBeforeSale() {
 	b.fill("[name=search]", "sneaker")
 	b.selectAllSKUs("300")
 	b.chooseFromMenu(".chosen", "Set limit")
+	b.click("dialog [value=each]")
 	b.clickButton("Save") // An empty field must not remove the limits.
 	b.waitForText("Enter a limit")
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=most]`), "2\r"))
@@ -159,6 +162,7 @@ func TestLargeCatalogue(t *testing.T) {
 	b.fill("[name=search]", "art")
 	b.selectAllSKUs("20,000")
 	b.chooseFromMenu(".chosen", "Set limit")
+	b.click("dialog [value=keep]")
 	eval[any](b, `new MutationObserver(() => { window.messages += document.querySelector('#said').textContent })
 		.observe(document.querySelector('#said'), {childList: true})`)
 	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=most]`), "2\r"))

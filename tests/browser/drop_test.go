@@ -45,6 +45,7 @@ func (b *browser) checkBuyerRequiredWarnings() {
 	b.selectShownSKUs()
 	b.chooseFromMenu(".chosen", "Set limit")
 	b.fill("dialog [name=most]", "3")
+	b.click("dialog [value=each]")
 	b.waitForBypassWarning(dialog, true)
 	b.screenshotViewport("light-limit-warning")
 	b.click("dialog [name=none]")
@@ -55,6 +56,78 @@ func (b *browser) checkBuyerRequiredWarnings() {
 	b.waitForMessage("2 SKUs limited to 3 per buyer")
 	b.waitFor(`fetch('v1/skus?prefix=boot-').then((response) => response.json())
 		.then(({data}) => data.filter((sku) => sku.buyer_required).length === 2)`)
+}
+
+// checkLimitScope gives each answer to the question about a limit for several SKUs. Ann has reserved one size, which
+// counts toward her limit for another size only while the sizes share the limit.
+func (b *browser) checkLimitScope() {
+	b.callAPI("POST", b.adminURL+"/v1/skus/import", "sku,qty\nmule-41,5\nmule-42,5\nmule-43,5\n", nil)
+	openDialog := func(limit string) {
+		b.t.Helper()
+		b.visit("/#/skus?search=mule-", skuListReady)
+		b.selectShownSKUs()
+		b.chooseFromMenu(".chosen", "Set limit")
+		b.fill("dialog [name=most]", limit)
+	}
+	save := func(choice, message string) {
+		b.t.Helper()
+		b.click("dialog " + choice)
+		b.clickButton("Save")
+		b.waitForMessage(message)
+	}
+	expectCounted := func(want int) {
+		b.t.Helper()
+		b.waitFor(fmt.Sprintf(`fetch('v1/skus/mule-42/buyers/ann').then((response) => response.json())
+			.then(({counted}) => counted === %d)`, want))
+	}
+
+	openDialog("1")
+	if eval[bool](b, `document.querySelector('dialog[open] form').checkValidity()`) {
+		b.t.Fatal("the dialog can be saved without a scope for the limit, want it to require one")
+	}
+	b.waitFor(`new Set([...document.querySelectorAll('[aria-haspopup]')].map((menu) => menu.textContent)).size === 2`)
+	save("[value=together]", "3 SKUs limited to 1 per buyer, for all SKUs in the limit group mule-41-group together.")
+	b.waitForText("1 per buyer across mule-41-group")
+	b.mustReserve(`{"sku":"mule-41","quantity":1,"buyer_id":"ann"}`)
+	expectCounted(1)
+
+	openDialog("2")
+	b.click("dialog [value=together]")
+	b.checkViewModes("limit-scope")
+	save("[value=keep]", "3 SKUs limited to 2 per buyer.")
+	expectCounted(1)
+
+	openDialog("2")
+	save("[value=each]", "3 SKUs limited to 2 per buyer, for each SKU separately.")
+	expectCounted(0)
+
+	b.callAPI("PATCH", b.adminURL+"/v1/skus/mule-41", `{"limit_group":"mules"}`, nil)
+	openDialog("")
+	save("[name=none]", "3 SKUs updated: per-buyer limit removed.")
+}
+
+// checkSKUOrders lists more orders than fit on one page, and opens one of them.
+func (b *browser) checkSKUOrders() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/sandal", `{"on_hand":100}`, nil)
+	b.visit("/#/sku/sandal", `document.querySelector('.policy dd')`)
+	b.clickButton("List orders")
+	b.waitForText("This SKU has no open orders")
+
+	paid := b.mustReserve(`{"lines":[{"sku":"demo","quantity":1},{"sku":"sandal","quantity":2}],"reference":"W-1","buyer_id":"ann"}`)
+	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
+	b.clickButton("Refresh orders")
+	b.waitFor(`/^W-1\t.*\tConfirmed\tann\t2\t0$/.test(document.querySelector('.sku-orders tbody tr').innerText)`)
+	b.checkViewModes("sku-orders")
+
+	for range 50 {
+		b.mustReserve(`{"sku":"sandal","quantity":1}`)
+	}
+	b.clickButton("Refresh orders")
+	b.waitForText("Showing the oldest 50 orders.")
+	b.clickButton("Show more orders")
+	b.waitForText("51 orders, oldest first.")
+	b.clickContaining(".sku-orders a", "W-1")
+	b.waitForText("1 order found: 0 units reserved, 3 units sold.")
 }
 
 // checkNextDrop sells out a SKU, and then resets its buyers and clears its waitlist.

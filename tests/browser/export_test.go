@@ -25,7 +25,7 @@ func (b *browser) checkExports() {
 			HTMLAnchorElement.prototype.click = function () { window.savedName = this.download };
 		} 0`)
 		if strings.HasPrefix(export.path, "skus") {
-			b.clickButton("More actions")
+			b.clickButton("Download")
 		}
 		b.clickButton("Export")
 		b.waitFor(`window.savedName === '` + export.file + `'`)

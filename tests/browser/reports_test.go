@@ -189,7 +189,15 @@ func TestSalesReport(t *testing.T) {
 		t.Errorf("the table has %d rows, want %d; the first row is %v, want 5 rejected requests in it", len(rows), len(want), rows[0])
 	}
 	b.visit("/#/after/E-020", `document.querySelector('.lead').textContent.startsWith('Sold out at') && document.querySelector('.facts dd').textContent === '1'`)
-	b.visit("/#/", fmt.Sprintf(`document.querySelector('.together').textContent.includes(%q)`, lead))
+	summary := fmt.Sprintf(": %d units sold, %d requests rejected as out of stock.", sold, rejected)
+	b.visit("/#/", fmt.Sprintf(`document.querySelector('.together').textContent.includes(%q)`, summary))
+	if eval[bool](b, `performance.getEntriesByType('resource').some(({name}) => name.includes('v1/sales?'))`) {
+		t.Error("the Sale page read the report of all SKUs, want it to read only the summary")
+	}
+	b.runSteps(
+		step{"incomplete", b.checkIncompleteReports},
+		step{"several pages", func() { b.checkReportOfSeveralPages(lead) }},
+	)
 
 	// The wall turns its page every 10 seconds, so the test controls the page's clock.
 	eval[any](b, fmt.Sprintf(`window.now = Date.now(); Date.now = () => window.now; location.hash = %q`, "#/wall"+wall))
@@ -231,7 +239,7 @@ func (b *browser) checkSortingAndTimeRange() {
 	b.fill("[name=since]", "2020-01-01T00:00")
 	b.fill("[name=until]", "2020-01-02T00:00")
 	b.clickButton("Apply")
-	b.waitForText("No reservation requests in this period.")
+	b.waitForText("No reservation requests")
 	eval[any](b, `history.back()`)
 	b.waitFor(firstSKU + ` === 'E-139' && document.querySelector('[name=range]').value === '7d'`)
 }

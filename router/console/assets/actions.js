@@ -2,8 +2,10 @@
 //
 // A target is what an act is about: {name, select, one}. name is how buttons and dialogs call it, select has the fields of the request that
 // say the same, and one is the SKU if there is only that. If the target has a function onDone, it is called when a change has ended.
+// A target of several SKUs has their summaries, if the page has loaded them all.
 import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, text, units, when} from './ui.js';
 import {buyerRequiredOption} from './buyer-required.js';
+import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
 import {POLICY_LABELS} from './policy-fields.js';
@@ -117,17 +119,27 @@ function restock(target) {
 // limit sets the per-buyer limit. For several SKUs, a cleared "Require a buyer ID" keeps the setting of each SKU.
 function limit(target) {
   const wasRequired = Boolean(target.one?.buyer_required);
+  const noLimit = el('input', {name: 'none', type: 'checkbox'});
   const limitField = el('div.limit', {},
     field(POLICY_LABELS.max_per_buyer, {name: 'most', type: 'number', min: 1, value: target.one?.max_per_buyer || ''}),
-    el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ' No limit'));
+    el('label', {}, noLimit, ' No limit'));
+  const group = target.one?.limit_group;
+  const scopeOfOne = group ? `Units of all SKUs in the limit group ${group} count toward it.` : 'Only units of this SKU count toward it.';
   ask({
-    title: `Set per-buyer limit for ${target.name}`, send: 'Save', text: 'The limit is the total number of units that one buyer can reserve and buy.',
-    fields: [limitField, buyerRequiredOption(limitField, {isChecked: wasRequired, forSeveralSKUs: !target.one})],
-    done({most, none, buyer_required: isRequired}) {
+    title: `Set per-buyer limit for ${target.name}`, send: 'Save',
+    text: `The limit is the most units that one buyer can reserve and buy. ${target.one ? scopeOfOne : ''}`,
+    fields: [
+      limitField,
+      target.one ? null : limitScopeQuestion(noLimit, target.summaries),
+      buyerRequiredOption(limitField, {isChecked: wasRequired, forSeveralSKUs: !target.one}),
+    ],
+    done({most, none, buyer_required: isRequired, ...answer}) {
       if (!most && !none) throw new Error('Enter a limit, or select “No limit”.');
-      const rules = {max_per_buyer: none ? null : Number(most)};
+      const scope = limitScopeChange(answer);
+      // A SKU without a limit cannot be in a limit group.
+      const rules = none ? {max_per_buyer: null, limit_group: null} : {max_per_buyer: Number(most), ...scope.rules};
       if (Boolean(isRequired) !== wasRequired) rules.buyer_required = Boolean(isRequired);
-      return change(target, {rules}, none ? 'updated: per-buyer limit removed' : `limited to ${count(Number(most))} per buyer`);
+      return change(target, {rules}, none ? 'updated: per-buyer limit removed' : `limited to ${count(Number(most))} per buyer${scope.suffix}`);
     },
   });
 }

@@ -1,10 +1,12 @@
 // After the sale: what was sold and who got nothing, on one page to print and to pass on.
-import {NOT_TRACKED, attempt, brief, count, duration, el, isTracked, json, keyed, say, skuLink, skuPath, stamp, text, units} from './ui.js';
+import {NOT_TRACKED, attempt, brief, count, duration, el, isTracked, keyed, say, skuLink, skuPath, stamp, text, units} from './ui.js';
 import {withParameters} from './address.js';
 import {chart, legend} from './charts.js';
 import {concernsSales, notes} from './diary.js';
 import {exportButton} from './export.js';
+import {combineCoverage, incompleteNotice, isIncomplete} from './incomplete.js';
 import {menu} from './menu.js';
+import {pageReader} from './page-reads.js';
 import {parts} from './stock.js';
 import {timeRange} from './time-range.js';
 
@@ -60,28 +62,34 @@ export function after(name) {
     el('div.halves', {}, el('section.figure', {}, steps, right.element, pace.element), el('section', {}, el('h2', {}, 'Reservation requests by outcome'), funnel, lost)),
     reconciliation, el('section.sku-changes', {}, el('h2', {}, 'Changes'), list.element));
   let shown;
-  const read = (since, until) => json('GET', skuPath(name, `/history?${new URLSearchParams({...(since && {since}), ...(until && {until})})}`));
+  let long; // The history of all days is read at most once.
+  const incomplete = incompleteNotice();
+  const readPath = pageReader();
+  const read = (since, until) => readPath(skuPath(name, '/history'), {since, until});
   const load = async () => {
     const asked = range.times();
     let h = await read(asked.since, asked.until);
     if (!h.data.length && range.isDefault) { // the last sale was before this day
-      const long = await read(new Date(Date.now() - KEPT * DAY).toISOString());
+      long ??= await read(new Date(Date.now() - KEPT * DAY).toISOString());
       const end = long.data.length && Date.parse(long.data.at(-1).at) + 1000 * long.step_seconds;
       if (end) h = await read(new Date(end - DAY).toISOString(), new Date(end).toISOString());
     }
     if (!h.data.length) {
-      text(lead, `No reservation requests from ${stamp(h.since)} to ${stamp(h.until)}.`);
+      incomplete.update(h);
+      text(lead, `No reservation requests ${isIncomplete(h) ? 'are on record ' : ''}from ${stamp(h.since)} to ${stamp(h.until)}.`);
       if (!asked.until) again = setTimeout(start, 5000);
       return;
     }
+    const searched = h; // A gap outside the narrowed period may hide the start or the end of the sale.
     if (range.isDefault) { // the whole day has some empty hours: without them its steps are finer
       const end = Date.parse(h.data.at(-1).at) + 1000 * h.step_seconds;
       h = await read(h.data[0].at, new Date(end).toISOString());
     }
     shown = h;
+    incomplete.update(combineCoverage([searched, h]));
     show(h);
     if (!isTracked(h)) return;
-    const audit = await json('GET', skuPath(name, '/audit'));
+    const audit = await readPath(skuPath(name, '/audit'));
     text(proof, audit.balanced ? `Every unit is accounted for, and nothing is oversold. Current stock: ${count(audit.on_hand)} on hand, ${count(audit.committed)} committed, ${count(audit.reserved)} reserved, ${count(audit.available)} available.` : `Reconciliation failed: ${audit.problems.join('; ')}`);
     proof.className = audit.balanced ? '' : 'bad';
   };
@@ -96,7 +104,7 @@ export function after(name) {
     there.hidden = false;
     for (const section of [stockLevels, reconciliation]) section.hidden = !isTracked(h);
     range.suggest(h);
-    text(when, `${stamp(h.since)} to ${stamp(h.until)}${h.silent.length ? `. ${h.silent.join(', ')} did not respond, so the data may be incomplete.` : ''}`);
+    text(when, `${stamp(h.since)} to ${stamp(h.until)}`);
     const goes = Date.now() - 1000 * (last.at + h.step_seconds) < STILL;
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
     if (!isTracked(h)) text(lead, 'This SKU is not tracked, so it never sells out.');
@@ -116,7 +124,7 @@ export function after(name) {
       return {element: el('li', {}, el('span', {}, el('b', {}, count(g.n)), ` ${g.name}`), el('span.track', {}, bar))};
     });
     const down = [...new Set(h.notes.filter((n) => n.operation === 'node_down').map((n) => n.target.node))];
-    text(lost, down.length ? `${down.join(' and ')} went down during this period. Request counts may be missing for the 10 seconds before a node went down. Unit counts are complete.` : '');
+    text(lost, down.length ? `${down.join(' and ')} went down during this period. Request counts may be missing for the 10 seconds before a node went down.${h.gaps?.length ? '' : ' Unit counts are complete.'}` : '');
     curve.update(lead.textContent);
     pace.update(`${count(sum((r) => r.sold))} sold`);
     left.update(last, '');
@@ -137,7 +145,7 @@ export function after(name) {
   start();
   return {
     title: `Sale report for ${name}`, sku: name,
-    element: el('div.after', {}, el('div.headline', {}, title, menu('More actions', el('button', {onclick: () => print()}, 'Print'), copy), save), el('div.period', {}, range.element, when), lead, there),
+    element: el('div.after', {}, el('div.headline', {}, title, menu('More actions', el('button', {onclick: () => print()}, 'Print'), copy), save), el('div.period', {}, range.element, when), incomplete.element, lead, there),
     update() {}, close() { clearTimeout(again); curve.close(); pace.close(); },
   };
 }

@@ -2,6 +2,7 @@
 import {clock, text, trouble} from './ui.js';
 import {keepFocusInPage} from './focus.js';
 import {age, live, onNews, stale, watch} from './live.js';
+import {abortPageReads} from './page-reads.js';
 import {sale} from './sale.js';
 import {sku} from './sku.js';
 import {skus} from './skus.js';
@@ -56,6 +57,7 @@ function show(event) {
   const [pattern, make] = pages.find(([p]) => p.test(path)) ?? pages[0];
   const wasInTimeRange = document.activeElement?.name === 'range';
   page?.close?.();
+  abortPageReads();
   isPageRestricted = mustRestrictPage();
   page = isPageRestricted ? restricted() : make(...(pattern.exec(path) ?? []).slice(1).map(decoded));
   main.replaceChildren(page.element);

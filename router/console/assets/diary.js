@@ -1,9 +1,10 @@
 // Who has changed what: as sentences, as a list, and as marks in charts.
-import {count, duration, el, json, keyed, skuLink, stamp, text, units} from './ui.js';
+import {count, duration, el, keyed, skuLink, stamp, text, units} from './ui.js';
 import {undo, undoImport} from './actions.js';
-import {addressParameters, saveInAddress, withParameters} from './address.js';
+import {addressParameters, saveInAddress} from './address.js';
 import {exportButton} from './export.js';
 import {live} from './live.js';
+import {pageReader} from './page-reads.js';
 import {entryCount} from './next-drop.js';
 import {rulesInWords} from './policy.js';
 
@@ -105,6 +106,7 @@ function named(n) {
 const [PAGE, SHOWN] = [1000, 200]; // notes that are read at once, and shown until more are asked for
 
 export function diary() {
+  const read = pageReader();
   const list = notes();
   const found = el('p.note', {role: 'status'}, 'Loading…');
   const search = el('input', {type: 'search', name: 'search', value: addressParameters().search ?? '', placeholder: 'Search SKU, event or actor', ariaLabel: 'Search the audit log', oninput() { most = SHOWN; saveInAddress({search: search.value.trim()}); fill(); clearTimeout(typing); typing = setTimeout(findSKU, 150); }});
@@ -115,7 +117,7 @@ export function diary() {
   const matching = () => all.filter((n) => (searchedSKU() && ofSKU.ids.has(id(n))) || `${told(n)} ${about(n)} ${n.who}`.toLowerCase().includes(search.value.trim().toLowerCase()));
   const findSKU = async () => {
     const sku = search.value.trim();
-    const page = sku && await json('GET', withParameters('v1/diary', {sku, limit: PAGE})).catch(() => null); // the text need not be a valid SKU
+    const page = sku && await read('v1/diary', {sku, limit: PAGE}).catch(() => null); // the text need not be a valid SKU
     if (page && sku === search.value.trim()) { ofSKU = {sku, ids: new Set(page.data.map(id))}; show(); }
   };
   const show = () => {
@@ -130,7 +132,7 @@ export function diary() {
   let reading;
   const older = async (wanted) => {
     while (next !== null && wanted()) {
-      await (reading ??= json('GET', `v1/diary?${new URLSearchParams({limit: PAGE, ...(next && {cursor: next})})}`)
+      await (reading ??= read('v1/diary', {limit: PAGE, cursor: next})
         .then((page) => { all.push(...page.data); next = page.next_cursor; }).finally(() => { reading = undefined; }));
     }
   };
@@ -138,7 +140,7 @@ export function diary() {
   const refresh = async () => {
     if (reading || next === '') return fill(); // the first page is still missing
     try {
-      const page = await json('GET', 'v1/diary');
+      const page = await read('v1/diary');
       const known = new Set(all.map(id));
       const news = page.data.filter((n) => !known.has(id(n)));
       if (news.length) findSKU();
@@ -151,7 +153,7 @@ export function diary() {
   refresh();
   findSKU();
   addEventListener('changed', refresh);
-  const again = setInterval(refresh, 5000);
+  const again = setInterval(() => document.hidden || refresh(), 5000);
   return {
     title: 'Audit log', sku: live.sku,
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Audit log'), search, button), list.element, found, more),

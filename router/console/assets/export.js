@@ -1,8 +1,9 @@
 // Exports are Excel workbooks that the server writes. The browser only saves them.
 import {withParameters} from './address.js';
-import {attempt, download, el, request} from './ui.js';
+import {attempt, download, el, request, say} from './ui.js';
 
 const WORKBOOK_TYPE = 'application/vnd.openxmlformats-officedocument.spreadsheetml.sheet';
+const SLOW_EXPORT_MS = 2000; // The user gets a message if an export takes longer.
 
 // A workbook is a ZIP archive without a comment, so it ends with a record that has this size and signature.
 const END_RECORD_BYTES = 22;
@@ -24,7 +25,13 @@ export function exportButton(fileName, path, parameters) {
     const workbook = await response.blob();
     if (!await isComplete(workbook)) throw new Error('The export was not saved, because the download ended early. Try again.');
     download(`${fileName}.xlsx`, workbook);
+    const warning = response.headers.get('Report-Warning');
+    if (warning) say(`The export was saved, but it is incomplete. ${warning}`, true);
   }
-  const button = el('button', {onclick: () => attempt(button, save)}, 'Export');
+  async function saveWithNotice() {
+    const timer = setTimeout(say, SLOW_EXPORT_MS, 'Preparing the export. During a sale, a large export can take several minutes.');
+    await save().finally(() => clearTimeout(timer));
+  }
+  const button = el('button', {onclick: () => attempt(button, saveWithNotice)}, 'Export');
   return button;
 }

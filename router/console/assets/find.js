@@ -3,6 +3,7 @@ import {ask, attempt, duration, el, field, json, say, skuPath, stamp, text, unit
 import {orderBadge} from './badges.js';
 import {buyerCards, hasUnknownSpelling} from './buyers.js';
 import {live} from './live.js';
+import {pageReader} from './page-reads.js';
 import {lines, preorders} from './preorders.js';
 import {retryOn} from './retry.js';
 
@@ -10,7 +11,7 @@ const MOST = 200; // reservations of one question
 const ELECTION_LIMIT_MS = 10_000; // for how long a search waits for a shard to get a leader
 
 // search asks in all ways that there are. Of old sales only hashes are kept, so the result gets the text that matched. A key needs its spellings.
-async function search(who) {
+async function search(read, who) {
   const bare = who.replace(/^#\s*/, '');
   const spellings = [...new Set([who, bare, `#${bare}`].flatMap((s) => [s, s.toLowerCase(), s.toUpperCase()]))];
   let incompleteUntil;
@@ -18,7 +19,7 @@ async function search(who) {
     const found = [];
     let cursor = '';
     do { // A page ends early if it has large orders.
-      const page = await json('GET', `v1/reservations?${new URLSearchParams({[name]: value, ended: 1, limit: MOST - found.length, ...(spelling && {spelling}), ...(cursor && {cursor})})}`);
+      const page = await read('v1/reservations', {[name]: value, ended: 1, limit: MOST - found.length, spelling, cursor});
       found.push(...page.data);
       cursor = page.next_cursor;
       incompleteUntil ??= page.incomplete_until;
@@ -40,8 +41,10 @@ async function search(who) {
       matchesBuyer: same.some((r) => r.matchesBuyer),
     })).sort((a, b) => b.created_at.localeCompare(a.created_at));
   };
+  // A reservation ID needs no scan of the orders.
+  const withID = /^r-[0-9a-z]+$/i.test(bare) ? await together([read(`v1/reservations/${bare.toLowerCase()}`).then((r) => [r])]) : [];
+  if (withID.length) return {list: withID};
   const exact = await together([
-    ...(/^r-[0-9a-z]+$/i.test(bare) ? [json('GET', `v1/reservations/${bare.toLowerCase()}`).then((r) => [r])] : []),
     ...spellings.filter((s) => /^[!-~]{1,128}$/.test(s)).map((s) => by('key', s)), by('reference', who, 'any'), by('buyer', who, 'any'),
     ...[...new Set([who, who.toLowerCase()])].map((s) => by('buyer', s)), // erasing and resetting need the exact buyer ID
   ]);
@@ -49,8 +52,9 @@ async function search(who) {
 }
 
 export function find(/** @type {string} */ asked = '') {
+  const read = pageReader();
   const [stories, people] = [el('div'), el('div')];
-  const found = el('p', {role: 'status'}, 'Search by order number, buyer ID or reservation ID.');
+  const found = el('p', {role: 'status'}, 'Search by order number, buyer ID or reservation ID. To list the orders of a SKU, open the SKU’s page.');
   const known = el('p.note');
   const button = el('button.main', {}, 'Search');
   const input = el('input', {type: 'search', name: 'who', value: asked, required: true, maxLength: 255, size: 28, ariaLabel: 'Search orders', placeholder: 'Order, buyer or reservation'});
@@ -60,7 +64,7 @@ export function find(/** @type {string} */ asked = '') {
     history.replaceState(null, '', `#/find/${encodeURIComponent(who)}`);
     for (const part of [stories, people]) part.replaceChildren();
     text(found, 'Searching…');
-    const {list, partly, incompleteUntil} = await retryOn('shard-unavailable', ELECTION_LIMIT_MS, () => search(who));
+    const {list, partly, incompleteUntil} = await retryOn('shard-unavailable', ELECTION_LIMIT_MS, () => search(read, who));
     stories.replaceChildren(...list.map((r) => story(r, again)));
     const sum = (status) => units(list.filter((r) => r.status === status).reduce((n, r) => n + r.lines.reduce((m, l) => m + l.quantity, 0), 0));
     const cut = list.some((r) => r.cut) ? ` More than ${MOST} orders match. Only the oldest are shown.` : '';

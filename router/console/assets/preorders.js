@@ -1,5 +1,6 @@
 // Orders that were sold ahead: which can go out, and which still wait.
-import {attempt, count, el, json, skuLink, stamp, text, units} from './ui.js';
+import {pageReader} from './page-reads.js';
+import {attempt, count, el, skuLink, stamp, text, units} from './ui.js';
 
 const INLINE_LINES = 10; // lines of an order that are shown until the user asks for all
 
@@ -26,6 +27,7 @@ const kinds = {
 
 // preorders lists those of a SKU, or of all without one. The section is hidden until reveal finds a pre-order.
 export function preorders(sku = '') {
+  const read = pageReader();
   const rows = el('tbody');
   const last = el('th', {scope: 'col'});
   const found = el('p.note', {role: 'status'});
@@ -33,7 +35,7 @@ export function preorders(sku = '') {
   const more = el('button', {hidden: true, onclick: () => attempt(more, more.next)}, 'Show more');
   const show = async (name, cursor = '') => {
     const kind = kinds[name];
-    const page = await json('GET', `v1/reservations?${new URLSearchParams({preorders: name, limit: 50, ...(sku && {sku}), ...(cursor && {cursor})})}`);
+    const page = await read('v1/reservations', {preorders: name, limit: 50, sku, cursor});
     if (!cursor) rows.replaceChildren();
     rows.append(...page.data.map((r) => el('tr', {}, el('td', {}, stamp(r.ended_at)), el('td', {}, r.id), el('td', {}, ...lines(r.lines)), el('td', {}, ...kind.cell(r)))));
     more.next = () => show(name, page.next_cursor);
@@ -48,12 +50,12 @@ export function preorders(sku = '') {
   });
   const element = el('section.preorders', {hidden: true}, el('h2', {}, 'Pre-orders'), el('p.actions', {}, ...buttons), found,
     el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Pre-orders'}, table), more);
-  let searched = false; // the search reads all orders, so it runs once
+  let searched = false;
   return {element, reveal() {
     if (searched) return;
     searched = true;
     for (const name of Object.keys(kinds)) {
-      json('GET', `v1/reservations?${new URLSearchParams({preorders: name, limit: 1, ...(sku && {sku})})}`)
+      read('v1/reservations', {preorders: name, limit: 1, sku})
         .then((page) => page.data.length, (error) => error.problem?.status >= 500) // in an outage there may be some
         .then((mayExist) => { if (mayExist) element.hidden = false; });
     }

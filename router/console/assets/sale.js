@@ -5,7 +5,7 @@ import {live, watch} from './live.js';
 import {chart, legend} from './charts.js';
 import {buttons, single} from './actions.js';
 import {link} from './after.js';
-import {inShort, sales} from './totals.js';
+import {salesSummary} from './sales-summary.js';
 import {stopButton} from './sales.js';
 import {curve, hero, list} from './stock.js';
 
@@ -52,9 +52,7 @@ export function sale() {
   const others = list();
   const also = el('section', {}, el('h2', {}, 'Also selling now'), others.element);
   const calm = quiet();
-  const day = el('span');
-  const together = el('p.together', {}, day, ' ', el('a', {href: '#/totals'}, 'View reports'), stopButton());
-  const stop = sales(() => ({}), 30_000, ({data}) => text(day, `Last 24 hours: ${data.length ? inShort(data) : 'no reservation requests.'}`));
+  const together = el('p.together', {}, salesSummary(), ' ', el('a', {href: '#/totals'}, 'View reports'), stopButton());
   const selling = el('div', {hidden: true}, top.element,
     el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element)),
     el('div.halves', {}, requests.element, times.element), also);
@@ -86,7 +84,7 @@ export function sale() {
       also.hidden = !rest.length;
       others.update(rest);
     },
-    close() { stop(); [through, requests, times].forEach((c) => c.close()); },
+    close() { [through, requests, times].forEach((c) => c.close()); },
   };
 }
 

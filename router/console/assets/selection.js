@@ -49,7 +49,10 @@ export function skuSelection(onChange, fallbackFocus) {
     const [first] = named.values();
     if (named.size === 1 && first.summary) return single(first.summary);
     const name = units(size(), 'SKU');
-    if (!allResults) return {name, select: {skus: [...named.keys()]}};
+    if (!allResults) {
+      const summaries = [...named.values()].map(({summary}) => summary);
+      return {name, select: {skus: [...named.keys()]}, summaries: summaries.every(Boolean) ? summaries : undefined};
+    }
     const {query, except} = allResults;
     return {name, select: {...query, all: Object.keys(query).length === 0, without: [...except], expect: size()}};
   }

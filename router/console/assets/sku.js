@@ -9,6 +9,7 @@ import {entryCount, nextDropButtons} from './next-drop.js';
 import {policyInputs, policyPatch, policyRows} from './policy.js';
 import {preorders} from './preorders.js';
 import {skuChanges} from './sku-changes.js';
+import {skuOrders} from './sku-orders.js';
 import {curve, hero, parts} from './stock.js';
 import {onWall} from './wall.js';
 
@@ -23,7 +24,7 @@ export function sku(name) {
   const figure = el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, el('a', {href: link(name)}, 'View sale report'), ' · ', el('a', {href: onWall([name])}, 'Open wallboard')));
   const preordered = preorders(name);
   const changes = skuChanges(name);
-  const open = el('div.reservations', {}, held(name).element, preordered.element);
+  const open = el('div.reservations', {}, skuOrders(name), held(name).element, preordered.element);
   const there = el('div', {hidden: true}, top.element, el('div.wide-and-side', {}, made.element, figure, rules.element), changes.element, open, shards.element);
   return {
     title: name, sku: name, element: el('div', {}, there, missing),

@@ -7,6 +7,7 @@ import {exportButton} from './export.js';
 import {importer} from './import.js';
 import {live, usesFormat6} from './live.js';
 import {menu} from './menu.js';
+import {pageReader, pauseAfter} from './page-reads.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {stopButton} from './sales.js';
 import {skuSelection} from './selection.js';
@@ -25,9 +26,10 @@ const COLUMNS = ['SKU', 'Available', 'Status', 'Starts', 'Ends', 'Limit', 'Units
 
 export function skus() {
   const known = new Map(); // by name: {seen: [[when, units for sale]], pace, gone}
+  const read = pageReader();
   const saved = addressParameters();
   let list = {rows: [], asked: null, total: null, counted: 0, more: false}; // what is shown, and for which search and filter
-  let [most, latest, read, typing] = [PAGE, 0, 0, 0];
+  let [most, latest, nextRead, typing] = [PAGE, 0, 0, 0];
 
   const anew = () => { most = PAGE; chosen.dropAllResults(); saveInAddress({search: search.value.trim(), filter: filter.value}); latest++; text(found, 'Searching…'); choice(); clearTimeout(typing); typing = setTimeout(refresh, 150); };
   const search = el('input', {type: 'search', name: 'search', value: saved.search ?? '', placeholder: 'Search by SKU or product name', ariaLabel: 'Search SKUs', maxLength: 128, oninput() { if (filter.value === BUSY) filter.value = ''; anew(); }});
@@ -57,9 +59,12 @@ export function skus() {
   };
   const refresh = async () => {
     const [turn, asked] = [++latest, selection()];
-    read = Infinity; // the next look waits for this one
+    const startedAt = Date.now();
+    let pause = REFRESH;
+    nextRead = Infinity; // the next look waits for this one
     try {
-      const page = await pages(asked, most);
+      const page = await pages(read, asked, most);
+      pause = pauseAfter(startedAt, REFRESH * Math.ceil(most / 1000));
       if (turn !== latest) return; // an earlier answer must not replace a later one
       for (const s of page.rows) measure(known, s);
       const same = JSON.stringify(asked) === JSON.stringify(list.asked);
@@ -67,11 +72,12 @@ export function skus() {
       list = {...(same ? list : {total: null, counted: 0}), ...page, asked};
       show();
       if (!list.more || Date.now() - list.counted < RECOUNT) return;
-      const {total} = await json('GET', `v1/skus?${new URLSearchParams({...asked, limit: 1, with: 'total'})}`);
+      const {total} = await read('v1/skus', {...asked, limit: 1, with: 'total'});
       if (turn === latest) { list = {...list, total, counted: Date.now()}; show(); }
     } catch (e) {
+      pause = pauseAfter(startedAt, REFRESH);
       if (turn === latest) text(found, e.message);
-    } finally { if (turn === latest) read = Date.now(); }
+    } finally { if (turn === latest) nextRead = Date.now() + pause; }
   };
   const changed = (event) => {
     if (event?.detail?.rejected) { chosen.selectRejected(event.detail.rejected); event.preventDefault(); }
@@ -91,13 +97,13 @@ export function skus() {
     ondragover(event) { event.preventDefault(); element.classList.toggle('over', hasRole('staff')); },
     ondragleave(event) { if (event.target === element) element.classList.remove('over'); },
     ondrop(event) { event.preventDefault(); element.classList.remove('over'); if (event.dataTransfer.files[0] && hasRole('staff')) take(event.dataTransfer.files[0]); },
-  }, el('div.headline', {}, el('h1', {}, 'SKUs'), stopButton(), menu('More actions', save, el('a.as-staff', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'Download template')), choose, el('button.main.as-staff', {onclick: create}, 'Create SKU'), file),
+  }, el('div.headline', {}, el('h1', {}, 'SKUs'), stopButton(), menu('Download', save, el('a.as-staff', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'Download template')), choose, el('button.main.as-staff', {onclick: create}, 'Create SKU'), file),
   imported.element, el('div.selectable', {}, chosen.element, el('div.card', {}, el('div.finder', {}, search, filter, found), el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'All SKUs'}, table), more)),
   el('p.note.aside.as-staff', {}, 'To import SKUs, drop a CSV, Excel or JSON file on this page. You see a preview before anything changes.'));
   refresh();
   return {
     title: 'SKUs', sku: live.sku, element, close() { latest++; clearTimeout(typing); removeEventListener('changed', changed); removeEventListener('undone', imported.undone); },
-    update(m) { if (!m.uncounted && Date.now() - read > REFRESH * Math.ceil(most / 1000)) refresh(); },
+    update(m) { if (!m.uncounted && Date.now() > nextRead) refresh(); },
   };
 }
 
@@ -130,11 +136,11 @@ function create() {
 }
 
 // pages reads so many SKUs of a selection, and whether there are more.
-async function pages(asked, most) {
+async function pages(read, asked, most) {
   const rows = [];
   let cursor = '';
   while (cursor !== null && rows.length < most) {
-    const page = await json('GET', `v1/skus?${new URLSearchParams({...asked, limit: Math.min(most - rows.length, 1000), with: 'available', ...(cursor && {cursor})})}`);
+    const page = await read('v1/skus', {...asked, limit: Math.min(most - rows.length, 1000), with: 'available', cursor});
     rows.push(...page.data);
     cursor = page.next_cursor;
   }
@@ -183,7 +189,7 @@ function row(sku, known, chosen) {
       text(cell, at ? soon(at) : '–');
       cell.title = at ? when(at) : '';
     }
-    text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} per buyer`, s.max_per_reservation && `${count(s.max_per_reservation)} per reservation`].filter(Boolean).join(', ') || '–');
+    text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} per buyer${s.limit_group ? ` across ${s.limit_group}` : ''}`, s.max_per_reservation && `${count(s.max_per_reservation)} per reservation`].filter(Boolean).join(', ') || '–');
     text(pace, k.pace ? rate(k.pace) : '–');
     text(gone, k.gone && k.gone < Date.now() + 86_400_000 ? soon(k.gone) : '–');
   }};

@@ -1,8 +1,10 @@
 // The evening as a whole: each SKU that somebody has asked for, with what was sold and who got nothing. Live, and the morning after.
-import {NOT_TRACKED, count, el, isTracked, json, keyed, soon, text, units} from './ui.js';
+import {NOT_TRACKED, attempt, count, el, isTracked, keyed, soon, text, units} from './ui.js';
 import {link} from './after.js';
 import {exportButton} from './export.js';
+import {incompleteNotice, isIncomplete} from './incomplete.js';
 import {live} from './live.js';
+import {loadSalesReport} from './sales-report.js';
 import {sortableColumns} from './sorting.js';
 import {describeRange, timeRange} from './time-range.js';
 
@@ -22,28 +24,8 @@ function cellText(column, s) {
 
 const sum = (all, of) => all.reduce((n, s) => n + of(s), 0);
 
-// sales reads what became of all SKUs again and again, and gives it to show. The longer that takes, the less often. It returns what stops it.
-export function sales(/** @type {() => Record<string, string>} */ span, /** @type {number} */ every, /** @type {Function} */ show, /** @type {Function} */ failed = () => {}) {
-  let [timer, stopped] = [0, false];
-  const read = async () => {
-    const began = Date.now();
-    try {
-      let all = null;
-      for (let cursor = ''; cursor !== null && !stopped && !document.hidden;) {
-        const page = await json('GET', `v1/sales?${new URLSearchParams({...span(), ...(all && {since: all.since, until: all.until, cursor}), limit: 1000})}`);
-        all = {...page, data: [...all?.data ?? [], ...page.data]};
-        cursor = page.next_cursor;
-      }
-      if (all?.next_cursor === null && !stopped) show(all);
-    } catch (error) { failed(error); }
-    if (!stopped) timer = setTimeout(read, Math.max(every, 10 * (Date.now() - began)));
-  };
-  read();
-  return () => { stopped = true; clearTimeout(timer); };
-}
-
 // inShort is the sentence of all SKUs together.
-export const inShort = (/** @type {object[]} */ all) => `${units(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${units(all.length, 'SKU')} sold out, ${units(sum(all, (s) => s.refused_gone), 'request')} rejected as out of stock.`;
+const inShort = (/** @type {object[]} */ all) => `${units(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${units(all.length, 'SKU')} sold out, ${units(sum(all, (s) => s.refused_gone), 'request')} rejected as out of stock.`;
 
 export function totals() {
   const range = timeRange('Last 24 hours');
@@ -68,16 +50,28 @@ export function totals() {
     foot.replaceChildren(...COLUMNS.map((c, i) => el('td', {}, i ? (c.sum ? count(sum(all, c.of)) : '') : 'Total')));
     [card.hidden, more.hidden] = [!all.length, all.length <= most];
   };
-  const close = sales(range.times, 5000, (page) => {
-    range.suggest(page);
-    all = page.data;
-    text(lead, all.length ? inShort(all) : 'No reservation requests in this period.');
-    text(period, `${describeRange(page)}${page.silent.length ? `. ${page.silent.join(', ')} did not respond, so the data may be incomplete.` : ''}`);
-    show(!rows.matches(':hover, :focus-within'));
-  }, (error) => text(period, error.message));
+  const incomplete = incompleteNotice();
+  const refresh = el('button.no-print', {hidden: true, onclick: () => attempt(refresh, reload)}, 'Refresh');
+  const reload = loadSalesReport(range.times, {
+    onProgress: (skuCount) => text(period, `Loading the report: ${units(skuCount, 'SKU')} so far…`),
+    onReport(report) {
+      range.suggest(report);
+      all = report.data;
+      text(lead, all.length ? inShort(all) : `No reservation requests ${isIncomplete(report) ? 'are on record for' : 'in'} this period.`);
+      text(period, `${describeRange(report)}${report.isLive ? '' : '. A report of this size does not update automatically.'}`);
+      refresh.hidden = report.isLive;
+      incomplete.update(report);
+      show(!rows.matches(':hover, :focus-within'));
+    },
+    onError(error) {
+      text(period, error.message);
+      if (card.hidden) text(lead, 'The report has not loaded yet.');
+      refresh.hidden = false;
+    },
+  });
   return {
-    title: 'Reports', sku: live.sku, close, update() {},
-    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Reports'), el('button', {onclick: () => print()}, 'Print'), exportButton('sales', 'v1/sales', range.times)), el('div.period', {}, range.element, period), lead, card,
+    title: 'Reports', sku: live.sku, update() {},
+    element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Reports'), refresh, el('button', {onclick: () => print()}, 'Print'), exportButton('sales', 'v1/sales', range.times)), el('div.period', {}, range.element, period), incomplete.element, lead, card,
       el('p.note.aside', {}, 'By default, the SKUs with the most out-of-stock rejections come first. A request for more units than were available also counts as out of stock. The “Rejected” columns count requests, and the other columns count units. “Released” counts units that were reserved but not bought. Returns do not reduce “Units sold”. Bundles are counted under their components. SKUs without requests, sales or returns are not listed.')),
   };
 }

@@ -228,7 +228,7 @@ function segment(sku) {
 export async function attempt(button, work, refused = (message) => say(message, true)) {
   if (button.ariaDisabled === 'true') return;
   button.ariaDisabled = 'true';
-  try { await work(); } catch (error) { refused(error.message); }
+  try { await work(); } catch (error) { if (error.name !== 'AbortError') refused(error.message); } // The page has closed if a read is aborted.
   button.ariaDisabled = 'false';
 }
 

@@ -1,0 +1,26 @@
+// The sentence on the Sale page that sums up the last 24 hours.
+import {fixedBadge} from './badges.js';
+import {isIncomplete} from './incomplete.js';
+import {pageReader, repeatWhileVisible} from './page-reads.js';
+import {clock, el, text, units} from './ui.js';
+
+const REFRESH_INTERVAL_MS = 2000; // The server shares one summary among all viewers for at least this long.
+
+// salesSummary returns the sentence, which updates itself. It includes its time, because the live figures below it are newer.
+export function salesSummary() {
+  const read = pageReader();
+  const sentence = el('span');
+  const warning = fixedBadge({label: 'Incomplete', tone: 'warning'});
+  warning.hidden = true;
+  repeatWhileVisible(REFRESH_INTERVAL_MS, async () => {
+    try {
+      const summary = await read('v1/sales/summary');
+      text(sentence, `Last 24 hours, as of ${clock(summary.until)}: ${units(summary.sold)} sold, ` +
+        `${units(summary.refused_gone, 'request')} rejected as out of stock.`);
+      warning.hidden = !isIncomplete(summary);
+    } catch {
+      if (!sentence.textContent) text(sentence, 'The sales of the last 24 hours are unavailable.');
+    }
+  });
+  return el('span', {}, sentence, ' ', warning);
+}
