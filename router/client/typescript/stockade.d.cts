@@ -1388,7 +1388,10 @@ export interface FindReservationsRequest {
    * `ready` selects orders that have received all units and have not shipped.
    */
   preorders?: 'ready' | 'waiting' | undefined
-  /** Returns only reservations that contain this SKU. */
+  /**
+   * Returns only reservations that contain units of this SKU. Returned and exchanged units do not count. Use `sku`
+   * alone to list all orders of a SKU.
+   */
   sku?: string | undefined
   /** Set to `1` to include reservations that expired or were canceled within the retention period. */
   ended?: '' | '0' | '1' | 'false' | 'true' | undefined
@@ -2384,7 +2387,7 @@ export class Stockade {
   /**
    * Search for reservations.
    *
-   * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
+   * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference`, `sku` and
    * `preorders`.
    *
    * A search finds a confirmed reservation throughout the return window (60 days by default). After the retention

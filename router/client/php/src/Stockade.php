@@ -140,7 +140,7 @@ class Stockade extends Client
     /**
      * Search for reservations.
      *
-     * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
+     * Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference`, `sku` and
      * `preorders`.
      *
      * A search finds a confirmed reservation throughout the return window (60 days by default). After the retention
@@ -160,7 +160,8 @@ class Stockade extends Client
      * @param 'ready' | 'waiting'|null $preorders Returns only orders that were confirmed with backordered units.
      *     `waiting` selects orders that still lack units. `ready` selects orders that have received all units and have
      *     not shipped.
-     * @param string|null $sku Returns only reservations that contain this SKU.
+     * @param string|null $sku Returns only reservations that contain units of this SKU. Returned and exchanged units do
+     *     not count. Use `sku` alone to list all orders of a SKU.
      * @param '' | '0' | '1' | 'false' | 'true'|null $ended Set to `1` to include reservations that expired or were
      *     canceled within the retention period.
      * @param 'any' | 'part'|null $spelling Relaxes how `buyer` and `reference` are matched. `any` ignores case,

@@ -1338,7 +1338,9 @@ class FindReservationsRequest(TypedDict):
     `ready` selects orders that have received all units and have not shipped.
     """
     sku: NotRequired[str]
-    """Returns only reservations that contain this SKU."""
+    """Returns only reservations that contain units of this SKU. Returned and exchanged units do not count. Use `sku`
+    alone to list all orders of a SKU.
+    """
     ended: NotRequired[Literal["", "0", "1", "false", "true"]]
     """Set to `1` to include reservations that expired or were canceled within the retention period."""
     spelling: NotRequired[Literal["any", "part"]]
@@ -2295,7 +2297,7 @@ class Stockade(Client):
     def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
         """Search for reservations.
 
-        Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
+        Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference`, `sku` and
         `preorders`.
 
         A search finds a confirmed reservation throughout the return window (60 days by default). After the retention
@@ -2314,7 +2316,8 @@ class Stockade(Client):
                 `buyer_id`, also set `buyer`.
             preorders: Returns only orders that were confirmed with backordered units. `waiting` selects orders that
                 still lack units. `ready` selects orders that have received all units and have not shipped.
-            sku: Returns only reservations that contain this SKU.
+            sku: Returns only reservations that contain units of this SKU. Returned and exchanged units do not count.
+                Use `sku` alone to list all orders of a SKU.
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
             spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case, surrounding spaces and a
                 leading `#`, so `ab12` finds `#AB12`. `part` finds values that contain all the words of your search,
@@ -3669,7 +3672,7 @@ class AsyncStockade(AsyncClient):
     async def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
         """Search for reservations.
 
-        Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference` and
+        Finds open and confirmed reservations, oldest first. Set at least one of `buyer`, `key`, `reference`, `sku` and
         `preorders`.
 
         A search finds a confirmed reservation throughout the return window (60 days by default). After the retention
@@ -3688,7 +3691,8 @@ class AsyncStockade(AsyncClient):
                 `buyer_id`, also set `buyer`.
             preorders: Returns only orders that were confirmed with backordered units. `waiting` selects orders that
                 still lack units. `ready` selects orders that have received all units and have not shipped.
-            sku: Returns only reservations that contain this SKU.
+            sku: Returns only reservations that contain units of this SKU. Returned and exchanged units do not count.
+                Use `sku` alone to list all orders of a SKU.
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
             spelling: Relaxes how `buyer` and `reference` are matched. `any` ignores case, surrounding spaces and a
                 leading `#`, so `ab12` finds `#AB12`. `part` finds values that contain all the words of your search,
