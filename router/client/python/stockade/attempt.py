@@ -57,9 +57,10 @@ class Attempt:
     future: Optional[asyncio.Future[None]] = None  # A task waits for this future.
     abort_handle: Optional[AbortHandle] = None  # It is set if a task waits for stock. Such an attempt is sent alone.
 
-    def __init__(self, request: Request, item: Optional[bytes], end: float, grace: float) -> None:
+    def __init__(self, request: Request, item: Optional[bytes], end: float, grace: float, is_retry: bool) -> None:
         self.request = request
         self.item = item  # The request as an item of a batch, if it can be batched.
+        self.is_retry = is_retry
         self.end = end  # The deadline of the call.
         self.expiry = end + grace  # The attempt is not sent after this time.
         self.context = contextvars.copy_context()  # Tracing libraries read it when the attempt is sent alone.

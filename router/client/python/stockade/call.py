@@ -91,7 +91,7 @@ class SingleCall(Call):
         self._response_fields = response_fields
 
     def next_attempt(self) -> Attempt:
-        return Attempt(self._request, self.item, self._end, self._grace)
+        return Attempt(self._request, self.item, self._end, self._grace, is_retry=self._retries > 0)
 
     def record(self, attempt: Attempt) -> None:
         if attempt.error:
@@ -154,7 +154,7 @@ class BatchCall(Call):
         self.is_over = not batch.pending
 
     def next_attempt(self) -> Attempt:
-        return Attempt(self._batch.request()._replace(wait=self._batch.wait), None, self._end, self._grace)
+        return Attempt(self._batch.request()._replace(wait=self._batch.wait), None, self._end, self._grace, is_retry=self._retries > 0)
 
     def record(self, attempt: Attempt) -> None:
         if attempt.error:

@@ -22,7 +22,7 @@ from .combine import item_of
 from .dispatch import Dispatcher
 from .keys import new_key
 from .legacy import Connections as Connections
-from .process import PerProcess
+from .process import PerProcess, is_uwsgi_master
 from .protocol import Answer, StockadeError, compose, parse_document
 from .spool import is_snapshot_event, spool_snapshot
 from .transport import NETWORK_ERRORS, Exchange, Transport
@@ -96,6 +96,10 @@ class Client:
 
     def _read(self, stream: Stream, method: str, path: str, given: Mapping[str, Any]) -> Iterator[Any]:
         """Reads the event stream, and resumes from the last cursor when a node fails."""
+        failure = self._transport.validate(self._transport.headers)
+        if failure:
+            raise failure.error()
+        compose(method, path, given)  # Inside the loop, an invalid argument would count as a failure of the node.
         after, began, failures = given.get("after"), False, 0
         has_seen_snapshot = False
         while not stream.over:
@@ -117,7 +121,7 @@ class Client:
                 if refused or not began and failures + 1 >= len(self._transport.nodes):
                     if isinstance(error, StockadeError):
                         raise
-                    raise Answer(0, cause=error, node=self._transport.nodes[at].geturl()).error() from error
+                    raise Answer(0, cause=error, node=self._transport.nodes[at].url).error() from error
             time.sleep(backoff(failures))
             failures += 1
 
@@ -139,7 +143,7 @@ class Client:
         """Yields the events of one connection, and then raises the reason why the connection ended."""
         exchange = Exchange(self._transport.new_connection(at))
         stream.exchange = exchange
-        with closing(exchange.connection):
+        with closing(exchange.connection), exchange.connection.discard_on_error():
             send = partial(exchange.send, "GET", url, None, self._transport.headers, SILENCE)
             with self._transport.failover.monitor(at, send, exchange.abort) as answer:
                 if answer.status != 200:
@@ -204,6 +208,8 @@ class AsyncClient(Client):
         return await self._run_async(BatchCall(self._transport.failover, self._timeout, batch))
 
     async def _run_async(self, call: Call) -> Any:
+        if is_uwsgi_master():  # No thread can start there, and blocking the event loop delays no web request.
+            return self._run(call)
         while not call.is_over:
             if call.pause:
                 try:

@@ -68,8 +68,11 @@ class Dispatcher:
         split_answer(answer, attempts)
 
     def _exchange(self, request: Request, attempts: list[Attempt]) -> Answer:
-        """Sends a request to the current node, with the shortest time limit of its attempts."""
-        node = self._transport.failover.current
+        """Sends a request with the shortest time limit of its attempts."""
+        failover = self._transport.failover
+        is_post = request.method == "POST"
+        uses_preferred = is_post and not request.wait and not attempts[0].is_retry
+        node = failover.preferred_or_current() if uses_preferred else failover.current
         for attempt in attempts:
             attempt.node = node
         now = time.monotonic()
@@ -77,6 +80,8 @@ class Dispatcher:
         remaining = min([attempt.end for attempt in attempts]) - now
         timeout = max(MIN_LIMIT, min(limit, remaining) + SLACK)
         answer = self._transport.exchange(node, request, limit, timeout, attempts[0].abort_handle)
+        if is_post and answer.status:
+            failover.prefer(answer.preferred_node)
         self._adapt_batch_size(answer)
         return answer
 

@@ -5,13 +5,14 @@ All clients follow the same rule, which docs/clients.md describes.
 
 from __future__ import annotations
 
+import math
 import queue
 import threading
 import time
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
-from typing import Callable, NamedTuple, TypeVar
+from typing import Callable, NamedTuple, Optional, Sequence, TypeVar
 
 from .timers import timers
 from .workers import run_in_thread
@@ -21,6 +22,7 @@ PROBE_DELAY_DIVISOR = 5
 MAX_PROBE_DELAY = 0.25
 RECHECK_INTERVAL = 1.0  # The time between the checks of a node during a long attempt.
 CHECK_TIMEOUT = 2.0  # The time limit of a check in which no node responds.
+FAILURE_MEMORY = 60.0  # A node that has failed is not preferred for this long.
 
 T = TypeVar("T")
 
@@ -43,18 +45,34 @@ class Failover:
     extra check or one extra attempt at a failed node.
     """
 
-    def __init__(self, node_count: int, timeout: float, probe: Callable[[int, float], bool]) -> None:
-        """The probe function reports whether a node responds within the given number of seconds."""
-        self.current = 0  # The node for the next attempt.
-        self._node_count = node_count
+    def __init__(self, addresses: Sequence[str], timeout: float, probe: Callable[[int, float], bool]) -> None:
+        """Each address is a lowercase HOST:PORT. The probe reports whether a node responds within the given seconds."""
+        self.current = 0  # The node for all attempts that do not go to the preferred node.
+        self._preferred: Optional[int] = None
+        self._failed_at = [-math.inf] * len(addresses)
+        self._node_by_address = {address: addresses.index(address) for address in addresses}
+        self._node_count = len(addresses)
         self._probe_delay = min(timeout / PROBE_DELAY_DIVISOR, MAX_PROBE_DELAY)
         self._probe = probe
         self._checks: dict[int, Check] = {}  # The latest check of each node.
 
-    def leave(self, node: int) -> None:
-        """Moves on from a node that failed to the next one. Calls that fail together move on only once."""
+    def preferred_or_current(self) -> int:
+        """Returns the node for the first attempt of a write."""
+        preferred = self._preferred
+        return self.current if preferred is None else preferred
+
+    def prefer(self, address: str) -> None:
+        """Prefers the node that a response has named. If that node is unknown or has just failed, none is preferred."""
+        node = self._node_by_address.get(address.lower())
+        is_usable = node is not None and time.monotonic() - self._failed_at[node] >= FAILURE_MEMORY
+        self._preferred = node if is_usable else None
+
+    def leave(self, node: int, successor: Optional[int] = None) -> None:
+        """Moves on from a node that failed, by default to the next one. Calls that fail together move on only once."""
+        self._failed_at[node] = time.monotonic()
+        self._preferred = None
         if self.current == node:
-            self.current = (node + 1) % self._node_count
+            self.current = (node + 1) % self._node_count if successor is None else successor
 
     def monitor(self, node: int, attempt: Callable[[], T], abort: Callable[[], None]) -> T:
         """Returns the result of an attempt. If the node is unresponsive, calls abort and raises UnresponsiveError."""
@@ -139,7 +157,6 @@ class Watch:
             if first_to_respond.result() == self._node:
                 self.start(RECHECK_INTERVAL)
                 return
-            if self._failover.current == self._node:
-                self._failover.current = first_to_respond.result()
+            self._failover.leave(self._node, first_to_respond.result())
             self.has_aborted = True
             self._abort()

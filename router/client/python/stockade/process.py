@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import os
-from typing import Callable, Generic, TypeVar
+import sys
+from typing import Any, Callable, Generic, TypeVar
 
 T = TypeVar("T")
 
@@ -29,3 +30,16 @@ class PerProcess(Generic[T]):
             if ancestor != process:
                 self._values.pop(ancestor, None)
         return self._values.setdefault(process, self._create())
+
+
+def is_uwsgi_master() -> bool:
+    """Reports whether uWSGI forks its workers from this process.
+
+    uWSGI forks without resetting the GIL. If a thread is waiting for the GIL at that moment, the new worker tries to
+    hand the GIL to that thread, which it does not have, and deadlocks.
+    """
+    uwsgi: Any = sys.modules.get("uwsgi")
+    if not hasattr(uwsgi, "worker_id"):
+        return False
+    # Mules and spoolers also have the worker ID 0. Without --master, masterpid is 0, and the first process forks.
+    return uwsgi.worker_id() == 0 and uwsgi.masterpid() in (0, os.getpid())

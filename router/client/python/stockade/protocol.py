@@ -63,6 +63,10 @@ def error_kind(problem: Optional[Mapping[str, Any]], unknown: bool, retryable: b
     return "rejected" if stated == "rejected" else "temporary"  # A read has no unknown outcome.
 
 
+class BuildError(ValueError):
+    """The reason why a request cannot be built, which no retry can change."""
+
+
 class Request(NamedTuple):
     method: str
     url: str
@@ -77,10 +81,13 @@ def compose(method: str, path: str, given: Mapping[str, Any], keyed: bool = Fals
     if keyed:
         rest["key"] = rest.get("key") or new_key()
     url = path
-    for name in path_parameters(path):
-        url = url.replace(f"{{{name}}}", segment(name, rest.pop(name, None)))
-    if method == "GET":
-        return Request(method, f"{url}?{urlencode(rest)}", {}, None, 0)
+    try:
+        for name in path_parameters(path):
+            url = url.replace(f"{{{name}}}", segment(name, rest.pop(name, None)))
+        if method == "GET":
+            return Request(method, f"{url}?{urlencode(rest)}", {}, None, 0)
+    except UnicodeEncodeError as cause:
+        raise unbuildable(f"{cause.object!r} is not valid Unicode; correct the argument").error(key=rest.get("key")) from cause
     headers = {header: str(rest.pop(name)) for name, header in HEADERS.items() if name in rest}
     body = json.dumps(rest).encode() if rest else b"{}"
     return Request(method, url, headers, body, rest.get("wait_ms", 0) / 1000)
@@ -111,11 +118,14 @@ class Answer(NamedTuple):
     retry_after: float = 0
     cause: Optional[Exception] = None
     node: str = ""  # The node that did not respond.
-    unsent: bool = False  # Whether the connection could not be established.
+    unsent: bool = False  # Whether the request has certainly not left the client.
     request_id: Optional[str] = None
     rate_limit: Optional[int] = None  # The requests per second that the token may send, if the response states a limit.
+    preferred_node: str = ""  # The host and port of the node that should get writes, if the response names one.
 
     def error(self, unknown: bool = False, key: Optional[str] = None) -> StockadeError:
+        if isinstance(self.cause, BuildError):
+            return StockadeError(f"cannot build the request: {self.cause}", None, unknown, key)
         reason = f"unexpected response with HTTP status {self.status}: {self.text[:200]!r}" if self.status else f"no response from {self.node}: {self.cause!r}"
         retryable = not self.is_rejection()
         try:
@@ -128,6 +138,8 @@ class Answer(NamedTuple):
 
     def is_rejection(self) -> bool:
         """Reports whether the failure is final, so that a retry is pointless."""
+        if isinstance(self.cause, BuildError):
+            return True
         return 300 <= self.status < 500 and self.status not in RETRY_LATER_STATUSES
 
     def leaves_unknown(self, method: str, unknown_before: bool) -> bool:
@@ -142,6 +154,11 @@ class Answer(NamedTuple):
             return True
         # A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
         return unknown_before and (self.status in (401, 403) or method in ("PATCH", "DELETE"))
+
+
+def unbuildable(reason: str) -> Answer:
+    """Returns the failure of a request that cannot be built. Its error has the kind "invalid"."""
+    return Answer(0, cause=BuildError(reason), unsent=True)
 
 
 def parse_document(text: bytes, fields: Sequence[str]) -> Any:

@@ -8,7 +8,7 @@ import threading
 from concurrent.futures import Future
 from typing import Callable, Optional, TypeVar
 
-from .process import PerProcess
+from .process import PerProcess, is_uwsgi_master
 
 IDLE_TIMEOUT = 2.0  # A thread stops after this many seconds without a job.
 
@@ -51,6 +51,8 @@ class Worker:
 def start_job(job: Callable[[], None]) -> bool:
     """Runs a job in a daemon thread. Returns False if no thread can start, for example during interpreter shutdown."""
     if sys.is_finalizing():  # Daemon threads no longer run, and starting one can block forever.
+        return False
+    if is_uwsgi_master():
         return False
     try:
         idle_workers.get().pop().assign(job)

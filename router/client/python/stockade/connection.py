@@ -1,0 +1,98 @@
+"""Creates, checks and discards single HTTP connections."""
+
+from __future__ import annotations
+
+import os
+import socket
+import ssl
+from contextlib import contextmanager
+from http.client import HTTPConnection, HTTPSConnection
+from typing import Any, Generator, Mapping, Optional
+
+
+class Connection(HTTPConnection):
+    """An HTTP connection that can send the headers and the body of a request together."""
+
+    _collected: Optional[list[bytes]] = None  # The parts of the request that is being encoded.
+
+    def request_in_one_write(self, method: str, url: str, body: Optional[bytes], headers: Mapping[str, str]) -> None:
+        """Sends a request. A second write would cost a system call and a TLS record, and wake the node again."""
+        parts: list[bytes] = []
+        self._collected = parts
+        try:
+            self.request(method, url, body, headers)
+        finally:
+            self._collected = None
+        self.send(b"".join(parts))
+
+    def send(self, data: Any) -> None:
+        if self._collected is None:
+            super().send(data)
+        else:
+            self._collected.append(data)
+
+    def discard(self) -> None:
+        """Closes the connection after a failure. It must run in the thread that saw the failure."""
+        self.close()
+
+    @contextmanager
+    def discard_on_error(self) -> Generator[None, None, None]:
+        """Discards the connection if the block fails. All I/O that can raise an error belongs in such a block."""
+        try:
+            yield
+        except GeneratorExit:  # The reader of a stream has stopped, possibly during interpreter shutdown.
+            self.close()
+            raise
+        except BaseException:
+            self.discard()
+            raise
+
+
+class SecureConnection(Connection, HTTPSConnection):
+    """A Connection with TLS."""
+
+    def __init__(self, host: str, port: int, context: ssl.SSLContext) -> None:
+        HTTPSConnection.__init__(self, host, port, context=context)
+        self._tls = context
+
+    def discard(self) -> None:
+        # Since Python 3.13, a failed write stays in OpenSSL's error queue for this thread, and fails later reads on all
+        # other connections (https://github.com/python/cpython/issues/148594). Creating a TLS object clears the queue.
+        self._tls.wrap_bio(ssl.MemoryBIO(), ssl.MemoryBIO(), server_hostname=self.host)
+        super().discard()
+
+
+class Trust:
+    """The CAs that a client trusts."""
+
+    def __init__(self, ca: Optional[str]) -> None:
+        """Raises an OSError if the CA file is unreadable or invalid. Without a file, the system's CAs are trusted."""
+        self._context = ssl.create_default_context(cafile=ca)
+        self._context_class = ssl.SSLContext
+        self._ca = os.path.abspath(ca) if ca else None
+
+    def context(self) -> ssl.SSLContext:
+        """Returns the TLS context for a new connection.
+
+        A server can load the application before gevent replaces the classes of the ssl module, as Gunicorn does with
+        --preload. A context of the original class does not work after that.
+        """
+        if self._context_class is not ssl.SSLContext:
+            self._context = ssl.create_default_context(cafile=self._ca)
+            self._context_class = ssl.SSLContext
+        return self._context
+
+
+def is_reusable(idle: socket.socket) -> bool:
+    """Reports whether an idle connection is still open and has no unread data. It leaves the socket non-blocking.
+
+    A request on a closed connection would have an unknown outcome, although no node can receive it. The check is a
+    read, because select fails for descriptors above 1023, Windows has no poll, and both would mistake TLS control
+    messages for data.
+    """
+    try:
+        idle.setblocking(False)
+        idle.recv(1)
+    except OSError as error:
+        return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
+    return False
