@@ -24,7 +24,7 @@ var blockTests = map[string][]string{
 }
 
 // diagrams lists the beginnings of the code blocks that cannot be run.
-var diagrams = []string{"on hand = available", "admitting → reserving"}
+var diagrams = []string{"on hand = available", "reserving → reserved"}
 
 // commandTests maps the commands that no test can read from a block to the file that runs them verbatim. These are the
 // commands in running text, and the systemctl commands, which TestOperations only simulates.

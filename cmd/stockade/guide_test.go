@@ -40,7 +40,6 @@ func TestGuideExamples(t *testing.T) {
 			`"returned":\[\{"sku":"demo","quantity":2\}\]`,
 			`"status":"canceled"[^\n]*"buyer_id":"bob"`,
 			`"status":"canceled"[^\n]*"buyer_id":"bob"`,
-			`"token":"pt_`,
 		)},
 		{page: "api.md", check: printsInOrder(
 			`"sku":"212/W0-54","status":"on_sale","available":10`,

@@ -2,24 +2,51 @@
 
 import json
 import logging
-import threading
+import time
 import uuid
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
+from datetime import datetime
 from pathlib import Path
 from sqlite3 import Row
+from typing import ClassVar
 
 from database import Database
+from locks import Locks
 from payments import Payments
-from stockade import Line, Stockade, StockadeError
+from stockade import Line, Reservation, Stockade, StockadeError
 
 SCHEMA = Path(__file__).with_name("schema.sql").read_text()
+
+# A payment that began in time can finish this long after the cart has expired.
+PAYMENT_GRACE_SECONDS = 300
 
 Changes = dict[str, object]  # New values for the columns of a checkout.
 
 
 class OrderBusy(Exception):
-    """The order has a checkout for another cart, amount or buyer, and that checkout has not failed."""
+    """The order or the buyer has a checkout for another cart, and that checkout cannot be edited in its state."""
+
+    def __init__(self, checkout_id: str) -> None:
+        super().__init__(checkout_id)
+        self.checkout_id = checkout_id
+
+
+def new_key() -> str:
+    return uuid.uuid4().hex
+
+
+def expiry(reservation: Reservation) -> float:
+    return datetime.fromisoformat(reservation["expires_at"].replace("Z", "+00:00")).timestamp()
+
+
+def if_match(row: Row) -> str:
+    return f'"{row["revision"]}"'
+
+
+def deadline(row: Row) -> float:
+    return row["expires_at"] + (PAYMENT_GRACE_SECONDS if row["payment_key"] else 0)
 
 
 @dataclass
@@ -27,63 +54,54 @@ class Checkouts:
     db: Database
     stockade: Stockade
     payments: Payments
-    limit_group: str  # The product to which purchase tokens admit a buyer.
     ttl_seconds: int
-    wait_ms: int
-    locks: dict[str, threading.Lock] = field(default_factory=dict[str, threading.Lock])
+    now: Callable[[], float] = time.time
+    locks: Locks = field(default_factory=Locks)
 
-    def start(self, order_id: str, buyer_id: str, lines: list[Line], amount: int, waitlist: bool = False) -> Row:
-        cart = json.dumps(lines)
-        for old in self.db.query("SELECT * FROM checkouts WHERE order_id = ? AND state != 'failed'", order_id):
-            # The old reservation counts toward the buyer's limit, so it must end before the new one starts.
-            if (old["buyer_id"], old["lines"], old["amount"]) != (buyer_id, cart, amount):
-                self.leave(old["id"])
-        self.db.query("INSERT INTO checkouts (id, order_id, buyer_id, lines, amount, waitlist)"
-                      " VALUES (?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING",
-                      uuid.uuid4().hex, order_id, buyer_id, cart, amount, waitlist)
-        [row] = self.db.query("SELECT * FROM checkouts WHERE order_id = ? ORDER BY rowid DESC LIMIT 1", order_id)
-        if (row["buyer_id"], row["lines"], row["amount"]) != (buyer_id, cart, amount):
-            raise OrderBusy
-        return self.advance(row["id"])
+    # No confirmation can be in progress in these states, so the buyer or the deadline can end the checkout.
+    UNPAID: ClassVar[set[str]] = {"reserving", "reserved", "changing", "extending", "authorizing"}
 
-    def pay(self, checkout_id: str, card: str) -> Row:
-        payment = {"card": card, "payment_key": uuid.uuid4().hex, "reason": None}
-        return self.redirect(checkout_id, {"reserved": "extending"}, **payment)
+    def start(self, order_id: str, buyer_id: str, lines: list[Line], amount: int, state: str = "reserving") -> Row:
+        cart: Changes = {"buyer_id": buyer_id, "lines": json.dumps(lines), "amount": amount}
+        while True:
+            if existing := self.find(order_id, buyer_id):
+                row = self.edit(existing["id"], cart)
+                if row["state"] != "failed":
+                    return row
+            elif created := self.db.query(
+                    "INSERT INTO checkouts (id, order_id, buyer_id, lines, amount, state, expires_at, request_key)"
+                    " VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING RETURNING id",
+                    new_key(), order_id, *cart.values(), state, self.now() + self.ttl_seconds, new_key()):
+                return self.advance(created[0]["id"])
+
+    def pay(self, checkout_id: str, card: str, revision: int) -> Row:
+        row = self.get(checkout_id)
+        if row["state"] == "reserved" and not self.is_overdue(row):
+            payment: Changes = {"state": "extending", "card": card, "payment_key": new_key(), "reason": None}
+            self.save(row, payment if revision == row["revision"] else {"reason": "cart-changed"})
+        return self.advance(checkout_id)
 
     def leave(self, checkout_id: str) -> Row:
-        unpaid = dict.fromkeys(["admitting", "reserving", "waiting", "reserved", "extending"], "canceling")
-        return self.redirect(checkout_id, {**unpaid, "authorizing": "abandoning"}, reason="left")
-
-    def ship(self, checkout_id: str) -> Row:
-        return self.redirect(checkout_id, {"paid": "shipping"})
-
-    def refund(self, checkout_id: str) -> Row:
-        return self.redirect(checkout_id, {"shipped": "refunding"})
+        while (row := self.get(checkout_id))["state"] in self.UNPAID:
+            self.save(row, self.give_up(row, "left"))
+        return self.advance(checkout_id)
 
     def work(self) -> None:
-        """Continues every unfinished checkout that no request is handling, those with a payment first."""
-        rows = self.db.query("SELECT id FROM checkouts"
-                             " WHERE state NOT IN ('reserved', 'paid', 'failed', 'shipped', 'refunded')"
-                             " ORDER BY payment_key IS NULL")
-        worker = replace(self, wait_ms=0)  # Waiting for stock would delay the other checkouts.
+        """Continues the unfinished checkouts, those with a payment first, and ends the expired ones."""
+        rows = self.db.query("SELECT id FROM checkouts WHERE state LIKE '%ing' ORDER BY payment_key IS NULL")
+        rows += self.db.query("SELECT id FROM checkouts WHERE state = 'reserved' AND expires_at <= ?", self.now())
         with ThreadPoolExecutor(16) as pool:
-            list(pool.map(worker.advance, [row["id"] for row in rows if not self.lock(row["id"]).locked()]))
+            list(pool.map(self.advance, [row["id"] for row in rows if not self.locks[row["id"]].locked()]))
 
     def take_step(self, row: Row) -> Changes | None:
-        """Makes the call that the row's state asks for. Returns None if the checkout has to wait or has ended."""
         match row["state"]:
-            case "admitting":
-                token = self.stockade.create_purchase_token(limit_group=self.limit_group, buyer_id=row["buyer_id"])
-                return {"state": "reserving", "purchase_token": token["token"]}
-            case "reserving" if row["waitlist"]:
-                return self.join_waitlist(row)
             case "reserving":
-                reservation = self.stockade.reserve(
-                    lines=json.loads(row["lines"]), buyer_id=row["buyer_id"], reference=row["order_id"],
-                    ttl_seconds=self.ttl_seconds, wait_ms=self.wait_ms, key=row["purchase_token"])
-                return {"state": row["after_reserve"], "reservation_id": reservation["id"], "reason": None}
-            case "waiting":
-                return self.check_waitlist(row)
+                reservation = self.reserve(row)
+                if row["payment_id"]:  # This reservation replaces a lost one.
+                    return {"state": "confirming", "reservation_id": reservation["id"], "revision": 1}
+                return {"state": "reserved", "reservation_id": reservation["id"], "expires_at": expiry(reservation)}
+            case "changing":
+                return self.change(row)
             case "extending":
                 self.stockade.extend(row["reservation_id"], ttl_seconds=self.ttl_seconds)
                 return {"state": "authorizing"}
@@ -92,22 +110,26 @@ class Checkouts:
                 if status == "authorized":
                     return {"state": "confirming", "payment_id": payment_id}
                 if status == "declined":
-                    return {"state": "reserved", "reason": "card-declined"}
+                    return {"state": "reserved", "payment_key": None, "reason": "card-declined"}
                 return None
             case "confirming":
-                self.stockade.confirm(row["reservation_id"])
+                self.stockade.confirm(row["reservation_id"], if_match=if_match(row))
                 return {"state": "capturing"}
             case "capturing":
                 if self.payments.capture(row["payment_id"]):
                     return {"state": "paid"}
                 return {"state": "returning", "reason": "capture-declined"}
-            case "shipping" | "refunding":
-                return self.take_step_after_sale(row)
             case _:
                 return self.take_step_back(row)
 
+    def reserve(self, row: Row) -> Reservation:
+        return self.stockade.reserve(lines=json.loads(row["lines"]), buyer_id=row["buyer_id"],
+                                     reference=row["order_id"], ttl_seconds=self.ttl_seconds, key=row["request_key"])
+
+    def give_up(self, row: Row, reason: str | None) -> Changes:
+        return {"state": "abandoning" if row["state"] == "authorizing" else "canceling", "reason": reason}
+
     def take_step_back(self, row: Row) -> Changes | None:
-        """Releases the units and the money of a checkout that will not be paid."""
         match row["state"]:
             case "abandoning":  # A payment may exist. Repeating the call is the way to learn its ID.
                 payment_id, _ = self.payments.authorize(row["card"], row["amount"], row["id"], row["payment_key"])
@@ -115,8 +137,8 @@ class Checkouts:
             case "canceling":
                 if row["reservation_id"]:
                     self.stockade.cancel(row["reservation_id"])
-                elif row["purchase_token"]:  # The response to the reserve request may have been lost.
-                    self.stockade.cancel_key(idempotency_key=row["purchase_token"], buyer_id=row["buyer_id"])
+                else:  # The response to the reserve request may have been lost.
+                    self.stockade.cancel_key(idempotency_key=row["request_key"], buyer_id=row["buyer_id"])
                 return {"state": "voiding"}
             case "returning":
                 self.stockade.return_(row["reservation_id"], from_="unshipped", key=row["id"] + "-unpaid")
@@ -128,63 +150,69 @@ class Checkouts:
             case _:
                 return None
 
-    def take_step_after_sale(self, row: Row) -> Changes:
-        if row["state"] == "shipping":
-            self.stockade.ship(row["reservation_id"], key=row["id"] + "-shipment")
-            return {"state": "shipped"}
-        self.stockade.return_(row["reservation_id"], from_="shipped", key=row["id"] + "-refund")
-        self.payments.refund(row["payment_id"])
-        return {"state": "refunded"}
-
-    def join_waitlist(self, row: Row) -> Changes:
-        [line] = json.loads(row["lines"])
-        entry = self.stockade.join_waitlist(
-            sku=line["sku"], quantity=line["quantity"], buyer_id=row["buyer_id"], reference=row["order_id"],
-            ttl_seconds=self.ttl_seconds, key=row["purchase_token"])
-        return {"state": "waiting", "reservation_id": entry["id"], "reason": None}
-
-    def check_waitlist(self, row: Row) -> Changes | None:
-        match self.stockade.get_reservation(row["reservation_id"])["status"]:
-            case "waiting":
-                return None
-            case "reserved":
-                return {"state": "reserved", "waitlist": False}
-            case _:
-                return {"state": "canceling", "reason": "waitlist-ended"}
-
-    def after_error(self, row: Row, error: StockadeError) -> Changes:
-        """Decides how a rejected checkout continues. Raises every other error, so that the worker tries again."""
-        if row["state"] == "reserving" and error.code in ("purchase-token-required", "idempotency-key-expired"):
-            self.save(row, {"state": "admitting"})  # The worker will try again with a new purchase token.
-            raise error
-        if error.kind != "rejected":
+    def after_error(self, row: Row, error: StockadeError) -> Changes | None:
+        is_paused = error.kind == "temporary" and error.code == "sku-paused"
+        if error.kind != "rejected" and not is_paused:
             raise error
         match row["state"], error.code:
-            case ("extending", "reservation-expired") | ("extending" | "confirming", "reservation-not-found"):
-                return {"state": "admitting", "reservation_id": None, "after_reserve": row["state"]}
-            case "admitting" | "reserving" | "waiting" | "extending" | "confirming", _:
-                return {"state": "canceling", "reason": error.code}
+            case "changing", _:
+                return self.after_rejected_change(row, error)
+            case "extending", "reservation-expired" | "reservation-not-found":
+                return {"state": "authorizing"}  # The buyer clicked in time, and the units may still be available.
+            case "confirming", "reservation-not-found":  # It was purged, or lost in a restore.
+                return {"state": "reserving", "reservation_id": None, "request_key": new_key()}
+            case "confirming", "sku-paused" if not self.is_overdue(row):
+                return None
+            case "canceling", "reservation-confirmed" if row["reason"] == "sku-paused":
+                return {"state": "confirming", "reason": None}  # A delayed confirmation has succeeded.
             case "canceling", "reservation-not-found":
                 return {"state": "voiding"}
+            case state, code if state in self.UNPAID or state == "confirming":
+                return self.give_up(row, code)
             case _:
                 raise error
 
+    def edit(self, checkout_id: str, cart: Changes) -> Row:
+        while True:
+            row = self.advance(checkout_id)
+            if row["state"] == "failed" or all(row[name] == value for name, value in cart.items()):
+                return row
+            if row["state"] != "reserved":
+                raise OrderBusy(checkout_id)
+            if self.save(row, {"state": "changing", "new_cart": json.dumps(cart), "request_key": new_key()}):
+                return self.advance(checkout_id)
+
+    def change(self, row: Row) -> Changes:
+        cart = json.loads(row["new_cart"])
+        reservation = self.stockade.change(row["reservation_id"], lines=json.loads(cart["lines"]),
+                                           buyer_id=cart["buyer_id"], if_match=if_match(row), key=row["request_key"])
+        expires_at = min(row["expires_at"], expiry(reservation))  # An added SKU can have a shorter TTL.
+        return {"state": "reserved", **cart, "revision": row["revision"] + 1, "expires_at": expires_at,
+                "new_cart": None, "reason": None}
+
+    def after_rejected_change(self, row: Row, error: StockadeError) -> Changes:
+        if error.code in ("reservation-expired", "reservation-canceled", "reservation-not-found",
+                          "precondition-failed", "buyer-counted-elsewhere"):
+            return self.give_up(row, error.code)
+        return {"state": "reserved", "new_cart": None, "reason": error.code}
+
     def advance(self, checkout_id: str) -> Row:
-        """Takes steps until the checkout ends or has to wait."""
-        with self.lock(checkout_id):
-            while True:
-                row = self.get(checkout_id)
-                try:
-                    try:
-                        changes = self.take_step(row)
-                    except StockadeError as error:
-                        changes = self.after_error(row, error)
-                except Exception as error:
-                    logging.warning("checkout %s stays in state %s: %r", row["id"], row["state"], error)
-                    return row
-                if changes is None:
-                    return row
+        with self.locks[checkout_id]:
+            while changes := self.try_step(row := self.get(checkout_id)):
                 self.save(row, changes)
+            return row
+
+    def try_step(self, row: Row) -> Changes | None:
+        if row["state"] in self.UNPAID and self.is_overdue(row):
+            return self.give_up(row, "expired")
+        try:
+            try:
+                return self.take_step(row)
+            except StockadeError as error:
+                return self.after_error(row, error)
+        except Exception as error:
+            logging.warning("checkout %s stays in state %s: %r", row["id"], row["state"], error)
+            return None
 
     def save(self, row: Row, changes: Changes) -> bool:
         """Saves the changes, unless another thread or process has changed the row since it was read."""
@@ -193,16 +221,15 @@ class Checkouts:
             f"UPDATE checkouts SET {columns}, version = version + 1, updated_at = CURRENT_TIMESTAMP"
             " WHERE id = ? AND version = ? RETURNING id", *changes.values(), row["id"], row["version"]))
 
-    def redirect(self, checkout_id: str, next_states: dict[str, str], **changes: object) -> Row:
-        """Moves the checkout to its next state, if its current state is a key of next_states."""
-        while (row := self.get(checkout_id))["state"] in next_states:
-            if self.save(row, {"state": next_states[row["state"]], **changes}):
-                break
-        return self.advance(checkout_id)
+    def is_overdue(self, row: Row) -> bool:
+        return self.now() >= deadline(row)
 
     def get(self, checkout_id: str) -> Row:
         return self.db.query("SELECT * FROM checkouts WHERE id = ?", checkout_id)[0]
 
-    def lock(self, checkout_id: str) -> threading.Lock:
-        """Keeps the worker from failing a checkout whose request is still in the wait queue."""
-        return self.locks.setdefault(checkout_id, threading.Lock())
+    def find(self, order_id: str, buyer_id: str) -> Row | None:
+        """Returns the live checkout of the order, or else an unpaid checkout that the buyer began on another device."""
+        if of_order := self.db.query("SELECT * FROM checkouts WHERE order_id = ? AND state != 'failed'", order_id):
+            return of_order[0]
+        of_buyer = self.db.query("SELECT * FROM checkouts WHERE buyer_id = ?", buyer_id)
+        return next((row for row in of_buyer if row["state"] in self.UNPAID), None)

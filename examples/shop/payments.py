@@ -17,7 +17,8 @@ TEST_CARDS = {
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS payments (
   id TEXT PRIMARY KEY, key TEXT UNIQUE, reference TEXT, card TEXT, amount INTEGER, status TEXT
-)
+);
+CREATE INDEX IF NOT EXISTS by_reference ON payments (reference);
 """
 
 

@@ -2,14 +2,15 @@ CREATE TABLE IF NOT EXISTS checkouts (
   id             TEXT PRIMARY KEY,
   order_id       TEXT NOT NULL,
   buyer_id       TEXT NOT NULL,
-  lines          TEXT NOT NULL,                       -- the cart, as JSON
-  amount         INTEGER NOT NULL,                    -- in cents
-  waitlist       INTEGER NOT NULL,                    -- 1 until a waitlist entry receives its offer
-  state          TEXT NOT NULL DEFAULT 'admitting',   -- the next step
-  after_reserve  TEXT NOT NULL DEFAULT 'reserved',    -- the step that follows 'reserving'
-  version        INTEGER NOT NULL DEFAULT 1,
-  purchase_token TEXT,
+  lines          TEXT NOT NULL,               -- as JSON
+  amount         INTEGER NOT NULL,            -- in cents
+  state          TEXT NOT NULL,
+  expires_at     REAL NOT NULL,               -- in Unix time
+  request_key    TEXT NOT NULL,               -- of the last reserve or change request
+  version        INTEGER NOT NULL DEFAULT 1,  -- of this row
+  revision       INTEGER NOT NULL DEFAULT 1,  -- of the reservation, as priced
   reservation_id TEXT,
+  new_cart       TEXT,                        -- an edit in progress, as JSON
   card           TEXT,
   payment_key    TEXT,
   payment_id     TEXT,
@@ -17,3 +18,6 @@ CREATE TABLE IF NOT EXISTS checkouts (
   updated_at     TEXT NOT NULL DEFAULT CURRENT_TIMESTAMP
 );
 CREATE UNIQUE INDEX IF NOT EXISTS one_live_checkout ON checkouts (order_id) WHERE state != 'failed';
+CREATE INDEX IF NOT EXISTS by_buyer ON checkouts (buyer_id);
+CREATE INDEX IF NOT EXISTS by_expiry ON checkouts (expires_at) WHERE state = 'reserved';
+CREATE INDEX IF NOT EXISTS unfinished ON checkouts (id) WHERE state LIKE '%ing';

@@ -2,6 +2,7 @@
 
 import logging
 import os
+import sqlite3
 import sys
 import threading
 import time
@@ -9,11 +10,11 @@ from contextlib import suppress
 from pathlib import Path
 
 from catalog import LIMIT_GROUP
-from checkout import SCHEMA, Checkouts
+from checkout import SCHEMA
 from database import Database
 from payments import Payments
 from stockade import Stockade
-from web import Server
+from web import Server, ShopCheckouts
 
 
 def open_shop() -> Server:
@@ -25,7 +26,7 @@ def open_shop() -> Server:
         ca=os.environ.get("SHOP_STOCKADE_CA"),
         timeout=3,
     )
-    checkouts = Checkouts(
+    checkouts = ShopCheckouts(
         Database(data_dir / "shop.db", SCHEMA),
         stockade,
         Payments(data_dir / "payments.db"),
@@ -43,6 +44,9 @@ def main() -> None:
         server = open_shop()
     except (OSError, ValueError) as error:
         sys.exit(f"Cannot start the shop: {error}. Check the SHOP_ variables that examples/shop/README.md lists.")
+    except sqlite3.DatabaseError as error:
+        sys.exit(f"Cannot open the shop's database: {error}. If another version of the shop created it,"
+                 " delete the data directory (bin/shop by default), or set SHOP_DATA_DIR to a new one.")
     threading.Thread(target=server.serve_forever, daemon=True).start()
     print("The shop is at http://{}:{}".format(*server.server_address), flush=True)
     while True:

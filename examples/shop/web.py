@@ -11,24 +11,30 @@ from urllib.parse import parse_qsl, urlsplit
 
 import pages
 from catalog import ITEMS, SIZES
-from checkout import Checkouts, OrderBusy
+from checkout import OrderBusy
+from flash_sale import FlashSaleCheckouts
+from fulfillment import FulfillmentCheckouts
 from payments import TEST_CARDS
 from stockade import Line, StockadeError
 
 MAX_FORM_BYTES = 4096
 
 
+class ShopCheckouts(FlashSaleCheckouts, FulfillmentCheckouts):
+    """The checkout with both extensions."""
+
+
 class Server(ThreadingHTTPServer):
     request_queue_size = 1024
 
-    def __init__(self, address: tuple[str, int], checkouts: Checkouts) -> None:
+    def __init__(self, address: tuple[str, int], checkouts: ShopCheckouts) -> None:
         super().__init__(address, Handler)
         self.checkouts = checkouts
 
 
 class Handler(BaseHTTPRequestHandler):
     @property
-    def checkouts(self) -> Checkouts:
+    def checkouts(self) -> ShopCheckouts:
         assert isinstance(self.server, Server)
         return self.server.checkouts
 
@@ -41,7 +47,10 @@ class Handler(BaseHTTPRequestHandler):
             case ["style.css"]:
                 self.respond(200, Path(__file__).with_name("style.css").read_text(), {"Content-Type": "text/css"})
             case ["checkouts", checkout_id] if self.exists(checkout_id):
-                self.show(self.checkouts.get(checkout_id))
+                self.show(self.load(checkout_id))
+            case ["checkouts", checkout_id, "cart"] if self.exists(checkout_id):
+                row = self.load(checkout_id)
+                self.respond(200, pages.product(row["order_id"], self.stock(), row))
             case _:
                 self.fail(404, "This page does not exist.")
 
@@ -57,11 +66,18 @@ class Handler(BaseHTTPRequestHandler):
                     self.fail(404, "This page does not exist.")
         except ValueError as error:
             self.fail(400, str(error))
-        except OrderBusy:
-            self.fail(409, "Your previous cart is still being processed, or is already paid. Try again in a moment.")
+        except OrderBusy as busy:
+            self.respond(409, pages.busy(busy.checkout_id))
+
+    def load(self, checkout_id: str) -> Row:
+        """Returns a checkout. It ends an expired cart first, because the worker may be behind."""
+        row = self.checkouts.get(checkout_id)
+        if row["state"] == "reserved" and self.checkouts.is_overdue(row):
+            return self.checkouts.advance(checkout_id)
+        return row
 
     def start(self, form: dict[str, str]) -> Row:
-        # A real shop takes the buyer from its login session. Anyone can evade the limit by entering another name.
+        # A real shop takes the buyer from its login session. Here, anyone can enter any name.
         order_id, buyer_id = form.get("order", ""), form.get("buyer", "").strip()
         if not all(text.isprintable() and 0 < len(text.encode()) <= 128 for text in (order_id, buyer_id)):
             raise ValueError("Your name and the order number must each have 1 to 128 bytes of text.")
@@ -74,12 +90,15 @@ class Handler(BaseHTTPRequestHandler):
         if "socks" in form:
             lines.append({"sku": "socks", "quantity": 1})
         amount = sum(ITEMS[line["sku"]].cents * line["quantity"] for line in lines)
-        return self.checkouts.start(order_id, buyer_id, lines, amount, waitlist="waitlist" in form)
+        if "waitlist" in form:
+            return self.checkouts.join_waitlist(order_id, buyer_id, lines[0], amount)
+        return self.checkouts.start(order_id, buyer_id, lines, amount)
 
     def act(self, checkout_id: str, action: str, form: dict[str, str]) -> Row:
+        revision = form.get("revision", "1")
         match action:
-            case "pay" if form.get("card") in TEST_CARDS:
-                return self.checkouts.pay(checkout_id, form["card"])
+            case "pay" if form.get("card") in TEST_CARDS and revision.isdecimal():
+                return self.checkouts.pay(checkout_id, form["card"], int(revision))
             case "approve":
                 self.checkouts.payments.approve(checkout_id)
                 return self.checkouts.advance(checkout_id)
@@ -90,11 +109,11 @@ class Handler(BaseHTTPRequestHandler):
             case "refund":
                 return self.checkouts.refund(checkout_id)
             case _:
-                raise ValueError("The action or the test card is unknown. Use the buttons on the checkout page.")
+                raise ValueError("The action, card or revision is invalid. Use the buttons on the checkout page.")
 
     def show(self, row: Row) -> None:
         if self.headers["Accept"] == "application/json":
-            fields = {name: row[name] for name in row.keys() if name != "purchase_token"}
+            fields = {name: row[name] for name in row.keys() if name != "request_key"}
             self.respond(200, json.dumps(fields), {"Content-Type": "application/json"})
         elif self.command == "POST":
             self.respond(303, "", {"Location": f"/checkouts/{row['id']}"})
@@ -102,7 +121,7 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(200, pages.checkout(row, self.checkouts.payments.find(row["id"]), self.stock()))
 
     def current_order(self) -> str:
-        """Returns the browser's order, so that a new cart replaces the old one. After a sale, it starts a new order."""
+        """Returns the browser's order, so that a new cart edits its checkout. After a sale, it starts a new order."""
         cookie = SimpleCookie(self.headers["Cookie"]).get("order")
         if cookie and cookie.value.isalnum() and not self.checkouts.db.query(
                 "SELECT 1 FROM checkouts WHERE order_id = ? AND payment_id NOT NULL AND state != 'failed'",
@@ -113,11 +132,14 @@ class Handler(BaseHTTPRequestHandler):
     def stock(self) -> dict[str, str]:
         """Describes the stock of each SKU. The result is empty while Stockade is unavailable."""
         try:
-            skus = self.checkouts.stockade.availabilities(skus=list(ITEMS))["data"]
+            found = self.checkouts.stockade.availabilities(skus=list(ITEMS))["data"]
         except StockadeError:
             return {}
-        return {sku["sku"]: f"{sku['available']} left" if sku["available"] else sku["status"].replace("_", " ")
-                for sku in skus}
+        stock = dict.fromkeys(ITEMS, pages.NOT_OFFERED)
+        for sku in found:
+            is_on_sale = sku["status"] == "on_sale"
+            stock[sku["sku"]] = f"{sku['available']} left" if is_on_sale else sku["status"].replace("_", " ")
+        return stock
 
     def exists(self, checkout_id: str) -> bool:
         return bool(self.checkouts.db.query("SELECT 1 FROM checkouts WHERE id = ?", checkout_id))

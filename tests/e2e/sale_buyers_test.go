@@ -18,6 +18,14 @@ var buyerHabits = []buyerHabit{
 	{"pays", (*shopVisit).buy},
 	{"clicks twice", clickTwice},
 	{"changes the size", changeSize},
+	{"adds socks", func(v *shopVisit) bool {
+		v.cart.Del("socks")
+		return v.checkOut() && v.edit("socks", "1") && v.checkout.Revision == 2 && v.pay("good")
+	}},
+	{"asks for too many pairs and keeps the cart", func(v *shopVisit) bool {
+		return v.checkOut() && v.edit("quantity", "3") && v.checkout.Revision == 1 && v.pay("good")
+	}},
+	{"edits on a second device and pays on the first", editOnSecondDevice},
 	{"orders in three tabs", orderInThreeTabs},
 	{"closes the browser", (*shopVisit).checkOut},
 	{"leaves", func(v *shopVisit) bool {
@@ -35,12 +43,12 @@ var buyerHabits = []buyerHabit{
 	{"pays while the provider times out", func(v *shopVisit) bool {
 		return v.checkOut() && v.pay("timeout")
 	}},
-	{"clicks Pay after the expiry and gets the units", func(v *shopVisit) bool {
+	{"clicks Pay after the expiry and checks out again", func(v *shopVisit) bool {
 		if !v.checkOut() {
 			return false
 		}
 		v.outwaitReservation()
-		return v.pay("good")
+		return !v.pay("good") && v.failedWith("expired") && v.buy()
 	}},
 	{"returns from the bank after the expiry", func(v *shopVisit) bool {
 		if !v.checkOut() || !v.goToBank() {
@@ -76,20 +84,37 @@ func changeSize(v *shopVisit) bool {
 		return false
 	}
 	next := slices.Index(shoeSizes, v.cart.Get("sku")) + 1
-	v.cart.Set("sku", shoeSizes[next%len(shoeSizes)])
-	return v.buy()
+	return v.edit("sku", shoeSizes[next%len(shoeSizes)]) && v.pay("good") && v.checkout.Revision == 2
 }
 
-// orderInThreeTabs tries to exceed the per-buyer limit with concurrent orders of different sizes.
+// editOnSecondDevice adds socks under another order ID. The first device must show the new cart before it can pay.
+func editOnSecondDevice(v *shopVisit) bool {
+	v.cart.Del("socks")
+	if !v.checkOut() {
+		return false
+	}
+	laptop := v.newTab()
+	laptop.cart.Set("order", v.cart.Get("order")+"-laptop")
+	return laptop.edit("socks", "1") && !v.pay("good") && v.checkout.Reason == "cart-changed" && v.pay("good")
+}
+
+// orderInThreeTabs tries to exceed the per-buyer limit with concurrent orders of different sizes. The tabs can share a
+// checkout, so their edits race with their payments. The buyer then orders until the shop rejects an order.
 func orderInThreeTabs(v *shopVisit) bool {
+	buyer := v.cart.Get("buyer")
 	tabs := []*shopVisit{v}
 	for _, size := range shoeSizes {
 		if size != v.cart.Get("sku") {
-			tabs = append(tabs, v.sale.newVisit(v.cart.Get("buyer"), size, 1))
+			tabs = append(tabs, v.sale.newVisit(buyer, size, 1))
 		}
 	}
 	inTabs((*shopVisit).buy, tabs...)
-	return slices.ContainsFunc(tabs, func(tab *shopVisit) bool { return tab.failedWith("buyer-limit-exceeded") })
+	for i := range pairsPerBuyer + 1 {
+		if next := v.sale.newVisit(buyer, shoeSizes[i], 1); !next.buy() {
+			return next.failedWith("buyer-limit-exceeded")
+		}
+	}
+	return false
 }
 
 // crowdBuyer is a buyer with a cart and a habit.

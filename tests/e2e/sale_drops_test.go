@@ -51,6 +51,7 @@ func TestWholeSale(t *testing.T) {
 				started := time.Now()
 				s.openDrop(t)
 				s.serveCrowd(t, s.newCrowd(random))
+				s.waitUntilShopIsIdle(t)
 				s.checkHabitsOccurred(t)
 				s.playSoldOutScenes(t)
 				s.closeDrop(t)
@@ -82,9 +83,10 @@ type wholeSale struct {
 	lastOrder, lastBuyer  atomic.Int64
 
 	mu       sync.Mutex
-	supplied map[string]int64  // units, by SKU
-	seen     map[string]int    // how often each habit, scene and fault occurred
-	shown    map[string]string // the last final state that a buyer saw, by checkout
+	supplied map[string]int64    // units, by SKU
+	seen     map[string]int      // how often each habit, scene and fault occurred
+	shown    map[string]string   // the last final state that a buyer saw, by checkout
+	consents map[pricedCart]bool // the carts for which a buyer clicked Pay
 }
 
 // startWholeSale starts all processes, and creates the SKUs with every protection.
@@ -98,9 +100,10 @@ func startWholeSale(t *testing.T, activeShards, buyers int) *wholeSale {
 		supplied:     make(map[string]int64),
 		seen:         make(map[string]int),
 		shown:        make(map[string]string),
+		consents:     make(map[pricedCart]bool),
 	}
 	s.ctx, s.abort = context.WithCancelCause(t.Context())
-	s.shop = startExampleShop(t, s.cluster)
+	s.shop = startExampleShop(t, s.cluster, s.patience())
 	s.exporters = startExporters(t, s.cluster, db)
 	for _, size := range shoeSizes {
 		s.cluster.administer(t, http.MethodPut, "/v1/skus/"+size, map[string]any{
@@ -230,6 +233,13 @@ func (s *wholeSale) unitsSupplied(sku string) int64 {
 	return s.supplied[sku]
 }
 
+// patience returns how long a buyer waits for the shop. Half of the crowd arrives at once, and saturates the shop.
+func (s *wholeSale) patience() time.Duration {
+	return clitest.Timeout + time.Duration(s.buyers)*100*time.Millisecond
+}
+
+func (s *wholeSale) newOrder() string { return fmt.Sprintf("drop%d/%d", s.drop, s.lastOrder.Add(1)) }
+
 // newBuyer returns the ID of a buyer who is not in the crowd and has never ordered.
 func (s *wholeSale) newBuyer() string { return fmt.Sprint("visitor-", s.lastBuyer.Add(1)) }
 
@@ -252,6 +262,13 @@ func (s *wholeSale) recordPage(checkout shopCheckout) {
 	if slices.Contains([]string{"paid", "failed", "refunded"}, checkout.State) {
 		s.shown[checkout.ID] = checkout.State
 	}
+}
+
+// recordConsent remembers the cart that a buyer saw when clicking Pay.
+func (s *wholeSale) recordConsent(checkout shopCheckout) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.consents[checkout.pricedCart()] = true
 }
 
 // stopIfAborted fails the test if a visit has aborted the sale.

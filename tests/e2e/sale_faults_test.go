@@ -26,6 +26,7 @@ type saleFault struct {
 // saleFaults lists the faults of each drop in order. The shop is killed once in a healthy cluster, and once while a
 // node is down.
 var saleFaults = []saleFault{
+	{"staff stop all sales", (*wholeSale).stopSales},
 	{"a bot exhausts the shop's rate limit", (*wholeSale).exhaustRateLimit},
 	{"the shop is killed during a call", (*wholeSale).killShop},
 	{"the webhook fails half of its requests", (*wholeSale).failHalfOfWebhooks},
@@ -33,6 +34,21 @@ var saleFaults = []saleFault{
 	{"the exporters are killed during a delivery", (*wholeSale).killExporters},
 	{"the shop is killed while a node is down", (*wholeSale).killShop},
 	{"the node restarts after a failover", (*wholeSale).restartNode},
+}
+
+// stopSales stops and resumes all sales. A checkout that starts in between must end at once. It reports whether a buyer
+// who had a cart before the stop kept it after a rejected edit, and paid for it.
+func (s *wholeSale) stopSales(t *testing.T) bool {
+	s.restock(t, shoeSizes[2], 1)
+	early := s.newVisit(s.newBuyer(), shoeSizes[2], 1)
+	if !early.checkOut() {
+		return false
+	}
+	s.cluster.administer(t, http.MethodPost, "/v1/cluster/stop-sales", nil)
+	paid := early.edit("socks", "1") && early.checkout.Reason == "sku-paused" && early.pay("good")
+	s.expectRejection(t, s.newBuyer(), shoeSizes[2], "sku-paused")
+	s.cluster.administer(t, http.MethodPost, "/v1/cluster/resume-sales", nil)
+	return paid
 }
 
 func (s *wholeSale) killLeader(t *testing.T) bool {
@@ -51,7 +67,7 @@ func (s *wholeSale) restartNode(t *testing.T) bool {
 func (s *wholeSale) killShop(t *testing.T) bool {
 	s.shop.kill(t)
 	interrupted := slices.ContainsFunc(s.shop.checkouts(t), func(c shopCheckout) bool {
-		return slices.Contains([]string{"reserving", "extending", "confirming", "canceling", "returning"}, c.State)
+		return slices.Contains([]string{"reserving", "changing", "extending", "confirming", "canceling", "returning"}, c.State)
 	})
 	s.shop.start(t)
 	return interrupted

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -64,10 +64,23 @@ func (c shopCheckout) cart(t *testing.T) (lines []api.Line) {
 	return lines
 }
 
+// pricedCart is the content of a checkout at one time.
+type pricedCart struct {
+	checkoutID, lines string
+	cents             int64
+}
+
+func (c shopCheckout) pricedCart() pricedCart { return pricedCart{c.ID, c.Lines, c.Cents} }
+
 // checkRecordsAgree compares every system's records with those of the next: the buyers, the payment provider, the shop,
 // Stockade, and the destinations of the exporters.
 func (s *wholeSale) checkRecordsAgree(t *testing.T) {
 	checkouts := s.waitUntilShopIsIdle(t)
+	outcomes := make(map[string]int)
+	for _, c := range checkouts {
+		outcomes[cmp.Or(c.Reason, c.State)]++
+	}
+	t.Logf("checkouts by outcome: %v", outcomes)
 	reservations := s.findReservations(t, checkouts)
 	for _, err := range []error{
 		s.compareWithBuyers(checkouts),
@@ -83,13 +96,13 @@ func (s *wholeSale) checkRecordsAgree(t *testing.T) {
 	s.checkExports(t, reservations, s.checkStock(t, checkouts))
 }
 
-// waitUntilShopIsIdle waits until the shop's worker has nothing to do, and returns all checkouts.
+// waitUntilShopIsIdle waits until every checkout has ended, including the abandoned ones, and returns all checkouts.
 func (s *wholeSale) waitUntilShopIsIdle(t *testing.T) (checkouts []shopCheckout) {
 	t.Helper()
-	await.Eventually(t, "the shop has finished every checkout", clitest.Timeout, func() error {
+	await.Eventually(t, "the shop has finished every checkout", s.patience(), func() error {
 		checkouts = s.shop.checkouts(t)
 		for _, c := range checkouts {
-			if !slices.Contains([]string{"reserved", "paid", "failed", "refunded"}, c.State) {
+			if !slices.Contains([]string{"paid", "failed", "refunded"}, c.State) {
 				return fmt.Errorf("a checkout is %+v", c)
 			}
 		}
@@ -111,10 +124,14 @@ func (s *wholeSale) findReservations(t *testing.T, checkouts []shopCheckout) (al
 	return all
 }
 
-// compareWithBuyers returns an error if the shop has changed a result that it showed to a buyer.
+// compareWithBuyers returns an error if the shop has changed a result that it showed to a buyer, or has sold a cart
+// for which the buyer did not click Pay.
 func (s *wholeSale) compareWithBuyers(checkouts []shopCheckout) error {
 	shop := newSaleRecords("the shop")
 	for _, c := range checkouts {
+		if c.State == "paid" && !s.consents[c.pricedCart()] {
+			return fmt.Errorf("the shop sold %+v, but the buyer clicked Pay for another cart", c)
+		}
 		if s.shown[c.ID] != "" || c.State == "paid" {
 			shop.entries[c.ID] = c.State
 		}

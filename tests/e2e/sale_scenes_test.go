@@ -12,7 +12,6 @@ import (
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -37,7 +36,12 @@ func (s *wholeSale) playScene(t *testing.T, name string, scene func() bool) {
 func (s *wholeSale) expectRejection(t *testing.T, buyer, size, reason string) {
 	t.Helper()
 	v := s.newVisit(buyer, size, 1)
-	v.checkOut()
+	for range sceneAttempts {
+		v.checkOut()
+		if !v.failedWith("expired") {
+			break
+		}
+	}
 	s.stopIfAborted(t)
 	if !v.failedWith(reason) {
 		t.Errorf("drop %d: the checkout of %s is %+v, want the rejection %s", s.drop, buyer, v.checkout, reason)
@@ -121,7 +125,7 @@ func (s *wholeSale) playSoldOutScenes(t *testing.T) {
 // sellOut sends new buyers to the shop until every unit of a size is sold.
 func (s *wholeSale) sellOut(t *testing.T, size string) {
 	t.Helper()
-	await.Eventually(t, "every unit of "+size+" is sold", clitest.Timeout, func() error {
+	await.Eventually(t, "every unit of "+size+" is sold", s.patience(), func() error {
 		var stock api.SKU
 		s.cluster.mustGet(t, adminPort, "/v1/skus/"+size, &stock)
 		unsold := s.unitsSupplied(size) - stock.Committed
@@ -185,7 +189,7 @@ func (s *wholeSale) payLateAfterDisconnect(t *testing.T, size string) bool {
 }
 
 // loseResponse suspends the shop while it waits for a unit, and kills it after Stockade has reserved that unit. The
-// restarted shop must continue with the same reservation.
+// restarted shop must continue with the same reservation, or cancel it if the restart has outlasted the deadline.
 func (s *wholeSale) loseResponse(t *testing.T, size string) bool {
 	const wait = shopWaitMS * time.Millisecond
 	buyer := s.newBuyer()
@@ -202,11 +206,18 @@ func (s *wholeSale) loseResponse(t *testing.T, size string) bool {
 	})
 	s.shop.kill(t)
 	s.shop.start(t)
-	isReserved := <-reserved
-	if reserveErr == nil && v.checkout.ReservationID != found[0].ID {
-		t.Errorf("Stockade reserved %s before the shop was killed, but the checkout is now %+v", found[0].ID, v.checkout)
+	if <-reserved {
+		v.pay("good")
 	}
-	return isReserved && v.pay("good") && queueErr == nil && reserveErr == nil
+	if queueErr != nil || reserveErr != nil {
+		return false
+	}
+	var lost api.Reservation
+	s.cluster.mustGet(t, dataPort, "/v1/reservations/"+found[0].ID, &lost)
+	if v.checkout.ReservationID != lost.ID && lost.Status != api.StatusCanceled {
+		t.Errorf("the reservation %s from before the kill is %s, but the checkout is now %+v", lost.ID, lost.Status, v.checkout)
+	}
+	return v.checkout.State == "paid"
 }
 
 func (s *wholeSale) waitForQueueLength(size string, want int64, limit time.Duration) error {
@@ -219,7 +230,8 @@ func (s *wholeSale) waitForQueueLength(size string, want int64, limit time.Durat
 	})
 }
 
-// serveWaitlist lets two latecomers join the waitlist, and restocks one unit. The second stays on the waitlist.
+// serveWaitlist lets two latecomers join the waitlist, and restocks one unit. The second stays on the waitlist,
+// even though the first edits the cart.
 func (s *wholeSale) serveWaitlist(t *testing.T, size string) bool {
 	join := func() *shopVisit {
 		v := s.newVisit(s.newBuyer(), size, 1)
@@ -231,9 +243,11 @@ func (s *wholeSale) serveWaitlist(t *testing.T, size string) bool {
 	joined := first.checkout.State == "waiting" && second.checkout.State == "waiting"
 	s.restock(t, size, 1)
 	first.waitFor("reserved")
-	paid := first.pay("good")
+	first.cart.Del("waitlist")
+	paid := first.checkout.State == "reserved" && first.edit("socks", "1") && first.pay("good")
 	second.reload()
 	if !joined || !paid || second.checkout.State != "waiting" {
+		first.leave()
 		second.leave()
 		return false
 	}

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
@@ -31,6 +33,8 @@ const (
 	shopWaitMS     = 4000
 )
 
+var errOrderBusy = errors.New("the checkout cannot be edited now")
+
 // exampleShop is examples/shop, running as a process.
 type exampleShop struct {
 	*process
@@ -44,6 +48,8 @@ type shopCheckout struct {
 	OrderID       string `json:"order_id"`
 	BuyerID       string `json:"buyer_id"`
 	Lines         string `json:"lines"` // JSON
+	Cents         int64  `json:"amount"`
+	Revision      int    `json:"revision"`
 	State         string `json:"state"`
 	Reason        string `json:"reason"`
 	ReservationID string `json:"reservation_id"`
@@ -58,7 +64,7 @@ type shopPayment struct {
 }
 
 // startExampleShop starts the shop without waiting until it is ready. The shop keeps its address in a restart.
-func startExampleShop(t *testing.T, cluster *secureCluster) *exampleShop {
+func startExampleShop(t *testing.T, cluster *secureCluster, timeout time.Duration) *exampleShop {
 	t.Helper()
 	shopDir := filepath.Join(repositoryRoot, "examples", "shop")
 	clientDir := filepath.Join(repositoryRoot, "router", "client", "python")
@@ -82,7 +88,7 @@ func startExampleShop(t *testing.T, cluster *secureCluster) *exampleShop {
 		"python3", "-B", filepath.Join(shopDir, "shop.py"),
 	}}
 	p.startWithCleanup(t)
-	browser := &http.Client{Timeout: clitest.Timeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	browser := &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
 	return &exampleShop{process: p, url: "http://" + address, http: browser}
 }
 
@@ -95,6 +101,9 @@ func (s *exampleShop) send(method, path string, form url.Values) (checkout shopC
 	req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	req.Header.Set("Accept", "application/json")
 	resp, err := apitest.Send(s.http, req)
+	if err == nil && resp.Status == http.StatusConflict {
+		return checkout, errOrderBusy
+	}
 	err = decodeSuccess(resp, err, &checkout)
 	return checkout, err
 }

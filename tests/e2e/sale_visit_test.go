@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -9,12 +10,14 @@ import (
 	"strconv"
 	"time"
 
-	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
-// browserPollInterval is how often a simulated buyer reloads a page or repeats a failed request.
-const browserPollInterval = 100 * time.Millisecond
+// A simulated buyer reloads a page or repeats a failed request at growing intervals, up to that of the shop's pages.
+const (
+	minBrowserPollInterval = 100 * time.Millisecond
+	maxBrowserPollInterval = 2 * time.Second
+)
 
 // shopVisit is one order of a simulated buyer in one browser tab. Like a person, it repeats a request that got no
 // response. If it cannot continue, it aborts the sale, and all methods then return immediately.
@@ -29,7 +32,7 @@ type shopVisit struct {
 // newVisit prepares a new order of the current drop.
 func (s *wholeSale) newVisit(buyer, size string, quantity int) *shopVisit {
 	return &shopVisit{sale: s, cart: url.Values{
-		"order":    {fmt.Sprintf("drop%d/%d", s.drop, s.lastOrder.Add(1))},
+		"order":    {s.newOrder()},
 		"buyer":    {buyer},
 		"sku":      {size},
 		"quantity": {strconv.Itoa(quantity)},
@@ -53,9 +56,30 @@ func (v *shopVisit) checkOut() bool {
 
 // pay pays with a test card, and reports whether the order is paid.
 func (v *shopVisit) pay(card string) bool {
-	v.click("pay", url.Values{"card": {card}})
+	v.clickPay(card)
 	v.waitFor("reserved", "paid")
 	return v.checkout.State == "paid"
+}
+
+// clickPay submits the payment form of the page that the buyer last saw.
+func (v *shopVisit) clickPay(card string) {
+	v.sale.recordConsent(v.checkout)
+	v.click("pay", url.Values{"card": {card}, "revision": {strconv.Itoa(v.checkout.Revision)}})
+}
+
+// edit submits the cart with one field changed, and reports whether the buyer still has the same reservation. Only an
+// expiry may take the reservation away.
+func (v *shopVisit) edit(field, value string) bool {
+	before := v.newTab()
+	v.cart.Set(field, value)
+	if v.checkOut() && v.checkout.ReservationID == before.checkout.ReservationID {
+		return true
+	}
+	before.reload()
+	if !slices.Contains([]string{"expired", "reservation-expired"}, before.checkout.Reason) {
+		v.sale.abort(fmt.Errorf("after an edit, the checkout is %+v, want it to keep its reservation", before.checkout))
+	}
+	return false
 }
 
 // buy checks out and pays with a good card. It reports whether the order is paid.
@@ -63,7 +87,7 @@ func (v *shopVisit) buy() bool { return v.checkOut() && v.pay("good") }
 
 // goToBank pays with a card that needs approval, and reports whether the shop is waiting for the bank.
 func (v *shopVisit) goToBank() bool {
-	v.click("pay", url.Values{"card": {"bank"}})
+	v.clickPay("bank")
 	v.waitFor("authorizing")
 	return v.checkout.State == "authorizing"
 }
@@ -85,12 +109,12 @@ func (v *shopVisit) leave() bool {
 	return v.failedWith("left")
 }
 
-// outwaitReservation waits until Stockade has expired the reservation.
+// outwaitReservation waits until the reservation has expired. The shop may also have canceled it by then.
 func (v *shopVisit) outwaitReservation() {
 	v.repeat("the reservation expires", func() error {
 		var reservation api.Reservation
 		err := v.sale.cluster.get(dataPort, "/v1/reservations/"+v.checkout.ReservationID, &reservation)
-		if err == nil && reservation.Status != api.StatusExpired {
+		if err == nil && reservation.Status == api.StatusReserved {
 			err = fmt.Errorf("%s is %s", reservation.ID, reservation.Status)
 		}
 		return err
@@ -129,6 +153,9 @@ func (v *shopVisit) expectState(states ...string) error {
 func (v *shopVisit) send(method, path string, form url.Values) {
 	v.repeat("the shop responds to "+path, func() error {
 		checkout, err := v.sale.shop.send(method, path, form)
+		if errors.Is(err, errOrderBusy) { // Another tab may have paid for this order, so the buyer starts a new one.
+			form.Set("order", v.sale.newOrder())
+		}
 		if err == nil {
 			v.checkout = checkout
 			v.sale.recordPage(checkout)
@@ -139,14 +166,16 @@ func (v *shopVisit) send(method, path string, form url.Values) {
 
 // repeat calls attempt until it returns nil. It aborts the sale if that takes too long.
 func (v *shopVisit) repeat(condition string, attempt func() error) {
-	deadline := time.After(clitest.Timeout)
+	deadline := time.After(v.sale.patience())
+	interval := minBrowserPollInterval
 	for v.sale.ctx.Err() == nil {
 		err := attempt()
 		if err == nil {
 			return
 		}
 		select {
-		case <-time.After(browserPollInterval):
+		case <-time.After(interval):
+			interval = min(interval*5/4, maxBrowserPollInterval)
 		case <-deadline:
 			v.sale.abort(fmt.Errorf("order %s timed out waiting for %q: %w", v.cart.Get("order"), condition, err))
 		}

@@ -14,6 +14,11 @@ class Crash(BaseException):
     """Ends the shop's work at once, because the shop catches only Exception."""
 
 
+def crash_before_reserve(point: str) -> None:
+    if point == "before reserve":
+        raise Crash
+
+
 def intercept(target: T, hook: Callable[[str], None]) -> T:
     """Returns a stand-in for target that calls hook("before METHOD") and hook("after METHOD") around each call."""
     class Interceptor:

@@ -1,17 +1,19 @@
 """The fixture of the checkout tests: one product, with a shop and a payment provider of its own."""
 
 import logging
+import time
 import uuid
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from sqlite3 import Row
 from typing import TypeVar
 
-from checkout import SCHEMA, Checkouts
+from checkout import SCHEMA, deadline
 from database import Database
 from payments import Payments
-from stockade import Stockade
+from stockade import Line, Stockade
 from tests.cluster import Cluster, wait_until
+from web import ShopCheckouts
 
 T = TypeVar("T")
 
@@ -40,26 +42,39 @@ class Sale:
         for db in self.db, self.payments.db:
             db.query("PRAGMA synchronous = OFF")
         self.ttl_seconds = 600
+        self.now = time.time()  # The shop's clock stands still, so a slow machine misses no deadline.
 
     def add_size(self, size: str, on_hand: int) -> str:
         sku = f"{self.group}-{size}"
         self.cluster.admin.put_sku(sku, on_hand=on_hand, limit_group=self.group, max_per_buyer=5, require_token=True)
         return sku
 
-    def shop(self, stockade: Stockade | None = None) -> Checkouts:
+    def shop(self, stockade: Stockade | None = None) -> ShopCheckouts:
         """Returns a new shop, which shares only its databases with the others, as a separate process would."""
-        return Checkouts(self.db, stockade or self.cluster.seller, self.payments, self.group, self.ttl_seconds, 0)
+        return ShopCheckouts(self.db, stockade or self.cluster.seller, self.payments, self.ttl_seconds,
+                             now=lambda: self.now, limit_group=self.group)
 
     def client(self, url: str = "", token: str = "") -> Stockade:
         """Returns a client that gives up quickly, for calls that are expected to fail."""
         return Stockade(url or self.cluster.urls, token=token or self.cluster.sell_token, timeout=0.3)
 
-    def start(self, shop: Checkouts | None = None, quantity: int = 1, buyer: str = "ann", order: str = "order",
+    def start(self, shop: ShopCheckouts | None = None, quantity: int = 1, buyer: str = "ann", order: str = "order",
               waitlist: bool = False) -> Row:
-        return (shop or self.shop()).start(order, buyer, [{"sku": self.sku, "quantity": quantity}], 100, waitlist)
+        shop = shop or self.shop()
+        line: Line = {"sku": self.sku, "quantity": quantity}
+        if waitlist:
+            return shop.join_waitlist(order, buyer, line, 100 * quantity)
+        return shop.start(order, buyer, [line], 100 * quantity)
 
-    def buy(self, card: str = "good", shop: Checkouts | None = None) -> Row:
-        return (shop or self.shop()).pay(self.start(shop)["id"], card)
+    def pay(self, page: Row, card: str = "good", shop: ShopCheckouts | None = None) -> Row:
+        """Clicks Pay on a page that shows the given row."""
+        return (shop or self.shop()).pay(page["id"], card, page["revision"])
+
+    def buy(self, card: str = "good", shop: ShopCheckouts | None = None) -> Row:
+        return self.pay(self.start(shop), card, shop)
+
+    def reach_deadline(self) -> None:
+        self.now = deadline(self.row())
 
     def row(self) -> Row:
         return self.db.query("SELECT * FROM checkouts ORDER BY rowid DESC LIMIT 1")[0]
@@ -95,6 +110,10 @@ class Sale:
 
     def expect_paid(self) -> None:
         self.expect("paid", ["captured"], committed=1)
+
+    def expect_charged(self, amount: int, committed: int) -> None:
+        self.expect("paid", ["captured"], committed=committed)
+        expect_equal(self.payments.get(self.row()["payment_id"])["amount"], amount)
 
     def expect_confirm_waits(self, stockade: Stockade) -> None:
         """Checks that a worker with this client keeps an approved order, and that a working one completes it."""

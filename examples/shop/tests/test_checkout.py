@@ -9,11 +9,12 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from unittest import mock
 
-from checkout import Checkouts, OrderBusy
+from checkout import Checkouts, OrderBusy, deadline
 from stockade import Stockade
 from tests.cluster import Cluster, error_code, wait_until
 from tests.faults import Crash, failing_proxy, intercept
 from tests.sale import Sale, concurrently
+from web import ShopCheckouts
 
 
 @cache
@@ -31,6 +32,26 @@ class BuyerTest(SaleTest):
     def test_plain_sale(self) -> None:
         self.assertEqual(self.sale.buy()["state"], "paid")
         self.sale.expect_paid()
+
+    def test_checkout_without_extensions(self) -> None:
+        self.cluster.admin.patch_sku(self.sale.sku, require_token=False)
+        shop = Checkouts(self.sale.db, self.cluster.seller, self.sale.payments, ttl_seconds=600)
+        shop.start("order", "ann", [{"sku": self.sale.sku, "quantity": 1}], 100)
+        row = shop.start("order", "ann", [{"sku": self.sale.sku, "quantity": 2}], 200)
+        self.assertEqual(shop.pay(row["id"], "good", row["revision"])["state"], "paid")
+        self.sale.expect_charged(200, committed=2)
+
+    def test_old_checkouts_are_not_scanned(self) -> None:
+        old_checkouts = 5000
+        for number in range(old_checkouts):
+            self.sale.db.query(
+                "INSERT INTO checkouts (id, order_id, buyer_id, lines, amount, state, expires_at, request_key)"
+                " VALUES (?, ?, ?, '[]', 0, ?, 0, '')", number, number, number, "paid" if number % 2 else "failed")
+        on_instruction = mock.Mock(return_value=0)
+        self.sale.db.connection.set_progress_handler(on_instruction, 1)
+        self.sale.buy()
+        self.sale.expect_paid()
+        self.assertLess(on_instruction.call_count, old_checkouts)
 
     def test_reload_after_payment(self) -> None:
         self.assertEqual(self.sale.buy()["id"], self.sale.buy()["id"])
@@ -51,43 +72,10 @@ class BuyerTest(SaleTest):
         def click(_: int) -> str:
             shop = self.sale.shop()
             shop.payments = intercept(shop.payments, meet)
-            return shop.pay(checkout_id, "good")["state"]
+            return shop.pay(checkout_id, "good", 1)["state"]
 
         self.assertEqual(concurrently(2, click), ["paid", "paid"])
         self.sale.expect_paid()
-
-    def test_changed_cart(self) -> None:
-        self.sale.start()
-        self.sale.shop().pay(self.sale.start(quantity=5)["id"], "good")
-        self.sale.expect("paid", ["captured"], committed=5)
-
-    def test_changed_price(self) -> None:
-        self.sale.start()
-        shop = self.sale.shop()
-        shop.pay(shop.start("order", "ann", [{"sku": self.sale.sku, "quantity": 1}], 80)["id"], "good")
-        self.sale.expect_paid()
-        self.assertEqual(self.sale.payments.get(self.sale.row()["payment_id"])["amount"], 80)
-
-    def test_changed_cart_waits_for_a_failed_cancel(self) -> None:
-        self.sale.start()
-        with failing_proxy(self.cluster.urls[0], "/cancel", 502, b"", forward=False) as proxy:
-            with self.assertRaises(OrderBusy):
-                self.sale.start(self.sale.shop(self.sale.client(proxy)), quantity=5)
-        self.sale.expect_state("canceling", "left")
-        self.sale.start(quantity=5)
-        self.sale.expect("reserved", reserved=5)
-
-    def test_changed_cart_after_payment(self) -> None:
-        self.sale.buy()
-        with self.assertRaises(OrderBusy):
-            self.sale.start(quantity=2)
-        self.sale.expect_paid()
-
-    def test_guest_logs_in(self) -> None:
-        self.sale.start(buyer="guest", quantity=5)
-        self.sale.shop().pay(self.sale.start(buyer="ann", quantity=5)["id"], "good")
-        self.sale.expect("paid", ["captured"], committed=5)
-        self.assertEqual(self.cluster.seller.get_reservation(self.sale.row()["reservation_id"]).get("buyer_id"), "ann")
 
     def test_sold_out(self) -> None:
         self.sale.sell_out()
@@ -95,9 +83,9 @@ class BuyerTest(SaleTest):
         self.sale.expect("failed", reserved=5, reason="insufficient-stock")
 
     def test_limit_covers_all_sizes(self) -> None:
-        self.sale.start(quantity=5)
+        self.sale.pay(self.sale.start(quantity=5))
         self.sale.shop().start("other", "ann", [{"sku": self.sale.add_size("large", 5), "quantity": 1}], 100)
-        self.sale.expect("failed", reserved=5, reason="buyer-limit-exceeded")
+        self.sale.expect("failed", ["captured"], committed=5, reason="buyer-limit-exceeded")
 
     def test_leaving(self) -> None:
         self.sale.shop().leave(self.sale.start()["id"])
@@ -128,7 +116,7 @@ class BuyerTest(SaleTest):
     def test_fifty_buyers_for_ten_units(self) -> None:
         sale = Sale(self.cluster, on_hand=10)
         shop = sale.shop()
-        rows = concurrently(50, lambda n: shop.pay(sale.start(shop, buyer=f"b{n}", order=f"o{n}")["id"], "good"))
+        rows = concurrently(50, lambda n: sale.pay(sale.start(shop, buyer=f"b{n}", order=f"o{n}"), shop=shop))
         self.assertEqual(Counter(row["state"] for row in rows), {"paid": 10, "failed": 40})
         self.assertCountEqual([tuple(row) for row in sale.payments.db.query("SELECT reference, status FROM payments")],
                               [(row["id"], "captured") for row in rows if row["state"] == "paid"])
@@ -144,6 +132,115 @@ class BuyerTest(SaleTest):
         self.assertEqual(self.cluster.admin.get_sku(self.sale.sku, consistency="strong")["available"], 5)
 
 
+class EditTest(SaleTest):
+    def test_edit_keeps_the_last_unit_from_the_waitlist(self) -> None:
+        sale = Sale(self.cluster, on_hand=1)
+        large = sale.add_size("large", 1)
+        sale.start()
+        sale.start(buyer="cy", order="other", waitlist=True)
+        row = sale.shop().start("order", "ann", [{"sku": sku, "quantity": 1} for sku in (sale.sku, large)], 200)
+        self.assertEqual(sale.pay(row)["amount"], 200)
+        sale.expect("waiting", ["captured"], committed=1)
+
+    def test_rejected_edit_keeps_the_cart(self) -> None:
+        self.sale.start()
+        row = self.sale.shop().start("order", "ann", [{"sku": self.sale.add_size("large", 0), "quantity": 1}], 80)
+        self.sale.expect("reserved", reserved=1, reason="insufficient-stock")
+        self.sale.pay(row)
+        self.sale.expect_charged(100, committed=1)
+
+    def test_edit_during_and_after_a_pause(self) -> None:
+        self.sale.start()
+        self.cluster.admin.pause(self.sale.sku)
+        self.sale.start(quantity=5)
+        self.sale.expect_state("reserved", "sku-paused")
+        self.cluster.admin.resume(self.sale.sku)
+        self.sale.pay(self.sale.start(quantity=5))
+        self.sale.expect_charged(500, committed=5)
+
+    def test_pay_on_a_page_with_the_old_price(self) -> None:
+        old_page = self.sale.start()
+        new_page = self.sale.shop().start("order", "ann", [{"sku": self.sale.sku, "quantity": 1}], 180)
+        self.sale.pay(old_page)
+        self.sale.expect("reserved", reserved=1, reason="cart-changed")
+        self.sale.pay(new_page)
+        self.sale.expect_charged(180, committed=1)
+
+    def test_no_payment_while_an_edit_has_an_unknown_outcome(self) -> None:
+        old_page = self.sale.start()
+        with failing_proxy(self.cluster.urls[0], "/change", 502, b"") as proxy:
+            shop = self.sale.shop(self.sale.client(proxy))
+            self.sale.start(shop, quantity=2)
+            self.assertEqual(self.sale.pay(old_page, shop=shop)["state"], "changing")
+        self.sale.expect("reserved", reserved=2)
+
+    def test_change_that_the_database_has_lost(self) -> None:
+        row = self.sale.start()
+        self.cluster.seller.change(row["reservation_id"], lines=[{"sku": self.sale.sku, "quantity": 5}])
+        self.sale.pay(row)
+        self.sale.expect("failed", ["voided"], reason="precondition-failed")
+
+    def test_no_edit_during_or_after_the_payment(self) -> None:
+        self.sale.buy("bank")
+        with self.assertRaises(OrderBusy):
+            self.sale.start(quantity=2)
+        self.sale.approve()
+        with self.assertRaises(OrderBusy):
+            self.sale.start(quantity=2)
+        self.sale.expect_charged(100, committed=1)
+
+    def test_second_device(self) -> None:
+        phone = self.sale.start(order="phone", quantity=5)
+        laptop = self.sale.start(order="laptop", quantity=5)
+        self.assertEqual(laptop["id"], phone["id"])
+        self.sale.pay(laptop)
+        self.sale.expect_charged(500, committed=5)
+
+    def test_guest_logs_in(self) -> None:
+        reservation_id = self.sale.start(buyer="guest", quantity=5)["reservation_id"]
+        self.sale.pay(self.sale.start(buyer="ann", quantity=5))
+        self.sale.expect_charged(500, committed=5)
+        self.assertEqual(self.cluster.seller.get_reservation(reservation_id).get("buyer_id"), "ann")
+
+
+class DeadlineTest(SaleTest):
+    def test_worker_ends_an_abandoned_cart(self) -> None:
+        self.sale.start()
+        self.sale.reach_deadline()
+        self.sale.expect("failed", reason="expired")
+
+    def test_pay_after_the_deadline(self) -> None:
+        page = self.sale.start()
+        self.sale.reach_deadline()
+        self.sale.pay(page)
+        self.sale.expect("failed", reason="expired")
+
+    def test_edits_and_declined_cards_gain_no_time(self) -> None:
+        first = self.sale.start()
+        self.sale.buy("declined")
+        self.assertEqual(deadline(self.sale.start(quantity=2)), deadline(first))
+
+    def test_buyer_stays_at_the_bank(self) -> None:
+        self.sale.now = self.sale.buy("bank")["expires_at"]
+        self.sale.expect("authorizing", ["pending"], reserved=1)
+        self.sale.reach_deadline()
+        self.sale.expect("failed", ["voided"], reason="expired")
+
+    def test_waitlist_after_the_deadline(self) -> None:
+        self.sale.ttl_seconds = 1
+        self.sale.start()
+        self.sale.wait_for_expiry()
+        self.sale.reach_deadline()
+        self.sale.sell_out()
+        self.assertEqual(self.sale.start(waitlist=True)["state"], "waiting")
+
+    def test_pause_ends_a_new_checkout_at_once(self) -> None:
+        self.cluster.admin.pause(self.sale.sku)
+        for waitlist in False, True:
+            self.sale.start(waitlist=waitlist)
+            self.sale.expect_state("failed", "sku-paused")
+
+
 class WaitlistTest(SaleTest):
     def setUp(self) -> None:
         super().setUp()
@@ -151,17 +248,31 @@ class WaitlistTest(SaleTest):
 
     def test_offer_becomes_a_checkout(self) -> None:
         checkout_id = self.sale.start(waitlist=True)["id"]
-        self.sale.shop().pay(checkout_id, "good")
+        self.sale.shop().pay(checkout_id, "good", 1)
         self.sale.expect("waiting", reserved=5)
         self.cluster.seller.cancel(self.rival)
         wait_until("the offer arrives", lambda: self.sale.shop().work() or self.sale.row()["state"] == "reserved")
-        self.sale.shop().pay(checkout_id, "good")
+        self.sale.shop().pay(checkout_id, "good", 1)
         self.sale.expect_paid()
 
     def test_leaving(self) -> None:
         self.sale.shop().leave(self.sale.start(waitlist=True)["id"])
         self.cluster.seller.cancel(self.rival)
         self.sale.expect("failed", reason="left")
+
+    def test_entry_outlasts_the_ttl_but_its_offer_does_not(self) -> None:
+        self.sale.start(waitlist=True)
+        self.sale.now += 3600
+        self.sale.expect("waiting", reserved=5)
+        self.cluster.seller.cancel(self.rival)
+        wait_until("the offer arrives", lambda: self.sale.shop().work() or self.sale.row()["state"] != "waiting")
+        self.sale.expect("failed", reason="expired")
+
+    def test_another_cart_keeps_the_entry(self) -> None:
+        self.sale.start(waitlist=True)
+        with self.assertRaises(OrderBusy):
+            self.sale.start(quantity=2)
+        self.sale.expect("waiting", reserved=5)
 
     def test_offer_expires_unseen(self) -> None:
         self.sale.ttl_seconds = 1
@@ -211,14 +322,15 @@ class ProviderTest(SaleTest):
         self.sale.expect_paid()
 
 
-def intercepted_shop(sale: Sale, hook: Callable[[str], None]) -> Checkouts:
+def intercepted_shop(sale: Sale, hook: Callable[[str], None]) -> ShopCheckouts:
     shop = sale.shop()
     shop.stockade, shop.payments = intercept(shop.stockade, hook), intercept(shop.payments, hook)
     return shop
 
 
 class CrashTest(SaleTest):
-    def crashed_sales(self, calls: str, scenario: Callable[[Sale, Checkouts], object]) -> Iterator[tuple[str, Sale]]:
+    def crashed_sales(self, calls: str,
+                      scenario: Callable[[Sale, ShopCheckouts], object]) -> Iterator[tuple[str, Sale]]:
         """Runs the scenario with a crash before and after each of the calls, and yields the interrupted sales."""
         for point in (f"{when} {call}" for call in calls.split() for when in ("before", "after")):
             def crash(now: str) -> None:
@@ -238,7 +350,7 @@ class CrashTest(SaleTest):
                 sale.expect_paid()
 
     def test_worker_joins_the_waitlist(self) -> None:
-        def join(sale: Sale, shop: Checkouts) -> None:
+        def join(sale: Sale, shop: ShopCheckouts) -> None:
             sale.start(shop, waitlist=True)
 
         for point, sale in self.crashed_sales("join_waitlist get_reservation", join):
@@ -264,7 +376,7 @@ class CrashTest(SaleTest):
                 sale.expect("failed", ["voided"], reason="left")
 
     def test_worker_finishes_a_refund(self) -> None:
-        def ship_and_refund(sale: Sale, shop: Checkouts) -> None:
+        def ship_and_refund(sale: Sale, shop: ShopCheckouts) -> None:
             shop.refund(shop.ship(sale.buy()["id"])["id"])
 
         for point, sale in self.crashed_sales("ship return_ refund", ship_and_refund):
@@ -279,6 +391,36 @@ class CrashTest(SaleTest):
             with self.subTest(point):
                 sale.shop().leave(sale.row()["id"])
                 sale.expect("failed", reason="left")
+
+    def test_worker_finishes_an_edit(self) -> None:
+        def edit(sale: Sale, shop: ShopCheckouts) -> None:
+            sale.start()
+            sale.start(shop, quantity=3)
+
+        for point, sale in self.crashed_sales("change", edit):
+            with self.subTest(point):
+                sale.expect("reserved", reserved=3)
+                sale.pay(sale.row())
+                sale.expect_charged(300, committed=3)
+
+    def test_deadline_after_an_interrupted_reserve(self) -> None:
+        for point, sale in self.crashed_sales("reserve", lambda sale, shop: sale.start(shop)):
+            with self.subTest(point):
+                sale.reach_deadline()
+                sale.expect("failed", reason="expired")
+
+    def test_deadline_after_an_interrupted_confirm(self) -> None:
+        for point, sale in self.crashed_sales("confirm", lambda sale, shop: sale.buy(shop=shop)):
+            with self.subTest(point):
+                sale.reach_deadline()
+                sale.expect_paid()
+
+    def test_pause_after_an_interrupted_reserve(self) -> None:
+        sales = dict(self.crashed_sales("reserve", lambda sale, shop: sale.start(shop)))
+        for sale in sales.values():
+            self.cluster.admin.pause(sale.sku)
+        sales["before reserve"].expect("failed", reason="sku-paused")
+        sales["after reserve"].expect("reserved", reserved=1)
 
     def test_two_workers(self) -> None:
         self.sale.buy("bank")
@@ -295,20 +437,47 @@ class ExpiryTest(SaleTest):
         self.sale.wait_for_expiry()
         self.sale.approve()
 
-    def test_expiry_before_pay(self) -> None:
+    def test_shop_that_is_slower_than_the_ttl(self) -> None:
+        calls: list[str] = []
+
+        def outwait_reservation(point: str) -> None:
+            if point in calls:
+                raise Crash(f"the shop repeats a step: {point}")
+            calls.append(point)
+            if point == "before extend":
+                self.sale.wait_for_expiry()
+                self.sale.now = self.sale.row()["expires_at"] + 1
+
         self.sale.ttl_seconds = 1
-        checkout_id = self.sale.start()["id"]
-        self.sale.wait_for_expiry()
-        self.sale.shop().pay(checkout_id, "good")
+        self.sale.buy(shop=intercepted_shop(self.sale, outwait_reservation))
         self.sale.expect_paid()
 
-    def test_expiry_before_pay_without_stock(self) -> None:
+    def test_edit_replaces_an_expired_reservation(self) -> None:
         self.sale.ttl_seconds = 1
-        checkout_id = self.sale.start()["id"]
+        self.sale.start()
         self.sale.wait_for_expiry()
-        self.sale.sell_out()
-        self.sale.shop().pay(checkout_id, "good")
-        self.sale.expect("failed", reserved=5, reason="insufficient-stock")
+        self.sale.start(quantity=2)
+        self.sale.expect("reserved", reserved=2)
+
+    def test_pause_outlasts_a_late_payment(self) -> None:
+        self.expire_at_the_bank()
+        self.cluster.admin.pause(self.sale.sku)
+        self.sale.expect("confirming", ["authorized"])
+        self.sale.reach_deadline()
+        self.sale.expect("failed", ["voided"], reason="sku-paused")
+
+    def test_delayed_confirmation_overtakes_the_cancel(self) -> None:
+        def confirm(point: str) -> None:
+            if point == "before cancel":
+                self.cluster.admin.resume(self.sale.sku)
+                self.cluster.seller.confirm(self.sale.row()["reservation_id"])
+
+        self.expire_at_the_bank()
+        self.cluster.admin.pause(self.sale.sku)
+        self.sale.expect("confirming", ["authorized"])
+        self.sale.reach_deadline()
+        intercepted_shop(self.sale, confirm).work()
+        self.sale.expect_paid()
 
     def test_late_payment_with_stock(self) -> None:
         self.expire_at_the_bank()
@@ -335,7 +504,7 @@ class ExpiryTest(SaleTest):
 class ConfigurationTest(SaleTest):
     def expect_order_waits(self, stockade: Stockade) -> None:
         """Checks that the client ends neither a new checkout nor one that is about to be confirmed."""
-        self.assertEqual(self.sale.start(self.sale.shop(stockade))["state"], "admitting")
+        self.assertEqual(self.sale.start(self.sale.shop(stockade))["state"], "reserving")
         self.sale.buy("bank")
         self.sale.expect_confirm_waits(stockade)
 

@@ -9,7 +9,7 @@ from tests.cluster import ROOT
 
 class GuideTest(unittest.TestCase):
     def test_code_blocks_are_excerpts_of_the_shop(self) -> None:
-        guide = (ROOT / "docs/guides/checkout.md").read_text()
+        guide = (ROOT / "docs/guides/checkout.md").read_text() + (ROOT / "docs/selling/carts.md").read_text()
         for language, file, indent in ("sql", "schema.sql", ""), ("python", "checkout.py", "    "):
             source = (ROOT / "examples/shop" / file).read_text()
             blocks = re.findall(f"```{language}\n(.*?)```", guide, re.DOTALL)
@@ -17,4 +17,4 @@ class GuideTest(unittest.TestCase):
             for block in blocks:
                 # A block must be followed by the end of the file or a blank line, so that it omits no last lines.
                 self.assertTrue("\n" + textwrap.indent(block, indent) + "\n" in f"\n{source}\n",
-                                f"This block of docs/guides/checkout.md differs from {file}. Copy it again:\n{block}")
+                                f"This block of the manual differs from {file}. Copy it again:\n{block}")

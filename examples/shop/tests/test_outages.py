@@ -4,7 +4,7 @@ import json
 import unittest
 
 from tests.cluster import Cluster, wait_until
-from tests.faults import intercept
+from tests.faults import Crash, crash_before_reserve, intercept
 from tests.sale import Sale
 
 
@@ -20,7 +20,7 @@ class OutageTest(unittest.TestCase):
         approved.shop(approved.client()).work()
         approved.expect_state("confirming")
         self.assertEqual(reserved.buy(shop=reserved.shop(reserved.client()))["state"], "extending")
-        self.assertEqual(new.buy(shop=new.shop(new.client()))["state"], "admitting")
+        self.assertEqual(new.buy(shop=new.shop(new.client()))["state"], "reserving")
 
         cluster.start(0)
         approved.expect_paid()
@@ -57,8 +57,8 @@ class OutageTest(unittest.TestCase):
         in_backup.buy("bank")
         old.cli("backup", "--to", backup)
         after_backup.buy("bank")
-        old.admin.pause(reserving.sku)
-        self.assertEqual(reserving.start()["state"], "reserving")
+        with self.assertRaises(Crash):
+            reserving.start(reserving.shop(intercept(old.seller, crash_before_reserve)))
         old.kill(0)
         new.cli("restore", backup)
         for sale in in_backup, after_backup:

@@ -3,13 +3,8 @@
 import unittest
 
 from tests.cluster import Cluster, error_code, wait_until
-from tests.faults import Crash, intercept
+from tests.faults import Crash, crash_before_reserve, intercept
 from tests.sale import Sale
-
-
-def crash_before_reserve(point: str) -> None:
-    if point == "before reserve":
-        raise Crash
 
 
 class PurgeTest(unittest.TestCase):
@@ -18,7 +13,7 @@ class PurgeTest(unittest.TestCase):
         with_old_token, approved, paying, leaving = sales = [Sale(cluster) for _ in range(4)]
         with self.assertRaises(Crash):
             with_old_token.start(with_old_token.shop(intercept(cluster.seller, crash_before_reserve)))
-        old_token = with_old_token.row()["purchase_token"]
+        old_token = with_old_token.row()["request_key"]
         for sale in sales[1:]:
             sale.ttl_seconds = 1
             sale.start()
@@ -34,7 +29,7 @@ class PurgeTest(unittest.TestCase):
 
         with_old_token.shop().work()
         with_old_token.expect("reserved", reserved=1)
-        self.assertNotEqual(with_old_token.row()["purchase_token"], old_token)
+        self.assertNotEqual(with_old_token.row()["request_key"], old_token)
         approved.expect_paid()
         paying.buy()
         paying.expect_paid()

@@ -73,7 +73,8 @@ class ShopProcess:
         return self.request("/checkouts", {"order": order, **form})[1]
 
     def click(self, page: str, action: str, **form: str) -> str:
-        return self.request(find(f'formaction="([^"]*/{action})"', page), form)[1]
+        hidden = dict(re.findall(r'type="hidden" name="(\w+)" value="(\w+)"', page))
+        return self.request(find(f'formaction="([^"]*/{action})"', page), hidden | form)[1]
 
 
 class RunScriptTest(unittest.TestCase):
@@ -99,7 +100,7 @@ class RunScriptTest(unittest.TestCase):
         shop = self.start("make shop".split(), directory.name)
         self.assertIn("Thank you", shop.click(page, "approve"))
         self.assertIn("exceed the limit", shop.check_out(buyer="ann", sku="shoe-43"))
-        self.assertEqual(re.findall(r"(\d+) left", shop.request("/")[1]), ["3", "1", "3"])
+        self.assertEqual(re.findall(r"(\d+) left", shop.request("/")[1]), ["3", "1", "3", "99"])
         shop.stop(signal.SIGINT)
 
 
@@ -136,7 +137,22 @@ class WebTest(unittest.TestCase):
 
         path = "/checkouts/" + shop.json("/checkouts", valid)["id"]
         self.assertEqual(shop.request(path + "/pay", {"card": "unknown"})[0], 400)
+        self.assertEqual(shop.request(path + "/pay", {"card": "good", "revision": "x"})[0], 400)
         self.assertEqual(shop.json(path)["state"], "reserved")
+
+    def test_rejected_edit_and_expiry(self) -> None:
+        shop = self.start()
+        self.assertRegex(shop.check_out(buyer="bo", sku="shoe-41"), r"Pay by <strong>\d\d:\d\d")
+        self.assertIn("you keep the cart below", shop.check_out(buyer="bo", sku="shoe-42"))
+
+        Database(self.data_dir / "shop.db", SCHEMA).query("UPDATE checkouts SET expires_at = 0")
+        path = "/checkouts/" + self.checkouts()[0]["id"]
+        self.assertIn("Your cart has expired", shop.request(path)[1])
+        wait_until("the checkout has ended", lambda: shop.json(path)["state"] == "failed")
+        form = shop.request(find(r'href="([^"]*)">Check out again', shop.request(path)[1]))[1]
+        self.assertIn('value="shoe-41" required checked', form)
+        self.assertIn('value="shoe-43" required disabled', form)
+        self.assertIn("Your cart is reserved", shop.check_out(buyer="bo", sku="shoe-41"))
 
     def test_pages_work_without_stockade(self) -> None:
         shop = self.start(SHOP_STOCKADE_TOKEN="stk_wrong")
