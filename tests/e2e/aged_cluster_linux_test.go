@@ -34,6 +34,7 @@ type agedConfig struct {
 	binary       string        // Empty for the current version.
 	fsyncDelay   time.Duration // Added to every fsync of every node.
 	shortLog     bool          // All nodes always have a short log.
+	withHistory  bool          // The nodes start with 60 days of sales history.
 	rate         int           // The checkouts per second of the steady load.
 	newOrders    int           // The number of checkouts for which the nodes need memory.
 	callTimeout  time.Duration // Zero for the client's default.
@@ -78,6 +79,9 @@ func startAgedCluster(t *testing.T, cfg agedConfig) *agedCluster {
 	} else {
 		shopConfig.Format = format.Version7 // Every release since 8f88d4b7 can restore this format.
 	}
+	if cfg.withHistory {
+		shopConfig.HistoryDir = t.TempDir()
+	}
 	c := &agedCluster{agedConfig: cfg, shop: agedshop.Generate(t, shopConfig), nodes: newNodes(t.TempDir())}
 	backup := c.shop.BackupFile(t)
 	c.memoryLimit = memoryLimitFromManual(c.shop, cfg.newOrders)
@@ -91,6 +95,9 @@ func startAgedCluster(t *testing.T, cfg agedConfig) *agedCluster {
 		p.startWithCleanup(t)
 	}
 	startAll(t, c.nodes)
+	if cfg.withHistory {
+		c.installHistory(t)
+	}
 	c.buyers = newAgedBuyers(t, c)
 	fmt.Fprintln(t.Output(), agedTableHeading)
 	c.measure(t, "restore", noCheckouts, func(t *testing.T) {

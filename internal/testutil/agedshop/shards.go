@@ -16,6 +16,7 @@ type shardSet struct {
 	t       testing.TB
 	ledgers []*ledger.State
 	active  []*ledger.State // The first part of ledgers.
+	history *historyWriter  // It is nil if the shop has no sales history.
 
 	// These buffers are reused for every command.
 	encodedCommand []byte
@@ -74,10 +75,20 @@ func (s *shardSet) supply(shard allocator.ShardID, sku allocator.SKU) {
 	}
 }
 
+// beginBatch adds a shard's current batch to the sales history, and begins the next one.
+func (s *shardSet) beginBatch(state *ledger.State, at allocator.Millis) {
+	if s.history != nil {
+		for change := range allocator.UnitChanges(state.EncodedEventsOfBatch()) {
+			s.history.add(state.Config().Shard, &change)
+		}
+	}
+	s.check(state.BeginBatch(at))
+}
+
 // advanceTo begins a new batch on all active shards.
 func (s *shardSet) advanceTo(now time.Time) {
 	for _, state := range s.active {
-		s.check(state.BeginBatch(allocator.Millis(now.UnixMilli())))
+		s.beginBatch(state, allocator.Millis(now.UnixMilli()))
 	}
 	s.deliverMessages()
 }
@@ -87,7 +98,7 @@ func (s *shardSet) settleAt(now time.Time) {
 	s.advanceTo(now)
 	for _, state := range s.active {
 		for due, ok := state.NextDueTime(); ok && due == state.LogTime()+1; due, ok = state.NextDueTime() {
-			s.check(state.BeginBatch(due))
+			s.beginBatch(state, due)
 		}
 	}
 }

@@ -38,6 +38,9 @@ type Config struct {
 	ActiveShards int            // From 1 to Shards. Zero means 1.
 	Format       format.Version // Format 6 or later. Zero means format.Newest.
 	Now          time.Time      // The end of the shop's year. Zero means the current time.
+	// HistoryDir is an empty directory for the shop's sales history. Copy its contents into the data directory of every
+	// stopped node. If HistoryDir is not set, no history is generated.
+	HistoryDir string
 }
 
 // Shop is a generated state. No transfer is in progress.
@@ -59,6 +62,10 @@ func Generate(t testing.TB, cfg Config) *Shop {
 		cfg.Now = time.Now()
 	}
 	g := newGenerator(t, cfg)
+	if cfg.HistoryDir != "" {
+		g.shards.history = startHistory(t, cfg)
+		defer g.shards.history.finish(t)
+	}
 	g.runYear()
 	return g.shop
 }
