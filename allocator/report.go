@@ -70,6 +70,9 @@ type BucketReport struct {
 	// ReceivedAllocations lists the units that the SKU has received from other SKUs and must move back. Only the anchor
 	// sets it.
 	ReceivedAllocations []TemporaryAllocation `json:"Loans"`
+	// GrantedAllocations lists the units that the SKUs anchored in this shard must move back to this SKU. It is set only
+	// on request, because it requires a scan.
+	GrantedAllocations []TemporaryAllocation `json:"Granted,omitempty"`
 
 	// BuyerLimitBackfillRunning means that the SKU has a per-buyer limit and that the shard is still counting the
 	// reservations from before the limit was set.

@@ -15,7 +15,16 @@ import (
 // stockOps implements the operations that read stock levels and search across shards.
 type stockOps struct {
 	*core
-	cutReads *cutBatcher
+	cutReads        *cutBatcher
+	allocationReads *cutBatcher // Its reports include GrantedAllocations.
+}
+
+func newStockOps(r *core) stockOps {
+	return stockOps{
+		core:            r,
+		cutReads:        &cutBatcher{timeout: r.defaultTimeout, fetch: r.readCuts},
+		allocationReads: &cutBatcher{timeout: r.defaultTimeout, fetch: r.dispatcher.ReadGrantedAllocations},
+	}
 }
 
 // Stock holds the reports of all active shards on one SKU at one point in time.

@@ -62,7 +62,13 @@ func (srv rpcServer) readBucket(
 	if r == nil {
 		return resp
 	}
+	// The allocations are read before the bucket, so that units that move back in between are not missed.
+	var granted []allocator.TemporaryAllocation
+	if req.WithGrantedAllocations {
+		r.fsm.Read(func(st *ledger.State) { granted = st.AllocationsFrom(req.SKU) })
+	}
 	report, waiting := r.frontend.BucketAndQueueLen(req.SKU)
+	report.GrantedAllocations = granted
 	resp.Report, resp.WaitQueueLength = &report, waiting
 	if req.PackExtraSKUs {
 		r.fsm.Read(func(st *ledger.State) { resp.PackedExtraSKUs = shardrpc.PackStock(req.ExtraSKUs, st.BriefBucketReport) })
@@ -75,6 +81,9 @@ func (srv rpcServer) readBucket(
 				resp.ExtraSKUReports[i] = st.BriefBucketReport(sku)
 				if req.WithMetadata || resp.ExtraSKUReports[i].Policy.IsBundle {
 					resp.ExtraSKUReports[i].Metadata = st.Metadata(sku)
+				}
+				if req.WithGrantedAllocations {
+					resp.ExtraSKUReports[i].GrantedAllocations = st.AllocationsFrom(sku)
 				}
 			}
 			resp.ExtraSKUReports[0].TransferVector = st.TransferVector()

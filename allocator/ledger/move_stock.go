@@ -228,9 +228,23 @@ func (s *persistentState) Allocations(sku allocator.SKU, until allocator.Millis)
 	}
 	for _, l := range s.allocations[first:end] {
 		if l.moveBackAt <= until {
-			target := s.stock.at(l.bucket).sku().Clone()
-			all = append(all, allocator.TemporaryAllocation{SKU: target, SourceSKU: l.sourceSKU, BackAt: l.moveBackAt, Units: l.units})
+			all = append(all, s.describeAllocation(l))
 		}
 	}
 	return all
+}
+
+// AllocationsFrom lists the allocations that the SKUs anchored here have received from sourceSKU.
+func (s *persistentState) AllocationsFrom(sourceSKU allocator.SKU) (all []allocator.TemporaryAllocation) {
+	for _, l := range s.allocations {
+		if l.sourceSKU == sourceSKU {
+			all = append(all, s.describeAllocation(l))
+		}
+	}
+	return all
+}
+
+func (s *persistentState) describeAllocation(l allocation) allocator.TemporaryAllocation {
+	target := s.stock.at(l.bucket).sku().Clone()
+	return allocator.TemporaryAllocation{SKU: target, SourceSKU: l.sourceSKU, BackAt: l.moveBackAt, Units: l.units}
 }

@@ -43,6 +43,7 @@ type Admission struct {
 	Admit int64 `json:"admit"`
 	// MoreLater reports whether other visitors should keep waiting. It is true before the sale opens. During
 	// the sale, it is true if units are either available or could be released.
+	// It is also true if a temporary allocation is due to return unsold units before the sale ends.
 	MoreLater bool `json:"more_later"`
 	// AsOf is the time when the data was read.
 	AsOf Time `json:"as_of"`

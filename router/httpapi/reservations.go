@@ -219,14 +219,9 @@ func listAvailability(c *call) error {
 // getWaitingRoomAdmission handles GET /v1/skus/{sku}/admission, which reports how many visitors a waiting room can
 // admit.
 func getWaitingRoomAdmission(c *call) error {
-	c.Router.AvailabilityAsync(c.ctx, c.pathArgs[0], false, asyncJSONCallback(c, http.StatusOK, toAPIAdmission))
+	respond := asyncJSONCallback(c, http.StatusOK, func(a *api.Admission) any { return a })
+	c.Router.AdmitVisitorsAsync(c.ctx, c.pathArgs[0], respond)
 	return errResponsePending
-}
-
-func toAPIAdmission(a *api.Availability) any {
-	hasEnded := a.Status == api.SaleEnded || a.EndsAt != 0 && a.EndsAt <= a.AsOf // The status of a pause hides the end.
-	moreLater := !hasEnded && (a.OpensAt != 0 || !a.SoldOut || a.MayReturn)
-	return &api.Admission{SKU: a.SKU, Admit: a.Available, AsOf: a.AsOf, MoreLater: moreLater}
 }
 
 // createPurchaseToken handles POST /v1/tokens.

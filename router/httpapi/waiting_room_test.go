@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -19,32 +20,46 @@ func TestPurchaseToken(t *testing.T) {
 	h.do("POST", "/v1/tokens", `{"buyer_id":"ann"}`).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 }
 
-// TestAdmission covers the admission response for each state of a sale.
 func TestAdmission(t *testing.T) {
-	for _, row := range []struct {
-		a     api.Availability
-		admit int64
-		later bool
-	}{
-		{api.Availability{Status: api.SaleOn, Available: 7}, 7, true},
-		{api.Availability{Status: api.SaleNotOpen}, 0, true},
-		{api.Availability{Status: api.SaleNotOpen, OpensAt: 1, SoldOut: true}, 0, true},
-		{api.Availability{Status: api.SalePaused, OpensAt: 1, SoldOut: true}, 0, true},
-		{api.Availability{Status: api.SalePaused}, 0, true},
-		{api.Availability{Status: api.SaleSoldOut, SoldOut: true, MayReturn: true}, 0, true},
-		{api.Availability{Status: api.SaleSoldOut, SoldOut: true}, 0, false},
-		{api.Availability{Status: api.SalePaused, SoldOut: true}, 0, false},
-		{api.Availability{Status: api.SaleEnded, EndsAt: 5, AsOf: 4}, 0, false},
-		{api.Availability{Status: api.SalePaused, EndsAt: 5, AsOf: 4}, 0, true},
-		{api.Availability{Status: api.SalePaused, EndsAt: 5, AsOf: 5}, 0, false},
-	} {
-		if got := toAPIAdmission(&row.a).(*api.Admission); got.Admit != row.admit || got.MoreLater != row.later {
-			t.Errorf("the availability %+v gives %+v, want admit %d and more_later %t", row.a, got, row.admit, row.later)
-		}
-	}
 	var got api.Admission
 	newHarness(t).do("GET", "/v1/skus/demo/admission", "").wantStatus(http.StatusOK).decode(&got)
 	if got.SKU != "demo" || got.Admit != 1000 || !got.MoreLater {
 		t.Errorf("got %+v, want demo with admit 1000 and more_later", got)
+	}
+}
+
+// TestVisitorsWaitForAllocatedUnits checks more_later for a SKU whose last units are allocated to another SKU.
+func TestVisitorsWaitForAllocatedUnits(t *testing.T) {
+	for i := range 2 * shardCount { // This covers targets on the source's anchor shard and on other shards.
+		h := newHarness(t)
+		wantMoreLater := func(when, sku string, want bool) {
+			t.Helper()
+			var got api.Admission
+			h.do("GET", "/v1/skus/"+sku+"/admission", "").wantStatus(http.StatusOK).decode(&got)
+			if got.Admit != 0 || got.MoreLater != want {
+				t.Errorf("%s: got %+v, want admit 0 and more_later %t", when, got, want)
+			}
+		}
+		target := fmt.Sprint("partner-", i)
+		removeOneFromTarget := func() {
+			h.do("POST", "/v1/skus/"+target+"/adjust", `{"delta":-1,"reason":"sold"}`).wantStatus(http.StatusOK)
+		}
+		h.do("PUT", "/v1/skus/lamp", `{"on_hand":2}`).wantStatus(http.StatusCreated)
+		h.do("PUT", "/v1/skus/pair", `{"components":[{"sku":"lamp","quantity":2}]}`).wantStatus(http.StatusCreated)
+		h.do("PUT", "/v1/skus/"+target, `{"on_hand":0}`).wantStatus(http.StatusCreated)
+		move := `{"to_sku":"` + target + `","quantity":2,"back_at":"2100-01-01T00:00:00Z"}`
+		h.do("POST", "/v1/skus/lamp/move", move).wantStatus(http.StatusOK)
+		wantMoreLater("two units are due", "lamp", true)
+		wantMoreLater("two units are due", "pair", true)
+
+		h.do("PATCH", "/v1/skus/lamp", `{"sale_ends_at":"2099-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
+		wantMoreLater("the sale ends first", "lamp", false)
+		h.do("PATCH", "/v1/skus/lamp", `{"sale_ends_at":null}`).wantStatus(http.StatusOK)
+
+		removeOneFromTarget()
+		wantMoreLater("one unit is left", "lamp", true)
+		wantMoreLater("one unit is left", "pair", false)
+		removeOneFromTarget()
+		wantMoreLater("no unit is left", "lamp", false)
 	}
 }

@@ -70,4 +70,14 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("aside-0", activeShardCount)))].kill(t)
 	startAll(t, nodes)
 	check("the unsold units are back", 18, partners*6+12)
+
+	move(0, "aside-all", api.MoveRequest{ToSKU: "aside-1", Quantity: 18, BackAt: api.TimeOf(time.Now().Add(time.Hour))})
+	await.Eventually(t, "visitors keep waiting for the allocated units", clitest.Timeout, func() error {
+		var got api.Admission
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].HTTP, "/v1/skus/"+lamp+"/admission", "", nil).Decode(t, &got)
+		if got.Admit != 0 || !got.MoreLater {
+			return fmt.Errorf("got %+v, want admit 0 and more_later", got)
+		}
+		return nil
+	})
 }

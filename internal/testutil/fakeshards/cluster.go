@@ -364,6 +364,9 @@ func (n *node) ReadBuckets(_ context.Context, r shardrpc.BucketsRequest) ([]shar
 				n.cluster.tick(shard)
 				report = n.cluster.Ledgers[shard].FullBucketReport(r.SKU)
 			}
+			if r.WithGrantedAllocations {
+				report.GrantedAllocations = n.cluster.Ledgers[shard].AllocationsFrom(r.SKU)
+			}
 			if n.cluster.AlterBucketReport != nil {
 				n.cluster.AlterBucketReport(&report)
 			}
@@ -371,6 +374,9 @@ func (n *node) ReadBuckets(_ context.Context, r shardrpc.BucketsRequest) ([]shar
 			for _, sku := range r.ExtraSKUs {
 				level := n.cluster.Ledgers[shard].BriefBucketReport(sku)
 				level.Metadata = n.cluster.Ledgers[shard].Metadata(sku)
+				if r.WithGrantedAllocations {
+					level.GrantedAllocations = n.cluster.Ledgers[shard].AllocationsFrom(sku)
+				}
 				if n.cluster.AlterBucketReport != nil {
 					n.cluster.AlterBucketReport(&level)
 				}

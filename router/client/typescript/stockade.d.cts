@@ -92,7 +92,7 @@ export interface Admission {
   admit: number
   /**
    * Whether other visitors should keep waiting. It is `true` before the sale opens. During the sale, it is `true` if
-   * units are either available or could be released.
+   * units are available, could be released, or are due back from a temporary allocation before the sale ends.
    */
   more_later: boolean
   /** When the data was read. */

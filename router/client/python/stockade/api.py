@@ -147,7 +147,7 @@ class Admission(TypedDict):
     """
     more_later: bool
     """Whether other visitors should keep waiting. It is `true` before the sale opens. During the sale, it is `true` if
-    units are either available or could be released.
+    units are available, could be released, or are due back from a temporary allocation before the sale ends.
     """
     as_of: str
     """When the data was read."""
