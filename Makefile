@@ -51,7 +51,7 @@ SHELL = .ci/time-step $@
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: help test test-race test-paused check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members aged bench-aged bench-reports upgrades console manifests shop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
+.PHONY: help test test-race test-paused check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members aged bench-aged bench-reports upgrades console manifests shop drop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
 
 help: ## List the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -199,6 +199,10 @@ console: deps ## Test the console in a browser during a demo sale (2 minutes); s
 
 shop: build ## Start the example shop together with Stockade; Ctrl-C stops both (requires Python 3.10)
 	@examples/shop/run.sh bin/stockade
+
+drop: build ## Start the example shop with a temporary PostgreSQL stock table, for docs/selling/one-drop.md (requires Python 3.10 and PostgreSQL)
+	@$(GO) build -o bin/drop ./examples/drop
+	@examples/drop/run.sh bin
 
 # The test files run in parallel, because one of them waits a minute for Stockade to purge a reservation.
 test-shop: build ## Run the example shop's checkout through crashes, outages and configuration mistakes (1 minute)

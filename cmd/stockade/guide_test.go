@@ -121,11 +121,16 @@ func isJSONExcerpt(excerpt, full any) bool {
 	return excerpt == full
 }
 
-// checkMigrationGuide checks that the count after the migration did not make the units of the unshipped order available.
+// checkMigrationGuide checks that exactly the unsold units can be reserved: those of the second migration of one SKU,
+// and those of a restock of the SKU that was migrated with backorders.
 func checkMigrationGuide(t *testing.T, addrs addresses, _ string) {
 	t.Helper()
-	wantStockLevels(t, addrs, "tee-black", stockLevels{available: 40, committed: 10})
-	apitest.MustCall(t, http.StatusConflict, http.MethodPost, addrs.HTTP, "/v1/reservations", "too-many", api.ReserveRequest{SKU: "tee-black", Quantity: 41})
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, addrs.Ops, "/v1/skus/tee-white/restock", "receipt", api.RestockRequest{Quantity: 11})
+	for sku, unsold := range map[string]int64{"tee-black": 5, "tee-white": 8} {
+		wantStockLevels(t, addrs, sku, stockLevels{available: unsold, committed: 10})
+		apitest.MustCall(t, http.StatusConflict, http.MethodPost, addrs.HTTP, "/v1/reservations", sku+"-too-many", api.ReserveRequest{SKU: sku, Quantity: unsold + 1})
+		apitest.MustCall(t, http.StatusCreated, http.MethodPost, addrs.HTTP, "/v1/reservations", sku+"-all", api.ReserveRequest{SKU: sku, Quantity: unsold})
+	}
 }
 
 // checkFlashSaleGuide checks that the next drop is restocked, and that neither Ann's purchase nor Cy's waitlist entry
