@@ -23,7 +23,11 @@ const (
 	oversizePercent = 150
 	// minRewriteInterval keeps a failing rewrite from occupying the disk.
 	minRewriteInterval = 10 * time.Minute
+	// rewriteMarginBytes is the disk space that a rewrite leaves free, because sales stop if the write-ahead log cannot grow.
+	rewriteMarginBytes = 128 << 20
 )
+
+var errNoRoomForCopy = errors.New("cannot shrink " + fileName + " because the disk has no room for a copy; free up disk space")
 
 // setSizeLimit sets the limit for EnforceRetention. The data may not exceed the spare disk space, so that there is
 // room for the copy that shrinks the file.
@@ -37,15 +41,19 @@ func (s *Store) setSizeLimit(configuredBytes, spareDiskBytes int64) {
 // shrinkFileIfOversized returns disk space after the limit has fallen. bbolt reuses the pages of deleted data, but never
 // truncates its file. Writes wait until the file is rewritten.
 func (s *Store) shrinkFileIfOversized(now time.Time) error {
-	var size int64
+	var size, inUse int64
 	err := s.view(func(tx *bbolt.Tx) error {
 		size = tx.Size()
+		inUse = bytesInUse(tx)
 		return nil
 	})
 	if err != nil || size <= s.maxBytes*oversizePercent/100 || now.Sub(s.rewrittenAt) < minRewriteInterval {
 		return err
 	}
 	s.rewrittenAt = now
+	if !s.hasRoomFor(inUse + rewriteMarginBytes) {
+		return errNoRoomForCopy
+	}
 	s.writeMu.Lock()
 	defer s.writeMu.Unlock()
 	if err := s.writeCompactCopy(); err != nil {
@@ -58,6 +66,12 @@ func (s *Store) shrinkFileIfOversized(now time.Time) error {
 		err = os.Rename(s.copyPath(), s.path)
 	}
 	return errors.Join(err, platform.SyncDir(filepath.Dir(s.path)), s.open(), s.removeCopy())
+}
+
+// hasRoomFor reports whether the disk has size bytes free. It returns true if the file system does not report its space.
+func (s *Store) hasRoomFor(size int64) bool {
+	usage, err := s.diskUsage(filepath.Dir(s.path))
+	return err != nil || usage.Total == 0 || usage.Free >= uint64(size)
 }
 
 func (s *Store) copyPath() string { return s.path + ".tmp" }

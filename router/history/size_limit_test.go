@@ -1,10 +1,12 @@
 package history
 
 import (
+	"errors"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/shirou/gopsutil/v4/disk"
 	"go.etcd.io/bbolt"
 
 	"stockade/internal/testutil/simtime"
@@ -55,7 +57,13 @@ func TestLowerLimitReturnsDiskSpace(t *testing.T) {
 	noError(t, err)
 	s.maxBytes = 512 << 10
 	end := saleStart + hours*secondsPerHour
-	noError(t, s.EnforceRetention(time.Unix(end, 0)))
+	usage := disk.UsageStat{Total: 1 << 40, Free: rewriteMarginBytes}
+	s.diskUsage = func(string) (*disk.UsageStat, error) { return &usage, nil }
+	if err := s.EnforceRetention(time.Unix(end, 0)); !errors.Is(err, errNoRoomForCopy) {
+		t.Errorf("on a nearly full disk, got the error %v, want %v", err, errNoRoomForCopy)
+	}
+	usage.Free += uint64(s.maxBytes)
+	noError(t, s.EnforceRetention(time.Unix(end, 0).Add(minRewriteInterval)))
 	after, err := os.Stat(s.path)
 	noError(t, err)
 	if after.Size() > before.Size()/2 {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/klauspost/compress/s2"
+	"github.com/shirou/gopsutil/v4/disk"
 	"go.etcd.io/bbolt"
 	bbolterrors "go.etcd.io/bbolt/errors"
 )
@@ -52,8 +53,9 @@ var (
 
 // Store keeps a node's part of the sales history and the audit log in a bbolt file. It is safe for concurrent use.
 type Store struct {
-	path string
-	log  *slog.Logger
+	path      string
+	log       *slog.Logger
+	diskUsage func(dir string) (*disk.UsageStat, error) // Tests replace it.
 
 	// Only the goroutine that maintains the store uses these fields.
 	maxBytes     int64     // The limit for the bytes in use in the file.
@@ -70,7 +72,13 @@ type Store struct {
 
 // OpenStore opens or creates the store in a data directory. It replaces a corrupt file with an empty one.
 func OpenStore(dir string, log *slog.Logger) (*Store, error) {
-	s := &Store{path: filepath.Join(dir, fileName), log: log, maxBytes: DefaultMaxBytes, rowsPerBuild: defaultRowsPerBuild}
+	s := &Store{
+		path:         filepath.Join(dir, fileName),
+		log:          log,
+		diskUsage:    disk.Usage,
+		maxBytes:     DefaultMaxBytes,
+		rowsPerBuild: defaultRowsPerBuild,
+	}
 	if err := s.removeCopy(); err != nil {
 		return nil, err
 	}
