@@ -312,6 +312,12 @@ func (n *Node) dial(ctx context.Context, server string) (net.Conn, error) {
 // negative.
 func (n *Node) SpareDiskBytes() int64 { return n.eventStore.SpareBytes() }
 
+// IsCatchingUp reports whether the node has a replica of the shard that is installing a snapshot or is far behind.
+func (n *Node) IsCatchingUp(shard allocator.ShardID) bool {
+	r := n.replicas.get(shard)
+	return r != nil && r.group.IsCatchingUp()
+}
+
 // openEventStore starts to keep the event histories of the node's replicas within their limits.
 func (n *Node) openEventStore(ctx context.Context) {
 	n.eventStore = eventstore.New(eventstore.Config{

@@ -135,6 +135,30 @@ func TestGaps(t *testing.T) {
 	}
 }
 
+// TestReplicaThatAwaitsSnapshotCoversNothing uses a new replica, whose empty log looks like that of an idle shard.
+func TestReplicaThatAwaitsSnapshotCoversNothing(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newSteppedNode(t)
+		yesterday := Period{time.Now().Unix() - secondsPerDay, time.Now().Unix()}
+		expectGap := func(when string) {
+			n.flush()
+			page, err := n.QuerySales(t.Context(), yesterday, "", 9)
+			if err != nil || !slices.Equal(page.Gaps, []Period{yesterday}) {
+				t.Errorf("%s, the gaps are %v (error %v), want %v", when, page.Gaps, err, yesterday)
+			}
+		}
+		n.flush() // The replica has received only a heartbeat.
+		isCatchingUp := true
+		n.cfg.IsCatchingUp = func(allocator.ShardID) bool { return isCatchingUp }
+		expectGap("at the start of the transfer")
+		time.Sleep(2 * maxReplicaLag)
+		expectGap("at the end of the transfer")
+		n.installSnapshot()
+		isCatchingUp = false
+		expectGap("after the transfer")
+	})
+}
+
 // TestEveryActiveShardMustBeCovered uses two nodes with different replicas.
 func TestEveryActiveShardMustBeCovered(t *testing.T) {
 	nodes := []response{

@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// maxReplicaLag is how long a replica may know its leader and yet receive no events, as during the transfer of a
-	// snapshot. Only a longer silence shows that nothing was sold.
+	// maxReplicaLag is how long a replica may know its leader without learning that it is behind.
+	// Only a longer silence shows that nothing was sold.
 	maxReplicaLag = 5 * time.Minute
 	// currentFor is how long a node covers the present after it has counted the newest event. It spans the longest
 	// interval between flushes, and an election.
@@ -77,6 +77,12 @@ func (p *shardProgress) noteUnreadable(hasReplica bool) {
 	if !hasReplica {
 		p.caughtUpAt = time.Time{}
 	}
+}
+
+// noteBehind records that the shard has events which the replica has yet to receive.
+func (p *shardProgress) noteBehind() {
+	p.quietSince = time.Time{}
+	p.caughtUpAt = time.Time{}
 }
 
 // skipTo records that the events before a position will never be counted.

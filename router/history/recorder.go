@@ -85,6 +85,8 @@ type Config struct {
 	Cluster        func() Cluster // By default, all shards are active, and the format is the newest.
 	MaxBytes       int64          // The size limit of the Store. The default is DefaultMaxBytes.
 	SpareDiskBytes func() int64   // Returns the free disk space that the node does not need otherwise.
+	// IsCatchingUp reports whether the local replica of a shard is known to lack many log entries.
+	IsCatchingUp func(allocator.ShardID) bool
 }
 
 // Cluster contains the parts of the cluster's current configuration that affect the history.
@@ -101,6 +103,9 @@ func (cfg Config) withDefaults() Config {
 	}
 	if cfg.SpareDiskBytes == nil {
 		cfg.SpareDiskBytes = func() int64 { return cfg.MaxBytes }
+	}
+	if cfg.IsCatchingUp == nil {
+		cfg.IsCatchingUp = func(allocator.ShardID) bool { return false }
 	}
 	return cfg
 }
@@ -390,6 +395,9 @@ func (r *Recorder) countShardEvents() {
 				progress.Next = page.Next
 			}
 			r.hasUnsavedProgress = true
+		}
+		if r.cfg.IsCatchingUp(allocator.ShardID(shard)) {
+			progress.noteBehind()
 		}
 		startRow(rowKey{})
 		r.addStockLevelsToRows(ctx, allocator.ShardID(shard), touched)

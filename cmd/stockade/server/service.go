@@ -185,6 +185,7 @@ func (s *Service) StartNode(ctx context.Context, initial ...clusterconfig.Peer) 
 		onHashSecretChange: node.OnHashSecretChange,
 		busySKUs:           node.AnchoredSKUsByDemand,
 		spareDiskBytes:     node.SpareDiskBytes,
+		isCatchingUp:       node.IsCatchingUp,
 	})
 }
 
