@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -37,16 +36,9 @@ func TestPeak(t *testing.T) {
 	ctx, stop := signal.NotifyContext(t.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	b := newBenchmark(t)
-	order := []bool{true, false}
 	for range rounds {
-		for _, load := range []peakLoad{{"Unbatched", 192, true, seconds}, {"Batched", 1536, false, seconds}} {
-			totals := make(map[bool]float64)
-			for _, follows := range order {
-				totals[follows] = b.measurePeak(ctx, load, follows)
-			}
-			b.record(noTarget, totals[true]/totals[false], "%s: following ÷ ignoring the preferred node", load.name)
-		}
-		slices.Reverse(order)
+		b.comparePeaks(ctx, peakLoad{name: "Unbatched", callers: 192, disableBatching: true, seconds: seconds})
+		b.comparePeaks(ctx, peakLoad{name: "Batched", callers: 1536, seconds: seconds})
 	}
 	fmt.Println(b.resultTable)
 }
@@ -69,53 +61,82 @@ func (m *preferenceMeter) RoundTrip(request *http.Request) (*http.Response, erro
 	return response, err
 }
 
-// measurePeak runs a load on a new cluster, and returns the number of reservations.
-func (b *benchmark) measurePeak(ctx context.Context, load peakLoad, follows bool) (total float64) {
-	m := &limitedCluster{cluster: b.startCluster(b.builds[0], 3, 1)}
-	defer m.close()
-	for i, p := range m.processes {
-		g, err := newCgroup(nodeName(i))
-		b.must(err)
-		m.groups = append(m.groups, g)
-		b.must(g.add(p.cmd.Process.Pid))
+// comparePeaks runs both sales at the same time, so that any other load on the machine affects them alike.
+func (b *benchmark) comparePeaks(ctx context.Context, load peakLoad) {
+	following := &peakSale{name: "following", load: load}
+	ignoring := &peakSale{name: "ignoring", load: load, meter: preferenceMeter{hides: true}}
+	sales := []*peakSale{following, ignoring}
+	for _, s := range sales {
+		s.cluster = b.startCluster(b.builds[0], 3, 1)
+		defer s.close()
 	}
-	m.awaitStableLeaders()
-	meter := &preferenceMeter{transport: http.Transport{MaxIdleConnsPerHost: load.callers}, hides: !follows}
-	config := client.Config{Nodes: m.StockadeAddrs, HTTP: &http.Client{Transport: meter}, DisableBatching: load.disableBatching}
-	for range buyerClients {
-		c, err := client.New(config)
-		b.must(err)
-		m.buyers = append(m.buyers, c)
+	for _, s := range sales {
+		s.prepare()
 	}
 	time.Sleep(time.Second) // The setup must not count as load.
-	m.setLimited(true)
-	defer m.setLimited(false)
 
-	var reserved atomic.Int64
 	var callers sync.WaitGroup
 	defer callers.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	for i := range load.callers {
-		callers.Go(func() {
-			for {
-				if _, err := m.buyers[i%buyerClients].Reserve(ctx, "", api.ReserveRequest{SKU: "demo", Quantity: 1}); err != nil {
-					cancel(err)
-					return
-				}
-				reserved.Add(1)
-			}
-		})
+	for _, s := range sales {
+		s.setLimited(true)
 	}
-	var rates, preferring []int64
+	for caller := range load.callers {
+		for _, s := range sales {
+			callers.Go(func() { cancel(s.reserveUntilError(ctx, caller)) })
+		}
+	}
 	for range load.seconds {
 		time.Sleep(time.Second)
 		b.must(context.Cause(ctx))
-		rate := reserved.Swap(0)
-		total += float64(rate)
-		rates = append(rates, rate)
-		preferring = append(preferring, meter.responses.Swap(0))
+		for _, s := range sales {
+			s.rates = append(s.rates, float64(s.reserved.Swap(0)))
+			s.preferring = append(s.preferring, s.meter.responses.Swap(0))
+		}
 	}
-	fmt.Printf("%s, following %v\n  reservations/s %v\n  responses/s with a preferred node %v\n", load.name, follows, rates, preferring)
-	return total
+	for _, s := range sales {
+		fmt.Printf("%s, %s\n  reservations/s %v\n  responses/s with a preferred node %v\n", load.name, s.name, []float64(s.rates), s.preferring)
+	}
+	b.record(noTarget, following.rates[0]/ignoring.rates[0], "%s, first second: following ÷ ignoring", load.name)
+	b.record(noTarget, following.rates.median()/ignoring.rates.median(), "%s, median second: following ÷ ignoring", load.name)
+}
+
+// peakSale is a load on a cluster of its own, with the figures for each second.
+type peakSale struct {
+	limitedCluster
+	name     string
+	load     peakLoad
+	meter    preferenceMeter
+	reserved atomic.Int64
+
+	rates      samples
+	preferring []int64
+}
+
+// prepare moves the nodes into control groups, and creates the clients.
+func (s *peakSale) prepare() {
+	for i, p := range s.processes {
+		g, err := newCgroup(s.name + "-" + nodeName(i))
+		s.must(err)
+		s.groups = append(s.groups, g)
+		s.must(g.add(p.cmd.Process.Pid))
+	}
+	s.awaitStableLeaders()
+	s.meter.transport.MaxIdleConnsPerHost = s.load.callers
+	config := client.Config{Nodes: s.StockadeAddrs, HTTP: &http.Client{Transport: &s.meter}, DisableBatching: s.load.disableBatching}
+	for range buyerClients {
+		c, err := client.New(config)
+		s.must(err)
+		s.buyers = append(s.buyers, c)
+	}
+}
+
+func (s *peakSale) reserveUntilError(ctx context.Context, caller int) error {
+	for {
+		if _, err := s.buyers[caller%buyerClients].Reserve(ctx, "", api.ReserveRequest{SKU: "demo", Quantity: 1}); err != nil {
+			return err
+		}
+		s.reserved.Add(1)
+	}
 }

@@ -68,6 +68,12 @@ import { Stockade } from './stockade.cjs'
 const client = new Stockade(process.env.NODES.split(' '))
 const calls = { read: () => client.getReservation('r'), wait: () => client.reserve({ sku: 'demo', wait_ms: 1 }) }
 for (const step of process.env.STEPS.split(' ')) process.stdout.write((await (calls[step]?.() ?? client.cancel(step))).id)`},
+	"python": {"python3 -B -", `
+import os, stockade
+client = stockade.Stockade(os.environ["NODES"].split())
+calls = {"read": lambda: client.get_reservation("r"), "wait": lambda: client.reserve(sku="demo", wait_ms=1)}
+for step in os.environ["STEPS"].split():
+    print((calls[step]() if step in calls else client.cancel(step))["id"], end="")`},
 	"php": {"php", `<?php
 spl_autoload_register(fn ($class) => require getenv('SOURCE') . '/' . substr($class, strlen('Stockade\\')) . '.php');
 $client = new Stockade\Stockade(explode(' ', getenv('NODES')));
