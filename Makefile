@@ -298,6 +298,7 @@ growth: ROUNDS = $(if $(filter minute,$(PART)),1,3)
 growth: ## Measure whole sales on 1, 3 and 9 active shards and redraw docs/evaluating/growth.svg (3 minutes, requires root); PART=minute measures one long sale instead
 	@export GROWTH_PICTURE=$(abspath docs/evaluating/growth.svg) && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
+.PHONY: peak
 peak: ROUNDS = 2
 peak: SECONDS = 10
 peak: ## Compare the peak throughput with and without a preferred node, under equal CPU limits (requires root)
