@@ -56,7 +56,7 @@ func writeSynced(path string, data []byte) error {
 	}
 	_, err = f.Write(data)
 	if err == nil {
-		err = f.Sync()
+		err = platform.Sync(f)
 	}
 	return errors.Join(err, f.Close())
 }

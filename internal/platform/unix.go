@@ -42,7 +42,7 @@ func SyncDir(path string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(Sync(d), d.Close())
 }
 
 // Monotonic returns the time since an arbitrary fixed point. Unlike Go's monotonic clock, it includes the time

@@ -78,6 +78,8 @@ type process struct {
 	commandPrefix []string // a command that runs the binary, such as nsenter
 	command       []string // if set, the whole command line of a program that writes no address file
 
+	startCommand func(*exec.Cmd) error // if set, replaces exec.Cmd.Start
+
 	cmd        *exec.Cmd
 	exited     chan struct{}
 	startTimes []time.Time
@@ -110,7 +112,11 @@ func (p *process) start(t *testing.T) {
 	// The leftovers of a killed "stockade dev" are removed with the directory. The process gets the default of GOGC,
 	// which CI raises for its other programs.
 	p.cmd.Env = append(os.Environ(), "TMPDIR="+p.dir, "GOGC=")
-	if err := p.cmd.Start(); err != nil {
+	start := p.startCommand
+	if start == nil {
+		start = (*exec.Cmd).Start
+	}
+	if err := start(p.cmd); err != nil {
 		t.Fatal(err)
 	}
 	cmd, exited := p.cmd, make(chan struct{})

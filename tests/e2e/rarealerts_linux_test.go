@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/platform"
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
@@ -116,7 +117,7 @@ func (r *rareAlertsCluster) checkOldSnapshotAlert(t *testing.T) {
 // checkDiskFullAlert makes a node's writes fail for lack of space. The node must not be reported as damaged.
 func (r *rareAlertsCluster) checkDiskFullAlert(t *testing.T) {
 	p := r.nodes[2]
-	redirectFunction(t, p, syscall.Fdatasync, "faultDiskFull") // The redirection ends with the process.
+	redirectFunction(t, p, platform.SyncData, "faultDiskFull") // The redirection ends with the process.
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, r.nodes[0].Ops, "/v1/skus/full", "", map[string]any{"on_hand": 1})
 	p.wait(t)
 	r.waitForAlert(t, "StockadeDiskFull", `node="n3"`)
@@ -131,7 +132,7 @@ func (r *rareAlertsCluster) checkDiskFullAlert(t *testing.T) {
 func (r *rareAlertsCluster) checkSlowDiskAlerts(t *testing.T) {
 	reserveThousands(t, r.nodes[0], api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 30}, 300)
 	for _, p := range r.nodes {
-		defer redirectFunction(t, p, syscall.Fdatasync, "faultSlowSync")()
+		defer redirectFunction(t, p, platform.SyncData, "faultSlowSync")()
 	}
 	defer r.startOverload(t)()
 	r.waitForAlert(t, "StockadeSlowSync", "")

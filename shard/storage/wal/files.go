@@ -69,7 +69,7 @@ func (OS) Create(path string, size int64) error {
 		_, err = f.Write(zeros[:min(size, int64(len(zeros)))])
 	}
 	if err == nil {
-		err = f.Sync()
+		err = platform.Sync(f)
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
@@ -115,7 +115,7 @@ func (OS) NoteExternalSyncs(int) {}
 type osFile struct{ *os.File }
 
 // Sync implements File. It skips the metadata that is not needed to read the data, such as timestamps.
-func (f osFile) Sync() error { return syncData(f.File) }
+func (f osFile) Sync() error { return platform.SyncData(f.File) }
 
 // Size implements File.
 func (f osFile) Size() (int64, error) {

@@ -4,6 +4,7 @@
 package main
 
 import (
+	"os"
 	"runtime"
 	"syscall"
 	"time"
@@ -20,11 +21,11 @@ func faultPanic() { panic("a fault of the program") }
 // faultHang can replace any function, because it does not return.
 func faultHang() { select {} }
 
-// faultSlowSync replaces syscall.Fdatasync.
-func faultSlowSync(int) error {
+// faultSlowSync replaces platform.SyncData.
+func faultSlowSync(*os.File) error {
 	<-time.After(200 * time.Millisecond)
 	return nil
 }
 
-// faultDiskFull replaces syscall.Fdatasync.
-func faultDiskFull(int) error { return syscall.ENOSPC }
+// faultDiskFull replaces platform.SyncData.
+func faultDiskFull(*os.File) error { return syscall.ENOSPC }

@@ -1,0 +1,123 @@
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os/exec"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/syscallgate"
+	"stockade/router/api"
+)
+
+// TestLeaderAndFollowerFsyncInParallel blocks each node's fsync of a log entry until two nodes have begun theirs. A
+// leader that sends the entry only after its own fsync therefore never commits it.
+func TestLeaderAndFollowerFsyncInParallel(t *testing.T) {
+	t.Parallel()
+	var barrier atomic.Pointer[fsyncBarrier]
+	var gates sync.WaitGroup
+	t.Cleanup(gates.Wait)
+	nodes := newNodes(t.TempDir(), "--shards", "1")
+	for _, p := range nodes {
+		p.commandPrefix = []string{"env", "GOMAXPROCS=1"}
+		p.startCommand = func(cmd *exec.Cmd) error {
+			// Go's monitor thread cannot finish a sleep during a blocked fsync, so it cannot rescue a stopped node.
+			gate, err := syscallgate.Start(cmd, unix.SYS_FDATASYNC, unix.SYS_NANOSLEEP)
+			if err == nil {
+				gates.Go(func() { passCallsThroughBarrier(t, gate, &barrier) })
+			}
+			return err
+		}
+		p.startWithCleanup(t)
+	}
+	startAll(t, nodes)
+
+	for round := range 10 { // A leader can send a single entry early by chance.
+		b := &fsyncBarrier{sku: fmt.Sprint("parallel-fsync-", round), open: make(chan struct{})}
+		barrier.Store(b)
+		leader := awaitOnlyShardLeader(t, nodes)
+		_, err := sendWithRetries([]*process{leader}, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
+			return apitest.Call(http.MethodPut, p.Ops, "/v1/skus/"+b.sku, "", map[string]any{"on_hand": 1})
+		})
+		if arrived := b.arrived.Load(); err != nil || arrived < 2 {
+			t.Fatalf("creating %s returned %v after %d nodes began its fsync, want success after at least 2", b.sku, err, arrived)
+		}
+	}
+}
+
+func awaitOnlyShardLeader(t *testing.T, nodes []*process) *process {
+	t.Helper()
+	var leader int
+	await.Eventually(t, "the shard has a leader", clitest.Timeout, func() error {
+		var status api.Cluster
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &status)
+		id := status.Shards[0].Leader
+		if id == nil {
+			return errors.New("no leader")
+		}
+		leader = slices.IndexFunc(nodes, func(p *process) bool { return p.id == *id })
+		return nil
+	})
+	return nodes[leader]
+}
+
+// passCallsThroughBarrier executes a node's held calls one at a time, until the node has exited.
+func passCallsThroughBarrier(t *testing.T, gate syscallgate.Gate, barrier *atomic.Pointer[fsyncBarrier]) {
+	defer gate.Close()
+	for {
+		call, err := gate.Next()
+		if errors.Is(err, io.EOF) {
+			return
+		}
+		if b := barrier.Load(); b != nil && b.appliesTo(call) {
+			b.wait(t.Context())
+		}
+		if err := errors.Join(err, gate.Execute(call)); err != nil {
+			t.Errorf("cannot pass on a system call: %v", err)
+			return
+		}
+	}
+}
+
+// fsyncBarrier blocks the first fsync of a file that mentions a SKU until a second one arrives.
+type fsyncBarrier struct {
+	sku     string
+	arrived atomic.Int32
+	open    chan struct{}
+}
+
+func (b *fsyncBarrier) appliesTo(call syscallgate.Call) bool {
+	if call.Number != unix.SYS_FDATASYNC {
+		return false
+	}
+	file, err := call.OpenFile()
+	if err != nil {
+		return false // The node has exited.
+	}
+	defer file.Close()
+	const usedBytes = 1 << 20 // The rest of a log segment is still empty.
+	content, err := io.ReadAll(io.LimitReader(file, usedBytes))
+	return err == nil && bytes.Contains(content, []byte(b.sku))
+}
+
+func (b *fsyncBarrier) wait(ctx context.Context) {
+	if b.arrived.Add(1) == 2 {
+		close(b.open)
+	}
+	select {
+	case <-b.open:
+	case <-ctx.Done():
+	}
+}
