@@ -2,11 +2,7 @@ package peers
 
 import (
 	"bufio"
-	"io"
-	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -135,41 +131,4 @@ func (b *benchmark) medianDuration(n int, f func() error) time.Duration {
 	}
 	slices.Sort(took)
 	return took[n/2]
-}
-
-// measureFsync returns the median time to append 4 KiB to a file and fsync it.
-func (b *benchmark) measureFsync() time.Duration {
-	file, err := os.Create(filepath.Join(b.programDir, "sync"))
-	b.must(err)
-	defer file.Close()
-	return b.medianDuration(500, func() error {
-		if _, err := file.Write(make([]byte, 4096)); err != nil {
-			return err
-		}
-		return file.Sync()
-	})
-}
-
-// measureRoundTrip returns the median time to send 64 bytes over loopback and receive them back.
-func (b *benchmark) measureRoundTrip() time.Duration {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	b.must(err)
-	defer l.Close()
-	go func() {
-		if c, err := l.Accept(); err == nil {
-			_, _ = io.Copy(c, c) // Echo until the other end closes.
-			c.Close()
-		}
-	}()
-	c, err := net.Dial("tcp", l.Addr().String())
-	b.must(err)
-	defer c.Close()
-	text := make([]byte, 64)
-	return b.medianDuration(2000, func() error {
-		if _, err := c.Write(text); err != nil {
-			return err
-		}
-		_, err := io.ReadFull(c, text)
-		return err
-	})
 }

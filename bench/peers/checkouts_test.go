@@ -32,25 +32,27 @@ func (b *benchmark) compareClients() {
 	var versions []string
 	var table strings.Builder
 	for _, l := range languages {
-		b.subtest(l.id, func(b *benchmark) {
+		b.subtest(l.id, withEachDelays(func(b *benchmark) {
 			versions = append(versions, l.versions(b))
 			servers, stop := b.startCheckoutServers()
 			defer stop()
 			for _, callers := range callerCounts {
-				b.subtest(fmt.Sprint("callers=", callers), func(b *benchmark) {
+				b.subtest(fmt.Sprintf("callers=%d,%s", callers, b.delays), func(b *benchmark) {
 					ours, peers := b.measureClients(l, callers, servers)
-					b.recordClientRatios(l, callers, ours, peers)
-					for _, c := range append([]*contender{ours}, peers...) {
-						fmt.Fprintf(&table, "| %s | %d | %s | %s | %s | %s | %d |\n",
-							l.name, callers, c.name, c.rates, c.p99s, c.memory, c.failures)
+					for _, c := range ours {
+						b.recordClientRatios(l, callers, c, peers)
+					}
+					for _, c := range slices.Concat(ours, peers) {
+						fmt.Fprintf(&table, "| %s | %s | %d | %s | %s | %s | %s | %s | %d |\n",
+							b.delays, l.name, callers, c.name, c.rates, c.p50s, c.p99s, c.memory, c.failures)
 					}
 				})
 			}
-		})
+		}))
 	}
 	fmt.Printf("\n%s\n\n", strings.Join(slices.Compact(versions), "; "))
-	fmt.Println("| language | callers | client | checkouts/s | p99 latency, ms | client memory, MiB | failures |")
-	fmt.Println("|---|---|---|---|---|---|---|")
+	fmt.Println("| delays | language | callers | client | checkouts/s | p50 latency, ms | p99 latency, ms | client memory, MiB | failures |")
+	fmt.Println("|---|---|---|---|---|---|---|---|---|")
 	fmt.Println(table.String())
 }
 
@@ -99,12 +101,12 @@ type contender struct {
 	mode driverMode
 	sold func() (int, error) // It returns the units that the server has sold to all contenders.
 
-	rates, p99s, memory samples
-	failures            int // It includes the turns that are not measured.
+	rates, p50s, p99s, memory samples
+	failures                  int // It includes the turns that are not measured.
 }
 
-// measureClients interleaves Stockade's client and the configurations of the Redis library.
-func (b *benchmark) measureClients(l language, callers int, servers checkoutServers) (ours *contender, peers []*contender) {
+// measureClients interleaves the configurations of Stockade's client and of the Redis library.
+func (b *benchmark) measureClients(l language, callers int, servers checkoutServers) (ours, peers []*contender) {
 	start := func(name string, config redisConfig, sold func() (int, error)) *contender {
 		settings := servers.settings
 		settings.Mode, settings.Connections, settings.Callers = config.mode, config.connections, callers
@@ -113,11 +115,14 @@ func (b *benchmark) measureClients(l language, callers int, servers checkoutServ
 		b.runVerifiedTurn(c, clientWarmUp+l.compileTime)
 		return c
 	}
-	ours = start("Stockade", redisConfig{mode: stockadeMode}, servers.stockadeSold)
+	ours = append(ours, start("Stockade", redisConfig{mode: stockadeMode}, servers.stockadeSold))
+	for _, mode := range l.options {
+		ours = append(ours, start("Stockade with "+string(mode), redisConfig{mode: mode}, servers.stockadeSold))
+	}
 	for _, config := range l.redisConfigs(callers) {
 		peers = append(peers, start(fmt.Sprintf("%s: %s", l.redisLibrary, config), config, servers.redisSold))
 	}
-	all := append([]*contender{ours}, peers...)
+	all := slices.Concat(ours, peers)
 	for range rounds {
 		for _, i := range rand.Perm(len(all)) {
 			if l.closesIdleConnections {
@@ -139,6 +144,7 @@ func (b *benchmark) measureTurn(c *contender) {
 	b.must(err)
 	slices.Sort(turn.Latencies)
 	c.rates = append(c.rates, float64(len(turn.Latencies))/turn.Seconds)
+	c.p50s = append(c.p50s, 1000*percentile(turn.Latencies, 50))
 	c.p99s = append(c.p99s, 1000*percentile(turn.Latencies, 99))
 	c.memory = append(c.memory, memory)
 }
@@ -168,7 +174,7 @@ func (b *benchmark) runVerifiedTurn(c *contender, duration time.Duration) driver
 func (b *benchmark) recordClientRatios(l language, callers int, ours *contender, peers []*contender) {
 	record := func(goal target, peer *contender, peerName string) {
 		for round, rate := range ours.rates {
-			b.record(goal, rate/peer.rates[round], "%s: Stockade ÷ %s, callers: %d", l.name, peerName, callers)
+			b.record(goal, rate/peer.rates[round], "%s: %s ÷ %s, callers: %d", l.name, ours.name, peerName, callers)
 		}
 	}
 	var ordinary []*contender

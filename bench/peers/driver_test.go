@@ -33,6 +33,7 @@ type driverMode string
 
 const (
 	stockadeMode driverMode = "stockade"
+	nodeHTTPMode driverMode = "node:http"
 	poolMode     driverMode = "pool"
 	autoMode     driverMode = "auto"
 	batchedMode  driverMode = "batched"

@@ -43,13 +43,13 @@ fi
 
 has_php_fpm() {
   for fpm in /usr/sbin/php-fpm*; do :; done # The last match is the version that the benchmark runs.
-  command -v php >/dev/null && [ "$("$fpm" -m 2>/dev/null | grep -cx -e curl -e redis)" = 2 ]
+  command -v php >/dev/null && [ "$("$fpm" -m 2>/dev/null | grep -cx -e curl -e redis -e apcu)" = 3 ]
 }
 
 need=
 ! wants etcd || command -v etcd >/dev/null || need="$need etcd-server"
 ! wants postgresql || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need="$need postgresql"
-! wants phpredis || has_php_fpm || need="$need php-cli php-fpm php-curl php-redis"
+! wants phpredis || has_php_fpm || need="$need php-cli php-fpm php-curl php-redis php-apcu"
 [ -z "$need" ] && exit 0
 echo "installing$need"
 [ "$(id -u)" = 0 ] || { echo "required packages are missing; on Debian, run as root: apt-get install$need" >&2; exit 1; }

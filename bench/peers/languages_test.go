@@ -19,6 +19,8 @@ type language struct {
 	id           string // The name of its subtest.
 	name         string
 	redisLibrary string
+	// options lists the modes of Stockade's client that are measured in addition to its defaults.
+	options []driverMode
 	// ordinary returns the configurations of the Redis library that can be the fastest for concurrent callers.
 	ordinary              func(callers int) []redisConfig
 	canBatch              bool          // Whether callers share a process, so that an application can batch their calls.
@@ -66,6 +68,7 @@ var languages = []language{
 	{
 		id: "node", name: "Node.js", redisLibrary: "ioredis", canBatch: true,
 		compileTime: time.Second, closesIdleConnections: true,
+		options:  []driverMode{nodeHTTPMode},
 		ordinary: func(int) []redisConfig { return []redisConfig{{autoMode, 1}, {autoMode, 2}} },
 		start: func(b *benchmark, s driverSettings) *driver {
 			return b.startDriver(s, "node", "drivers/node/driver.mjs")

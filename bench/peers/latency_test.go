@@ -13,18 +13,26 @@ const latencyConnections = 256
 
 // measureLatency measures every build, Redis and Valkey with TLS: at fixed rates, and with a single client.
 func (b *benchmark) measureLatency() {
-	var systems []*system
+	var clusters []*system
 	for _, binary := range b.builds {
-		systems = append(systems, b.stockadeSystem(binary, withTLS))
+		clusters = append(clusters, b.stockadeSystem(binary, withTLS))
 	}
-	systems = append(systems, b.peerSystems(withTLS)...)
+	peers := b.peerSystems(withTLS)
+	systems := slices.Concat(clusters, peers)
 	stop := b.startAll(systems...)
 	defer stop()
 	b.warmUpAll(systems...)
+	for _, s := range clusters {
+		systems = append(systems, s.viaLeader())
+	}
 	for _, rate := range fixedRates {
 		b.measureLatencyAtRate(rate, systems)
 	}
-	b.measureSingleClientLatency(systems[:len(b.builds)])
+	seconds := b.measureSingleClientLatency(systems)
+	minimum := b.measureDelays(clusters[0], peers[0])
+	for i, s := range clusters {
+		b.record(atMost(2), seconds[i]/minimum.Seconds(), "%s: single-client latency ÷ (one fsync + one round trip)", s.name)
+	}
 }
 
 // measureLatencyAtRate interleaves systems at a fixed rate. Percentiles are taken over all turns of a system.
@@ -54,8 +62,8 @@ func (b *benchmark) measureLatencyAtRate(rate int, systems []*system) {
 	}
 }
 
-// measureSingleClientLatency compares the median latency of one client with the minimum for a replicated write.
-func (b *benchmark) measureSingleClientLatency(systems []*system) {
+// measureSingleClientLatency records the median latency of one client, and returns it for each system.
+func (b *benchmark) measureSingleClientLatency(systems []*system) (seconds []float64) {
 	var loads []measurement
 	for _, s := range systems {
 		c := b.connect(s, 1)
@@ -66,12 +74,9 @@ func (b *benchmark) measureSingleClientLatency(systems []*system) {
 			return run.p50().Seconds()
 		})
 	}
-	loads = append(loads, func(time.Duration) float64 { return (b.measureFsync() + b.measureRoundTrip()).Seconds() })
-	seconds := b.interleave(loads...)
-	minimum := seconds[len(systems)]
+	seconds = b.interleave(loads...)
 	for i, s := range systems {
-		b.record(atMost(2), seconds[i]/minimum, "%s: single-client latency ÷ (one fsync + one round trip)", s.name)
 		b.record(noTarget, seconds[i]*1000, "%s: single-client latency, ms", s.name)
 	}
-	b.record(noTarget, minimum*1000, "one fsync + one round trip, ms")
+	return seconds
 }

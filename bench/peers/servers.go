@@ -40,6 +40,10 @@ type Servers struct {
 	processes []*process
 	certs     *certificates // if set before they start, Stockade, Redis and Valkey use TLS on all connections
 
+	// cloudSimulator is the path of the program clouddelays. If it is set before they start, Stockade, Redis and Valkey
+	// have cloud delays.
+	cloudSimulator string
+
 	withRouter bool   // if set before they start, the Stockade nodes get a standalone router without TLS
 	routerAddr string // the data port of that router
 
@@ -137,6 +141,11 @@ func freePorts(n int) (ports []string, err error) {
 
 // startProcess starts a process that is interrupted when the current process ends. Its output goes to a log file.
 func (s *Servers) startProcess(name string, cmd *exec.Cmd) error {
+	return s.startProcessWith(name, cmd, cmd.Start)
+}
+
+// startProcessWith is like startProcess, but calls start instead of cmd.Start.
+func (s *Servers) startProcessWith(name string, cmd *exec.Cmd, start func() error) error {
 	p := &process{cmd: cmd, done: make(chan struct{}), logPath: filepath.Join(s.dir, name+".log")}
 	file, err := os.Create(p.logPath)
 	if err != nil {
@@ -148,7 +157,7 @@ func (s *Servers) startProcess(name string, cmd *exec.Cmd) error {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGINT
-	if err := cmd.Start(); err != nil {
+	if err := start(); err != nil {
 		return fmt.Errorf("start %s (install it with bench/peers/install.sh): %w", name, err)
 	}
 	s.processes = append(s.processes, p)
@@ -228,17 +237,18 @@ func (s *Servers) startValkey(ctx context.Context, replicas bool) error {
 // append-only file before each response, and the replicas do so before they acknowledge a write.
 func (s *Servers) startRedisCompatible(ctx context.Context, name string, replicas bool) error {
 	program := filepath.Join("..", "..", "bin", name, "bin", name+"-server")
-	ports, err := freePorts(3)
+	endpoints, err := s.freeEndpoints(3)
 	if err != nil {
 		return err
 	}
 	if !replicas {
-		ports = ports[:1]
+		endpoints = endpoints[:1]
 	}
-	s.RedisAddr = "127.0.0.1:" + ports[0]
+	s.RedisAddr = endpoints[0].public
 	primary := redis.NewClient(&redis.Options{Addr: s.RedisAddr, TLSConfig: s.clientTLS()})
 	defer primary.Close()
-	for i, port := range ports {
+	for i, e := range endpoints {
+		port := portOf(e.private)
 		dir := filepath.Join(s.dir, name+port)
 		args := []string{"--bind", "127.0.0.1", "--dir", dir, "--appendonly", "yes", "--appendfsync", "always",
 			"--auto-aof-rewrite-percentage", "0", "--save", "", "--repl-diskless-sync-delay", "0",
@@ -251,9 +261,9 @@ func (s *Servers) startRedisCompatible(ctx context.Context, name string, replica
 				"--tls-ca-cert-file", s.certs.file(i, "ca.crt"))
 		}
 		if i > 0 {
-			args = append(args, "--replicaof", "127.0.0.1 "+ports[0])
+			args = append(args, "--replicaof", "127.0.0.1 "+portOf(s.RedisAddr))
 		}
-		if err := errors.Join(os.Mkdir(dir, 0o755), s.startProcess(name+port, exec.Command(program, args...))); err != nil {
+		if err := errors.Join(os.Mkdir(dir, 0o755), s.startServer(name+port, exec.Command(program, args...), e)); err != nil {
 			return err
 		}
 		if err := s.await(ctx, func(ctx context.Context) error {

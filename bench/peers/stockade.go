@@ -29,40 +29,39 @@ func (s *Servers) startStockade(ctx context.Context, _ bool) error {
 
 // startNodes starts a Stockade cluster, with args added to the command line of each node, and waits until it is ready.
 func (s *Servers) startNodes(ctx context.Context, program string, nodes int, args ...string) error {
-	addrs, err := freePorts(3 * nodes)
+	endpoints, err := s.freeEndpoints(3 * nodes)
 	if err != nil {
 		return err
 	}
-	for i := range addrs {
-		addrs[i] = "127.0.0.1:" + addrs[i]
-	}
-	peer := addrs[:nodes]
-	data := addrs[nodes : 2*nodes]
-	admin := addrs[2*nodes:]
+	peer := endpoints[:nodes]
+	data := endpoints[nodes : 2*nodes]
+	admin := endpoints[2*nodes:] // The admin ports have no delay.
 	scheme := "http://"
 	if s.certs != nil {
 		scheme = "https://"
 	}
+	s.StockadeAddrs = make([]string, nodes)
 	var members, ready []string
 	for i := range nodes {
-		members = append(members, nodeName(i)+"="+peer[i])
-		ready = append(ready, scheme+admin[i]+"/readyz")
-		s.StockadeAdminURLs = append(s.StockadeAdminURLs, scheme+admin[i])
+		members = append(members, nodeName(i)+"="+peer[i].public)
+		ready = append(ready, scheme+admin[i].private+"/readyz")
+		s.StockadeAdminURLs = append(s.StockadeAdminURLs, scheme+admin[i].private)
+		s.StockadeAddrs[i] = data[i].public
 	}
-	s.StockadeAddrs = data
-	firstPeer := netip.MustParseAddrPort(peer[0])
+	firstPeer := netip.MustParseAddrPort(peer[0].private)
 	gossipSeed := netip.AddrPortFrom(firstPeer.Addr(), firstPeer.Port()+1).String()
 	for i := range nodes {
 		name := nodeName(i)
 		flags := []string{"node", "--id", name, "--data-dir", filepath.Join(s.dir, "data-"+name),
-			"--initial-cluster", strings.Join(members, ","), "--http", data[i], "--ops", admin[i], "--stop-timeout", "1s"}
+			"--initial-cluster", strings.Join(members, ","), "--peer", peer[i].private, "--ops", admin[i].private,
+			"--http", data[i].private, "--http-advertise", data[i].public, "--stop-timeout", "1s"}
 		if s.certs != nil {
 			flags = append(flags, "--certs", s.certs.nodeDir(i))
 		}
 		if s.withRouter {
 			flags = append(flags, "--join", gossipSeed) // On loopback, gossip is off by default.
 		}
-		if err := s.startProcess(name, exec.Command(program, append(flags, args...)...)); err != nil {
+		if err := s.startServer(name, exec.Command(program, append(flags, args...)...), peer[i], data[i]); err != nil {
 			return err
 		}
 	}

@@ -38,6 +38,9 @@ func (b *benchmark) newSystem(name string, transportKind transport) *system {
 	if transportKind == withTLS {
 		s.certs = b.certs
 	}
+	if b.delays == cloudDelays {
+		s.cloudSimulator = filepath.Join(b.programDir, "clouddelays")
+	}
 	return s
 }
 

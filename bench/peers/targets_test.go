@@ -18,7 +18,7 @@ import (
 // Environment variables can override the number of rounds and the duration of each measurement.
 var (
 	rounds              = intFromEnv("TARGETS_ROUNDS", 5)
-	measurementDuration = time.Duration(intFromEnv("TARGETS_SECONDS", 3)) * time.Second
+	measurementDuration = secondsFromEnv("TARGETS_SECONDS", 3*time.Second)
 )
 
 // connectionCounts lists the numbers of connections with which single reservations are measured.
@@ -27,6 +27,13 @@ var connectionCounts = []int{64, 256}
 func intFromEnv(name string, fallback int) int {
 	if n, err := strconv.Atoi(os.Getenv(name)); err == nil && n > 0 {
 		return n
+	}
+	return fallback
+}
+
+func secondsFromEnv(name string, fallback time.Duration) time.Duration {
+	if d, err := time.ParseDuration(os.Getenv(name) + "s"); err == nil && d > 0 {
+		return d
 	}
 	return fallback
 }
@@ -41,8 +48,8 @@ func TestTargets(t *testing.T) {
 		name    string
 		measure func(*benchmark)
 	}{
-		{"hot", (*benchmark).compareHotSKU},
-		{"latency", (*benchmark).measureLatency},
+		{"hot", withEachDelays((*benchmark).compareHotSKU)},
+		{"latency", withEachDelays((*benchmark).measureLatency)},
 		{"socket", (*benchmark).compareWithSocketServer},
 		{"memory", (*benchmark).measureConnectionMemory},
 		{"shards", (*benchmark).compareSixteenShards},
@@ -89,11 +96,16 @@ type benchmark struct {
 	programDir string  // The directory of the built programs.
 	builds     []build // The build of this source tree comes first.
 	certs      *certificates
+	delays     delays // It is empty in the parts that run only on loopback.
 }
 
 // subtest runs f as a subtest that records its results in the same table.
 func (b *benchmark) subtest(name string, f func(*benchmark)) {
-	b.Run(name, func(t *testing.T) { f(&benchmark{t, b.resultTable, b.programDir, b.builds, b.certs}) })
+	b.Run(name, func(t *testing.T) {
+		sub := *b
+		sub.T = t
+		f(&sub)
+	})
 }
 
 func (b *benchmark) printResults() {
@@ -112,7 +124,7 @@ func newBenchmark(t *testing.T) *benchmark {
 	b := &benchmark{T: t, resultTable: &resultTable{}, programDir: t.TempDir()}
 	for _, cmd := range []*exec.Cmd{
 		exec.Command("go", "build", "-C", "../..", "-o", b.programDir, "./cmd/stockade", "./bench/baseline"),
-		exec.Command("go", "build", "-o", b.programDir, "./socketserver"),
+		exec.Command("go", "build", "-o", b.programDir, "./socketserver", "./clouddelays"),
 	} {
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("cannot build the programs: %v: %s", err, out)
@@ -255,9 +267,11 @@ func (b *benchmark) compareBatches() {
 	})
 }
 
-// measureOverload measures the throughput under ten times the load that the cluster can serve.
+// measureOverload measures the throughput under ten times the load that the cluster of each build can serve.
 func (b *benchmark) measureOverload() {
-	b.withStockade(func(c *cluster) {
+	for _, binary := range b.builds {
+		c := b.startCluster(binary, 3, 1)
+		c.awaitStableLeaders()
 		accepted := func(args ...string) float64 {
 			out, err := exec.CommandContext(b.Context(), b.builds[0].program, append([]string{"bench", "hot", "--json", "--quiet",
 				"--ops-url", c.StockadeAdminURLs[0], "--warmup", "1s", "--repeat", "0"}, args...)...).Output()
@@ -268,8 +282,10 @@ func (b *benchmark) measureOverload() {
 		}
 		best := accepted("--connections", "256", "--duration", measurementDuration.String())
 		flood := accepted("--connections", "4096", "--duration", (3 * measurementDuration).String(), "--patience", "500ms", "--rate", fmt.Sprint(10*best))
-		b.record(atLeast(0.95), flood/best, "throughput at 10 times capacity ÷ peak throughput")
-	})
+		b.record(atLeast(0.95), flood/best, "%sthroughput at 10 times capacity ÷ peak throughput", binary.label)
+		b.record(noTarget, flood, "%sreservations/s at 10 times capacity", binary.label)
+		c.kill()
+	}
 }
 
 // measurePeerRates measures the named peers with each number of callers. Without names, it measures all peers. The
@@ -292,7 +308,7 @@ func (b *benchmark) measurePeerRates(callers []int, names ...string) {
 }
 
 // ampleStock returns more units than any peer sells during one measurement.
-func ampleStock() int { return 50_000 * int(measurementDuration.Seconds()) }
+func ampleStock() int { return int(50_000 * measurementDuration.Seconds()) }
 
 // peerMeasurement returns a measurement in which concurrent callers reserve units from a peer as fast as they can.
 func peerMeasurement(t *testing.T, p Peer, callers int) measurement {

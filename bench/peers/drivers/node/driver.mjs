@@ -4,7 +4,7 @@ import { createInterface } from 'node:readline'
 
 /**
  * @typedef {object} Settings
- * @property {'stockade' | 'pool' | 'auto' | 'batched'} mode
+ * @property {'stockade' | 'node:http' | 'pool' | 'auto' | 'batched'} mode
  * @property {number} callers
  * @property {string[]} nodes
  * @property {string} token
@@ -24,12 +24,13 @@ import { createInterface } from 'node:readline'
  * @returns {Promise<Checkout[]>}
  */
 async function createCallers(settings) {
-  if (settings.mode !== 'stockade') {
+  if (settings.mode !== 'stockade' && settings.mode !== 'node:http') {
     const { redisCallers } = await import('./redis.mjs')
     return redisCallers(settings)
   }
   const { Stockade } = await import('../../../../router/client/typescript/stockade.cjs')
-  const stockade = new Stockade(settings.nodes, { token: settings.token })
+  const options = settings.mode === 'node:http' ? { transport: settings.mode } : {}
+  const stockade = new Stockade(settings.nodes, { token: settings.token, ...options })
   return Array(settings.callers).fill(async () => {
     const reservation = await stockade.reserve({ sku: settings.sku, quantity: 1 })
     await stockade.confirm(reservation.id)
