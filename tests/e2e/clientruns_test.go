@@ -2,6 +2,8 @@ package e2e
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -17,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -24,34 +27,45 @@ import (
 // clientsDir is the directory of the client libraries.
 const clientsDir = "../../router/client"
 
-// clientRunner makes the calls with one client library, and returns their outcomes. The samples in the library's
-// README use the given node.
-type clientRunner func(t *testing.T, node *process, calls []conformanceCall) []callOutcome
+// clientRunner makes the calls with one client library, and returns their outcomes. If the calls use TLS, ca is the path
+// of the CA certificate, for a runtime that reads it only at startup.
+type clientRunner func(t *testing.T, ca string, calls []conformanceCall) []callOutcome
 
-// clientRunners has a runner for each client library. Except for Go, each library is installed from its package into
-// an empty directory.
-var clientRunners = map[string]clientRunner{
-	"go":         runGoClient,
-	"typescript": packagedClientRunner("npm install --no-audit --no-fund $PACKAGES/stockade-npm-*.tgz", "node run.mjs"),
-	"python":     packagedClientRunner(installPython, "python/bin/python run.py"),
-	"asyncio":    packagedClientRunner(installPython, "python/bin/python run.py async"),
-	"php": packagedClientRunner("composer init --name shop/shop && composer config repositories.packagist.org false && "+
+// clientInstaller installs a client library into an empty directory, and returns its runner.
+type clientInstaller func(dir *shellDir) clientRunner
+
+// clientInstallers has an installer for each client library. Except for Go, each library is installed from its package.
+var clientInstallers = map[string]clientInstaller{
+	"go":         func(*shellDir) clientRunner { return runGoClient },
+	"typescript": packagedClient(installNPM, "node run.mjs"),
+	"node-http":  packagedClient(installNPM, "node run.mjs node:http"),
+	"python":     packagedClient(installPython, "python/bin/python run.py"),
+	"asyncio":    packagedClient(installPython, "python/bin/python run.py async"),
+	"php": packagedClient("composer init --name shop/shop && composer config repositories.packagist.org false && "+
 		"composer config repositories.stockade artifact $PACKAGES && composer require stockade/stockade", "php run.php"),
 }
 
-const installPython = "python3 -m venv python && python/bin/pip install --quiet --no-index $PACKAGES/stockade-*.whl"
+const (
+	installNPM    = "npm install --no-audit --no-fund $PACKAGES/stockade-npm-*.tgz"
+	installPython = "python3 -m venv python && python/bin/pip install --quiet --no-index $PACKAGES/stockade-*.whl"
+)
 
-// packagedClientRunner returns a runner that installs a client's package, runs the samples in its README, and
-// passes the calls to the given program.
-func packagedClientRunner(install, program string) clientRunner {
-	return func(t *testing.T, node *process, calls []conformanceCall) (outcomes []callOutcome) {
-		needClients(t)
-		f := shellDir{t: t, dir: t.TempDir(), env: []string{"PACKAGES=" + clientPackages(t), "COMPOSER_ALLOW_SUPERUSER=1"}}
+// packagedClient returns an installer that runs the install command, and whose runner is the given program.
+func packagedClient(install, program string) clientInstaller {
+	return func(f *shellDir) clientRunner {
+		f.env = []string{"PACKAGES=" + clientPackages(f.t), "COMPOSER_ALLOW_SUPERUSER=1"}
 		if err := os.CopyFS(f.dir, os.DirFS(filepath.Join(clientsDir, "conformance"))); err != nil {
-			t.Fatal(err)
+			f.t.Fatal(err)
 		}
 		f.run(install, nil)
-		f.runReadmeSamples(node, filepath.Base(t.Name()))
+		return programRunner(f.dir, program)
+	}
+}
+
+// programRunner returns a runner that passes the calls to a program.
+func programRunner(dir, program string) clientRunner {
+	return func(t *testing.T, ca string, calls []conformanceCall) (outcomes []callOutcome) {
+		f := shellDir{t: t, dir: dir, env: []string{"NODE_EXTRA_CA_CERTS=" + ca}}
 		input, err := json.Marshal(calls)
 		if err != nil {
 			t.Fatal(err)
@@ -117,8 +131,7 @@ func clientPackages(t *testing.T) string {
 }
 
 // runGoClient makes the calls with the Go client.
-func runGoClient(t *testing.T, node *process, calls []conformanceCall) (outcomes []callOutcome) {
-	(&shellDir{t: t, dir: t.TempDir()}).runReadmeSamples(node, "go")
+func runGoClient(t *testing.T, _ string, calls []conformanceCall) (outcomes []callOutcome) {
 	id := ""
 	for _, call := range calls {
 		response, err := callGoClient(t, &call, &id)
@@ -146,9 +159,18 @@ func runGoClient(t *testing.T, node *process, calls []conformanceCall) (outcomes
 
 var errUnsupportedCall = errors.New("the Go client does not support this call")
 
+func goClientConfig(t *testing.T, call *conformanceCall) client.Config {
+	config := client.Config{Nodes: call.Nodes, FixedNodes: true, Timeout: time.Duration(call.Seconds * float64(time.Second))}
+	if call.CA != "" {
+		config.TLS = &tls.Config{RootCAs: x509.NewCertPool()}
+		config.TLS.RootCAs.AppendCertsFromPEM([]byte(testfile.Read(t, call.CA)))
+	}
+	return config
+}
+
 // callGoClient makes one call with the Go client. *id holds the ID of the latest reservation, which replaces "$id".
 func callGoClient(t *testing.T, call *conformanceCall, id *string) (response any, err error) {
-	c, err := client.New(client.Config{Nodes: call.Nodes, FixedNodes: true, Timeout: time.Duration(call.Seconds * float64(time.Second))})
+	c, err := client.New(goClientConfig(t, call))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -267,7 +289,7 @@ print(next(stockade.Stockade(os.environ["NODE"]).watch())["cursor"], end="")
 
 // callGoStockClient makes a call on the admin port with the Go client.
 func callGoStockClient(t *testing.T, call *conformanceCall, sku string, argsJSON []byte) (any, error) {
-	s, err := client.NewStock(client.Config{Nodes: call.Nodes, Timeout: time.Duration(call.Seconds * float64(time.Second))})
+	s, err := client.NewStock(goClientConfig(t, call))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -38,7 +37,7 @@ type conformanceCall struct {
 	With    any     `json:"with"`
 	Take    int     `json:"take"`    // the number of events to read, with distinct subjects
 	Seconds float64 `json:"seconds"` // the client's timeout
-	// Nodes lists "gone", "frozen", "proxy", "second proxy" or "without http". prepare replaces each by an address.
+	// Nodes lists "gone", "frozen", "silent", "proxy", "second proxy" or "without http". connect replaces each by an address.
 	Nodes    []string `json:"nodes"`
 	Faults   []string `json:"faults"`   // see faultyProxy
 	Times    int      `json:"times"`    // how often the call is repeated
@@ -49,6 +48,9 @@ type conformanceCall struct {
 	// Concurrent is the number of copies of the call that one client starts together. The outcome is the first
 	// error, or the first response if all copies succeed. Zero means a single call.
 	Concurrent int `json:"concurrent"`
+
+	// CA is the path of the CA certificate, if the call uses TLS.
+	CA string `json:"ca,omitempty"`
 
 	proxy *faultyProxy
 	// unreachableAddr is set if the client's only node is unreachable. The error must name that address.
@@ -64,17 +66,34 @@ type callOutcome struct {
 
 // TestClientConformance runs the same cases with every client. A proxy loses, duplicates and rejects requests and
 // responses, and kills a leader. The test runs alone, because some cases have short timeouts.
+//
+// The cases mostly wait, so a client runs them with and without TLS at the same time. Each run kills the leader of its
+// own cluster.
 func TestClientConformance(t *testing.T) {
-	nodes := startCluster(t)
-	createLargeCartSKUs(t, nodes[0])
-	for name, run := range clientRunners {
+	clusters := map[string][]*process{"http": startCluster(t), "https": startCluster(t)}
+	for _, nodes := range clusters {
+		createLargeCartSKUs(t, nodes[0])
+	}
+	sampleNode := clusters["http"][0]
+	for name, install := range clientInstallers {
 		t.Run(name, func(t *testing.T) {
-			startAll(t, nodes)
-			c := &conformanceRun{t: t, nodes: nodes, hook: captureWebhook(t, nodes[0])}
-			c.prepare(name)
-			outcomes := run(t, nodes[0], c.allCalls())
-			startAll(t, nodes) // A case may have killed a node.
-			c.checkOutcomes(outcomes)
+			for _, nodes := range clusters {
+				startAll(t, nodes)
+			}
+			hook := captureWebhook(t, sampleNode)
+			dir := &shellDir{t: t, dir: t.TempDir()}
+			run := install(dir)
+			dir.runReadmeSamples(sampleNode, name)
+			for scheme, nodes := range clusters {
+				t.Run(scheme, func(t *testing.T) {
+					t.Parallel()
+					c := &conformanceRun{t: t, nodes: nodes, network: newClientNetwork(t, scheme), hook: hook}
+					c.prepare(name)
+					outcomes := run(t, c.network.ca, c.allCalls())
+					startAll(t, nodes) // A case may have killed a node.
+					c.checkOutcomes(outcomes)
+				})
+			}
 		})
 	}
 }
@@ -101,12 +120,13 @@ func createLargeCartSKUs(t *testing.T, node *process) {
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, node.Ops, "/v1/skus/import", "", rows)
 }
 
-// conformanceRun is a run of all cases with one client.
+// conformanceRun is a run of all cases with one client and one scheme.
 type conformanceRun struct {
-	t     *testing.T
-	nodes []*process
-	hook  *webhook
-	cases []conformanceCase
+	t       *testing.T
+	nodes   []*process
+	network clientNetwork
+	hook    *webhook
+	cases   []conformanceCase
 }
 
 // prepare loads the cases, creates their SKUs, and starts a proxy for each call.
@@ -114,8 +134,6 @@ func (c *conformanceRun) prepare(client string) {
 	if err := json.Unmarshal([]byte(testfile.Read(c.t, filepath.Join(clientsDir, "conformance/cases.json"))), &c.cases); err != nil {
 		c.t.Fatal(err)
 	}
-	gone := unreachableNode(c.t)
-	frozen := frozenNode(c.t)
 	for i := range c.cases {
 		testCase := &c.cases[i]
 		testCase.sku = fmt.Sprintf("%s-%d", client, i)
@@ -128,27 +146,42 @@ func (c *conformanceRun) prepare(client string) {
 		}
 		for j := range calls {
 			call := &calls[j]
-			call.proxy = newFaultyProxy(c.t, c.nodes, cmp.Or(call.Port, testCase.Port) == "ops", call.Faults)
-			if slices.Equal(call.Nodes, []string{"gone"}) {
-				call.unreachableAddr = strings.TrimPrefix(gone, "http://")
-			}
-			addresses := map[string]string{
-				"gone": gone, "frozen": frozen, "proxy": call.proxy.URL,
-				"without http": strings.TrimPrefix(call.proxy.URL, "http://"),
-			}
-			if slices.Contains(call.Nodes, "second proxy") { // It shares the faults and the request count of the first.
-				second := httptest.NewServer(call.proxy)
-				c.t.Cleanup(second.Close)
-				addresses["second proxy"] = second.URL
-			}
-			for k, node := range call.Nodes {
-				call.Nodes[k] = addresses[node]
-			}
+			call.proxy = &faultyProxy{t: c.t, nodes: c.nodes, admin: cmp.Or(call.Port, testCase.Port) == "ops", faults: call.Faults}
+			c.connect(call)
 			if kind, ok := call.With.(string); ok {
 				call.With = c.hook.variant(kind)
 			}
 		}
 		testCase.Calls = calls
+	}
+}
+
+// connect starts the servers that a call names, and replaces their names by their addresses.
+func (c *conformanceRun) connect(call *conformanceCall) {
+	network := c.network
+	if slices.Contains(call.Nodes, "without http") { // An address without a scheme does not use TLS.
+		network = newClientNetwork(c.t, "http")
+	}
+	call.CA = network.ca
+	for i, name := range call.Nodes {
+		switch name {
+		case "proxy", "second proxy": // They share the faults and the request count.
+			call.Nodes[i] = network.serve(call.proxy.ServeHTTP)
+		case "without http":
+			call.Nodes[i] = strings.TrimPrefix(network.serve(call.proxy.ServeHTTP), "http://")
+		case "frozen":
+			call.Nodes[i] = network.withScheme(frozenNode(c.t))
+		case "silent":
+			call.Nodes[i] = network.serveSilently()
+		case "gone":
+			gone := unreachableNode(c.t)
+			call.Nodes[i] = network.withScheme(gone)
+			if len(call.Nodes) == 1 {
+				call.unreachableAddr = strings.TrimPrefix(gone, "http://")
+			}
+		default:
+			c.t.Fatalf("a case names the unknown node %q", name)
+		}
 	}
 }
 

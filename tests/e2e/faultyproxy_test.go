@@ -43,7 +43,6 @@ import (
 //	no kind The request arrives, and its errors lack the field kind, as those of an older release do.
 //	again   The previous fault repeats indefinitely.
 type faultyProxy struct {
-	*httptest.Server
 	t     *testing.T
 	nodes []*process
 	admin bool
@@ -57,13 +56,6 @@ type faultyProxy struct {
 const slowRequestDelay = 600 * time.Millisecond
 
 var kindField = regexp.MustCompile(`,"kind":"\w+"`)
-
-func newFaultyProxy(t *testing.T, nodes []*process, ops bool, faults []string) *faultyProxy {
-	p := &faultyProxy{t: t, nodes: nodes, admin: ops, faults: faults}
-	p.Server = httptest.NewServer(p)
-	t.Cleanup(p.Close)
-	return p
-}
 
 // requestCount returns the number of requests that have arrived.
 func (p *faultyProxy) requestCount() int {

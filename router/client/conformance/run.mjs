@@ -1,4 +1,5 @@
 // Reads calls from standard input, runs them with the installed package, and prints the outcome of each.
+// The optional argument is the client's transport.
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 
@@ -30,7 +31,7 @@ for (const { nodes, seconds, concurrent, ...call } of JSON.parse(readFileSync(0,
     if (fields.id === '$id') fields.id = id
   }
   try {
-    const client = new Stockade(nodes, { timeout: 1000 * seconds })
+    const client = new Stockade(nodes, { timeout: 1000 * seconds, transport: process.argv[2] })
     const [answer] = await Promise.all(Array.from({ length: concurrent || 1 }, () => make(call, client)))
     id = answer?.id ?? id
     outcomes.push({ answer })

@@ -71,10 +71,10 @@ def main():
                 secret = stockade.new_webhook_secret()
                 answer = stockade.webhook_event(secret, stockade.sign_webhook(secret, given["reference"]), given["reference"])
             elif sys.argv[1:] == ["async"]:
-                client = stockade.AsyncStockade(*one["nodes"], timeout=one["seconds"])
+                client = stockade.AsyncStockade(*one["nodes"], ca=one.get("ca"), timeout=one["seconds"])
                 answer = asyncio.run(gather(make_async(client, *arguments) for _ in copies))[0]
             else:
-                client = stockade.Stockade(*one["nodes"], timeout=one["seconds"])
+                client = stockade.Stockade(*one["nodes"], ca=one.get("ca"), timeout=one["seconds"])
                 with ThreadPoolExecutor(len(copies)) as threads:
                     calls = [threads.submit(make, client, *arguments) for _ in copies]
                 answer = [call.result() for call in calls][0]
