@@ -72,6 +72,7 @@ func TestBulkChanges(t *testing.T) {
 		step{"large order", b.checkLargeOrder},
 		step{"message position", b.checkMessagePosition},
 		step{"rejected rows", b.checkRejectedRowsInAuditLog},
+		step{"restore", b.checkRestoreInAuditLog},
 		step{"tab order", b.checkSelectionTabOrder},
 		step{"focus", b.checkFocusAfterActions},
 		step{"silent stream", b.checkSilentStream},

@@ -182,3 +182,17 @@ func (b *browser) checkRejectedRowsInAuditLog() {
 		b.t.Errorf("the entry is %q, want it to contain %q", got, want)
 	}
 }
+
+// checkRestoreInAuditLog shows the entry of a restore, whose field "skus" is a number instead of a list.
+func (b *browser) checkRestoreInAuditLog() {
+	b.visit("/#/skus", skuListReady)
+	eval[any](b, `{
+		const send = fetch;
+		window.restore = {at: new Date().toISOString(), operation: 'restore', target: {}, detail: {skus: 3}};
+		const page = {data: [restore], next_cursor: null, silent: []};
+		window.fetch = async (path, how) => (path.startsWith('v1/diary') ? Response.json(page) : send(path, how));
+		location.hash = '#/diary';
+	} 0`)
+	b.waitForText("Restored a backup")
+	b.waitFor(`import('./console/diary.js').then(({marks}) => marks([restore], 'demo').length === 1)`)
+}

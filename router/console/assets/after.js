@@ -6,9 +6,9 @@ import {concernsSales, notes} from './diary.js';
 import {exportButton} from './export.js';
 import {combineCoverage, incompleteNotice, isIncomplete} from './incomplete.js';
 import {menu} from './menu.js';
-import {pageReader} from './page-reads.js';
+import {LONG_TIMEOUT, pageReader} from './page-reads.js';
 import {parts} from './stock.js';
-import {timeRange} from './time-range.js';
+import {describeRange, timeRange} from './time-range.js';
 
 // reasons are what buyers were told, in their order on the way to a unit. What is not here is one of the last kind.
 const reasons = [
@@ -65,7 +65,7 @@ export function after(name) {
   let long; // The history of all days is read at most once.
   const incomplete = incompleteNotice();
   const readPath = pageReader();
-  const read = (since, until) => readPath(skuPath(name, '/history'), {since, until});
+  const read = (since, until) => readPath(skuPath(name, '/history'), {since, until}, LONG_TIMEOUT);
   const load = async () => {
     const asked = range.times();
     let h = await read(asked.since, asked.until);
@@ -76,7 +76,8 @@ export function after(name) {
     }
     if (!h.data.length) {
       incomplete.update(h);
-      text(lead, `No reservation requests ${isIncomplete(h) ? 'are on record ' : ''}from ${stamp(h.since)} to ${stamp(h.until)}.`);
+      text(when, describeRange(h));
+      text(lead, `No reservation requests ${isIncomplete(h) ? 'are on record for' : 'in'} this period.`);
       if (!asked.until) again = setTimeout(start, 5000);
       return;
     }
@@ -104,7 +105,7 @@ export function after(name) {
     there.hidden = false;
     for (const section of [stockLevels, reconciliation]) section.hidden = !isTracked(h);
     range.suggest(h);
-    text(when, `${stamp(h.since)} to ${stamp(h.until)}`);
+    text(when, describeRange(h));
     const goes = Date.now() - 1000 * (last.at + h.step_seconds) < STILL;
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
     if (!isTracked(h)) text(lead, 'This SKU is not tracked, so it never sells out.');

@@ -59,8 +59,11 @@ function ownEffect(n) {
   return [stock, rulesInWords(rules)].filter(Boolean).join(' · ');
 }
 
+// listedSKUs returns the SKUs that an entry lists, if any. The entry of a restore has a number in the same field.
+const listedSKUs = (n) => (Array.isArray(n.detail?.skus) ? n.detail.skus : undefined);
+
 // skuOf is the SKU that a note is about, if that is one.
-const skuOf = (n) => n.target.sku ?? (n.detail?.skus?.length === 1 ? n.detail.skus[0] : undefined);
+const skuOf = (n) => n.target.sku ?? (listedSKUs(n)?.length === 1 ? listedSKUs(n)[0] : undefined);
 
 // told says in words what a note is about, why it was done if somebody said so, and whether it surely was.
 export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('_', ' ')])[0], n.detail?.reason || n.detail?.reference].filter(Boolean).join(': ') + (n.unknown ? ' (timed out, outcome unknown)' : '');
@@ -70,12 +73,12 @@ export const concernsSales = (n) => !/token$|^demo$/.test(n.operation);
 
 // marks are those of notes that a chart of a SKU shows; without one, those of the cluster and of all. What has most to do
 // with it is first. forSKU says that the server has already chosen the notes for the SKU.
-export const marks = (notes, sku, forSKU) => notes.filter((n) => concernsSales(n) && (!sku || forSKU || (n.target.sku ? n.target.sku === sku : n.detail?.skus?.includes(sku) ?? true)))
+export const marks = (notes, sku, forSKU) => notes.filter((n) => concernsSales(n) && (!sku || forSKU || (n.target.sku ? n.target.sku === sku : listedSKUs(n)?.includes(sku) ?? true)))
   .map((n) => ({at: Date.parse(n.at) / 1000, text: skuOf(n) && !sku ? `${skuOf(n)}: ${told(n)}` : told(n), own: Boolean(skuOf(n)), bad: ['node_down', 'pause', 'stop_sales'].includes(n.operation) || n.detail?.paused === true}))
   .sort((a, b) => b.bad - a.bad || b.own - a.own || b.at - a.at);
 
 // about names what was changed. Of many SKUs at once not all are named.
-const about = (n) => [...Object.values(n.target), ...(n.detail?.skus ?? [])].join(' ');
+const about = (n) => [...Object.values(n.target), ...(listedSKUs(n) ?? [])].join(' ');
 const unnamed = (n) => n.detail?.more_skus ?? 0;
 
 const id = (n) => n.at + n.request_id;
@@ -98,7 +101,7 @@ const back = (n) => (/^(change_skus|stop_sales|import_skus)$/.test(n.operation) 
 
 // named is the first SKU of a note, and how many others there are.
 function named(n) {
-  const [first, ...others] = n.target.sku ? [n.target.sku] : n.detail?.skus ?? [];
+  const [first, ...others] = n.target.sku ? [n.target.sku] : listedSKUs(n) ?? [];
   const rest = others.length + unnamed(n);
   return first ? [el('a', {href: skuLink(first)}, first), rest ? ` and ${count(rest)} more` : ''] : [];
 }

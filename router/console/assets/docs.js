@@ -27,13 +27,15 @@ export function docs(/** @type {string} */ name, /** @type {string} */ section =
   };
   const load = async () => {
     if (!SHOWN.test(name)) throw new Error('Page not found');
-    page.innerHTML = await (await request('GET', `console/${name}.html`)).text(); // the program's own text
+    const template = el('template'); // A template does not request its images.
+    template.innerHTML = await (await request('GET', `console/${name}.html`)).text(); // the program's own text
+    for (const image of template.content.querySelectorAll('img')) image.remove(); // not served, and the text has the same content
+    page.replaceChildren(template.content);
     for (const a of page.querySelectorAll('a:not([href^=http])')) {
       const to = new URL(a.getAttribute('href'), `https://repository/docs/${name}.md`);
       const other = /^\/docs\/(.+)\.md$/.exec(to.pathname)?.[1] ?? ''; // other files of the repository are not served
       if (SHOWN.test(other)) a.href = `#/docs/${other}${to.hash.replace('#', '?')}`; else a.replaceWith(...a.childNodes);
     }
-    for (const image of page.querySelectorAll('img')) image.remove(); // not served, and the text has the same content
     for (const diagram of page.querySelectorAll('.language-mermaid')) diagram.parentElement.remove();
     for (const heading of page.querySelectorAll('[id]')) heading.id = ANCHOR_PREFIX + heading.id;
     for (const table of page.querySelectorAll('table')) labelCells(table);

@@ -6,6 +6,10 @@ import {json} from './ui.js';
 const PAUSE_PER_READ_TIME = 10;
 const MAX_PAUSE_MS = 30_000;
 
+// LONG_TIMEOUT contains the headers of a read that can exceed the API's default timeout in a large shop. Other reads keep
+// the default, because waiting requests would use up the browser's connections during an outage.
+export const LONG_TIMEOUT = {'X-Timeout-Ms': '30000'};
+
 let currentPage = new AbortController();
 
 // abortPageReads ends the reads of the page that is closing.
@@ -18,7 +22,7 @@ export function abortPageReads() {
 // value. It fails with an AbortError once the page has closed.
 export function pageReader() {
   const {signal} = currentPage;
-  return (/** @type {string} */ path, parameters = {}) => json('GET', withParameters(path, parameters), {signal});
+  return (/** @type {string} */ path, parameters = {}, headers = {}) => json('GET', withParameters(path, parameters), {signal, headers});
 }
 
 // pauseAfter returns how many milliseconds to wait before repeating a read that began at startedAt and has just ended.

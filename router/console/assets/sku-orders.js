@@ -1,6 +1,6 @@
 // The section of a SKU's page that lists its orders. The list is a search, so it is loaded only on request.
 import {orderBadge} from './badges.js';
-import {pageReader} from './page-reads.js';
+import {LONG_TIMEOUT, pageReader} from './page-reads.js';
 import {attempt, count, el, stamp, text, units} from './ui.js';
 
 const PAGE_SIZE = 50;
@@ -22,7 +22,7 @@ export function skuOrders(/** @type {string} */ sku) {
 
   async function load(cursor) {
     text(status, 'Loading…');
-    const page = await read('v1/reservations', {sku, limit: PAGE_SIZE, cursor});
+    const page = await read('v1/reservations', {sku, limit: PAGE_SIZE, cursor}, LONG_TIMEOUT);
     if (cursor && cursor !== nextCursor) return; // The list was reloaded in the meantime.
     if (!cursor) rows.replaceChildren();
     rows.append(...page.data.map((order) => orderRow(sku, order)));

@@ -7,7 +7,7 @@ import {exportButton} from './export.js';
 import {importer} from './import.js';
 import {live, usesFormat6} from './live.js';
 import {menu} from './menu.js';
-import {pageReader, pauseAfter} from './page-reads.js';
+import {LONG_TIMEOUT, pageReader, pauseAfter} from './page-reads.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {stopButton} from './sales.js';
 import {skuSelection} from './selection.js';
@@ -72,7 +72,7 @@ export function skus() {
       list = {...(same ? list : {total: null, counted: 0}), ...page, asked};
       show();
       if (!list.more || Date.now() - list.counted < RECOUNT) return;
-      const {total} = await read('v1/skus', {...asked, limit: 1, with: 'total'});
+      const {total} = await read('v1/skus', {...asked, limit: 1, with: 'total'}, LONG_TIMEOUT);
       if (turn === latest) { list = {...list, total, counted: Date.now()}; show(); }
     } catch (e) {
       pause = pauseAfter(startedAt, REFRESH);
