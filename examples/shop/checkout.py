@@ -152,7 +152,8 @@ class Checkouts:
 
     def after_error(self, row: Row, error: StockadeError) -> Changes | None:
         is_paused = error.kind == "temporary" and error.code == "sku-paused"
-        if error.kind != "rejected" and not is_paused:
+        is_invalid_edit = row["state"] == "changing" and error.code in ("sku-not-found", "invalid-request")
+        if not (error.kind == "rejected" or is_paused or is_invalid_edit):
             raise error
         match row["state"], error.code:
             case "changing", _:

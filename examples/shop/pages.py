@@ -29,6 +29,7 @@ REASONS = {
     "insufficient-stock": "Too few units are left.",
     "cart-changed": "Your cart was edited in another window, and you were not charged. Check it before you pay.",
     "expired": "The time to pay has run out, and you were not charged.",
+    "sku-not-found": "An item is not in this sale.",
     "sku-paused": "Sales are paused. Try again later.",
     "buyer-limit-exceeded": "This order would exceed the limit per buyer.",
     "sale-not-open": "The sale is not open.",

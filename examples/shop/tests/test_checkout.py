@@ -149,6 +149,15 @@ class EditTest(SaleTest):
         self.sale.pay(row)
         self.sale.expect_charged(100, committed=1)
 
+    def test_invalid_edit_keeps_the_cart(self) -> None:
+        page = self.sale.start()
+        self.sale.shop().start("order", "ann", [{"sku": "deleted", "quantity": 1}], 80)
+        self.sale.expect_state("reserved", "sku-not-found")
+        self.sale.start(quantity=-1)
+        self.sale.expect_state("reserved", "invalid-request")
+        self.sale.pay(page)
+        self.sale.expect_charged(100, committed=1)
+
     def test_edit_during_and_after_a_pause(self) -> None:
         self.sale.start()
         self.cluster.admin.pause(self.sale.sku)
