@@ -20,6 +20,7 @@ client = stockade.Stockade(os.environ["SILENT_NODE"], os.environ["NODE"], ca=os.
 	for name, call := range map[string]string{"call": `client.cancel("r-1")`, "stream": `next(client.events())`} {
 		t.Run(name, func(t *testing.T) {
 			network := newClientNetwork(t, "https")
+			network.tls.SessionTicketsDisabled = true // Receiving a ticket would clear the stale error.
 			node := network.serve(func(w http.ResponseWriter, _ *http.Request) {
 				time.Sleep(50 * time.Millisecond) // The stale error affects only a read that has to wait.
 				fmt.Fprintln(w, `{"id":"r-1","status":"canceled","cursor":"1"}`)
