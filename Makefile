@@ -126,10 +126,11 @@ PACKERS = npm:nodejs+npm /usr/bin/pip3:python3-pip+python3-venv runc:runc podman
 cc: ## Install a C compiler for the race detector, if none is installed
 	$(call install,$(firstword $(CC)):gcc+libc6-dev)
 
-deps: cc ## Install any missing tools for check (curl, Spin, strace, Prometheus, HAProxy, systemd, PostgreSQL, PgBouncer, logrotate, Chromium, Node.js, PHP, pip, Flake8)
+deps: cc ## Install any missing tools for check (curl, Spin, strace, Prometheus, HAProxy, systemd, PostgreSQL, PgBouncer, logrotate, Chromium, Node.js, PHP, pip, Flake8, uWSGI, Gunicorn)
 	@bench/peers/install.sh postgresql
 	$(call install,chromium:chromium curl:curl spin:spin strace:strace promtool:prometheus haproxy:haproxy pgbouncer:pgbouncer logrotate:logrotate systemd-analyze:systemd \
-	  $(PACKERS) php:php-cli+php-curl+php-zip cgi-fcgi:libfcgi-bin+php-fpm+php-apcu composer:composer phpcs:php-codesniffer flake8:flake8)
+	  $(PACKERS) php:php-cli+php-curl+php-zip cgi-fcgi:libfcgi-bin+php-fpm+php-apcu composer:composer phpcs:php-codesniffer flake8:flake8 \
+	  uwsgi_python3:uwsgi-plugin-python3 /usr/bin/gunicorn:gunicorn+python3-gevent)
 
 lint: lint-clients lint-go ## Run golangci-lint and the linters for the client libraries and the example shop (the first run takes 2 minutes to build the linter)
 
@@ -265,6 +266,23 @@ bench-aged: ## Measure snapshots, restarts and throughput of a cluster with ORDE
 
 bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS orders (default 5000000; requires Linux)
 	@AGED_ROUND_SECONDS=$(ROUND_SECONDS) $(AGED) -run "^TestAgedReports\$$/$(AGED_STEPS)"
+
+# conda installs the packages $(2) from conda-forge into bin/$(1), and replaces any earlier installation.
+define conda
+@command -v micromamba >/dev/null || { echo "this target requires micromamba; install it, and run make again" >&2; exit 1; }
+@micromamba create --quiet --yes --prefix '$(CURDIR)/bin/$(1)' --override-channels --channel conda-forge $(2)
+endef
+
+.PHONY: test-runtimes test-nswag
+test-runtimes: RUNTIMES = python nodejs
+test-runtimes: deps ## Test the clients on the newest Python and Node.js, or on RUNTIMES such as "python=3.13 nodejs=22" (requires micromamba)
+	$(call conda,runtimes,$(RUNTIMES))
+	@export PATH="$(CURDIR)/bin/runtimes/bin:$$PATH" && python3 --version && node --version && \
+	  $(TEST) -timeout 30m -count 1 ./tests/e2e -run '^TestPython|^TestClientConformance$$/(typescript|node-http|python|asyncio)'
+
+test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test sale (requires micromamba)
+	$(call conda,dotnet,dotnet=10)
+	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' ./tests/e2e
 
 mutants: ## Inject known bugs one at a time and check that a test catches each (several minutes)
 	@bench/mutants.sh
