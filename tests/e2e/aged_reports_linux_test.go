@@ -67,8 +67,12 @@ func reportPath(period time.Duration) string {
 // compareReportPages measures the first pages, which have the best sellers and therefore the most rows.
 func (c *agedCluster) compareReportPages(t *testing.T) {
 	short := c.cpuTimeOfRequest(t, reportPath(24*time.Hour))
-	long := c.cpuTimeOfRequest(t, reportPath(longestReport))
-	t.Logf("CPU time of all nodes for a page: %v for one day, %v for 60 days, ratio %.2f", short, long, long.Seconds()/short.Seconds())
+	// A report reads its partial first day from minutes. That day has no sales in the longest report, but has in eight weeks.
+	for _, period := range []time.Duration{longestReport, 8 * 7 * 24 * time.Hour} {
+		long := c.cpuTimeOfRequest(t, reportPath(period))
+		t.Logf("CPU time of all nodes for a page: %v for one day, %v for %.0f days, ratio %.2f",
+			short, long, period.Hours()/24, long.Seconds()/short.Seconds())
+	}
 }
 
 func (c *agedCluster) compareSearches(t *testing.T) {
