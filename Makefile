@@ -40,8 +40,6 @@ SECONDS ?= $(if $(filter clients%,$(PART)),1,$(if $(filter hot history%,$(PART))
 VERSION   ?= $(shell deploy/release/version.sh)
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 
-CC ?= cc
-
 # These compiler flags halve the compile time.
 UNOPTIMIZED = -N -l -dwarf=false
 
@@ -50,18 +48,24 @@ ifdef STEP_TIMES
 SHELL = .ci/time-step $@
 endif
 
-.DEFAULT_GOAL := help
-.PHONY: help test test-race test-paused check check-waiting check-release check-commands check-computing cc deps lint lint-clients lint-go vulnerabilities systems model sim chaos soak alerts failover members aged bench-aged bench-reports upgrades console manifests shop drop sale test-shop test-packages test-containers test-kubernetes test-systemd mutants fuzz bench bench-go bench-http bench-peers bench-tls growth build release fmt clean
-
-help: ## List the targets
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-
 # Tests skip go vet, because the lint target runs it.
 TEST = $(GO) test -vet=off
 
 # Two packages are tested per core, because a test in virtual time uses only one core and other tests often wait.
 CORES = $(shell getconf _NPROCESSORS_ONLN)
 SHORT_TEST = $(TEST) -short -timeout 30m -p $$((2 * $(CORES)))
+
+.DEFAULT_GOAL := help
+
+##@ Everyday tasks
+.PHONY: help build test fmt lint check clean
+
+help: ## List the tasks
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+# This build uses the same flags as "go run", so it reuses the packages that "go run" has compiled.
+build: ## Build bin/stockade
+	@$(GO) build -o bin/stockade ./cmd/stockade
 
 # These are the slowest of the short tests. The test target skips them, and test-race runs them.
 SLOW_TESTS = TestAuthorizationMatrix TestAutomaticUpgrade TestBackupAndRestoreUnderFaults TestEventsSurviveFailovers \
@@ -72,67 +76,37 @@ SLOW_TESTS = TestAuthorizationMatrix TestAutomaticUpgrade TestBackupAndRestoreUn
 test: ## Test every package, and a sale on three real nodes with a failover; needs only Go
 	@$(SHORT_TEST) -skip "^($$(echo $(SLOW_TESTS) | tr ' ' '|'))\$$" ./...
 
-# A paused process uses no CPU, so many packages are tested at once.
-test-paused: ## Run the unit tests, and pause their processes at random for three seconds; TEST_SEED repeats a run (a few minutes)
-	@$(GO) build -o bin/pausetest ./internal/testutil/pauses/pausetest
-	@seed=$${TEST_SEED:-$$(date +%s)} && echo "TEST_SEED=$$seed" && \
-	  $(TEST) -short -timeout 30m -p 12 -count 1 -v -exec "'$(CURDIR)/bin/pausetest' -seed $$seed -pauses $(PAUSES)" $(PACKAGES)
+fmt: ## Format the Go files
+	@$(LINT) fmt ./...
 
-# These packages start no goroutines, so they need no race detector. Other packages do read a ledger while it changes,
-# and run several ledgers at once, so the ledger's tests of those two cases get the detector.
-SEQUENTIAL_PACKAGES = ^stockade(/(allocator|deploy|docs|router/stockfile|shard/leader/waitqueue)(/.*)?)?$$
+lint: lint-clients lint-go ## Run all linters
 
-test-race: cc ## Run the short tests with the race detector, which needs a C compiler
-	@CGO_ENABLED=1 $(SHORT_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
-	@CGO_ENABLED=1 $(TEST) -race -short -run '^(TestViewsWithConcurrentApply|TestModelOneShard|TestModelCluster)$$' ./allocator/ledger
+check: test deps lint-clients ## Run everything that CI runs (half an hour)
+	@scripts/check.sh
 
-# The steps in check-waiting run clusters in real time, so at most two of them share the CPU. The CPU-bound steps in
-# check-computing run in parallel with them, at the lowest priority.
-check: test deps lint-clients ## Run everything that CI runs: tests, the race detector, linters, models, simulators, real processes, containers and deployment files
-	@$(MAKE) --no-print-directory -j2 --output-sync=recurse -o deps check-waiting check-computing
+clean: ## Remove bin and dist
+	@rm -rf bin dist
 
-check-waiting:
-	@$(MAKE) -j2 -o deps test-race check-release
-	@$(TEST) -timeout 1h -parallel $$((2 * $(CORES))) ./tests/e2e
-	@$(MAKE) -j2 -o deps console test-shop check-commands
+##@ Examples
+.PHONY: shop drop
 
-check-release:
-	@$(MAKE) -j1 -o deps test-packages test-containers
+shop: build ## Start the example shop together with Stockade; Ctrl-C stops both (requires Python 3.10)
+	@examples/shop/run.sh bin/stockade
 
-check-commands:
-	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
+drop: build ## Start the example shop with a temporary PostgreSQL stock table, for docs/selling/one-drop.md (requires Python 3.10 and PostgreSQL)
+	@$(GO) build -o bin/drop ./examples/drop
+	@examples/drop/run.sh bin
 
-check-computing:
-	@nice -n 19 $(MAKE) -j1 -o deps lint-go manifests sim systems SEEDS=800 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=30m
-	@nice -n 19 $(TEST) -timeout 30m ./allocator/...
-	@nice -n 19 $(TEST) -timeout 30m -run 'Keeps?OneState|DropsAnUnfinishedRestore' ./shard
-	@cd tests/model && sha256sum --quiet --check checked 2>/dev/null || nice -n 19 $(MAKE) -o deps -C ../.. model
+##@ Parts of check
+.PHONY: deps lint-go lint-clients test-race test-e2e test-commands test-state test-shop console sim model systems manifests
 
-# install takes a list of COMMAND:PACKAGE+PACKAGE entries, and installs the Debian packages of each missing command.
-define install
-@need=; for tool in $(1); do command -v "$${tool%%:*}" >/dev/null || need="$$need $$(echo "$${tool#*:}" | tr + ' ')"; done; \
-  [ -z "$$need" ] && exit 0; \
-  echo "installing$$need"; \
-  { [ "$$(id -u)" = 0 ] && apt-get update -qq && \
-    DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends $$need; } >/dev/null \
-  || { echo "required packages are missing; on Debian, run as root: apt-get install$$need" >&2; exit 1; }
-endef
+deps: ## Install any missing tools for check (requires root and Debian)
+	@scripts/install.sh check
 
-# PACKERS lists the tools that build a release. Podman chooses its network backend permanently on first use, so its
-# network tools must be installed together with it.
-PACKERS = npm:nodejs+npm /usr/bin/pip3:python3-pip+python3-venv runc:runc podman-compose:podman-compose \
-  /usr/lib/podman/aardvark-dns:aardvark-dns /usr/lib/podman/netavark:netavark podman:podman+iptables
-
-cc: ## Install a C compiler for the race detector, if none is installed
-	$(call install,$(firstword $(CC)):gcc+libc6-dev)
-
-deps: cc ## Install any missing tools for check (curl, Spin, strace, Prometheus, HAProxy, systemd, PostgreSQL, PgBouncer, logrotate, Chromium, Node.js, PHP, pip, Flake8, uWSGI, Gunicorn)
-	@bench/peers/install.sh postgresql
-	$(call install,chromium:chromium curl:curl spin:spin strace:strace promtool:prometheus haproxy:haproxy pgbouncer:pgbouncer logrotate:logrotate systemd-analyze:systemd \
-	  $(PACKERS) php:php-cli+php-curl+php-zip cgi-fcgi:libfcgi-bin+php-fpm+php-apcu composer:composer phpcs:php-codesniffer flake8:flake8 \
-	  uwsgi_python3:uwsgi-plugin-python3 /usr/bin/gunicorn:gunicorn+python3-gevent)
-
-lint: lint-clients lint-go ## Run golangci-lint and the linters for the client libraries and the example shop (the first run takes 2 minutes to build the linter)
+lint-go: ## Lint the Go code (the first run takes 2 minutes to build the linter)
+	@$(LINT) run ./...
+	@cd bench/peers && $(GO) vet ./...
+	@cd tests/browser && $(GO) vet ./...
 
 # These files of the console predate the lint check. All other files are checked, including new ones.
 CONSOLE_ASSETS = router/console/assets
@@ -143,7 +117,7 @@ CONSOLE_LINTED = $(filter-out $(addprefix $(CONSOLE_ASSETS)/,$(CONSOLE_UNLINTED)
 
 DRIVERS = bench/peers/drivers
 
-lint-clients: deps
+lint-clients: deps ## Lint and type-check the client libraries, the console and the example shop
 	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client examples/shop $(DRIVERS)/node $(CONSOLE_LINTED)
 	@cd router/client/typescript && npm install --silent --no-audit --no-fund --prefix worker && worker/node_modules/.bin/tsc
 	@bench/peers/install.sh ioredis && router/client/typescript/worker/node_modules/.bin/tsc -p $(DRIVERS)/node
@@ -153,28 +127,31 @@ lint-clients: deps
 	@cd examples/shop && flake8
 	@phpcs --standard=PSR12 -n router/client/php $(DRIVERS)/php
 
-lint-go:
-	@$(LINT) run ./...
-	@cd bench/peers && $(GO) vet ./...
-	@cd tests/browser && $(GO) vet ./...
+# These packages start no goroutines, so they need no race detector. Other packages do read a ledger while it changes,
+# and run several ledgers at once, so the ledger's tests of those two cases get the detector.
+SEQUENTIAL_PACKAGES = ^stockade(/(allocator|deploy|docs|router/stockfile|shard/leader/waitqueue)(/.*)?)?$$
 
-# This target is not part of check, because it needs the network and its result changes without a change to the code.
-vulnerabilities: ## Report known vulnerabilities in the code that the program uses (downloads the database from vuln.go.dev)
-	@$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/stockade
+test-race: ## Run the short tests with the race detector, which needs a C compiler
+	@scripts/install.sh compiler
+	@CGO_ENABLED=1 $(SHORT_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
+	@CGO_ENABLED=1 $(TEST) -race -short -run '^(TestViewsWithConcurrentApply|TestModelOneShard|TestModelCluster)$$' ./allocator/ledger
 
-# This code is never run, so it is compiled without optimization. The tests in cmd/stockade and tests/e2e use Unix system
-# calls, and do not compile for Windows.
-systems: OTHER = -gcflags='all=$(UNOPTIMIZED)'
-systems: ## Compile and vet for macOS and Windows
-	@GOOS=darwin GOARCH=arm64 $(GO) vet $(OTHER) ./...
-	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v -e '/cmd/stockade$$' -e '/tests/e2e$$')
-	@GOOS=windows GOARCH=amd64 $(GO) build $(OTHER) -o /dev/null ./cmd/stockade
+test-e2e: deps ## Run the tests with real processes
+	@$(TEST) -timeout 1h -parallel $$((2 * $(CORES))) ./tests/e2e
 
-# Spin explores all states of transfers, rejections and pulls (see tests/model/README.md). The result depends only on
-# the files in tests/model, so check runs this target only if they have changed since the last successful run.
-model: deps ## Check the protocol models with Spin (5 minutes)
-	@tests/model/run.sh
-	@cd tests/model && sha256sum run.sh *.pml >checked
+test-commands: deps ## Run all tests of the command line, the load generator and the dashboards
+	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
+
+test-state: ## Run the long tests of the state machine, and of a node's memory use
+	@$(TEST) -timeout 30m ./allocator/...
+	@$(TEST) -timeout 30m -run 'Keeps?OneState|DropsAnUnfinishedRestore' ./shard
+
+# The test files run in parallel, because one of them waits a minute for Stockade to purge a reservation.
+test-shop: build ## Run the example shop's checkout through crashes, outages and configuration mistakes (1 minute)
+	@cd examples/shop && ls tests/test_*.py | PYTHONPATH=$(CURDIR)/router/client/python xargs -n 1 -P 5 python3 -B -W ignore::ResourceWarning -m unittest
+
+console: deps ## Test the console in a browser during a demo sale (2 minutes); set PICTURES to a directory to save screenshots
+	@mkdir -p $(or $(PICTURES),.) && cd tests/browser && CONSOLE_PICTURES=$(abspath $(PICTURES)) $(TEST) -count 1 -timeout 10m .
 
 # Simulated disks never call fsync, but the simulators also write real files. They run twice as fast on an in-memory
 # file system.
@@ -184,73 +161,28 @@ sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power f
 	  POWERLOSS_MOMENTS=$(MOMENTS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestPowerLoss$$' -v ./shard && \
 	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=$(FAULTS) CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./tests/clustersim
 
-# TestMachineFaults runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It
-# cannot download modules there, so the build target runs first.
-chaos: deps build ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover each fault several times (requires root)
-	$(call install,ip:iproute2 iptables:iptables)
-	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestMachineFaults$$' -v ./tests/e2e
-	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./tests/e2e
+# Spin explores all states of transfers, rejections and pulls (see tests/model/README.md).
+model: deps ## Check the protocol models with Spin (5 minutes)
+	@tests/model/run.sh
+	@cd tests/model && sha256sum run.sh *.pml >checked
 
-soak: MINUTES = 60
-soak: ## Apply a steady load for MINUTES (default 60) and monitor memory, disk, file descriptors and goroutines
-	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./tests/e2e
-
-console: deps ## Test the console in a browser during a demo sale (2 minutes); set PICTURES to a directory to save screenshots
-	@mkdir -p $(or $(PICTURES),.) && cd tests/browser && CONSOLE_PICTURES=$(abspath $(PICTURES)) $(TEST) -count 1 -timeout 10m .
-
-shop: build ## Start the example shop together with Stockade; Ctrl-C stops both (requires Python 3.10)
-	@examples/shop/run.sh bin/stockade
-
-drop: build ## Start the example shop with a temporary PostgreSQL stock table, for docs/selling/one-drop.md (requires Python 3.10 and PostgreSQL)
-	@$(GO) build -o bin/drop ./examples/drop
-	@examples/drop/run.sh bin
-
-# The test files run in parallel, because one of them waits a minute for Stockade to purge a reservation.
-test-shop: build ## Run the example shop's checkout through crashes, outages and configuration mistakes (1 minute)
-	@cd examples/shop && ls tests/test_*.py | PYTHONPATH=$(CURDIR)/router/client/python xargs -n 1 -P 5 python3 -B -W ignore::ResourceWarning -m unittest
-
-sale: deps ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one and on six active shards; BUYERS per drop (default 400)
-	@SALE_BUYERS=$(or $(BUYERS),400) $(GO) test -timeout 1h -count 1 -run '^TestWholeSale$$' -v ./tests/e2e
+# This code is never run, so it is compiled without optimization. The tests in cmd/stockade and tests/e2e use Unix system
+# calls, and do not compile for Windows.
+systems: OTHER = -gcflags='all=$(UNOPTIMIZED)'
+systems: ## Compile and vet for macOS and Windows
+	@GOOS=darwin GOARCH=arm64 $(GO) vet $(OTHER) ./...
+	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v -e '/cmd/stockade$$' -e '/tests/e2e$$')
+	@GOOS=windows GOARCH=amd64 $(GO) build $(OTHER) -o /dev/null ./cmd/stockade
 
 # The Kubernetes packages are large and hardly run, so they are compiled without optimization.
 manifests: ## Validate the Kubernetes manifests against the Kubernetes API types
 	@cd deploy/kubernetes && $(GO) test -gcflags='k8s.io/...=$(UNOPTIMIZED)' ./...
 
-# These targets need the release packages only for this machine's platform.
-test-packages test-containers test-kubernetes: PLATFORMS = $(shell $(GO) env GOOS)/$(shell $(GO) env GOARCH)
+##@ Longer tests
+.PHONY: sale aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag
 
-test-packages: release ## Install the release packages in copies of this system and run a test sale (requires root)
-	$(call install,rpm:rpm dnf:dnf ip:iproute2)
-	@deploy/release/test.sh dist
-
-test-containers: release ## Start the nodes and routers of compose.yml with Podman and run a test sale
-	@deploy/container/test.sh dist
-
-test-kubernetes: release ## Start a Kubernetes cluster, and install, upgrade and scale with Helm under load; the first run downloads Kubernetes (4 minutes, requires root)
-	$(call install,containerd:containerd runc:runc iptables:iptables conntrack:conntrack ip:iproute2 curl:curl openssl:openssl /usr/lib/cni/ptp:containernetworking-plugins \
-	  docker-registry:docker-registry skopeo:skopeo)
-	@deploy/kubernetes/cluster.sh dist deploy/kubernetes/test.sh dist
-
-test-systemd: ## Test the package under systemd in a container; the first run downloads Debian (requires podman, runc and debootstrap)
-	@deploy/systemd/test.sh
-
-alerts: deps ## Check with Prometheus that each fault triggers its alert, and that a rolling restart triggers none (6 minutes)
-	@ALERTS=1 $(GO) test -count 1 -run '^(TestPrometheus|TestRareAlerts)$$' -v ./tests/e2e
-
-.PHONY: bench-webhook
-bench-webhook: ## Measure webhook delivery, also with a hung request; BEFORE is the absolute path of a binary to compare
-	@WEBHOOK_ROUNDS=7 WEBHOOK_BEFORE=$(BEFORE) $(GO) test -count 1 -run '^TestWebhookSpeed$$' -v ./tests/e2e
-
-failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)
-	@FAILOVER_KILLS=$(KILLS) FAILOVER_ROUTERS=$(ROUTERS) $(GO) test -timeout 24h -count 1 -run '^TestFailover$$' -v ./tests/e2e
-
-members: LIVE = 100000
-members: ## Measure the effect on clients of adding, removing, replacing and restarting nodes, with LIVE open reservations (default 100000)
-	@MEMBERS_LIVE=$(LIVE) $(GO) test -count 1 -run '^TestMembersUnderLoad$$' -v ./tests/e2e
-
-upgrades: ## Upgrade a cluster under load from every release; check covers only the oldest and the newest (requires the Git history)
-	@ALL_UPGRADES=1 $(GO) test -timeout 1h -count 1 -v ./tests/e2e \
-	  -run '^(TestUpgradeFromRelease|TestSaleSellsOutDuringUpgrade|TestDistributionWithFormat5Nodes|TestExportsOfReleasesContinue|TestPostgresBesideReleasedExporters)$$'
+sale: deps ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one and on six active shards; BUYERS per drop (default 400)
+	@SALE_BUYERS=$(or $(BUYERS),400) $(GO) test -timeout 1h -count 1 -run '^TestWholeSale$$' -v ./tests/e2e
 
 # tests/README.md describes these variables.
 AGED = AGED_ORDERS=$(or $(ORDERS),5000000) AGED_SHARDS=$(SHARDS) AGED_FSYNC_MS=$(FSYNC_MS) AGED_BINARY=$(abspath $(BINARY)) \
@@ -258,40 +190,54 @@ AGED = AGED_ORDERS=$(or $(ORDERS),5000000) AGED_SHARDS=$(SHARDS) AGED_FSYNC_MS=$
 AGED_STEPS = ^($$(echo '$(or $(STEPS),.*)' | tr ' ,' '||'))\$$
 
 aged: ## Restart, kill and replace the nodes of a cluster with ORDERS orders (default 5000000) during a sale (requires Linux)
-	$(if $(FSYNC_MS),$(call install,strace:strace))
+	@$(if $(FSYNC_MS),scripts/install.sh strace)
 	@$(AGED) -run "^TestAged\$$/$(AGED_STEPS)"
 
-bench-aged: ## Measure snapshots, restarts and throughput of a cluster with ORDERS orders (default 5000000; requires Linux)
-	@$(AGED) -run "^TestAgedBenchmark\$$/$(AGED_STEPS)"
+upgrades: ## Upgrade a cluster under load from every release; check covers only the oldest and the newest (requires the Git history)
+	@ALL_UPGRADES=1 $(GO) test -timeout 1h -count 1 -v ./tests/e2e \
+	  -run '^(TestUpgradeFromRelease|TestSaleSellsOutDuringUpgrade|TestDistributionWithFormat5Nodes|TestExportsOfReleasesContinue|TestPostgresBesideReleasedExporters)$$'
 
-bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS orders (default 5000000; requires Linux)
-	@AGED_ROUND_SECONDS=$(ROUND_SECONDS) $(AGED) -run "^TestAgedReports\$$/$(AGED_STEPS)"
+alerts: deps ## Check with Prometheus that each fault triggers its alert, and that a rolling restart triggers none (6 minutes)
+	@ALERTS=1 $(GO) test -count 1 -run '^(TestPrometheus|TestRareAlerts)$$' -v ./tests/e2e
 
-# conda installs the packages $(2) from conda-forge into bin/$(1), and replaces any earlier installation.
-define conda
-@command -v micromamba >/dev/null || { echo "this target requires micromamba; install it, and run make again" >&2; exit 1; }
-@micromamba create --quiet --yes --prefix '$(CURDIR)/bin/$(1)' --override-channels --channel conda-forge $(2)
-endef
+# TestMachineFaults runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It
+# cannot download modules there, so the build target runs first.
+chaos: deps build ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover each fault several times (requires root)
+	@scripts/install.sh network
+	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestMachineFaults$$' -v ./tests/e2e
+	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./tests/e2e
 
-.PHONY: test-runtimes test-nswag
-test-runtimes: RUNTIMES = python nodejs
-test-runtimes: deps ## Test the clients on the newest Python and Node.js, or on RUNTIMES such as "python=3.13 nodejs=22" (requires micromamba)
-	$(call conda,runtimes,$(RUNTIMES))
-	@export PATH="$(CURDIR)/bin/runtimes/bin:$$PATH" && python3 --version && node --version && \
-	  $(TEST) -timeout 30m -count 1 ./tests/e2e -run '^TestPython|^TestClientConformance$$/(typescript|node-http|python|asyncio)'
-
-test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test sale (requires micromamba)
-	$(call conda,dotnet,dotnet=10)
-	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' ./tests/e2e
-
-mutants: ## Inject known bugs one at a time and check that a test catches each (several minutes)
-	@bench/mutants.sh
+soak: MINUTES = 60
+soak: ## Apply a steady load for MINUTES (default 60) and monitor memory, disk, file descriptors and goroutines
+	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./tests/e2e
 
 fuzz: ## Run every fuzz target for FUZZTIME (default 30s)
 	@grep -rHo --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' . | sed 's/:func / /' | while read -r file target; do \
 	  echo "$$target in $$(dirname $$file)"; \
 	  $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) "$$(dirname $$file)" || exit 1; \
 	done
+
+mutants: ## Inject known bugs one at a time and check that a test catches each (several minutes)
+	@bench/mutants.sh
+
+# A paused process uses no CPU, so many packages are tested at once.
+test-paused: ## Run the unit tests, and pause their processes at random for three seconds; TEST_SEED repeats a run (a few minutes)
+	@$(GO) build -o bin/pausetest ./internal/testutil/pauses/pausetest
+	@seed=$${TEST_SEED:-$$(date +%s)} && echo "TEST_SEED=$$seed" && \
+	  $(TEST) -short -timeout 30m -p 12 -count 1 -v -exec "'$(CURDIR)/bin/pausetest' -seed $$seed -pauses $(PAUSES)" $(PACKAGES)
+
+test-runtimes: RUNTIMES = python nodejs
+test-runtimes: deps ## Test the clients on the newest Python and Node.js, or on RUNTIMES such as "python=3.13 nodejs=22" (requires micromamba)
+	@scripts/install.sh conda runtimes $(RUNTIMES)
+	@export PATH="$(CURDIR)/bin/runtimes/bin:$$PATH" && python3 --version && node --version && \
+	  $(TEST) -timeout 30m -count 1 ./tests/e2e -run '^TestPython|^TestClientConformance$$/(typescript|node-http|python|asyncio)'
+
+test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test sale (requires micromamba)
+	@scripts/install.sh conda dotnet dotnet=10
+	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' ./tests/e2e
+
+##@ Benchmarks
+.PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports bench-webhook growth peak failover members
 
 PEERS = cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) TARGETS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
 
@@ -302,46 +248,72 @@ PART_PEERS = $(if $(filter hot latency socket memory,$(PART)),redis valkey) \
 	$(if $(filter clients clients/asyncio% clients/threads%,$(PART)),redis-py) \
 	$(if $(filter clients clients/php%,$(PART)),phpredis)
 
-bench: ## Install Redis, Valkey, PostgreSQL and etcd and compare Stockade with them, for docs/evaluating/performance.md (1 hour); PART=clients, PART=clients/node or PART=hot runs one part
+bench: ## Install Redis, Valkey, PostgreSQL and etcd and compare Stockade with them, for docs/evaluating/performance.md (over 1 hour); PART=clients or PART=hot runs one part, and DELAYS=cloud or DELAYS=loopback one setup
 	@$(if $(filter catalogue carts million history%,$(PART)),true,bench/peers/install.sh $(PART_PEERS))
 	@$(PEERS) -run '^TestTargets$$/$(PART)'
+
+bench-go: ## Run the Go benchmarks that match BENCH (default all) in BENCHPKG (default ./allocator/...)
+	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(BENCHPKG)
+
+bench-peers: ## Install PostgreSQL, Redis and etcd and compare them with Stockade: correctness when clients crash, and throughput
+	@bench/peers/install.sh redis etcd postgresql
+	@$(PEERS) -run '^(TestCrash|TestRates)$$'
 
 bench-tls: ROUNDS = 3
 bench-tls: SECONDS = 1
 bench-tls: ## Compare Stockade with and without TLS (1 minute); PROFILE=DIR also writes CPU profiles of a node
 	@export TARGETS_PROFILE=$(abspath $(PROFILE)) && $(PEERS) -run '^TestTLS$$'
 
+bench-aged: ## Measure snapshots, restarts and throughput of a cluster with ORDERS orders (default 5000000; requires Linux)
+	@$(AGED) -run "^TestAgedBenchmark\$$/$(AGED_STEPS)"
+
+bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS orders (default 5000000; requires Linux)
+	@AGED_ROUND_SECONDS=$(ROUND_SECONDS) $(AGED) -run "^TestAgedReports\$$/$(AGED_STEPS)"
+
+bench-webhook: ## Measure webhook delivery, also with a hung request; BEFORE is the absolute path of a binary to compare
+	@WEBHOOK_ROUNDS=7 WEBHOOK_BEFORE=$(BEFORE) $(GO) test -count 1 -run '^TestWebhookSpeed$$' -v ./tests/e2e
+
 growth: PART = short
 growth: ROUNDS = $(if $(filter minute,$(PART)),1,3)
 growth: ## Measure whole sales on 1, 3 and 9 active shards and redraw docs/evaluating/growth.svg (3 minutes, requires root); PART=minute measures one long sale instead
 	@export GROWTH_PICTURE=$(abspath docs/evaluating/growth.svg) && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
-.PHONY: peak
 peak: ROUNDS = 2
 peak: SECONDS = 10
 peak: ## Compare the peak throughput with and without a preferred node, under equal CPU limits (requires root)
 	@export PEAK_SECONDS=$(SECONDS) && $(PEERS) -run '^TestPeak$$'
 
-bench-go: ## Run the Go benchmarks that match BENCH (default all) in BENCHPKG (default ./allocator/...)
-	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(BENCHPKG)
+failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)
+	@FAILOVER_KILLS=$(KILLS) FAILOVER_ROUTERS=$(ROUTERS) $(GO) test -timeout 24h -count 1 -run '^TestFailover$$' -v ./tests/e2e
 
-bench-http: ## Install wrk and compare HTTP throughput with a no-op handler; MODE selects the workload (see bench/http.sh)
-	@bench/http.sh
+members: LIVE = 100000
+members: ## Measure the effect on clients of adding, removing, replacing and restarting nodes, with LIVE open reservations (default 100000)
+	@MEMBERS_LIVE=$(LIVE) $(GO) test -count 1 -run '^TestMembersUnderLoad$$' -v ./tests/e2e
 
-bench-peers: ## Install PostgreSQL, Redis and etcd and compare them with Stockade: correctness when clients crash, and throughput
-	@bench/peers/install.sh redis etcd postgresql
-	@$(PEERS) -run '^(TestCrash|TestRates)$$'
-
-# This build uses the same flags as "go run", so it reuses the packages that "go run" has compiled.
-build: ## Build bin/stockade
-	@$(GO) build -o bin/stockade ./cmd/stockade
+##@ Releases
+.PHONY: release test-packages test-containers test-kubernetes test-systemd vulnerabilities
 
 release: ## Build the release in dist: binaries for PLATFORMS, packages, container image, Helm chart, clients and checksums
-	$(call install,$(PACKERS))
+	@scripts/install.sh release
 	@VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' deploy/release/release.sh dist
 
-fmt: ## Format the Go files
-	@$(LINT) fmt ./...
+# These targets need the release packages only for this machine's platform.
+test-packages test-containers test-kubernetes: PLATFORMS = $(shell $(GO) env GOOS)/$(shell $(GO) env GOARCH)
 
-clean: ## Remove bin and dist
-	@rm -rf bin dist
+test-packages: release ## Install the release packages in copies of this system and run a test sale (requires root)
+	@scripts/install.sh packages
+	@deploy/release/test.sh dist
+
+test-containers: release ## Start the nodes and routers of compose.yml with Podman and run a test sale
+	@deploy/container/test.sh dist
+
+test-kubernetes: release ## Start a Kubernetes cluster, and install, upgrade and scale with Helm under load; the first run downloads Kubernetes (4 minutes, requires root)
+	@scripts/install.sh kubernetes
+	@deploy/kubernetes/cluster.sh dist deploy/kubernetes/test.sh dist
+
+test-systemd: ## Test the package under systemd in a container; the first run downloads Debian (requires podman, runc and debootstrap)
+	@deploy/systemd/test.sh
+
+# This target is not part of check, because it needs the network and its result changes without a change to the code.
+vulnerabilities: ## Report known vulnerabilities in the code that the program uses (downloads the database from vuln.go.dev)
+	@$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/stockade
