@@ -139,7 +139,7 @@ func (c *call) dispatch() error {
 		return err
 	}
 	if c.mayPreferNode() {
-		c.preferredNodeSource = c.Router
+		c.preferredNodeSource, c.receivedAt = c.Router, c.record.startedAt
 	}
 	if c.isRestrictedToPrefix() {
 		c.ctx = router.WithComponentAccessCheck(c.ctx, c.authorizeSKU)
