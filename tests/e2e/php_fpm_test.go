@@ -93,6 +93,23 @@ func TestPHPRemembersNodes(t *testing.T) {
 	}
 }
 
+// TestPHPKeepsUsingBusyNode checks that one request too many does not move all later web requests to the other nodes.
+func TestPHPKeepsUsingBusyNode(t *testing.T) {
+	t.Parallel()
+	pool := startPHPFPM(t, "apc.enabled=1")
+	script := stepScripts["php"].script
+	for _, step := range []string{"limited", "overloaded"} {
+		// A stall of the machine can cause a failover, so the test allows further tries with new nodes.
+		await.Eventually(t, step, clitest.Timeout, func() error {
+			nodes := startPreferringNodes(t)
+			if got := pool.request(script, nodes.environment(step)) + pool.request(script, nodes.environment("read")); got != "10" {
+				return fmt.Errorf("got the nodes %s, want 10", got)
+			}
+			return nil
+		})
+	}
+}
+
 func TestPHPUnbuildableRequest(t *testing.T) {
 	t.Parallel()
 	pool := startPHPFPM(t, "apc.enabled=1")

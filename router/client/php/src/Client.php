@@ -303,7 +303,8 @@ abstract class Client
      */
     private function prepareRetry(array &$call, array $answer): bool
     {
-        $this->selector->leave($call['node']);
+        $isBusy = $answer['status'] === 429 || (self::problem($answer)['code'] ?? '') === 'overloaded';
+        $this->selector->leave($call['node'], isBusy: $isBusy);
         if ($answer['unresponsive'] ?? false) {
             $call['grace'] = self::FAILOVER_GRACE;
         }

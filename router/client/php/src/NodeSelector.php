@@ -72,10 +72,18 @@ final class NodeSelector
         }
     }
 
-    /** Moves on from a node that failed, by default to the next one, unless the client has already left that node. */
-    public function leave(int $node, ?int $next = null): void
+    /**
+     * Moves on from a node that failed, by default to the next one, unless the client has already left that node.
+     *
+     * Other clients keep using a node that is only busy, because they would otherwise overload the remaining nodes.
+     */
+    public function leave(int $node, ?int $next = null, bool $isBusy = false): void
     {
-        $this->setFailedAt($node, time());
+        if ($isBusy) {
+            $this->failedAt[$node] = time();
+        } else {
+            $this->setFailedAt($node, time());
+        }
         $this->prefer('');
         if ($this->current === $node) {
             $this->current = $next ?? ($node + 1) % count($this->addresses);
