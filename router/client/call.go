@@ -22,7 +22,7 @@ type call struct {
 	// The call is a PATCH, which has no idempotency key, so a rejection says nothing about earlier attempts.
 	isPatch            bool
 	attempts           int
-	unsendableAttempts int  // The number of consecutive attempts with outcomeUnsendable.
+	hasUsableNode      bool // An attempt had another outcome than outcomeUnsendable.
 	mayHaveTakenEffect bool // An earlier attempt may have taken effect.
 	hasLargeResponse   bool // The reservation is too large for the response to a batch.
 	lastResult         attemptResult
@@ -49,6 +49,9 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 			return k.newError(err)
 		}
 		result := attempt(k)
+		if result.outcome == outcomeUnsendable && k.hasUsableNode {
+			result.outcome = outcomeNodeUnreachable // One misconfigured node does not make the call invalid.
+		}
 		k.attempts++
 		k.lastResult = result
 		k.mayHaveTakenEffect = (!k.isRead && result.leavesCallOutcomeUnknown(k.mayHaveTakenEffect)) ||
@@ -59,12 +62,11 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		case outcomeRejected, outcomeUnencodable:
 			return k.newError(nil)
 		case outcomeUnsendable:
-			k.unsendableAttempts++
-			if k.unsendableAttempts >= k.client.nodes.size() {
+			if k.attempts >= k.client.nodes.size() {
 				return k.newError(nil)
 			}
 		default:
-			k.unsendableAttempts = 0
+			k.hasUsableNode = true
 		}
 		if result.node != nil && !errors.Is(k.ctx.Err(), context.Canceled) {
 			k.client.nodes.suspendPreference(result.node, time.Now())

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"net"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -86,4 +87,23 @@ func TestMalformedAddressIsInvalid(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestMalformedAddressDoesNotHideUnknownOutcome has one malformed address, and one node that loses every response.
+func TestMalformedAddressDoesNotHideUnknownOutcome(t *testing.T) {
+	const malformed = "n2:84000"
+	f := &fakeNodes{reply: func(request *fakeRequest) fakeReply {
+		if request.host == malformed {
+			return fakeReply{err: &net.OpError{Op: "dial", Err: &net.AddrError{Err: "invalid port"}}}
+		}
+		return fakeReply{err: errBrokenConnection}
+	}}
+	runInVirtualTime(t, Config{Nodes: []string{"n1:1", malformed}, FixedNodes: true}, f, func(t *testing.T, c *Client) {
+		for range 20 { // The random backoff decides which node gets the last attempt.
+			if _, err := c.Reserve(t.Context(), "", reserveOneUnit); KindOf(err) != api.KindUnknown {
+				t.Fatalf("Reserve returned %v of kind %s, want unknown", err, KindOf(err))
+			}
+			time.Sleep(maxNodePause)
+		}
+	})
 }

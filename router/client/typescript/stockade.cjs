@@ -1118,7 +1118,7 @@ class Batcher {
     const answer = await this.#post(shared, `/v1/${kind}/batch`, `{"${kind}":[${items}]}`)
     for (const call of calls) call.node = shared.node
     if (blockedStatuses.includes(answer.status)) this.#blockedUntil = performance.now() + blockedTime
-    if (isRejection(answer)) return calls.map(() => resendAlone(!problemOf(answer))) // A proxy may have forwarded it.
+    if (isRejection(answer)) return calls.map(() => resendAlone(leavesUnknown('POST', answer, false)))
     if (answer.status < 200 || answer.status >= 300) return calls.map(() => answer)
     const results = resultsOf(answer, calls.length)
     return calls.map((_, index) => itemAnswer(results[index] ?? {}, answer))
@@ -1603,7 +1603,9 @@ const failure = (answer, fields = {}) => {
   const problem = problemOf(answer)
   const reason = problem ? `${problem.code}: ${problem.detail}` : describeFailure(answer)
   const again = fields.unknown && fields.key ? `; outcome unknown: retry with idempotency key ${fields.key}` : ''
-  const kind = errorKind(problem?.kind, fields.unknown ?? false, !isRejection(answer))
+  const unknown = fields.unknown ?? false
+  // A call is not invalid if one of its earlier attempts could be built.
+  const kind = errorKind(problem?.kind, unknown, answer.unbuildable ? unknown : !isRejection(answer))
   return Object.assign(new StockadeError(reason + again, { cause }), { kind, code: problem?.code, problem, requestId, ...fields })
 }
 

@@ -100,6 +100,24 @@ test('a runtime that rejects an option of fetch makes the call invalid', async (
   await assert.rejects(new Stockade(url, { timeout: 50 }).cancel('r-1'), { kind: 'unknown' })
 })
 
+test('a request that cannot be built is unknown only if an earlier attempt was sent', async (context) => {
+  let losesResponses = false
+  const { url } = await serve(context, (request, response) => {
+    if (!losesResponses) return echo(request, response)
+    context.mock.method(http, 'request', () => {
+      throw new Error('the options of the agent are invalid')
+    })
+    response.destroy()
+  })
+  const client = new Stockade(url, { transport: 'node:http', timeout })
+  const reserve = () => client.reserve({ sku: 'demo' })
+  await reserve() // The first response enables batching.
+  losesResponses = true
+  const errors = [await reserve().catch((error) => error)]
+  for (const { reason } of await Promise.allSettled(Array.from({ length: 10 }, reserve))) errors.push(reason)
+  assert.deepEqual(errors.map(({ kind, unknown }) => [kind, unknown]), [['unknown', true], ...Array(10).fill(['invalid', false])])
+})
+
 test('a wrapper of fetch sees each request in the context of a buyer who has a call in it', async (context) => {
   const client = new Stockade((await serve(context)).url, { timeout })
   const buyers = new AsyncLocalStorage()
