@@ -16,6 +16,7 @@ import (
 
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/testutil/testfile"
+	"stockade/router/httpapi/problems"
 )
 
 // update makes the tests rewrite generated files instead of comparing them, as in "go test ./cmd/stockade -run
@@ -195,7 +196,8 @@ func TestVersion(t *testing.T) {
 }
 
 func TestExplain(t *testing.T) {
-	for _, code := range problemCodes() {
+	for _, explanation := range problems.AllExplanations() {
+		code := explanation.Code
 		r := runCLI(t, "explain", code)
 		r.ExpectCodeAndStderr(t, exitOK)
 		if !strings.HasPrefix(r.Stdout, code+" ") {
@@ -204,7 +206,7 @@ func TestExplain(t *testing.T) {
 	}
 	list := runCLI(t, "explain")
 	list.ExpectCodeAndStderr(t, exitOK)
-	if got, want := strings.Count(list.Stdout, "\n"), len(problemCodes()); got != want {
+	if got, want := strings.Count(list.Stdout, "\n"), len(problems.AllExplanations()); got != want {
 		t.Errorf("explain lists %d codes, want %d:\n%s", got, want, list.Stdout)
 	}
 	runCLI(t, "explain", "/problems/not-ready").ExpectCodeAndStderr(t, exitOK)

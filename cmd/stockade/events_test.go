@@ -77,8 +77,7 @@ func TestMistypedDestination(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"", "events.jsonl", "out/12:00.jsonl", "./a:b@c", "/var/a:b@c", "C:/events.jsonl"} {
-		if resemblesURL(name) {
-			t.Errorf("the file name %q is mistaken for a URL", name)
-		}
+		// The command checks --state next, so this error shows that it took the name for a file.
+		runCLI(t, "events", "--to", name, "--state", "unused").ExpectCodeAndStderr(t, exitUsage, "not allowed for other destinations")
 	}
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"io"
 	"regexp"
 	"slices"
 	"strconv"
@@ -11,6 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"stockade/cmd/stockade/cli"
+	"stockade/router/httpapi/problems"
 )
 
 // outputAtWidth runs a command line with COLUMNS set to width, and returns its standard output.
@@ -22,13 +24,17 @@ func outputAtWidth(t *testing.T, width int, args ...string) string {
 	return r.Stdout
 }
 
+// listItemPattern matches the first line of a list item in a command's description.
+var listItemPattern = regexp.MustCompile(`^  (-|\d\.) `)
+
 // unwrappableLines returns the lines of a command's help that must not be wrapped.
 func unwrappableLines(c *cobra.Command) []string {
 	fixed := strings.Split(c.Example, "\n")
 	inList := false
 	for line := range strings.SplitSeq(c.Long, "\n") {
-		inList = listMarkerPattern.MatchString(line) || inList && line != ""
-		if !inList && !hasExactIndent(line, 0) {
+		inList = listItemPattern.MatchString(line) || inList && line != ""
+		isProse := line != "" && line == strings.TrimLeft(line, " \t")
+		if !inList && !isProse {
 			fixed = append(fixed, line)
 		}
 	}
@@ -38,7 +44,7 @@ func unwrappableLines(c *cobra.Command) []string {
 func TestHelpIsWrapped(t *testing.T) {
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
 		args := strings.Fields(c.CommandPath() + " --help")[1:]
-		words := strings.Fields(outputAtWidth(t, maxTextWidth, args...))
+		words := strings.Fields(outputAtWidth(t, cli.MaxTextWidth, args...))
 		fixed := unwrappableLines(c)
 		for _, width := range []int{60, 80, 100} {
 			help := outputAtWidth(t, width, args...)
@@ -46,7 +52,7 @@ func TestHelpIsWrapped(t *testing.T) {
 			for _, line := range lines {
 				// The lines that cannot be wrapped must fit the default width, except in cobra's own text.
 				exempt := (slices.Contains(fixed, line) || strings.HasPrefix(line, "  "+c.CommandPath())) &&
-					(width < defaultTextWidth || strings.Contains(c.CommandPath(), "completion"))
+					(width < cli.DefaultTextWidth || strings.Contains(c.CommandPath(), "completion"))
 				if !exempt && utf8.RuneCountInString(line) > width || strings.HasSuffix(line, " ") {
 					t.Errorf("%s at %d columns: line is too long or ends with a space: %q", c.CommandPath(), width, line)
 				}
@@ -57,7 +63,7 @@ func TestHelpIsWrapped(t *testing.T) {
 				}
 			}
 			if !slices.Equal(strings.Fields(help), words) {
-				t.Errorf("%s at %d columns: the words differ from those at %d columns", c.CommandPath(), width, maxTextWidth)
+				t.Errorf("%s at %d columns: the words differ from those at %d columns", c.CommandPath(), width, cli.MaxTextWidth)
 			}
 			checkHelpLists(t, c, help)
 		}
@@ -81,47 +87,13 @@ func checkHelpLists(t *testing.T, c *cobra.Command, help string) {
 
 func TestExplainIsWrapped(t *testing.T) {
 	for _, width := range []int{60, 100} {
-		for _, code := range problemCodes() {
+		for _, explanation := range problems.AllExplanations() {
+			code := explanation.Code
 			for line := range strings.SplitSeq(outputAtWidth(t, width, "explain", code), "\n") {
 				if utf8.RuneCountInString(line) > width && len(strings.Fields(line)) > 1 {
 					t.Errorf("explain %s at %d columns: line is too long: %q", code, width, line)
 				}
 			}
 		}
-	}
-}
-
-func TestTextWidth(t *testing.T) {
-	for columns, want := range map[string]int{"": 80, "wide": 80, "0": 80, "-5": 80, "72": 72, "10": minTextWidth, "500": maxTextWidth} {
-		t.Setenv("COLUMNS", columns)
-		if got := outputWrapWidth(io.Discard); got != want {
-			t.Errorf("COLUMNS=%q gives width %d, want %d", columns, got, want)
-		}
-	}
-}
-
-func TestReflow(t *testing.T) {
-	const text = `One two three four five
-six.
-
-  1. Seven eight nine ten
-     eleven.
-  - Twelve.
-
-  a command that is longer than the width
-Last.`
-	const want = `One two three four
-five six.
-
-  1. Seven eight
-     nine ten
-     eleven.
-  - Twelve.
-
-  a command that is longer than the width
-Last.
-`
-	if got := reflowDescription(text, 19); got != want {
-		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }

@@ -1,8 +1,10 @@
 // Command stockade runs Stockade nodes and routers, and is the command-line client that manages them.
 //
-// This package has one file per command or group of commands, with the flags, the help text and the output. The
-// subpackages do the work. For example, server runs nodes and routers, dev runs a whole cluster in one process,
-// settings loads the configuration, and admin calls the admin API.
+// This package only assembles the commands. Each package in the commands directory defines a group of them, with the
+// flags, the help text and the output, and package cli contains the code that they share. The other subpackages do the
+// work. For example, server runs nodes and routers, settings loads the configuration, and admin calls the admin API.
+//
+// Tests that run whole commands are in this package, so that the server is linked into only one test binary for them.
 package main
 
 import (
@@ -18,10 +20,15 @@ import (
 	"github.com/mattn/go-colorable"
 	_ "golang.org/x/crypto/x509roots/fallback" // Public CAs for systems that have none, such as the container image.
 
+	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
 	"stockade/shard"
 )
+
+// version and commit are set with linker flags in a release build. Other builds use the version control information
+// that the go command embeds.
+var version, commit string
 
 // Exit codes.
 const (
@@ -34,7 +41,7 @@ const (
 func main() {
 	os.Exit(runWithSignalContext(func(ctx context.Context) int {
 		defer colorable.EnableColorsStdout(nil)() // Without this call, Windows prints escape sequences as text.
-		return run(ctx, os.Args[1:], protectIfTerminal(os.Stdout), protectIfTerminal(os.Stderr))
+		return run(ctx, os.Args[1:], cli.ProtectIfTerminal(os.Stdout), cli.ProtectIfTerminal(os.Stderr))
 	}))
 }
 
@@ -59,9 +66,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		return exitOK
 	}
 	code, advice := exitError, ""
-	var usage *usageError
+	var usage *cli.UsageError
 	if errors.As(err, &usage) {
-		code, advice = exitUsage, "\nTry: "+usage.command+" --help"
+		code, advice = exitUsage, "\nTry: "+usage.Command+" --help"
 	}
 	if cmd.Name() == "node" || cmd.Name() == "router" {
 		err = server.ExplainPermissionError(err)
@@ -70,27 +77,15 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 		code = exitNeedsRepair
 	}
 	switch {
-	case errors.Is(err, errAlreadyReported) || errors.Is(err, server.ErrAlreadyLogged):
+	case errors.Is(err, cli.ErrAlreadyReported) || errors.Is(err, server.ErrAlreadyLogged):
 	case settings.IsLogFormatJSON(cmd.Flags()):
 		slog.New(slog.NewJSONHandler(stderr, nil)).Error(err.Error() + advice)
 	case code == exitUsage: // Always use text, because the --json flag itself may be invalid.
 		fmt.Fprintf(stderr, "stockade: %v%s\n", err, advice)
-	case wantsJSON(cmd):
-		fmt.Fprintf(stderr, "%s\n", encodeProblem(err))
+	case cli.WantsJSON(cmd):
+		fmt.Fprintf(stderr, "%s\n", cli.EncodeProblem(err))
 	default:
 		fmt.Fprintf(stderr, "stockade: %v\n", err)
 	}
 	return code
 }
-
-// errAlreadyReported makes a command fail without an error message, because its output already shows the problem.
-var errAlreadyReported = errors.New("reported")
-
-// usageError reports an invalid command line. It leads to exit code 2.
-type usageError struct {
-	command string // The command whose --help the message recommends.
-	reason  string
-}
-
-// Error implements error.
-func (e *usageError) Error() string { return e.reason }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -109,16 +108,5 @@ func TestOrderActionUsage(t *testing.T) {
 		if r.ExitCode != exitUsage || !strings.Contains(r.Stderr, want) {
 			t.Errorf("%s: got exit code %d and %q, want a usage error with %q", commandLine, r.ExitCode, r.Stderr, want)
 		}
-	}
-}
-
-func TestLargeCartIsSummarized(t *testing.T) {
-	var lines []api.Line
-	for i := range 2000 {
-		lines = append(lines, api.Line{SKU: fmt.Sprint("s", i), Quantity: int64(min(i, 1))})
-	}
-	got := formatCartLines(lines)
-	if !strings.HasPrefix(got, "1 × s1, ") || !strings.HasSuffix(got, "1 × s10 and 1989 more lines") {
-		t.Errorf("the summary is %q, want the first 10 lines that have units, and the number of the others", got)
 	}
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"stockade/cmd/stockade/cli"
 )
 
 // expectNoRequests points commands at a server that fails the test if it gets a request.
@@ -120,7 +122,7 @@ func TestDestructiveCommandsAreMarked(t *testing.T) {
 	overrides := []string{"yes", "force", "give-up", "insecure"}
 	looksDestructive := func(name string) bool { return slices.Contains(verbs, strings.Split(name, "-")[0]) }
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
-		if (looksDestructive(c.Name()) || c.Flags().Lookup("yes") != nil) && c.Annotations[destructiveAnnotation] == "" {
+		if (looksDestructive(c.Name()) || c.Flags().Lookup("yes") != nil) && c.Annotations[cli.DestructiveAnnotation] == "" {
 			t.Errorf("%s is not marked as destructive", c.CommandPath())
 		}
 		if !c.DisableSuggestions {
@@ -128,7 +130,7 @@ func TestDestructiveCommandsAreMarked(t *testing.T) {
 		}
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			risky := slices.Contains(overrides, f.Name) || f.Value.Type() == "bool" && looksDestructive(f.Name)
-			if risky && f.Annotations[destructiveAnnotation] == nil {
+			if risky && f.Annotations[cli.DestructiveAnnotation] == nil {
 				t.Errorf("%s --%s is not marked as destructive", c.CommandPath(), f.Name)
 			}
 		})

@@ -1,0 +1,69 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+
+	"stockade/allocator"
+	"stockade/internal/wording"
+	"stockade/router/api"
+)
+
+// ShowBulkResult prints how many SKUs a bulk change modified, and why others were rejected.
+func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
+	switch {
+	case r.Total == 0:
+		fmt.Fprintln(w, "No SKUs match the selection, so nothing was changed")
+	case req.Delete:
+		fmt.Fprintf(w, "%d of %d SKUs deleted, %d rejected\n", r.Changed, r.Total, r.Refused)
+	default:
+		fmt.Fprintf(w, "%d of %d SKUs changed, %d already up to date, %d rejected\n", r.Changed, r.Total, r.Same, r.Refused)
+	}
+	ShowBulkProblems(w, r)
+	tooFewUnits := func(reason api.BulkReason) bool { return reason.Code == allocator.CodeTooFewAvailableToRemove.String() }
+	if req.Delta < 0 && slices.ContainsFunc(r.Reasons, tooFewUnits) {
+		fmt.Fprintln(w, "To record the missing units as a shortfall, select only the rejected SKUs and pass --allow-negative.")
+	}
+	if r.Changed+r.Same > 0 {
+		ShowBuyerLimitWarning(w, req)
+	}
+	if r.ID != "" && r.Changed > 0 {
+		fmt.Fprintf(w, "To undo this change, run: stockade sku undo %s\n", r.ID)
+	}
+}
+
+// ShowBuyerLimitWarning prints a warning if a bulk change can leave SKUs with a per-buyer limit that requests can bypass.
+// The warning is conditional, because the request does not show the other settings of the SKUs.
+func ShowBuyerLimitWarning(w io.Writer, req *api.BulkRequest) {
+	var rules struct {
+		MaxPerBuyer   *int64 `json:"max_per_buyer"`
+		BuyerRequired *bool  `json:"buyer_required"`
+	}
+	if json.Unmarshal(req.Rules, &rules) != nil { // The change has no policy fields.
+		return
+	}
+	setsLimit := rules.MaxPerBuyer != nil && *rules.MaxPerBuyer > 0
+	removesLimit := rules.MaxPerBuyer != nil && !setsLimit
+	dropsRequirement := rules.BuyerRequired != nil && !*rules.BuyerRequired
+	if setsLimit && rules.BuyerRequired == nil || dropsRequirement && !removesLimit {
+		fmt.Fprintln(w, "Warning: Unless a SKU requires a buyer ID, reservations without one bypass its per-buyer limit. "+
+			"To reject them, pass --buyer-required.")
+	}
+}
+
+// ShowBulkProblems prints why SKUs were rejected, and which shards have not applied the change yet.
+func ShowBulkProblems(w io.Writer, r *api.BulkResult) {
+	for _, rejected := range r.Rejected {
+		fmt.Fprintf(w, "%s: %s\n", rejected.SKU, rejected.Detail)
+	}
+	if len(r.Rejected) < r.Refused {
+		for _, reason := range r.Reasons {
+			fmt.Fprintf(w, "%s, for example %s: %s\n", wording.Count(reason.Count, "SKU"), reason.SKU, reason.Detail)
+		}
+	}
+	if r.PendingShards != nil {
+		fmt.Fprintf(w, "No response from %s. Each shard applies the change as soon as it is reachable.\n", api.ShardList(r.PendingShards))
+	}
+}

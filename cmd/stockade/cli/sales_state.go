@@ -1,0 +1,26 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+
+	"stockade/router/api"
+)
+
+// ShowSalesState prints whether sales are running or stopped in the whole cluster.
+func ShowSalesState(w io.Writer, s *api.Sales) {
+	switch {
+	case s.BySKU != nil:
+		fmt.Fprintln(w, `The cluster upgrade is not finalized, so each SKU was paused individually. SKUs that you create later will be on sale.`)
+		ShowBulkResult(w, s.BySKU, &api.BulkRequest{Paused: new(true)})
+	case s.Stopped && s.By != "unknown":
+		fmt.Fprintf(w, "ALL SALES ARE STOPPED (since %s, by %s). To resume, run: stockade cluster resume-sales\n", s.Since, s.By)
+	case s.Stopped:
+		fmt.Fprintf(w, "ALL SALES ARE STOPPED (since %s). To resume, run: stockade cluster resume-sales\n", s.Since)
+	default:
+		fmt.Fprintln(w, `Sales are running, except for SKUs that were paused individually. To list those, run: stockade sku list --filter paused`)
+	}
+	if s.PendingShards != nil {
+		fmt.Fprintf(w, "No response from %s. Run the command again to check.\n", api.ShardList(s.PendingShards))
+	}
+}

@@ -1,0 +1,2 @@
+// Package backupcmd implements "stockade backup" and "stockade restore".
+package backupcmd

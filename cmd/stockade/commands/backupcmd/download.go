@@ -1,0 +1,107 @@
+package backupcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/raftfsm"
+)
+
+// backupIdleTimeout is how long a download waits for the next bytes from a node. It is long because the shards may
+// need half a minute to agree on a consistent cut.
+const backupIdleTimeout = 2 * time.Minute
+
+// backupDownload is a backup that is being streamed from a node. Read yields the whole backup.
+type backupDownload struct {
+	backup       *raftfsm.BackupStream
+	transportErr error // The error that broke the response, or nil.
+
+	nodeClient *admin.Client
+	ctx        context.Context
+	cancel     context.CancelCauseFunc
+	idleTimer  *time.Timer // Cancels ctx after backupIdleTimeout without data.
+	body       io.ReadCloser
+}
+
+// downloadError reports that a node did not send a complete backup.
+type downloadError struct{ cause error }
+
+// Error implements error.
+func (e *downloadError) Error() string { return e.cause.Error() }
+
+func (e *downloadError) Unwrap() error { return e.cause }
+
+// startBackupDownload requests a backup from a node and returns as soon as the backup's header has arrived. All of
+// its errors are of type *downloadError.
+func startBackupDownload(ctx context.Context, node *admin.Client) (*backupDownload, error) {
+	d := &backupDownload{nodeClient: node}
+	d.ctx, d.cancel = context.WithCancelCause(ctx)
+	d.idleTimer = time.AfterFunc(backupIdleTimeout, func() { d.cancel(fmt.Errorf("no data received for %v", backupIdleTimeout)) })
+	body, err := node.Stream(d.ctx, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/backup"})
+	if err != nil {
+		d.cancel(nil)
+		return nil, &downloadError{err}
+	}
+	d.body = body
+	d.backup, err = raftfsm.NewBackupStream(idleTimeoutReader{d})
+	if err == nil {
+		return d, nil
+	}
+	d.close()
+	if d.transportErr != nil || errors.Is(err, raftfsm.ErrSnapshotDamaged) { // The response began like a backup.
+		return nil, d.incompleteError(err)
+	}
+	return nil, &downloadError{fmt.Errorf("%s did not respond with a backup: %w", node, err)}
+}
+
+// Read implements io.Reader. It returns io.EOF only after it has verified all checksums and the end of the backup,
+// because a proxy can make a truncated response look complete. All other errors are of type *downloadError.
+func (d *backupDownload) Read(p []byte) (int, error) {
+	n, err := d.backup.Read(p)
+	if err == nil || errors.Is(err, io.EOF) {
+		return n, err
+	}
+	return n, d.incompleteError(err)
+}
+
+// errDownloadDamaged replaces the errors of the backup reader, which suggest that the cluster's data is corrupt.
+var errDownloadDamaged = errors.New("the download ended early or was damaged")
+
+// incompleteError describes why the backup could not be read. It prefers a transport error to err, which is then only
+// a consequence.
+func (d *backupDownload) incompleteError(err error) error {
+	if errors.Is(err, raftfsm.ErrBackupDamaged) {
+		err = errDownloadDamaged
+	}
+	const advice = "run the command again, and if it still fails, check the node's log and any proxy in between"
+	cause := cmp.Or(d.transportErr, err)
+	return &downloadError{fmt.Errorf("%s sent an incomplete backup (%w): %s", d.nodeClient, cause, advice)}
+}
+
+func (d *backupDownload) close() {
+	d.idleTimer.Stop()
+	d.cancel(nil)
+	_ = d.body.Close()
+}
+
+// idleTimeoutReader reads the response body of a download. It enforces backupIdleTimeout and records a failure in
+// transportErr.
+type idleTimeoutReader struct{ *backupDownload }
+
+// Read implements io.Reader.
+func (r idleTimeoutReader) Read(p []byte) (int, error) {
+	r.idleTimer.Reset(backupIdleTimeout)
+	n, err := r.body.Read(p)
+	// Time that the caller spends between reads does not count as idle time of the node.
+	r.idleTimer.Stop()
+	if err != nil && !errors.Is(err, io.EOF) {
+		r.transportErr = cmp.Or(context.Cause(r.ctx), err)
+	}
+	return n, err
+}

@@ -1,0 +1,87 @@
+package backupcmd
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/inspect"
+	"stockade/raftfsm"
+)
+
+func newBackupVerifyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "verify FILE|DIR",
+		Short: "Verify a backup offline",
+		Long: `Read a whole backup and run the same checks as a restore: that no data is corrupt or
+missing, and that the stock balances across all shards. The command does not need a
+running cluster. It needs as much memory as the largest shard.
+
+Given a directory, the command verifies the newest backup of each cluster in it.
+
+The exit code is 1 if a backup cannot be restored or if there is no backup, so you
+can run the command as a scheduled check.`,
+		Example: "  stockade backup verify /var/backups/stockade.backup\n  stockade backup verify /var/backups",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if info, err := os.Stat(args[0]); err != nil || !info.IsDir() {
+				return Verify(cmd, args[0], args[0])
+			}
+			newest, err := newestBackupPerCluster(args[0])
+			if err != nil {
+				return err
+			}
+			for _, name := range newest {
+				if err := Verify(cmd, name, name); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
+	}
+	cmd.Flags().Bool("json", false, "print the backup's summary as JSON")
+	cmd.ValidArgsFunction = cli.CompleteFiles
+	return cmd
+}
+
+// Verify reads the whole backup at path, checks it and prints a summary. The summary and errors call the file
+// displayName, which differs from path for a temporary file.
+func Verify(cmd *cobra.Command, path, displayName string) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	progressBar := cli.NewProgressReader(cmd, file)
+	defer progressBar.Clear()
+	header, totals, err := raftfsm.VerifyBackup(progressBar, nil)
+	if err != nil {
+		return fmt.Errorf("%s: %w", displayName, err)
+	}
+	progressBar.Clear()
+	summary := verifiedBackup{displayName, inspect.SummarizeBackup(&header, totals)}
+	return cli.PrintDocument(cmd, summary, func(w io.Writer, v verifiedBackup) {
+		fmt.Fprintf(w, "file\t%s\n", v.File)
+		ShowSummary(w, v.Backup)
+	})
+}
+
+// verifiedBackup is the summary of a backup file that passed verification.
+type verifiedBackup struct {
+	File string `json:"file"`
+	*inspect.Backup
+}
+
+// ShowSummary prints the summary of a verified backup.
+func ShowSummary(w io.Writer, backup *inspect.Backup) {
+	fmt.Fprintf(w, "status\tintact and balanced\n")
+	fmt.Fprintf(w, "taken at\t%s\n", backup.TakenAt.Format(time.RFC3339))
+	fmt.Fprintf(w, "cluster\t%s, version %s\n", backup.ClusterID, backup.StockadeVersion)
+	fmt.Fprintf(w, "SKUs\t%d, with %d units\n", backup.SKUs, backup.OnHandUnits)
+	fmt.Fprintf(w, "open reservations\t%d\n", backup.OpenReservations)
+	fmt.Fprintf(w, "restore requires\t--shards %d --retention %s\n", backup.Shards, backup.Retention)
+}

@@ -1,0 +1,2 @@
+// Package benchcmd implements "stockade bench", which runs load tests.
+package benchcmd

@@ -1,0 +1,406 @@
+package clustercmd
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/internal/wording"
+	"stockade/router/api"
+	"stockade/router/diagnose"
+	"stockade/router/httpapi/problems"
+)
+
+// NewCommand returns the "stockade cluster" command with its subcommands.
+func NewCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:        "cluster",
+		SuggestFor: []string{"status", "nodes"},
+		Short:      "Show cluster status and manage nodes",
+		GroupID:    "use",
+		Long: `Show the status of a running cluster and manage its nodes. Most of these commands
+call the admin API of any node. Set its address with --ops-url or STOCKADE_OPS_URL.
+
+There is no command for adding a node. Start the new node with "stockade node" and
+a new --id. Pass either --join with the gossip address of any member, or the same
+--initial-cluster as on the other nodes.`,
+		Example: `  stockade cluster status
+  stockade cluster drain b --wait
+  stockade cluster remove b --wait
+  stockade cluster replace c`,
+	}
+	cmd.AddCommand(newNodeAdminCommands()...)
+	cmd.AddCommand(newStopAndResumeSalesCommands()...)
+	cmd.AddCommand(newSetReturnWindowCommand(), newActivateAllShardsCommand(), newUpgradeCommand(), newGossipKeysCommand(), newRecoverCommand())
+	return cmd
+}
+
+// newNodeAdminCommands returns the "stockade cluster" subcommands that show or change nodes and shard leadership.
+func newNodeAdminCommands() []*cobra.Command {
+	return []*cobra.Command{
+		newClusterStatusCommand(),
+		newDrainCommand(),
+		newNodeOperationCommand("undrain", "Allow a drained node to lead shards again", `Allow a drained node to lead shards again.
+
+This command also cancels "stockade cluster replace" if the replacement node has
+not joined yet.`, http.MethodPost, "/undrain"),
+		cli.WithConfirmation(newNodeOperationCommand("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes, and
+then the node exits. You can also remove a node that is not running.
+
+The remaining nodes must be able to hold all replicas. If they cannot, and the node
+has lost its disk, use "stockade cluster replace" instead.
+
+This cannot be undone. On a terminal, the command shows which replicas will move
+and asks for confirmation.`, http.MethodDelete, ""), previewNodeRemoval),
+		cli.MarkDestructive(newNodeOperationCommand("replace", "Replace a node that has lost its data", `Allow an empty node to take the place of a node that has lost its data.
+
+After you run this command, start the replacement with the same --id and settings
+as the old node, and with an empty data directory.`, http.MethodPost, "/replace")),
+		newHandoffCommand(),
+		{Use: "add", Short: "Explain how to add a node", Hidden: true, Args: cobra.ArbitraryArgs, RunE: func(cmd *cobra.Command, _ []string) error {
+			return cli.UsageErrorf(cmd.Parent(), `there is no command for adding a node: start the new node with "stockade node --id NEW --join ADDR", where ADDR is the gossip address of any member`)
+		}},
+	}
+}
+
+// newNodeOperationCommand returns a command that sends a request about the node that its argument names.
+func newNodeOperationCommand(use, short, long, method, action string) *cobra.Command {
+	return asClusterOperation(&cobra.Command{Use: use + " NODE", Short: short, Long: long}, func(node string) admin.Request {
+		return admin.Request{Method: method, Path: "/v1/cluster/nodes/" + url.PathEscape(node) + action}
+	})
+}
+
+// previewNodeRemoval is the ConfirmationPreviewFunc of "stockade cluster remove". It shows which replicas would move.
+func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+	body, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
+	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.PathNotFound {
+		return "", fmt.Errorf("cannot preview the removal: the node that received the request runs an older version; pass --yes to remove %s without a preview", args[0])
+	}
+	if err != nil {
+		return "", err
+	}
+	if dry, _ := cmd.Flags().GetBool("dry-run"); dry { // A dry run supports --json.
+		return "", cli.PrintResponse(cmd, body, nodeRemovalPrinter(args[0]))
+	}
+	var pending api.Operations
+	if err = cli.DecodeResponse(body, &pending); err == nil {
+		nodeRemovalPrinter(args[0])(w, &pending)
+	}
+	return "remove " + args[0], err
+}
+
+// nodeRemovalPrinter returns a function that prints the consequences of removing a node.
+func nodeRemovalPrinter(node string) func(io.Writer, *api.Operations) {
+	return func(w io.Writer, pending *api.Operations) {
+		newReplicas := make(map[string][]int)
+		for _, o := range pending.Operations {
+			if o.Kind == "fills" && !o.EventHistory && o.Shard != nil {
+				newReplicas[o.Node] = append(newReplicas[o.Node], *o.Shard)
+			}
+		}
+		fmt.Fprintf(w, "Node %s will be removed permanently:\n", node)
+		for _, other := range slices.Sorted(maps.Keys(newReplicas)) {
+			fmt.Fprintf(w, "- node %s will receive a replica of %s\n", other, api.ShardList(newReplicas[other]))
+		}
+		if pending.FailureTolerance != nil {
+			fmt.Fprintf(w, "- node failures that the cluster can tolerate afterward: %d\n", *pending.FailureTolerance)
+		}
+	}
+}
+
+// asClusterOperation makes cmd send the request that is built from its single argument, and print the cluster's
+// pending operations. With --wait, the command runs until those operations are complete.
+func asClusterOperation(cmd *cobra.Command, request func(arg string) admin.Request) *cobra.Command {
+	wait := cli.WithAPIFlags(cmd).Flags().Bool("wait", false, "wait until the operation is complete, and show its progress")
+	cmd.Args = cobra.ExactArgs(1)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		body, err := cli.CallAPI(cmd, request(args[0]))
+		switch {
+		case err != nil:
+			return err
+		case *wait:
+			return waitForOperations(cmd, body)
+		}
+		return cli.PrintResponse(cmd, body, showOperations)
+	}
+	return cmd
+}
+
+// operationsPollInterval is how often a command with --wait polls the cluster's pending operations.
+const operationsPollInterval = time.Second
+
+// waitForOperations polls the cluster until it has no pending operations, and prints each change. body is the
+// response that lists the operations at the start.
+func waitForOperations(cmd *cobra.Command, body []byte) error {
+	tick := time.NewTicker(operationsPollInterval)
+	defer tick.Stop()
+	var lastShown []byte
+	var progress operationsProgress
+	for {
+		var pending api.Operations
+		if err := cli.DecodeResponse(body, &pending); err != nil {
+			return err
+		}
+		if len(pending.Operations) == 0 {
+			return cli.PrintResponse(cmd, body, showOperations)
+		}
+		if !bytes.Equal(lastShown, body) {
+			showProgress := func(w io.Writer, pending *api.Operations) { progress.show(w, pending.Operations, time.Now()) }
+			if err := cli.PrintResponse(cmd, body, showProgress); err != nil {
+				return err
+			}
+			lastShown = body
+		}
+		select {
+		case <-tick.C:
+		case <-cmd.Context().Done():
+			return context.Cause(cmd.Context())
+		}
+		next, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/operations"})
+		var problem *admin.Problem
+		if errors.As(err, &problem) && problem.Retryable {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		body = next
+	}
+}
+
+// showOperations prints the cluster's pending operations.
+func showOperations(w io.Writer, pending *api.Operations) {
+	if len(pending.Operations) == 0 {
+		fmt.Fprintln(w, "No pending operations")
+		return
+	}
+	fmt.Fprintln(w, "Pending operations:")
+	new(operationsProgress).show(w, pending.Operations, time.Now())
+}
+
+// operationsProgress prints the progress of pending cluster operations across several polls. It measures the
+// remaining work in percent of one operation, so an operation that has not started counts as 100.
+type operationsProgress struct {
+	lastLines             []string  // The lines that described the previous poll.
+	baselineRemainingWork int       // The remaining work from which progress is measured.
+	baselineAt            time.Time // When baselineRemainingWork was recorded.
+}
+
+// show prints the lines that are new since the previous call, and an estimate of the remaining time.
+func (p *operationsProgress) show(w io.Writer, pending []api.Operation, now time.Time) {
+	lines, work := describeLostQuorums(pending), 0
+	for _, o := range pending {
+		if o.Kind == "awaited" {
+			continue
+		}
+		lines = append(lines, describeOperation(o))
+		work += 100
+		if o.Percent != nil {
+			work -= *o.Percent
+		}
+	}
+	for _, line := range lines {
+		if !slices.Contains(p.lastLines, line) {
+			fmt.Fprintln(w, "- "+line)
+		}
+	}
+	if work >= p.baselineRemainingWork || work == 0 { // There is no progress to base an estimate on.
+		p.baselineRemainingWork = work
+		p.baselineAt = now
+	} else if !slices.Equal(lines, p.lastLines) {
+		remaining := now.Sub(p.baselineAt) * time.Duration(work) / time.Duration(p.baselineRemainingWork-work)
+		fmt.Fprintf(w, "%s pending, about %v remaining\n", wording.Count(len(pending), "operation"), remaining.Round(time.Second))
+	}
+	p.lastLines = lines
+}
+
+// describeLostQuorums returns lines that name the shards without a quorum and the nodes that they are waiting for.
+func describeLostQuorums(pending []api.Operation) (lines []string) {
+	unresponsive := make(map[int][]string) // Node IDs by shard.
+	for _, o := range pending {
+		if o.Kind == "awaited" && o.Shard != nil {
+			unresponsive[*o.Shard] = append(unresponsive[*o.Shard], o.Node)
+		}
+	}
+	shards := make(map[string][]int) // Shards by the joined IDs of their unresponsive nodes.
+	for shard, nodes := range unresponsive {
+		slices.Sort(nodes)
+		names := strings.Join(nodes, ", ")
+		shards[names] = append(shards[names], shard)
+	}
+	for _, names := range slices.Sorted(maps.Keys(shards)) {
+		lines = append(lines, fmt.Sprintf("no quorum for %s: no response from %s", api.ShardList(shards[names]), names))
+	}
+	return lines
+}
+
+// describeOperation describes a pending cluster operation in one line.
+func describeOperation(o api.Operation) string {
+	shard := 0
+	if o.Shard != nil {
+		shard = *o.Shard
+	}
+	switch o.Kind {
+	case "fills":
+		percent := 0
+		if o.Percent != nil {
+			percent = *o.Percent
+		}
+		if o.EventHistory {
+			return fmt.Sprintf("node %s is receiving the event history of shard %d: %d%%", o.Node, shard, percent)
+		}
+		return fmt.Sprintf("node %s is receiving a replica of shard %d: %d%%", o.Node, shard, percent)
+	case "drops":
+		return fmt.Sprintf("shard %d is removing its old replica from node %s", shard, o.Node)
+	case "leads":
+		return fmt.Sprintf("node %s is taking over leadership of shard %d", o.Node, shard)
+	case "leaves":
+		return fmt.Sprintf("node %s is being removed", o.Node)
+	case "missing":
+		return fmt.Sprintf("node %s has lost its data: start it with an empty data directory", o.Node)
+	}
+	return fmt.Sprintf("node %s: %s", o.Node, o.Kind)
+}
+
+func newClusterStatusCommand() *cobra.Command {
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "status",
+		Short: "Show nodes, routers, shards and pending operations",
+		Long: `Show nodes, routers, shards and pending operations.
+
+REPLICAS counts all shards, but ACTIVE SHARDS LED omits the inactive ones. MEMORY
+is the used share of the memory that is available for the node's data. A dash
+means that the value is unknown, for example because the node is down.`,
+	})
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, showCluster)
+	}
+	return cmd
+}
+
+// showCluster prints the output of "stockade cluster status": nodes, routers, shards, pending operations and
+// problems.
+func showCluster(w io.Writer, c *api.Cluster) {
+	if c.SalesStopped != nil {
+		cli.ShowSalesState(w, c.SalesStopped)
+		fmt.Fprintln(w)
+	}
+	showNodeTable(w, c)
+	showRouterTable(w, c.Routers)
+	showShardTable(w, c)
+	fmt.Fprintf(w, "\nNode failures that the cluster can tolerate: %d\n", c.FailureTolerance)
+	fmt.Fprintf(w, "Format version: %d\n", c.Format)
+	if c.ReturnsForSeconds > 0 {
+		fmt.Fprintf(w, "Return window: %s\n", cli.FormatSecondsInLargestUnit(c.ReturnsForSeconds))
+	}
+	if len(c.Operations) > 0 || diagnose.OutageFinding(c) == nil {
+		showOperations(w, &api.Operations{Operations: c.Operations})
+	}
+	for _, t := range diagnose.Findings(c) {
+		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, cli.FormatSinceSentence(t.Since), t.Do, cli.FormatRemedy(t.Command, t.Nodes, t.Runbook))
+	}
+}
+
+func showNodeTable(w io.Writer, c *api.Cluster) {
+	votes, leads := make(map[string]int), make(map[string]int)
+	for _, s := range c.Shards {
+		for _, v := range s.Voters {
+			votes[v]++
+		}
+		if s.Leader != nil && !s.Idle {
+			leads[*s.Leader]++
+		}
+	}
+	fmt.Fprintln(w, "NODE\tSTATE\tREACHABLE\tREPLICAS\tACTIVE SHARDS LED\tMEMORY\tDISK USED\tFSYNC\tZONE\tVERSION\tADMIN ADDRESS")
+	for _, n := range c.Nodes {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.State, formatReachable(n.Alive), votes[n.ID], leads[n.ID],
+			formatMemoryUsage(&n), formatDiskUsage(&n), formatFsyncLatency(&n), n.Zone, n.Version, n.Ops)
+	}
+}
+
+// showRouterTable prints the standalone routers, if there are any.
+func showRouterTable(w io.Writer, routers []api.Router) {
+	if len(routers) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "\nROUTER\tREACHABLE\tVERSION\tADMIN ADDRESS")
+	for _, r := range routers {
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, formatReachable(r.Alive), cmp.Or(r.Version, "-"), cmp.Or(r.Ops, "-"))
+	}
+}
+
+func formatReachable(alive bool) string {
+	if alive {
+		return "yes"
+	}
+	return "NO"
+}
+
+// formatMemoryUsage returns the used percentage of a node's memory budget, or "-" if it is unknown.
+func formatMemoryUsage(n *api.Node) string {
+	if n.MemoryUsed == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.0f%%", 100*n.MemoryUsed)
+}
+
+// formatDiskUsage returns the used percentage of a node's disk, or "-" if it is unknown.
+func formatDiskUsage(n *api.Node) string {
+	switch {
+	case n.Fault != nil && n.Fault.DiskFull:
+		return "FULL"
+	case n.DiskTotalBytes == 0:
+		return "-"
+	}
+	return fmt.Sprintf("%.0f%%", 100-100*float64(n.DiskFreeBytes)/float64(n.DiskTotalBytes))
+}
+
+// formatFsyncLatency returns the recent duration of a node's fsyncs, or "-" if it is unknown.
+func formatFsyncLatency(n *api.Node) string {
+	switch latency := diagnose.FsyncLatency(n); {
+	case latency == 0:
+		return "-"
+	case latency > diagnose.SlowFsync:
+		return diagnose.FormatLatency(latency) + " (SLOW)"
+	default:
+		return diagnose.FormatLatency(latency)
+	}
+}
+
+func showShardTable(w io.Writer, c *api.Cluster) {
+	fmt.Fprintln(w, "\nSHARD\tLEADER\tVOTERS\tLAG")
+	for _, s := range c.Shards {
+		leader := "NONE"
+		if s.Leader != nil {
+			leader = *s.Leader
+		}
+		if s.PinnedLeader == leader {
+			leader += " (pinned)"
+		} else if s.PinnedLeader != "" {
+			leader += " (pinned to " + s.PinnedLeader + ")"
+		}
+		// A small lag is normal, because a follower learns that entries are committed only with the next entries.
+		lag := "-"
+		if s.Lag > 10 {
+			lag = fmt.Sprint(s.Lag)
+		}
+		inactiveNote := ""
+		if s.Idle {
+			inactiveNote = " (inactive)"
+		}
+		fmt.Fprintf(w, "%d%s\t%s\t%s\t%s\n", s.Shard, inactiveNote, leader, strings.Join(s.Voters, " "), lag)
+	}
+}

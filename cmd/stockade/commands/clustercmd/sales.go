@@ -1,0 +1,84 @@
+package clustercmd
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/router/api"
+)
+
+func newStopAndResumeSalesCommands() []*cobra.Command {
+	all := []*cobra.Command{cli.MarkDestructive(&cobra.Command{
+		Use: "stop-sales", Short: "Stop sales of all SKUs",
+		Long: `Stop sales of all SKUs until you run "stockade cluster resume-sales". The cluster
+rejects all new reservations, including those for SKUs that are created later.
+Open reservations can still be confirmed, canceled and extended.
+
+Sales have stopped when the command returns. If a shard does not respond, the
+command names that shard. The shard stops selling as soon as it has a leader that
+has received the change.`,
+	}), {
+		Use: "resume-sales", Short: "Resume sales after stop-sales",
+		Long: `Resume sales after "stockade cluster stop-sales". SKUs that were paused individually
+stay paused.`,
+	}}
+	for _, cmd := range all {
+		cmd.Args = cobra.NoArgs
+		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+			return runStopOrResumeSales(cmd)
+		}
+		cli.WithAPIFlags(cmd)
+	}
+	return all
+}
+
+// salesVersionTimeoutMs keeps an unresponsive node from delaying a stop. The cluster status includes the sales version
+// even if some nodes do not respond in time.
+const salesVersionTimeoutMs = "250"
+
+// runStopOrResumeSales runs stop-sales or resume-sales. It makes the request conditional on the current sales state. If
+// the request times out and reaches the cluster later, it then cannot override a newer request.
+func runStopOrResumeSales(cmd *cobra.Command) error {
+	stop := cmd.Name() == "stop-sales"
+	version, err := fetchSalesStateVersion(cmd)
+	// An error response from an overloaded node must not prevent a stop. But a node that did not respond must not
+	// get an unconditional stop, which it could apply at any later time.
+	_, responded := errors.AsType[*admin.Problem](err)
+	if err != nil && (!stop || !responded) {
+		return err
+	}
+	err = sendStopOrResumeRequest(cmd, version)
+	problem, isProblem := errors.AsType[*admin.Problem](err)
+	if stop && isProblem && problem.Status == http.StatusPreconditionFailed {
+		// A stop is urgent whatever happened before it. A resume must not end a stop that its user has not seen.
+		return sendStopOrResumeRequest(cmd, 0)
+	}
+	return err
+}
+
+// fetchSalesStateVersion returns the version of the sales state. It returns 0 if the version is not known.
+func fetchSalesStateVersion(cmd *cobra.Command) (uint64, error) {
+	cluster, err := cli.FetchJSON[api.Cluster](cmd, admin.Request{
+		Method: http.MethodGet,
+		Path:   "/v1/cluster",
+		Header: map[string]string{"X-Timeout-Ms": salesVersionTimeoutMs},
+	})
+	if err != nil {
+		return 0, err
+	}
+	return cluster.SalesVersion, nil
+}
+
+// sendStopOrResumeRequest stops or resumes sales if the sales state has the given version. Version 0 matches any state.
+func sendStopOrResumeRequest(cmd *cobra.Command, version uint64) error {
+	request := admin.Request{Method: http.MethodPost, Path: "/v1/cluster/" + cmd.Name()}
+	if version != 0 {
+		request.Header = map[string]string{"If-Match": fmt.Sprintf(`"%d"`, version)}
+	}
+	return cli.FetchAndPrint(cmd, request, cli.ShowSalesState)
+}

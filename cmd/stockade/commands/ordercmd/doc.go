@@ -1,0 +1,2 @@
+// Package ordercmd implements the commands for orders and their buyers: "stockade reservation" and "stockade buyer".
+package ordercmd

@@ -1,0 +1,219 @@
+package ordercmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/router/api"
+	"stockade/router/client"
+)
+
+// NewReservationCommand returns the "stockade reservation" command with its subcommands.
+func NewReservationCommand() *cobra.Command {
+	group := &cobra.Command{
+		Use:     "reservation",
+		Short:   "Find a reservation, or record its shipments and returns",
+		GroupID: "use",
+		Long: `Find and show a reservation, or record its shipments and returns by hand.
+
+Shipments and returns go to the data port of a node, and need a token that may
+sell. The commands get the addresses of the data ports from the admin API. A
+token with a SKU prefix may not read them there, so pass --target with such a token.`,
+		Example: `  stockade reservation find --reference W-10023
+  stockade reservation get "$id"
+  stockade reservation ship "$id" --all`,
+	}
+	group.AddCommand(
+		newReservationFindCommand(), newReservationGetCommand(), newReservationShipCommand(),
+		newReservationCancelShipmentCommand(), newReservationReturnCommand(),
+	)
+	return group
+}
+
+func reservationPath(id string) string { return "/v1/reservations/" + url.PathEscape(id) }
+
+func newReservationGetCommand() *cobra.Command {
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:        "get ID",
+		SuggestFor: []string{"show", "describe"},
+		Short:      "Show a reservation and its lines",
+		Args:       cobra.ExactArgs(1),
+	})
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: reservationPath(args[0])}, showReservation)
+	}
+	return cmd
+}
+
+func newReservationShipCommand() *cobra.Command {
+	var body api.ShipRequest
+	cmd := &cobra.Command{
+		Use:     "ship ID [SKU=UNITS...]",
+		Short:   "Record that units of an order have shipped",
+		Long:    `Record that units of a confirmed reservation have left the warehouse.`,
+		Example: `  stockade reservation ship "$id" lamp=1 bulb=2`,
+	}
+	cli.AddMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units were shipped, in RFC 3339 format (default: now)")
+	return withOrderAction(cmd, "ship all remaining units", func(lines []api.Line) (any, error) {
+		body.Lines = lines
+		return body, nil
+	})
+}
+
+func newReservationCancelShipmentCommand() *cobra.Command {
+	var body api.CancelShipmentRequest
+	cmd := &cobra.Command{
+		Use:   "cancel-shipment ID [SKU=UNITS...]",
+		Short: "Take back a shipment, and keep the order sold",
+		Long: `Take back a shipment. The units count as on hand and unshipped again. They stay
+sold to the buyer, so they do not become available.
+
+The flag --happened-at is required, because Stockade compares the time with the
+times of inventory counts:
+
+  - If the shipment never left, pass the time that was recorded for it.
+  - If the shipment came back, pass the time of its arrival.`,
+		Example: `  stockade reservation cancel-shipment "$id" --all \
+    --happened-at 2026-11-27T18:00:00+01:00`,
+	}
+	cli.AddMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "since when the units are in the warehouse, in RFC 3339 format")
+	return withOrderAction(cmd, "take back all shipped units that were not returned", func(lines []api.Line) (any, error) {
+		if body.HappenedAt == 0 {
+			return nil, cli.UsageErrorf(cmd, "--happened-at is required: pass the time of a shipment that never left, "+
+				"or the arrival time of a shipment that came back")
+		}
+		body.Lines = lines
+		return body, nil
+	})
+}
+
+func newReservationReturnCommand() *cobra.Command {
+	var body api.ReturnRequest
+	cmd := &cobra.Command{
+		Use:   "return ID [SKU=UNITS...]",
+		Short: "Record that units of an order were returned",
+		Long: `Record that units of a confirmed reservation were returned. The units are no longer
+sold, and become available again. This cannot be undone.
+
+With --restock-sku, the shipped units of one line go into the stock of another SKU,
+such as another location. This requires --happened-at. Pass the same time in a retry.`,
+		Example: `  stockade reservation return "$id" lamp=1 --disposition write_off
+  stockade reservation return "$id" hat:leeds=1 --restock-sku hat:york \
+    --happened-at 2026-11-30T09:00:00+01:00`,
+	}
+	f := cmd.Flags()
+	from := f.String("from", "", "whether the units had shipped, `shipped|unshipped`; required only after a partial shipment")
+	disposition := f.String("disposition", "", "what happens to the units, `resell|write_off` (default: resell)")
+	restockSKU := f.String("restock-sku", "", "`SKU` that receives the units; implies --from shipped, requires --happened-at")
+	cli.AddMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units came back, in RFC 3339 format (default: now)")
+	return withOrderAction(cmd, "return all remaining units", func(lines []api.Line) (any, error) {
+		body.Lines = lines
+		body.From = api.ReturnFrom(*from)
+		body.Disposition = api.Disposition(*disposition)
+		if *restockSKU == "" {
+			return body, nil
+		}
+		if len(lines) != 1 {
+			return nil, cli.UsageErrorf(cmd, "--restock-sku requires exactly one SKU=UNITS argument")
+		}
+		if body.HappenedAt == 0 {
+			return nil, cli.UsageErrorf(cmd, "--restock-sku requires --happened-at")
+		}
+		body.Lines[0].RestockSKU = *restockSKU
+		body.From = cmp.Or(body.From, api.FromShipped)
+		return body, nil
+	})
+}
+
+// withOrderAction completes a command that posts to the reservation endpoint of the same name. buildBody receives the
+// lines of the command line, or nil for --all. Omitting the lines is an error without --all, so that a forgotten
+// argument does not affect the whole order.
+func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.Line) (any, error)) *cobra.Command {
+	var key string
+	cli.AddIdempotencyKeyFlag(cli.WithAPIFlags(cmd), &key)
+	all := cmd.Flags().Bool("all", false, allUsage)
+	targets := cmd.Flags().StringSlice("target", nil,
+		"data port of a node, as `HOST:PORT` (repeatable; default: all nodes of the cluster)")
+	cli.MarkFlagsDestructive(cli.MarkDestructive(cmd), "all")
+	cmd.Args = cobra.MinimumNArgs(1)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		lines, err := parseLineArguments(cmd, args[1:])
+		if err != nil {
+			return err
+		}
+		if *all == (len(lines) > 0) {
+			return cli.UsageErrorf(cmd, "pass either SKU=UNITS arguments or --all")
+		}
+		for _, target := range *targets {
+			if _, _, err := net.SplitHostPort(target); err != nil || strings.Contains(target, "/") {
+				return cli.UsageErrorf(cmd, "invalid value %q for --target: must be HOST:PORT", target)
+			}
+		}
+		body, err := buildBody(lines)
+		if err != nil {
+			return err
+		}
+		response, err := cli.CallDataPort(cmd, *targets, admin.Request{
+			Method: http.MethodPost, Path: reservationPath(args[0]) + "/" + cmd.Name(),
+			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
+		})
+		if err != nil {
+			return err
+		}
+		return cli.PrintResponse(cmd, response, showReservation)
+	}
+	return cmd
+}
+
+// parseLineArguments converts arguments such as "lamp=2" to lines.
+func parseLineArguments(cmd *cobra.Command, args []string) (lines []api.Line, err error) {
+	for _, arg := range args {
+		sku, units, ok := cli.ParseSKUAndUnits(arg)
+		if !ok || units < 1 {
+			return nil, cli.UsageErrorf(cmd, "invalid argument %q: must be a SKU and a positive number of units, such as lamp=2", arg)
+		}
+		lines = append(lines, api.Line{SKU: sku, Quantity: units})
+	}
+	return lines, nil
+}
+
+// showReservation prints a reservation, with a row for each of its lines.
+func showReservation(w io.Writer, r *api.Reservation) {
+	fmt.Fprintf(w, "reservation\t%s\n", r.ID)
+	fmt.Fprintf(w, "status\t%s\n", r.Status)
+	if r.BuyerID != "" {
+		fmt.Fprintf(w, "buyer\t%q\n", r.BuyerID)
+	}
+	if r.Reference != "" {
+		fmt.Fprintf(w, "reference\t%q\n", r.Reference)
+	}
+	if r.EndedAt != 0 {
+		fmt.Fprintf(w, "%s at\t%s\n", r.Status, r.EndedAt)
+	} else if r.ExpiresAt != 0 {
+		fmt.Fprintf(w, "expires at\t%s\n", r.ExpiresAt)
+	}
+	shipped := unitsBySKU(r.Shipped)
+	returned := unitsBySKU(r.Returned)
+	backordered := unitsBySKU(r.Backordered)
+	cli.ShowTable(w, "SKU\tUNITS\tSHIPPED\tRETURNED\tBACKORDERED", r.Lines, func(l *api.Line) string {
+		return fmt.Sprintf("%s\t%d\t%d\t%d\t%d", l.SKU, l.Quantity, shipped[l.SKU], returned[l.SKU], backordered[l.SKU])
+	})
+}
+
+// unitsBySKU indexes the quantities of lines by SKU.
+func unitsBySKU(lines []api.Line) map[string]int64 {
+	units := make(map[string]int64, len(lines))
+	for _, line := range lines {
+		units[line.SKU] = line.Quantity
+	}
+	return units
+}

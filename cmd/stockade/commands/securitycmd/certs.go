@@ -1,0 +1,190 @@
+package securitycmd
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/server"
+	"stockade/cmd/stockade/settings"
+	"stockade/internal/certs"
+	"stockade/shard/cluster/gossip"
+)
+
+// maxCertDays is the largest value of --days. It equals the lifetime of a certificate authority.
+const maxCertDays = 3650
+
+// NewCertsCommand returns the "stockade certs" command with its subcommands.
+func NewCertsCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "certs",
+		Short:   "Create and renew TLS certificates",
+		GroupID: "use",
+		Long: `Create and renew the TLS certificates of a cluster. The directory DIR contains the
+cluster's certificate authority (CA) and one subdirectory for each node and router.
+Copy each subdirectory to its machine and pass it to --certs. A running process
+reloads changed certificates within seconds.
+
+Anyone who has DIR/ca.key can issue certificates for the cluster. Keep that file on
+a machine that does not run a node.
+
+To rotate the CA, run these commands in order. After each step, copy the changed
+files to all machines.
+
+  1. Run "add-authority". Members trust both the old and the new CA.
+  2. Run "create" without names. Members get certificates from the new CA.
+  3. Run "remove-authority". Members no longer trust the old CA.`,
+		Example: `  stockade certs create certs a=10.0.0.1 b=10.0.0.2 c=10.0.0.3 \
+    --router r=10.0.0.4
+  stockade certs create certs
+  stockade certs add-authority certs`,
+	}
+	cmd.AddCommand(newCreateCommandWithMakeAlias(newCertsCreateCommand)...)
+	cmd.AddCommand(
+		newCAChangeCommand("add-authority", "Create a new CA and keep trusting the old one", (*certs.Authority).RotateCA),
+		cli.MarkDestructive(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).DistrustOldCAs)),
+	)
+	return cmd
+}
+
+func newCAChangeCommand(use, short string, change func(*certs.Authority) error) *cobra.Command {
+	return &cobra.Command{
+		Use: use + " DIR", Short: short, Args: cobra.ExactArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			a, err := certs.OpenAuthority(args[0])
+			if err == nil {
+				err = change(a)
+			}
+			if err == nil {
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "Copy ca.crt from %s to all machines\n", args[0])
+			}
+			return err
+		},
+	}
+}
+
+func newCertsCreateCommand() *cobra.Command {
+	var routers []string
+	var days int
+	cmd := &cobra.Command{
+		Use:   "create DIR [NODE=ADDRESS,...]...",
+		Short: "Create or renew certificates for nodes and routers",
+		Long: `Create certificates for nodes and routers. The command also creates a CA and a
+gossip key if DIR does not contain them yet.
+
+NODE is the node's --id. ADDRESS is a host name or IP address that clients use to
+reach the node.
+
+To renew a certificate for the same addresses, pass the name without addresses. To
+renew all certificates in DIR, pass no names. When you remove a member permanently,
+delete its subdirectory so that its certificate is no longer renewed.
+
+The name * creates a certificate that is valid for any node. Use it on Kubernetes,
+where all pods of a StatefulSet mount the same files. With such a certificate, TLS
+cannot distinguish one node from another.`,
+		Example: `  stockade certs create certs a=10.0.0.1 b=10.0.0.2,stock.example.com
+  stockade certs create certs b
+  stockade certs create certs '*=*.stockade.stockade' \
+    --router router=stockade-http`,
+		Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if days < 1 || days > maxCertDays {
+				return cli.UsageErrorf(cmd, "invalid value %d for --days: must be from 1 to %d", days, maxCertDays)
+			}
+			members, err := parseCertMembers(args[1:], routers)
+			if err != nil {
+				return cli.UsageErrorf(cmd, "%v", err)
+			}
+			dirs, err := createCertsAndGossipKeys(args[0], members, time.Duration(days)*24*time.Hour)
+			for _, dir := range dirs {
+				fmt.Fprintln(cmd.OutOrStdout(), dir)
+			}
+			return err
+		},
+	}
+	cmd.Flags().StringArrayVar(&routers, "router", nil, "create a certificate for a router, given as `NAME=ADDRESS,...` (repeatable)")
+	cmd.Flags().IntVar(&days, "days", 365, "number of days that the certificates are valid")
+	return cmd
+}
+
+// parseCertMembers parses the NAME=ADDRESS,... arguments that name the nodes and routers to create certificates
+// for.
+func parseCertMembers(nodes, routers []string) (members []certs.Member, err error) {
+	for i, text := range append(nodes, routers...) {
+		name, addresses, _ := strings.Cut(text, "=")
+		if !settings.ValidID(name) && (name != certs.WildcardNodeName || i >= len(nodes)) {
+			return nil, fmt.Errorf("invalid member %q: must be NAME=ADDRESS,... where NAME contains only letters, digits, dashes and underscores", text)
+		}
+		members = append(members, certs.Member{
+			Name:      name,
+			IsRouter:  i >= len(nodes),
+			Addresses: strings.FieldsFunc(addresses, func(r rune) bool { return r == ',' || r == ' ' }),
+		})
+	}
+	return members, nil
+}
+
+// createCertsAndGossipKeys creates or renews the members' certificates in dir, and writes the gossip keys next to each
+// one. Without members, it renews all certificates. It returns the directories to copy to the members' machines.
+func createCertsAndGossipKeys(dir string, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
+	a, err := certs.OpenAuthority(dir)
+	if err != nil {
+		return nil, err
+	}
+	if dirs, err = issueCerts(a, members, validFor); err != nil {
+		return nil, err
+	}
+	keys, err := gossip.ReadKeys(filepath.Join(dir, server.GossipKeysFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		if keys, err = gossip.NewKeys(gossip.NewKey()); err == nil {
+			err = keys.Write(filepath.Join(dir, server.GossipKeysFile))
+		}
+	}
+	for _, memberDir := range dirs {
+		if err == nil {
+			err = keys.Write(filepath.Join(memberDir, server.GossipKeysFile))
+		}
+	}
+	return dirs, err
+}
+
+// issueCerts issues a certificate for each member and returns the members' directories. A member without addresses
+// gets its existing certificate renewed for the same addresses. Without members, all certificates are renewed.
+func issueCerts(a *certs.Authority, members []certs.Member, validFor time.Duration) (dirs []string, err error) {
+	existing, err := a.MemberDirs()
+	if err != nil {
+		return nil, err
+	}
+	if len(members) == 0 {
+		for _, dir := range existing {
+			members = append(members, certs.Member{Name: filepath.Base(dir)})
+		}
+	}
+	isRenewal := func(m certs.Member) bool { return len(m.Addresses) == 0 && slices.Contains(existing, a.MemberDir(m)) }
+	// Validate all members before any certificate is issued. Only the first certificates in a directory may have no
+	// addresses, for a cluster that runs on this machine alone.
+	for _, m := range members {
+		if len(m.Addresses) == 0 && len(existing) > 0 && !isRenewal(m) {
+			return nil, fmt.Errorf("%s has no certificate to renew: for a new member, pass the address that clients use to reach it, as in %s=10.0.0.9", m.Name, m.Name)
+		}
+	}
+	for _, m := range members {
+		dirs = append(dirs, a.MemberDir(m))
+		if isRenewal(m) {
+			err = a.Reissue(a.MemberDir(m), validFor)
+		} else {
+			_, err = a.Issue(m, validFor)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return dirs, nil
+}

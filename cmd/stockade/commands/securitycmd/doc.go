@@ -1,0 +1,2 @@
+// Package securitycmd implements the commands that manage credentials: "stockade certs" and "stockade token".
+package securitycmd

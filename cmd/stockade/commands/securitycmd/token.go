@@ -1,0 +1,238 @@
+package securitycmd
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/settings"
+	"stockade/router/access"
+	"stockade/router/api"
+)
+
+const tokensPath = "/v1/cluster/tokens"
+
+// NewTokenCommand returns the "stockade token" command with its subcommands.
+func NewTokenCommand() *cobra.Command {
+	group := &cobra.Command{
+		Use:     "token",
+		Short:   "Manage API tokens",
+		GroupID: "use",
+		Long: `Create, change and revoke API tokens (bearer tokens). These commands call the admin
+API of a running node. When a command returns, its change is in effect on every
+reachable node and router.
+
+If the cluster runs with --certs, every request needs a token or a certificate of
+the cluster. Without --certs, authentication is off until you create the first
+token. That token must have the admin role.
+
+Each token has one role:
+
+  - read: can read everything.
+  - sell: can also create and manage reservations.
+  - stock: can also record inventory counts, move stock between SKUs, and mark a
+    SKU's sold units as shipped.
+  - staff: can also create, change, import and delete SKUs, help buyers, and
+    stop and resume all sales.
+  - admin: can also manage nodes, cluster settings, tokens and backups.
+
+A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
+		Example: `  stockade token create admin --role admin > admin.token
+  export STOCKADE_TOKEN=@admin.token
+  stockade token create shop --role sell --sku-prefix shop: \
+    --requests-per-second 5000
+  stockade token change shop --new-secret
+  stockade token revoke shop`,
+	}
+	group.AddCommand(newCreateCommandWithMakeAlias(newTokenCreateCommand)...)
+	group.AddCommand(newTokenListCommand(), newTokenChangeCommand(), newTokenRevokeCommand())
+	return group
+}
+
+// withTokenFlags adds the flags for a token's role, SKU prefix, rate limit and lifetime, and the admin API flags.
+func withTokenFlags(cmd *cobra.Command, want *api.PutTokenRequest) *cobra.Command {
+	cmd.Flags().StringVar((*string)(&want.Role), "role", "", "the token's role: `read|sell|stock|staff|admin`")
+	cmd.Flags().StringVar(&want.SKUPrefix, "sku-prefix", "", "restrict the token to SKUs that start with `TEXT`")
+	cmd.Flags().Int64Var(&want.RequestsPerSecond, "requests-per-second", 0, "rate limit of the token on each node and router (0: no limit)")
+	cmd.Flags().Var(new(settings.DurationFlag), "valid-for", "time from now until the token expires (0: never expires)")
+	return cli.WithAPIFlags(cmd)
+}
+
+// createdToken is an API token together with its secret, which clients send as the bearer token.
+type createdToken struct {
+	api.Token
+	Secret string `json:"token"`
+}
+
+// putToken creates or updates an API token. If newSecret is true, it generates a secret and prints it. Otherwise,
+// it prints the token's settings.
+func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecret bool, header map[string]string) error {
+	if flag := cmd.Flags().Lookup("valid-for"); flag.Changed {
+		span := time.Duration(*flag.Value.(*settings.DurationFlag))
+		if span < 0 {
+			return cli.UsageErrorf(cmd, "--valid-for cannot be negative: to invalidate a token now, revoke it")
+		}
+		want.ExpiresAt = 0
+		if span > 0 {
+			want.ExpiresAt = api.TimeOf(time.Now().Add(span).Round(time.Second))
+		}
+	}
+	secret := ""
+	if newSecret {
+		var hash []byte
+		secret, hash = access.GenerateToken(name)
+		want.SHA256 = hex.EncodeToString(hash)
+	}
+	path := tokensPath + "/" + url.PathEscape(name)
+	body, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodPut, Path: path, Header: header, Body: want})
+	if err != nil {
+		return err
+	}
+	if !newSecret {
+		return cli.PrintResponse(cmd, body, func(w io.Writer, k *api.Token) {
+			listed, _ := findToken(cmd, name) // Only the list of tokens includes the last use.
+			showTokens(w, &api.Tokens{Tokens: []api.Token{*cmp.Or(listed, k)}})
+		})
+	}
+	if err := restrictOutputFileToOwner(cmd.OutOrStdout()); err != nil {
+		return err
+	}
+	created := createdToken{Secret: secret}
+	if err := cli.DecodeResponse(body, &created.Token); err != nil {
+		return err
+	}
+	return cli.PrintDocument(cmd, created, func(w io.Writer, created createdToken) { fmt.Fprintln(w, created.Secret) })
+}
+
+// restrictOutputFileToOwner makes out accessible only to its owner if out is a regular file, as after a shell
+// redirection.
+func restrictOutputFileToOwner(out io.Writer) error {
+	f, isFile := out.(*os.File)
+	if !isFile {
+		return nil
+	}
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return err
+	}
+	return f.Chmod(0o600)
+}
+
+func newTokenCreateCommand() *cobra.Command {
+	var want api.PutTokenRequest
+	cmd := &cobra.Command{
+		Use: "create NAME --role ROLE", Short: "Create an API token and print it", Args: cobra.ExactArgs(1),
+		Long: `Create an API token and print it. The cluster stores only a hash of the token, so
+it cannot be shown again.
+
+If you redirect the output to a file, the command makes the file readable only by
+its owner. Do not redirect to a file that contains a token that you still need. The
+shell empties the file even if the command fails.`,
+	}
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if want.Role == "" {
+			return cli.UsageErrorf(cmd, "--role is required: read, sell, stock, staff or admin")
+		}
+		return putToken(cmd, args[0], want, true, map[string]string{"If-None-Match": "*"})
+	}
+	return withTokenFlags(cmd, &want)
+}
+
+func newTokenChangeCommand() *cobra.Command {
+	var want api.PutTokenRequest
+	cmd := &cobra.Command{
+		Use: "change NAME", Short: "Change a token's settings or replace its secret", Args: cobra.ExactArgs(1),
+		Long: `Change a token's role, SKU prefix, rate limit or expiration. Settings that you omit
+keep their current values.
+
+With --new-secret, the command prints a new token. The old token stops working
+immediately.`,
+	}
+	newSecret := cmd.Flags().Bool("new-secret", false, "replace the secret and print the new token")
+	cli.MarkFlagsDestructive(cmd, "new-secret")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		current, err := findToken(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		for flag, keep := range map[string]func(){
+			"role":                func() { want.Role = current.Role },
+			"sku-prefix":          func() { want.SKUPrefix = current.SKUPrefix },
+			"valid-for":           func() { want.ExpiresAt = current.ExpiresAt },
+			"requests-per-second": func() { want.RequestsPerSecond = current.RequestsPerSecond },
+		} {
+			if !cmd.Flags().Changed(flag) {
+				keep()
+			}
+		}
+		return putToken(cmd, args[0], want, *newSecret, nil)
+	}
+	return withTokenFlags(cmd, &want)
+}
+
+func findToken(cmd *cobra.Command, name string) (*api.Token, error) {
+	all, err := cli.FetchJSON[api.Tokens](cmd, admin.Request{Method: http.MethodGet, Path: tokensPath})
+	if err != nil {
+		return nil, err
+	}
+	for i := range all.Tokens {
+		if all.Tokens[i].Name == name {
+			return &all.Tokens[i], nil
+		}
+	}
+	return nil, fmt.Errorf(`token %q does not exist: run "stockade token list" to see all tokens`, name)
+}
+
+func newTokenListCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "list", Short: "List API tokens without their secrets"}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: tokensPath}, showTokens)
+	}
+	return cli.WithAPIFlags(cmd)
+}
+
+func newTokenRevokeCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "revoke NAME", Short: "Revoke an API token", Args: cobra.ExactArgs(1)}
+	cmd.Long = `Revoke an API token immediately and permanently.
+
+On a terminal, the command shows when the token was last used and asks for
+confirmation.`
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		_, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodDelete, Path: tokensPath + "/" + url.PathEscape(args[0])})
+		return err
+	}
+	return cli.WithConfirmation(cli.WithAPIFlags(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (string, error) {
+		k, err := findToken(cmd, args[0])
+		if err == nil {
+			fmt.Fprintf(w, "Token %s has the role %s. Last used: %s.\nRequests with this token will be rejected immediately. Clients that use it will need a new token.\n", k.Name, k.Role, formatLastUse(k))
+		}
+		return "revoke " + args[0], err
+	})
+}
+
+func formatLastUse(k *api.Token) string {
+	if k.LastUsedAt == 0 {
+		return "no use on record"
+	}
+	return fmt.Sprintf("%s, from %s", cli.FormatTimeAgo(k.LastUsedAt), k.LastUsedFrom)
+}
+
+// showTokens prints a table of API tokens.
+func showTokens(w io.Writer, all *api.Tokens) {
+	fmt.Fprintln(w, "NAME\tROLE\tSKUS\tREQUESTS/S\tEXPIRES\tLAST USED")
+	for _, k := range all.Tokens {
+		ends := "never"
+		if k.ExpiresAt != 0 {
+			ends = k.ExpiresAt.String()
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s*\t%s\t%s\t%s\n", k.Name, k.Role, k.SKUPrefix, cli.FormatLimit(k.RequestsPerSecond), ends, formatLastUse(&k))
+	}
+}

@@ -1,0 +1,2 @@
+// Package servercmd implements the commands that run servers: dev, node and router.
+package servercmd

@@ -1,0 +1,215 @@
+package skucmd
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/internal/wording"
+	"stockade/router/api"
+	"stockade/router/client"
+)
+
+// addSKUSelectionFlags adds --prefix, --search and --filter to cmd. It returns a function that builds the
+// corresponding query parameters.
+func addSKUSelectionFlags(cmd *cobra.Command) func() map[string]string {
+	prefix := cmd.Flags().String("prefix", "", "select SKUs that start with `TEXT`")
+	search := cmd.Flags().String("search", "", "select SKUs whose SKU or product name contains all of these `WORDS`, ignoring case")
+	filter := cmd.Flags().String("filter", "", "select SKUs that match all of these comma-separated `FILTERS`: paused, sold_out, low (the stock is at or below the low-stock threshold), opens (the sale opens later), ends (the sale has an end time), limited (has a per-buyer or per-reservation limit); add the prefix not_ to negate a filter")
+	return func() map[string]string {
+		return map[string]string{"prefix": *prefix, "search": *search, "filter": *filter}
+	}
+}
+
+const skuBulkHelp = `Apply one change to many SKUs: pause them, resume them, adjust their stock, mark
+their sold units as shipped, change their policy, or delete them.
+
+Select the SKUs in one of these ways:
+
+  - List them as arguments.
+  - Use --prefix, --search and --filter, as for "stockade sku list".
+  - Use --all.
+
+A negative --delta is rejected for a SKU that has too few available units. To
+record a shortfall for such a SKU instead, pass --allow-negative.
+
+--delete has the same conditions as "stockade sku delete", so pause the SKUs
+first. It deletes the selected bundles before their components. It cannot be
+undone.
+
+The node completes the change even if you interrupt the command. The change is
+recorded as one entry in the audit log. To revert it, use "stockade sku undo".
+
+If the node fails, run the same command with the --idempotency-key that the
+error message names. Any node then continues with the SKUs that were originally
+selected.
+
+On a terminal, the command shows how many SKUs are selected and asks for
+confirmation.`
+
+func newSKUBulkCommand() *cobra.Command {
+	var body api.BulkRequest
+	var key string
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "bulk [NAME...]",
+		Short: "Apply one change to many SKUs",
+		Long:  skuBulkHelp,
+		Example: `  stockade sku bulk --search sneaker --sale-starts-at 2026-11-27T20:00:00Z
+  stockade sku bulk --filter not_limited --max-per-buyer 2 --buyer-required
+  stockade sku bulk --prefix TEE- --pause
+  stockade sku bulk --prefix TEE- --filter paused --delete`,
+		Args: cobra.ArbitraryArgs,
+	})
+	f, selection := cmd.Flags(), addSKUSelectionFlags(cmd)
+	f.BoolVar(&body.All, "all", false, "select all SKUs")
+	pause := f.Bool("pause", false, "pause sales of the selected SKUs")
+	resume := f.Bool("resume", false, "resume sales of the selected SKUs")
+	f.Int64Var(&body.Delta, "delta", 0, "`UNITS` to add to each SKU; a negative number removes units")
+	f.BoolVar(&body.AllowNegative, "allow-negative", false, allowNegativeUsage)
+	cli.AddTimeFlag(cmd, &body.SoldBefore, "sold-before", "mark all units sold before this time as shipped; this cannot be undone")
+	f.BoolVar(&body.Delete, "delete", false, "delete the selected SKUs; this cannot be undone")
+	f.StringVar(&body.Reference, "reference", "", "`TEXT` that explains the change")
+	dryRun := f.Bool("dry-run", false, "show the selected SKUs without changing anything")
+	yes := cli.AddYesFlag(cmd)
+	addListRejectedFlag(cmd)
+	cli.MarkFlagsDestructive(cli.MarkDestructive(cmd), "all", "pause", "sold-before", "allow-negative", "delete")
+	cli.AddIdempotencyKeyFlag(cmd, &key)
+	policy := newPolicyFlags(cmd)
+	for _, perSKUFlag := range []string{"components", "metadata", "if-match"} {
+		_ = f.MarkHidden(perSKUFlag) // The flag exists.
+	}
+	cmd.MarkFlagsMutuallyExclusive("pause", "resume")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		rules, header, err := policy.buildRequest(cmd)
+		if err != nil {
+			return err
+		}
+		if len(rules) > 0 {
+			body.Rules, _ = json.Marshal(rules) // This cannot fail, because each value is valid JSON.
+		}
+		if *pause || *resume {
+			body.Paused = pause
+		}
+		selector := selection()
+		body.Prefix = selector["prefix"]
+		body.Search = selector["search"]
+		body.Filter = selector["filter"]
+		key = cmp.Or(key, client.NewKey())
+		if len(args) > 0 {
+			body.SKUs = args
+		}
+		if body.AllowNegative && body.Delta >= 0 {
+			return cli.UsageErrorf(cmd, "--allow-negative requires a negative --delta")
+		}
+		if body.Validate() != nil || len(header) > 0 {
+			return cli.UsageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, --delete, or policy flags)")
+		}
+		if *dryRun || !*yes && cli.IsTerminal(cmd.InOrStdin()) {
+			if err := previewAndConfirmBulkSelection(cmd, &body, key, *dryRun); err != nil || *dryRun {
+				return err
+			}
+		}
+		hasPastCutoff := body.SoldBefore != 0 && !body.SoldBefore.Time().After(time.Now())
+		if hasPastCutoff && !cmd.Flags().Changed("idempotency-key") {
+			key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
+		}
+		return runBulkJob(cmd, "/v1/bulk", &body, key, func(w io.Writer, r *api.BulkResult) { cli.ShowBulkResult(w, r, &body) })
+	}
+	return cmd
+}
+
+// previewAndConfirmBulkSelection shows which SKUs a bulk change selects. Unless this is a dry run, it then asks for
+// confirmation and sets body.Expect, so that the change is rejected if the number of selected SKUs changes.
+func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, key string, dryRun bool) error {
+	text, err := cli.CallAPI(cmd, admin.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/bulk",
+		Query:  map[string]string{"dry_run": "1"},
+		Header: map[string]string{"Idempotency-Key": key},
+		Body:   body,
+	})
+	var selected api.BulkResult
+	if err = cmp.Or(err, cli.DecodeResponse(text, &selected)); err != nil {
+		return err
+	}
+	show := func(w io.Writer, r *api.BulkResult) {
+		fmt.Fprintf(w, "%s selected: %s%s\n", wording.Count(r.Total, "SKU"), strings.Join(r.SKUs, ", "), strings.Repeat(", …", min(1, r.Total-len(r.SKUs))))
+		if body.Delete {
+			fmt.Fprintln(w, "Deleting a SKU discards its stock, and cannot be undone.")
+		}
+		cli.ShowBuyerLimitWarning(w, body)
+	}
+	if dryRun {
+		return cli.PrintDocument(cmd, &selected, show)
+	}
+	show(cmd.ErrOrStderr(), &selected)
+	if !cli.PromptForPhrase(cmd, cmd.ErrOrStderr(), "yes") {
+		return errors.New("canceled: no SKUs were changed")
+	}
+	body.Expect = new(int64(selected.Total))
+	return nil
+}
+
+func addListRejectedFlag(cmd *cobra.Command) {
+	cmd.Flags().Bool("list-rejected", false, "list every rejected SKU with its reason")
+}
+
+// listRejectedParameter returns the value of the query parameter list_rejected.
+func listRejectedParameter(cmd *cobra.Command) string {
+	if list, _ := cmd.Flags().GetBool("list-rejected"); list { // The flag exists.
+		return "1"
+	}
+	return ""
+}
+
+// runBulkJob sends a bulk change or an undo, prints the progress that the node streams back, and prints the result
+// with show. It returns an error if any SKU was rejected.
+func runBulkJob(cmd *cobra.Command, path string, body any, key string, show func(io.Writer, *api.BulkResult)) error {
+	client, err := cli.NewAdminClient(cmd)
+	if err != nil {
+		return err
+	}
+	response, err := client.Stream(cmd.Context(), admin.Request{
+		Method: http.MethodPost,
+		Path:   path,
+		Query:  map[string]string{"list_rejected": listRejectedParameter(cmd)},
+		Header: map[string]string{"Accept": "application/x-ndjson", "Idempotency-Key": key},
+		Body:   body,
+	})
+	if err != nil {
+		return cli.TranslateError(cmd, key, err)
+	}
+	defer func() { _ = response.Close() }()
+	retry := "run the command again"
+	if key != "" {
+		retry += " with --idempotency-key " + key
+	}
+	var r api.BulkResult
+	for lines := json.NewDecoder(response); !r.Done; {
+		if err := lines.Decode(&r); err != nil {
+			return fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, %s", err, retry)
+		}
+		if done := r.Changed + r.Same + r.Refused; done > 0 && done < r.Total {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Processed %d of %d SKUs\n", done, r.Total)
+		}
+	}
+	if err := cli.PrintDocument(cmd, &r, show); err != nil || r.Refused == 0 {
+		return err
+	}
+	if r.Retryable > 0 {
+		return fmt.Errorf("%d of %d SKUs failed with a temporary error; to continue, %s", r.Retryable, r.Total, retry)
+	}
+	if path == undoPath {
+		return fmt.Errorf("%d of %d SKUs were not fully reverted", r.Refused, r.Total)
+	}
+	return fmt.Errorf("%d of %d SKUs were rejected", r.Refused, r.Total)
+}

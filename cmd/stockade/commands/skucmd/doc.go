@@ -1,0 +1,2 @@
+// Package skucmd implements "stockade sku", which manages SKUs and their stock.
+package skucmd

@@ -1,0 +1,98 @@
+package skucmd
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/settings"
+	"stockade/router/api"
+	"stockade/router/history"
+)
+
+func newSKUHistoryCommand() *cobra.Command {
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "history SKU",
+		Short: "Show a SKU's sales history",
+		Long: `Show a SKU's sales history. Each row covers one interval. It shows the units that
+were reserved, sold and released (canceled or expired), the units that were
+available at the end, and the number of rejected requests.
+
+Per-second data is retained for one day, and per-minute data for 60 days. The last
+ten seconds are not available yet. If a node is killed, the rejections from its
+last ten seconds are lost.`,
+		Example: `  stockade sku history sneaker --since 2h --step 1m
+  stockade sku history sneaker --since 2026-11-27T20:00:00+01:00 --step 1s`,
+		Args: cobra.ExactArgs(1),
+	})
+	since := cmd.Flags().String("since", "24h", "start of the period: a `TIME` in RFC 3339 format, or a duration before now, such as 2h")
+	until := cmd.Flags().String("until", "", "end of the period: a `TIME` in RFC 3339 format, or a duration before now (default: now)")
+	var step settings.DurationFlag
+	cmd.Flags().Var(&step, "step", "interval that each row covers, such as 1m (default: chosen to fit the period)")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		query := make(map[string]string)
+		for name, text := range map[string]string{"since": *since, "until": *until} {
+			at, err := cli.ResolveRelativeTime(text)
+			if err != nil {
+				return cli.UsageErrorf(cmd, "invalid value %q for --%s: must be a time such as 2026-11-27T20:00:00+01:00, or a duration such as 2h", text, name)
+			}
+			query[name] = at
+		}
+		if step != 0 {
+			query["step"] = fmt.Sprint(int64(time.Duration(step) / time.Second))
+		}
+		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/history"), Query: query}, showHistory)
+	}
+	return cmd
+}
+
+// showHistory prints a SKU's sales history with local times.
+func showHistory(w io.Writer, h *api.History) {
+	if len(h.Data) > 0 {
+		showHistoryRows(w, h)
+	} else if len(h.Gaps) > 0 {
+		fmt.Fprintln(w, "No reservations, sales or rejections are recorded for this period.")
+	} else {
+		fmt.Fprintln(w, "No reservations, sales or rejections in this period. The last ten seconds are not available yet. To see the full history, use --since 60d.")
+	}
+	if warning := history.Warning(h.Gaps, h.Silent, time.Local); warning != "" {
+		fmt.Fprintln(w, "\nWarning:", warning)
+	}
+}
+
+func showHistoryRows(w io.Writer, h *api.History) {
+	codes := make(map[string]int64)
+	fmt.Fprintln(w, "TIME\tRESERVED\tSOLD\tRELEASED\tAVAILABLE\tREJECTED\tRETURNED")
+	for i := range h.Data {
+		r := &h.Data[i]
+		rejected := int64(0)
+		for code, n := range r.Answers {
+			codes[code] += n
+			if code != "ok" {
+				rejected += n
+			}
+		}
+		at := r.At.Time().Local().Format(time.DateTime)
+		available := cli.FormatStock(r.Available, h.Tracked)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%d\t%d\n", at, r.Held, r.Sold, r.Freed, available, rejected, r.Returned)
+	}
+	if h.SoldOutAt != 0 {
+		fmt.Fprintf(w, "\nSold out at %s\n", h.SoldOutAt.Time().Local().Format(time.DateTime))
+	}
+	if len(codes) == 0 { // Response counts are recorded a few seconds later than unit counts.
+		return
+	}
+	all := make([]string, 0, len(codes))
+	for code, n := range codes {
+		all = append(all, fmt.Sprintf("%s %d", code, n))
+	}
+	slices.Sort(all)
+	fmt.Fprintf(w, "\nResponses by code: %s\n", strings.Join(all, ", "))
+}

@@ -1,0 +1,174 @@
+package skucmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"stockade/cmd/stockade/cli"
+	"stockade/internal/wording"
+	"stockade/router/api"
+)
+
+// formatPolicyPatch lists the fields that a JSON merge patch sets in a SKU policy. It omits long values.
+func formatPolicyPatch(patch api.MergePatch) string {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal([]byte(patch), &fields) // An empty patch has no fields.
+	var all []string
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		if value := strings.Trim(string(fields[name]), `"`); string(fields[name]) == "null" {
+			name += " none"
+		} else if len(value) <= 60 {
+			name += " " + value
+		}
+		all = append(all, name)
+	}
+	return strings.Join(all, ", ")
+}
+
+// showImportSummary prints what an import did or, for a dry run, what it would do.
+func showImportSummary(w io.Writer, s *api.ImportSummary) {
+	if s.DryRun {
+		fmt.Fprintf(w, "Dry run: nothing was changed. The import would have this result:\n")
+	}
+	created := "created, with " + wording.Count(s.Units, "unit")
+	if s.Short > 0 {
+		created += " and a shortfall of " + wording.Count(s.Short, "unit")
+	}
+	same := "already up to date"
+	if slices.ContainsFunc(s.Warnings, mayLeaveStockOutOfDate) {
+		same = "unchanged (see the warnings below)"
+	}
+	for _, line := range []struct {
+		n    int
+		what string
+	}{
+		{s.Created, created}, {s.OnSale, "of them on sale immediately"}, {s.Paused, "of them paused"},
+		{s.Created - s.OnSale - s.Paused, "of them scheduled to open " + formatSaleOpeningRange(s)},
+		{s.Changed, "changed"}, {s.Same, same}, {s.Skipped, "skipped"}, {s.Refused, "rejected"},
+		{s.PartlyApplied, "of them partly applied"},
+	} {
+		if line.n > 0 {
+			fmt.Fprintf(w, "%d\t%s\n", line.n, line.what)
+		}
+	}
+	if s.DryRun && s.OnSale > 0 {
+		fmt.Fprintln(w, "To keep new SKUs from going on sale immediately, pass --paused, or --opens-at with a future time.")
+	}
+	showImportSamples(w, s)
+	for _, r := range s.Reasons {
+		lines := "line"
+		if strings.ContainsAny(r.Lines, ",-") {
+			lines = "lines"
+		}
+		fmt.Fprintf(w, "\n%s %s: %s\n", lines, r.Lines, r.Detail)
+		showAdvice(w, r.Code, r.Hint)
+	}
+	showImportWarnings(w, s.Warnings)
+	fmt.Fprintln(w)
+	showFileInterpretation(w, &s.Reading, s.DryRun)
+	if len(s.Sheets) > 0 {
+		fmt.Fprintf(w, "Sheets not read: %s. Use --sheet to read a different sheet.\n", strings.Join(s.Sheets, ", "))
+	}
+	if len(s.Similar) > 0 {
+		fmt.Fprintf(w, "These SKUs differ only by case: %s\n", strings.Join(s.Similar, ", "))
+	}
+	showImportUndo(w, s)
+}
+
+// mayLeaveStockOutOfDate reports whether a warning is about a quantity that the import did not use.
+func mayLeaveStockOutOfDate(warning api.ImportWarning) bool {
+	return warning.Code == api.ImportWarningQuantityNotApplied || warning.Code == api.ImportWarningAvailableEdited
+}
+
+func showImportWarnings(w io.Writer, warnings []api.ImportWarning) {
+	if len(warnings) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, warning := range warnings {
+		fmt.Fprintf(w, "Warning: %s\n", warning.Detail)
+		showAdvice(w, warning.Code, warning.Hint)
+	}
+}
+
+// showAdvice prints the flags or commands that resolve a rejection or a warning, if there are any.
+func showAdvice(w io.Writer, code string, hint *api.Hint) {
+	if advice := cli.FormatAdvice(code, hint); advice != "" {
+		fmt.Fprintf(w, "  (%s)\n", advice)
+	}
+}
+
+func formatSaleOpeningRange(s *api.ImportSummary) string {
+	if s.FirstOpening == s.LastOpening {
+		return "at " + s.FirstOpening.String()
+	}
+	return "between " + s.FirstOpening.String() + " and " + s.LastOpening.String()
+}
+
+// showImportSamples prints a sample of the new SKUs, and the largest changes to existing SKUs.
+func showImportSamples(w io.Writer, s *api.ImportSummary) {
+	if len(s.New) > 0 {
+		fmt.Fprintln(w, "\nNEW SKU\tUNITS\tSAMPLE\tNAME\tPOLICY")
+	}
+	for _, n := range s.New {
+		units := strconv.FormatInt(n.Units, 10)
+		if n.Units < 0 {
+			units = fmt.Sprintf("0 (shortfall %d)", -n.Units)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", n.SKU, units, strings.Replace(n.Why, "strangest", "unusual name", 1), n.Name, formatPolicyPatch(n.Rules))
+	}
+	if len(s.Changes) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, c := range s.Changes {
+		what := []string{fmt.Sprintf("%d → %d on hand", c.Before, c.After), formatPolicyPatch(c.Rules)}
+		if c.Before == c.After && c.Rules != "" {
+			what = what[1:]
+		}
+		fmt.Fprintf(w, "%s: %s\n", c.SKU, strings.TrimSuffix(strings.Join(what, ", "), ", "))
+	}
+	if more := s.Changed - len(s.Changes); more > 0 {
+		fmt.Fprintf(w, "and smaller changes to %s\n", wording.Count(more, "other SKU"))
+	}
+}
+
+// showFileInterpretation prints how a stock file was interpreted: the column mapping, and the flags that the user
+// must set to resolve ambiguities. If verbose is true, it also prints the options that were already chosen.
+func showFileInterpretation(w io.Writer, r *api.ImportReading, verbose bool) {
+	var mapped, ignored []string
+	for i, c := range r.Columns {
+		if name := strconv.Quote(c.Heading); c.Field != "" && c.Heading == "" {
+			mapped = append(mapped, fmt.Sprintf("%s is #%d", c.Field, i+1))
+		} else if c.Field != "" {
+			mapped = append(mapped, c.Field+" is "+name)
+		} else if c.Heading != "" {
+			ignored = append(ignored, c.Heading)
+		}
+	}
+	if mapped != nil {
+		fmt.Fprintf(w, "Columns: %s\n", strings.Join(mapped, ", "))
+	}
+	if ignored != nil {
+		fmt.Fprintf(w, "Ignored columns (use --columns to map them): %s\n", strings.Join(ignored, ", "))
+	}
+	for _, p := range r.Parts {
+		if verbose && !p.Asked && !p.Doubtful && p.Value != "" {
+			fmt.Fprintf(w, "Read with %s: %s\n", cli.FormatParameterAsFlag(p.Parameter, p.Value), p.Reason)
+		}
+	}
+	for _, p := range r.Parts {
+		if p.Asked {
+			fmt.Fprintf(w, "Set --%s: %s\n", cli.FlagName(p.Parameter), p.Reason)
+		}
+		if p.Doubtful && verbose {
+			fmt.Fprintf(w, "Check --%s: %s\n", p.Parameter, p.Reason)
+		}
+		for i := 0; i < len(p.Options) && (p.Asked || (p.Doubtful && verbose)); i++ {
+			fmt.Fprintf(w, "  %s\t%s\n", cli.FormatParameterAsFlag(p.Parameter, p.Options[i].Value), p.Options[i].Result)
+		}
+	}
+}

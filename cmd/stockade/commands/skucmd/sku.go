@@ -1,0 +1,458 @@
+package skucmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/internal/wording"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+	"stockade/router/client"
+)
+
+// NewCommand returns the "stockade sku" command with its subcommands.
+func NewCommand() *cobra.Command {
+	group := &cobra.Command{
+		Use:     "sku",
+		Short:   "Manage SKUs and their stock",
+		GroupID: "use",
+		Long: `Manage SKUs and their stock. These commands call the admin API of a running node.
+Set its address with --ops-url or STOCKADE_OPS_URL.
+
+With --json, a command prints the API response unchanged. It prints an error to
+standard error as a one-line problem document.`,
+		Example: `  stockade sku put demo --on-hand 1000 --max-per-buyer 2 --buyer-required
+  stockade sku set demo --max-per-buyer 4
+  stockade sku get demo
+  stockade sku availability demo --strong
+  stockade sku restock demo 500 --reference receipt-4711
+  stockade sku audit demo --json
+  stockade sku import inventory.xlsx --dry-run`,
+	}
+	group.AddCommand(
+		newSKUPutCommand(), newSKUSetCommand(), newSKUGetCommand(), newSKUListCommand(), newSKUAvailabilityCommand(),
+		newSKURestockCommand(), newSKUAdjustCommand(), newSKUMoveCommand(), newSKUCountCommand(),
+		newSKUShipCommand(), newSKUPreordersCommand(),
+		cli.MarkDestructive(newSKUPauseOrResumeCommand("pause", "Pause sales of a SKU",
+			`Pause sales of a SKU. New reservations are rejected. Open reservations can still
+be confirmed, canceled and extended.`)),
+		newSKUPauseOrResumeCommand("resume", "Resume sales of a paused SKU", `Resume sales of a paused SKU.`),
+		newSKUBuyerCommand(), newSKUResetBuyersCommand(), newSKUClearWaitlistCommand(),
+		newSKUAuditCommand(), newSKUHistoryCommand(), newSKUChangesCommand(),
+		newSKUDeleteCommand(), newSKUBulkCommand(), newSKUUndoCommand(),
+		newSKUImportCommand(), newSKUExportCommand(),
+	)
+	for _, cmd := range group.Commands() {
+		if strings.Contains(cmd.Use, " SKU") { // The first argument is a SKU.
+			cmd.ValidArgsFunction = cli.CompleteSKU
+		}
+	}
+	return group
+}
+
+func newSKUGetCommand() *cobra.Command {
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:        "get SKU",
+		SuggestFor: []string{"show", "describe"},
+		Short:      "Show a SKU's stock levels and policy",
+		Args:       cobra.ExactArgs(1),
+	})
+	query := addStrongReadFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], ""), Query: query()}, showSKUWithWarnings)
+	}
+	return cmd
+}
+
+func newSKUAvailabilityCommand() *cobra.Command {
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "availability SKU",
+		Short: "Show how many units of a SKU are available",
+		Long: `Show whether a SKU is on sale and how many units are available.
+
+With --strong, the command reads from every shard and prints a row for each. The
+APPLIED column is the number of commands that the shard had applied when it was
+read. "Sold out" then means that no shard has available units, no units are in
+transit between shards, and no request is waiting.`,
+		Args: cobra.ExactArgs(1),
+	})
+	query := addStrongReadFlag(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		request := admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/availability"), Query: query()}
+		return cli.FetchAndPrint(cmd, request, showAvailability)
+	}
+	return cmd
+}
+
+// addStrongReadFlag adds --strong to cmd. It returns a function that builds the corresponding query parameters.
+func addStrongReadFlag(cmd *cobra.Command) func() map[string]string {
+	strong := cmd.Flags().Bool("strong", false, "read from the shard leaders, so that the result includes every acknowledged write")
+	return func() map[string]string {
+		if *strong {
+			return map[string]string{"consistency": "strong"}
+		}
+		return nil
+	}
+}
+
+func newSKURestockCommand() *cobra.Command {
+	var body api.RestockRequest
+	var key string
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "restock SKU UNITS",
+		Short: "Add incoming stock to a SKU",
+		Args:  cobra.ExactArgs(2),
+	})
+	cmd.Flags().StringVar(&body.Reference, "reference", "", "`TEXT` to store with the restock, such as a goods receipt number")
+	cli.AddMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
+	cli.AddIdempotencyKeyFlag(cmd, &key)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		body.Quantity, err = strconv.ParseInt(args[1], 10, 64)
+		if err != nil {
+			return cli.UsageErrorf(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
+		}
+		return cli.FetchAndPrint(cmd, admin.Request{
+			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/restock"),
+			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
+		}, showSKU)
+	}
+	return cmd
+}
+
+const allowNegativeUsage = "accept a loss that exceeds the available stock, and record the excess as a shortfall"
+
+func newSKUAdjustCommand() *cobra.Command {
+	var body api.AdjustRequest
+	var key string
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "adjust SKU --delta UNITS --reason TEXT",
+		Short: "Adjust a SKU's stock up or down",
+		Long: `Adjust a SKU's stock up or down, for example after units were found or damaged.
+
+By default, a loss that exceeds the available stock is rejected. For units that are
+already gone, pass --allow-negative, which requires format version 6. The sale then
+stops, and the excess becomes a shortfall, which incoming stock covers first.`,
+		Example: `  stockade sku adjust demo --delta 2 --reason found
+  stockade sku adjust demo --delta -3 --reason damaged --allow-negative`,
+		Args: cobra.ExactArgs(1),
+	})
+	cmd.Flags().Int64Var(&body.Delta, "delta", 0, "`UNITS` to add; a negative number removes units")
+	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` that explains the adjustment")
+	allowNegative := cmd.Flags().Bool("allow-negative", false, allowNegativeUsage)
+	cli.AddMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the stock movement happened, in RFC 3339 format (default: now)")
+	cli.AddIdempotencyKeyFlag(cmd, &key)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if body.Delta == 0 || body.Reason == "" {
+			return cli.UsageErrorf(cmd, "--delta and --reason are required, and --delta must not be 0")
+		}
+		body.AllowNegative = *allowNegative && body.Delta < 0
+		return cli.FetchAndPrint(cmd, admin.Request{
+			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/adjust"),
+			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
+		}, showSKU)
+	}
+	return cmd
+}
+
+func newSKUMoveCommand() *cobra.Command {
+	var body api.MoveRequest
+	var key string
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "move SKU UNITS --to-sku SKU",
+		Short: "Move units to another SKU",
+		Long: `Move available units from one SKU to another.
+
+With --back-at, the move is a temporary allocation. At that time, the units that
+are still unsold return to the source SKU.`,
+		Example: "  stockade sku move lamp 20 --to-sku partner --back-at 2026-11-27T18:00:00Z",
+		Args:    cobra.ExactArgs(2),
+	})
+	cmd.Flags().StringVar(&body.ToSKU, "to-sku", "", "`SKU` that receives the units")
+	cli.AddTimeFlag(cmd, &body.BackAt, "back-at", "when unsold units return to the source SKU, in RFC 3339 format")
+	cli.AddIdempotencyKeyFlag(cmd, &key)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		body.Quantity, err = strconv.ParseInt(args[1], 10, 64)
+		if err != nil {
+			return cli.UsageErrorf(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
+		}
+		if body.ToSKU == "" {
+			return cli.UsageErrorf(cmd, "--to-sku is required")
+		}
+		return cli.FetchAndPrint(cmd, admin.Request{
+			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/move"),
+			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
+		}, showSKU)
+	}
+	return cmd
+}
+
+func newSKUCountCommand() *cobra.Command {
+	var body api.CountRequest
+	var key string
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "count SKU UNITS",
+		Short: "Record an inventory count",
+		Long: `Record a physical inventory count. UNITS is the number of units on hand, including
+units that are sold but not yet shipped.
+
+If you counted earlier, pass the time of the count with --counted-at. Stockade
+then adds the stock movements that have happened since.
+
+If the count is lower than the reserved and committed units together, the SKU has
+a shortfall. Incoming stock covers the shortfall first.`,
+		Example: "  stockade sku count demo 97 --counted-at 2026-11-27T20:00:00+01:00",
+		Args:    cobra.ExactArgs(2),
+	})
+	countedAt := cli.AddMovementTimeFlag(cmd, &body.CountedAt, "counted-at", "when the units were counted, in RFC 3339 format and at most three days ago (default: now)")
+	cmd.Flags().Int64Var(&body.Booked, "booked", 0, "the SKU's book inventory in `UNITS` at the time of the count; an alternative to --counted-at")
+	cmd.Flags().StringVar(&body.Reason, "reason", "", "`TEXT` to store with the count")
+	cli.AddIdempotencyKeyFlag(cmd, &key)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		body.Counted, err = strconv.ParseInt(args[1], 10, 64)
+		if err != nil {
+			return cli.UsageErrorf(cmd, "invalid value %q for UNITS: must be a whole number", args[1])
+		}
+		if !cmd.Flags().Changed("booked") && body.CountedAt == 0 {
+			current, err := cli.FetchJSON[api.SKU](cmd, admin.Request{
+				Method: http.MethodGet, Path: cli.SKUPath(args[0], ""), Query: map[string]string{"consistency": "strong"},
+			})
+			if err != nil {
+				return err
+			}
+			cluster, err := cli.FetchJSON[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
+			if err != nil {
+				return err
+			}
+			if cluster.Format >= int(format.Version5) {
+				// Date the count by the cluster's clock, not by this machine's clock.
+				body.Booked = 0
+				body.CountedAt = current.AsOf
+			} else {
+				body.Booked = current.Booked
+			}
+		}
+		// The time is sent as it was given, because it is part of the fingerprint that identifies a retry.
+		request := struct {
+			api.CountRequest
+			CountedAt string `json:"counted_at,omitempty"`
+		}{body, countedAt.String()}
+		return cli.FetchAndPrint(cmd, admin.Request{
+			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/count"),
+			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: request,
+		}, showSKU)
+	}
+	return cmd
+}
+
+func newSKUShipCommand() *cobra.Command {
+	var body api.ShipSKURequest
+	var key string
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "ship SKU --sold-before TIME",
+		Short: "Mark all units sold before a given time as shipped",
+		Long: `Mark all units of a SKU that were sold before a given time as shipped. Shipped
+units no longer count as on hand. Use this command if you do not report individual
+shipments. It cannot be undone.`,
+		Example: "  stockade sku ship demo --sold-before 2026-11-27T18:00:00+01:00",
+		Args:    cobra.ExactArgs(1),
+	})
+	cli.AddTimeFlag(cmd, &body.SoldBefore, "sold-before", `cutoff time, in RFC 3339 format or "now"`)
+	cli.AddMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units were shipped, in RFC 3339 format (default: now)")
+	cli.AddIdempotencyKeyFlag(cmd, &key)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if body.SoldBefore == 0 {
+			return cli.UsageErrorf(cmd, `--sold-before is required: pass a time such as 2026-11-27T18:00:00+01:00, or "now"`)
+		}
+		return cli.FetchAndPrint(cmd, admin.Request{
+			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/ship"),
+			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
+		}, showSKU)
+	}
+	return cli.MarkDestructive(cmd)
+}
+
+func newSKUPauseOrResumeCommand(verb, short, long string) *cobra.Command {
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use: verb + " SKU", Short: short, Args: cobra.ExactArgs(1),
+		Long: long + `
+
+The command prints the time at which the change took effect on all shards. If a
+shard does not respond in time, the command names that shard. The change is still
+stored, and the shard applies it as soon as it is reachable. Run the command again
+to check.`,
+	})
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: cli.SKUPath(args[0], "/"+verb)}, showSKU)
+	}
+	return cmd
+}
+
+func newSKUDeleteCommand() *cobra.Command {
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "delete SKU",
+		Short: "Delete a SKU that is not on sale",
+		Long: `Permanently delete a SKU, including its policy and its remaining stock. Units that
+were sold can still be returned.
+
+A SKU can be deleted only if all of these conditions are met:
+
+  - Its sale is paused or has ended.
+  - It has no open reservations.
+  - It is not a component of another SKU.
+  - If you report shipments, all of its sold units have shipped.
+
+On a terminal, the command shows the SKU's stock and when it was last requested,
+and then asks for confirmation.
+
+To delete several SKUs, use "stockade sku bulk --delete".`,
+		Args: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 1 {
+				return cli.UsageErrorf(cmd, `%s; to delete several SKUs, use "stockade sku bulk --delete"`, cli.WrongArgsMessage(cmd, args))
+			}
+			return cobra.ExactArgs(1)(cmd, args)
+		},
+	})
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		_, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodDelete, Path: cli.SKUPath(args[0], "")})
+		return err
+	}
+	return cli.WithConfirmation(cmd, previewSKUDeletion)
+}
+
+// previewSKUDeletion is the ConfirmationPreviewFunc of "stockade sku delete". It shows the SKU's stock and when the SKU
+// was last requested.
+func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+	s, err := cli.FetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "")})
+	if err != nil {
+		return "", err
+	}
+	name := strings.TrimSpace(s.SKU + " " + api.NameIn(s.Metadata))
+	if api.IsTracked(s.Tracked) {
+		fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. "+
+			"Its stock and policy will be deleted permanently.\n", name, wording.Thousands(s.OnHand), wording.Thousands(s.Committed))
+	} else {
+		fmt.Fprintf(w, "SKU %s is not tracked. Its policy will be deleted permanently.\n", name)
+	}
+	query := map[string]string{"since": api.TimeOf(time.Now().AddDate(0, 0, -60)).String(), "step": "60"}
+	h, err := cli.FetchJSON[api.History](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/history"), Query: query})
+	if err == nil && len(h.Data) > 0 {
+		fmt.Fprintf(w, "The SKU was last requested about %s.\n", cli.FormatTimeAgo(h.Data[len(h.Data)-1].At))
+	} else {
+		fmt.Fprintln(w, "No requests for the SKU are on record.")
+	}
+	if !s.Paused && (s.SaleEndsAt == 0 || s.SaleEndsAt > s.AsOf) {
+		fmt.Fprintln(w, "The SKU is on sale, so the deletion will be rejected. Pause the SKU first.")
+		return "", nil
+	}
+	return "delete " + args[0], nil
+}
+
+func newSKUBuyerCommand() *cobra.Command {
+	var reset bool
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "buyer SKU BUYER",
+		Short: "Show a buyer's usage of the per-buyer limit",
+		Long: `Show how many units count toward a buyer's per-buyer limit. The count includes
+units that the buyer has reserved, and units that the buyer has bought and not
+returned.
+
+To reset the counts of all buyers, use "stockade sku reset-buyers".`,
+		Args: cobra.ExactArgs(2),
+	})
+	cmd.Flags().BoolVar(&reset, "reset", false, "reset the buyer's count to zero")
+	cli.MarkFlagsDestructive(cmd, "reset")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		path := cli.SKUPath(args[0], "/buyers/"+url.PathEscape(args[1]))
+		if reset {
+			if _, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodDelete, Path: path}); err != nil {
+				return err
+			}
+		}
+		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: path}, showBuyerLimitUsage)
+	}
+	return cmd
+}
+
+func newSKUAuditCommand() *cobra.Command {
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "audit SKU",
+		Short: "Reconcile a SKU's stock across all shards",
+		Long: `Run a stock reconciliation. The command reads the SKU from every shard and checks
+that no unit was created or lost. The exit code is 1 if the stock does not balance.
+
+On every shard, IN - OUT must equal UNSOLD + COMMITTED. The columns are:
+
+  - IN: units from restocks, adjustments, moves and other shards.
+  - OUT: units that were shipped or transferred to other shards.
+  - UNSOLD: available units, reserved units and safety stock together. With
+    --json, this field is called "held".
+  - COMMITTED: units that are confirmed and not yet shipped. With --json, this
+    field is called "sold".
+  - WAITING: requests in the wait queue.`,
+		Args: cobra.ExactArgs(1),
+	})
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		body, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/audit")})
+		if err == nil {
+			err = cli.PrintResponse(cmd, body, showReconciliation)
+		}
+		var audit api.Audit
+		if err == nil {
+			err = cli.DecodeResponse(body, &audit)
+		}
+		if err == nil && !audit.Balanced {
+			err = fmt.Errorf("the stock of SKU %s does not balance: %s; pause the SKU, preserve the data directories and report this as a bug", audit.SKU, strings.Join(audit.Problems, "; "))
+		}
+		return err
+	}
+	return cmd
+}
+
+func newSKUListCommand() *cobra.Command {
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "list",
+		Short: "List SKUs",
+		Long: `List SKUs in order of name, with their available units, on-hand units and
+shortfall across all shards. With --json, the command streams one line of JSON
+per SKU.`,
+		Example: `  stockade sku list --filter low`,
+	})
+	selection := addSKUSelectionFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		query := selection()
+		query["limit"], query["with"] = strconv.Itoa(cli.ListPageSize), "available"
+		return printAllPages(cmd, "/v1/skus", query, showSKUs)
+	}
+	return cmd
+}
+
+// printAllPages fetches and prints every page of a list. With --json, it prints the items of each page as soon as
+// the page arrives.
+func printAllPages[T any](cmd *cobra.Command, path string, query map[string]string, show func(io.Writer, []T)) error {
+	type listPage struct {
+		Data       []T     `json:"data"`
+		NextCursor *string `json:"next_cursor"`
+	}
+	var all []T
+	err := cli.FetchAllPages(cmd, path, query, func(page *listPage) (*string, error) {
+		if cli.WantsJSON(cmd) {
+			return page.NextCursor, cli.PrintList(cmd, page.Data, show)
+		}
+		all = append(all, page.Data...)
+		return page.NextCursor, nil
+	})
+	if err != nil || cli.WantsJSON(cmd) {
+		return err
+	}
+	return cli.PrintDocument(cmd, all, show)
+}
