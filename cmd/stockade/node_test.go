@@ -119,7 +119,7 @@ func TestTokens(t *testing.T) {
 	renewed := token("change", "shop", "--sku-prefix", "", "--new-secret").Stdout
 	wantStatus(dev.HTTP, renewed, http.StatusOK)
 	wantStatus(router.HTTP, shop, http.StatusUnauthorized)
-	token("revoke", "shop")
+	token("revoke", "shop", "--yes")
 	wantStatus(router.HTTP, renewed, http.StatusUnauthorized)
 	runCLI(t, "token", "change", "shop", "--role", "read", "--ops-url", "http://"+dev.Ops).ExpectCodeAndStderr(t, exitError, `"shop"`, "token list")
 }

@@ -240,7 +240,7 @@ func waitForSnapshots(t *testing.T, node *process, since time.Time, shards int) 
 // finishUpgrade finalizes an upgrade, and waits until the given nodes use the newest format.
 func finishUpgrade(t *testing.T, nodes ...*process) {
 	t.Helper()
-	runCommand(t, "cluster", "upgrade", "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
+	runCommand(t, "cluster", "upgrade", "--yes", "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
 	for _, p := range nodes {
 		waitForFormat(t, p, format.Newest)
 	}

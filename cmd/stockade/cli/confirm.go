@@ -3,13 +3,19 @@ package cli
 import (
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 )
 
-// ConfirmationPreviewFunc writes to w what an irreversible command would do. It returns the phrase that the user must
-// type to confirm, or "" if no confirmation is needed.
-type ConfirmationPreviewFunc func(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error)
+// Preview is the result of a PreviewFunc.
+type Preview struct {
+	Phrase   string // The text that the user must type to confirm, or "" if no confirmation is needed.
+	Document any    // The output of --dry-run --json.
+}
+
+// PreviewFunc writes to w what an irreversible command would do. It changes nothing.
+type PreviewFunc func(cmd *cobra.Command, w io.Writer, args []string) (Preview, error)
 
 // AddYesFlag gives a command --yes, which skips its confirmation prompt.
 func AddYesFlag(cmd *cobra.Command) *bool {
@@ -18,28 +24,65 @@ func AddYesFlag(cmd *cobra.Command) *bool {
 	return yes
 }
 
-// WithConfirmation makes cmd show a preview and ask for confirmation before it runs, and adds --yes and --dry-run.
+// IsUnconfirmed reports whether a command can get no confirmation, because it has neither a terminal nor --yes.
+func IsUnconfirmed(cmd *cobra.Command) bool {
+	yes, _ := cmd.Flags().GetBool("yes") // The error means that the command has no such flag.
+	return !yes && !IsTerminal(cmd.InOrStdin())
+}
+
+// WarnIfUnconfirmed warns on standard error if an irreversible change was made without confirmation. Call it only after
+// success, because scripts parse the standard error of a failed command as one problem document.
+func WarnIfUnconfirmed(cmd *cobra.Command) {
+	if IsUnconfirmed(cmd) {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %q ran without confirmation because there is no terminal, "+
+			"and cannot be undone. Pass --yes to suppress this warning.\n", cmd.CommandPath())
+	}
+}
+
+// WithConfirmation is like WithPreview, and also warns if the command ran without confirmation.
+func WithConfirmation(cmd *cobra.Command, preview PreviewFunc) *cobra.Command {
+	runCommand := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := runCommand(cmd, args); err != nil {
+			return err
+		}
+		WarnIfUnconfirmed(cmd)
+		return nil
+	}
+	return WithPreview(cmd, preview)
+}
+
+// WithPreview makes cmd show a preview and ask for confirmation before it runs, and adds --yes and --dry-run.
 // It asks only if standard input is a terminal, so scripts run without a prompt.
-func WithConfirmation(cmd *cobra.Command, preview ConfirmationPreviewFunc) *cobra.Command {
+func WithPreview(cmd *cobra.Command, preview PreviewFunc) *cobra.Command {
 	yes := AddYesFlag(MarkDestructive(cmd))
 	dryRun := cmd.Flags().Bool("dry-run", false, "show what would happen without changing anything")
 	runCommand := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if *dryRun {
-			_, err := preview(cmd, cmd.OutOrStdout(), args)
-			return err
+			return printPreview(cmd, preview, args)
 		}
 		if !*yes && IsTerminal(cmd.InOrStdin()) {
 			// The preview goes to standard error, because a program may be reading standard output.
-			phrase, err := preview(cmd, cmd.ErrOrStderr(), args)
+			p, err := preview(cmd, cmd.ErrOrStderr(), args)
 			if err != nil {
 				return err
 			}
-			if phrase != "" && !PromptForPhrase(cmd, cmd.ErrOrStderr(), phrase) {
-				return fmt.Errorf("canceled: the input did not match %q", phrase)
+			if p.Phrase != "" && !PromptForPhrase(cmd, cmd.ErrOrStderr(), p.Phrase) {
+				return fmt.Errorf("canceled: the input did not match %q", p.Phrase)
 			}
 		}
 		return runCommand(cmd, args)
 	}
 	return cmd
+}
+
+// printPreview prints the result of a dry run, as text or as JSON.
+func printPreview(cmd *cobra.Command, preview PreviewFunc, args []string) error {
+	var text strings.Builder
+	p, err := preview(cmd, &text, args)
+	if err != nil {
+		return err
+	}
+	return PrintDocument(cmd, p.Document, func(w io.Writer, _ any) { fmt.Fprint(w, text.String()) })
 }

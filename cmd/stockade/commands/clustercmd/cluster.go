@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -83,41 +84,36 @@ func newNodeOperationCommand(use, short, long, method, action string) *cobra.Com
 	})
 }
 
-// previewNodeRemoval is the ConfirmationPreviewFunc of "stockade cluster remove". It shows which replicas would move.
-func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+// previewNodeRemoval is the cli.PreviewFunc of "stockade cluster remove". It shows which replicas would move.
+func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 	body, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
 	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.PathNotFound {
-		return "", fmt.Errorf("cannot preview the removal: the node that received the request runs an older version; pass --yes to remove %s without a preview", args[0])
+		return cli.Preview{}, fmt.Errorf("cannot preview the removal: the node that received the request runs an older version; pass --yes to remove %s without a preview", args[0])
 	}
 	if err != nil {
-		return "", err
-	}
-	if dry, _ := cmd.Flags().GetBool("dry-run"); dry { // A dry run supports --json.
-		return "", cli.PrintResponse(cmd, body, nodeRemovalPrinter(args[0]))
+		return cli.Preview{}, err
 	}
 	var pending api.Operations
 	if err = cli.DecodeResponse(body, &pending); err == nil {
-		nodeRemovalPrinter(args[0])(w, &pending)
+		showNodeRemoval(w, args[0], &pending)
 	}
-	return "remove " + args[0], err
+	return cli.Preview{Phrase: "remove " + args[0], Document: json.RawMessage(body)}, err
 }
 
-// nodeRemovalPrinter returns a function that prints the consequences of removing a node.
-func nodeRemovalPrinter(node string) func(io.Writer, *api.Operations) {
-	return func(w io.Writer, pending *api.Operations) {
-		newReplicas := make(map[string][]int)
-		for _, o := range pending.Operations {
-			if o.Kind == "fills" && !o.EventHistory && o.Shard != nil {
-				newReplicas[o.Node] = append(newReplicas[o.Node], *o.Shard)
-			}
+// showNodeRemoval prints the consequences of removing a node.
+func showNodeRemoval(w io.Writer, node string, pending *api.Operations) {
+	newReplicas := make(map[string][]int)
+	for _, o := range pending.Operations {
+		if o.Kind == "fills" && !o.EventHistory && o.Shard != nil {
+			newReplicas[o.Node] = append(newReplicas[o.Node], *o.Shard)
 		}
-		fmt.Fprintf(w, "Node %s will be removed permanently:\n", node)
-		for _, other := range slices.Sorted(maps.Keys(newReplicas)) {
-			fmt.Fprintf(w, "- node %s will receive a replica of %s\n", other, api.ShardList(newReplicas[other]))
-		}
-		if pending.FailureTolerance != nil {
-			fmt.Fprintf(w, "- node failures that the cluster can tolerate afterward: %d\n", *pending.FailureTolerance)
-		}
+	}
+	fmt.Fprintf(w, "Node %s will be removed permanently:\n", node)
+	for _, other := range slices.Sorted(maps.Keys(newReplicas)) {
+		fmt.Fprintf(w, "- node %s will receive a replica of %s\n", other, api.ShardList(newReplicas[other]))
+	}
+	if pending.FailureTolerance != nil {
+		fmt.Fprintf(w, "- node failures that the cluster can tolerate afterward: %d\n", *pending.FailureTolerance)
 	}
 }
 

@@ -45,27 +45,27 @@ you must pass --yes to shorten the window.`,
 		body := api.ReturnsForRequest{Seconds: int64(time.Duration(span) / time.Second)}
 		return admin.Request{Method: http.MethodPut, Path: "/v1/cluster/returns-for", Query: map[string]string{"dry_run": dryRun}, Body: body}, nil
 	}
-	preview := func(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+	preview := func(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 		r, err := request(args, "1")
 		if err != nil {
-			return "", err
+			return cli.Preview{}, err
 		}
 		planned, err := cli.FetchJSON[api.ReturnsFor](cmd, r)
 		if err != nil {
-			return "", err
+			return cli.Preview{}, err
 		}
 		fmt.Fprintf(w, "The return window would change from %s to %s. Up to %s sales would be purged permanently.\n",
 			cli.FormatSecondsInLargestUnit(planned.WasSeconds), cli.FormatSecondsInLargestUnit(planned.Seconds), wording.Thousands(int64(planned.Forgets)))
 		if planned.Seconds >= planned.WasSeconds && planned.Forgets == 0 {
-			return "", nil
+			return cli.Preview{Document: planned}, nil
 		}
-		return cli.FormatSecondsInLargestUnit(planned.Seconds), nil
+		return cli.Preview{Phrase: cli.FormatSecondsInLargestUnit(planned.Seconds), Document: planned}, nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		r, err := request(args, "")
-		if yes, _ := cmd.Flags().GetBool("yes"); err == nil && !yes && !cli.IsTerminal(cmd.InOrStdin()) {
-			var phrase string
-			if phrase, err = preview(cmd, cmd.ErrOrStderr(), args); phrase != "" {
+		if err == nil && cli.IsUnconfirmed(cmd) {
+			var p cli.Preview
+			if p, err = preview(cmd, cmd.ErrOrStderr(), args); p.Phrase != "" {
 				err = errors.New("the return window was not changed: shortening it requires --yes")
 			}
 		}
@@ -76,5 +76,5 @@ you must pass --yes to shorten the window.`,
 			fmt.Fprintf(w, "Return window: %s\n", cli.FormatSecondsInLargestUnit(applied.Seconds))
 		})
 	}
-	return cli.WithConfirmation(cmd, preview)
+	return cli.WithPreview(cmd, preview)
 }

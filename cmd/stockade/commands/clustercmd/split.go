@@ -46,18 +46,18 @@ script, it does not ask.`,
 }
 
 // previewSplit says whether a split suits the cluster.
-func previewSplit(cmd *cobra.Command, w io.Writer, _ []string) (phrase string, err error) {
+func previewSplit(cmd *cobra.Command, w io.Writer, _ []string) (cli.Preview, error) {
 	cluster, err := cli.FetchJSON[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
 	if err != nil {
-		return "", err
+		return cli.Preview{}, err
 	}
 	if !slices.ContainsFunc(cluster.Shards, func(s api.Shard) bool { return s.Idle }) {
 		fmt.Fprintln(w, "All shards are already active.")
-		return "", nil
+		return cli.Preview{Document: cluster}, nil
 	}
 	fmt.Fprintln(w, splitAdvice(len(cluster.Nodes), len(cluster.Shards)))
 	fmt.Fprintln(w, `This cannot be undone. See "stockade cluster split --help" for how to prepare.`)
-	return "split", nil
+	return cli.Preview{Phrase: "split", Document: cluster}, nil
 }
 
 // nodesPerActiveShard is the ratio that measured best over all workloads. Each node then has one active replica.

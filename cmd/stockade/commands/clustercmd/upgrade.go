@@ -58,7 +58,11 @@ On a terminal, the command shows what will change and asks for confirmation.`,
 		if _, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/upgrade"}); err != nil {
 			return err
 		}
-		return cli.FetchAndPrint(cmd, statusRequest, showFormatVersion)
+		err = cli.FetchAndPrint(cmd, statusRequest, showFormatVersion)
+		if err == nil && newest > c.Format {
+			cli.WarnIfUnconfirmed(cmd)
+		}
+		return err
 	}
 	return cmd
 }

@@ -54,25 +54,25 @@ confirmation.`,
 	return cli.WithConfirmation(cmd, previewBuyerErasure)
 }
 
-// previewBuyerErasure is the ConfirmationPreviewFunc of "stockade buyer erase". It lists the buyer's most recent
+// previewBuyerErasure is the cli.PreviewFunc of "stockade buyer erase". It lists the buyer's most recent
 // reservations.
-func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 	const maxListed = 10
-	var all []api.Reservation
+	all := []api.Reservation{}
 	query := map[string]string{"buyer": args[0], "ended": "1"}
-	err = cli.FetchAllPages(cmd, "/v1/reservations", query, func(page *api.ReservationPage) (*string, error) {
+	err := cli.FetchAllPages(cmd, "/v1/reservations", query, func(page *api.ReservationPage) (*string, error) {
 		all = append(all, page.Data...)
 		return page.NextCursor, nil
 	})
 	if err != nil {
-		return "", err
+		return cli.Preview{}, err
 	}
 	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], wording.Count(len(all), "record"))
 	for _, r := range all[max(0, len(all)-maxListed):] {
 		contents := strings.TrimSpace(cli.FormatCartLines(r.Lines) + " " + r.Reference)
 		fmt.Fprintf(w, "- %s, %s: %s\n", cli.FormatTimeAgo(r.CreatedAt), r.Status, contents)
 	}
-	return "erase " + args[0], nil
+	return cli.Preview{Phrase: "erase " + args[0], Document: api.ReservationPage{Data: all}}, nil
 }
 
 func showBuyerErasureResult(w io.Writer, e *api.ErasedBuyer) {

@@ -209,12 +209,12 @@ confirmation.`
 		_, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodDelete, Path: tokensPath + "/" + url.PathEscape(args[0])})
 		return err
 	}
-	return cli.WithConfirmation(cli.WithAPIFlags(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (string, error) {
+	return cli.WithConfirmation(cli.WithAPIFlags(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 		k, err := findToken(cmd, args[0])
 		if err == nil {
 			fmt.Fprintf(w, "Token %s has the role %s. Last used: %s.\nRequests with this token will be rejected immediately. Clients that use it will need a new token.\n", k.Name, k.Role, formatLastUse(k))
 		}
-		return "revoke " + args[0], err
+		return cli.Preview{Phrase: "revoke " + args[0], Document: k}, err
 	})
 }
 

@@ -122,7 +122,11 @@ func newSKUBulkCommand() *cobra.Command {
 		if hasPastCutoff && !cmd.Flags().Changed("idempotency-key") {
 			key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
 		}
-		return runBulkJob(cmd, "/v1/bulk", &body, key, func(w io.Writer, r *api.BulkResult) { cli.ShowBulkResult(w, r, &body) })
+		err = runBulkJob(cmd, "/v1/bulk", &body, key, func(w io.Writer, r *api.BulkResult) { cli.ShowBulkResult(w, r, &body) })
+		if err == nil && (body.Delete || body.SoldBefore != 0) {
+			cli.WarnIfUnconfirmed(cmd)
+		}
+		return err
 	}
 	return cmd
 }

@@ -46,11 +46,11 @@ To reset one buyer, use "stockade sku buyer" with --reset.`,
 	return cli.WithConfirmation(cmd, previewBuyersReset)
 }
 
-// previewBuyersReset is the ConfirmationPreviewFunc of "stockade sku reset-buyers".
-func previewBuyersReset(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+// previewBuyersReset is the cli.PreviewFunc of "stockade sku reset-buyers".
+func previewBuyersReset(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 	sku, err := cli.FetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "")})
 	if err != nil {
-		return "", err
+		return cli.Preview{}, err
 	}
 	fmt.Fprintf(w, "The counts of all buyers will be reset for %s.\n", formatLimitScope(sku.SKU, sku.LimitGroup))
 	if sku.MaxPerBuyer == 0 {
@@ -58,7 +58,7 @@ func previewBuyersReset(cmd *cobra.Command, w io.Writer, args []string) (phrase 
 	} else {
 		fmt.Fprintf(w, "Every buyer can then buy up to %s again.\n", wording.Count(sku.MaxPerBuyer, "unit"))
 	}
-	return "reset " + args[0], nil
+	return cli.Preview{Phrase: "reset " + args[0], Document: sku}, nil
 }
 
 // formatLimitScope names the SKUs that share the counts of their buyers.
@@ -103,16 +103,16 @@ On a terminal, the command shows the number of entries and asks for confirmation
 	return cli.WithConfirmation(cmd, previewWaitlistClearing)
 }
 
-// previewWaitlistClearing is the ConfirmationPreviewFunc of "stockade sku clear-waitlist". It requires confirmation even
+// previewWaitlistClearing is the cli.PreviewFunc of "stockade sku clear-waitlist". It requires confirmation even
 // for an empty waitlist, which buyers can join at any moment.
-func previewWaitlistClearing(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+func previewWaitlistClearing(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 	sku, err := cli.FetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "")})
 	if err != nil {
-		return "", err
+		return cli.Preview{}, err
 	}
 	fmt.Fprintf(w, "The waitlist of SKU %s has %s. Clearing it cancels every entry, but no offers.\n",
 		sku.SKU, formatWaitlistEntries(sku.Waiting))
-	return "clear " + args[0], nil
+	return cli.Preview{Phrase: "clear " + args[0], Document: sku}, nil
 }
 
 func formatWaitlistEntries(n int64) string {

@@ -329,12 +329,12 @@ To delete several SKUs, use "stockade sku bulk --delete".`,
 	return cli.WithConfirmation(cmd, previewSKUDeletion)
 }
 
-// previewSKUDeletion is the ConfirmationPreviewFunc of "stockade sku delete". It shows the SKU's stock and when the SKU
+// previewSKUDeletion is the cli.PreviewFunc of "stockade sku delete". It shows the SKU's stock and when the SKU
 // was last requested.
-func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (phrase string, err error) {
+func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 	s, err := cli.FetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "")})
 	if err != nil {
-		return "", err
+		return cli.Preview{}, err
 	}
 	name := strings.TrimSpace(s.SKU + " " + api.NameIn(s.Metadata))
 	if api.IsTracked(s.Tracked) {
@@ -352,9 +352,9 @@ func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (phrase 
 	}
 	if !s.Paused && (s.SaleEndsAt == 0 || s.SaleEndsAt > s.AsOf) {
 		fmt.Fprintln(w, "The SKU is on sale, so the deletion will be rejected. Pause the SKU first.")
-		return "", nil
+		return cli.Preview{Document: s}, nil
 	}
-	return "delete " + args[0], nil
+	return cli.Preview{Phrase: "delete " + args[0], Document: s}, nil
 }
 
 func newSKUBuyerCommand() *cobra.Command {
