@@ -62,13 +62,6 @@ func (n *Network) Isolate(host string, isolate bool) {
 	}
 }
 
-// Isolated reports whether a host is isolated.
-func (n *Network) Isolated(host string) bool {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.isolated[host]
-}
-
 // DropLargeWrites makes the network silently drop any write of at least limit bytes to host, and all later writes
 // on the same connection. A limit of 0 stops this for the connections that are not yet affected.
 func (n *Network) DropLargeWrites(host string, limit int) {
