@@ -278,7 +278,7 @@ func (r *fakeRaft) failEntries(n int, err error) {
 	r.waiting = r.waiting[n:]
 }
 
-// entriesInFlight returns the number of waiting entries.
+// inFlight returns the number of waiting entries.
 func (r *fakeRaft) inFlight() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()

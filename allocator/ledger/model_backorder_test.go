@@ -10,7 +10,7 @@ import (
 	"stockade/allocator"
 )
 
-// issueBackorderedPartOf returns how many of the units that were just taken are not in stock. In-stock units are
+// issueBackorderedUnits returns how many of the units that were just taken are not in stock. In-stock units are
 // taken first.
 func (m *model) issueBackorderedUnits(b *modelBucket, taken allocator.Quantity) allocator.Quantity {
 	backordered := min(taken, max(0, b.NotInWarehouse-b.Available))
@@ -101,7 +101,7 @@ func (m *model) requestBackorderTicket(
 	}
 }
 
-// makePreorderIfBackordered turns a sale with backordered units into a pre-order.
+// createPreorder turns a sale with backordered units into a pre-order.
 func (m *model) createPreorder(h *modelReservation) {
 	_, h.isUnfilledPreorder = h.firstBackorderedLine()
 	for _, l := range h.Lines {

@@ -173,7 +173,7 @@ func (m *model) countLine(h *modelReservation, l allocator.Line) {
 	}
 }
 
-// resolveRequestedQuantities converts the lines of a confirm or return command to a quantity for each line of the
+// selectUnits converts the lines of a confirm or return command to a quantity for each line of the
 // reservation. No lines means all units. A rejection names the first line that exceeds the reservation.
 func (h *modelReservation) selectUnits(
 	lines []allocator.Line,

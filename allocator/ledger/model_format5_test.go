@@ -156,7 +156,7 @@ func (m *model) rejectWithoutRecord(id allocator.ReservationID) allocator.Result
 	return allocator.Result{Code: allocator.CodeReservationNotFound}
 }
 
-// replayOrRejectRepeatedConfirm returns the result for a confirmation of a reservation that is already confirmed.
+// replayConfirm returns the result for a confirmation of a reservation that is already confirmed.
 func (m *model) replayConfirm(h *modelReservation, c *allocator.Confirm, r allocator.Result) allocator.Result {
 	requested := c.Lines
 	if m.format5Since == 0 {
@@ -182,7 +182,7 @@ func (m *model) replayConfirm(h *modelReservation, c *allocator.Confirm, r alloc
 	return r
 }
 
-// tracksAllUnitsOfBuyer reports whether this shard's counters include all units of every buyer.
+// countsAllUnitsOfBuyer reports whether this shard's counters include all units of every buyer.
 func (m *model) countsAllUnitsOfBuyer() bool { return m.format5Since != 0 && m.cfg.Shards == 1 }
 
 // buyerCountedElsewhere reports whether another shard counts the units of a reservation's buyer.

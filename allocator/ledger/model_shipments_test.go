@@ -342,7 +342,7 @@ func (b *modelBucket) markShipped(qty allocator.Quantity) {
 	b.Shipped += qty
 }
 
-// reportShippedChangeToAnchor reports the change of the shipped total to the anchor. A zero time means now.
+// reportShippedUnits reports the change of the shipped total to the anchor. A zero time means now.
 func (m *model) reportShippedUnits(b *modelBucket, at allocator.Millis) {
 	units := b.Shipped - b.shippedReported
 	switch {
@@ -448,7 +448,7 @@ func (m *model) reconcile(skus []allocator.SKU) {
 	}
 }
 
-// settleAvailableUnits covers the shortfall and serves the waitlist and the backorders at the anchor. In another shard,
+// reconcileBucket covers the shortfall and serves the waitlist and the backorders at the anchor. In another shard,
 // it sends the surplus to the anchor.
 func (m *model) reconcileBucket(b *modelBucket) {
 	if !b.IsAnchor {
@@ -561,7 +561,7 @@ func (m *model) writeOffDeletedStock(b *modelBucket) {
 	b.Available, b.SafetyStock = 0, 0
 }
 
-// findOrCreateBucketAndAdoptPolicy returns the bucket that a message is for. It creates a missing bucket, unless the
+// findOrCreateBucket returns the bucket that a message is for. It creates a missing bucket, unless the
 // message is a notification. Of two incarnations of a SKU, the older one is deleted.
 func (m *model) findOrCreateBucket(msg allocator.Message) *modelBucket {
 	for _, b := range m.buckets {

@@ -379,7 +379,7 @@ func newModelOp(c allocator.Command, k allocator.Key, b allocator.Fingerprint) m
 	return r
 }
 
-// finalizeUnlessTransferMayHelp makes a rejection for missing units final if left contains the cluster-wide stock of
+// finalizeResult makes a rejection for missing units final if left contains the cluster-wide stock of
 // the SKU.
 func finalizeResult(r allocator.Result, left allocator.ClusterAvailable) allocator.Result {
 	for _, s := range r.Shortages {

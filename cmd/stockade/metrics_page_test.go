@@ -16,9 +16,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"stockade/cmd/stockade/commands/servercmd"
+	"stockade/cmd/stockade/exporter"
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
-	"stockade/cmd/stockade/sink"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/pauses"
 	"stockade/shard/cluster/clusterconfig"
@@ -39,7 +39,7 @@ func TestMetricsPage(t *testing.T) {
 	kinds := gatherMetricTypes(t, registry)
 	var rows []string
 	sinks := prometheus.NewRegistry()
-	new(sink.Exporter).RegisterMetrics(sinks)
+	new(exporter.Exporter).RegisterMetrics(sinks)
 	for name, kind := range gatherMetricTypes(t, sinks) {
 		kinds[name] = kind
 	}

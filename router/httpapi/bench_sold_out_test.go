@@ -106,7 +106,7 @@ func (soldOutNode) Propose(p *shardrpc.Proposal) {
 	p.Done(shardrpc.Response{Outcome: shardrpc.NotApplied, Reason: shardrpc.ReasonOverloaded, Shard: p.Shard})
 }
 
-// Levels implements shardrpc.Node.
+// OpenLevelStream implements shardrpc.Node.
 func (n soldOutNode) OpenLevelStream(context.Context) (shardrpc.LevelStream, error) { return n, nil }
 
 // Poll implements shardrpc.LevelStream. It reports completed transfers between every pair of shards.

@@ -21,7 +21,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"stockade/cmd/stockade/sink"
+	"stockade/cmd/stockade/exporter"
 	"stockade/internal/testutil/openapitest"
 	"stockade/router"
 	"stockade/router/api"
@@ -198,7 +198,7 @@ func TestOpenAPIDescribesTheWebhook(t *testing.T) {
 	}))
 	defer receiver.Close()
 	dir := t.TempDir()
-	webhook := &sink.Webhook{URL: receiver.URL, StateFile: filepath.Join(dir, "state"), SecretsFile: filepath.Join(dir, "secrets"), Log: slog.Default()}
+	webhook := &exporter.Webhook{URL: receiver.URL, StateFile: filepath.Join(dir, "state"), SecretsFile: filepath.Join(dir, "secrets"), Log: slog.Default()}
 	secrets := "whsec_" + strings.Repeat("A", 32) + "\nwhsec_" + strings.Repeat("B", 32) + "\n"
 	if err := os.WriteFile(webhook.SecretsFile, []byte(secrets), 0o600); err != nil {
 		t.Fatal(err)

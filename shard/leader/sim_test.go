@@ -257,7 +257,7 @@ func (s *simShard) stock(skus []allocator.SKU) ([]allocator.BucketReport, error)
 	return shardrpc.UnpackStock(packed, s.shard, skus)
 }
 
-// Buckets implements Cluster. It reads each shard at a different time.
+// ReadBuckets implements Cluster. It reads each shard at a different time.
 func (c *simCluster) ReadBuckets(ctx context.Context, sku allocator.SKU, strong bool) (all shardrpc.SKUReadResult) {
 	if strong {
 		c.mu.Lock()
@@ -288,7 +288,7 @@ func (c *simCluster) ReadBuckets(ctx context.Context, sku allocator.SKU, strong 
 	return all
 }
 
-// Exist implements Cluster. It takes two network hops.
+// SKUsExist implements Cluster. It takes two network hops.
 func (c *simCluster) SKUsExist(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]bool, error) {
 	hop := time.NewTimer(2 * c.drawDelay())
 	defer hop.Stop()

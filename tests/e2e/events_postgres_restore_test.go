@@ -14,14 +14,14 @@ import (
 	"testing"
 	"time"
 
-	"stockade/cmd/stockade/sink"
+	"stockade/cmd/stockade/exporter"
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
-// fakeCluster implements sink.Cluster.
+// fakeCluster implements exporter.Cluster.
 type fakeCluster struct {
 	isForeign    bool
 	backupAt     api.Time
@@ -62,14 +62,14 @@ func cursorAt(cluster, index byte) string {
 
 // tableWriter writes events to the tables of one database.
 type tableWriter struct {
-	*sink.Postgres
+	*exporter.Postgres
 	t       *testing.T
 	written int
 }
 
 func openTables(t *testing.T, url string, cluster *fakeCluster) *tableWriter {
 	t.Helper()
-	s := &sink.Postgres{URL: url, Timeout: clitest.Timeout, Cluster: cluster, Log: slog.New(slog.DiscardHandler)}
+	s := &exporter.Postgres{URL: url, Timeout: clitest.Timeout, Cluster: cluster, Log: slog.New(slog.DiscardHandler)}
 	t.Cleanup(func() { s.Close() })
 	w := &tableWriter{Postgres: s, t: t}
 	w.restart()
@@ -280,12 +280,12 @@ func TestPostgresAfterRestore(t *testing.T) {
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, node.HTTP, "/v1/reservations/"+id+"/confirm", "", nil)
 	}
 	exportUntil := func(want string, flags ...string) {
-		exporter := exec.Command(currentBinary(t), append([]string{"events", "--to", db.url, "--target", node.HTTP}, flags...)...)
-		exporter.Stderr = t.Output()
-		if err := exporter.Start(); err != nil {
+		cmd := exec.Command(currentBinary(t), append([]string{"events", "--to", db.url, "--target", node.HTTP}, flags...)...)
+		cmd.Stderr = t.Output()
+		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		defer func() { _, _ = exporter.Process.Kill(), exporter.Wait() }()
+		defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
 		await.Eventually(t, "the tables have "+want, clitest.Timeout, func() error { return db.compareTotals(t.Context(), want) })
 	}
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"stockade/cmd/stockade/sink"
+	"stockade/cmd/stockade/exporter"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
@@ -93,7 +93,7 @@ func checkNewcomerWaits(t *testing.T, url string) {
 	active := openTables(t, url, new(fakeCluster))
 	await.Eventually(t, "a new exporter leaves the active one alone", clitest.Timeout, func() error {
 		active.restart()
-		newcomer := &sink.Postgres{URL: url, Timeout: active.Timeout, Cluster: active.Cluster, Log: active.Log}
+		newcomer := &exporter.Postgres{URL: url, Timeout: active.Timeout, Cluster: active.Cluster, Log: active.Log}
 		defer newcomer.Close()
 		if _, err := newcomer.Open(t.Context()); err == nil {
 			return errors.New("it took over")

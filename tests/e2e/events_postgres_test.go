@@ -15,7 +15,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"stockade/cmd/stockade/sink"
+	"stockade/cmd/stockade/exporter"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
@@ -66,7 +66,7 @@ func queryValue[T any](t *testing.T, url, sql string) (value T) {
 }
 
 // writeReservationEvent writes an event about a reservation of the given buyer to a sink.
-func writeReservationEvent(to *sink.Postgres, buyer string) error {
+func writeReservationEvent(to *exporter.Postgres, buyer string) error {
 	_, err := to.Write(context.Background(), []api.Event{{ID: "0-1-0", Type: api.EventReserved, Data: api.EventData{
 		Reservation: &api.Reservation{ID: "r1", Status: api.StatusReserved, BuyerID: buyer},
 	}}}, "c1")
@@ -75,7 +75,7 @@ func writeReservationEvent(to *sink.Postgres, buyer string) error {
 
 // checkLifeOfOrder writes the events of an order with the given number of lines, and checks the totals of its lines
 // after each batch.
-func checkLifeOfOrder(t *testing.T, s *sink.Postgres, url string, size int) {
+func checkLifeOfOrder(t *testing.T, s *exporter.Postgres, url string, size int) {
 	t.Helper()
 	id := fmt.Sprint("r", size)
 	each := func(quantity int64) (lines []api.Line) {
@@ -137,7 +137,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	}
 	db := startPostgres(t)
 	db.waitUntilReady(t)
-	open := func(t *testing.T, url string) *sink.Postgres {
+	open := func(t *testing.T, url string) *exporter.Postgres {
 		t.Helper()
 		return openTables(t, url, new(fakeCluster)).Postgres
 	}
@@ -160,7 +160,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 			t.Fatal(err)
 		}
 		first.Close()
-		other := sink.Postgres{
+		other := exporter.Postgres{
 			URL:     db.urlFor("postgres", "earlier"),
 			Timeout: clitest.Timeout,
 			Cluster: &fakeCluster{isForeign: true},
@@ -207,9 +207,9 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		open(t, db.urlFor("postgres", "strict")).Close()
 		db.exec(t, "strict", `CREATE ROLE shop LOGIN;
 			GRANT SELECT, INSERT, UPDATE ON stockade_reservations, stockade_lines, stockade_skus, stockade_position TO shop`)
-		var s *sink.Postgres
+		var s *exporter.Postgres
 		await.Eventually(t, "the lock is free", clitest.Timeout, func() error {
-			s = &sink.Postgres{URL: db.urlFor("shop", "strict"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
+			s = &exporter.Postgres{URL: db.urlFor("shop", "strict"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
 			_, err := s.Open(t.Context())
 			return err
 		})
@@ -390,7 +390,7 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 			return fmt.Sprintf("postgres:///%s?user=postgres&host=%s", database, pooler)
 		}
 		await.Eventually(t, "PgBouncer accepts connections, and the lock is free", clitest.Timeout, func() error {
-			s := &sink.Postgres{URL: targets("session"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
+			s := &exporter.Postgres{URL: targets("session"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
 			defer s.Close()
 			_, err := s.Open(t.Context())
 			return err

@@ -11,7 +11,7 @@ import (
 // emptyShard is a shard that has an empty bucket of every SKU.
 type emptyShard struct{}
 
-// Level implements waitqueue.LocalState.
+// BriefBucketReport implements waitqueue.LocalState.
 func (emptyShard) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
 	return allocator.BucketReport{SKU: sku, HasBucket: true, ActiveShards: 2}
 }

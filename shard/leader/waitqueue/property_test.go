@@ -42,7 +42,7 @@ func newInvariantChecker(t *rapid.T) *invariantChecker {
 	return w
 }
 
-// Level implements LocalState.
+// BriefBucketReport implements LocalState.
 func (w *invariantChecker) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
 	return *w.buckets[sku]
 }

@@ -67,7 +67,7 @@ func (sh *simShard) MessagesAfter(to allocator.ShardID, after uint64, limit int)
 	return allocator.TransferIn{From: sh.shard, FirstSeq: first, Messages: messages}
 }
 
-// Level implements LocalState.
+// BriefBucketReport implements LocalState.
 func (sh *simShard) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
 	return sh.state.BriefBucketReport(sku)
 }

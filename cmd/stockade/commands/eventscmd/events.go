@@ -15,9 +15,9 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/exporter"
 	"stockade/cmd/stockade/server"
 	"stockade/cmd/stockade/settings"
-	"stockade/cmd/stockade/sink"
 	"stockade/router/client"
 )
 
@@ -135,27 +135,27 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	}
 	process := server.NewProcess(s, cmd.Root().Version, cmd.ErrOrStderr())
 	log := process.Log
-	w := &sink.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Log: log}
+	w := &exporter.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Log: log}
 	switch {
 	case isWebhook:
 		// A missing file is an error only at startup. Later, the file may be missing briefly while it is replaced.
 		if _, err := os.Stat(e.secretsFile); err != nil {
 			return cli.UsageErrorf(cmd, "--secrets: %v", err)
 		}
-		w.Sink = &sink.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Types: types, Log: log}
+		w.Sink = &exporter.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Types: types, Log: log}
 	case e.isPostgres():
 		httpClient, err := admin.NewHTTPClient(s)
 		if err != nil {
 			return err
 		}
-		cluster := &sink.APICluster{Client: c, HTTP: httpClient}
-		w.Sink = &sink.Postgres{URL: e.destination, Timeout: postgresTimeout, Cluster: cluster, Log: log}
-		w.StreamEvents = sink.LogReceiptProgress(c.Events, log)
+		cluster := &exporter.APICluster{Client: c, HTTP: httpClient}
+		w.Sink = &exporter.Postgres{URL: e.destination, Timeout: postgresTimeout, Cluster: cluster, Log: log}
+		w.StreamEvents = exporter.LogReceiptProgress(c.Events, log)
 		if e.startCursor == "" {
 			w.InitialCursor = client.Present
 		}
 	default:
-		w.Sink = &sink.File{Path: e.destination, InitialCursor: e.startCursor, Log: log}
+		w.Sink = &exporter.File{Path: e.destination, InitialCursor: e.startCursor, Log: log}
 	}
 	registry := server.NewRegistry(cmd.Root().Version)
 	w.RegisterMetrics(registry)

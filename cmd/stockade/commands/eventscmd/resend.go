@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/exporter"
 	"stockade/cmd/stockade/settings"
-	"stockade/cmd/stockade/sink"
 )
 
 func newEventsResendCommand() *cobra.Command {
@@ -35,11 +35,11 @@ func runEventsResend(cmd *cobra.Command, s settings.Values) error {
 	if stateFile == "" {
 		return cli.UsageErrorf(cmd, "--state is required: pass the same file as for the exporter")
 	}
-	summary, err := sink.RequestResend(stateFile)
+	summary, err := exporter.RequestResend(stateFile)
 	if err != nil {
 		return err
 	}
-	return cli.PrintDocument(cmd, summary, func(w io.Writer, r sink.ResendSummary) {
+	return cli.PrintDocument(cmd, summary, func(w io.Writer, r exporter.ResendSummary) {
 		if r.Events == 0 {
 			fmt.Fprintln(w, "There are no abandoned events.")
 			return

@@ -1,0 +1,133 @@
+package exporter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// createRequiredTablesSQL creates the required tables in the first schema of the search_path. Reservations stay in
+// these tables after the cluster has purged them.
+const createRequiredTablesSQL = `
+CREATE TABLE IF NOT EXISTS stockade_reservations (
+  id text PRIMARY KEY, status text NOT NULL, buyer_id text NOT NULL, reference text NOT NULL,
+  created_at timestamptz NOT NULL, expires_at timestamptz NOT NULL, ended_at timestamptz);
+CREATE TABLE IF NOT EXISTS stockade_lines (
+  reservation text, sku text, quantity bigint NOT NULL, PRIMARY KEY (reservation, sku));
+CREATE TABLE IF NOT EXISTS stockade_skus (
+  sku text PRIMARY KEY, on_hand bigint NOT NULL, safety_stock bigint NOT NULL, paused boolean NOT NULL,
+  version bigint NOT NULL, policy jsonb NOT NULL, created_at timestamptz NOT NULL, updated_at timestamptz NOT NULL);
+CREATE TABLE IF NOT EXISTS stockade_position (one boolean PRIMARY KEY DEFAULT true CHECK (one), cursor text NOT NULL);`
+
+// hasTablesSQL returns whether all listed tables exist.
+const hasTablesSQL = `
+SELECT count(*) = cardinality($1::text[]) FROM pg_tables WHERE schemaname = current_schema() AND tablename = ANY($1::text[])`
+
+// optionalSchema records which tables and columns the role may use, beyond those of the first release. The exporter
+// fills the rest of the tables if it can neither create nor use one of these.
+type optionalSchema struct {
+	lineTotals     bool // The columns shipped and returned of stockade_lines.
+	restoreColumns bool // The columns updated_at and lost_at of stockade_reservations.
+	deletedAt      bool // The column deleted_at of stockade_skus.
+	movements      bool
+	preorders      bool
+}
+
+// codeInsufficientPrivilege is PostgreSQL's error code for a missing permission.
+const codeInsufficientPrivilege = "42501"
+
+const (
+	// canInsertSQL returns whether a table exists and the role may insert into it.
+	canInsertSQL = `SELECT coalesce(has_table_privilege(to_regclass($1), 'INSERT'), false)`
+	// canUseColumnsSQL returns whether a table has all listed columns, and the role may read and write them.
+	canUseColumnsSQL = `
+SELECT count(*) = cardinality($2::text[]) FROM pg_attribute
+WHERE attrelid = to_regclass($1) AND attname = ANY($2::text[]) AND has_column_privilege(attrelid, attnum, 'SELECT')
+  AND has_column_privilege(attrelid, attnum, 'INSERT') AND has_column_privilege(attrelid, attnum, 'UPDATE')`
+
+	// limitLockWaitSQL precedes a change of the schema. While that change waits for a long query, all other queries of
+	// the table wait too.
+	limitLockWaitSQL = `SET LOCAL lock_timeout = '1s';`
+
+	addLineTotalsSQL = `
+ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS shipped bigint NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS returned bigint NOT NULL DEFAULT 0`
+	addRestoreColumnsSQL = `
+ALTER TABLE stockade_reservations ADD COLUMN IF NOT EXISTS updated_at timestamptz, ADD COLUMN IF NOT EXISTS lost_at timestamptz`
+	addDeletedAtSQL = `ALTER TABLE stockade_skus ADD COLUMN IF NOT EXISTS deleted_at timestamptz`
+)
+
+// hasTables reports whether all named tables exist.
+func hasTables(ctx context.Context, conn *pgx.Conn, names ...string) (exist bool, err error) {
+	err = conn.QueryRow(ctx, hasTablesSQL, names).Scan(&exist)
+	return exist, err
+}
+
+// ensureSchema creates the missing tables and columns. It checks first, so that a role without the CREATE privilege can
+// use existing tables.
+func (p *Postgres) ensureSchema(ctx context.Context, tx pgx.Tx) error {
+	exist, err := hasTables(ctx, tx.Conn(), "stockade_reservations", "stockade_lines", "stockade_skus", "stockade_position")
+	if err != nil {
+		return fmt.Errorf("check for tables: %w", err)
+	}
+	if !exist {
+		if _, err := tx.Exec(ctx, createRequiredTablesSQL); err != nil {
+			return fmt.Errorf("create tables: %w", err)
+		}
+	}
+	return p.ensureOptionalSchema(ctx, tx)
+}
+
+// ensureOptionalSchema creates the optional tables and columns as far as the role may, and sets p.optional.
+func (p *Postgres) ensureOptionalSchema(ctx context.Context, tx pgx.Tx) error {
+	for _, part := range []struct {
+		table    string
+		columns  []string // Empty if the whole table is optional.
+		create   string
+		isUsable *bool
+	}{
+		{"stockade_lines", []string{"shipped", "returned"}, addLineTotalsSQL, &p.optional.lineTotals},
+		{"stockade_reservations", []string{"updated_at", "lost_at"}, addRestoreColumnsSQL, &p.optional.restoreColumns},
+		{"stockade_skus", []string{"deleted_at"}, addDeletedAtSQL, &p.optional.deletedAt},
+		{"stockade_movements", nil, createMovementTableSQL, &p.optional.movements},
+		{"stockade_preorders", nil, createPreorderTableSQL, &p.optional.preorders},
+	} {
+		isUsable, err := ensureOptionalPart(ctx, tx, part.table, part.columns, part.create)
+		if err != nil {
+			return fmt.Errorf("check or extend table %s: %w", part.table, err)
+		}
+		if !isUsable {
+			p.Log.Warn("skipping an optional table or columns, because the database role cannot create or use them; "+
+				"run the command once with the role that owns the tables, and grant access", "table", part.table, "columns", part.columns)
+		}
+		*part.isUsable = isUsable
+	}
+	return nil
+}
+
+// ensureOptionalPart creates a table or columns if they are missing, and reports whether the role may use them. A
+// missing permission is not an error.
+func ensureOptionalPart(ctx context.Context, tx pgx.Tx, table string, columns []string, create string) (isUsable bool, err error) {
+	check := func() error {
+		if len(columns) == 0 {
+			return tx.QueryRow(ctx, canInsertSQL, table).Scan(&isUsable)
+		}
+		return tx.QueryRow(ctx, canUseColumnsSQL, table, columns).Scan(&isUsable)
+	}
+	if err := check(); err != nil || isUsable {
+		return isUsable, err
+	}
+	err = pgx.BeginFunc(ctx, tx, func(savepoint pgx.Tx) error {
+		_, err := savepoint.Exec(ctx, limitLockWaitSQL+create)
+		return err
+	})
+	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == codeInsufficientPrivilege {
+		return false, nil
+	}
+	if err == nil { // The table may have existed already, with another owner.
+		err = check()
+	}
+	return isUsable, err
+}
