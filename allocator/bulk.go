@@ -61,7 +61,7 @@ type BulkJobPage struct {
 }
 
 // SealKey resolves the unknown outcome of a Restock, an Adjust, an InventoryCount or a PutSKU at the SKU's anchor. If a
-// command with the key was applied, Result.SeqPartsOrTime is the time at which that happened. Otherwise, that field is
+// command with the key was applied, Result.KeyUsedAt is the time at which that happened. Otherwise, that time is
 // zero and the key can no longer be used, so that a delayed command has no effect.
 type SealKey struct {
 	Key Key

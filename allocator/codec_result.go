@@ -23,7 +23,7 @@ const (
 	resultFlagShortages
 	resultFlagPolicyVersion
 	resultFlagUnitCount
-	resultFlagSeqPartsOrTime
+	resultFlagScalar
 )
 
 // resultHeaderLen is the encoded length of the version, the code, the flags and the log time.
@@ -68,9 +68,9 @@ func AppendResult(b []byte, r *Result) []byte {
 		flags |= resultFlagUnitCount
 		b = appendQuantity(b, r.UnitCount)
 	}
-	if r.SeqPartsOrTime != 0 {
-		flags |= resultFlagSeqPartsOrTime
-		b = binary.AppendUvarint(b, r.SeqPartsOrTime)
+	if r.Scalar != 0 {
+		flags |= resultFlagScalar
+		b = binary.AppendUvarint(b, r.Scalar)
 	}
 	// All flag bits are in use, so the decoder detects the following parts by the bytes that remain.
 	if r.Stock != (SKUStock{}) || r.InternalChanges != 0 {
@@ -194,8 +194,8 @@ func DecodeResult(b []byte, r *Result) error {
 	if flags&resultFlagUnitCount != 0 {
 		r.UnitCount = Quantity(c.nonzeroUvarint())
 	}
-	if flags&resultFlagSeqPartsOrTime != 0 {
-		r.SeqPartsOrTime = c.nonzeroUvarint()
+	if flags&resultFlagScalar != 0 {
+		r.Scalar = c.nonzeroUvarint()
 	}
 	if c.offset < len(b) && c.failure == "" {
 		r.Stock = SKUStock{OnHand: Quantity(c.uvarint()), Booked: c.signedQuantity(), Shortfall: Quantity(c.uvarint())}

@@ -402,7 +402,7 @@ type ResetBuyerCounts struct {
 }
 
 // ClearWaitlist cancels a limited number of a SKU's waitlist entries. It is applied at the SKU's anchor. The sender
-// repeats it until Result.SeqPartsOrTime, the number of remaining entries, is zero. Only that last result is stored
+// repeats it until Result.RemainingEntries is zero. Only that last result is stored
 // under the key. Since format 7.
 type ClearWaitlist struct {
 	Key         Key // Never zero.
@@ -420,7 +420,7 @@ type EraseBuyer struct {
 	Buyer   BuyerHash
 	BuyerID string
 	Part    uint64 // The part to process, from zero. The last part emits an event.
-	// Parts is the number of parts. The first command passes zero and receives the number in Result.SeqPartsOrTime.
+	// Parts is the number of parts. The first command passes zero and receives the number in Result.EraseParts.
 	Parts uint64
 }
 

@@ -240,11 +240,22 @@ type Result struct {
 	UnitCount Quantity
 	// Stock is the SKU's stock after an InventoryCount, according to its anchor.
 	Stock SKUStock
-	// SeqPartsOrTime is the sequence number of the last message that a TransferIn accepted or a TransferAck removed.
-	// For an EraseBuyer, it is the number of parts. For a SealKey, it is the time at which the key was used. For a
-	// ClearWaitlist, it is the number of entries that remain.
-	SeqPartsOrTime uint64
+	// Scalar is a number whose meaning depends on the command. The meanings share one field of the stored encoding. Read
+	// it with TransferSeq, EraseParts, KeyUsedAt or RemainingEntries.
+	Scalar uint64
 }
+
+// TransferSeq returns the sequence number of the last message that a TransferIn accepted or a TransferAck removed.
+func (r *Result) TransferSeq() uint64 { return r.Scalar }
+
+// EraseParts returns the number of parts of an EraseBuyer.
+func (r *Result) EraseParts() uint64 { return r.Scalar }
+
+// KeyUsedAt returns the time at which the key of a SealKey was used. It returns zero if the key was not used.
+func (r *Result) KeyUsedAt() Millis { return Millis(r.Scalar) }
+
+// RemainingEntries returns the number of waitlist entries that a ClearWaitlist has yet to cancel.
+func (r *Result) RemainingEntries() uint64 { return r.Scalar }
 
 // PublicVersion returns the SKU version that clients see. See Policy.PublicVersion.
 func (r *Result) PublicVersion() uint64 { return r.PolicyVersion - r.InternalChanges }

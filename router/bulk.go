@@ -69,7 +69,7 @@ func (r *skuOps) SealKey(ctx context.Context, sku, key string, kind allocator.Ki
 		FirstSentAt: allocator.Millis(since),
 	}
 	result, err := r.propose(ctx, allocator.AnchorShard(command.SKU, r.anchorShardCount), command)
-	return api.Time(result.SeqPartsOrTime), err
+	return api.Time(result.KeyUsedAt()), err
 }
 
 // UndoMovement is Adjust for a request that reverts the stock movement at req.HappenedAt. since is the time of the

@@ -30,7 +30,7 @@ func (r *stockOps) EraseBuyer(ctx context.Context, buyerID string) (erased int64
 				return err
 			}
 			sum.Add(int64(res.UnitCount))
-			c.Parts = res.SeqPartsOrTime
+			c.Parts = res.EraseParts()
 		}
 		return nil
 	})

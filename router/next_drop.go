@@ -83,7 +83,7 @@ func (r *skuOps) ClearWaitlist(ctx context.Context, sku, key string) (cleared ap
 		if err != nil {
 			return cleared, false, errorAfterPartialChange(err, cmd.CanceledBefore > 0)
 		}
-		if res.SeqPartsOrTime == 0 {
+		if res.RemainingEntries() == 0 {
 			cleared = api.ClearedWaitlist{SKU: sku, Canceled: int64(res.UnitCount)}
 			cleared.Effect = r.awaitShards(ctx, cmd.SKU, (&deliveryWatch{from: anchor}).shardsBehind)
 			return cleared, res.Replayed, nil

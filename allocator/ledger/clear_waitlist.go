@@ -36,6 +36,6 @@ func (s *State) clearWaitlist(cmd *allocator.ClearWaitlist) (final bool) {
 	slices.Reverse(kept)
 	s.stock.edit(bucketNo).hasWaitlist = s.waitlists.replaceEntries(at, nil, kept)
 	s.result.UnitCount += allocator.Quantity(canceled)
-	s.result.SeqPartsOrTime = uint64(len(kept))
+	s.result.Scalar = uint64(len(kept))
 	return len(kept) == 0
 }

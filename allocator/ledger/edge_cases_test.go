@@ -245,8 +245,8 @@ func TestAcknowledgementsAreClamped(t *testing.T) {
 	send()
 	send()
 	for _, c := range []struct{ through, want uint64 }{{0, 0}, {2, 2}, {1, 2}, {100, 3}, {1 << 48, 3}, {0, 3}} {
-		if r := s.mustApply(&allocator.TransferAck{To: 1, ThroughSeq: c.through}); r.SeqPartsOrTime != c.want || s.TransferVector().LastAckedSeq[1] != c.want {
-			t.Errorf("acknowledging %d returned the sequence number %d, want %d", c.through, r.SeqPartsOrTime, c.want)
+		if r := s.mustApply(&allocator.TransferAck{To: 1, ThroughSeq: c.through}); r.TransferSeq() != c.want || s.TransferVector().LastAckedSeq[1] != c.want {
+			t.Errorf("acknowledging %d returned the sequence number %d, want %d", c.through, r.TransferSeq(), c.want)
 		}
 	}
 	send()

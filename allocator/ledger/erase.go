@@ -25,7 +25,7 @@ func (s *State) eraseBuyer(cmd *allocator.EraseBuyer) {
 	s.eraseBuyerCounters(cmd)
 	s.buyerCounters.eraseBuyerResets(cmd)
 	s.result.UnitCount = erased
-	s.result.SeqPartsOrTime = cmd.Parts
+	s.result.Scalar = cmd.Parts
 	if cmd.Part == cmd.Parts-1 {
 		s.result.Reservation = allocator.Reservation{BuyerID: cmd.BuyerID}
 		s.commandEventKind = allocator.EventBuyerErased

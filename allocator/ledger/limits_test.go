@@ -188,7 +188,8 @@ func (r *limitsRun) deliverMessages() {
 			if r.beganInFormat6 && ledger.ValidateCommand(cmd.AppendTo(nil)) != nil {
 				continue // The rules of format 6 can create a message that is too large.
 			}
-			accepted := r.apply(to, cmd).SeqPartsOrTime
+			delivered := r.apply(to, cmd)
+			accepted := delivered.TransferSeq()
 			r.apply(cmd.From, &allocator.TransferAck{To: to, ThroughSeq: accepted})
 		}
 	}

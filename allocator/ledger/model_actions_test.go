@@ -608,7 +608,7 @@ func (w *modelCluster) deliverPacket() {
 	r := w.applyAndCheck(p.to, p.cmd)
 	in, ok := p.cmd.(*allocator.TransferIn)
 	if ok && w.pick(3, "loseAnswer") < 2 {
-		w.network = append(w.network, packet{int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), ThroughSeq: r.SeqPartsOrTime}})
+		w.network = append(w.network, packet{int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), ThroughSeq: r.TransferSeq()}})
 	}
 }
 

@@ -174,7 +174,7 @@ func (w *modelCluster) drainOutbox(from int, to allocator.ShardID) {
 			return
 		}
 		r := w.applyAndCheck(int(to), &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: got})
-		w.applyAndCheck(from, &allocator.TransferAck{To: to, ThroughSeq: r.SeqPartsOrTime})
+		w.applyAndCheck(from, &allocator.TransferAck{To: to, ThroughSeq: r.TransferSeq()})
 	}
 	w.Fatalf("the outbox of %d to %d does not become empty", from, to)
 }

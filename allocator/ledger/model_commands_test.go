@@ -570,5 +570,5 @@ func (m *model) eraseBuyer(c *allocator.EraseBuyer, got allocator.Result) alloca
 			rec.result.Reservation.BuyerID = ""
 		}
 	}
-	return allocator.Result{UnitCount: got.UnitCount, SeqPartsOrTime: 1, Reservation: allocator.Reservation{BuyerID: c.BuyerID}}
+	return allocator.Result{UnitCount: got.UnitCount, Scalar: 1, Reservation: allocator.Reservation{BuyerID: c.BuyerID}}
 }

@@ -17,7 +17,7 @@ func sameResult(a, b allocator.Result) bool {
 		sameReservation(a.Reservation, b.Reservation) &&
 		a.SKU == b.SKU && a.Limit == b.Limit && a.Requested == b.Requested && a.Available == b.Available &&
 		slices.Equal(a.Shortages, b.Shortages) &&
-		a.PolicyVersion == b.PolicyVersion && a.InternalChanges == b.InternalChanges && a.CreatedSKU == b.CreatedSKU && a.UnitCount == b.UnitCount && a.SeqPartsOrTime == b.SeqPartsOrTime && a.Stock == b.Stock
+		a.PolicyVersion == b.PolicyVersion && a.InternalChanges == b.InternalChanges && a.CreatedSKU == b.CreatedSKU && a.UnitCount == b.UnitCount && a.Scalar == b.Scalar && a.Stock == b.Stock
 }
 
 func sameReservation(a, b allocator.Reservation) bool {

@@ -288,7 +288,7 @@ func (m *model) takeForTransfer(b *modelBucket, to allocator.ShardID, units allo
 func (m *model) transferIn(c *allocator.TransferIn) allocator.Result {
 	last := &m.vector.LastReceivedSeq[c.From]
 	if c.FirstSeq > *last+1 {
-		return allocator.Result{Code: allocator.CodeTransferGap, SeqPartsOrTime: *last}
+		return allocator.Result{Code: allocator.CodeTransferGap, Scalar: *last}
 	}
 	for i, msg := range c.Messages {
 		if c.FirstSeq+uint64(i) == *last+1 {
@@ -296,7 +296,7 @@ func (m *model) transferIn(c *allocator.TransferIn) allocator.Result {
 			*last++
 		}
 	}
-	return allocator.Result{SeqPartsOrTime: *last}
+	return allocator.Result{Scalar: *last}
 }
 
 func (m *model) receive(from allocator.ShardID, msg allocator.Message) {
@@ -389,7 +389,7 @@ func (m *model) transferAck(c *allocator.TransferAck) allocator.Result {
 		b.shipmentReportsInFlight--
 		m.reportShippedUnits(b, 0)
 	}
-	return allocator.Result{SeqPartsOrTime: acked}
+	return allocator.Result{Scalar: acked}
 }
 
 // units returns the number of units that the message transfers.

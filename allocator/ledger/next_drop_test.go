@@ -98,7 +98,7 @@ func TestLongWaitlistIsClearedInSeveralCommands(t *testing.T) {
 	for _, left := range []int{688, 176, 0} {
 		s.begin(s.LogTime() + 1)
 		r := s.expectCode(cmd, allocator.CodeOK)
-		if int(r.SeqPartsOrTime) != left || int(r.UnitCount) != entries-left || s.Stats().Waitlisted != left {
+		if int(r.RemainingEntries()) != left || int(r.UnitCount) != entries-left || s.Stats().Waitlisted != left {
 			t.Fatalf("got %+v with %d entries waiting, want %d entries left of %d", r, s.Stats().Waitlisted, left, entries)
 		}
 		events := 0
@@ -125,11 +125,11 @@ func TestClearingKeepsEntryWhileOutboxIsFull(t *testing.T) {
 	s.mustApply((*allocator.JoinWaitlist)(s.reserveForNumberedBuyer(sku, 1)))
 	s.fillOutbox(sku)
 	cmd := &allocator.ClearWaitlist{Key: s.nextKey(), SKU: sku}
-	if r := s.mustApply(cmd); r.UnitCount != 1 || r.SeqPartsOrTime != 1 {
+	if r := s.mustApply(cmd); r.UnitCount != 1 || r.RemainingEntries() != 1 {
 		t.Fatalf("got %+v, want one canceled entry and one remaining", r)
 	}
 	s.mustApply(&allocator.TransferAck{To: 1, ThroughSeq: 1 << 40})
-	if r := s.mustApply(cmd); r.UnitCount != 1 || r.SeqPartsOrTime != 0 {
+	if r := s.mustApply(cmd); r.UnitCount != 1 || r.RemainingEntries() != 0 {
 		t.Errorf("got %+v after the outbox was emptied, want the remaining entry canceled", r)
 	}
 }

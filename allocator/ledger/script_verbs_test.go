@@ -308,7 +308,7 @@ func printResult(r *allocator.Result) string {
 	add(r.CreatedSKU, "created")
 	add(r.PolicyVersion != 0, "version=%d", r.PublicVersion())
 	add(r.UnitCount != 0, "granted=%d", r.UnitCount)
-	add(r.SeqPartsOrTime != 0, "through=%d", r.SeqPartsOrTime)
+	add(r.Scalar != 0, "through=%d", r.Scalar)
 	add(r.Stock != allocator.SKUStock{}, "%s", printStock(r.Stock))
 	add(r.SKU != "", "sku=%s", r.SKU)
 	add(r.Limit != 0, "limit=%d", r.Limit)

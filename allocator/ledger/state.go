@@ -152,7 +152,7 @@ type persistentState struct {
 	// MarkRestoredFromBackup and enableFormat5.
 	keysPossiblyLostUntil allocator.Millis
 	// format5Since is the log time at which format 5 was enabled. It is 0 before that, and 1 if the shard has used
-	// format 5 from the start. See format5.go.
+	// format 5 from the start. See reports.go.
 	format5Since allocator.Millis
 	rules        allocator.RulesVersion // See rules.go.
 	// hasDeferredTickets is true if there are units for backorder tickets that could not be served yet. See

@@ -58,7 +58,7 @@ func (s *State) transferIn(cmd *allocator.TransferIn) {
 		return
 	}
 	last := s.lastReceivedSeq[cmd.From]
-	s.result.SeqPartsOrTime = last
+	s.result.Scalar = last
 	if cmd.FirstSeq > last+1 {
 		s.result.Code = allocator.CodeTransferGap
 		return
@@ -71,7 +71,7 @@ func (s *State) transferIn(cmd *allocator.TransferIn) {
 		last++
 	}
 	s.lastReceivedSeq[cmd.From] = last
-	s.result.SeqPartsOrTime = last
+	s.result.Scalar = last
 }
 
 // receiveMessage applies one message from another shard. The anchor ignores the message's policy, because its own
@@ -159,5 +159,5 @@ func (s *State) transferAck(cmd *allocator.TransferAck) {
 			s.stock.acknowledgeTransfer(entry.bucket, cmd.To, entry.quantity)
 		}
 	}
-	s.result.SeqPartsOrTime = box.lastAckedSeq
+	s.result.Scalar = box.lastAckedSeq
 }

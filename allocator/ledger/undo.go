@@ -17,11 +17,11 @@ func (s *State) reportUseOrSealKey(c *allocator.SealKey) error {
 		op := idempotentOp{kind: allocator.KindAdjust, key: c.Key, sku: c.SKU}
 		return s.applyIdempotently(op, func() bool { return true })
 	case s.records.Page(handle.Slot) == nil: // Only a receipt is left, and it has no time.
-		s.result.SeqPartsOrTime = uint64(c.FirstSentAt)
+		s.result.Scalar = uint64(c.FirstSentAt)
 	default:
 		page, record := s.records.At(handle)
 		if page.StoredResultOf(record).OK() { // A PutSKU also records its rejection.
-			s.result.SeqPartsOrTime = uint64(record.Ended)
+			s.result.Scalar = uint64(record.Ended)
 		}
 	}
 	return nil

@@ -468,7 +468,7 @@ func (h *warehouse) deliverAll() {
 			for _, to := range s.ShardsWithPendingMessages() {
 				messages, first := s.OutboxMessages(to, 0, 5)
 				r := h.apply(int(to), &allocator.TransferIn{From: allocator.ShardID(from), FirstSeq: first, Messages: messages})
-				h.apply(from, &allocator.TransferAck{To: to, ThroughSeq: r.SeqPartsOrTime})
+				h.apply(from, &allocator.TransferAck{To: to, ThroughSeq: r.TransferSeq()})
 				more = true
 			}
 		}
@@ -490,7 +490,7 @@ func (h *warehouse) transferRandomly() {
 		p := h.network[max(0, len(h.network)-1-h.rnd.IntN(10))]
 		if r := h.apply(p.to, p.cmd); h.rnd.IntN(3) > 0 {
 			in := p.cmd.(*allocator.TransferIn)
-			h.apply(int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), ThroughSeq: r.SeqPartsOrTime})
+			h.apply(int(in.From), &allocator.TransferAck{To: allocator.ShardID(p.to), ThroughSeq: r.TransferSeq()})
 		}
 	}
 }

@@ -100,9 +100,9 @@ func (o *outboxSender) handleResult(result sendResult) {
 	case res.Code != allocator.CodeOK:
 		o.handleFailure(result.proposal, res.Code.String()) // The destination is missing an earlier message.
 	case result.proposal.IsAck:
-		o.sender.OnAckApplied(to, res.SeqPartsOrTime)
+		o.sender.OnAckApplied(to, res.TransferSeq())
 	default:
-		o.sender.OnDelivered(to, res.SeqPartsOrTime)
+		o.sender.OnDelivered(to, res.TransferSeq())
 	}
 }
 

@@ -250,7 +250,8 @@ func (c *Cluster) DeliverBetween(from, to allocator.ShardID) {
 		return
 	}
 	in := allocator.TransferIn{From: from, FirstSeq: first, Messages: messages}
-	ack := allocator.TransferAck{To: to, ThroughSeq: c.MustApply(to, in.AppendTo(nil)).SeqPartsOrTime}
+	delivered := c.MustApply(to, in.AppendTo(nil))
+	ack := allocator.TransferAck{To: to, ThroughSeq: delivered.TransferSeq()}
 	c.MustApply(from, ack.AppendTo(nil))
 }
 

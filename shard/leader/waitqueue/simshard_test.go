@@ -516,9 +516,9 @@ func (sh *simShard) send(c *outbox.Sender, s outbox.Proposal) {
 		case sh.sim.drawLoss(), r.Code != allocator.CodeOK:
 			end(sh.sim.randomDuration(20*time.Millisecond), "gives up a delivery", failed)
 		case s.IsAck:
-			end(0, "has delivered", func() { c.OnAckApplied(s.To, r.SeqPartsOrTime) })
+			end(0, "has delivered", func() { c.OnAckApplied(s.To, r.TransferSeq()) })
 		default:
-			end(sh.sim.drawLatency(), "gets the response to a delivery", func() { c.OnDelivered(s.To, r.SeqPartsOrTime) })
+			end(sh.sim.drawLatency(), "gets the response to a delivery", func() { c.OnDelivered(s.To, r.TransferSeq()) })
 		}
 	})
 }

@@ -17,61 +17,6 @@ import "stockade/allocator"
 // Before format 5 is enabled, replicas of older releases may apply the same log. Each of these rules therefore
 // checks format5Since.
 
-// enableFormat5 switches the shard to the rules of format 5. Unless the shard is new, keys from before the
-// retention period may already have been used and purged, here or in another shard, so it marks them as uncertain.
-func (s *State) enableFormat5() {
-	if s.format5Since != 0 {
-		return
-	}
-	s.ensureReceiptsEnabled()
-	s.format5Since = 1
-	if s.AppliedCommands() > 0 {
-		s.format5Since = max(1, s.clock.now)
-		s.keysPossiblyLostUntil = max(s.keysPossiblyLostUntil, s.clock.now-s.cfg.Retention)
-	}
-	for bucketNo := range uint32(s.stock.buckets.Len()) {
-		// Report the shipments that accumulated behind a message without a time.
-		s.reportShippedChangeToAnchor(bucketNo, 0)
-	}
-	s.issueTicketsForLegacyBackorders()
-	for bucketNo := range uint32(s.stock.buckets.Len()) {
-		if b := s.stock.at(bucketNo); b.isAnchor && (b.hasWaitlist || b.unitsNotInStock != 0 || b.backorderQueuesRef != 0) {
-			s.settleAvailableUnits(bucketNo) // Under the new rules, waiting buyers may be entitled to more units.
-		}
-	}
-}
-
-// requiresFormat5 reports whether a command uses a feature of format 5, such as the time of a physical event. Such
-// a command can arrive before allocator.EnableFormat5.
-func requiresFormat5(c allocator.Command) bool {
-	switch c := c.(type) {
-	case *allocator.Ship:
-		return c.At != 0
-	case *allocator.ShipSoldBefore:
-		return c.At != 0
-	case *allocator.Return:
-		return c.At != 0
-	case *allocator.Restock:
-		return c.At != 0
-	case *allocator.Adjust:
-		return c.At != 0
-	case *allocator.InventoryCount:
-		return c.At != 0
-	case *allocator.JoinWaitlist:
-		return c.EligibleAt != 0
-	case *allocator.Exchange, *allocator.SetSalesState:
-		return true
-	case *allocator.PutSKU:
-		return c.Policy.RequiresFormat5()
-	case *allocator.MoveStock:
-		return c.Policy.RequiresFormat5()
-	}
-	return false
-}
-
-// UsesFormat5 reports whether the shard applies the rules of format 5 or a later format.
-func (s *persistentState) UsesFormat5() bool { return s.format5Since != 0 }
-
 // reportsPhysicalEvent reports whether commands of a kind describe an event that has already happened in the
 // warehouse.
 func reportsPhysicalEvent(k allocator.Kind) bool {
