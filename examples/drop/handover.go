@@ -31,8 +31,7 @@ type item struct {
 type handover struct {
 	Key       string
 	Units     int64
-	State     string
-	CreatedAt time.Time
+	PendingAt time.Time
 }
 
 // give moves units from the stock table to Stockade, once for each name of a drop.
@@ -67,7 +66,7 @@ func (it item) give(ctx context.Context, dropName string, units int64) error {
 	if err != nil {
 		return err
 	}
-	return it.sendAll(ctx, "pending")
+	return it.sendPending(ctx)
 }
 
 // takeBack moves the available units from Stockade to the stock table. Reserved and sold units stay in Stockade.
@@ -86,8 +85,13 @@ func (it item) takeBack(ctx context.Context) error {
 	}
 	for range maxTakeBackAttempts {
 		// Stockade does not store a rejection, so a delayed duplicate of a rejected request may have removed units after
-		// all. Sending its key again finds that out.
-		if err := it.sendAll(ctx, "pending", "rejected"); err != nil {
+		// all. Sending its key again finds that out. The retry can remove units too, so it is saved as pending first.
+		_, err = it.db.Exec(ctx, `UPDATE handovers SET state = 'pending', pending_at = now()
+			WHERE sku = $1 AND state = 'rejected'`, it.sku)
+		if err != nil {
+			return err
+		}
+		if err := it.sendPending(ctx); err != nil {
 			return err
 		}
 		sku, err = it.stockade.SKU(ctx, it.sku)
@@ -105,17 +109,17 @@ func (it item) takeBack(ctx context.Context) error {
 	return errors.New("the available units keep changing; run the command again")
 }
 
-// sendAll sends the handovers that are in one of the states, oldest first.
-func (it item) sendAll(ctx context.Context, states ...string) error {
-	rows, _ := it.db.Query(ctx, `SELECT key, units, state, created_at FROM handovers
-		WHERE sku = $1 AND state = ANY($2) ORDER BY created_at`, it.sku, states)
+// sendPending sends the pending handovers, oldest first.
+func (it item) sendPending(ctx context.Context) error {
+	rows, _ := it.db.Query(ctx, `SELECT key, units, pending_at FROM handovers
+		WHERE sku = $1 AND state = 'pending' ORDER BY pending_at`, it.sku)
 	handovers, err := pgx.CollectRows(rows, pgx.RowToStructByPos[handover]) // It also returns the query's error.
 	if err != nil {
 		return err
 	}
 	for _, h := range handovers {
 		switch {
-		case h.State == "pending" && time.Since(h.CreatedAt) > maxPendingAge:
+		case time.Since(h.PendingAt) > maxPendingAge:
 			return fmt.Errorf("handover %s is too old to retry; look for it in the audit log, and correct your tables", h.Key)
 		case h.Units > 0:
 			err = it.addToStockade(ctx, h)

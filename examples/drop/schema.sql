@@ -11,6 +11,6 @@ CREATE TABLE handovers (
   drop_name  text,                                       -- NULL for units that come back
   units      bigint NOT NULL,                            -- positive to Stockade, negative from Stockade
   state      text NOT NULL DEFAULT 'pending' CHECK (state IN ('pending', 'rejected', 'done')),
-  created_at timestamptz NOT NULL DEFAULT now(),
+  pending_at timestamptz NOT NULL DEFAULT now(),         -- when the handover last became pending
   UNIQUE (sku, drop_name)
 );

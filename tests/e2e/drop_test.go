@@ -71,6 +71,7 @@ func TestDropHandovers(t *testing.T) {
 	for name, check := range map[string]func(*dropItem){
 		"late payments, returns and a second drop": checkDropAftermath,
 		"payment during take-back":                 checkPaymentDuringTakeBack,
+		"crash during the retry of a rejection":    checkCrashAfterRejection,
 		"concurrent commands":                      checkConcurrentDropCommands,
 		"mistakes":                                 checkDropMistakes,
 	} {
@@ -123,9 +124,8 @@ func checkDropAftermath(d *dropItem) {
 	d.expect(42, 0)
 }
 
-// checkPaymentDuringTakeBack lets a late payment overtake the adjustment. After the order has been returned, a delayed
-// duplicate of the rejected adjustment succeeds.
-func checkPaymentDuringTakeBack(d *dropItem) {
+// rejectTakeBack lets a late payment overtake the adjustment of two units, and then returns that order.
+func (d *dropItem) rejectTakeBack() {
 	d.run("give", "2", "spring")
 	late := d.reserveAndExpire(2)
 	d.endSale()
@@ -133,8 +133,26 @@ func checkPaymentDuringTakeBack(d *dropItem) {
 	d.act(late, "confirm", http.StatusOK)
 	d.run("take-back")
 	d.expect(48, 0)
-
 	d.act(late, "return", http.StatusOK)
+}
+
+// checkCrashAfterRejection loses the response to a successful retry. The handover must be pending again, or its key
+// could expire unnoticed while neither system has the units.
+func checkCrashAfterRejection(d *dropItem) {
+	d.rejectTakeBack()
+	var wasSent atomic.Bool
+	d.crashWhen(func(message string) bool { return wasSent.Swap(strings.Contains(message, `"delta"`)) }, "take-back")
+	d.expect(48, 0)
+	if out, err := d.command("status").CombinedOutput(); !strings.Contains(string(out), "unfinished") {
+		d.t.Errorf("drop status returned %v and %q, want it to report the unfinished handover", err, out)
+	}
+	d.run("take-back")
+	d.expect(50, 0)
+}
+
+// checkPaymentDuringTakeBack lets a delayed duplicate of a rejected adjustment succeed.
+func checkPaymentDuringTakeBack(d *dropItem) {
+	d.rejectTakeBack()
 	var key string
 	d.query("SELECT key::text FROM handovers WHERE sku = $1 AND state = 'rejected'", &key)
 	duplicate := api.AdjustRequest{Delta: -2, Reason: "handover " + key}
@@ -178,7 +196,7 @@ func checkDropMistakes(d *dropItem) {
 	}
 	d.endSale()
 	expectError("has ended", "give", "1", "summer")
-	d.db.exec(d.t, "postgres", "UPDATE handovers SET state = 'pending', created_at = '2000-01-01' WHERE sku = '"+d.sku+"'")
+	d.db.exec(d.t, "postgres", "UPDATE handovers SET state = 'pending', pending_at = '2000-01-01' WHERE sku = '"+d.sku+"'")
 	expectError("too old", "take-back")
 	d.expect(40, 10)
 	d.sku = "missing"
