@@ -69,7 +69,7 @@ func errorReference() string {
 
 // codeSpanPattern matches the parts of a plain-text explanation that Markdown should show as code.
 var codeSpanPattern = regexp.MustCompile(strings.Join([]string{
-	`(GET |POST )?/[\w/.?=]*\w`,                  // Paths.
+	`(GET |POST )?/[\w/.?=-]*\w`,                 // Paths.
 	`stockade ((cluster|token|backup) )?[a-z-]+`, // Commands.
 	`--[a-z-]+`,                                   // Flags.
 	`\b[a-z]+(_[a-z]+)+\b|\b[a-z]+=\d`,            // Fields and parameters.

@@ -199,7 +199,7 @@ var rejectionDefinitions = []definition{
 			Status: http.StatusConflict,
 			Title:  "Reservation already shipped",
 			What:   "An exchange requires unshipped units, but all units of this reservation were shipped or returned.",
-			Do:     "When the shipped units have come back, use /cancel-shipment, and then repeat the exchange with a new Idempotency-Key. After the sale has ended, also set within_limit_group. If the units were already returned with /return, create a new reservation while the SKU is on sale.",
+			Do:     "When the shipped units have come back, use /cancel-shipment, and then repeat the exchange with a new Idempotency-Key. After the sale has ended, the SKUs must share a limit_group, and you must set within_limit_group. If the units were already returned with /return, create a new reservation while the SKU is on sale.",
 		},
 	},
 	{
