@@ -63,6 +63,25 @@ type cutBatch struct {
 // first.
 func (b *cutBatcher) read(ctx context.Context, sku allocator.SKU) (cut shardrpc.SKUReadResult, ok bool) {
 	batch, index := b.enqueue(sku)
+	return b.await(ctx, batch, index)
+}
+
+// readAll is like read for several SKUs, which it reads concurrently.
+func (b *cutBatcher) readAll(ctx context.Context, skus []allocator.SKU) (cuts []shardrpc.SKUReadResult, ok bool) {
+	batches, indexes := make([]*cutBatch, len(skus)), make([]int, len(skus))
+	for i, sku := range skus {
+		batches[i], indexes[i] = b.enqueue(sku)
+	}
+	for i := range skus { // The loop continues after ctx has ended, so that every batch loses this caller.
+		if cut, ok := b.await(ctx, batches[i], indexes[i]); ok {
+			cuts = append(cuts, cut)
+		}
+	}
+	return cuts, len(cuts) == len(skus)
+}
+
+// await returns the result for a SKU that was enqueued. It returns false if ctx ends first.
+func (b *cutBatcher) await(ctx context.Context, batch *cutBatch, index int) (cut shardrpc.SKUReadResult, ok bool) {
 	select {
 	case <-batch.done:
 		return batch.cuts[index], true

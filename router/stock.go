@@ -23,7 +23,7 @@ func newStockOps(r *core) stockOps {
 	return stockOps{
 		core:            r,
 		cutReads:        &cutBatcher{timeout: r.defaultTimeout, fetch: r.readCuts},
-		allocationReads: &cutBatcher{timeout: r.defaultTimeout, fetch: r.dispatcher.ReadGrantedAllocations},
+		allocationReads: &cutBatcher{timeout: r.defaultTimeout, fetch: r.readCutsWithAllocations},
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"stockade/allocator"
 	"stockade/router/api"
@@ -96,9 +95,16 @@ func (r *stockOps) countReturningUnits(
 		}
 	}
 	targets := slices.Collect(maps.Keys(byTarget))
-	err = r.forEachCut(ctx, targets, func(sku allocator.SKU, cut shardrpc.SKUReadResult, asOf time.Time) {
+	cuts, ok := r.cutReads.readAll(ctx, targets)
+	if !ok {
+		return 0, r.readTimeoutError()
+	}
+	for i, sku := range targets {
+		if err := r.requireAllShards(cuts[i]); err != nil {
+			return 0, err
+		}
 		var unsold allocator.Quantity
-		if target, err := stockOf(sku, cut, asOf); err == nil {
+		if target, err := stockOf(sku, cuts[i], r.logTime()); err == nil {
 			unsold = max(0, target.AvailableOrInTransit()+target.Reserved()-target.Anchor.NotInWarehouse)
 		}
 		now := allocator.Millis(r.logTime().UnixMilli())
@@ -110,6 +116,12 @@ func (r *stockOps) countReturningUnits(
 			}
 			total += units
 		}
-	})
-	return total, err
+	}
+	return total, nil
+}
+
+// readCutsWithAllocations is like readCuts, but the reports include GrantedAllocations.
+func (r *core) readCutsWithAllocations(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
+	r.metrics.allShardReads.Inc()
+	return r.dispatcher.ReadGrantedAllocations(ctx, skus)
 }

@@ -1,9 +1,15 @@
 package router
 
 import (
+	"context"
+	"sync"
 	"testing"
+	"time"
 
+	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
+	"stockade/shard/shardrpc"
 )
 
 // TestVisitorAdmission covers the admission response for each state of a sale.
@@ -29,4 +35,29 @@ func TestVisitorAdmission(t *testing.T) {
 			t.Errorf("the availability %+v gives %+v, want admit %d and more_later %t", row.a, got, row.admit, row.later)
 		}
 	}
+}
+
+// TestVisitorsShareReadsOfAllocatedUnits checks that the load on the shards does not grow with the number of visitors.
+func TestVisitorsShareReadsOfAllocatedUnits(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newFakeCluster(t, 1)
+		r := c.router(t)
+		r.cutReads.fetch = func(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
+			time.Sleep(time.Millisecond)
+			return r.readCuts(ctx, skus)
+		}
+		source := allocator.Cut{{GrantedAllocations: []allocator.TemporaryAllocation{{SKU: "a", Units: 1}, {SKU: "b", Units: 2}}}}
+		var visitors sync.WaitGroup
+		for range 100 {
+			visitors.Go(func() {
+				if units, err := r.countReturningUnits(t.Context(), source, 0); units != 3 || err != nil {
+					t.Errorf("got %d, %v, want the 3 overdue units", units, err)
+				}
+			})
+		}
+		visitors.Wait()
+		if limit := maxConcurrentCutBatches + 1; c.BucketReads > limit {
+			t.Errorf("the shard was read %d times, want at most %d", c.BucketReads, limit)
+		}
+	})
 }
