@@ -45,18 +45,33 @@ func (b *browser) checkIncompleteReports() {
 }
 
 // checkReportOfSeveralPages loads the report of TestSalesReport in three pages. The second page fails once, and then
-// has a gap. lead is the expected summary.
+// has a gap. The third page waits until the test has seen the preview. lead is the expected summary.
 func (b *browser) checkReportOfSeveralPages(lead string) {
 	b.openWithFetch("#/totals", `async (url, how) => {
 		window.requests = (window.requests ?? 0) + 1;
 		window.signal = how.signal;
 		if (requests === 2) return Response.json({code: 'overloaded', detail: 'Too busy.'}, {status: 503});
+		if (requests === 4) await new Promise((resolve) => { window.sendLastPage = resolve });
 		if (requests === 6) return new Promise(() => {});
 		url.searchParams.set('limit', 50);
 		const page = await (await send(url, how)).json();
 		return Response.json(requests === 3 ? {...page, gaps: [{since: page.since, until: page.until}]} : page);
 	}`)
+	b.waitFor(`Boolean(window.sendLastPage)`)
+	if !eval[bool](b, `document.querySelector('.totals tbody a') !== null`) {
+		b.t.Error("the table is empty until the last page arrives, want the first rows")
+		return
+	}
+	b.waitForText("Showing only the first")
+	const showsTotal = `document.querySelector('.totals thead').innerText.includes('Total')`
+	b.waitFor(`!` + showsTotal)
+
+	// The complete report must be sorted, although the focus normally keeps the rows in place.
+	eval[any](b, `document.querySelector('.totals tbody a').focus(); sendLastPage()`)
 	b.waitForText(lead)
+	b.waitFor(showsTotal)
+	b.waitFor(`[...document.querySelectorAll('.totals tbody tr')].map((row) => Number(row.cells[3].textContent))
+		.every((rejected, i, all) => i === 0 || rejected <= all[i - 1])`)
 	b.waitForText("This report is incomplete.")
 	b.waitForText("does not update automatically")
 	if requests := eval[int](b, `requests`); requests != 4 {
@@ -67,4 +82,31 @@ func (b *browser) checkReportOfSeveralPages(lead string) {
 	b.waitForText("SKUs so far")
 	eval[any](b, `location.hash = '#/find'`)
 	b.waitFor(`signal.aborted`)
+}
+
+// checkSlowSKUCount needs more than one page of SKUs. It advances the page's clock, so that a count takes ten seconds.
+func (b *browser) checkSlowSKUCount() {
+	b.visit("/#/find", `document.querySelector('#live.connected')`)
+	eval[any](b, `{
+		const [send, realNow] = [fetch, Date.now];
+		Object.assign(window, {skippedMs: 0, counts: 0, listReads: 0});
+		Date.now = () => realNow() + skippedMs;
+		window.fetch = (path, how) => {
+			if (path.includes('with=available')) listReads++;
+			if (path.includes('with=total')) {
+				counts++;
+				skippedMs += 10_000;
+			}
+			return send(path, how);
+		};
+		location.hash = '#/skus';
+	} 0`)
+	b.waitForText("Showing 100 of")
+	eval[any](b, `skippedMs += 31_000; listReads = 0`)
+	b.waitFor(`listReads >= 2`)
+	if counts := eval[int](b, `counts`); counts != 1 {
+		b.t.Errorf("the page counted the SKUs %d times, want once", counts)
+	}
+	b.selectShownSKUs()
+	b.waitFor(`counts >= 2`)
 }

@@ -195,6 +195,7 @@ func TestSalesReport(t *testing.T) {
 		t.Error("the Sale page read the report of all SKUs, want it to read only the summary")
 	}
 	b.runSteps(
+		step{"slow count", b.checkSlowSKUCount},
 		step{"incomplete", b.checkIncompleteReports},
 		step{"several pages", func() { b.checkReportOfSeveralPages(lead) }},
 	)

@@ -9,7 +9,7 @@ const REFRESH_INTERVAL_MS = 5000;
  * loadSalesReport loads a report for the current page. A report of one page keeps refreshing. A larger one is too
  * expensive for that, and is loaded once. After an error, loading continues with the page that failed.
  * @param {() => {since?: string, until?: string}} period
- * @param {{onProgress: (skuCount: number) => void, onReport: (report: object) => void, onError: (error: Error) => void}} handlers
+ * @param {{onProgress: (rows: object[]) => void, onReport: (report: object) => void, onError: (error: Error) => void}} handlers
  * @returns {() => Promise<void>} a function that loads the report again.
  */
 export function loadSalesReport(period, {onProgress, onReport, onError}) {
@@ -22,7 +22,7 @@ export function loadSalesReport(period, {onProgress, onReport, onError}) {
     if (pages.length === 0) pages.push(await read('v1/sales', {...period(), limit: PAGE_SIZE}));
     const {since, until} = pages[0];
     while (pages.at(-1).next_cursor) {
-      onProgress(pages.reduce((total, page) => total + page.data.length, 0));
+      onProgress(pages.flatMap((page) => page.data));
       pages.push(await read('v1/sales', {since, until, limit: PAGE_SIZE, cursor: pages.at(-1).next_cursor}));
     }
     return {since, until, data: pages.flatMap((page) => page.data), isLive: pages.length === 1, ...combineCoverage(pages)};

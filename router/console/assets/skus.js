@@ -15,6 +15,7 @@ import {hasRole} from './who.js';
 
 const PAGE = 100; // rows, until more are asked for
 const RECOUNT = 30_000; // milliseconds after which all pages are counted again
+const PAUSE_PER_COUNT_TIME = 60; // A count that takes five seconds is repeated after five minutes.
 const PACE = 300_000; // milliseconds over which the pace is measured
 const LEAST = 20; // units: with fewer it says too little
 const BUSY = 'busy'; // no filter of the API, but its list of what sells now
@@ -30,6 +31,7 @@ export function skus() {
   const saved = addressParameters();
   let list = {rows: [], asked: null, total: null, counted: 0, more: false}; // what is shown, and for which search and filter
   let [most, latest, nextRead, typing] = [PAGE, 0, 0, 0];
+  let lastCountMs = 0;
 
   const anew = () => { most = PAGE; chosen.dropAllResults(); saveInAddress({search: search.value.trim(), filter: filter.value}); latest++; text(found, 'Searching…'); choice(); clearTimeout(typing); typing = setTimeout(refresh, 150); };
   const search = el('input', {type: 'search', name: 'search', value: saved.search ?? '', placeholder: 'Search by SKU or product name', ariaLabel: 'Search SKUs', maxLength: 128, oninput() { if (filter.value === BUSY) filter.value = ''; anew(); }});
@@ -71,8 +73,11 @@ export function skus() {
       if (asked.top) page.rows = byEnd(page.rows, known, same && rows.matches(':hover, :focus-within') && list.rows);
       list = {...(same ? list : {total: null, counted: 0}), ...page, asked};
       show();
-      if (!list.more || Date.now() - list.counted < RECOUNT) return;
+      const slowCountPause = every.checked ? 0 : PAUSE_PER_COUNT_TIME * lastCountMs; // "Select all" needs a recent total.
+      if (!list.more || Date.now() - list.counted < Math.max(RECOUNT, slowCountPause)) return;
+      const countStartedAt = Date.now();
       const {total} = await read('v1/skus', {...asked, limit: 1, with: 'total'}, LONG_TIMEOUT);
+      lastCountMs = Date.now() - countStartedAt;
       if (turn === latest) { list = {...list, total, counted: Date.now()}; show(); }
     } catch (e) {
       pause = pauseAfter(startedAt, REFRESH);

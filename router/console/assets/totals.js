@@ -53,7 +53,14 @@ export function totals() {
   const incomplete = incompleteNotice();
   const refresh = el('button.no-print', {hidden: true, onclick: () => attempt(refresh, reload)}, 'Refresh');
   const reload = loadSalesReport(range.times, {
-    onProgress: (skuCount) => text(period, `Loading the report: ${units(skuCount, 'SKU')} so far…`),
+    onProgress(loaded) {
+      text(period, `Loading the report: ${units(loaded.length, 'SKU')} so far…`);
+      if (all.length > 0 || loaded.length === 0) return;
+      all = loaded;
+      foot.hidden = true;
+      text(lead, `Showing only the first ${units(all.length, 'SKU')} by name. The totals and the full ranking are still loading.`);
+      show(true);
+    },
     onReport(report) {
       range.suggest(report);
       all = report.data;
@@ -61,7 +68,8 @@ export function totals() {
       text(period, `${describeRange(report)}${report.isLive ? '' : '. A report of this size does not update automatically.'}`);
       refresh.hidden = report.isLive;
       incomplete.update(report);
-      show(!rows.matches(':hover, :focus-within'));
+      foot.hidden = false;
+      show(!report.isLive || !rows.matches(':hover, :focus-within')); // Only a live report can be sorted at its next update.
     },
     onError(error) {
       text(period, error.message);
