@@ -60,6 +60,7 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "reservation find --sku hat:leeds", order.ID+" confirmed")
 	expect(exitOK, "reservation find --sku vase", "No reservations found")
 	expect(exitError, "reservation find --sku hat:leds", "hat:leds")
+	expect(exitError, "reservation find --sku express", "--sku postage")
 	expect(exitOK, "reservation get "+order.ID, "postage 1 1 0 0")
 	expect(exitOK, "sku get hat:york --strong", "shortfall 1")
 

@@ -47,7 +47,7 @@ command prints one line of JSON per reservation.`,
 		}
 		// A misspelled SKU must not look like an empty list. The check comes last, because a deleted SKU can have orders.
 		if *sku != "" {
-			if _, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(*sku, "")}); err != nil {
+			if err := checkSKUCanHaveOrders(cmd, *sku); err != nil {
 				return err
 			}
 		}
@@ -57,6 +57,19 @@ command prints one line of JSON per reservation.`,
 		return nil
 	}
 	return cmd
+}
+
+// checkSKUCanHaveOrders returns an error if the SKU does not exist or is a bundle.
+func checkSKUCanHaveOrders(cmd *cobra.Command, name string) error {
+	sku, err := cli.FetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(name, "")})
+	if err != nil {
+		return err
+	}
+	if len(sku.Components) > 0 {
+		return fmt.Errorf("cannot search for the bundle %s, because orders list only its components; pass a component, such as --sku %s",
+			name, sku.Components[0].SKU)
+	}
+	return nil
 }
 
 // printFoundReservations runs a search, and returns the number of results. It prints each page on arrival, because a
