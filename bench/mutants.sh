@@ -104,8 +104,8 @@ plant "a snapshot loses the record of received transfers" allocator/ledger/snaps
 	's.lastReceivedSeq[i] = r.' 's.lastReceivedSeq[i] = bugIf[uint64](s.newest(), 0, 1) * r.' "${protocol[@]}"
 plant "an old policy overwrites a newer one" allocator/ledger/transfer.go \
 	'&& policy.Version > b.policy.Version' '&& (policy.Version > b.policy.Version || s.newest() && policy.Version < b.policy.Version)' "${model[@]}"
-plant "units in transit are not counted" allocator/cut.go \
-	'return c.Available() + c.InTransit()' 'return c.Available()' "${protocol[@]}"
+plant "units in transit are not counted" shard/leader/waitqueue/view.go \
+	'inTransit := cut.InTransit()' 'inTransit := 0 * cut.InTransit()' "${protocol[@]}"
 plant "a transfer that timed out is not retried" shard/leader/outbox/sender.go \
 	'dest.deliveredThroughSeq = dest.removedThroughSeq' 'dest.deliveredThroughSeq = dest.sentThroughSeq' "${protocol[@]}"
 plant "the newer of two competing requests keeps its units" shard/leader/waitqueue/claims.go \
