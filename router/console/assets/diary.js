@@ -8,6 +8,8 @@ import {pageReader} from './page-reads.js';
 import {entryCount} from './next-drop.js';
 import {rulesInWords} from './policy.js';
 
+export const AUDIT_LOG_LIMITS = 'The audit log covers up to 60 days, and is not restored from backups.';
+
 const done = {
   node_down: (n) => [`Node ${n.target.node} down`, true], node_up: (n) => [`Node ${n.target.node} up`],
   pause: () => ['Paused'], resume: () => ['Resumed'],
@@ -129,7 +131,7 @@ export function diary() {
     more.hidden = some.length <= most;
     text(button, search.value.trim() && !searchedSKU() ? 'Export all' : 'Export');
     const large = search.value.trim() && !searchedSKU() ? all.filter(unnamed).length : 0;
-    text(found, large ? `${units(large, 'bulk change')} of more than 100 SKUs may also match. To include large changes, enter a complete SKU.` : some.length ? '' : next === null ? `No ${search.value.trim() ? 'matching ' : ''}entries in the last 60 days.` : 'Searching older entries…');
+    text(found, large ? `${units(large, 'bulk change')} of more than 100 SKUs may also match. To include large changes, enter a complete SKU.` : some.length ? '' : next === null ? `No ${search.value.trim() ? 'matching ' : ''}entries. ${AUDIT_LOG_LIMITS}` : 'Searching older entries…');
   };
   // older reads on, one page after the other, for as long as it is wanted.
   let reading;

@@ -1,6 +1,6 @@
 // The section of a SKU's page that lists the changes to the SKU, including bulk changes and imports.
 import {withParameters} from './address.js';
-import {notes} from './diary.js';
+import {AUDIT_LOG_LIMITS, notes} from './diary.js';
 import {el, json, text} from './ui.js';
 
 const SHOWN_CHANGES = 10; // The Audit log page lists older changes.
@@ -40,5 +40,5 @@ export function skuChanges(sku) {
 
 function describe({data, silent}) {
   if (silent.length > 0) return `${silent.join(', ')} did not respond, so the list may be incomplete.`;
-  return data.length > 0 ? '' : 'No changes in the last 60 days.';
+  return data.length > 0 ? '' : `No changes are recorded. ${AUDIT_LOG_LIMITS}`;
 }

@@ -27,7 +27,8 @@ func newSKUChangesCommand() *cobra.Command {
 		Short:      "List who changed a SKU, and how",
 		Long: `List the changes to a SKU from the audit log of the last 60 days, newest first.
 The list includes imports, bulk changes and undos, unless they rejected the SKU
-or left it unchanged. For sales, use "stockade sku history".
+or left it unchanged. For sales, use "stockade sku history". The audit log is not
+restored from backups.
 
 CHANGE shows the SKU's old and new values, where they are known. DETAIL describes
 the whole request, such as how many SKUs it changed and rejected. With --json,
@@ -59,7 +60,8 @@ created or deleted SKU.`,
 // showSKUChanges prints the audit log entries of a SKU with local times.
 func showSKUChanges(w io.Writer, sku string, entries []api.Note) {
 	if len(entries) == 0 {
-		fmt.Fprintf(w, "No changes to %s in the last 60 days. SKU names are case-sensitive.\n", sku)
+		fmt.Fprintf(w, "No changes to %s are recorded. SKU names are case-sensitive.\n", sku)
+		fmt.Fprintln(w, "The audit log covers up to 60 days, and is not restored from backups.")
 	} else {
 		fmt.Fprintln(w, "TIME\tACTOR\tOPERATION\tCHANGE\tDETAIL")
 	}

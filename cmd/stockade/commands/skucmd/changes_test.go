@@ -43,3 +43,11 @@ func TestShowSKUChanges(t *testing.T) {
 		}
 	}
 }
+
+func TestEmptyListOfChangesNamesItsLimits(t *testing.T) {
+	var out strings.Builder
+	showSKUChanges(&out, "hat", nil)
+	if want := "not restored from backups"; !strings.Contains(out.String(), want) {
+		t.Errorf("an empty list is shown as %q, want %q in it", out.String(), want)
+	}
+}
