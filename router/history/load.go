@@ -1,6 +1,7 @@
 package history
 
 import (
+	"slices"
 	"strconv"
 	"time"
 
@@ -17,6 +18,8 @@ func (s *Store) LoadHour(all []Series) error {
 	if len(all) == 0 {
 		return nil
 	}
+	// The rows of one second must keep their order, because the last one determines the stock levels.
+	slices.SortStableFunc(all, func(a, b Series) int { return a.compare(b.Key) })
 	s.db.Load().NoSync = true
 	return s.update(func(tx *bbolt.Tx) error {
 		minutes, err := tx.CreateBucketIfNotExists(hourBucketName(kindMinuteRows, all[0].Rows[0].At))
@@ -25,7 +28,7 @@ func (s *Store) LoadHour(all []Series) error {
 		}
 		minutes.FillPercent = sortedFillPercent
 		cursor := minutes.Cursor()
-		for _, series := range coalesceSeries(all) {
+		for _, series := range joinSortedSeries(all) {
 			if err := addRows(cursor, appendRowKey(nil, series.Key, 0), series.Rows, time.Minute); err != nil {
 				return err
 			}

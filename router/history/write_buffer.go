@@ -82,9 +82,14 @@ func (s *Store) flushBuffer() error {
 }
 
 // coalesceSeries sorts series by key in place, and joins those with the same key. The file has the same order, and
-// bbolt inserts sorted keys much faster.
+// bbolt inserts sorted keys much faster. The order of the joined rows is undefined.
 func coalesceSeries(series []Series) []Series {
 	slices.SortFunc(series, func(a, b Series) int { return a.compare(b.Key) })
+	return joinSortedSeries(series)
+}
+
+// joinSortedSeries joins adjacent series with the same key. It overwrites the input.
+func joinSortedSeries(series []Series) []Series {
 	all := series[:0]
 	for _, s := range series {
 		if n := len(all); n > 0 && all[n-1].Key == s.Key {
