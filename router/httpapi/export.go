@@ -5,6 +5,7 @@ import (
 	"encoding/csv"
 	"io"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -141,7 +142,8 @@ func exportSalesReport(c *call, timeRange history.Period) error {
 	}
 	missing := probe.Completeness
 	c.setWarningHeader(missing)
-	return c.streamWorkbook("Sales", columns, func(table *xlsx.Writer) error {
+	var pause time.Duration
+	err = c.streamWorkbook("Sales", columns, func(table *xlsx.Writer) error {
 		for after := ""; ; {
 			start := time.Now()
 			data, page, err := c.readSalesPage(timeRange, after, exportPageSize)
@@ -160,15 +162,25 @@ func exportSalesReport(c *call, timeRange history.Period) error {
 				}
 			}
 			missing.Include(page.Completeness)
+			pause = 0
+			if page.IsClusterBusy {
+				pause = exportPauseFactor * time.Since(start)
+			}
 			if page.Next == "" {
 				return c.warnIfIncomplete(table, missing)
 			}
-			if page.IsClusterBusy && !c.pauseDownload(exportPauseFactor*time.Since(start)) {
+			if pause > 0 && !c.pauseDownload(pause) {
 				return c.ctx.Err()
 			}
 			after = page.Next
 		}
 	})
+	if err == nil && pause > 0 {
+		// The last pause delays the end of the response, so that repeating a short export does not delay buyers either.
+		_ = http.NewResponseController(c.w).Flush() // If the connection is broken, the pause ends early.
+		c.pauseDownload(pause)
+	}
+	return err
 }
 
 // exportSalesHistory handles GET /v1/skus/{sku}/history for clients that accept a workbook.

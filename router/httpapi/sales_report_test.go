@@ -100,3 +100,16 @@ func TestSalesExportPausesOnlyDuringLargeSale(t *testing.T) {
 		})
 	}
 }
+
+func TestSalesExportOfOnePagePauses(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.enableSalesHistory(1, history.Row{Sold: 1}, 1000)
+		time.Sleep(3 * time.Second)
+		start := time.Now()
+		h.getWorkbook("/v1/sales")
+		if took, want := time.Since(start), exportPauseFactor*historyLatency; took < want {
+			t.Errorf("the export took %v during a large sale, want at least %v", took, want)
+		}
+	})
+}
