@@ -31,7 +31,10 @@ func Download(cmd *cobra.Command, r admin.Request, mediaType, file string, check
 	receivedType := ""
 	r.Method = http.MethodGet
 	r.Header = map[string]string{"Accept": mediaType}
+	stopWaiting := ShowElapsed(cmd, "Preparing the export")
+	defer stopWaiting()
 	r.OnSuccess = func(h http.Header) {
+		stopWaiting()
 		receivedType = h.Get("Content-Type")
 		if warning := h.Get(history.WarningHeader); warning != "" {
 			fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", warning)
@@ -55,6 +58,8 @@ func Download(cmd *cobra.Command, r admin.Request, mediaType, file string, check
 		_ = passed.CloseWithError(err)
 	}()
 	if file != "-" {
+		stop := ShowElapsed(cmd, "Exporting")
+		defer stop()
 		return SaveFileAtomically(file, content, nil)
 	}
 	_, err = io.Copy(cmd.OutOrStdout(), content)

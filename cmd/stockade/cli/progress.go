@@ -1,12 +1,15 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"stockade/internal/sleep"
 	"stockade/internal/wording"
 )
 
@@ -49,5 +52,31 @@ func (p *ProgressReader) Clear() {
 	if p.terminal != nil {
 		fmt.Fprint(p.terminal, "\r\x1b[K")
 		p.terminal = nil
+	}
+}
+
+// ShowElapsed shows on a terminal how long an activity of unknown length has been running, starting after one second.
+// Call stop, which erases the display, before you print anything else.
+func ShowElapsed(cmd *cobra.Command, activity string) (stop func()) {
+	if !IsTerminal(cmd.ErrOrStderr()) {
+		return func() {}
+	}
+	terminal := Unprotected(cmd.ErrOrStderr())
+	start := time.Now()
+	ctx, cancel := context.WithCancel(cmd.Context())
+	var drawing sync.WaitGroup
+	drawing.Go(func() {
+		isShown := false
+		for sleep.For(ctx, time.Second) {
+			fmt.Fprintf(terminal, "\r\x1b[K%s (%v)", activity, time.Since(start).Truncate(time.Second))
+			isShown = true
+		}
+		if isShown {
+			fmt.Fprint(terminal, "\r\x1b[K")
+		}
+	})
+	return func() {
+		cancel()
+		drawing.Wait()
 	}
 }

@@ -235,6 +235,12 @@ func (im *importer) canUndoUpload(content []byte) bool {
 
 // upload imports a whole file with one request.
 func (im *importer) upload(content []byte) (*api.ImportSummary, error) {
+	activity := "Importing"
+	if im.dryRun {
+		activity = "Checking the file"
+	}
+	stop := cli.ShowElapsed(im.cmd, activity)
+	defer stop()
 	body, err := im.client.Do(im.cmd.Context(), admin.Request{
 		Method: http.MethodPost,
 		Path:   importRoute,
