@@ -75,7 +75,8 @@ func TestPythonIgnoresMalformedAddress(t *testing.T) {
 	t.Parallel()
 	const script = `
 import os, stockade
-print(stockade.Stockade(os.environ["NODE"] + "x", os.environ["NODE"]).cancel("r-1")["status"], end="")
+node = os.environ["NODE"]
+print(stockade.Stockade(node + "x", "[::1:8400", node).cancel("r-1")["status"], end="")
 `
 	if got := runPython(t, script, acceptCancel); got != "canceled" {
 		t.Errorf("the call returned the status %q, want %q", got, "canceled")

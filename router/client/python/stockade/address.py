@@ -23,8 +23,8 @@ class Address(NamedTuple):
 
 def parse_address(text: str) -> Optional[Address]:
     """Parses an address, whose default scheme is http. Returns None if no request can be sent to it."""
-    url = urlsplit(text if "://" in text else f"http://{text}")
     try:
+        url = urlsplit(text if "://" in text else f"http://{text}")
         host = (url.hostname or "").encode("idna").decode()
         port = url.port
     except ValueError:
