@@ -63,21 +63,31 @@ func previewSplit(cmd *cobra.Command, w io.Writer, _ []string) (cli.Preview, err
 // nodesPerActiveShard is the ratio that measured best over all workloads. Each node then has one active replica.
 const nodesPerActiveShard = 3
 
+// maxMeasuredNodes is the size of the largest cluster whose throughput was measured.
+const maxMeasuredNodes = 9
+
 // splitAdvice compares a cluster after a split with the recommended ratio of nodes to active shards.
 func splitAdvice(nodes, shards int) string {
 	plan := fmt.Sprintf("A split would activate %s on %s. We recommend one active shard per three nodes.",
 		wording.Count(shards, "shard"), wording.Count(nodes, "node"))
 	recommended := max(1, nodes/nodesPerActiveShard)
-	neededNodes := shards * nodesPerActiveShard
+	var verdict string
 	switch {
 	case shards <= recommended:
-		return plan + " The cluster has enough nodes."
+		verdict = "The cluster has enough nodes."
 	case recommended == 1:
-		return fmt.Sprintf("%s A split will probably make this cluster slower. Keep one active shard, or grow to %d nodes first.",
-			plan, neededNodes)
+		verdict = "A split will probably make this cluster slower, so keep one active shard."
+	default:
+		verdict = fmt.Sprintf("That is %d for this cluster. With %d, a hot SKU sells faster than with one, but carts can be slower.",
+			recommended, shards)
 	}
-	return fmt.Sprintf("%s That is %d for this cluster. With %d, a hot SKU sells faster than with one, but carts can be slower. "+
-		"For the full gain, grow to %d nodes first.", plan, recommended, shards, neededNodes)
+	switch neededNodes := shards * nodesPerActiveShard; {
+	case max(nodes, neededNodes) > maxMeasuredNodes:
+		verdict += fmt.Sprintf(" Clusters of more than %d nodes have not been measured.", maxMeasuredNodes)
+	case nodes < neededNodes:
+		verdict += fmt.Sprintf(" To gain the most from a split, grow to %d nodes first.", neededNodes)
+	}
+	return plan + " " + verdict
 }
 
 // showActiveShards prints how many shards are active after "stockade cluster split", and how many nodes lead them.
