@@ -71,11 +71,42 @@ func TestCommonFlags(t *testing.T) {
 	})
 }
 
+// TestPartialBulkDeletionWarns also checks that standard error remains one problem document.
+func TestPartialBulkDeletionWarns(t *testing.T) {
+	const partlyRejected = `{"total":2,"changed":1,"refused":1,"done":true}`
+	for name, test := range map[string]struct {
+		flags, response string
+		wantWarning     bool
+	}{
+		"partly rejected": {"--delete", partlyRejected, true},
+		"interrupted":     {"--delete", `{"total":2}`, true},
+		"all rejected":    {"--delete", `{"total":2,"refused":2,"done":true}`, false},
+		"confirmed":       {"--delete --yes", partlyRejected, false},
+		"reversible":      {"--pause", partlyRejected, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				fmt.Fprintln(w, test.response)
+			}))
+			defer node.Close()
+			got := runCLI(t, strings.Fields("sku bulk mug cup --json --ops-url "+node.URL+" "+test.flags)...)
+			got.ExpectCodeAndStderr(t, exitError)
+			if !json.Valid([]byte(got.Stderr)) || strings.Contains(got.Stderr, "cannot be undone") != test.wantWarning {
+				t.Errorf("standard error is %q, want a problem document and a warning: %v", got.Stderr, test.wantWarning)
+			}
+		})
+	}
+}
+
 // acceptEveryRequest is a fake admin API. Its cluster can be split and upgraded.
 func acceptEveryRequest(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if r.URL.Path == "/v1/cluster" {
 		fmt.Fprintln(w, `{"format":7,"nodes":[{"id":"a","alive":true,"format":8}],"shards":[{},{"idle":true}]}`)
+		return
+	}
+	if r.URL.Path == "/v1/bulk" {
+		fmt.Fprintln(w, `{"total":1,"changed":1,"done":true}`)
 		return
 	}
 	fmt.Fprintln(w, `{"sku":"mug","outcome":"same","done":true,"tokens":[{"name":"shop"}]}`)

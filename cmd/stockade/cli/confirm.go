@@ -39,6 +39,15 @@ func WarnIfUnconfirmed(cmd *cobra.Command) {
 	}
 }
 
+// AddUnconfirmedWarning replaces WarnIfUnconfirmed for a command that failed after a part of its change. It adds the
+// warning to err, so that standard error remains one problem document.
+func AddUnconfirmedWarning(cmd *cobra.Command, err error) error {
+	if !IsUnconfirmed(cmd) {
+		return err
+	}
+	return fmt.Errorf("%w (warning: the command ran without confirmation, and its changes cannot be undone)", err)
+}
+
 // WithConfirmation is like WithPreview, and also warns if the command ran without confirmation.
 func WithConfirmation(cmd *cobra.Command, preview PreviewFunc) *cobra.Command {
 	runCommand := cmd.RunE

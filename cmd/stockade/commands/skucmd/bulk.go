@@ -122,13 +122,24 @@ func newSKUBulkCommand() *cobra.Command {
 		if hasPastCutoff && !cmd.Flags().Changed("idempotency-key") {
 			key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
 		}
-		err = runBulkJob(cmd, "/v1/bulk", &body, key, func(w io.Writer, r *api.BulkResult) { cli.ShowBulkResult(w, r, &body) })
-		if err == nil && (body.Delete || body.SoldBefore != 0) {
-			cli.WarnIfUnconfirmed(cmd)
-		}
-		return err
+		return runBulkChange(cmd, &body, key)
 	}
 	return cmd
+}
+
+// runBulkChange applies a bulk change. It warns if even a part of an irreversible change ran without confirmation.
+func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string) error {
+	show := func(w io.Writer, r *api.BulkResult) { cli.ShowBulkResult(w, r, body) }
+	mayHaveChanged, err := runBulkJob(cmd, "/v1/bulk", body, key, show)
+	isIrreversible := body.Delete || body.SoldBefore != 0
+	if !isIrreversible || !mayHaveChanged {
+		return err
+	}
+	if err != nil {
+		return cli.AddUnconfirmedWarning(cmd, err)
+	}
+	cli.WarnIfUnconfirmed(cmd)
+	return nil
 }
 
 // previewAndConfirmBulkSelection shows which SKUs a bulk change selects. Unless this is a dry run, it then asks for
@@ -177,10 +188,12 @@ func listRejectedParameter(cmd *cobra.Command) string {
 
 // runBulkJob sends a bulk change or an undo, prints the progress that the node streams back, and prints the result
 // with show. It returns an error if any SKU was rejected.
-func runBulkJob(cmd *cobra.Command, path string, body any, key string, show func(io.Writer, *api.BulkResult)) error {
+func runBulkJob(
+	cmd *cobra.Command, path string, body any, key string, show func(io.Writer, *api.BulkResult),
+) (mayHaveChanged bool, err error) {
 	client, err := cli.NewAdminClient(cmd)
 	if err != nil {
-		return err
+		return false, err
 	}
 	response, err := client.Stream(cmd.Context(), admin.Request{
 		Method: http.MethodPost,
@@ -190,7 +203,7 @@ func runBulkJob(cmd *cobra.Command, path string, body any, key string, show func
 		Body:   body,
 	})
 	if err != nil {
-		return cli.TranslateError(cmd, key, err)
+		return false, cli.TranslateError(cmd, key, err)
 	}
 	defer func() { _ = response.Close() }()
 	retry := "run the command again"
@@ -200,20 +213,21 @@ func runBulkJob(cmd *cobra.Command, path string, body any, key string, show func
 	var r api.BulkResult
 	for lines := json.NewDecoder(response); !r.Done; {
 		if err := lines.Decode(&r); err != nil {
-			return fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, %s", err, retry)
+			return true, fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, %s", err, retry)
 		}
 		if done := r.Changed + r.Same + r.Refused; done > 0 && done < r.Total {
 			fmt.Fprintf(cmd.ErrOrStderr(), "Processed %d of %d SKUs\n", done, r.Total)
 		}
 	}
+	mayHaveChanged = r.Changed > 0 || r.Retryable > 0
 	if err := cli.PrintDocument(cmd, &r, show); err != nil || r.Refused == 0 {
-		return err
+		return mayHaveChanged, err
 	}
 	if r.Retryable > 0 {
-		return fmt.Errorf("%d of %d SKUs failed with a temporary error; to continue, %s", r.Retryable, r.Total, retry)
+		return mayHaveChanged, fmt.Errorf("%d of %d SKUs failed with a temporary error; to continue, %s", r.Retryable, r.Total, retry)
 	}
 	if path == undoPath {
-		return fmt.Errorf("%d of %d SKUs were not fully reverted", r.Refused, r.Total)
+		return mayHaveChanged, fmt.Errorf("%d of %d SKUs were not fully reverted", r.Refused, r.Total)
 	}
-	return fmt.Errorf("%d of %d SKUs were rejected", r.Refused, r.Total)
+	return mayHaveChanged, fmt.Errorf("%d of %d SKUs were rejected", r.Refused, r.Total)
 }

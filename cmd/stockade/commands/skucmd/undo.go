@@ -73,7 +73,8 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 					return errors.Join(append(errs, err)...)
 				}
 			}
-			errs = append(errs, runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult))
+			_, err := runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult)
+			errs = append(errs, err)
 		}
 		return errors.Join(errs...)
 	}
