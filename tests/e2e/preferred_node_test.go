@@ -19,11 +19,11 @@ func TestNodeNamesPreferredNode(t *testing.T) {
 		t.Skip("starts processes: make check")
 	}
 	dev := startDev(t, "--nodes", "1", "--in-use", "1")
-	apitest.MustCall(t, http.StatusCreated, http.MethodPut, dev.Ops, "/v1/skus/plenty", "", map[string]any{"on_hand": 1_000_000})
 	// If its start has made the node busy, the node needs half a minute of low load.
 	await.Eventually(t, "the node prefers itself", time.Minute+clitest.Timeout, func() error {
-		request := api.ReserveRequest{SKU: "plenty", Quantity: 1}
-		response := apitest.MustCall(t, http.StatusCreated, http.MethodPost, dev.HTTP, "/v1/reservations", "", &request)
+		// A slow response names no node. This request is invalid, so it does not wait for the disk.
+		request := api.ReserveRequest{SKU: "demo", Quantity: -1}
+		response := apitest.MustCall(t, http.StatusBadRequest, http.MethodPost, dev.HTTP, "/v1/reservations", "", &request)
 		if got := response.Header.Get(api.HeaderPreferredNode); got != dev.HTTP {
 			return fmt.Errorf("the preferred node is %q, want %q", got, dev.HTTP)
 		}
