@@ -546,21 +546,20 @@ function transportNamed(name) {
 }
 
 /**
- * Throws an UnbuildableError for the mistakes that fetch would report like a failure of the network.
+ * Throws an InvalidHeaderError for a header that fetch would report like a failure of the network.
  *
- * @type {(url: string, request: OutgoingRequest) => void}
+ * @type {(request: OutgoingRequest) => void}
  */
-function validateRequest(url, { headers }) {
+function validateHeaders({ headers }) {
   for (const [name, value] of Object.entries(headers)) {
     // The message omits the value, which can be the token.
     if (/[^\t -~\x80-\xff]/.test(value)) throw new InvalidHeaderError(`the header ${name} has an invalid character: use only printable ASCII`)
   }
-  if (!/^\s*https?:/i.test(url)) throw new UnbuildableError('the address must start with http:// or https://')
 }
 
 /** @type {(module: Pick<typeof import('node:http'), 'request'>, url: string, request: OutgoingRequest) => Exchange} */
 function sendWithNode(module, url, request) {
-  validateRequest(url, request)
+  validateHeaders(request)
   /** @type {import('node:http').ClientRequest} */
   let outgoing
   try {
@@ -609,7 +608,7 @@ function sendWithFetch(url, request) {
  * @type {(url: string, request: OutgoingRequest, signal: AbortSignal) => Promise<Response>}
  */
 async function openWithFetch(url, request, signal) {
-  validateRequest(url, request)
+  validateHeaders(request)
   const { method, headers, body } = request
   /** @type {RequestInit} */
   const init = { redirect: 'manual', cache: 'no-store', signal, method, headers: new Headers(headers), ...http1Options() }
@@ -617,9 +616,18 @@ async function openWithFetch(url, request, signal) {
   try {
     return await fetch(url, init)
   } catch (cause) {
+    if (isUnknownSchemeError(cause)) throw new UnbuildableError('the address must start with http:// or https://', { cause })
     throw isConstructionError(cause, url, init) ? new UnbuildableError(String(cause), { cause }) : cause
   }
 }
+
+/**
+ * Reports whether the fetch of Node.js rejected the scheme of an address. The client cannot check the scheme itself,
+ * because a mock or a wrapper of fetch may support others.
+ *
+ * @type {(fetchError: any) => boolean}
+ */
+const isUnknownSchemeError = (fetchError) => fetchError?.cause?.message === 'unknown scheme'
 
 /**
  * Reports whether fetch failed in its first step, which constructs a Request. The errors must be equal, because a wrapper

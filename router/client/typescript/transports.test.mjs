@@ -83,6 +83,18 @@ for (const transport of ['fetch', 'node:http']) {
   })
 }
 
+test('a replacement of fetch can support other schemes', async (context) => {
+  const { mock } = context.mock.method(globalThis, 'fetch', async () => Response.json(reservation))
+  assert.equal((await new Stockade('mock://x', { timeout }).cancel('r-1')).id, 'r-1')
+
+  const buyer = new AbortController()
+  mock.mockImplementation(async () => {
+    setImmediate(() => buyer.abort())
+    throw new Error('the connection broke')
+  })
+  await assert.rejects(new Stockade('mock://x', { timeout }).reserve({ sku: 'demo', signal: buyer.signal }), { kind: 'unknown' })
+})
+
 test('a runtime that rejects an option of fetch makes the call invalid', async (context) => {
   function unsupported() {
     throw new Error("the field 'cache' is not implemented")
