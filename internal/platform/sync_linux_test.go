@@ -44,6 +44,9 @@ func TestSyncLetsOtherGoroutinesRun(t *testing.T) {
 			cmd.Env = append(os.Environ(), functionEnv+"="+name, "GOMAXPROCS=1", "TMPDIR="+t.TempDir())
 			cmd.Stdin = theirs
 			gate, err := syscallgate.Start(cmd, unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC_FILE_RANGE, unix.SYS_NANOSLEEP)
+			if errors.Is(err, syscallgate.ErrUnavailable) {
+				t.Skip(err)
+			}
 			requireNoError(t, err)
 			exited := make(chan error)
 			go func() { exited <- cmd.Wait() }() // The end of the test kills the process.

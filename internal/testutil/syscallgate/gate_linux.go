@@ -32,6 +32,9 @@ func (c Call) OpenFile() (*os.File, error) {
 	return os.Open(fmt.Sprintf("/proc/%d/fd/%d", c.thread, c.args[0]))
 }
 
+// ErrUnavailable means that the kernel or a sandbox does not offer seccomp notifications.
+var ErrUnavailable = errors.New("cannot intercept system calls")
+
 // Start starts cmd, and holds each of its system calls that has one of the numbers. The caller must close the Gate.
 func Start(cmd *exec.Cmd, numbers ...uint32) (Gate, error) {
 	var gate Gate
@@ -88,7 +91,7 @@ func filterThread(numbers []uint32) (Gate, error) {
 	fd, _, errno := unix.Syscall(unix.SYS_SECCOMP,
 		unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_NEW_LISTENER, uintptr(unsafe.Pointer(&program)))
 	if errno != 0 {
-		return Gate{}, os.NewSyscallError("seccomp", errno)
+		return Gate{}, errors.Join(ErrUnavailable, os.NewSyscallError("seccomp", errno))
 	}
 	return Gate{os.NewFile(fd, "seccomp")}, nil
 }
