@@ -3741,7 +3741,7 @@ export class Stockade {
    * List audit log entries.
    *
    * Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and the
-   * values before and after it.
+   * values before and after it. The audit log is not restored from backups.
    *
    * The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does not
    * cover rejected requests or ordinary reservation requests.

@@ -3590,7 +3590,7 @@ class Stockade(Client):
         """List audit log entries.
 
         Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
-        the values before and after it.
+        the values before and after it. The audit log is not restored from backups.
 
         The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does
         not cover rejected requests or ordinary reservation requests.
@@ -4965,7 +4965,7 @@ class AsyncStockade(AsyncClient):
         """List audit log entries.
 
         Lists the administrative changes of the last 60 days, newest first. Each entry records who made the change and
-        the values before and after it.
+        the values before and after it. The audit log is not restored from backups.
 
         The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does
         not cover rejected requests or ordinary reservation requests.
