@@ -185,7 +185,7 @@ func (h *modelReservation) selectUnits(
 	return h.selectUnitsFrom(held, lines)
 }
 
-// selectUnitsFrom is like resolveRequestedQuantities, but selects only from the given units.
+// selectUnitsFrom is like selectUnits, but selects only from the given units.
 func (h *modelReservation) selectUnitsFrom(
 	held map[allocator.SKU]allocator.Quantity, lines []allocator.Line,
 ) (map[allocator.SKU]allocator.Quantity, *allocator.Result) {
