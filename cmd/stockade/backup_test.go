@@ -251,7 +251,7 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 
 	restored := dev("--nodes", "3")
 	t.Setenv("STOCKADE_OPS_URL", "http://"+restored.Ops)
-	wantOutput("Restored 1 SKU with 10 units and 1 open reservation.\nMISSING: all changes since 20", "restore", file)
+	wantOutput("Restored 1 SKU with 10 units and 1 open reservation.\nMISSING: all changes since 20", "restore", "--yes", file)
 	if again := apitest.ReserveOne(t, restored.HTTP, "shirt", "order-1"); again.ID != reservation.ID {
 		t.Errorf("the retry after the restore returned reservation %s, want %s", again.ID, reservation.ID)
 	}
@@ -305,7 +305,7 @@ func TestRestoreReportsSales(t *testing.T) {
 		if stopped {
 			run("cluster", "stop-sales")
 		}
-		out := run("restore", file)
+		out := run("restore", "--yes", file)
 		if strings.Contains(out, "ALL SALES ARE STOPPED") != stopped || strings.Contains(out, "Sales resumed") == stopped {
 			t.Errorf("stopped is %t, but restore prints:\n%s", stopped, out)
 		}

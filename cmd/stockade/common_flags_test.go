@@ -5,51 +5,78 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/spf13/cobra"
 
+	"stockade/cmd/stockade/cli"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 )
 
-// TestCommonFlags checks that --dry-run, --json and --yes mean the same in every command that has them. Standard input
-// is not a terminal.
+// TestCommonFlags checks that --dry-run, --json and --yes mean the same in every command that has them, and that every
+// irreversible command warns. Standard input is not a terminal.
 func TestCommonFlags(t *testing.T) {
-	cases := map[string]struct {
-		args       []string
-		reversible bool
-	}{
-		"buyer erase":        {args: []string{"ann"}},
-		"cluster remove":     {args: []string{"a"}},
-		"cluster set":        {args: []string{"returns-for", "90d"}, reversible: true},
-		"cluster split":      {},
-		"cluster upgrade":    {},
-		"sku bulk":           {args: []string{"mug", "--delete"}},
-		"sku clear-waitlist": {args: []string{"mug"}},
-		"sku delete":         {args: []string{"mug"}},
-		"sku import":         {args: []string{testfile.Write(t, "stock.csv", "sku,on_hand\nmug,7\n")}},
-		"sku reset-buyers":   {args: []string{"mug"}},
-		"sku undo":           {args: []string{"job"}, reversible: true},
-		"token revoke":       {args: []string{"shop"}},
-	}
 	node := httptest.NewServer(http.HandlerFunc(acceptEveryRequest))
 	defer node.Close()
+	certsDir := filepath.Join(t.TempDir(), "certs")
+	runCLI(t, "certs", "create", certsDir, "a=127.0.0.1").ExpectCodeAndStderr(t, exitOK)
+	// These commands are destructive, but have no warning.
+	exempt := []string{
+		"cluster recover", // It only writes a backup, and fails without confirmation.
+		"cluster replace", "cluster stop-sales", "reservation cancel-shipment", "reservation ship", "sku pause",
+	}
+	cases := map[string]struct {
+		args       []string
+		setUp      func(*testing.T) []string // Returns the arguments for one run, instead of args.
+		reversible bool
+	}{
+		"buyer erase":            {args: []string{"ann"}},
+		"certs remove-authority": {args: []string{certsDir}},
+		"cluster keys remove":    {setUp: createRemovableGossipKey},
+		"cluster remove":         {args: []string{"a"}},
+		"cluster set":            {args: []string{"returns-for", "90d"}, reversible: true},
+		"cluster split":          {},
+		"cluster upgrade":        {},
+		"reservation return":     {args: []string{"r-1", "--all", "--target", node.Listener.Addr().String()}},
+		"restore":                {args: []string{testfile.Write(t, "backup", "content")}},
+		"sku bulk":               {args: []string{"mug", "--delete"}},
+		"sku buyer":              {args: []string{"mug", "ann", "--reset"}},
+		"sku clear-waitlist":     {args: []string{"mug"}},
+		"sku delete":             {args: []string{"mug"}},
+		"sku import":             {args: []string{testfile.Write(t, "stock.csv", "sku,on_hand\nmug,7\n")}},
+		"sku reset-buyers":       {args: []string{"mug"}},
+		"sku ship":               {args: []string{"mug", "--sold-before", "now"}},
+		"sku undo":               {args: []string{"job"}, reversible: true},
+		"token change":           {args: []string{"shop", "--new-secret"}},
+		"token revoke":           {args: []string{"shop"}},
+	}
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
 		has := func(flag string) bool { return c.Flags().Lookup(flag) != nil }
+		name := strings.TrimPrefix(c.CommandPath(), "stockade ")
+		if c.Annotations[cli.DestructiveAnnotation] != "" && !has("yes") && !slices.Contains(exempt, name) {
+			t.Errorf("%s is destructive: wrap it in cli.WithWarning, or exempt it if it can be undone", name)
+		}
 		if !has("dry-run") && !has("yes") {
 			return
 		}
-		name := strings.TrimPrefix(c.CommandPath(), "stockade ")
 		t.Run(name, func(t *testing.T) {
 			test, ok := cases[name]
 			if !ok {
 				t.Fatal("the command has --dry-run or --yes, so add it to the cases of this test")
 			}
 			runWith := func(flags ...string) clitest.Result {
-				return runCLI(t, slices.Concat(strings.Fields(name), test.args, flags, []string{"--ops-url", node.URL})...)
+				if test.setUp != nil {
+					test.args = test.setUp(t)
+				}
+				if has("ops-url") {
+					flags = append(flags, "--ops-url", node.URL)
+				}
+				return runCLI(t, slices.Concat(strings.Fields(name), test.args, flags)...)
 			}
 			if has("dry-run") && has("json") {
 				got := runWith("--dry-run", "--json")
@@ -60,7 +87,11 @@ func TestCommonFlags(t *testing.T) {
 				}
 			}
 			if has("yes") {
-				runWith("--yes", "--json").ExpectCodeAndStderr(t, exitOK)
+				confirmed := []string{"--yes"}
+				if has("json") {
+					confirmed = append(confirmed, "--json")
+				}
+				runWith(confirmed...).ExpectCodeAndStderr(t, exitOK)
 				got := runWith()
 				if warned := strings.Contains(got.Stderr, "cannot be undone"); got.ExitCode != exitOK || warned == test.reversible {
 					t.Errorf("without --yes, got exit code %d and %q, want success and a warning: %v",
@@ -69,6 +100,46 @@ func TestCommonFlags(t *testing.T) {
 			}
 		})
 	})
+}
+
+// createRemovableGossipKey creates a file with two keys, and returns the arguments that select the second key.
+func createRemovableGossipKey(t *testing.T) []string {
+	t.Helper()
+	fileFlag := "--gossip-key-file=" + filepath.Join(t.TempDir(), "keys")
+	runCLI(t, "cluster", "keys", "add", fileFlag).ExpectCodeAndStderr(t, exitOK)
+	names := strings.Fields(runCLI(t, "cluster", "keys", "add", fileFlag).Stdout)
+	return []string{names[len(names)-1], fileFlag}
+}
+
+func TestFailedReadAfterIrreversibleChangeWarns(t *testing.T) {
+	for _, command := range []string{"cluster split", "cluster upgrade", "cluster remove a --wait", "sku buyer mug ann --reset"} {
+		t.Run(command, func(t *testing.T) {
+			var changed atomic.Bool
+			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				switch {
+				case changed.Load():
+					w.Header().Set("Content-Type", "application/problem+json")
+					w.WriteHeader(http.StatusForbidden)
+					fmt.Fprintln(w, `{"status":403,"code":"forbidden","title":"Forbidden"}`)
+				case r.Method == http.MethodGet:
+					acceptEveryRequest(w, r)
+				default:
+					changed.Store(true)
+					fmt.Fprintln(w, `{"operations":[{}]}`)
+				}
+			}))
+			defer node.Close()
+			args := strings.Fields(command + " --json --ops-url " + node.URL)
+			got := runCLI(t, args...)
+			got.ExpectCodeAndStderr(t, exitError, `"code":"forbidden"`, "cannot be undone")
+			if !json.Valid([]byte(got.Stderr)) {
+				t.Errorf("standard error is %q, want one problem document", got.Stderr)
+			}
+			if rejected := runCLI(t, args...); strings.Contains(rejected.Stderr, "cannot be undone") {
+				t.Errorf("a rejected change printed %q, want no warning", rejected.Stderr)
+			}
+		})
+	}
 }
 
 // TestPartialBulkDeletionWarns also checks that standard error remains one problem document.

@@ -178,7 +178,7 @@ func checkSKUCommands(t *testing.T, ops string) {
 		{"list", "demo   999        1000     1        false   -"},
 		{"list --prefix sh --json", `{"sku":"shoes","version":11,"paused":false,"on_hand":57,`},
 		{"buyer shoes ann", "shoes: buyer ann has 0 units counted toward the per-buyer limit (max per buyer: no limit)\n"},
-		{"buyer shoes ann --reset --json", `"counted":0`},
+		{"buyer shoes ann --reset --yes --json", `"counted":0`},
 		{"audit demo", "balanced: 1000 on hand = 999 available + 0 reserved + 1 committed"},
 		{"audit demo --json", `"balanced":true`},
 	} {

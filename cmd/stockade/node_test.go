@@ -116,7 +116,7 @@ func TestTokens(t *testing.T) {
 	if list := token("list").Stdout; !strings.Contains(list, "shop") || !strings.Contains(list, "mug*") || strings.Contains(list, strings.TrimSpace(shop)) {
 		t.Errorf("token list printed %s, want the token shop with its new prefix and without its secret", list)
 	}
-	renewed := token("change", "shop", "--sku-prefix", "", "--new-secret").Stdout
+	renewed := token("change", "shop", "--sku-prefix", "", "--new-secret", "--yes").Stdout
 	wantStatus(dev.HTTP, renewed, http.StatusOK)
 	wantStatus(router.HTTP, shop, http.StatusUnauthorized)
 	token("revoke", "shop", "--yes")

@@ -21,7 +21,7 @@ func TestReportsWarnAfterRestore(t *testing.T) {
 	runCLI(t, "sku", "put", "shirt", "--on-hand", "10").ExpectCodeAndStderr(t, exitOK)
 	runCLI(t, "backup", backup).ExpectCodeAndStderr(t, exitOK)
 	useNewCluster()
-	runCLI(t, "restore", backup).ExpectCodeAndStderr(t, exitOK)
+	runCLI(t, "restore", "--yes", backup).ExpectCodeAndStderr(t, exitOK)
 
 	if r := runCLI(t, "sku", "history", "shirt"); !strings.Contains(r.Stdout, warning) {
 		t.Errorf("sku history printed %q, want a warning", r.Stdout)

@@ -54,7 +54,7 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "sku audit ebook", "balanced: 0 on hand")
 	expect(exitOK, "reservation ship "+order.ID+" --all", "hat:leeds 3 3 0 0")
 	expect(exitOK, "reservation cancel-shipment "+order.ID+" hat:leeds=1 --happened-at now", "hat:leeds 3 2 0 0")
-	expect(exitOK, "reservation return "+order.ID+" hat:leeds=1 --restock-sku hat:york --happened-at now", "hat:leeds 2 2 1 0")
+	expect(exitOK, "reservation return "+order.ID+" hat:leeds=1 --restock-sku hat:york --happened-at now --yes", "hat:leeds 2 2 1 0")
 	expect(exitOK, "reservation find --reference w-1", order.ID+" confirmed")
 	expect(exitOK, "reservation find --reference w-2", "No reservations found")
 	expect(exitOK, "reservation find --sku hat:leeds", order.ID+" confirmed")

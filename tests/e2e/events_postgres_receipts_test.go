@@ -75,7 +75,7 @@ func TestPostgresGetsOldOrders(t *testing.T) {
 		p.startWithCleanup(t)
 	}
 	startAll(t, nodes)
-	runCommand(t, "restore", backup, "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
+	runCommand(t, "restore", "--yes", backup, "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
 
 	db := startPostgres(t)
 	tables := openTables(t, db.url, new(fakeCluster))

@@ -299,7 +299,7 @@ func TestPostgresAfterRestore(t *testing.T) {
 	exportUntil("3 confirmed, 0 lost, 3 sold, 2 SKUs")
 
 	node = startCluster(t)[0]
-	command("restore", backup)
+	command("restore", "--yes", backup)
 	var cluster api.Cluster
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, node.Ops, "/v1/cluster", "", nil).Decode(t, &cluster)
 	if cluster.RestoredBackupAt == 0 {

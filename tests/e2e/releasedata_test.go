@@ -41,7 +41,7 @@ func TestDataFromFirstRelease(t *testing.T) {
 	all := []*process{late}
 	for _, file := range []string{backup, recovered} {
 		p := startSingleNode(t, dir, "new "+filepath.Base(file), "")
-		runCommand(t, "restore", file, "--ops-url", "http://"+p.Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
+		runCommand(t, "restore", "--yes", file, "--ops-url", "http://"+p.Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
 		all = append(all, p)
 	}
 	for _, p := range all {

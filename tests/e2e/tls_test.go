@@ -115,13 +115,18 @@ func rotateSecrets(t *testing.T, dir string, all []*process, step int, keys, aut
 		names := strings.Fields(runCommand(t, "cluster", "keys", "list", "--gossip-key-file", file).Stdout)
 		args = append(args, names[len(names)-1]) // The last key is not the primary key.
 	}
+	certsArgs := []string{"certs", authority, dir}
+	if keys == "remove" {
+		args = append(args, "--yes")
+		certsArgs = append(certsArgs, "--yes")
+	}
 	runCommand(t, args...).ExpectCodeAndStderr(t, clitest.ExitOK)
 	for _, p := range all {
 		if err := os.WriteFile(filepath.Join(dir, p.id, server.GossipKeysFile), []byte(testfile.Read(t, file)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	runCommand(t, "certs", authority, dir).ExpectCodeAndStderr(t, clitest.ExitOK)
+	runCommand(t, certsArgs...).ExpectCodeAndStderr(t, clitest.ExitOK)
 	for _, p := range all {
 		await.Eventually(t, p.id+" reloads its keys and certificates", clitest.Timeout, func() error {
 			for _, msg := range []string{"reloaded the gossip keys", "reloaded the certificates"} {

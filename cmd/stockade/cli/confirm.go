@@ -30,35 +30,9 @@ func IsUnconfirmed(cmd *cobra.Command) bool {
 	return !yes && !IsTerminal(cmd.InOrStdin())
 }
 
-// WarnIfUnconfirmed warns on standard error if an irreversible change was made without confirmation. Call it only after
-// success, because scripts parse the standard error of a failed command as one problem document.
-func WarnIfUnconfirmed(cmd *cobra.Command) {
-	if IsUnconfirmed(cmd) {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %q ran without confirmation because there is no terminal, "+
-			"and cannot be undone. Pass --yes to suppress this warning.\n", cmd.CommandPath())
-	}
-}
-
-// AddUnconfirmedWarning replaces WarnIfUnconfirmed for a command that failed after a part of its change. It adds the
-// warning to err, so that standard error remains one problem document.
-func AddUnconfirmedWarning(cmd *cobra.Command, err error) error {
-	if !IsUnconfirmed(cmd) {
-		return err
-	}
-	return fmt.Errorf("%w (warning: the command ran without confirmation, and its changes cannot be undone)", err)
-}
-
 // WithConfirmation is like WithPreview, and also warns if the command ran without confirmation.
 func WithConfirmation(cmd *cobra.Command, preview PreviewFunc) *cobra.Command {
-	runCommand := cmd.RunE
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		if err := runCommand(cmd, args); err != nil {
-			return err
-		}
-		WarnIfUnconfirmed(cmd)
-		return nil
-	}
-	return WithPreview(cmd, preview)
+	return WithPreview(recordOnSuccess(cmd), preview)
 }
 
 // WithPreview makes cmd show a preview and ask for confirmation before it runs, and adds --yes and --dry-run.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"regexp"
@@ -187,20 +188,29 @@ type localProblem struct {
 }
 
 // EncodeProblem encodes an error as a one-line JSON problem document. If the error came from the API and a retry
-// needs a generated idempotency key, the document includes that key.
+// needs a generated idempotency key, the document includes that key. It also includes the warning of WarnIfUnconfirmed.
 func EncodeProblem(err error) []byte {
 	var p *admin.Problem
 	var t translatedError
 	var line bytes.Buffer
 	if errors.As(err, &p) && json.Compact(&line, p.RawBody) == nil {
 		if errors.As(err, &t) && t.idempotencyKey != "" {
-			return append(line.Bytes()[:line.Len()-1], `,"idempotency_key":"`+t.idempotencyKey+`"}`...)
+			appendJSONField(&line, "idempotency_key", t.idempotencyKey)
+		}
+		if errors.Is(err, errUnconfirmed) {
+			appendJSONField(&line, "warning", errUnconfirmed.Error())
 		}
 		return line.Bytes()
 	}
 	// Encoding strings cannot fail.
 	encoded, _ := json.Marshal(localProblem{"about:blank", "The command failed", err.Error()})
 	return encoded
+}
+
+// appendJSONField adds a field to a compact JSON object that is not empty. name and value must be printable ASCII.
+func appendJSONField(object *bytes.Buffer, name, value string) {
+	object.Truncate(object.Len() - len("}"))
+	fmt.Fprintf(object, ",%q:%q}", name, value)
 }
 
 // shellSafeWord matches a value that needs no quotes in a shell.

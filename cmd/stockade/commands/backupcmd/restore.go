@@ -71,7 +71,7 @@ successfully.`,
 			showSalesAfterRestore(cmd, w, r)
 		})
 	}
-	return cli.MarkDestructive(cmd)
+	return cli.WithWarning(cmd)
 }
 
 func showRestoreResult(w io.Writer, r *api.Restored) {

@@ -58,7 +58,7 @@ func newNodeAdminCommands() []*cobra.Command {
 
 This command also cancels "stockade cluster replace" if the replacement node has
 not joined yet.`, http.MethodPost, "/undrain"),
-		cli.WithConfirmation(newNodeOperationCommand("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes, and
+		cli.WithPreview(newNodeOperationCommand("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes, and
 then the node exits. You can also remove a node that is not running.
 
 The remaining nodes must be able to hold all replicas. If they cannot, and the node
@@ -123,11 +123,15 @@ func asClusterOperation(cmd *cobra.Command, request func(arg string) admin.Reque
 	wait := cli.WithAPIFlags(cmd).Flags().Bool("wait", false, "wait until the operation is complete, and show its progress")
 	cmd.Args = cobra.ExactArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		body, err := cli.CallAPI(cmd, request(args[0]))
-		switch {
-		case err != nil:
+		r := request(args[0])
+		body, err := cli.CallAPI(cmd, r)
+		if err != nil {
 			return err
-		case *wait:
+		}
+		if r.Method == http.MethodDelete { // Only the removal of a node is permanent.
+			cli.RecordIrreversibleChange(cmd)
+		}
+		if *wait {
 			return waitForOperations(cmd, body)
 		}
 		return cli.PrintResponse(cmd, body, showOperations)

@@ -39,10 +39,11 @@ script, it does not ask.`,
 			if _, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/split"}); err != nil {
 				return err
 			}
+			cli.RecordIrreversibleChange(cmd)
 			return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, showActiveShards)
 		},
 	})
-	return cli.WithConfirmation(cmd, previewSplit)
+	return cli.WithPreview(cmd, previewSplit)
 }
 
 // previewSplit says whether a split suits the cluster.

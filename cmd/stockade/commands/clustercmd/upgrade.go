@@ -58,11 +58,10 @@ On a terminal, the command shows what will change and asks for confirmation.`,
 		if _, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/upgrade"}); err != nil {
 			return err
 		}
-		err = cli.FetchAndPrint(cmd, statusRequest, showFormatVersion)
-		if err == nil && newest > c.Format {
-			cli.WarnIfUnconfirmed(cmd)
+		if newest > c.Format {
+			cli.RecordIrreversibleChange(cmd)
 		}
-		return err
+		return cli.FetchAndPrint(cmd, statusRequest, showFormatVersion)
 	}
 	return cmd
 }

@@ -115,7 +115,7 @@ such as another location. This requires --happened-at. Pass the same time in a r
 	disposition := f.String("disposition", "", "what happens to the units, `resell|write_off` (default: resell)")
 	restockSKU := f.String("restock-sku", "", "`SKU` that receives the units; implies --from shipped, requires --happened-at")
 	cli.AddMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units came back, in RFC 3339 format (default: now)")
-	return withOrderAction(cmd, "return all remaining units", func(lines []api.Line) (any, error) {
+	cmd = withOrderAction(cmd, "return all remaining units", func(lines []api.Line) (any, error) {
 		body.Lines = lines
 		body.From = api.ReturnFrom(*from)
 		body.Disposition = api.Disposition(*disposition)
@@ -132,6 +132,7 @@ such as another location. This requires --happened-at. Pass the same time in a r
 		body.From = cmp.Or(body.From, api.FromShipped)
 		return body, nil
 	})
+	return cli.WithWarning(cmd)
 }
 
 // withOrderAction completes a command that posts to the reservation endpoint of the same name. buildBody receives the

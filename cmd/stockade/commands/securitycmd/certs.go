@@ -49,7 +49,7 @@ files to all machines.
 	cmd.AddCommand(newCreateCommandWithMakeAlias(newCertsCreateCommand)...)
 	cmd.AddCommand(
 		newCAChangeCommand("add-authority", "Create a new CA and keep trusting the old one", (*certs.Authority).RotateCA),
-		cli.MarkDestructive(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).DistrustOldCAs)),
+		cli.WithWarning(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).DistrustOldCAs)),
 	)
 	return cmd
 }

@@ -103,6 +103,9 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 			showTokens(w, &api.Tokens{Tokens: []api.Token{*cmp.Or(listed, k)}})
 		})
 	}
+	if cmd.Flags().Changed("new-secret") { // The old secret is lost.
+		cli.RecordIrreversibleChange(cmd)
+	}
 	if err := restrictOutputFileToOwner(cmd.OutOrStdout()); err != nil {
 		return err
 	}
@@ -158,6 +161,7 @@ immediately.`,
 	}
 	newSecret := cmd.Flags().Bool("new-secret", false, "replace the secret and print the new token")
 	cli.MarkFlagsDestructive(cmd, "new-secret")
+	cli.AddYesFlagWithoutPrompt(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		current, err := findToken(cmd, args[0])
 		if err != nil {

@@ -132,14 +132,10 @@ func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string) error 
 	show := func(w io.Writer, r *api.BulkResult) { cli.ShowBulkResult(w, r, body) }
 	mayHaveChanged, err := runBulkJob(cmd, "/v1/bulk", body, key, show)
 	isIrreversible := body.Delete || body.SoldBefore != 0
-	if !isIrreversible || !mayHaveChanged {
-		return err
+	if isIrreversible && mayHaveChanged {
+		cli.RecordIrreversibleChange(cmd)
 	}
-	if err != nil {
-		return cli.AddUnconfirmedWarning(cmd, err)
-	}
-	cli.WarnIfUnconfirmed(cmd)
-	return nil
+	return err
 }
 
 // previewAndConfirmBulkSelection shows which SKUs a bulk change selects. Unless this is a dry run, it then asks for

@@ -278,7 +278,7 @@ shipments. It cannot be undone.`,
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
 		}, showSKU)
 	}
-	return cli.MarkDestructive(cmd)
+	return cli.WithWarning(cmd)
 }
 
 func newSKUPauseOrResumeCommand(verb, short, long string) *cobra.Command {
@@ -371,12 +371,14 @@ To reset the counts of all buyers, use "stockade sku reset-buyers".`,
 	})
 	cmd.Flags().BoolVar(&reset, "reset", false, "reset the buyer's count to zero")
 	cli.MarkFlagsDestructive(cmd, "reset")
+	cli.AddYesFlagWithoutPrompt(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		path := cli.SKUPath(args[0], "/buyers/"+url.PathEscape(args[1]))
 		if reset {
 			if _, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodDelete, Path: path}); err != nil {
 				return err
 			}
+			cli.RecordIrreversibleChange(cmd)
 		}
 		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: path}, showBuyerLimitUsage)
 	}
