@@ -110,7 +110,15 @@ func getSalesHistory(c *call) error {
 		Silent:      append([]string{}, missing.Unreachable...),
 		Gaps:        toAPIPeriods(missing.Gaps),
 	}
-	h.SoldOutAt = firstSoldOutAt(h.Data)
+	if rowQuery.Step == time.Second {
+		h.SoldOutAt = firstSoldOutAt(rows)
+	} else {
+		sales, err := c.History.QuerySKUSales(c.ctx, timeRange, current.SKU)
+		if err != nil {
+			return err
+		}
+		h.SoldOutAt = c.findSellOut(sales, &current, timeRange)
+	}
 	h.Data = history.SumByInterval(h.Data, step)
 	if c.accepts(xlsx.MediaType) {
 		return exportSalesHistory(c, &h, missing)

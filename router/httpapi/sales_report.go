@@ -107,8 +107,14 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 	}
 	s.Name, s.Available = api.NameIn(current.Metadata), &current.Available
 	s.Tracked = current.Tracked
+	s.SoldOutAt = c.findSellOut(sale, current, within)
+	return s
+}
+
+// findSellOut returns the second in which a SKU first sold out in a period, or 0 if it did not sell out.
+func (c *call) findSellOut(sale *history.SKUSales, current *api.SKU, within history.Period) api.Time {
 	if !api.IsTracked(current.Tracked) {
-		return s
+		return 0
 	}
 	available := current.Available
 	if available == 0 {
@@ -118,12 +124,11 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 		window.From, window.To = max(window.From, within.From), min(window.To, within.To)
 		// A window covers only one interval of the report, so it claims no memory.
 		rows, _, _ := c.History.QueryTimeline(c.ctx, window, *current, func(int64) error { return nil })
-		s.SoldOutAt = firstSoldOutAt(rows)
-		if s.SoldOutAt != 0 || c.ctx.Err() != nil {
-			break
+		if at := firstSoldOutAt(rows); at != 0 || c.ctx.Err() != nil {
+			return at
 		}
 	}
-	return s
+	return 0
 }
 
 // countOtherRejections returns the number of requests that were rejected for another reason than a lack of stock.
@@ -137,7 +142,8 @@ func countOtherRejections(responsesByCode map[string]int64) (total int64) {
 }
 
 // firstSoldOutAt returns the time of the first row with sales in which the SKU had stock but no available units. It
-// returns 0 if there is no such row.
+// returns 0 if there is no such row. Each row must cover one second, because a longer row can combine a sale with a
+// later removal of the unsold units.
 func firstSoldOutAt(rows []api.HistoryRow) api.Time {
 	for _, r := range rows {
 		if history.HasSalesActivity(r) && r.Available == 0 && r.OnHand+r.Reserved+r.Committed > 0 {

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
+	"strconv"
 	"testing"
 	"time"
 
@@ -45,16 +46,21 @@ func (sellingNode) ReadBuckets(context.Context, shardrpc.BucketsRequest) ([]shar
 
 // enableSalesHistory gives the admin port the history of a sellingNode, in which each of many SKUs has the given row.
 func (h *harness) enableSalesHistory(skus int, row history.Row, unitsPerSecond allocator.Quantity) {
-	port := h.admin.(*portHandler)
-	store, err := history.OpenStore(h.t.TempDir(), port.Log)
-	if err != nil {
-		h.t.Fatal(err)
-	}
 	row.At = time.Now().Unix()
 	var all []history.Series
 	for i := range skus {
 		sku := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i)))
 		all = append(all, history.Series{Key: history.Key{SKU: sku, Source: "0"}, Rows: []history.Row{row}})
+	}
+	h.loadSalesHistory(all, unitsPerSecond)
+}
+
+// loadSalesHistory gives the admin port the history of a sellingNode. All rows must be in the same hour.
+func (h *harness) loadSalesHistory(all []history.Series, unitsPerSecond allocator.Quantity) {
+	port := h.admin.(*portHandler)
+	store, err := history.OpenStore(h.t.TempDir(), port.Log)
+	if err != nil {
+		h.t.Fatal(err)
 	}
 	if err := store.LoadHour(all); err != nil {
 		h.t.Fatal(err)
@@ -69,6 +75,39 @@ func (h *harness) enableSalesHistory(skus int, row history.Row, unitsPerSecond a
 		port.History.Wait()
 		_ = store.Close()
 	})
+}
+
+// TestSellOutIsTheSameInEveryRange sells two units, and removes the unsold units ten seconds later.
+func TestSellOutIsTheSameInEveryRange(t *testing.T) {
+	for _, unsold := range []int64{0, 8} {
+		simtime.Test(t, func(t *testing.T) {
+			h := newHarness(t)
+			h.createSKU("shoe", 2)
+			h.sellUnits("shoe", 2, "ann")
+			var sku api.SKU
+			h.do("GET", "/v1/skus/shoe?consistency=strong", "").decode(&sku)
+			soldAt := time.Now().Truncate(time.Minute).Add(-50 * time.Second)
+			h.loadSalesHistory([]history.Series{{
+				Key:  history.Key{SKU: "shoe", Source: strconv.Itoa(sku.Buckets[0].Shard)},
+				Rows: []history.Row{{At: soldAt.Unix(), Reserved: 2, Sold: 2}, {At: soldAt.Unix() + 10, OnHandChange: -unsold}},
+			}}, 0)
+			var want api.Time
+			if unsold == 0 {
+				want = api.TimeOf(soldAt)
+			}
+			for _, days := range []int{1, 2, 7, 60} {
+				query := "?since=" + time.Now().AddDate(0, 0, -days).UTC().Format(time.RFC3339)
+				var timeline api.History
+				var report api.SalesPage
+				h.do("GET", "/v1/skus/shoe/history"+query, "").wantStatus(http.StatusOK).decode(&timeline)
+				h.do("GET", "/v1/sales"+query, "").wantStatus(http.StatusOK).decode(&report)
+				if timeline.SoldOutAt != want || len(report.Data) != 1 || report.Data[0].SoldOutAt != want {
+					t.Errorf("with %d unsold units, the history of %d days has the sellout %v and the report is %+v, want %v in both",
+						unsold, days, timeline.SoldOutAt, report.Data, want)
+				}
+			}
+		})
+	}
 }
 
 func TestSalesSummary(t *testing.T) {
