@@ -47,6 +47,10 @@ func (b *browser) checkOrderLookup() {
 	b.clickButton("Erase personal data")
 	b.clickButton("Erase permanently")
 	b.waitForText("No orders found")
+
+	b.visit("/#/find/scarf", `document.querySelector('main [role=status] a')?.hash === '#/sku/scarf'`)
+	b.callAPI("POST", b.adminURL+"/v1/skus/scarf/adjust", `{"delta":-1,"reason":"taken back"}`, nil)
+	b.visit("/#/after/scarf", `document.querySelector('.lead').textContent.endsWith('sold in this period. 6 units available now.')`)
 }
 
 // openOrdersAfterRetention opens the Orders page as it is after the retention period. The shortest retention period is

@@ -26,7 +26,6 @@ const levels = parts.slice(0, 3).map((p, i) => ({color: p.color, name: p.name, o
 const flows = [{color: 'sold', name: 'sold', of: (r) => r.sold}, {color: 'none', name: 'rejected', of: (r) => refused(r)}];
 const refused = (r) => Object.entries(r.answers).reduce((n, [code, some]) => n + (code === 'ok' ? 0 : some), 0);
 
-const STILL = 60_000; // milliseconds without a request after which a sale has ended
 const DAY = 86_400_000;
 const KEPT = 60; // days of which the cluster knows the sales
 
@@ -91,6 +90,7 @@ export function after(name) {
     show(h);
     if (!isTracked(h)) return;
     const audit = await readPath(skuPath(name, '/audit'));
+    if (!h.sold_out_at) lead.append(` ${units(audit.available)} available now.`);
     text(proof, audit.balanced ? `Every unit is accounted for, and nothing is oversold. Current stock: ${count(audit.on_hand)} on hand, ${count(audit.committed)} committed, ${count(audit.reserved)} reserved, ${count(audit.available)} available.` : `Reconciliation failed: ${audit.problems.join('; ')}`);
     proof.className = audit.balanced ? '' : 'bad';
   };
@@ -106,14 +106,15 @@ export function after(name) {
     for (const section of [stockLevels, reconciliation]) section.hidden = !isTracked(h);
     range.suggest(h);
     text(when, describeRange(h));
-    const goes = Date.now() - 1000 * (last.at + h.step_seconds) < STILL;
+    // The rows omit stock movements after the last sale, so their levels may not be those at the end of the period.
+    const levelsAt = stamp(Math.min(Date.parse(h.data.at(-1).at) + 1000 * h.step_seconds, Date.parse(h.until), Date.now()));
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
     if (!isTracked(h)) text(lead, 'This SKU is not tracked, so it never sells out.');
-    else text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(last.available)} ${goes ? 'available' : 'available at the end of this period'}.`);
+    else text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(sum((r) => r.sold))} sold in this period.`);
     const step = duration(1000 * h.step_seconds);
     const most = h.data.reduce((a, b) => (b.held > a.held ? b : a));
-    const rows = [['Units sold', count(sum((r) => r.sold))], [goes ? 'Reserved' : 'Reserved at end', count(last.reserved)], ['Released', count(sum((r) => r.freed))],
-      ['Returned', count(sum((r) => r.returned ?? 0))], [goes ? 'Available' : 'Available at end', isTracked(h) ? count(last.available) : NOT_TRACKED],
+    const rows = [['Units sold', count(sum((r) => r.sold))], [`Reserved at ${levelsAt}`, count(last.reserved)], ['Released', count(sum((r) => r.freed))],
+      ['Returned', count(sum((r) => r.returned ?? 0))], [`Available at ${levelsAt}`, isTracked(h) ? count(last.available) : NOT_TRACKED],
       [`Peak reserved per ${h.step_seconds === 1 ? 'second' : step}`, count(most.held)]];
     facts.replaceChildren(...rows.map(([k, v]) => el('div', {}, el('dt', {}, k), el('dd', {}, v))));
     text(steps, `Units sold and requests rejected per ${h.step_seconds === 1 ? 'second' : step}`);

@@ -1,5 +1,5 @@
 // What became of an order, or of all that somebody has asked for, as a line in time: for those who answer the phone.
-import {ask, attempt, duration, el, field, json, say, skuPath, stamp, text, units} from './ui.js';
+import {ask, attempt, duration, el, field, json, say, skuLink, skuPath, stamp, text, units} from './ui.js';
 import {orderBadge} from './badges.js';
 import {buyerCards, hasUnknownSpelling} from './buyers.js';
 import {live} from './live.js';
@@ -51,6 +51,12 @@ async function search(read, who) {
   return exact.length || bare.length < 3 ? {list: exact, incompleteUntil} : {list: await together([by('reference', bare, 'part'), by('buyer', bare, 'part')]), partly: true, incompleteUntil};
 }
 
+// skuHint returns a link to the page of the SKU with this name. It returns nothing if the SKU cannot be read.
+const skuHint = (read, name) => read(skuPath(name)).then(
+  ({sku}) => (sku === name ? [`“${sku}” is a SKU. To list its orders, `, el('a', {href: skuLink(sku)}, 'open the SKU’s page'), '.'] : []),
+  () => [],
+);
+
 export function find(/** @type {string} */ asked = '') {
   const read = pageReader();
   const [stories, people] = [el('div'), el('div')];
@@ -65,12 +71,14 @@ export function find(/** @type {string} */ asked = '') {
     for (const part of [stories, people]) part.replaceChildren();
     text(found, 'Searching…');
     const {list, partly, incompleteUntil} = await retryOn('shard-unavailable', ELECTION_LIMIT_MS, () => search(read, who));
+    const hint = partly || !list.length ? await skuHint(read, who) : [];
     stories.replaceChildren(...list.map((r) => story(r, again)));
     const sum = (status) => units(list.filter((r) => r.status === status).reduce((n, r) => n + r.lines.reduce((m, l) => m + l.quantity, 0), 0));
     const cut = list.some((r) => r.cut) ? ` More than ${MOST} orders match. Only the oldest are shown.` : '';
     const older = incompleteUntil ? ` Orders confirmed up to ${stamp(incompleteUntil)} can be found only by reservation ID, idempotency key or exact buyer ID.` : '';
     text(found, !list.length ? `No orders found for “${who}”. The order may still be valid. Try the exact buyer ID or the reservation ID, and check your store’s records.${older}`
       : partly ? `No exact match for “${who}”. Showing partial matches.${cut}` : `${units(list.length, 'order')} found: ${sum('reserved')} reserved, ${sum('confirmed')} sold.${cut}`);
+    if (hint.length) found.replaceChildren(list.length ? `${found.textContent} ` : '', ...hint);
     if (!partly) people.replaceChildren(...await buyerCards(list, who, again));
   };
   const again = () => attempt(button, look, (message) => text(found, message));
