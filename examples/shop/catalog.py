@@ -9,6 +9,7 @@ class Item(NamedTuple):
 
 
 LIMIT_GROUP = "shoe"
+PAIRS_PER_BUYER = 2  # For messages only. Stockade enforces the --max-per-buyer that run.sh sets.
 SIZES = ["shoe-41", "shoe-42", "shoe-43"]
 ITEMS = {
     "shoe-41": Item("Trail shoe, size 41", 12000),

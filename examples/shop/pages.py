@@ -6,7 +6,7 @@ import time
 from html import escape
 from sqlite3 import Row
 
-from catalog import ITEMS, SIZES
+from catalog import ITEMS, PAIRS_PER_BUYER, SIZES
 from checkout import deadline
 from flash_sale import FlashSaleCheckouts
 from payments import TEST_CARDS
@@ -31,7 +31,7 @@ REASONS = {
     "expired": "The time to pay has run out, and you were not charged.",
     "sku-not-found": "An item is not in this sale.",
     "sku-paused": "Sales are paused. Try again later.",
-    "buyer-limit-exceeded": "This order would exceed the limit per buyer.",
+    "buyer-limit-exceeded": f"This order would exceed the limit of {PAIRS_PER_BUYER} pairs per buyer.",
     "sale-not-open": "The sale is not open.",
     "reservation-expired": "Your reservation expired.",
     "reservation-canceled": "The shop has canceled your reservation.",
@@ -87,15 +87,15 @@ def product(order_id: str, stock: dict[str, str], row: Row | None = None) -> str
 
 def checkout(row: Row, payments: list[Row], stock: dict[str, str]) -> str:
     lines = json.loads(row["lines"])
-    cart = {f'{line["quantity"]} × {ITEMS[line["sku"]].name}': price(line["quantity"] * ITEMS[line["sku"]].cents)
-            for line in lines}
+    # A checkout stores only its total. The prices in the catalog may have changed since then.
+    cart = " and ".join(f'{line["quantity"]} × {ITEMS[line["sku"]].name}' for line in lines)
     details = {"State": row["state"], "Reservation": row["reservation_id"] or "none"}
     details |= {f'Payment {payment["id"]}': payment["status"] for payment in payments}
     details |= {f'Stock of {line["sku"]}': stock.get(line["sku"], "unknown") for line in lines}
     return page(heading(row), f"""
 {alert(row)}
 {deadline_notice(row)}
-{table({"Buyer": row["buyer_id"], **cart, "Total": price(row["amount"])})}
+{table({"Order number": row["order_id"], "Buyer": row["buyer_id"], "Items": cart, "Total": price(row["amount"])})}
 <form method="post">{controls(row, payments)}</form>
 <h2>Behind the scenes</h2>
 {table(details)}""", seconds_until_refresh(row))

@@ -99,7 +99,7 @@ class RunScriptTest(unittest.TestCase):
 
         shop = self.start("make shop".split(), directory.name)
         self.assertIn("Thank you", shop.click(page, "approve"))
-        self.assertIn("exceed the limit", shop.check_out(buyer="ann", sku="shoe-43"))
+        self.assertIn("limit of 2 pairs", shop.check_out(buyer="ann", sku="shoe-43"))
         self.assertEqual(re.findall(r"(\d+) left", shop.request("/")[1]), ["3", "1", "3", "99"])
         shop.stop(signal.SIGINT)
 
@@ -124,6 +124,14 @@ class WebTest(unittest.TestCase):
         page = self.start().check_out(buyer='<b>"Ann" & Bo</b>', sku="shoe-41")
         self.assertIn("&lt;b&gt;&quot;Ann&quot; &amp; Bo&lt;/b&gt;", page)
         self.assertNotIn("<b>", page)
+
+    def test_page_shows_the_stored_order(self) -> None:
+        shop = self.start()
+        path = "/checkouts/" + shop.json("/checkouts", {"order": "W-17", "buyer": "cy", "sku": "shoe-41"})["id"]
+        Database(self.data_dir / "shop.db", SCHEMA).query("UPDATE checkouts SET amount = 9900")  # An earlier price.
+        page = shop.request(path)[1]
+        self.assertIn("Order number<td>W-17", page)
+        self.assertEqual(set(re.findall(r"\$[\d.]+", page)), {"$99.00"})
 
     def test_bad_input_changes_nothing(self) -> None:
         shop = self.start()
