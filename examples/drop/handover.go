@@ -19,6 +19,8 @@ const (
 	maxPendingAge = 7 * 24 * time.Hour
 )
 
+var errAlreadyGiven = errors.New("the drop already has its units")
+
 // item is one SKU in both systems. A unit always leaves one system before it enters the other, so it is never on sale
 // in both. After a crash or an error, calling the same method again completes the work.
 type item struct {
@@ -34,7 +36,8 @@ type handover struct {
 	PendingAt time.Time
 }
 
-// give moves units from the stock table to Stockade, once for each name of a drop.
+// give moves units from the stock table to Stockade, once for each name of a drop. It returns errAlreadyGiven if
+// an earlier call has completed that move.
 func (it item) give(ctx context.Context, dropName string, units int64) error {
 	sku, err := it.readPlainSKU(ctx)
 	if err != nil {
@@ -43,6 +46,7 @@ func (it item) give(ctx context.Context, dropName string, units int64) error {
 	if hasSaleEnded(sku) {
 		return errors.New("the sale has ended; set the sale window of the new drop first")
 	}
+	var wasDone bool
 	err = pgx.BeginFunc(ctx, it.db, func(tx pgx.Tx) error {
 		inserted, err := tx.Exec(ctx, `INSERT INTO handovers (sku, drop_name, units) VALUES ($1, $2, $3)
 			ON CONFLICT DO NOTHING`, it.sku, dropName, units)
@@ -51,7 +55,8 @@ func (it item) give(ctx context.Context, dropName string, units int64) error {
 		}
 		if inserted.RowsAffected() == 0 { // An earlier call has subtracted the units.
 			var given int64
-			err := tx.QueryRow(ctx, `SELECT units FROM handovers WHERE sku = $1 AND drop_name = $2`, it.sku, dropName).Scan(&given)
+			err := tx.QueryRow(ctx, `SELECT units, state = 'done' FROM handovers WHERE sku = $1 AND drop_name = $2`,
+				it.sku, dropName).Scan(&given, &wasDone)
 			if err == nil && given != units {
 				return fmt.Errorf("drop %q already has a quantity of %d; to add units, use another name", dropName, given)
 			}
@@ -66,7 +71,11 @@ func (it item) give(ctx context.Context, dropName string, units int64) error {
 	if err != nil {
 		return err
 	}
-	return it.sendPending(ctx)
+	err = it.sendPending(ctx)
+	if err == nil && wasDone {
+		return errAlreadyGiven
+	}
+	return err
 }
 
 // takeBack moves the available units from Stockade to the stock table. Reserved and sold units stay in Stockade.

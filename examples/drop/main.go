@@ -74,6 +74,10 @@ func run(command, sku string, args []string) error {
 			return fmt.Errorf("UNITS must be a whole number from 1 to %d", maxUnits)
 		}
 		err = it.give(ctx, args[1], units)
+		if errors.Is(err, errAlreadyGiven) { // A retry must succeed.
+			fmt.Fprintf(os.Stdout, "Drop %q has already received its units, so it gets no more. To give more units, use another name.\n", args[1])
+			err = nil
+		}
 	case "take-back":
 		err = it.takeBack(ctx)
 	}

@@ -183,7 +183,12 @@ func checkDropMistakes(d *dropItem) {
 			d.t.Errorf("drop %q returned %v and %q, want an error with %q", args, err, out, want)
 		}
 	}
-	d.run("give", "10", "spring")
+	for _, isRetry := range []bool{false, true} {
+		out, err := d.command("give", "10", "spring").CombinedOutput()
+		if err != nil || strings.Contains(string(out), "use another name") != isRetry {
+			d.t.Errorf("drop give returned %v and %q, want success, and a notice only for a retry (%t)", err, out, isRetry)
+		}
+	}
 	expectError("Usage", "give", "10")
 	expectError("whole number", "give", "-1", "summer")
 	expectError("too few units", "give", "41", "summer")
