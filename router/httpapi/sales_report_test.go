@@ -77,7 +77,7 @@ func (h *harness) loadSalesHistory(all []history.Series, unitsPerSecond allocato
 	})
 }
 
-// TestSellOutIsTheSameInEveryRange sells two units, and removes the unsold units ten seconds later.
+// TestSellOutIsTheSameInEveryRange sells two units, and removes the unsold units a minute later.
 func TestSellOutIsTheSameInEveryRange(t *testing.T) {
 	for _, unsold := range []int64{0, 8} {
 		simtime.Test(t, func(t *testing.T) {
@@ -86,10 +86,10 @@ func TestSellOutIsTheSameInEveryRange(t *testing.T) {
 			h.sellUnits("shoe", 2, "ann")
 			var sku api.SKU
 			h.do("GET", "/v1/skus/shoe?consistency=strong", "").decode(&sku)
-			soldAt := time.Now().Truncate(time.Minute).Add(-50 * time.Second)
+			soldAt := time.Now().Truncate(time.Hour).Add(-9 * time.Minute)
 			h.loadSalesHistory([]history.Series{{
 				Key:  history.Key{SKU: "shoe", Source: strconv.Itoa(sku.Buckets[0].Shard)},
-				Rows: []history.Row{{At: soldAt.Unix(), Reserved: 2, Sold: 2}, {At: soldAt.Unix() + 10, OnHandChange: -unsold}},
+				Rows: []history.Row{{At: soldAt.Unix(), Reserved: 2, Sold: 2}, {At: soldAt.Unix() + 60, OnHandChange: -unsold}},
 			}}, 0)
 			var want api.Time
 			if unsold == 0 {
