@@ -21,7 +21,7 @@ import (
 func NewReservationCommand() *cobra.Command {
 	group := &cobra.Command{
 		Use:     "reservation",
-		Short:   "Find a reservation, or record its shipments and returns",
+		Short:   "Find orders and reservations, or record shipments and returns",
 		GroupID: "use",
 		Long: `Find and show a reservation, or record its shipments and returns by hand.
 
