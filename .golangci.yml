@@ -38,7 +38,7 @@ linters:
     - usestdlibvars
   settings:
     misspell:
-      ignore-rules: [quantite, inventario] # French and Spanish column headings in stock files.
+      ignore-rules: [quantite, inventario, producto, variabel] # French, Spanish and German words in stock files.
     depguard:
       rules:
         planners:

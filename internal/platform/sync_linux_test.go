@@ -48,8 +48,11 @@ func TestSyncLetsOtherGoroutinesRun(t *testing.T) {
 				t.Skip(err)
 			}
 			requireNoError(t, err)
-			exited := make(chan error)
-			go func() { exited <- cmd.Wait() }() // The end of the test kills the process.
+			exited := make(chan struct{})
+			go func() {
+				defer close(exited)
+				_ = cmd.Wait() // The end of the test kills the process.
+			}()
 			t.Cleanup(func() {
 				<-exited
 				gate.Close()
