@@ -103,19 +103,6 @@ func (r *Recorder) QuerySales(ctx context.Context, period Period, after string, 
 	return page, r.addLaterChanges(ctx, page.Sales, period.To)
 }
 
-// QuerySKUSales is like QuerySales for one SKU. It omits the rows that only nodes before format 8 have.
-func (r *Recorder) QuerySKUSales(ctx context.Context, period Period, sku string) (*SKUSales, error) {
-	page, err := r.querySKUPage(ctx, period, SKUPageQuery{SKUs: []string{sku}})
-	sales := slices.DeleteFunc(page.Sales, func(s SKUSales) bool { return s.SKU != sku })
-	if err != nil || len(sales) == 0 {
-		return &SKUSales{SKU: sku}, err
-	}
-	if page.hasLegacyNode {
-		return &sales[0], nil
-	}
-	return &sales[0], r.addLaterChanges(ctx, sales, period.To)
-}
-
 // querySKUPage completes a query with a period, and merges the responses of all nodes.
 func (r *Recorder) querySKUPage(ctx context.Context, period Period, query SKUPageQuery) (SalesPage, error) {
 	query.Step = reportStep(period)

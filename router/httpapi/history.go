@@ -113,11 +113,7 @@ func getSalesHistory(c *call) error {
 	if rowQuery.Step == time.Second {
 		h.SoldOutAt = firstSoldOutAt(rows)
 	} else {
-		sales, err := c.History.QuerySKUSales(c.ctx, timeRange, current.SKU)
-		if err != nil {
-			return err
-		}
-		h.SoldOutAt = c.findSellOut(sales, &current, timeRange)
+		h.SoldOutAt = c.findSellOut(soldOutWindows(rows, rowQuery), &current, timeRange)
 	}
 	h.Data = history.SumByInterval(h.Data, step)
 	if c.accepts(xlsx.MediaType) {
@@ -261,4 +257,19 @@ func (c *call) recordInSalesHistory(req *api.ReserveRequest, code string, outcom
 			}
 		}
 	}
+}
+
+// maxSoldOutWindows limits the rows of a long history that are searched for the second of a sellout.
+const maxSoldOutWindows = 32
+
+// soldOutWindows returns queries for the seconds of each row that ends sold out. The rows are the result of query.
+func soldOutWindows(rows []api.HistoryRow, query history.RowQuery) (windows []history.RowQuery) {
+	for _, r := range rows {
+		if endsSoldOut(r) && len(windows) < maxSoldOutWindows {
+			start := r.At.Time()
+			end := start.Add(query.Step)
+			windows = append(windows, history.RowQuery{SKU: query.SKU, From: start.Unix(), To: end.Unix(), Step: time.Second, SkipFlush: true})
+		}
+	}
+	return windows
 }

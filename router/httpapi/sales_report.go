@@ -107,20 +107,20 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 	}
 	s.Name, s.Available = api.NameIn(current.Metadata), &current.Available
 	s.Tracked = current.Tracked
-	s.SoldOutAt = c.findSellOut(sale, current, within)
-	return s
-}
-
-// findSellOut returns the second in which a SKU first sold out in a period, or 0 if it did not sell out.
-func (c *call) findSellOut(sale *history.SKUSales, current *api.SKU, within history.Period) api.Time {
 	if !api.IsTracked(current.Tracked) {
-		return 0
+		return s
 	}
 	available := current.Available
 	if available == 0 {
 		available = min(0, current.OnHand+current.BackorderLimit-current.Reserved-current.Committed-current.SafetyStock)
 	}
-	for _, window := range sale.SellOutCandidateQueries(available) {
+	s.SoldOutAt = c.findSellOut(sale.SellOutCandidateQueries(available), current, within)
+	return s
+}
+
+// findSellOut returns the first second of the windows in which a SKU sold out, or 0 if there is none.
+func (c *call) findSellOut(windows []history.RowQuery, current *api.SKU, within history.Period) api.Time {
+	for _, window := range windows {
 		window.From, window.To = max(window.From, within.From), min(window.To, within.To)
 		// A window covers only one interval of the report, so it claims no memory.
 		rows, _, _ := c.History.QueryTimeline(c.ctx, window, *current, func(int64) error { return nil })
@@ -141,12 +141,16 @@ func countOtherRejections(responsesByCode map[string]int64) (total int64) {
 	return total
 }
 
-// firstSoldOutAt returns the time of the first row with sales in which the SKU had stock but no available units. It
-// returns 0 if there is no such row. Each row must cover one second, because a longer row can combine a sale with a
-// later removal of the unsold units.
+// endsSoldOut reports whether a row has sales, and ends with stock but no available units.
+func endsSoldOut(r api.HistoryRow) bool {
+	return history.HasSalesActivity(r) && r.Available == 0 && r.OnHand+r.Reserved+r.Committed > 0
+}
+
+// firstSoldOutAt returns the time of the first row that ends sold out, or 0 if there is none. Each row must cover one
+// second, because a longer row can combine a sale with a later removal of the unsold units.
 func firstSoldOutAt(rows []api.HistoryRow) api.Time {
 	for _, r := range rows {
-		if history.HasSalesActivity(r) && r.Available == 0 && r.OnHand+r.Reserved+r.Committed > 0 {
+		if endsSoldOut(r) {
 			return r.At
 		}
 	}

@@ -110,6 +110,28 @@ func TestSellOutIsTheSameInEveryRange(t *testing.T) {
 	}
 }
 
+func TestLongHistoryKeepsSellOutAfterRestock(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.createSKU("shoe", 7)
+		h.sellUnits("shoe", 2, "ann")
+		var sku api.SKU
+		h.do("GET", "/v1/skus/shoe?consistency=strong", "").decode(&sku)
+		soldAt := time.Now().Truncate(time.Hour).Add(-50 * time.Minute).UTC()
+		h.loadSalesHistory([]history.Series{{
+			Key:  history.Key{SKU: "shoe", Source: strconv.Itoa(sku.Buckets[0].Shard)},
+			Rows: []history.Row{{At: soldAt.Unix(), Reserved: 2, Sold: 2}, {At: soldAt.Add(40 * time.Minute).Unix(), OnHandChange: 5}},
+		}}, 0)
+		since := soldAt.AddDate(0, 0, -2).Format(time.RFC3339)
+		until := soldAt.Add(20 * time.Minute).Format(time.RFC3339)
+		var timeline api.History
+		h.do("GET", "/v1/skus/shoe/history?since="+since+"&until="+until, "").wantStatus(http.StatusOK).decode(&timeline)
+		if timeline.SoldOutAt != api.TimeOf(soldAt) {
+			t.Errorf("the history has the sellout %v, want %v", timeline.SoldOutAt, soldAt)
+		}
+	})
+}
+
 func TestSalesSummary(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)

@@ -78,7 +78,7 @@ export function find(/** @type {string} */ asked = '') {
     const older = incompleteUntil ? ` Orders confirmed up to ${stamp(incompleteUntil)} can be found only by reservation ID, idempotency key or exact buyer ID.` : '';
     text(found, !list.length ? `No orders found for “${who}”. The order may still be valid. Try the exact buyer ID or the reservation ID, and check your store’s records.${older}`
       : partly ? `No exact match for “${who}”. Showing partial matches.${cut}` : `${units(list.length, 'order')} found: ${sum('reserved')} reserved, ${sum('confirmed')} sold.${cut}`);
-    if (hint.length) found.replaceChildren(list.length ? `${found.textContent} ` : '', ...hint);
+    if (hint.length) found.append(' ', ...hint);
     if (!partly) people.replaceChildren(...await buyerCards(list, who, again));
   };
   const again = () => attempt(button, look, (message) => text(found, message));
