@@ -28,8 +28,10 @@ const (
 // eventCursor returns the current position of a process's event stream.
 func eventCursor(t *testing.T, p *process) (cursor string) {
 	t.Helper()
+	readTime := minEventReadTime
 	await.Eventually(t, p.id+" reports a cursor", clitest.Timeout, func() error {
-		events, err := readEvents(p, "", minEventReadTime)
+		events, err := readEvents(p, "", readTime)
+		readTime = min(2*readTime, maxEventReadTime)
 		if err == nil {
 			cursor = events[len(events)-1].Cursor
 		}
