@@ -38,7 +38,7 @@ const (
 	linearizationTimeoutPerSKU = 20 * time.Second
 	linearizationTimeoutTotal  = 2 * time.Minute
 
-	minCallsForContention = 1000 // With fewer calls, buyers may not compete for units.
+	minCallsForContention = 200 // If the last third has fewer executed calls, buyers may not compete for units.
 
 	// historyDir receives the operation history of a failed campaign.
 	historyDir     = "../../bin"
@@ -333,8 +333,14 @@ func (c *campaign) checkContention(calls []checker.Call) {
 		}
 	}
 	c.t.Logf("outcomes in the last third, without the plentiful SKU: %v", late)
-	if len(calls) < minCallsForContention {
-		c.t.Logf("skipping the contention check: only %d calls were made, so the machine is busy", len(calls))
+	executed := 0
+	for outcome, count := range late {
+		if outcome != checker.NotExecuted {
+			executed += count
+		}
+	}
+	if executed < minCallsForContention {
+		c.t.Logf("skipping the contention check: faults or a busy machine left only %d executed calls", executed)
 		return
 	}
 	if late[checker.Reserved] == 0 || late[checker.InsufficientStock] == 0 || late[checker.Canceled] == 0 {
