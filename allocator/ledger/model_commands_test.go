@@ -373,6 +373,13 @@ func (m *model) change(c *allocator.Change) allocator.Result {
 		refusal.Reservation = h.asResult()
 		return refusal
 	}
+	var shrunk []allocator.SKU
+	for _, l := range h.Lines {
+		if quantityOf(lines, l.SKU) < l.Quantity {
+			shrunk = append(shrunk, l.SKU)
+		}
+	}
+	defer m.reconcile(shrunk) // The implementation reconciles these SKUs first, which determines the order of messages.
 	m.shrinkLines(h, lines, moves)
 	if moves {
 		h.buyer = c.NewBuyer
