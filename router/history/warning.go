@@ -14,13 +14,13 @@ const WarningHeader = "Report-Warning"
 // maxGapsInWarning keeps a warning short enough for a header and a cell.
 const maxGapsInWarning = 5
 
-// Warning tells the reader of a report what may be missing. It returns "" if the report is complete.
+// Warning describes the data that a report may lack. It returns "" if the report is complete.
 func Warning(gaps []api.Period, unreachable []string, zone *time.Location) string {
 	const layout = time.DateTime + " MST"
 	var sentences []string
 	for i, gap := range gaps[:min(len(gaps), maxGapsInWarning)] {
 		if i == maxGapsInWarning-1 {
-			gap.Until = gaps[len(gaps)-1].Until
+			gap.Until = gaps[len(gaps)-1].Until // The last sentence covers all remaining gaps.
 		}
 		sentences = append(sentences, fmt.Sprintf("Sales from %s to %s may be missing, because the history of that period is incomplete.",
 			gap.Since.Time().In(zone).Format(layout), gap.Until.Time().In(zone).Format(layout)))

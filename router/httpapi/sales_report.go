@@ -122,7 +122,7 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 func (c *call) findSellOut(windows []history.RowQuery, current *api.SKU, within history.Period) api.Time {
 	for _, window := range windows {
 		window.From, window.To = max(window.From, within.From), min(window.To, within.To)
-		// A window covers only one interval of the report, so it claims no memory.
+		// A window covers only one interval of a report or one row of a history, so it claims no memory.
 		rows, _, _ := c.History.QueryTimeline(c.ctx, window, *current, func(int64) error { return nil })
 		if at := firstSoldOutAt(rows); at != 0 || c.ctx.Err() != nil {
 			return at
