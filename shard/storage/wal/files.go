@@ -57,7 +57,9 @@ func (OS) List(dir string) (names []string, err error) {
 	return names, err
 }
 
-var zeros = make([]byte, 1<<20)
+// zeros is the content of one write to a new file. It is small, because Linux can cache a file in units as large as the
+// writes that created it. Each later append and fsync then visits all blocks of its unit.
+var zeros = make([]byte, 32<<10)
 
 // Create implements Files.
 func (OS) Create(path string, size int64) error {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -250,6 +251,8 @@ func (w *writer) run() {
 		case <-wal.closed:
 			closing = true // Write the remaining batches, then stop.
 		}
+		// Let a leader send its entry first. A commit waits longer for a follower's fsync than for the leader's.
+		runtime.Gosched()
 		for b := w.swapBatch(spare); b != nil; b = w.swapBatch(spare) {
 			if err := w.write(b); err != nil {
 				wal.fail(fmt.Errorf("cannot write to the write-ahead log in %s: %w. %s", wal.cfg.Dir, err, failedWriteAdvice))
