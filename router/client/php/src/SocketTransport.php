@@ -153,7 +153,7 @@ final class SocketTransport
         }
         $this->tls->configure($stream);
         try {
-            while (($isVerified = $this->tls->advanceHandshake($stream)) === null) {
+            while (($isVerified = $this->tls->advanceHandshake($stream, $monitor->probeDelay)) === null) {
                 self::await($stream, $deadline, $monitor);
             }
             return $isVerified;

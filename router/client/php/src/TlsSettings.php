@@ -11,6 +11,9 @@ namespace Stockade;
  */
 final class TlsSettings
 {
+    /** The limit ends a real failure that is always slow, such as that of a large and invalid CA file. */
+    private const MAX_STEP_RETRIES = 3;
+
     /** Identifies the trusted CAs. It is null if the CA file is unreadable, or if cURL might trust other CAs. */
     public readonly ?string $fingerprint;
     private readonly ?string $caFile;
@@ -50,16 +53,37 @@ final class TlsSettings
      * Advances the handshake. Returns null while it needs more data, and then whether the server is verified.
      *
      * @param resource $socket
+     * @param float $connectTimeout The timeout with which the socket was opened, in seconds.
      */
-    public function advanceHandshake(mixed $socket): ?bool
+    public function advanceHandshake(mixed $socket, float $connectTimeout): ?bool
     {
-        $versions = STREAM_CRYPTO_METHOD_TLSv1_2_CLIENT | STREAM_CRYPTO_METHOD_TLSv1_3_CLIENT;
-        $result = stream_socket_enable_crypto($socket, true, $versions);
+        $result = self::handshakeStep($socket, $connectTimeout);
         if ($result === 0) {
             return null;
         }
         // If the CA file has changed, the socket was verified with other CAs than its fingerprint claims.
         return $result && $this->hasAlternativeName($socket) && $this->readFingerprint() === $this->fingerprint;
+    }
+
+    /**
+     * Returns the result of stream_socket_enable_crypto.
+     *
+     * PHP also reports a failure if a step outlasts the connect timeout, which happens while a worker waits for a core.
+     * A new connection would add to that load, so a slow step is retried. A real failure recurs.
+     *
+     * @param resource $socket
+     */
+    private static function handshakeStep(mixed $socket, float $connectTimeout): int|bool
+    {
+        $versions = STREAM_CRYPTO_METHOD_TLSv1_2_CLIENT | STREAM_CRYPTO_METHOD_TLSv1_3_CLIENT;
+        for ($retries = 0;; $retries++) {
+            $started = microtime(true);
+            $result = stream_socket_enable_crypto($socket, true, $versions);
+            $mayHaveTimedOut = $result === false && microtime(true) - $started >= $connectTimeout;
+            if (!$mayHaveTimedOut || $retries === self::MAX_STEP_RETRIES) {
+                return $result;
+            }
+        }
     }
 
     /** Hashes the contents of the CA file, because a path can refer to different files over time. */
