@@ -55,7 +55,7 @@ type trial struct {
 type growthResults struct {
 	plans   []salePlan
 	layouts []layout // The layouts of this build, in the order of activeShardCounts.
-	before  []layout // The layout of the BEFORE build, if there is one.
+	before  []layout // The same layouts of the BEFORE build, if there is one.
 	rounds  map[trial][]saleResult
 }
 
@@ -90,9 +90,9 @@ func (b *benchmark) measureWholeSales(ctx context.Context, plans ...salePlan) *g
 	g := &growthResults{plans: plans, rounds: make(map[trial][]saleResult)}
 	for _, shards := range activeShardCounts {
 		g.layouts = append(g.layouts, layout{b.builds[0], shards})
-	}
-	for _, binary := range b.builds[1:] {
-		g.before = append(g.before, layout{binary, 1})
+		for _, binary := range b.builds[1:] {
+			g.before = append(g.before, layout{binary, shards})
+		}
 	}
 	var sales []*wholeSale
 	for _, plan := range plans {
@@ -101,6 +101,8 @@ func (b *benchmark) measureWholeSales(ctx context.Context, plans ...salePlan) *g
 
 	began := time.Now()
 	order := slices.Concat(g.before, g.layouts)
+	// Each layout runs next to that of the other build, because the speed of the machine drifts.
+	slices.SortStableFunc(order, func(x, y layout) int { return x.activeShards - y.activeShards })
 	for round := range rounds {
 		for _, l := range order {
 			fmt.Printf("%v, round %d of %d, %v\n", time.Since(began).Round(time.Second), round+1, rounds, l)
@@ -161,8 +163,8 @@ func (g *growthResults) comparisons() *resultTable {
 				compare(goal, l, oneShard)
 			}
 		}
-		for _, before := range g.before {
-			compare(noTarget, oneShard, before)
+		for i, before := range g.before {
+			compare(noTarget, g.layouts[i], before)
 		}
 	}
 	return table
@@ -176,7 +178,7 @@ func (g *growthResults) markdownTable() string {
 	text.WriteString(" Shard calls per request | Transfers per request | Elections |\n")
 	text.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, plan := range g.plans {
-		for _, l := range slices.Concat(g.layouts, g.before) {
+		for _, l := range g.layouts {
 			t := trial{plan, l}
 			speedup := "1"
 			if l != g.layouts[0] {
@@ -189,8 +191,8 @@ func (g *growthResults) markdownTable() string {
 			for _, r := range g.rounds[t] {
 				elections += r.elections
 			}
-			fmt.Fprintf(&text, "| %s | %s%d | %s | %s | %.0f%% | %.2f | %.3f | %.0f |\n",
-				plan.name, l.label, l.activeShards, formatRate(g.rates(t).median()), speedup,
+			fmt.Fprintf(&text, "| %s | %d | %s | %s | %.0f%% | %.2f | %.3f | %.0f |\n",
+				plan.name, l.activeShards, formatRate(g.rates(t).median()), speedup,
 				100*rejected.median(), shardCalls.median(), transfers.median(), elections)
 		}
 	}

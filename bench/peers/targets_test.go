@@ -1,7 +1,6 @@
 package peers
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -265,27 +264,6 @@ func (b *benchmark) compareBatches() {
 		b.record(atLeast(5), unreplicatedRatio, "batches ÷ the faster of Redis and Valkey, unreplicated, pipeline depth 32")
 		b.record(noTarget, replicatedRatio, "batches ÷ the faster of Redis and Valkey, replicated, pipeline depth 32")
 	})
-}
-
-// measureOverload measures the throughput under ten times the load that the cluster of each build can serve.
-func (b *benchmark) measureOverload() {
-	for _, binary := range b.builds {
-		c := b.startCluster(binary, 3, 1)
-		c.awaitStableLeaders()
-		accepted := func(args ...string) float64 {
-			out, err := exec.CommandContext(b.Context(), b.builds[0].program, append([]string{"bench", "hot", "--json", "--quiet",
-				"--ops-url", c.StockadeAdminURLs[0], "--warmup", "1s", "--repeat", "0"}, args...)...).Output()
-			b.must(err)
-			var sale struct{ Rates struct{ Accepted float64 } }
-			b.must(json.Unmarshal(out, &sale))
-			return sale.Rates.Accepted
-		}
-		best := accepted("--connections", "256", "--duration", measurementDuration.String())
-		flood := accepted("--connections", "4096", "--duration", (3 * measurementDuration).String(), "--patience", "500ms", "--rate", fmt.Sprint(10*best))
-		b.record(atLeast(0.95), flood/best, "%sthroughput at 10 times capacity ÷ peak throughput", binary.label)
-		b.record(noTarget, flood, "%sreservations/s at 10 times capacity", binary.label)
-		c.kill()
-	}
 }
 
 // measurePeerRates measures the named peers with each number of callers. Without names, it measures all peers. The

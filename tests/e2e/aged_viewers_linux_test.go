@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,28 +21,45 @@ const (
 	summaryInterval = 2 * time.Second
 )
 
-// compareThroughputWithViewers sells at full speed with and without viewers. The order of the rounds cancels out the
+// compareThroughputWithViewers sells at full speed with and without viewers. It needs many pairs of rounds, because a
+// snapshot or a garbage collection slows a round down more than the viewers do. Their alternating order cancels out the
 // growth of the cluster.
 func (c *agedCluster) compareThroughputWithViewers(t *testing.T) {
-	const warmUp = 5 * time.Second
+	const (
+		warmUp = 5 * time.Second
+		pairs  = 10
+	)
 	round := time.Duration(numberFromEnv(t, "AGED_ROUND_SECONDS", 12)) * time.Second
-	checkouts := make(map[bool]float64)
+	var ratios []float64
+	totals := make(map[bool]float64)
 	c.measure(t, "viewers", checkoutsAtFullSpeed, func(t *testing.T) {
 		time.Sleep(warmUp)
-		for _, withViewers := range []bool{false, true, true, false, true, false, false, true} {
-			began := time.Now()
-			before := c.buyers.count.Load()
-			if withViewers {
-				c.runViewers(t, round)
-			} else {
-				time.Sleep(round)
+		order := []bool{false, true}
+		for range pairs {
+			rates := make(map[bool]float64)
+			for _, withViewers := range order {
+				rates[withViewers] = c.measureRound(t, round, withViewers)
+				totals[withViewers] += rates[withViewers]
 			}
-			perSecond := float64(c.buyers.count.Load()-before) / time.Since(began).Seconds()
-			checkouts[withViewers] += perSecond
-			t.Logf("viewers: %v, checkouts/s: %.0f", withViewers, perSecond)
+			t.Logf("checkouts/s: %.0f with viewers, %.0f without", rates[true], rates[false])
+			ratios = append(ratios, rates[true]/rates[false])
+			slices.Reverse(order)
 		}
+		t.Logf("with %d console tabs and an export, the sale keeps %.2f of its throughput (%.2f to %.2f in %d pairs of rounds)",
+			consoleTabs, totals[true]/totals[false], slices.Min(ratios), slices.Max(ratios), pairs)
 	})
-	t.Logf("with %d console tabs and an export, the sale keeps %.2f of its throughput", consoleTabs, checkouts[true]/checkouts[false])
+}
+
+// measureRound returns the checkouts per second of the running sale.
+func (c *agedCluster) measureRound(t *testing.T, duration time.Duration, withViewers bool) float64 {
+	began := time.Now()
+	before := c.buyers.count.Load()
+	if withViewers {
+		c.runViewers(t, duration)
+	} else {
+		time.Sleep(duration)
+	}
+	return float64(c.buyers.count.Load()-before) / time.Since(began).Seconds()
 }
 
 // runViewers sends the requests of console tabs, which are spread over all nodes, and keeps exporting the longest report.
