@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextvars
 import threading
+from collections import deque
 from contextlib import suppress
 from typing import Any, Callable, Optional, Sequence
 
@@ -14,6 +15,7 @@ ATTEMPT = 2.0  # The deadline of one attempt, in seconds.
 SLACK = 0.5  # The extra time for a response to arrive.
 MIN_LIMIT = 0.001  # A node accepts time limits in this range, in seconds.
 MAX_LIMIT = 30.0
+WAKE_WINDOW = 16  # This many threads of a batch are woken at once.
 
 
 class AbortHandle:
@@ -54,8 +56,10 @@ class Attempt:
     must_resend_alone = False  # Whether only a request of its own can give the call its result.
 
     is_queued = False  # The lane clears this under its lock, when it sends or drops the attempt.
+    has_waiting_thread = False  # Such a thread must call stop_waiting.
     future: Optional[asyncio.Future[None]] = None  # A task waits for this future.
     abort_handle: Optional[AbortHandle] = None  # It is set if a task waits for stock. Such an attempt is sent alone.
+    _unwoken: Optional[deque[Attempt]] = None  # The attempts that finished with this one, and whose callers still sleep.
 
     def __init__(self, request: Request, item: Optional[bytes], end: float, grace: float, is_retry: bool) -> None:
         self.request = request
@@ -64,7 +68,7 @@ class Attempt:
         self.end = end  # The deadline of the call.
         self.expiry = end + grace  # The attempt is not sent after this time.
         self.context = contextvars.copy_context()  # Tracing libraries read it when the attempt is sent alone.
-        self._finished = threading.Lock()  # It is locked until the attempt has finished.
+        self._finished = threading.Lock()  # It is locked until the caller is woken.
         self._finished.acquire()
 
     def limit(self, now: float) -> float:
@@ -72,17 +76,40 @@ class Attempt:
         return max(MIN_LIMIT, min(self.expiry - now, ATTEMPT + self.request.wait, MAX_LIMIT))
 
     def wait(self, timeout: float = -1) -> bool:
-        """Waits until the attempt has finished, and reports whether it has. Only one wait can succeed."""
-        return self._finished.acquire(True, timeout)
+        """Waits until the attempt has finished, and reports whether it has. Do not wait again after a success."""
+        return self._finished.acquire(True, timeout) or self._unwoken is not None
+
+    def stop_waiting(self) -> None:
+        """Passes the thread's turn on to the next caller of its batch, also if an exception has ended the wait."""
+        self.has_waiting_thread = False
+        if self._unwoken:
+            self._wake_next_thread(self._unwoken)
+
+    @staticmethod
+    def _wake_next_thread(unwoken: deque[Attempt]) -> None:
+        with suppress(IndexError):  # All callers are awake.
+            while True:
+                attempt = unwoken.popleft()
+                attempt._finished.release()
+                if attempt.has_waiting_thread:
+                    return
 
     @staticmethod
     def finish_all(attempts: Sequence[Attempt]) -> None:
-        """Wakes the callers of the attempts. It wakes each event loop only once, because that takes a system call."""
+        """Wakes the callers of the attempts.
+
+        It wakes only the first threads, and each of them wakes another, because hundreds of threads that contend for the
+        GIL spend their time on context switches. It wakes each event loop only once, because that takes a system call.
+        """
+        unwoken = deque(attempts)
         futures_by_loop: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
         for attempt in attempts:
-            attempt._finished.release()
+            attempt._unwoken = unwoken
             if attempt.future is not None:
                 futures_by_loop.setdefault(attempt.future.get_loop(), []).append(attempt.future)
+        for _ in range(WAKE_WINDOW):
+            if unwoken:
+                Attempt._wake_next_thread(unwoken)
         for loop, futures in futures_by_loop.items():
             with suppress(RuntimeError):  # The loop is closed, so nothing waits for the futures.
                 loop.call_soon_threadsafe(resolve_futures, futures)

@@ -64,6 +64,7 @@ class Lane:
                 self._start_sender()
             return
         try:
+            attempt.has_waiting_thread = True
             self.enqueue(attempt)
             while not attempt.wait(SENDER_CHECK_INTERVAL):
                 if self._lacks_sender:
@@ -71,6 +72,8 @@ class Lane:
         except BaseException:  # A signal handler has raised an exception, such as KeyboardInterrupt.
             self.withdraw(attempt)
             raise
+        finally:
+            attempt.stop_waiting()
 
     def enqueue(self, attempt: Attempt) -> None:
         """Starts an attempt without waiting for it."""
