@@ -178,7 +178,7 @@ func (g *growthResults) markdownTable() string {
 	text.WriteString(" Shard calls per request | Transfers per request | Elections |\n")
 	text.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, plan := range g.plans {
-		for _, l := range g.layouts {
+		for _, l := range slices.Concat(g.layouts, g.before) {
 			t := trial{plan, l}
 			speedup := "1"
 			if l != g.layouts[0] {
@@ -191,8 +191,8 @@ func (g *growthResults) markdownTable() string {
 			for _, r := range g.rounds[t] {
 				elections += r.elections
 			}
-			fmt.Fprintf(&text, "| %s | %d | %s | %s | %.0f%% | %.2f | %.3f | %.0f |\n",
-				plan.name, l.activeShards, formatRate(g.rates(t).median()), speedup,
+			fmt.Fprintf(&text, "| %s | %s%d | %s | %s | %.0f%% | %.2f | %.3f | %.0f |\n",
+				plan.name, l.label, l.activeShards, formatRate(g.rates(t).median()), speedup,
 				100*rejected.median(), shardCalls.median(), transfers.median(), elections)
 		}
 	}

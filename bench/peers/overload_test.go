@@ -5,16 +5,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
+	"slices"
 )
 
-// measureOverload measures the throughput under ten times the load that the cluster of each build can serve. It starts
+// measureOverload measures the throughput under ten times the load that the fastest build can serve. It starts
 // all clusters first, so that the builds are measured close together, and in random order.
 func (b *benchmark) measureOverload() {
 	var clusters []*cluster
 	for _, binary := range b.builds {
-		c := b.startCluster(binary, 3, 1)
-		defer c.kill()
-		clusters = append(clusters, c)
+		clusters = append(clusters, b.startCluster(binary, 3, 1))
 	}
 	for _, c := range clusters {
 		c.awaitStableLeaders()
@@ -26,7 +25,8 @@ func (b *benchmark) measureOverload() {
 	overloaded := make([]float64, len(clusters))
 	for _, i := range rand.Perm(len(clusters)) {
 		overloaded[i] = clusters[i].acceptedPerSecond("--connections", "4096", "--duration", (3 * measurementDuration).String(),
-			"--patience", "500ms", "--rate", fmt.Sprint(10*peaks[i]))
+			"--patience", "500ms", "--rate", fmt.Sprint(10*slices.Max(peaks)))
+		clusters[i].kill() // Its background work must not slow down the next cluster.
 	}
 	for i, binary := range b.builds {
 		b.record(atLeast(0.95), overloaded[i]/peaks[i], "%sthroughput at 10 times capacity ÷ peak throughput", binary.label)

@@ -22,8 +22,8 @@ const (
 )
 
 // compareThroughputWithViewers sells at full speed with and without viewers. It needs many pairs of rounds, because a
-// snapshot or a garbage collection slows a round down more than the viewers do. Their alternating order cancels out the
-// growth of the cluster.
+// snapshot or a garbage collection slows a round down more than the viewers do. Alternating the order within the pairs
+// cancels out the growth of the cluster.
 func (c *agedCluster) compareThroughputWithViewers(t *testing.T) {
 	const (
 		warmUp = 5 * time.Second

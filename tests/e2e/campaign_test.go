@@ -335,7 +335,7 @@ func (c *campaign) checkContention(calls []checker.Call) {
 	c.t.Logf("outcomes in the last third, without the plentiful SKU: %v", late)
 	executed := 0
 	for outcome, count := range late {
-		if outcome != checker.NotExecuted {
+		if outcome != checker.NotExecuted && outcome != checker.Unknown {
 			executed += count
 		}
 	}

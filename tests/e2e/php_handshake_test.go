@@ -1,9 +1,14 @@
 package e2e
 
 import (
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"os/exec"
-	"strings"
+	"path/filepath"
+	"regexp"
 	"testing"
+
+	"stockade/internal/testutil/testfile"
 )
 
 // TestPHPContinuesSlowHandshake delays the two writes of a TLS handshake beyond the connect timeout, as a lack of CPU
@@ -13,20 +18,37 @@ func TestPHPContinuesSlowHandshake(t *testing.T) {
 	if _, err := exec.LookPath("strace"); err != nil {
 		t.Skip("strace is not installed: make deps installs it")
 	}
-	node := startPHPNode(t, "https", nil)
-	expectOutput := func(script, want string, env ...string) {
+	const (
+		slowPHP = "strace -y -o trace -e trace=write -e inject=write:delay_exit=300000:when=1..2 php"
+		script  = phpPrelude + `echo cancel('r', client(timeout: (float) getenv('TIMEOUT')));`
+	)
+	delayedSocketWrite := regexp.MustCompile(`<socket:.*\(DELAYED\)`)
+	cancel := func(t *testing.T, node *phpNode, timeout, want string) {
 		t.Helper()
-		const slowPHP = "strace -o /dev/null -e trace=write -e inject=write:delay_exit=300000:when=1..2 php"
-		shell := shellDir{t: t, dir: t.TempDir(), env: append(phpEnvironment(node), env...)}
-		if got := string(shell.run(slowPHP, []byte(phpPrelude+script))); got != want {
-			t.Errorf("with %v, %s printed %q, want %q", env, script, got, want)
+		shell := shellDir{t: t, dir: t.TempDir(), env: append(phpEnvironment(node), "TIMEOUT="+timeout)}
+		if got := string(shell.run(slowPHP, []byte(script))); got != want {
+			t.Errorf("the call printed %q, want %q", got, want)
+		}
+		if trace := testfile.Read(t, filepath.Join(shell.dir, "trace")); len(delayedSocketWrite.FindAllString(trace, -1)) != 2 {
+			t.Errorf("the trace does not have two delayed writes to a socket:\n%s", trace)
 		}
 	}
-	expectOutput(`echo cancel('r');`, "r")
-	node.expectConnections(t, 1)
-
-	const briefCall = `echo cancel('r', client(timeout: 1));`
-	_, otherAuthority := newLoopbackCertificate(t)
-	expectOutput(briefCall, "failed", "CA="+otherAuthority)
-	expectOutput(briefCall, "failed", "NODE="+strings.Replace(node.URL, "127.0.0.1", "localhost", 1))
+	t.Run("a trusted server", func(t *testing.T) {
+		t.Parallel()
+		node := startPHPNode(t, "https", nil)
+		cancel(t, node, "60", "r")
+		node.expectConnections(t, 1)
+	})
+	t.Run("another CA", func(t *testing.T) {
+		t.Parallel()
+		node := startPHPNode(t, "https", nil)
+		_, node.authority = newLoopbackCertificate(t)
+		cancel(t, node, "3", "failed")
+	})
+	t.Run("another name", func(t *testing.T) {
+		t.Parallel()
+		node := startPHPNode(t, "https", nil)
+		node.TLS.Certificates[0], node.authority = newSelfSignedCertificate(t, &x509.Certificate{Subject: pkix.Name{CommonName: "other"}})
+		cancel(t, node, "3", "failed")
+	})
 }

@@ -57,8 +57,8 @@ func (OS) List(dir string) (names []string, err error) {
 	return names, err
 }
 
-// zeros is the content of one write to a new file. It is small, because Linux can cache a file in units as large as the
-// writes that created it. Each later append and fsync then visits all blocks of its unit.
+// zeros is the content of one write to a new file. It is small, because Linux can cache a file in folios as large as the
+// writes that created it. Each later append and fsync then visits all blocks of its folio.
 var zeros = make([]byte, 32<<10)
 
 // Create implements Files.

@@ -11,7 +11,7 @@ namespace Stockade;
  */
 final class TlsSettings
 {
-    /** The limit ends a real failure that is always slow, such as that of a large and invalid CA file. */
+    /** Limits the retries of a step that always fails slowly, such as loading a large, invalid CA file. */
     private const MAX_STEP_RETRIES = 3;
 
     /** Identifies the trusted CAs. It is null if the CA file is unreadable, or if cURL might trust other CAs. */
@@ -69,7 +69,8 @@ final class TlsSettings
      * Returns the result of stream_socket_enable_crypto.
      *
      * PHP also reports a failure if a step outlasts the connect timeout, which happens while a worker waits for a core.
-     * A new connection would add to that load, so a slow step is retried. A real failure recurs.
+     * A new connection would add to that load, so a slow step is retried. A real failure recurs, and the client then
+     * uses cURL.
      *
      * @param resource $socket
      */
