@@ -23,7 +23,8 @@ import (
 )
 
 // TestLeaderAndFollowerFsyncInParallel blocks each node's fsync of a log entry until two nodes have begun theirs. A
-// leader that sends the entry only after its own fsync therefore never commits it.
+// leader that sends the entry only after its own fsync therefore never commits it. Each node must also serve a request
+// during its fsync.
 func TestLeaderAndFollowerFsyncInParallel(t *testing.T) {
 	t.Parallel()
 	var barrier atomic.Pointer[fsyncBarrier]
@@ -36,7 +37,7 @@ func TestLeaderAndFollowerFsyncInParallel(t *testing.T) {
 			// Go's monitor thread cannot finish a sleep during a blocked fsync, so it cannot rescue a stopped node.
 			gate, err := syscallgate.Start(cmd, unix.SYS_FDATASYNC, unix.SYS_NANOSLEEP)
 			if err == nil {
-				gates.Go(func() { passCallsThroughBarrier(t, gate, &barrier) })
+				gates.Go(func() { passCallsThroughBarrier(t, p, gate, &barrier) })
 			}
 			return err
 		}
@@ -74,7 +75,7 @@ func awaitOnlyShardLeader(t *testing.T, nodes []*process) *process {
 }
 
 // passCallsThroughBarrier executes a node's held calls one at a time, until the node has exited.
-func passCallsThroughBarrier(t *testing.T, gate syscallgate.Gate, barrier *atomic.Pointer[fsyncBarrier]) {
+func passCallsThroughBarrier(t *testing.T, p *process, gate syscallgate.Gate, barrier *atomic.Pointer[fsyncBarrier]) {
 	defer gate.Close()
 	for {
 		call, err := gate.Next()
@@ -82,6 +83,10 @@ func passCallsThroughBarrier(t *testing.T, gate syscallgate.Gate, barrier *atomi
 			return
 		}
 		if b := barrier.Load(); b != nil && b.appliesTo(call) {
+			_, err := apitest.Call(http.MethodGet, p.Ops, "/problems/overloaded", "", nil)
+			if err != nil && t.Context().Err() == nil {
+				t.Errorf("%s did not respond during its fsync: %v", p.id, err)
+			}
 			b.wait(t.Context())
 		}
 		if err := errors.Join(err, gate.Execute(call)); err != nil {
