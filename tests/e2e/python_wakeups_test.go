@@ -33,14 +33,25 @@ def attempts(kind):
     return [kind(Request("POST", "/", {}, None, 0), None, math.inf, 0, False) for _ in range(3 * WAKE_WINDOW)]
 
 tasks, callers = attempts(Attempt), attempts(Interrupted) + attempts(Waiting)
-threads = [threading.Thread(target=full.run, args=(attempt,), daemon=True) for attempt in callers]
+returned = []
+threads = [threading.Thread(target=lambda a: returned.append(full.run(a)), args=(attempt,), daemon=True) for attempt in callers]
 for thread in threads:
     thread.start()
     queued.acquire()
-Attempt.finish_all(tasks + callers)
+Attempt.finish_all(callers + tasks)
+assert all(task.wait(0) for task in tasks), "a task had to wait for the threads"
 for number, thread in enumerate(threads):
     thread.join(30)
     assert not thread.is_alive(), f"thread {number} was not woken"
+assert len(returned) == 3 * WAKE_WINDOW, f"only {len(returned)} threads returned"
+
+stuck = attempts(Attempt)
+for attempt in stuck:
+    attempt.has_waiting_thread = True
+Attempt.finish_all(stuck)
+woken = sum(not attempt._finished.locked() for attempt in stuck)
+assert woken == WAKE_WINDOW, f"{woken} threads were woken at once"
+assert stuck[-1].wait(0), "the periodic check missed a finished attempt"
 `
 	runPython(t, script, http.NotFound)
 }

@@ -56,7 +56,7 @@ class Attempt:
     must_resend_alone = False  # Whether only a request of its own can give the call its result.
 
     is_queued = False  # The lane clears this under its lock, when it sends or drops the attempt.
-    has_waiting_thread = False  # Such a thread must call stop_waiting.
+    has_waiting_thread = False  # Whether a thread waits in Lane.run. That thread must call stop_waiting.
     future: Optional[asyncio.Future[None]] = None  # A task waits for this future.
     abort_handle: Optional[AbortHandle] = None  # It is set if a task waits for stock. Such an attempt is sent alone.
     _unwoken: Optional[deque[Attempt]] = None  # The attempts that finished with this one, and whose callers still sleep.
@@ -77,10 +77,11 @@ class Attempt:
 
     def wait(self, timeout: float = -1) -> bool:
         """Waits until the attempt has finished, and reports whether it has. Do not wait again after a success."""
+        # After a timeout, a finished attempt does not wait for its turn.
         return self._finished.acquire(True, timeout) or self._unwoken is not None
 
     def stop_waiting(self) -> None:
-        """Passes the thread's turn on to the next caller of its batch, also if an exception has ended the wait."""
+        """Passes the thread's turn on to the next caller of its batch, even if an exception has ended the wait."""
         self.has_waiting_thread = False
         if self._unwoken:
             self._wake_next_thread(self._unwoken)
@@ -101,15 +102,18 @@ class Attempt:
         It wakes only the first threads, and each of them wakes another, because hundreds of threads that contend for the
         GIL spend their time on context switches. It wakes each event loop only once, because that takes a system call.
         """
-        unwoken = deque(attempts)
+        unwoken: deque[Attempt] = deque()
         futures_by_loop: dict[asyncio.AbstractEventLoop, list[asyncio.Future[None]]] = {}
         for attempt in attempts:
-            attempt._unwoken = unwoken
+            if attempt.has_waiting_thread:
+                attempt._unwoken = unwoken
+                unwoken.append(attempt)
+            else:
+                attempt._finished.release()
             if attempt.future is not None:
                 futures_by_loop.setdefault(attempt.future.get_loop(), []).append(attempt.future)
-        for _ in range(WAKE_WINDOW):
-            if unwoken:
-                Attempt._wake_next_thread(unwoken)
+        for _ in range(min(len(unwoken), WAKE_WINDOW)):
+            Attempt._wake_next_thread(unwoken)
         for loop, futures in futures_by_loop.items():
             with suppress(RuntimeError):  # The loop is closed, so nothing waits for the futures.
                 loop.call_soon_threadsafe(resolve_futures, futures)
