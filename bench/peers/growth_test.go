@@ -181,8 +181,8 @@ func (g *growthResults) markdownTable() string {
 		for _, l := range slices.Concat(g.layouts, g.before) {
 			t := trial{plan, l}
 			speedup := "1"
-			if l != g.layouts[0] {
-				speedup = formatRatios(g.speedups(t, g.layouts[0]))
+			if l.activeShards != activeShardCounts[0] {
+				speedup = formatRatios(g.speedups(t, layout{l.build, activeShardCounts[0]}))
 			}
 			rejected := g.column(t, func(r saleResult) float64 { return r.rejected })
 			shardCalls := g.column(t, func(r saleResult) float64 { return r.shardCalls })

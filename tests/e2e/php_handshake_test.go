@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"stockade/internal/testutil/testfile"
@@ -43,6 +44,12 @@ func TestPHPContinuesSlowHandshake(t *testing.T) {
 		t.Parallel()
 		node := startPHPNode(t, "https", nil)
 		_, node.authority = newLoopbackCertificate(t)
+		cancel(t, node, "3", "failed")
+	})
+	t.Run("only the common name", func(t *testing.T) {
+		t.Parallel()
+		node := startPHPNode(t, "https", nil)
+		node.URL = strings.Replace(node.URL, "127.0.0.1", "localhost", 1)
 		cancel(t, node, "3", "failed")
 	})
 	t.Run("another name", func(t *testing.T) {
