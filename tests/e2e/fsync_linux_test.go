@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -74,29 +76,54 @@ func awaitOnlyShardLeader(t *testing.T, nodes []*process) *process {
 	return nodes[leader]
 }
 
-// passCallsThroughBarrier executes a node's held calls one at a time, until the node has exited.
+// passCallsThroughBarrier executes a node's held calls, until the node has exited. During a blocked fsync of the log,
+// the node's sleeps wait too. Bolt's fsyncs do not wait, because they keep the processor until the monitor thread runs.
 func passCallsThroughBarrier(t *testing.T, p *process, gate syscallgate.Gate, barrier *atomic.Pointer[fsyncBarrier]) {
 	defer gate.Close()
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	execute := func(call syscallgate.Call) {
+		if err := gate.Execute(call); err != nil {
+			t.Errorf("cannot pass on a system call: %v", err)
+		}
+	}
+	var blocked sync.Mutex
 	for {
 		call, err := gate.Next()
-		if errors.Is(err, io.EOF) {
+		switch b := barrier.Load(); {
+		case errors.Is(err, io.EOF):
 			return
-		}
-		if b := barrier.Load(); b != nil && b.appliesTo(call) {
-			_, err := apitest.Call(http.MethodGet, p.Ops, "/problems/overloaded", "", nil)
-			if err != nil && t.Context().Err() == nil {
-				t.Errorf("%s did not respond during its fsync: %v", p.id, err)
-			}
-			b.wait(t.Context())
-		}
-		if err := errors.Join(err, gate.Execute(call)); err != nil {
-			t.Errorf("cannot pass on a system call: %v", err)
+		case err != nil:
+			t.Errorf("cannot receive a system call: %v", err)
 			return
+		case call.Number == unix.SYS_NANOSLEEP:
+			calls.Go(func() {
+				blocked.Lock()
+				defer blocked.Unlock()
+				execute(call)
+			})
+		case b != nil && b.appliesTo(call):
+			blocked.Lock()
+			calls.Go(func() {
+				defer blocked.Unlock()
+				expectResponseDuringFsync(t, p)
+				b.wait(t.Context())
+				execute(call)
+			})
+		default:
+			execute(call)
 		}
 	}
 }
 
-// fsyncBarrier blocks the first fsync of a file that mentions a SKU until a second one arrives.
+func expectResponseDuringFsync(t *testing.T, p *process) {
+	_, err := apitest.Call(http.MethodGet, p.Ops, "/problems/overloaded", "", nil)
+	if err != nil && t.Context().Err() == nil {
+		t.Errorf("%s did not respond during its fsync: %v", p.id, err)
+	}
+}
+
+// fsyncBarrier blocks the first fsync of a log segment that mentions a SKU until a second one arrives.
 type fsyncBarrier struct {
 	sku     string
 	arrived atomic.Int32
@@ -104,14 +131,14 @@ type fsyncBarrier struct {
 }
 
 func (b *fsyncBarrier) appliesTo(call syscallgate.Call) bool {
-	if call.Number != unix.SYS_FDATASYNC {
-		return false
-	}
 	file, err := call.OpenFile()
 	if err != nil {
 		return false // The node has exited.
 	}
 	defer file.Close()
+	if path, err := os.Readlink(file.Name()); err != nil || filepath.Ext(path) != ".log" {
+		return false
+	}
 	const usedBytes = 1 << 20 // The rest of a log segment is still empty.
 	content, err := io.ReadAll(io.LimitReader(file, usedBytes))
 	return err == nil && bytes.Contains(content, []byte(b.sku))
