@@ -77,7 +77,7 @@ func awaitOnlyShardLeader(t *testing.T, nodes []*process) *process {
 }
 
 // passCallsThroughBarrier executes a node's held calls, until the node has exited. During a blocked fsync of the log,
-// the node's sleeps wait too. Bolt's fsyncs do not wait, because they keep the processor until the monitor thread runs.
+// the node's sleeps wait too. It executes Bolt's fsyncs at once, because a held one would stop the node.
 func passCallsThroughBarrier(t *testing.T, p *process, gate syscallgate.Gate, barrier *atomic.Pointer[fsyncBarrier]) {
 	defer gate.Close()
 	var calls sync.WaitGroup

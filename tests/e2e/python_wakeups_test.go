@@ -38,17 +38,17 @@ threads = [threading.Thread(target=lambda a: returned.append(full.run(a)), args=
 for thread in threads:
     thread.start()
     queued.acquire()
-Attempt.finish_all(callers + tasks)
-assert all(task.wait(0) for task in tasks), "a task had to wait for the threads"
+Attempt.finish_all(tasks + callers)
 for number, thread in enumerate(threads):
     thread.join(30)
     assert not thread.is_alive(), f"thread {number} was not woken"
 assert len(returned) == 3 * WAKE_WINDOW, f"only {len(returned)} threads returned"
 
-stuck = attempts(Attempt)
+stuck, tasks = attempts(Attempt), attempts(Attempt)
 for attempt in stuck:
     attempt.has_waiting_thread = True
-Attempt.finish_all(stuck)
+Attempt.finish_all(stuck + tasks)
+assert not any(task._finished.locked() for task in tasks), "a task had to wait for the threads"
 woken = sum(not attempt._finished.locked() for attempt in stuck)
 assert woken == WAKE_WINDOW, f"{woken} threads were woken at once"
 assert stuck[-1].wait(0), "the periodic check missed a finished attempt"
