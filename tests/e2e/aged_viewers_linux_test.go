@@ -21,8 +21,8 @@ const (
 	summaryInterval = 2 * time.Second
 )
 
-// compareThroughputWithViewers sells at full speed with and without viewers. It needs many pairs of rounds, because a
-// snapshot or a garbage collection slows a round down more than the viewers do. Alternating the order within the pairs
+// compareThroughputWithViewers sells at full speed with and without viewers. It needs many pairs of rounds, because
+// the rounds differ from each other by more than the cost of the viewers. Alternating the order within the pairs
 // cancels out the growth of the cluster.
 func (c *agedCluster) compareThroughputWithViewers(t *testing.T) {
 	const (

@@ -48,8 +48,8 @@ stuck, tasks = attempts(Attempt), attempts(Attempt)
 for attempt in stuck:
     attempt.has_waiting_thread = True
 Attempt.finish_all(stuck + tasks)
-assert not any(task._finished.locked() for task in tasks), "a task had to wait for the threads"
-woken = sum(not attempt._finished.locked() for attempt in stuck)
+assert not any(task._wakeup.locked() for task in tasks), "a task had to wait for the threads"
+woken = sum(not attempt._wakeup.locked() for attempt in stuck)
 assert woken == WAKE_WINDOW, f"{woken} threads were woken at once"
 assert stuck[-1].wait(0), "the periodic check missed a finished attempt"
 `

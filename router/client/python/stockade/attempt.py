@@ -68,8 +68,8 @@ class Attempt:
         self.end = end  # The deadline of the call.
         self.expiry = end + grace  # The attempt is not sent after this time.
         self.context = contextvars.copy_context()  # Tracing libraries read it when the attempt is sent alone.
-        self._finished = threading.Lock()  # It is locked until the caller is woken.
-        self._finished.acquire()
+        self._wakeup = threading.Lock()  # It is locked until the caller is woken.
+        self._wakeup.acquire()
 
     def limit(self, now: float) -> float:
         """Returns the time that a node gets for the attempt."""
@@ -78,7 +78,7 @@ class Attempt:
     def wait(self, timeout: float = -1) -> bool:
         """Waits until the attempt has finished, and reports whether it has. Do not wait again after a success."""
         # After a timeout, a finished attempt does not wait for its turn.
-        return self._finished.acquire(True, timeout) or self._unwoken is not None
+        return self._wakeup.acquire(True, timeout) or self._unwoken is not None
 
     def stop_waiting(self) -> None:
         """Passes the thread's turn on to the next caller of its batch, even if an exception has ended the wait."""
@@ -91,7 +91,7 @@ class Attempt:
         with suppress(IndexError):  # All callers are awake.
             while True:
                 attempt = unwoken.popleft()
-                attempt._finished.release()
+                attempt._wakeup.release()
                 if attempt.has_waiting_thread:
                     return
 
@@ -109,7 +109,7 @@ class Attempt:
                 attempt._unwoken = unwoken
                 unwoken.append(attempt)
             else:
-                attempt._finished.release()
+                attempt._wakeup.release()
             if attempt.future is not None:
                 futures_by_loop.setdefault(attempt.future.get_loop(), []).append(attempt.future)
         for _ in range(min(len(unwoken), WAKE_WINDOW)):
