@@ -55,7 +55,7 @@ func waitForDisk(f *os.File, name string, number, flags uintptr) error {
 // blockingSyscall hands the goroutine's processor to another thread, and then makes a system call.
 //
 // During an ordinary system call, a goroutine keeps its processor until Go's monitor thread has seen the call twice,
-// which takes longer than most fsyncs. A node usually has one processor, so the whole node would stop, and a leader
+// which takes longer than most fsyncs. On a machine with one core, the whole node would stop, and a leader
 // would send an entry only after its own fsync.
 //
 // A goroutine without a processor must not grow its stack or call the race detector.

@@ -97,7 +97,6 @@ func (p *Process) startAndRunUntilDone(ctx context.Context, start, whenReady fun
 		// Startup must have returned before the services are stopped.
 		return errors.Join(p.logFatal(err), <-started)
 	}
-	go tuneGOMAXPROCS(ctx)
 	select {
 	case <-ctx.Done():
 		return ctx.Err()

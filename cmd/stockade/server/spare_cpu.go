@@ -1,8 +1,6 @@
 package server
 
 import (
-	"os"
-	"runtime"
 	"sync"
 	"time"
 
@@ -23,9 +21,6 @@ const (
 	minCPUSamplePeriod = 200 * time.Millisecond
 )
 
-// initialGOMAXPROCS is the number of cores that the process may use, before any tuning.
-var initialGOMAXPROCS = runtime.GOMAXPROCS(0)
-
 // cpuMonitor decides whether the process has spare CPU time. It takes samples only when it is queried, and is safe for
 // concurrent use.
 type cpuMonitor struct {
@@ -42,10 +37,7 @@ func newCPUMonitor() *cpuMonitor {
 	return &cpuMonitor{cpuTime: platform.CPUTime, cores: countedCores, sampledAt: time.Now(), sampledCPUTime: platform.CPUTime()}
 }
 
-// countedCores reads the CPU quota each time, because a container can be resized while it runs.
-func countedCores() float64 {
-	return min(maxCountedCores, float64(initialGOMAXPROCS), cpuQuota(os.DirFS("/")))
-}
+func countedCores() float64 { return min(maxCountedCores, platform.Cores()) }
 
 func (m *cpuMonitor) hasSpareCPU() bool {
 	m.mu.Lock()
