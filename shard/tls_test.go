@@ -34,7 +34,7 @@ func (s tlsNetwork) Listen(addr string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.certs.Listen(l, certs.PeerPort, func(net.Addr, error) {}), nil
+	return s.certs.Listen(l, certs.PeerPort, nil), nil
 }
 
 // Dial implements Network.

@@ -57,6 +57,7 @@ type Certs struct {
 	// allowPlaintext permits connections without TLS. See Open.
 	allowPlaintext bool
 	current        atomic.Pointer[certSet]
+	cpu            cpuSource
 }
 
 // certSet is the parsed content of a certificate directory at one point in time.
@@ -83,7 +84,7 @@ const (
 // Open loads the certificates in dir. If allowPlaintext is true, the process also accepts connections without TLS,
 // and falls back to plaintext when it dials a node that does not use TLS yet.
 func Open(dir string, allowPlaintext bool) (*Certs, error) {
-	c := &Certs{dir: dir, allowPlaintext: allowPlaintext}
+	c := &Certs{dir: dir, allowPlaintext: allowPlaintext, cpu: systemCPU}
 	if _, err := c.Reload(); err != nil {
 		return nil, err
 	}

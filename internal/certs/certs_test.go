@@ -11,8 +11,10 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,6 +48,7 @@ func openMember(t *testing.T, a *Authority, member string) *Certs {
 	t.Helper()
 	c, err := Open(filepath.Join(a.dir, member), false)
 	check(t, err)
+	c.cpu = fakeCPU(1, 0, 0)
 	return c
 }
 
@@ -56,6 +59,21 @@ type testPort struct {
 	mu         sync.Mutex
 	rejections []error
 	accepted   chan net.Conn
+	waited     atomic.Int64
+}
+
+func (p *testPort) ConnectionRejected(_ net.Addr, reason error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.rejections = append(p.rejections, reason)
+}
+
+func (p *testPort) HandshakeWaited(wait time.Duration) { p.waited.Add(int64(wait)) }
+
+func (p *testPort) rejectionReasons() []error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.rejections)
 }
 
 // listen opens a port at the address "b" that uses the certificates c.
@@ -64,11 +82,7 @@ func listen(t *testing.T, c *Certs, k PortKind) (p *testPort, shut func()) {
 	p = &testPort{net: memnet.New(), accepted: make(chan net.Conn, 1)}
 	below, err := p.net.Host("b").Listen("b")
 	check(t, err)
-	l := c.Listen(below, k, func(_ net.Addr, why error) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.rejections = append(p.rejections, why)
-	})
+	l := c.Listen(below, k, p)
 	var done sync.WaitGroup
 	done.Go(func() {
 		for {
@@ -213,7 +227,7 @@ func TestHTTPPortClients(t *testing.T) {
 }
 
 // TestIdleClientsDoNotBlockOthers opens thousands of idle connections and one without TLS, and checks that a node
-// can still connect. Beyond the handshake limit, connections are closed immediately.
+// can still connect. At the handshake limit, the node takes the slot of an idle connection.
 func TestIdleClientsDoNotBlockOthers(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		a := newTestAuthority(t)
@@ -239,7 +253,11 @@ func TestIdleClientsDoNotBlockOthers(t *testing.T) {
 			t.Errorf("plain HTTP returned %s, want 400", response.Status)
 		}
 		synctest.Wait() // until its handshake slot is free
-		idleConns = append(idleConns, p.dial(t), p.dial(t))
+		idleConns = append(idleConns, p.dial(t))
+		_, _, err = p.connect(t, openMember(t, a, "a"), "b")
+		if d := time.Since(began); err != nil || d != minSilenceBeforeEviction {
+			t.Errorf("at the limit, connect returned %v after %v, want success after %v", err, d, minSilenceBeforeEviction)
+		}
 		for _, c := range idleConns {
 			_, _ = io.Copy(io.Discard, c) // until it is closed
 		}
@@ -253,9 +271,9 @@ func TestIdleClientsDoNotBlockOthers(t *testing.T) {
 		for _, why := range p.rejections {
 			count[why]++
 		}
-		if count[ErrNoHandshake] != maxPendingHandshakes || count[ErrTooManyHandshakes] != 1 || len(p.rejections) != maxPendingHandshakes+2 {
-			t.Errorf("got %d rejections, %d as idle and %d as too many, want %d, %d and 1",
-				len(p.rejections), count[ErrNoHandshake], count[ErrTooManyHandshakes], maxPendingHandshakes+2, maxPendingHandshakes)
+		if count[ErrNoHandshake] != maxPendingHandshakes || len(p.rejections) != maxPendingHandshakes+1 {
+			t.Errorf("got %d rejections, %d as idle, want %d and %d",
+				len(p.rejections), count[ErrNoHandshake], maxPendingHandshakes+1, maxPendingHandshakes)
 		}
 	})
 }

@@ -36,6 +36,16 @@ func CPUTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
+// ThreadCPUTime returns the CPU time that the calling thread has used. Two results are comparable only if the goroutine
+// was locked to its thread in between.
+func ThreadCPUTime() time.Duration {
+	var t unix.Timespec
+	if unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t) != nil {
+		return Monotonic() // The elapsed time is an upper bound.
+	}
+	return time.Duration(t.Nano())
+}
+
 // SyncDir makes the names in a directory durable.
 func SyncDir(path string) error {
 	d, err := os.Open(path)

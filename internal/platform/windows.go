@@ -41,6 +41,10 @@ func CPUTime() time.Duration {
 	return (ticks(kernel) + ticks(user)) * unit
 }
 
+// ThreadCPUTime returns the elapsed time as an upper bound of the calling thread's CPU time, which Windows counts only in
+// steps of several milliseconds.
+func ThreadCPUTime() time.Duration { return Monotonic() }
+
 // SyncDir does nothing, because Windows cannot fsync a directory. NTFS journals directory changes in order, so a
 // power failure can lose only the most recent ones.
 func SyncDir(string) error { return nil }

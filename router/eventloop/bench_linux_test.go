@@ -10,7 +10,10 @@ import (
 )
 
 // instantHandler responds immediately, like a router that rejects a request from its cached levels.
-type instantHandler struct{ body []byte }
+type instantHandler struct {
+	pathPriorities
+	body []byte
+}
 
 func (h *instantHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)

@@ -42,6 +42,7 @@ type connState uint8
 
 const (
 	stateReading              connState = iota // Waiting for a request, or the rest of one.
+	stateQueued                                // Waiting in the backlog, with the request in input.
 	stateHandling                              // Waiting for the handler's response.
 	stateWriting                               // Waiting for the client to receive the response.
 	stateLentToNetHTTP                         // Waiting for net/http to return the connection.
@@ -62,6 +63,7 @@ type conn struct {
 	hasServed          bool      // At least one request was served.
 	closeAfterResponse bool      // The connection closes after the current response.
 	awaitingBody       bool      // input has a complete head and an incomplete body.
+	isAdmitted         bool      // The request in input has passed the backlog.
 	readAndServeQueued bool      // readAndServeLater has queued a task.
 
 	input          []byte             // Unprocessed input, such as the start of a request.
@@ -128,6 +130,8 @@ func (c *conn) readAndServe() {
 	switch {
 	case c.state == stateHandling && c.socket.hungUp: // A half-closed connection counts as a disconnect.
 		c.abandonRequest()
+	case c.state == stateQueued && c.socket.hungUp:
+		c.close()
 	case c.state == stateLingeringBeforeClose && c.socket.hungUp:
 		c.close()
 	}
@@ -188,7 +192,7 @@ func (c *conn) consume(data []byte) {
 }
 
 // startRequest starts to serve the request at the start of data, and returns the number of bytes consumed. It returns 0
-// if the request is incomplete.
+// if the request is incomplete or was queued.
 func (c *conn) startRequest(data []byte) int {
 	if c.exchange == nil {
 		c.initExchange()
@@ -199,7 +203,7 @@ func (c *conn) startRequest(data []byte) int {
 		c.rejectMalformed(err)
 		return len(data)
 	}
-	if head.length == 0 {
+	if head.length == 0 || !c.admitOrQueue(head) {
 		return 0
 	}
 	if server.handler == nil || !c.canServeOnLoop(head) {
@@ -216,6 +220,7 @@ func (c *conn) startRequest(data []byte) int {
 		return len(data)
 	}
 	c.exchange.Request.Body = body
+	c.isAdmitted = false
 	c.state, c.deadline = stateHandling, time.Time{}
 	switch accepted, ok := c.callHandler(); {
 	case !ok:
@@ -225,6 +230,38 @@ func (c *conn) startRequest(data []byte) int {
 		return len(data)
 	}
 	return head.length + encodedLength
+}
+
+// admitOrQueue reports whether a request may start now. Otherwise, it adds the request to the loop's backlog.
+func (c *conn) admitOrQueue(head requestHead) bool {
+	l, r := c.loop, &c.exchange.Request
+	if c.isAdmitted || l.server.handler == nil {
+		return true
+	}
+	weight := weightOf(head.contentLength)
+	if !l.backlog.tryStartNow(weight) {
+		if priority := l.server.handler.Priority(r.Method, r.Path); priority != PriorityUrgent {
+			c.state, c.deadline = stateQueued, time.Time{}
+			l.backlog.add(priority, &queuedRequest{receivedAt: l.now, weight: weight, start: c.startQueuedRequest})
+			return false
+		}
+	}
+	c.isAdmitted, r.Delay = true, Delay{}
+	return true
+}
+
+// startQueuedRequest continues with a request that has left the backlog, unless its connection was closed.
+func (c *conn) startQueuedRequest(delay Delay) {
+	if c.state != stateQueued {
+		return
+	}
+	c.state = stateReading
+	c.isAdmitted, c.exchange.Request.Delay = true, delay
+	c.consume(c.input)
+	if len(c.input) == 0 {
+		c.input = nil // An idle connection must not keep the buffer.
+	}
+	c.readAndServe()
 }
 
 // extractBody returns the body at the start of b, and the number of bytes that it takes in b. A chunked body is valid

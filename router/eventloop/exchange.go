@@ -32,6 +32,7 @@ type Request struct {
 	Context    context.Context // It is canceled when the client disconnects.
 	RemoteAddr string
 	TLS        *tls.ConnectionState // It is nil without TLS.
+	Delay      Delay
 }
 
 // CopyFrom replaces r with a request of net/http, without its body. It reuses the memory of r's header.
@@ -46,6 +47,7 @@ func (r *Request) CopyFrom(from *http.Request) {
 		Method: from.Method, Path: from.URL.EscapedPath(), RawQuery: from.URL.RawQuery, Host: from.Host,
 		Header: header, Context: from.Context(), RemoteAddr: from.RemoteAddr, TLS: from.TLS,
 	}
+	r.Delay, _ = r.Context.Value(delayKey{}).(Delay)
 }
 
 // Clear drops all references to the request, and keeps the memory of the header.

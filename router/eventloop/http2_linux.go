@@ -3,12 +3,14 @@
 package eventloop
 
 import (
+	"context"
 	"crypto/tls"
+	"math/rand/v2"
 	"net"
 	"net/http"
 )
 
-// http2Server serves the connections that have negotiated HTTP/2. They never reach a loop. It is separate from the
+// http2Server serves the connections that have negotiated HTTP/2. No loop owns them. It is separate from the
 // server for lent connections, which must keep accepting connections during a shutdown.
 type http2Server struct {
 	*http.Server
@@ -37,6 +39,28 @@ func (s http2Server) run() {
 	_ = s.Serve(s.queue) // It returns only ErrServerClosed.
 	for len(s.queue.conns) > 0 {
 		_ = (<-s.queue.conns).Close()
+	}
+}
+
+// serveHTTP2 passes a request through the backlog of a loop, so that one order applies to both protocols.
+func (s *loopServer) serveHTTP2(w http.ResponseWriter, r *http.Request) {
+	priority := s.handler.Priority(r.Method, r.URL.EscapedPath())
+	if priority == PriorityUrgent {
+		s.handler.ServeHTTP(w, r)
+		return
+	}
+	started := make(chan Delay, 1)
+	queued := &queuedRequest{weight: weightOf(r.ContentLength), start: func(delay Delay) { started <- delay }}
+	l := s.loops[rand.N(len(s.loops))] // The list was complete before the first connection was accepted.
+	l.post(task{do: func() {
+		queued.receivedAt = l.now
+		l.backlog.add(priority, queued)
+	}})
+	select {
+	case delay := <-started:
+		s.handler.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), delayKey{}, delay)))
+	case <-r.Context().Done():
+		panic(http.ErrAbortHandler) // Returning would count as an empty response with status 200.
 	}
 }
 

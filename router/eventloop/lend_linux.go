@@ -4,6 +4,7 @@ package eventloop
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"errors"
 	"io"
@@ -14,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"stockade/internal/platform"
 )
 
 // lendToNetHTTP lets net/http serve the request at the start of data. net/http gets the connection for this request
@@ -28,10 +31,12 @@ func (c *conn) lendToNetHTTP(data []byte, head requestHead) {
 		buffered:           bytes.Clone(data),
 		unreadRequestBytes: int64(head.length) + max(head.contentLength, 0),
 		chunked:            head.contentLength < 0,
+		delay:              c.exchange.Request.Delay,
 	}
 	c.state = stateLentToNetHTTP
 	c.input = nil
 	c.awaitingBody = false
+	c.isAdmitted = false
 	l.lentConns++
 	if c.tlsState != nil {
 		l.server.lentQueue.conns <- lentTLSConn{lent} // The channel has room for all connections.
@@ -75,10 +80,17 @@ type lentConn struct {
 	unreadRequestBytes int64  // The unread bytes of the head and of a body with a known length.
 	chunked            bool
 	chunks             chunkScanner
+	delay              Delay
 
 	idle      atomic.Bool // net/http has responded, and the connection can be reused.
 	reusable  atomic.Bool // net/http read the whole request, and got EOF instead of another.
 	closeOnce sync.Once
+}
+
+// lentRequest is a *lentConn or a lentTLSConn.
+type lentRequest interface {
+	withDelay(ctx context.Context) context.Context
+	markIdle()
 }
 
 // lentTLSConn is a lentConn that uses TLS.
@@ -86,6 +98,11 @@ type lentTLSConn struct{ *lentConn }
 
 // ConnectionState is how net/http fills in Request.TLS for a connection that is not a *tls.Conn.
 func (c lentTLSConn) ConnectionState() tls.ConnectionState { return *c.conn.tlsState }
+
+// withDelay adds the request's Delay to its context.
+func (c *lentConn) withDelay(ctx context.Context) context.Context {
+	return context.WithValue(ctx, delayKey{}, c.delay)
+}
 
 // markIdle records that net/http has responded to the request.
 func (c *lentConn) markIdle() { c.idle.Store(true) }
@@ -152,15 +169,8 @@ func (c *lentConn) waitForDisconnect() error {
 	if err != nil {
 		return err
 	}
-	err = raw.Read(func(fd uintptr) bool {
-		// Unread input must not hide the end. A TLS client sends an alert before it closes the connection.
-		ended := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLRDHUP}}
-		n, err := unix.Poll(ended, 0)
-		for errors.Is(err, unix.EINTR) {
-			n, err = unix.Poll(ended, 0)
-		}
-		return n > 0 || err != nil
-	})
+	// Unread input must not hide the end. A TLS client sends an alert before it closes the connection.
+	err = raw.Read(platform.HasHungUp)
 	if err != nil {
 		return err
 	}

@@ -5,6 +5,7 @@ package eventloop
 import (
 	"errors"
 	"net/http"
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"time"
@@ -27,6 +28,7 @@ type loop struct {
 
 	conns            map[int32]*conn // The key is the file descriptor.
 	lentConns        int             // The number of connections that are lent to net/http.
+	backlog          backlog
 	now              time.Time
 	sweepAt          time.Time
 	stopping         bool
@@ -65,16 +67,21 @@ func (l *loop) run() {
 	defer l.poller.close()
 	var tasks []task
 	for !l.stopping || len(l.conns)+l.lentConns > 0 {
-		events := l.poller.wait(l.nextSweep(), l.hasTasks)
+		events := l.poller.wait(l.nextSweep(), l.hasWork)
 		l.now = time.Now()
+		l.backlog.beginRound()
 		l.handleEvents(events)
 		l.mu.Lock()
 		tasks, l.tasks = l.tasks, tasks[:0]
 		l.mu.Unlock()
 		l.runTasks(tasks)
 		clear(tasks)
+		l.backlog.serve(l.now)
 		if !l.now.Before(l.sweepAt) {
 			l.sweepTimeouts()
+		}
+		if l.backlog.isRoundUsedUp() {
+			runtime.Gosched() // Raft and the requests in progress go before further requests.
 		}
 	}
 }
@@ -96,10 +103,10 @@ func (l *loop) handleEvents(events []unix.EpollEvent) {
 	}
 }
 
-func (l *loop) hasTasks() bool {
+func (l *loop) hasWork() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return len(l.tasks) > 0
+	return len(l.tasks) > 0 || l.backlog.size() > 0
 }
 
 // nextSweep returns when the loop must check for timeouts. It returns the zero time if the loop has no connections.

@@ -13,6 +13,8 @@ type Handler interface {
 	// returns true, the handler must call x.Finish once the response is decided. If the client disconnects, which
 	// Request.Context and x.Pending report, the handler must call x.Finish immediately.
 	ServeAsync(x *Exchange) bool
+	// Priority returns the priority of the requests with a method and an escaped path. It must not block.
+	Priority(method, path string) Priority
 }
 
 // Server has the methods of *http.Server that a program needs, with the same meaning.

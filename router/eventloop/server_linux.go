@@ -24,15 +24,22 @@ const maxLoops = 4
 func New(server *http.Server, maxConns int, secure TLSWrapper) Server {
 	s := &loopServer{http: server, maxConns: maxConns, tlsWrapper: secure, closed: make(chan struct{})}
 	s.handler, _ = server.Handler.(Handler)
+	s.loopCount = min(maxLoops, (runtime.GOMAXPROCS(0)+1)/2)
 	const slack = 4 << 10 // net/http allows this much beyond MaxHeaderBytes.
 	s.maxHeadBytes = min(cmp.Or(server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)+slack, maxInputBytes-maxLoopBodyBytes)
 	server.ReadHeaderTimeout = cmp.Or(server.ReadHeaderTimeout, server.ReadTimeout) // net/http has the same defaults.
 	server.IdleTimeout = cmp.Or(server.IdleTimeout, server.ReadTimeout)
 	s.lentQueue = newConnQueue(maxConns)
 	s.http2 = newHTTP2Server(server, maxConns)
+	if s.handler != nil {
+		s.http2.Handler = http.HandlerFunc(s.serveHTTP2)
+	}
+	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
+		return c.(lentRequest).withDelay(ctx)
+	}
 	server.ConnState = func(c net.Conn, state http.ConnState) {
-		if l, ok := c.(interface{ markIdle() }); ok && state == http.StateIdle {
-			l.markIdle()
+		if state == http.StateIdle {
+			c.(lentRequest).markIdle()
 		}
 	}
 	return s
@@ -47,6 +54,7 @@ type loopServer struct {
 	http2        http2Server
 	tlsWrapper   TLSWrapper
 	maxConns     int
+	loopCount    int
 	maxHeadBytes int
 	openConns    sync.WaitGroup // It counts the connections that belong to a loop.
 
@@ -61,7 +69,7 @@ type loopServer struct {
 func (s *loopServer) Serve(l net.Listener) error {
 	l = s.tlsWrapper.apply(newSocketListener(l, s.maxConns))
 	defer l.Close()
-	if err := s.startLoops(min(maxLoops, (runtime.GOMAXPROCS(0)+1)/2)); err != nil {
+	if err := s.startLoops(); err != nil {
 		return err
 	}
 	go s.serveLent()
@@ -92,13 +100,13 @@ func (s *loopServer) serveLent() {
 	}
 }
 
-func (s *loopServer) startLoops(n int) error {
+func (s *loopServer) startLoops() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.draining.Load() {
 		return http.ErrServerClosed
 	}
-	for range n {
+	for range s.loopCount {
 		l, err := newLoop(s)
 		if err != nil {
 			for _, l := range s.loops {

@@ -6,7 +6,7 @@ import (
 	"net"
 	"net/http"
 
-	"golang.org/x/net/netutil"
+	"stockade/internal/connlimit"
 )
 
 // New returns a server with the handler and the limits of server. It accepts at most maxConns connections at a time,
@@ -24,5 +24,5 @@ type limitedServer struct {
 
 // Serve implements Server.
 func (s *limitedServer) Serve(l net.Listener) error {
-	return s.Server.Serve(s.secure.apply(netutil.LimitListener(l, s.maxConns)))
+	return s.Server.Serve(s.secure.apply(connlimit.Listen(l, s.maxConns)))
 }

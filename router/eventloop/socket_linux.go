@@ -7,11 +7,12 @@ import (
 	"io"
 	"net"
 	"os"
-	"sync"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"stockade/internal/connlimit"
 )
 
 // socket is the lowest layer of a connection, below TLS. It works in one of two modes:
@@ -183,6 +184,9 @@ func (s *socket) Close() error {
 	return unix.Close(s.fd)
 }
 
+// SyscallConn implements syscall.Conn. It may be called only in blocking mode.
+func (s *socket) SyscallConn() (syscall.RawConn, error) { return s.blocking.SyscallConn() }
+
 // LocalAddr implements net.Conn.
 func (s *socket) LocalAddr() net.Addr { return s.local }
 
@@ -211,42 +215,18 @@ func (s *socket) SetWriteDeadline(at time.Time) error {
 }
 
 // socketListener accepts a limited number of connections at a time, as sockets. Further clients wait to be accepted.
-type socketListener struct {
-	net.Listener
-	slots     chan struct{} // It has one element for each open socket.
-	closed    chan struct{}
-	closeOnce sync.Once
-}
+type socketListener struct{ net.Listener }
 
-func newSocketListener(l net.Listener, maxConns int) *socketListener {
-	return &socketListener{Listener: l, slots: make(chan struct{}, maxConns), closed: make(chan struct{})}
+func newSocketListener(l net.Listener, maxConns int) socketListener {
+	return socketListener{connlimit.Listen(l, maxConns)}
 }
 
 // Accept implements net.Listener.
-func (l *socketListener) Accept() (net.Conn, error) {
-	select {
-	case l.slots <- struct{}{}:
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-	freeSlot := sync.OnceFunc(func() { <-l.slots })
-	c, err := l.Listener.Accept()
+func (l socketListener) Accept() (net.Conn, error) {
+	accepted, err := l.Listener.Accept()
 	if err != nil {
-		freeSlot()
 		return nil, err
 	}
-	blocking, ok := c.(blockingConn)
-	if !ok {
-		freeSlot()
-		return nil, errors.Join(errNoSocket, c.Close())
-	}
-	return &socket{local: c.LocalAddr(), remote: c.RemoteAddr(), releaseListenerSlot: freeSlot, blocking: blocking}, nil
+	c := accepted.(*connlimit.Conn)
+	return &socket{local: c.LocalAddr(), remote: c.RemoteAddr(), releaseListenerSlot: c.Release, blocking: c.Socket}, nil
 }
-
-// Close implements net.Listener.
-func (l *socketListener) Close() error {
-	l.closeOnce.Do(func() { close(l.closed) })
-	return l.Listener.Close()
-}
-
-var errNoSocket = errors.New("the listener's connections are not sockets")

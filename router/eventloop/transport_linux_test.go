@@ -42,7 +42,7 @@ func newTLSTransport(t testing.TB, acceptPlain bool) (transport, []tls.Certifica
 	member := client.Certificates
 	client.Certificates, client.GetClientCertificate = nil, nil
 	client.ServerName = "a.node.stockade"
-	secure := func(l net.Listener) net.Listener { return server.Listen(l, certs.HTTPPort, func(net.Addr, error) {}) }
+	secure := func(l net.Listener) net.Listener { return server.Listen(l, certs.HTTPPort, nil) }
 	return transport{secure: secure, client: client}, member
 }
 

@@ -49,6 +49,10 @@ func newCall(a *portHandler) *call {
 // begin initializes the call from the request's head, assigns the request ID and starts the trace.
 func (c *call) begin(head *eventloop.Request) {
 	c.head, c.ctx = head, head.Context
+	if queueTime := head.Delay.QueueTime; queueTime > 0 {
+		c.record.startedAt = c.record.startedAt.Add(-queueTime)
+		c.Metrics.queueTime.Add(queueTime.Seconds())
+	}
 	c.id = appendRequestID(c.id, head.Header.GetUnique(headerRequestID))
 	c.problemCodeOrOK = codeOK
 	c.isHeadRequest = head.Method == http.MethodHead

@@ -26,6 +26,7 @@ type Metrics struct {
 	batchItems *prometheus.CounterVec
 	durations  *prometheus.HistogramVec
 	inFlight   prometheus.Gauge
+	queueTime  prometheus.Counter
 	panics     prometheus.Counter
 
 	reserved, soldOut, rejected, failed atomic.Uint64 // These count the responses to reserve requests.
@@ -53,12 +54,16 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "stockade_http_in_flight",
 			Help: "HTTP requests currently being served.",
 		}),
+		queueTime: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "stockade_http_queue_wait_seconds_total",
+			Help: "Total time that requests on the data port have waited for CPU time before they were started or rejected. Its rate is the average number of queued requests.",
+		}),
 		panics: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_http_panics_total",
 			Help: "Panics in HTTP handlers. Each panic is logged and returns status 500.",
 		}),
 	}
-	reg.MustRegister(m.requests, m.batchItems, m.durations, m.inFlight, m.panics)
+	reg.MustRegister(m.requests, m.batchItems, m.durations, m.inFlight, m.queueTime, m.panics)
 	return m
 }
 

@@ -10,6 +10,7 @@ import (
 	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/console"
+	"stockade/router/eventloop"
 	"stockade/router/history"
 	"stockade/router/httpapi/budget"
 	"stockade/shard/cluster/clusterconfig"
@@ -123,12 +124,12 @@ const (
 // is a relative URL.
 var dataRoutes = []route{
 	{
-		method: "POST", path: "/v1/reservations", op: opReserve, role: roleSell,
+		method: "POST", path: "/v1/reservations", op: opReserve, role: roleSell, priority: eventloop.PriorityNormal,
 		handlerChecksSKUPrefix: true, noDefaultTimeout: true, canRunOnEventLoop: true,
 		acceptsLines: true, handle: withBody(reserve),
 	},
 	{
-		method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, role: roleSell,
+		method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, role: roleSell, priority: eventloop.PriorityNormal,
 		handlerChecksSKUPrefix: true, noDefaultTimeout: true, canRunOnEventLoop: true, body: bodyBatch,
 		handle: withBody(reserveBatch),
 	},
@@ -137,7 +138,7 @@ var dataRoutes = []route{
 		handlerChecksSKUPrefix: true, idempotent: true, handle: withBody(cancelByIdempotencyKey),
 	},
 	{
-		method: "POST", path: "/v1/waitlist", op: opJoinWaitlist, role: roleSell,
+		method: "POST", path: "/v1/waitlist", op: opJoinWaitlist, role: roleSell, priority: eventloop.PriorityNormal,
 		handlerChecksSKUPrefix: true, handle: withBody(joinWaitlist),
 	},
 	{
@@ -205,14 +206,21 @@ var dataRoutes = []route{
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, handle: withBody(createPurchaseToken),
 	},
 	// Every client needs the node list, even one with a restricted token.
-	{method: "GET", path: "/v1/nodes", op: "nodes", role: roleRead, handlerChecksSKUPrefix: true, handle: listNodes},
 	{
-		method: "GET", path: "/v1/events", op: "events", role: roleRead,
+		method: "GET", path: "/v1/nodes", op: "nodes", role: roleRead, priority: eventloop.PriorityUrgent,
+		handlerChecksSKUPrefix: true, handle: listNodes,
+	},
+	{
+		method: "GET", path: "/v1/events", op: "events", role: roleRead, priority: eventloop.PriorityUrgent,
 		handlerChecksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku", "full"},
 		handle: streamEvents,
 	},
 	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listErrorCodes},
-	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: explainErrorCode},
+	// The client libraries probe this page, and would leave a node that is only busy if the probe had to queue.
+	{
+		method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, priority: eventloop.PriorityUrgent,
+		handle: explainErrorCode,
+	},
 }
 
 // adminRoutes lists the operations of the admin port.

@@ -9,6 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/router/access"
+	"stockade/router/eventloop"
 	"stockade/router/httpapi/input"
 	"stockade/shard/cluster/clusterconfig"
 )
@@ -28,6 +29,8 @@ type route struct {
 	role clusterconfig.Role
 	// The quota of the token's rate limit that the request uses.
 	quota access.QuotaClass
+	// The priority on a data port that is short of CPU time. An action on a reservation is always urgent.
+	priority eventloop.Priority
 	// readAuditState reads the state that the operation changes, for the audit log. It may be nil.
 	readAuditState func(context.Context, *call) (any, error)
 	// The handler checks a token's SKU prefix itself, so restricted tokens may call it.

@@ -15,6 +15,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/rejectlog"
 	"stockade/router"
+	"stockade/router/access"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/problems"
 )
@@ -71,6 +72,18 @@ func (a *portHandler) ServeAsync(x *eventloop.Exchange) bool {
 		x.Pending = c.inFlight
 	}
 	return true
+}
+
+// Priority implements eventloop.Handler.
+func (a *portHandler) Priority(method, path string) eventloop.Priority {
+	route, _, _ := a.routes.find(method, path)
+	switch {
+	case route == nil:
+		return eventloop.PriorityLow
+	case route.quota == access.ActionQuota:
+		return eventloop.PriorityUrgent
+	}
+	return route.priority
 }
 
 // runHandlerOrResponder runs a handler or a responder, and writes the error response if that fails or panics. It
@@ -151,12 +164,15 @@ func (c *call) dispatch() error {
 		return nil
 	}
 	timeout, given := c.parseTimeout(c.Router.DefaultTimeout())
+	if delay := c.head.Delay; delay.MustShed || delay.QueueTime > timeout/2 {
+		c.ctx = router.WithShedding(c.ctx)
+	}
 	switch {
 	case !given && c.route.noDefaultTimeout:
 	case c.route.canRunOnEventLoop:
 		c.ctx = deadlineOnlyContext{c.ctx, c.record.startedAt.Add(timeout)}
 	default:
-		ctx, cancel := context.WithTimeout(c.ctx, timeout)
+		ctx, cancel := context.WithTimeout(c.ctx, timeout-c.head.Delay.QueueTime)
 		defer cancel()
 		c.ctx = ctx
 	}

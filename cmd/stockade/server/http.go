@@ -9,8 +9,7 @@ import (
 	"net/http"
 	"time"
 
-	"golang.org/x/net/netutil"
-
+	"stockade/internal/connlimit"
 	"stockade/router"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi"
@@ -84,7 +83,7 @@ func newAdminServer(l net.Listener, sec *portSecurity) *httpServer {
 		name:     "ops",
 		gate:     g,
 		server:   server,
-		listener: sec.wrapHTTPListener("ops", netutil.LimitListener(l, maxAdminConns)),
+		listener: sec.wrapHTTPListener("ops", connlimit.Listen(l, maxAdminConns)),
 		failed:   make(chan error, 1),
 	}
 }

@@ -32,6 +32,16 @@ func (g *startupGate) ServeAsync(x *eventloop.Exchange) bool {
 	return false
 }
 
+// Priority implements eventloop.Handler.
+func (g *startupGate) Priority(method, path string) eventloop.Priority {
+	if h := g.handler.Load(); h != nil {
+		if h, ok := (*h).(eventloop.Handler); ok {
+			return h.Priority(method, path)
+		}
+	}
+	return eventloop.PriorityUrgent // The client must learn at once that it needs another node.
+}
+
 // closeConnectionIfStopping makes the response close its connection if the process is shutting down. Otherwise, the
 // shutdown could close a reused connection while the client's next request is in flight.
 func (g *startupGate) closeConnectionIfStopping(w http.ResponseWriter) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -38,6 +39,7 @@ type portSecurity struct {
 	log        *slog.Logger
 	rejectLog  *rejectlog.Log
 	rejections *prometheus.CounterVec
+	waitTime   *prometheus.CounterVec
 }
 
 // The values of the "why" label of stockade_tls_refused_total.
@@ -51,8 +53,12 @@ func newPortSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) 
 	s := &portSecurity{certs: c, log: log, rejectLog: rejectlog.NewLog(log)}
 	s.rejections = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "stockade_tls_refused_total",
-		Help: "Connections rejected during the TLS handshake. Values of `why`: `silent` (the client sent nothing), `handshake` (no TLS or no valid certificate) and `busy` (too many pending handshakes).",
+		Help: "Connections rejected during the TLS handshake. Values of `why`: `silent` (the client left or stopped sending), `handshake` (no TLS or no valid certificate) and `busy` (the handshake waited too long for CPU time).",
 	}, []string{"port", "why"})
+	s.waitTime = prometheus.NewCounterVec(prometheus.CounterOpts{
+		Name: "stockade_tls_handshake_wait_seconds_total",
+		Help: "Total time that new connections have waited for CPU time for their TLS handshakes. Its rate is the average number of waiting connections.",
+	}, []string{"port"})
 	expiry := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "stockade_certificate_end_timestamp_seconds",
 		Help: "Earliest expiry time of this process's certificates and CA certificates, as a Unix timestamp. 0 if the process has no certificates.",
@@ -62,25 +68,36 @@ func newPortSecurity(c *certs.Certs, r prometheus.Registerer, log *slog.Logger) 
 		}
 		return float64(c.EarliestExpiry().Unix())
 	})
-	r.MustRegister(s.rejections, expiry)
+	r.MustRegister(s.rejections, s.waitTime, expiry)
 	return s
 }
 
-// rejectionRecorder returns a callback that counts the rejected connections of a port. The callback also logs each
-// rejection, unless the client sent nothing.
-func (s *portSecurity) rejectionRecorder(port string) func(from net.Addr, cause error) {
-	return func(from net.Addr, cause error) {
-		reason := tlsRejectHandshakeFailed
-		switch {
-		case errors.Is(cause, certs.ErrNoHandshake):
-			reason = tlsRejectClientSilent
-		case errors.Is(cause, certs.ErrTooManyHandshakes):
-			reason = tlsRejectTooManyHandshakes
-		}
-		s.rejections.WithLabelValues(port, reason).Inc()
-		if reason != tlsRejectClientSilent {
-			s.rejectLog.LogOncePerHost(port, from, cause)
-		}
+// portObserver implements certs.Observer for one port.
+type portObserver struct {
+	security *portSecurity
+	port     string
+	waitTime prometheus.Counter
+}
+
+func (s *portSecurity) newObserver(port string) portObserver {
+	return portObserver{security: s, port: port, waitTime: s.waitTime.WithLabelValues(port)}
+}
+
+// HandshakeWaited adds the wait to the port's metric.
+func (o portObserver) HandshakeWaited(wait time.Duration) { o.waitTime.Add(wait.Seconds()) }
+
+// ConnectionRejected counts the rejection. It also logs the rejection, unless the client was silent.
+func (o portObserver) ConnectionRejected(from net.Addr, cause error) {
+	reason := tlsRejectHandshakeFailed
+	switch {
+	case errors.Is(cause, certs.ErrNoHandshake):
+		reason = tlsRejectClientSilent
+	case errors.Is(cause, certs.ErrTooManyHandshakes):
+		reason = tlsRejectTooManyHandshakes
+	}
+	o.security.rejections.WithLabelValues(o.port, reason).Inc()
+	if reason != tlsRejectClientSilent {
+		o.security.rejectLog.LogOncePerHost(o.port, from, cause)
 	}
 }
 
@@ -89,7 +106,7 @@ func (s *portSecurity) wrapHTTPListener(port string, l net.Listener) net.Listene
 	if s.certs == nil {
 		return l
 	}
-	return s.certs.Listen(l, certs.HTTPPort, s.rejectionRecorder(port))
+	return s.certs.Listen(l, certs.HTTPPort, s.newObserver(port))
 }
 
 // warnIfCertOmitsHosts logs a warning for each advertised address that the certificate does not cover. Clients that
@@ -106,5 +123,5 @@ func (s *portSecurity) warnIfCertOmitsHosts(addresses ...string) {
 // peerNetwork returns the network for connections to and from nodes. l is the listener of the peer port, or nil for
 // a standalone router.
 func (s *portSecurity) peerNetwork(l net.Listener) peerport.TCP {
-	return peerport.TCP{Certs: s.certs, OnTLSHandshakeFailed: s.rejectionRecorder("peer"), Listener: l}
+	return peerport.TCP{Certs: s.certs, TLSObserver: s.newObserver("peer"), Listener: l}
 }

@@ -3,8 +3,11 @@ package await
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/simtime"
 )
 
 const pollInterval = 20 * time.Millisecond
@@ -16,6 +19,17 @@ func Eventually(t *testing.T, condition string, timeout time.Duration, check fun
 	if err := Poll(timeout, check); err != nil {
 		t.Fatalf("timed out after %v waiting for %q: %v", timeout, condition, err)
 	}
+}
+
+// Until waits until isMet returns true. Its timeout outlasts a stalled machine.
+func Until(t *testing.T, condition string, isMet func() bool) {
+	t.Helper()
+	Eventually(t, condition, simtime.LongTimeout, func() error {
+		if !isMet() {
+			return errors.New("the condition is not met")
+		}
+		return nil
+	})
 }
 
 // Poll calls check until it returns nil. If that takes longer than timeout, Poll returns the last error.

@@ -29,8 +29,8 @@ const keepAlive = 5 * time.Second
 // TCP is the Network that real nodes use. If Certs is set, its connections use TLS.
 type TCP struct {
 	Certs *certs.Certs // nil disables TLS
-	// OnTLSHandshakeFailed is called for each incoming connection that fails the TLS handshake.
-	OnTLSHandshakeFailed func(from net.Addr, reason error)
+	// TLSObserver observes the handshakes of incoming connections. It may be nil.
+	TLSObserver certs.Observer
 	// Listener is the peer port, if it is already open. If it is nil, Listen opens the port.
 	Listener net.Listener
 }
@@ -44,7 +44,7 @@ func (t TCP) Listen(addr string) (l net.Listener, err error) {
 	if err != nil || t.Certs == nil {
 		return l, err
 	}
-	return t.Certs.Listen(l, certs.PeerPort, t.OnTLSHandshakeFailed), nil
+	return t.Certs.Listen(l, certs.PeerPort, t.TLSObserver), nil
 }
 
 // Dial implements Network.

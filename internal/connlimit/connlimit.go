@@ -1,0 +1,71 @@
+// Package connlimit limits the open connections of a listener. Unlike those of netutil.LimitListener, its connections
+// give access to their sockets, which package certs needs to notice that a client has left.
+package connlimit
+
+import (
+	"errors"
+	"net"
+	"sync"
+	"syscall"
+)
+
+var errNoSocket = errors.New("the listener's connections are not sockets")
+
+// Socket is a connection with a file descriptor.
+type Socket interface {
+	net.Conn
+	syscall.Conn
+}
+
+// Conn is a connection that counts toward the limit of its listener.
+type Conn struct {
+	Socket
+	// Release stops counting the connection. Close calls it. It may be called more than once.
+	Release func()
+}
+
+// Close implements net.Conn.
+func (c *Conn) Close() error {
+	defer c.Release()
+	return c.Socket.Close()
+}
+
+type listener struct {
+	net.Listener
+	slots     chan struct{} // It has one element for each open connection.
+	closed    chan struct{}
+	closeOnce sync.Once
+}
+
+// Listen returns a listener that has at most maxConns open connections, each of which is a *Conn. Further clients wait
+// to be accepted. l must accept sockets.
+func Listen(l net.Listener, maxConns int) net.Listener {
+	return &listener{Listener: l, slots: make(chan struct{}, maxConns), closed: make(chan struct{})}
+}
+
+// Accept implements net.Listener.
+func (l *listener) Accept() (net.Conn, error) {
+	select {
+	case l.slots <- struct{}{}:
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+	release := sync.OnceFunc(func() { <-l.slots })
+	c, err := l.Listener.Accept()
+	if err != nil {
+		release()
+		return nil, err
+	}
+	socket, ok := c.(Socket)
+	if !ok {
+		release()
+		return nil, errors.Join(errNoSocket, c.Close())
+	}
+	return &Conn{Socket: socket, Release: release}, nil
+}
+
+// Close implements net.Listener.
+func (l *listener) Close() error {
+	l.closeOnce.Do(func() { close(l.closed) })
+	return l.Listener.Close()
+}

@@ -1,0 +1,215 @@
+//go:build !nethttp
+
+package eventloop
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/await"
+)
+
+// pathPriorities gives a test handler priorities that depend on the end of the path.
+type pathPriorities struct{}
+
+func (pathPriorities) Priority(_, path string) Priority {
+	switch {
+	case strings.HasSuffix(path, "/confirm"):
+		return PriorityUrgent
+	case strings.HasSuffix(path, "/reserve"):
+		return PriorityNormal
+	}
+	return PriorityLow
+}
+
+// TestBacklogShedsByDelay offers constant loads, in multiples of what the loop can start.
+func TestBacklogShedsByDelay(t *testing.T) {
+	for _, row := range []struct {
+		load     [2]float64 // The index is the priority.
+		wantShed [2]bool
+	}{
+		{[2]float64{0.5, 0.5}, [2]bool{false, false}},
+		{[2]float64{0.75, 0.75}, [2]bool{true, false}},
+		{[2]float64{0.25, 1.5}, [2]bool{true, true}},
+		{[2]float64{10, 0.5}, [2]bool{true, false}},
+	} {
+		const rounds, roundTime = 200, maxQueueTime / 20
+		var b backlog
+		var shed [2]bool
+		started, now := 0, time.Now()
+		for range rounds {
+			for p, load := range row.load {
+				for range int(load * requestsPerRound) {
+					b.add(Priority(p), &queuedRequest{receivedAt: now, weight: 1, start: func(d Delay) {
+						shed[p] = shed[p] || d.MustShed
+						if !d.MustShed {
+							started++
+						}
+					}})
+				}
+			}
+			b.beginRound()
+			b.serve(now)
+			now = now.Add(roundTime)
+		}
+		if shed != row.wantShed || started != rounds*requestsPerRound {
+			t.Errorf("load %v: shed %v and started %d, want %v and %d", row.load, shed, started, row.wantShed, rounds*requestsPerRound)
+		}
+	}
+}
+
+// delayHandler responds with each request's MustShed, and records the paths of the requests that a loop starts.
+type delayHandler struct {
+	pathPriorities
+	paths []string // Only the loop may use it.
+}
+
+func (h *delayHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var request Request
+	request.CopyFrom(r)
+	fmt.Fprint(w, request.Delay.MustShed)
+}
+
+func (h *delayHandler) ServeAsync(x *Exchange) bool {
+	if !strings.HasPrefix(x.Request.Path, "/async") {
+		return false
+	}
+	h.paths = append(h.paths, x.Request.Path+string(x.Request.Body))
+	x.Response.Status = http.StatusOK
+	x.Response.Body = fmt.Append(nil, x.Request.Delay.MustShed)
+	x.Finish(func() {})
+	return true
+}
+
+// saturatedLoop is a loop whose allowance goes to an artificial request in each round, until isRelieved is set.
+type saturatedLoop struct {
+	*loop
+	isRelieved bool
+	heldTime   time.Duration // The queue time that all queued requests are held at.
+}
+
+// saturate saturates the only loop of a server.
+func saturate(t *testing.T, s *testServer) *saturatedLoop {
+	t.Helper()
+	server, l := s.Server.(*loopServer), new(saturatedLoop)
+	await.Until(t, "the server has started", func() bool {
+		server.mu.Lock()
+		defer server.mu.Unlock()
+		return len(server.loops) > 0
+	})
+	l.loop = server.loops[0]
+	l.call(l.useUpRound)
+	return l
+}
+
+// useUpRound runs once per round, after the loop has read its connections and before it serves its backlog.
+func (l *saturatedLoop) useUpRound() {
+	for p := range l.backlog.queues {
+		for e := l.backlog.queues[p].Front(); e != nil; e = e.Next() {
+			e.Value.(*queuedRequest).receivedAt = l.now.Add(-l.heldTime)
+		}
+	}
+	if l.isRelieved {
+		return
+	}
+	if l.backlog.size() == 0 {
+		l.backlog.add(PriorityLow, &queuedRequest{receivedAt: l.now, start: func(Delay) {}})
+	}
+	l.backlog.allowance = 0
+	l.post(task{do: l.useUpRound})
+	time.Sleep(time.Millisecond)
+}
+
+// call runs a function on the loop, and waits for it.
+func (l *saturatedLoop) call(do func()) {
+	done := make(chan struct{})
+	l.post(task{do: func() {
+		do()
+		close(done)
+	}})
+	<-done
+}
+
+func (l *saturatedLoop) awaitQueued(t *testing.T, requests int) {
+	t.Helper()
+	await.Until(t, "the requests are queued", func() (ok bool) {
+		l.call(func() { ok = l.backlog.size() == 1+requests })
+		return ok
+	})
+}
+
+func serveOnOneLoop(t *testing.T, tr transport, h Handler) *testServer {
+	t.Helper()
+	server := New(newHTTPServer(h), 100, tr.secure).(*loopServer)
+	server.loopCount = 1
+	return tr.start(t, server, nil)
+}
+
+func readBody(t *testing.T, r *bufio.Reader) string {
+	t.Helper()
+	response, err := http.ReadResponse(r, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(response.Body)
+	return string(body)
+}
+
+func TestSaturatedLoopServesByPriority(t *testing.T) {
+	eachTransport(t, func(t *testing.T, tr transport) {
+		const host = " HTTP/1.1\r\nHost: a\r\n"
+		h := new(delayHandler)
+		s := serveOnOneLoop(t, tr, h)
+		l := saturate(t, s)
+		reader, buyer, leaver, payer := s.dial(t), s.dial(t), s.dial(t), s.dial(t)
+		send(t, reader, "GET /async/read"+host+"\r\nGET /async/pipelined"+host+"\r\n")
+		l.awaitQueued(t, 1)
+		send(t, buyer, "POST /async/reserve"+host+"Content-Length: 2\r\n\r\n-")
+		send(t, leaver, "GET /async/left"+host+"\r\n")
+		l.awaitQueued(t, 3)
+		send(t, buyer, "1")
+		leaver.closeWrite()
+		readUntilClosed(t, leaver)
+		send(t, payer, "GET /async/confirm"+host+"\r\n")
+		readBody(t, bufio.NewReader(payer))
+
+		l.call(func() { l.isRelieved = true })
+		responses := bufio.NewReader(reader)
+		readBody(t, responses)
+		readBody(t, responses)
+		l.call(func() {
+			want := []string{"/async/confirm", "/async/reserve-1", "/async/read", "/async/pipelined"}
+			if !slices.Equal(h.paths, want) {
+				t.Errorf("the loop started %v, want %v", h.paths, want)
+			}
+		})
+	})
+}
+
+func TestSheddingOnEveryPath(t *testing.T) {
+	tr, _ := newTLSTransport(t, false)
+	s := serveOnOneLoop(t, tr, new(delayHandler))
+	l := saturate(t, s)
+	var clients sync.WaitGroup
+	for path, http2 := range map[string]bool{"/async": false, "/lent": false, "/http2": true} {
+		clients.Go(func() {
+			client := httpClient(tr.client, http2)
+			for _, step := range []struct{ suffix, want string }{{"/confirm", "false"}, {"/read", "true"}, {"/read", "false"}} {
+				if got, err := get(client, "https://"+s.addr+path+step.suffix); got != step.want {
+					t.Errorf("%s%s: MustShed was %q (%v), want %s", path, step.suffix, got, err, step.want)
+				}
+			}
+		})
+	}
+	l.awaitQueued(t, 3)
+	l.call(func() { l.isRelieved, l.heldTime = true, maxQueueTime })
+	clients.Wait()
+}
