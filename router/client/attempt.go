@@ -9,11 +9,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 	"unicode"
 
@@ -44,6 +42,8 @@ type request struct {
 	timeout        time.Duration // The timeout that the server should apply.
 	ifMatch        int64         // The revision that the reservation must have, or 0 for any.
 	createOnly     bool          // The request must fail if the resource exists.
+	pool           pool
+	onConnected    func() // If it is set, it is called at least once when the request has a connection.
 }
 
 // newPost returns a POST request whose body is document as JSON. If document is nil, the request has no body.
@@ -112,10 +112,10 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 
 // roundTrip sends an HTTP request to a node and reads the response. It does not update the node's health.
 func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response rawResponse) {
-	ctx, cancel := context.WithTimeout(ctx, r.timeout+responseGracePeriod)
-	defer cancel()
 	var dial connectionTrace
-	req, err := http.NewRequestWithContext(dial.attach(ctx), r.method, n.baseURL+r.path, bytes.NewReader(r.body))
+	ctx, cancel := c.newRequestContext(ctx, r, &dial)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, r.method, n.baseURL+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return rawResponse{err: fmt.Errorf("create request: %w", err), certainlyNotSent: true}
 	}
@@ -135,7 +135,7 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 		req.Header["Authorization"] = c.authorization
 	}
 	req.Header["X-Timeout-Ms"] = []string{strconv.FormatInt(max(1, r.timeout.Milliseconds()), 10)}
-	res, err := c.http.Do(req)
+	res, err := c.pools[r.pool].Do(req)
 	if err != nil {
 		return rawResponse{err: err, certainlyNotSent: dial.neverConnected(err)}
 	}
@@ -155,6 +155,37 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 	return response
 }
 
+// newRequestContext returns the context of a request, which reports to trace. The time for the response starts when the
+// request has a connection. Otherwise, a request that got its connection late would be abandoned right after it was sent.
+func (c *Client) newRequestContext(ctx context.Context, r *request, trace *connectionTrace) (context.Context, func()) {
+	responseTimeout := r.timeout + responseGracePeriod
+	if c.hasCustomHTTP { // It may not report its connections, and has its own limits for them.
+		ctx, cancel := context.WithTimeout(ctx, responseTimeout)
+		if r.onConnected != nil {
+			time.AfterFunc(assumedConnectTime, r.onConnected)
+		}
+		return trace.attach(ctx), cancel
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(maxConnectionWait, func() {
+		if trace.needsConnection() {
+			cancel(errNoConnection)
+		} else {
+			cancel(context.DeadlineExceeded)
+		}
+	})
+	trace.onConnected = func() {
+		timer.Reset(responseTimeout)
+		if r.onConnected != nil {
+			r.onConnected()
+		}
+	}
+	return trace.attach(ctx), func() {
+		timer.Stop()
+		cancel(nil)
+	}
+}
+
 // readBody returns up to maxResponseBytes of a response's body. It uses the declared length only as a hint, because a
 // custom Config.HTTP may have replaced the body.
 func readBody(res *http.Response) ([]byte, error) {
@@ -162,27 +193,6 @@ func readBody(res *http.Response) ([]byte, error) {
 	body := bytes.NewBuffer(make([]byte, 0, expected+bytes.MinRead))
 	_, err := body.ReadFrom(io.LimitReader(res.Body, maxResponseBytes))
 	return body.Bytes(), err
-}
-
-// connectionTrace counts the connections that a request obtained. Without a connection, it cannot have been sent.
-type connectionTrace struct {
-	connRequested atomic.Bool
-	connsObtained atomic.Int32
-}
-
-func (d *connectionTrace) attach(ctx context.Context) context.Context {
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { d.connRequested.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) { d.connsObtained.Add(1) },
-	})
-}
-
-// neverConnected reports whether a request that failed with err certainly had no connection. A custom Config.HTTP
-// may not call the trace hooks. A dial error alone proves nothing, because net/http dials again if a reused
-// connection breaks after the request was sent.
-func (d *connectionTrace) neverConnected(err error) bool {
-	dial, ok := errors.AsType[*net.OpError](err)
-	return d.connsObtained.Load() == 0 && (d.connRequested.Load() || ok && dial.Op == "dial")
 }
 
 // isMisconfigured reports whether the node's address is malformed, the client does not trust the node's certificate, or

@@ -64,16 +64,13 @@ func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, r
 	if err != nil {
 		return attemptResult{outcome: outcomeUnencodable, err: err}, nil
 	}
-	isLarge := k.hasLargeResponse || write.lineCount() > maxBatchedLines || len(r.body) > maxBatchedBytes
-	if isLarge && k.waitForUnits == 0 {
-		select {
-		case k.client.largeRequestSlots <- struct{}{}:
-			defer func() { <-k.client.largeRequestSlots }()
-		case <-k.ctx.Done():
-			return attemptResult{outcome: outcomeNotExecuted, err: k.ctx.Err()}, nil
-		}
+	var body []byte
+	if s != nil {
+		result, body = k.sendUnbatched(r)
+	} else {
+		isLarge := k.hasLargeResponse || write.lineCount() > maxBatchedLines || len(r.body) > maxBatchedBytes
+		result, body = k.sendWithinLimit(r, isLarge)
 	}
-	result, body := k.sendUnbatched(r)
 	if result.outcome == outcomeSucceeded {
 		reservation = decodeResponse[api.Reservation](&result, body)
 	}

@@ -18,7 +18,8 @@ type call struct {
 	cancel         context.CancelFunc
 	waitForUnits   time.Duration // How long the server may wait for units in each attempt.
 
-	isRead bool // The call changes nothing, so its outcome is never unknown.
+	isRead        bool // The call changes nothing, so its outcome is never unknown.
+	isReservation bool // The call creates a reservation.
 	// The call is a PATCH, which has no idempotency key, so a rejection says nothing about earlier attempts.
 	isPatch            bool
 	attempts           int
@@ -132,12 +133,55 @@ func (k *call) newError(cause error) error {
 
 // attemptTimeoutAt returns the timeout that the server should apply to an attempt that is sent at the given time.
 func (k *call) attemptTimeoutAt(now time.Time) time.Duration {
-	return min(k.deadline.Sub(now), k.client.attemptTimeout+k.waitForUnits, maxRequestTimeout)
+	remaining := k.deadline.Sub(now)
+	if k.waitForUnits > 0 {
+		// The node responds only when the wait ends. A call that has been delayed must expect a delay in connecting too.
+		remaining -= min(now.Sub(k.startedAt), remaining/2, maxConnectionWait+responseGracePeriod)
+	}
+	return min(remaining, k.client.attemptTimeout+k.waitForUnits, maxRequestTimeout)
 }
 
 // probeDelay returns how long an attempt of the call waits for a response before it checks the node.
 func (k *call) probeDelay() time.Duration {
 	return probeDelay(k.deadline.Sub(k.startedAt))
+}
+
+// isUrgent reports whether the call's next attempt goes before reads and new reservations, and is sent however little
+// time it has left. That includes the retry of a reservation that may already hold units.
+func (k *call) isUrgent() bool {
+	return k.mayHaveTakenEffect || !k.isRead && !k.isReservation
+}
+
+// hasTimeFor reports whether a queued attempt of the call should still be sent, given the slowest recent response. A
+// request that is abandoned at the deadline wastes the node's work and a connection, and may leave units reserved.
+func (k *call) hasTimeFor(responseTime time.Duration, now time.Time) bool {
+	const safetyFactor = 3
+	timeout := k.deadline.Sub(k.startedAt)
+	return k.deadline.Sub(now) >= min(safetyFactor*responseTime, timeout/headroomDivisor)
+}
+
+// sendWithinLimit is like sendUnbatched, but first waits until the limit for the call's kind of request allows it.
+func (k *call) sendWithinLimit(r *request, isLarge bool) (attemptResult, []byte) {
+	limit := &k.client.otherWrites
+	switch {
+	case k.isRead:
+		limit, r.pool = &k.client.reads, poolReads
+	case k.waitForUnits > 0:
+		limit, r.pool = &k.client.connectingWaits, poolWaits
+	case isLarge:
+		limit = &k.client.largeWrites
+	case k.isReservation:
+		limit = &k.client.reservations
+	}
+	release, ok := limit.acquire(k)
+	if !ok {
+		return attemptResult{outcome: outcomeNotExecuted, err: k.ctx.Err()}, nil
+	}
+	defer release()
+	if k.waitForUnits > 0 {
+		r.onConnected = release
+	}
+	return k.sendUnbatched(r)
 }
 
 // sendUnbatched makes one attempt with a request of its own, and returns the result and the response body.

@@ -6,7 +6,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -22,15 +21,6 @@ const (
 	DefaultTimeout = 10 * time.Second
 	// DefaultAttemptTimeout is the default of [Config.AttemptTimeout]. It equals the server's default deadline.
 	DefaultAttemptTimeout = 2 * time.Second
-	// maxIdleConnsPerNode is enough for all batches in flight, and for a few hundred concurrent calls of other kinds.
-	maxIdleConnsPerNode = 256
-	// maxLargeRequestsInFlight limits the concurrent requests of calls that are too large for a batch.
-	maxLargeRequestsInFlight = 8
-	dialTimeout              = time.Second
-	// idleConnTimeout is shorter than the server's idle timeout, so that the client closes an idle connection first.
-	// The server has a shorter timeout for a connection that has never been used. If it closes such a connection just
-	// as a request is sent, the request is retried.
-	idleConnTimeout = 90 * time.Second
 	// maxRedirects is the number of redirects after which a request fails. It is the same as in net/http.
 	maxRedirects = 10
 )
@@ -59,6 +49,7 @@ type Config struct {
 	// HTTP is the HTTP client that sends the requests. If it is nil, the client creates one. If you set it,
 	// leave its Timeout at 0, and configure certificates and redirects on it, because the settings in TLS do not
 	// apply to it. For the best throughput, restrict its transport to HTTP/1.1 and raise MaxIdleConnsPerHost.
+	// Only the default client limits its concurrent TLS handshakes, and keeps separate connections for writes.
 	HTTP *http.Client
 	// TruncateEvents makes [Client.Watch] and [Client.Events] yield events of at most 60 KiB. The event of a very
 	// large cart then has only its first lines, and has Truncated set. By default, events have all of their lines.
@@ -82,7 +73,8 @@ type Config struct {
 type Client struct {
 	defaultCallTimeout time.Duration
 	attemptTimeout     time.Duration
-	http               *http.Client
+	pools              [poolCount]*http.Client
+	hasCustomHTTP      bool
 	authorization      []string // The Authorization header, or nil if there is no token.
 	truncateEvents     bool
 	reservedStream     bool
@@ -97,7 +89,8 @@ type Client struct {
 	reserveLane *lane // It admits the reserve requests that can be batched.
 	actionLane  *lane // It admits the actions that can be batched.
 
-	largeRequestSlots chan struct{} // It holds one value for each large call whose request is in flight.
+	// These limits admit the requests that have no slot in a lane.
+	reads, reservations, otherWrites, largeWrites, connectingWaits requestLimit
 
 	lifetime      context.Context // Close cancels this context.
 	endLifetime   context.CancelFunc
@@ -116,18 +109,23 @@ func New(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	c := &Client{
-		defaultCallTimeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, http: cfg.HTTP,
+		defaultCallTimeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, hasCustomHTTP: cfg.HTTP != nil,
 		nodes: nodes, retryBudget: newRetryBudget(time.Now()), truncateEvents: cfg.TruncateEvents,
 		reservedStream: cfg.ReservedStream, includeReceipts: cfg.IncludeReceipts, spoolDir: cfg.SpoolDir,
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 		disableBatching: cfg.DisableBatching,
 
-		largeRequestSlots: make(chan struct{}, maxLargeRequestsInFlight),
+		reads:           requestLimit{freeSlots: maxRequestsInFlight},
+		reservations:    requestLimit{freeSlots: maxRequestsInFlight},
+		otherWrites:     requestLimit{freeSlots: maxRequestsInFlight},
+		largeWrites:     requestLimit{freeSlots: maxLargeRequestsInFlight},
+		connectingWaits: requestLimit{freeSlots: maxConnectingWaits},
 	}
 	if cfg.Token != "" { // validateAndSetDefaults has trimmed the token.
 		c.authorization = []string{"Bearer " + cfg.Token}
 	}
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
+	c.pools = newPools(c.lifetime, &cfg)
 	c.reserveLane = &lane{client: c, route: reserveBatchRoute, freeSlots: batchSlots, maxInFlight: maxBatchesInFlight}
 	c.actionLane = &lane{client: c, route: actionsBatchRoute, freeSlots: batchSlots, maxInFlight: maxBatchesInFlight}
 	if cfg.FixedNodes {
@@ -136,30 +134,6 @@ func New(cfg Config) (*Client, error) {
 		go c.runDiscovery(c.lifetime)
 	}
 	return c, nil
-}
-
-// newDefaultHTTPClient returns the HTTP client that is used if Config.HTTP is nil.
-func newDefaultHTTPClient(t *tls.Config) *http.Client {
-	dialer := net.Dialer{Timeout: dialTimeout}
-	return &http.Client{CheckRedirect: checkRedirect, Transport: &http.Transport{
-		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         dialer.DialContext,
-		TLSClientConfig:     offerOnlyHTTP1(t),
-		TLSHandshakeTimeout: dialTimeout,
-		MaxIdleConnsPerHost: maxIdleConnsPerNode,
-		IdleConnTimeout:     idleConnTimeout,
-	}}
-}
-
-// offerOnlyHTTP1 returns a copy of a TLS configuration, which may be nil, that does not offer HTTP/2. Nodes serve
-// HTTP/1.1 faster, and the default transport supports no other protocol.
-func offerOnlyHTTP1(original *tls.Config) *tls.Config {
-	config := new(tls.Config)
-	if original != nil {
-		config = original.Clone()
-	}
-	config.NextProtos = []string{"http/1.1"}
-	return config
 }
 
 // checkRedirect enforces maxRedirects, and stops a redirect that would turn a write into a GET request. The response
@@ -184,9 +158,6 @@ func (c *Config) validateAndSetDefaults() error {
 	}
 	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	c.AttemptTimeout = min(cmp.Or(c.AttemptTimeout, DefaultAttemptTimeout), maxRequestTimeout)
-	if c.HTTP == nil {
-		c.HTTP = newDefaultHTTPClient(c.TLS)
-	}
 	return nil
 }
 
@@ -195,7 +166,9 @@ func (c *Config) validateAndSetDefaults() error {
 func (c *Client) Close() {
 	c.endLifetime()
 	<-c.discoveryDone
-	c.http.CloseIdleConnections()
+	for _, connections := range c.pools {
+		connections.CloseIdleConnections()
+	}
 }
 
 // Nodes returns the base URLs of the nodes that the client currently uses.

@@ -155,7 +155,8 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 	defer cancel(nil)
 	idleTimer := time.AfterFunc(streamIdleTimeout, func() { cancel(errUnresponsive) })
 	defer idleTimer.Stop()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, n.baseURL+"/v1/events?"+query, nil)
+	var trace connectionTrace
+	req, err := http.NewRequestWithContext(trace.attach(ctx), http.MethodGet, n.baseURL+"/v1/events?"+query, nil)
 	if err != nil {
 		return err
 	}
@@ -172,7 +173,7 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 	}
 	opening, endOpening := context.WithCancel(ctx)
 	stopMonitor := c.monitorResponsiveness(opening, n, probeDelay(c.defaultCallTimeout), cancel)
-	res, err := c.http.Do(req)
+	res, err := c.pools[poolWaits].Do(req)
 	stopMonitor()
 	endOpening()
 	if err != nil {

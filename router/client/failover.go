@@ -50,7 +50,7 @@ func (c *Client) monitorResponsiveness(
 	}
 	since := time.Now()
 	timer := time.AfterFunc(delay, func() {
-		for {
+		for c.awaitSilence(ctx, n, delay) {
 			check := c.findOrStartCheck(n, since, max(delay, minProbeHeadStart))
 			select {
 			case <-ctx.Done():
@@ -70,6 +70,20 @@ func (c *Client) monitorResponsiveness(
 	return timer.Stop
 }
 
+// awaitSilence waits until a node has responded to no attempt for the given time. A node that is only busy therefore
+// gets no probes. It returns false if ctx ends first.
+func (c *Client) awaitSilence(ctx context.Context, n *node, silence time.Duration) bool {
+	for {
+		remaining := time.Until(c.nodes.lastResponseTime(n).Add(silence))
+		if remaining <= 0 {
+			return true
+		}
+		if !sleep(ctx, remaining) {
+			return false
+		}
+	}
+}
+
 // findOrStartCheck returns a check of the node that started after since, and starts one if there is none. The check
 // outlives the attempt that started it, so that later calls avoid the node. It ends within responsivenessCheckTimeout.
 func (c *Client) findOrStartCheck(n *node, since time.Time, headStart time.Duration) *responsivenessCheck {
@@ -82,7 +96,7 @@ func (c *Client) findOrStartCheck(n *node, since time.Time, headStart time.Durat
 	n.latestResponsivenessCheck = check
 	go func() {
 		defer close(check.done)
-		check.unresponsive = c.isUnresponsive(n, headStart)
+		check.unresponsive = c.isUnresponsive(n, headStart) && !c.nodes.lastResponseTime(n).After(check.started)
 		if check.unresponsive {
 			c.nodes.pauseUnresponsive(n, time.Now())
 			c.triggerDiscovery()

@@ -2,6 +2,8 @@ package client
 
 import (
 	"runtime"
+	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -31,11 +33,12 @@ type lane struct {
 	route       *batchRoute
 	maxInFlight int
 
-	mu          sync.Mutex
-	freeSlots   int
-	inFlight    int // The number of requests in flight, including those that have given up their slots.
-	queue       []*queuedAttempt
-	isGathering bool // A goroutine is in gather, and calls dispatch afterward.
+	mu            sync.Mutex
+	freeSlots     int
+	inFlight      int              // The number of requests in flight, including those that have given up their slots.
+	queue         []*queuedAttempt // The urgent attempts come first.
+	responseTimes responseTimes
+	isGathering   bool // A goroutine is in gather, and calls dispatch afterward.
 }
 
 // queuedAttempt is one attempt of one call in a lane.
@@ -43,7 +46,9 @@ type queuedAttempt struct {
 	call        *call  // The lane may read only the fields that never change, because the call can end at any time.
 	item        []byte // The JSON of the call as an item of a batch.
 	nodeToAvoid *node
+	isUrgent    bool
 	done        chan struct{} // It is closed when the attempt has a slot or a result, or needs its own request.
+	hasWaited   bool          // The attempt found no free slot. It is guarded by lane.mu.
 	isInBatch   bool          // It is guarded by lane.mu.
 
 	// These fields may be read after done is closed.
@@ -56,9 +61,9 @@ type queuedAttempt struct {
 // admit queues an attempt of a call, and waits until the attempt is done or the call's context ends. If the returned
 // attempt has a slot, the caller must release it.
 func (l *lane) admit(k *call, item []byte) *queuedAttempt {
-	a := &queuedAttempt{call: k, item: item, nodeToAvoid: k.lastResult.node, done: make(chan struct{})}
+	a := &queuedAttempt{call: k, item: item, nodeToAvoid: k.lastResult.node, isUrgent: k.isUrgent(), done: make(chan struct{})}
 	l.mu.Lock()
-	l.queue = append(l.queue, a)
+	l.enqueue(a)
 	if !l.isGathering {
 		l.gather()
 		l.dispatch()
@@ -72,11 +77,21 @@ func (l *lane) admit(k *call, item []byte) *queuedAttempt {
 	}
 }
 
+// enqueue adds an attempt behind those that are at least as urgent. The caller must hold l.mu.
+func (l *lane) enqueue(a *queuedAttempt) {
+	a.hasWaited = !l.hasFreeSlot()
+	position := len(l.queue)
+	if a.isUrgent {
+		position = sort.Search(len(l.queue), func(i int) bool { return !l.queue[i].isUrgent })
+	}
+	l.queue = slices.Insert(l.queue, position, a)
+}
+
 // gather lets the goroutines that are ready to run join the queue before a free slot is used. The response to a batch
 // wakes many callers at once, and the first of them would otherwise take a slot for its next call alone. The caller
 // must hold l.mu, which gather releases temporarily.
 func (l *lane) gather() {
-	if l.freeSlots == 0 || l.client.batchableCalls.Load() <= 1 {
+	if !l.hasFreeSlot() || l.client.batchableCalls.Load() <= 1 {
 		return
 	}
 	l.isGathering = true
@@ -109,9 +124,11 @@ func (l *lane) abandon(a *queuedAttempt) *queuedAttempt {
 	return &queuedAttempt{result: result}
 }
 
+func (l *lane) hasFreeSlot() bool { return l.freeSlots > 0 && l.inFlight < l.maxInFlight }
+
 // dispatch gives the free slots to the queued attempts. The caller must hold l.mu.
 func (l *lane) dispatch() {
-	for len(l.queue) > 0 && l.freeSlots > 0 && l.inFlight < l.maxInFlight {
+	for len(l.queue) > 0 && l.hasFreeSlot() {
 		maxSize := l.client.maxBatchSize()
 		if maxSize == 0 {
 			l.redirectQueue()
@@ -141,12 +158,13 @@ func (l *lane) redirectQueue() {
 }
 
 // takeNext removes the attempts of the next request from the queue: the oldest attempt, and later attempts with a
-// similar timeout. It drops the attempts of calls that have ended. The caller must hold l.mu.
+// similar timeout. It drops the attempts of calls that have ended or have too little time left. The caller must hold l.mu.
 func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 	now := time.Now()
 	taken := make([]*queuedAttempt, 0, min(maxSize, len(l.queue)))
 	var skipped []*queuedAttempt
 	var timeouts timeoutRange
+	responseTime := l.responseTimes.slowestAt(now)
 	visited := 0
 	for ; visited < len(l.queue) && len(taken) < maxSize; visited++ {
 		a := l.queue[visited]
@@ -154,6 +172,7 @@ func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 		timeout := a.call.attemptTimeoutAt(now)
 		switch {
 		case timeout <= 0 || a.call.ctx.Err() != nil: // The end of its context wakes the call.
+		case a.hasWaited && !a.isUrgent && !a.call.hasTimeFor(responseTime, now):
 		case timeouts.include(timeout):
 			taken = append(taken, a)
 		default:
@@ -172,6 +191,7 @@ func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 // slot is the permission to send one request.
 type slot struct {
 	lane      *lane
+	takenAt   time.Time
 	lateTimer *time.Timer
 	isVacated bool // It is guarded by lane.mu.
 }
@@ -180,7 +200,7 @@ type slot struct {
 func (l *lane) takeSlot() *slot {
 	l.freeSlots--
 	l.inFlight++
-	s := &slot{lane: l}
+	s := &slot{lane: l, takenAt: time.Now()}
 	s.lateTimer = time.AfterFunc(lateResponseDelay, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -195,6 +215,7 @@ func (s *slot) release() {
 	s.lane.mu.Lock()
 	defer s.lane.mu.Unlock()
 	s.lane.inFlight--
+	s.lane.responseTimes.record(s.takenAt, time.Now())
 	s.vacate()
 }
 

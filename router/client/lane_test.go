@@ -54,7 +54,7 @@ func TestLateRequestsFreeTheirSlots(t *testing.T) {
 }
 
 // TestUnbatchedCallsInFlight counts the requests of a burst that no batch can carry. Large calls take turns, because
-// they are expensive for a node. Calls that wait for units are sent at once, because a queue would use up their time.
+// they are expensive for a node. Calls that wait for units take turns only to connect.
 func TestUnbatchedCallsInFlight(t *testing.T) {
 	const calls = 500
 	for _, row := range []struct {
@@ -63,8 +63,8 @@ func TestUnbatchedCallsInFlight(t *testing.T) {
 		inFlight int
 	}{
 		{"large", api.ReserveRequest{Lines: cartOf(33)}, maxLargeRequestsInFlight},
-		{"waiting", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000}, calls},
-		{"large and waiting", api.ReserveRequest{Lines: cartOf(33), WaitMS: 5000}, calls},
+		{"waiting", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000}, maxConnectingWaits},
+		{"large and waiting", api.ReserveRequest{Lines: cartOf(33), WaitMS: 5000}, maxConnectingWaits},
 	} {
 		f := &fakeNodes{latency: 10 * time.Millisecond, reply: replyReserved}
 		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {

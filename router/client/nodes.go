@@ -29,6 +29,7 @@ type node struct {
 	baseURL                   string // The scheme, host and port.
 	consecutiveFailures       int    // The number of consecutive failures.
 	pausedUntil               time.Time
+	respondedAt               time.Time // When the node last responded to an attempt.
 	notPreferredUntil         time.Time
 	latestResponsivenessCheck *responsivenessCheck // The latest check, or nil. It is guarded by nodeList.mu.
 }
@@ -152,6 +153,14 @@ func (l *nodeList) recordSuccess(n *node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n.consecutiveFailures, n.pausedUntil = 0, time.Time{}
+	n.respondedAt = time.Now()
+}
+
+// lastResponseTime returns when a node last responded to an attempt.
+func (l *nodeList) lastResponseTime(n *node) time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return n.respondedAt
 }
 
 // find returns the discovered or configured node with the given base URL, or nil if there is none.

@@ -33,6 +33,7 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 	}
 	k := c.newCall(ctx, "reserve", key)
 	defer k.cancel()
+	k.isReservation = true
 	k.waitForUnits = time.Duration(min(max(0, r.WaitMS), maxRequestTimeout.Milliseconds())) * time.Millisecond
 	return k.writeBatchable(c.reserveLane, &reserveWrite{IdempotencyKey: key, ReserveRequest: r})
 }
@@ -50,7 +51,10 @@ func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistReq
 	if err != nil {
 		return nil, err
 	}
-	return writeUnbatched[api.Reservation](ctx, c, "join waitlist", req)
+	k := c.newCall(ctx, "join waitlist", key)
+	defer k.cancel()
+	k.isReservation = true
+	return sendAndDecode[api.Reservation](k, req)
 }
 
 // writeUnbatched sends a write that cannot be part of a batch, with retries, and returns the decoded response.
@@ -65,7 +69,7 @@ func writeUnbatched[T any](ctx context.Context, c *Client, op string, req *reque
 func sendAndDecode[T any](k *call, req *request) (*T, error) {
 	var document *T
 	err := k.runWithRetries(func(k *call) attemptResult {
-		result, body := k.sendUnbatched(req)
+		result, body := k.sendWithinLimit(req, false)
 		if result.outcome == outcomeSucceeded {
 			document = decodeResponse[T](&result, body)
 		}

@@ -1,0 +1,51 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http/httptrace"
+	"sync/atomic"
+)
+
+// connectionTrace follows how one request gets its connections. A redirect or a broken connection makes it need more
+// than one. Without a connection, the request cannot have been sent. A custom Config.HTTP may report nothing.
+type connectionTrace struct {
+	onConnected func()          // It may be nil.
+	ended       <-chan struct{} // It is closed when the request has ended.
+
+	isWaiting     atomic.Bool
+	connsObtained atomic.Int32
+}
+
+type connectionTraceKey struct{}
+
+// attach returns the context for the request. The caller must cancel ctx when the request has ended.
+func (t *connectionTrace) attach(ctx context.Context) context.Context {
+	t.ended = ctx.Done()
+	return httptrace.WithClientTrace(context.WithValue(ctx, connectionTraceKey{}, t), &httptrace.ClientTrace{
+		GetConn: func(string) { t.isWaiting.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) {
+			t.connsObtained.Add(1)
+			t.isWaiting.Store(false)
+			if t.onConnected != nil {
+				t.onConnected()
+			}
+		},
+	})
+}
+
+// connectionTraceOf returns the trace of the request that caused a dial. Every request of the client has one.
+func connectionTraceOf(ctx context.Context) *connectionTrace {
+	return ctx.Value(connectionTraceKey{}).(*connectionTrace)
+}
+
+// needsConnection reports whether the request has asked for a connection that it has not obtained.
+func (t *connectionTrace) needsConnection() bool { return t.isWaiting.Load() }
+
+// neverConnected reports whether a request that failed with err certainly had no connection. A dial error alone proves
+// nothing, because net/http dials again if a reused connection breaks after the request was sent.
+func (t *connectionTrace) neverConnected(err error) bool {
+	dial, ok := errors.AsType[*net.OpError](err)
+	return t.connsObtained.Load() == 0 && (t.needsConnection() || ok && dial.Op == "dial")
+}

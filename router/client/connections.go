@@ -1,0 +1,132 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+// This file creates the client's connections. A TLS handshake costs a node as much as many requests, and a busy node
+// delays it, so the client starts few handshakes and lets each of them finish.
+
+const (
+	dialTimeout = time.Second
+	// handshakeTimeout is longer than a busy node lets a handshake wait.
+	handshakeTimeout = 10 * time.Second
+	// maxConnectionWait is how long an attempt waits for a connection before the call tries another node. The handshake
+	// continues, and a later request uses its connection.
+	maxConnectionWait = time.Second
+	// maxIdleConnsPerNode is enough for all requests that a pool can have in flight, apart from those that wait for units.
+	maxIdleConnsPerNode = 320
+	// idleConnTimeout is shorter than the server's idle timeout, so that the client closes an idle connection first.
+	// The server has a shorter timeout for a connection that has never been used. If it closes such a connection just
+	// as a request is sent, the request is retried.
+	idleConnTimeout = 90 * time.Second
+)
+
+var (
+	errNoConnection        = fmt.Errorf("no connection to the node: %w", context.DeadlineExceeded)
+	errConnectionNotNeeded = errors.New("the request no longer needs a new connection")
+)
+
+// pool identifies a set of connections. Reads and waits have their own pools, so that a crowd of them cannot take the
+// open connections that a confirmation needs.
+type pool uint8
+
+const (
+	poolWrites pool = iota // Probes and discovery use it too.
+	poolReads
+	poolWaits // It serves reservations that wait for units, and event streams.
+	poolCount
+)
+
+// newPools returns the HTTP client of each pool. A custom Config.HTTP serves all pools. The end of lifetime aborts the
+// handshakes in progress.
+func newPools(lifetime context.Context, cfg *Config) (pools [poolCount]*http.Client) {
+	for i := range pools {
+		pools[i] = cfg.HTTP
+		if cfg.HTTP == nil {
+			pools[i] = newDefaultHTTPClient(newDialer(lifetime, cfg.TLS))
+		}
+	}
+	return pools
+}
+
+func newDefaultHTTPClient(d *dialer) *http.Client {
+	return &http.Client{CheckRedirect: checkRedirect, Transport: &http.Transport{
+		Proxy:               http.ProxyFromEnvironment,
+		DialContext:         d.dialTCP,
+		DialTLSContext:      d.dialTLS,
+		TLSClientConfig:     d.tlsConfig, // net/http performs the handshake itself in a proxy's tunnel.
+		TLSHandshakeTimeout: handshakeTimeout,
+		MaxIdleConnsPerHost: maxIdleConnsPerNode,
+		IdleConnTimeout:     idleConnTimeout,
+	}}
+}
+
+// dialer opens the connections of one pool. It is safe for concurrent use.
+type dialer struct {
+	lifetime  context.Context
+	dialTCP   func(ctx context.Context, network, address string) (net.Conn, error)
+	tlsConfig *tls.Config
+	pacers    sync.Map // It maps an address to its *handshakePacer.
+}
+
+func newDialer(lifetime context.Context, config *tls.Config) *dialer {
+	tcp := net.Dialer{Timeout: dialTimeout}
+	return &dialer{lifetime: lifetime, dialTCP: tcp.DialContext, tlsConfig: offerOnlyHTTP1(config)}
+}
+
+// dialTLS opens a connection once the node has few enough handshakes in progress.
+//
+// net/http dials for every request that finds no idle connection, and continues even if the request gets another
+// connection or ends. dialTLS skips such a dial if it has not started.
+func (d *dialer) dialTLS(ctx context.Context, network, address string) (conn net.Conn, err error) {
+	stored, _ := d.pacers.LoadOrStore(address, new(handshakePacer))
+	pacer, request := stored.(*handshakePacer), connectionTraceOf(ctx)
+	if !pacer.start(request.ended) {
+		return nil, errConnectionNotNeeded
+	}
+	defer func() { pacer.end(err == nil) }()
+	if !request.needsConnection() {
+		return nil, errConnectionNotNeeded
+	}
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
+	defer cancel()
+	stopWatchingClose := context.AfterFunc(d.lifetime, cancel)
+	defer stopWatchingClose()
+	return d.connect(ctx, network, address)
+}
+
+func (d *dialer) connect(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := d.dialTCP(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	config := d.tlsConfig.Clone()
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(address) // The dial has validated the address.
+	}
+	secure := tls.Client(conn, config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, err // net/http recognizes a node without TLS only by the unwrapped error.
+	}
+	return secure, nil
+}
+
+// offerOnlyHTTP1 returns a copy of a TLS configuration, which may be nil, that does not offer HTTP/2. Nodes serve
+// HTTP/1.1 faster, and the default transport supports no other protocol.
+func offerOnlyHTTP1(original *tls.Config) *tls.Config {
+	config := new(tls.Config)
+	if original != nil {
+		config = original.Clone()
+	}
+	config.NextProtos = []string{"http/1.1"}
+	return config
+}
