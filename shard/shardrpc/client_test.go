@@ -382,6 +382,26 @@ func TestClientLimitsPendingProposals(t *testing.T) {
 	})
 }
 
+// TestBusyNodeShedsDelayedReservations sends a confirmation behind more reservations than a node can decide in time.
+func TestBusyNodeShedsDelayedReservations(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
+			time.Sleep(maxReservationDelay * 2 / 3)
+			p.Done(Response{Outcome: Applied})
+		}}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		got := newResponseCollector(t)
+		for i, kind := range []allocator.Kind{allocator.KindReserve, allocator.KindReserve, allocator.KindReserve, allocator.KindConfirm} {
+			c.Propose(got.proposal(string([]byte{byte(kind), byte(i)}), time.Minute))
+		}
+		for i, want := range []Reason{ReasonNone, ReasonNone, ReasonOverloaded, ReasonNone} {
+			if r := got.next(); r.Reason != want {
+				t.Errorf("proposal %d got %+v, want the reason %v", i, r, want)
+			}
+		}
+	})
+}
+
 // TestBusyNodeKnowsWhenProposalArrived checks that the time for which a proposal waits for a busy node is not mistaken
 // for a later arrival, and counts toward the timeout unless the proposal is a transfer.
 func TestBusyNodeKnowsWhenProposalArrived(t *testing.T) {

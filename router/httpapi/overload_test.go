@@ -1,0 +1,76 @@
+package httpapi
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/router/eventloop"
+)
+
+func TestRequestPriorities(t *testing.T) {
+	data := newHarness(t).data.(eventloop.Handler)
+	for want, requests := range map[eventloop.Priority][]string{
+		eventloop.PriorityUrgent: {
+			"POST /v1/reservations/r-1/confirm", "POST /v1/reservations/r-1/cancel", "POST /v1/reservations/cancel",
+			"POST /v1/actions/batch", "HEAD /problems/overloaded", "GET /v1/nodes", "GET /v1/events",
+		},
+		eventloop.PriorityNormal: {"POST /v1/reservations", "POST /v1/reservations/batch", "POST /v1/waitlist"},
+		eventloop.PriorityLow: {
+			"GET /v1/skus/demo/availability", "POST /v1/availability", "GET /v1/skus/demo/admission", "POST /v1/tokens",
+			"GET /v1/reservations/r-1", "GET /unknown",
+		},
+	} {
+		for _, request := range requests {
+			method, path, _ := strings.Cut(request, " ")
+			if got := data.Priority(method, path); got != want {
+				t.Errorf("%s has priority %d, want %d", request, got, want)
+			}
+		}
+	}
+}
+
+// delayedHandler makes each request look as if it had been queued.
+type delayedHandler struct {
+	eventloop.Handler
+	delay eventloop.Delay
+}
+
+func (h delayedHandler) ServeAsync(x *eventloop.Exchange) bool {
+	x.Request.Delay = h.delay
+	return h.Handler.ServeAsync(x)
+}
+
+func TestDelayedRequests(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		serve := func(delay eventloop.Delay, method, path, body string) *httptest.ResponseRecorder {
+			w := httptest.NewRecorder()
+			serveOnLoop(delayedHandler{h.data.(eventloop.Handler), delay}, w, newRequest(method, path, body, "X-Timeout-Ms: 1000"))
+			return w
+		}
+		const reservation = `{"sku":"demo","quantity":1}`
+		for _, r := range [][3]string{
+			{"GET", "/v1/skus/demo/availability"},
+			{"POST", "/v1/tokens", `{"sku":"demo"}`},
+			{"POST", "/v1/reservations", reservation},
+			{"POST", "/v1/reservations/batch", `{"reservations":[` + reservation + `]}`},
+		} {
+			for _, delay := range []eventloop.Delay{{MustShed: true}, {QueueTime: 600 * time.Millisecond}} {
+				before := h.shardRequestCount()
+				w := serve(delay, r[0], r[1], r[2])
+				isShed := strings.Contains(w.Body.String(), `"code":"overloaded"`) && w.Header().Get("Retry-After") != ""
+				if !isShed || h.shardRequestCount() != before {
+					t.Errorf("%s with %+v returned %s, want overloaded without a request to a shard", r[1], delay, w.Body)
+				}
+			}
+			w := serve(eventloop.Delay{QueueTime: 400 * time.Millisecond}, r[0], r[1], r[2])
+			if w.Code >= http.StatusBadRequest || h.lastTimeout != 600*time.Millisecond {
+				t.Errorf("%s returned %d and had %v left, want success and 600ms", r[1], w.Code, h.lastTimeout)
+			}
+		}
+	})
+}
