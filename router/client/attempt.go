@@ -111,7 +111,18 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 }
 
 // roundTrip sends an HTTP request to a node and reads the response. It does not update the node's health.
-func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response rawResponse) {
+func (c *Client) roundTrip(ctx context.Context, n *node, r *request) rawResponse {
+	response := c.roundTripInPool(ctx, n, r)
+	if r.pool == poolUrgent && response.certainlyNotSent && errors.Is(response.err, errNoConnection) {
+		// The node is slow to accept new connections, but the reservation has probably left one open.
+		borrowing := *r
+		borrowing.pool = poolReservations
+		return c.roundTripInPool(ctx, n, &borrowing)
+	}
+	return response
+}
+
+func (c *Client) roundTripInPool(ctx context.Context, n *node, r *request) (response rawResponse) {
 	var dial connectionTrace
 	ctx, cancel := c.newRequestContext(ctx, r, &dial)
 	defer cancel()
@@ -167,8 +178,8 @@ func (c *Client) newRequestContext(ctx context.Context, r *request, trace *conne
 		return trace.attach(ctx), cancel
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(maxConnectionWait, func() {
-		if trace.needsConnection() {
+	timer := time.AfterFunc(r.pool.maxConnectionWait(), func() {
+		if trace.connsObtained.Load() == 0 {
 			cancel(errNoConnection)
 		} else {
 			cancel(context.DeadlineExceeded)
@@ -251,6 +262,7 @@ const (
 	outcomeNodeUnreachable                // The request was not sent. Retry immediately on another node.
 	outcomeUnsendable                     // The request was not sent, and would fail again on the same node.
 	outcomeUnencodable                    // The request cannot be encoded, so a retry would fail on every node.
+	outcomeDropped                        // The request waited too long in the client, and was not sent. The call ends.
 	outcomeUnknown                        // The attempt may have taken effect. Retry with the same key.
 )
 

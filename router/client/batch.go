@@ -66,6 +66,7 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 		delay = min(delay, a.call.probeDelay())
 	}
 	r := &request{method: http.MethodPost, path: route.path, body: route.encode(batch), timeout: c.batchTimeout(deadline)}
+	r.pool = batch[0].call.pool()
 	result, body := c.send(c.lifetime, c.nodes.pickForWrite(time.Now(), nodeToAvoid), r, delay)
 	if result.outcome == outcomeRejected {
 		c.batchLimits.recordRejection(result.problem.Status, time.Now())

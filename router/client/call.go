@@ -60,7 +60,7 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		switch result.outcome {
 		case outcomeSucceeded:
 			return nil
-		case outcomeRejected, outcomeUnencodable:
+		case outcomeRejected, outcomeUnencodable, outcomeDropped:
 			return k.newError(nil)
 		case outcomeUnsendable:
 			if k.attempts >= k.client.nodes.size() {
@@ -152,22 +152,14 @@ func (k *call) isUrgent() bool {
 	return k.mayHaveTakenEffect || !k.isRead && !k.isReservation
 }
 
-// hasTimeFor reports whether a queued attempt of the call should still be sent, given the slowest recent response. A
-// request that is abandoned at the deadline wastes the node's work and a connection, and may leave units reserved.
-func (k *call) hasTimeFor(responseTime time.Duration, now time.Time) bool {
-	const safetyFactor = 3
-	timeout := k.deadline.Sub(k.startedAt)
-	return k.deadline.Sub(now) >= min(safetyFactor*responseTime, timeout/headroomDivisor)
-}
-
 // sendWithinLimit is like sendUnbatched, but first waits until the limit for the call's kind of request allows it.
 func (k *call) sendWithinLimit(r *request, isLarge bool) (attemptResult, []byte) {
 	limit := &k.client.otherWrites
 	switch {
 	case k.isRead:
-		limit, r.pool = &k.client.reads, poolReads
+		limit = &k.client.reads
 	case k.waitForUnits > 0:
-		limit, r.pool = &k.client.connectingWaits, poolWaits
+		limit = &k.client.connectingWaits
 	case isLarge:
 		limit = &k.client.largeWrites
 	case k.isReservation:
@@ -175,7 +167,10 @@ func (k *call) sendWithinLimit(r *request, isLarge bool) (attemptResult, []byte)
 	}
 	release, ok := limit.acquire(k)
 	if !ok {
-		return attemptResult{outcome: outcomeNotExecuted, err: k.ctx.Err()}, nil
+		if err := k.ctx.Err(); err != nil {
+			return attemptResult{outcome: outcomeNotExecuted, err: err}, nil
+		}
+		return resultDropped, nil
 	}
 	defer release()
 	if k.waitForUnits > 0 {
@@ -190,8 +185,21 @@ func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
 		return attemptResult{outcome: outcomeNotExecuted, err: err}, nil
 	}
 	now := time.Now()
-	r.timeout = k.attemptTimeoutAt(now)
+	r.timeout, r.pool = k.attemptTimeoutAt(now), k.pool()
 	return k.client.send(k.ctx, k.pickNode(r, now), r, k.probeDelay())
+}
+
+// pool returns the connections for the call's requests. It reads only fields that never change.
+func (k *call) pool() pool {
+	switch {
+	case k.isRead:
+		return poolReads
+	case k.waitForUnits > 0:
+		return poolWaits
+	case k.isReservation:
+		return poolReservations
+	}
+	return poolUrgent
 }
 
 // pickNode chooses the node for a request of the call. Requests that wait for units stay spread over the nodes, because

@@ -21,8 +21,10 @@ const (
 	// maxConnectionWait is how long an attempt waits for a connection before the call tries another node. The handshake
 	// continues, and a later request uses its connection.
 	maxConnectionWait = time.Second
+	// maxUrgentConnectionWait is how long an urgent request waits before it asks for a connection of the reservations.
+	maxUrgentConnectionWait = 200 * time.Millisecond
 	// maxIdleConnsPerNode is enough for all requests that a pool can have in flight, apart from those that wait for units.
-	maxIdleConnsPerNode = 320
+	maxIdleConnsPerNode = 256
 	// idleConnTimeout is shorter than the server's idle timeout, so that the client closes an idle connection first.
 	// The server has a shorter timeout for a connection that has never been used. If it closes such a connection just
 	// as a request is sent, the request is retried.
@@ -34,16 +36,24 @@ var (
 	errConnectionNotNeeded = errors.New("the request no longer needs a new connection")
 )
 
-// pool identifies a set of connections. Reads and waits have their own pools, so that a crowd of them cannot take the
-// open connections that a confirmation needs.
+// pool identifies a set of connections. Each kind of request has its own, so that a crowd cannot take the open
+// connections that a confirmation needs.
 type pool uint8
 
 const (
-	poolWrites pool = iota // Probes and discovery use it too.
+	poolUrgent pool = iota // It serves all writes except new reservations, and also probes and discovery.
+	poolReservations
 	poolReads
 	poolWaits // It serves reservations that wait for units, and event streams.
 	poolCount
 )
+
+func (p pool) maxConnectionWait() time.Duration {
+	if p == poolUrgent {
+		return maxUrgentConnectionWait
+	}
+	return maxConnectionWait
+}
 
 // newPools returns the HTTP client of each pool. A custom Config.HTTP serves all pools. The end of lifetime aborts the
 // handshakes in progress.

@@ -33,23 +33,23 @@ type lane struct {
 	route       *batchRoute
 	maxInFlight int
 
-	mu            sync.Mutex
-	freeSlots     int
-	inFlight      int              // The number of requests in flight, including those that have given up their slots.
-	queue         []*queuedAttempt // The urgent attempts come first.
-	responseTimes responseTimes
-	isGathering   bool // A goroutine is in gather, and calls dispatch afterward.
+	mu          sync.Mutex
+	freeSlots   int
+	inFlight    int              // The number of requests in flight, including those that have given up their slots.
+	queue       []*queuedAttempt // The urgent attempts come first.
+	policy      queuePolicy
+	isGathering bool // A goroutine is in gather, and calls dispatch afterward.
 }
 
 // queuedAttempt is one attempt of one call in a lane.
 type queuedAttempt struct {
-	call        *call  // The lane may read only the fields that never change, because the call can end at any time.
-	item        []byte // The JSON of the call as an item of a batch.
-	nodeToAvoid *node
-	isUrgent    bool
-	done        chan struct{} // It is closed when the attempt has a slot or a result, or needs its own request.
-	hasWaited   bool          // The attempt found no free slot. It is guarded by lane.mu.
-	isInBatch   bool          // It is guarded by lane.mu.
+	call         *call  // The lane may read only the fields that never change, because the call can end at any time.
+	item         []byte // The JSON of the call as an item of a batch.
+	nodeToAvoid  *node
+	isUrgent     bool
+	done         chan struct{} // It is closed when the attempt has a slot or a result, or needs its own request.
+	waitingSince time.Time     // It is zero if the attempt found a free slot.
+	isInBatch    bool          // It is guarded by lane.mu.
 
 	// These fields may be read after done is closed.
 	slot            *slot // It is set if the attempt left the queue alone. The call must then send its own request.
@@ -79,7 +79,9 @@ func (l *lane) admit(k *call, item []byte) *queuedAttempt {
 
 // enqueue adds an attempt behind those that are at least as urgent. The caller must hold l.mu.
 func (l *lane) enqueue(a *queuedAttempt) {
-	a.hasWaited = !l.hasFreeSlot()
+	if !l.hasFreeSlot() {
+		a.waitingSince = time.Now()
+	}
 	position := len(l.queue)
 	if a.isUrgent {
 		position = sort.Search(len(l.queue), func(i int) bool { return !l.queue[i].isUrgent })
@@ -158,13 +160,12 @@ func (l *lane) redirectQueue() {
 }
 
 // takeNext removes the attempts of the next request from the queue: the oldest attempt, and later attempts with a
-// similar timeout. It drops the attempts of calls that have ended or have too little time left. The caller must hold l.mu.
+// similar timeout. It drops the attempts of calls that have ended or are not worth sending. The caller must hold l.mu.
 func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 	now := time.Now()
 	taken := make([]*queuedAttempt, 0, min(maxSize, len(l.queue)))
 	var skipped []*queuedAttempt
 	var timeouts timeoutRange
-	responseTime := l.responseTimes.slowestAt(now)
 	visited := 0
 	for ; visited < len(l.queue) && len(taken) < maxSize; visited++ {
 		a := l.queue[visited]
@@ -172,7 +173,9 @@ func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 		timeout := a.call.attemptTimeoutAt(now)
 		switch {
 		case timeout <= 0 || a.call.ctx.Err() != nil: // The end of its context wakes the call.
-		case a.hasWaited && !a.isUrgent && !a.call.hasTimeFor(responseTime, now):
+		case !a.isUrgent && !a.waitingSince.IsZero() && l.policy.drops(a.call, a.waitingSince, now):
+			a.result = resultDropped
+			close(a.done)
 		case timeouts.include(timeout):
 			taken = append(taken, a)
 		default:
@@ -181,6 +184,7 @@ func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 	}
 	if visited == len(l.queue) {
 		l.queue = l.queue[:len(skipped)] // Later attempts reuse the array.
+		l.policy.recordEmptyQueue()
 	} else {
 		l.queue = l.queue[visited-len(skipped):]
 	}
@@ -215,7 +219,7 @@ func (s *slot) release() {
 	s.lane.mu.Lock()
 	defer s.lane.mu.Unlock()
 	s.lane.inFlight--
-	s.lane.responseTimes.record(s.takenAt, time.Now())
+	s.lane.policy.recordResponse(s.takenAt, time.Now())
 	s.vacate()
 }
 

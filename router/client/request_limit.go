@@ -2,7 +2,6 @@ package client
 
 import (
 	"container/list"
-	"math"
 	"sync"
 	"time"
 )
@@ -20,22 +19,23 @@ const (
 	assumedConnectTime = 20 * time.Millisecond
 )
 
-// requestLimit lets a limited number of attempts proceed, and queues the others until their calls end. It is safe for
-// concurrent use.
+// requestLimit lets a limited number of attempts proceed, and queues the others. It is safe for concurrent use.
 type requestLimit struct {
 	mu        sync.Mutex
 	freeSlots int
 	// Both queues hold *limitWaiter values, the oldest first. The urgent attempts get the slots first.
 	urgent, ordinary list.List
-	responseTimes    responseTimes
+	policy           queuePolicy
 }
 
 type limitWaiter struct {
-	call    *call
-	granted chan struct{}
+	call     *call
+	queuedAt time.Time
+	hasSlot  bool          // It is guarded by requestLimit.mu.
+	done     chan struct{} // It is closed when the attempt has a slot or was dropped.
 }
 
-// acquire waits for a slot, and returns false if the call ends first. release may be called more than once.
+// acquire waits for a slot, and returns false if the call ends or is dropped first. release may be called more than once.
 func (l *requestLimit) acquire(k *call) (release func(), ok bool) {
 	if !l.awaitSlot(k) {
 		return nil, false
@@ -55,55 +55,34 @@ func (l *requestLimit) awaitSlot(k *call) bool {
 	if k.isUrgent() {
 		queue = &l.urgent
 	}
-	waiter := &limitWaiter{call: k, granted: make(chan struct{})}
+	waiter := &limitWaiter{call: k, queuedAt: time.Now(), done: make(chan struct{})}
 	position := queue.PushBack(waiter)
 	l.mu.Unlock()
 	select {
-	case <-waiter.granted:
+	case <-waiter.done:
 	case <-k.ctx.Done():
 	}
 	l.mu.Lock()
 	queue.Remove(position) // This does nothing if release has removed the waiter.
-	select {
-	case <-waiter.granted:
-		return true
-	default:
-		return false
-	}
+	return waiter.hasSlot
 }
 
-// release passes a slot to the next attempt. It drops the attempts that have too little time left.
+// release passes a slot to the next attempt that is worth sending.
 func (l *requestLimit) release(acquiredAt time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now := time.Now()
-	l.responseTimes.record(acquiredAt, now)
+	l.policy.recordResponse(acquiredAt, now)
 	for _, queue := range []*list.List{&l.urgent, &l.ordinary} {
 		for queue.Len() > 0 {
 			next := queue.Remove(queue.Front()).(*limitWaiter)
-			if queue == &l.urgent || next.call.hasTimeFor(l.responseTimes.slowestAt(now), now) {
-				close(next.granted)
+			next.hasSlot = queue == &l.urgent || !l.policy.drops(next.call, next.queuedAt, now)
+			close(next.done)
+			if next.hasSlot {
 				return
 			}
 		}
 	}
+	l.policy.recordEmptyQueue()
 	l.freeSlots++
-}
-
-// responseTimeHalfLife is how quickly a slow response stops counting as recent.
-const responseTimeHalfLife = 2 * time.Second
-
-// responseTimes tracks the slowest recent response of one kind of request.
-type responseTimes struct {
-	slowest    time.Duration
-	recordedAt time.Time
-}
-
-func (r *responseTimes) record(sentAt, now time.Time) {
-	r.slowest, r.recordedAt = max(r.slowestAt(now), now.Sub(sentAt)), now
-}
-
-func (r *responseTimes) slowestAt(now time.Time) time.Duration {
-	halfLives := now.Sub(r.recordedAt).Seconds() / responseTimeHalfLife.Seconds()
-	return time.Duration(float64(r.slowest) * math.Exp2(-halfLives))
 }

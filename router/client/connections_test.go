@@ -1,0 +1,124 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
+	"stockade/router/api"
+)
+
+// slowTLSNode is a node that delays its handshakes and its responses.
+type slowTLSNode struct {
+	handshakeDelay atomic.Int64
+	handshakes     atomic.Int64
+	latency        time.Duration
+}
+
+func (n *slowTLSNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	time.Sleep(n.latency)
+	reply := replySoldOut(&fakeRequest{path: r.URL.Path, keys: []string{""}})
+	w.WriteHeader(reply.status)
+	_ = json.NewEncoder(w).Encode(reply.body)
+}
+
+// run runs a test in virtual time, with a client that reaches the node through its default transport.
+func (n *slowTLSNode) run(t *testing.T, test func(t *testing.T, c *Client)) {
+	t.Helper()
+	simtime.Test(t, func(t *testing.T) {
+		const address = "example.com:1" // The test certificate has this name. The network is in memory.
+		network := memnet.New()
+		listener, err := network.Host("node").Listen(address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: n, ErrorLog: log.New(io.Discard, "", 0)}}
+		server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			n.handshakes.Add(1)
+			time.Sleep(time.Duration(n.handshakeDelay.Load()))
+			return server.TLS, nil
+		}}
+		server.StartTLS()
+		defer server.Close()
+		defer time.Sleep(time.Minute) // The handshakes end.
+		trust := server.Client().Transport.(*http.Transport).TLSClientConfig
+		c, err := New(Config{Nodes: []string{address}, FixedNodes: true, TLS: trust})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		for i := range c.pools {
+			d := newDialer(c.lifetime, trust)
+			d.dialTCP = func(ctx context.Context, _, address string) (net.Conn, error) {
+				return network.Host("shop").Dial(ctx, "", address)
+			}
+			c.pools[i] = newDefaultHTTPClient(d)
+			c.pools[i].Transport.(*http.Transport).Proxy = nil
+		}
+		test(t, c)
+	})
+}
+
+// burstOfRejections starts calls that must all be rejected as sold out, and waits for them.
+func burstOfRejections(t *testing.T, calls int, call func() error) {
+	var running sync.WaitGroup
+	var firstFailure sync.Once
+	for range calls {
+		running.Go(func() {
+			if err := call(); !errors.Is(err, InsufficientStock) {
+				firstFailure.Do(func() { t.Errorf("a call of the burst returned %v, want %v", err, InsufficientStock) })
+			}
+		})
+	}
+	running.Wait()
+}
+
+func TestSlowHandshakesAreFewAndFinish(t *testing.T) {
+	node := &slowTLSNode{latency: time.Millisecond}
+	node.handshakeDelay.Store(int64(3500 * time.Millisecond))
+	node.run(t, func(t *testing.T, c *Client) {
+		burstOfRejections(t, 300, func() error { return crowdCalls["read"](t.Context(), c) })
+		time.Sleep(time.Minute)
+		if got, want := node.handshakes.Load(), int64(3*minConcurrentHandshakes); got > want {
+			t.Errorf("the client started %d handshakes, want at most %d", got, want)
+		}
+	})
+}
+
+func TestBurstOfWaitsConnectsToDistantNode(t *testing.T) {
+	node := &slowTLSNode{latency: 7 * time.Second}
+	node.handshakeDelay.Store(int64(100 * time.Millisecond))
+	node.run(t, func(t *testing.T, c *Client) {
+		burstOfRejections(t, 200, func() error {
+			_, err := c.Reserve(t.Context(), "", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 7000})
+			return err
+		})
+	})
+}
+
+func TestConfirmationNeedsNoNewConnection(t *testing.T) {
+	node := &slowTLSNode{latency: 100 * time.Millisecond}
+	node.run(t, func(t *testing.T, c *Client) {
+		burstOfRejections(t, 1, func() error { return crowdCalls["reserve"](t.Context(), c) })
+		node.handshakeDelay.Store(int64(time.Minute))
+		for range 100 {
+			go func() { _ = crowdCalls["read"](t.Context(), c) }()
+		}
+		began, want := time.Now(), maxUrgentConnectionWait+node.latency
+		if _, err := c.Confirm(t.Context(), "r-1"); err != nil || time.Since(began) > want {
+			t.Errorf("Confirm returned %v after %v, want success within %v", err, time.Since(began), want)
+		}
+	})
+}
