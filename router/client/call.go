@@ -49,7 +49,9 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		if err := k.abortReason(); err != nil {
 			return k.newError(err)
 		}
+		attemptedAt := time.Now()
 		result := attempt(k)
+		k.client.recordLeaderAccess(&result, attemptedAt)
 		if result.outcome == outcomeUnsendable && k.hasUsableNode {
 			result.outcome = outcomeNodeUnreachable // One misconfigured node does not make the call invalid.
 		}

@@ -30,6 +30,7 @@ type node struct {
 	consecutiveFailures       int    // The number of consecutive failures.
 	pausedUntil               time.Time
 	respondedAt               time.Time // When the node last responded to an attempt.
+	leaderAccess              leaderAccess
 	notPreferredUntil         time.Time
 	latestResponsivenessCheck *responsivenessCheck // The latest check, or nil. It is guarded by nodeList.mu.
 }
@@ -78,8 +79,8 @@ func parseBaseURL(address string) (string, error) {
 	return u.Scheme + "://" + u.Host, nil
 }
 
-// pick returns the next node that is not paused, in round-robin order. It returns avoid only if all other nodes are
-// paused. If every node is paused, it returns the node whose pause ends first.
+// pick returns the next node that is not paused, in round-robin order. Nodes that are cut off come last. It returns
+// avoid only if all other nodes are paused. If every node is paused, it returns the node whose pause ends first.
 //
 // A first attempt, which has no node to avoid, goes to a fallback node only if all regular nodes are paused. A retry
 // can go to any node, because the regular nodes may all be responding with errors that do not pause them.
@@ -91,11 +92,13 @@ func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	if avoid != nil {
 		lists = lists[1:]
 	}
-	for _, list := range lists {
-		for i := range list {
-			n := list[(l.roundRobinIndex+i)%len(list)]
-			if n != avoid && !now.Before(n.pausedUntil) {
-				return n
+	for _, acceptCutOff := range []bool{false, true} {
+		for _, list := range lists {
+			for i := range list {
+				n := list[(l.roundRobinIndex+i)%len(list)]
+				if n != avoid && !now.Before(n.pausedUntil) && (acceptCutOff || n.leaderAccess.admitsRequest(now)) {
+					return n
+				}
 			}
 		}
 	}
@@ -231,6 +234,12 @@ func (c *Client) discoverNodes(ctx context.Context) {
 	list, err := c.fetchNodeList(ctx, from)
 	if err != nil {
 		c.nodes.recordFailure(from, time.Now()) // The next refresh asks another node.
+		return
+	}
+	if !c.nodes.trustsNodeList(from, &list) {
+		if c.nodes.recordLeaderMissed(from, time.Now()) {
+			c.triggerDiscovery() // The next refresh asks another node.
+		}
 		return
 	}
 	var found, regular []*node
