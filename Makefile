@@ -237,12 +237,17 @@ test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test s
 	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' ./tests/e2e
 
 ##@ Benchmarks
-.PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports bench-webhook growth peak failover members
+.PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports bench-webhook growth failover members
 
 PEERS = cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) TARGETS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
 
+# The part overload has its own defaults, so it gets ROUNDS and SECONDS only if you set them.
+if_set = $(if $(filter file,$(origin $1)),,$($1))
+OVERLOAD = OVERLOAD_ROUNDS=$(call if_set,ROUNDS) OVERLOAD_SECONDS=$(call if_set,SECONDS)
+
 # PART_PEERS lists the peers that PART needs. If it is empty, install.sh installs all peers.
 PART_PEERS = $(if $(filter hot latency socket memory,$(PART)),redis valkey) \
+	$(if $(filter overload%,$(PART)),haproxy) \
 	$(if $(filter clients%,$(PART)),redis) \
 	$(if $(filter clients clients/node%,$(PART)),ioredis) \
 	$(if $(filter clients clients/asyncio% clients/threads%,$(PART)),redis-py) \
@@ -250,7 +255,7 @@ PART_PEERS = $(if $(filter hot latency socket memory,$(PART)),redis valkey) \
 
 bench: ## Install Redis, Valkey, PostgreSQL and etcd and compare Stockade with them, for docs/evaluating/performance.md (over 1 hour); PART=clients or PART=hot runs one part, and DELAYS=cloud or DELAYS=loopback one setup
 	@$(if $(filter catalogue carts million history%,$(PART)),true,bench/peers/install.sh $(PART_PEERS))
-	@$(PEERS) -run '^TestTargets$$/$(PART)'
+	@export $(OVERLOAD) && $(PEERS) -run '^TestTargets$$/$(PART)'
 
 bench-go: ## Run the Go benchmarks that match BENCH (default all) in BENCHPKG (default ./allocator/...)
 	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(BENCHPKG)
@@ -277,11 +282,6 @@ growth: PART = short
 growth: ROUNDS = $(if $(filter minute,$(PART)),1,3)
 growth: ## Measure whole sales on 1, 3 and 9 active shards and redraw docs/evaluating/growth.svg (3 minutes, requires root); PART=minute measures one long sale instead
 	@export GROWTH_PICTURE=$(abspath docs/evaluating/growth.svg) && $(PEERS) -run '^TestGrowth$$/$(PART)'
-
-peak: ROUNDS = 2
-peak: SECONDS = 10
-peak: ## Compare the peak throughput with and without a preferred node, under equal CPU limits (requires root)
-	@export PEAK_SECONDS=$(SECONDS) && $(PEERS) -run '^TestPeak$$'
 
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)
 	@FAILOVER_KILLS=$(KILLS) FAILOVER_ROUTERS=$(ROUTERS) $(GO) test -timeout 24h -count 1 -run '^TestFailover$$' -v ./tests/e2e

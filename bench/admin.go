@@ -58,18 +58,32 @@ func (a *adminClient) createSKUs(ctx context.Context, skus []string, units int64
 		for _, sku := range part {
 			rows = fmt.Appendf(rows, "%s,%d,%s\n", sku, units, end.UTC().Format(time.RFC3339))
 		}
-		responseBody, err := a.send(ctx, adminRequest{method: http.MethodPost, path: "/v1/skus/import", body: rows})
-		if err != nil {
+		if err := a.importSKUs(ctx, rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// createDropSKU creates a SKU with a sale window and a limit of one unit per buyer.
+func (a *adminClient) createDropSKU(ctx context.Context, sku string, units int64, start, end time.Time) error {
+	rows := csvBody("sku,on_hand,max_per_buyer,sale_starts_at,sale_ends_at\n")
+	startText := start.UTC().Truncate(time.Millisecond).Format(time.RFC3339Nano)
+	return a.importSKUs(ctx, fmt.Appendf(rows, "%s,%d,1,%s,%s\n", sku, units, startText, end.UTC().Format(time.RFC3339)))
+}
+
+func (a *adminClient) importSKUs(ctx context.Context, rows csvBody) error {
+	responseBody, err := a.send(ctx, adminRequest{method: http.MethodPost, path: "/v1/skus/import", body: rows})
+	if err != nil {
+		return fmt.Errorf("import: %w", err)
+	}
+	for results := json.NewDecoder(bytes.NewReader(responseBody)); results.More(); {
+		var r api.ImportResult
+		if err := results.Decode(&r); err != nil {
 			return fmt.Errorf("import: %w", err)
 		}
-		for results := json.NewDecoder(bytes.NewReader(responseBody)); results.More(); {
-			var r api.ImportResult
-			if err := results.Decode(&r); err != nil {
-				return fmt.Errorf("import: %w", err)
-			}
-			if r.Problem != nil {
-				return fmt.Errorf("create %s: %d %s %s", r.SKU, r.Status, r.Problem.Code, r.Problem.Detail)
-			}
+		if r.Problem != nil {
+			return fmt.Errorf("create %s: %d %s %s", r.SKU, r.Status, r.Problem.Code, r.Problem.Detail)
 		}
 	}
 	return nil

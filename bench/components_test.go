@@ -179,7 +179,7 @@ func TestDriverDetectsBottleneck(t *testing.T) {
 		d       DriverUsage
 		limited bool
 	}{{DriverUsage{CPU: 1, CPUs: 2, WakeDelayP99Ms: 0.2}, false}, {DriverUsage{CPU: 1.9, CPUs: 2}, true}, {DriverUsage{CPU: 0.1, CPUs: 2, WakeDelayP99Ms: 6}, true}} {
-		row.d.detectBottleneck()
+		row.d.detectBottleneck(bottleneckWakeDelayMillis)
 		if (row.d.Bottleneck != "") != row.limited {
 			t.Errorf("got %+v, want a bottleneck: %v", row.d, row.limited)
 		}

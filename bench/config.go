@@ -7,6 +7,8 @@ import (
 	"net"
 	"strings"
 	"time"
+
+	"stockade/router/client"
 )
 
 // These constants limit the settings of a run.
@@ -56,6 +58,7 @@ type Target struct {
 	Token    string      // Token is the API token for all requests. It may be empty.
 
 	fallbackNodes []string // Addresses of the cluster's fallback nodes, which Run moves here from Nodes.
+	hasFixedNodes bool     // Whether the caller of Run has set Nodes.
 }
 
 // LoadConfig specifies when requests are sent, and for how long.
@@ -103,6 +106,10 @@ func (c *Config) Validate() error {
 		return errors.New("--rate cannot be used with --arrivals closed, because a closed loop has no fixed rate")
 	case c.Arrivals == ClosedLoop && w.rateProfile != nil:
 		return fmt.Errorf("the %s workload varies the request rate: set its peak with --rate", w.Name)
+	case c.Arrivals == ClosedLoop && c.UseGoClient && w.Name == CrowdWorkload:
+		return errors.New("--client requires --rate in the crowd workload, because the capacity is measured without batching")
+	case c.SKUs != 0 && w.Name == CrowdWorkload:
+		return errors.New("--skus cannot be used with the crowd workload, whose drop has one SKU")
 	case c.Connections < 1 || c.Connections > MaxConnections:
 		return fmt.Errorf("--connections must be from 1 to %d, got %d", MaxConnections, c.Connections)
 	case c.Duration <= 0 || c.Warmup < 0 || c.Duration+c.Warmup > MaxDuration:
@@ -126,6 +133,15 @@ func (c *Config) Validate() error {
 func (c *Config) urlScheme() string {
 	scheme, _, _ := strings.Cut(c.AdminURL, "//")
 	return scheme + "//"
+}
+
+// clientConfig returns the configuration of a Go client with default settings.
+func (c *Config) clientConfig() client.Config {
+	config := client.Config{TLS: c.TLS, Token: c.Token, FixedNodes: c.hasFixedNodes}
+	for _, addr := range c.Nodes {
+		config.Nodes = append(config.Nodes, c.urlScheme()+addr)
+	}
+	return config
 }
 
 func (c *Config) validateSizes(w *Workload) error {

@@ -2,7 +2,11 @@ package bench
 
 import (
 	"bytes"
+	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -41,7 +45,7 @@ func newConn(cfg *Config, worker int) *conn {
 			Addr:                     addr,
 			IsTLS:                    cfg.urlScheme() == "https://",
 			TLSConfig:                cfg.TLS,
-			DialDualStack:            true,
+			DialTimeout:              cfg.dial,
 			MaxConns:                 1,
 			MaxResponseBodySize:      maxResponseBytes,
 			NoDefaultUserAgentHeader: true,
@@ -51,6 +55,24 @@ func newConn(cfg *Config, worker int) *conn {
 		})
 	}
 	return c
+}
+
+// errNotConnected means that a request was not sent, because its connection could not be opened.
+var errNotConnected = errors.New("cannot connect")
+
+// dial opens a connection to a data port. It includes the TLS handshake, to which fasthttp would apply no timeout.
+func (c *Config) dial(addr string, timeout time.Duration) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	defer cancel()
+	dial := new(net.Dialer).DialContext
+	if c.urlScheme() == "https://" {
+		dial = (&tls.Dialer{Config: c.TLS}).DialContext
+	}
+	opened, err := dial(ctx, "tcp", addr)
+	if err != nil {
+		return nil, errors.Join(errNotConnected, err)
+	}
+	return opened, nil
 }
 
 // failOver selects the node for the next request, after a request got no response. It selects a fallback node only
@@ -76,6 +98,11 @@ type response struct {
 	outcomes      []Outcome // One per reservation. Valid until the next request.
 	reservationID string    // The reservation's ID, if the request was not a batch.
 	replayed      bool
+
+	status       int // It is 0 for a successful batch, and if there was no response.
+	notConnected bool
+	overloaded   bool
+	retryAfter   time.Duration
 }
 
 // uniformResponse returns a response in which all n items have the same outcome.
@@ -87,13 +114,17 @@ func (c *conn) uniformResponse(n int, o Outcome) response {
 	return response{outcomes: c.outcomes}
 }
 
-// post sends c.body with the given timeout, and returns the outcomes of the n reservations in the request.
-func (c *conn) post(path, key string, n int, timeout time.Duration) (r response) {
+func (c *conn) post(path, key string, n int, timeout time.Duration) response {
+	return c.send(fasthttp.MethodPost, path, key, n, timeout)
+}
+
+// send sends c.requestBody with the given timeout, and returns the outcomes of the n items in the request.
+func (c *conn) send(method, path, key string, n int, timeout time.Duration) (r response) {
 	req, res := fasthttp.AcquireRequest(), fasthttp.AcquireResponse()
 	defer fasthttp.ReleaseRequest(req)
 	defer fasthttp.ReleaseResponse(res)
 	client := c.clients[c.currentClient]
-	req.Header.SetMethod(fasthttp.MethodPost)
+	req.Header.SetMethod(method)
 	req.SetRequestURI(path)
 	req.SetHost(client.Addr)
 	if client.IsTLS {
@@ -111,7 +142,9 @@ func (c *conn) post(path, key string, n int, timeout time.Duration) (r response)
 	req.SetBodyRaw(c.requestBody)
 	if err := client.DoTimeout(req, res, timeout+responseGracePeriod); err != nil {
 		c.failOver()
-		return c.uniformResponse(n, Unknown)
+		r = c.uniformResponse(n, Unknown)
+		r.notConnected = errors.Is(err, errNotConnected)
+		return r
 	}
 	c.consecutiveFailures = 0
 	status := res.StatusCode()
@@ -119,6 +152,12 @@ func (c *conn) post(path, key string, n int, timeout time.Duration) (r response)
 		return c.parseBatchOutcomes(res.Body(), n)
 	}
 	r = c.uniformResponse(n, detectSoldOut(outcomeOfStatus(status), res.Body()))
+	r.status = status
+	if r.outcomes[0] == NotExecuted {
+		seconds, _ := strconv.Atoi(string(res.Header.Peek("Retry-After"))) // It is 0 without the header.
+		r.retryAfter = time.Duration(seconds) * time.Second
+		r.overloaded = bytes.Contains(res.Body(), overloadedCode)
+	}
 	if location := res.Header.Peek("Location"); r.outcomes[0] == Accepted && len(location) > 0 {
 		r.reservationID = strings.TrimPrefix(string(location), pathReservations+"/")
 		r.replayed = string(res.Header.Peek("Idempotent-Replayed")) == "true"
@@ -130,6 +169,8 @@ const pathReservations = "/v1/reservations"
 
 // insufficientStockCode identifies the rejection that counts as sold out.
 var insufficientStockCode = []byte(`"code":"insufficient-stock"`)
+
+var overloadedCode = []byte(`"code":"overloaded"`)
 
 // detectSoldOut returns SoldOut for a rejection because of insufficient stock. It returns any other outcome
 // unchanged.

@@ -9,4 +9,6 @@
 // Read the files in this order: config.go (the settings of a run), workload.go (which requests are sent),
 // arrivals.go (when they are sent), driver.go (the load generator), recorder.go and result.go (the results), and
 // proof.go (the stock verification). Package report formats results and checks them against objectives.
+//
+// The crowd workload has its own load generator, which starts in crowd_run.go.
 package bench

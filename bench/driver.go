@@ -187,19 +187,26 @@ func (w *worker) reserveWithClient(key string, lines []api.Line, ttl, timeout ti
 		q.Lines = lines
 	}
 	reservation, err := w.client.Reserve(ctx, key, q)
+	r := w.conn.uniformResponse(1, outcomeOfError(err))
+	if err == nil {
+		r.reservationID = reservation.ID
+	}
+	return r
+}
+
+// outcomeOfError returns the outcome of a call of the Go client.
+func outcomeOfError(err error) Outcome {
 	switch {
 	case err == nil:
-		r := w.conn.uniformResponse(1, Accepted)
-		r.reservationID = reservation.ID
-		return r
-	case errors.Is(err, client.InsufficientStock):
-		return w.conn.uniformResponse(1, SoldOut)
-	case errors.Is(err, client.ErrNothingDone):
-		return w.conn.uniformResponse(1, NotExecuted)
+		return Accepted
 	case errors.Is(err, client.ErrUnknown):
-		return w.conn.uniformResponse(1, Unknown)
+		return Unknown
+	case errors.Is(err, client.InsufficientStock):
+		return SoldOut
+	case errors.Is(err, client.ErrNothingDone):
+		return NotExecuted
 	default:
-		return w.conn.uniformResponse(1, Rejected)
+		return Rejected
 	}
 }
 

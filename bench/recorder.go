@@ -36,10 +36,30 @@ const (
 	opConfirm
 	opCancel
 	opRetry // a deliberate retry of an accepted reservation, with the same key
+
+	// Only the crowd workload has the following operations.
+	opAvailability
+	opAdmission
+	opToken
+	opWait // a reservation that waits for units
+	opShopperReserve
+	opShopperConfirm
 	operationCount
 )
 
-var operationNames = [operationCount]string{"reserve", "confirm", "cancel", "repeat"}
+var operationNames = [operationCount]string{
+	"reserve", "confirm", "cancel", "repeat", "availability", "admission", "token", "wait", "shopper_reserve", "shopper_confirm",
+}
+
+// OperationNames returns the names that operations can have in a result.
+func OperationNames() []string { return operationNames[:] }
+
+// offeredOperations lists the operations that make up the rate of a run. Rates and windows count only these.
+var offeredOperations = []operation{opAvailability, opReserve, opAdmission, opToken, opWait}
+
+func (op operation) reserves() bool { return op == opReserve || op == opWait || op == opShopperReserve }
+
+func (op operation) confirms() bool { return op == opConfirm || op == opShopperConfirm }
 
 // Histograms record latencies from one microsecond to one minute, with three significant digits. One minute is
 // longer than any request timeout.
@@ -92,12 +112,14 @@ func (s *histogramSet) reset() {
 	}
 }
 
-// reserveCount returns the number of reservations that had the given outcome.
-func (s *histogramSet) reserveCount(o Outcome) int64 {
-	if h := s[opReserve][o]; h != nil {
-		return h.TotalCount()
+// offeredCount returns the number of offeredOperations that had the given outcome.
+func (s *histogramSet) offeredCount(o Outcome) (count int64) {
+	for _, op := range offeredOperations {
+		if h := s[op][o]; h != nil {
+			count += h.TotalCount()
+		}
 	}
-	return 0
+	return count
 }
 
 // recorder collects latencies from many workers. The window collector drains it once per second.

@@ -27,6 +27,8 @@ type Result struct {
 	Windows    []Window    `json:"windows"`
 	Driver     DriverUsage `json:"driver"`
 	Proof      Proof       `json:"proof"`
+
+	Crowd *CrowdResult `json:"crowd,omitempty"`
 }
 
 // Settings are the settings of the run, including chosen defaults.
@@ -48,7 +50,8 @@ type Settings struct {
 	Seed               uint64   `json:"seed"`
 }
 
-// Rates contains reservations per second over the measured phase, which ends with the last response.
+// Rates contains reservations per second over the measured phase, which ends with the last response. For the crowd
+// workload, it contains the calls that were due during the peak.
 type Rates struct {
 	Offered   float64 `json:"offered"`  // Reservations that were due.
 	Completed float64 `json:"answered"` // Reservations that were sent and have a known outcome.
@@ -87,7 +90,7 @@ type PercentilePoint struct {
 type Window struct {
 	At       float64          `json:"at_seconds"` // The start of the window.
 	Seconds  float64          `json:"seconds"`
-	Outcomes map[string]int64 `json:"outcomes"` // Reservations by outcome.
+	Outcomes map[string]int64 `json:"outcomes"` // Reservations, or all of a crowd's calls, by outcome.
 	P50      float64          `json:"p50_ms"`
 	P99      float64          `json:"p99_ms"`
 	P999     float64          `json:"p999_ms"`
@@ -111,11 +114,11 @@ const (
 )
 
 // detectBottleneck sets Bottleneck if the load generator was the bottleneck.
-func (d *DriverUsage) detectBottleneck() {
+func (d *DriverUsage) detectBottleneck(maxWakeDelayMillis float64) {
 	switch {
 	case d.CPU > bottleneckCPUFraction*float64(d.CPUs):
 		d.Bottleneck = "it used nearly all CPU cores; run it on a separate machine or use fewer connections"
-	case d.WakeDelayP99Ms > bottleneckWakeDelayMillis:
+	case d.WakeDelayP99Ms > maxWakeDelayMillis:
 		d.Bottleneck = "it could not send requests on schedule, because other processes kept the machine busy"
 	}
 }
@@ -168,7 +171,7 @@ func summarizeOperations(s *histogramSet) (all []Operation) {
 func summarizeWindow(s *histogramSet, at, lasted time.Duration) Window {
 	w := Window{At: at.Seconds(), Seconds: lasted.Seconds(), Outcomes: make(map[string]int64)}
 	for o := range outcomeCount {
-		if n := s.reserveCount(o); n > 0 {
+		if n := s.offeredCount(o); n > 0 {
 			w.Outcomes[o.String()] = n
 		}
 	}

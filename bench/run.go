@@ -71,21 +71,19 @@ func Run(ctx context.Context, cfg Config, version string, onProgress func(Progre
 	if err := r.prepare(ctx); err != nil {
 		return nil, err
 	}
-	if r.client != nil {
-		defer r.client.Close()
+	runWorkload := r.runReservations
+	if workload.Name == CrowdWorkload {
+		runWorkload = r.runCrowd
 	}
-	if cfg.Warmup > 0 {
-		if err := r.warmUp(ctx); err != nil {
-			return nil, err
-		}
+	if err := runWorkload(ctx); err != nil {
+		return nil, err
 	}
-	r.measure(ctx)
 	r.verifyStock()
 	r.admin.removeAvailableStock(r.unlimitedSKUs)
 	return &r.result, nil
 }
 
-// prepare looks up the cluster and creates the SKUs.
+// prepare looks up the cluster and completes the settings.
 func (r *benchmarkRun) prepare(ctx context.Context) error {
 	cluster, err := r.admin.getCluster(ctx)
 	if err != nil {
@@ -99,8 +97,8 @@ func (r *benchmarkRun) prepare(ctx context.Context) error {
 			alive = append(alive, n.HTTP)
 		}
 	}
-	hasTargets := len(r.cfg.Nodes) > 0
-	if !hasTargets {
+	r.cfg.hasFixedNodes = len(r.cfg.Nodes) > 0
+	if !r.cfg.hasFixedNodes {
 		r.cfg.Nodes = alive
 	}
 	if len(r.cfg.Nodes) == 0 {
@@ -113,24 +111,31 @@ func (r *benchmarkRun) prepare(ctx context.Context) error {
 	r.applyDefaults()
 	r.skus = r.skuNames("")
 	r.accounts = newStockAccounts(len(r.skus))
+	return nil
+}
+
+// runReservations creates the SKUs, and runs the warm-up and the measurement of any workload except the crowd.
+func (r *benchmarkRun) runReservations(ctx context.Context) error {
 	if err := r.createSKUs(ctx, r.skus, r.initialUnitsPerSKU); err != nil {
 		return fmt.Errorf("create the benchmark SKUs: %w", err)
 	}
 	if r.cfg.UseGoClient {
-		var nodes []string
-		for _, addr := range r.cfg.Nodes {
-			nodes = append(nodes, r.cfg.urlScheme()+addr)
+		config := r.cfg.clientConfig()
+		config.Timeout, config.AttemptTimeout = r.cfg.Timeout, r.cfg.Timeout
+		c, err := client.New(config)
+		if err != nil {
+			return err
 		}
-		r.client, err = client.New(client.Config{
-			Nodes:          nodes,
-			TLS:            r.cfg.TLS,
-			Token:          r.cfg.Token,
-			Timeout:        r.cfg.Timeout,
-			AttemptTimeout: r.cfg.Timeout,
-			FixedNodes:     hasTargets,
-		})
+		defer c.Close()
+		r.client = c
 	}
-	return err
+	if r.cfg.Warmup > 0 {
+		if err := r.warmUp(ctx); err != nil {
+			return err
+		}
+	}
+	r.measure(ctx)
+	return nil
 }
 
 // verifyCertificates returns an error if a node's certificate is not valid for its address, because every request
@@ -213,7 +218,7 @@ func (r *benchmarkRun) warmUp(ctx context.Context) error {
 		}
 	}
 	d := r.newDriver("warm", skus, accounts, r.cfg.Warmup, nil)
-	collector := r.startWindowCollector(d, "warm-up", r.cfg.Warmup)
+	collector := r.startWindowCollector(d.recorder, d.startedAt, "warm-up", r.cfg.Warmup)
 	d.run(ctx)
 	collector.stop()
 	return nil
@@ -249,7 +254,7 @@ func (r *benchmarkRun) measure(ctx context.Context) {
 	cpu := platform.CPUTime()
 	d := r.newDriver("run", r.skus, r.accounts, r.cfg.Duration, r.workload.rateProfile)
 	stopRestock := r.scheduleRestock(d)
-	collector := r.startWindowCollector(d, "run", r.cfg.Duration)
+	collector := r.startWindowCollector(d.recorder, d.startedAt, "run", r.cfg.Duration)
 	d.run(ctx)
 	took := time.Since(d.startedAt)
 	collector.stop()
@@ -258,28 +263,32 @@ func (r *benchmarkRun) measure(ctx context.Context) {
 	r.result.Interrupted = ctx.Err() != nil
 	r.result.Windows = collector.windows
 	r.result.Operations = summarizeOperations(&collector.total)
-	r.computeRates(d, collector)
-	r.result.Driver = DriverUsage{
-		CPU:                (platform.CPUTime() - cpu).Seconds() / took.Seconds(),
-		CPUs:               runtime.NumCPU(),
-		WakeDelayP99Ms:     microsToMillis(d.recorder.workerWakeDelay.h.ValueAtPercentile(99)),
-		NoIdleConnFraction: float64(d.recorder.requestsWithoutIdleConn.Load()*int64(d.batchSize)) / float64(max(1, d.recorder.offeredReservations.Load())),
-	}
-	r.result.Driver.detectBottleneck()
+	r.computeRates(d.recorder, &collector.total)
+	r.result.Driver = summarizeDriverUsage(d.recorder, (platform.CPUTime()-cpu).Seconds()/took.Seconds(), d.batchSize)
+	r.result.Driver.detectBottleneck(bottleneckWakeDelayMillis)
 }
 
-func (r *benchmarkRun) computeRates(d *driver, w *windowCollector) {
+func summarizeDriverUsage(rec *recorder, usedCores float64, batchSize int) DriverUsage {
+	return DriverUsage{
+		CPU:                usedCores,
+		CPUs:               runtime.NumCPU(),
+		WakeDelayP99Ms:     microsToMillis(rec.workerWakeDelay.h.ValueAtPercentile(99)),
+		NoIdleConnFraction: float64(rec.requestsWithoutIdleConn.Load()*int64(batchSize)) / float64(max(1, rec.offeredReservations.Load())),
+	}
+}
+
+func (r *benchmarkRun) computeRates(rec *recorder, total *histogramSet) {
 	var answered int64
 	for o := range outcomeCount {
 		if o != Unknown && o != GaveUp {
-			answered += w.total.reserveCount(o)
+			answered += total.offeredCount(o)
 		}
 	}
 	seconds := r.result.Seconds
 	r.result.Rates = Rates{
-		Offered:   float64(d.recorder.offeredReservations.Load()) / seconds,
+		Offered:   float64(rec.offeredReservations.Load()) / seconds,
 		Completed: float64(answered) / seconds,
-		Accepted:  float64(w.total.reserveCount(Accepted)) / seconds,
+		Accepted:  float64(total.offeredCount(Accepted)) / seconds,
 	}
 }
 
@@ -322,6 +331,10 @@ func (r *benchmarkRun) verifyStock() {
 	}
 	for i := range audits {
 		p.verifyAndAddSKU(&r.accounts.skus[i], &audits[i])
+	}
+	if c := r.result.Crowd; c != nil {
+		c.TakenUnits = audits[dropSKU].Reserved + audits[dropSKU].Committed
+		c.OrphanedUnits = max(0, c.TakenUnits-r.accounts.skus[dropSKU].acceptedUnits.Load())
 	}
 	p.AcceptedRetries = r.accounts.acceptedRetries.Load()
 	p.Duplicates += r.accounts.retriesWithDifferentID.Load()

@@ -13,6 +13,9 @@ import (
 // stock verification must pass.
 func TestEveryWorkload(t *testing.T) {
 	for _, w := range Workloads() {
+		if w.Name == CrowdWorkload {
+			continue // TestRunCrowd covers it.
+		}
 		t.Run(w.Name, func(t *testing.T) {
 			f := newFakeCluster(t, "")
 			cfg := f.config(w.Name)

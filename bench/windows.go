@@ -5,10 +5,11 @@ import "time"
 // windowLength is the interval at which a run's statistics are sampled.
 const windowLength = time.Second
 
-// windowCollector drains a driver's recorder once per window, and reports the progress. Its goroutine runs until
+// windowCollector drains a recorder once per window, and reports the progress. Its goroutine runs until
 // stop is called.
 type windowCollector struct {
-	driver        *driver
+	recorder      *recorder
+	startedAt     time.Time
 	onProgress    func(Progress)
 	phase         string
 	phaseDuration time.Duration
@@ -19,9 +20,10 @@ type windowCollector struct {
 	stopped       chan struct{}
 }
 
-func (r *benchmarkRun) startWindowCollector(d *driver, phase string, length time.Duration) *windowCollector {
+func (r *benchmarkRun) startWindowCollector(rec *recorder, startedAt time.Time, phase string, length time.Duration) *windowCollector {
 	w := &windowCollector{
-		driver:        d,
+		recorder:      rec,
+		startedAt:     startedAt,
 		onProgress:    r.onProgress,
 		phase:         phase,
 		phaseDuration: length,
@@ -49,8 +51,8 @@ func (w *windowCollector) run() {
 
 // finishWindow ends the current window, stores its statistics, and reports the progress.
 func (w *windowCollector) finishWindow() {
-	now := time.Since(w.driver.startedAt)
-	set := w.driver.recorder.drain()
+	now := time.Since(w.startedAt)
+	set := w.recorder.drain()
 	w.total.merge(set)
 	window := summarizeWindow(set, w.windowStart, now-w.windowStart)
 	w.windowStart = now

@@ -144,6 +144,13 @@ var workloads = []Workload{
 		pickSKUs:         pickFirstSKU,
 		pickAction:       alwaysKeepReserved,
 	},
+	{
+		Name:            CrowdWorkload,
+		Description:     "a drop of 1,000 units, with reads, purchase tokens, waits, payments and shoppers of other SKUs",
+		defaultSKUCount: 1 + shopperSKUs,
+		defaultStock:    func(float64) int64 { return 1000 },
+		hasFollowUps:    true,
+	},
 }
 
 // Workloads returns all workloads.

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"bufio"
-	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,13 +73,20 @@ func (c *cluster) mustCreateSKU(sku string, units int) {
 }
 
 // sumMetric sums a metric over all shards and nodes. It returns 0 if the build does not have the metric.
-func (c *cluster) sumMetric(name string) (sum float64) {
+func (c *cluster) sumMetric(name string) float64 {
 	c.Helper()
-	for _, url := range c.StockadeAdminURLs {
-		res, err := http.Get(url + "/metrics")
+	return c.sumSeries(c.StockadeAdminURLs, name, "")
+}
+
+// sumSeries sums the series of a metric that have a label, such as shard="0", over the given admin ports.
+func (c *cluster) sumSeries(adminURLs []string, name, label string) (sum float64) {
+	c.Helper()
+	for _, url := range adminURLs {
+		res, err := c.adminClient().Get(url + "/metrics")
 		c.must(err)
 		for lines := bufio.NewScanner(res.Body); lines.Scan(); {
-			if strings.HasPrefix(lines.Text(), name+"{") || strings.HasPrefix(lines.Text(), name+" ") {
+			hasName := strings.HasPrefix(lines.Text(), name+"{") || strings.HasPrefix(lines.Text(), name+" ")
+			if hasName && strings.Contains(lines.Text(), label) {
 				v, err := strconv.ParseFloat(lines.Text()[strings.LastIndexByte(lines.Text(), ' ')+1:], 64)
 				c.must(err)
 				sum += v

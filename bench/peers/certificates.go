@@ -11,7 +11,8 @@ import (
 	"path/filepath"
 )
 
-// certificates are the TLS certificates of three servers on loopback. Stockade, Redis and Valkey use the same ones.
+// certificates are the TLS certificates of three servers and a router on loopback. Stockade, Redis and Valkey use the
+// same ones.
 type certificates struct {
 	dir string
 	// client is the configuration of every measured connection. It has no client certificate, because Stockade
@@ -23,7 +24,7 @@ type certificates struct {
 
 // createCertificates creates the certificates in dir with a Stockade binary.
 func createCertificates(ctx context.Context, program, dir string) (*certificates, error) {
-	args := []string{"certs", "create", dir}
+	args := []string{"certs", "create", dir, "router=127.0.0.1"}
 	for i := range 3 {
 		args = append(args, nodeName(i)+"=127.0.0.1")
 	}
@@ -76,6 +77,13 @@ func (s *Servers) clientTLS() *tls.Config {
 		return nil
 	}
 	return s.certs.client
+}
+
+func (s *Servers) urlScheme() string {
+	if s.certs == nil {
+		return "http://"
+	}
+	return "https://"
 }
 
 // adminClient returns the HTTP client for health checks and Stockade's admin port.

@@ -29,7 +29,7 @@ type cgroup struct {
 // newCgroup creates a control group without a CPU limit.
 func newCgroup(name string) (cgroup, error) {
 	const root = "/sys/fs/cgroup"
-	name = fmt.Sprintf("stockade-growth-%d-%s", os.Getpid(), name)
+	name = fmt.Sprintf("stockade-bench-%d-%s", os.Getpid(), name)
 	g := cgroup{dir: filepath.Join(root, name)}
 	if _, err := os.Stat(root + "/cpu/cpu.cfs_quota_us"); err == nil {
 		g = cgroup{dir: filepath.Join(root, "cpu", name), v1: true}
@@ -45,17 +45,28 @@ func newCgroup(name string) (cgroup, error) {
 // add moves a process with all its threads into the group.
 func (g cgroup) add(pid int) error { return g.write("cgroup.procs", strconv.Itoa(pid)) }
 
-// setLimited turns the group's CPU quota on or off.
-func (g cgroup) setLimited(on bool) error {
+// noQuota removes the limit of a group.
+const noQuota time.Duration = 0
+
+// setQuota sets the CPU time that the group gets in each cpuPeriod.
+func (g cgroup) setQuota(quota time.Duration) error {
 	switch {
-	case g.v1 && on:
-		return errors.Join(g.write("cpu.cfs_period_us", fmt.Sprint(cpuPeriod.Microseconds())), g.write("cpu.cfs_quota_us", fmt.Sprint(cpuQuota.Microseconds())))
+	case g.v1 && quota != noQuota:
+		return errors.Join(g.write("cpu.cfs_period_us", fmt.Sprint(cpuPeriod.Microseconds())), g.write("cpu.cfs_quota_us", fmt.Sprint(quota.Microseconds())))
 	case g.v1:
 		return g.write("cpu.cfs_quota_us", "-1")
-	case on:
-		return g.write("cpu.max", fmt.Sprint(cpuQuota.Microseconds(), cpuPeriod.Microseconds()))
+	case quota != noQuota:
+		return g.write("cpu.max", fmt.Sprint(quota.Microseconds(), cpuPeriod.Microseconds()))
 	}
 	return g.write("cpu.max", "max")
+}
+
+// prioritize gives the group 20 times the default weight, so that a busy load generator cannot take its quota.
+func (g cgroup) prioritize() error {
+	if g.v1 {
+		return g.write("cpu.shares", "20480")
+	}
+	return g.write("cpu.weight", "2000")
 }
 
 func (g cgroup) write(file, text string) error {

@@ -1,8 +1,8 @@
 #!/bin/sh
 # Installs servers and Redis libraries, unless they are there, without starting any service: tests and benchmarks start
-# their own. Names (redis, valkey, etcd, postgresql, ioredis, redis-py, phpredis) choose some; else all.
+# their own. Names (redis, valkey, etcd, postgresql, haproxy, ioredis, redis-py, phpredis) choose some; else all.
 set -eu
-wanted=" ${*:-redis valkey etcd postgresql ioredis redis-py phpredis} "
+wanted=" ${*:-redis valkey etcd postgresql haproxy ioredis redis-py phpredis} "
 wants() { case "$wanted" in *" $1 "*) ;; *) return 1 ;; esac; }
 
 peers=$(cd "$(dirname "$0")" && pwd)
@@ -35,6 +35,7 @@ has_php_fpm() {
 
 need=
 ! wants etcd || command -v etcd >/dev/null || need="$need etcd-server"
+! wants haproxy || command -v haproxy >/dev/null || need="$need haproxy"
 ! wants postgresql || ls /usr/lib/postgresql/*/bin/initdb >/dev/null 2>&1 || need="$need postgresql"
 ! wants phpredis || has_php_fpm || need="$need php-cli php-fpm php-curl php-redis php-apcu"
 # shellcheck disable=SC2086 # Each package is one word.

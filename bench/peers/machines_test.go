@@ -7,11 +7,10 @@ import (
 	"time"
 )
 
-// machineCount is the number of nodes in a limitedCluster.
+// machineCount is the number of nodes that withLimitedCluster starts.
 const machineCount = 9
 
-// limitedCluster is a cluster in which each node runs in its own control group, which simulates a machine. All
-// requests go through a standalone router that has no CPU limit.
+// limitedCluster is a cluster in which each node runs in its own control group, which simulates a machine.
 type limitedCluster struct {
 	*cluster
 	groups []cgroup // One for each node, in the order of the processes.
@@ -21,19 +20,15 @@ type limitedCluster struct {
 // warmUpSale opens the connections, and lets the clients learn that they may send batches.
 var warmUpSale = salePlan{prefix: "warm-", requests: 10_000, skus: 1, lines: 1, minStock: 0.9, maxStock: 0.9, callersPerClient: 64}
 
-// withLimitedCluster starts a cluster, warms it up, calls f, and then removes the cluster and its control groups.
+// withLimitedCluster starts a cluster, warms it up, calls f, and then removes the cluster and its control groups. All
+// requests go through a standalone router that has no CPU limit.
 func (b *benchmark) withLimitedCluster(ctx context.Context, l layout, f func(*limitedCluster)) {
 	m := &limitedCluster{cluster: &cluster{benchmark: b, Servers: startTestServers(b, 0)}}
 	defer m.close()
 	m.withRouter = true
 	shards := strconv.Itoa(l.activeShards)
 	b.must(m.startNodes(ctx, l.program, machineCount, "--shards", shards, "--in-use", shards))
-	for i, p := range m.processes[:machineCount] {
-		g, err := newCgroup(nodeName(i))
-		b.must(err)
-		m.groups = append(m.groups, g)
-		b.must(g.add(p.cmd.Process.Pid))
-	}
+	m.createGroups(m.processes[:machineCount])
 	m.mustCreateSKU("gone", 1) // flushSalesHistory needs this SKU.
 	m.buyers = b.connectBuyers(m.routerAddr)
 
@@ -42,6 +37,16 @@ func (b *benchmark) withLimitedCluster(ctx context.Context, l layout, f func(*li
 	_, err := m.buyers.buy(ctx, warmUp)
 	b.must(err)
 	f(m)
+}
+
+// createGroups moves each process into a control group of its own.
+func (m *limitedCluster) createGroups(processes []*process) {
+	for i, p := range processes {
+		g, err := newCgroup(nodeName(i))
+		m.must(err)
+		m.groups = append(m.groups, g)
+		m.must(g.add(p.cmd.Process.Pid))
+	}
 }
 
 func (m *limitedCluster) close() {
@@ -80,7 +85,7 @@ func (m *limitedCluster) measure(ctx context.Context, s *wholeSale) saleResult {
 		cpuBefore[i] = m.cpuTime(p)
 	}
 
-	m.setLimited(true)
+	m.setQuota(cpuQuota)
 	opened := time.Now()
 	decisions, err := m.buyers.buy(ctx, s)
 	r := saleResult{duration: time.Since(opened)}
@@ -91,7 +96,7 @@ func (m *limitedCluster) measure(ctx context.Context, s *wholeSale) saleResult {
 		r.busiestNode = max(r.busiestNode, coresUsedBy(i)/coresPerMachine)
 	}
 	r.routerCores = coresUsedBy(machineCount)
-	m.setLimited(false)
+	m.setQuota(noQuota)
 	m.must(err)
 
 	requests := float64(len(decisions))
@@ -111,9 +116,9 @@ func (m *limitedCluster) measure(ctx context.Context, s *wholeSale) saleResult {
 	return r
 }
 
-func (m *limitedCluster) setLimited(on bool) {
+func (m *limitedCluster) setQuota(quota time.Duration) {
 	for _, g := range m.groups {
-		m.must(g.setLimited(on))
+		m.must(g.setQuota(quota))
 	}
 }
 

@@ -1,48 +1,160 @@
 package peers
 
 import (
-	"encoding/json"
+	"context"
 	"fmt"
-	"math/rand/v2"
-	"os/exec"
+	"os"
+	"os/signal"
 	"slices"
+	"sync"
+	"syscall"
+	"time"
 )
 
-// measureOverload measures the throughput under ten times the load that the fastest build can serve. It starts
-// all clusters first, so that the builds are measured close together, and in random order.
+var (
+	overloadRounds = intFromEnv("OVERLOAD_ROUNDS", 1)
+	peakDuration   = secondsFromEnv("OVERLOAD_SECONDS", time.Minute)
+)
+
+const (
+	// The leader is killed killDelay into the peak, while winners are paying.
+	killDelay = 5 * time.Second
+	// Sales are stopped stopSalesLead before the end of the peak.
+	stopSalesLead = 5 * time.Second
+)
+
+// dropSetup is the deployment that a crowd meets. Its value is the name of a subtest.
+type dropSetup string
+
+const (
+	directToNodes dropSetup = "direct"
+	behindHAProxy dropSetup = "haproxy"
+	behindRouter  dropSetup = "router"
+	leaderKilled  dropSetup = "failover"
+)
+
+// dropCase is one case of the overload benchmark.
+type dropCase struct {
+	setup       dropSetup
+	application string // "client" or "workers"
+	loadFactor  float64
+}
+
+func (d dropCase) String() string {
+	return fmt.Sprintf("%s/%s/%vx", d.setup, d.application, d.loadFactor)
+}
+
+// measureOverload runs stockade bench crowd above the capacity of a cluster, and prints each case when it ends.
 func (b *benchmark) measureOverload() {
-	var clusters []*cluster
-	for _, binary := range b.builds {
-		clusters = append(clusters, b.startCluster(binary, 3, 1))
-	}
-	for _, c := range clusters {
-		c.awaitStableLeaders()
-	}
-	peaks := make([]float64, len(clusters))
-	for _, i := range rand.Perm(len(clusters)) {
-		peaks[i] = clusters[i].acceptedPerSecond("--connections", "256", "--duration", measurementDuration.String())
-	}
-	overloaded := make([]float64, len(clusters))
-	for _, i := range rand.Perm(len(clusters)) {
-		overloaded[i] = clusters[i].acceptedPerSecond("--connections", "4096", "--duration", (3 * measurementDuration).String(),
-			"--patience", "500ms", "--rate", fmt.Sprint(10*slices.Max(peaks)))
-		clusters[i].kill() // Its background work must not slow down the next cluster.
-	}
-	for i, binary := range b.builds {
-		b.record(atLeast(0.95), overloaded[i]/peaks[i], "%sthroughput at 10 times capacity ÷ peak throughput", binary.label)
-		b.record(noTarget, overloaded[i], "%sreservations/s at 10 times capacity", binary.label)
-	}
-	for _, before := range overloaded[1:] {
-		b.record(noTarget, overloaded[0]/before, "reservations/s at 10 times capacity ÷ before")
+	// Catch signals, so that the control groups are always removed.
+	ctx, stop := signal.NotifyContext(b.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	for _, d := range allDropCases() {
+		b.subtest(d.String(), func(b *benchmark) {
+			for range overloadRounds {
+				for _, binary := range b.builds {
+					result := b.measureDrop(ctx, binary, d)
+					fmt.Printf("\n%s%v, peak of %v\n\n", binary.label, d, peakDuration)
+					result.print()
+				}
+			}
+		})
+		b.must(ctx.Err())
 	}
 }
 
-// acceptedPerSecond runs stockade bench hot with further arguments. The load generator is the same for every build.
-func (c *cluster) acceptedPerSecond(args ...string) float64 {
-	common := []string{"bench", "hot", "--json", "--quiet", "--ops-url", c.StockadeAdminURLs[0], "--warmup", "1s", "--repeat", "0"}
-	out, err := exec.CommandContext(c.Context(), c.builds[0].program, append(common, args...)...).Output()
-	c.must(err)
-	var sale struct{ Rates struct{ Accepted float64 } }
-	c.must(json.Unmarshal(out, &sale))
-	return sale.Rates.Accepted
+func allDropCases() (cases []dropCase) {
+	for _, setup := range []dropSetup{directToNodes, behindHAProxy, behindRouter, leaderKilled} {
+		for _, application := range []string{"client", "workers"} {
+			cases = append(cases, dropCase{setup, application, 3}, dropCase{setup, application, 10})
+		}
+	}
+	return cases
+}
+
+// measureDrop starts a cluster, measures its capacity, and then runs one case on it.
+func (b *benchmark) measureDrop(ctx context.Context, binary build, d dropCase) *dropResult {
+	c := new(dropCluster)
+	c.cluster = &cluster{benchmark: b, Servers: startTestServers(b, 0)}
+	defer c.close()
+	c.start(ctx, binary, d.setup)
+
+	// The SKU is sold out for nearly all of a long peak, so the capacity is measured in that state.
+	r := &dropResult{capacity: c.runCrowd(ctx, "--stock", "1", "--warmup", "1s", "--duration", "5s").Crowd.UsefulRate}
+	elections := c.watchSeries("stockade_shard_elections_won_total", "")
+	activeShardElections := c.watchSeries("stockade_shard_elections_won_total", `shard="0"`)
+	overloaded := c.watchSeries("stockade_http_requests_total", `code="overloaded"`)
+	failedHandshakes := c.watchSeries("stockade_tls_refused_total", "")
+
+	c.runDrop(ctx, d, r)
+
+	c.setQuota(noQuota)
+	r.elections = elections()
+	r.activeShardElections = activeShardElections()
+	r.overloadedResponses = overloaded()
+	r.failedHandshakes = failedHandshakes()
+	for i, p := range c.processes {
+		wasKilled := d.setup == leaderKilled && i == c.leader
+		if p.hasExited() && !wasKilled {
+			r.exitedProcesses++
+		}
+	}
+	return r
+}
+
+// runDrop runs the crowd, the probes and the interventions at the same time, and stores their figures in r.
+func (c *dropCluster) runDrop(ctx context.Context, d dropCase, r *dropResult) {
+	var observers sync.WaitGroup
+	defer observers.Wait()
+	crowdRunning, cancel := context.WithCancel(ctx)
+	defer cancel()
+
+	probed := slices.Clone(c.StockadeAdminURLs)
+	if d.setup == leaderKilled {
+		probed = slices.Delete(probed, c.leader, c.leader+1)
+	}
+	observers.Go(func() { r.slowestProbe, r.failedProbes = c.probeLiveness(crowdRunning, probed) })
+	observers.Go(func() {
+		if err := c.intervene(crowdRunning, d, r); err != nil {
+			c.Error(err)
+		}
+	})
+	flags := []string{"--rate", fmt.Sprint(d.loadFactor * r.capacity), "--duration", peakDuration.String(), "--warmup", "3s"}
+	if d.application == "client" {
+		flags = append(flags, "--client")
+	}
+	r.crowdResult = c.runCrowd(ctx, flags...)
+}
+
+// intervene kills the leader if the case requires it, and stops and resumes sales near the end of the peak.
+func (c *dropCluster) intervene(ctx context.Context, d dropCase, r *dropResult) error {
+	peakStart, err := c.awaitScheduledSale(ctx, time.Now())
+	if err != nil {
+		return err
+	}
+	killAt := peakStart.Add(min(killDelay, peakDuration/3))
+	if d.setup == leaderKilled && sleep(ctx, time.Until(killAt)) {
+		if err := c.processes[c.leader].cmd.Process.Kill(); err != nil {
+			return err
+		}
+	}
+	stopAt := peakStart.Add(peakDuration - min(stopSalesLead, peakDuration/4))
+	if !sleep(ctx, time.Until(stopAt)) {
+		return ctx.Err()
+	}
+	r.stopSales = c.timeCommand(ctx, "cluster", "stop-sales")
+	r.resumeSales = c.timeCommand(ctx, "cluster", "resume-sales")
+	return nil
+}
+
+// timeCommand runs a command, and describes its duration and any failure.
+func (c *dropCluster) timeCommand(ctx context.Context, args ...string) string {
+	began := time.Now()
+	_, err := c.command(ctx, args...)
+	took := fmt.Sprintf("%.2f s", time.Since(began).Seconds())
+	if err != nil {
+		c.Log(err)
+		return "failed after " + took
+	}
+	return took
 }

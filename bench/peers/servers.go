@@ -44,7 +44,8 @@ type Servers struct {
 	// have cloud delays.
 	cloudSimulator string
 
-	withRouter bool   // if set before they start, the Stockade nodes get a standalone router without TLS
+	withGossip bool   // if set before they start, the Stockade nodes gossip even without a router
+	withRouter bool   // if set before they start, the Stockade nodes get a standalone router
 	routerAddr string // the data port of that router
 
 	PostgresURL string

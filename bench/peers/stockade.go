@@ -36,10 +36,7 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 	peer := endpoints[:nodes]
 	data := endpoints[nodes : 2*nodes]
 	admin := endpoints[2*nodes:] // The admin ports have no delay.
-	scheme := "http://"
-	if s.certs != nil {
-		scheme = "https://"
-	}
+	scheme := s.urlScheme()
 	s.StockadeAddrs = make([]string, nodes)
 	var members, ready []string
 	for i := range nodes {
@@ -58,7 +55,7 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 		if s.certs != nil {
 			flags = append(flags, "--certs", s.certs.nodeDir(i))
 		}
-		if s.withRouter {
+		if s.withRouter || s.withGossip {
 			flags = append(flags, "--join", gossipSeed) // On loopback, gossip is off by default.
 		}
 		if err := s.startServer(name, exec.Command(program, append(flags, args...)...), peer[i], data[i]); err != nil {
@@ -79,12 +76,15 @@ func (s *Servers) startRouter(ctx context.Context, program, gossipSeed string) e
 	}
 	data, admin, gossip := "127.0.0.1:"+ports[0], "127.0.0.1:"+ports[1], "127.0.0.1:"+ports[2]
 	s.routerAddr = data
-	s.StockadeAdminURLs = append(s.StockadeAdminURLs, "http://"+admin)
+	s.StockadeAdminURLs = append(s.StockadeAdminURLs, s.urlScheme()+admin)
 	cmd := exec.Command(program, "router", "--id", "router", "--http", data, "--ops", admin, "--gossip", gossip, "--join", gossipSeed)
+	if s.certs != nil {
+		cmd.Args = append(cmd.Args, "--certs", filepath.Join(s.certs.dir, "router"))
+	}
 	if err := s.startProcess("router", cmd); err != nil {
 		return err
 	}
-	return s.await(ctx, s.healthCheck("http://"+admin+"/readyz?strict=1"))
+	return s.await(ctx, s.healthCheck(s.urlScheme()+admin+"/readyz?strict=1"))
 }
 
 func nodeName(i int) string { return string(rune('a' + i)) }

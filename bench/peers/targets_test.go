@@ -59,7 +59,6 @@ func TestTargets(t *testing.T) {
 		{"postgres", (*benchmark).compareCatalogWithPostgres},
 		{"refusals", (*benchmark).compareRejections},
 		{"batches", (*benchmark).compareBatches},
-		{"overload", (*benchmark).measureOverload},
 	} {
 		b.subtest(part.name, func(b *benchmark) {
 			for round := range rounds {
@@ -68,6 +67,7 @@ func TestTargets(t *testing.T) {
 			}
 		})
 	}
+	b.subtest("overload", (*benchmark).measureOverload)
 	b.subtest("history", func(b *benchmark) {
 		b.subtest("sales", (*benchmark).measureHistoryCost)
 		b.subtest("reads", (*benchmark).compareOldAndRecentEvents)
@@ -108,6 +108,9 @@ func (b *benchmark) subtest(name string, f func(*benchmark)) {
 }
 
 func (b *benchmark) printResults() {
+	if len(b.rows) == 0 {
+		return
+	}
 	fmt.Printf("\n%d rounds, %v per measurement\n\n%s\n", rounds, measurementDuration, b.resultTable)
 }
 

@@ -24,6 +24,9 @@ type pageData struct {
 	LoadDescription, Machine, Proof          string
 	RateChart, LatencyChart, PercentileChart template.HTML
 	Legend                                   []series
+	RateTitle                                string
+	CrowdSummary                             []string
+	CrowdTable                               [][]string
 }
 
 // outcomeSeries lists the layers of the throughput chart, one for each outcome.
@@ -35,6 +38,11 @@ var outcomeSeries = []series{
 // WriteHTML writes a result as a page without scripts or external resources.
 func WriteHTML(w io.Writer, r *bench.Result) error {
 	d := pageData{Result: r, LoadDescription: describeLoad(&r.Settings), Machine: describeMachine(&r.Machine), Proof: FormatProof(&r.Proof)}
+	d.RateTitle = "Reservations per second"
+	if r.Crowd != nil {
+		d.RateTitle = "Calls of the crowd per second"
+		d.CrowdSummary, d.CrowdTable = crowdSummary(r), crowdTable(r.Crowd)
+	}
 	if n := len(r.Windows); n > 0 {
 		d.drawTimeCharts(r.Windows)
 	}
@@ -78,7 +86,7 @@ func (d *pageData) drawTimeCharts(windows []bench.Window) {
 			}
 		}
 	}
-	d.RateChart = stackedAreaChart("Reservations per second", at, rates)
+	d.RateChart = stackedAreaChart(d.RateTitle, at, rates)
 	d.LatencyChart = latencyLineChart("Latency of accepted reservations", at, p)
 }
 

@@ -156,24 +156,31 @@ var latencyMeasures = map[string]func(l *bench.OutcomeLatency) float64{
 }
 
 var (
-	operationNames = []string{"reserve", "confirm", "cancel", "repeat"}
+	operationNames = bench.OperationNames()
 	outcomeNames   = []string{"accepted", "sold_out", "rejected", "not_done", "unknown", "gave_up"}
 )
 
 // MeasuresHelp returns a list of all measures for a help text.
 func MeasuresHelp() string {
-	return "  " + strings.Join(slices.Sorted(maps.Keys(runMeasures)), "\n  ") + `
+	names := slices.Concat(slices.Sorted(maps.Keys(crowdMeasures)), slices.Sorted(maps.Keys(runMeasures)))
+	return "  " + strings.Join(names, "\n  ") + `
   OPERATION.OUTCOME.STATISTIC
     OPERATION: ` + strings.Join(operationNames, ", ") + `
     OUTCOME: ` + strings.Join(outcomeNames, ", ") + `
     STATISTIC: count, share, ` + strings.Join(slices.Sorted(maps.Keys(latencyMeasures)), ", ")
 }
 
-// evaluateMeasure returns the value of a named measure in a result. ok is false if the measure is a latency of
-// requests that did not occur. It returns an error if the name is unknown.
+// evaluateMeasure returns the value of a named measure in a result. ok is false if the measure describes
+// something that did not occur. It returns an error if the name is unknown.
 func evaluateMeasure(r *bench.Result, name string) (value float64, ok bool, err error) {
 	if f := runMeasures[name]; f != nil {
 		return f(r), true, nil
+	}
+	if f := crowdMeasures[name]; f != nil {
+		if r.Crowd == nil || f(r) == nil {
+			return 0, false, nil
+		}
+		return *f(r), true, nil
 	}
 	unknown := fmt.Errorf("unknown measure %q: run \"stockade bench check --help\" to list the measures", name)
 	parts := strings.Split(name, ".")

@@ -37,17 +37,11 @@ func WriteText(w io.Writer, r *bench.Result) error {
 	fmt.Fprintf(w, "workload: %s for %.1f s, %s\n", s.Workload, r.Seconds, describeLoad(s))
 	fmt.Fprintf(w, "cluster: %s\n", describeCluster(&r.Cluster))
 	fmt.Fprintf(w, "load generator: %s\n\n", describeMachine(&r.Machine))
-	fmt.Fprintf(w, "reservations per second: %s accepted, %s completed, %s offered\n\n",
-		formatNumber(r.Rates.Accepted), formatNumber(r.Rates.Completed), formatNumber(r.Rates.Offered))
-	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintf(t, "operation\toutcome\tcount\tp50 ms\tp90 ms\tp99 ms\tp99.9 ms\tmax ms\t\n")
-	for _, op := range r.Operations {
-		for _, l := range op.Outcomes {
-			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", op.Name, underscoresToSpaces(l.Outcome), wording.Thousands(l.Count),
-				formatNumber(l.P50), formatNumber(l.P90), formatNumber(l.P99), formatNumber(l.P999), formatNumber(l.Max))
-		}
+	writeFigures := writeReservationFigures
+	if r.Crowd != nil {
+		writeFigures = writeCrowdFigures
 	}
-	if err := t.Flush(); err != nil {
+	if err := writeFigures(w, r); err != nil {
 		return err
 	}
 	if r.Driver.Bottleneck != "" {
@@ -58,6 +52,20 @@ func WriteText(w io.Writer, r *bench.Result) error {
 	}
 	_, err := fmt.Fprintf(w, "\n%s\n", FormatProof(&r.Proof))
 	return err
+}
+
+func writeReservationFigures(w io.Writer, r *bench.Result) error {
+	fmt.Fprintf(w, "reservations per second: %s accepted, %s completed, %s offered\n\n",
+		formatNumber(r.Rates.Accepted), formatNumber(r.Rates.Completed), formatNumber(r.Rates.Offered))
+	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
+	fmt.Fprintf(t, "operation\toutcome\tcount\tp50 ms\tp90 ms\tp99 ms\tp99.9 ms\tmax ms\t\n")
+	for _, op := range r.Operations {
+		for _, l := range op.Outcomes {
+			fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t\n", op.Name, underscoresToSpaces(l.Outcome), wording.Thousands(l.Count),
+				formatNumber(l.P50), formatNumber(l.P90), formatNumber(l.P99), formatNumber(l.P999), formatNumber(l.Max))
+		}
+	}
+	return t.Flush()
 }
 
 // FormatProof summarizes the stock verification in one line.
@@ -81,6 +89,9 @@ func FormatProof(p *bench.Proof) string {
 }
 
 func describeLoad(s *bench.Settings) string {
+	if s.Workload == bench.CrowdWorkload && s.Arrivals != bench.ClosedLoop {
+		return describeCrowdLoad(s)
+	}
 	load := fmt.Sprintf("closed loop with %d connections", s.Connections)
 	if s.Arrivals != bench.ClosedLoop {
 		load = fmt.Sprintf("open loop at %s reservations/s (%s) with up to %d connections", formatNumber(s.Rate), s.Arrivals, s.Connections)

@@ -60,10 +60,13 @@ response (closed loop). With --rate, requests are scheduled independently of
 earlier responses (open loop). Latency is measured from the time at which a request
 was scheduled.
 
+` + crowdHelp + `
+
 The exit code is 1 if the stock does not balance or the run was interrupted.`,
 		Example: `  stockade dev &
   stockade bench
   stockade bench sellout --rate 5000 --duration 30s --html sellout.html
+  stockade bench crowd --rate 20000 --duration 60s --client
   stockade bench --rate 2000 --json | stockade bench check --slo slo.yaml`,
 		Args: cobra.MaximumNArgs(1),
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -86,7 +89,7 @@ func joinedWorkloadNames() string {
 func (b *benchCommand) addFlags(cmd *cobra.Command) {
 	f, c := cmd.Flags(), &b.cfg
 	f.StringSliceVar(&c.Nodes, "target", nil, "data port to send requests to, as `HOST:PORT` (repeatable; default: all nodes of the cluster)")
-	f.Float64Var(&c.Rate, "rate", 0, "reservations per second, in an open loop; for workloads with a varying rate, the peak rate")
+	f.Float64Var(&c.Rate, "rate", 0, "reservations (for crowd, calls) per second, in an open loop; for workloads with a varying rate, the peak rate")
 	f.StringVar(&b.arrivals, "arrivals", string(bench.Poisson), "distribution of request arrivals with --rate: `poisson|constant`")
 	f.IntVar(&c.Connections, "connections", c.Connections, "number of connections, which limits the requests in flight")
 	f.DurationVar(&c.Duration, "duration", c.Duration, "how long to measure")
@@ -97,7 +100,7 @@ func (b *benchCommand) addFlags(cmd *cobra.Command) {
 	f.IntVar(&c.SKUs, "skus", 0, "number of SKUs (default: set by the workload)")
 	f.IntVar(&c.CartSize, "cart", 0, "SKUs per reservation in the carts and catalogue workloads (default: set by the workload)")
 	f.IntVar(&c.BatchSize, "batch", 0, "reservations per request (default: set by the workload)")
-	f.BoolVar(&c.UseGoClient, "client", false, "use the Go client, which batches requests automatically; --connections then sets the number of concurrent callers")
+	f.BoolVar(&c.UseGoClient, "client", false, "use the Go client, which batches requests automatically; --connections then sets the number of concurrent callers, except for crowd")
 	f.BoolVar(&c.UseIdempotencyKeys, "keyed", c.UseIdempotencyKeys, "send an idempotency key with every request")
 	f.Float64Var(&c.RetryFraction, "repeat", c.RetryFraction, "fraction of reservations to send twice with the same key, from 0 to 1")
 	f.Uint64Var(&c.Seed, "seed", 0, "seed for the random number generator (default: random)")
@@ -125,6 +128,11 @@ func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
 	}
 	if !b.cfg.UseIdempotencyKeys && !cmd.Flags().Changed("repeat") {
 		b.cfg.RetryFraction = 0
+	}
+	if b.cfg.Workload == bench.CrowdWorkload {
+		if err := configureCrowd(cmd, &b.cfg); err != nil {
+			return err
+		}
 	}
 	if err := b.cfg.Validate(); err != nil {
 		return cli.UsageErrorf(cmd, "%v", err)

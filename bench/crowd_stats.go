@@ -1,0 +1,157 @@
+package bench
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	// openingLength is the start of the peak, in which a drop is usually decided.
+	openingLength = 5 * time.Second
+	// A latency is normal up to normalLatencyFactor times the median before the peak, plus normalLatencyMarginMillis.
+	normalLatencyFactor       = 2
+	normalLatencyMarginMillis = 20
+)
+
+// crowdGroups lists the operations of the crowd workload in the order of the report.
+var crowdGroups = slices.Concat(offeredOperations, []operation{opConfirm, opShopperReserve, opShopperConfirm})
+
+// crowdStats collects the results of a crowd's calls. Only record is safe for concurrent use.
+type crowdStats struct {
+	crowdPhases
+	recorder *recorder // It receives the calls of all phases, for the windows.
+
+	mu               sync.Mutex
+	peakCalls        histogramSet
+	groups           [operationCount]CallGroup
+	usefulInPeak     int64
+	usefulInOpening  int64
+	shopperLatencies map[int][]time.Duration // The key is ShopperSecond.At.
+	shopperErrors    map[int]int
+}
+
+func newCrowdStats(phases crowdPhases) *crowdStats {
+	return &crowdStats{
+		crowdPhases:      phases,
+		recorder:         newRecorder(),
+		shopperLatencies: make(map[int][]time.Duration),
+		shopperErrors:    make(map[int]int),
+	}
+}
+
+func isUseful(op operation, o Outcome) bool {
+	return o == Accepted || !op.confirms() && (o == SoldOut || o == Rejected)
+}
+
+// record records a call that ended at the given time.
+func (s *crowdStats) record(k call, result callResult, ended time.Time) {
+	latency := ended.Sub(k.due)
+	useful := isUseful(k.op, result.outcome)
+	isOffered := slices.Contains(offeredOperations, k.op)
+	if isOffered {
+		s.recorder.record(0, k.op, result.outcome, latency, 1)
+	}
+	if isOffered && s.isPeak(k.due) {
+		s.recorder.offeredReservations.Add(1)
+	}
+
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isPeak(k.due) || k.op == opConfirm {
+		s.peakCalls.record(k.op, result.outcome, latency, 1)
+		s.groups[k.op].count(result, useful)
+	}
+	if isOffered && useful && s.isPeak(ended) {
+		s.usefulInPeak++
+		if ended.Sub(s.peakStart) < openingLength {
+			s.usefulInOpening++
+		}
+	}
+	if k.op == opShopperReserve || k.op == opShopperConfirm {
+		second := int(math.Floor(k.due.Sub(s.peakStart).Seconds()))
+		s.shopperLatencies[second] = append(s.shopperLatencies[second], latency)
+		if !useful {
+			s.shopperErrors[second]++
+		}
+	}
+}
+
+func (g *CallGroup) count(result callResult, useful bool) {
+	g.Calls++
+	switch {
+	case useful:
+		g.Useful++
+	case result.outcome == GaveUp:
+		g.NotSent++
+	case result.outcome == Unknown:
+		g.Unknown++
+	case result.overloaded:
+		g.Overloaded++
+	default:
+		g.Failed++
+	}
+}
+
+// summarize returns the figures of a run whose peak lasted for the given time.
+func (s *crowdStats) summarize(peak time.Duration) *CrowdResult {
+	r := &CrowdResult{
+		UsefulRate:        float64(s.usefulInPeak) / peak.Seconds(),
+		OpeningUsefulRate: float64(s.usefulInOpening) / min(peak, openingLength).Seconds(),
+	}
+	for _, op := range crowdGroups {
+		r.Groups = append(r.Groups, s.summarizeGroup(op))
+	}
+	var beforePeak []time.Duration
+	for _, second := range slices.Sorted(maps.Keys(s.shopperLatencies)) {
+		latencies := s.shopperLatencies[second]
+		if second < 0 {
+			beforePeak = append(beforePeak, latencies...)
+		}
+		r.ShopperSeconds = append(r.ShopperSeconds, ShopperSecond{
+			At:     second,
+			Calls:  len(latencies),
+			Errors: s.shopperErrors[second],
+			P50:    medianMillis(latencies),
+			Max:    microsToMillis(slices.Max(latencies).Microseconds()),
+		})
+	}
+	if len(beforePeak) > 0 && s.end.After(s.peakEnd) {
+		r.NormalLatencyMs = normalLatencyFactor*medianMillis(beforePeak) + normalLatencyMarginMillis
+		r.RecoverySeconds = findRecovery(r.ShopperSeconds, peak, r.NormalLatencyMs)
+	}
+	return r
+}
+
+func (s *crowdStats) summarizeGroup(op operation) CallGroup {
+	sent := newHistogram()
+	for o, h := range s.peakCalls[op] {
+		if h != nil && Outcome(o) != GaveUp {
+			sent.Merge(h)
+		}
+	}
+	g := s.groups[op]
+	g.Operation = operationNames[op]
+	g.P50 = microsToMillis(sent.ValueAtPercentile(50))
+	g.P95 = microsToMillis(sent.ValueAtPercentile(95))
+	return g
+}
+
+// findRecovery returns the value of CrowdResult.RecoverySeconds.
+func findRecovery(seconds []ShopperSecond, peak time.Duration, normalMillis float64) (recovery *float64) {
+	for _, second := range slices.Backward(seconds) {
+		sincePeak := float64(second.At) - peak.Seconds()
+		if sincePeak < 0 || second.Errors > 0 || second.P50 > normalMillis {
+			break
+		}
+		recovery = &sincePeak
+	}
+	return recovery
+}
+
+func medianMillis(latencies []time.Duration) float64 {
+	sorted := slices.Sorted(slices.Values(latencies))
+	return microsToMillis(sorted[len(sorted)/2].Microseconds())
+}

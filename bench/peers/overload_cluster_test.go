@@ -1,0 +1,169 @@
+package peers
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// overloadQuota is low enough that one core can generate ten times the cluster's capacity.
+	overloadQuota = cpuPeriod / 5
+
+	probeInterval = 2 * time.Second
+	probeTimeout  = 10 * time.Second
+)
+
+// dropCluster has three nodes with TLS, tokens, default settings and equal CPU limits. A standalone router has the same
+// limit, and HAProxy has none.
+type dropCluster struct {
+	limitedCluster
+	leader      int      // The index of the node that leads the active shard. It is never the first node.
+	target      string   // The address of HAProxy or the router, if there is one.
+	credentials []string // The flags with which commands authenticate.
+}
+
+func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) {
+	certs := c.benchmark.certs
+	c.Servers.certs = certs
+	c.withGossip = true
+	c.withRouter = setup == behindRouter
+	c.must(c.startNodes(ctx, binary.program, 3))
+	c.createGroups(c.processes)
+	for _, g := range c.groups {
+		c.must(g.prioritize())
+	}
+	c.setQuota(overloadQuota)
+
+	// Later commands get only the CA certificate, because the nodes would accept a client certificate instead of a token.
+	token, err := c.command(ctx, "token", "create", "bench", "--role", "admin", "--certs", certs.nodeDir(0))
+	c.must(err)
+	authorityDir := c.TempDir()
+	c.must(os.Symlink(certs.file(0, "ca.crt"), filepath.Join(authorityDir, "ca.crt")))
+	c.credentials = []string{"--certs", authorityDir, "--token", strings.TrimSpace(string(token))}
+
+	c.awaitStableLeaders()
+	nodes := &system{Servers: c.Servers}
+	c.must(c.await(ctx, nodes.findLeader))
+	c.leader = nodes.leader
+	c.target = c.routerAddr
+	if setup == behindHAProxy {
+		c.target = c.startHAProxy()
+	}
+}
+
+// command runs a command of this source tree's build against the first node, and returns its output.
+func (c *dropCluster) command(ctx context.Context, args ...string) ([]byte, error) {
+	cmd := exec.CommandContext(ctx, c.builds[0].program, slices.Concat(args, c.credentials, []string{"--ops-url", c.StockadeAdminURLs[0]})...)
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("stockade %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(stderr.String()))
+	}
+	return out, err
+}
+
+// runCrowd runs stockade bench crowd. If the stock verification fails, it fails the test but still returns the result.
+func (c *dropCluster) runCrowd(ctx context.Context, flags ...string) (result crowdResult) {
+	args := append([]string{"bench", "crowd", "--json", "--quiet"}, flags...)
+	if c.target != "" {
+		args = append(args, "--target", c.target)
+	}
+	out, err := c.command(ctx, args...)
+	if err != nil {
+		c.Error(err)
+	}
+	c.must(json.Unmarshal(out, &result))
+	return result
+}
+
+// awaitScheduledSale waits until the load generator has created a SKU whose sale starts after the given time, and
+// returns that start.
+func (c *dropCluster) awaitScheduledSale(ctx context.Context, after time.Time) (start time.Time, err error) {
+	err = c.awaitEvery(ctx, 500*time.Millisecond, func(ctx context.Context) error {
+		var skus struct {
+			Data []struct {
+				SaleStart time.Time `json:"sale_starts_at"`
+			}
+		}
+		if err := c.getAdmin(ctx, "/v1/skus?limit=100", &skus); err != nil {
+			return err
+		}
+		for _, sku := range skus.Data {
+			if sku.SaleStart.After(after) {
+				start = sku.SaleStart
+				return nil
+			}
+		}
+		return errors.New("no sale is scheduled")
+	})
+	return start, err
+}
+
+// probeLiveness probes admin ports until ctx ends. Like the kubelet, it opens a new connection for each probe.
+func (c *dropCluster) probeLiveness(ctx context.Context, adminURLs []string) (slowest time.Duration, failures int) {
+	prober := &http.Client{Timeout: probeTimeout, Transport: &http.Transport{TLSClientConfig: c.clientTLS(), DisableKeepAlives: true}}
+	var mu sync.Mutex
+	var probes sync.WaitGroup
+	for sleep(ctx, probeInterval) {
+		for _, url := range adminURLs {
+			probes.Go(func() {
+				began := time.Now()
+				status, _, err := sendHTTP(c.Context(), prober, http.MethodGet, url+"/livez", "", "")
+				mu.Lock()
+				defer mu.Unlock()
+				slowest = max(slowest, time.Since(began))
+				if err != nil || status != http.StatusOK {
+					failures++
+				}
+			})
+		}
+	}
+	probes.Wait()
+	return slowest, failures
+}
+
+// watchSeries returns a function that reports how much a counter has grown on the processes that are still running.
+func (c *dropCluster) watchSeries(name, label string) func() float64 {
+	var before []float64
+	for _, url := range c.StockadeAdminURLs {
+		before = append(before, c.sumSeries([]string{url}, name, label))
+	}
+	return func() (growth float64) {
+		for i, url := range c.StockadeAdminURLs {
+			if !c.processes[i].hasExited() {
+				growth += c.sumSeries([]string{url}, name, label) - before[i]
+			}
+		}
+		return growth
+	}
+}
+
+func (p *process) hasExited() bool {
+	select {
+	case <-p.done:
+		return true
+	default:
+		return false
+	}
+}
+
+// sleep waits for the given time. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
