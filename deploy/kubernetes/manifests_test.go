@@ -213,6 +213,9 @@ func checkPod(t *testing.T, role string, pod corev1.PodSpec) {
 	for _, p := range c.Ports {
 		ports[p.Name] = true
 	}
+	if live, ready := c.LivenessProbe.TimeoutSeconds, c.ReadinessProbe.TimeoutSeconds; min(live, ready) < 5 {
+		t.Errorf("%s: the probes time out after %d and %d seconds, want at least 5 for a busy process", role, live, ready)
+	}
 	if !ports[c.ReadinessProbe.HTTPGet.Port.StrVal] || !ports[c.LivenessProbe.HTTPGet.Port.StrVal] {
 		t.Errorf("%s: a probe uses a port that the container does not declare", role)
 	}

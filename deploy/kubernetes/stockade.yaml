@@ -120,10 +120,11 @@ spec:
             - {name: peer, containerPort: 8402}
             - {name: gossip, containerPort: 8403}
             - {name: gossip-udp, containerPort: 8403, protocol: UDP}
-          livenessProbe: {httpGet: {path: /livez, port: ops, scheme: HTTPS}, periodSeconds: 5, failureThreshold: 6}
+          # A busy process can need more than the default timeout of one second, and a restart would add to the load.
+          livenessProbe: {httpGet: {path: /livez, port: ops, scheme: HTTPS}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6}
           # The strict check makes a rolling update wait until this node has caught up. It does not affect client
           # traffic, which goes to the routers.
-          readinessProbe: {httpGet: {path: "/readyz?strict=1", port: ops, scheme: HTTPS}, periodSeconds: 2}
+          readinessProbe: {httpGet: {path: "/readyz?strict=1", port: ops, scheme: HTTPS}, periodSeconds: 2, timeoutSeconds: 5}
           terminationMessagePolicy: FallbackToLogsOnError # shows the reason for an exit in the pod's status
           resources: # A node can use its full memory limit, so the request matches it. Ephemeral storage is for container logs.
             requests: {cpu: "1", memory: 4Gi, ephemeral-storage: 100Mi}
@@ -180,8 +181,8 @@ spec:
             - {name: ops, containerPort: 8401}
             - {name: gossip, containerPort: 8403}
             - {name: gossip-udp, containerPort: 8403, protocol: UDP}
-          livenessProbe: {httpGet: {path: /livez, port: ops, scheme: HTTPS}, periodSeconds: 5, failureThreshold: 6}
-          readinessProbe: {httpGet: {path: /readyz, port: ops, scheme: HTTPS}, periodSeconds: 2}
+          livenessProbe: {httpGet: {path: /livez, port: ops, scheme: HTTPS}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /readyz, port: ops, scheme: HTTPS}, periodSeconds: 2, timeoutSeconds: 5}
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
             requests: {cpu: 500m, memory: 256Mi, ephemeral-storage: 100Mi}

@@ -117,6 +117,14 @@ groups:
           summary: Requests are being rejected because of overload
           description: "{{ $value | humanizePercentage }} of storefront requests were rejected with 503 overloaded in the last minute."
           runbook: docs/runbooks/StockadeShedding.md
+      - alert: StockadeConnectionsWaiting
+        expr: sum by (cluster, instance, port) (rate(stockade_tls_handshake_wait_seconds_total[1m])) > 5
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: New connections are waiting for CPU time
+          description: "On average, {{ $value | humanize }} connections to the {{ $labels.port }} port of {{ $labels.instance }} were waiting for their TLS handshakes in the last minute."
+          runbook: docs/runbooks/StockadeConnectionsWaiting.md
       - alert: StockadeExpiryLag
         expr: max by (cluster, shard) (stockade_shard_expiry_lag_seconds * on (cluster, instance, shard) group_left () stockade_shard_ready) > 5
         for: 1m

@@ -233,6 +233,24 @@ tests:
       - alertname: StockadeShedding
         eval_time: 5m
         exp_alerts: []
+  - name: StockadeConnectionsWaiting fires
+    interval: 15s
+    input_series:
+      - {series: "stockade_tls_handshake_wait_seconds_total{instance=\"n1:8401\",port=\"http\"}", values: "0+1500x40"}
+    alert_rule_test:
+      - alertname: StockadeConnectionsWaiting
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {"instance": "n1:8401", "port": "http", "severity": "warning"}
+            exp_annotations: {"summary": "New connections are waiting for CPU time", "description": "On average, 100 connections to the http port of n1:8401 were waiting for their TLS handshakes in the last minute.", "runbook": "docs/runbooks/StockadeConnectionsWaiting.md"}
+  - name: StockadeConnectionsWaiting is quiet
+    interval: 15s
+    input_series:
+      - {series: "stockade_tls_handshake_wait_seconds_total{instance=\"n1:8401\",port=\"http\"}", values: "0+15x40"}
+    alert_rule_test:
+      - alertname: StockadeConnectionsWaiting
+        eval_time: 5m
+        exp_alerts: []
   - name: StockadeExpiryLag fires
     interval: 15s
     input_series:

@@ -1,0 +1,51 @@
+package e2e
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+)
+
+// TestHAProxyServesConfirmationsFirst queues requests in the wrong order, and then frees one connection to a router.
+func TestHAProxyServesConfirmationsFirst(t *testing.T) {
+	needHAProxy(t)
+	var occupied atomic.Int64
+	release, served := make(chan struct{}), make(chan string, 10)
+	routers, authority := startStubRouters(t, func(_ http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); string(body) != "occupy" {
+			served <- r.URL.Path
+			return
+		}
+		occupied.Add(1)
+		<-release
+	})
+	defer close(release)
+	host := clitest.RandomLoopbackPrefix() + "1"
+	front := startHAProxy(t, host, authority, routers, append([]string{"timeout queue 1s", "timeout queue 60s"}, fewSlots...)...)
+	occupySlots(t, front, "occupy", &occupied)
+
+	const (
+		reads        = "/v1/availability /v1/tokens"
+		reservations = "/v1/reservations /v1/reservations/batch /v1/waitlist"
+		actions      = "/v1/reservations/r-1/confirm /v1/actions/batch /v1/reservations/cancel"
+	)
+	for i, path := range strings.Fields(reads + " " + reservations + " " + actions) {
+		go func() { _, _ = apitest.Call(http.MethodPost, front, path, "", nil) }()
+		await.Eventually(t, "HAProxy queues "+path, clitest.Timeout, func() error {
+			return expectCount(metricSum(t, host+":8405", `haproxy_backend_current_queue{proxy="routers"}`), int64(i+1))
+		})
+	}
+	release <- struct{}{}
+	for _, want := range strings.Fields(actions + " " + reservations + " " + reads) {
+		await.Until(t, "a router receives a request", func() bool { return len(served) > 0 })
+		if got := <-served; got != want {
+			t.Errorf("a router received %s, want %s", got, want)
+		}
+	}
+}
