@@ -164,7 +164,7 @@ func TestLatencyStatistics(t *testing.T) {
 	if o := all[0].Outcomes[1]; o.Outcome != "sold_out" || o.Count != 3 || o.Max > 60_100 || o.Max < 60_000 {
 		t.Errorf("got %+v, want 3 sold-out requests with their latency capped at a minute", o)
 	}
-	if again := r.drain(); again.reserveCount(Accepted) != 0 {
+	if again := r.drain(); again.offeredCount(Accepted) != 0 {
 		t.Error("the second drain returned the samples of the first, want none")
 	}
 	w := summarizeWindow(set, time.Second, time.Second)

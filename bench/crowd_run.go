@@ -57,6 +57,8 @@ func (r *benchmarkRun) newCrowdApplication(handshakes *atomic.Int64) (applicatio
 	if cfg.UseGoClient {
 		return newClientPool(&cfg, CrowdClients)
 	}
+	// One process makes the handshakes of all workers, so it saves the CPU time of Go's post-quantum key exchange.
+	cfg.TLS.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256}
 	workers := newWorkerPool(&cfg)
 	if cfg.Arrivals == ClosedLoop {
 		workers.connect(r.skus[dropSKU+1])

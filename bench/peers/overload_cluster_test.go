@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// overloadQuota is low enough that one core can generate ten times the cluster's capacity.
-	overloadQuota = cpuPeriod / 5
+	// overloadQuota leaves most of a machine with two cores to the load generator.
+	overloadQuota = cpuPeriod * 15 / 100
 
 	probeInterval = 2 * time.Second
 	probeTimeout  = 10 * time.Second

@@ -162,10 +162,15 @@ var (
 
 // MeasuresHelp returns a list of all measures for a help text.
 func MeasuresHelp() string {
+	const operationsPerLine = 5
+	var operationLines []string
+	for line := range slices.Chunk(operationNames, operationsPerLine) {
+		operationLines = append(operationLines, strings.Join(line, ", "))
+	}
 	names := slices.Concat(slices.Sorted(maps.Keys(crowdMeasures)), slices.Sorted(maps.Keys(runMeasures)))
 	return "  " + strings.Join(names, "\n  ") + `
   OPERATION.OUTCOME.STATISTIC
-    OPERATION: ` + strings.Join(operationNames, ", ") + `
+    OPERATION: ` + strings.Join(operationLines, ",\n      ") + `
     OUTCOME: ` + strings.Join(outcomeNames, ", ") + `
     STATISTIC: count, share, ` + strings.Join(slices.Sorted(maps.Keys(latencyMeasures)), ", ")
 }

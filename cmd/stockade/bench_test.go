@@ -19,6 +19,8 @@ func TestBenchRejectsInvalidInput(t *testing.T) {
 	runCLI(t, "bench", "--html", filepath.Join(dir, "no", "r.html")).ExpectCodeAndStderr(t, exitError, "--html", "no such file")
 	runCLI(t, "bench", "nothing").ExpectCodeAndStderr(t, exitUsage, `unknown workload "nothing"`, "sellout")
 	runCLI(t, "bench", "--connections", "0").ExpectCodeAndStderr(t, exitUsage, "connections")
+	runCLI(t, "bench", "crowd", "--patience", "1s").ExpectCodeAndStderr(t, exitUsage, "--patience cannot be used")
+	runCLI(t, "bench", "crowd", "--client").ExpectCodeAndStderr(t, exitUsage, "--client requires --rate")
 	runCLI(t, "bench", "check").ExpectCodeAndStderr(t, exitUsage, "--slo is required")
 	runCLI(t, "bench", "check", "--slo", filepath.Join(dir, "none")).ExpectCodeAndStderr(t, exitUsage, "--slo", "no such file")
 	runCLI(t, "bench", "check", "--slo", testfile.Write(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).ExpectCodeAndStderr(t, exitUsage, `unknown measure "x"`)

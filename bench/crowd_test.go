@@ -1,0 +1,102 @@
+package bench
+
+import (
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"testing"
+	"time"
+)
+
+// TestRunCrowd checks that each mode sells the drop, and counts no 404 as useful.
+func TestRunCrowd(t *testing.T) {
+	for _, mode := range []string{"capacity", "workers", "client"} {
+		t.Run(mode, func(t *testing.T) {
+			cfg := newFakeCluster(t, "").config(CrowdWorkload)
+			cfg.Stock = 5
+			cfg.Connections = 32
+			cfg.UseGoClient = mode == "client"
+			if mode != "capacity" {
+				cfg.Arrivals, cfg.Rate = Constant, 400
+			}
+			r := runOnce(t, &cfg)
+			if !r.Proof.Holds() || r.Crowd.TakenUnits != 5 || r.Crowd.OrphanedUnits != 0 {
+				t.Errorf("got %+v and %+v, want a passing proof, five taken units and no orphaned unit", r.Proof, r.Crowd)
+			}
+			if reads := r.Crowd.Groups[0]; reads.Failed == 0 || reads.Useful != 0 {
+				t.Errorf("got the reads %+v, want only failures, because the fake cluster returns 404", reads)
+			}
+		})
+	}
+}
+
+// TestCrowdStats checks that useful responses count when they arrive, and that recovery needs lasting normal latency.
+func TestCrowdStats(t *testing.T) {
+	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
+	s := newCrowdStats(crowdPhases{peakStart: at(0), peakEnd: at(10), end: at(14)})
+	for _, ended := range []int64{1, 6, 7, 11} {
+		s.record(call{op: opReserve, due: at(0)}, callResult{outcome: SoldOut}, at(ended))
+	}
+	s.record(call{op: opReserve, due: at(0)}, callResult{outcome: NotExecuted, overloaded: true}, at(1))
+	for due, took := range map[int64]int64{-1: 0, 10: 0, 11: 1, 12: 0, 13: 0} {
+		s.record(call{op: opShopperReserve, due: at(due)}, callResult{outcome: Accepted}, at(due+took))
+	}
+	r := s.summarize(10 * time.Second)
+	if r.UsefulRate != 0.3 || r.OpeningUsefulRate != 0.2 {
+		t.Errorf("got the rates %v and %v, want 0.3 and 0.2", r.UsefulRate, r.OpeningUsefulRate)
+	}
+	if g := r.Groups[1]; g.Calls != 5 || g.Useful != 4 || g.Overloaded != 1 {
+		t.Errorf("got the reservations %+v, want four useful calls and an overloaded one", g)
+	}
+	if r.RecoverySeconds == nil || *r.RecoverySeconds != 2 {
+		t.Errorf("got another recovery than 2 seconds from %+v", r.ShopperSeconds)
+	}
+}
+
+// TestWorkerRetries checks that a worker keeps its key, and that only a decision resolves an unknown outcome.
+func TestWorkerRetries(t *testing.T) {
+	for want, statuses := range map[Outcome][]int{Accepted: {504, 201}, Unknown: {504, 503, 503}, NotExecuted: {401}} {
+		remaining := make(chan int, len(statuses))
+		for _, status := range statuses {
+			remaining <- status
+		}
+		close(remaining)
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if key := r.Header.Get("Idempotency-Key"); key != "ann" {
+				t.Errorf("got the key %q, want ann", key)
+			}
+			w.WriteHeader(<-remaining)
+		}))
+		defer node.Close()
+		cfg := DefaultConfig()
+		cfg.Nodes = []string{node.Listener.Addr().String()}
+		cfg.Connections = 1
+		cfg.Timeout = time.Minute
+		pool := newWorkerPool(&cfg)
+		send := pool.acquire()
+		if pool.tryAcquire(opReserve) != nil {
+			t.Error("tryAcquire returned the busy worker, want nil")
+		}
+		if got := send(call{op: opReserve, sku: "x", buyer: "ann"}).outcome; got != want || len(remaining) > 0 {
+			t.Errorf("%v: got %v with %d unused responses, want %v with none", statuses, got, len(remaining), want)
+		}
+		pool.close()
+	}
+}
+
+// TestHandshakeTimesOut checks that a server that never responds to a handshake cannot block a worker.
+func TestHandshakeTimesOut(t *testing.T) {
+	if testing.Short() {
+		t.Skip("uses real time: run make check")
+	}
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	addr := silent.Addr().String()
+	c := newConn(&Config{Target: Target{AdminURL: "https://" + addr, Nodes: []string{addr}}}, 0)
+	if r := c.post(pathReservations, "key", 1, time.Millisecond); !r.notConnected {
+		t.Errorf("got %+v, want a failure to connect", r)
+	}
+}
