@@ -43,7 +43,6 @@ type request struct {
 	ifMatch        int64         // The revision that the reservation must have, or 0 for any.
 	createOnly     bool          // The request must fail if the resource exists.
 	pool           pool
-	onConnected    func() // If it is set, it is called at least once when the request has a connection.
 }
 
 // newPost returns a POST request whose body is document as JSON. If document is nil, the request has no body.
@@ -86,6 +85,7 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	defer abandon(nil)
 	stopWatchingClose := context.AfterFunc(c.lifetime, func() { abandon(ErrClosed) })
 	stopMonitor := c.monitorResponsiveness(attempt, n, probeDelay, abandon)
+	startedAt := time.Now()
 	response := c.roundTrip(attempt, n, r)
 	stopMonitor()
 	stopWatchingClose()
@@ -99,6 +99,7 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 		}
 	case c.lifetime.Err() != nil:
 		response.err = fmt.Errorf("%w: %w", ErrClosed, context.Canceled)
+	case errors.Is(response.err, errNoConnection) && c.nodes.lastResponseTime(n).After(startedAt): // The node is only busy.
 	case ctx.Err() == nil:
 		c.nodes.recordFailure(n, time.Now())
 		c.triggerDiscovery()
@@ -112,21 +113,35 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 
 // roundTrip sends an HTTP request to a node and reads the response. It does not update the node's health.
 func (c *Client) roundTrip(ctx context.Context, n *node, r *request) rawResponse {
-	response := c.roundTripInPool(ctx, n, r)
-	if r.pool == poolUrgent && response.certainlyNotSent && errors.Is(response.err, errNoConnection) {
-		// The node is slow to accept new connections, but the reservation has probably left one open.
-		borrowing := *r
-		borrowing.pool = poolReservations
-		return c.roundTripInPool(ctx, n, &borrowing)
+	source := connectionSource{pool: r.pool, maxWait: maxConnectionWait}
+	if r.pool == poolUrgent && n.hasReservationConnection() {
+		// If the node is slow to accept a new connection, the request borrows one that a reservation has left open.
+		response := c.roundTripFrom(ctx, n, r, connectionSource{pool: poolUrgent, maxWait: maxUrgentConnectionWait})
+		if !response.certainlyNotSent || !errors.Is(response.err, errNoConnection) {
+			return response
+		}
+		source.pool = poolReservations
+	}
+	response := c.roundTripFrom(ctx, n, r, source)
+	if source.pool == poolReservations && response.status != 0 {
+		n.recordReservationConnection()
 	}
 	return response
 }
 
-func (c *Client) roundTripInPool(ctx context.Context, n *node, r *request) (response rawResponse) {
-	var dial connectionTrace
-	ctx, cancel := c.newRequestContext(ctx, r, &dial)
+// connectionSource says where a request gets its connection, and how long it waits for one.
+type connectionSource struct {
+	pool    pool
+	maxWait time.Duration
+}
+
+func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source connectionSource) (response rawResponse) {
+	ctx, cancel := context.WithTimeout(ctx, r.timeout+responseGracePeriod)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, r.method, n.baseURL+r.path, bytes.NewReader(r.body))
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	var dial connectionTrace
+	req, err := http.NewRequestWithContext(dial.attach(ctx), r.method, n.baseURL+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return rawResponse{err: fmt.Errorf("create request: %w", err), certainlyNotSent: true}
 	}
@@ -145,8 +160,19 @@ func (c *Client) roundTripInPool(ctx context.Context, n *node, r *request) (resp
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
 	}
-	req.Header["X-Timeout-Ms"] = []string{strconv.FormatInt(max(1, r.timeout.Milliseconds()), 10)}
-	res, err := c.pools[r.pool].Do(req)
+	timeoutHeader := []string{formatTimeout(r.timeout)}
+	req.Header["X-Timeout-Ms"] = timeoutHeader
+	if !c.hasCustomHTTP { // A custom client may not report its connections, and has its own limits for them.
+		startedAt := time.Now()
+		giveUp := time.AfterFunc(min(source.maxWait, r.timeout), func() { abort(errNoConnection) })
+		defer giveUp.Stop()
+		dial.onFirstConnection = func() {
+			giveUp.Stop()
+			// The node must not execute the request after its caller has given up.
+			timeoutHeader[0] = formatTimeout(r.timeout - time.Since(startedAt))
+		}
+	}
+	res, err := c.pools[source.pool].Do(req)
 	if err != nil {
 		return rawResponse{err: err, certainlyNotSent: dial.neverConnected(err)}
 	}
@@ -166,35 +192,9 @@ func (c *Client) roundTripInPool(ctx context.Context, n *node, r *request) (resp
 	return response
 }
 
-// newRequestContext returns the context of a request, which reports to trace. The time for the response starts when the
-// request has a connection. Otherwise, a request that got its connection late would be abandoned right after it was sent.
-func (c *Client) newRequestContext(ctx context.Context, r *request, trace *connectionTrace) (context.Context, func()) {
-	responseTimeout := r.timeout + responseGracePeriod
-	if c.hasCustomHTTP { // It may not report its connections, and has its own limits for them.
-		ctx, cancel := context.WithTimeout(ctx, responseTimeout)
-		if r.onConnected != nil {
-			time.AfterFunc(assumedConnectTime, r.onConnected)
-		}
-		return trace.attach(ctx), cancel
-	}
-	ctx, cancel := context.WithCancelCause(ctx)
-	timer := time.AfterFunc(r.pool.maxConnectionWait(), func() {
-		if trace.connsObtained.Load() == 0 {
-			cancel(errNoConnection)
-		} else {
-			cancel(context.DeadlineExceeded)
-		}
-	})
-	trace.onConnected = func() {
-		timer.Reset(responseTimeout)
-		if r.onConnected != nil {
-			r.onConnected()
-		}
-	}
-	return trace.attach(ctx), func() {
-		timer.Stop()
-		cancel(nil)
-	}
+// formatTimeout returns the value of the X-Timeout-Ms header.
+func formatTimeout(timeout time.Duration) string {
+	return strconv.FormatInt(max(1, timeout.Milliseconds()), 10)
 }
 
 // readBody returns up to maxResponseBytes of a response's body. It uses the declared length only as a hint, because a

@@ -137,8 +137,8 @@ func (k *call) newError(cause error) error {
 func (k *call) attemptTimeoutAt(now time.Time) time.Duration {
 	remaining := k.deadline.Sub(now)
 	if k.waitForUnits > 0 {
-		// The node responds only when the wait ends. A call that has been delayed must expect a delay in connecting too.
-		remaining -= min(now.Sub(k.startedAt), remaining/2, maxConnectionWait+responseGracePeriod)
+		// The node responds only when the wait ends. A call that has been delayed must expect a delayed response too.
+		remaining -= min(now.Sub(k.startedAt), remaining/2, responseGracePeriod)
 	}
 	return min(remaining, k.client.attemptTimeout+k.waitForUnits, maxRequestTimeout)
 }
@@ -161,7 +161,7 @@ func (k *call) sendWithinLimit(r *request, isLarge bool) (attemptResult, []byte)
 	case k.isRead:
 		limit = &k.client.reads
 	case k.waitForUnits > 0:
-		limit = &k.client.connectingWaits
+		limit = &k.client.startingWaits
 	case isLarge:
 		limit = &k.client.largeWrites
 	case k.isReservation:
@@ -176,7 +176,7 @@ func (k *call) sendWithinLimit(r *request, isLarge bool) (attemptResult, []byte)
 	}
 	defer release()
 	if k.waitForUnits > 0 {
-		r.onConnected = release
+		defer time.AfterFunc(waitSlotTime, release).Stop()
 	}
 	return k.sendUnbatched(r)
 }

@@ -90,7 +90,7 @@ type Client struct {
 	actionLane  *lane // It admits the actions that can be batched.
 
 	// These limits admit the requests that have no slot in a lane.
-	reads, reservations, otherWrites, largeWrites, connectingWaits requestLimit
+	reads, reservations, otherWrites, largeWrites, startingWaits requestLimit
 
 	lifetime      context.Context // Close cancels this context.
 	endLifetime   context.CancelFunc
@@ -115,11 +115,11 @@ func New(cfg Config) (*Client, error) {
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 		disableBatching: cfg.DisableBatching,
 
-		reads:           requestLimit{freeSlots: maxRequestsInFlight},
-		reservations:    requestLimit{freeSlots: maxRequestsInFlight},
-		otherWrites:     requestLimit{freeSlots: maxRequestsInFlight},
-		largeWrites:     requestLimit{freeSlots: maxLargeRequestsInFlight},
-		connectingWaits: requestLimit{freeSlots: maxConnectingWaits},
+		reads:         requestLimit{freeSlots: maxRequestsInFlight},
+		reservations:  requestLimit{freeSlots: maxRequestsInFlight},
+		otherWrites:   requestLimit{freeSlots: maxRequestsInFlight},
+		largeWrites:   requestLimit{freeSlots: maxLargeRequestsInFlight},
+		startingWaits: requestLimit{freeSlots: waitSlots},
 	}
 	if cfg.Token != "" { // validateAndSetDefaults has trimmed the token.
 		c.authorization = []string{"Bearer " + cfg.Token}

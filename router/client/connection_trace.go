@@ -11,8 +11,8 @@ import (
 // connectionTrace follows how one request gets its connections. A redirect or a broken connection makes it need more
 // than one. Without a connection, the request cannot have been sent. A custom Config.HTTP may report nothing.
 type connectionTrace struct {
-	onConnected func()          // It may be nil.
-	ended       <-chan struct{} // It is closed when the request has ended.
+	onFirstConnection func()          // It runs before the request is written, and may be nil.
+	ended             <-chan struct{} // It is closed when the request has ended.
 
 	isWaiting     atomic.Bool
 	connsObtained atomic.Int32
@@ -26,10 +26,10 @@ func (t *connectionTrace) attach(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(context.WithValue(ctx, connectionTraceKey{}, t), &httptrace.ClientTrace{
 		GetConn: func(string) { t.isWaiting.Store(true) },
 		GotConn: func(httptrace.GotConnInfo) {
-			t.connsObtained.Add(1)
+			isFirst := t.connsObtained.Add(1) == 1
 			t.isWaiting.Store(false)
-			if t.onConnected != nil {
-				t.onConnected()
+			if isFirst && t.onFirstConnection != nil {
+				t.onFirstConnection()
 			}
 		},
 	})

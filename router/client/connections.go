@@ -12,7 +12,7 @@ import (
 )
 
 // This file creates the client's connections. A TLS handshake costs a node as much as many requests, and a busy node
-// delays it, so the client starts few handshakes and lets each of them finish.
+// delays it, so the client starts few handshakes with a busy node, and lets each of them finish.
 
 const (
 	dialTimeout = time.Second
@@ -48,11 +48,12 @@ const (
 	poolCount
 )
 
-func (p pool) maxConnectionWait() time.Duration {
-	if p == poolUrgent {
-		return maxUrgentConnectionWait
-	}
-	return maxConnectionWait
+// recordReservationConnection records that poolReservations has an open connection to the node.
+func (n *node) recordReservationConnection() { n.reservationConnectionUsedAt.Store(time.Now().Unix()) }
+
+// hasReservationConnection reports whether poolReservations probably has an open connection to the node.
+func (n *node) hasReservationConnection() bool {
+	return time.Since(time.Unix(n.reservationConnectionUsedAt.Load(), 0)) < idleConnTimeout
 }
 
 // newPools returns the HTTP client of each pool. A custom Config.HTTP serves all pools. The end of lifetime aborts the
@@ -96,13 +97,14 @@ func newDialer(lifetime context.Context, config *tls.Config) *dialer {
 //
 // net/http dials for every request that finds no idle connection, and continues even if the request gets another
 // connection or ends. dialTLS skips such a dial if it has not started.
-func (d *dialer) dialTLS(ctx context.Context, network, address string) (conn net.Conn, err error) {
+func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
 	stored, _ := d.pacers.LoadOrStore(address, new(handshakePacer))
 	pacer, request := stored.(*handshakePacer), connectionTraceOf(ctx)
-	if !pacer.start(request.ended) {
+	endHandshake := pacer.start(request.ended)
+	if endHandshake == nil {
 		return nil, errConnectionNotNeeded
 	}
-	defer func() { pacer.end(err == nil) }()
+	defer endHandshake()
 	if !request.needsConnection() {
 		return nil, errConnectionNotNeeded
 	}

@@ -25,9 +25,11 @@ type slowTLSNode struct {
 	handshakeDelay atomic.Int64
 	handshakes     atomic.Int64
 	latency        time.Duration
+	lastTimeout    atomic.Value // The X-Timeout-Ms header of the last request.
 }
 
 func (n *slowTLSNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	n.lastTimeout.Store(r.Header.Get("X-Timeout-Ms"))
 	time.Sleep(n.latency)
 	reply := replySoldOut(&fakeRequest{path: r.URL.Path, keys: []string{""}})
 	w.WriteHeader(reply.status)
@@ -91,8 +93,50 @@ func TestSlowHandshakesAreFewAndFinish(t *testing.T) {
 	node.run(t, func(t *testing.T, c *Client) {
 		burstOfRejections(t, 300, func() error { return crowdCalls["read"](t.Context(), c) })
 		time.Sleep(time.Minute)
-		if got, want := node.handshakes.Load(), int64(3*minConcurrentHandshakes); got > want {
+		if got, want := node.handshakes.Load(), int64(maxConcurrentHandshakes+4*maxHandshakesWithBusyNode); got > want {
 			t.Errorf("the client started %d handshakes, want at most %d", got, want)
+		}
+	})
+}
+
+func TestColdBurstWithShortTimeoutSucceeds(t *testing.T) {
+	node := &slowTLSNode{latency: 100 * time.Millisecond}
+	node.handshakeDelay.Store(int64(250 * time.Millisecond))
+	node.run(t, func(t *testing.T, c *Client) {
+		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
+		defer cancel()
+		var confirming sync.WaitGroup
+		defer confirming.Wait()
+		confirming.Go(func() {
+			if _, err := c.Confirm(ctx, "r-1"); err != nil {
+				t.Errorf("Confirm returned %v, want success", err)
+			}
+		})
+		burstOfRejections(t, 100, func() error { return crowdCalls["read"](ctx, c) })
+	})
+}
+
+// TestStalledHandshakesDoNotBlockAnAddress simulates a load balancer that replaces a frozen node.
+func TestStalledHandshakesDoNotBlockAnAddress(t *testing.T) {
+	node := &slowTLSNode{latency: time.Millisecond}
+	node.handshakeDelay.Store(int64(time.Minute))
+	node.run(t, func(t *testing.T, c *Client) {
+		time.AfterFunc(time.Second/2, func() { node.handshakeDelay.Store(0) })
+		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+		defer cancel()
+		burstOfRejections(t, 300, func() error { return crowdCalls["read"](ctx, c) })
+	})
+}
+
+func TestWaitForConnectionCountsTowardTheTimeout(t *testing.T) {
+	node := new(slowTLSNode)
+	node.handshakeDelay.Store(int64(800 * time.Millisecond))
+	node.run(t, func(t *testing.T, c *Client) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		burstOfRejections(t, 1, func() error { return crowdCalls["reserve"](ctx, c) })
+		if got := node.lastTimeout.Load(); got != "200" {
+			t.Errorf("the node got a timeout of %v ms, want the remaining 200 ms", got)
 		}
 	})
 }

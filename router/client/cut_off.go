@@ -26,18 +26,17 @@ type leaderAccess struct {
 
 func (a *leaderAccess) isCutOff() bool { return a.trialInterval != 0 }
 
-// admitsRequest reports whether the node is as good a choice as any other. For a cut-off node, it returns true once
-// per trial.
-func (a *leaderAccess) admitsRequest(now time.Time) bool {
-	if !a.isCutOff() {
-		return true
+// takeDueTrial returns a cut-off node that the next call should try, or nil. The caller must hold l.mu.
+func (l *nodeList) takeDueTrial(now time.Time) *node {
+	for _, n := range l.inUse() {
+		a := &n.leaderAccess
+		if a.isCutOff() && !now.Before(a.nextTrialAt) && !now.Before(n.pausedUntil) {
+			a.trialInterval = min(trialIntervalFactor*a.trialInterval, failureMemory)
+			a.nextTrialAt = now.Add(a.trialInterval)
+			return n
+		}
 	}
-	if now.Before(a.nextTrialAt) {
-		return false
-	}
-	a.trialInterval = min(trialIntervalFactor*a.trialInterval, failureMemory)
-	a.nextTrialAt = now.Add(a.trialInterval)
-	return true
+	return nil
 }
 
 // recordLeaderAccess learns from the result of an attempt that started at the given time.

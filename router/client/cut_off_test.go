@@ -42,8 +42,8 @@ func TestCutOffNodeIsLastChoice(t *testing.T) {
 			}
 			isFailing = false
 			time.Sleep(failureMemory)
-			if n := countRequestsTo(t, c, f, "n1:1", 30); n != 10 {
-				t.Errorf("%s: the recovered node got %d of 30 calls, want 10", code, n)
+			if n := countRequestsTo(t, c, f, "n1:1", 30); n < 10 {
+				t.Errorf("%s: the recovered node got %d of 30 calls, want at least 10", code, n)
 			}
 		})
 	}
@@ -67,4 +67,30 @@ func TestListOfCutOffNodeIsIgnored(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFailedLeaderDoesNotRankAboveSurvivors(t *testing.T) {
+	l, err := newNodeList(&Config{Nodes: []string{"leader:1", "survivor:1"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	leader, survivor, now := l.seeds[0], l.seeds[1], time.Now()
+	l.recordFailure(leader, now.Add(-maxNodePause))
+	l.recordLeaderMissed(survivor, now)
+	if l.pick(now, nil) != survivor && l.pick(now, nil) != survivor {
+		t.Error("pick returned only the failed leader, want the survivor too")
+	}
+}
+
+func TestDiscoveryUsesUpNoTrial(t *testing.T) {
+	hosts := []string{"n1:1", "n2:1"}
+	list := newNodeListResponse("c", hosts...)
+	f := &fakeNodes{reply: replyReserved, nodeLists: map[string]api.NodeList{hosts[0]: list, hosts[1]: list}}
+	runInVirtualTime(t, Config{Nodes: hosts}, f, func(t *testing.T, c *Client) {
+		c.nodes.recordLeaderMissed(c.nodes.seeds[0], time.Now())
+		time.Sleep(10 * time.Minute)
+		if n := countRequestsTo(t, c, f, hosts[0], 10); n < 5 {
+			t.Errorf("the recovered node got %d of 10 calls, want at least 5", n)
+		}
+	})
 }

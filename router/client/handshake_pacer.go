@@ -1,67 +1,86 @@
 package client
 
 import (
+	"container/list"
 	"sync"
 	"time"
 )
 
 const (
-	// A pool may have minConcurrentHandshakes with a node, and one more for each handshake that has succeeded within
-	// handshakeSuccessWindow, up to maxConcurrentHandshakes.
-	minConcurrentHandshakes = 2
-	maxConcurrentHandshakes = 32
-	handshakeSuccessWindow  = 500 * time.Millisecond
+	// maxConcurrentHandshakes lets every request of a cold burst connect at once.
+	maxConcurrentHandshakes = maxRequestsInFlight
+	// slowHandshakeTime is the age from which an unfinished handshake shows that the node is busy.
+	slowHandshakeTime = time.Second
+	// maxHandshakesWithBusyNode is how many handshakes that are not yet slow a pool may have with a busy node. It is
+	// not 0, because one address can stand for several nodes, and only one of them may be stuck.
+	maxHandshakesWithBusyNode = 2
 )
 
-// handshakePacer limits the concurrent handshakes of one pool with one node. The limit follows the node's pace: it
-// doubles with each round of handshakes at an idle node, and stays low at a busy one. It is safe for concurrent use.
+// handshakePacer limits the concurrent handshakes of one pool with one node. It is safe for concurrent use.
 type handshakePacer struct {
 	mu         sync.Mutex
-	inProgress int
-	successes  []time.Time   // When the recent handshakes succeeded, the oldest first.
+	startTimes list.List     // It holds a time.Time for each handshake in progress, the oldest first.
 	oneEnded   chan struct{} // It is closed when the next handshake ends. It is nil if no dial waits.
 }
 
-// start waits until a handshake may start, and returns false if abort is closed first. After success, the caller must
-// call end.
-func (p *handshakePacer) start(abort <-chan struct{}) bool {
+// start waits until a handshake may start, and returns the function that records its end. It returns nil if abort is
+// closed first.
+func (p *handshakePacer) start(abort <-chan struct{}) (end func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	for {
-		retry := p.tryStart()
-		if retry == nil {
-			return true
+		wait := p.timeUntilRoom(time.Now())
+		if wait <= 0 {
+			position := p.startTimes.PushBack(time.Now())
+			return func() { p.end(position) }
 		}
-		select {
-		case <-retry:
-		case <-abort:
-			return false
+		if !p.awaitEnd(wait, abort) {
+			return nil
 		}
 	}
 }
 
-// tryStart counts a new handshake and returns nil, or returns a channel that is closed when another try is worthwhile.
-func (p *handshakePacer) tryStart() (retry <-chan struct{}) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for len(p.successes) > 0 && time.Since(p.successes[0]) > handshakeSuccessWindow {
-		p.successes = p.successes[1:]
+// timeUntilRoom returns how long a new handshake must wait unless another one ends. The caller must hold p.mu.
+func (p *handshakePacer) timeUntilRoom(now time.Time) time.Duration {
+	if p.startTimes.Len() <= maxHandshakesWithBusyNode {
+		return 0
 	}
-	if p.inProgress < min(minConcurrentHandshakes+len(p.successes), maxConcurrentHandshakes) {
-		p.inProgress++
-		return nil
+	timeUntilSlow := func(handshake *list.Element) time.Duration {
+		return handshake.Value.(time.Time).Add(slowHandshakeTime).Sub(now)
 	}
+	isBusy := timeUntilSlow(p.startTimes.Front()) <= 0
+	if !isBusy && p.startTimes.Len() < maxConcurrentHandshakes {
+		return 0
+	}
+	blocking := p.startTimes.Back()
+	for range maxHandshakesWithBusyNode - 1 {
+		blocking = blocking.Prev()
+	}
+	return timeUntilSlow(blocking)
+}
+
+// awaitEnd waits until a handshake ends or the time has passed, and returns false if abort is closed first. The caller
+// must hold p.mu, which awaitEnd releases while it waits.
+func (p *handshakePacer) awaitEnd(wait time.Duration, abort <-chan struct{}) bool {
 	if p.oneEnded == nil {
 		p.oneEnded = make(chan struct{})
 	}
-	return p.oneEnded
+	oneEnded := p.oneEnded
+	p.mu.Unlock()
+	defer p.mu.Lock()
+	select {
+	case <-oneEnded:
+	case <-time.After(wait):
+	case <-abort:
+		return false
+	}
+	return true
 }
 
-func (p *handshakePacer) end(succeeded bool) {
+func (p *handshakePacer) end(position *list.Element) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.inProgress--
-	if succeeded {
-		p.successes = append(p.successes, time.Now())
-	}
+	p.startTimes.Remove(position)
 	if p.oneEnded != nil {
 		close(p.oneEnded)
 		p.oneEnded = nil

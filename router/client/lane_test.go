@@ -63,8 +63,8 @@ func TestUnbatchedCallsInFlight(t *testing.T) {
 		inFlight int
 	}{
 		{"large", api.ReserveRequest{Lines: cartOf(33)}, maxLargeRequestsInFlight},
-		{"waiting", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000}, maxConnectingWaits},
-		{"large and waiting", api.ReserveRequest{Lines: cartOf(33), WaitMS: 5000}, maxConnectingWaits},
+		{"waiting", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000}, waitSlots},
+		{"large and waiting", api.ReserveRequest{Lines: cartOf(33), WaitMS: 5000}, waitSlots},
 	} {
 		f := &fakeNodes{latency: 10 * time.Millisecond, reply: replyReserved}
 		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {

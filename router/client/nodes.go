@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -33,7 +34,12 @@ type node struct {
 	leaderAccess              leaderAccess
 	notPreferredUntil         time.Time
 	latestResponsivenessCheck *responsivenessCheck // The latest check, or nil. It is guarded by nodeList.mu.
+
+	reservationConnectionUsedAt atomic.Int64 // In Unix seconds.
 }
+
+// isHealthy reports whether the node has responded to its last attempt, and is not cut off.
+func (n *node) isHealthy() bool { return n.consecutiveFailures == 0 && !n.leaderAccess.isCutOff() }
 
 // nodeList chooses nodes for requests. It is safe for concurrent use.
 type nodeList struct {
@@ -87,18 +93,35 @@ func parseBaseURL(address string) (string, error) {
 func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if avoid == nil {
+		if n := l.takeDueTrial(now); n != nil {
+			return n
+		}
+	}
+	return l.pickLocked(now, avoid)
+}
+
+// pickForDiscovery is like pick, but uses up no trial, because a node that is cut off still returns its list.
+func (l *nodeList) pickForDiscovery(now time.Time) *node {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.pickLocked(now, nil)
+}
+
+func (l *nodeList) pickLocked(now time.Time, avoid *node) *node {
 	l.roundRobinIndex++
 	lists := [][]*node{l.regular, l.discovered, l.seeds}
 	if avoid != nil {
 		lists = lists[1:]
 	}
-	for _, acceptCutOff := range []bool{false, true} {
-		for _, list := range lists {
-			for i := range list {
-				n := list[(l.roundRobinIndex+i)%len(list)]
-				if n != avoid && !now.Before(n.pausedUntil) && (acceptCutOff || n.leaderAccess.admitsRequest(now)) {
-					return n
-				}
+	// During an election, the surviving nodes seem to be cut off. The failed leader must not rank above them.
+	isUsable := func(n *node) bool { return n != avoid && !now.Before(n.pausedUntil) }
+	skipsCutOff := l.containsNode(func(n *node) bool { return isUsable(n) && n.isHealthy() })
+	for _, list := range lists {
+		for i := range list {
+			n := list[(l.roundRobinIndex+i)%len(list)]
+			if isUsable(n) && (!skipsCutOff || !n.leaderAccess.isCutOff()) {
+				return n
 			}
 		}
 	}
@@ -134,8 +157,12 @@ func (l *nodeList) pauseUnresponsive(n *node, now time.Time) {
 func (l *nodeList) hasAlternative(n *node) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	differs := func(other *node) bool { return other.baseURL != n.baseURL }
-	return slices.ContainsFunc(l.discovered, differs) || slices.ContainsFunc(l.seeds, differs)
+	return l.containsNode(func(other *node) bool { return other.baseURL != n.baseURL })
+}
+
+// containsNode reports whether a discovered or configured node matches. The caller must hold l.mu.
+func (l *nodeList) containsNode(matches func(*node) bool) bool {
+	return slices.ContainsFunc(l.discovered, matches) || slices.ContainsFunc(l.seeds, matches)
 }
 
 // alternatives returns the nodes with another address than n.
@@ -184,13 +211,18 @@ func (l *nodeList) size() int {
 	return max(len(l.discovered), len(l.seeds))
 }
 
+// inUse returns the discovered nodes, or the configured ones if there are none. The caller must hold l.mu.
+func (l *nodeList) inUse() []*node {
+	if len(l.discovered) == 0 {
+		return l.seeds
+	}
+	return l.discovered
+}
+
 func (l *nodeList) baseURLs() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	list := l.discovered
-	if len(list) == 0 {
-		list = l.seeds
-	}
+	list := l.inUse()
 	bases := make([]string, len(list))
 	for i, n := range list {
 		bases[i] = n.baseURL
@@ -230,7 +262,7 @@ func (c *Client) runDiscovery(ctx context.Context) {
 // the same cluster ID, because an address may be valid only in the cluster's own network. If no address is usable,
 // the list stays unchanged.
 func (c *Client) discoverNodes(ctx context.Context) {
-	from := c.nodes.pick(time.Now(), nil)
+	from := c.nodes.pickForDiscovery(time.Now())
 	list, err := c.fetchNodeList(ctx, from)
 	if err != nil {
 		c.nodes.recordFailure(from, time.Now()) // The next refresh asks another node.

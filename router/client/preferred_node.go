@@ -25,7 +25,7 @@ func (l *nodeList) usablePreferred(now time.Time) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := l.preferred
-	if n == nil || now.Before(n.pausedUntil) || now.Before(n.notPreferredUntil) {
+	if n == nil || now.Before(n.pausedUntil) || now.Before(n.notPreferredUntil) || n.leaderAccess.isCutOff() {
 		return nil
 	}
 	return n

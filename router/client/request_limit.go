@@ -13,10 +13,9 @@ const (
 	maxRequestsInFlight = 128
 	// maxLargeRequestsInFlight limits the concurrent requests of calls that are too large for a batch.
 	maxLargeRequestsInFlight = 8
-	// maxConnectingWaits limits the reservations with wait_ms that have no connection yet. Any number may wait for units.
-	maxConnectingWaits = 32
-	// assumedConnectTime is how long such a reservation counts as connecting with a custom Config.HTTP.
-	assumedConnectTime = 20 * time.Millisecond
+	// waitSlots reservations with wait_ms may start in each waitSlotTime. Any number may wait for units.
+	waitSlots    = 32
+	waitSlotTime = 20 * time.Millisecond
 )
 
 // requestLimit lets a limited number of attempts proceed, and queues the others. It is safe for concurrent use.
