@@ -34,6 +34,8 @@ var commandTests = map[string]string{
 	"stockade sku pause NAME":   "cmd/stockade/guide_test.go",
 	`up{job="stockade"}`:        "tests/e2e/dashboards_test.go",
 
+	"stockade bench crowd --rate 20000 --duration 60s --stock 1000 --client": "cmd/stockade/bench_test.go",
+
 	"apt install ./FILE": packagesTest,
 	"dnf install ./FILE": packagesTest,
 	"stockade node --config /etc/stockade/node.yaml --data-dir /var/lib/stockade": packagesTest,

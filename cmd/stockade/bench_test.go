@@ -3,8 +3,10 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
+	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -43,4 +45,16 @@ func TestFailedBenchKeepsExistingFiles(t *testing.T) {
 	if _, err := os.Lstat(device); err != nil {
 		t.Error(err)
 	}
+}
+
+// TestRehearsalOfDrop runs the command of the flash sale guide against a cluster. Later flags make the crowd small.
+func TestRehearsalOfDrop(t *testing.T) {
+	if testing.Short() {
+		t.Skip("uses real time: run make check")
+	}
+	addrs := startCLI(t, clitest.WithFreePortFlags("dev")...).addrs
+	documented := strings.Fields("stockade bench crowd --rate 20000 --duration 60s --stock 1000 --client")
+	r := runCLI(t, append(documented[1:], "--rate", "300", "--duration", "2s", "--warmup", "1s", "--ops-url", "http://"+addrs.Ops)...)
+	r.ExpectCodeAndStderr(t, exitOK)
+	expectInOrder(t, r.Stdout, "useful responses per second: [1-9]", "schedule: ", "winners' confirmations", " 0 oversold")
 }

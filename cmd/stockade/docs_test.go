@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"stockade/bench"
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/httpapi/problems"
@@ -123,9 +124,10 @@ func TestDocumentedCommandsExist(t *testing.T) {
 	mention := regexp.MustCompile("(?m)(?:`|^|\"|run \\./cmd/)stockade((?: [a-z][a-z-]*)+)")
 	for _, path := range documentPaths(t) {
 		for _, match := range mention.FindAllStringSubmatch(testfile.Read(t, path), -1) {
-			// The remaining words are arguments, unless the command has subcommands.
+			// The remaining words are arguments, unless the command has subcommands. Only bench has both.
 			command, rest, err := root.Find(strings.Fields(match[1]))
-			if err != nil || len(rest) > 0 && command.HasSubCommands() {
+			isWorkload := func(w bench.Workload) bool { return command.Name() == "bench" && w.Name == rest[0] }
+			if err != nil || len(rest) > 0 && command.HasSubCommands() && !slices.ContainsFunc(bench.Workloads(), isWorkload) {
 				t.Errorf("%s: there is no command %q", path, "stockade"+match[1])
 			}
 		}

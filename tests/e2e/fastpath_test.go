@@ -81,7 +81,7 @@ func TestGoClientTakesFastPath(t *testing.T) {
 			if _, err := c.Cancel(t.Context(), "r"); err != nil {
 				t.Fatal(err)
 			}
-			stub.expect(3, 1)
+			stub.expect(3, 2) // Actions do not share the connections of reservations.
 			if !slices.Equal(config.NextProtos, offered) {
 				t.Errorf("the client changed the caller's NextProtos from %q to %q", offered, config.NextProtos)
 			}
