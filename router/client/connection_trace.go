@@ -40,12 +40,19 @@ func connectionTraceOf(ctx context.Context) *connectionTrace {
 	return ctx.Value(connectionTraceKey{}).(*connectionTrace)
 }
 
-// needsConnection reports whether the request has asked for a connection that it has not obtained.
-func (t *connectionTrace) needsConnection() bool { return t.isWaiting.Load() }
+// stillWaits reports whether the request has asked for a connection, and has neither obtained one nor ended.
+func (t *connectionTrace) stillWaits() bool {
+	select {
+	case <-t.ended:
+		return false
+	default:
+		return t.isWaiting.Load()
+	}
+}
 
 // neverConnected reports whether a request that failed with err certainly had no connection. A dial error alone proves
 // nothing, because net/http dials again if a reused connection breaks after the request was sent.
 func (t *connectionTrace) neverConnected(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
-	return t.connsObtained.Load() == 0 && (t.needsConnection() || ok && dial.Op == "dial")
+	return t.connsObtained.Load() == 0 && (t.isWaiting.Load() || ok && dial.Op == "dial")
 }

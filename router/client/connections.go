@@ -93,21 +93,14 @@ func newDialer(lifetime context.Context, config *tls.Config) *dialer {
 	return &dialer{lifetime: lifetime, dialTCP: tcp.DialContext, tlsConfig: offerOnlyHTTP1(config)}
 }
 
-// dialTLS opens a connection once the node has few enough handshakes in progress.
-//
-// net/http dials for every request that finds no idle connection, and continues even if the request gets another
-// connection or ends. dialTLS skips such a dial if it has not started.
+// dialTLS opens a connection when the node's handshakePacer allows it.
 func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
-	stored, _ := d.pacers.LoadOrStore(address, new(handshakePacer))
-	pacer, request := stored.(*handshakePacer), connectionTraceOf(ctx)
-	endHandshake := pacer.start(request.ended)
+	pacer, _ := d.pacers.LoadOrStore(address, new(handshakePacer))
+	endHandshake := pacer.(*handshakePacer).start(connectionTraceOf(ctx))
 	if endHandshake == nil {
 		return nil, errConnectionNotNeeded
 	}
 	defer endHandshake()
-	if !request.needsConnection() {
-		return nil, errConnectionNotNeeded
-	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	stopWatchingClose := context.AfterFunc(d.lifetime, cancel)

@@ -99,6 +99,22 @@ func TestSlowHandshakesAreFewAndFinish(t *testing.T) {
 	})
 }
 
+// TestSpareHandshakesServeLaterRequests lets two callers share one open connection while a second one is being opened.
+func TestSpareHandshakesServeLaterRequests(t *testing.T) {
+	node := &slowTLSNode{latency: 10 * time.Millisecond}
+	node.run(t, func(t *testing.T, c *Client) {
+		read := func() error { return crowdCalls["read"](t.Context(), c) }
+		burstOfRejections(t, 1, read)
+		node.handshakeDelay.Store(int64(900 * time.Millisecond))
+		for range 100 {
+			burstOfRejections(t, 2, read)
+		}
+		if got := node.handshakes.Load(); got > 3 {
+			t.Errorf("the client started %d handshakes, want at most 3", got)
+		}
+	})
+}
+
 func TestColdBurstWithShortTimeoutSucceeds(t *testing.T) {
 	node := &slowTLSNode{latency: 100 * time.Millisecond}
 	node.handshakeDelay.Store(int64(250 * time.Millisecond))

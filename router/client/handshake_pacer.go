@@ -11,78 +11,93 @@ const (
 	maxConcurrentHandshakes = maxRequestsInFlight
 	// slowHandshakeTime is the age from which an unfinished handshake shows that the node is busy.
 	slowHandshakeTime = time.Second
-	// maxHandshakesWithBusyNode is how many handshakes that are not yet slow a pool may have with a busy node. It is
-	// not 0, because one address can stand for several nodes, and only one of them may be stuck.
+	// maxHandshakesWithBusyNode is not 0, because one address can stand for several nodes, of which only one is stuck.
 	maxHandshakesWithBusyNode = 2
+	// pacerRecheckInterval is how often waiting dials notice that a handshake has become slow.
+	pacerRecheckInterval = 100 * time.Millisecond
 )
 
-// handshakePacer limits the concurrent handshakes of one pool with one node. It is safe for concurrent use.
+// handshakePacer decides when one pool starts a handshake with one node. It is safe for concurrent use.
+//
+// net/http dials for every request that finds no idle connection. If the request gets another connection first, its
+// handshake becomes spare, and serves a later request. The pacer starts a handshake only while more requests wait than
+// there are spare handshakes. Slow handshakes do not count toward any limit, but lower the limit for the others.
 type handshakePacer struct {
-	mu         sync.Mutex
-	startTimes list.List     // It holds a time.Time for each handshake in progress, the oldest first.
-	oneEnded   chan struct{} // It is closed when the next handshake ends. It is nil if no dial waits.
+	mu sync.Mutex
+	// Both lists hold *pacedDial values, the oldest first.
+	waiting, inProgress list.List
+	isRecheckScheduled  bool
 }
 
-// start waits until a handshake may start, and returns the function that records its end. It returns nil if abort is
-// closed first.
-func (p *handshakePacer) start(abort <-chan struct{}) (end func()) {
+// pacedDial is the dial of one request. handshakePacer.mu guards it.
+type pacedDial struct {
+	request   *connectionTrace
+	decided   chan struct{} // It is closed when the handshake may start, or is no longer needed.
+	startedAt time.Time
+	position  *list.Element // Its element in inProgress. It is nil unless the handshake may start.
+}
+
+// start waits until the request's handshake may start, and returns the function that records its end. It returns nil
+// if the request no longer needs a connection.
+func (p *handshakePacer) start(request *connectionTrace) (end func()) {
+	dial := &pacedDial{request: request, decided: make(chan struct{})}
+	p.update(func() { p.waiting.PushBack(dial) })
+	<-dial.decided
+	if dial.position == nil {
+		return nil
+	}
+	return func() {
+		p.update(func() { p.inProgress.Remove(dial.position) })
+	}
+}
+
+// update applies a change under the lock, and then decides as many waiting dials as possible.
+func (p *handshakePacer) update(change func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for {
-		wait := p.timeUntilRoom(time.Now())
-		if wait <= 0 {
-			position := p.startTimes.PushBack(time.Now())
-			return func() { p.end(position) }
+	change()
+	now := time.Now()
+	room, spare := p.countRoomAndSpare(now)
+	for p.waiting.Len() > 0 {
+		oldest := p.waiting.Front().Value.(*pacedDial)
+		if oldest.request.stillWaits() {
+			if room <= 0 || p.waiting.Len() <= spare {
+				p.scheduleRecheck()
+				return
+			}
+			room--
+			oldest.startedAt, oldest.position = now, p.inProgress.PushBack(oldest)
 		}
-		if !p.awaitEnd(wait, abort) {
-			return nil
+		p.waiting.Remove(p.waiting.Front())
+		close(oldest.decided)
+	}
+}
+
+// countRoomAndSpare returns how many more handshakes the limit allows, and the number of spare handshakes that are
+// not slow. The caller must hold p.mu.
+func (p *handshakePacer) countRoomAndSpare(now time.Time) (room, spare int) {
+	limit, counted := maxConcurrentHandshakes, 0
+	for e := p.inProgress.Front(); e != nil; e = e.Next() {
+		dial := e.Value.(*pacedDial)
+		if now.Sub(dial.startedAt) >= slowHandshakeTime {
+			limit = maxHandshakesWithBusyNode
+			continue
+		}
+		counted++
+		if !dial.request.stillWaits() {
+			spare++
 		}
 	}
+	return limit - counted, spare
 }
 
-// timeUntilRoom returns how long a new handshake must wait unless another one ends. The caller must hold p.mu.
-func (p *handshakePacer) timeUntilRoom(now time.Time) time.Duration {
-	if p.startTimes.Len() <= maxHandshakesWithBusyNode {
-		return 0
+// scheduleRecheck makes sure that the waiting dials are decided again soon. The caller must hold p.mu.
+func (p *handshakePacer) scheduleRecheck() {
+	if p.isRecheckScheduled {
+		return
 	}
-	timeUntilSlow := func(handshake *list.Element) time.Duration {
-		return handshake.Value.(time.Time).Add(slowHandshakeTime).Sub(now)
-	}
-	isBusy := timeUntilSlow(p.startTimes.Front()) <= 0
-	if !isBusy && p.startTimes.Len() < maxConcurrentHandshakes {
-		return 0
-	}
-	blocking := p.startTimes.Back()
-	for range maxHandshakesWithBusyNode - 1 {
-		blocking = blocking.Prev()
-	}
-	return timeUntilSlow(blocking)
-}
-
-// awaitEnd waits until a handshake ends or the time has passed, and returns false if abort is closed first. The caller
-// must hold p.mu, which awaitEnd releases while it waits.
-func (p *handshakePacer) awaitEnd(wait time.Duration, abort <-chan struct{}) bool {
-	if p.oneEnded == nil {
-		p.oneEnded = make(chan struct{})
-	}
-	oneEnded := p.oneEnded
-	p.mu.Unlock()
-	defer p.mu.Lock()
-	select {
-	case <-oneEnded:
-	case <-time.After(wait):
-	case <-abort:
-		return false
-	}
-	return true
-}
-
-func (p *handshakePacer) end(position *list.Element) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.startTimes.Remove(position)
-	if p.oneEnded != nil {
-		close(p.oneEnded)
-		p.oneEnded = nil
-	}
+	p.isRecheckScheduled = true
+	time.AfterFunc(pacerRecheckInterval, func() {
+		p.update(func() { p.isRecheckScheduled = false })
+	})
 }
