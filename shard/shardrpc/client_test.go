@@ -382,7 +382,7 @@ func TestClientLimitsPendingProposals(t *testing.T) {
 	})
 }
 
-// TestBusyNodeShedsDelayedReservations sends a confirmation behind more reservations than a node can decide in time.
+// TestBusyNodeShedsDelayedReservations sends a restock behind more reservations than a node can decide in time.
 func TestBusyNodeShedsDelayedReservations(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
@@ -391,7 +391,7 @@ func TestBusyNodeShedsDelayedReservations(t *testing.T) {
 		}}
 		c := waitConnected(t, startServer(t, node).client(t, "n1"))
 		got := newResponseCollector(t)
-		for i, kind := range []allocator.Kind{allocator.KindReserve, allocator.KindReserve, allocator.KindReserve, allocator.KindConfirm} {
+		for i, kind := range []allocator.Kind{allocator.KindReserve, allocator.KindReserve, allocator.KindReserve, allocator.KindRestock} {
 			c.Propose(got.proposal(string([]byte{byte(kind), byte(i)}), time.Minute))
 		}
 		for i, want := range []Reason{ReasonNone, ReasonNone, ReasonOverloaded, ReasonNone} {
@@ -400,6 +400,42 @@ func TestBusyNodeShedsDelayedReservations(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestConfirmationOvertakesReservations delays the requests at the node, and then the responses at the client.
+func TestConfirmationOvertakesReservations(t *testing.T) {
+	for _, slowSide := range []string{"node", "client"} {
+		simtime.Test(t, func(t *testing.T) {
+			workAt := func(side string) {
+				if side == slowSide {
+					time.Sleep(10 * time.Millisecond)
+				}
+			}
+			node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
+				workAt("node")
+				p.Done(Response{Outcome: Applied})
+			}}
+			c := waitConnected(t, startServer(t, node).client(t, "n1"))
+			const reservations = 20
+			finished := make(chan allocator.Kind, reservations+1)
+			propose := func(kind allocator.Kind) {
+				c.Propose(&Proposal{Command: []byte{byte(kind)}, Deadline: time.Now().Add(time.Minute), Done: func(Response) {
+					workAt("client")
+					finished <- kind
+				}})
+			}
+			for range reservations {
+				propose(allocator.KindReserve)
+			}
+			time.Sleep(5 * time.Millisecond)
+			propose(allocator.KindConfirm)
+			for position := range reservations + 1 {
+				if <-finished == allocator.KindConfirm && position != 1 {
+					t.Errorf("slow %s: the confirmation finished after %d reservations, want 1", slowSide, position)
+				}
+			}
+		})
+	}
 }
 
 // TestBusyNodeKnowsWhenProposalArrived checks that the time for which a proposal waits for a busy node is not mistaken

@@ -11,6 +11,12 @@ type ResponseHandler interface {
 	HandleResponse(body []byte, err error)
 }
 
+// UrgencyReporter is an optional interface of a ResponseHandler.
+type UrgencyReporter interface {
+	// IsUrgent reports whether the response overtakes the messages that wait for their handlers. It must not block.
+	IsUrgent() bool
+}
+
 var (
 	// ErrUnsent is wrapped by errors of requests that were not sent.
 	ErrUnsent = errors.New("nothing was sent")

@@ -247,8 +247,11 @@ func (r *Request) RetainBody() []byte {
 	return bytes.Clone(r.Body)
 }
 
-// handlerTable holds the request handler for each frame kind. An error from a handler closes the connection.
-type handlerTable [numKinds]func(Request) error
+// handlerTable says how the requests of each frame kind are handled.
+type handlerTable [numKinds]struct {
+	handle   func(Request) error    // An error closes the connection.
+	isUrgent func(body []byte) bool // It may be nil.
+}
 
 // readLoop receives messages until the connection is closed. It calls the handlers of Raft's messages itself, and
 // passes all other messages to a second goroutine. Their handlers can wait for a leader's locks, and Raft would hold an
@@ -284,7 +287,7 @@ func (c *Conn) receive(frames *Reader, others *inbox) error {
 		}
 		m.call, requestKind = call.handler, call.kind
 	default:
-		if h.Kind >= numKinds || c.handlers[h.Kind] == nil {
+		if h.Kind >= numKinds || c.handlers[h.Kind].handle == nil {
 			return errUnknownKind
 		}
 		m.receivedAt = time.Now()
@@ -292,9 +295,19 @@ func (c *Conn) receive(frames *Reader, others *inbox) error {
 	if requestKind.isRaft() {
 		c.handle(&m)
 	} else {
-		others.add(m)
+		others.add(m, c.isUrgent(&m))
 	}
 	return nil
+}
+
+// isUrgent reports whether a message overtakes the others in the inbox.
+func (c *Conn) isUrgent(m *incomingMessage) bool {
+	if m.call != nil {
+		call, ok := m.call.(UrgencyReporter)
+		return ok && call.IsUrgent()
+	}
+	isUrgent := c.handlers[m.header.Kind].isUrgent
+	return isUrgent != nil && isUrgent(m.body)
 }
 
 // takeCall removes and returns the pending call with the given ID.
@@ -321,7 +334,7 @@ func (c *Conn) handle(m *incomingMessage) {
 	case c.ctx.Err() == nil: // The message is a request, and the connection is still open.
 		c.pendingIncomingRequests.Add(1)
 		request := Request{Header: m.header, From: c, Body: m.body, ReceivedAt: m.receivedAt, ownsBody: m.ownsBody}
-		if err := c.handlers[request.Kind](request); err != nil {
+		if err := c.handlers[request.Kind].handle(request); err != nil {
 			c.closeWithError(err)
 		}
 	}

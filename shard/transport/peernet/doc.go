@@ -28,5 +28,6 @@
 // Senders append to the connection's write queue, and the write loop sends everything in the queue with one system
 // call. The read loop calls the handlers of Raft's requests and responses, which must not block. A second goroutine
 // calls all other handlers in order of arrival, so that one that waits for a lock does not delay heartbeats. Those
-// handlers must not wait for I/O or for another message, because the following messages wait for them.
+// handlers must not wait for I/O or for another message, because the following messages wait for them. Urgent messages
+// go before the others that wait (see Endpoint.Prioritize and UrgencyReporter).
 package peernet

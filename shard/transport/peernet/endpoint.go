@@ -77,7 +77,13 @@ func New(cfg Config) *Endpoint {
 
 // Handle registers f as the handler for requests of kind k. An error from the handler closes the connection. The
 // package comment says when a handler may block. Handle must be called before the endpoint has connections.
-func (e *Endpoint) Handle(k Kind, f func(Request) error) { e.handlers[k] = f }
+func (e *Endpoint) Handle(k Kind, f func(Request) error) { e.handlers[k].handle = f }
+
+// Prioritize lets the requests of kind k for which isUrgent returns true overtake the messages that wait for their
+// handlers. isUrgent must not block. Prioritize must be called before the endpoint has connections.
+func (e *Endpoint) Prioritize(k Kind, isUrgent func(body []byte) bool) {
+	e.handlers[k].isUrgent = isUrgent
+}
 
 // HandleStreams registers f as the handler for the connections that other nodes open with OpenStream for purpose p.
 // The handler runs on its own goroutine. The connection is closed when the handler returns or the endpoint is

@@ -2,6 +2,7 @@ package peernet
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -34,12 +35,25 @@ func (b *messageBatch) reset() {
 	*b = messageBatch{messages: b.messages[:0], bodies: b.bodies[:0]}
 }
 
+// add appends a message, and copies its body unless the message owns it.
+func (b *messageBatch) add(m incomingMessage) {
+	if !m.ownsBody {
+		start := len(b.bodies)
+		b.bodies = append(b.bodies, m.body...)
+		m.body = b.bodies[start:len(b.bodies):len(b.bodies)]
+	}
+	b.messages = append(b.messages, m)
+	b.size += headerLen + len(m.body)
+}
+
 // inbox passes messages from a connection's read loop to the goroutine that calls their handlers.
 type inbox struct {
-	mu      sync.Mutex
-	changed sync.Cond
-	waiting messageBatch
-	closed  bool
+	mu        sync.Mutex
+	changed   sync.Cond
+	waiting   messageBatch
+	urgent    messageBatch // Its messages overtake all others that have not been handled yet.
+	hasUrgent atomic.Bool  // It saves the lock between two messages.
+	closed    bool
 }
 
 func newInbox() *inbox {
@@ -48,22 +62,20 @@ func newInbox() *inbox {
 	return in
 }
 
-// add appends a message, and copies its body unless the message owns it. It blocks while the inbox is full.
-func (in *inbox) add(m incomingMessage) {
+// add appends a message. It blocks while the inbox is full.
+func (in *inbox) add(m incomingMessage, isUrgent bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for in.waiting.size >= maxInboxBytes {
+	batch := &in.waiting
+	if isUrgent {
+		batch = &in.urgent
+	}
+	for batch.size >= maxInboxBytes {
 		in.changed.Wait()
 	}
-	batch := &in.waiting
-	if !m.ownsBody {
-		start := len(batch.bodies)
-		batch.bodies = append(batch.bodies, m.body...)
-		m.body = batch.bodies[start:len(batch.bodies):len(batch.bodies)]
-	}
-	batch.messages = append(batch.messages, m)
-	batch.size += headerLen + len(m.body)
+	batch.add(m)
 	if len(batch.messages) == 1 {
+		in.hasUrgent.Store(len(in.urgent.messages) > 0)
 		in.changed.Broadcast()
 	}
 }
@@ -76,25 +88,45 @@ func (in *inbox) close() {
 	in.changed.Broadcast()
 }
 
-// forEach calls handle for each message in order of arrival, until the inbox is closed and empty.
+// forEach calls handle for each message, until the inbox is closed and empty. Messages of the same urgency keep their
+// order of arrival.
 func (in *inbox) forEach(handle func(*incomingMessage)) {
-	var batch messageBatch
+	var batch, urgent messageBatch
 	for in.exchange(&batch) {
+		in.handleUrgent(&urgent, handle)
 		for i := range batch.messages {
 			handle(&batch.messages[i])
+			in.handleUrgent(&urgent, handle)
 		}
 		batch.reset()
 	}
 }
 
-// exchange waits for messages, and swaps them with an empty batch. It returns false if the inbox is closed and empty.
+// handleUrgent calls handle for the urgent messages that have arrived. It takes an empty batch, and leaves it empty.
+func (in *inbox) handleUrgent(batch *messageBatch, handle func(*incomingMessage)) {
+	if !in.hasUrgent.Load() {
+		return
+	}
+	in.mu.Lock()
+	*batch, in.urgent = in.urgent, *batch
+	in.hasUrgent.Store(false)
+	in.changed.Broadcast()
+	in.mu.Unlock()
+	for i := range batch.messages {
+		handle(&batch.messages[i])
+	}
+	batch.reset()
+}
+
+// exchange waits for any message, and swaps the ordinary ones with an empty batch. It returns false if the inbox is
+// closed and empty.
 func (in *inbox) exchange(empty *messageBatch) bool {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for len(in.waiting.messages) == 0 && !in.closed {
+	for len(in.waiting.messages) == 0 && !in.hasUrgent.Load() && !in.closed {
 		in.changed.Wait()
 	}
 	*empty, in.waiting = in.waiting, *empty
 	in.changed.Broadcast()
-	return len(empty.messages) > 0
+	return len(empty.messages) > 0 || in.hasUrgent.Load()
 }
