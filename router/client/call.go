@@ -75,7 +75,7 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 			k.client.nodes.suspendPreference(result.node, time.Now())
 		}
 		now, wait := time.Now(), k.retryDelay(result)
-		if now.Add(wait).After(k.deadline) {
+		if now.Add(wait).After(k.lastRetryTime()) {
 			return k.newError(context.DeadlineExceeded)
 		}
 		budgetWait, ok := k.client.retryBudget.reserveRetry(now, k.deadline)
@@ -86,6 +86,15 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 			return k.newError(k.ctx.Err())
 		}
 	}
+}
+
+// lastRetryTime returns the latest time at which the call may start its next attempt. A new reservation that has
+// waited in vain for a connection stops early, because a late attempt could reserve units for a caller who gets an error.
+func (k *call) lastRetryTime() time.Time {
+	if k.isReservation && !k.mayHaveTakenEffect && errors.Is(k.lastResult.err, errNoConnection) {
+		return k.deadline.Add(-min(k.deadline.Sub(k.startedAt)/headroomDivisor, k.client.attemptTimeout))
+	}
+	return k.deadline
 }
 
 // abortReason returns an error if the client is closed or the call's context has ended. Otherwise, it returns nil.

@@ -157,6 +157,16 @@ func TestWaitForConnectionCountsTowardTheTimeout(t *testing.T) {
 	})
 }
 
+func TestReservationIsNotSentAtItsDeadline(t *testing.T) {
+	node := &slowTLSNode{latency: time.Second}
+	node.handshakeDelay.Store(int64(DefaultTimeout - 200*time.Millisecond))
+	node.run(t, func(t *testing.T, c *Client) {
+		if err := crowdCalls["reserve"](t.Context(), c); !errors.Is(err, ErrNothingDone) {
+			t.Errorf("Reserve returned %v, want ErrNothingDone", err)
+		}
+	})
+}
+
 func TestBurstOfWaitsConnectsToDistantNode(t *testing.T) {
 	node := &slowTLSNode{latency: 7 * time.Second}
 	node.handshakeDelay.Store(int64(100 * time.Millisecond))
