@@ -8,10 +8,11 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/raftfsm/format"
 )
 
 // TestPostgresBesideReleasedExporters lets the current exporter and a released one take turns on the release's tables.
-// The newest release connects through session pooling.
+// The releases since format 7 connect through session pooling.
 func TestPostgresBesideReleasedExporters(t *testing.T) {
 	t.Parallel()
 	for _, r := range releases {
@@ -30,7 +31,7 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 				})
 			}
 			url := db.url
-			if r == releases[len(releases)-1] {
+			if r.format >= format.Version7 {
 				db.waitUntilReady(t)
 				db.startPooler(t, "\npostgres = host=%s user=postgres pool_mode=session")
 				url += "/pooler"
@@ -38,22 +39,24 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 			released := startExporter(t, binary, node, "--to", url+"&application_name=released")
 			sellAndExport("with the released exporter")
 			current := startExporter(t, currentBinary(t), node, "--to", db.url)
-			await.Eventually(t, "the current exporter waits on standby", clitest.Timeout, func() error {
-				if !strings.Contains(current.logTail(), "standby") {
-					return errors.New("its log does not say so")
-				}
-				return nil
-			})
+			waitForStandby(t, current)
 			sellAndExport("with both exporters")
 			released.kill(t)
 			sellAndExport("after the upgrade")
 			released.start(t)
-			await.Eventually(t, "the released exporter has its session lock", clitest.Timeout, func() error {
-				const query = `SELECT count(*)::text FROM pg_locks JOIN pg_stat_activity USING (pid)
-					WHERE locktype = 'advisory' AND granted AND application_name = 'released'`
-				return db.compareText(t.Context(), query, "1")
-			})
-			sellAndExport("after the return of the released exporter")
+			if r.format < format.Version8 { // These releases take over at once, because they ignore the lease.
+				await.Eventually(t, "the released exporter has its session lock", clitest.Timeout, func() error {
+					const query = `SELECT count(*)::text FROM pg_locks JOIN pg_stat_activity USING (pid)
+						WHERE locktype = 'advisory' AND granted AND application_name = 'released'`
+					return db.compareText(t.Context(), query, "1")
+				})
+				sellAndExport("after the return of the released exporter")
+			} else {
+				waitForStandby(t, released)
+				current.kill(t)
+				sellAndExport("after the return of the released exporter")
+				current.start(t)
+			}
 			released.kill(t)
 			sellAndExport("after the second upgrade")
 
@@ -65,4 +68,15 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 			}
 		})
 	}
+}
+
+// waitForStandby waits until an exporter logs that another one is active.
+func waitForStandby(t *testing.T, exporter *process) {
+	t.Helper()
+	await.Eventually(t, "the exporter waits on standby", clitest.Timeout, func() error {
+		if !strings.Contains(exporter.logTail(), "standby") {
+			return errors.New("its log does not say so")
+		}
+		return nil
+	})
 }

@@ -30,6 +30,7 @@ var releases = []*release{
 	{commit: "123f7c7d", format: 5},
 	{commit: "c6dbdf9e", format: 6},
 	{commit: "8f88d4b7", format: 7},
+	{commit: "8600ce54", format: 8},
 }
 
 var (

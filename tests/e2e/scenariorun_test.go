@@ -166,7 +166,8 @@ func (r *scenarioRun) request(line, key, body string) recordedCall {
 	}
 	expand := strings.NewReplacer(pairs...).Replace
 	method, path, _ := strings.Cut(expand(line), " ")
-	dataPort := strings.HasPrefix(path, "/v1/reservations") || path == "/v1/waitlist" || path == "/v1/tokens"
+	isSearch := strings.HasPrefix(path, "/v1/reservations?")
+	dataPort := strings.HasPrefix(path, "/v1/reservations") && !isSearch || path == "/v1/waitlist" || path == "/v1/tokens"
 	return r.driver.send(recordedCall{
 		Admin: !dataPort, Method: method, Path: path, Key: expand(key), Body: json.RawMessage(expand(body)),
 	})

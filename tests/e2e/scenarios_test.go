@@ -336,6 +336,28 @@ var scenarios = []scenario{
 			r.expect("@lens", stockTotals{OnHand: 2, Committed: 1})
 		},
 	}},
+	{"search by SKU", format.Version8, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@cap", `{"on_hand":5}`)
+			r.reserve(`"sku":"@cap","quantity":2`)
+			r.confirm()
+			r.expect("@cap", stockTotals{OnHand: 5, Committed: 2})
+		},
+		func(r *scenarioRun) {
+			r.expectSearchFindsOrder("@cap")
+			r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@cap","quantity":1}]}`)
+			r.expect("@cap", stockTotals{OnHand: 4, Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.expectSearchFindsOrder("@cap")
+		},
+	}},
+}
+
+// expectSearchFindsOrder waits until a search by SKU lists the latest reservation.
+func (r *scenarioRun) expectSearchFindsOrder(sku string) {
+	r.driver.t.Helper()
+	r.await("/v1/reservations?sku="+sku, "data", func(orders string) bool { return strings.Contains(orders, r.Values["id"]) })
 }
 
 // buyWithGroupToken reserves and confirms units for the buyer "@ann", with a purchase token for the limit group "@boots".

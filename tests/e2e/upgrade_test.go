@@ -29,6 +29,8 @@ import (
 // TestUpgradeFromRelease upgrades a cluster with six active shards while it sells, as docs/operations/upgrades.md
 // describes. "make upgrades" starts from every release, because users may skip versions. The checks after each restart
 // are described at [upgradeRun.check].
+//
+// A release with the newest format has nothing to finalize, so a rollback to it must remain possible to the end.
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
 	for _, from := range releases {
@@ -42,6 +44,7 @@ func TestUpgradeFromRelease(t *testing.T) {
 
 func upgradeFrom(t *testing.T, from *release) {
 	old := from.binaryPath(t)
+	changesFormat := from.format < format.Newest
 	u := startReleased(t, from)
 	u.campaign.start()
 	u.shop.createSKUs()
@@ -58,7 +61,11 @@ func upgradeFrom(t *testing.T, from *release) {
 	u.restart(u.nodes[1], old)
 	u.restart(u.nodes[2], "")
 	early := runCommand(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops)
-	early.ExpectCodeAndStderr(t, clitest.ExitError, "(waiting for "+u.nodes[1].id+")")
+	if changesFormat {
+		early.ExpectCodeAndStderr(t, clitest.ExitError, "(waiting for "+u.nodes[1].id+")")
+	} else {
+		early.ExpectCodeAndStderr(t, clitest.ExitOK)
+	}
 	u.restart(u.nodes[1], "")
 
 	// A rollback is possible even after all nodes were upgraded, and from snapshots that the new version wrote.
@@ -71,7 +78,11 @@ func upgradeFrom(t *testing.T, from *release) {
 	u.format = format.Newest
 	u.shop.format = format.Newest
 	u.check()
-	u.restart(u.nodes[2], "") // The node replays a log that has entries of both formats.
+	u.restart(u.nodes[2], "") // The node replays a log that has entries of both versions.
+	if !changesFormat {
+		u.restart(u.nodes[0], old)
+		u.restart(u.nodes[0], "")
+	}
 	u.scenarios.finish()
 	u.scenarios.retryAll()
 
@@ -83,13 +94,20 @@ func upgradeFrom(t *testing.T, from *release) {
 	if out, err := bench.CombinedOutput(); err != nil {
 		t.Errorf("the benchmark of the release failed against the upgraded cluster: %v: %s", err, out)
 	}
-	late := u.nodes[0]
-	late.stop(t)
-	late.program = old
-	late.start(t)
+	if changesFormat {
+		expectRollbackFails(t, u.nodes[0], from)
+	}
+}
+
+// expectRollbackFails checks that a release does not start on the data of a node that uses a newer format.
+func expectRollbackFails(t *testing.T, node *process, from *release) {
+	t.Helper()
+	node.stop(t)
+	node.program = from.binaryPath(t)
+	node.start(t)
 	reason := regexp.MustCompile(fmt.Sprintf("uses format %d, .* formats up to %d", format.Newest, from.format))
-	if code := late.wait(t); code != clitest.ExitError && code != clitest.ExitNeedsOperator || !reason.MatchString(late.logTail()) {
-		t.Errorf("want the release to reject the upgraded data, but it exited with %d: %s", code, late.logTail())
+	if code := node.wait(t); code != clitest.ExitError && code != clitest.ExitNeedsOperator || !reason.MatchString(node.logTail()) {
+		t.Errorf("want the release to reject the upgraded data, but it exited with %d: %s", code, node.logTail())
 	}
 }
 
