@@ -1,12 +1,14 @@
-// Package atomicfile writes small files atomically and creates directories durably. After a power failure, a file
+// Package atomicfile writes files atomically and creates directories durably. After a power failure, a file
 // has either its old or its new content, never a mixture.
 package atomicfile
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"stockade/internal/platform"
 )
@@ -37,24 +39,36 @@ func ReadFile(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// WriteFile atomically and durably creates or replaces a file.
+// WriteFile atomically and durably creates or replaces a file. Only one caller at a time may write to a path.
 func WriteFile(path string, data []byte) error {
-	tmp := path + ".tmp"
-	if err := writeSynced(tmp, data); err != nil {
+	return Write(path, func(w io.Writer) error {
+		_, err := w.Write(data)
 		return err
+	})
+}
+
+// Write is like WriteFile, but streams the content from a function. If that function fails, the file stays unchanged.
+func Write(path string, writeContent func(io.Writer) error) error {
+	tmp := path + ".tmp"
+	// A leftover file could have wider permissions, or be a link to another file. If it stays, writeSynced fails.
+	_ = syscall.Unlink(tmp)
+	err := writeSynced(tmp, writeContent)
+	if err == nil {
+		err = os.Rename(tmp, path)
 	}
-	if err := os.Rename(tmp, path); err != nil {
+	if err != nil {
+		_ = syscall.Unlink(tmp) // If this fails, the next write tries again.
 		return err
 	}
 	return platform.SyncDir(filepath.Dir(path))
 }
 
-func writeSynced(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, FileMode)
+func writeSynced(path string, writeContent func(io.Writer) error) error {
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, FileMode)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(data)
+	err = writeContent(f)
 	if err == nil {
 		err = platform.Sync(f)
 	}

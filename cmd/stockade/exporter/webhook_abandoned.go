@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -135,28 +136,25 @@ func (f abandonedFile) eraseBuyers(buyers buyerSet) error {
 // rewrite atomically replaces the file with the events that edit keeps, and with any damaged lines. It streams the
 // file, which can be larger than the memory. It removes a file that has become empty.
 func (f abandonedFile) rewrite(edit func(*api.Event) (keep bool)) error {
-	replacement, err := os.OpenFile(f.path+".tmp", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, atomicfile.FileMode)
-	if err != nil {
-		return err
-	}
-	out := bufio.NewWriter(replacement)
-	var writeErr error
-	readErr := f.scan(func(line []byte, e *api.Event) bool {
-		if e == nil {
-			_, writeErr = out.WriteString(string(line) + "\n")
-		} else if edit(e) {
-			writeErr = json.NewEncoder(out).Encode(e)
-		}
-		return writeErr == nil
+	isEmpty := true
+	err := atomicfile.Write(f.path, func(w io.Writer) error {
+		out := bufio.NewWriter(w)
+		var writeErr error
+		readErr := f.scan(func(line []byte, e *api.Event) bool {
+			switch {
+			case e == nil:
+				_, writeErr = out.WriteString(string(line) + "\n")
+			case edit(e):
+				writeErr = json.NewEncoder(out).Encode(e)
+			default:
+				return true
+			}
+			isEmpty = false
+			return writeErr == nil
+		})
+		return errors.Join(readErr, writeErr, out.Flush())
 	})
-	if err := errors.Join(readErr, writeErr, out.Flush(), replacement.Sync()); err != nil {
-		return errors.Join(err, replacement.Close())
-	}
-	info, err := replacement.Stat()
-	if err := errors.Join(err, replacement.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(replacement.Name(), f.path); err != nil || info.Size() > 0 {
+	if err != nil || !isEmpty {
 		return err
 	}
 	return os.Remove(f.path)

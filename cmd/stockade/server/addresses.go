@@ -3,8 +3,8 @@ package server
 import (
 	"encoding/json"
 	"fmt"
-	"os"
-	"path/filepath"
+
+	"stockade/internal/atomicfile"
 )
 
 // Addresses holds the listen addresses of a node or router. It is the JSON content of --addr-file.
@@ -22,19 +22,7 @@ func (a Addresses) writeFile(path string) error {
 	if err != nil {
 		return fmt.Errorf("encode the addresses: %w", err)
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
-		return fmt.Errorf("write the address file (--addr-file): %w", err)
-	}
-	defer func() { _ = os.Remove(f.Name()) }() // This fails harmlessly after the rename.
-	_, err = f.Write(append(encoded, '\n'))
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
+	if err := atomicfile.WriteFile(path, append(encoded, '\n')); err != nil {
 		return fmt.Errorf("write the address file (--addr-file): %w", err)
 	}
 	return nil

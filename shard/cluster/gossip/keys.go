@@ -9,10 +9,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/hashicorp/memberlist"
+
+	"stockade/internal/atomicfile"
 )
 
 // Keys is the key ring that encrypts and authenticates gossip with AES-GCM. Messages are encrypted with the primary
@@ -81,28 +82,13 @@ func (k *Keys) Reload(path string) (changed bool, err error) {
 // All returns the keys, starting with the primary key.
 func (k *Keys) All() [][]byte { return k.ring.GetKeys() }
 
-// Write atomically writes a file for ReadKeys that only its owner can read.
-func (k *Keys) Write(path string) (err error) {
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*")
-	if err != nil {
-		return fmt.Errorf("write the gossip keys: %w", err)
-	}
-	defer func() { _ = os.Remove(f.Name()) }() // This fails harmlessly after the rename.
+// Write atomically and durably writes a file for ReadKeys that only its owner can read.
+func (k *Keys) Write(path string) error {
+	var text []byte
 	for _, key := range k.All() {
-		if err == nil {
-			_, err = fmt.Fprintln(f, base64.StdEncoding.EncodeToString(key))
-		}
+		text = append(base64.StdEncoding.AppendEncode(text, key), '\n')
 	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if closeErr := f.Close(); err == nil {
-		err = closeErr
-	}
-	if err == nil {
-		err = os.Rename(f.Name(), path)
-	}
-	if err != nil {
+	if err := atomicfile.WriteFile(path, text); err != nil {
 		return fmt.Errorf("write the gossip keys: %w", err)
 	}
 	return nil
