@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"math"
 	"strconv"
 	"strings"
 	"sync"
@@ -85,6 +86,8 @@ type Config struct {
 	Cluster        func() Cluster // By default, all shards are active, and the format is the newest.
 	MaxBytes       int64          // The size limit of the Store. The default is DefaultMaxBytes.
 	SpareDiskBytes func() int64   // Returns the free disk space that the node does not need otherwise.
+	// DiskBytesForSales returns the disk space into which the write-ahead log can grow while the Store keeps its size.
+	DiskBytesForSales func() int64
 	// IsCatchingUp reports whether the local replica of a shard is known to lack many log entries.
 	IsCatchingUp func(allocator.ShardID) bool
 }
@@ -102,7 +105,10 @@ func (cfg Config) withDefaults() Config {
 		cfg.Cluster = func() Cluster { return Cluster{Format: format.Newest, ActiveShards: cfg.ShardCount} }
 	}
 	if cfg.SpareDiskBytes == nil {
-		cfg.SpareDiskBytes = func() int64 { return cfg.MaxBytes }
+		cfg.SpareDiskBytes = func() int64 { return math.MaxInt64 }
+	}
+	if cfg.DiskBytesForSales == nil {
+		cfg.DiskBytesForSales = func() int64 { return math.MaxInt64 }
 	}
 	if cfg.IsCatchingUp == nil {
 		cfg.IsCatchingUp = func(allocator.ShardID) bool { return false }
@@ -238,6 +244,7 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 		case <-tick.C:
 			r.isBusy = r.reservedUnits >= busyUnitsPerSecond
 			r.reservedUnits = 0
+			r.yieldDiskSpace()
 			r.continueBuildingTotals()
 		case flushed = <-r.flushRequests:
 		case <-stop:

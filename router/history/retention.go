@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/bbolt"
 )
 
@@ -34,54 +35,70 @@ type cleanup func(*bbolt.Tx) error
 
 // EnforceRetention compacts and deletes data until the store is within its limits of age and size.
 func (s *Store) EnforceRetention(now time.Time) error {
+	earlyDeletions := s.metrics.deletedForSize
+	if s.isLimitedByDisk {
+		earlyDeletions = s.metrics.deletedForSpace
+	}
 	for {
-		var next cleanup
-		err := s.view(func(tx *bbolt.Tx) error {
-			next = s.nextCleanup(tx, now)
-			return nil
-		})
+		isDone, err := s.cleanUpOnce(now, s.maxBytes, earlyDeletions)
 		if err != nil {
 			return err
 		}
-		if next == nil {
+		if isDone {
 			return s.shrinkFileIfOversized(now)
-		}
-		if err := s.update(next); err != nil {
-			return err
 		}
 	}
 }
 
-// nextCleanup returns the most urgent cleanup, or nil if none is needed.
-func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time) cleanup {
+// cleanUpOnce runs the most urgent cleanup. It returns true if no cleanup is needed.
+func (s *Store) cleanUpOnce(now time.Time, maxBytes int64, earlyDeletions prometheus.Counter) (isDone bool, err error) {
+	var next cleanup
+	var deletesEarly bool
+	err = s.view(func(tx *bbolt.Tx) error {
+		next, deletesEarly = s.nextCleanup(tx, now, maxBytes)
+		return nil
+	})
+	if err != nil || next == nil {
+		return err == nil, err
+	}
+	err = s.update(next)
+	if err == nil && deletesEarly {
+		earlyDeletions.Inc()
+	}
+	return false, err
+}
+
+// nextCleanup returns the most urgent cleanup, or nil if none is needed. It also reports whether the cleanup deletes data
+// that has not expired.
+func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time, maxBytes int64) (next cleanup, deletesEarly bool) {
 	seconds := oldestHourBucket(tx, kindSecondRows)
 	minutes := oldestHourBucket(tx, kindMinuteRows)
 	records := oldestHourBucket(tx, kindAuditRecords)
 	skuLists := oldestHourBucket(tx, kindSKULists)
-	step := min(s.maxBytes/transactionSizeDivisor, maxTransactionBytes)
+	step := min(maxBytes/transactionSizeDivisor, maxTransactionBytes)
 	switch {
 	case isHourOlderThan(seconds, secondRowsRetention, now):
-		return compactHourToMinutes(seconds, step)
+		return compactHourToMinutes(seconds, step), false
 	case isHourOlderThan(minutes, historyRetention, now):
-		return deleteSalesHour(minutes)
+		return deleteSalesHour(minutes), false
 	case isHourOlderThan(records, historyRetention, now):
-		return deleteHour(records)
+		return deleteHour(records), false
 	case isHourOlderThan(skuLists, historyRetention, now):
-		return deleteHour(skuLists)
-	case bytesInUse(tx) <= s.maxBytes:
-		return nil
-	case bytesOfKind(tx, kindAuditRecords) > s.maxBytes/auditLogSizeDivisor:
-		return trimOldest(records, step)
-	case bytesOfKind(tx, kindSKULists) > s.maxBytes/auditLogSizeDivisor:
-		return trimOldest(skuLists, step)
-	case isHourOlderThan(seconds, 0, now), bytesOfKind(tx, kindSecondRows) > s.maxBytes/currentHourSizeDivisor:
-		return compactHourToMinutes(seconds, step)
+		return deleteHour(skuLists), false
+	case bytesInUse(tx) <= maxBytes:
+		return nil, false
+	case bytesOfKind(tx, kindAuditRecords) > maxBytes/auditLogSizeDivisor:
+		return trimOldest(records, step), true
+	case bytesOfKind(tx, kindSKULists) > maxBytes/auditLogSizeDivisor:
+		return trimOldest(skuLists, step), true
+	case isHourOlderThan(seconds, 0, now), bytesOfKind(tx, kindSecondRows) > maxBytes/currentHourSizeDivisor:
+		return compactHourToMinutes(seconds, step), false
 	case minutes != nil:
 		s.log.Warn("deleting the oldest hour of the sales history early; raise --sales-history-size or free up disk space",
-			"hour", hourStart(minutes), "limit_bytes", s.maxBytes)
-		return deleteSalesHour(minutes)
+			"hour", hourStart(minutes), "limit_bytes", maxBytes)
+		return deleteSalesHour(minutes), true
 	}
-	return nil
+	return nil, false
 }
 
 // oldestHourBucket returns the name of the oldest bucket of a kind, or nil if there is none.

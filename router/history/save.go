@@ -47,11 +47,22 @@ func (r *Recorder) saveUnitRows(now time.Time) {
 	if r.cfg.Cluster().Format >= format.Version8 {
 		err = errors.Join(err, store.enableFormat8())
 	}
-	store.setSizeLimit(r.cfg.MaxBytes, r.cfg.SpareDiskBytes())
+	store.setSizeLimit(now, r.cfg.MaxBytes, r.cfg.SpareDiskBytes())
 	if err := errors.Join(err, store.EnforceRetention(now)); err != nil {
 		r.cfg.Log.Warn("failed to save recent sales history", "error", err)
 	}
 	r.isBuildingTotals = true
+}
+
+// yieldDiskSpace gives disk space to sales if they need it. Run calls it once per second, because a disk can fill
+// between two flushes.
+func (r *Recorder) yieldDiskSpace() {
+	if r.cfg.Store == nil {
+		return
+	}
+	if err := r.cfg.Store.yieldDiskSpace(time.Now(), r.cfg.DiskBytesForSales); err != nil {
+		r.cfg.Log.Warn("failed to shrink the sales history, although the disk is almost full", "error", err)
+	}
 }
 
 // continueBuildingTotals adds some of the missing totals. Run calls it once per second, which paces the work.

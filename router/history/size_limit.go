@@ -3,6 +3,7 @@ package history
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -15,7 +16,7 @@ import (
 const (
 	// DefaultMaxBytes is the default size limit of a store.
 	DefaultMaxBytes = 4 << 30
-	// MinMaxBytes is the lowest size limit. Low disk space does not reduce the limit below it either.
+	// MinMaxBytes is the lowest size limit that can be configured.
 	MinMaxBytes = legacyMaxBytes
 
 	// A file is rewritten once its size exceeds oversizePercent of the limit. The margin leaves room for the pages
@@ -23,35 +24,46 @@ const (
 	oversizePercent = 150
 	// minRewriteInterval keeps a failing rewrite from occupying the disk.
 	minRewriteInterval = 10 * time.Minute
-	// rewriteMarginBytes is the disk space that a rewrite leaves free, because sales stop if the write-ahead log cannot grow.
-	rewriteMarginBytes = 128 << 20
 )
 
 var errNoRoomForCopy = errors.New("cannot shrink " + fileName + " because the disk has no room for a copy; free up disk space")
 
-// setSizeLimit sets the limit for EnforceRetention. The data may not exceed the spare disk space, so that there is
-// room for the copy that shrinks the file.
-func (s *Store) setSizeLimit(configuredBytes, spareDiskBytes int64) {
-	s.maxBytes = legacyMaxBytes
-	if s.usesFormat8() {
-		s.maxBytes = max(min(configuredBytes, spareDiskBytes), MinMaxBytes)
+// setSizeLimit sets the limit for EnforceRetention.
+func (s *Store) setSizeLimit(now time.Time, configuredBytes, spareDiskBytes int64) {
+	if !s.usesFormat8() {
+		s.maxBytes = legacyMaxBytes
+		return
 	}
+	s.maxBytes = min(configuredBytes, s.growthLimit(now, spareDiskBytes))
+	s.isLimitedByDisk = s.maxBytes < configuredBytes
 }
 
-// shrinkFileIfOversized returns disk space after the limit has fallen. bbolt reuses the pages of deleted data, but never
-// truncates its file. Writes wait until the file is rewritten.
-func (s *Store) shrinkFileIfOversized(now time.Time) error {
-	var size, inUse int64
-	err := s.view(func(tx *bbolt.Tx) error {
+// fileUsage returns the size of the file, with and without its free pages.
+func (s *Store) fileUsage() (size, inUse int64) {
+	_ = s.view(func(tx *bbolt.Tx) error { // After an error, the file is empty.
 		size = tx.Size()
 		inUse = bytesInUse(tx)
 		return nil
 	})
-	if err != nil || size <= s.maxBytes*oversizePercent/100 || now.Sub(s.rewrittenAt) < minRewriteInterval {
-		return err
+	return size, inUse
+}
+
+func isOversized(fileBytes, limit int64) bool { return fileBytes > limit*oversizePercent/100 }
+
+// shrinkFileIfOversized returns disk space after the limit has fallen.
+func (s *Store) shrinkFileIfOversized(now time.Time) error {
+	size, _ := s.fileUsage()
+	if !isOversized(size, s.maxBytes) || now.Sub(s.rewrittenAt) < minRewriteInterval {
+		return nil
 	}
 	s.rewrittenAt = now
-	if !s.hasRoomFor(inUse + rewriteMarginBytes) {
+	return s.rewriteFile(s.thresholds.salesReserveBytes)
+}
+
+// rewriteFile replaces the file with a compact copy, unless the copy would leave less than marginBytes free. bbolt reuses
+// the pages of deleted data, but never truncates its file. Writes wait until the file is rewritten.
+func (s *Store) rewriteFile(marginBytes int64) error {
+	if _, inUse := s.fileUsage(); s.freeDiskBytes() < inUse+marginBytes {
 		return errNoRoomForCopy
 	}
 	s.writeMu.Lock()
@@ -61,17 +73,20 @@ func (s *Store) shrinkFileIfOversized(now time.Time) error {
 	}
 	s.reopenMu.Lock()
 	defer s.reopenMu.Unlock()
-	err = s.db.Load().Close() // Windows cannot replace an open file.
+	err := s.db.Load().Close() // Windows cannot replace an open file.
 	if err == nil {
 		err = os.Rename(s.copyPath(), s.path)
 	}
 	return errors.Join(err, platform.SyncDir(filepath.Dir(s.path)), s.open(), s.removeCopy())
 }
 
-// hasRoomFor reports whether the disk has size bytes free. It returns true if the file system does not report its space.
-func (s *Store) hasRoomFor(size int64) bool {
+// freeDiskBytes returns the free space of the disk. If the file system does not report its space, it assumes enough.
+func (s *Store) freeDiskBytes() int64 {
 	usage, err := s.diskUsage(filepath.Dir(s.path))
-	return err != nil || usage.Total == 0 || usage.Free >= uint64(size)
+	if err != nil || usage.Total == 0 {
+		return math.MaxInt64
+	}
+	return int64(min(usage.Free, math.MaxInt64))
 }
 
 func (s *Store) copyPath() string { return s.path + ".tmp" }

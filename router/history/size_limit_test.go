@@ -20,17 +20,14 @@ func TestSizeLimitAndTotalsWaitForFormat8(t *testing.T) {
 		n.sellAfter(0)
 		n.sellAfter(2 * day)
 		for _, step := range []struct {
-			format                format.Version
-			spareBytes, wantLimit int64
-			wantTotals            int
+			format     format.Version
+			wantLimit  int64
+			wantTotals int
 		}{
-			{format.Version7, 1 << 40, legacyMaxBytes, 0},
-			{format.Version8, 1 << 40, DefaultMaxBytes, 2},
-			{format.Version8, 1 << 30, 1 << 30, 2},
-			{format.Version8, -1, MinMaxBytes, 2},
+			{format.Version7, legacyMaxBytes, 0},
+			{format.Version8, DefaultMaxBytes, 2},
 		} {
 			n.cluster.Format = step.format
-			n.cfg.SpareDiskBytes = func() int64 { return step.spareBytes }
 			n.flush()
 			for n.isBuildingTotals {
 				n.continueBuildingTotals()
@@ -57,7 +54,7 @@ func TestLowerLimitReturnsDiskSpace(t *testing.T) {
 	noError(t, err)
 	s.maxBytes = 512 << 10
 	end := saleStart + hours*secondsPerHour
-	usage := disk.UsageStat{Total: 1 << 40, Free: rewriteMarginBytes}
+	usage := disk.UsageStat{Total: 1 << 40, Free: uint64(s.thresholds.salesReserveBytes)}
 	s.diskUsage = func(string) (*disk.UsageStat, error) { return &usage, nil }
 	if err := s.EnforceRetention(time.Unix(end, 0)); !errors.Is(err, errNoRoomForCopy) {
 		t.Errorf("on a nearly full disk, got the error %v, want %v", err, errNoRoomForCopy)

@@ -53,14 +53,19 @@ var (
 
 // Store keeps a node's part of the sales history and the audit log in a bbolt file. It is safe for concurrent use.
 type Store struct {
-	path      string
-	log       *slog.Logger
-	diskUsage func(dir string) (*disk.UsageStat, error) // Tests replace it.
+	path       string
+	log        *slog.Logger
+	diskUsage  func(dir string) (*disk.UsageStat, error) // Tests replace it.
+	thresholds diskThresholds
+	metrics    metrics
 
 	// Only the goroutine that maintains the store uses these fields.
-	maxBytes     int64     // The limit for the bytes in use in the file.
-	rowsPerBuild int       // See defaultRowsPerBuild.
-	rewrittenAt  time.Time // The last attempt to shrink the file.
+	maxBytes        int64         // The limit for the bytes in use in the file.
+	isLimitedByDisk bool          // Low disk space has lowered maxBytes.
+	shortage        *diskShortage // It is nil while the disk has enough space.
+	yieldFailedAt   time.Time     // The last failure of yieldDiskSpace.
+	rowsPerBuild    int           // See defaultRowsPerBuild.
+	rewrittenAt     time.Time     // The last attempt to shrink an oversized file.
 
 	recorder atomic.Pointer[Recorder] // The local Recorder, if any. Queries flush it first.
 	buffer   writeBuffer
@@ -76,6 +81,8 @@ func OpenStore(dir string, log *slog.Logger) (*Store, error) {
 		path:         filepath.Join(dir, fileName),
 		log:          log,
 		diskUsage:    disk.Usage,
+		thresholds:   defaultDiskThresholds,
+		metrics:      newMetrics(),
 		maxBytes:     DefaultMaxBytes,
 		rowsPerBuild: defaultRowsPerBuild,
 	}

@@ -41,6 +41,10 @@ func reserveBytes(historyBytes int64) int64 {
 	return min(max(historyBytes, minReserveBytes), maxReserveBytes)
 }
 
+// briefShortage is how long the history leaves only minReserveBytes free. That is enough for sales, and an eviction is
+// permanent if the other replicas are low on space too.
+const briefShortage = time.Hour
+
 // spareRoomBytes is the free space beyond the reserve from which evicted events are stored again. It is several
 // segments, so a backfill stops before it causes another eviction.
 const spareRoomBytes = 8 * maxSegmentBytes
@@ -62,12 +66,18 @@ func (s *Store) SpareBytes() int64 {
 	return s.freeBytes() - reserveBytes(totalBytes)
 }
 
+// FreeBytesWithoutHistory returns the disk space that would be free after evicting all events. It can be negative.
+func (s *Store) FreeBytesWithoutHistory() int64 {
+	_, _, totalBytes := findOldest(s.all())
+	return s.freeBytes() + totalBytes
+}
+
 // enforceLimits deletes the oldest segments of the histories until the limits hold and the reserve is free.
 func (s *Store) enforceLimits(ctx context.Context, histories []*History) {
 	freeBytes := s.freeBytes()
 	for {
 		oldest, u, totalBytes := findOldest(histories)
-		s.lacksSpareRoom.Store(freeBytes < reserveBytes(totalBytes)+spareRoomBytes)
+		reserve := s.noteFreeSpace(freeBytes, totalBytes)
 		if oldest == nil {
 			break
 		}
@@ -80,7 +90,7 @@ func (s *Store) enforceLimits(ctx context.Context, histories []*History) {
 		case totalBytes > s.cfg.MaxBytes:
 			s.metrics.deletedForSize.Inc()
 			err = oldest.ExpireBefore(ctx, u.firstSegmentNext) // A backfill would exceed the limit again.
-		case freeBytes < reserveBytes(totalBytes):
+		case freeBytes < reserve:
 			s.metrics.deletedForSpace.Inc()
 			err = oldest.evictBefore(ctx, u.firstSegmentNext, u.firstSegmentMillis)
 		default:
@@ -96,6 +106,19 @@ func (s *Store) enforceLimits(ctx context.Context, histories []*History) {
 		freeBytes += u.bytes - oldest.usage().bytes
 	}
 	s.setLowOnSpace(freeBytes < minReserveBytes && s.isTurnedOn())
+}
+
+// noteFreeSpace records whether the disk has spare room, and returns the space that must be free now.
+func (s *Store) noteFreeSpace(freeBytes, historyBytes int64) (reserve int64) {
+	now := s.cfg.Now()
+	lacksSpareRoom := freeBytes < reserveBytes(historyBytes)+spareRoomBytes
+	if lacked := s.lacksSpareRoom.Swap(lacksSpareRoom); lacksSpareRoom && !lacked {
+		s.shortageStart = now
+	}
+	if now.Sub(s.shortageStart) < briefShortage {
+		return minReserveBytes
+	}
+	return reserveBytes(historyBytes)
 }
 
 // findOldest returns the history with the oldest segment and its usage, or nil if there are no segments. It also

@@ -158,6 +158,32 @@ func TestReserveGrowsWithHistory(t *testing.T) {
 	}
 }
 
+func TestLargeHistoryOutlastsBriefShortage(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		disk := &smallDisk{Disk: newDisk(1), used: func() int64 { return 0 }}
+		disk.room.Store(10 << 30)
+		n := startNode(t, disk, DefaultLimits())
+		r := n.open(t.TempDir(), 1, 0)
+		r.apply(101)
+		n.skip.Add(int64(2 * maxSegmentSpan))
+		r.apply(301)
+		r.mu.Lock()
+		r.segments[0].size = 3 << 30
+		r.mu.Unlock()
+
+		disk.room.Store(1 << 30)
+		passTime(20 * time.Second)
+		if got := testutil.ToFloat64(n.metrics.deletedForSpace); got != 0 {
+			t.Fatalf("%v segments were evicted after 20 seconds, want none", got)
+		}
+		n.skip.Add(int64(time.Hour))
+		passTime(2 * retentionInterval)
+		if got := testutil.ToFloat64(n.metrics.deletedForSpace); got != 1 {
+			t.Errorf("%v segments were evicted after an hour, want 1", got)
+		}
+	})
+}
+
 func TestFreeReserveAtStartup(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		dir := t.TempDir()

@@ -44,6 +44,7 @@ type Store struct {
 	lowOnSpace atomic.Bool   // The reserve is not free even without any history.
 	// lacksSpareRoom is set while the disk has no room for evicted events. See spareRoomBytes.
 	lacksSpareRoom atomic.Bool
+	shortageStart  time.Time // When lacksSpareRoom was last set. Only enforceLimits uses it.
 	// verifying is held while a reader verifies a segment. That takes the memory for the whole file, so many readers
 	// could otherwise fill the node's memory. It is acquired before any lock of a history.
 	verifying semaphore

@@ -1,0 +1,143 @@
+package history
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/shirou/gopsutil/v4/disk"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/shardrpc"
+)
+
+const (
+	storedHours  = 40
+	testReserve  = 128 << 10
+	plentyOfRoom = 1 << 40
+)
+
+// crowdedNode runs a Recorder whose store has one sale of each SKU in each of storedHours hours. Its thresholds are in
+// KiB instead of MiB.
+type crowdedNode struct {
+	*smallStore
+	recorder      *Recorder
+	start         int64 // The Unix time of the first sale.
+	sharedBytes   int64 // The disk space that the store and the free space share.
+	snapshotBytes int64
+}
+
+func newCrowdedNode(t *testing.T) *crowdedNode {
+	n := &crowdedNode{smallStore: openSmallStore(t), start: time.Now().Unix(), sharedBytes: plentyOfRoom}
+	n.maxBytes = DefaultMaxBytes
+	n.thresholds = diskThresholds{keptBytes: 256 << 10, salesReserveBytes: testReserve, minFreeBytes: 32 << 10}
+	n.diskUsage = func(string) (*disk.UsageStat, error) {
+		return &disk.UsageStat{Total: plentyOfRoom, Free: uint64(n.free())}, nil
+	}
+	n.recorder = NewRecorder(Config{
+		Store: n.Store, Log: slog.New(slog.DiscardHandler),
+		Nodes:             func() map[shardrpc.NodeID]shardrpc.Node { return nil },
+		SpareDiskBytes:    func() int64 { return n.free() - n.snapshotBytes - 2*testReserve },
+		DiskBytesForSales: func() int64 { return n.free() - n.snapshotBytes },
+	})
+	n.sellForHours(storedHours)
+	time.Sleep(2 * secondRowsRetention)
+	n.recorder.saveUnitRows(time.Now())
+	noError(t, n.rewriteFile(0)) // Without free pages, the file can shrink only by deleting data.
+	return n
+}
+
+func (n *crowdedNode) size() int64 {
+	size, _ := n.fileUsage()
+	return size
+}
+
+func (n *crowdedNode) free() int64 { return max(0, n.sharedBytes-n.size()) }
+
+func (n *crowdedNode) setFree(bytes int64) { n.sharedBytes = n.size() + bytes }
+
+func (n *crowdedNode) sellForHours(hours int) {
+	for range hours {
+		n.write(time.Now().Unix(), 500, 0)
+		time.Sleep(time.Hour)
+		n.recorder.saveUnitRows(time.Now())
+	}
+}
+
+func (n *crowdedNode) runFor(duration time.Duration) {
+	stop := make(chan struct{})
+	time.AfterFunc(duration, func() { close(stop) })
+	n.recorder.done = make(chan struct{})
+	n.recorder.Run(stop)
+}
+
+// expectLostHours checks how many of the first storedHours hours were deleted, and that the metric has counted them.
+func (n *crowdedNode) expectLostHours(atLeast, atMost int64) {
+	n.t.Helper()
+	lost := storedHours - n.sold(n.start, n.start+storedHours*secondsPerHour)
+	counted := int64(testutil.ToFloat64(n.metrics.deletedForSpace))
+	if lost < atLeast || lost > atMost || counted != lost {
+		n.t.Errorf("%d hours were deleted and %d counted, want %d to %d of both", lost, counted, atLeast, atMost)
+	}
+}
+
+func TestBriefDiskShortage(t *testing.T) {
+	for name, test := range map[string]struct {
+		free, snapshotBytes int64
+		minLost, maxLost    int64
+	}{
+		"sales have room":               {free: 500 << 10},
+		"the event history has no room": {free: 200 << 10},
+		"no copy fits":                  {free: 16 << 10},
+		"sales lack a little":           {free: 8 << 20, snapshotBytes: 8<<20 - testReserve + 1, minLost: 1, maxLost: 5},
+		"only a small copy fits":        {free: testReserve - 1, minLost: storedHours - 2, maxLost: storedHours},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
+				n := newCrowdedNode(t)
+				n.setFree(test.free)
+				n.snapshotBytes = test.snapshotBytes
+				n.runFor(20 * time.Second)
+				n.expectLostHours(test.minLost, test.maxLost)
+				if forSales := n.free() - n.snapshotBytes; test.minLost > 0 && forSales < testReserve {
+					t.Errorf("sales have %d bytes after the deletion, want at least %d", forSales, testReserve)
+				}
+			})
+		})
+	}
+}
+
+func TestDeletionEndsWithDiskShortage(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newCrowdedNode(t)
+		n.setFree(testReserve - 1)
+		noError(t, n.yieldDiskSpace(time.Now(), func() int64 {
+			if testutil.ToFloat64(n.metrics.deletedForSpace) == 3 {
+				return plentyOfRoom
+			}
+			return 0
+		}))
+		n.expectLostHours(3, 3)
+	})
+}
+
+func TestLastingDiskShortageStopsGrowth(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const hours = 20
+		n := newCrowdedNode(t)
+		before := n.size()
+		n.setFree(before)
+		n.sellForHours(hours)
+		n.expectLostHours(hours/2, hours)
+		if after := n.size(); after > before*5/4 {
+			t.Errorf("the file has grown from %d to %d bytes, want at most a quarter more", before, after)
+		}
+
+		lost := int64(testutil.ToFloat64(n.metrics.deletedForSpace))
+		n.setFree(plentyOfRoom)
+		n.recorder.saveUnitRows(time.Now())
+		n.sellForHours(hours)
+		n.expectLostHours(lost, lost)
+	})
+}
