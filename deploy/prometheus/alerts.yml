@@ -179,6 +179,13 @@ groups:
           summary: Low disk space is shortening a node's event history
           description: "{{ $labels.instance }} is giving up events to keep its disk from filling. Consumers have less time to recover from an outage."
           runbook: docs/runbooks/StockadeEventHistoryShortened.md
+      - alert: StockadeSalesHistoryShortened
+        expr: max by (cluster, instance) (increase(stockade_sales_history_early_deletions_total{reason="disk"}[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Low disk space is shortening a node's sales history
+          description: "{{ $labels.instance }} has permanently deleted its oldest sales history or audit records to keep its disk from filling."
+          runbook: docs/runbooks/StockadeSalesHistoryShortened.md
       - alert: StockadeEventHistoryIncomplete
         # The offset ignores a hole until the node has had 15 minutes to fill it.
         expr: |-

@@ -387,6 +387,20 @@ tests:
       - alertname: StockadeDiskFilling
         eval_time: 4m
         exp_alerts: []
+  - name: StockadeSalesHistoryShortened fires for an hour after a deletion for disk space, but not at the size limit
+    interval: 1m
+    input_series:
+      - {series: 'stockade_sales_history_early_deletions_total{instance="n1:8401",reason="disk"}', values: "0 0 1x70"}
+      - {series: 'stockade_sales_history_early_deletions_total{instance="n2:8401",reason="size"}', values: "0+1x72"}
+    alert_rule_test:
+      - alertname: StockadeSalesHistoryShortened
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {"instance": "n1:8401", "severity": "warning"}
+            exp_annotations: {"summary": "Low disk space is shortening a node's sales history", "description": "n1:8401 has permanently deleted its oldest sales history or audit records to keep its disk from filling.", "runbook": "docs/runbooks/StockadeSalesHistoryShortened.md"}
+      - alertname: StockadeSalesHistoryShortened
+        eval_time: 70m
+        exp_alerts: []
   - name: StockadeEventHistoryShortened fires after a deletion
     interval: 1m
     input_series:
