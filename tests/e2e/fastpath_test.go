@@ -103,6 +103,18 @@ func TestHAProxyTakesFastPath(t *testing.T) {
 	stub.expect(requests, requests-1)
 }
 
+// TestHAProxyReusesConnectionsWithManyClients keeps most of the allowed client connections open.
+func TestHAProxyReusesConnectionsWithManyClients(t *testing.T) {
+	needHAProxy(t)
+	const clients = 180
+	stub := startFastPathStub(t)
+	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", stub.authority, stub.routers, "maxconn 8000", "maxconn 200")
+	for range clients {
+		expectStatus(t, sendReserve(t, front, `{}`), http.StatusOK)
+	}
+	stub.expect(clients, clients/10)
+}
+
 // fastPathStub fails a test for each POST request that a router would pass from its event loop to net/http.
 type fastPathStub struct {
 	t         *testing.T
