@@ -86,6 +86,10 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	stopWatchingClose := context.AfterFunc(c.lifetime, func() { abandon(ErrClosed) })
 	stopMonitor := c.monitorResponsiveness(attempt, n, probeDelay, abandon)
 	startedAt := time.Now()
+	if r.pool != poolWaits {
+		n.requestsInFlight.Add(1)
+		defer n.requestsInFlight.Add(-1)
+	}
 	response := c.roundTrip(attempt, n, r)
 	stopMonitor()
 	stopWatchingClose()
@@ -112,27 +116,17 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 }
 
 // roundTrip sends an HTTP request to a node and reads the response. It does not update the node's health.
-func (c *Client) roundTrip(ctx context.Context, n *node, r *request) rawResponse {
-	source := connectionSource{pool: r.pool, maxWait: maxConnectionWait}
-	if r.pool == poolUrgent && n.hasReservationConnection() {
-		// If the node is slow to accept a new connection, the request borrows one that a reservation has left open.
-		response := c.roundTripFrom(ctx, n, r, connectionSource{pool: poolUrgent, maxWait: maxUrgentConnectionWait})
-		if !response.certainlyNotSent || !errors.Is(response.err, errNoConnection) {
-			return response
+func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response rawResponse) {
+	startedAt, remaining := time.Now(), *r
+	for _, source := range r.pool.connectionSources() {
+		response = c.roundTripFrom(ctx, n, &remaining, source)
+		remaining.timeout = r.timeout - time.Since(startedAt)
+		lacksConnection := response.certainlyNotSent && errors.Is(response.err, errNoConnection)
+		if !lacksConnection || remaining.timeout <= 0 {
+			break
 		}
-		source.pool = poolReservations
-	}
-	response := c.roundTripFrom(ctx, n, r, source)
-	if source.pool == poolReservations && response.status != 0 {
-		n.recordReservationConnection()
 	}
 	return response
-}
-
-// connectionSource says where a request gets its connection, and how long it waits for one.
-type connectionSource struct {
-	pool    pool
-	maxWait time.Duration
 }
 
 func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source connectionSource) (response rawResponse) {
@@ -140,7 +134,7 @@ func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source 
 	defer cancel()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	var dial connectionTrace
+	dial := connectionTrace{source: source}
 	req, err := http.NewRequestWithContext(dial.attach(ctx), r.method, n.baseURL+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return rawResponse{err: fmt.Errorf("create request: %w", err), certainlyNotSent: true}

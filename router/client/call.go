@@ -51,7 +51,9 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		}
 		attemptedAt := time.Now()
 		result := attempt(k)
-		k.client.recordLeaderAccess(&result, attemptedAt)
+		if k.op != opPurchaseToken { // A node signs some tokens without asking a leader.
+			k.client.recordLeaderAccess(&result, attemptedAt)
+		}
 		if result.outcome == outcomeUnsendable && k.hasUsableNode {
 			result.outcome = outcomeNodeUnreachable // One misconfigured node does not make the call invalid.
 		}

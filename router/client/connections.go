@@ -21,8 +21,8 @@ const (
 	// maxConnectionWait is how long an attempt waits for a connection before the call tries another node. The handshake
 	// continues, and a later request uses its connection.
 	maxConnectionWait = time.Second
-	// maxUrgentConnectionWait is how long an urgent request waits before it asks for a connection of the reservations.
-	maxUrgentConnectionWait = 200 * time.Millisecond
+	// waitBeforeBorrowing is how long an urgent request waits before it asks for a connection of the reservations.
+	waitBeforeBorrowing = 200 * time.Millisecond
 	// maxIdleConnsPerNode is enough for all requests that a pool can have in flight, apart from those that wait for units.
 	maxIdleConnsPerNode = 256
 	// idleConnTimeout is shorter than the server's idle timeout, so that the client closes an idle connection first.
@@ -48,12 +48,25 @@ const (
 	poolCount
 )
 
-// recordReservationConnection records that poolReservations has an open connection to the node.
-func (n *node) recordReservationConnection() { n.reservationConnectionUsedAt.Store(time.Now().Unix()) }
+// connectionSource says where a request looks for a connection, and how long it waits for one.
+type connectionSource struct {
+	pool        pool
+	maxWait     time.Duration
+	idleOnly    bool // The request opens no connection.
+	isRevisited bool // The request returns to this pool later, so its handshake stays useful.
+}
 
-// hasReservationConnection reports whether poolReservations probably has an open connection to the node.
-func (n *node) hasReservationConnection() bool {
-	return time.Since(time.Unix(n.reservationConnectionUsedAt.Load(), 0)) < idleConnTimeout
+// connectionSources returns the sources that a request of the pool tries in turn. If a node is slow to accept a new
+// connection, an urgent request borrows one that a reservation has left idle.
+func (p pool) connectionSources() []connectionSource {
+	if p != poolUrgent {
+		return []connectionSource{{pool: p, maxWait: maxConnectionWait}}
+	}
+	return []connectionSource{
+		{pool: poolUrgent, maxWait: waitBeforeBorrowing, isRevisited: true},
+		{pool: poolReservations, maxWait: waitBeforeBorrowing, idleOnly: true},
+		{pool: poolUrgent, maxWait: maxConnectionWait - waitBeforeBorrowing},
+	}
 }
 
 // newPools returns the HTTP client of each pool. A custom Config.HTTP serves all pools. The end of lifetime aborts the
@@ -71,7 +84,7 @@ func newPools(lifetime context.Context, cfg *Config) (pools [poolCount]*http.Cli
 func newDefaultHTTPClient(d *dialer) *http.Client {
 	return &http.Client{CheckRedirect: checkRedirect, Transport: &http.Transport{
 		Proxy:               http.ProxyFromEnvironment,
-		DialContext:         d.dialTCP,
+		DialContext:         d.dialPlain,
 		DialTLSContext:      d.dialTLS,
 		TLSClientConfig:     d.tlsConfig, // net/http performs the handshake itself in a proxy's tunnel.
 		TLSHandshakeTimeout: handshakeTimeout,
@@ -93,10 +106,22 @@ func newDialer(lifetime context.Context, config *tls.Config) *dialer {
 	return &dialer{lifetime: lifetime, dialTCP: tcp.DialContext, tlsConfig: offerOnlyHTTP1(config)}
 }
 
+// dialPlain opens a connection without TLS, or to a proxy.
+func (d *dialer) dialPlain(ctx context.Context, network, address string) (net.Conn, error) {
+	if connectionTraceOf(ctx).source.idleOnly {
+		return nil, errNoConnection
+	}
+	return d.dialTCP(ctx, network, address)
+}
+
 // dialTLS opens a connection when the node's handshakePacer allows it.
 func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+	request := connectionTraceOf(ctx)
+	if request.source.idleOnly {
+		return nil, errNoConnection
+	}
 	pacer, _ := d.pacers.LoadOrStore(address, new(handshakePacer))
-	endHandshake := pacer.(*handshakePacer).start(connectionTraceOf(ctx))
+	endHandshake := pacer.(*handshakePacer).start(request)
 	if endHandshake == nil {
 		return nil, errConnectionNotNeeded
 	}

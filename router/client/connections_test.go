@@ -93,7 +93,7 @@ func TestSlowHandshakesAreFewAndFinish(t *testing.T) {
 	node.run(t, func(t *testing.T, c *Client) {
 		burstOfRejections(t, 300, func() error { return crowdCalls["read"](t.Context(), c) })
 		time.Sleep(time.Minute)
-		if got, want := node.handshakes.Load(), int64(maxConcurrentHandshakes+4*maxHandshakesWithBusyNode); got > want {
+		if got, want := node.handshakes.Load(), int64(maxConcurrentHandshakes+10*minHandshakeLimit); got > want {
 			t.Errorf("the client started %d handshakes, want at most %d", got, want)
 		}
 	})
@@ -116,19 +116,61 @@ func TestSpareHandshakesServeLaterRequests(t *testing.T) {
 }
 
 func TestColdBurstWithShortTimeoutSucceeds(t *testing.T) {
+	const calls = 50
 	node := &slowTLSNode{latency: 100 * time.Millisecond}
 	node.handshakeDelay.Store(int64(250 * time.Millisecond))
 	node.run(t, func(t *testing.T, c *Client) {
+		c.disableBatching = true
+		burstOfRejections(t, 1, func() error { return crowdCalls["reserve"](t.Context(), c) })
 		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
 		defer cancel()
 		var confirming sync.WaitGroup
-		defer confirming.Wait()
-		confirming.Go(func() {
-			if _, err := c.Confirm(ctx, "r-1"); err != nil {
-				t.Errorf("Confirm returned %v, want success", err)
-			}
-		})
-		burstOfRejections(t, 100, func() error { return crowdCalls["read"](ctx, c) })
+		for range calls {
+			confirming.Go(func() {
+				if _, err := c.Confirm(ctx, "r-1"); err != nil {
+					t.Errorf("Confirm returned %v, want success", err)
+				}
+			})
+		}
+		burstOfRejections(t, calls, func() error { return crowdCalls["read"](ctx, c) })
+		confirming.Wait()
+		if got := node.handshakes.Load(); got > 1+2*calls {
+			t.Errorf("the client started %d handshakes, want at most one per call", got)
+		}
+	})
+}
+
+func TestOneStalledHandshakeDelaysNoOtherCall(t *testing.T) {
+	node := &slowTLSNode{latency: 5 * time.Second}
+	node.run(t, func(t *testing.T, c *Client) {
+		wait := func(ctx context.Context) error {
+			_, err := c.Reserve(ctx, "", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000})
+			return err
+		}
+		node.handshakeDelay.Store(int64(time.Minute))
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+		defer cancel()
+		_ = wait(ctx)
+		node.handshakeDelay.Store(int64(50 * time.Millisecond))
+		go func() { _ = wait(t.Context()) }()
+		time.Sleep(time.Millisecond)
+		if got := node.handshakes.Load(); got != 2 {
+			t.Errorf("the client started %d handshakes for two calls, want 2", got)
+		}
+		time.Sleep(slowHandshakeTime)
+		burstOfRejections(t, 500, func() error { return wait(t.Context()) })
+	})
+}
+
+func TestStreamDoesNotWaitForStalledHandshake(t *testing.T) {
+	node := new(slowTLSNode)
+	node.handshakeDelay.Store(int64(time.Minute))
+	node.run(t, func(t *testing.T, c *Client) {
+		began := time.Now()
+		err := c.readEvents(t.Context(), c.nodes.seeds[0], "", nil)
+		if took := time.Since(began); err == nil || took != maxConnectionWait {
+			t.Errorf("readEvents returned %v after %v, want an error after %v", err, took, maxConnectionWait)
+		}
 	})
 }
 
@@ -186,7 +228,7 @@ func TestConfirmationNeedsNoNewConnection(t *testing.T) {
 		for range 100 {
 			go func() { _ = crowdCalls["read"](t.Context(), c) }()
 		}
-		began, want := time.Now(), maxUrgentConnectionWait+node.latency
+		began, want := time.Now(), waitBeforeBorrowing+node.latency
 		if _, err := c.Confirm(t.Context(), "r-1"); err != nil || time.Since(began) > want {
 			t.Errorf("Confirm returned %v after %v, want success within %v", err, time.Since(began), want)
 		}

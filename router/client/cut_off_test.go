@@ -2,6 +2,8 @@ package client
 
 import (
 	"net/http"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,6 +93,46 @@ func TestDiscoveryUsesUpNoTrial(t *testing.T) {
 		time.Sleep(10 * time.Minute)
 		if n := countRequestsTo(t, c, f, hosts[0], 10); n < 5 {
 			t.Errorf("the recovered node got %d of 10 calls, want at least 5", n)
+		}
+	})
+}
+
+// TestSlowNodeDoesNotTakeAllSlots sends reads faster than a cut-off node's first response can mark that node.
+func TestSlowNodeDoesNotTakeAllSlots(t *testing.T) {
+	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
+		if q.host == "n1:1" {
+			time.Sleep(q.timeout)
+			return problemReply(http.StatusServiceUnavailable, "shard-unavailable")
+		}
+		return replySoldOut(q)
+	}}
+	runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1", "n3:1"}}, f, func(t *testing.T, c *Client) {
+		var running sync.WaitGroup
+		var delayed atomic.Int64
+		for range 2000 {
+			running.Go(func() {
+				began := time.Now()
+				_ = crowdCalls["read"](t.Context(), c)
+				if time.Since(began) > f.latency {
+					delayed.Add(1)
+				}
+			})
+			time.Sleep(time.Millisecond)
+		}
+		running.Wait()
+		if n := delayed.Load(); n > congestedRequests {
+			t.Errorf("%d reads were delayed, want at most %d", n, congestedRequests)
+		}
+	})
+}
+
+func TestPurchaseTokenProvesNoLeader(t *testing.T) {
+	f := &fakeNodes{reply: replySoldOut}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		c.nodes.recordLeaderMissed(c.nodes.seeds[0], time.Now())
+		_ = crowdCalls["token"](t.Context(), c)
+		if !c.nodes.seeds[0].leaderAccess.isCutOff() {
+			t.Error("the node counts as healthy after a request for a token, want it to stay cut off")
 		}
 	})
 }

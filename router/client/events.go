@@ -173,6 +173,11 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 	}
 	opening, endOpening := context.WithCancel(ctx)
 	stopMonitor := c.monitorResponsiveness(opening, n, probeDelay(c.defaultCallTimeout), cancel)
+	if !c.hasCustomHTTP {
+		giveUp := time.AfterFunc(maxConnectionWait, func() { cancel(errNoConnection) })
+		defer giveUp.Stop()
+		trace.onFirstConnection = func() { giveUp.Stop() }
+	}
 	res, err := c.pools[poolWaits].Do(req)
 	stopMonitor()
 	endOpening()

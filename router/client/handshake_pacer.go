@@ -11,8 +11,8 @@ const (
 	maxConcurrentHandshakes = maxRequestsInFlight
 	// slowHandshakeTime is the age from which an unfinished handshake shows that the node is busy.
 	slowHandshakeTime = time.Second
-	// maxHandshakesWithBusyNode is not 0, because one address can stand for several nodes, of which only one is stuck.
-	maxHandshakesWithBusyNode = 2
+	// minHandshakeLimit is not 0, because one address can stand for several nodes, of which only one is stuck.
+	minHandshakeLimit = 2
 	// pacerRecheckInterval is how often waiting dials notice that a handshake has become slow.
 	pacerRecheckInterval = 100 * time.Millisecond
 )
@@ -21,7 +21,7 @@ const (
 //
 // net/http dials for every request that finds no idle connection. If the request gets another connection first, its
 // handshake becomes spare, and serves a later request. The pacer starts a handshake only while more requests wait than
-// there are spare handshakes. Slow handshakes do not count toward any limit, but lower the limit for the others.
+// there are spare handshakes. A slow handshake does not count toward the limit, but halves it.
 type handshakePacer struct {
 	mu sync.Mutex
 	// Both lists hold *pacedDial values, the oldest first.
@@ -80,11 +80,11 @@ func (p *handshakePacer) countRoomAndSpare(now time.Time) (room, spare int) {
 	for e := p.inProgress.Front(); e != nil; e = e.Next() {
 		dial := e.Value.(*pacedDial)
 		if now.Sub(dial.startedAt) >= slowHandshakeTime {
-			limit = maxHandshakesWithBusyNode
+			limit = max(limit/2, minHandshakeLimit)
 			continue
 		}
 		counted++
-		if !dial.request.stillWaits() {
+		if dial.request.hasSpareHandshake() {
 			spare++
 		}
 	}

@@ -23,6 +23,8 @@ const (
 	discoveryTimeout  = 2 * time.Second
 	minNodePause      = 100 * time.Millisecond // How long a node is paused after its first failure.
 	maxNodePause      = 5 * time.Second        // The longest pause after repeated failures.
+	// congestedRequests is the number of requests in flight from which other nodes are chosen first.
+	congestedRequests = maxRequestsInFlight / 2
 )
 
 // node is the address of a node, and its health as the client has observed it.
@@ -35,7 +37,7 @@ type node struct {
 	notPreferredUntil         time.Time
 	latestResponsivenessCheck *responsivenessCheck // The latest check, or nil. It is guarded by nodeList.mu.
 
-	reservationConnectionUsedAt atomic.Int64 // In Unix seconds.
+	requestsInFlight atomic.Int64 // Requests that wait for units do not count.
 }
 
 // isHealthy reports whether the node has responded to its last attempt, and is not cut off.
@@ -117,12 +119,10 @@ func (l *nodeList) pickLocked(now time.Time, avoid *node) *node {
 	// During an election, the surviving nodes seem to be cut off. The failed leader must not rank above them.
 	isUsable := func(n *node) bool { return n != avoid && !now.Before(n.pausedUntil) }
 	skipsCutOff := l.containsNode(func(n *node) bool { return isUsable(n) && n.isHealthy() })
+	isCandidate := func(n *node) bool { return isUsable(n) && (!skipsCutOff || !n.leaderAccess.isCutOff()) }
 	for _, list := range lists {
-		for i := range list {
-			n := list[(l.roundRobinIndex+i)%len(list)]
-			if isUsable(n) && (!skipsCutOff || !n.leaderAccess.isCutOff()) {
-				return n
-			}
+		if n := nextInTurn(list, l.roundRobinIndex, isCandidate); n != nil {
+			return n
 		}
 	}
 	if avoid != nil && !now.Before(avoid.pausedUntil) {
@@ -130,6 +130,22 @@ func (l *nodeList) pickLocked(now time.Time, avoid *node) *node {
 	}
 	all := slices.Concat(l.discovered, l.seeds)
 	return slices.MinFunc(all, func(a, b *node) int { return a.pausedUntil.Compare(b.pausedUntil) })
+}
+
+// nextInTurn returns the first candidate from the given position on, or nil. It passes over congested nodes if it can,
+// so that one slow node does not take all slots of a requestLimit.
+func nextInTurn(list []*node, position int, isCandidate func(*node) bool) (congested *node) {
+	for i := range list {
+		n := list[(position+i)%len(list)]
+		switch {
+		case !isCandidate(n):
+		case n.requestsInFlight.Load() < congestedRequests:
+			return n
+		case congested == nil:
+			congested = n
+		}
+	}
+	return congested
 }
 
 // recordFailure pauses a node. The pause doubles with each consecutive failure.

@@ -308,6 +308,8 @@ func (c *Client) StrongAvailability(ctx context.Context, sku string) (*api.Avail
 
 func availabilityPath(sku string) string { return skuPath(sku) + "/availability" }
 
+const opPurchaseToken = "purchase token"
+
 // PurchaseToken issues a purchase token for a visitor whom your waiting room admits. The token permits one
 // reservation of the SKU by the given buyer. If buyerID is empty, the reservation must have no buyer ID
 // either.
@@ -324,7 +326,7 @@ func (c *Client) PurchaseTokenAs(ctx context.Context, r api.PurchaseTokenRequest
 	if err != nil {
 		return nil, err
 	}
-	return sendRead[api.PurchaseToken](ctx, c, "purchase token", req)
+	return sendRead[api.PurchaseToken](ctx, c, opPurchaseToken, req)
 }
 
 // Admission returns how many visitors a waiting room can admit to the sale of a SKU. It fails with
