@@ -9,7 +9,7 @@ import (
 const (
 	// guaranteedCPUShare is the share of the process's cores that the handshakes of one port get under any load. More
 	// connections do not help a saturated process, but probes, operators and new applications must still get in.
-	guaranteedCPUShare = 0.1
+	guaranteedCPUShare = 0.2
 	// saturatedCPUShare is the usage of the whole process up to which handshakes may exceed their guaranteed share.
 	saturatedCPUShare = 0.9
 	// budgetPeriod is the time over which both shares are averaged. It is the default period of a CPU quota, in which a

@@ -33,7 +33,7 @@ func fakeCPU(cores, usedShare float64, stepCost time.Duration) cpuSource {
 func TestHandshakeShare(t *testing.T) {
 	const cost, duration = 10 * time.Millisecond, 20 * time.Second
 	for _, cores := range []float64{0.25, 1, 2, 16} {
-		for _, row := range []struct{ otherWork, want float64 }{{0, 0.9}, {0.5, 0.4}, {1, 0.1}} {
+		for _, row := range []struct{ otherWork, want float64 }{{0, 0.9}, {0.5, 0.4}, {1, 0.2}} {
 			t.Run(fmt.Sprintf("%v cores, %v busy", cores, row.otherWork), func(t *testing.T) {
 				simtime.Test(t, func(t *testing.T) {
 					var used, running atomic.Int64
@@ -99,7 +99,7 @@ func TestExhaustedPortDoesNotBlockOthers(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		a := newTestAuthority(t)
 		client, server := openMember(t, a, "a"), openMember(t, a, "b")
-		server.cpu = fakeCPU(1, 1, time.Second)
+		server.cpu = fakeCPU(1, 1, 2*time.Second)
 		data, shutData := listen(t, server, HTTPPort)
 		defer shutData()
 		admin, shutAdmin := listen(t, server, HTTPPort)
