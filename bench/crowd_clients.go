@@ -16,7 +16,7 @@ const (
 	CrowdClients = 8
 	// maxBacklogPerOperation limits the generator's memory, because each call in progress needs a goroutine. Each
 	// operation has its own limit, so that a backlog of reads does not keep reservations from the cluster.
-	maxBacklogPerOperation = 30_000
+	maxBacklogPerOperation = 100_000
 )
 
 // clientPool is an application whose servers each have one Go client with default settings.

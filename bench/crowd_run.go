@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
+	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,8 +17,13 @@ import (
 // the other workloads, because latencies under overload are too.
 const crowdBottleneckLagMillis = 100
 
+// crowdGCPercent makes garbage collections rare. Each one scans the stacks of all calls in progress, which delays the
+// arrivals.
+const crowdGCPercent = 300
+
 // runCrowd prepares and runs all phases of the crowd workload, and stores their statistics in the result.
 func (r *benchmarkRun) runCrowd(ctx context.Context) error {
+	defer debug.SetGCPercent(debug.SetGCPercent(crowdGCPercent))
 	if err := r.createSKUs(ctx, r.skus[dropSKU+1:], unlimitedStock); err != nil {
 		return fmt.Errorf("create the benchmark SKUs: %w", err)
 	}
@@ -130,4 +137,8 @@ func (r *benchmarkRun) measureCrowd(ctx context.Context, c *crowd) {
 	r.computeRates(recorder, &c.stats.peakCalls)
 	r.result.Driver = summarizeDriverUsage(recorder, cpu.Seconds()/peak.Seconds(), 1)
 	r.result.Driver.detectBottleneck(crowdBottleneckLagMillis)
+	hasUnsentCalls := slices.ContainsFunc(r.result.Crowd.Groups, func(g CallGroup) bool { return g.NotSent > 0 })
+	if r.cfg.UseGoClient && hasUnsentCalls && r.result.Driver.Bottleneck == "" {
+		r.result.Driver.Bottleneck = "it had too many calls in progress to start more; lower --rate or run several generators"
+	}
 }

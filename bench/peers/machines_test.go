@@ -41,8 +41,8 @@ func (b *benchmark) withLimitedCluster(ctx context.Context, l layout, f func(*li
 
 // createGroups moves each process into a control group of its own.
 func (m *limitedCluster) createGroups(processes []*process) {
-	for i, p := range processes {
-		g, err := newCgroup(nodeName(i))
+	for _, p := range processes {
+		g, err := newCgroup(nodeName(len(m.groups)))
 		m.must(err)
 		m.groups = append(m.groups, g)
 		m.must(g.add(p.cmd.Process.Pid))

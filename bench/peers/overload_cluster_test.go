@@ -39,9 +39,6 @@ func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) 
 	c.withRouter = setup == behindRouter
 	c.must(c.startNodes(ctx, binary.program, 3))
 	c.createGroups(c.processes)
-	for _, g := range c.groups {
-		c.must(g.prioritize())
-	}
 	c.setQuota(overloadQuota)
 
 	// Later commands get only the CA certificate, because the nodes would accept a client certificate instead of a token.
@@ -58,6 +55,10 @@ func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) 
 	c.target = c.routerAddr
 	if setup == behindHAProxy {
 		c.target = c.startHAProxy()
+		c.createGroups(c.processes[len(c.groups):])
+	}
+	for _, g := range c.groups {
+		c.must(g.prioritize())
 	}
 }
 
