@@ -15,6 +15,8 @@ import (
 	resourcepb "go.opentelemetry.io/proto/slim/otlp/resource/v1"
 	tracepb "go.opentelemetry.io/proto/slim/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"stockade/internal/keepalive"
 )
 
 const (
@@ -29,7 +31,10 @@ const (
 
 // httpClient does not follow redirects. Following one would turn the POST into a GET without spans, for which a
 // receiver might return 200.
-var httpClient = &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+var httpClient = &http.Client{
+	Transport:     keepalive.NewTransport(sendTimeout),
+	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+}
 
 // Exporter sends spans to an OTLP receiver. It runs no goroutine while no spans are queued. All methods are safe
 // for concurrent use. A nil Exporter is valid and traces nothing.

@@ -20,6 +20,7 @@ import (
 
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/certs"
+	"stockade/internal/keepalive"
 	"stockade/router/api"
 )
 
@@ -92,9 +93,8 @@ func NewHTTPClient(s settings.Values) (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := http.DefaultTransport.(*http.Transport).Clone()
+	transport := keepalive.NewTransport(dialTimeout)
 	transport.TLSClientConfig = t
-	transport.DialContext = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	token, err := s.Token()
 	if err != nil || token == "" {
 		return &http.Client{Transport: transport, CheckRedirect: checkRedirect}, err

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"stockade/internal/keepalive"
 	"stockade/router/api"
 )
 
@@ -31,7 +32,7 @@ const (
 
 func (h *Webhook) configureHTTPClient() {
 	if h.http.Transport == nil {
-		t := http.DefaultTransport.(*http.Transport).Clone()
+		t := keepalive.NewTransport(webhookTimeout)
 		t.MaxIdleConnsPerHost = maxConcurrentDeliveries
 		t.MaxConnsPerHost = maxConcurrentDeliveries
 		h.http.Transport = t
