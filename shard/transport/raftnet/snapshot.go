@@ -13,14 +13,8 @@ import (
 	"stockade/shard/transport/peernet"
 )
 
-const (
-	// snapshotBytesPerExtraTimeout scales the time that a follower has to install a snapshot. The leader waits one
-	// additional Config.Timeout for each such number of bytes.
-	snapshotBytesPerExtraTimeout = 256 << 10
-
-	// snapshotBufferSize is the size of the writes in which a snapshot is sent.
-	snapshotBufferSize = 64 << 10
-)
+// snapshotBufferSize is the size of the writes in which a snapshot is sent.
+const snapshotBufferSize = 64 << 10
 
 // A snapshot uses a dedicated connection. The leader sends one frame with the request, followed by the snapshot.
 // The follower sends one frame with the response. The body of the request is:
@@ -64,8 +58,7 @@ func (t *Transport) InstallSnapshot(
 	defer func() { _ = nc.Close() }()
 	stop := context.AfterFunc(t.ctx, func() { _ = nc.Close() })
 	defer stop()
-	timeout := t.net.cfg.Timeout
-	out := bufio.NewWriterSize(idleTimeoutConn{nc, timeout}, snapshotBufferSize)
+	out := bufio.NewWriterSize(stallLimitingWriter{nc}, snapshotBufferSize)
 	_, err = out.Write(peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindInstallSnapshot, Shard: t.shard}, installSnapshotMessage{req}))
 	if err == nil {
 		_, err = io.CopyN(out, data, req.Size)
@@ -73,13 +66,11 @@ func (t *Transport) InstallSnapshot(
 	if err == nil {
 		err = out.Flush()
 	}
-	if err == nil {
-		err = nc.SetReadDeadline(time.Now().Add(timeout * time.Duration(1+req.Size/snapshotBytesPerExtraTimeout)))
-	}
 	if err != nil {
 		return err
 	}
-	a, err := readResponse(nc)
+	check := func(waited time.Duration) error { return t.net.checkInstaller(string(id), req.Size, waited) }
+	a, err := readResponse(&stallCheckingReader{conn: nc, check: check})
 	resp.Term, resp.Success = a.term, a.flags&flagSuccessOrLeadershipTransfer != 0
 	return err
 }
@@ -93,26 +84,6 @@ func readResponse(r io.Reader) (response, error) {
 		return response{}, errors.New(string(body))
 	}
 	return decodeResponse(body)
-}
-
-// idleTimeoutConn is a connection on which each read and each write must complete within timeout.
-type idleTimeoutConn struct {
-	net.Conn
-	timeout time.Duration
-}
-
-func (c idleTimeoutConn) Read(b []byte) (int, error) {
-	if err := c.SetReadDeadline(time.Now().Add(c.timeout)); err != nil {
-		return 0, err
-	}
-	return c.Conn.Read(b)
-}
-
-func (c idleTimeoutConn) Write(b []byte) (int, error) {
-	if err := c.SetWriteDeadline(time.Now().Add(c.timeout)); err != nil {
-		return 0, err
-	}
-	return c.Conn.Write(b)
 }
 
 // incomingSnapshot is a snapshot that this node is receiving. Raft reads the data from it.
@@ -132,14 +103,15 @@ func (i *incomingSnapshot) wait(ctx context.Context) {
 
 // receiveSnapshot serves a snapshot connection. It lets Raft install the snapshot, and sends the response.
 func (n *Net) receiveSnapshot(nc net.Conn, from string, shard uint16) {
-	conn := idleTimeoutConn{nc, n.cfg.Timeout}
-	a, err := n.installSnapshot(nc, peernet.NewReader(conn), raft.ServerID(from), shard)
+	check := func(waited time.Duration) error { return n.checkSender(from, waited) }
+	in := peernet.NewReader(&stallCheckingReader{conn: nc, check: check})
+	a, err := n.installSnapshot(nc, in, raft.ServerID(from), shard)
 	frame := peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindResponse}, a)
 	if err != nil {
 		n.cfg.Log.Info("snapshot not installed", "shard", shard, "from", from, "error", err)
 		frame = peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindRejection}, peernet.Text(err.Error()))
 	}
-	_, _ = conn.Write(frame) // If this write fails, the leader sees an error and retries.
+	_, _ = stallLimitingWriter{nc}.Write(frame) // If this write fails, the leader sees an error and retries.
 }
 
 // installSnapshot reads the request from r, queues it for the shard's Raft, and waits for Raft's response.

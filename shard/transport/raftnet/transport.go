@@ -23,7 +23,7 @@ import (
 type Config struct {
 	Self   raft.ServerID // also this node's Raft address and its name in peernet
 	Shards int
-	// Timeout limits a request. It must be longer than a follower's slowest write, or a slow disk
+	// Timeout limits a small request. It must be longer than a follower's slowest write, or a slow disk
 	// would look like a broken connection.
 	Timeout time.Duration
 	// HeartbeatDelay is how long a heartbeat may be held back to share a write with others. This halves the CPU
@@ -55,6 +55,14 @@ func (n *Net) transport(shard uint16) *Transport {
 		return nil
 	}
 	return n.transportsByShard[shard].Load()
+}
+
+// bytesPerExtraTimeout is the part of a request or snapshot for which the sender waits one additional Config.Timeout.
+const bytesPerExtraTimeout = 256 << 10
+
+// timeoutFor returns how long a node may take to receive and store a request or snapshot of the given size.
+func (n *Net) timeoutFor(size int64) time.Duration {
+	return n.cfg.Timeout * time.Duration(1+size/bytesPerExtraTimeout)
 }
 
 // maxQueuedRequests limits the requests that wait for a shard's Raft. Each leader sends three at a time (a
