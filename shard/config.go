@@ -171,5 +171,5 @@ func (c Config) raftConfig() raft.Config {
 }
 
 // raftRPCTimeout is the timeout for one Raft RPC. It must cover a follower's slowest write (Timing.Write), or a slow
-// disk would look like a broken connection. Snapshots get more time, depending on their size.
+// disk would look like a broken connection. Large requests and snapshots get more time.
 const raftRPCTimeout = 10 * time.Second

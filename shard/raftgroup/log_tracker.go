@@ -82,10 +82,7 @@ func (t *logTracker) extendEntries(entries []*raft.Log) []*raft.Log {
 	if r == nil {
 		return entries
 	}
-	bytes := 0
-	for _, e := range entries {
-		bytes += len(e.Data)
-	}
+	bytes := dataSize(entries)
 	last := min(r.LastIndex(), entries[0].Index+maxExtendedEntries-1)
 	for index := entries[len(entries)-1].Index + 1; index <= last && bytes < maxExtendedBytes; index++ {
 		next := new(raft.Log)

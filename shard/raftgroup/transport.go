@@ -17,8 +17,7 @@ import (
 // a request only by the number of its entries, and an entry has up to 1 MiB. The transport therefore adds entries to a
 // full request while they are small.
 const (
-	// MaxAppendEntries is the value for raft.Config.MaxAppendEntries. That many of the largest entries must arrive in time
-	// on a slow link.
+	// MaxAppendEntries is the value for raft.Config.MaxAppendEntries.
 	MaxAppendEntries = 16
 	// maxExtendedEntries and maxExtendedBytes limit a request to which entries are added.
 	maxExtendedEntries = 4096
@@ -34,6 +33,7 @@ type transport struct {
 	notifier   *commitNotifier
 	heartbeats *heartbeatSender
 	readLease  readLease
+	sizeLimits appendSizeLimits
 	log        *slog.Logger
 	shard      allocator.ShardID
 	wallClock  func() time.Time
@@ -64,7 +64,8 @@ func (t *transport) sendNotice(id raft.ServerID, notice *raft.AppendEntriesReque
 	_ = t.AppendEntries(id, raft.ServerAddress(id), notice, new(raft.AppendEntriesResponse))
 }
 
-// AppendEntries implements raft.Transport. It may add entries to req, from which Raft then takes the follower's progress.
+// AppendEntries implements raft.Transport. It may add or remove entries at the end of req, from which Raft then takes the
+// follower's progress.
 func (t *transport) AppendEntries(
 	id raft.ServerID, _ raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse,
 ) error {
@@ -77,10 +78,26 @@ func (t *transport) AppendEntries(
 	if raftnet.IsHeartbeat(req) {
 		return t.heartbeats.send(id, req, resp)
 	}
+	if len(req.Entries) > 0 {
+		return t.sendEntries(id, req, resp)
+	}
 	err := t.appendAndRecordAck(id, req, resp)
 	if errors.Is(err, raftnet.ErrJustReturned) && t.isIdleSince(req) {
 		// Without new entries, Raft would retry only after its CommitTimeout, and the follower would not be ready until then.
 		return t.appendAndRecordAck(id, req, resp)
+	}
+	return err
+}
+
+// sendEntries sends as many of the entries in req as the follower's link is likely to carry.
+func (t *transport) sendEntries(id raft.ServerID, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	req.Entries = t.sizeLimits.trim(id, req.Entries)
+	err := t.appendAndRecordAck(id, req, resp)
+	switch {
+	case err == nil:
+		t.sizeLimits.recordSuccess(id)
+	case !errors.Is(err, raftnet.ErrJustReturned): // That request was not sent.
+		t.sizeLimits.recordFailure(id, req.Entries)
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
 	"stockade/shard/transport/raftnet"
 )
 
@@ -32,6 +33,55 @@ func newTransportPair(t *testing.T, p logState) (from, to *raftnet.Transport) {
 		done.Wait()
 	})
 	return from, to
+}
+
+// TestBacklogCrossesLinkThatFailsLargeRequests stands for a lossy link, whose connection breaks before a large request
+// has arrived. The follower must still catch up, and get large requests again once the link has recovered.
+func TestBacklogCrossesLinkThatFailsLargeRequests(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const follower, entryBytes = "b.00000000", 100 << 10
+		n := memnet.New()
+		cfg := &Config{Net: openNet(t, n, "a.00000000"), Raft: testConfig()}
+		from := newTransport(cfg, newRPCFilter(fakeLogState{term: 1}, testLogger()), func() (logProgress, bool) { return logProgress{}, false })
+		to := openNet(t, n, follower).NewTransport(0, make(chan raft.RPC), nil)
+		go to.Run()
+		defer to.Close()
+		synctest.Wait()
+
+		// send offers a full request, and returns the number of entries that the follower has accepted.
+		send := func(maxEntries int) int {
+			go func() {
+				rpc := <-to.Consumer()
+				if len(rpc.Command.(*raft.AppendEntriesRequest).Entries) > maxEntries {
+					n.BreakConnections("a.00000000", follower)
+					synctest.Wait()
+				}
+				rpc.Respond(&raft.AppendEntriesResponse{Success: true}, nil)
+			}()
+			req := &raft.AppendEntriesRequest{Term: 1}
+			for i := range uint64(MaxAppendEntries) {
+				req.Entries = append(req.Entries, &raft.Log{Index: i + 1, Term: 1, Data: make([]byte, entryBytes)})
+			}
+			if from.AppendEntries(follower, follower, req, new(raft.AppendEntriesResponse)) != nil {
+				time.Sleep(time.Second) // The nodes reconnect.
+				return 0
+			}
+			return len(req.Entries)
+		}
+		accepted := 0
+		for range 20 {
+			accepted += send(3)
+		}
+		if accepted < 10 {
+			t.Errorf("20 requests delivered %d entries, want at least 10", accepted)
+		}
+		for range 10 {
+			accepted = send(MaxAppendEntries)
+		}
+		if accepted != MaxAppendEntries {
+			t.Errorf("the tenth request on the recovered link has %d entries, want %d", accepted, MaxAppendEntries)
+		}
+	})
 }
 
 // TestRepeatedSnapshotInstallsRaiseAlarm checks that three snapshots within ten minutes raise an alarm, at most

@@ -293,7 +293,8 @@ func (t *Transport) roundTrip(id raft.ServerID, k peernet.Kind, m peernet.Messag
 		return response{}, err
 	}
 	c := &pendingCall{done: make(chan error, 1)}
-	conn.Call(peernet.Header{Kind: k, Shard: t.shard}, m, time.Now().Add(t.net.cfg.Timeout), delay, c)
+	deadline := time.Now().Add(t.net.timeoutFor(int64(m.Size())))
+	conn.Call(peernet.Header{Kind: k, Shard: t.shard}, m, deadline, delay, c)
 	select {
 	case err := <-c.done:
 		return c.response, err

@@ -1,7 +1,10 @@
 package raftnet
 
 import (
+	"context"
 	"errors"
+	"net"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -135,6 +138,34 @@ func TestAppendWaitsForLoadingReplica(t *testing.T) {
 				t.Errorf("the append returned %v, %v after the replica was open, want success within 1s", err, time.Since(loaded))
 			}
 		})
+	})
+}
+
+// slowHost is a host that sends 3 Mbit/s on each connection that it opens.
+type slowHost struct{ *memnet.Host }
+
+func (h slowHost) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
+	c, err := h.Host.Dial(ctx, node, addr)
+	return slowConn{c}, err
+}
+
+type slowConn struct{ net.Conn }
+
+func (c slowConn) Write(b []byte) (int, error) {
+	time.Sleep(time.Duration(8*len(b)) * time.Second / 3e6)
+	return c.Conn.Write(b)
+}
+
+// A request that times out is sent again in full, so a follower on a slow link would never catch up.
+func TestLargeAppendCrossesSlowLink(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := memnet.New()
+		a, b := openNodeOn(t, slowHost{n.Host("a")}, "a"), openNode(t, n, "b")
+		defer a.shutdown()
+		defer b.shutdown()
+		startFakeFollower(b.startTransport(1))
+		_, err := appendEntries(a.startTransport(1), 1, strings.Repeat("x", 4<<20))
+		check(t, err)
 	})
 }
 
