@@ -14,23 +14,30 @@ import (
 const (
 	// Timeout is how long the peer of an outgoing connection may be silent. It lets TCP retransmit a packet six times.
 	Timeout = 15 * time.Second
-	// probeInterval is the silence after which the peer of an outgoing connection is probed.
-	probeInterval = 5 * time.Second
+	// probes is how many TCP keep-alive probes in a row must be lost before an idle connection fails.
+	probes = 4
+	// pingAfter is the silence after which an HTTP/2 connection sends a ping.
+	pingAfter = 5 * time.Second
 )
 
 // NewDialer returns a dialer whose connections fail after Timeout without an acknowledgment from the peer's machine. On
 // Linux, they also fail if the peer's receive buffer stays full for that long. A dialTimeout of 0 sets no limit.
 func NewDialer(dialTimeout time.Duration) *net.Dialer {
-	return &net.Dialer{
-		Timeout: dialTimeout,
-		Control: limitUnacknowledgedTime(Timeout),
-		KeepAliveConfig: net.KeepAliveConfig{
-			Enable:   true,
-			Idle:     probeInterval,
-			Interval: probeInterval,
-			Count:    int(Timeout/probeInterval) - 1,
-		},
-	}
+	return &net.Dialer{Timeout: dialTimeout, Control: limitUnacknowledgedTime(Timeout), KeepAliveConfig: probeUntil(Timeout)}
+}
+
+// NewListenConfig returns the configuration of a listener whose connections fail like those of NewDialer, but after the
+// given timeout.
+func NewListenConfig(timeout time.Duration) *net.ListenConfig {
+	config := &net.ListenConfig{Control: limitUnacknowledgedTime(timeout), KeepAliveConfig: probeUntil(timeout)}
+	config.SetMultipathTCP(false) // Go listens with Multipath TCP by default, which lacks TCP_USER_TIMEOUT.
+	return config
+}
+
+// probeUntil returns the TCP keep-alive settings with which an idle connection fails after timeout.
+func probeUntil(timeout time.Duration) net.KeepAliveConfig {
+	interval := timeout / (probes + 1)
+	return net.KeepAliveConfig{Enable: true, Idle: interval, Interval: interval, Count: probes}
 }
 
 // NewTransport returns a copy of http.DefaultTransport whose connections fail after Timeout of silence.
@@ -39,6 +46,6 @@ func NewTransport(dialTimeout time.Duration) *http.Transport {
 	t.DialContext = NewDialer(dialTimeout).DialContext
 	// A request that times out does not close its HTTP/2 connection, so all retries would use the same one. Unlike the
 	// probes of TCP, pings also pass through a TCP proxy.
-	t.HTTP2 = &http.HTTP2Config{SendPingTimeout: probeInterval, PingTimeout: Timeout - probeInterval}
+	t.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: Timeout - pingAfter}
 	return t
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"golang.org/x/text/encoding/charmap"
 
+	"stockade/internal/keepalive"
 	"stockade/router/api"
 )
 
@@ -148,6 +149,7 @@ func (p *Postgres) connect(ctx context.Context) error {
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = connectTimeout
 	}
+	config.DialFunc = keepalive.NewDialer(config.ConnectTimeout).DialContext
 	if config.ValidateConnect == nil { // target_session_attrs is missing or "any".
 		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}

@@ -11,13 +11,18 @@ import (
 	"github.com/hashicorp/go-sockaddr"
 
 	"stockade/cmd/stockade/settings"
+	"stockade/internal/keepalive"
 	"stockade/internal/platform"
 )
 
+// maxClientSilence is how long the machine of a client may acknowledge nothing. A write timeout cannot detect that on a
+// quiet stream, whose writes all fit into the socket's buffer. The limit also ends a connection whose client does not
+// read, so it is as long as the longest write timeout.
+const maxClientSilence = adminWriteTimeout
+
 // listen opens a TCP listener on addr. name is the setting that addr came from, for the error message.
 func listen(ctx context.Context, name, addr string) (net.Listener, error) {
-	var config net.ListenConfig
-	l, err := config.Listen(ctx, "tcp", addr)
+	l, err := keepalive.NewListenConfig(maxClientSilence).Listen(ctx, "tcp", addr)
 	if err != nil {
 		return nil, listenError(name, addr, err)
 	}

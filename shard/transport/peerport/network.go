@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"net"
-	"time"
 
 	"stockade/internal/certs"
+	"stockade/internal/keepalive"
 )
 
 // Network opens a node's peer port and dials the peer ports of other nodes. All connections between nodes are
@@ -21,10 +21,6 @@ type Network interface {
 	// when ctx ends.
 	Dial(ctx context.Context, node, addr string) (net.Conn, error)
 }
-
-// keepAlive is the TCP keep-alive period, which detects machines that disappeared without closing their
-// connections.
-const keepAlive = 5 * time.Second
 
 // TCP is the Network that real nodes use. If Certs is set, its connections use TLS.
 type TCP struct {
@@ -49,7 +45,7 @@ func (t TCP) Listen(addr string) (l net.Listener, err error) {
 
 // Dial implements Network.
 func (t TCP) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
-	d := net.Dialer{KeepAlive: keepAlive}
+	d := keepalive.NewDialer(0)
 	c, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil || t.Certs == nil {
 		return c, err
