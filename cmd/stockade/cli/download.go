@@ -40,7 +40,7 @@ func Download(cmd *cobra.Command, r admin.Request, mediaType, file string, check
 			fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", warning)
 		}
 	}
-	response, err := client.Stream(cmd.Context(), r)
+	response, err := client.StreamUntilSilent(cmd.Context(), r, admin.MaxDownloadSilence)
 	if err != nil {
 		return TranslateError(cmd, "", err)
 	}

@@ -7,15 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"time"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/raftfsm"
 )
-
-// backupIdleTimeout is how long a download waits for the next bytes from a node. It is long because the shards may
-// need half a minute to agree on a consistent cut.
-const backupIdleTimeout = 2 * time.Minute
 
 // backupDownload is a backup that is being streamed from a node. Read yields the whole backup.
 type backupDownload struct {
@@ -23,9 +18,6 @@ type backupDownload struct {
 	transportErr error // The error that broke the response, or nil.
 
 	nodeClient *admin.Client
-	ctx        context.Context
-	cancel     context.CancelCauseFunc
-	idleTimer  *time.Timer // Cancels ctx after backupIdleTimeout without data.
 	body       io.ReadCloser
 }
 
@@ -40,16 +32,13 @@ func (e *downloadError) Unwrap() error { return e.cause }
 // startBackupDownload requests a backup from a node and returns as soon as the backup's header has arrived. All of
 // its errors are of type *downloadError.
 func startBackupDownload(ctx context.Context, node *admin.Client) (*backupDownload, error) {
-	d := &backupDownload{nodeClient: node}
-	d.ctx, d.cancel = context.WithCancelCause(ctx)
-	d.idleTimer = time.AfterFunc(backupIdleTimeout, func() { d.cancel(fmt.Errorf("no data received for %v", backupIdleTimeout)) })
-	body, err := node.Stream(d.ctx, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/backup"})
+	request := admin.Request{Method: http.MethodGet, Path: "/v1/cluster/backup"}
+	body, err := node.StreamUntilSilent(ctx, request, admin.MaxDownloadSilence)
 	if err != nil {
-		d.cancel(nil)
 		return nil, &downloadError{err}
 	}
-	d.body = body
-	d.backup, err = raftfsm.NewBackupStream(idleTimeoutReader{d})
+	d := &backupDownload{nodeClient: node, body: body}
+	d.backup, err = raftfsm.NewBackupStream(transportReader{d})
 	if err == nil {
 		return d, nil
 	}
@@ -84,24 +73,16 @@ func (d *backupDownload) incompleteError(err error) error {
 	return &downloadError{fmt.Errorf("%s sent an incomplete backup (%w): %s", d.nodeClient, cause, advice)}
 }
 
-func (d *backupDownload) close() {
-	d.idleTimer.Stop()
-	d.cancel(nil)
-	_ = d.body.Close()
-}
+func (d *backupDownload) close() { _ = d.body.Close() }
 
-// idleTimeoutReader reads the response body of a download. It enforces backupIdleTimeout and records a failure in
-// transportErr.
-type idleTimeoutReader struct{ *backupDownload }
+// transportReader reads the response body of a download, and records a failure in transportErr.
+type transportReader struct{ *backupDownload }
 
 // Read implements io.Reader.
-func (r idleTimeoutReader) Read(p []byte) (int, error) {
-	r.idleTimer.Reset(backupIdleTimeout)
+func (r transportReader) Read(p []byte) (int, error) {
 	n, err := r.body.Read(p)
-	// Time that the caller spends between reads does not count as idle time of the node.
-	r.idleTimer.Stop()
 	if err != nil && !errors.Is(err, io.EOF) {
-		r.transportErr = cmp.Or(context.Cause(r.ctx), err)
+		r.transportErr = err
 	}
 	return n, err
 }

@@ -17,6 +17,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/settings"
+	"stockade/internal/keepalive"
 	"stockade/internal/wording"
 	"stockade/router/api"
 )
@@ -62,7 +63,8 @@ type topView struct {
 // run draws each update from the console stream until ctx is canceled. If the output is not a terminal, it returns
 // after the first update.
 func (t *topView) run(ctx context.Context, client *admin.Client, sku string) error {
-	response, err := client.Stream(ctx, admin.Request{Method: http.MethodGet, Path: "/console/stream", Query: map[string]string{"sku": sku}})
+	request := admin.Request{Method: http.MethodGet, Path: "/console/stream", Query: map[string]string{"sku": sku}}
+	response, err := client.StreamUntilSilent(ctx, request, keepalive.Timeout) // The node sends an update every second.
 	if err != nil {
 		return err
 	}
@@ -90,7 +92,10 @@ func (t *topView) run(ctx context.Context, client *admin.Client, sku string) err
 	if ctx.Err() != nil {
 		return nil // The user pressed Ctrl-C.
 	}
-	return errors.Join(errors.New("the node closed the stream, probably because it is shutting down"), events.Err())
+	if err := events.Err(); err != nil {
+		return fmt.Errorf("the stream from the node failed: %w", err)
+	}
+	return errors.New("the node closed the stream, probably because it is shutting down")
 }
 
 // mergeRecentStats appends the per-second statistics of an update, replacing those that it overlaps. It keeps the last
