@@ -14,20 +14,22 @@ import (
 const (
 	// Timeout is how long the peer of an outgoing connection may be silent. It lets TCP retransmit a packet six times.
 	Timeout = 15 * time.Second
+	// NodeTimeout replaces Timeout for connections to the peer port of a node. A snapshot starts over if its connection
+	// fails, so it must outlast the longest pauses of a lossy link. Package peernet notices a lost node much sooner.
+	NodeTimeout = time.Minute
 	// probes is how many TCP keep-alive probes in a row must be lost before an idle connection fails.
 	probes = 4
 	// pingAfter is the silence after which an HTTP/2 connection sends a ping.
 	pingAfter = 5 * time.Second
 )
 
-// NewDialer returns a dialer whose connections fail after Timeout without an acknowledgment from the peer's machine. On
-// Linux, they also fail if the peer's receive buffer stays full for that long. A dialTimeout of 0 sets no limit.
-func NewDialer(dialTimeout time.Duration) *net.Dialer {
-	return &net.Dialer{Timeout: dialTimeout, Control: limitUnacknowledgedTime(Timeout), KeepAliveConfig: probeUntil(Timeout)}
+// NewDialer returns a dialer whose connections fail after timeout without an acknowledgment from the peer's machine. On
+// Linux, they also fail if the peer's receive buffer stays full for that long.
+func NewDialer(timeout time.Duration) *net.Dialer {
+	return &net.Dialer{Control: limitUnacknowledgedTime(timeout), KeepAliveConfig: probeUntil(timeout)}
 }
 
-// NewListenConfig returns the configuration of a listener whose connections fail like those of NewDialer, but after the
-// given timeout.
+// NewListenConfig returns the configuration of a listener whose connections fail like those of NewDialer.
 func NewListenConfig(timeout time.Duration) *net.ListenConfig {
 	config := &net.ListenConfig{Control: limitUnacknowledgedTime(timeout), KeepAliveConfig: probeUntil(timeout)}
 	config.SetMultipathTCP(false) // Go listens with Multipath TCP by default, which lacks TCP_USER_TIMEOUT.
@@ -43,7 +45,9 @@ func probeUntil(timeout time.Duration) net.KeepAliveConfig {
 // NewTransport returns a copy of http.DefaultTransport whose connections fail after Timeout of silence.
 func NewTransport(dialTimeout time.Duration) *http.Transport {
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	t.DialContext = NewDialer(dialTimeout).DialContext
+	dialer := NewDialer(Timeout)
+	dialer.Timeout = dialTimeout
+	t.DialContext = dialer.DialContext
 	// A request that times out does not close its HTTP/2 connection, so all retries would use the same one. Unlike the
 	// probes of TCP, pings also pass through a TCP proxy.
 	t.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: Timeout - pingAfter}

@@ -16,7 +16,7 @@ func TestBothEndsLimitUnacknowledgedTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer listener.Close()
-	dialed, err := NewDialer(0).DialContext(t.Context(), "tcp", listener.Addr().String())
+	dialed, err := NewDialer(Timeout).DialContext(t.Context(), "tcp", listener.Addr().String())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -149,7 +149,7 @@ func (p *Postgres) connect(ctx context.Context) error {
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = connectTimeout
 	}
-	config.DialFunc = keepalive.NewDialer(config.ConnectTimeout).DialContext
+	config.DialFunc = keepalive.NewDialer(keepalive.Timeout).DialContext
 	if config.ValidateConnect == nil { // target_session_attrs is missing or "any".
 		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}

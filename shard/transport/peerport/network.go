@@ -45,7 +45,7 @@ func (t TCP) Listen(addr string) (l net.Listener, err error) {
 
 // Dial implements Network.
 func (t TCP) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
-	d := keepalive.NewDialer(0)
+	d := keepalive.NewDialer(keepalive.NodeTimeout)
 	c, err := d.DialContext(ctx, "tcp", addr)
 	if err != nil || t.Certs == nil {
 		return c, err

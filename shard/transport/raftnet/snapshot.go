@@ -56,8 +56,9 @@ func (t *Transport) InstallSnapshot(
 		return err
 	}
 	defer func() { _ = nc.Close() }()
-	stop := context.AfterFunc(t.ctx, func() { _ = nc.Close() })
-	defer stop()
+	ctx, cancel := context.WithCancel(t.ctx)
+	defer cancel()
+	go closeWhenFollowerIsLost(ctx, nc, t.net.endpoint.Peer(string(id))) // It stops when ctx ends.
 	out := bufio.NewWriterSize(stallLimitingWriter{nc}, snapshotBufferSize)
 	_, err = out.Write(peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindInstallSnapshot, Shard: t.shard}, installSnapshotMessage{req}))
 	if err == nil {
@@ -66,11 +67,13 @@ func (t *Transport) InstallSnapshot(
 	if err == nil {
 		err = out.Flush()
 	}
+	if err == nil {
+		err = nc.SetReadDeadline(time.Now().Add(t.net.timeoutFor(req.Size)))
+	}
 	if err != nil {
 		return err
 	}
-	check := func(waited time.Duration) error { return t.net.checkInstaller(string(id), req.Size, waited) }
-	a, err := readResponse(&stallCheckingReader{conn: nc, check: check})
+	a, err := readResponse(nc)
 	resp.Term, resp.Success = a.term, a.flags&flagSuccessOrLeadershipTransfer != 0
 	return err
 }
@@ -103,8 +106,7 @@ func (i *incomingSnapshot) wait(ctx context.Context) {
 
 // receiveSnapshot serves a snapshot connection. It lets Raft install the snapshot, and sends the response.
 func (n *Net) receiveSnapshot(nc net.Conn, from string, shard uint16) {
-	check := func(waited time.Duration) error { return n.checkSender(from, waited) }
-	in := peernet.NewReader(&stallCheckingReader{conn: nc, check: check})
+	in := peernet.NewReader(&stallLimitingReader{conn: nc, sender: n.endpoint.Peer(from)})
 	a, err := n.installSnapshot(nc, in, raft.ServerID(from), shard)
 	frame := peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindResponse}, a)
 	if err != nil {

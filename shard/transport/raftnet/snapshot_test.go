@@ -101,14 +101,12 @@ func TestWaitForLostInstallerEnds(t *testing.T) {
 func TestSnapshotSurvivesLossyLink(t *testing.T) {
 	withSnapshotTransfer(t, func(t *testing.T, s *snapshotTransfer) {
 		go func() {
-			for range testSnapshotParts/2 - 1 {
-				time.Sleep(13 * time.Second)
-				s.sendParts(1)
-				time.Sleep(10 * time.Millisecond) // The part arrives.
+			for range 4 {
+				time.Sleep(30 * time.Second)
 				s.disconnectFor(3 * time.Second)
-				s.sendParts(1)
+				time.Sleep(time.Second)
+				s.sendParts(testSnapshotParts / 4)
 			}
-			s.sendParts(1)
 		}()
 		check(t, s.receive())
 		time.Sleep(time.Minute)

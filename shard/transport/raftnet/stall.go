@@ -1,78 +1,79 @@
 package raftnet
 
 import (
+	"context"
 	"errors"
 	"net"
 	"os"
 	"time"
 
 	"stockade/internal/keepalive"
+	"stockade/internal/sleep"
+	"stockade/shard/transport/peernet"
 )
 
-// A pause on a snapshot's connection does not prove that the other node is lost, because TCP also pauses for seconds on a
-// lossy link. Neither does the loss of the connection that the two nodes share. A transfer ends early only if both happen.
+// A snapshot that fails starts over, so a transfer must outlast the faults of a lossy link. There, TCP pauses for many
+// seconds, and the connection that the two nodes share breaks briefly.
 const (
 	// maxStall is how long a transfer may pause while the nodes are connected.
-	maxStall = keepalive.Timeout
-	// maxStallOfLostSender is how long a transfer may pause while its sender is disconnected. Raft reads a snapshot in its
-	// main loop, so the follower cannot vote meanwhile. The time lets TCP retransmit a packet four times.
-	maxStallOfLostSender = 3500 * time.Millisecond
-	// stallCheckInterval is how often a blocked read checks these limits.
+	maxStall = keepalive.NodeTimeout
+	// A sender is lost if its transfer has paused for lostSenderStall, and it has been disconnected for lostSenderAbsence.
+	// A silent node is disconnected after about 1.5 seconds, so both times end together. They are short because Raft
+	// reads a snapshot in its main loop, and the follower cannot vote meanwhile.
+	lostSenderStall   = 3500 * time.Millisecond
+	lostSenderAbsence = 2 * time.Second
+	// lostFollowerAbsence is how long a leader continues a transfer to a follower that is disconnected.
+	lostFollowerAbsence = 15 * time.Second
+	// stallCheckInterval is how often these limits are checked.
 	stallCheckInterval = 250 * time.Millisecond
 )
 
 var (
-	errStalled  = errors.New("the snapshot transfer has stalled")
-	errNodeLost = errors.New("the node was lost during the snapshot transfer")
+	errStalled    = errors.New("the snapshot transfer has stalled")
+	errSenderLost = errors.New("the sender of the snapshot is unreachable")
 )
 
-// checkSender returns an error if a follower must stop waiting for the data of a snapshot.
-func (n *Net) checkSender(sender string, waited time.Duration) error {
-	switch {
-	case waited >= maxStall:
-		return errStalled
-	case waited >= maxStallOfLostSender && n.endpoint.Peer(sender).CurrentConn() == nil:
-		return errNodeLost
-	}
-	return nil
+func hasBeenDisconnectedFor(p *peernet.Peer, d time.Duration) bool {
+	since := p.DisconnectedSince()
+	return !since.IsZero() && time.Since(since) >= d
 }
 
-// checkInstaller returns an error if a leader must stop waiting for a follower to install a snapshot of the given size.
-// The follower sends nothing until it has finished. The leader tolerates a brief disconnection, because it would have to
-// send the whole snapshot again.
-func (n *Net) checkInstaller(follower string, size int64, waited time.Duration) error {
-	lostAt := n.endpoint.Peer(follower).DisconnectedSince()
-	switch {
-	case waited >= n.timeoutFor(size):
-		return errStalled
-	case !lostAt.IsZero() && time.Since(lostAt) >= maxStall:
-		return errNodeLost
+// closeWhenFollowerIsLost closes the connection of a snapshot when its follower is lost or ctx ends. A deadline would not
+// suffice, because a follower sends nothing while it installs the snapshot, which can take minutes.
+func closeWhenFollowerIsLost(ctx context.Context, conn net.Conn, follower *peernet.Peer) {
+	for sleep.For(ctx, stallCheckInterval) {
+		if hasBeenDisconnectedFor(follower, lostFollowerAbsence) {
+			break
+		}
 	}
-	return nil
+	_ = conn.Close()
 }
 
-// stallCheckingReader reads from a connection, and calls check regularly while a read is blocked. An error from check
-// also fails all later reads, because Raft drains the reader of a snapshot that has failed.
-type stallCheckingReader struct {
-	conn  net.Conn
-	check func(waited time.Duration) error
-	err   error
+// stallLimitingReader reads a snapshot from a connection until the transfer stalls or its sender is lost. All later
+// reads then fail at once, because Raft drains the reader of a snapshot that has failed.
+type stallLimitingReader struct {
+	conn   net.Conn
+	sender *peernet.Peer
+	err    error
 }
 
 // Read implements io.Reader.
-func (r *stallCheckingReader) Read(b []byte) (int, error) {
+func (r *stallLimitingReader) Read(b []byte) (int, error) {
 	for waited := stallCheckInterval; r.err == nil; waited += stallCheckInterval {
 		if err := r.conn.SetReadDeadline(time.Now().Add(stallCheckInterval)); err != nil {
 			return 0, err
 		}
 		n, err := r.conn.Read(b)
-		if !errors.Is(err, os.ErrDeadlineExceeded) {
+		switch {
+		case !errors.Is(err, os.ErrDeadlineExceeded):
 			return n, err
-		}
-		if n > 0 {
+		case n > 0:
 			return n, nil
+		case waited >= maxStall:
+			r.err = errStalled
+		case waited >= lostSenderStall && hasBeenDisconnectedFor(r.sender, lostSenderAbsence):
+			r.err = errSenderLost
 		}
-		r.err = r.check(waited)
 	}
 	return 0, r.err
 }
