@@ -17,6 +17,8 @@ import (
 const (
 	// maxStall is how long a transfer may pause while the nodes are connected.
 	maxStall = keepalive.NodeTimeout
+	// maxWriteTime is longer, because the kernel resumes a write only after it has sent much of the socket's buffer.
+	maxWriteTime = 5 * maxStall
 	// A sender is lost if its transfer has paused for lostSenderStall, and it has been disconnected for lostSenderAbsence.
 	// A silent node is disconnected after about 1.5 seconds, so both times end together. They are short because Raft
 	// reads a snapshot in its main loop, and the follower cannot vote meanwhile.
@@ -78,12 +80,12 @@ func (r *stallLimitingReader) Read(b []byte) (int, error) {
 	return 0, r.err
 }
 
-// stallLimitingWriter writes to a connection. Each write must complete within maxStall.
+// stallLimitingWriter writes to a connection. Each write must complete within maxWriteTime.
 type stallLimitingWriter struct{ conn net.Conn }
 
 // Write implements io.Writer.
 func (w stallLimitingWriter) Write(b []byte) (int, error) {
-	if err := w.conn.SetWriteDeadline(time.Now().Add(maxStall)); err != nil {
+	if err := w.conn.SetWriteDeadline(time.Now().Add(maxWriteTime)); err != nil {
 		return 0, err
 	}
 	return w.conn.Write(b)
