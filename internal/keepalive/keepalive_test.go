@@ -22,7 +22,7 @@ func TestTransportReplacesSilentHTTP2Connection(t *testing.T) {
 		var http2 http.Protocols
 		http2.SetUnencryptedHTTP2(true)
 		server := &http.Server{Handler: http.NotFoundHandler(), Protocols: &http2}
-		go server.Serve(listener)
+		go func() { _ = server.Serve(listener) }()
 		defer server.Close()
 
 		transport := NewTransport(time.Second)

@@ -31,7 +31,7 @@ func TestStreamEndsWhenNodeHangs(t *testing.T) {
 			}
 			<-r.Context().Done()
 		})}
-		go server.Serve(listener)
+		go func() { _ = server.Serve(listener) }()
 		defer server.Close()
 		dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return host.Dial(ctx, "", addr) }
 		client := New("http://node", &http.Client{Transport: &http.Transport{DialContext: dial}})
