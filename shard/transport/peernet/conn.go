@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"stockade/internal/deadlines"
+	"stockade/internal/platform"
 )
 
 const (
@@ -44,6 +45,8 @@ type Conn struct {
 	cancel                    context.CancelFunc
 	handledSinceLivenessCheck atomic.Bool  // A message has been handled since the last liveness check.
 	pendingIncomingRequests   atomic.Int64 // the peer's requests that await a response
+
+	measured platform.TCPStats // what the peer's pathMeter has counted; guarded by that meter
 
 	mu            sync.Mutex // guards the following fields
 	queue         writeQueue

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"stockade/internal/platform"
 	"stockade/raftfsm/format"
 )
 
@@ -30,6 +31,8 @@ type Config struct {
 	// CheckIdentity returns an error if the process that dialed c is not allowed to identify itself as the given
 	// node. It may be nil.
 	CheckIdentity func(c net.Conn, node string) error
+	// ReadTCPStats returns the statistics of a connection for Peer.PathStats. It may be nil.
+	ReadTCPStats func(c net.Conn) (platform.TCPStats, bool)
 	// OnDuplicateNode is called when this process must exit, because the other nodes are connected to another
 	// process with the same node identity. It may be nil, and must not block.
 	OnDuplicateNode func(error)
@@ -124,8 +127,8 @@ func (e *Endpoint) allConns() []*Conn {
 	return all
 }
 
-// monitorConns periodically checks that the peers are alive and that this process is not a duplicate, until the
-// endpoint is closed.
+// monitorConns periodically measures the paths, and checks that the peers are alive and that this process is not a
+// duplicate, until the endpoint is closed.
 func (e *Endpoint) monitorConns() {
 	tick := time.NewTicker(livenessInterval)
 	defer tick.Stop()
@@ -136,6 +139,7 @@ func (e *Endpoint) monitorConns() {
 			return
 		}
 		for _, c := range e.allConns() {
+			e.measurePath(c)
 			c.checkLiveness()
 		}
 		e.notifyIfSelfIsDuplicate()

@@ -31,6 +31,7 @@ type Peer struct {
 	hasSmallerName bool // The peer's name sorts before this node's name.
 	createdAt      time.Time
 	firstDialDone  chan struct{} // closed after the first attempt to connect
+	path           pathMeter
 
 	mu                         sync.Mutex
 	outbound                   *Conn     // latest connection dialed by this process; may be nil or closed

@@ -73,6 +73,9 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
+// NetConn returns the underlying connection.
+func (c *trackedConn) NetConn() net.Conn { return c.Conn }
+
 // CheckNode returns an error if the process that dialed this connection is not allowed to identify itself as node.
 func (c *trackedConn) CheckNode(node string) error { return certs.VerifyPeerIsNode(c.Conn, node) }
 
