@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/internal/platform"
 	"stockade/internal/trace"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
@@ -57,6 +59,9 @@ type Config struct {
 
 	// HasSpareCPU provides shardrpc.Status.HasSpareCPU. If it is nil, the node reports false.
 	HasSpareCPU func() bool
+
+	// ReadTCPStats returns the statistics of a connection to a peer. If it is nil, the node measures no packet loss.
+	ReadTCPStats func(net.Conn) (platform.TCPStats, bool)
 
 	// GossipsAddress is true if the other nodes learn this node's address through gossip (Node.SetPeerAddress).
 	// Listen may then differ from the address in their configuration.
@@ -107,6 +112,7 @@ func DefaultConfig() Config {
 		},
 		EventHistory: eventstore.DefaultLimits(),
 		ReturnWindow: 60 * 24 * time.Hour,
+		ReadTCPStats: platform.ReadTCPStats,
 		Timing: Timing{
 			Election: 500 * time.Millisecond,
 			Lease:    500 * time.Millisecond,

@@ -125,6 +125,19 @@ func (p *Peers) disconnectedSince() map[shardrpc.NodeID]time.Time {
 	return all
 }
 
+// pathStats returns the measurements of the network path to each peer. It never returns nil, which stands for an older
+// release. p may be nil.
+func (p *Peers) pathStats() map[shardrpc.NodeID]shardrpc.PathStats {
+	all := make(map[shardrpc.NodeID]shardrpc.PathStats)
+	if p == nil {
+		return all
+	}
+	for _, peer := range p.list() {
+		all[peer.ID] = peer.client.PathStats()
+	}
+	return all
+}
+
 // Addresses returns the addresses of the peers. Disconnected peers come last, because a request to a dead machine
 // waits for its timeout.
 func (p *Peers) Addresses() (all []clusterconfig.Peer) {

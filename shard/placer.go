@@ -135,15 +135,20 @@ func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
 		node := clusterconfig.NodeOf(server)
 		switch m, _ := c.Member(node); {
 		case !p.group.IsServerCaughtUp(server):
-			return 4
+			return 6
 		case m.State != clusterconfig.Serving:
-			return 3
+			return 5
 		case p.replica.env.reachability.isPartitioned(node):
-			return 2
-		case p.replica.env.disks.isSlow(node):
-			return 1
+			return 4
 		}
-		return 0
+		total := 0 // The disks still decide if all links are poor.
+		if p.replica.env.links.isPoor(node) {
+			total += 2
+		}
+		if p.replica.env.disks.isSlow(node) {
+			total++
+		}
+		return total
 	}
 	slices.SortStableFunc(servers, func(a, b string) int { return penalty(a) - penalty(b) })
 	return servers

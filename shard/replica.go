@@ -62,6 +62,7 @@ type replicaEnv struct {
 	frontendConfig leader.Config
 	memory         *memoryPressure
 	reachability   *reachability
+	links          *linkMonitor
 	disks          *diskMonitor
 	eventStore     *eventstore.Store
 	historyPacer   historyPacer
