@@ -95,6 +95,7 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 			Format:     int(m.Status.NewestFormat),
 			Zone:       member.Zone,
 			State:      cmp.Or(string(member.State), "serving"),
+			PoorLink:   hasPoorLink(statuses, m.Node),
 		}
 		if m.Err != nil {
 			status.Nodes[i].Seen = api.TimeOf(unreachableSince(statuses, m.Node))
@@ -150,6 +151,16 @@ func roundTripToMajority(roundTrips map[shardrpc.NodeID]shardrpc.Nanos, nodeCoun
 		return 0
 	}
 	return slices.Sorted(maps.Values(roundTrips))[peersNeeded-1]
+}
+
+// hasPoorLink reports whether any node has found the network link of the given node to be poor.
+func hasPoorLink(statuses []shardrpc.MemberStatus, node shardrpc.NodeID) bool {
+	for i := range statuses {
+		if statuses[i].Err == nil && slices.Contains(statuses[i].Status.PoorLinks, node) {
+			return true
+		}
+	}
+	return false
 }
 
 // inMilliseconds converts a duration, and rounds it up to a microsecond so that a measured value is never 0.

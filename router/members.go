@@ -1,7 +1,6 @@
 package router
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -143,19 +142,30 @@ func unreachableNodes(status *api.Cluster) (unreachable []string) {
 }
 
 // preferredLeader returns the node that should lead a shard, which is its first host that is alive and serving. A
-// host with a slow disk comes last. It returns "" if there is none.
+// host with a slow disk comes later, and one with a poor link comes last. It returns "" if there is none.
 func preferredLeader(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) string {
-	firstSlow := ""
+	best, lowestPenalty := "", 0
 	for _, h := range config.Hosts[s.Shard] {
-		if m, _ := config.Member(shardrpc.NodeID(h)); m.State != clusterconfig.Serving || !isNodeAlive(status, h) {
+		i := slices.IndexFunc(status.Nodes, func(n api.Node) bool { return n.ID == h && n.Alive })
+		if m, _ := config.Member(shardrpc.NodeID(h)); m.State != clusterconfig.Serving || i < 0 {
 			continue
 		}
-		if !slices.ContainsFunc(status.Nodes, func(n api.Node) bool { return n.ID == h && n.SlowDisk }) {
-			return h
+		if penalty := leadershipPenalty(&status.Nodes[i]); best == "" || penalty < lowestPenalty {
+			best, lowestPenalty = h, penalty
 		}
-		firstSlow = cmp.Or(firstSlow, h)
 	}
-	return firstSlow
+	return best
+}
+
+// leadershipPenalty ranks a node as the leaders of shards do. The node with the lowest penalty leads.
+func leadershipPenalty(n *api.Node) (penalty int) {
+	if n.PoorLink {
+		penalty += 2
+	}
+	if n.SlowDisk {
+		penalty++
+	}
+	return penalty
 }
 
 // CheckQuorums returns an *Unavailable if any shard lacks a quorum because nodes are unreachable.

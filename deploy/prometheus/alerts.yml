@@ -149,11 +149,12 @@ groups:
         expr: |-
           stockade_majority_round_trip_seconds > 0.02
           or stockade_majority_round_trip_seconds > 0.01 and on (cluster, instance) count by (cluster, instance) (stockade_shard_idle == 0) > 1
+          or max by (cluster, node) (stockade_node_poor_link) == 1
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: Round trips between nodes exceed the supported limit
-          description: "A round trip from {{ $labels.instance }} to a majority of the nodes takes {{ $value | humanizeDuration }}. Reservations and sold-out responses can be slow."
+          summary: The network between nodes is slow or loses packets
+          description: "{{ with $labels.node }}The network link of node {{ . }} loses packets or goes down repeatedly. Nodes with better links lead its shards.{{ else }}A round trip from {{ $labels.instance }} to a majority of the nodes takes {{ $value | humanizeDuration }}.{{ end }} Reservations and sold-out responses can be slow."
           runbook: docs/runbooks/StockadeSlowNetwork.md
       - alert: StockadeSalesStopped
         # Only recent leaders count, because a replica that is cut off does not learn that sales have resumed.

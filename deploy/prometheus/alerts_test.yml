@@ -320,7 +320,7 @@ tests:
         eval_time: 9m
         exp_alerts:
           - exp_labels: {instance: n1, severity: warning}
-            exp_annotations: {"summary": "Round trips between nodes exceed the supported limit", "description": "A round trip from n1 to a majority of the nodes takes 80ms. Reservations and sold-out responses can be slow.", "runbook": "docs/runbooks/StockadeSlowNetwork.md"}
+            exp_annotations: {"summary": "The network between nodes is slow or loses packets", "description": "A round trip from n1 to a majority of the nodes takes 80ms. Reservations and sold-out responses can be slow.", "runbook": "docs/runbooks/StockadeSlowNetwork.md"}
   - name: A round trip is too long for several active shards
     interval: 15s
     input_series:
@@ -332,7 +332,21 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {instance: n1, severity: warning}
-            exp_annotations: {"summary": "Round trips between nodes exceed the supported limit", "description": "A round trip from n1 to a majority of the nodes takes 15ms. Reservations and sold-out responses can be slow.", "runbook": "docs/runbooks/StockadeSlowNetwork.md"}
+            exp_annotations: {"summary": "The network between nodes is slow or loses packets", "description": "A round trip from n1 to a majority of the nodes takes 15ms. Reservations and sold-out responses can be slow.", "runbook": "docs/runbooks/StockadeSlowNetwork.md"}
+  - name: A node's link is poor, so that some scrapes of that node fail
+    interval: 15s
+    input_series:
+      - {series: 'stockade_node_poor_link{instance="n1",node="n1"}', values: "0x3 1 stale 1 stale 1 stale 1 stale 1 stale 1 stale 0x8"}
+      - {series: 'stockade_node_poor_link{instance="n2",node="n1"}', values: "0x3 1x11 0x8"}
+      - {series: 'stockade_node_poor_link{instance="n2",node="n2"}', values: "0x24"}
+    alert_rule_test:
+      - {alertname: StockadeSlowNetwork, eval_time: 2m, exp_alerts: []}
+      - alertname: StockadeSlowNetwork
+        eval_time: 3m30s
+        exp_alerts:
+          - exp_labels: {node: n1, severity: warning}
+            exp_annotations: {"summary": "The network between nodes is slow or loses packets", "description": "The network link of node n1 loses packets or goes down repeatedly. Nodes with better links lead its shards. Reservations and sold-out responses can be slow.", "runbook": "docs/runbooks/StockadeSlowNetwork.md"}
+      - {alertname: StockadeSlowNetwork, eval_time: 5m, exp_alerts: []}
   - name: A disk fills suddenly, and the node exits until space is freed
     interval: 15s
     input_series:

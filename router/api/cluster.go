@@ -96,6 +96,9 @@ type Node struct {
 	// RoundTripMS is the network round trip within which the node reaches a majority of the nodes, in
 	// milliseconds.
 	RoundTripMS float64 `json:"round_trip_ms,omitzero"`
+	// PoorLink reports whether the node's network link has recently lost packets or gone down repeatedly. Such a node
+	// leads shards only if no other node is better. The other nodes report this even if the node is not responding.
+	PoorLink bool `json:"poor_link,omitzero"`
 	// StartedAt is the time when the node started.
 	StartedAt Time `json:"started_at,omitzero"`
 }

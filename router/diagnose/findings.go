@@ -72,6 +72,7 @@ func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 	}
 	findings = append(findings, divergenceFindings(cluster)...)
 	findings = append(findings, slowDiskFindings(cluster)...)
+	findings = append(findings, poorLinkFindings(cluster)...)
 	findings = append(findings, roundTripFindings(cluster)...)
 	for i := range cluster.Nodes {
 		findings = append(findings, nodeFindings(&cluster.Nodes[i])...)
@@ -87,9 +88,9 @@ func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 	return findings
 }
 
-// LatencyFindings returns only the findings about slow disks and long round trips.
+// LatencyFindings returns only the findings about slow disks and a slow network.
 func LatencyFindings(cluster *api.Cluster) []api.Trouble {
-	findings := append(slowDiskFindings(cluster), roundTripFindings(cluster)...)
+	findings := slices.Concat(slowDiskFindings(cluster), poorLinkFindings(cluster), roundTripFindings(cluster))
 	correctEffectOnSales(cluster, findings)
 	return findings
 }

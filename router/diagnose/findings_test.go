@@ -109,6 +109,13 @@ func TestFindings(t *testing.T) {
 		}, []string{"severe disks Node c exited because its disk is full.", "warning nodes Sales continue, but node c (disk full) is down."}},
 		"a node is distant": {func(cluster *api.Cluster) { cluster.Nodes[0].RoundTripMS, cluster.Nodes[2].RoundTripMS = 1, 15 },
 			[]string{"warning network Sales continue, but the network is slow: a round trip to the other nodes takes 15 ms from node c."}},
+		"a link is poor": {func(cluster *api.Cluster) { cluster.Nodes[2].PoorLink = true },
+			[]string{"warning network Sales continue, but the network link of node c has recently lost packets"}},
+		"all links are poor": {func(cluster *api.Cluster) {
+			for i := range cluster.Nodes {
+				cluster.Nodes[i].PoorLink = true
+			}
+		}, []string{"warning network Sales continue, but the network links of nodes a, b and c have recently lost packets"}},
 		"one active shard allows longer round trips": {func(cluster *api.Cluster) { cluster.Shards[1].Idle, cluster.Nodes[2].RoundTripMS = true, 15 }, nil},
 		"a router is down":                           {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1"}} }, []string{"warning routers Router r1 is down."}},
 		"a router was not upgraded": {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1", Alive: true}} },

@@ -40,6 +40,36 @@ func roundTripFindings(cluster *api.Cluster) []api.Trouble {
 	}}
 }
 
+// poorLinkFindings returns one finding that names all nodes whose network link loses packets or flaps.
+func poorLinkFindings(cluster *api.Cluster) []api.Trouble {
+	var poor []string
+	hasGoodNode := false
+	for i := range cluster.Nodes {
+		if n := &cluster.Nodes[i]; n.PoorLink {
+			poor = append(poor, n.ID)
+		} else if n.Alive {
+			hasGoodNode = true
+		}
+	}
+	if len(poor) == 0 {
+		return nil
+	}
+	subject := "the network link of node " + poor[0] + " has"
+	if len(poor) > 1 {
+		subject = "the network links of nodes " + JoinWithAnd(poor) + " have"
+	}
+	advice := "Check the network that the nodes share. Leadership stays in place, because no node has a better link."
+	if hasGoodNode {
+		advice = "Check the machine's network interface and its bandwidth limits. Other nodes lead until the link has been good for a few minutes."
+	}
+	return []api.Trouble{{
+		Check: checkNameNetwork, Nodes: poor[:1], Runbook: "StockadeSlowNetwork",
+		Command: "ping -c 100 -i 0.2 " + hostOfAnotherNode(cluster, poor[0]),
+		What:    "Sales continue, but " + subject + " recently lost packets or gone down repeatedly.",
+		Do:      advice,
+	}}
+}
+
 // hostOfAnotherNode returns the host of a live node other than the given one, or a placeholder if there is none.
 func hostOfAnotherNode(cluster *api.Cluster, id string) string {
 	for i := range cluster.Nodes {

@@ -93,7 +93,7 @@ func (c *call) strictReadinessWithWarnings() api.Readiness {
 	return state
 }
 
-// latencyWarnings describes the slow disks and long round trips in the cluster. They never make a process unready,
+// latencyWarnings describes slow disks and a slow network in the cluster. They never make a process unready,
 // because they may affect all nodes at once, and because replacing a slow disk requires a restart.
 func (c *call) latencyWarnings() (warnings []string) {
 	cluster, err := c.Router.CachedCluster(c.ctx)

@@ -253,7 +253,7 @@ func checkLeaderBalance(o *observations) []Finding {
 	var words []string
 	least, most := math.MaxInt, 0
 	for _, n := range o.cluster.Nodes {
-		if n.Alive && n.State != "drained" && !n.SlowDisk {
+		if n.Alive && n.State != "drained" && !n.SlowDisk && !n.PoorLink {
 			least = min(least, leads[n.ID])
 			if leadsUnpinned[n.ID] {
 				most = max(most, leads[n.ID])
