@@ -23,6 +23,9 @@ const (
 	faultLowDisk      = "low disk space"
 	faultFullDisk     = "disk full"
 	faultLowMemory    = "low memory"
+
+	faultUnreliableLink = "its link loses packets"
+	faultReportedLink   = "doctor reports its link"
 )
 
 // faultPeriod is a period during which some processes had a fault.
@@ -98,9 +101,14 @@ var alertModels = map[string]alertModel{
 	"StockadeFollowerBehind": {time.Minute, func(p *alertChecker, at time.Time, _ string) alertExpectation {
 		return expectIf(p.unavailableNodes(at) > 0, mayFire) // It depends on the number of writes meanwhile.
 	}},
+	"StockadeSlowNetwork": {2 * time.Minute, func(p *alertChecker, at time.Time, _ string) alertExpectation {
+		// Two outages of one link count as flapping for up to three minutes. Restarts and pauses never do.
+		afterOutages := mayFireAfter(3*time.Minute, faultUnreliableLink, faultPartitioned, faultLinkCut)
+		return max(firesDuring(faultReportedLink)(p, at, ""), afterOutages(p, at, ""))
+	}},
 	"StockadeBalancerFails": {30 * time.Second, func(p *alertChecker, at time.Time, _ string) alertExpectation {
 		for back := time.Duration(0); back < time.Minute; back += scrapeInterval {
-			if p.unavailableNodes(at.Add(-back)) > 0 || p.hasFault(at.Add(-back), "", faultBriefRestart) {
+			if p.unavailableNodes(at.Add(-back)) > 0 || p.hasFault(at.Add(-back), "", faultBriefRestart, faultUnreliableLink) {
 				return mayFire // Requests that were sent to an unresponsive machine fail.
 			}
 		}
@@ -159,9 +167,14 @@ type responseTotals struct {
 
 // recordFault calls inject, and records that the processes had a fault for that time.
 func (c *alertChecker) recordFault(kind string, processes []*process, inject func()) {
-	period := faultPeriod{kind: kind, processes: processes, from: time.Now()}
+	began := time.Now()
 	inject()
-	period.to = time.Now()
+	c.recordFaultSince(began, kind, processes)
+}
+
+// recordFaultSince records that the processes have had a fault from began until now.
+func (c *alertChecker) recordFaultSince(began time.Time, kind string, processes []*process) {
+	period := faultPeriod{kind: kind, processes: processes, from: began, to: time.Now()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.faults = append(c.faults, period)

@@ -38,8 +38,8 @@ const (
 )
 
 // TestMachineFaults runs a campaign against three simulated machines and a router for CHAOS_MINUTES. It injects the
-// faults of TestChaos, cut links, full and slow disks, disks that were replaced by old copies and low memory, and it
-// performs operator tasks. Backups run throughout. It checks that:
+// faults of TestChaos, cut and lossy links, full and slow disks, disks that were replaced by old copies and low memory,
+// and it performs operator tasks. Backups run throughout. It checks that:
 //   - the responses match the final state, as in TestChaos
 //   - each alert that Prometheus fires has a matching fault, and each fault triggers its alerts
 //   - all buyers behind HAProxy are served again after each fault
@@ -107,7 +107,9 @@ func newMachineFaultRun(t *testing.T, m *machines, seed uint64) *machineFaultRun
 	startAll(t, all)
 	l.chaosTest = &chaosTest{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes, true)}
 	l.campaign.targets, l.campaign.buyerCount = all, machineFaultBuyers
-	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/queue", "", map[string]any{"on_hand": 1_000_000})
+	for sku, units := range map[string]int{"queue": 1_000_000, checkoutSKU: plentifulStock} {
+		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
+	}
 	l.haproxyLoad = startBuyerLoad(t, m.addressPrefix+"254", filepath.Join(l.certsDir, "ca.crt"), []*process{l.router, nodes[0]}, "queue", 10)
 	l.startMonitoring(all)
 	return l
@@ -196,6 +198,12 @@ func (l *machineFaultRun) selectedFaults() []machineFault {
 		{"a node is cut off from the others", l.partitionNode},
 		{"a link is cut", l.cutOneLink},
 		{"a machine is silent", l.dropAllPackets},
+		{"a follower reaches only the clients", l.cutOffFollower},
+		{"a leader's link loses 5% of its packets", l.losePacketsOfLeader(5)},
+		{"a leader's link loses 20% of its packets", l.losePacketsOfLeader(20)},
+		{"a leader's link flaps", l.flapLinkOfLeader},
+		{"a firewall forgets the webhook's connection", l.forgetWebhookConnection},
+		{"a leader is lost while it sends a snapshot", l.loseLeaderDuringSnapshot},
 		{"a disk is full", l.exhaustDisk},
 		{"a leader's disk is slow", l.slowDownLeader},
 		{"memory is full", l.exhaustMemory},
@@ -227,6 +235,7 @@ func (l *machineFaultRun) injectFaults(duration time.Duration) {
 			l.t.Logf("%s the fault took %v, and all shards made progress after %v",
 				time.Now().Format(time.TimeOnly), time.Since(began).Round(time.Second), l.waitForProgress())
 			time.Sleep(pauseBetweenFaults)
+			l.waitForGoodLinks()
 		}
 	}
 }
@@ -296,11 +305,17 @@ func (l *machineFaultRun) cutOneLink() {
 
 func (l *machineFaultRun) dropAllPackets() {
 	a, _, _ := l.shuffledNodes()
-	l.alerts.recordFault(faultDown, []*process{a}, func() {
-		l.dropTraffic(a)
-		time.Sleep(l.randomFaultDuration())
-		l.restoreTraffic(a)
-	})
+	l.silence(a, func() { time.Sleep(l.randomFaultDuration()) })
+}
+
+// silence drops all packets of a node's machine until during returns.
+func (l *machineFaultRun) silence(p *process, during func()) {
+	began := time.Now()
+	l.dropTraffic(p)
+	during()
+	l.restoreTraffic(p)
+	l.alerts.recordFaultSince(began, faultDown, []*process{p})
+	l.alerts.recordFaultSince(began, faultUnreliableLink, []*process{p})
 }
 
 // exhaustDisk first leaves a node with little disk space, and then with none. The node must exit.

@@ -87,6 +87,45 @@ func (m *machines) restoreTraffic(p *process) {
 	m.firewall(p, "-F")
 }
 
+// losePackets drops a percentage of the packets between a process and all others, including the test, until restore
+// is called. The receivers drop them, because a sender would notice a drop by its own firewall.
+func (m *machines) losePackets(p *process, others []*process, percent int) (restore func()) {
+	m.t.Helper()
+	randomDrop := fmt.Sprintf(" -m statistic --mode random --probability %.2f -j DROP", float64(percent)/100)
+	dropFromProcess := "-A INPUT -s " + hostOf(p) + randomDrop
+	m.firewall(p, "-A INPUT -i eth0"+randomDrop)
+	for _, other := range others {
+		m.firewall(other, dropFromProcess)
+	}
+	m.sh("iptables -w " + dropFromProcess)
+	return func() {
+		m.restoreTraffic(p)
+		for _, other := range others {
+			m.restoreTraffic(other)
+		}
+		m.sh("iptables -w -F")
+	}
+}
+
+// forgetLocalConnections drops the packets of the connections with the given ports in the test's own namespace, until
+// restore is called.
+func (m *machines) forgetLocalConnections(ports []string) (restore func()) {
+	m.t.Helper()
+	for _, port := range ports {
+		m.sh(`iptables -w -A INPUT -i lo -p tcp --sport $0 -j DROP
+			iptables -w -A INPUT -i lo -p tcp --dport $0 -j DROP`, port)
+	}
+	return func() { m.sh("iptables -w -F") }
+}
+
+// limitIncomingRate limits the bandwidth toward a process, until restore is called. The rate has the syntax of tc.
+func (m *machines) limitIncomingRate(p *process, rate string) (restore func()) {
+	m.t.Helper()
+	device := "vm" + strings.TrimPrefix(hostOf(p), m.addressPrefix)
+	m.sh("tc qdisc add dev $0 root tbf rate $1 burst 32k latency 100ms", device, rate)
+	return func() { m.sh("tc qdisc del dev $0 root", device) }
+}
+
 // hostOf returns the IP address of a process's machine.
 func hostOf(p *process) string {
 	h, _, _ := net.SplitHostPort(p.HTTP)

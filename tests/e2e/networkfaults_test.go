@@ -1,0 +1,327 @@
+package e2e
+
+import (
+	"context"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"stockade/internal/sleep"
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/testfile"
+	"stockade/router/api"
+	"stockade/router/client"
+)
+
+// This file has the faults of TestMachineFaults in which a node or a connection half works. They check outcomes, and
+// only log times.
+
+const (
+	// healthyPeriod is how long checkouts run before a fault, and measuredPeriod is how long they run once the cluster
+	// or the clients should have adapted to it.
+	healthyPeriod  = 10 * time.Second
+	measuredPeriod = 40 * time.Second
+	// clientAdaptationTime and linkAdaptationTime are the times from the start of a fault to its measuredPeriod.
+	clientAdaptationTime = 10 * time.Second
+	linkAdaptationTime   = time.Minute
+	// networkFaultTimeout ends the wait for an outcome. It is several times longer than any of them takes.
+	networkFaultTimeout = 8 * time.Minute
+)
+
+// otherNodes returns all nodes except the given ones.
+func (l *machineFaultRun) otherNodes(except ...*process) []*process {
+	return slices.DeleteFunc(slices.Clone(l.nodes), func(p *process) bool { return slices.Contains(except, p) })
+}
+
+// leaderOf waits until a shard has a leader, and returns it.
+func (l *machineFaultRun) leaderOf(shard int) (leader *process) {
+	await.Eventually(l.t, "the shard has a leader", networkFaultTimeout, func() error {
+		leaders := l.readLeaders()
+		for _, p := range l.nodes {
+			if shard < len(leaders) && leaders[shard] == p.id {
+				leader = p
+				return nil
+			}
+		}
+		return fmt.Errorf("the leaders are %q", leaders)
+	})
+	return leader
+}
+
+// awaitOutcome waits until check returns nil, and logs the time since began. It records a problem if the wait times out.
+func (l *machineFaultRun) awaitOutcome(outcome string, began time.Time, check func() error) {
+	err := await.Poll(networkFaultTimeout, func() error {
+		err := check()
+		if err != nil {
+			time.Sleep(time.Second) // Many checks start a process, which would slow down the checkouts.
+		}
+		return err
+	})
+	if err != nil {
+		l.recordProblem("timed out waiting until %s: %v", outcome, err)
+		return
+	}
+	l.t.Logf("after %v, %s", time.Since(began).Round(time.Second), outcome)
+}
+
+// cutOffFollower lets a node reach the Go clients, but no other node. The clients must stop using the node.
+func (l *machineFaultRun) cutOffFollower() {
+	const maxPercentAtNode = 2
+	follower := l.otherNodes(l.leaderOf(0))[l.rand.IntN(2)]
+	others := l.otherNodes(follower)
+	var began time.Time
+	all := l.runCheckouts(follower, func() {
+		time.Sleep(healthyPeriod)
+		began = time.Now()
+		l.alerts.recordFault(faultPartitioned, []*process{follower}, func() {
+			l.dropTraffic(follower, hostOf(others[0]), hostOf(others[1]), hostOf(l.router))
+			time.Sleep(clientAdaptationTime + measuredPeriod)
+			l.restoreTraffic(follower)
+		})
+	})
+	measured := all.after(began.Add(clientAdaptationTime))
+	atFollower := len(measured.sentTo(follower))
+	l.t.Logf("while %s was cut off: %v", follower.id, all.after(began))
+	l.t.Logf("without the first %v: %v; %d tried that node", clientAdaptationTime, measured, atFollower)
+	l.expectNoFailures(all)
+	if len(all.sentTo(follower))+len(all.sentTo(others[0]))+len(all.sentTo(others[1])) < len(all) {
+		l.recordProblem("the nodes of some checkouts are unknown, want a trace of every request")
+	}
+	if 100*atFollower >= maxPercentAtNode*len(measured) {
+		l.recordProblem("%d of %d checkouts tried the cut-off node, want fewer than %d%%", atFollower, len(measured), maxPercentAtNode)
+	}
+}
+
+// losePacketsOfLeader returns a fault in which the link of a leader loses a percentage of its packets in each direction.
+func (l *machineFaultRun) losePacketsOfLeader(percent int) func() {
+	return func() {
+		l.degradeLinkOfLeader(func(ctx context.Context, leader *process) {
+			restore := l.losePackets(leader, append(l.otherNodes(leader), l.router), percent)
+			<-ctx.Done()
+			restore()
+		})
+	}
+}
+
+// flapLinkOfLeader takes the link of a leader down repeatedly, each time for longer than an election.
+func (l *machineFaultRun) flapLinkOfLeader() {
+	const downTime, upTime = 3 * time.Second, 9 * time.Second
+	l.degradeLinkOfLeader(func(ctx context.Context, leader *process) {
+		for ctx.Err() == nil {
+			l.dropTraffic(leader)
+			time.Sleep(downTime)
+			l.restoreTraffic(leader)
+			sleep.For(ctx, upTime)
+		}
+	})
+}
+
+// degradeLinkOfLeader runs degrade for the leader of shard 0, and stops it through its context. The doctor command must
+// name the node. The other nodes must take over its shards, keep them during the fault, and return shard 0 afterward.
+func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *process)) {
+	poor := l.leaderOf(0)
+	checkOthersLead := func() error {
+		if leaders := l.readLeaders(); slices.Contains(leaders, poor.id) || slices.Contains(leaders, "") {
+			return fmt.Errorf("the leaders are %q, want other nodes than %s", leaders, poor.id)
+		}
+		return nil
+	}
+	var began, named time.Time
+	var all checkouts
+	l.alerts.recordFault(faultUnreliableLink, []*process{poor}, func() {
+		ctx, stop := context.WithCancel(l.t.Context())
+		var fault sync.WaitGroup
+		defer fault.Wait()
+		defer stop()
+		all = l.runCheckouts(poor, func() {
+			time.Sleep(healthyPeriod)
+			began = time.Now()
+			fault.Go(func() { degrade(ctx, poor) })
+			l.awaitOutcome("doctor names "+poor.id, began, func() error { return l.checkDoctorNames(poor) })
+			named = time.Now()
+			l.awaitOutcome("other nodes lead all shards", began, checkOthersLead)
+			time.Sleep(max(time.Until(began.Add(linkAdaptationTime)), 0) + measuredPeriod)
+		})
+		if err := errors.Join(checkOthersLead(), l.checkDoctorNames(poor)); err != nil {
+			l.recordProblem("at the end of the fault: %v", err)
+		}
+	})
+	l.t.Logf("before the fault: %v", all.before(began))
+	l.t.Logf("during the fault: %v", all.after(began))
+	l.t.Logf("without the first %v: %v", linkAdaptationTime, all.after(began.Add(linkAdaptationTime)))
+	l.expectNoFailures(all)
+	l.awaitOutcome(poor.id+" leads shard 0 again", time.Now(), func() error {
+		if leader := l.leaderOf(0); leader != poor {
+			return fmt.Errorf("%s leads", leader.id)
+		}
+		return nil
+	})
+	l.alerts.recordFaultSince(named, faultReportedLink, []*process{poor})
+}
+
+// checkDoctorNames returns an error unless the doctor command reports a poor link for exactly the given node.
+func (l *machineFaultRun) checkDoctorNames(poor *process) error {
+	asked := l.otherNodes(poor)[0]
+	r := runCommand(l.t, "doctor", "--ops-url", "https://"+asked.Ops, "--certs", filepath.Join(l.certsDir, asked.id))
+	if !strings.Contains(strings.Join(strings.Fields(r.Stdout), " "), "network link of node "+poor.id+" ") {
+		return fmt.Errorf("doctor does not name %s:\n%s%s", poor.id, r.Stdout, r.Stderr)
+	}
+	return nil
+}
+
+// waitForGoodLinks waits until no node avoids leading because of its link. Two consecutive faults that cut the same
+// link are a flapping link, which would disturb the next fault.
+func (l *machineFaultRun) waitForGoodLinks() {
+	checkLinks := func() error {
+		var status api.Cluster
+		if err := json.Unmarshal([]byte(l.runAdminCommand("cluster", "status", "--json")), &status); err != nil {
+			return err
+		}
+		if i := slices.IndexFunc(status.Nodes, func(n api.Node) bool { return n.PoorLink }); i >= 0 {
+			return fmt.Errorf("the link of %s is poor", status.Nodes[i].ID)
+		}
+		return nil
+	}
+	if checkLinks() != nil {
+		l.awaitOutcome("all links are good", time.Now(), checkLinks)
+		time.Sleep(pauseBetweenFaults)
+	}
+}
+
+// forgetWebhookConnection silently drops the HTTP/2 connection of a webhook exporter, as a firewall does that has lost
+// its state. The exporter must deliver events on a new connection.
+func (l *machineFaultRun) forgetWebhookConnection() {
+	var mu sync.Mutex
+	var ports []string // The exporter's ports from which events have arrived over HTTP/2.
+	receiver := httptest.NewUnstartedServer(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		_, _ = io.Copy(io.Discard, req.Body)
+		_, port, _ := net.SplitHostPort(req.RemoteAddr)
+		mu.Lock()
+		defer mu.Unlock()
+		if req.ProtoMajor == 2 && !slices.Contains(ports, port) {
+			ports = append(ports, port)
+		}
+	}))
+	receiver.EnableHTTP2 = true
+	receiver.StartTLS()
+	defer receiver.Close()
+	defer receiver.CloseClientConnections()
+	var forgotten []string
+	checkNewConnection := func() error {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(ports) == len(forgotten) {
+			return errors.New("no event has arrived on a new HTTP/2 connection")
+		}
+		return nil
+	}
+
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: receiver.Certificate().Raw})
+	exporter := &process{id: "webhook-exporter", dir: l.t.TempDir(), command: []string{
+		"env", "SSL_CERT_FILE=" + testfile.Write(l.t, "receiver.crt", string(certificate)),
+		currentBinary(l.t), "events", "--target", l.router.HTTP, "--to", receiver.URL,
+		"--secrets", testfile.Write(l.t, "secrets", client.NewWebhookSecret()), "--state", filepath.Join(l.t.TempDir(), "state"),
+	}}
+	exporter.startWithCleanup(l.t)
+	defer exporter.kill(l.t)
+	l.awaitOutcome("webhooks arrive", time.Now(), checkNewConnection)
+	time.Sleep(healthyPeriod)
+
+	mu.Lock()
+	forgotten = slices.Clone(ports)
+	mu.Unlock()
+	restore := l.forgetLocalConnections(forgotten)
+	defer restore()
+	l.awaitOutcome("webhooks resume", time.Now(), checkNewConnection)
+}
+
+// loseLeaderDuringSnapshot silences a leader's machine while it sends a snapshot. The follower must give up the
+// transfer and vote, so that no checkout fails.
+func (l *machineFaultRun) loseLeaderDuringSnapshot() {
+	const transferRate = "4mbit"
+	follower, _, _ := l.shuffledNodes()
+	l.alerts.recordFault(faultDown, []*process{follower}, func() {
+		follower.kill(l.t)
+		l.outgrowLogs(l.otherNodes(follower))
+	})
+	var began time.Time
+	all := l.runCheckouts(l.otherNodes(follower)[0], func() {
+		var leader *process
+		restoreRate := l.limitIncomingRate(follower, transferRate)
+		l.alerts.recordFault(faultDown, []*process{follower}, func() {
+			var leaders []*process
+			for shard := range activeShardCount {
+				leaders = append(leaders, l.leaderOf(shard))
+			}
+			follower.start(l.t)
+			leader = leaders[l.waitForIncomingSnapshot(follower)]
+		})
+		began = time.Now()
+		l.silence(leader, func() {
+			restoreRate()
+			time.Sleep(measuredPeriod)
+		})
+	})
+	follower.waitUntilReady(l.t)
+	l.t.Logf("after the leader was lost: %v", all.after(began))
+	l.expectNoFailures(all.after(began))
+}
+
+var snapshotsWrittenMetric = regexp.MustCompile(`(?m)^stockade_snapshots_written_total{shard="0"} (\d+)$`)
+
+// outgrowLogs adds reservations until the given nodes have dropped the log entries that a stopped node needs. The
+// reservations also make the snapshots large enough to interrupt.
+func (l *machineFaultRun) outgrowLogs(nodes []*process) {
+	const batches, batchSize = 15, 1000
+	reservations := slices.Repeat([]map[string]any{{"sku": checkoutSKU, "quantity": 1, "reference": strings.Repeat("r", 250)}}, batchSize)
+	time.Sleep(healthyPeriod) // The shards of the stopped node need new leaders.
+	for range batches {
+		if _, err := apitest.Call(http.MethodPost, nodes[0].HTTP, "/v1/reservations/batch", "", map[string]any{"reservations": reservations}); err != nil {
+			l.recordProblem("a batch of reservations failed: %v", err)
+		}
+	}
+	countSnapshots := func(p *process) (count int) {
+		page, _ := apitest.Call(http.MethodGet, p.Ops, "/metrics", "", nil)
+		if match := snapshotsWrittenMetric.FindSubmatch(page.Body); match != nil {
+			count, _ = strconv.Atoi(string(match[1]))
+		}
+		return count
+	}
+	before := []int{countSnapshots(nodes[0]), countSnapshots(nodes[1])}
+	l.runCheckouts(nodes[0], func() {
+		l.awaitOutcome("the other nodes have written snapshots", time.Now(), func() error {
+			for i, p := range nodes {
+				if countSnapshots(p) < before[i]+2 { // A log reaches back to the previous snapshot.
+					return fmt.Errorf("%s has fewer than two new snapshots", p.id)
+				}
+			}
+			return nil
+		})
+	})
+}
+
+// waitForIncomingSnapshot waits until a node has an unfinished snapshot, and returns the shard.
+func (l *machineFaultRun) waitForIncomingSnapshot(p *process) (shard int) {
+	await.Eventually(l.t, "the node receives a snapshot", networkFaultTimeout, func() error {
+		unfinished, err := filepath.Glob(filepath.Join(p.dataDir(), "shards", "*", "snapshots", "*.tmp"))
+		if len(unfinished) == 0 {
+			return errors.Join(errors.New("there is no unfinished snapshot"), err)
+		}
+		shard, err = strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(unfinished[0]))))
+		return err
+	})
+	return shard
+}
