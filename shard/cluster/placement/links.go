@@ -27,6 +27,8 @@ const (
 	poorLinkHold = time.Minute
 	// peerVerdictHold is how long the verdict of another node applies. It spans a few polls, because some of them fail.
 	peerVerdictHold = 15 * time.Second
+	// olderReleaseHold is how long a node with an older release counts as present after its last response.
+	olderReleaseHold = time.Minute
 )
 
 // Path holds the recent measurements of the connection between two nodes.
@@ -74,11 +76,24 @@ type LinkState struct {
 	lastSuspects []string             // The nodes that the previous poll showed to have a poor link.
 	poorUntil    map[string]time.Time // The verdict of this node.
 	namedUntil   map[string]time.Time // The verdicts of all nodes, so that two leaders do not disagree.
+
+	suspendedUntil time.Time // No link is poor before this time.
 }
 
 // Next returns the state after another poll. reports has an element for this node, and for each node that responded.
 // Two consecutive polls must agree before a link becomes poor.
+//
+// No link is poor while a node runs a release that does not measure paths. That node would return leadership to a node
+// that has just given it up.
 func (s LinkState) Next(now time.Time, reports map[string]LinkReport) LinkState {
+	for _, report := range reports {
+		if report.Paths == nil {
+			return LinkState{suspendedUntil: now.Add(olderReleaseHold)}
+		}
+	}
+	if now.Before(s.suspendedUntil) {
+		return s
+	}
 	next := LinkState{
 		lastSuspects: findPoorLinks(reports),
 		poorUntil:    withoutExpired(s.poorUntil, now),
@@ -117,14 +132,8 @@ func withoutExpired(deadlines map[string]time.Time, now time.Time) map[string]ti
 	return kept
 }
 
-// findPoorLinks returns the nodes to which one poll attributes the poor paths. It returns none while a node does not
-// measure paths, because that node would return leadership to a node that has just given it up.
+// findPoorLinks returns the nodes to which one poll attributes the poor paths.
 func findPoorLinks(reports map[string]LinkReport) (nodes []string) {
-	for _, report := range reports {
-		if report.Paths == nil {
-			return nil
-		}
-	}
 	paths := mergePaths(reports)
 	areAllPoor := true
 	for node := range paths {

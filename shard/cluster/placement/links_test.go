@@ -47,8 +47,6 @@ func withoutNodes(reports map[string]LinkReport, nodes ...string) map[string]Lin
 
 func TestFindPoorLinks(t *testing.T) {
 	type paths = map[string]Path
-	withOlderRelease := pathsOfA(lossyPath)
-	withOlderRelease["c"] = LinkReport{}
 	veryLossy, slightlyLossy := Path{Sent: 100, Lost: 20, LossySeconds: 15}, Path{Sent: 100, Lost: 2, LossySeconds: 2}
 	twoOfFive := paths{}
 	for _, key := range strings.Fields("a-b a-c a-d a-e b-c b-d b-e") {
@@ -73,7 +71,6 @@ func TestFindPoorLinks(t *testing.T) {
 		"the third path is not measured": {withoutNodes(reportsOf("abc", paths{"a-b": lossyPath, "a-c": lossyPath, "b-c": {Sent: 3}}), "c"), ""},
 		"the node does not respond":      {withoutNodes(pathsOfA(lossyPath), "a"), "a"},
 		"the node gets no response":      {withoutNodes(pathsOfA(lossyPath), "b", "c"), ""},
-		"a node runs an older release":   {withOlderRelease, ""},
 		"two of five links are poor":     {reportsOf("abcde", twoOfFive), "ab"},
 		"two of four links are poor":     {reportsOf("abcd", twoOfFive), "ab"},
 	} {
@@ -123,6 +120,17 @@ func TestAllLinksBecomePoorAndRecoverTogether(t *testing.T) {
 	p.expect("abc", pollInterval, allPoor)
 	p.expect("abc", poorLinkHold-pollInterval, pathsOfA(goodPath))
 	p.expect("", pollInterval, pathsOfA(goodPath))
+}
+
+func TestNoLinkIsPoorBesideOlderRelease(t *testing.T) {
+	mixed := pathsOfA(lossyPath)
+	mixed["c"] = LinkReport{}
+	p := linkPoller{t: t}
+	p.expect("", pollInterval, pathsOfA(lossyPath))
+	p.expect("a", pollInterval, pathsOfA(lossyPath))
+	p.expect("", olderReleaseHold, mixed)
+	p.expect("", olderReleaseHold, withoutNodes(mixed, "c"))
+	p.expect("a", pollInterval, pathsOfA(lossyPath))
 }
 
 // TestVerdictOfPeerAppliesButIsNotRepeated checks that two nodes cannot keep each other's verdicts alive.
