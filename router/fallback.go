@@ -13,12 +13,36 @@ import (
 // distribution. With fewer, the others would become the bottleneck in place of the leader.
 const minNonLeadersPerActiveShard = 4
 
-// markFallbackNodes sets Fallback on the nodes that should receive requests only if the others fail. These are the
-// leaders of the active shards, provided that enough other nodes can take their share of the requests.
+// markFallbackNodes sets Fallback on the nodes that should receive requests only if the others fail.
+func markFallbackNodes(cluster *api.Cluster) {
+	markPoorLinksAsFallback(cluster)
+	markLeadersAsFallback(cluster)
+}
+
+// isUsable reports whether a node can take the requests of a fallback node. A node that is not serving is about to be
+// stopped.
+func isUsable(node *api.Node) bool { return node.Alive && node.State == "serving" && !node.PoorLink }
+
+// markPoorLinksAsFallback marks the nodes with a poor link, provided that most nodes can take their share of the
+// requests. Such a node delays the requests that it forwards, even if it leads no shard.
+func markPoorLinksAsFallback(cluster *api.Cluster) {
+	usable := 0
+	for i := range cluster.Nodes {
+		if isUsable(&cluster.Nodes[i]) {
+			usable++
+		}
+	}
+	for i := range cluster.Nodes {
+		cluster.Nodes[i].Fallback = cluster.Nodes[i].PoorLink && 2*usable > len(cluster.Nodes)
+	}
+}
+
+// markLeadersAsFallback marks the leaders of the active shards, provided that enough other nodes can take their share
+// of the requests.
 //
 // The rule ignores the load. Sparing an idle leader costs no throughput, and load balancers follow a change too slowly
 // for a rule like that of PreferredNode.
-func markFallbackNodes(cluster *api.Cluster) {
+func markLeadersAsFallback(cluster *api.Cluster) {
 	activeShards := 0
 	leaders := make(map[string]bool)
 	for i := range cluster.Shards {
@@ -34,8 +58,7 @@ func markFallbackNodes(cluster *api.Cluster) {
 	others := 0
 	for i := range cluster.Nodes {
 		node := &cluster.Nodes[i]
-		// A node in any other state is about to be stopped.
-		if node.Alive && node.State == "serving" && !leaders[node.ID] {
+		if isUsable(node) && !leaders[node.ID] {
 			others++
 		}
 	}
@@ -43,7 +66,9 @@ func markFallbackNodes(cluster *api.Cluster) {
 		return
 	}
 	for i := range cluster.Nodes {
-		cluster.Nodes[i].Fallback = leaders[cluster.Nodes[i].ID]
+		if leaders[cluster.Nodes[i].ID] {
+			cluster.Nodes[i].Fallback = true
+		}
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 func TestMarkFallbackNodes(t *testing.T) {
 	// Each letter is the ID of a node. In active and inactive, it is the leader of one shard, and "-" means no leader.
 	for _, test := range []struct {
-		name, nodes, active, inactive, down, drained, want string
+		name, nodes, active, inactive, down, drained, poor, want string
 	}{
 		{name: "three nodes", nodes: "abc", active: "a"},
 		{name: "four nodes", nodes: "abcd", active: "a"},
@@ -19,6 +19,11 @@ func TestMarkFallbackNodes(t *testing.T) {
 		{name: "one of five is down", nodes: "abcde", active: "a", down: "e"},
 		{name: "one of five is drained", nodes: "abcde", active: "a", drained: "e"},
 		{name: "one of six is down", nodes: "abcdef", active: "a", down: "e", want: "a"},
+		{name: "one of three links is poor", nodes: "abc", active: "a", poor: "c", want: "c"},
+		{name: "one of five links is poor", nodes: "abcde", active: "a", poor: "e", want: "e"},
+		{name: "one of six links is poor", nodes: "abcdef", active: "a", poor: "e", want: "ae"},
+		{name: "a link is poor and a node is down", nodes: "abc", active: "a", down: "b", poor: "c"},
+		{name: "all links are poor", nodes: "abc", active: "a", poor: "abc"},
 		{name: "election", nodes: "abcde", active: "-"},
 		{name: "two shards on nine nodes", nodes: "abcdefghi", active: "ab"},
 		{name: "two shards on eight nodes during an election", nodes: "abcdefgh", active: "a-"},
@@ -29,6 +34,7 @@ func TestMarkFallbackNodes(t *testing.T) {
 		var cluster api.Cluster
 		for _, id := range test.nodes {
 			node := api.Node{ID: string(id), Alive: !strings.ContainsRune(test.down, id), State: "serving"}
+			node.PoorLink = strings.ContainsRune(test.poor, id)
 			if strings.ContainsRune(test.drained, id) {
 				node.State = "drained"
 			}
