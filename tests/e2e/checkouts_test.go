@@ -105,10 +105,6 @@ func (all checkouts) failed() checkouts {
 	return all.where(func(c checkout) bool { return c.err != nil })
 }
 
-func (all checkouts) sentTo(p *process) checkouts {
-	return all.where(func(c checkout) bool { return slices.Contains(c.addresses, p.HTTP) })
-}
-
 // String summarizes the outcomes and the durations.
 func (all checkouts) String() string {
 	if len(all) == 0 {
@@ -128,5 +124,16 @@ func (all checkouts) String() string {
 func (l *machineFaultRun) expectNoFailures(all checkouts) {
 	if failed := all.failed(); len(failed) > 0 {
 		l.recordProblem("%d of %d checkouts failed, want none; the first error is: %v", len(failed), len(all), failed[0].err)
+	}
+}
+
+// expectNodeAvoided records a problem unless nearly all checkouts used only other nodes than the given one.
+func (l *machineFaultRun) expectNodeAvoided(all checkouts, p *process) {
+	const maxPercent = 2
+	// A checkout without a trace counts against the client, so that the check cannot pass by accident.
+	atNode := all.where(func(c checkout) bool { return len(c.addresses) == 0 || slices.Contains(c.addresses, p.HTTP) })
+	l.t.Logf("%d of the last %d checkouts tried %s", len(atNode), len(all), p.id)
+	if 100*len(atNode) >= maxPercent*len(all) {
+		l.recordProblem("%d of %d checkouts tried %s, want fewer than %d%%", len(atNode), len(all), p.id, maxPercent)
 	}
 }

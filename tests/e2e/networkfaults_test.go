@@ -79,7 +79,6 @@ func (l *machineFaultRun) awaitOutcome(outcome string, began time.Time, check fu
 
 // cutOffFollower lets a node reach the Go clients, but no other node. The clients must stop using the node.
 func (l *machineFaultRun) cutOffFollower() {
-	const maxPercentAtNode = 2
 	follower := l.otherNodes(l.leaderOf(0))[l.rand.IntN(2)]
 	others := l.otherNodes(follower)
 	var began time.Time
@@ -93,16 +92,10 @@ func (l *machineFaultRun) cutOffFollower() {
 		})
 	})
 	measured := all.after(began.Add(clientAdaptationTime))
-	atFollower := len(measured.sentTo(follower))
 	l.t.Logf("while %s was cut off: %v", follower.id, all.after(began))
-	l.t.Logf("without the first %v: %v; %d tried that node", clientAdaptationTime, measured, atFollower)
+	l.t.Logf("without the first %v: %v", clientAdaptationTime, measured)
 	l.expectNoFailures(all)
-	if len(all.sentTo(follower))+len(all.sentTo(others[0]))+len(all.sentTo(others[1])) < len(all) {
-		l.recordProblem("the nodes of some checkouts are unknown, want a trace of every request")
-	}
-	if 100*atFollower >= maxPercentAtNode*len(measured) {
-		l.recordProblem("%d of %d checkouts tried the cut-off node, want fewer than %d%%", atFollower, len(measured), maxPercentAtNode)
-	}
+	l.expectNodeAvoided(measured, follower)
 }
 
 // losePacketsOfLeader returns a fault in which the link of a leader loses a percentage of its packets in each direction.
@@ -130,7 +123,8 @@ func (l *machineFaultRun) flapLinkOfLeader() {
 }
 
 // degradeLinkOfLeader runs degrade for the leader of shard 0, and stops it through its context. The doctor command must
-// name the node. The other nodes must take over its shards, keep them during the fault, and return shard 0 afterward.
+// name the node, and the clients must stop using it. The other nodes must take over its shards, keep them during the
+// fault, and return shard 0 afterward.
 func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *process)) {
 	poor := l.leaderOf(0)
 	checkOthersLead := func() error {
@@ -163,6 +157,7 @@ func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *pro
 	l.t.Logf("during the fault: %v", all.after(began))
 	l.t.Logf("without the first %v: %v", linkAdaptationTime, all.after(began.Add(linkAdaptationTime)))
 	l.expectNoFailures(all)
+	l.expectNodeAvoided(all.after(named.Add(measuredPeriod/2)), poor)
 	l.awaitOutcome(poor.id+" leads shard 0 again", time.Now(), func() error {
 		if leader := l.leaderOf(0); leader != poor {
 			return fmt.Errorf("%s leads", leader.id)
