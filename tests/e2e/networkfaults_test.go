@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -158,13 +157,15 @@ func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *pro
 	l.t.Logf("without the first %v: %v", linkAdaptationTime, all.after(began.Add(linkAdaptationTime)))
 	l.expectNoFailures(all)
 	l.expectNodeAvoided(all.after(named.Add(measuredPeriod/2)), poor)
-	l.awaitOutcome(poor.id+" leads shard 0 again", time.Now(), func() error {
+	ended := time.Now()
+	l.awaitOutcome("all links are good", ended, l.checkLinksAreGood)
+	l.alerts.recordFaultSince(named, faultReportedLink, []*process{poor})
+	l.awaitOutcome(poor.id+" leads shard 0 again", ended, func() error {
 		if leader := l.leaderOf(0); leader != poor {
 			return fmt.Errorf("%s leads", leader.id)
 		}
 		return nil
 	})
-	l.alerts.recordFaultSince(named, faultReportedLink, []*process{poor})
 }
 
 // checkDoctorNames returns an error unless the doctor command reports a poor link for exactly the given node.
@@ -177,22 +178,24 @@ func (l *machineFaultRun) checkDoctorNames(poor *process) error {
 	return nil
 }
 
+// checkLinksAreGood returns an error if the cluster status reports a poor link.
+func (l *machineFaultRun) checkLinksAreGood() error {
+	var status api.Cluster
+	if err := json.Unmarshal([]byte(l.runAdminCommand("cluster", "status", "--json")), &status); err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(status.Nodes, func(n api.Node) bool { return n.PoorLink }); i >= 0 {
+		return fmt.Errorf("the link of %s is poor", status.Nodes[i].ID)
+	}
+	return nil
+}
+
 // waitForGoodLinks waits until no node avoids leading because of its link. Two consecutive faults that cut the same
 // link are a flapping link, which would disturb the next fault.
 func (l *machineFaultRun) waitForGoodLinks() {
-	checkLinks := func() error {
-		var status api.Cluster
-		if err := json.Unmarshal([]byte(l.runAdminCommand("cluster", "status", "--json")), &status); err != nil {
-			return err
-		}
-		if i := slices.IndexFunc(status.Nodes, func(n api.Node) bool { return n.PoorLink }); i >= 0 {
-			return fmt.Errorf("the link of %s is poor", status.Nodes[i].ID)
-		}
-		return nil
-	}
-	if checkLinks() != nil {
-		l.awaitOutcome("all links are good", time.Now(), checkLinks)
-		time.Sleep(pauseBetweenFaults)
+	if l.checkLinksAreGood() != nil {
+		l.awaitOutcome("all links are good", time.Now(), l.checkLinksAreGood)
+		time.Sleep(2 * pauseBetweenFaults) // Leadership returns within half a minute.
 	}
 }
 
@@ -275,10 +278,8 @@ func (l *machineFaultRun) loseLeaderDuringSnapshot() {
 	l.expectNoFailures(all.after(began))
 }
 
-var snapshotsWrittenMetric = regexp.MustCompile(`(?m)^stockade_snapshots_written_total{shard="0"} (\d+)$`)
-
-// outgrowLogs adds reservations until the given nodes have dropped the log entries that a stopped node needs. The
-// reservations also make the snapshots large enough to interrupt.
+// outgrowLogs waits until one of the given nodes has dropped log entries that a stopped node needs. It first adds
+// reservations, so that the snapshots are large enough to interrupt.
 func (l *machineFaultRun) outgrowLogs(nodes []*process) {
 	const batches, batchSize = 15, 1000
 	reservations := slices.Repeat([]map[string]any{{"sku": checkoutSKU, "quantity": 1, "reference": strings.Repeat("r", 250)}}, batchSize)
@@ -288,23 +289,18 @@ func (l *machineFaultRun) outgrowLogs(nodes []*process) {
 			l.recordProblem("a batch of reservations failed: %v", err)
 		}
 	}
-	countSnapshots := func(p *process) (count int) {
-		page, _ := apitest.Call(http.MethodGet, p.Ops, "/metrics", "", nil)
-		if match := snapshotsWrittenMetric.FindSubmatch(page.Body); match != nil {
-			count, _ = strconv.Atoi(string(match[1]))
+	countAttempts := func() (count int) {
+		for _, p := range nodes {
+			count += strings.Count(testfile.Read(l.t, filepath.Join(p.dir, p.id+".log")), "failed to install snapshot")
 		}
 		return count
 	}
-	before := []int{countSnapshots(nodes[0]), countSnapshots(nodes[1])}
-	l.runCheckouts(nodes[0], func() {
-		l.awaitOutcome("the other nodes have written snapshots", time.Now(), func() error {
-			for i, p := range nodes {
-				if countSnapshots(p) < before[i]+2 { // A log reaches back to the previous snapshot.
-					return fmt.Errorf("%s has fewer than two new snapshots", p.id)
-				}
-			}
-			return nil
-		})
+	before := countAttempts()
+	l.awaitOutcome("a leader tries to send a snapshot", time.Now(), func() error {
+		if countAttempts() == before {
+			return errors.New("no node has logged an attempt")
+		}
+		return nil
 	})
 }
 
