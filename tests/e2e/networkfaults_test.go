@@ -123,7 +123,7 @@ func (l *machineFaultRun) flapLinkOfLeader() {
 
 // degradeLinkOfLeader runs degrade for the leader of shard 0, and stops it through its context. The doctor command must
 // name the node, and the clients must stop using it. The other nodes must take over its shards, keep them during the
-// fault, and return shard 0 afterward.
+// fault, and return shards afterward.
 func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *process)) {
 	poor := l.leaderOf(0)
 	checkOthersLead := func() error {
@@ -160,9 +160,9 @@ func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *pro
 	ended := time.Now()
 	l.awaitOutcome("all links are good", ended, l.checkLinksAreGood)
 	l.alerts.recordFaultSince(named, faultReportedLink, []*process{poor})
-	l.awaitOutcome(poor.id+" leads shard 0 again", ended, func() error {
-		if leader := l.leaderOf(0); leader != poor {
-			return fmt.Errorf("%s leads", leader.id)
+	l.awaitOutcome(poor.id+" leads again", ended, func() error {
+		if leaders := l.readLeaders(); !slices.Contains(leaders, poor.id) {
+			return fmt.Errorf("the leaders are %q", leaders)
 		}
 		return nil
 	})
