@@ -202,7 +202,7 @@ alerts: deps ## Check with Prometheus that each fault triggers its alert, and th
 
 # TestMachineFaults runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It
 # cannot download modules there, so the build target runs first.
-chaos: deps build ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover each fault several times (requires root)
+chaos: deps build ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover every fault (requires root)
 	@scripts/install.sh network
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestMachineFaults$$' -v ./tests/e2e
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./tests/e2e
