@@ -1,31 +1,33 @@
 package history
 
 import (
+	"errors"
 	"math"
 	"time"
 )
 
-// This file decides what the store gives up when the disk is low on space. A deletion is permanent, and returns no space
-// until the file is rewritten. The store therefore shrinks only if sales need the space and the rewrite is possible.
+// This file decides what the store gives up when the disk is low on space. A deletion is permanent, so the store deletes
+// only as much as sales lack, and only if it can return the space to the file system.
 
 const (
 	// briefShortage is how long the file keeps growing on a disk that has no room for a copy of it.
 	briefShortage = time.Hour
 	// yieldRetryInterval is the pause after a failed attempt to return disk space.
-	yieldRetryInterval = time.Minute
+	yieldRetryInterval = 10 * time.Second
 )
 
 // diskThresholds contains the sizes that decide how a store responds to low disk space. Tests reduce them.
 type diskThresholds struct {
-	// keptBytes is the data that the store keeps as long as a copy of that size fits.
+	// keptBytes is the lowest size limit that low disk space can cause.
 	keptBytes int64
 	// salesReserveBytes is the space below which sales are at risk, because they stop if the write-ahead log cannot grow.
 	salesReserveBytes int64
-	// minFreeBytes is the free space that a rewrite needs: one half for the copy, and the other for a segment of the log.
-	minFreeBytes int64
+	// workingBytes is the space of free pages that the store retains. A deletion is a write, so on a completely full disk
+	// the store must release that space before it can delete anything.
+	workingBytes int64
 }
 
-var defaultDiskThresholds = diskThresholds{keptBytes: MinMaxBytes, salesReserveBytes: 128 << 20, minFreeBytes: 32 << 20}
+var defaultDiskThresholds = diskThresholds{keptBytes: MinMaxBytes, salesReserveBytes: 128 << 20, workingBytes: maxTransactionBytes}
 
 // diskShortage describes an uninterrupted period in which the disk has no room for a copy of the file.
 type diskShortage struct {
@@ -46,48 +48,61 @@ func (s *Store) growthLimit(now time.Time, spareDiskBytes int64) int64 {
 			"in", briefShortage)
 		s.shortage = &diskShortage{since: now, fileBytes: math.MaxInt64}
 	}
-	if now.Sub(s.shortage.since) >= briefShortage {
-		s.shortage.fileBytes = min(s.shortage.fileBytes, size)
+	if now.Sub(s.shortage.since) >= briefShortage && s.shortage.fileBytes == math.MaxInt64 {
+		s.shortage.fileBytes = size
 	}
 	return s.shortage.fileBytes
 }
 
-// yieldDiskSpace shrinks the file if sales are about to run out of disk space. It measures the space again before each
-// deletion, and stops as soon as the shortage is over.
-func (s *Store) yieldDiskSpace(now time.Time, bytesForSales func() int64) (err error) {
-	if now.Sub(s.yieldFailedAt) < yieldRetryInterval {
+// holdFileAtGrowthLimit releases the free pages of a file that has outgrown its limit. That happens although the data fits,
+// because bbolt fills a hole as readily as a free page that still takes space.
+func (s *Store) holdFileAtGrowthLimit() error {
+	marginBytes := s.thresholds.workingBytes + s.maxBytes/transactionSizeDivisor
+	if size, _ := s.fileUsage(); size <= s.maxBytes+marginBytes {
 		return nil
 	}
-	for isDone := false; !isDone && err == nil; {
-		limit, mustShrink := s.limitForSales(bytesForSales())
-		if !mustShrink {
-			return nil
-		}
-		isDone, err = s.cleanUpOnce(now, limit, s.metrics.deletedForSpace)
+	if err := s.releaseFreePages(s.thresholds.workingBytes); !errors.Is(err, errors.ErrUnsupported) {
+		return err
 	}
-	if err == nil {
-		s.log.Warn("shrinking the sales history so that sales can continue; free up disk space")
-		err = s.rewriteFile(s.thresholds.minFreeBytes / 2)
+	return nil // A file without holes reuses its free pages before it grows.
+}
+
+// yieldDiskSpace shrinks the file if sales are about to run out of disk space.
+func (s *Store) yieldDiskSpace(now time.Time, bytesForSales func() int64) error {
+	missingBytes := func() int64 { return s.thresholds.salesReserveBytes - bytesForSales() }
+	if missingBytes() <= 0 || now.Sub(s.yieldFailedAt) < yieldRetryInterval {
+		return nil
 	}
+	if size, _ := s.fileUsage(); size <= s.thresholds.keptBytes+s.thresholds.workingBytes {
+		return nil
+	}
+	err := s.releaseMissingBytes(now, missingBytes)
 	if err != nil {
 		s.yieldFailedAt = now
 	}
 	return err
 }
 
-// limitForSales returns the size to which the file must shrink. It returns false if sales have enough space, if the file
-// is too small to matter, or if the disk is too full for any copy.
-func (s *Store) limitForSales(bytesForSales int64) (limit int64, mustShrink bool) {
-	t := s.thresholds
-	if bytesForSales >= t.salesReserveBytes {
-		return 0, false
+// releaseMissingBytes releases the pages that are already free, which also proves that a deletion will return space. It then
+// deletes the oldest data until no bytes are missing. It releases the pages of each deletion at once, because the next
+// transaction needs disk space too.
+func (s *Store) releaseMissingBytes(now time.Time, missingBytes func() int64) error {
+	if err := s.releaseFreePages(s.thresholds.workingBytes); err != nil {
+		return err
 	}
-	size, _ := s.fileUsage()
-	free := s.freeDiskBytes()
-	if !isOversized(size, t.keptBytes) || free < t.minFreeBytes {
-		return 0, false
+	_, inUse := s.fileUsage()
+	limit := max(inUse-max(missingBytes(), 0)-s.thresholds.workingBytes, s.thresholds.keptBytes)
+	for missingBytes() > 0 {
+		isDone, err := s.cleanUpOnce(now, limit, s.metrics.deletedForSpace)
+		if err != nil && s.releaseFreePages(0) == nil { // The transaction may have lacked space.
+			isDone, err = s.cleanUpOnce(now, limit, s.metrics.deletedForSpace)
+		}
+		if err != nil || isDone {
+			return err
+		}
+		if err := s.releaseFreePages(s.thresholds.workingBytes); err != nil {
+			return err
+		}
 	}
-	missing := 2*t.salesReserveBytes - bytesForSales // With only the reserve, the next rewrite would follow at once.
-	roomForCopy := free - min(free/2, t.salesReserveBytes)
-	return min(max(size-missing, t.keptBytes), roomForCopy), true
+	return nil
 }

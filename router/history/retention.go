@@ -44,6 +44,9 @@ func (s *Store) EnforceRetention(now time.Time) error {
 		if err != nil {
 			return err
 		}
+		if isDone && s.isLimitedByDisk {
+			return s.holdFileAtGrowthLimit()
+		}
 		if isDone {
 			return s.shrinkFileIfOversized(now)
 		}

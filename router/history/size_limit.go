@@ -3,7 +3,6 @@ package history
 import (
 	"errors"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"time"
@@ -24,6 +23,8 @@ const (
 	oversizePercent = 150
 	// minRewriteInterval keeps a failing rewrite from occupying the disk.
 	minRewriteInterval = 10 * time.Minute
+	// rewriteMarginBytes is the disk space that a rewrite leaves free, because sales stop if the write-ahead log cannot grow.
+	rewriteMarginBytes = 128 << 20
 )
 
 var errNoRoomForCopy = errors.New("cannot shrink " + fileName + " because the disk has no room for a copy; free up disk space")
@@ -38,32 +39,29 @@ func (s *Store) setSizeLimit(now time.Time, configuredBytes, spareDiskBytes int6
 	s.isLimitedByDisk = s.maxBytes < configuredBytes
 }
 
-// fileUsage returns the size of the file, with and without its free pages.
+// fileUsage returns the size of the file without its holes, and its size without any free pages.
 func (s *Store) fileUsage() (size, inUse int64) {
 	_ = s.view(func(tx *bbolt.Tx) error { // After an error, the file is empty.
 		size = tx.Size()
 		inUse = bytesInUse(tx)
 		return nil
 	})
+	if info, err := os.Stat(s.path); err == nil {
+		allocated := max(platform.AllocatedBytes(info), inUse) // A file system that compresses reports less than the data.
+		size = min(size, allocated)
+	}
 	return size, inUse
 }
 
-func isOversized(fileBytes, limit int64) bool { return fileBytes > limit*oversizePercent/100 }
-
-// shrinkFileIfOversized returns disk space after the limit has fallen.
+// shrinkFileIfOversized replaces the file with a compact copy after the limit has fallen. bbolt reuses the pages of deleted
+// data, but never truncates its file. Writes wait until the file is rewritten.
 func (s *Store) shrinkFileIfOversized(now time.Time) error {
-	size, _ := s.fileUsage()
-	if !isOversized(size, s.maxBytes) || now.Sub(s.rewrittenAt) < minRewriteInterval {
+	size, inUse := s.fileUsage()
+	if size <= s.maxBytes*oversizePercent/100 || now.Sub(s.rewrittenAt) < minRewriteInterval {
 		return nil
 	}
 	s.rewrittenAt = now
-	return s.rewriteFile(s.thresholds.salesReserveBytes)
-}
-
-// rewriteFile replaces the file with a compact copy, unless the copy would leave less than marginBytes free. bbolt reuses
-// the pages of deleted data, but never truncates its file. Writes wait until the file is rewritten.
-func (s *Store) rewriteFile(marginBytes int64) error {
-	if _, inUse := s.fileUsage(); s.freeDiskBytes() < inUse+marginBytes {
+	if !s.hasRoomFor(inUse + rewriteMarginBytes) {
 		return errNoRoomForCopy
 	}
 	s.writeMu.Lock()
@@ -80,13 +78,10 @@ func (s *Store) rewriteFile(marginBytes int64) error {
 	return errors.Join(err, platform.SyncDir(filepath.Dir(s.path)), s.open(), s.removeCopy())
 }
 
-// freeDiskBytes returns the free space of the disk. If the file system does not report its space, it assumes enough.
-func (s *Store) freeDiskBytes() int64 {
+// hasRoomFor reports whether the disk has size bytes free. It returns true if the file system does not report its space.
+func (s *Store) hasRoomFor(size int64) bool {
 	usage, err := s.diskUsage(filepath.Dir(s.path))
-	if err != nil || usage.Total == 0 {
-		return math.MaxInt64
-	}
-	return int64(min(usage.Free, math.MaxInt64))
+	return err != nil || usage.Total == 0 || usage.Free >= uint64(size)
 }
 
 func (s *Store) copyPath() string { return s.path + ".tmp" }

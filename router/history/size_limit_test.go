@@ -54,7 +54,7 @@ func TestLowerLimitReturnsDiskSpace(t *testing.T) {
 	noError(t, err)
 	s.maxBytes = 512 << 10
 	end := saleStart + hours*secondsPerHour
-	usage := disk.UsageStat{Total: 1 << 40, Free: uint64(s.thresholds.salesReserveBytes)}
+	usage := disk.UsageStat{Total: 1 << 40, Free: rewriteMarginBytes}
 	s.diskUsage = func(string) (*disk.UsageStat, error) { return &usage, nil }
 	if err := s.EnforceRetention(time.Unix(end, 0)); !errors.Is(err, errNoRoomForCopy) {
 		t.Errorf("on a nearly full disk, got the error %v, want %v", err, errNoRoomForCopy)

@@ -20,6 +20,8 @@ import (
 	"github.com/shirou/gopsutil/v4/disk"
 	"go.etcd.io/bbolt"
 	bbolterrors "go.etcd.io/bbolt/errors"
+
+	"stockade/internal/platform"
 )
 
 const (
@@ -53,11 +55,12 @@ var (
 
 // Store keeps a node's part of the sales history and the audit log in a bbolt file. It is safe for concurrent use.
 type Store struct {
-	path       string
-	log        *slog.Logger
-	diskUsage  func(dir string) (*disk.UsageStat, error) // Tests replace it.
-	thresholds diskThresholds
-	metrics    metrics
+	path             string
+	log              *slog.Logger
+	diskUsage        func(dir string) (*disk.UsageStat, error) // Tests replace it.
+	checkHoleSupport func(f *os.File, pageBytes int64) error   // Tests replace it.
+	thresholds       diskThresholds
+	metrics          metrics
 
 	// Only the goroutine that maintains the store uses these fields.
 	maxBytes        int64         // The limit for the bytes in use in the file.
@@ -71,20 +74,22 @@ type Store struct {
 	buffer   writeBuffer
 
 	writeMu  sync.Mutex
-	reopenMu sync.RWMutex             // Readers hold it, so that they never find db closed. It is acquired after writeMu.
+	reopenMu sync.RWMutex             // Readers hold it, so that they never find db closed or a page released. It is acquired after writeMu.
 	db       atomic.Pointer[bbolt.DB] // It is replaced only while writeMu is held.
+	file     *os.File                 // The file that db has opened, and closes. writeMu guards it.
 }
 
 // OpenStore opens or creates the store in a data directory. It replaces a corrupt file with an empty one.
 func OpenStore(dir string, log *slog.Logger) (*Store, error) {
 	s := &Store{
-		path:         filepath.Join(dir, fileName),
-		log:          log,
-		diskUsage:    disk.Usage,
-		thresholds:   defaultDiskThresholds,
-		metrics:      newMetrics(),
-		maxBytes:     DefaultMaxBytes,
-		rowsPerBuild: defaultRowsPerBuild,
+		path:             filepath.Join(dir, fileName),
+		log:              log,
+		diskUsage:        disk.Usage,
+		checkHoleSupport: platform.CheckHoleSupport,
+		thresholds:       defaultDiskThresholds,
+		metrics:          newMetrics(),
+		maxBytes:         DefaultMaxBytes,
+		rowsPerBuild:     defaultRowsPerBuild,
 	}
 	if err := s.removeCopy(); err != nil {
 		return nil, err
@@ -101,9 +106,15 @@ func OpenStore(dir string, log *slog.Logger) (*Store, error) {
 
 func (s *Store) open() error {
 	return recoverCorruption(func() error {
-		db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType})
+		var file *os.File
+		openFile := func(path string, flag int, mode os.FileMode) (_ *os.File, err error) {
+			file, err = os.OpenFile(path, flag, mode)
+			return file, err
+		}
+		db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType, OpenFile: openFile})
 		if err == nil {
 			s.db.Store(db)
+			s.file = file
 		}
 		return err
 	})

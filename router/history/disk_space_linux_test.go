@@ -1,13 +1,16 @@
 package history
 
 import (
+	"errors"
 	"log/slog"
+	"os"
 	"testing"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/shirou/gopsutil/v4/disk"
 
+	"stockade/internal/platform"
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/shardrpc"
 )
@@ -31,7 +34,7 @@ type crowdedNode struct {
 func newCrowdedNode(t *testing.T) *crowdedNode {
 	n := &crowdedNode{smallStore: openSmallStore(t), start: time.Now().Unix(), sharedBytes: plentyOfRoom}
 	n.maxBytes = DefaultMaxBytes
-	n.thresholds = diskThresholds{keptBytes: 256 << 10, salesReserveBytes: testReserve, minFreeBytes: 32 << 10}
+	n.thresholds = diskThresholds{keptBytes: 256 << 10, salesReserveBytes: testReserve}
 	n.diskUsage = func(string) (*disk.UsageStat, error) {
 		return &disk.UsageStat{Total: plentyOfRoom, Free: uint64(n.free())}, nil
 	}
@@ -44,13 +47,15 @@ func newCrowdedNode(t *testing.T) *crowdedNode {
 	n.sellForHours(storedHours)
 	time.Sleep(2 * secondRowsRetention)
 	n.recorder.saveUnitRows(time.Now())
-	noError(t, n.rewriteFile(0)) // Without free pages, the file can shrink only by deleting data.
+	noError(t, n.releaseFreePages(0)) // Without free pages, the file can shrink only by deleting data.
 	return n
 }
 
-func (n *crowdedNode) size() int64 {
-	size, _ := n.fileUsage()
-	return size
+// size returns the disk space that the file takes.
+func (s *smallStore) size() int64 {
+	info, err := os.Stat(s.path)
+	noError(s.t, err)
+	return platform.AllocatedBytes(info)
 }
 
 func (n *crowdedNode) free() int64 { return max(0, n.sharedBytes-n.size()) }
@@ -89,9 +94,9 @@ func TestBriefDiskShortage(t *testing.T) {
 	}{
 		"sales have room":               {free: 500 << 10},
 		"the event history has no room": {free: 200 << 10},
-		"no copy fits":                  {free: 16 << 10},
-		"sales lack a little":           {free: 8 << 20, snapshotBytes: 8<<20 - testReserve + 1, minLost: 1, maxLost: 5},
-		"only a small copy fits":        {free: testReserve - 1, minLost: storedHours - 2, maxLost: storedHours},
+		"sales lack a little":           {free: testReserve - 1, minLost: 1, maxLost: 1},
+		"the disk is almost full":       {free: 16 << 10, minLost: 2, maxLost: 5},
+		"a snapshot needs room":         {free: 8 << 20, snapshotBytes: 8 << 20, minLost: 3, maxLost: 5},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
@@ -111,14 +116,50 @@ func TestBriefDiskShortage(t *testing.T) {
 func TestDeletionEndsWithDiskShortage(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
-		n.setFree(testReserve - 1)
 		noError(t, n.yieldDiskSpace(time.Now(), func() int64 {
 			if testutil.ToFloat64(n.metrics.deletedForSpace) == 3 {
 				return plentyOfRoom
 			}
-			return 0
+			return -plentyOfRoom
 		}))
 		n.expectLostHours(3, 3)
+	})
+}
+
+func TestFreePagesYieldBeforeData(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newCrowdedNode(t)
+		n.addFreePages(2 * testReserve)
+		n.setFree(0)
+		n.runFor(20 * time.Second)
+		n.expectLostHours(0, 0)
+		if free := n.free(); free < testReserve {
+			t.Errorf("sales have %d bytes, want at least %d", free, testReserve)
+		}
+	})
+}
+
+func TestDiskShortageKeepsMinimum(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newCrowdedNode(t)
+		hourBytes := n.size() / storedHours
+		n.setFree(0)
+		n.snapshotBytes = plentyOfRoom
+		n.runFor(20 * time.Second)
+		kept := n.thresholds.keptBytes
+		if _, inUse := n.fileUsage(); inUse > kept || inUse < kept-hourBytes {
+			t.Errorf("the store has kept %d bytes, want within an hour of %d bytes below %d", inUse, hourBytes, kept)
+		}
+	})
+}
+
+func TestNoDeletionWithoutHoles(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newCrowdedNode(t)
+		n.checkHoleSupport = func(*os.File, int64) error { return errors.ErrUnsupported }
+		n.setFree(0)
+		n.runFor(20 * time.Second)
+		n.expectLostHours(0, 0)
 	})
 }
 
