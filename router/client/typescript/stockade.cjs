@@ -44,6 +44,8 @@ const probePath = '/problems/overloaded'
  * @property {number} grace The time beyond the deadline that retries can use.
  * @property {number} retries
  * @property {string} node The node of the latest attempt.
+ * @property {number} [sentAt] When the latest attempt started, on the clock of performance.now.
+ * @property {boolean} [hasExcusedNode] Whether the call has stayed with a busy node after a failure other than overload.
  * @property {QueuedItem | undefined} item It is defined while the attempts of the call can join a batch.
  * @property {AbortSignal | undefined} [signal] The caller's signal. Such a call never joins a batch.
  */
@@ -171,6 +173,8 @@ class Client {
       const answer = await this.#attemptInTurn(call, () => this.#attempt(call, 'POST', request, ['results']))
       if (answer.expired && call.retries > 0) break // The items keep the errors of the previous attempt.
       const results = resultsOf(answer, sent.length)
+      /** @type {Answer[]} */
+      const failures = []
       for (const [position, { item, index }] of sent.entries()) {
         const { status = 0, replayed = false, problem, [resultField]: value } = results[position] ?? {}
         const key = item.idempotency_key
@@ -179,12 +183,15 @@ class Client {
           continue
         }
         // Without a result of its own, the item shares the failure of the whole request.
-        const failed = problem ? { status, text: JSON.stringify(problem), requestId: answer.requestId } : answer
+        const failed = problem ? itemFailure(status, problem, answer) : answer
         const unknown = leavesUnknown('POST', failed, outcomes[index]?.error?.unknown ?? false)
         outcomes[index] = { error: failure(failed, { unknown, key }), key, replayed: false }
-        if (!isRejection(failed)) pending.push({ item, index })
+        if (isRejection(failed)) continue
+        pending.push({ item, index })
+        failures.push(failed)
       }
-      if (pending.length > 0 && (answer.expired || !(await this.#prepareRetry(call, answer)))) break
+      const overload = failures.every(isOverload) ? failures[0] : undefined
+      if (pending.length > 0 && (answer.expired || !(await this.#prepareRetry(call, overload ?? answer)))) break
     }
     return outcomes
   }
@@ -236,12 +243,14 @@ class Client {
    */
   async #attempt(call, method, { url, headers, body }, responseFields) {
     call.node = this.#nodes.choose(call, method)
+    call.sentAt = performance.now()
     const time = attemptTimeout(call, Date.now())
     const limit = Math.min(time, call.end - Date.now()) + slack
     Object.assign(headers, this.#credentials, { 'X-Timeout-Ms': `${time}` })
     try {
       const response = await this.#exchange(call, url, limit, { method, headers, body })
       this.#batcher?.observeRateLimit(response)
+      if (showsService(url, response)) this.#nodes.recordService(call.node)
       if (method === 'POST') this.#nodes.prefer(response.headers.get('X-Preferred-Node'))
       return answerOf(response, responseFields)
     } catch (cause) {
@@ -251,19 +260,33 @@ class Client {
   }
 
   /**
-   * Leaves the node of a failed attempt, and pauses. Returns false if the call is aborted or has no time for a retry.
+   * Leaves the node of a failed attempt unless it is only busy, and pauses. Returns false if the call is aborted or has
+   * no time for a retry.
    *
    * @type {(call: Call, answer: Answer) => Promise<boolean>}
    */
-  async #prepareRetry(call, { unresponsive, retryAfter = 0 }) {
+  async #prepareRetry(call, answer) {
+    const { unresponsive, retryAfter = 0 } = answer
     if (call.signal?.aborted) return false
-    this.#nodes.leave(call.node)
+    if (!isOverload(answer)) this.#leaveUnlessBusy(call)
     if (unresponsive) call.grace = failoverGrace
     const pause = retryAfter > 0 ? retryAfter * (1000 + Math.random() * 500) : backoff(call.retries)
     if (Date.now() + pause > call.end + call.grace) return false
     call.retries++
     await sleep(pause, call.signal)
     return true
+  }
+
+  /**
+   * Leaves the node of a failed attempt, unless the node served other calls while the attempt was late. That excuses
+   * the node only once per call, because it may lack just the leader of this call's shard.
+   *
+   * @type {(call: Call) => void}
+   */
+  #leaveUnlessBusy(call) {
+    const isBusy = this.#nodes.lastService(call.node) > (call.sentAt ?? Infinity) + this.#probeDelay
+    if (isBusy && !call.hasExcusedNode) call.hasExcusedNode = true
+    else this.#nodes.leave(call.node)
   }
 
   /** @type {(call: Call, url: string, limit: number, request: OutgoingRequest) => Promise<CompleteResponse>} */
@@ -313,6 +336,11 @@ class Client {
     let stopped = false
     /** @param {number} since */
     const check = async (since) => {
+      const silentTime = performance.now() - this.#nodes.lastService(node)
+      if (silentTime < this.#probeDelay) {
+        timer = setTimeout(check, this.#probeDelay - silentTime, since)
+        return
+      }
       const first = await this.#checkSince(node, since)
       if (stopped) return
       if (first === node) {
@@ -346,13 +374,15 @@ class Client {
   /**
    * Probes a node, and after the probe delay also the other nodes. Returns the node that responds first, or the
    * given node if no node responds. The response time of another node counts twice, as a margin that grows when
-   * everything is slow.
+   * everything is slow. A call that the node serves meanwhile counts as its response.
    *
    * @type {(node: string) => Promise<string>}
    */
   async #firstToRespond(node) {
     /** @type {Set<Exchange>} */
     const pending = new Set()
+    const checkStarted = performance.now()
+    const hasServed = () => this.#nodes.lastService(node) > checkStarted
     let hasEnded = false
     const end = () => {
       hasEnded = true
@@ -364,12 +394,13 @@ class Client {
       if (target !== node) await sleep(this.#probeDelay)
       const started = performance.now()
       if (hasEnded) throw new Error('the check has ended')
+      if (hasServed()) return node
       const exchange = this.#transport(target + probePath, { method: 'HEAD', headers: this.#credentials })
       pending.add(exchange)
       const { status } = await exchange.response.finally(() => pending.delete(exchange))
       if (status === 503) throw new Error('the node is still starting')
       if (target !== node) await sleep(performance.now() - started)
-      return target
+      return hasServed() ? node : target
     }
     try {
       return await Promise.any(this.#nodes.all.map(probe))
@@ -465,6 +496,8 @@ class NodeSelector {
   #preferred
   /** @type {Map<string, number>} */
   #failedAt = new Map()
+  /** @type {Map<string, number>} When each node last served a call. */
+  #servedAt = new Map()
   #byHostAndPort
 
   /** @param {string[]} urls */
@@ -492,19 +525,42 @@ class NodeSelector {
   }
 
   /**
-   * Moves on from a node that failed, by default to the next one. Calls that fail together move on only once.
+   * Moves on from a node that failed, by default to the one whose last failure is the oldest. Calls that fail together
+   * move on only once.
    *
    * @type {(node: string, next?: string) => void}
    */
-  leave(node, next = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node) {
+  leave(node, next = this.#successorOf(node)) {
     this.#failedAt.set(node, performance.now())
     this.#preferred = undefined
     if (this.current === node) this.current = next
   }
 
+  /** @type {(node: string) => void} */
+  recordService(node) {
+    this.#servedAt.set(node, performance.now())
+  }
+
+  /** @type {(node: string) => number} */
+  lastService(node) {
+    return this.#servedAt.get(node) ?? -Infinity
+  }
+
+  /** @type {(node: string) => string} */
+  #successorOf(node) {
+    const position = this.all.indexOf(node)
+    const [next = node, ...later] = [...this.all.slice(position + 1), ...this.all.slice(0, position)]
+    return later.reduce((best, other) => (this.#lastFailure(other) < this.#lastFailure(best) ? other : best), next)
+  }
+
+  /** @type {(node: string) => number} */
+  #lastFailure(node) {
+    return this.#failedAt.get(node) ?? -Infinity
+  }
+
   /** @type {(node: string) => boolean} */
   #hasFailedRecently(node) {
-    return performance.now() - (this.#failedAt.get(node) ?? -Infinity) < failureMemory
+    return performance.now() - this.#lastFailure(node) < failureMemory
   }
 }
 
@@ -1124,7 +1180,7 @@ class Batcher {
     const shared = sharedCall(calls)
     const items = calls.map(({ item }) => item?.json).join(',')
     const answer = await this.#post(shared, `/v1/${kind}/batch`, `{"${kind}":[${items}]}`)
-    for (const call of calls) call.node = shared.node
+    for (const call of calls) Object.assign(call, { node: shared.node, sentAt: shared.sentAt })
     if (blockedStatuses.includes(answer.status)) this.#blockedUntil = performance.now() + blockedTime
     if (isRejection(answer)) return calls.map(() => resendAlone(leavesUnknown('POST', answer, false)))
     if (answer.status < 200 || answer.status >= 300) return calls.map(() => answer)
@@ -1167,11 +1223,16 @@ const itemAnswer = ({ status = 0, reservation, problem }, batch) => {
     // The text of the response stays out of the error, because it can contain the reservations of other buyers.
     return { status: batch.status, text: 'the batch response has no valid result for this call', requestId }
   }
-  const retryAfter = status === 429 || status === 503 ? itemRetryAfter : 0
-  const answer = { status, text: JSON.stringify(problem), requestId, retryAfter }
+  const answer = itemFailure(status, problem, batch)
   // These errors describe the item's place in the batch, or they may be incomplete.
   const differsAlone = status === 400 || problem.errors || text.length >= maxCompleteResponseLength
   return isRejection(answer) && differsAlone ? resendAlone(false) : answer
+}
+
+/** @type {(status: number, problem: object, batch: Answer) => Answer} */
+const itemFailure = (status, problem, { requestId }) => {
+  const retryAfter = status === 429 || status === 503 ? itemRetryAfter : 0
+  return { status, text: JSON.stringify(problem), requestId, retryAfter }
 }
 
 const reservationFields = ['id', 'status']
@@ -1486,6 +1547,17 @@ const abortedAnswer = ({ node, signal }) => ({ status: 0, node, cause: signal?.r
 
 /** The statuses with which a node asks for a retry of a request that it did not execute. */
 const retryLaterStatuses = [408, 429, 503]
+
+/** @type {(answer: Answer) => boolean} */
+const isOverload = (answer) => answer.status === 429 || problemOf(answer)?.code === 'overloaded'
+
+/**
+ * Reports whether a response shows that its node serves calls. A batch has status 200 even if no item reached a leader.
+ *
+ * @type {(url: string, response: CompleteResponse) => boolean}
+ */
+const showsService = (url, { ok, status, text }) =>
+  url.endsWith('/batch') ? ok && /"status":(20[01]|409)\b/.test(text) : ok || status === 409
 
 /** @type {(answer: Answer) => boolean} */
 const isRejection = ({ status, unbuildable }) => unbuildable || (status >= 300 && status < 500 && !retryLaterStatuses.includes(status))

@@ -8,9 +8,11 @@ namespace Stockade;
  * Sends requests, and retries them according to the API's retry rules.
  *
  * A Call is the retry state of one call: its deadline, how long a request may wait for units, the time beyond the
- * deadline that retries can use, the number of retries, and the node of the latest attempt. Times are in seconds.
+ * deadline that retries can use, the number of retries, the node and the start of the latest attempt, and whether the
+ * call has stayed with a busy node after a failure other than overload. Times are in seconds.
  *
- * @phpstan-type Call array{end: float, wait: float, grace: float, retries: int, node: int}
+ * @phpstan-type Call array{end: float, wait: float, grace: float, retries: int, node: int, sentAt?: float,
+ *     hasExcusedNode?: bool}
  * @phpstan-type Answer array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool,
  *     unresponsive?: bool, unbuildable?: bool, id?: ?string}
  */
@@ -27,13 +29,15 @@ abstract class Client
     private const MAX_SNAPSHOT_PAUSE = 5.0;
     /** The statuses with which a node asks for a retry of a request that it did not execute. */
     private const RETRY_LATER_STATUSES = [408, 429, 503];
+    /** Items have no Retry-After header. Nodes send this number of seconds to a single request. */
+    private const ITEM_RETRY_AFTER = 1;
     /** These actions are idempotent, and accept no key. */
     private const KEYLESS_ACTIONS = ['confirm', 'cancel', 'extend'];
     private const HEADERS = ['key' => 'Idempotency-Key', 'if_match' => 'If-Match', 'if_none_match' => 'If-None-Match'];
     /** The constructor loads these classes, so that an application without an autoloader need not know them. */
     private const INTERNAL_CLASSES = [
-        'NodeMonitor', 'NodeSelector', 'PersistentSocket', 'ResponseParser', 'SocketTransport', 'TlsSettings',
-        'TransportError',
+        'NodeMonitor', 'NodeSelector', 'PersistentSocket', 'ResponseParser', 'SocketProbe', 'SocketTransport',
+        'TlsSettings', 'TransportError',
     ];
 
     /** @var list<string> */
@@ -194,6 +198,7 @@ abstract class Client
             $request = $this->compose('POST', $path, [$itemsField => array_values($pending)]);
             $answer = $this->attempt($call, 'POST', $request);
             $results = self::resultsOf($answer, count($pending));
+            $overloads = [];
             foreach (array_keys($pending) as $position => $index) {
                 $result = $results[$position] ?? [];
                 $key = $pending[$index]['idempotency_key'] ?? null;
@@ -206,6 +211,9 @@ abstract class Client
                 $failure = $answer; // Without a result of its own, the item shares the failure of the whole request.
                 if (isset($result['status'], $result['problem'])) {
                     $failure = ['status' => $result['status'], 'body' => $result['problem']] + $answer;
+                    if (self::isOverload($failure)) {
+                        $overloads[] = ['retryAfter' => self::ITEM_RETRY_AFTER] + $failure;
+                    }
                 }
                 $unknown = self::leavesUnknown('POST', $failure, $outcomes[$index]->error->unknown ?? false);
                 $outcomes[$index] = new BatchOutcome(error: self::error($failure, $unknown, $key), key: $key);
@@ -213,7 +221,8 @@ abstract class Client
                     unset($pending[$index]);
                 }
             }
-            if ($pending && !$this->prepareRetry($call, $answer)) {
+            $isOverload = count($overloads) === count($pending);
+            if ($pending && !$this->prepareRetry($call, $isOverload ? $overloads[0] : $answer)) {
                 break;
             }
         }
@@ -269,6 +278,7 @@ abstract class Client
         $mayPrefer = $method === 'POST' && $call['retries'] === 0 && $call['wait'] <= 0;
         $node = $mayPrefer ? $this->selector->preferred() : $this->selector->current();
         $call['node'] = $node;
+        $call['sentAt'] = microtime(true);
         $remaining = $call['end'] - microtime(true);
         $limit = max(0.001, min($remaining + $call['grace'], self::ATTEMPT + $call['wait'], 30));
         $headers[] = 'X-Timeout-Ms: ' . (int) ($limit * 1000);
@@ -292,19 +302,24 @@ abstract class Client
         if ($answer['status'] < 300 || self::isRejection($answer)) {
             $this->selector->recordSuccess($node);
         }
+        if (self::showsService($url, $answer)) {
+            $this->selector->recordService($node);
+        }
         return $answer;
     }
 
     /**
-     * Leaves the node of a failed attempt, and pauses. Returns false if the call has no time for a retry.
+     * Leaves the node of a failed attempt unless it is only busy, and pauses. Returns false if the call has no time
+     * for a retry.
      *
      * @param Call $call
      * @param Answer $answer
      */
     private function prepareRetry(array &$call, array $answer): bool
     {
-        $isBusy = $answer['status'] === 429 || (self::problem($answer)['code'] ?? '') === 'overloaded';
-        $this->selector->leave($call['node'], isBusy: $isBusy);
+        if (!self::isOverload($answer)) {
+            $this->leaveUnlessBusy($call);
+        }
         if ($answer['unresponsive'] ?? false) {
             $call['grace'] = self::FAILOVER_GRACE;
         }
@@ -315,6 +330,42 @@ abstract class Client
         $call['retries']++;
         usleep((int) ($pause * 1e6));
         return true;
+    }
+
+    /**
+     * Leaves the node of a failed attempt, unless the node served other workers while the attempt was late. That
+     * excuses the node only once per call, because it may lack just the leader of this call's shard.
+     *
+     * @param Call $call
+     */
+    private function leaveUnlessBusy(array &$call): void
+    {
+        $lateAt = ($call['sentAt'] ?? INF) + NodeMonitor::probeDelay($this->timeout);
+        if ($this->selector->lastService($call['node']) > $lateAt && !isset($call['hasExcusedNode'])) {
+            $call['hasExcusedNode'] = true;
+        } else {
+            $this->selector->leave($call['node']);
+        }
+    }
+
+    /** @param Answer $answer */
+    private static function isOverload(array $answer): bool
+    {
+        return $answer['status'] === 429 || (self::problem($answer)['code'] ?? '') === 'overloaded';
+    }
+
+    /**
+     * Reports whether a response shows that its node serves calls. A batch has status 200 even if no item reached a
+     * leader.
+     *
+     * @param Answer $answer
+     */
+    private static function showsService(string $url, array $answer): bool
+    {
+        if (str_ends_with($url, '/batch')) {
+            return $answer['status'] === 200 && preg_match('/"status":(20[01]|409)\b/', $answer['text']);
+        }
+        return intdiv($answer['status'], 100) === 2 || $answer['status'] === 409;
     }
 
     /**
@@ -452,8 +503,9 @@ abstract class Client
     private function roundTrip(int $node, string $method, array $request, float $deadline): array
     {
         $started = microtime(true);
-        $this->sockets[$node] ??= new SocketTransport($this->nodes[$node], $this->ca);
-        $response = $this->sockets[$node]->send($method, $request, $deadline, $this->monitor($node));
+        $monitor = $this->monitor($node);
+        $monitor->useSockets($this->socketTransport(...));
+        $response = $this->socketTransport($node)->send($method, $request, $deadline, $monitor);
         if ($method === 'POST') { // With cURL, a second node would cost each web request another connection.
             $this->selector->prefer($response?->headers['x-preferred-node'] ?? '');
         }
@@ -463,6 +515,11 @@ abstract class Client
         $monitor = $this->monitor($node);
         $monitor->countWait(min(microtime(true) - $started, $monitor->probeDelay));
         return $this->roundTripWithCurl($node, $method, $request, $deadline, $monitor);
+    }
+
+    private function socketTransport(int $node): SocketTransport
+    {
+        return $this->sockets[$node] ??= new SocketTransport($this->nodes[$node], $this->ca);
     }
 
     /**
@@ -565,7 +622,7 @@ abstract class Client
     /** Returns a monitor for an attempt at a node. */
     private function monitor(int $node): NodeMonitor
     {
-        return new NodeMonitor($this->nodes, $node, $this->timeout, $this->connectionOptions());
+        return new NodeMonitor($this->nodes, $node, $this->timeout, $this->connectionOptions(), $this->selector);
     }
 
     /** Waits briefly for a monitored cURL attempt. Returns the node to switch to if its node is unresponsive. */

@@ -33,9 +33,13 @@ final class NodeMonitor
      * Otherwise, a process that lacks CPU time would make things worse with the TLS handshakes of needless probes.
      */
     private float $elapsed;
-    /** @var array<int, \CurlHandle> The probes of the current check, by node. */
+    /** When the node last served a call, as far as the monitor has seen. Only later calls postpone a check. */
+    private float $servedAt;
+    /** @var array<int, SocketProbe|\CurlHandle> The probes of the current check, by node. */
     private array $probes = [];
-    /** Runs the probes. */
+    /** @var ?\Closure(int): SocketTransport Returns the transport of a node, if probes can use persistent sockets. */
+    private ?\Closure $socketTransport = null;
+    /** Runs the cURL probes. */
     private ?\CurlMultiHandle $transfers = null;
     /** Whether the transfers belong to a cURL attempt, which then advances them. */
     private bool $hasJoined = false;
@@ -51,9 +55,27 @@ final class NodeMonitor
         private int $node,
         float $timeout,
         private array $connectionOptions,
+        private NodeSelector $selector,
     ) {
-        $this->probeDelay = min($timeout / self::PROBE_DELAY_DIVISOR, self::MAX_PROBE_DELAY);
+        $this->probeDelay = self::probeDelay($timeout);
         $this->elapsed = -$this->probeDelay;
+        $this->servedAt = microtime(true);
+    }
+
+    /** Returns the probe delay for a call's timeout, in seconds. */
+    public static function probeDelay(float $timeout): float
+    {
+        return min($timeout / self::PROBE_DELAY_DIVISOR, self::MAX_PROBE_DELAY);
+    }
+
+    /**
+     * Makes the probes use persistent sockets where possible, so that a slow call costs no TLS handshake.
+     *
+     * @param \Closure(int): SocketTransport $socketTransport Returns the transport of a node.
+     */
+    public function useSockets(\Closure $socketTransport): void
+    {
+        $this->socketTransport = $socketTransport;
     }
 
     /** Makes the probes join the transfers of a cURL attempt, so that a retry reuses their connections. */
@@ -81,52 +103,92 @@ final class NodeMonitor
      */
     public function check(): ?int
     {
-        if ($this->elapsed < 0 || count($this->nodes) === 1) {
+        if ($this->elapsed < 0 || count($this->nodes) === 1 || $this->postponeAfterService()) {
             return null;
         }
         $targets = $this->elapsed < $this->probeDelay ? [$this->node] : array_keys($this->nodes);
         foreach (array_diff($targets, array_keys($this->probes)) as $target) {
-            $this->probe($target);
+            $this->probes[$target] = $this->probeWithSocket($target) ?? $this->probeWithCurl($target);
         }
-        if (!$this->hasJoined) {
-            curl_multi_exec($this->transfers, $running);
-        }
-        if (self::hasResponded($this->probes[$this->node]) || $this->elapsed >= self::CHECK_TIMEOUT) {
+        $this->advanceProbes();
+        if (self::responseTime($this->probes[$this->node]) !== null || $this->elapsed >= self::CHECK_TIMEOUT) {
             $this->stop();
             $this->elapsed = -self::RECHECK_INTERVAL;
             return null;
         }
         foreach ($this->probes as $target => $probe) {
             // The response time of another node counts twice, as a margin that grows when everything is slow.
-            $decisionTime = $this->probeDelay + 2 * curl_getinfo($probe, CURLINFO_TOTAL_TIME);
-            if (self::hasResponded($probe) && $this->elapsed >= $decisionTime) {
+            if ($this->elapsed >= $this->probeDelay + 2 * (self::responseTime($probe) ?? INF)) {
                 return $target;
             }
         }
         return null;
     }
 
-    private function probe(int $node): void
+    /**
+     * Reports whether the node has just served another worker, and therefore needs no probe. The next check is then due
+     * a probe delay after that call.
+     */
+    private function postponeAfterService(): bool
+    {
+        $servedAt = $this->selector->lastService($this->node);
+        $silentTime = microtime(true) - $servedAt;
+        if ($servedAt <= $this->servedAt || $silentTime >= $this->probeDelay) {
+            return false;
+        }
+        $this->stop();
+        $this->servedAt = $servedAt;
+        $this->elapsed = $silentTime - $this->probeDelay;
+        return true;
+    }
+
+    private function advanceProbes(): void
+    {
+        foreach ($this->probes as $target => $probe) {
+            if ($probe instanceof SocketProbe && !$probe->advance()) {
+                $probe->stop();
+                $this->probes[$target] = $this->probeWithCurl($target);
+            }
+        }
+        if ($this->transfers !== null && !$this->hasJoined) {
+            curl_multi_exec($this->transfers, $running);
+        }
+    }
+
+    private function probeWithSocket(int $node): ?SocketProbe
+    {
+        $transport = $this->socketTransport?->__invoke($node);
+        return $transport?->startProbe(self::PROBE_PATH, $this->probeDelay);
+    }
+
+    private function probeWithCurl(int $node): \CurlHandle
     {
         $probe = curl_init();
         $url = $this->nodes[$node] . self::PROBE_PATH;
         curl_setopt_array($probe, [CURLOPT_URL => $url, CURLOPT_NOBODY => true] + $this->connectionOptions);
         $this->transfers ??= curl_multi_init();
         curl_multi_add_handle($this->transfers, $probe);
-        $this->probes[$node] = $probe;
+        return $probe;
     }
 
-    /** The 503 of a node that is starting does not count as a response. */
-    private static function hasResponded(\CurlHandle $probe): bool
+    /** Returns the seconds that a probe took, or null without a response. The 503 of a starting node does not count. */
+    private static function responseTime(SocketProbe|\CurlHandle $probe): ?float
     {
-        return !in_array(curl_getinfo($probe, CURLINFO_RESPONSE_CODE), [0, 503], true);
+        [$status, $time] = $probe instanceof SocketProbe
+            ? [$probe->status, $probe->responseTime]
+            : [curl_getinfo($probe, CURLINFO_RESPONSE_CODE), curl_getinfo($probe, CURLINFO_TOTAL_TIME)];
+        return in_array($status, [0, 503], true) ? null : $time;
     }
 
     /** Ends the current check. */
     public function stop(): void
     {
         foreach ($this->probes as $probe) {
-            curl_multi_remove_handle($this->transfers, $probe);
+            if ($probe instanceof SocketProbe) {
+                $probe->stop();
+            } else {
+                curl_multi_remove_handle($this->transfers, $probe);
+            }
         }
         $this->probes = [];
     }

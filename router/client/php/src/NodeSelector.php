@@ -7,7 +7,7 @@ namespace Stockade;
 /**
  * Chooses the node for each attempt, as docs/clients.md describes. A node is an index into the list of addresses.
  *
- * A client lasts for only one web request, so the selector shares the failed nodes and the preferred node through APCu.
+ * A client lasts for only one web request, so the selector shares what it learns about the nodes through APCu.
  *
  * @internal
  */
@@ -20,7 +20,7 @@ final class NodeSelector
     private int $current = 0;
     /** The HOST:PORT that the cluster has last named for writes, or ''. */
     private string $preferred = '';
-    /** @var array<int, int> The time of the latest failure, by node. */
+    /** @var array<int, float> The time of the latest failure, by node. */
     private array $failedAt = [];
     /** The prefix of the keys in APCu, or null if nothing is shared. */
     private ?string $keyPrefix = null;
@@ -36,7 +36,7 @@ final class NodeSelector
         $this->preferred = (string) apcu_fetch("$this->keyPrefix:preferred");
         $working = [];
         foreach (array_keys($this->addresses) as $node) {
-            $this->failedAt[$node] = (int) apcu_fetch("$this->keyPrefix:failed:{$this->addresses[$node]}");
+            $this->failedAt[$node] = (float) apcu_fetch("$this->keyPrefix:failed:{$this->addresses[$node]}");
             if (!$this->hasFailedRecently($node)) {
                 $working[] = $node;
             }
@@ -73,21 +73,43 @@ final class NodeSelector
     }
 
     /**
-     * Moves on from a node that failed, by default to the next one, unless the client has already left that node.
-     *
-     * Other clients keep using a node that is only busy, because they would otherwise overload the remaining nodes.
+     * Moves on from a node that failed, by default to the one whose last failure is the oldest. A client that has
+     * already left the node stays where it is.
      */
-    public function leave(int $node, ?int $next = null, bool $isBusy = false): void
+    public function leave(int $node, ?int $next = null): void
     {
-        if ($isBusy) {
-            $this->failedAt[$node] = time();
-        } else {
-            $this->setFailedAt($node, time());
-        }
+        $this->setFailedAt($node, microtime(true));
         $this->prefer('');
         if ($this->current === $node) {
-            $this->current = $next ?? ($node + 1) % count($this->addresses);
+            $this->current = $next ?? $this->successorOf($node);
         }
+    }
+
+    /** Tells the other workers that a node has served a call. */
+    public function recordService(int $node): void
+    {
+        $this->share("served:{$this->addresses[$node]}", microtime(true));
+    }
+
+    /** Returns when a node last served a call of any worker, in the seconds of microtime, or 0 if that is unknown. */
+    public function lastService(int $node): float
+    {
+        $key = "$this->keyPrefix:served:{$this->addresses[$node]}";
+        $time = $this->keyPrefix === null ? 0.0 : (float) apcu_fetch($key);
+        return $time <= microtime(true) ? $time : 0.0; // The clock may have been set back.
+    }
+
+    private function successorOf(int $node): int
+    {
+        $count = count($this->addresses);
+        $best = ($node + 1) % $count;
+        for ($step = 2; $step < $count; $step++) {
+            $other = ($node + $step) % $count;
+            if (($this->failedAt[$other] ?? 0) < ($this->failedAt[$best] ?? 0)) {
+                $best = $other;
+            }
+        }
+        return $best;
     }
 
     /** Clears the failure of a node. All nodes can fail during an election, but new clients must find one that works. */
@@ -100,16 +122,16 @@ final class NodeSelector
 
     private function hasFailedRecently(int $node): bool
     {
-        return time() - ($this->failedAt[$node] ?? 0) < self::FAILURE_MEMORY;
+        return microtime(true) - ($this->failedAt[$node] ?? 0) < self::FAILURE_MEMORY;
     }
 
-    private function setFailedAt(int $node, int $time): void
+    private function setFailedAt(int $node, float $time): void
     {
         $this->failedAt[$node] = $time;
         $this->share("failed:{$this->addresses[$node]}", $time);
     }
 
-    private function share(string $name, int|string $value): void
+    private function share(string $name, float|string $value): void
     {
         if ($this->keyPrefix !== null) {
             apcu_store("$this->keyPrefix:$name", $value, self::FAILURE_MEMORY);

@@ -37,8 +37,9 @@ final class PersistentSocket
     public readonly mixed $stream;
     /** Whether nothing has been sent on the socket yet, not even a TLS handshake. */
     public readonly bool $isNew;
+    private int $markBeforeLoan;
 
-    private function __construct(private readonly string $name)
+    private function __construct(private readonly string $name, private readonly bool $forProbes)
     {
         self::$lent[$name] = true;
     }
@@ -48,17 +49,19 @@ final class PersistentSocket
      *
      * @param string $address The host and the port.
      * @param string $settings Identifies the TLS settings. Only borrowers with equal settings share a socket.
+     * @param bool $forProbes Selects a socket that calls never use. It connects in the background, and it can have
+     *     unread responses to earlier probes.
      */
-    public static function borrow(string $address, string $settings, float $connectTimeout): ?self
+    public static function borrow(string $address, string $settings, float $connectTimeout, bool $forProbes): ?self
     {
         // PHP finds a persistent socket by its name, and ignores the path when it connects. The process ID keeps a
         // forked child off its parent's sockets. The slot separates calls that overlap, such as in a signal handler.
-        $prefix = "tcp://$address/stockade-$settings-" . getmypid();
+        $prefix = "tcp://$address/stockade-$settings-" . getmypid() . ($forProbes ? '-probes' : '');
         $slot = 0;
         while (isset(self::$lent["$prefix-$slot"])) {
             $slot++;
         }
-        $loan = new self("$prefix-$slot");
+        $loan = new self("$prefix-$slot", $forProbes);
         $socket = self::$idle[$loan->name] ?? $loan->open($connectTimeout);
         unset(self::$idle[$loan->name]);
         if ($socket && ($loan->claim($socket) || $loan->claim($loan->open($connectTimeout)))) {
@@ -68,11 +71,16 @@ final class PersistentSocket
         return null;
     }
 
-    /** Ends the loan. The socket stays open only if it is ready for another request. */
-    public function release(bool $reusable): void
+    /**
+     * Ends the loan. The socket stays open only if it is ready for another request.
+     *
+     * @param bool $hasReceived Whether the loan has shown that the connection works. Otherwise, it counts as idle time.
+     */
+    public function release(bool $reusable, bool $hasReceived = true): void
     {
         if ($reusable) {
-            stream_set_chunk_size($this->stream, self::idleMark());
+            $mark = $hasReceived || $this->isNew ? self::idleMark() : $this->markBeforeLoan;
+            stream_set_chunk_size($this->stream, $mark);
             self::$idle[$this->name] = $this->stream;
         } else {
             fclose($this->stream);
@@ -88,7 +96,7 @@ final class PersistentSocket
     {
         // The default context would bring in the application's TLS options.
         $context = stream_context_create(['socket' => ['tcp_nodelay' => true]]);
-        $flags = STREAM_CLIENT_CONNECT | STREAM_CLIENT_PERSISTENT;
+        $flags = STREAM_CLIENT_CONNECT | STREAM_CLIENT_PERSISTENT | ($this->forProbes ? STREAM_CLIENT_ASYNC_CONNECT : 0);
         return stream_socket_client($this->name, $errorCode, $errorMessage, $timeout, $flags, $context);
     }
 
@@ -103,12 +111,13 @@ final class PersistentSocket
             return false;
         }
         $mark = stream_set_chunk_size($socket, self::IN_USE);
-        if (!($mark === self::NEW ? self::prepare($socket) : self::isReusable($socket, $mark))) {
+        if (!($mark === self::NEW ? $this->prepare($socket) : $this->isReusable($socket, $mark))) {
             fclose($socket);
             return false;
         }
         $this->stream = $socket;
         $this->isNew = $mark === self::NEW;
+        $this->markBeforeLoan = $mark;
         return true;
     }
 
@@ -117,27 +126,27 @@ final class PersistentSocket
      *
      * @param resource $socket
      */
-    private static function prepare(mixed $socket): bool
+    private function prepare(mixed $socket): bool
     {
         stream_set_blocking($socket, false);
         stream_set_read_buffer($socket, 0);
         $writable = [$socket];
         try {
-            return stream_select($none, $writable, $none, 0) === 1;
+            return stream_select($none, $writable, $none, 0) === 1 || $this->forProbes;
         } catch (\ValueError) {
             return false;
         }
     }
 
     /** @param resource $socket */
-    private static function isReusable(mixed $socket, int $mark): bool
+    private function isReusable(mixed $socket, int $mark): bool
     {
         if ($mark < self::IDLE || self::idleMark() - $mark > self::MAX_IDLE_SECONDS) {
             return false;
         }
         // An idle socket is readable if the server has closed it, or has sent something that no request asked for.
         $readable = [$socket];
-        return stream_select($readable, $none, $none, 0) === 0;
+        return $this->forProbes || stream_select($readable, $none, $none, 0) === 0;
     }
 
     private static function idleMark(): int

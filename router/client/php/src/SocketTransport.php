@@ -84,9 +84,20 @@ final class SocketTransport
             return $response;
         } finally {
             $socket?->release($isSent && $response->allowsReuse());
-            restore_error_handler();
             $monitor->stop();
+            restore_error_handler();
         }
+    }
+
+    /** Starts a probe without waiting for the connection. Returns null if the transport declines it. */
+    public function startProbe(string $path, float $connectTimeout): ?SocketProbe
+    {
+        if ($this->address === null || $this->mayNeedProxy()) {
+            return null;
+        }
+        $socket = $this->borrowSocket($connectTimeout, forProbes: true);
+        $message = "HEAD $this->basePath$path HTTP/1.1\r\nHost: $this->hostHeader\r\n\r\n";
+        return $socket === null ? null : new SocketProbe($socket, $message, $this->tls, $connectTimeout);
     }
 
     /** Reports whether cURL might use a proxy. Only the plain forms of no_proxy are recognized as exceptions. */
@@ -130,15 +141,18 @@ final class SocketTransport
         return $message . 'Content-Length: ' . strlen($body) . "\r\n\r\n$body";
     }
 
-    /** Connecting blocks, so it gets only the time until the monitor would start to check the node. */
-    private function borrowSocket(float $connectTimeout): ?PersistentSocket
+    /** Connecting for a call blocks, so it gets only the time until the monitor would start to check the node. */
+    private function borrowSocket(float $connectTimeout, bool $forProbes = false): ?PersistentSocket
     {
         $settings = 'plain';
         if ($this->isSecure) {
             $this->tls ??= new TlsSettings($this->host, $this->ca);
             $settings = $this->tls->fingerprint;
         }
-        return $settings === null ? null : PersistentSocket::borrow($this->address, $settings, $connectTimeout);
+        if ($settings === null) {
+            return null;
+        }
+        return PersistentSocket::borrow($this->address, $settings, $connectTimeout, $forProbes);
     }
 
     /**

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextvars
+import math
 import threading
 from collections import deque
 from contextlib import suppress
@@ -52,6 +53,7 @@ class Attempt:
     reservation: Any = None  # The result of the attempt, if it succeeded in a batch.
     error: Optional[BaseException] = None  # An unexpected exception, which the caller must raise.
     node = 0
+    sent_at = math.inf
     was_batched = False
     must_resend_alone = False  # Whether only a request of its own can give the call its result.
 

@@ -56,8 +56,9 @@ class Batch:
         """Returns the request for the pending items."""
         return compose("POST", self.path, {self._items_field: [self.items[index] for index in self.pending]})
 
-    def record(self, answer: Answer) -> None:
-        """Records the result of the latest attempt. Only the items that need a retry stay pending."""
+    def record(self, answer: Answer) -> list[Answer]:
+        """Records the result of the latest attempt. The items that need a retry stay pending, and it returns their failures."""
+        failures: list[Answer] = []
         sent = self.pending
         self.pending = []
         for index, result in zip(sent, results_of(answer, len(sent))):
@@ -68,13 +69,15 @@ class Batch:
                 continue
             failure = answer  # Without a result of its own, the item shares the failure of the whole request.
             if "problem" in result:
-                failure = Answer(result["status"], json.dumps(result["problem"]).encode(), request_id=answer.request_id)
+                failure = answer.item_failure(result["status"], result["problem"])
             earlier = self.outcomes[index].error
             error = failure.error(failure.leaves_unknown("POST", earlier is not None and earlier.unknown), key)
             error.__cause__ = failure.cause
             self.outcomes[index] = BatchOutcome(error=error, key=key)
             if not failure.is_rejection():
                 self.pending.append(index)
+                failures.append(failure)
+        return failures
 
 
 def results_of(answer: Answer, count: int) -> list[dict[str, Any]]:

@@ -32,6 +32,7 @@ class Call(ABC):
     pause = 0.0  # The time to wait before the next attempt.
     _grace = 0.0  # The time beyond the deadline that retries can use.
     _retries = 0
+    _has_excused_node = False  # Whether the call has stayed with a busy node after a failure other than overload.
 
     def __init__(self, failover: Failover, timeout: float, wait: float) -> None:
         self.waits_for_stock = wait > 0
@@ -62,11 +63,19 @@ class Call(ABC):
     def generated_holds(self) -> list[Hold]:
         """Returns those of these reservations that the recorded attempts may have created."""
 
-    def _prepare_retry(self, node: int, answer: Answer) -> None:
-        """Leaves the node of a failed attempt, and sets the pause. It ends the call if there is no time for a retry."""
+    def _leave_unless_busy(self, attempt: Attempt) -> None:
+        """Excuses a busy node only once, because the node may lack just the leader of this call's shard."""
+        if self._failover.is_busy(attempt.node, attempt.sent_at) and not self._has_excused_node:
+            self._has_excused_node = True
+        else:
+            self._failover.leave(attempt.node)
+
+    def _prepare_retry(self, attempt: Attempt, answer: Answer) -> None:
+        """Chooses the node and the pause after a failed attempt. It ends the call if there is no time for a retry."""
         if self.is_over:  # The caller has aborted the attempt, so the node is not at fault.
             return
-        self._failover.leave(node)
+        if not answer.is_overload():
+            self._leave_unless_busy(attempt)
         if isinstance(answer.cause, UnresponsiveError):
             self._grace = FAILOVER_GRACE
         self.pause = answer.retry_after * random.uniform(1, 1.5) or backoff(self._retries)
@@ -110,7 +119,7 @@ class SingleCall(Call):
             if answer.is_rejection():
                 self.is_over = True
             else:
-                self._prepare_retry(attempt.node, answer)
+                self._prepare_retry(attempt, answer)
 
     def _read_success(self, attempt: Attempt, answer: Answer) -> bool:
         """Reports whether an attempt has succeeded, and stores its document."""
@@ -164,9 +173,10 @@ class BatchCall(Call):
                 self._batch.record(queue_timeout())
             self.is_over = True
             return
-        self._batch.record(attempt.answer)
-        if self._batch.pending:
-            self._prepare_retry(attempt.node, attempt.answer)
+        failures = self._batch.record(attempt.answer)
+        if failures:
+            is_overload = all(failure.is_overload() for failure in failures)
+            self._prepare_retry(attempt, failures[0] if is_overload else attempt.answer)
         else:
             self.is_over = True
 

@@ -117,7 +117,7 @@ def split_answer(answer: Answer, attempts: Sequence[Attempt]) -> None:
             else:
                 attempt.reservation = reservation
         elif isinstance(status, int) and status >= 400 and has_fields(problem, ("status", "code")):
-            attempt.answer = Answer(status, json.dumps(problem).encode(), request_id=answer.request_id)
+            attempt.answer = answer.item_failure(status, problem)
             # The field errors of an item point into the batch, and name fields where a single request has headers.
             is_invalid = status == 400 or has_fields(problem, ("errors",))
             may_be_truncated = len(answer.text) >= MAX_UNTRUNCATED_BYTES

@@ -73,9 +73,10 @@ class Dispatcher:
         is_post = request.method == "POST"
         uses_preferred = is_post and not request.wait and not attempts[0].is_retry
         node = failover.preferred_or_current() if uses_preferred else failover.current
+        now = time.monotonic()
         for attempt in attempts:
             attempt.node = node
-        now = time.monotonic()
+            attempt.sent_at = now
         limit = min(attempts, key=attrgetter("expiry")).limit(now)
         remaining = min([attempt.end for attempt in attempts]) - now
         timeout = max(MIN_LIMIT, min(limit, remaining) + SLACK)

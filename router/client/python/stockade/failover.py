@@ -50,6 +50,7 @@ class Failover:
         self.current = 0  # The node for all attempts that do not go to the preferred node.
         self._preferred: Optional[int] = None
         self._failed_at = [-math.inf] * len(addresses)
+        self._served_at = [-math.inf] * len(addresses)  # When each node last served a call.
         self._node_by_address = {address: addresses.index(address) for address in addresses}
         self._node_count = len(addresses)
         self._probe_delay = min(timeout / PROBE_DELAY_DIVISOR, MAX_PROBE_DELAY)
@@ -68,11 +69,29 @@ class Failover:
         self._preferred = node if is_usable else None
 
     def leave(self, node: int, successor: Optional[int] = None) -> None:
-        """Moves on from a node that failed, by default to the next one. Calls that fail together move on only once."""
+        """Moves on from a node that failed, by default to the one whose last failure is the oldest.
+
+        Calls that fail together move on only once.
+        """
         self._failed_at[node] = time.monotonic()
         self._preferred = None
         if self.current == node:
-            self.current = (node + 1) % self._node_count if successor is None else successor
+            self.current = self._successor_of(node) if successor is None else successor
+
+    def _successor_of(self, node: int) -> int:
+        others = [(node + step) % self._node_count for step in range(1, self._node_count)]
+        return min(others, key=self._failed_at.__getitem__, default=node)
+
+    def record_service(self, node: int) -> None:
+        self._served_at[node] = time.monotonic()
+
+    def is_busy(self, node: int, sent_at: float) -> bool:
+        """Reports whether a node has served other calls while the attempt that started at the given time was late."""
+        return self._served_at[node] > sent_at + self._probe_delay
+
+    def time_until_silent(self, node: int) -> float:
+        """Returns how long a node needs no probe, because it has just served a call."""
+        return self._served_at[node] + self._probe_delay - time.monotonic()
 
     def monitor(self, node: int, attempt: Callable[[], T], abort: Callable[[], None]) -> T:
         """Returns the result of an attempt. If the node is unresponsive, calls abort and raises UnresponsiveError."""
@@ -102,8 +121,10 @@ class Failover:
         """Probes a node, and after the probe delay also the other nodes.
 
         Returns the node that responds first, or the given node if no node responds. The response time of another
-        node counts twice, as a margin that grows when everything is slow.
+        node counts twice, as a margin that grows when everything is slow. A call that the node serves meanwhile counts
+        as its response.
         """
+        check_started = time.monotonic()
         responded: queue.Queue[int] = queue.Queue()
 
         def probe(target: int) -> None:
@@ -112,11 +133,13 @@ class Failover:
                 return
             if target != node:
                 time.sleep(time.monotonic() - started)
-            responded.put(target)
+            responded.put(node if self._served_at[node] > check_started else target)
 
         run_in_thread(partial(probe, node), Future())
         with suppress(queue.Empty):
             return responded.get(timeout=self._probe_delay)
+        if self._served_at[node] > check_started:
+            return node
         for other in range(self._node_count):
             if other != node:
                 run_in_thread(partial(probe, other), Future())
@@ -148,6 +171,12 @@ class Watch:
         timers.get().cancel(self._check)
 
     def _check(self) -> None:
+        delay = self._failover.time_until_silent(self._node)
+        if delay > 0:
+            with self._lock:
+                if not self._is_stopped:
+                    timers.get().set(self._check, delay)
+            return
         self._failover.check_since(self._node, self._since).add_done_callback(self._decide)
 
     def _decide(self, first_to_respond: Future[int]) -> None:

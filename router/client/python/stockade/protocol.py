@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "If-None-Match"}
 PLAIN_SEGMENT = re.compile(r"[A-Za-z0-9_-]+")  # Such a path segment needs no encoding.
 RETRY_LATER_STATUSES = (408, 429, 503)  # A node asks for a retry of a request that it did not execute.
+SERVED_ITEM = re.compile(rb'"status":(20[01]|409)\b')  # A leader has decided such an item of a batch.
+ITEM_RETRY_AFTER = 1.0  # Items have no Retry-After header. Nodes send this number of seconds to a single request.
 
 ErrorKind = Literal["rejected", "temporary", "unknown", "invalid"]
 
@@ -141,6 +143,21 @@ class Answer(NamedTuple):
         if isinstance(self.cause, BuildError):
             return True
         return 300 <= self.status < 500 and self.status not in RETRY_LATER_STATUSES
+
+    def is_overload(self) -> bool:
+        """Reports whether a working node asks for fewer requests."""
+        return self.status == 429 or (self.status == 503 and self.error().code == "overloaded")
+
+    def shows_service(self, url: str) -> bool:
+        """Reports whether the node serves calls. A batch has status 200 even if no item reached a leader."""
+        if url.endswith("/batch"):
+            return self.status == 200 and SERVED_ITEM.search(self.text) is not None
+        return self.status // 100 == 2 or self.status == 409
+
+    def item_failure(self, status: int, problem: object) -> Answer:
+        """Returns the response that a failed item of this batch would have received alone."""
+        retry_after = ITEM_RETRY_AFTER if status in (429, 503) else 0
+        return Answer(status, json.dumps(problem).encode(), retry_after, request_id=self.request_id)
 
     def leaves_unknown(self, method: str, unknown_before: bool) -> bool:
         """Reports whether the outcome of a call is unknown after this failure, given whether it was unknown before."""

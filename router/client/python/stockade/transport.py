@@ -6,9 +6,10 @@ import logging
 import re
 import socket
 import threading
+import time
 from collections import defaultdict
 from concurrent.futures import Future
-from contextlib import closing, suppress
+from contextlib import suppress
 from http.client import HTTPException, HTTPResponse
 from typing import Mapping, Optional, Sequence
 
@@ -110,11 +111,8 @@ class Transport:
         failure = self.validate(headers)
         if failure:
             return failure
-        idle = self._idle.get()[at]
-        try:
-            exchange = Exchange(idle.pop())
-        except IndexError:
-            exchange = Exchange(self.new_connection(at))
+        sent_at = time.monotonic()
+        exchange = Exchange(self._take_connection(at))
 
         def round_trip() -> Answer:
             with exchange.connection.discard_on_error():
@@ -127,26 +125,40 @@ class Transport:
             answer = self.failover.monitor(at, round_trip, exchange.abort)
         except NETWORK_ERRORS as cause:
             # After a failover of a load balancer, all connections are broken but look open. Each would cost a retry.
-            if not (abort_handle and abort_handle.is_aborted):
-                close_all(idle)
+            if not (abort_handle and abort_handle.is_aborted) and not self.failover.is_busy(at, sent_at):
+                close_all(self._idle.get()[at])
             return Answer(0, cause=cause, node=self.nodes[at].url, unsent=not exchange.sent)
         finally:
             if abort_handle:
                 abort_handle.detach()
-        if len(idle) < MAX_IDLE_CONNECTIONS:
-            idle.append(exchange.connection)
-        else:
-            exchange.connection.close()
+        if answer.shows_service(request.url):
+            self.failover.record_service(at)
+        self._keep_connection(at, exchange.connection)
         return answer
+
+    def _take_connection(self, at: int) -> Connection:
+        try:
+            return self._idle.get()[at].pop()
+        except IndexError:
+            return self.new_connection(at)
+
+    def _keep_connection(self, at: int, connection: Connection) -> None:
+        idle = self._idle.get()[at]
+        if len(idle) < MAX_IDLE_CONNECTIONS:
+            idle.append(connection)
+        else:
+            connection.close()
 
     def _probe(self, at: int, timeout: float) -> bool:
         """Reports whether a node responds. The 503 of a node that is starting does not count."""
         try:
-            with closing(self.new_connection(at)) as connection, connection.discard_on_error():
+            connection = self._take_connection(at)
+            with connection.discard_on_error():
                 response = Exchange(connection).send("HEAD", self.url(at, PROBE_PATH), None, self.headers, timeout)
                 response.close()
         except NETWORK_ERRORS:
             return False
+        self._keep_connection(at, connection)
         return response.status != 503
 
     def url(self, at: int, path: str) -> str:
