@@ -104,6 +104,36 @@ test('a call is not resent alone after its deadline', async (context) => {
   ])
 })
 
+test('a confirmation does not wait behind reads', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid', { batch: false })
+  for (let count = 0; count < 200; count++) void client.availability('demo')
+  void client.confirm('r-1')
+  await settle()
+  assert.ok(runtime.requests.some(({ url }) => url.endsWith('/confirm')), 'the confirmation was not sent')
+})
+
+test('a queued reservation is sent only if it has enough time left for a response', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid')
+  const reserve = () => client.reserve({ sku: 'demo', quantity: 1 }).then(() => 'reserved', ({ kind }) => kind)
+  const calls = [reserve(), reserve(), reserve(), reserve()]
+  const respond = async () => {
+    runtime.requests.shift()?.respond(reservation, 201)
+    await settle()
+    await settle()
+  }
+  await settle()
+  await runtime.turn(7_000)
+  runtime.requests.shift()?.respond({ status: 401, code: 'unauthorized', detail: 'a test' }, 401) // It allows no batches.
+  await settle()
+  await settle()
+  assert.equal(runtime.requests.length, 2, 'the number of requests with three seconds left')
+  await runtime.turn(2_000)
+  for (let count = 0; count < 3; count++) await respond()
+  assert.deepEqual(await Promise.all(calls), ['invalid', 'reserved', 'reserved', 'temporary'])
+})
+
 test('no timer can end a stream while its consumer processes an event', async ({ mock }) => {
   const timers = new Set()
   mock.method(globalThis, 'setTimeout', (/** @type {() => void} */ callback) => {

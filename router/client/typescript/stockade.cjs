@@ -21,6 +21,9 @@ const checkTimeout = 2_000
 /** Both ports serve this small static page without a token. */
 const probePath = '/problems/overloaded'
 
+/** Like reads, these requests come from the crowd, and yield to the calls of buyers who already have units. */
+const sheddablePaths = ['/v1/tokens', '/v1/reservations', '/v1/reservations/batch']
+
 /**
  * @typedef {object} Answer The response of a node, or the reason why there is none.
  * @property {number} status
@@ -39,10 +42,13 @@ const probePath = '/problems/overloaded'
 
 /**
  * @typedef {object} Call The retry state of one call. Times are in milliseconds.
+ * @property {number} start
  * @property {number} end The deadline of the call.
  * @property {number} wait How long a request may wait for units.
  * @property {number} grace The time beyond the deadline that retries can use.
  * @property {number} retries
+ * @property {boolean} [isSheddable] Whether the call is a read, a request for a purchase token or a reservation.
+ * @property {boolean} [mayHaveTakenEffect] Whether an earlier attempt has an unknown outcome.
  * @property {string} node The node of the latest attempt.
  * @property {number} [sentAt] When the latest attempt started, on the clock of performance.now.
  * @property {boolean} [hasExcusedNode] Whether the call has stayed with a busy node after a failure other than overload.
@@ -88,7 +94,8 @@ class Client {
   #credentials
   #timeout
   #probeDelay
-  #singleLane = new Lane(singleLimits)
+  #sheddableLane = new Lane(singleLimits)
+  #urgentLane = new Lane(singleLimits)
   #waitingLane = new Lane(waitingLimits)
   /** @type {Batcher | undefined} */
   #batcher
@@ -117,6 +124,7 @@ class Client {
     const item = this.#batcher && method === 'POST' ? encodeItem(path, request) : undefined
     let composed = item ? undefined : compose(method, path, request)
     const call = this.#startCall(composed?.wait ?? 0, item, Object(request).signal)
+    call.isSheddable = method === 'GET' || sheddablePaths.includes(path)
     const sendAlone = () => {
       composed ??= distributeFields(method, path, decodeItem(/** @type {QueuedItem} */ (item)))
       return this.#attempt(call, method, composed, responseFields)
@@ -125,6 +133,7 @@ class Client {
     /** @type {Answer | undefined} */
     let failed
     for (;;) {
+      call.mayHaveTakenEffect = unknown
       const answer = await this.#attemptInTurn(call, sendAlone)
       if ('body' in answer) return /** @type {never} */ (answer.body)
       if (answer.resendAlone) {
@@ -163,12 +172,14 @@ class Client {
     const items = JSON.parse(JSON.stringify(given)).map(keyedItem)
     const wait = items.reduce((longest, item) => Math.max(longest, Number(item.wait_ms) || 0), 0)
     const call = this.#startCall(wait, undefined, signal)
+    call.isSheddable = sheddablePaths.includes(path)
     /** @type {api.BatchOutcome<Value>[]} */
     const outcomes = []
     let pending = items.map((item, index) => ({ item, index }))
     while (pending.length > 0) {
       const sent = pending
       pending = []
+      call.mayHaveTakenEffect = sent.some(({ index }) => outcomes[index]?.error?.unknown)
       const request = compose('POST', path, { [itemsField]: sent.map(({ item }) => item) })
       const answer = await this.#attemptInTurn(call, () => this.#attempt(call, 'POST', request, ['results']))
       if (answer.expired && call.retries > 0) break // The items keep the errors of the previous attempt.
@@ -198,7 +209,8 @@ class Client {
 
   /** @type {(wait: number, item: QueuedItem | undefined, signal: AbortSignal | undefined) => Call} */
   #startCall(wait, item, signal) {
-    return { end: Date.now() + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#nodes.current, item, signal }
+    const start = Date.now()
+    return { start, end: start + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#nodes.current, item, signal }
   }
 
   /**
@@ -221,9 +233,10 @@ class Client {
   }
 
   /** @type {(call: Call) => Lane} */
-  #laneOf({ item, wait }) {
+  #laneOf({ item, wait, isSheddable }) {
     if (item && this.#batcher) return this.#batcher.lanes[item.kind]
-    return wait > 0 ? this.#waitingLane : this.#singleLane
+    if (wait > 0) return this.#waitingLane
+    return isSheddable ? this.#sheddableLane : this.#urgentLane
   }
 
   /** @type {PostBatch} */
@@ -793,6 +806,61 @@ async function* spoolSnapshot(events) {
   yield* spool.replay()
 }
 
+/** A queued attempt needs this multiple of the slowest recent response to finish. */
+const responseTimeMargin = 3
+/** The time that it needs is at most its call's timeout divided by this number. */
+const headroomDivisor = 5
+/** How quickly a slow response stops counting as recent, in milliseconds. */
+const responseTimeHalfLife = 2_000
+/** An attempt may wait in an overloaded queue for its call's timeout divided by this number. */
+const overloadedWaitDivisor = 10
+
+/**
+ * Decides which queued reads and new reservations are no longer worth sending.
+ *
+ * Normally, an attempt waits until it has too little time left to finish, so that even a large burst succeeds. Sending it
+ * later would waste the node's work and a connection, and could leave units reserved for a caller who gets an error.
+ *
+ * Once that has happened, the queue is overloaded until it is empty again. Only part of the calls can succeed then, so
+ * they wait only briefly. Otherwise, every call would take its whole timeout, and the backlog would outlast the crowd.
+ */
+class QueuePolicy {
+  /** The slowest recent response time, as it counted at #recordedAt. */
+  #slowestResponse = 0
+  #recordedAt = 0
+  /** The longest wait of a dropped attempt since the queue was last empty. */
+  #longestVainWait = 0
+
+  /** @type {(sentAt: number, now: number) => void} */
+  recordResponse(sentAt, now) {
+    this.#slowestResponse = Math.max(this.#slowestResponseAt(now), now - sentAt)
+    this.#recordedAt = now
+  }
+
+  recordEmptyQueue() {
+    this.#longestVainWait = 0
+  }
+
+  /** @type {(ticket: Ticket, now: number) => boolean} */
+  drops({ call, queuedAt }, now) {
+    if (!call.isSheddable || call.mayHaveTakenEffect) return false
+    const timeout = call.end - call.start
+    const remaining = call.end - now
+    const waited = now - queuedAt
+    if (remaining < timeout / headroomDivisor && remaining < responseTimeMargin * this.#slowestResponseAt(now)) {
+      this.#longestVainWait = Math.max(this.#longestVainWait, waited)
+      return true
+    }
+    const isOverloaded = this.#longestVainWait > timeout / 2 // The failure of a much less patient call proves nothing.
+    return isOverloaded && waited > timeout / overloadedWaitDivisor
+  }
+
+  /** @type {(now: number) => number} */
+  #slowestResponseAt(now) {
+    return this.#slowestResponse * 2 ** (Math.min(0, this.#recordedAt - now) / responseTimeHalfLife)
+  }
+}
+
 // Lanes limit the number of concurrent requests, and therefore of connections. See docs/clients.md.
 
 /**
@@ -834,13 +902,14 @@ const hasRequestScopedIO =
 /**
  * @typedef {object} Ticket One attempt of a call in a queue.
  * @property {Call} call
+ * @property {number} queuedAt
  * @property {(result: Turn | BatchTurn | Answer) => void} resolve
  */
 
 /**
  * @typedef {object} BatchSender
  * @property {() => number} maxSize
- * @property {(tickets: Ticket[]) => Promise<void>} send Resolves every ticket, and never fails.
+ * @property {(tickets: Omit<Ticket, 'queuedAt'>[]) => Promise<void>} send Resolves every ticket, and never fails.
  */
 
 /** Queues the attempts of one kind of call until a request slot is free. */
@@ -852,6 +921,7 @@ class Lane {
   /** @type {Set<{ started: number }>} The requests that occupy a slot, oldest first. */
   #slots = new Set()
   #inFlight = 0
+  #policy = new QueuePolicy()
   #dispatchScheduled = false
   /** @type {ReturnType<typeof setInterval> | undefined} The timer runs only while calls wait for a slot. */
   #timer
@@ -877,7 +947,10 @@ class Lane {
    */
   enqueue(call) {
     return new Promise((resolve) => {
-      this.#queue.push({ call, resolve })
+      const ticket = { call, queuedAt: Date.now(), resolve }
+      // A reservation that may already hold units goes first, so that its caller learns about them.
+      if (call.isSheddable && call.mayHaveTakenEffect) this.#queue.unshift(ticket)
+      else this.#queue.push(ticket)
       if (!this.#timer) this.#scheduleDispatch() // Otherwise, the call waits for a slot behind the other calls.
     })
   }
@@ -911,6 +984,7 @@ class Lane {
     } else {
       clearInterval(this.#timer)
       this.#timer = undefined
+      this.#policy.recordEmptyQueue()
     }
   }
 
@@ -955,7 +1029,9 @@ class Lane {
     const slot = { started: this.#clock }
     this.#slots.add(slot)
     this.#inFlight++
+    const sentAt = Date.now()
     return () => {
+      this.#policy.recordResponse(sentAt, Date.now())
       this.#slots.delete(slot)
       this.#inFlight--
       if (this.#queue.length > 0) this.#dispatchAfterRequest()
@@ -990,17 +1066,18 @@ class Lane {
   }
 
   /**
-   * Ends an attempt that was aborted or whose deadline has passed while it waited for a slot, and reports whether it did
-   * so. An attempt that finds a free slot is sent, however short its timeout is.
+   * Ends an attempt that was aborted or has waited too long for a slot, and reports whether it did so.
+   * An attempt that finds a free slot is sent, however short its timeout is.
    *
    * @type {(ticket: Ticket, now: number) => boolean}
    */
-  #expire({ call, resolve }, now) {
+  #expire(ticket, now) {
+    const { call, resolve } = ticket
     if (call.signal?.aborted) {
       resolve(abortedAnswer(call))
       return true
     }
-    if (this.#timer === undefined || !isOverdue(call, now)) return false
+    if (this.#timer === undefined || !(this.#policy.drops(ticket, now) || isOverdue(call, now))) return false
     resolve(expiredAnswer(call, 'in the queue of the client, because earlier requests have not finished'))
     return true
   }
@@ -1166,7 +1243,7 @@ class Batcher {
     return new Lane(batchLimits, { maxSize: () => this.#maxSize, send: (tickets) => this.#send(kind, tickets) })
   }
 
-  /** @type {(kind: QueuedItem['kind'], tickets: Ticket[]) => Promise<void>} */
+  /** @type {(kind: QueuedItem['kind'], tickets: Omit<Ticket, 'queuedAt'>[]) => Promise<void>} */
   async #send(kind, tickets) {
     const calls = tickets.map(({ call }) => call)
     // A framework can throw from fetch to interrupt its caller. That must affect only the calls that it concerns.
@@ -1206,7 +1283,7 @@ const sharedCall = (calls) => {
   const end = Math.min(...calls.map((call) => call.end))
   const endOfGrace = Math.min(...calls.map((call) => call.end + call.grace))
   const grace = end === Infinity ? 0 : endOfGrace - end
-  return { end, wait: 0, grace, retries: 0, node: '', item: undefined }
+  return { start: Date.now(), end, wait: 0, grace, retries: 0, node: '', item: undefined }
 }
 
 /**

@@ -57,6 +57,9 @@ class Attempt:
     was_batched = False
     must_resend_alone = False  # Whether only a request of its own can give the call its result.
 
+    timeout = math.inf  # The time limit of the whole call.
+    may_have_taken_effect = False  # Whether an earlier attempt of the call has an unknown outcome.
+    queued_at = math.inf
     is_queued = False  # The lane clears this under its lock, when it sends or drops the attempt.
     has_waiting_thread = False  # Whether a thread waits in Lane.run. That thread must call stop_waiting.
     future: Optional[asyncio.Future[None]] = None  # A task waits for this future.

@@ -37,7 +37,8 @@ class Call(ABC):
     def __init__(self, failover: Failover, timeout: float, wait: float) -> None:
         self.waits_for_stock = wait > 0
         self._failover = failover
-        self._end = time.monotonic() + timeout + wait
+        self._timeout = timeout + wait
+        self._end = time.monotonic() + self._timeout
 
     @abstractmethod
     def next_attempt(self) -> Attempt:
@@ -62,6 +63,12 @@ class Call(ABC):
     @abstractmethod
     def generated_holds(self) -> list[Hold]:
         """Returns those of these reservations that the recorded attempts may have created."""
+
+    def _new_attempt(self, request: Request, item: Optional[bytes]) -> Attempt:
+        attempt = Attempt(request, item, self._end, self._grace, is_retry=self._retries > 0)
+        attempt.timeout = self._timeout
+        attempt.may_have_taken_effect = self.is_unknown()
+        return attempt
 
     def _leave_unless_busy(self, attempt: Attempt) -> None:
         """Excuses a busy node only once, because the node may lack just the leader of this call's shard."""
@@ -100,7 +107,7 @@ class SingleCall(Call):
         self._response_fields = response_fields
 
     def next_attempt(self) -> Attempt:
-        return Attempt(self._request, self.item, self._end, self._grace, is_retry=self._retries > 0)
+        return self._new_attempt(self._request, self.item)
 
     def record(self, attempt: Attempt) -> None:
         if attempt.error:
@@ -163,7 +170,7 @@ class BatchCall(Call):
         self.is_over = not batch.pending
 
     def next_attempt(self) -> Attempt:
-        return Attempt(self._batch.request()._replace(wait=self._batch.wait), None, self._end, self._grace, is_retry=self._retries > 0)
+        return self._new_attempt(self._batch.request()._replace(wait=self._batch.wait), None)
 
     def record(self, attempt: Attempt) -> None:
         if attempt.error:

@@ -39,12 +39,15 @@ class Dispatcher:
 
         self._reservations = Lane(limited(BATCH_CAPACITY), partial(self._send_batch, "reservations"), lambda: self._batch_size)
         self._actions = Lane(limited(BATCH_CAPACITY), partial(self._send_batch, "actions"), lambda: self._batch_size)
-        self._single = Lane(limited(SINGLE_CAPACITY), self._send_alone, lambda: 1)
+        self._sheddable = Lane(limited(SINGLE_CAPACITY), self._send_alone, lambda: 1)
+        self._urgent = Lane(limited(SINGLE_CAPACITY), self._send_alone, lambda: 1)
         self._waiting = Lane(limited(WAITING_CAPACITY), self._send_alone, lambda: 1)
 
     def lane_for(self, attempt: Attempt) -> Lane:
         if attempt.item is None or self._is_blocked():
-            return self._waiting if attempt.request.wait > 0 else self._single
+            if attempt.request.wait > 0:
+                return self._waiting
+            return self._sheddable if attempt.request.is_sheddable else self._urgent
         return self._reservations if attempt.request.url == RESERVE_PATH else self._actions
 
     def _is_blocked(self) -> bool:

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Callable, NamedTuple, Optional
 
 from .attempt import Attempt
+from .queue_policy import QueuePolicy
 from .timers import timers
 from .workers import start_job
 
@@ -47,6 +48,7 @@ class Lane:
         self._batch_size = batch_size
         self._timers = timers.get()
         self._queue: deque[Attempt] = deque()
+        self._policy = QueuePolicy()
         self._lock = threading.Lock()
         self._in_flight: set[Flight] = set()
         self._in_slots: set[Flight] = set()
@@ -78,7 +80,12 @@ class Lane:
     def enqueue(self, attempt: Attempt) -> None:
         """Starts an attempt without waiting for it."""
         attempt.is_queued = True
-        self._queue.append(attempt)
+        attempt.queued_at = time.monotonic()
+        if attempt.may_have_taken_effect and attempt.request.is_sheddable:
+            with self._lock:  # The reservation may already hold units, so it goes first.
+                self._queue.appendleft(attempt)
+        else:
+            self._queue.append(attempt)
         self._start_sender()
         self._schedule_check()
 
@@ -174,12 +181,15 @@ class Lane:
             else:
                 skipped.append(attempt)
         self._queue.extendleft(reversed(skipped))
+        if not self._queue:
+            self._policy.record_empty_queue()
         Attempt.finish_all(expired)
         return batch
 
     def _send_flight(self, flight: Flight) -> None:
         """Sends the request of a flight, and frees its slot."""
         give_up_slot = partial(self._give_up_slot, flight)
+        sent_at = time.monotonic()
         try:
             self._timers.set(give_up_slot, self._capacity.slot_time)
             self._send(flight.attempts)
@@ -187,6 +197,7 @@ class Lane:
             self._in_slots.discard(flight)
             self._in_flight.discard(flight)
             self._timers.cancel(give_up_slot)
+            self._policy.record_response(sent_at, time.monotonic())
 
     def _give_up_slot(self, flight: Flight) -> None:
         self._in_slots.discard(flight)
@@ -196,10 +207,10 @@ class Lane:
         self._timers.set(self._check_queue, QUEUE_CHECK_INTERVAL)
 
     def _check_queue(self) -> None:
-        """Ends the attempts whose calls have run out of time. It repeats until the queue is empty."""
+        """Ends the attempts that have waited too long. It repeats until the queue is empty."""
         now = time.monotonic()
         with self._lock:
-            expired = [attempt for attempt in self._queue.copy() if attempt.expiry <= now and attempt.is_queued]
+            expired = [attempt for attempt in self._queue.copy() if attempt.is_queued and self._is_too_late(attempt, now)]
             for attempt in expired:
                 attempt.is_queued = False
             while self._queue and not self._queue[0].is_queued:
@@ -208,3 +219,8 @@ class Lane:
         if self._queue:
             self._start_sender()
             self._schedule_check()
+        else:
+            self._policy.record_empty_queue()
+
+    def _is_too_late(self, attempt: Attempt, now: float) -> bool:
+        return self._policy.drops(attempt, now) or attempt.expiry <= now

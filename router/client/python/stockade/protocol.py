@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "If-None-Match"}
 PLAIN_SEGMENT = re.compile(r"[A-Za-z0-9_-]+")  # Such a path segment needs no encoding.
 RETRY_LATER_STATUSES = (408, 429, 503)  # A node asks for a retry of a request that it did not execute.
+# Like reads, these requests come from the crowd, and yield to the calls of buyers who already have units.
+SHEDDABLE_PATHS = ("/v1/tokens", "/v1/reservations", "/v1/reservations/batch")
 SERVED_ITEM = re.compile(rb'"status":(20[01]|409)\b')  # A leader has decided such an item of a batch.
 ITEM_RETRY_AFTER = 1.0  # Items have no Retry-After header. Nodes send this number of seconds to a single request.
 
@@ -75,6 +77,10 @@ class Request(NamedTuple):
     headers: dict[str, str]
     body: Optional[bytes]
     wait: float  # How long the request may wait for units, in seconds.
+
+    @property
+    def is_sheddable(self) -> bool:
+        return self.method == "GET" or self.url in SHEDDABLE_PATHS
 
 
 def compose(method: str, path: str, given: Mapping[str, Any], keyed: bool = False) -> Request:

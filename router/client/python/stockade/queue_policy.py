@@ -1,0 +1,48 @@
+"""Decides which queued reads and new reservations are no longer worth sending. It does no I/O."""
+
+from __future__ import annotations
+
+from .attempt import Attempt
+
+RESPONSE_TIME_MARGIN = 3  # A queued attempt needs this multiple of the slowest recent response to finish.
+HEADROOM_DIVISOR = 5  # The time that it needs is at most its call's timeout divided by this number.
+RESPONSE_TIME_HALF_LIFE = 2.0  # How quickly a slow response stops counting as recent, in seconds.
+OVERLOADED_WAIT_DIVISOR = 10  # An attempt may wait in an overloaded queue for its call's timeout divided by this number.
+
+
+class QueuePolicy:
+    """The policy of one queue. A race between threads loses at most one response time.
+
+    Normally, an attempt waits until it has too little time left to finish, so that even a large burst succeeds. Sending it
+    later would waste the node's work and a connection, and could leave units reserved for a caller who gets an error.
+
+    Once that has happened, the queue is overloaded until it is empty again. Only part of the calls can succeed then, so
+    they wait only briefly. Otherwise, every call would take its whole timeout, and the backlog would outlast the crowd.
+    """
+
+    def __init__(self) -> None:
+        self._slowest_response = 0.0  # Its value at _recorded_at.
+        self._recorded_at = 0.0
+        self._longest_vain_wait = 0.0  # The longest wait of a dropped attempt since the queue was last empty.
+
+    def record_response(self, sent_at: float, now: float) -> None:
+        self._slowest_response = max(self._slowest_response_at(now), now - sent_at)
+        self._recorded_at = now
+
+    def record_empty_queue(self) -> None:
+        self._longest_vain_wait = 0.0
+
+    def drops(self, attempt: Attempt, now: float) -> bool:
+        """Reports whether a queued attempt must fail instead of being sent."""
+        if not attempt.request.is_sheddable or attempt.may_have_taken_effect:
+            return False
+        remaining = attempt.end - now
+        waited = now - attempt.queued_at
+        if remaining < attempt.timeout / HEADROOM_DIVISOR and remaining < RESPONSE_TIME_MARGIN * self._slowest_response_at(now):
+            self._longest_vain_wait = max(self._longest_vain_wait, waited)
+            return True
+        is_overloaded = self._longest_vain_wait > attempt.timeout / 2  # The failure of a much less patient call proves nothing.
+        return is_overloaded and waited > attempt.timeout / OVERLOADED_WAIT_DIVISOR
+
+    def _slowest_response_at(self, now: float) -> float:
+        return self._slowest_response * 2 ** (min(0, self._recorded_at - now) / RESPONSE_TIME_HALF_LIFE)
