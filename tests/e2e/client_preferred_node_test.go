@@ -20,7 +20,6 @@ import (
 //
 //   - "withdraw" gets no preferred node, and "unknown" gets an address that the client does not have.
 //   - "fail" gets a 503 from the last stub.
-//   - "limited" gets a 429 from the first stub, and "overloaded" gets that problem from it.
 type preferringNodes struct {
 	urls       []string
 	frozen     [3]atomic.Bool
@@ -46,12 +45,6 @@ func startPreferringNodes(t *testing.T) *preferringNodes {
 				return
 			case server == leader && strings.Contains(r.URL.Path, "/fail/"):
 				w.WriteHeader(http.StatusServiceUnavailable)
-				return
-			case i == 0 && strings.Contains(r.URL.Path, "/limited/"):
-				w.WriteHeader(http.StatusTooManyRequests)
-				return
-			case i == 0 && strings.Contains(r.URL.Path, "/overloaded/"):
-				http.Error(w, `{"status":503,"code":"overloaded","detail":"a queue is full"}`, http.StatusServiceUnavailable)
 				return
 			case strings.Contains(r.URL.Path, "/unknown/"):
 				w.Header().Set(api.HeaderPreferredNode, strings.Replace(leader.Listener.Addr().String(), "127.0.0.1", "localhost", 1))

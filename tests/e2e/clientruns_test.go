@@ -203,7 +203,9 @@ func callGoClient(t *testing.T, call *conformanceCall, id *string) (response any
 	var r *api.Reservation
 	switch call.Call {
 	case "reserve":
-		r, err = reserveConcurrently(t, c, call.Concurrent, args.Key, args.ReserveRequest)
+		for i := 0; i < max(1, call.Sequential) && err == nil; i++ {
+			r, err = reserveConcurrently(t, c, call.Concurrent, args.Key, args.ReserveRequest)
+		}
 	case "confirm":
 		revision, _ := strconv.ParseInt(strings.Trim(args.IfMatch, `"`), 10, 64) // Revision 0 matches any revision.
 		r, err = c.ConfirmRevision(t.Context(), args.ID, revision, args.Lines...)

@@ -37,7 +37,8 @@ type conformanceCall struct {
 	With    any     `json:"with"`
 	Take    int     `json:"take"`    // the number of events to read, with distinct subjects
 	Seconds float64 `json:"seconds"` // the client's timeout
-	// Nodes lists "gone", "frozen", "silent", "proxy", "second proxy" or "without http". connect replaces each by an address.
+	// Nodes lists "gone", "frozen", "silent", "proxy", "second proxy", "watched" or "without http". connect replaces each
+	// by an address.
 	Nodes    []string `json:"nodes"`
 	Faults   []string `json:"faults"`   // see faultyProxy
 	Times    int      `json:"times"`    // how often the call is repeated
@@ -48,6 +49,11 @@ type conformanceCall struct {
 	// Concurrent is the number of copies of the call that one client starts together. The outcome is the first
 	// error, or the first response if all copies succeed. Zero means a single call.
 	Concurrent int `json:"concurrent"`
+	// Sequential is the number of times that one client makes a reserve call in a row. The outcome is the first error, or
+	// the last response. Zero means once.
+	Sequential int `json:"sequential"`
+
+	Watched *watchedNode `json:"watched,omitempty"`
 
 	// CA is the path of the CA certificate, if the call uses TLS.
 	CA string `json:"ca,omitempty"`
@@ -55,6 +61,15 @@ type conformanceCall struct {
 	proxy *faultyProxy
 	// unreachableAddr is set if the client's only node is unreachable. The error must name that address.
 	unreachableAddr string
+}
+
+// watchedNode describes the node "watched", which is a proxy with its own faults and its own request count.
+type watchedNode struct {
+	Faults      []string `json:"faults"`
+	MinRequests int      `json:"min_requests"`
+	MaxRequests int      `json:"max_requests"`
+
+	proxy *faultyProxy
 }
 
 // callOutcome is the response or the error of a call.
@@ -167,6 +182,9 @@ func (c *conformanceRun) connect(call *conformanceCall) {
 		switch name {
 		case "proxy", "second proxy": // They share the faults and the request count.
 			call.Nodes[i] = network.serve(call.proxy.ServeHTTP)
+		case "watched":
+			call.Watched.proxy = &faultyProxy{t: c.t, nodes: c.nodes, faults: call.Watched.Faults}
+			call.Nodes[i] = network.serve(call.Watched.proxy.ServeHTTP)
 		case "without http":
 			call.Nodes[i] = strings.TrimPrefix(network.serve(call.proxy.ServeHTTP), "http://")
 		case "frozen":
@@ -269,6 +287,11 @@ func (c *conformanceRun) checkOutcomes(outcomes []callOutcome) {
 			}
 			if sent := call.proxy.requestCount(); call.Requests != 0 && sent != call.Requests {
 				c.t.Errorf("%s: %s %v took %d requests, want %d", testCase.Case, call.Call, call.With, sent, call.Requests)
+			}
+			if node := call.Watched; node != nil {
+				if sent := node.proxy.requestCount(); sent < node.MinRequests || sent > node.MaxRequests {
+					c.t.Errorf("%s: the node with the faults %q got %d requests, want %d to %d", testCase.Case, node.Faults, sent, node.MinRequests, node.MaxRequests)
+				}
 			}
 		}
 		// Units are not available while they are in transit between shards.

@@ -37,6 +37,7 @@ import (
 //	cut     The response ends after its first line.
 //	kill    The leader of shard 0 is killed first, unless a node is already down.
 //	503     The request is lost, and a node's or proxy's error with this status returns. "503 for 2" adds Retry-After.
+//	        "503 as shard-unavailable" chooses the error code.
 //	200 B   The request is lost, and the response has status 200 and the body B.
 //	slow    The request is delayed by slowRequestDelay.
 //	older   The parameter full is rejected, as by a node of an older release. Other requests are forwarded.
@@ -177,14 +178,17 @@ func (p *faultyProxy) killLeader() {
 	}
 }
 
-// writeErrorResponse writes the error for a fault of the form "STATUS" or "STATUS for SECONDS". The body is a
+// writeErrorResponse writes the error for a fault of the form "STATUS [as CODE] [for SECONDS]". The body is a
 // node's problem document, unless byProxy is true or nodes do not use the status.
 func writeErrorResponse(w http.ResponseWriter, fault string, byProxy bool) {
 	status, seconds, waits := strings.Cut(fault, " for ")
 	if waits {
 		w.Header().Set("Retry-After", seconds)
 	}
-	code := map[string]string{"401": "unauthorized", "429": "rate-limited", "503": "overloaded", "504": "outcome-unknown"}[status]
+	status, code, hasCode := strings.Cut(status, " as ")
+	if !hasCode {
+		code = map[string]string{"401": "unauthorized", "429": "rate-limited", "503": "overloaded", "504": "outcome-unknown"}[status]
+	}
 	body := fmt.Sprintf(`{"code":%q,"status":%s,"title":"","detail":"a test","type":"","retryable":true}`, code, status)
 	if code == "" {
 		body = "<h1>a proxy</h1>"

@@ -55,6 +55,7 @@ type phpNode struct {
 	*httptest.Server
 	authority   string // The path of the CA certificate, if the stub uses TLS.
 	connections atomic.Int64
+	onProbe     atomic.Pointer[http.HandlerFunc]
 }
 
 // startPHPNode starts a stub. If intercept is not nil, it sees each request first, and returns true if it has responded.
@@ -71,6 +72,11 @@ func startPHPNode(t *testing.T, scheme string, intercept func(w http.ResponseWri
 			fmt.Fprint(w, `{"status":401,"code":"unauthorized","detail":"the token is unknown"}`)
 		default:
 			fmt.Fprintf(w, `{"id":%q,"status":"canceled"}`, id)
+		}
+	})
+	handler.HandleFunc("HEAD /problems/overloaded", func(w http.ResponseWriter, r *http.Request) {
+		if onProbe := node.onProbe.Load(); onProbe != nil {
+			(*onProbe)(w, r)
 		}
 	})
 	node.Server = httptest.NewUnstartedServer(handler)

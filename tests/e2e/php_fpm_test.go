@@ -3,10 +3,12 @@ package e2e
 import (
 	"fmt"
 	"net"
+	"net/http"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -93,20 +95,27 @@ func TestPHPRemembersNodes(t *testing.T) {
 	}
 }
 
-// TestPHPKeepsUsingBusyNode checks that one request too many does not move all later web requests to the other nodes.
-func TestPHPKeepsUsingBusyNode(t *testing.T) {
+// TestPHPTriesCutOffNodeLast checks that a web request skips a node at which an earlier one found no leader, even when
+// that node is next in its list.
+func TestPHPTriesCutOffNodeLast(t *testing.T) {
 	t.Parallel()
 	pool := startPHPFPM(t, "apc.enabled=1")
-	script := stepScripts["php"].script
-	for _, step := range []string{"limited", "overloaded"} {
-		// A stall of the machine can cause a failover, so the test allows further tries with new nodes.
-		await.Eventually(t, step, clitest.Timeout, func() error {
-			nodes := startPreferringNodes(t)
-			if got := pool.request(script, nodes.environment(step)) + pool.request(script, nodes.environment("read")); got != "10" {
-				return fmt.Errorf("got the nodes %s, want 10", got)
-			}
-			return nil
-		})
+	var cutOffRequests atomic.Int64
+	cutOff := startPHPNode(t, "http", func(w http.ResponseWriter, _ *http.Request) bool {
+		cutOffRequests.Add(1)
+		writeErrorResponse(w, "503 as shard-unavailable", false)
+		return true
+	})
+	healthy := startPHPNode(t, "http", nil)
+	gone := unreachableNode(t)
+	for _, nodes := range [][]string{{cutOff.URL, healthy.URL, gone}, {gone, cutOff.URL, healthy.URL}} {
+		script := phpPrelude + `echo cancel('r', new Stockade\Stockade(explode(' ', getenv('NODES'))));`
+		if got := pool.request(script, append(phpEnvironment(healthy), "NODES="+strings.Join(nodes, " "))); got != "r" {
+			t.Errorf("the web request printed %q, want r", got)
+		}
+	}
+	if got := cutOffRequests.Load(); got != 1 {
+		t.Errorf("the cut-off node got %d requests, want 1", got)
 	}
 }
 

@@ -26,12 +26,13 @@ const describeOutcome = ({ value, error, key, replayed }) => ({ value, error: er
 
 const outcomes = []
 let id
-for (const { nodes, seconds, concurrent, ...call } of JSON.parse(readFileSync(0, 'utf8'))) {
+for (const { nodes, seconds, concurrent, sequential, ...call } of JSON.parse(readFileSync(0, 'utf8'))) {
   for (const fields of [call.with, ...(call.with.actions ?? [])]) {
     if (fields.id === '$id') fields.id = id
   }
   try {
     const client = new Stockade(nodes, { timeout: 1000 * seconds, transport: process.argv[2] })
+    for (let count = 1; count < sequential; count++) await make(call, client)
     const [answer] = await Promise.all(Array.from({ length: concurrent || 1 }, () => make(call, client)))
     id = answer?.id ?? id
     outcomes.push({ answer })

@@ -69,7 +69,7 @@ foreach (json_decode(stream_get_contents(STDIN), true) as $one) {
     try {
         $client = new Stockade($one['nodes'], ca: $one['ca'] ?? null, timeout: $one['seconds']);
         // A PHP client makes one call at a time, so concurrent calls run in sequence.
-        for ($copy = 0; $copy < max(1, $one['concurrent']); $copy++) {
+        for ($copy = 0; $copy < max(1, $one['concurrent'], $one['sequential']); $copy++) {
             $answer = make($client, $one['call'], $one['with'], $one['take']);
         }
         $id = $answer['id'] ?? $id;

@@ -72,9 +72,13 @@ def main():
                 answer = stockade.webhook_event(secret, stockade.sign_webhook(secret, given["reference"]), given["reference"])
             elif sys.argv[1:] == ["async"]:
                 client = stockade.AsyncStockade(*one["nodes"], ca=one.get("ca"), timeout=one["seconds"])
+                for _ in range(one["sequential"] - 1):
+                    asyncio.run(make_async(client, *arguments))
                 answer = asyncio.run(gather(make_async(client, *arguments) for _ in copies))[0]
             else:
                 client = stockade.Stockade(*one["nodes"], ca=one.get("ca"), timeout=one["seconds"])
+                for _ in range(one["sequential"] - 1):
+                    make(client, *arguments)
                 with ThreadPoolExecutor(len(copies)) as threads:
                     calls = [threads.submit(make, client, *arguments) for _ in copies]
                 answer = [call.result() for call in calls][0]
