@@ -51,7 +51,7 @@ const sheddablePaths = ['/v1/tokens', '/v1/reservations', '/v1/reservations/batc
  * @property {boolean} [mayHaveTakenEffect] Whether an earlier attempt has an unknown outcome.
  * @property {string} node The node of the latest attempt.
  * @property {number} [sentAt] When the latest attempt started, on the clock of performance.now.
- * @property {boolean} [hasExcusedNode] Whether the call has stayed with a busy node after a failure other than overload.
+ * @property {boolean} [hasExcusedNode] Whether the call has stayed with a busy node after an error response other than overload.
  * @property {QueuedItem | undefined} item It is defined while the attempts of the call can join a batch.
  * @property {AbortSignal | undefined} [signal] The caller's signal. Such a call never joins a batch.
  */
@@ -94,9 +94,9 @@ class Client {
   #credentials
   #timeout
   #probeDelay
-  #sheddableLane = new Lane(singleLimits)
+  #sheddableLane
   #urgentLane = new Lane(singleLimits)
-  #waitingLane = new Lane(waitingLimits)
+  #waitingLane
   /** @type {Batcher | undefined} */
   #batcher
 
@@ -108,6 +108,9 @@ class Client {
     if (![nodes].flat()[0]) throw new TypeError("at least one node address is required")
     const urls = [nodes].flat().map((node) => (node.includes('://') ? node : `http://${node}`).replace(/\/$/, ''))
     this.#nodes = new NodeSelector(urls)
+    const pacer = urls.some((url) => /^https:/i.test(url)) ? new HandshakePacer() : undefined
+    this.#sheddableLane = new Lane(singleLimits, { pacer })
+    this.#waitingLane = new Lane(waitingLimits, { pacer: pacer && new WaitPacer(pacer) })
     this.#transport = transportNamed(transport)
     this.#credentials = token.trim() ? { Authorization: `Bearer ${token.trim()}` } : {}
     this.#timeout = timeout
@@ -225,10 +228,13 @@ class Client {
     // Without the await, this call would resume after the others in its batch, and miss their next batch.
     if ('sendBatch' in result) return await result.sendBatch()
     if (!('release' in result)) return result
+    let hasResponse = false
     try {
-      return call.signal?.aborted ? abortedAnswer(call) : await sendAlone()
+      const answer = call.signal?.aborted ? abortedAnswer(call) : await sendAlone()
+      hasResponse = answer.status !== 0
+      return answer
     } finally {
-      result.release()
+      result.release(hasResponse)
     }
   }
 
@@ -281,7 +287,7 @@ class Client {
   async #prepareRetry(call, answer) {
     const { unresponsive, retryAfter = 0 } = answer
     if (call.signal?.aborted) return false
-    if (!isOverload(answer)) this.#leaveUnlessBusy(call)
+    if (!isOverload(answer)) this.#leaveUnlessBusy(call, answer)
     if (unresponsive) call.grace = failoverGrace
     const pause = retryAfter > 0 ? retryAfter * (1000 + Math.random() * 500) : backoff(call.retries)
     if (Date.now() + pause > call.end + call.grace) return false
@@ -292,14 +298,14 @@ class Client {
 
   /**
    * Leaves the node of a failed attempt, unless the node served other calls while the attempt was late. That excuses
-   * the node only once per call, because it may lack just the leader of this call's shard.
+   * only one error response per call, because the node may lack just the leader of this call's shard.
    *
-   * @type {(call: Call) => void}
+   * @type {(call: Call, answer: Answer) => void}
    */
-  #leaveUnlessBusy(call) {
+  #leaveUnlessBusy(call, { status }) {
     const isBusy = this.#nodes.lastService(call.node) > (call.sentAt ?? Infinity) + this.#probeDelay
-    if (isBusy && !call.hasExcusedNode) call.hasExcusedNode = true
-    else this.#nodes.leave(call.node)
+    if (!isBusy || (status !== 0 && call.hasExcusedNode)) this.#nodes.leave(call.node)
+    else if (status !== 0) call.hasExcusedNode = true
   }
 
   /** @type {(call: Call, url: string, limit: number, request: OutgoingRequest) => Promise<CompleteResponse>} */
@@ -861,6 +867,107 @@ class QueuePolicy {
   }
 }
 
+// fetch opens a connection for each request that finds no idle one, and does not report the handshake. The pacers
+// therefore infer from the responses which requests need a new connection, and whether the node keeps up with them.
+
+/** A lane can always have this many requests in flight, and this many new connections more than it has working ones. */
+const minConnections = 16
+/** A new connection is stalled if it has no response after this many milliseconds, although a later request has one. */
+const stallTime = 100
+/** Node.js closes a connection that has been idle for this many milliseconds. */
+const idleConnectionTime = 4_000
+/** While handshakes are stalled, calls that wait for stock open one connection in this many milliseconds. */
+const slowWaitInterval = 500
+
+/**
+ * @typedef {object} Pacer Decides when a lane may send a request that could need a TLS handshake.
+ * @property {(now: number) => boolean} admits
+ * @property {(now: number) => (hasResponse: boolean) => void} start Counts a request, and returns the function that ends it.
+ */
+
+/** Estimates the idle connections that the requests of one lane have left behind. */
+class IdleConnections {
+  /** @type {number[]} When each connection became idle, oldest first. */
+  #idleSince = []
+
+  /** @type {(now: number) => number} */
+  count(now) {
+    while (now - (this.#idleSince[0] ?? Infinity) > idleConnectionTime) this.#idleSince.shift()
+    return this.#idleSince.length
+  }
+
+  /** @type {(now: number) => boolean} */
+  take(now) {
+    return this.count(now) > 0 && this.#idleSince.pop() !== undefined
+  }
+
+  add() {
+    this.#idleSince.push(performance.now())
+  }
+}
+
+/** Lets the connections of a lane double with each round of handshakes, and adds none while a handshake is stalled. */
+class HandshakePacer {
+  #idle = new IdleConnections()
+  /** @type {Set<{ sentAt: number }>} The requests on new connections, oldest first. */
+  #opening = new Set()
+  #inFlight = 0
+  /** When the newest request that has a response was sent. */
+  #newestAnsweredAt = -Infinity
+
+  /** @type {Pacer['admits']} */
+  admits(now) {
+    if (this.#inFlight < minConnections || this.#idle.count(now) > 0) return true
+    const working = this.#inFlight - this.#opening.size
+    return this.#opening.size < minConnections + working && !this.isStalled(now)
+  }
+
+  /** @type {(now: number) => boolean} */
+  isStalled(now) {
+    const [oldest] = this.#opening
+    return oldest !== undefined && oldest.sentAt < Math.min(now - stallTime, this.#newestAnsweredAt)
+  }
+
+  /** @type {Pacer['start']} */
+  start(now) {
+    const request = { sentAt: now }
+    if (!this.#idle.take(now)) this.#opening.add(request)
+    this.#inFlight++
+    return (hasResponse) => {
+      this.#opening.delete(request)
+      this.#inFlight--
+      if (!hasResponse) return
+      this.#idle.add()
+      this.#newestAnsweredAt = Math.max(this.#newestAnsweredAt, now)
+    }
+  }
+}
+
+/** Paces the calls that wait for stock. Their responses are late anyway, so it follows the handshakes of another lane. */
+class WaitPacer {
+  #handshakes
+  #idle = new IdleConnections()
+  #openedAt = -Infinity
+
+  /** @param {HandshakePacer} handshakes */
+  constructor(handshakes) {
+    this.#handshakes = handshakes
+  }
+
+  /** @type {Pacer['admits']} */
+  admits(now) {
+    return this.#idle.count(now) > 0 || !this.#handshakes.isStalled(now) || now - this.#openedAt >= slowWaitInterval
+  }
+
+  /** @type {Pacer['start']} */
+  start(now) {
+    if (!this.#idle.take(now)) this.#openedAt = now
+    return (hasResponse) => {
+      if (hasResponse) this.#idle.add()
+    }
+  }
+}
+
 // Lanes limit the number of concurrent requests, and therefore of connections. See docs/clients.md.
 
 /**
@@ -891,7 +998,7 @@ const hasRequestScopedIO =
 
 /**
  * @typedef {object} Turn The permission to send one request.
- * @property {() => void} release Must be called when the request has ended.
+ * @property {(hasResponse: boolean) => void} release Must be called when the request has ended.
  */
 
 /**
@@ -916,6 +1023,7 @@ const hasRequestScopedIO =
 class Lane {
   #limits
   #batchSender
+  #pacer
   /** @type {Ticket[]} */
   #queue = []
   /** @type {Set<{ started: number }>} The requests that occupy a slot, oldest first. */
@@ -931,9 +1039,12 @@ class Lane {
 
   /**
    * @param {LaneLimits} limits
-   * @param {BatchSender} [batchSender] Without it, each call gets its own request.
+   * @param {object} [options]
+   * @param {BatchSender} [options.batchSender] Without it, each call gets its own request.
+   * @param {Pacer | undefined} [options.pacer]
    */
-  constructor(limits, batchSender) {
+  constructor(limits, { batchSender, pacer } = {}) {
+    this.#pacer = pacer
     this.#limits = limits
     this.#batchSender = batchSender
   }
@@ -992,7 +1103,7 @@ class Lane {
   #startTurn(call, others) {
     const release = this.#occupySlot()
     if (others.length === 0) return { release }
-    const sendBatch = () => new Promise((resolve) => this.#batchSender?.send([{ call, resolve }, ...others]).finally(release))
+    const sendBatch = () => new Promise((resolve) => this.#batchSender?.send([{ call, resolve }, ...others]).finally(() => release(true)))
     return { sendBatch }
   }
 
@@ -1021,7 +1132,8 @@ class Lane {
       if (this.#clock - slot.started < this.#limits.slotTime) break
       this.#slots.delete(slot)
     }
-    return this.#slots.size < this.#limits.slots && this.#inFlight < this.#limits.maxInFlight
+    if (this.#slots.size >= this.#limits.slots || this.#inFlight >= this.#limits.maxInFlight) return false
+    return this.#pacer?.admits(performance.now()) ?? true
   }
 
   /** Counts a new request, and returns the function to call when the request has ended. */
@@ -1030,7 +1142,9 @@ class Lane {
     this.#slots.add(slot)
     this.#inFlight++
     const sentAt = Date.now()
-    return () => {
+    const endPacing = this.#pacer?.start(performance.now())
+    return (/** @type {boolean} */ hasResponse) => {
+      endPacing?.(hasResponse)
       this.#policy.recordResponse(sentAt, Date.now())
       this.#slots.delete(slot)
       this.#inFlight--
@@ -1240,7 +1354,7 @@ class Batcher {
 
   /** @type {(kind: QueuedItem['kind']) => Lane} */
   #newLane(kind) {
-    return new Lane(batchLimits, { maxSize: () => this.#maxSize, send: (tickets) => this.#send(kind, tickets) })
+    return new Lane(batchLimits, { batchSender: { maxSize: () => this.#maxSize, send: (tickets) => this.#send(kind, tickets) } })
   }
 
   /** @type {(kind: QueuedItem['kind'], tickets: Omit<Ticket, 'queuedAt'>[]) => Promise<void>} */

@@ -341,10 +341,11 @@ abstract class Client
     private function leaveUnlessBusy(array &$call): void
     {
         $lateAt = ($call['sentAt'] ?? INF) + NodeMonitor::probeDelay($this->timeout);
-        if ($this->selector->lastService($call['node']) > $lateAt && !isset($call['hasExcusedNode'])) {
+        $isBusy = $this->selector->lastService($call['node']) > $lateAt;
+        if ($isBusy && !isset($call['hasExcusedNode'])) {
             $call['hasExcusedNode'] = true;
         } else {
-            $this->selector->leave($call['node']);
+            $this->selector->leave($call['node'], isBusy: $isBusy);
         }
     }
 

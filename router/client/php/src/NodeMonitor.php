@@ -28,6 +28,8 @@ final class NodeMonitor
     private const PROBE_PATH = '/problems/overloaded';
 
     public readonly float $probeDelay;
+    /** How often the attempt's node has responded to a probe over a persistent socket. */
+    public int $socketResponses = 0;
     /**
      * The time since the current check started, which is negative until it starts. Only time spent waiting counts.
      * Otherwise, a process that lacks CPU time would make things worse with the TLS handshakes of needless probes.
@@ -111,7 +113,11 @@ final class NodeMonitor
             $this->probes[$target] = $this->probeWithSocket($target) ?? $this->probeWithCurl($target);
         }
         $this->advanceProbes();
-        if (self::responseTime($this->probes[$this->node]) !== null || $this->elapsed >= self::CHECK_TIMEOUT) {
+        $hasResponded = self::responseTime($this->probes[$this->node]) !== null;
+        if ($hasResponded && $this->probes[$this->node] instanceof SocketProbe) {
+            $this->socketResponses++;
+        }
+        if ($hasResponded || $this->elapsed >= self::CHECK_TIMEOUT) {
             $this->stop();
             $this->elapsed = -self::RECHECK_INTERVAL;
             return null;

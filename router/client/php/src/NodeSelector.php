@@ -75,10 +75,16 @@ final class NodeSelector
     /**
      * Moves on from a node that failed, by default to the one whose last failure is the oldest. A client that has
      * already left the node stays where it is.
+     *
+     * Other clients keep using a node that is only busy, because they would otherwise overload the remaining nodes.
      */
-    public function leave(int $node, ?int $next = null): void
+    public function leave(int $node, ?int $next = null, bool $isBusy = false): void
     {
-        $this->setFailedAt($node, microtime(true));
+        if ($isBusy) {
+            $this->failedAt[$node] = microtime(true);
+        } else {
+            $this->setFailedAt($node, microtime(true));
+        }
         $this->prefer('');
         if ($this->current === $node) {
             $this->current = $next ?? $this->successorOf($node);

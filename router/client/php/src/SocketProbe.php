@@ -7,15 +7,15 @@ namespace Stockade;
 /**
  * One probe over a persistent socket. It never blocks, because the response to the call can arrive at any moment.
  *
- * The call often ends before its probe does, and closing the socket would cost the next probe a handshake. The socket
- * therefore stays open with a response outstanding. The next probe discards what has arrived before its start. Any
- * response after that shows that the node is running, whichever probe it belongs to.
+ * A handshake is expensive for a busy node, so the socket stays open for later probes and calls. If the call ends before
+ * its probe, the response stays outstanding. The next probe discards that response if it has arrived, and otherwise
+ * waits for it instead of sending another request.
  *
  * @internal
  */
 final class SocketProbe
 {
-    private const BLOCK_BYTES = 16384;
+    private const MAX_RESPONSE_BYTES = 16384;
 
     /** The status of the response, or 0 while there is none. */
     public int $status = 0;
@@ -24,9 +24,10 @@ final class SocketProbe
 
     private readonly float $startedAt;
     private bool $isConnected;
-    private bool $isSent = false;
+    /** Whether a response is outstanding. */
+    private bool $isWaiting;
+    private bool $hasSent = false;
     private bool $hasFailed = false;
-    private bool $hasReceived = false;
     private string $received = '';
 
     /** @param ?TlsSettings $tls It is null if the address needs no TLS. */
@@ -38,27 +39,40 @@ final class SocketProbe
     ) {
         $this->startedAt = microtime(true);
         $this->isConnected = !$socket->isNew;
+        $this->isWaiting = $socket->awaitsProbe;
         if ($socket->isNew) {
             $tls?->configure($socket->stream);
+        } elseif ($this->isWaiting) {
+            $this->receive();
+            $this->status = 0; // That response may be old.
         }
     }
 
-    /** Does the work that needs no waiting. Returns false if the connection has failed. */
+    /** Does the work that needs no waiting. Returns false if the connection has failed without a response. */
     public function advance(): bool
     {
         if (!$this->isConnected) {
             $this->connect();
         }
-        if ($this->isConnected && $this->status === 0) {
-            $this->isSent ? $this->receive() : $this->send();
+        if ($this->isConnected && $this->status === 0 && !$this->hasFailed) {
+            if ($this->isWaiting) {
+                $this->receive();
+            } else {
+                $this->send();
+            }
         }
-        return !$this->hasFailed;
+        return !$this->hasFailed || $this->status !== 0;
     }
 
     /** Returns the socket. */
     public function stop(): void
     {
-        $this->socket->release($this->isConnected && !$this->hasFailed, $this->hasReceived);
+        $isIntact = $this->isConnected && !$this->hasFailed && $this->received === '';
+        if ($isIntact && $this->isWaiting) {
+            $this->socket->releaseAwaitingProbe(isEarlierProbe: !$this->hasSent);
+        } else {
+            $this->socket->release($isIntact);
+        }
     }
 
     private function connect(): void
@@ -74,33 +88,25 @@ final class SocketProbe
 
     private function send(): void
     {
-        $this->read();
-        $this->isSent = true;
-        if (fwrite($this->socket->stream, $this->message) !== strlen($this->message)) {
-            $this->hasFailed = true;
-        }
+        $this->hasSent = true;
+        $this->isWaiting = true;
+        $this->hasFailed = fwrite($this->socket->stream, $this->message) !== strlen($this->message);
     }
 
     private function receive(): void
     {
-        $this->received .= $this->read();
-        if (preg_match('~^HTTP/1\.\d ([2-5]\d\d)~m', $this->received, $found)) {
-            $this->status = (int) $found[1];
-            $this->responseTime = microtime(true) - $this->startedAt;
-        } elseif (feof($this->socket->stream) || strlen($this->received) > self::BLOCK_BYTES) {
-            $this->hasFailed = true;
+        $this->received .= fread($this->socket->stream, self::MAX_RESPONSE_BYTES);
+        $parts = explode("\r\n\r\n", $this->received, 2);
+        if (count($parts) < 2 || !preg_match('~^HTTP/1\.(\d) ([2-5]\d\d)~', $this->received, $found)) {
+            $isInvalid = count($parts) === 2 || strlen($this->received) > self::MAX_RESPONSE_BYTES;
+            $this->hasFailed = $isInvalid || feof($this->socket->stream);
+            return;
         }
-    }
-
-    /** Returns the bytes that have arrived, up to about BLOCK_BYTES. */
-    private function read(): string
-    {
-        $bytes = '';
-        do {
-            $part = (string) fread($this->socket->stream, self::BLOCK_BYTES);
-            $bytes .= $part;
-        } while ($part !== '' && strlen($bytes) < self::BLOCK_BYTES);
-        $this->hasReceived = $this->hasReceived || $bytes !== '';
-        return $bytes;
+        $this->status = (int) $found[2];
+        $this->responseTime = microtime(true) - $this->startedAt;
+        $this->isWaiting = false;
+        $this->received = '';
+        $endsConnection = $found[1] === '0' || preg_match('/^Connection:.*close/mi', $parts[0]);
+        $this->hasFailed = $endsConnection || $parts[1] !== '';
     }
 }

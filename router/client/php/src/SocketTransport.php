@@ -71,8 +71,12 @@ final class SocketTransport
         // Socket functions report failures as warnings, which the application's handler might turn into exceptions.
         set_error_handler(static fn (): bool => true);
         try {
-            $socket = $this->borrowSocket($monitor->probeDelay);
-            if ($socket === null || ($socket->isNew && !$this->secure($socket->stream, $deadline, $monitor))) {
+            do {
+                $socket?->release(false);
+                $socket = $this->borrowSocket($monitor->probeDelay);
+                $isReady = $socket?->isNew ? $this->secure($socket->stream, $deadline, $monitor) : $socket !== null;
+            } while ($isReady === null);
+            if (!$isReady) {
                 $this->address = null;
                 return null;
             }
@@ -95,7 +99,7 @@ final class SocketTransport
         if ($this->address === null || $this->mayNeedProxy()) {
             return null;
         }
-        $socket = $this->borrowSocket($connectTimeout, forProbes: true);
+        $socket = $this->borrowSocket($connectTimeout, forProbe: true);
         $message = "HEAD $this->basePath$path HTTP/1.1\r\nHost: $this->hostHeader\r\n\r\n";
         return $socket === null ? null : new SocketProbe($socket, $message, $this->tls, $connectTimeout);
     }
@@ -142,7 +146,7 @@ final class SocketTransport
     }
 
     /** Connecting for a call blocks, so it gets only the time until the monitor would start to check the node. */
-    private function borrowSocket(float $connectTimeout, bool $forProbes = false): ?PersistentSocket
+    private function borrowSocket(float $connectTimeout, bool $forProbe = false): ?PersistentSocket
     {
         $settings = 'plain';
         if ($this->isSecure) {
@@ -152,22 +156,28 @@ final class SocketTransport
         if ($settings === null) {
             return null;
         }
-        return PersistentSocket::borrow($this->address, $settings, $connectTimeout, $forProbes);
+        return PersistentSocket::borrow($this->address, $settings, $connectTimeout, $forProbe);
     }
 
     /**
      * Performs the TLS handshake of a new socket, if the address needs one. Returns false if the handshake fails.
+     * Returns null if a probe has connected first, so that the call should take its socket. A busy node serves the
+     * newest handshake first.
      *
      * @param resource $stream
      */
-    private function secure(mixed $stream, float $deadline, NodeMonitor $monitor): bool
+    private function secure(mixed $stream, float $deadline, NodeMonitor $monitor): ?bool
     {
         if ($this->tls === null) {
             return true;
         }
         $this->tls->configure($stream);
+        $socketResponses = $monitor->socketResponses;
         try {
             while (($isVerified = $this->tls->advanceHandshake($stream, $monitor->probeDelay)) === null) {
+                if ($monitor->socketResponses > $socketResponses) {
+                    return null;
+                }
                 self::await($stream, $deadline, $monitor);
             }
             return $isVerified;
@@ -227,9 +237,13 @@ final class SocketTransport
         if ($remaining <= 0) {
             throw new TransportError('the attempt timed out');
         }
+        $socketResponses = $monitor->socketResponses;
         $replacement = $monitor->check();
         if ($replacement !== null) {
             throw new TransportError(NodeMonitor::UNRESPONSIVE, replacement: $replacement);
+        }
+        if ($monitor->socketResponses > $socketResponses) {
+            return; // The caller may prefer the socket of the probe.
         }
         $readable = [$stream];
         $writable = $orWritable ? [$stream] : null;

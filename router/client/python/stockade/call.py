@@ -32,7 +32,7 @@ class Call(ABC):
     pause = 0.0  # The time to wait before the next attempt.
     _grace = 0.0  # The time beyond the deadline that retries can use.
     _retries = 0
-    _has_excused_node = False  # Whether the call has stayed with a busy node after a failure other than overload.
+    _has_excused_node = False  # Whether the call has stayed with a busy node after an error response other than overload.
 
     def __init__(self, failover: Failover, timeout: float, wait: float) -> None:
         self.waits_for_stock = wait > 0
@@ -70,19 +70,19 @@ class Call(ABC):
         attempt.may_have_taken_effect = self.is_unknown()
         return attempt
 
-    def _leave_unless_busy(self, attempt: Attempt) -> None:
-        """Excuses a busy node only once, because the node may lack just the leader of this call's shard."""
-        if self._failover.is_busy(attempt.node, attempt.sent_at) and not self._has_excused_node:
-            self._has_excused_node = True
-        else:
+    def _leave_unless_busy(self, attempt: Attempt, answer: Answer) -> None:
+        """Excuses only one error response of a busy node, because it may lack just the leader of this call's shard."""
+        if not self._failover.is_busy(attempt.node, attempt.sent_at) or (answer.status and self._has_excused_node):
             self._failover.leave(attempt.node)
+        elif answer.status:
+            self._has_excused_node = True
 
     def _prepare_retry(self, attempt: Attempt, answer: Answer) -> None:
         """Chooses the node and the pause after a failed attempt. It ends the call if there is no time for a retry."""
         if self.is_over:  # The caller has aborted the attempt, so the node is not at fault.
             return
         if not answer.is_overload():
-            self._leave_unless_busy(attempt)
+            self._leave_unless_busy(attempt, answer)
         if isinstance(answer.cause, UnresponsiveError):
             self._grace = FAILOVER_GRACE
         self.pause = answer.retry_after * random.uniform(1, 1.5) or backoff(self._retries)

@@ -11,7 +11,7 @@ import math
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, suppress
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Mapping, Optional, Sequence, Union
 
@@ -141,9 +141,9 @@ class Client:
 
     def _read_node(self, stream: Stream, at: int, url: str) -> Iterator[Any]:
         """Yields the events of one connection, and then raises the reason why the connection ended."""
-        exchange = Exchange(self._transport.new_connection(at))
+        exchange = Exchange(self._transport.new_pool(at))  # A stream has a connection of its own.
         stream.exchange = exchange
-        with closing(exchange.connection), exchange.connection.discard_on_error():
+        with exchange.discard_on_error():
             send = partial(exchange.send, "GET", url, None, self._transport.headers, SILENCE)
             with self._transport.failover.monitor(at, send, exchange.abort) as answer:
                 if answer.status != 200:
@@ -153,7 +153,7 @@ class Client:
                     if event is None:
                         raise Answer(answer.status, line).error()
                     yield event
-        raise ConnectionError("the event stream ended")
+            raise ConnectionError("the event stream ended")
 
 
 class Stream:

@@ -5,9 +5,8 @@ from __future__ import annotations
 import os
 import socket
 import ssl
-from contextlib import contextmanager
 from http.client import HTTPConnection, HTTPSConnection
-from typing import Any, Generator, Mapping, Optional
+from typing import Any, Mapping, Optional
 
 
 class Connection(HTTPConnection):
@@ -34,18 +33,6 @@ class Connection(HTTPConnection):
     def discard(self) -> None:
         """Closes the connection after a failure. It must run in the thread that saw the failure."""
         self.close()
-
-    @contextmanager
-    def discard_on_error(self) -> Generator[None, None, None]:
-        """Discards the connection if the block fails. All I/O that can raise an error belongs in such a block."""
-        try:
-            yield
-        except GeneratorExit:  # The reader of a stream has stopped, possibly during interpreter shutdown.
-            self.close()
-            raise
-        except BaseException:
-            self.discard()
-            raise
 
 
 class SecureConnection(Connection, HTTPSConnection):

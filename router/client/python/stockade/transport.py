@@ -5,23 +5,20 @@ from __future__ import annotations
 import logging
 import re
 import socket
-import threading
 import time
-from collections import defaultdict
-from concurrent.futures import Future
-from contextlib import suppress
+from contextlib import contextmanager, suppress
+from functools import partial
 from http.client import HTTPException, HTTPResponse
-from typing import Mapping, Optional, Sequence
+from typing import Generator, Mapping, NamedTuple, Optional, Sequence
 
 from .address import Address, parse_address
 from .attempt import ATTEMPT, SLACK, AbortHandle
-from .connection import Connection, SecureConnection, Trust, is_reusable
+from .connection import Connection, SecureConnection, Trust
 from .failover import Failover
+from .pool import Claim, Pool
 from .process import PerProcess
 from .protocol import Answer, Request, unbuildable
-from .workers import run_in_thread
 
-MAX_IDLE_CONNECTIONS = 160  # The limit for each node. Only calls that wait for stock can need more connections.
 PROBE_PATH = "/problems/overloaded"  # Both ports serve this small static page without a token.
 NETWORK_ERRORS = (OSError, HTTPException, ValueError)
 ADDRESS_ADVICE = "use an address such as https://10.0.0.1:8400"
@@ -32,56 +29,71 @@ RATE_LIMIT = re.compile(r";\s*q=([0-9]{1,18})")  # The requests per second in th
 class Exchange:
     """One request to one node, which another thread can abort."""
 
-    def __init__(self, connection: Connection) -> None:
-        self.connection = connection
+    def __init__(self, pool: Pool, is_urgent: bool = False) -> None:
+        """An urgent request gets a connection before the others."""
         self.sent = False  # Whether the request may have reached the node.
+        self._pool = pool
+        self._is_urgent = is_urgent
         self._aborted = False
+        self._connection: Optional[Connection] = None
         self._socket: Optional[socket.socket] = None
-        self._connect_ended: Optional[threading.Event] = None
+        self._claim: Optional[Claim] = None
 
     def send(self, method: str, url: str, body: Optional[bytes], headers: Mapping[str, str], timeout: float) -> HTTPResponse:
-        """Sends the request, and returns when the response headers have arrived."""
-        if self.connection.sock and not is_reusable(self.connection.sock):
-            self.connection.discard()
-        if not self.connection.sock:
-            self._connect(min(timeout, ATTEMPT + SLACK))
-        self._socket = self.connection.sock
-        self.connection.sock.settimeout(timeout)
+        """Sends the request, and returns when the response headers have arrived. Call it within discard_on_error."""
+        connection = self._pool.take_idle() or self._wait_for_connection(min(timeout, ATTEMPT + SLACK))
+        self._connection = connection
+        self._socket = connection.sock
+        connection.sock.settimeout(timeout)
         if self._aborted:
             raise ConnectionAbortedError("the attempt was aborted")
         self.sent = True
-        self.connection.request_in_one_write(method, url, body, headers)
-        return self.connection.getresponse()
+        connection.request_in_one_write(method, url, body, headers)
+        return connection.getresponse()
 
-    def _connect(self, timeout: float) -> None:
-        """Connects in another thread, because abort cannot interrupt a name lookup or a connect."""
-
-        def connect() -> None:
-            with self.connection.discard_on_error():
-                self.connection.connect()
-
-        ended = threading.Event()
-        self._connect_ended = ended
-        self.connection.timeout = timeout
-        result: Future[None] = Future()
-        result.add_done_callback(lambda _: ended.set())
-        run_in_thread(connect, result)
-        if not self._aborted:
-            ended.wait()
+    def _wait_for_connection(self, timeout: float) -> Connection:
+        self._claim = Claim()
         if self._aborted:
-            result.add_done_callback(lambda _: self.connection.close())
             raise ConnectionAbortedError("the attempt was aborted")
-        result.result()
+        return self._pool.wait(self._claim, timeout, self._is_urgent)
+
+    @contextmanager
+    def discard_on_error(self) -> Generator[None, None, None]:
+        """Discards the connection if the block fails. All I/O that can raise an error belongs in such a block."""
+        try:
+            yield
+        except GeneratorExit:  # The reader of a stream has stopped, possibly during interpreter shutdown.
+            if self._connection:
+                self._connection.close()
+            raise
+        except BaseException:
+            if self._connection:
+                self._connection.discard()
+            raise
+
+    def keep_connection(self) -> None:
+        """Returns the connection to its pool, after a complete response."""
+        if self._connection and self._aborted:
+            self._connection.close()
+        elif self._connection:
+            self._pool.keep(self._connection)
 
     def abort(self) -> None:
         """Makes the thread that waits for the response fail. That thread closes the connection."""
         self._aborted = True
-        if self._connect_ended:
-            self._connect_ended.set()
+        if self._claim:
+            self._claim.has_ended.set()
         if self._socket:
             with suppress(OSError):  # The socket is already closed.
                 # SSLSocket.shutdown would turn off encryption while the other thread may still be sending.
                 socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
+
+
+class NodePools(NamedTuple):
+    """The connections to one node. Requests that wait for stock would otherwise occupy all of them."""
+
+    calls: Pool
+    waits: Pool
 
 
 class Transport:
@@ -94,7 +106,7 @@ class Transport:
         if token:
             self.headers["Authorization"] = f"Bearer {token.strip()}"
         self._trust = Trust(ca) if any(node.is_secure for node in self.nodes) else None
-        self._idle: PerProcess[defaultdict[int, list[Connection]]] = PerProcess(lambda: defaultdict(list))
+        self._pools = PerProcess(lambda: [NodePools(self.new_pool(at), self.new_pool(at)) for at in range(len(self.nodes))])
 
     def validate(self, headers: Mapping[str, str]) -> Optional[Answer]:
         """Returns the failure of a request with the given headers if it cannot be built, and otherwise None."""
@@ -112,10 +124,11 @@ class Transport:
         if failure:
             return failure
         sent_at = time.monotonic()
-        exchange = Exchange(self._take_connection(at))
+        pools = self._pools.get()[at]
+        exchange = Exchange(pools.waits if request.wait else pools.calls, is_urgent=not request.is_sheddable)
 
         def round_trip() -> Answer:
-            with exchange.connection.discard_on_error():
+            with exchange.discard_on_error():
                 with exchange.send(request.method, self.url(at, request.url), request.body, headers, timeout) as response:
                     return read_answer(response)
 
@@ -125,50 +138,41 @@ class Transport:
             answer = self.failover.monitor(at, round_trip, exchange.abort)
         except NETWORK_ERRORS as cause:
             # After a failover of a load balancer, all connections are broken but look open. Each would cost a retry.
-            if not (abort_handle and abort_handle.is_aborted) and not self.failover.is_busy(at, sent_at):
-                close_all(self._idle.get()[at])
+            if exchange.sent and not (abort_handle and abort_handle.is_aborted) and not self.failover.is_busy(at, sent_at):
+                for pool in pools:
+                    pool.close_idle()
             return Answer(0, cause=cause, node=self.nodes[at].url, unsent=not exchange.sent)
         finally:
             if abort_handle:
                 abort_handle.detach()
         if answer.shows_service(request.url):
             self.failover.record_service(at)
-        self._keep_connection(at, exchange.connection)
+        exchange.keep_connection()
         return answer
-
-    def _take_connection(self, at: int) -> Connection:
-        try:
-            return self._idle.get()[at].pop()
-        except IndexError:
-            return self.new_connection(at)
-
-    def _keep_connection(self, at: int, connection: Connection) -> None:
-        idle = self._idle.get()[at]
-        if len(idle) < MAX_IDLE_CONNECTIONS:
-            idle.append(connection)
-        else:
-            connection.close()
 
     def _probe(self, at: int, timeout: float) -> bool:
         """Reports whether a node responds. The 503 of a node that is starting does not count."""
+        exchange = Exchange(self._pools.get()[at].calls, is_urgent=True)
         try:
-            connection = self._take_connection(at)
-            with connection.discard_on_error():
-                response = Exchange(connection).send("HEAD", self.url(at, PROBE_PATH), None, self.headers, timeout)
+            with exchange.discard_on_error():
+                response = exchange.send("HEAD", self.url(at, PROBE_PATH), None, self.headers, timeout)
                 response.close()
         except NETWORK_ERRORS:
             return False
-        self._keep_connection(at, connection)
+        exchange.keep_connection()
         return response.status != 503
+
+    def new_pool(self, at: int) -> Pool:
+        return Pool(partial(new_connection, self.nodes[at], self._trust))
 
     def url(self, at: int, path: str) -> str:
         return self.nodes[at].path_prefix + path
 
-    def new_connection(self, at: int) -> Connection:
-        node = self.nodes[at]
-        if self._trust and node.is_secure:
-            return SecureConnection(node.host, node.port, self._trust.context())
-        return Connection(node.host, node.port)
+
+def new_connection(node: Address, trust: Optional[Trust]) -> Connection:
+    if trust and node.is_secure:
+        return SecureConnection(node.host, node.port, trust.context())
+    return Connection(node.host, node.port)
 
 
 def valid_addresses(nodes: Sequence[str]) -> list[Address]:
@@ -181,12 +185,6 @@ def valid_addresses(nodes: Sequence[str]) -> list[Address]:
         else:
             logging.getLogger("stockade").warning("ignoring the malformed node address %r; %s", node, ADDRESS_ADVICE)
     return addresses
-
-
-def close_all(idle: list[Connection]) -> None:
-    with suppress(IndexError):  # Another thread has taken the last connection.
-        while idle:
-            idle.pop().close()
 
 
 def read_answer(response: HTTPResponse) -> Answer:
