@@ -134,6 +134,31 @@ test('a queued reservation is sent only if it has enough time left for a respons
   assert.deepEqual(await Promise.all(calls), ['invalid', 'reserved', 'reserved', 'temporary'])
 })
 
+test('no connection is added while a handshake is stalled, until it completes', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('https://stockade.invalid')
+  const availability = { sku: 'demo', status: 'on_sale', available: 1 }
+  const pass = async (/** @type {number} */ milliseconds) => {
+    for (let passed = 0; passed < milliseconds; passed += 20) await runtime.turn(20)
+  }
+  const countWaits = () => runtime.requests.filter(({ url }) => url.endsWith('/reservations')).length
+  void client.availability('demo')
+  await pass(200)
+  for (let count = 0; count < 200; count++) void client.availability('demo')
+  await pass(200)
+  assert.equal(runtime.requests.length, 16, 'the number of requests before the first response')
+  runtime.requests.pop()?.respond(availability)
+  await pass(200)
+  assert.equal(runtime.requests.length, 16, 'the number of requests while the first one is stalled')
+  for (let count = 0; count < 100; count++) void client.reserve({ sku: 'demo', quantity: 1, wait_ms: 5_000 })
+  await pass(200)
+  assert.equal(countWaits(), 1, 'the number of waits while a handshake is stalled')
+  for (const request of runtime.requests.splice(0, 16)) request.respond(availability)
+  await pass(200)
+  assert.equal(countWaits(), 100, 'the number of waits after the handshakes')
+  assert.equal(runtime.requests.length - 100, 48, 'the number of reads after the handshakes')
+})
+
 test('no timer can end a stream while its consumer processes an event', async ({ mock }) => {
   const timers = new Set()
   mock.method(globalThis, 'setTimeout', (/** @type {() => void} */ callback) => {

@@ -5,12 +5,12 @@ from __future__ import annotations
 import threading
 import time
 from collections import deque
-from concurrent.futures import Future
 from contextlib import suppress
+from functools import partial
 from typing import Callable, Optional
 
 from .connection import Connection, is_reusable
-from .workers import run_in_thread
+from .workers import start_job
 
 MAX_IDLE_CONNECTIONS = 160  # Only calls that wait for stock can need more connections.
 CONNECT_TIMEOUT = 6.0  # A busy node delays a handshake for up to five seconds.
@@ -24,7 +24,8 @@ SUCCESS_WINDOW = 0.5
 class Claim:
     """The place of one request in the queue for a connection. Setting has_ended ends the wait."""
 
-    def __init__(self) -> None:
+    def __init__(self, timeout: float) -> None:
+        self.timeout = timeout
         self.connection: Optional[Connection] = None
         self.error: Optional[BaseException] = None
         self.has_ended = threading.Event()
@@ -55,13 +56,13 @@ class Pool:
                 connection.discard()
         return None
 
-    def wait(self, claim: Claim, timeout: float, is_urgent: bool) -> Connection:
+    def wait(self, claim: Claim, is_urgent: bool) -> Connection:
         """Returns the next free connection, or raises the reason why there is none."""
         try:
             with self._lock:
                 self._claims.insert(0 if is_urgent else len(self._claims), claim)
             self._serve_claims()
-            claim.has_ended.wait(timeout)
+            claim.has_ended.wait(claim.timeout)
         finally:
             with self._lock, suppress(ValueError):  # The claim has been served.
                 self._claims.remove(claim)
@@ -97,14 +98,16 @@ class Pool:
             wanted = min(len(self._claims), MIN_HANDSHAKES + len(self._successes))
             missing = max(0, wanted - self._handshakes)
             self._handshakes += missing
+            patience = self._claims[0].timeout if self._claims else 0
         for _ in range(missing):
-            run_in_thread(self._connect, Future())
+            if not start_job(partial(self._connect, CONNECT_TIMEOUT)):
+                self._connect(patience)  # Without a thread, the handshake blocks the call.
 
-    def _connect(self) -> None:
+    def _connect(self, timeout: float) -> None:
         connection: Optional[Connection] = None
         try:
             connection = self._new_connection()
-            connection.timeout = CONNECT_TIMEOUT
+            connection.timeout = timeout
             connection.connect()
         except BaseException as error:
             if connection:

@@ -52,10 +52,10 @@ class Exchange:
         return connection.getresponse()
 
     def _wait_for_connection(self, timeout: float) -> Connection:
-        self._claim = Claim()
+        self._claim = Claim(timeout)
         if self._aborted:
             raise ConnectionAbortedError("the attempt was aborted")
-        return self._pool.wait(self._claim, timeout, self._is_urgent)
+        return self._pool.wait(self._claim, self._is_urgent)
 
     @contextmanager
     def discard_on_error(self) -> Generator[None, None, None]:
