@@ -58,8 +58,9 @@ func (t *Transport) InstallSnapshot(
 	defer func() { _ = nc.Close() }()
 	ctx, cancel := context.WithCancel(t.ctx)
 	defer cancel()
-	go closeWhenFollowerIsLost(ctx, nc, t.net.endpoint.Peer(string(id))) // It stops when ctx ends.
-	out := bufio.NewWriterSize(stallLimitingWriter{nc}, snapshotBufferSize)
+	writer := &stallLimitingWriter{conn: nc}
+	go closeWhenFollowerIsLost(ctx, writer, t.net.endpoint.Peer(string(id))) // It stops when ctx ends.
+	out := bufio.NewWriterSize(writer, snapshotBufferSize)
 	_, err = out.Write(peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindInstallSnapshot, Shard: t.shard}, installSnapshotMessage{req}))
 	if err == nil {
 		_, err = io.CopyN(out, data, req.Size)
@@ -113,7 +114,8 @@ func (n *Net) receiveSnapshot(nc net.Conn, from string, shard uint16) {
 		n.cfg.Log.Info("snapshot not installed", "shard", shard, "from", from, "error", err)
 		frame = peernet.AppendFrame(nil, peernet.Header{Kind: peernet.KindRejection}, peernet.Text(err.Error()))
 	}
-	_, _ = stallLimitingWriter{nc}.Write(frame) // If this write fails, the leader sees an error and retries.
+	out := &stallLimitingWriter{conn: nc}
+	_, _ = out.Write(frame) // If this write fails, the leader sees an error and retries.
 }
 
 // installSnapshot reads the request from r, queues it for the shard's Raft, and waits for Raft's response.

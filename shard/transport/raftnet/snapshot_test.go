@@ -15,6 +15,7 @@ import (
 // snapshotTransfer is a snapshot on its way from node a to node b. The test supplies the data, and plays b's Raft.
 type snapshotTransfer struct {
 	network *memnet.Network
+	sender  *testNode
 	data    *io.PipeWriter
 	rpc     raft.RPC
 	result  chan error // receives the result of InstallSnapshot
@@ -32,7 +33,7 @@ func withSnapshotTransfer(t *testing.T, f func(*testing.T, *snapshotTransfer)) {
 			check(t, from.FailSlowlyIfAbsent("b", 1))
 			source, data := io.Pipe()
 			defer data.Close()
-			s := &snapshotTransfer{network: n, data: data, result: make(chan error, 1)}
+			s := &snapshotTransfer{network: n, sender: a, data: data, result: make(chan error, 1)}
 			go func() {
 				defer source.Close()
 				req := &raft.InstallSnapshotRequest{Term: 1, Size: testSnapshotParts * snapshotBufferSize}
@@ -94,6 +95,22 @@ func TestWaitForLostInstallerEnds(t *testing.T) {
 		if err := <-s.result; err == nil || time.Since(lostAt) > 20*time.Second {
 			t.Errorf("InstallSnapshot returned %v after %v, want an error within 20s", err, time.Since(lostAt))
 		}
+	})
+}
+
+// A snapshot can fill the queues of a slow link, so that the nodes cannot reopen the connection that they share.
+func TestProgressingSnapshotOutlastsDisconnection(t *testing.T) {
+	withSnapshotTransfer(t, func(t *testing.T, s *snapshotTransfer) {
+		s.sender.endpoint.RetainPeers(func(string) bool { return false }) // The follower now counts as disconnected.
+		received := make(chan error, 1)
+		go func() { received <- s.receive() }()
+		for range testSnapshotParts - 1 {
+			time.Sleep(time.Second)
+			s.sendParts(1)
+		}
+		check(t, <-received)
+		s.rpc.Respond(&raft.InstallSnapshotResponse{Success: true}, nil)
+		check(t, <-s.result)
 	})
 }
 

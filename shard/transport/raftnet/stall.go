@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"sync/atomic"
 	"time"
 
 	"stockade/internal/keepalive"
@@ -24,8 +25,9 @@ const (
 	// reads a snapshot in its main loop, and the follower cannot vote meanwhile.
 	lostSenderStall   = 3500 * time.Millisecond
 	lostSenderAbsence = 2 * time.Second
-	// lostFollowerAbsence is how long a leader continues a transfer to a follower that is disconnected.
-	lostFollowerAbsence = 15 * time.Second
+	// A follower is lost if its transfer has paused and it has been disconnected, both for lostFollowerSilence. The
+	// disconnection alone proves nothing, because a snapshot can fill a slow link so that no handshake completes in time.
+	lostFollowerSilence = 15 * time.Second
 	// stallCheckInterval is how often these limits are checked.
 	stallCheckInterval = 250 * time.Millisecond
 )
@@ -42,13 +44,17 @@ func hasBeenDisconnectedFor(p *peernet.Peer, d time.Duration) bool {
 
 // closeWhenFollowerIsLost closes the connection of a snapshot when its follower is lost or ctx ends. A deadline would not
 // suffice, because a follower sends nothing while it installs the snapshot, which can take minutes.
-func closeWhenFollowerIsLost(ctx context.Context, conn net.Conn, follower *peernet.Peer) {
+func closeWhenFollowerIsLost(ctx context.Context, w *stallLimitingWriter, follower *peernet.Peer) {
+	progressAt := time.Now()
 	for sleep.For(ctx, stallCheckInterval) {
-		if hasBeenDisconnectedFor(follower, lostFollowerAbsence) {
+		if w.hasWritten.Swap(false) {
+			progressAt = time.Now()
+		}
+		if time.Since(progressAt) >= lostFollowerSilence && hasBeenDisconnectedFor(follower, lostFollowerSilence) {
 			break
 		}
 	}
-	_ = conn.Close()
+	_ = w.conn.Close()
 }
 
 // stallLimitingReader reads a snapshot from a connection until the transfer stalls or its sender is lost. All later
@@ -81,12 +87,16 @@ func (r *stallLimitingReader) Read(b []byte) (int, error) {
 }
 
 // stallLimitingWriter writes to a connection. Each write must complete within maxWriteTime.
-type stallLimitingWriter struct{ conn net.Conn }
+type stallLimitingWriter struct {
+	conn       net.Conn
+	hasWritten atomic.Bool // A write has ended since closeWhenFollowerIsLost last checked.
+}
 
 // Write implements io.Writer.
-func (w stallLimitingWriter) Write(b []byte) (int, error) {
+func (w *stallLimitingWriter) Write(b []byte) (int, error) {
 	if err := w.conn.SetWriteDeadline(time.Now().Add(maxWriteTime)); err != nil {
 		return 0, err
 	}
+	defer w.hasWritten.Store(true)
 	return w.conn.Write(b)
 }
