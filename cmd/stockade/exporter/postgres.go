@@ -140,16 +140,17 @@ func (p *Postgres) checkTablesBelongToCluster(ctx context.Context, id string) er
 	return nil
 }
 
-// connect connects to a server in the URL that accepts writes.
-func (p *Postgres) connect(ctx context.Context) error {
+// newConnConfig returns the configuration of a connection to a server in the URL that accepts writes.
+func (p *Postgres) newConnConfig() (*pgx.ConnConfig, error) {
 	config, err := pgx.ParseConfig(p.URL)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if config.ConnectTimeout == 0 {
 		config.ConnectTimeout = connectTimeout
 	}
-	config.DialFunc = keepalive.NewDialer(keepalive.Timeout).DialContext
+	// A shorter limit would fail a batch that waits for a lock, because the server does not read the rest of it meanwhile.
+	config.DialFunc = keepalive.NewDialer(p.Timeout).DialContext
 	if config.ValidateConnect == nil { // target_session_attrs is missing or "any".
 		config.ValidateConnect = pgconn.ValidateConnectTargetSessionAttrsReadWrite
 	}
@@ -157,6 +158,15 @@ func (p *Postgres) connect(ctx context.Context) error {
 	// A named statement would belong to one session of a pooler. Its plan would also keep scanning tables that were
 	// small before a sale.
 	config.DefaultQueryExecMode = pgx.QueryExecModeCacheDescribe
+	return config, nil
+}
+
+// connect opens p.conn.
+func (p *Postgres) connect(ctx context.Context) error {
+	config, err := p.newConnConfig()
+	if err != nil {
+		return err
+	}
 	p.conn, err = pgx.ConnectConfig(ctx, config)
 	if err != nil {
 		return err
