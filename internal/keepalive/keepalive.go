@@ -14,8 +14,9 @@ import (
 const (
 	// Timeout is how long the peer of an outgoing connection may be silent. It lets TCP retransmit a packet six times.
 	Timeout = 15 * time.Second
-	// NodeTimeout replaces Timeout for connections to the peer port of a node. A snapshot starts over if its connection
-	// fails, so it must outlast the longest pauses of a lossy link. Package peernet notices a lost node much sooner.
+	// NodeTimeout replaces Timeout for connections to the peer port or the admin port. A snapshot or a restore starts over
+	// if its connection fails, so it must outlast the longest pauses of a lossy link or a busy node. Package peernet
+	// notices a lost node much sooner.
 	NodeTimeout = time.Minute
 	// probes is how many TCP keep-alive probes in a row must be lost before an idle connection fails.
 	probes = 4
@@ -42,14 +43,14 @@ func probeUntil(timeout time.Duration) net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: interval, Interval: interval, Count: probes}
 }
 
-// NewTransport returns a copy of http.DefaultTransport whose connections fail after Timeout of silence.
-func NewTransport(dialTimeout time.Duration) *http.Transport {
+// NewTransport returns a copy of http.DefaultTransport whose connections fail after timeout of silence.
+func NewTransport(dialTimeout, timeout time.Duration) *http.Transport {
 	t := http.DefaultTransport.(*http.Transport).Clone()
-	dialer := NewDialer(Timeout)
+	dialer := NewDialer(timeout)
 	dialer.Timeout = dialTimeout
 	t.DialContext = dialer.DialContext
 	// A request that times out does not close its HTTP/2 connection, so all retries would use the same one. Unlike the
 	// probes of TCP, pings also pass through a TCP proxy.
-	t.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: Timeout - pingAfter}
+	t.HTTP2 = &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: timeout - pingAfter}
 	return t
 }

@@ -25,7 +25,7 @@ func TestTransportReplacesSilentHTTP2Connection(t *testing.T) {
 		go func() { _ = server.Serve(listener) }()
 		defer server.Close()
 
-		transport := NewTransport(time.Second)
+		transport := NewTransport(time.Second, Timeout)
 		transport.Proxy = nil
 		transport.Protocols = &http2
 		transport.DialContext = func(ctx context.Context, _, addr string) (net.Conn, error) {

@@ -32,7 +32,7 @@ const (
 // httpClient does not follow redirects. Following one would turn the POST into a GET without spans, for which a
 // receiver might return 200.
 var httpClient = &http.Client{
-	Transport:     keepalive.NewTransport(sendTimeout),
+	Transport:     keepalive.NewTransport(sendTimeout, keepalive.Timeout),
 	CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 }
 

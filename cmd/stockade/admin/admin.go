@@ -93,7 +93,7 @@ func NewHTTPClient(s settings.Values) (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	transport := keepalive.NewTransport(dialTimeout)
+	transport := keepalive.NewTransport(dialTimeout, keepalive.NodeTimeout)
 	transport.TLSClientConfig = t
 	token, err := s.Token()
 	if err != nil || token == "" {

@@ -32,7 +32,7 @@ const (
 
 func (h *Webhook) configureHTTPClient() {
 	if h.http.Transport == nil {
-		t := keepalive.NewTransport(webhookTimeout)
+		t := keepalive.NewTransport(webhookTimeout, keepalive.Timeout)
 		t.MaxIdleConnsPerHost = maxConcurrentDeliveries
 		t.MaxConnsPerHost = maxConcurrentDeliveries
 		h.http.Transport = t
