@@ -25,7 +25,7 @@ type session struct {
 
 const (
 	// sessionTimeout limits how long a node serves one session. It protects against a coordinator that hangs. A
-	// coordinator that has died is detected within a minute anyway.
+	// coordinator that has died is detected within two minutes anyway.
 	sessionTimeout = time.Hour
 	// maxMessageBytes limits the size of a JSON message. The largest message contains the transfer vector of a
 	// shard.
