@@ -70,7 +70,7 @@ type LinkReport struct {
 
 // LinkState says which nodes have a poor link. The zero value is a cluster without one.
 //
-// If all paths are poor, the links of all nodes become poor at the same time, and recover at the same time. No node is
+// If all paths become poor, the links of all nodes become poor at the same time, and recover at the same time. No node is
 // then a better leader than another.
 type LinkState struct {
 	lastSuspects []string             // The nodes that the previous poll showed to have a poor link.
@@ -94,20 +94,17 @@ func (s LinkState) Next(now time.Time, reports map[string]LinkReport) LinkState 
 	if now.Before(s.suspendedUntil) {
 		return s
 	}
-	next := LinkState{
-		lastSuspects: findPoorLinks(reports),
-		poorUntil:    withoutExpired(s.poorUntil, now),
-		namedUntil:   withoutExpired(s.namedUntil, now),
+	next := LinkState{poorUntil: withoutExpired(s.poorUntil, now), namedUntil: withoutExpired(s.namedUntil, now)}
+	for _, report := range reports {
+		for _, node := range report.Verdict {
+			next.namedUntil[node] = now.Add(peerVerdictHold)
+		}
 	}
+	next.lastSuspects = next.findPoorLinks(reports)
 	isNew := func(node string) bool { return !slices.Contains(s.lastSuspects, node) && next.poorUntil[node].IsZero() }
 	if !slices.ContainsFunc(next.lastSuspects, isNew) {
 		for _, node := range next.lastSuspects {
 			next.poorUntil[node] = now.Add(poorLinkHold)
-		}
-	}
-	for _, report := range reports {
-		for _, node := range report.Verdict {
-			next.namedUntil[node] = now.Add(peerVerdictHold)
 		}
 	}
 	return next
@@ -133,12 +130,17 @@ func withoutExpired(deadlines map[string]time.Time, now time.Time) map[string]ti
 }
 
 // findPoorLinks returns the nodes to which one poll attributes the poor paths.
-func findPoorLinks(reports map[string]LinkReport) (nodes []string) {
+//
+// A link that is already poor needs no comparison with a better node. Otherwise, its node would lead again as soon as
+// another node stopped or lost a few packets. The exception is a majority of poor links, which must recover together.
+func (s LinkState) findPoorLinks(reports map[string]LinkReport) (nodes []string) {
 	paths := mergePaths(reports)
+	areMostLinksPoor := s.areMostLinksPoor(paths)
 	areAllPoor := true
 	for node := range paths {
 		isPoor := paths.areMostPoor(node)
-		if isPoor && paths.hasBetterNodeThan(node) {
+		isKnown := s.IsPoor(node) && !areMostLinksPoor
+		if isPoor && (isKnown || paths.hasBetterNodeThan(node)) {
 			nodes = append(nodes, node)
 		}
 		_, hasReported := reports[node] // Without all reports, a node with a poor link sees only poor paths.
@@ -148,6 +150,17 @@ func findPoorLinks(reports map[string]LinkReport) (nodes []string) {
 		return slices.Collect(maps.Keys(paths))
 	}
 	return nodes
+}
+
+// areMostLinksPoor reports whether more than half of the nodes in paths already have a poor link.
+func (s LinkState) areMostLinksPoor(paths pathTable) bool {
+	poor := 0
+	for node := range paths {
+		if s.IsPoor(node) {
+			poor++
+		}
+	}
+	return 2*poor > len(paths)
 }
 
 // pathTable holds each measured path under both of its ends.
@@ -186,7 +199,11 @@ func (t pathTable) areMostPoor(node string) bool {
 }
 
 // hasBetterNodeThan reports whether another node has much better paths to at least half of the remaining nodes.
+// It returns false if the node has only one measured path, because the other end of that path can be at fault.
 func (t pathTable) hasBetterNodeThan(node string) bool {
+	if len(t[node]) == 1 {
+		return false
+	}
 	var sum Path
 	for _, path := range t[node] {
 		sum = sum.add(path)

@@ -48,6 +48,8 @@ func withoutNodes(reports map[string]LinkReport, nodes ...string) map[string]Lin
 func TestFindPoorLinks(t *testing.T) {
 	type paths = map[string]Path
 	veryLossy, slightlyLossy := Path{Sent: 100, Lost: 20, LossySeconds: 15}, Path{Sent: 100, Lost: 2, LossySeconds: 2}
+	// Outages are retained for longer than packet counts, so only the path to a is still measured for the stopped d.
+	stoppedPeer := paths{"a-b": flappingPath, "a-c": flappingPath, "a-d": {Outages: 2}, "b-d": {}, "c-d": {}}
 	twoOfFive := paths{}
 	for _, key := range strings.Fields("a-b a-c a-d a-e b-c b-d b-e") {
 		twoOfFive[key] = lossyPath
@@ -71,10 +73,11 @@ func TestFindPoorLinks(t *testing.T) {
 		"the third path is not measured": {withoutNodes(reportsOf("abc", paths{"a-b": lossyPath, "a-c": lossyPath, "b-c": {Sent: 3}}), "c"), ""},
 		"the node does not respond":      {withoutNodes(pathsOfA(lossyPath), "a"), "a"},
 		"the node gets no response":      {withoutNodes(pathsOfA(lossyPath), "b", "c"), ""},
+		"a stopped node had a poor peer": {withoutNodes(reportsOf("abcd", stoppedPeer), "d"), "a"},
 		"two of five links are poor":     {reportsOf("abcde", twoOfFive), "ab"},
 		"two of four links are poor":     {reportsOf("abcd", twoOfFive), "ab"},
 	} {
-		if got := strings.Join(slices.Sorted(slices.Values(findPoorLinks(c.reports))), ""); got != c.want {
+		if got := strings.Join(slices.Sorted(slices.Values(LinkState{}.findPoorLinks(c.reports))), ""); got != c.want {
 			t.Errorf("%s: findPoorLinks returned %q, want %q", name, got, c.want)
 		}
 	}
@@ -110,6 +113,28 @@ func TestPoorLinkMustStayGoodToRecover(t *testing.T) {
 	p.expect("a", pollInterval, pathsOfA(lossyPath))
 	p.expect("a", poorLinkHold-pollInterval, pathsOfA(goodPath))
 	p.expect("", pollInterval, pathsOfA(goodPath))
+}
+
+// TestLinkStaysPoorWithoutGoodPathToCompare checks that a node does not regain leadership while it still loses packets.
+func TestLinkStaysPoorWithoutGoodPathToCompare(t *testing.T) {
+	type paths = map[string]Path
+	slightlyLossy := Path{Sent: 100, Lost: 2, LossySeconds: 2}
+	for name, later := range map[string]map[string]LinkReport{
+		"another node stops":            withoutNodes(reportsOf("abc", paths{"a-b": lossyPath, "a-c": {}, "b-c": {}}), "c"),
+		"the third path is nearly poor": reportsOf("abc", paths{"a-b": lossyPath, "a-c": lossyPath, "b-c": slightlyLossy}),
+		"the third path is poor":        reportsOf("abc", paths{"a-b": lossyPath, "a-c": lossyPath, "b-c": lossyPath}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := linkPoller{t: t}
+			p.expect("", pollInterval, pathsOfA(lossyPath))
+			p.expect("a", pollInterval, pathsOfA(lossyPath))
+			p.expect("a", 2*poorLinkHold, later)
+
+			later["a"] = LinkReport{Paths: later["a"].Paths, Verdict: p.state.Verdict()}
+			restarted := linkPoller{t: t}
+			restarted.expect("a", poorLinkHold, later)
+		})
+	}
 }
 
 func TestAllLinksBecomePoorAndRecoverTogether(t *testing.T) {
