@@ -154,7 +154,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The network between nodes is slow or loses packets
-          description: "{{ with $labels.node }}The network link of node {{ . }} loses packets or goes down repeatedly. Nodes with better links lead its shards.{{ else }}A round trip from {{ $labels.instance }} to a majority of the nodes takes {{ $value | humanizeDuration }}.{{ end }} Reservations and sold-out responses can be slow."
+          description: "{{ with $labels.instance }}A round trip from {{ . }} to a majority of the nodes takes {{ $value | humanizeDuration }}.{{ else }}The network link of node {{ $labels.node }} loses packets or goes down repeatedly. Nodes with better links lead its shards.{{ end }} Reservations and sold-out responses can be slow."
           runbook: docs/runbooks/StockadeSlowNetwork.md
       - alert: StockadeSalesStopped
         # Only recent leaders count, because a replica that is cut off does not learn that sales have resumed.

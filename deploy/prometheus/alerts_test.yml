@@ -333,6 +333,16 @@ tests:
         exp_alerts:
           - exp_labels: {instance: n1, severity: warning}
             exp_annotations: {"summary": "The network between nodes is slow or loses packets", "description": "A round trip from n1 to a majority of the nodes takes 15ms. Reservations and sold-out responses can be slow.", "runbook": "docs/runbooks/StockadeSlowNetwork.md"}
+  - name: A round trip is too long, and the target has the label "node", as is common in Kubernetes
+    interval: 15s
+    input_series:
+      - {series: 'stockade_majority_round_trip_seconds{instance="n1",node="worker-7"}', values: "0.08x20"}
+    alert_rule_test:
+      - alertname: StockadeSlowNetwork
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {instance: n1, node: worker-7, severity: warning}
+            exp_annotations: {"summary": "The network between nodes is slow or loses packets", "description": "A round trip from n1 to a majority of the nodes takes 80ms. Reservations and sold-out responses can be slow.", "runbook": "docs/runbooks/StockadeSlowNetwork.md"}
   - name: A node's link is poor, so that some scrapes of that node fail
     interval: 15s
     input_series:
