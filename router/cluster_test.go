@@ -151,6 +151,17 @@ func TestOutageStartTime(t *testing.T) {
 	}
 }
 
+// TestOnlyLiveNodesReportPoorLinks checks that the last report of a stopped node does not blame a link forever.
+func TestOnlyLiveNodesReportPoorLinks(t *testing.T) {
+	statuses := []shardrpc.MemberStatus{
+		{Node: "a", Status: shardrpc.Status{PoorLinks: []shardrpc.NodeID{"b"}}},
+		{Node: "b", Err: errors.New("down"), Status: shardrpc.Status{PoorLinks: []shardrpc.NodeID{"a"}}},
+	}
+	if a, b := hasPoorLink(statuses, "a"), hasPoorLink(statuses, "b"); a || !b {
+		t.Errorf("hasPoorLink returned %v for a and %v for b, want false and true", a, b)
+	}
+}
+
 // TestShardReplicas checks that a shard's status lists the replicas of the live nodes, sorted by node.
 func TestShardReplicas(t *testing.T) {
 	report := func(id string, s shardrpc.ShardStatus) shardrpc.MemberStatus {

@@ -114,6 +114,31 @@ func TestCheckChangeIsSafe(t *testing.T) {
 	}
 }
 
+// TestPreferredLeaderAvoidsPoorLinks checks that no leadership transfer is reported as pending that the leaders would
+// not start.
+func TestPreferredLeaderAvoidsPoorLinks(t *testing.T) {
+	for _, test := range []struct{ poorLinks, slowDisks, want string }{
+		{poorLinks: "a", want: "b"},
+		{poorLinks: "a", slowDisks: "b", want: "c"},
+		{poorLinks: "a", slowDisks: "bc", want: "b"},
+		{poorLinks: "abc", want: "a"},
+		{poorLinks: "abc", slowDisks: "a", want: "b"},
+	} {
+		config := &clusterconfig.Cluster{Hosts: [][]string{{"a", "b", "c"}}}
+		var status api.Cluster
+		for _, id := range config.Hosts[0] {
+			config.Members = append(config.Members, clusterconfig.Member{ID: shardrpc.NodeID(id)})
+			status.Nodes = append(status.Nodes, api.Node{
+				ID: id, Alive: true, PoorLink: strings.Contains(test.poorLinks, id), SlowDisk: strings.Contains(test.slowDisks, id),
+			})
+		}
+		if got := preferredLeader(config, &status, &api.Shard{}); got != test.want {
+			t.Errorf("with the poor links %q and the slow disks %q, preferredLeader returned %q, want %q",
+				test.poorLinks, test.slowDisks, got, test.want)
+		}
+	}
+}
+
 // TestEarlyUpgrade checks that a premature upgrade is rejected with the names of the nodes that block it.
 func TestEarlyUpgrade(t *testing.T) {
 	c := &clusterconfig.Cluster{Format: 4}
