@@ -275,7 +275,7 @@ type Readiness struct {
 
 	// Shards lists the readiness of each shard.
 	Shards []ShardReadiness `json:"shards,omitempty"`
-	// Warnings describes slow disks and long round trips anywhere in the cluster. They do not affect Ready. The
+	// Warnings describes slow disks and a slow network anywhere in the cluster. They do not affect Ready. The
 	// list is set only with strict=1.
 	Warnings []string `json:"warnings,omitempty"`
 }

@@ -15,8 +15,8 @@ import (
 // releases ignore an unknown header but reject an unknown parameter, and one health check must work for all nodes.
 const headerExcludeFallback = "X-Exclude-Fallback"
 
-const fallbackNodeDetail = "This node is ready, but it is a fallback node because it leads an active shard. " +
-	"Send requests to the other nodes while they are available."
+const fallbackNodeDetail = "This node is ready, but it is a fallback node because it leads an active shard " +
+	"or has a poor network link. Send requests to the other nodes while they are available."
 
 // Health reports the state of the process to the probes. Its methods are safe for concurrent use, and return
 // immediately from cached state.
@@ -53,7 +53,7 @@ func probeStartup(c *call) error {
 }
 
 // probeReadiness handles GET /readyz. With verbose=1, the response lists the state of every shard.
-// With strict=1 as well, it includes warnings about slow disks and round trips.
+// With strict=1 as well, it includes warnings about slow disks and a slow network.
 func probeReadiness(c *call) error {
 	verbose, strict := c.boolParam("verbose"), c.boolParam("strict")
 	if !verbose && !strict { // Operators and tools use these parameters, but load balancers do not.

@@ -40,8 +40,8 @@ func newHandoffCommand() *cobra.Command {
 		Long: `Transfer leadership of a shard to another node.
 
 With --to, the leader is pinned: it stays on that node when nodes join, leave or
-restart. Another node leads only while the pinned node is down, drained or has a
-slow disk. Pinning requires format version 6.
+restart. Another node leads only while the pinned node is down or drained, or has
+a slow disk or a poor network link. Pinning requires format version 6.
 
 Without --to, the command removes the pin, and Stockade chooses the new leader:
 another node that has a replica of the shard and is not drained.`,

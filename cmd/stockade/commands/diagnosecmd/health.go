@@ -38,7 +38,7 @@ the process does not respond, the exit code is 1.
 During a rolling restart, check each restarted process before you restart the next
 one. Use --wait to give the process time to catch up.
 
-Slow disks and long round trips anywhere in the cluster are printed as warnings.
+Slow disks and a slow network anywhere in the cluster are printed as warnings.
 They do not change the exit code, because a repair may require a restart.
 
 A process that fails this check may still be able to sell from some shards. Load
