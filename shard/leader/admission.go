@@ -35,6 +35,10 @@ func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 	if !mayBypass && fullReason == shardrpc.ReasonNone {
 		return false
 	}
+	if mayBypass && a.queues.isPullerBehind() {
+		a.respond(p, a.notApplied(shardrpc.ReasonOverloaded))
+		return true
+	}
 	predicted := a.predict(preview)
 	outcome := predicted.outcome
 	if outcome.Code == allocator.CodeSKUHasComponents {

@@ -117,3 +117,35 @@ func TestSlowClusterStillMovesUnits(t *testing.T) {
 		}
 	}, starve)
 }
+
+// TestSlowPullerShedsOnlyScarceSKUs lets the response to a waiting request occupy the puller, as a lack of CPU time does.
+func TestSlowPullerShedsOnlyScarceSKUs(t *testing.T) {
+	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
+		shard := c.shards[0]
+		c.createSKU(t, "gone", 0)
+		c.createSKU(t, "plenty", 1_000_000)
+		shard.proposeAndWait(t, newReserve(1, "plenty", 1), time.Minute)
+		isOccupied := make(chan struct{})
+		shard.frontend.Propose(&shardrpc.Proposal{
+			Command:           newReserve(2, "gone", 1).AppendTo(nil),
+			Deadline:          time.Now().Add(time.Minute),
+			WaitQueueDeadline: time.Now().Add(time.Second),
+			Done: func(shardrpc.Response) {
+				close(isOccupied)
+				time.Sleep(5 * maxStepDuration)
+			},
+		})
+		<-isOccupied
+		time.Sleep(2 * maxStepDuration)
+		if _, r := shard.proposeAndWait(t, newReserve(3, "gone", 1), time.Minute); r.Reason != shardrpc.ReasonOverloaded {
+			t.Errorf("the reservation of the sold-out SKU got %+v, want overloaded", r)
+		}
+		if _, r := shard.proposeAndWait(t, newReserve(4, "plenty", 1), time.Minute); r.Outcome != shardrpc.Applied {
+			t.Errorf("the reservation of the other SKU got %+v, want it applied", r)
+		}
+		time.Sleep(5 * maxStepDuration)
+		if result, _ := shard.proposeAndWait(t, newReserve(5, "gone", 1), time.Minute); result.Code != allocator.CodeInsufficientStock {
+			t.Errorf("a reservation after the overload got %v, want insufficient stock", result.Code)
+		}
+	})
+}

@@ -48,8 +48,10 @@ func (pl *puller) run(ctx context.Context) {
 		if applied == nil {
 			applied = pl.Replica.NextApply()
 		}
+		pl.queues.pullerBusySince.Store(new(time.Now()))
 		actions, next := pl.queues.step()
 		pl.executeAll(actions)
+		pl.queues.pullerBusySince.Store(nil)
 		reads, nextRead := pl.queues.startReads()
 		for _, read := range reads {
 			calls.Go(func() { pl.readShard(ctx, read) })
