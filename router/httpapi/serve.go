@@ -18,6 +18,7 @@ import (
 	"stockade/router/access"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/problems"
+	"stockade/shard/shardrpc"
 )
 
 // These are the media types of JSON request bodies.
@@ -165,7 +166,8 @@ func (c *call) dispatch() error {
 	}
 	timeout, given := c.parseTimeout(c.Router.DefaultTimeout())
 	if delay := c.head.Delay; delay.MustShed || delay.QueueTime > timeout/2 {
-		c.ctx = router.WithShedding(c.ctx)
+		// The body stays undecoded, because decoding a batch costs much of what serving it does.
+		return &router.Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
 	}
 	switch {
 	case !given && c.route.noDefaultTimeout:
