@@ -3,6 +3,7 @@ package client
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"stockade/router/api"
@@ -23,6 +24,8 @@ const (
 	maxTimeoutRatio = 2
 	// headroomDivisor determines the part of a call's remaining time that a batch leaves for its response to arrive.
 	headroomDivisor = 5
+	// shedItemRetryAfter stands in for the Retry-After header, which an overloaded item of a batch lacks.
+	shedItemRetryAfter = time.Second
 )
 
 // batchRoute is an endpoint for batches.
@@ -71,8 +74,11 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 	if result.outcome == outcomeRejected {
 		c.batchLimits.recordRejection(result.problem.Status, time.Now())
 	}
-	s.release()
-	completeBatch(batch, result, body)
+	setResults(batch, result, body)
+	s.release(slices.ContainsFunc(batch, func(a *queuedAttempt) bool { return a.result.isShed() }))
+	for _, a := range batch {
+		close(a.done)
+	}
 }
 
 // encode returns the body of a batch.
@@ -100,8 +106,8 @@ func (c *Client) batchTimeout(deadline time.Time) time.Duration {
 	return min(remaining-headroom, c.attemptTimeout)
 }
 
-// completeBatch gives each attempt its result, from the result and the response body of the whole batch.
-func completeBatch(batch []*queuedAttempt, result attemptResult, body []byte) {
+// setResults gives each attempt its result, from the result and the response body of the whole batch.
+func setResults(batch []*queuedAttempt, result attemptResult, body []byte) {
 	var response *api.BatchAnswer
 	if result.outcome == outcomeSucceeded {
 		response = decodeResponseInto(&api.BatchAnswer{Results: make([]api.BatchResult, 0, len(batch))}, &result, body)
@@ -118,7 +124,6 @@ func completeBatch(batch []*queuedAttempt, result attemptResult, body []byte) {
 		case outcomeRejected:
 			a.needsOwnRequest = true
 		}
-		close(a.done)
 	}
 }
 
@@ -128,6 +133,9 @@ func (a *queuedAttempt) setItemResult(r *api.BatchResult, isResponseShortened bo
 	case r.Status/100 != 2 && r.Problem != nil:
 		a.result.outcome = outcomeOfErrorStatus(r.Status)
 		a.result.problem = r.Problem
+		if a.result.isShed() {
+			a.result.retryAfter = shedItemRetryAfter
+		}
 		// The error for an invalid item refers to the body of the batch. A shortened error has no marker.
 		isInvalid := r.Status == http.StatusBadRequest || len(r.Problem.Errors) > 0
 		a.needsOwnRequest = a.result.outcome == outcomeRejected && (isInvalid || isResponseShortened)

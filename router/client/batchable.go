@@ -58,7 +58,7 @@ func (k *call) writeBatchable(l *lane, write batchable) (*api.Reservation, error
 // sendOwnRequest makes one attempt of a write without a batch. It releases the slot s, which can be nil.
 func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, reservation *api.Reservation) {
 	if s != nil {
-		defer s.release()
+		defer func() { s.release(result.isShed()) }()
 	}
 	r, err := write.ownRequest()
 	if err != nil {

@@ -38,6 +38,7 @@ type lane struct {
 	inFlight    int              // The number of requests in flight, including those that have given up their slots.
 	queue       []*queuedAttempt // The urgent attempts come first.
 	policy      queuePolicy
+	congestion  congestionWindow
 	isGathering bool // A goroutine is in gather, and calls dispatch afterward.
 }
 
@@ -126,7 +127,9 @@ func (l *lane) abandon(a *queuedAttempt) *queuedAttempt {
 	return &queuedAttempt{result: result}
 }
 
-func (l *lane) hasFreeSlot() bool { return l.freeSlots > 0 && l.inFlight < l.maxInFlight }
+func (l *lane) hasFreeSlot() bool {
+	return l.freeSlots > 0 && l.inFlight < l.congestion.limit(l.maxInFlight)
+}
 
 // dispatch gives the free slots to the queued attempts. The caller must hold l.mu.
 func (l *lane) dispatch() {
@@ -213,11 +216,12 @@ func (l *lane) takeSlot() *slot {
 	return s
 }
 
-// release records that the slot's request has ended.
-func (s *slot) release() {
+// release records that the slot's request has ended, and whether a node has rejected any of its calls as overloaded.
+func (s *slot) release(wasShed bool) {
 	s.lateTimer.Stop()
 	s.lane.mu.Lock()
 	defer s.lane.mu.Unlock()
+	s.lane.congestion.record(s.takenAt, s.lane.inFlight, wasShed)
 	s.lane.inFlight--
 	s.lane.policy.recordResponse(s.takenAt, time.Now())
 	s.vacate()

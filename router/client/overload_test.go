@@ -153,3 +153,40 @@ func TestRespondingNodeGetsNoProbes(t *testing.T) {
 		}
 	})
 }
+
+// TestOverloadNarrowsTheLane sheds every item of the batches for a while.
+func TestOverloadNarrowsTheLane(t *testing.T) {
+	const latency = 2 * maxBatchesInFlight * lateResponseDelay / batchSlots
+	var isOverloaded atomic.Bool
+	f := &fakeNodes{latency: latency, reply: func(q *fakeRequest) fakeReply {
+		if !isOverloaded.Load() || !strings.HasSuffix(q.path, "/batch") {
+			return replyReserved(q)
+		}
+		problem := &api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}
+		results := slices.Repeat([]api.BatchResult{{Status: problem.Status, Problem: problem}}, len(q.keys))
+		return fakeReply{status: http.StatusOK, body: api.BatchAnswer{Results: results}}
+	}}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		var running sync.WaitGroup
+		defer running.Wait()
+		requestsPerRoundTripAfter := func(roundTrips int) (count int) {
+			for range roundTrips {
+				before := len(f.requests())
+				for range 100 {
+					running.Go(func() { _ = crowdCalls["reserve"](t.Context(), c) })
+					time.Sleep(latency / 100)
+				}
+				count = len(f.requests()) - before
+			}
+			return count
+		}
+		isOverloaded.Store(true)
+		if n := requestsPerRoundTripAfter(8); n > 2*batchSlots {
+			t.Errorf("got %d requests per round trip under overload, want at most %d", n, 2*batchSlots)
+		}
+		isOverloaded.Store(false)
+		if n := requestsPerRoundTripAfter(20); n < maxBatchesInFlight {
+			t.Errorf("got %d requests per round trip after the overload, want at least %d", n, maxBatchesInFlight)
+		}
+	})
+}
