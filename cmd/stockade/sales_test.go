@@ -29,6 +29,9 @@ func TestSalesCommandsAfterConcurrentChange(t *testing.T) {
 				fmt.Fprintf(w, `{"sales_version":%d}`, 7+len(ifMatch))
 				return
 			}
+			if got := r.Header.Get("X-Timeout-Ms"); got != "10000" {
+				t.Errorf("%s: got the timeout %q, want 10000 for an overloaded cluster", command, got)
+			}
 			ifMatch = append(ifMatch, r.Header.Get("If-Match"))
 			if len(ifMatch) == 1 {
 				http.Error(w, `{"status":412,"code":"precondition-failed"}`, http.StatusPreconditionFailed)

@@ -41,6 +41,9 @@ stay paused.`,
 // even if some nodes do not respond in time.
 const salesVersionTimeoutMs = "250"
 
+// salesChangeTimeoutMs is longer than the default timeout, because sales are often stopped while the cluster is overloaded.
+const salesChangeTimeoutMs = "10000"
+
 // runStopOrResumeSales runs stop-sales or resume-sales. It makes the request conditional on the current sales state. If
 // the request times out and reaches the cluster later, it then cannot override a newer request.
 func runStopOrResumeSales(cmd *cobra.Command) error {
@@ -76,9 +79,10 @@ func fetchSalesStateVersion(cmd *cobra.Command) (uint64, error) {
 
 // sendStopOrResumeRequest stops or resumes sales if the sales state has the given version. Version 0 matches any state.
 func sendStopOrResumeRequest(cmd *cobra.Command, version uint64) error {
-	request := admin.Request{Method: http.MethodPost, Path: "/v1/cluster/" + cmd.Name()}
+	header := map[string]string{"X-Timeout-Ms": salesChangeTimeoutMs}
 	if version != 0 {
-		request.Header = map[string]string{"If-Match": fmt.Sprintf(`"%d"`, version)}
+		header["If-Match"] = fmt.Sprintf(`"%d"`, version)
 	}
+	request := admin.Request{Method: http.MethodPost, Path: "/v1/cluster/" + cmd.Name(), Header: header}
 	return cli.FetchAndPrint(cmd, request, cli.ShowSalesState)
 }
