@@ -61,9 +61,19 @@ func (r *core) inFlightCost(n permits) int64 {
 	return n.inFlight + min(n.extraCartLines, r.inFlightLimit/4)
 }
 
-// acquirePermits admits a request. It returns an *Unavailable if too many requests are in progress or the deadline
-// has passed. After success, the caller must call releasePermits.
+type sheddingKey struct{}
+
+// WithShedding marks a request that has waited too long for CPU time. The router rejects its operations as overloaded.
+func WithShedding(ctx context.Context) context.Context {
+	return context.WithValue(ctx, sheddingKey{}, true)
+}
+
+// acquirePermits admits a request. It returns an *Unavailable if the request must be shed, too many requests are in
+// progress, or the deadline has passed. After success, the caller must call releasePermits.
 func (r *core) acquirePermits(ctx context.Context, prio priority, n permits) error {
+	if ctx.Value(sheddingKey{}) != nil {
+		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
+	}
 	if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !deadline.After(time.Now()) {
 		return &Unavailable{Reason: shardrpc.ReasonDeadline, RejectedByRouter: true}
 	}

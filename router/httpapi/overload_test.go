@@ -67,11 +67,7 @@ func TestDelayedRequests(t *testing.T) {
 					t.Errorf("%s with %+v returned %s, want overloaded without a request to a shard", r[1], delay, w.Body)
 				}
 			}
-			w := serve(eventloop.Delay{MustShed: true}, r[0], r[1], "{")
-			if w.Code != http.StatusServiceUnavailable {
-				t.Errorf("%s with a malformed body returned %d, want 503 before the body is decoded", r[1], w.Code)
-			}
-			w = serve(eventloop.Delay{QueueTime: 400 * time.Millisecond}, r[0], r[1], r[2])
+			w := serve(eventloop.Delay{QueueTime: 400 * time.Millisecond}, r[0], r[1], r[2])
 			if w.Code >= http.StatusBadRequest || h.lastTimeout != 600*time.Millisecond {
 				t.Errorf("%s returned %d and had %v left, want success and 600ms", r[1], w.Code, h.lastTimeout)
 			}

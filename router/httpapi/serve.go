@@ -18,7 +18,6 @@ import (
 	"stockade/router/access"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/problems"
-	"stockade/shard/shardrpc"
 )
 
 // These are the media types of JSON request bodies.
@@ -166,8 +165,7 @@ func (c *call) dispatch() error {
 	}
 	timeout, given := c.parseTimeout(c.Router.DefaultTimeout())
 	if delay := c.head.Delay; delay.MustShed || delay.QueueTime > timeout/2 {
-		// The body stays undecoded, because decoding a batch costs much of what serving it does.
-		return &router.Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
+		c.ctx = router.WithShedding(c.ctx)
 	}
 	switch {
 	case !given && c.route.noDefaultTimeout:
