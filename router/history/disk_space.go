@@ -1,7 +1,6 @@
 package history
 
 import (
-	"errors"
 	"math"
 	"time"
 )
@@ -43,6 +42,9 @@ func (s *Store) growthLimit(now time.Time, spareDiskBytes int64) int64 {
 		s.shortage = nil
 		return math.MaxInt64
 	}
+	if !s.canPunchHoles() { // The file can shrink only through a copy, so it cannot wait until sales need the space.
+		return max(spareDiskBytes, s.thresholds.keptBytes)
+	}
 	if s.shortage == nil {
 		s.log.Warn("the disk is low on space, so the sales history will stop growing and delete its oldest data; free up disk space",
 			"in", briefShortage)
@@ -61,10 +63,7 @@ func (s *Store) holdFileAtGrowthLimit() error {
 	if size, _ := s.fileUsage(); size <= s.maxBytes+marginBytes {
 		return nil
 	}
-	if err := s.releaseFreePages(s.thresholds.workingBytes); !errors.Is(err, errors.ErrUnsupported) {
-		return err
-	}
-	return nil // A file without holes reuses its free pages before it grows.
+	return s.releaseFreePages(s.thresholds.workingBytes)
 }
 
 // yieldDiskSpace shrinks the file if sales are about to run out of disk space.
@@ -73,7 +72,7 @@ func (s *Store) yieldDiskSpace(now time.Time, bytesForSales func() int64) error 
 	if missingBytes() <= 0 || now.Sub(s.yieldFailedAt) < yieldRetryInterval {
 		return nil
 	}
-	if size, _ := s.fileUsage(); size <= s.thresholds.keptBytes+s.thresholds.workingBytes {
+	if size, _ := s.fileUsage(); size <= s.thresholds.keptBytes+s.thresholds.workingBytes || !s.canPunchHoles() {
 		return nil
 	}
 	err := s.releaseMissingBytes(now, missingBytes)

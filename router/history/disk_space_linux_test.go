@@ -77,13 +77,17 @@ func (n *crowdedNode) runFor(duration time.Duration) {
 	n.recorder.Run(stop)
 }
 
+func (n *crowdedNode) lostHours() int64 {
+	return storedHours - n.sold(n.start, n.start+storedHours*secondsPerHour)
+}
+
 // expectLostHours checks how many of the first storedHours hours were deleted, and that the metric has counted them.
 func (n *crowdedNode) expectLostHours(atLeast, atMost int64) {
 	n.t.Helper()
-	lost := storedHours - n.sold(n.start, n.start+storedHours*secondsPerHour)
+	lost := n.lostHours()
 	counted := int64(testutil.ToFloat64(n.metrics.deletedForSpace))
-	if lost < atLeast || lost > atMost || counted != lost {
-		n.t.Errorf("%d hours were deleted and %d counted, want %d to %d of both", lost, counted, atLeast, atMost)
+	if lost < atLeast || lost > atMost || counted < lost || atMost == 0 && counted > 0 {
+		n.t.Errorf("%d hours were deleted and %d counted, want %d to %d deleted and counted", lost, counted, atLeast, atMost)
 	}
 }
 
@@ -153,13 +157,33 @@ func TestDiskShortageKeepsMinimum(t *testing.T) {
 	})
 }
 
-func TestNoDeletionWithoutHoles(t *testing.T) {
+func TestFileWithoutHolesShrinksThroughCopy(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
 		n.checkHoleSupport = func(*os.File, int64) error { return errors.ErrUnsupported }
-		n.setFree(0)
-		n.runFor(20 * time.Second)
-		n.expectLostHours(0, 0)
+		before := n.size()
+		n.snapshotBytes = plentyOfRoom // The copy still fits.
+		n.recorder.saveUnitRows(time.Now())
+		n.expectLostHours(1, storedHours-1)
+		if after := n.size(); after > before/2 {
+			t.Errorf("the file has shrunk from %d to %d bytes, want at most half", before, after)
+		}
+	})
+}
+
+func TestLossOfSecondsIsCounted(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newCrowdedNode(t)
+		n.sellForHours(3)
+		noError(t, n.yieldDiskSpace(time.Now(), func() int64 {
+			if testutil.ToFloat64(n.metrics.deletedForSpace) > 0 {
+				return plentyOfRoom
+			}
+			return -plentyOfRoom
+		}))
+		if lost := n.lostHours(); lost != 0 {
+			t.Errorf("%d hours were gone at the first counted deletion, want only the loss of seconds", lost)
+		}
 	})
 }
 
@@ -175,7 +199,7 @@ func TestLastingDiskShortageStopsGrowth(t *testing.T) {
 			t.Errorf("the file has grown from %d to %d bytes, want at most a quarter more", before, after)
 		}
 
-		lost := int64(testutil.ToFloat64(n.metrics.deletedForSpace))
+		lost := n.lostHours()
 		n.setFree(plentyOfRoom)
 		n.recorder.saveUnitRows(time.Now())
 		n.sellForHours(hours)

@@ -55,6 +55,14 @@ func (s *Store) releaseFreePages(retainedBytes int64) error {
 	return platform.Sync(s.file) // A file system with a journal reuses the blocks only after it has committed the change.
 }
 
+// canPunchHoles reports whether the file system supports releaseFreePages.
+func (s *Store) canPunchHoles() bool {
+	s.writeMu.Lock()
+	defer s.writeMu.Unlock()
+	pageBytes := int64(s.db.Load().Info().PageSize)
+	return !errors.Is(s.checkHoleSupport(s.file, pageBytes), errors.ErrUnsupported)
+}
+
 // waitForReaders returns once the read transactions that are open now have ended.
 func (s *Store) waitForReaders() {
 	s.reopenMu.Lock()

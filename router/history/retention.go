@@ -44,7 +44,7 @@ func (s *Store) EnforceRetention(now time.Time) error {
 		if err != nil {
 			return err
 		}
-		if isDone && s.isLimitedByDisk {
+		if isDone && s.isLimitedByDisk && s.canPunchHoles() {
 			return s.holdFileAtGrowthLimit()
 		}
 		if isDone {
@@ -95,7 +95,7 @@ func (s *Store) nextCleanup(tx *bbolt.Tx, now time.Time, maxBytes int64) (next c
 	case bytesOfKind(tx, kindSKULists) > maxBytes/auditLogSizeDivisor:
 		return trimOldest(skuLists, step), true
 	case isHourOlderThan(seconds, 0, now), bytesOfKind(tx, kindSecondRows) > maxBytes/currentHourSizeDivisor:
-		return compactHourToMinutes(seconds, step), false
+		return compactHourToMinutes(seconds, step), true
 	case minutes != nil:
 		s.log.Warn("deleting the oldest hour of the sales history early; raise --sales-history-size or free up disk space",
 			"hour", hourStart(minutes), "limit_bytes", maxBytes)
