@@ -3,7 +3,6 @@ package client
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"time"
 
 	"stockade/router/api"
@@ -75,7 +74,7 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 		c.batchLimits.recordRejection(result.problem.Status, time.Now())
 	}
 	setResults(batch, result, body)
-	s.release(slices.ContainsFunc(batch, func(a *queuedAttempt) bool { return a.result.isShed() }))
+	s.release(isMostlyShed(batch))
 	for _, a := range batch {
 		close(a.done)
 	}

@@ -20,14 +20,25 @@ func (w *congestionWindow) limit(maxInFlight int) int {
 	return min(int(w.size), maxInFlight)
 }
 
-// record adapts the window to a request that has ended. inFlight includes that request.
-func (w *congestionWindow) record(sentAt time.Time, inFlight int, wasShed bool) {
+// record adapts the window to a request that has ended.
+func (w *congestionWindow) record(sentAt time.Time, maxInFlight int, wasShed bool) {
 	switch {
 	case wasShed && sentAt.After(w.narrowedAt):
-		w.size, w.narrowedAt = max(float64(inFlight)/2, batchSlots), time.Now()
+		w.size, w.narrowedAt = max(float64(w.limit(maxInFlight))/2, batchSlots), time.Now()
 	case !wasShed && w.size != 0:
 		w.size += 1 / w.size
 	}
+}
+
+// isMostlyShed reports whether a node has shed most attempts of a batch. A few can be due to one SKU or shard.
+func isMostlyShed(batch []*queuedAttempt) bool {
+	shed := 0
+	for _, a := range batch {
+		if a.result.isShed() {
+			shed++
+		}
+	}
+	return 2*shed > len(batch)
 }
 
 // isShed reports whether a node has rejected the attempt because it is overloaded.

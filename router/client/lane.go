@@ -216,12 +216,12 @@ func (l *lane) takeSlot() *slot {
 	return s
 }
 
-// release records that the slot's request has ended, and whether a node has rejected any of its calls as overloaded.
+// release records that the slot's request has ended, and whether a node has rejected most of its calls as overloaded.
 func (s *slot) release(wasShed bool) {
 	s.lateTimer.Stop()
 	s.lane.mu.Lock()
 	defer s.lane.mu.Unlock()
-	s.lane.congestion.record(s.takenAt, s.lane.inFlight, wasShed)
+	s.lane.congestion.record(s.takenAt, s.lane.maxInFlight, wasShed)
 	s.lane.inFlight--
 	s.lane.policy.recordResponse(s.takenAt, time.Now())
 	s.vacate()

@@ -190,3 +190,12 @@ func TestOverloadNarrowsTheLane(t *testing.T) {
 		}
 	})
 }
+
+func TestShedItemWaitsBeforeItsRetry(t *testing.T) {
+	var a queuedAttempt
+	problem := &api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}
+	a.setItemResult(&api.BatchResult{Status: problem.Status, Problem: problem}, false)
+	if delay := new(call).retryDelay(a.result); delay < time.Second {
+		t.Errorf("got a retry delay of %v, want at least a second", delay)
+	}
+}

@@ -35,10 +35,6 @@ func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 	if !mayBypass && fullReason == shardrpc.ReasonNone {
 		return false
 	}
-	if mayBypass && a.queues.isPullerBehind() {
-		a.respond(p, a.notApplied(shardrpc.ReasonOverloaded))
-		return true
-	}
 	predicted := a.predict(preview)
 	outcome := predicted.outcome
 	if outcome.Code == allocator.CodeSKUHasComponents {
@@ -111,8 +107,12 @@ func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 	return predicted
 }
 
-// enqueue adds a reservation that has not been proposed yet to the wait queues of its SKUs.
+// enqueue adds a reservation that has not been proposed yet to the wait queues of its SKUs, or sheds it.
 func (a *admission) enqueue(p *shardrpc.Proposal, needs []waitqueue.Need, predicted prediction) {
+	if a.queues.isPullerBehind() {
+		a.respond(p, a.notApplied(shardrpc.ReasonOverloaded))
+		return
+	}
 	a.queues.add(&queuedRequest{Proposal: p}, waitqueue.Arrival{
 		Needs:           needs,
 		PolicyUnchecked: predicted.firstSKUWithoutBucket != "",

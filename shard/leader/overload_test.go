@@ -118,13 +118,14 @@ func TestSlowClusterStillMovesUnits(t *testing.T) {
 	}, starve)
 }
 
-// TestSlowPullerShedsOnlyScarceSKUs lets the response to a waiting request occupy the puller, as a lack of CPU time does.
-func TestSlowPullerShedsOnlyScarceSKUs(t *testing.T) {
+// TestSlowPullerShedsOnlyQueuedRequests lets the response to a waiting request occupy the puller, as a lack of CPU time does.
+func TestSlowPullerShedsOnlyQueuedRequests(t *testing.T) {
 	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
 		shard := c.shards[0]
-		c.createSKU(t, "gone", 0)
+		c.createSKU(t, "gone", 1)
 		c.createSKU(t, "plenty", 1_000_000)
-		shard.proposeAndWait(t, newReserve(1, "plenty", 1), time.Minute)
+		winner := newReserve(1, "gone", 1)
+		shard.proposeAndWait(t, winner, time.Minute)
 		isOccupied := make(chan struct{})
 		shard.frontend.Propose(&shardrpc.Proposal{
 			Command:           newReserve(2, "gone", 1).AppendTo(nil),
@@ -142,6 +143,9 @@ func TestSlowPullerShedsOnlyScarceSKUs(t *testing.T) {
 		}
 		if _, r := shard.proposeAndWait(t, newReserve(4, "plenty", 1), time.Minute); r.Outcome != shardrpc.Applied {
 			t.Errorf("the reservation of the other SKU got %+v, want it applied", r)
+		}
+		if result, r := shard.proposeAndWait(t, winner, time.Minute); r.Outcome != shardrpc.Applied || result.Code != allocator.CodeOK {
+			t.Errorf("the retry of the winner got %+v, want its reservation", r)
 		}
 		time.Sleep(5 * maxStepDuration)
 		if result, _ := shard.proposeAndWait(t, newReserve(5, "gone", 1), time.Minute); result.Code != allocator.CodeInsufficientStock {

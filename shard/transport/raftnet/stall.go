@@ -27,6 +27,7 @@ const (
 	lostSenderAbsence = 2 * time.Second
 	// A follower is lost if its transfer has paused and it has been disconnected, both for lostFollowerSilence. The
 	// disconnection alone proves nothing, because a snapshot can fill a slow link so that no handshake completes in time.
+	// The sender sees progress only when a write returns.
 	lostFollowerSilence = 15 * time.Second
 	// stallCheckInterval is how often these limits are checked.
 	stallCheckInterval = 250 * time.Millisecond
