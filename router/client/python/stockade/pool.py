@@ -10,15 +10,15 @@ from functools import partial
 from typing import Callable, Optional
 
 from .connection import Connection, is_reusable
+from .timers import timers
 from .workers import start_job
 
 MAX_IDLE_CONNECTIONS = 160  # Only calls that wait for stock can need more connections.
 CONNECT_TIMEOUT = 6.0  # A busy node delays a handshake for up to five seconds.
-# A pool may have MIN_HANDSHAKES in progress, and one more for each that has succeeded within SUCCESS_WINDOW seconds. The
-# limit doubles with each round of handshakes at an idle node, and stays low at a busy one.
-MIN_HANDSHAKES = 2
-MAX_HANDSHAKES = 32
-SUCCESS_WINDOW = 0.5
+MAX_HANDSHAKES = 160  # While no handshake is slow, every request of a cold burst can connect at once.
+MIN_HANDSHAKES = 2  # The limit never reaches 0, because one address can stand for several nodes, of which only one is stuck.
+SLOW_HANDSHAKE_TIME = 1.0  # From this age in seconds, an unfinished handshake shows that the node is busy.
+RECHECK_INTERVAL = 0.1  # How often the claims without a handshake notice that one has become slow, in seconds.
 
 
 class Claim:
@@ -26,6 +26,7 @@ class Claim:
 
     def __init__(self, timeout: float) -> None:
         self.timeout = timeout
+        self.is_queued = False  # The pool changes this under its lock.
         self.connection: Optional[Connection] = None
         self.error: Optional[BaseException] = None
         self.has_ended = threading.Event()
@@ -34,16 +35,17 @@ class Claim:
 class Pool:
     """Gives each request the first connection that becomes free or is opened.
 
-    A handshake belongs to no request. A slow one therefore delays no call while other connections work, and it is not
-    wasted if a call ends first.
+    If a request gets another connection before its own, its handshake becomes spare, and serves a later request. The pool
+    starts a handshake only while more requests wait than there are spare handshakes. A slow handshake does not count
+    toward the limit, but halves it.
     """
 
     def __init__(self, new_connection: Callable[[], Connection]) -> None:
         self._new_connection = new_connection
         self._idle: list[Connection] = []
         self._claims: deque[Claim] = deque()
-        self._handshakes = 0
-        self._successes: deque[float] = deque(maxlen=MAX_HANDSHAKES - MIN_HANDSHAKES)
+        self._claims_without_handshake: deque[Claim] = deque()
+        self._handshakes: dict[Claim, float] = {}  # When each unfinished handshake started.
         self._lock = threading.Lock()  # The idle connections need no lock.
 
     def take_idle(self) -> Optional[Connection]:
@@ -59,13 +61,10 @@ class Pool:
     def wait(self, claim: Claim, is_urgent: bool) -> Connection:
         """Returns the next free connection, or raises the reason why there is none."""
         try:
-            with self._lock:
-                self._claims.insert(0 if is_urgent else len(self._claims), claim)
-            self._serve_claims()
+            self._add(claim, is_urgent)
             claim.has_ended.wait(claim.timeout)
         finally:
-            with self._lock, suppress(ValueError):  # The claim has been served.
-                self._claims.remove(claim)
+            self._withdraw(claim)
         if claim.connection:
             return claim.connection
         raise claim.error or TimeoutError("no connection became available in time")
@@ -84,27 +83,62 @@ class Pool:
             while True:
                 self._idle.pop().close()
 
+    def _add(self, claim: Claim, is_urgent: bool) -> None:
+        with self._lock:
+            claim.is_queued = True
+            for queue in (self._claims, self._claims_without_handshake):
+                queue.insert(0 if is_urgent else len(queue), claim)
+        self._serve_claims()
+
+    def _withdraw(self, claim: Claim) -> None:
+        with self._lock:
+            self._end(claim)
+
+    def _end(self, claim: Claim) -> None:
+        """Removes a claim from the queues, and wakes its request. The caller must hold the lock."""
+        if not claim.is_queued:
+            return
+        claim.is_queued = False
+        self._claims.remove(claim)
+        with suppress(ValueError):  # The claim has started a handshake.
+            self._claims_without_handshake.remove(claim)
+        claim.has_ended.set()
+
     def _serve_claims(self) -> None:
         """Passes idle connections to the claims, and starts handshakes for the other claims."""
         with self._lock:
             with suppress(IndexError):  # No connection is left.
                 while self._claims:
-                    connection = self._idle.pop()
-                    claim = self._claims.popleft()
-                    claim.connection = connection
-                    claim.has_ended.set()
-            while self._successes and self._successes[0] < time.monotonic() - SUCCESS_WINDOW:
-                self._successes.popleft()
-            wanted = min(len(self._claims), MIN_HANDSHAKES + len(self._successes))
-            missing = max(0, wanted - self._handshakes)
-            self._handshakes += missing
-            patience = self._claims[0].timeout if self._claims else 0
-        for _ in range(missing):
-            if not start_job(partial(self._connect, CONNECT_TIMEOUT)):
-                self._connect(patience)  # Without a thread, the handshake blocks the call.
+                    self._claims[0].connection = self._idle.pop()
+                    self._end(self._claims[0])
+            admitted = self._admit_handshakes()
+        if self._claims_without_handshake:
+            timers.get().set(self._recheck, RECHECK_INTERVAL)
+        for claim in admitted:
+            if not start_job(partial(self._connect, claim, CONNECT_TIMEOUT)):
+                self._connect(claim, claim.timeout)  # Without a thread, the handshake blocks the call.
 
-    def _connect(self, timeout: float) -> None:
+    def _recheck(self) -> None:
+        start_job(self._serve_claims)  # A timer must not block.
+
+    def _admit_handshakes(self) -> list[Claim]:
+        """Returns the claims whose handshakes start now. The caller must hold the lock."""
+        if not self._claims_without_handshake:
+            return []
+        now = time.monotonic()
+        recent = [claim for claim, started_at in self._handshakes.items() if now - started_at < SLOW_HANDSHAKE_TIME]
+        slow_count = len(self._handshakes) - len(recent)
+        room = max(MIN_HANDSHAKES, MAX_HANDSHAKES >> slow_count) - len(recent)
+        spare_count = sum(claim.connection is not None for claim in recent)
+        needed = len(self._claims_without_handshake) - spare_count
+        admitted = [self._claims_without_handshake.popleft() for _ in range(min(room, needed))]
+        self._handshakes.update(dict.fromkeys(admitted, now))
+        return admitted
+
+    def _connect(self, claim: Claim, timeout: float) -> None:
+        """Runs the handshake of a claim. If the claim has ended meanwhile, the connection serves another request."""
         connection: Optional[Connection] = None
+        failure: Optional[BaseException] = None
         try:
             connection = self._new_connection()
             connection.timeout = timeout
@@ -112,16 +146,14 @@ class Pool:
         except BaseException as error:
             if connection:
                 connection.discard()
-            with self._lock:
-                self._handshakes -= 1
-                if self._claims:
-                    claim = self._claims.pop()
-                    claim.error = error
-                    claim.has_ended.set()
-            self._serve_claims()
-            return
+            connection = None
+            failure = error
         with self._lock:
-            self._idle.append(connection)
-            self._handshakes -= 1
-            self._successes.append(time.monotonic())
+            del self._handshakes[claim]
+            if claim.is_queued:
+                claim.connection = connection
+                claim.error = failure
+                self._end(claim)
+            elif connection:
+                self._idle.append(connection)
         self._serve_claims()
