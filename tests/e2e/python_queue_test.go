@@ -61,6 +61,37 @@ assert served == 6, f"{served} slow calls were sent, want the 6 that can finish 
 `, http.NotFound)
 }
 
+// TestPythonQueueSurvivesFrozenNode checks that the time lost on a frozen node costs no queued call its turn.
+func TestPythonQueueSurvivesFrozenNode(t *testing.T) {
+	t.Parallel()
+	runPython(t, pythonQueuePrelude+`
+def abandon(*arguments):
+    global now
+    now += 9
+    return Answer(0, cause=stockade.failover.UnresponsiveError(), unsent=True)
+
+client._transport.exchange = abandon
+call = client._single_call("POST", "/v1/reservations", {}, [], keyed=True)
+first = call.next_attempt()
+queue = client._dispatcher.get().lane_for(first)
+queue.enqueue(first)
+enqueue("POST", "/v1/reservations")
+_, third = enqueue("POST", "/v1/reservations")
+queue._send_next()
+respond_after(0.3)
+queue._send_next()
+queue._check_queue()
+assert third.is_queued, "a call with 700 ms left was dropped"
+
+call.record(first)
+now += 0.55
+retry = call.next_attempt()
+queue.enqueue(retry)
+queue._check_queue()
+assert retry.is_queued, "a retry was dropped within its extra time"
+`, http.NotFound)
+}
+
 // TestPythonPausesAfterOverloadedItem checks that a call in a batch waits as long as it would after its own request.
 func TestPythonPausesAfterOverloadedItem(t *testing.T) {
 	t.Parallel()

@@ -12,20 +12,25 @@ import { Stockade } from './stockade.cjs'
  */
 
 const reservation = { id: 'r-1', status: 'canceled' }
+const availability = { sku: 'demo', status: 'on_sale', available: 1 }
 
-/** Replaces the clocks, the periodic timers and fetch. No attempt times out, and the test responds to each request. */
+/** Replaces the clocks, the timers and fetch. No attempt times out, and the test responds to each request. */
 class Runtime {
   /** @type {HeldRequest[]} */
   requests = []
   #now = 0
   /** @type {Set<() => void>} */
   intervals = new Set()
+  /** @type {Set<{ delay: number, fire: () => void }>} Only leaveFrozenNode fires these timers. */
+  #timeouts = new Set()
 
   /** @param {import('node:test').TestContext} context */
   constructor({ mock }) {
     mock.method(Date, 'now', () => this.#now)
     mock.method(performance, 'now', () => this.#now)
-    mock.method(globalThis, 'setTimeout', () => undefined)
+    mock.method(globalThis, 'setTimeout', (/** @type {(value: unknown) => void} */ callback, delay = 0, value = undefined) => {
+      this.#timeouts.add({ delay, fire: () => callback(value) })
+    })
     mock.method(globalThis, 'setInterval', (/** @type {() => void} */ callback) => {
       this.intervals.add(callback)
       return callback
@@ -36,7 +41,8 @@ class Runtime {
 
   /** @type {(url: string, init: RequestInit) => Promise<Response>} */
   #hold(url, init) {
-    return new Promise((resolve) => {
+    return new Promise((resolve, reject) => {
+      init.signal?.addEventListener('abort', () => reject(init.signal?.reason))
       const timeout = new Headers(init.headers).get('X-Timeout-Ms')
       this.requests.push({ url, timeout, respond: (body, status = 200) => resolve(Response.json(body, { status })) })
     })
@@ -51,6 +57,45 @@ class Runtime {
     this.#now += milliseconds
     for (const callback of [...this.intervals]) callback()
     await settle()
+  }
+
+  /**
+   * Lets time pass in punctual turns.
+   *
+   * @type {(milliseconds: number) => Promise<void>}
+   */
+  async pass(milliseconds) {
+    for (let passed = 0; passed < milliseconds; passed += 20) await this.turn(20)
+  }
+
+  /**
+   * Removes the requests whose URL contains a text, and returns them.
+   *
+   * @type {(text: string) => HeldRequest[]}
+   */
+  take(text) {
+    const taken = this.requests.filter(({ url }) => url.includes(text))
+    this.requests = this.requests.filter((request) => !taken.includes(request))
+    return taken
+  }
+
+  /**
+   * Lets time pass, and then runs a check in which only healthy.invalid responds, and the pauses before the retries.
+   *
+   * @type {(milliseconds: number) => Promise<void>}
+   */
+  async leaveFrozenNode(milliseconds) {
+    const maxProbeDelay = 250
+    await settle()
+    this.#now += milliseconds
+    for (let step = 0; step < 6; step++) {
+      for (const timeout of [...this.#timeouts]) {
+        if (timeout.delay <= maxProbeDelay && this.#timeouts.delete(timeout)) timeout.fire()
+      }
+      for (const probe of this.take('healthy.invalid/problems')) probe.respond({})
+      await settle()
+      if (this.requests.some(({ url }) => url.includes('healthy.invalid/v1'))) return
+    }
   }
 
   /**
@@ -134,30 +179,65 @@ test('a queued reservation is sent only if it has enough time left for a respons
   assert.deepEqual(await Promise.all(calls), ['invalid', 'reserved', 'reserved', 'temporary'])
 })
 
-test('no connection is added while a handshake is stalled, until it completes', async (context) => {
+test('the time lost on a frozen node does not shorten the wait of queued calls', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade(['frozen.invalid', 'healthy.invalid'], { timeout: 2_000 })
+  for (let count = 0; count < 30; count++) client.reserve({ sku: 'demo', quantity: 1 }).catch(assert.ifError)
+  await runtime.leaveFrozenNode(1_200)
+  await runtime.turn(500)
+  runtime.take('healthy.invalid/v1')[0]?.respond(reservation, 201)
+  await runtime.turn(0)
+  await runtime.turn(0)
+  assert.equal(runtime.take('/batch').length, 1, 'the number of batches with 300 ms left')
+})
+
+test('a queued retry can use the extra time that follows a frozen node', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade(['frozen.invalid', 'healthy.invalid'], { timeout: 1_000 })
+  for (let count = 0; count < 64; count++) client.availability('demo').catch(assert.ifError)
+  await runtime.pass(40)
+  await runtime.leaveFrozenNode(1_000)
+  await runtime.pass(40)
+  assert.equal(runtime.take('healthy.invalid/v1').length, 64, 'the number of retries')
+})
+
+test('a cold burst opens its connections without waiting for a response', async (context) => {
   const runtime = new Runtime(context)
   const client = new Stockade('https://stockade.invalid')
-  const availability = { sku: 'demo', status: 'on_sale', available: 1 }
-  const pass = async (/** @type {number} */ milliseconds) => {
-    for (let passed = 0; passed < milliseconds; passed += 20) await runtime.turn(20)
-  }
-  const countWaits = () => runtime.requests.filter(({ url }) => url.endsWith('/reservations')).length
-  void client.availability('demo')
-  await pass(200)
   for (let count = 0; count < 200; count++) void client.availability('demo')
-  await pass(200)
-  assert.equal(runtime.requests.length, 16, 'the number of requests before the first response')
-  runtime.requests.pop()?.respond(availability)
-  await pass(200)
-  assert.equal(runtime.requests.length, 16, 'the number of requests while the first one is stalled')
-  for (let count = 0; count < 100; count++) void client.reserve({ sku: 'demo', quantity: 1, wait_ms: 5_000 })
-  await pass(200)
-  assert.equal(countWaits(), 1, 'the number of waits while a handshake is stalled')
-  for (const request of runtime.requests.splice(0, 16)) request.respond(availability)
-  await pass(200)
-  assert.equal(countWaits(), 100, 'the number of waits after the handshakes')
-  assert.equal(runtime.requests.length - 100, 48, 'the number of reads after the handshakes')
+  await runtime.pass(100)
+  assert.equal(runtime.requests.length, 128)
 })
+
+for (const { stalled, reads, waits } of [
+  { stalled: 2, reads: 32, waits: 100 },
+  { stalled: 10, reads: 2, waits: 1 },
+]) {
+  test(`${stalled} stalled handshakes leave room for ${reads} more, until they complete`, async (context) => {
+    const runtime = new Runtime(context)
+    const client = new Stockade('https://stockade.invalid')
+    for (let count = 0; count < stalled; count++) void client.availability('demo')
+    await runtime.pass(1_000)
+    const stalledRequests = runtime.take('/availability')
+    void client.availability('demo')
+    await runtime.pass(20)
+    runtime.requests.pop()?.respond(availability)
+    await runtime.pass(20)
+
+    for (let count = 0; count < 100; count++) {
+      void client.availability('demo')
+      void client.reserve({ sku: 'demo', quantity: 1, wait_ms: 5_000 })
+    }
+    await runtime.pass(200)
+    assert.equal(runtime.take('/availability').length, reads + 1, 'the number of reads, of which one has an idle connection')
+    assert.equal(runtime.take('/reservations').length, waits, 'the number of waits')
+
+    for (const request of stalledRequests) request.respond(availability)
+    await runtime.pass(200)
+    assert.equal(runtime.take('/availability').length, 99 - reads, 'the number of reads after the handshakes')
+    assert.equal(runtime.take('/reservations').length, 100 - waits, 'the number of waits after the handshakes')
+  })
+}
 
 test('no timer can end a stream while its consumer processes an event', async ({ mock }) => {
   const timers = new Set()

@@ -228,13 +228,13 @@ class Client {
     // Without the await, this call would resume after the others in its batch, and miss their next batch.
     if ('sendBatch' in result) return await result.sendBatch()
     if (!('release' in result)) return result
-    let hasResponse = false
+    /** @type {Answer | undefined} */
+    let answer
     try {
-      const answer = call.signal?.aborted ? abortedAnswer(call) : await sendAlone()
-      hasResponse = answer.status !== 0
+      answer = call.signal?.aborted ? abortedAnswer(call) : await sendAlone()
       return answer
     } finally {
-      result.release(hasResponse)
+      result.release(answer)
     }
   }
 
@@ -836,11 +836,21 @@ class QueuePolicy {
   #recordedAt = 0
   /** The longest wait of a dropped attempt since the queue was last empty. */
   #longestVainWait = 0
+  #failoverAt = -Infinity
 
   /** @type {(sentAt: number, now: number) => void} */
   recordResponse(sentAt, now) {
     this.#slowestResponse = Math.max(this.#slowestResponseAt(now), now - sentAt)
     this.#recordedAt = now
+  }
+
+  /**
+   * Lets the attempts that are now queued wait until their deadline, because an unresponsive node has delayed them.
+   *
+   * @type {(now: number) => void}
+   */
+  recordFailover(now) {
+    this.#failoverAt = now
   }
 
   recordEmptyQueue() {
@@ -850,6 +860,8 @@ class QueuePolicy {
   /** @type {(ticket: Ticket, now: number) => boolean} */
   drops({ call, queuedAt }, now) {
     if (!call.isSheddable || call.mayHaveTakenEffect) return false
+    const hasLostTimeOnFailover = call.grace > 0 || queuedAt <= this.#failoverAt
+    if (hasLostTimeOnFailover) return false
     const timeout = call.end - call.start
     const remaining = call.end - now
     const waited = now - queuedAt
@@ -870,13 +882,15 @@ class QueuePolicy {
 // fetch opens a connection for each request that finds no idle one, and does not report the handshake. The pacers
 // therefore infer from the responses which requests need a new connection, and whether the node keeps up with them.
 
-/** A lane can always have this many requests in flight, and this many new connections more than it has working ones. */
-const minConnections = 16
+/** While no handshake is stalled, every request of a cold burst can connect at once. */
+const maxHandshakes = 128
+/** The limit never reaches 0, because one address can stand for several nodes, of which only one is stuck. */
+const minHandshakes = 2
 /** A new connection is stalled if it has no response after this many milliseconds, although a later request has one. */
-const stallTime = 100
+const stallTime = 1_000
 /** Node.js closes a connection that has been idle for this many milliseconds. */
 const idleConnectionTime = 4_000
-/** While handshakes are stalled, calls that wait for stock open one connection in this many milliseconds. */
+/** While the limit of handshakes is at its minimum, calls that wait for stock open one connection in this many milliseconds. */
 const slowWaitInterval = 500
 
 /**
@@ -906,36 +920,46 @@ class IdleConnections {
   }
 }
 
-/** Lets the connections of a lane double with each round of handshakes, and adds none while a handshake is stalled. */
+/** @type {(stalled: number) => number} */
+const handshakeLimit = (stalled) => Math.max(minHandshakes, maxHandshakes / 2 ** stalled)
+
+/** Limits the handshakes of a lane. A stalled handshake does not count toward the limit, but halves it. */
 class HandshakePacer {
   #idle = new IdleConnections()
   /** @type {Set<{ sentAt: number }>} The requests on new connections, oldest first. */
   #opening = new Set()
-  #inFlight = 0
   /** When the newest request that has a response was sent. */
   #newestAnsweredAt = -Infinity
 
   /** @type {Pacer['admits']} */
   admits(now) {
-    if (this.#inFlight < minConnections || this.#idle.count(now) > 0) return true
-    const working = this.#inFlight - this.#opening.size
-    return this.#opening.size < minConnections + working && !this.isStalled(now)
+    if (this.#idle.count(now) > 0) return true
+    const stalled = this.#countStalled(now)
+    return this.#opening.size - stalled < handshakeLimit(stalled)
   }
 
   /** @type {(now: number) => boolean} */
-  isStalled(now) {
-    const [oldest] = this.#opening
-    return oldest !== undefined && oldest.sentAt < Math.min(now - stallTime, this.#newestAnsweredAt)
+  isAtMinimum(now) {
+    return handshakeLimit(this.#countStalled(now)) === minHandshakes
+  }
+
+  /** @type {(now: number) => number} */
+  #countStalled(now) {
+    const sentBefore = Math.min(now - stallTime, this.#newestAnsweredAt)
+    let count = 0
+    for (const { sentAt } of this.#opening) {
+      if (sentAt >= sentBefore) break
+      count++
+    }
+    return count
   }
 
   /** @type {Pacer['start']} */
   start(now) {
     const request = { sentAt: now }
     if (!this.#idle.take(now)) this.#opening.add(request)
-    this.#inFlight++
     return (hasResponse) => {
       this.#opening.delete(request)
-      this.#inFlight--
       if (!hasResponse) return
       this.#idle.add()
       this.#newestAnsweredAt = Math.max(this.#newestAnsweredAt, now)
@@ -956,7 +980,7 @@ class WaitPacer {
 
   /** @type {Pacer['admits']} */
   admits(now) {
-    return this.#idle.count(now) > 0 || !this.#handshakes.isStalled(now) || now - this.#openedAt >= slowWaitInterval
+    return this.#idle.count(now) > 0 || !this.#handshakes.isAtMinimum(now) || now - this.#openedAt >= slowWaitInterval
   }
 
   /** @type {Pacer['start']} */
@@ -998,7 +1022,7 @@ const hasRequestScopedIO =
 
 /**
  * @typedef {object} Turn The permission to send one request.
- * @property {(hasResponse: boolean) => void} release Must be called when the request has ended.
+ * @property {(answer: Answer | undefined) => void} release Must be called when the request has ended.
  */
 
 /**
@@ -1016,7 +1040,8 @@ const hasRequestScopedIO =
 /**
  * @typedef {object} BatchSender
  * @property {() => number} maxSize
- * @property {(tickets: Omit<Ticket, 'queuedAt'>[]) => Promise<void>} send Resolves every ticket, and never fails.
+ * @property {(tickets: Omit<Ticket, 'queuedAt'>[]) => Promise<Answer | undefined>} send Resolves every ticket, and never
+ *   fails. It returns the result of the first ticket.
  */
 
 /** Queues the attempts of one kind of call until a request slot is free. */
@@ -1103,7 +1128,7 @@ class Lane {
   #startTurn(call, others) {
     const release = this.#occupySlot()
     if (others.length === 0) return { release }
-    const sendBatch = () => new Promise((resolve) => this.#batchSender?.send([{ call, resolve }, ...others]).finally(() => release(true)))
+    const sendBatch = () => new Promise((resolve) => this.#batchSender?.send([{ call, resolve }, ...others]).then(release))
     return { sendBatch }
   }
 
@@ -1143,9 +1168,10 @@ class Lane {
     this.#inFlight++
     const sentAt = Date.now()
     const endPacing = this.#pacer?.start(performance.now())
-    return (/** @type {boolean} */ hasResponse) => {
-      endPacing?.(hasResponse)
-      this.#policy.recordResponse(sentAt, Date.now())
+    return (/** @type {Answer | undefined} */ answer) => {
+      endPacing?.(Boolean(answer?.status))
+      if (answer?.unresponsive) this.#policy.recordFailover(Date.now())
+      else this.#policy.recordResponse(sentAt, Date.now())
       this.#slots.delete(slot)
       this.#inFlight--
       if (this.#queue.length > 0) this.#dispatchAfterRequest()
@@ -1357,12 +1383,13 @@ class Batcher {
     return new Lane(batchLimits, { batchSender: { maxSize: () => this.#maxSize, send: (tickets) => this.#send(kind, tickets) } })
   }
 
-  /** @type {(kind: QueuedItem['kind'], tickets: Omit<Ticket, 'queuedAt'>[]) => Promise<void>} */
+  /** @type {(kind: QueuedItem['kind'], tickets: Omit<Ticket, 'queuedAt'>[]) => Promise<Answer | undefined>} */
   async #send(kind, tickets) {
     const calls = tickets.map(({ call }) => call)
     // A framework can throw from fetch to interrupt its caller. That must affect only the calls that it concerns.
     const answers = await this.#attempt(kind, calls).catch(() => calls.map(() => resendAlone(false)))
     for (const [index, answer] of answers.entries()) tickets[index]?.resolve(answer)
+    return answers[0]
   }
 
   /** @type {(kind: QueuedItem['kind'], calls: Call[]) => Promise<Answer[]>} */

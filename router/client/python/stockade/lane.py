@@ -9,6 +9,7 @@ from functools import partial
 from typing import Callable, NamedTuple, Optional
 
 from .attempt import Attempt
+from .failover import UnresponsiveError
 from .queue_policy import QueuePolicy
 from .timers import timers
 from .workers import start_job
@@ -29,6 +30,10 @@ class Flight:
 
     def __init__(self, attempts: list[Attempt]) -> None:
         self.attempts = attempts
+
+    def was_abandoned(self) -> bool:
+        answer = self.attempts[0].answer
+        return answer is not None and isinstance(answer.cause, UnresponsiveError)
 
 
 class Lane:
@@ -197,6 +202,9 @@ class Lane:
             self._in_slots.discard(flight)
             self._in_flight.discard(flight)
             self._timers.cancel(give_up_slot)
+        if flight.was_abandoned():
+            self._policy.record_failover(time.monotonic())
+        else:
             self._policy.record_response(sent_at, time.monotonic())
 
     def _give_up_slot(self, flight: Flight) -> None:

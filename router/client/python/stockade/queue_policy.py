@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import math
+
 from .attempt import Attempt
 
 RESPONSE_TIME_MARGIN = 3  # A queued attempt needs this multiple of the slowest recent response to finish.
@@ -24,10 +26,15 @@ class QueuePolicy:
         self._slowest_response = 0.0  # Its value at _recorded_at.
         self._recorded_at = 0.0
         self._longest_vain_wait = 0.0  # The longest wait of a dropped attempt since the queue was last empty.
+        self._failover_at = -math.inf
 
     def record_response(self, sent_at: float, now: float) -> None:
         self._slowest_response = max(self._slowest_response_at(now), now - sent_at)
         self._recorded_at = now
+
+    def record_failover(self, now: float) -> None:
+        """Lets the attempts that are now queued wait until their deadline, because an unresponsive node has delayed them."""
+        self._failover_at = now
 
     def record_empty_queue(self) -> None:
         self._longest_vain_wait = 0.0
@@ -35,6 +42,9 @@ class QueuePolicy:
     def drops(self, attempt: Attempt, now: float) -> bool:
         """Reports whether a queued attempt must fail instead of being sent."""
         if not attempt.request.is_sheddable or attempt.may_have_taken_effect:
+            return False
+        has_lost_time_on_failover = attempt.expiry > attempt.end or attempt.queued_at <= self._failover_at
+        if has_lost_time_on_failover:
             return False
         remaining = attempt.end - now
         waited = now - attempt.queued_at
