@@ -109,8 +109,8 @@ func TestSpareHandshakesServeLaterRequests(t *testing.T) {
 		for range 100 {
 			burstOfRejections(t, 2, read)
 		}
-		if got := node.handshakes.Load(); got > 3 {
-			t.Errorf("the client started %d handshakes, want at most 3", got)
+		if got := node.handshakes.Load(); got != 2 {
+			t.Errorf("the client started %d handshakes, want 2", got)
 		}
 	})
 }

@@ -79,7 +79,8 @@ func TestFailedLeaderDoesNotRankAboveSurvivors(t *testing.T) {
 	leader, survivor, now := l.seeds[0], l.seeds[1], time.Now()
 	l.recordFailure(leader, now.Add(-maxNodePause))
 	l.recordLeaderMissed(survivor, now)
-	if l.pick(now, nil) != survivor && l.pick(now, nil) != survivor {
+	first, second := l.pick(now, nil), l.pick(now, nil)
+	if first != survivor && second != survivor {
 		t.Error("pick returned only the failed leader, want the survivor too")
 	}
 }

@@ -13,6 +13,8 @@ const (
 	slowHandshakeTime = time.Second
 	// minHandshakeLimit is not 0, because one address can stand for several nodes, of which only one is stuck.
 	minHandshakeLimit = 2
+	// handoverTime is how long a spare handshake still counts after its end, while net/http passes its connection on.
+	handoverTime = 5 * time.Millisecond
 	// pacerRecheckInterval is how often waiting dials notice that a handshake has become slow.
 	pacerRecheckInterval = 100 * time.Millisecond
 )
@@ -46,9 +48,19 @@ func (p *handshakePacer) start(request *connectionTrace) (end func()) {
 	if dial.position == nil {
 		return nil
 	}
-	return func() {
+	return func() { p.end(dial) }
+}
+
+// end records the end of a handshake.
+func (p *handshakePacer) end(dial *pacedDial) {
+	remove := func() {
 		p.update(func() { p.inProgress.Remove(dial.position) })
 	}
+	if dial.request.hasSpareHandshake() {
+		time.AfterFunc(handoverTime, remove)
+		return
+	}
+	remove()
 }
 
 // update applies a change under the lock, and then decides as many waiting dials as possible.
