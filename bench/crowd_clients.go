@@ -3,6 +3,7 @@ package bench
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -43,6 +44,15 @@ func (p *clientPool) close() {
 	for _, c := range p.clients {
 		c.Close()
 	}
+}
+
+// checkTarget returns an error if the target or the token cannot make reservations. It reserves a SKU that does not exist.
+func (p *clientPool) checkTarget(ctx context.Context, absentSKU string) error {
+	_, err := p.clients[0].Reserve(ctx, "", api.ReserveRequest{SKU: absentSKU, Quantity: 1})
+	if err == nil || errors.Is(err, client.SKUNotFound) {
+		return nil
+	}
+	return fmt.Errorf("cannot make reservations (check --target and --token): %w", err)
 }
 
 func (p *clientPool) acquire() sendFunc { return p.send }

@@ -32,6 +32,9 @@ func (r *benchmarkRun) runCrowd(ctx context.Context) error {
 		return err
 	}
 	defer shopperApp.close()
+	if err := shopperApp.checkTarget(ctx, r.namePrefix+"-absent"); err != nil {
+		return err
+	}
 	var handshakes atomic.Int64
 	crowdApp, err := r.newCrowdApplication(&handshakes)
 	if err != nil {

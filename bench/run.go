@@ -89,6 +89,9 @@ func (r *benchmarkRun) prepare(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("cannot list the cluster's nodes through the admin port at %s (set the address with --ops-url): %w", r.cfg.AdminURL, err)
 	}
+	if cluster.SalesStopped != nil && r.workload.Name == CrowdWorkload {
+		return errors.New("cannot rehearse a drop while sales are stopped: run stockade cluster resume-sales first")
+	}
 	r.result.Cluster = ClusterInfo{ID: cluster.ClusterID, Nodes: len(cluster.Nodes), Shards: len(cluster.Shards)}
 	var alive []string
 	for _, n := range cluster.Nodes {

@@ -30,6 +30,10 @@ func crowdTable(c *bench.CrowdResult) [][]string {
 		for _, count := range []int64{g.Calls, g.Useful, g.Overloaded, g.Failed, g.Unknown, g.NotSent} {
 			row = append(row, wording.Thousands(count))
 		}
+		if g.Calls == g.NotSent {
+			rows = append(rows, append(row, "-", "-"))
+			continue
+		}
 		rows = append(rows, append(row, formatNumber(g.P50), formatNumber(g.P95)))
 	}
 	return rows
@@ -41,7 +45,12 @@ func crowdSummary(r *bench.Result) []string {
 	if r.Settings.Arrivals == bench.ClosedLoop {
 		return []string{fmt.Sprintf("capacity: %s useful responses per second", formatNumber(c.UsefulRate))}
 	}
+	verdict := "kept up"
+	if r.Driver.Bottleneck != "" {
+		verdict = "did not keep up"
+	}
 	lines := []string{
+		fmt.Sprintf("schedule: the load generator %s, with a p99 lag of %s ms", verdict, formatNumber(r.Driver.WakeDelayP99Ms)),
 		fmt.Sprintf("useful responses per second: %s during the peak, %s in its first five seconds",
 			formatNumber(c.UsefulRate), formatNumber(c.OpeningUsefulRate)),
 		"units reserved for callers who got an error: " + describeOrphanedUnits(r),
@@ -50,29 +59,25 @@ func crowdSummary(r *bench.Result) []string {
 	if c.Handshakes > 0 {
 		lines = append(lines, "TLS handshakes: "+wording.Thousands(c.Handshakes))
 	}
-	verdict := "kept up"
-	if r.Driver.Bottleneck != "" {
-		verdict = "did not keep up"
-	}
-	return append(lines, fmt.Sprintf("schedule: the load generator %s, with a p99 lag of %s ms", verdict, formatNumber(r.Driver.WakeDelayP99Ms)))
+	return lines
 }
 
 func describeOrphanedUnits(r *bench.Result) string {
 	if r.Proof.FailureReason != "" {
 		return "unknown"
 	}
-	return wording.Thousands(r.Crowd.OrphanedUnits) + " of " + wording.Thousands(r.Crowd.TakenUnits)
+	return wording.Thousands(r.Crowd.OrphanedUnits) + " of " + wording.Thousands(r.Crowd.TakenUnits) + " reserved"
 }
 
 func describeRecovery(r *bench.Result) string {
-	normal := fmt.Sprintf("no errors and a median of at most %.0f ms", r.Crowd.NormalLatencyMs)
+	normal := fmt.Sprintf(" (normal is no errors for shoppers, and a median of at most %.0f ms)", r.Crowd.NormalLatencyMs)
 	switch {
 	case r.Crowd.NormalLatencyMs == 0 || r.Interrupted:
 		return "not measured, because a quiet phase is missing"
 	case r.Crowd.RecoverySeconds == nil:
-		return "the run ended before shoppers had " + normal
+		return "not before the run ended" + normal
 	default:
-		return fmt.Sprintf("%s s after the peak, shoppers had %s", formatNumber(*r.Crowd.RecoverySeconds), normal)
+		return fmt.Sprintf("%s s after the peak%s", formatNumber(*r.Crowd.RecoverySeconds), normal)
 	}
 }
 

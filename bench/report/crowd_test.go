@@ -20,7 +20,7 @@ func TestCrowdReports(t *testing.T) {
 		if err := write(&text, r); err != nil {
 			t.Fatal(err)
 		}
-		for _, want := range []string{"2,500 during the peak", "7 of 1,000", "the run ended before", "availability reads", "12,345"} {
+		for _, want := range []string{"2,500 during the peak", "7 of 1,000", "not before the run ended", "availability reads", "12,345"} {
 			if !strings.Contains(text.String(), want) {
 				t.Errorf("the report lacks %q:\n%s", want, &text)
 			}

@@ -56,5 +56,10 @@ func TestRehearsalOfDrop(t *testing.T) {
 	documented := strings.Fields("stockade bench crowd --rate 20000 --duration 60s --stock 1000 --client")
 	r := runCLI(t, append(documented[1:], "--rate", "300", "--duration", "2s", "--warmup", "1s", "--ops-url", "http://"+addrs.Ops)...)
 	r.ExpectCodeAndStderr(t, exitOK)
-	expectInOrder(t, r.Stdout, "useful responses per second: [1-9]", "schedule: ", "winners' confirmations", " 0 oversold")
+	expectInOrder(t, r.Stdout, "schedule: ", "useful responses per second: [1-9]", "winners' confirmations", " 0 oversold")
+
+	small := []string{"bench", "crowd", "--rate", "10", "--duration", "1s", "--ops-url", "http://" + addrs.Ops}
+	runCLI(t, append(small, "--target", addrs.Ops)...).ExpectCodeAndStderr(t, exitError, "check --target")
+	runCLI(t, "cluster", "stop-sales", "--ops-url", "http://"+addrs.Ops).ExpectCodeAndStderr(t, exitOK)
+	runCLI(t, small...).ExpectCodeAndStderr(t, exitError, "sales are stopped")
 }
