@@ -59,6 +59,8 @@ type Config struct {
 
 	// HasSpareCPU provides shardrpc.Status.HasSpareCPU. If it is nil, the node reports false.
 	HasSpareCPU func() bool
+	// IsSaturated reports whether the process has recently used all of its CPU time. It may be nil.
+	IsSaturated func() bool
 
 	// ReadTCPStats returns the statistics of a connection to a peer. If it is nil, the node measures no packet loss.
 	ReadTCPStats func(net.Conn) (platform.TCPStats, bool)

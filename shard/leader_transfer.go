@@ -76,11 +76,29 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, to string) {
 		p.leaderTransferWantedSince = time.Now()
 	}
 	delay := leaderTransferDelay << min(p.failedLeaderTransfers[to], maxLeaderTransferDelayDoublings)
-	if time.Since(p.leaderTransferWantedSince) < delay || !p.isReadyToLead(ctx, to) {
+	if time.Since(p.leaderTransferWantedSince) < delay || p.postponesBalancing(ctx, to) || !p.isReadyToLead(ctx, to) {
 		return
 	}
 	p.replica.log.Info("transferring leadership", "replica", to)
 	p.transferLeadership(ctx, to, p.transferAfterFlush)
+}
+
+// postponesBalancing reports whether a transfer would only balance the leaders of two overloaded nodes. Such a transfer
+// gains nothing, and tends to time out and to cause further elections.
+func (p *placer) postponesBalancing(ctx context.Context, to string) bool {
+	env := p.replica.env
+	if env.isSaturated == nil || !env.isSaturated() {
+		return false
+	}
+	c := env.cluster()
+	mayKeepLeading := slices.Contains(c.ServerIDs(p.replica.shard), p.self) && c.PinnedLeader(int(p.replica.shard)) == ""
+	if !mayKeepLeading || p.penalty(c, p.self) > p.penalty(c, to) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	statuses := env.fetchStatuses(ctx, []shardrpc.NodeID{clusterconfig.NodeOf(to)})
+	return !slices.ContainsFunc(statuses, func(s shardrpc.Status) bool { return s.HasSpareCPU })
 }
 
 // isReadyToLead reports whether a voter can take over. A disk is known to be slow only after some seconds, so

@@ -131,27 +131,29 @@ var membershipChangeLogMessages = map[placement.Action]string{
 // wantedServers returns the server IDs that c assigns to the shard, with the best candidate for leadership first.
 func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
 	servers := c.ServerIDs(p.replica.shard)
-	penalty := func(server string) int {
-		node := clusterconfig.NodeOf(server)
-		switch m, _ := c.Member(node); {
-		case !p.group.IsServerCaughtUp(server):
-			return 6
-		case m.State != clusterconfig.Serving:
-			return 5
-		case p.replica.env.reachability.isPartitioned(node):
-			return 4
-		}
-		total := 0 // The disks still decide if all links are poor.
-		if p.replica.env.links.isPoor(node) {
-			total += 2
-		}
-		if p.replica.env.disks.isSlow(node) {
-			total++
-		}
-		return total
-	}
-	slices.SortStableFunc(servers, func(a, b string) int { return penalty(a) - penalty(b) })
+	slices.SortStableFunc(servers, func(a, b string) int { return p.penalty(c, a) - p.penalty(c, b) })
 	return servers
+}
+
+// penalty returns how unsuitable a server is as the leader. It is 0 for a healthy server.
+func (p *placer) penalty(c *clusterconfig.Cluster, server string) int {
+	node := clusterconfig.NodeOf(server)
+	switch m, _ := c.Member(node); {
+	case !p.group.IsServerCaughtUp(server):
+		return 6
+	case m.State != clusterconfig.Serving:
+		return 5
+	case p.replica.env.reachability.isPartitioned(node):
+		return 4
+	}
+	total := 0 // The disks still decide if all links are poor.
+	if p.replica.env.links.isPoor(node) {
+		total += 2
+	}
+	if p.replica.env.disks.isSlow(node) {
+		total++
+	}
+	return total
 }
 
 // readyServer is a replica that has caught up and would vote, with the current state of its disk.

@@ -63,6 +63,7 @@ type replicaEnv struct {
 	memory         *memoryPressure
 	reachability   *reachability
 	links          *linkMonitor
+	isSaturated    func() bool // See Config.IsSaturated.
 	disks          *diskMonitor
 	eventStore     *eventstore.Store
 	historyPacer   historyPacer

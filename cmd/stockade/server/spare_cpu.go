@@ -17,6 +17,9 @@ const (
 	// maxCountedCores limits the cores that the shares refer to. Much of a shard's work is sequential, so the leader can
 	// be saturated while further cores are idle.
 	maxCountedCores = 2
+	// A node is saturated for saturationMemory after it has used saturatedCPUShare of all its cores.
+	saturatedCPUShare = 0.9
+	saturationMemory  = 5 * time.Second
 	// minCPUSamplePeriod spans two default periods of a CPU quota.
 	minCPUSamplePeriod = 200 * time.Millisecond
 )
@@ -31,29 +34,40 @@ type cpuMonitor struct {
 	sampledAt      time.Time
 	sampledCPUTime time.Duration
 	busyUntil      time.Time // The process is busy if this is after sampledAt.
+	saturatedUntil time.Time
 }
 
 func newCPUMonitor() *cpuMonitor {
-	return &cpuMonitor{cpuTime: platform.CPUTime, cores: countedCores, sampledAt: time.Now(), sampledCPUTime: platform.CPUTime()}
+	return &cpuMonitor{cpuTime: platform.CPUTime, cores: platform.Cores, sampledAt: time.Now(), sampledCPUTime: platform.CPUTime()}
 }
-
-func countedCores() float64 { return min(maxCountedCores, platform.Cores()) }
 
 func (m *cpuMonitor) hasSpareCPU() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if now := time.Now(); now.Sub(m.sampledAt) >= minCPUSamplePeriod {
-		m.takeSample(now)
-	}
+	m.sampleIfDue(time.Now())
 	return !m.isBusy()
+}
+
+func (m *cpuMonitor) isSaturated() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.sampleIfDue(time.Now())
+	return m.saturatedUntil.After(m.sampledAt)
 }
 
 func (m *cpuMonitor) isBusy() bool { return m.busyUntil.After(m.sampledAt) }
 
-func (m *cpuMonitor) takeSample(now time.Time) {
+func (m *cpuMonitor) sampleIfDue(now time.Time) {
+	if now.Sub(m.sampledAt) < minCPUSamplePeriod {
+		return
+	}
 	cpuTime := m.cpuTime()
 	usedCores := (cpuTime - m.sampledCPUTime).Seconds() / now.Sub(m.sampledAt).Seconds()
-	share := usedCores / m.cores()
+	cores := m.cores()
+	if usedCores >= saturatedCPUShare*cores {
+		m.saturatedUntil = now.Add(saturationMemory)
+	}
+	share := usedCores / min(cores, maxCountedCores)
 	if share >= busyCPUShare || m.isBusy() && share >= quietCPUShare {
 		m.busyUntil = now.Add(quietPeriod)
 	}

@@ -1,0 +1,30 @@
+package shard
+
+import (
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/simtime"
+)
+
+// TestOverloadPostponesBalancing restarts a node of a saturated cluster. Only a fault may then move leadership.
+func TestOverloadPostponesBalancing(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		var isSaturated, hasSpareCPU atomic.Bool
+		c := newTestCluster(t, 3, 3, nil)
+		c.configureNode = func(cfg *Config) { cfg.IsSaturated, cfg.HasSpareCPU = isSaturated.Load, hasSpareCPU.Load }
+		c.startAll()
+		defer c.stopAll()
+		c.waitForPlacement()
+
+		isSaturated.Store(true)
+		c.stop("n1")
+		eventually(t, "n2 and n3 lead all shards", func() bool { return c.shardsLedBy("n2")+c.shardsLedBy("n3") == 3 })
+		c.start("n1")
+		c.expectNoElection(30 * time.Second)
+
+		hasSpareCPU.Store(true)
+		c.waitForPlacement()
+	})
+}
