@@ -83,8 +83,8 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, to string) {
 	p.transferLeadership(ctx, to, p.transferAfterFlush)
 }
 
-// postponesBalancing reports whether a transfer would only balance the leaders of two overloaded nodes. Such a transfer
-// gains nothing, and tends to time out and to cause further elections.
+// postponesBalancing reports whether a transfer would only balance the leaders, from a saturated node to a busy one. Such a
+// transfer gains little, and tends to time out and to cause further elections.
 func (p *placer) postponesBalancing(ctx context.Context, to string) bool {
 	env := p.replica.env
 	if env.isSaturated == nil || !env.isSaturated() {

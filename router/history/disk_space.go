@@ -6,7 +6,7 @@ import (
 )
 
 // This file decides what the store gives up when the disk is low on space. A deletion is permanent, so the store deletes
-// only as much as sales lack, and only if it can return the space to the file system.
+// only if it can return the space to the file system. With holes, it deletes only as much as sales lack.
 
 const (
 	// briefShortage is how long the file keeps growing on a disk that has no room for a copy of it.
@@ -42,8 +42,8 @@ func (s *Store) growthLimit(now time.Time, spareDiskBytes int64) int64 {
 		s.shortage = nil
 		return math.MaxInt64
 	}
-	if !s.canPunchHoles() { // The file can shrink only through a copy, so it cannot wait until sales need the space.
-		return max(spareDiskBytes, s.thresholds.keptBytes)
+	if !s.canPunchHoles() {
+		return s.limitWithoutHoles(size, spareDiskBytes)
 	}
 	if s.shortage == nil {
 		s.log.Warn("the disk is low on space, so the sales history will stop growing and delete its oldest data; free up disk space",
@@ -54,6 +54,16 @@ func (s *Store) growthLimit(now time.Time, spareDiskBytes int64) int64 {
 		s.shortage.fileBytes = size
 	}
 	return s.shortage.fileBytes
+}
+
+// limitWithoutHoles returns the limit of a file that can shrink only through a copy, and therefore cannot wait until sales
+// need the space. If the copy would not fit, deleting is in vain, so the file only stops growing.
+func (s *Store) limitWithoutHoles(size, spareDiskBytes int64) int64 {
+	limit := max(spareDiskBytes, s.thresholds.keptBytes)
+	if !s.hasRoomFor(limit + rewriteMarginBytes) {
+		return size
+	}
+	return limit
 }
 
 // holdFileAtGrowthLimit releases the free pages of a file that has outgrown its limit. That happens although the data fits,

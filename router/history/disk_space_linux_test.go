@@ -171,6 +171,16 @@ func TestFileWithoutHolesShrinksThroughCopy(t *testing.T) {
 	})
 }
 
+func TestNoDeletionIfNoCopyFits(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newCrowdedNode(t)
+		n.checkHoleSupport = func(*os.File, int64) error { return errors.ErrUnsupported }
+		n.setFree(0)
+		n.recorder.saveUnitRows(time.Now())
+		n.expectLostHours(0, 0)
+	})
+}
+
 func TestLossOfSecondsIsCounted(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)

@@ -47,10 +47,10 @@ func TestSaturationCountsAllCores(t *testing.T) {
 		m := &cpuMonitor{cpuTime: func() time.Duration { return used }, cores: func() float64 { return cores }, sampledAt: time.Now()}
 		for _, phase := range []struct {
 			duration  time.Duration
-			usedCores time.Duration
+			usedCores int
 			want      bool
 		}{{time.Second, cores / 2, false}, {time.Second, cores, true}, {time.Second, 0, true}, {saturationMemory, 0, false}} {
-			used += phase.usedCores * phase.duration
+			used += time.Duration(phase.usedCores) * phase.duration
 			time.Sleep(phase.duration)
 			if got := m.isSaturated(); got != phase.want {
 				t.Errorf("%+v: isSaturated returned %v", phase, got)
