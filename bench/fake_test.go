@@ -151,6 +151,9 @@ func (f *fakeCluster) reserve(key string, q *api.ReserveRequest) api.BatchResult
 	}
 	for _, l := range lines {
 		sku := f.skus[l.SKU]
+		if sku == nil {
+			return api.BatchResult{Status: http.StatusNotFound, Problem: &api.Problem{Type: "/problems/x", Status: http.StatusNotFound, Code: "sku-not-found"}}
+		}
 		if timeout := sku.Available; timeout < l.Quantity && f.fault != "oversell" || f.fault == "strand" && timeout <= 3 {
 			return api.BatchResult{Status: http.StatusConflict, Problem: &api.Problem{Type: "/problems/x", Status: http.StatusConflict, Code: "insufficient-stock"}}
 		}
