@@ -12,9 +12,21 @@ const (
 	Rules6 RulesVersion = 6
 	// Rules7 is the rules version of format 7. The same file lists its changes.
 	Rules7 RulesVersion = 7
+	// Rules9 is the rules version of format 9. Format 8 has the rules of format 7.
+	Rules9 RulesVersion = 9
 	// NewestRules is the highest version that this release can apply.
-	NewestRules = Rules7
+	NewestRules = Rules9
 )
+
+// RulesOfFormat returns the rules version that a cluster with the given format version uses.
+func RulesOfFormat(format uint8) RulesVersion {
+	for _, rules := range []RulesVersion{Rules9, Rules7, Rules6} {
+		if format >= uint8(rules) {
+			return rules
+		}
+	}
+	return 0
+}
 
 // RaiseRules raises the rules version of a shard. It has no effect if the shard already uses that version or a higher
 // one.

@@ -125,9 +125,9 @@ func (p *Proposer) wantedReturnWindow(current allocator.Millis) allocator.Millis
 // if the rules are up to date.
 func (p *Proposer) rulesUpgradeCommand(progress Progress) allocator.Command {
 	clusterFormat := p.fsm.cfg.Format()
-	rules := min(allocator.RulesVersion(clusterFormat), allocator.NewestRules)
+	rules := allocator.RulesOfFormat(uint8(clusterFormat))
 	switch {
-	case clusterFormat >= format.Version6 && progress.Rules < rules:
+	case progress.Rules < rules:
 		return &allocator.RaiseRules{To: rules}
 	case clusterFormat >= format.Version5 && !progress.UsesFormat5Rules:
 		return &allocator.EnableFormat5{}

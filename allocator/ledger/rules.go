@@ -46,6 +46,9 @@ func (s *persistentState) usesRules6() bool { return s.rules >= allocator.Rules6
 // usesRules7 reports whether the rules of format 7 are in effect. Every rule that differs from format 6 must check it.
 func (s *persistentState) usesRules7() bool { return s.rules >= allocator.Rules7 }
 
+// usesRules9 reports whether the rules of format 9 are in effect. Every rule that differs from format 7 must check it.
+func (s *persistentState) usesRules9() bool { return s.rules >= allocator.Rules9 }
+
 // raiseRulesFor raises the rules version to the one that a command requires. Each version includes the earlier ones.
 func (s *State) raiseRulesFor(c allocator.Command) {
 	if requiresFormat5(c) {

@@ -35,7 +35,10 @@ type Version uint8
 //	8     Event snapshots that include the orders past the retention period. The ledger rules are those of format 7.
 //	      A sales history with totals, and with more than 256 MiB.
 //	      Searches by SKU alone that include receipts.
-const Newest Version = 8
+//	9     The ledger rules that ledger/rules.go lists for this format.
+//	      Stock reads that include policies, for availability.
+//	      Sellouts in the unit changes of the event history, and in the sales history.
+const Newest Version = 9
 
 // OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it
 // does not know its cluster's format.
@@ -49,6 +52,7 @@ const (
 	Version6 Version = 6
 	Version7 Version = 7
 	Version8 Version = 8
+	Version9 Version = 9
 )
 
 // ErrUnknown means that data is intact, but that this release does not know its format.

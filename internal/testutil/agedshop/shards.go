@@ -32,7 +32,7 @@ func newShardSet(t testing.TB, cfg Config, start time.Time) *shardSet {
 		s.check(err)
 		s.check(state.BeginBatch(allocator.Millis(start.UnixMilli())))
 		s.ledgers = append(s.ledgers, state)
-		s.apply(shard, &allocator.RaiseRules{To: min(allocator.RulesVersion(cfg.Format), allocator.NewestRules)})
+		s.apply(shard, &allocator.RaiseRules{To: allocator.RulesOfFormat(uint8(cfg.Format))})
 		s.apply(shard, &allocator.SetReturnWindow{Window: toMillis(returnWindow)})
 	}
 	s.active = s.ledgers[:cfg.ActiveShards]

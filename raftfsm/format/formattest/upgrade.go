@@ -17,7 +17,7 @@ func UpgradeCommands(to format.Version) []allocator.Command {
 	var commands []allocator.Command
 	switch {
 	case to >= format.Version6:
-		commands = append(commands, &allocator.RaiseRules{To: min(allocator.RulesVersion(to), allocator.NewestRules)})
+		commands = append(commands, &allocator.RaiseRules{To: allocator.RulesOfFormat(uint8(to))})
 	case to == format.Version5:
 		commands = append(commands, &allocator.EnableFormat5{})
 	}
