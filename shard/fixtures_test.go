@@ -49,7 +49,11 @@ func TestDataDirFixtures(t *testing.T) {
 func newDataDir(t *testing.T) []byte {
 	var packed, backup bytes.Buffer
 	simtime.Test(t, func(t *testing.T) {
-		small := func(cfg *Config) { cfg.Storage.SegmentSize = testSegment }
+		small := func(cfg *Config) {
+			cfg.Storage.SegmentSize = testSegment
+			cfg.Storage.Snapshots.Adaptive = false // The log must keep all entries, so that it opens without the snapshot.
+			cfg.Storage.Snapshots.Trailing = 1000
+		}
 		old, c := newTestCluster(t, 1, 1, small), newTestCluster(t, 1, 1, small)
 		old.startAll()
 		old.createSKU(old.waitForLeader(0), 0, "restored")
