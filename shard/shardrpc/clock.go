@@ -48,7 +48,7 @@ func (d *Directory) pollLogTime() *logTimeSample {
 }
 
 // refreshLogTime requests the status of the leader of shard 0 whenever a new sample is wanted, until ctx ends. It
-// queries the other nodes only if that leader provides no sample, because every busy process wants one each second.
+// searches for another leader only if that leader provides no sample, because every busy process wants one each second.
 func (d *Directory) refreshLogTime(ctx context.Context) {
 	for {
 		select {
@@ -60,7 +60,7 @@ func (d *Directory) refreshLogTime(ctx context.Context) {
 			_ = d.fetchStatus(ctx, leader) // After a failure, the sample still needs a refresh.
 		}
 		if d.logTime.Load().needsRefresh() {
-			d.RequestRefresh()
+			d.SearchLeader(0)
 			sleep.For(ctx, refreshInterval)
 		}
 	}

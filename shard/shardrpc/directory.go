@@ -9,16 +9,6 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/sleep"
-)
-
-const (
-	// refreshInterval is the minimum time between two refreshes, each of which asks all nodes for their leaders. It
-	// is short compared with an election, which takes hundreds of milliseconds. It results in at most 50 small
-	// requests per second to each node.
-	refreshInterval = 20 * time.Millisecond
-	// refreshRoundTimeout is how long a refresh waits for the slowest node before the next refresh may start.
-	refreshRoundTimeout = 100 * time.Millisecond
 )
 
 // DirectoryConfig configures a Directory.
@@ -34,8 +24,8 @@ type DirectoryConfig struct {
 }
 
 // Directory tracks the nodes of the cluster, the leader of each shard, and the cluster's log time. It learns
-// leaders from hints in responses. If a leader is unknown, it queries all nodes in the background, at a limited
-// rate. Its data may be stale, so each node checks for itself whether it is the leader.
+// leaders from hints in responses. If a leader is unknown, it searches in the background (see SearchLeader).
+// Its data may be stale, so each node checks for itself whether it is the leader.
 //
 // Until Close, a Directory runs two goroutines, plus one for each status request in progress. All methods are safe
 // for concurrent use.
@@ -61,6 +51,7 @@ type Directory struct {
 // member is a node with its last status. Directory.mu guards it.
 type member struct {
 	node          Node
+	isNew         bool // No refresh has requested the node's status yet.
 	statusPending bool // A background status request is in progress.
 	status        Status
 }
@@ -72,6 +63,7 @@ type shardRoute struct {
 	term              uint64    // highest term with a leader in any status; never decreases
 	failingSince      time.Time // first failure since the last success; zero if there is none
 	lastFailureReason Reason    // of the last failure
+	search            leaderSearch
 }
 
 // NewDirectory returns a directory without members.
@@ -125,12 +117,12 @@ func (d *Directory) SetHosts(hostsByShard [][]string) {
 	}
 }
 
-// SetMember adds or replaces a node, and starts a refresh.
+// SetMember adds or replaces a node, and requests its status in the background.
 func (d *Directory) SetMember(id NodeID, node Node) {
 	d.mu.Lock()
-	d.members[id] = &member{node: node}
+	d.members[id] = &member{node: node, isNew: true}
 	d.mu.Unlock()
-	d.RequestRefresh()
+	d.scheduleRefresh()
 }
 
 // RemoveMember removes a node, also as the leader of any shard.
@@ -156,16 +148,16 @@ func (d *Directory) Member(id NodeID) (Node, bool) {
 	return m.node, true
 }
 
-// Leader returns the presumed leader of a shard. If no leader is known, it starts a refresh and returns false.
+// Leader returns the presumed leader of a shard. If no leader is known, it starts a search and returns false.
 func (d *Directory) Leader(shard allocator.ShardID) (NodeID, Node, bool) {
 	id, node, ok := d.knownLeader(shard)
 	if !ok {
-		d.RequestRefresh()
+		d.SearchLeader(shard)
 	}
 	return id, node, ok
 }
 
-// knownLeader is like Leader, but does not start a refresh.
+// knownLeader is like Leader, but does not start a search.
 func (d *Directory) knownLeader(shard allocator.ShardID) (NodeID, Node, bool) {
 	d.mu.RLock()
 	defer d.mu.RUnlock()
@@ -285,14 +277,6 @@ func (d *Directory) recordedOutage(shard allocator.ShardID) (Reason, time.Time) 
 	return d.routes[shard].lastFailureReason, d.routes[shard].failingSince
 }
 
-// RequestRefresh schedules a background query of all nodes for their leaders. It does not block.
-func (d *Directory) RequestRefresh() {
-	select {
-	case d.refreshRequested <- struct{}{}:
-	default: // A refresh is already scheduled.
-	}
-}
-
 // MemberStatus is a node's last status, and the error of the request for its current status.
 type MemberStatus struct {
 	Node   NodeID
@@ -331,69 +315,6 @@ func (d *Directory) Members() []NodeID {
 	}
 	slices.SortFunc(ids, cmp.Compare[NodeID])
 	return ids
-}
-
-// run performs the scheduled refreshes, at a limited rate, until ctx ends.
-func (d *Directory) run(ctx context.Context) {
-	defer close(d.stopped)
-	var requests sync.WaitGroup
-	defer requests.Wait()
-	requests.Go(func() { d.refreshLogTime(ctx) })
-	for {
-		select {
-		case <-d.refreshRequested:
-		case <-ctx.Done():
-			return
-		}
-		d.refresh(ctx, &requests)
-		sleep.For(ctx, refreshInterval)
-	}
-}
-
-// refresh requests the status of every node that has no background request in progress. It waits at most
-// refreshRoundTimeout. Slower requests continue in the background, tracked by requests.
-func (d *Directory) refresh(ctx context.Context, requests *sync.WaitGroup) {
-	d.metrics.refreshes.Inc()
-	round, done := context.WithTimeout(ctx, refreshRoundTimeout)
-	defer done()
-	var roundRequests sync.WaitGroup
-	for _, id := range d.Members() {
-		if !d.tryBeginStatusRequest(id) {
-			continue
-		}
-		roundRequests.Add(1)
-		requests.Go(func() {
-			defer roundRequests.Done()
-			_ = d.fetchStatus(ctx, id) // The next refresh tries again.
-			d.endStatusRequest(id)
-		})
-	}
-	go func() {
-		roundRequests.Wait()
-		done()
-	}()
-	<-round.Done()
-}
-
-// tryBeginStatusRequest marks a node as having a background status request in progress. It returns false if there
-// already is one, or if the node is not a member.
-func (d *Directory) tryBeginStatusRequest(id NodeID) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	m, ok := d.members[id]
-	if !ok || m.statusPending {
-		return false
-	}
-	m.statusPending = true
-	return true
-}
-
-func (d *Directory) endStatusRequest(id NodeID) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if m, ok := d.members[id]; ok {
-		m.statusPending = false
-	}
 }
 
 // fetchStatus requests a node's status, stores it, and updates the leaders from it.

@@ -38,7 +38,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		}),
 		refreshes: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_directory_refreshes_total",
-			Help: "Refreshes of this process's directory, which is its list of shard leaders and shard times. Each refresh queries all nodes.",
+			Help: "Refreshes of this process's directory, which is its list of shard leaders and shard times. A refresh queries the hosts of the shards whose leader is unknown.",
 		}),
 		readRounds: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_dispatch_read_rounds_total",

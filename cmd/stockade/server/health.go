@@ -161,7 +161,7 @@ func (h *health) outageReason(
 			_, since := h.directory.Outage(id)
 			return "no known leader", since
 		}
-		if reason, since := h.leaderUnreachableReason(leader, node); reason != "" || hasLeader == nil || hasLeader[id] {
+		if reason, since := h.leaderUnreachableReason(id, leader, node); reason != "" || hasLeader == nil || hasLeader[id] {
 			return reason, since
 		}
 		return fmt.Sprintf("the last known leader, node %s, is no longer the leader", leader), time.Time{}
@@ -177,7 +177,7 @@ func (h *health) outageReason(
 		return "a restore is in progress or was interrupted (if it was interrupted, run it again)", time.Time{}
 	case local.Leader != h.self:
 		node, _ := h.directory.Member(local.Leader)
-		return h.leaderUnreachableReason(local.Leader, node)
+		return h.leaderUnreachableReason(id, local.Leader, node)
 	case !local.IsReadyLeader:
 		return "the local replica is the leader but is still applying earlier log entries", local.LeaderSince
 	}
@@ -187,10 +187,10 @@ func (h *health) outageReason(
 // leaderUnreachableReason returns a reason and a start time if the connection to a leader is down, and ""
 // otherwise. If the connection is down, it also starts a search for a new leader, because an idle process would not
 // notice a failover otherwise.
-func (h *health) leaderUnreachableReason(leader shardrpc.NodeID, node shardrpc.Node) (string, time.Time) {
+func (h *health) leaderUnreachableReason(id allocator.ShardID, leader shardrpc.NodeID, node shardrpc.Node) (string, time.Time) {
 	if c, remote := node.(interface{ DisconnectedSince() time.Time }); remote {
 		if since := c.DisconnectedSince(); !since.IsZero() {
-			h.directory.RequestRefresh()
+			h.directory.SearchLeader(id)
 			return fmt.Sprintf("the last known leader, node %s, is unreachable", leader), since
 		}
 	}
