@@ -48,9 +48,14 @@ func main() {
 // runWithSignalContext runs f with a context that the first SIGINT or SIGTERM cancels, which starts a graceful
 // shutdown. A second signal terminates the process immediately.
 func runWithSignalContext(f func(context.Context) int) int {
-	ctx, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	signaled, release := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer release()
-	context.AfterFunc(ctx, release)
+	ctx, cancel := context.WithCancelCause(context.Background())
+	defer cancel(nil)
+	context.AfterFunc(signaled, func() {
+		release() // This comes first, because the handler would swallow a second signal during the shutdown.
+		cancel(context.Cause(signaled))
+	})
 	return f(ctx)
 }
 
