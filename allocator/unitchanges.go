@@ -25,7 +25,27 @@ type UnitChange struct {
 	WaitlistSetAsideDelta Quantity // The net change of the units that are set aside for a waitlist. It may be negative.
 	// OnHandDelta is the change of the stock on hand, without a new SKU's initial stock. Only the anchor reports it.
 	OnHandDelta Quantity
+
+	// The remaining fields are zero before the rules of format 9.
+
+	// PolicyDelta is the change of the backorder limit minus the change of the safety stock. Only the anchor reports it.
+	PolicyDelta Quantity
+	Marks       UnitMarks
 }
+
+// UnitMarks is a set of facts from which the sales history learns of sellouts.
+type UnitMarks uint8
+
+const (
+	// MarkChecked accompanies all reserved units. Without it, the absence of MarkEmptied proves nothing.
+	MarkChecked UnitMarks = 1 << iota
+	// MarkEmptied means that a reservation took the last available unit of this shard. Other shards may have more.
+	MarkEmptied
+	// MarkRemoved means that available units were taken off sale, for example by an adjustment or as safety stock.
+	MarkRemoved
+
+	unitMarkBits = iota
+)
 
 // quantities lists the quantities in the order of their encoding.
 func (c *UnitChange) quantities() [7]*Quantity {
@@ -37,8 +57,11 @@ func (c *UnitChange) quantities() [7]*Quantity {
 // Because it comes last, every release gives the real events the same positions and IDs.
 //
 // The record contains the log time (8 bytes) and the changes. Each change is a SKU, a byte with one bit for each
-// quantity that is not zero, and those quantities.
+// quantity that is not zero, and those quantities. If that byte has hasFormat9Fields, Marks and PolicyDelta follow.
 const unitChangesKind EventKind = 0xff
+
+// hasFormat9Fields is the bit after those of the quantities. Earlier releases reject a change that has it.
+const hasFormat9Fields = 1 << 7
 
 // AppendUnitChanges appends the record of a log entry's unit changes to the entry's encoded events. It ignores the
 // field At of the changes. It omits changes that are zero, and appends nothing if all are zero.
@@ -68,6 +91,11 @@ func (c *UnitChange) appendTo(b []byte) []byte {
 			b = binary.AppendVarint(b, int64(*quantity))
 		}
 	}
+	if c.Marks != 0 || c.PolicyDelta != 0 {
+		b[present] |= hasFormat9Fields
+		b = append(b, byte(c.Marks))
+		b = binary.AppendVarint(b, int64(c.PolicyDelta))
+	}
 	if b[present] == 0 {
 		return b[:start]
 	}
@@ -96,12 +124,15 @@ func UnitChanges(events []byte) iter.Seq[UnitChange] {
 
 func (c *byteReader) unitChange(at Millis) UnitChange {
 	change := UnitChange{At: at, SKU: c.text(MaxSKULen, "SKU too long")}
-	quantities := change.quantities()
-	present := c.bits(len(quantities))
-	for i, quantity := range quantities {
+	present := c.u8()
+	for i, quantity := range change.quantities() {
 		if present&(1<<i) != 0 {
 			*quantity = c.signedQuantity()
 		}
+	}
+	if present&hasFormat9Fields != 0 {
+		change.Marks = UnitMarks(c.bits(unitMarkBits))
+		change.PolicyDelta = c.signedQuantity()
 	}
 	return change
 }

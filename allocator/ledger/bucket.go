@@ -318,8 +318,12 @@ func (s *stock) deposit(bucketNo uint32, q allocator.Quantity) {
 
 // adjust changes the available units by delta, and counts the change as an adjustment.
 func (s *stock) adjust(bucketNo uint32, delta allocator.Quantity) {
-	s.edit(bucketNo).netAdjustments += delta
+	b := s.edit(bucketNo)
+	b.netAdjustments += delta
 	s.addAvailable(bucketNo, delta)
+	if delta < 0 && !b.policy.Untracked {
+		s.editUnitChange(bucketNo).Marks |= allocator.MarkRemoved
+	}
 }
 
 // addAvailable changes the available units. The caller must update the total that explains the change.

@@ -30,6 +30,9 @@ func (s *State) resetEvents() {
 // commands, and then the record of all unit changes. The events are the same on all replicas, and are not part of the
 // replicated state. It needs exclusive access. The result is valid until the next BeginBatch or Apply.
 func (s *State) EncodedEventsOfBatch() []byte {
+	if !s.usesRules9() {
+		s.stock.unitChanges.clearFormat9Fields()
+	}
 	all := allocator.AppendUnitChanges(s.events, s.clock.now, s.stock.unitChanges.list)
 	s.events = all[:len(s.events)] // Keep the buffer if it has grown.
 	return all

@@ -199,3 +199,11 @@ func requiresFormat5(c allocator.Command) bool {
 
 // UsesFormat5 reports whether the shard applies the rules of format 5 or a later format.
 func (s *persistentState) UsesFormat5() bool { return s.format5Since != 0 }
+
+// clearFormat9Fields removes the parts of the changes that releases before format 9 cannot decode.
+func (c *unitChanges) clearFormat9Fields() {
+	for i := range c.list {
+		c.list[i].Marks = 0
+		c.list[i].PolicyDelta = 0
+	}
+}

@@ -37,6 +37,10 @@ import "stockade/allocator"
 //   - An offer obeys the current per-buyer limit (waitlist.go). A waitlist can be cleared (clear_waitlist.go).
 //   - All buyers can be reset, and reservations from before a reset do not affect later counts (buyer_resets.go).
 
+// The rules of format 9 differ from those of format 7 as follows:
+//
+//   - Unit changes have marks for sellouts, and include changes of the policy (unitchanges.go).
+
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }
 

@@ -132,6 +132,7 @@ func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 	policy.Deleted = false
 	policy.Incarnation = b.policy.Incarnation
 	policy.InternalChanges = b.policy.InternalChanges
+	s.stock.recordPolicyAsUnitChange(bucketNo, &policy)
 	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountSafety, safetyIncrease)
 	s.stock.setMetadata(bucketNo, cmd.Metadata)
 	s.publishPolicyAndSetResult(bucketNo, policy)

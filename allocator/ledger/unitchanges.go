@@ -33,6 +33,10 @@ func (s *stock) recordMoveAsUnitChange(bucketNo uint32, from, to account, q allo
 	switch {
 	case from == accountAvailable:
 		change.Reserved += q
+		change.Marks |= allocator.MarkChecked
+		if b := s.at(bucketNo); b.accounts[accountAvailable] == 0 && !b.policy.Untracked {
+			change.Marks |= allocator.MarkEmptied
+		}
 	case from == accountReserved && to == accountAvailable:
 		change.Released += q
 	case from == accountCommitted:
@@ -40,6 +44,17 @@ func (s *stock) recordMoveAsUnitChange(bucketNo uint32, from, to account, q allo
 	}
 	if to == accountCommitted {
 		change.Sold += q
+	}
+}
+
+// recordPolicyAsUnitChange records how a new policy affects the available units of a bucket that still has the old one.
+func (s *stock) recordPolicyAsUnitChange(bucketNo uint32, policy *allocator.Policy) {
+	old := &s.at(bucketNo).policy
+	safetyIncrease := policy.SafetyStock - old.SafetyStock
+	change := s.editUnitChange(bucketNo)
+	change.PolicyDelta += policy.BackorderLimit - old.BackorderLimit - safetyIncrease
+	if safetyIncrease > 0 {
+		change.Marks |= allocator.MarkRemoved
 	}
 }
 

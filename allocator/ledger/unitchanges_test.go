@@ -103,6 +103,45 @@ func TestUnitChangesOfEachOperation(t *testing.T) {
 	}
 }
 
+// TestSellOutMarks starts each case with 5 hats and untracked postage. Format 8 must have none of the new fields.
+func TestSellOutMarks(t *testing.T) {
+	reserve := func(sku allocator.SKU, units allocator.Quantity) allocator.Command {
+		return &allocator.Reserve{Key: allocator.Key{1}, TTL: 1000, Lines: []allocator.Line{{SKU: sku, Quantity: units}}}
+	}
+	for name, c := range map[string]struct {
+		command     allocator.Command
+		marks       allocator.UnitMarks
+		policyDelta allocator.Quantity
+	}{
+		"some units":      {reserve("hat", 4), allocator.MarkChecked, 0},
+		"the last units":  {reserve("hat", 5), allocator.MarkChecked | allocator.MarkEmptied, 0},
+		"untracked units": {reserve("postage", 1), allocator.MarkChecked, 0},
+		"a removal":       {&allocator.Adjust{Key: allocator.Key{1}, SKU: "hat", Delta: -5, Reason: "unsold"}, allocator.MarkRemoved, 0},
+		"safety stock":    {&allocator.PutSKU{SKU: "hat", Policy: allocator.Policy{SafetyStock: 5}}, allocator.MarkRemoved, -5},
+		"pre-orders":      {&allocator.PutSKU{SKU: "hat", Policy: allocator.Policy{BackorderLimit: 9}}, 0, 9},
+	} {
+		for _, v := range []format.Version{format.Version8, format.Version9} {
+			s := fixtureOf(t, ledgertest.NewInFormat(t, ledger.Config{Shards: 1}, v))
+			s.mustApply(&allocator.PutSKU{SKU: "hat", HasOnHand: true, OnHand: 5})
+			s.mustApply(&allocator.PutSKU{SKU: "postage", Policy: allocator.Policy{Untracked: true}})
+			s.begin(s.LogTime() + 1)
+			s.mustApply(c.command)
+			var got, want allocator.UnitChange
+			for change := range allocator.UnitChanges(s.EncodedEventsOfBatch()) {
+				got.Marks |= change.Marks
+				got.PolicyDelta += change.PolicyDelta
+			}
+			if v == format.Version9 {
+				want = allocator.UnitChange{Marks: c.marks, PolicyDelta: c.policyDelta}
+			}
+			if !reflect.DeepEqual(got, want) {
+				t.Errorf("%s in format %d: the marks are %b and the policy delta is %d, want %b and %d",
+					name, v, got.Marks, got.PolicyDelta, want.Marks, want.PolicyDelta)
+			}
+		}
+	}
+}
+
 // scarceStockFixture draws random commands for a few SKUs that often sell out.
 type scarceStockFixture struct {
 	*shardFixture
