@@ -79,9 +79,10 @@ func explainUncountedSales(m *api.Moment, err error) string {
 }
 
 // describeSellOutDuration returns how long the SKU took to sell out, such as " after 3 s". It returns an empty string
-// unless the seconds cover the whole sale.
+// unless the seconds cover the whole sale, and reservations took the last units.
 func describeSellOutDuration(seconds []api.Second) string {
 	var began int64
+	var previous *api.Sums
 	for i := range seconds {
 		s := seconds[i].Stock
 		if s == nil {
@@ -94,8 +95,13 @@ func describeSellOutDuration(seconds []api.Second) string {
 			}
 			began = seconds[i].At
 		} else if s.Available+s.InTransit == 0 {
+			taken := s.Reserved + s.Committed - previous.Reserved - previous.Committed
+			if taken <= 0 || taken < previous.Available+previous.InTransit {
+				return "" // The remaining units were taken off sale.
+			}
 			return fmt.Sprintf(" after %d s", seconds[i].At-began)
 		}
+		previous = s
 	}
 	return ""
 }
