@@ -14,8 +14,14 @@ const WarningHeader = "Report-Warning"
 // maxGapsInWarning keeps a warning short enough for a header and a cell.
 const maxGapsInWarning = 5
 
-// Warning describes the data that a report may lack. It returns "" if the report is complete.
+// Warning describes the data that a sales report may lack. It returns "" if the report is complete.
+//
+// One unreachable node has no effect on its own. Other nodes have its response counts, and unit counts that no other node
+// has are a gap.
 func Warning(gaps []api.Period, unreachable []string, zone *time.Location) string {
+	if len(gaps) == 0 && len(unreachable) <= 1 {
+		return ""
+	}
 	const layout = time.DateTime + " MST"
 	var sentences []string
 	for i, gap := range gaps[:min(len(gaps), maxGapsInWarning)] {
@@ -26,7 +32,15 @@ func Warning(gaps []api.Period, unreachable []string, zone *time.Location) strin
 			gap.Since.Time().In(zone).Format(layout), gap.Until.Time().In(zone).Format(layout)))
 	}
 	if len(unreachable) > 0 {
-		sentences = append(sentences, "No response from "+strings.Join(unreachable, ", ")+". This report may be incomplete.")
+		sentences = append(sentences, UnreachableWarning(unreachable))
 	}
 	return strings.Join(sentences, " ")
+}
+
+// UnreachableWarning names the nodes that did not respond to a query. It returns "" if there are none.
+func UnreachableWarning(unreachable []string) string {
+	if len(unreachable) == 0 {
+		return ""
+	}
+	return "No response from " + strings.Join(unreachable, ", ") + ". This report may be incomplete."
 }

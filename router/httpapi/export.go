@@ -167,7 +167,7 @@ func exportSalesReport(c *call, timeRange history.Period) error {
 				pause = exportPauseFactor * time.Since(start)
 			}
 			if page.Next == "" {
-				return c.warnIfIncomplete(table, missing)
+				return writeWarning(table, c.describeMissing(missing))
 			}
 			if pause > 0 && !c.pauseDownload(pause) {
 				return c.ctx.Err()
@@ -210,7 +210,7 @@ func exportSalesHistory(c *call, h *api.History, missing history.Completeness) e
 				return err
 			}
 		}
-		return c.warnIfIncomplete(table, missing)
+		return writeWarning(table, c.describeMissing(missing))
 	})
 }
 
@@ -252,7 +252,7 @@ func exportAuditLog(c *call, timeRange history.Period) error {
 			}
 			missing.Include(history.Completeness{Unreachable: silent})
 			if len(records) < query.Limit {
-				return c.warnIfIncomplete(table, missing)
+				return writeWarning(table, history.UnreachableWarning(missing.Unreachable))
 			}
 			query.Before = records[len(records)-1].Cursor()
 		}
@@ -302,9 +302,9 @@ func stockCell(units int64, tracked *bool) any {
 	return units
 }
 
-// warnIfIncomplete ends a report with a warning if something may be missing.
-func (c *call) warnIfIncomplete(table *xlsx.Writer, missing history.Completeness) error {
-	if warning := c.describeMissing(missing); warning != "" {
+// writeWarning ends a report with a warning, unless the warning is empty.
+func writeWarning(table *xlsx.Writer, warning string) error {
+	if warning != "" {
 		return table.WriteRow(warning)
 	}
 	return nil

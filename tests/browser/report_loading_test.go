@@ -39,6 +39,11 @@ func (b *browser) checkIncompleteReports() {
 		b.waitForText(p.warning)
 		b.screenshotViewport("light-incomplete-" + p.name)
 	}
+	const silentNodesAreIncomplete = `import('./console/incomplete.js').then(({isIncomplete}) =>
+		[['n1'], ['n1', 'n2']].map((silent) => isIncomplete({silent})).join())`
+	if got, want := eval[string](b, silentNodesAreIncomplete), "false,true"; got != want {
+		b.t.Errorf("whether a report with one and with two silent nodes is incomplete is %s, want %s", got, want)
+	}
 	eval[any](b, `HTMLAnchorElement.prototype.click = () => {}; 0`) // Do not save the file.
 	b.clickButton("Export")
 	b.waitForMessage("it is incomplete. A day is missing.")

@@ -21,7 +21,8 @@ export function combineCoverage(/** @type {Coverage[]} */ responses) {
   return {gaps, silent: [...new Set(responses.flatMap((response) => response.silent))]};
 }
 
-export const isIncomplete = (/** @type {Coverage} */ {gaps = [], silent}) => gaps.length > 0 || silent.length > 0;
+// isIncomplete follows the server's rule in history/warning.go: other nodes have copies of what one silent node has.
+export const isIncomplete = (/** @type {Coverage} */ {gaps = [], silent}) => gaps.length > 0 || silent.length > 1;
 
 function describeGaps(/** @type {Period[]} */ gaps) {
   const periods = gaps.slice(0, MAX_LISTED_GAPS).map(({since, until}) => `from ${dayAndTime(since)} to ${dayAndTime(until)}`);
