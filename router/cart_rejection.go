@@ -31,7 +31,7 @@ func (c *cartSearch) addCandidatesToRejection(rejection *Rejection) {
 	if len(unfilled) == 0 || line == nil && !lacksStock {
 		return
 	}
-	rejection.Shortages = c.shortagesOfCandidates(unfilled, rejection.Shortages)
+	rejection.Shortages, rejection.otherAlternatives = c.shortagesOfCandidates(unfilled, rejection.Shortages)
 	if line != nil && lacksStock {
 		closest := c.shortageOf(line, line.Candidates[cartplan.ClosestCandidate(line, &c.supply.Supply)])
 		rejection.SKU = closest.SKU
@@ -56,8 +56,11 @@ func (c *cartSearch) flexibleLineOf(sku allocator.SKU) *cartplan.Line {
 }
 
 // shortagesOfCandidates returns a shortage for each candidate of the lines, followed by the shortages of other SKUs
-// that the shard has reported. It lists each SKU once, and stops at allocator.MaxLines shortages.
-func (c *cartSearch) shortagesOfCandidates(lines []*cartplan.Line, reported []allocator.Shortage) (all []allocator.Shortage) {
+// that the shard has reported. It lists each SKU once, and stops at allocator.MaxLines shortages. otherAlternatives
+// contains the indexes of the candidates that are not the closest of their line.
+func (c *cartSearch) shortagesOfCandidates(
+	lines []*cartplan.Line, reported []allocator.Shortage,
+) (all []allocator.Shortage, otherAlternatives allocator.LineSet) {
 	listed := make(map[allocator.SKU]bool)
 	add := func(short allocator.Shortage) {
 		if !listed[short.SKU] && len(all) < allocator.MaxLines {
@@ -67,8 +70,13 @@ func (c *cartSearch) shortagesOfCandidates(lines []*cartplan.Line, reported []al
 	}
 	covered := make(map[string]bool)
 	for _, line := range lines {
-		for _, candidate := range line.Candidates {
+		closest := cartplan.ClosestCandidate(line, &c.supply.Supply)
+		for i, candidate := range line.Candidates {
+			index := len(all)
 			add(c.shortageOf(line, candidate))
+			if i != closest && len(all) > index {
+				otherAlternatives.Add(index)
+			}
 			for sku := range c.supply.PartsOf(candidate) {
 				covered[sku] = true
 			}
@@ -79,7 +87,7 @@ func (c *cartSearch) shortagesOfCandidates(lines []*cartplan.Line, reported []al
 			add(short)
 		}
 	}
-	return all
+	return all, otherAlternatives
 }
 
 func (c *cartSearch) shortageOf(line *cartplan.Line, candidate string) allocator.Shortage {

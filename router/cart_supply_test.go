@@ -21,7 +21,7 @@ func TestShortagesAreBoundedAndDistinct(t *testing.T) {
 	for i := range allocator.MaxLines {
 		unfilled = append(unfilled, new(cartplan.NewLine(anyOf(1, fmt.Sprint("a", i), "shared", fmt.Sprint("b", i)))))
 	}
-	shortages := search.shortagesOfCandidates(unfilled, []allocator.Shortage{{SKU: "other", Requested: 1}})
+	shortages, _ := search.shortagesOfCandidates(unfilled, []allocator.Shortage{{SKU: "other", Requested: 1}})
 	distinct := make(map[allocator.SKU]bool)
 	for _, short := range shortages {
 		distinct[short.SKU] = true

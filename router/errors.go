@@ -23,6 +23,8 @@ type Rejection struct {
 
 	// Shortages lists the SKUs of a cart that have too few units, up to allocator.MaxLines.
 	Shortages []allocator.Shortage
+	// otherAlternatives contains the indexes of the Shortages that are not the closest alternative of their line.
+	otherAlternatives allocator.LineSet
 
 	// AnyOf lists the alternative SKUs of a line that none of them could fill.
 	AnyOf            []string
@@ -51,6 +53,19 @@ type Rejection struct {
 
 // Error names the code. Package router/httpapi/problems has the texts that users see for this package's errors.
 func (e *Rejection) Error() string { return "rejected: " + e.Code.String() }
+
+// OtherShortLines iterates over the SKUs of the lines that lack stock, except for SKU. A line with alternatives yields
+// only the one that came closest to filling it.
+func (e *Rejection) OtherShortLines(yield func(allocator.SKU) bool) {
+	if e.Code != allocator.CodeInsufficientStock {
+		return
+	}
+	for i, short := range e.Shortages {
+		if short.SKU != e.SKU && !e.otherAlternatives.Has(i) && !yield(short.SKU) {
+			return
+		}
+	}
+}
 
 // isRejectedWith reports whether err is a *Rejection with the given code.
 func isRejectedWith(err error, code allocator.Code) bool {

@@ -38,6 +38,7 @@ type Version uint8
 //	9     The ledger rules that ledger/rules.go lists for this format.
 //	      Stock reads that include policies, for availability.
 //	      Sellouts in the unit changes of the event history, and in the sales history.
+//	      Changes of policies and missed demand in the sales history.
 const Newest Version = 9
 
 // OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it

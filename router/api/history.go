@@ -12,8 +12,8 @@ type History struct {
 	Until Time `json:"until"`
 	// StepSeconds is the length of each interval, in seconds.
 	StepSeconds int64 `json:"step_seconds"`
-	// SoldOutAt is the time when the SKU first had no available units in the period. It is zero if it did not
-	// sell out.
+	// SoldOutAt is the first time in the period at which a reservation took the SKU's last available unit. It is
+	// zero if the SKU did not sell out.
 	SoldOutAt Time `json:"sold_out_at,omitzero"`
 	// Tracked points to false for an untracked SKU, which never sells out. It is nil for all other SKUs.
 	Tracked *bool `json:"tracked,omitzero"`
@@ -54,6 +54,8 @@ type HistoryRow struct {
 	// Answers is the number of reservation requests by result. Each key is an error code, or "ok" for successful
 	// requests.
 	Answers map[string]int64 `json:"answers"`
+	// MissedDemand is the number of cart lines and purchase tokens that were rejected for insufficient stock.
+	MissedDemand int64 `json:"missed_demand"`
 	// OnHand is the number of on-hand units at the end of the interval.
 	OnHand int64 `json:"on_hand"`
 	// Available is the number of available units at the end of the interval, including units in transit between
@@ -103,6 +105,8 @@ type SalesSummary struct {
 	// RefusedOther is the number of reservation requests that failed for any other reason. A failure that names no
 	// SKU counts once for each SKU in the request.
 	RefusedOther int64 `json:"refused_other"`
+	// MissedDemand is the number of cart lines and purchase tokens that were rejected for insufficient stock.
+	MissedDemand int64 `json:"missed_demand"`
 	// Silent lists the IDs of nodes that did not respond. Data that only these nodes have is missing from the
 	// result.
 	Silent []string `json:"silent"`
@@ -132,8 +136,11 @@ type SKUSale struct {
 	RefusedGone int64 `json:"refused_gone"`
 	// RefusedOther is the number of reservation requests that failed for any other reason.
 	RefusedOther int64 `json:"refused_other"`
-	// SoldOutAt is the time when the SKU first had no available units in the period. It is zero if it did not
-	// sell out.
+	// MissedDemand is the number of cart lines and purchase tokens that were rejected for insufficient stock.
+	// RefusedGone counts a cart for only one of its SKUs, and counts no tokens.
+	MissedDemand int64 `json:"missed_demand"`
+	// SoldOutAt is the first time in the period at which a reservation took the SKU's last available unit. It is
+	// zero if the SKU did not sell out.
 	SoldOutAt Time `json:"sold_out_at,omitzero"`
 	// Available is the number of units that are available now. It is nil if the SKU was deleted.
 	Available *int64 `json:"available,omitzero"`

@@ -21,7 +21,7 @@ func (t catalogTotals) add(source string, rows []Row) {
 		for code, n := range r.Responses { // Row.add would copy the map for each row.
 			sum.Responses[code] += n
 		}
-		sum.add(&Row{Reserved: r.Reserved, Sold: r.Sold, Released: r.Released, Returned: r.Returned})
+		sum.add(&Row{Reserved: r.Reserved, Sold: r.Sold, Released: r.Released, Returned: r.Returned, OtherMissedDemand: r.OtherMissedDemand})
 	}
 }
 

@@ -95,30 +95,58 @@ func (r *Row) unitCounts() [8]*int64 {
 	}
 }
 
-// encodeDailyTotal returns the unit counts as varints, followed by each response code, a zero byte and its count. A long
-// report decodes hundreds of totals for each SKU, for which JSON is too slow.
+// format9Numbers lists the numbers that format 9 has added, in the order of their encoding.
+func (r *Row) format9Numbers() [4]*int64 {
+	return [...]*int64{&r.SoldOutAt, &r.CheckedReserved, &r.PolicyDelta, &r.OtherMissedDemand}
+}
+
+// format9NumbersMarker precedes the numbers of format 9 in a daily total. No response code starts with this byte.
+const format9NumbersMarker = 1
+
+// encodeDailyTotal returns the unit counts as varints, followed by each response code, a zero byte and its count. The
+// numbers of format 9 come last, unless all are zero. A long report decodes hundreds of totals for each SKU, for which
+// JSON is too slow.
 func encodeDailyTotal(total *Row) (b []byte) {
-	for _, count := range total.unitCounts() {
-		b = binary.AppendVarint(b, *count)
-	}
+	counts := total.unitCounts()
+	b = appendVarints(b, counts[:])
 	for _, code := range slices.Sorted(maps.Keys(total.Responses)) {
 		b = append(b, code...)
 		b = append(b, 0)
 		b = binary.AppendVarint(b, total.Responses[code])
 	}
+	numbers := total.format9Numbers()
+	if slices.ContainsFunc(numbers[:], func(n *int64) bool { return *n != 0 }) {
+		b = appendVarints(append(b, format9NumbersMarker), numbers[:])
+	}
 	return b
 }
 
-func decodeDailyTotal(b []byte) (total Row, err error) {
-	for _, field := range total.unitCounts() {
-		count, size := binary.Varint(b)
+func appendVarints(b []byte, numbers []*int64) []byte {
+	for _, n := range numbers {
+		b = binary.AppendVarint(b, *n)
+	}
+	return b
+}
+
+// readVarints is the inverse of appendVarints. It returns the remaining bytes.
+func readVarints(b []byte, numbers []*int64) ([]byte, error) {
+	for _, field := range numbers {
+		n, size := binary.Varint(b)
 		if size <= 0 {
-			return Row{}, errCorruptDailyTotal
+			return nil, errCorruptDailyTotal
 		}
-		*field = count
+		*field = n
 		b = b[size:]
 	}
-	for len(b) > 0 {
+	return b, nil
+}
+
+func decodeDailyTotal(b []byte) (total Row, err error) {
+	counts := total.unitCounts()
+	if b, err = readVarints(b, counts[:]); err != nil {
+		return Row{}, err
+	}
+	for len(b) > 0 && b[0] != format9NumbersMarker {
 		code, rest, _ := bytes.Cut(b, []byte{0})
 		count, size := binary.Varint(rest)
 		if size <= 0 {
@@ -127,5 +155,9 @@ func decodeDailyTotal(b []byte) (total Row, err error) {
 		total.Responses = total.Responses.plus(newResponseCounts(string(code), count))
 		b = rest[size:]
 	}
-	return total, nil
+	if len(b) > 0 {
+		numbers := total.format9Numbers()
+		_, err = readVarints(b[1:], numbers[:])
+	}
+	return total, err
 }

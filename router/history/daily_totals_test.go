@@ -8,22 +8,28 @@ import (
 
 const dailyTotalOfFormat8 = "\x02\x04\x06\x07\x0a\x0c\x0e\x10ok\x00\x80\x01paused\x00\x02"
 
+const dailyTotalOfFormat9 = dailyTotalOfFormat8 + "\x01\x12\x14\x15\x18"
+
 func TestDailyTotalEncoding(t *testing.T) {
-	want := Row{
+	format8 := Row{
 		Reserved: 1, Sold: 2, Released: 3, OnHandChange: -4, Returned: 5, RemovedFromCommitted: 6, WaitlistSetAsideDelta: 7,
 		Replenished: 8, Responses: ResponseCounts{codeOK: 64, "paused": 1},
 	}
-	if got, err := decodeDailyTotal([]byte(dailyTotalOfFormat8)); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("decoded %+v (error %v), want %+v", got, err, want)
-	}
-	if got := encodeDailyTotal(&want); !bytes.Equal(got, []byte(dailyTotalOfFormat8)) {
-		t.Errorf("encoded %q, want %q", got, dailyTotalOfFormat8)
+	format9 := format8
+	format9.add(&Row{SoldOutAt: 9, CheckedReserved: 10, PolicyDelta: -11, OtherMissedDemand: 12})
+	for encoded, want := range map[string]Row{dailyTotalOfFormat8: format8, dailyTotalOfFormat9: format9} {
+		if got, err := decodeDailyTotal([]byte(encoded)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("decoded %+v (error %v), want %+v", got, err, want)
+		}
+		if got := encodeDailyTotal(&want); !bytes.Equal(got, []byte(encoded)) {
+			t.Errorf("encoded %q, want %q", got, encoded)
+		}
 	}
 }
 
 func FuzzDecodeDailyTotal(f *testing.F) {
-	for length := range len(dailyTotalOfFormat8) + 1 {
-		f.Add([]byte(dailyTotalOfFormat8[:length]))
+	for length := range len(dailyTotalOfFormat9) + 1 {
+		f.Add([]byte(dailyTotalOfFormat9[:length]))
 	}
 	f.Fuzz(func(t *testing.T, encoded []byte) {
 		total, err := decodeDailyTotal(encoded)

@@ -181,7 +181,7 @@ func TestBuildTimeline(t *testing.T) {
 	})
 	now := &api.SKU{Sums: api.Sums{OnHand: 20}, Buckets: []api.Bucket{{Shard: 0}, {Shard: 1}}}
 	want := []api.HistoryRow{
-		{At: 1000, Held: 4, Answers: answers, OnHand: 20, Available: 8, Reserved: 5, Committed: 7},
+		{At: 1000, Held: 4, Answers: answers, MissedDemand: 9, OnHand: 20, Available: 8, Reserved: 5, Committed: 7},
 		{At: 2000, Held: 6, Sold: 3, Freed: 1, Answers: map[string]int64{}, OnHand: 20, Available: 3, Reserved: 7, Committed: 10},
 		{At: 3000, Held: 3, Answers: map[string]int64{}, OnHand: 20, Available: 0, Reserved: 10, Committed: 10},
 	}

@@ -53,7 +53,9 @@ func mergeSource(copies [][]Row) (merged []Row) {
 		}
 	}
 	for _, all := range minutes {
-		merged = append(merged, mergeMinute(all)...)
+		rows := mergeMinute(all)
+		keepSellOuts(rows, all)
+		merged = append(merged, rows...)
 	}
 	sortRows(merged)
 	return merged
@@ -78,6 +80,25 @@ func mergeMinute(copies [][]Row) []Row {
 	return slices.MaxFunc(merged, func(a, b []Row) int {
 		return cmp.Or(compareCopies(a, b), cmp.Compare(len(a), len(b)))
 	})
+}
+
+// keepSellOuts adds the sellouts of all copies of a minute to the merged rows, which it sorts. Each replica confirms a
+// sellout on its own, so even the most complete copy may lack one.
+func keepSellOuts(merged []Row, copies [][]Row) {
+	sortRows(merged)
+	for _, rows := range copies {
+		for i := range rows {
+			at := rows[i].SoldOutAt
+			if at == 0 {
+				continue
+			}
+			last := len(merged) - 1
+			for last > 0 && merged[last].At > at {
+				last--
+			}
+			merged[last].SoldOutAt = earliest(merged[last].SoldOutAt, at)
+		}
+	}
 }
 
 // mergeSeconds combines copies that have the same resolution, by taking the most complete row of each second.
@@ -125,6 +146,7 @@ func totalActivity(rows []Row) (total int64) {
 // totalRequestsAndUnits returns the number of requests and units that the row counts.
 func (r *Row) totalRequestsAndUnits() int64 {
 	total := r.Reserved + r.Sold + r.Released + r.Returned + r.RemovedFromCommitted + max(r.OnHandChange, -r.OnHandChange) + max(r.WaitlistSetAsideDelta, -r.WaitlistSetAsideDelta)
+	total += r.OtherMissedDemand + max(r.PolicyDelta, -r.PolicyDelta)
 	for _, requests := range r.Responses {
 		total += requests
 	}

@@ -17,6 +17,21 @@ func TestMerge(t *testing.T) {
 			second: []Row{{At: 60, Sold: 1}, {At: 62, Sold: 1}},
 			want:   []Row{{At: 60, Sold: 3}, {At: 121, Sold: 4}},
 		},
+		"only the less complete copy has the sellout": {
+			first:  []Row{{At: 60, Sold: 3}},
+			second: []Row{{At: 62, Sold: 1, SoldOutAt: 62}},
+			want:   []Row{{At: 60, Sold: 3, SoldOutAt: 62}},
+		},
+		"the copies have different sellouts": {
+			first:  []Row{{At: 60, Sold: 3, SoldOutAt: 70}},
+			second: []Row{{At: 60, Sold: 3, SoldOutAt: 65}},
+			want:   []Row{{At: 60, Sold: 3, SoldOutAt: 65}},
+		},
+		"one node missed rejected tokens": {
+			first:  []Row{{At: 61, OtherMissedDemand: 1}},
+			second: []Row{{At: 61, OtherMissedDemand: 4}},
+			want:   []Row{{At: 61, OtherMissedDemand: 4}},
+		},
 		"each node missed other seconds": {
 			first:  []Row{{At: 61, Sold: 1}, {At: 62, Sold: 2, Stock: &ShardStock{Committed: 3}}},
 			second: []Row{{At: 62, Sold: 2}, {At: 63, Sold: 3}},

@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"math"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,9 +25,6 @@ const (
 	requestTimeout = 2 * time.Second
 	// flushWaitTimeout limits how long a query waits for the Recorder to flush.
 	flushWaitTimeout = time.Second
-	// maxResponseCounters limits the combinations of SKU, code and time between two flushes. Responses that would
-	// need a further counter are not counted.
-	maxResponseCounters = maxBufferedRows
 	// largeCatalogSeriesThreshold is the number of series above which sales are spread over a large catalog. Further
 	// rows then cover a minute instead of a second and are written less often, so that they cost no more than a flash
 	// sale of one SKU.
@@ -90,19 +86,24 @@ type Config struct {
 	DiskBytesForSales func() int64
 	// IsCatchingUp reports whether the local replica of a shard is known to lack many log entries.
 	IsCatchingUp func(allocator.ShardID) bool
+	// ReadStock reads from the leader of a shard. Without it, sellouts are recorded only with one active shard.
+	ReadStock func(context.Context, shardrpc.StockRequest) ([]allocator.BucketReport, error)
 }
 
 // Cluster contains the parts of the cluster's current configuration that affect the history.
 type Cluster struct {
 	Format           format.Version
 	ActiveShards     int
+	AnchorShards     int   // The number of shards for allocator.AnchorShard.
 	RestoredBackupAt int64 // The Unix time of the backup that was restored, or 0.
 }
 
 func (cfg Config) withDefaults() Config {
 	cfg.MaxBytes = cmp.Or(cfg.MaxBytes, DefaultMaxBytes)
 	if cfg.Cluster == nil {
-		cfg.Cluster = func() Cluster { return Cluster{Format: format.Newest, ActiveShards: cfg.ShardCount} }
+		cfg.Cluster = func() Cluster {
+			return Cluster{Format: format.Newest, ActiveShards: cfg.ShardCount, AnchorShards: cfg.ShardCount}
+		}
 	}
 	if cfg.SpareDiskBytes == nil {
 		cfg.SpareDiskBytes = func() int64 { return math.MaxInt64 }
@@ -127,23 +128,22 @@ type Recorder struct {
 	summary       chan cachedSummary // It holds one value, except while QuerySummary has taken it.
 
 	// Only Run uses these fields.
-	unsavedUnitRows    map[rowKey]*Row           // The unit counts that are not saved yet.
-	maxUnitRows        int                       // At this size of unsavedUnitRows, no more events are read until a flush.
-	progress           map[string]*shardProgress // By source. It includes unsavedUnitRows.
-	hasUnsavedProgress bool                      // A position has advanced since the last flush, even if no units changed.
-	isBuildingTotals   bool                      // The store may lack totals.
-	reservedUnits      int64                     // The units that were reserved since the last tick.
-	isBusy             bool                      // See busyUnitsPerSecond.
-	wasNodeConnected   map[shardrpc.NodeID]bool  // Whether each other node was connected at the last check.
+	unsavedUnitRows    map[rowKey]*Row             // The unit counts that are not saved yet.
+	maxUnitRows        int                         // At this size of unsavedUnitRows, no more events are read until a flush.
+	progress           map[string]*shardProgress   // By source. It includes unsavedUnitRows.
+	hasUnsavedProgress bool                        // A position has advanced since the last flush, even if no units changed.
+	isBuildingTotals   bool                        // The store may lack totals.
+	reservedUnits      int64                       // The units that were reserved since the last tick.
+	isBusy             bool                        // See busyUnitsPerSecond.
+	wasNodeConnected   map[shardrpc.NodeID]bool    // Whether each other node was connected at the last check.
+	sellOutCandidates  map[string]sellOutCandidate // By SKU.
 
-	mu             sync.Mutex
-	responseCounts map[responseKey]*int64
-	// cachedCounterKey and cachedCounter cache the last counter that was used, because a flash sale mostly repeats it.
-	cachedCounterKey responseKey
-	cachedCounter    *int64
-	auditRecords     []AuditRecord
-	skuListParts     []SKUListPart
-	tokenUses        map[string]TokenUse
+	responses responseCounters
+
+	mu           sync.Mutex
+	auditRecords []AuditRecord
+	skuListParts []SKUListPart
+	tokenUses    map[string]TokenUse
 }
 
 // rowKey identifies a row by its series and its start in Unix seconds.
@@ -152,24 +152,18 @@ type rowKey struct {
 	at int64
 }
 
-// responseKey identifies the counter for one SKU, response code and start time in Unix seconds.
-type responseKey struct {
-	sku, code string
-	at        int64
-}
-
 // NewRecorder returns a Recorder that counts immediately. The caller must call Run to save the counts.
 func NewRecorder(cfg Config) *Recorder {
 	r := &Recorder{
-		cfg:              cfg.withDefaults(),
-		summary:          make(chan cachedSummary, 1),
-		flushRequests:    make(chan chan struct{}),
-		done:             make(chan struct{}),
-		unsavedUnitRows:  make(map[rowKey]*Row),
-		maxUnitRows:      maxBufferedRows,
-		progress:         make(map[string]*shardProgress),
-		wasNodeConnected: make(map[shardrpc.NodeID]bool),
-		responseCounts:   make(map[responseKey]*int64),
+		cfg:               cfg.withDefaults(),
+		summary:           make(chan cachedSummary, 1),
+		flushRequests:     make(chan chan struct{}),
+		done:              make(chan struct{}),
+		unsavedUnitRows:   make(map[rowKey]*Row),
+		maxUnitRows:       maxBufferedRows,
+		progress:          make(map[string]*shardProgress),
+		wasNodeConnected:  make(map[shardrpc.NodeID]bool),
+		sellOutCandidates: make(map[string]sellOutCandidate),
 	}
 	r.summary <- cachedSummary{}
 	if cfg.Store != nil {
@@ -181,32 +175,6 @@ func NewRecorder(cfg Config) *Recorder {
 		cfg.Store.recorder.Store(r)
 	}
 	return r
-}
-
-// CountResponse counts a response to a request for a SKU. It is on the path of every reservation, so it must be
-// fast. A nil Recorder does nothing.
-func (r *Recorder) CountResponse(sku, code string, at time.Time) {
-	if r == nil {
-		return
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	countersPerSecond := len(r.responseCounts) / int(flushInterval/time.Second)
-	k := responseKey{sku, code, rowTime(at.Unix(), countersPerSecond)}
-	if k != r.cachedCounterKey || r.cachedCounter == nil {
-		k.sku = strings.Clone(sku) // The string may point into the request's buffer.
-		n := r.responseCounts[k]
-		if n == nil {
-			if len(r.responseCounts) >= maxResponseCounters {
-				return
-			}
-			n = new(int64)
-			r.responseCounts[k] = n
-		}
-		r.cachedCounterKey = k
-		r.cachedCounter = n
-	}
-	*r.cachedCounter++
 }
 
 // rowTime returns the start of the row that counts something at the Unix time at. Once there are more than
@@ -312,26 +280,14 @@ func (r *Recorder) hasAuditRecords() bool {
 // last call.
 func (r *Recorder) takeBatch() *Batch {
 	r.mu.Lock()
-	counts := r.responseCounts
 	records := r.auditRecords
 	parts := r.skuListParts
 	uses := r.tokenUses
-	r.responseCounts = make(map[responseKey]*int64)
 	r.auditRecords = nil
 	r.skuListParts = nil
 	r.tokenUses = nil
-	r.cachedCounter = nil
 	r.mu.Unlock()
-	series := make([]Series, 0, len(counts))
-	for key, n := range counts {
-		row := Row{At: key.at, Responses: newResponseCounts(key.code, *n)}
-		series = append(series, Series{Key{key.sku, r.cfg.ProcessName}, []Row{row}})
-	}
-	series = coalesceSeries(series)
-	for i := range series {
-		series[i].Rows = sumByStep(series[i].Rows, time.Second) // Combine all codes of a second in one row.
-	}
-	return &Batch{Series: series, AuditRecords: records, SKUListParts: parts, TokenUses: uses}
+	return &Batch{Series: r.takeResponseSeries(), AuditRecords: records, SKUListParts: parts, TokenUses: uses}
 }
 
 func getOrCreateRow(rows map[rowKey]*Row, key rowKey) *Row {
@@ -353,11 +309,12 @@ func groupIntoSeries(rows map[rowKey]*Row) []Series {
 	return coalesceSeries(series)
 }
 
-// countShardEvents adds the new events of each local replica to the unit counts, and reads the stock levels of the
-// SKUs that changed.
+// countShardEvents adds the new events of each local replica to the unit counts, reads the stock levels of the SKUs
+// that changed, and records sellouts.
 func (r *Recorder) countShardEvents() {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
+	hasOneShard := r.cfg.Cluster().ActiveShards == 1
 	for shard := range r.cfg.ShardCount {
 		source := strconv.Itoa(shard)
 		progress := r.progress[source]
@@ -383,6 +340,11 @@ func (r *Recorder) countShardEvents() {
 						startRow(rowKey{Key{string(m.SKU), source}, at})
 					}
 					sum.addUnitChange(&m)
+					if !hasOneShard {
+						r.noteSellOutMarks(last, &m)
+					} else if m.Marks&allocator.MarkEmptied != 0 {
+						sum.SoldOutAt = earliest(sum.SoldOutAt, int64(m.At/1000))
+					}
 					progress.noteUnitChange(int64(m.At / 1000))
 					r.reservedUnits += int64(m.Reserved)
 				}
@@ -409,6 +371,7 @@ func (r *Recorder) countShardEvents() {
 		startRow(rowKey{})
 		r.addStockLevelsToRows(ctx, allocator.ShardID(shard), touched)
 	}
+	r.confirmSellOuts()
 }
 
 // auditNodeConnectionChanges adds an audit record for each node that has connected or disconnected. To avoid

@@ -32,7 +32,21 @@ type Row struct {
 	// Replenished adds up the increases of the available units in the stored rows that this row sums up. It is set only
 	// in daily totals and in the results of queries for sums.
 	Replenished int64 `json:"g,omitempty"`
+
+	// The remaining fields are zero before format 9.
+
+	// SoldOutAt is the first Unix second in which a reservation took the SKU's last available unit, or 0.
+	SoldOutAt int64 `json:"x,omitempty"`
+	// CheckedReserved is the part of Reserved that was checked for a sellout. See hasUncheckedReservations.
+	CheckedReserved int64 `json:"k,omitempty"`
+	PolicyDelta     int64 `json:"p,omitempty"`
+	// OtherMissedDemand is the missed demand that Responses does not count for this SKU. See MissedDemand.
+	OtherMissedDemand int64 `json:"m,omitempty"`
 }
+
+// MissedDemand returns how often the SKU had too few units for a line of a reservation request or for a purchase token.
+// Before format 9, it includes only the first short line of each request.
+func (r *Row) MissedDemand() int64 { return r.Responses[CodeInsufficientStock] + r.OtherMissedDemand }
 
 // ResponseCounts maps a problem code, or "ok" for a successful reservation, to a number of responses. Rows share
 // these maps, so they must not be modified.
@@ -47,8 +61,12 @@ var sharedSuccessCounts = func() (all [100]ResponseCounts) {
 	return all
 }()
 
-// codeOK is the response code of a successful reservation.
-const codeOK = "ok"
+const (
+	// codeOK is the response code of a successful reservation.
+	codeOK = "ok"
+	// CodeInsufficientStock is the response code of a request that was rejected because too few units were available.
+	CodeInsufficientStock = "insufficient-stock"
+)
 
 // newResponseCounts returns counts with a single code. The result may be shared.
 func newResponseCounts(code string, n int64) ResponseCounts {
@@ -171,6 +189,10 @@ func (r *Row) add(o *Row) {
 	r.RemovedFromCommitted += o.RemovedFromCommitted
 	r.WaitlistSetAsideDelta += o.WaitlistSetAsideDelta
 	r.Replenished += o.Replenished
+	r.SoldOutAt = earliest(r.SoldOutAt, o.SoldOutAt)
+	r.CheckedReserved += o.CheckedReserved
+	r.PolicyDelta += o.PolicyDelta
+	r.OtherMissedDemand += o.OtherMissedDemand
 	if r.Stock == nil {
 		r.Stock = o.Stock
 	} else {
@@ -179,6 +201,14 @@ func (r *Row) add(o *Row) {
 		r.Stock = &now
 	}
 	r.Responses = r.Responses.plus(o.Responses)
+}
+
+// earliest returns the earlier of two times, of which 0 means never.
+func earliest(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
 }
 
 // reservedChange returns by how much the reserved units changed.
@@ -196,7 +226,7 @@ func (r *Row) availableChange() int64 {
 
 // hasSalesActivity reports whether the row has requests, sales, releases or returns, rather than only stock movements.
 func (r *Row) hasSalesActivity() bool {
-	return r.Reserved+r.Sold+r.Released+r.Returned > 0 || len(r.Responses) > 0
+	return r.Reserved+r.Sold+r.Released+r.Returned+r.OtherMissedDemand > 0 || len(r.Responses) > 0
 }
 
 func sortRows(rows []Row) {
@@ -245,4 +275,8 @@ func (r *Row) addUnitChange(change *allocator.UnitChange) {
 	r.Returned += int64(change.Returned)
 	r.RemovedFromCommitted += int64(change.RemovedFromCommitted)
 	r.WaitlistSetAsideDelta += int64(change.WaitlistSetAsideDelta)
+	r.PolicyDelta += int64(change.PolicyDelta)
+	if change.Marks&allocator.MarkChecked != 0 {
+		r.CheckedReserved += int64(change.Reserved)
+	}
 }

@@ -33,6 +33,10 @@ func appendRows(b []byte, rows []Row) []byte {
 			b = append(appendField(b, `"s":`, s.Committed), '}')
 		}
 		b = appendField(b, `"g":`, r.Replenished)
+		b = appendField(b, `"x":`, r.SoldOutAt)
+		b = appendField(b, `"k":`, r.CheckedReserved)
+		b = appendField(b, `"p":`, r.PolicyDelta)
+		b = appendField(b, `"m":`, r.OtherMissedDemand)
 		b = append(b, '}')
 	}
 	return append(b, ']')

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"stockade/router/api"
 )
 
 // SKUPageQuery selects one page of SKUs in the order of their names, with the sums of their rows in a time range.
@@ -24,7 +26,7 @@ type SKUPageQuery struct {
 
 const (
 	// salesReportIntervals is about the highest number of intervals into which a report divides its time range. Copies
-	// are merged per interval, and sellouts are searched per interval.
+	// are merged per interval, and sellouts from before format 9 are searched per interval.
 	salesReportIntervals = 24
 	// A report of more than maxSecondsWithoutTotals has intervals of whole days, so that nodes can use daily totals.
 	maxSecondsWithoutTotals = 2 * secondsPerDay
@@ -85,6 +87,18 @@ type SKUSales struct {
 
 	// laterAvailableChange is the change of the available units since the time range. It is nil if that is unknown.
 	laterAvailableChange *int64
+}
+
+// Total returns the sum of a SKU's rows in a report of the given period. now is the SKU's current state, or nil if it was
+// deleted. Total queries the nodes only if the SKU has reservations from before format 9.
+func (r *Recorder) Total(ctx context.Context, sales *SKUSales, now *api.SKU, period Period) (total Row) {
+	for i := range sales.IntervalRows {
+		total.add(&sales.IntervalRows[i])
+	}
+	if hasUncheckedReservations(total) && now != nil && api.IsTracked(now.Tracked) {
+		total.SoldOutAt = earliest(total.SoldOutAt, r.searchReportForSellOut(ctx, sales, now, period))
+	}
+	return total
 }
 
 // QuerySales returns one page of the SKUs that had sales activity in a period, merged from all nodes. The page covers up

@@ -54,12 +54,12 @@ func buildTotals(t *testing.T, s *Store, transactions int) {
 }
 
 // reportedCounts contains the numbers that a report shows.
-type reportedCounts struct{ reserved, sold, released, returned, rejected int64 }
+type reportedCounts struct{ reserved, sold, released, returned, rejected, missed int64 }
 
 func (c reportedCounts) plus(r Row) reportedCounts {
 	return reportedCounts{
 		c.reserved + r.Reserved, c.sold + r.Sold, c.released + r.Released, c.returned + r.Returned,
-		c.rejected + r.Responses[CodeInsufficientStock],
+		c.rejected + r.Responses[CodeInsufficientStock], c.missed + r.MissedDemand(),
 	}
 }
 
@@ -147,7 +147,7 @@ func (m *modelShop) writeRandomRows(count int) {
 		row := Row{Reserved: 1 + units(3), Sold: units(3), Released: units(2), Returned: units(2), OnHandChange: 100 * (units(3) - 1)}
 		if m.random.IntN(3) == 0 {
 			key.Source = testRouter
-			row = Row{Responses: ResponseCounts{codeOK: units(200), CodeInsufficientStock: 1}}
+			row = Row{Responses: ResponseCounts{codeOK: units(200), CodeInsufficientStock: 1}, OtherMissedDemand: units(2)}
 		}
 		row.At = m.randomTime(modelDays)
 		added = append(added, Series{key, []Row{row}})
@@ -203,9 +203,9 @@ func (m *modelShop) checkReport(period Period) {
 		m.t.Fatalf("the report of %v is\n%v, want\n%v", period, got, want)
 	}
 	query := RowQuery{SKU: "a", From: period.From, To: period.To, Step: day}
-	timeline, _, err := m.reader().QueryTimeline(m.t.Context(), query, api.SKU{}, func(int64) error { return nil })
+	timeline, err := m.reader().QueryTimeline(m.t.Context(), query, api.SKU{}, func(int64) error { return nil })
 	var sold int64
-	for _, row := range timeline {
+	for _, row := range timeline.Rows {
 		sold += row.Sold
 	}
 	if err != nil || sold != want["a"].sold {
@@ -269,7 +269,7 @@ func TestSellOutCandidates(t *testing.T) {
 		node.cover(Period{0, test.coveredUntil})
 		page, err := c.reader().QuerySales(t.Context(), Period{at - week, at + secondsPerDay}, "", 9)
 		noError(t, err)
-		if got := page.Sales[0].SellOutCandidateQueries(test.available); len(got) != test.want {
+		if got := page.Sales[0].sellOutCandidateQueries(test.available); len(got) != test.want {
 			t.Errorf("%s: the candidates are %+v, want %d", name, got, test.want)
 		}
 	}

@@ -2,96 +2,124 @@ package history
 
 import (
 	"context"
-	"maps"
 	"slices"
+	"sync"
 	"time"
+
+	"stockade/allocator"
+	"stockade/shard/shardrpc"
 )
 
-// CodeInsufficientStock is the response code of a request that was rejected because too few units were available.
-const CodeInsufficientStock = "insufficient-stock"
+// With several active shards, a reservation that empties one shard is a sellout only if the other shards have no units
+// either. This file checks that after each poll of the events.
 
 const (
-	// maxSellOutCandidates limits the intervals of a SKU that are searched for a sellout.
-	maxSellOutCandidates = 8
-	// maxSKUsPerQuery keeps a query that names the longest SKUs within the size limit of a request.
-	maxSKUsPerQuery = 250
+	// maxSellOutCandidateAge is how long the current stock can confirm a sellout. It spans a failover. A replica that
+	// counts older events leaves their sellouts to the other replicas.
+	maxSellOutCandidateAge = 10 * time.Second
+	// sellOutReadTimeout limits the reads of one poll. A query waits for the poll, for up to flushWaitTimeout.
+	sellOutReadTimeout = flushWaitTimeout / 2
 )
 
-// SellOutCandidateQueries returns queries for the intervals in which the SKU may have sold out, earliest first. These
-// are the last two intervals with reservations up to each rejection, and up to each release or restock before which the
-// stock may have run out. If no units are available now, the last interval with reservations is included too.
-//
-// available is the current number of available units. It is negative if the SKU lacks units for its reservations or its
-// safety stock.
-func (s *SKUSales) SellOutCandidateQueries(available int64) (windows []RowQuery) {
-	var reservationSteps []int64
-	addLastSteps := func(last int) {
-		for _, at := range reservationSteps[max(0, len(reservationSteps)-last):] {
-			if len(windows) == 0 || windows[len(windows)-1].From < at {
-				end := at + int64(s.Step/time.Second)
-				windows = append(windows, RowQuery{SKU: s.SKU, From: at, To: end, Step: time.Second, SkipFlush: true})
+// sellOutCandidate contains the latest marks of a SKU in the local replicas.
+type sellOutCandidate struct {
+	emptiedAt allocator.Millis // When a reservation last emptied a shard, or 0.
+	row       rowKey           // The row that counts that reservation.
+	removedAt allocator.Millis // When available units were last taken off sale, or 0.
+}
+
+// noteSellOutMarks updates the candidate of a SKU with a change that is counted in the given row.
+func (r *Recorder) noteSellOutMarks(row rowKey, change *allocator.UnitChange) {
+	if change.Marks&(allocator.MarkEmptied|allocator.MarkRemoved) == 0 {
+		return
+	}
+	candidate := r.sellOutCandidates[row.SKU]
+	if change.Marks&allocator.MarkEmptied != 0 && change.At > candidate.emptiedAt {
+		candidate.emptiedAt = change.At
+		candidate.row = row
+	}
+	if change.Marks&allocator.MarkRemoved != 0 {
+		candidate.removedAt = max(candidate.removedAt, change.At)
+	}
+	r.sellOutCandidates[row.SKU] = candidate
+}
+
+// confirmSellOuts records a sellout for each candidate that has no available units in any shard. A candidate whose stock
+// cannot be read completely remains for the next poll.
+func (r *Recorder) confirmSellOuts() {
+	oldest := allocator.Millis(time.Now().Add(-maxSellOutCandidateAge).UnixMilli())
+	var skus []allocator.SKU
+	for sku, candidate := range r.sellOutCandidates {
+		// Units that were removed after the reservation show that the reservation did not take the last one.
+		if candidate.emptiedAt < oldest || candidate.removedAt >= candidate.emptiedAt || r.cfg.ReadStock == nil {
+			delete(r.sellOutCandidates, sku)
+		} else {
+			skus = append(skus, allocator.SKU(sku))
+		}
+	}
+	if len(skus) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), sellOutReadTimeout)
+	defer cancel()
+	cluster := r.cfg.Cluster()
+	// In a large catalog, most reservations empty their shard, while the anchor has units. One read settles those SKUs.
+	byShard := make([][]allocator.SKU, cluster.ActiveShards)
+	for _, sku := range skus {
+		anchor := allocator.AnchorShard(sku, cluster.AnchorShards)
+		byShard[anchor] = append(byShard[anchor], sku)
+	}
+	var emptyAtAnchor []allocator.SKU
+	for sku, anchorOnly := range r.readCuts(ctx, byShard) {
+		if anchorOnly.Available() > 0 {
+			delete(r.sellOutCandidates, string(sku))
+		} else {
+			emptyAtAnchor = append(emptyAtAnchor, sku)
+		}
+	}
+	for chunk := range slices.Chunk(emptyAtAnchor, shardrpc.MaxSKUsPerStockRead) {
+		for sku, cut := range r.readCuts(ctx, slices.Repeat([][]allocator.SKU{chunk}, cluster.ActiveShards)) {
+			r.decideSellOut(string(sku), cut)
+		}
+	}
+}
+
+// decideSellOut records or drops the candidate of a SKU, if the cut shows whether any units are left.
+func (r *Recorder) decideSellOut(sku string, cut allocator.Cut) {
+	hasUnits := cut.AvailableOrInTransit() > 0
+	if !hasUnits && !cut.MissesNoUnits() {
+		return
+	}
+	candidate := r.sellOutCandidates[sku]
+	delete(r.sellOutCandidates, sku)
+	if !hasUnits && cut.HasBucket() {
+		getOrCreateRow(r.unsavedUnitRows, candidate.row).add(&Row{SoldOutAt: int64(candidate.emptiedAt / 1000)})
+		r.hasUnsavedProgress = true
+	}
+}
+
+// readCuts reads the given SKUs from each shard, in parallel. A cut omits the shards that did not respond.
+func (r *Recorder) readCuts(ctx context.Context, byShard [][]allocator.SKU) map[allocator.SKU]allocator.Cut {
+	reports := make([][]allocator.BucketReport, len(byShard))
+	var reads sync.WaitGroup
+	for shard, skus := range byShard {
+		reads.Go(func() {
+			for chunk := range slices.Chunk(skus, shardrpc.MaxSKUsPerStockRead) {
+				more, err := r.cfg.ReadStock(ctx, shardrpc.StockRequest{Shard: allocator.ShardID(shard), SKUs: chunk})
+				if err != nil {
+					return
+				}
+				reports[shard] = append(reports[shard], more...)
 			}
+		})
+	}
+	reads.Wait()
+	cuts := make(map[allocator.SKU]allocator.Cut)
+	for _, ofShard := range reports {
+		for i := range ofShard {
+			sku := ofShard[i].SKU
+			cuts[sku] = append(cuts[sku], ofShard[i])
 		}
 	}
-	inStock := s.findIntervalsInStock(available)
-	for i, r := range s.IntervalRows {
-		if r.Reserved > 0 {
-			reservationSteps = append(reservationSteps, r.At)
-		}
-		isCandidate := r.Responses[CodeInsufficientStock] > 0 || hasReplenishment(r) && !inStock[i]
-		if isCandidate && len(windows) < maxSellOutCandidates {
-			addLastSteps(2)
-		}
-	}
-	if available <= 0 {
-		addLastSteps(1)
-	}
-	return windows
-}
-
-// hasReplenishment reports whether a row has releases, restocks or returns. A shipment adds up to zero.
-func hasReplenishment(r Row) bool {
-	return r.Replenished > 0 || r.Released > 0 || r.OnHandChange+r.RemovedFromCommitted > 0
-}
-
-// findIntervalsInStock reports for each interval whether units were certainly available throughout. That is the case if
-// the interval ends with more units than it has gained. Nearly every SKU has releases, so this saves most queries.
-func (s *SKUSales) findIntervalsInStock(availableNow int64) []bool {
-	inStock := make([]bool, len(s.IntervalRows))
-	if s.laterAvailableChange == nil {
-		return inStock
-	}
-	available := availableNow - *s.laterAvailableChange
-	for i, r := range slices.Backward(s.IntervalRows) {
-		inStock[i] = available > r.Replenished
-		available -= r.availableChange()
-	}
-	return inStock
-}
-
-// addLaterChanges sets laterAvailableChange where findIntervalsInStock needs it. The report's period ends at from.
-func (r *Recorder) addLaterChanges(ctx context.Context, sales []SKUSales, from int64) error {
-	later := Period{from, time.Now().Unix() + 1}
-	needed := make(map[string]*SKUSales)
-	for i := range sales {
-		if later.isEmpty() {
-			sales[i].laterAvailableChange = new(int64)
-		} else if slices.ContainsFunc(sales[i].IntervalRows, hasReplenishment) {
-			needed[sales[i].SKU] = &sales[i]
-		}
-	}
-	for skus := range slices.Chunk(slices.Sorted(maps.Keys(needed)), maxSKUsPerQuery) {
-		page, err := r.querySKUPage(ctx, later, SKUPageQuery{SKUs: skus})
-		if err != nil || len(page.Gaps) > 0 || page.hasLegacyNode {
-			return err
-		}
-		for _, sale := range page.Sales {
-			var change int64
-			for _, row := range sale.IntervalRows {
-				change += row.availableChange()
-			}
-			needed[sale.SKU].laterAvailableChange = &change
-		}
-	}
-	return nil
+	return cuts
 }

@@ -19,13 +19,41 @@ const (
 	memoryPerTimelineRow = 1 << 10
 )
 
-// QueryTimeline returns the sales and stock levels of a SKU in a time range, merged from all nodes. now is the
-// SKU's current state.
+// Timeline contains the sales and stock levels of a SKU in a time range.
+type Timeline struct {
+	Rows      []api.HistoryRow
+	SoldOutAt int64 // The Unix time of the first sellout, or 0.
+	Completeness
+
+	bySource map[string][]Row
+}
+
+// QueryTimeline returns the timeline of a SKU, merged from all nodes. now is the SKU's current state.
 //
 // It calls claimMemory with the total memory that it is about to use, and fails only with the error of that function.
 func (r *Recorder) QueryTimeline(
 	ctx context.Context, query RowQuery, now api.SKU, claimMemory func(totalBytes int64) error,
-) (data []api.HistoryRow, missing Completeness, err error) {
+) (Timeline, error) {
+	hasRows := func(_ *api.SKU, rows map[string][]Row) bool { return len(rows) > 0 }
+	timeline, err := r.readTimeline(ctx, query, now, hasRows, claimMemory)
+	if err != nil {
+		return Timeline{}, err
+	}
+	timeline.SoldOutAt = r.searchTimelineForSellOut(ctx, &query, &timeline, &now)
+	for _, rows := range timeline.bySource {
+		for i := range rows {
+			timeline.SoldOutAt = earliest(timeline.SoldOutAt, rows[i].SoldOutAt)
+		}
+	}
+	return timeline, nil
+}
+
+// readTimeline is like QueryTimeline, but does not set SoldOutAt. If needsRewind returns true for the rows, a second query
+// reads all later changes, to derive the SKU's state at the end of the range.
+func (r *Recorder) readTimeline(
+	ctx context.Context, query RowQuery, now api.SKU,
+	needsRewind func(*api.SKU, map[string][]Row) bool, claimMemory func(totalBytes int64) error,
+) (Timeline, error) {
 	var memory int64
 	claimForResponses := func(jsonBytes int64) error {
 		memory += memoryPerResponseByte * jsonBytes
@@ -33,25 +61,21 @@ func (r *Recorder) QueryTimeline(
 	}
 	rows, missing, err := r.queryRows(ctx, query, claimForResponses)
 	if err != nil {
-		return nil, missing, err
+		return Timeline{}, err
 	}
 	memory += memoryPerTimelineRow * countIntervals(rows)
 	if err := claimMemory(memory); err != nil {
-		return nil, missing, err
+		return Timeline{}, err
 	}
-	lacksStockReading := func(b api.Bucket) bool {
-		return !slices.ContainsFunc(rows[strconv.Itoa(b.Shard)], func(r Row) bool { return r.Stock != nil })
-	}
-	// If a shard has no stock reading in the range, its levels are derived by undoing all later changes.
-	if end := time.Now().Unix() + 1; query.To < end && slices.ContainsFunc(now.Buckets, lacksStockReading) {
+	if end := time.Now().Unix() + 1; query.To < end && needsRewind(&now, rows) {
 		laterQuery := RowQuery{SKU: query.SKU, From: query.To, To: end, Step: day, SkipFlush: query.SkipFlush, SumsOnly: true}
 		later, _, err := r.queryRows(ctx, laterQuery, claimForResponses)
 		if err != nil {
-			return nil, missing, err
+			return Timeline{}, err
 		}
 		now = rewindSKU(now, later)
 	}
-	return BuildTimeline(rows, &now), missing, nil
+	return Timeline{Rows: BuildTimeline(rows, &now), Completeness: missing, bySource: rows}, nil
 }
 
 // countIntervals returns the number of intervals for which any source has a row.
@@ -65,13 +89,15 @@ func countIntervals(rows map[string][]Row) int64 {
 	return int64(len(starts))
 }
 
-// rewindSKU returns the state that a SKU had before the given rows. The rows must extend to the present.
+// rewindSKU returns the state that a SKU had before the given rows. The rows must extend to the present. Only
+// the difference between the backorder limit and the safety stock is known, so the limit takes the changes of both.
 func rewindSKU(now api.SKU, later map[string][]Row) api.SKU {
 	now.Buckets = slices.Clone(now.Buckets)
 	for i := range now.Buckets {
 		b := &now.Buckets[i]
 		for _, r := range later[strconv.Itoa(b.Shard)] {
 			now.OnHand -= r.OnHandChange
+			now.BackorderLimit -= r.PolicyDelta
 			b.Reserved -= r.reservedChange()
 			b.Committed -= r.committedChange()
 		}
@@ -84,6 +110,7 @@ func rewindSKU(now api.SKU, later map[string][]Row) api.SKU {
 func BuildTimeline(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) {
 	byTime := make(map[int64]*api.HistoryRow)
 	onHandChanges := make(map[int64]int64)
+	policyDeltas := make(map[int64]int64)
 	for _, series := range rows {
 		for i := range series {
 			r := &series[i]
@@ -96,7 +123,9 @@ func BuildTimeline(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) 
 			sum.Sold += r.Sold
 			sum.Freed += r.Released
 			sum.Returned += r.Returned
+			sum.MissedDemand += r.MissedDemand()
 			onHandChanges[r.At] += r.OnHandChange
+			policyDeltas[r.At] += r.PolicyDelta
 			for code, n := range r.Responses {
 				sum.Answers[code] += n
 			}
@@ -119,10 +148,12 @@ func BuildTimeline(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) 
 	}
 	// A row without a reading of the stock on hand gets the next row's value, minus the change in between.
 	onHand := now.OnHand + now.Short
+	addedByPolicy := now.BackorderLimit - now.SafetyStock
 	for _, t := range slices.Backward(times) {
 		r := byTime[t]
 		r.OnHand = cmp.Or(r.OnHand, max(0, onHand))
-		r.Available = max(0, r.OnHand+now.BackorderLimit-r.Reserved-r.Committed-now.SafetyStock)
+		r.Available = max(0, r.OnHand+addedByPolicy-r.Reserved-r.Committed)
+		addedByPolicy -= policyDeltas[t]
 		onHand = r.OnHand - onHandChanges[t]
 		if !api.IsTracked(now.Tracked) {
 			r.OnHand = 0
@@ -134,9 +165,9 @@ func BuildTimeline(rows map[string][]Row, now *api.SKU) (data []api.HistoryRow) 
 	return data
 }
 
-// HasSalesActivity reports whether a row has requests, sales, releases or returns, rather than only stock movements.
-func HasSalesActivity(r api.HistoryRow) bool {
-	return r.Held+r.Sold+r.Freed+r.Returned > 0 || len(r.Answers) > 0
+// hasSalesActivity reports whether a row has requests, sales, releases or returns, rather than only stock movements.
+func hasSalesActivity(r api.HistoryRow) bool {
+	return r.Held+r.Sold+r.Freed+r.Returned+r.MissedDemand > 0 || len(r.Answers) > 0
 }
 
 // SumByInterval adds up the rows of each interval, and takes the stock levels from the interval's last row. It
@@ -151,6 +182,7 @@ func SumByInterval(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 			r.Sold += sum.Sold
 			r.Freed += sum.Freed
 			r.Returned += sum.Returned
+			r.MissedDemand += sum.MissedDemand
 			for code, n := range r.Answers {
 				sum.Answers[code] += n
 			}
@@ -160,7 +192,7 @@ func SumByInterval(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 		}
 		sums = append(sums, r)
 	}
-	return slices.DeleteFunc(sums, func(r api.HistoryRow) bool { return !HasSalesActivity(r) })
+	return slices.DeleteFunc(sums, func(r api.HistoryRow) bool { return !hasSalesActivity(r) })
 }
 
 // stockBeforeRows returns a shard's stock before its first row. It takes the first stock reading in the rows, and

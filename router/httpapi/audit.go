@@ -27,10 +27,11 @@ import (
 // requestRecord collects the data about a request that the log, the metrics, the sales history and the trace need
 // when the request ends.
 type requestRecord struct {
-	startedAt      time.Time
-	span           *trace.Span         // span is nil if the request is not traced.
-	panicked       bool                // The handler panicked, so another goroutine may still use the call.
-	reserveRequest *api.ReserveRequest // reserveRequest is set only for a valid reserve request.
+	startedAt        time.Time
+	span             *trace.Span         // span is nil if the request is not traced.
+	panicked         bool                // The handler panicked, so another goroutine may still use the call.
+	reserveRequest   *api.ReserveRequest // reserveRequest is set only for a valid reserve request.
+	purchaseTokenSKU string              // purchaseTokenSKU is set only for a valid request for the purchase token of a SKU.
 
 	// These are the results of route.readAuditState. They are nil if the object does not exist.
 	stateBefore, stateAfter any

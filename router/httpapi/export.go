@@ -135,6 +135,7 @@ func exportSalesReport(c *call, timeRange history.Period) error {
 		{Heading: "Released"},
 		{Heading: "Available now"},
 		{Heading: "Returned"},
+		{Heading: "Missed demand"},
 	}
 	probe, err := c.History.QuerySales(c.ctx, timeRange, "", 1) // The header must precede the first page.
 	if err != nil {
@@ -156,7 +157,7 @@ func exportSalesReport(c *call, timeRange history.Period) error {
 					available = stockCell(*s.Available, s.Tracked)
 				}
 				err := table.WriteRow(s.SKU, s.Name, s.Sold, timeCell(s.SoldOutAt, zone), s.RefusedGone, s.RefusedOther,
-					s.Freed, available, s.Returned)
+					s.Freed, available, s.Returned, s.MissedDemand)
 				if err != nil {
 					return err
 				}
@@ -199,13 +200,14 @@ func exportSalesHistory(c *call, h *api.History, missing history.Completeness) e
 		{Heading: "Requests accepted"},
 		{Heading: "Rejected: out of stock"},
 		{Heading: "Rejected: other"},
+		{Heading: "Missed demand"},
 	}
 	c.setWarningHeader(missing)
 	return c.streamWorkbook("Sales history", columns, func(table *xlsx.Writer) error {
 		for _, r := range h.Data {
 			err := table.WriteRow(timeCell(r.At, zone), r.Held, r.Sold, r.Freed, r.Returned,
 				stockCell(r.Available, h.Tracked), r.Reserved, r.Committed, stockCell(r.OnHand, h.Tracked),
-				r.Answers[codeOK], r.Answers[history.CodeInsufficientStock], countOtherRejections(r.Answers))
+				r.Answers[codeOK], r.Answers[history.CodeInsufficientStock], countOtherRejections(r.Answers), r.MissedDemand)
 			if err != nil {
 				return err
 			}

@@ -83,9 +83,9 @@ func getSalesHistory(c *call) error {
 	current := stock.Document()
 	rowQuery := history.RowQuery{SKU: current.SKU, From: timeRange.From, To: timeRange.To, Step: step}
 	if seconds <= maxHistoryRows {
-		rowQuery.Step = time.Second // This yields the exact second in which the SKU sold out.
+		rowQuery.Step = time.Second // This saves the search for a sellout from before format 9.
 	}
-	rows, missing, err := c.History.QueryTimeline(c.ctx, rowQuery, current, c.claimMemory)
+	timeline, err := c.History.QueryTimeline(c.ctx, rowQuery, current, c.claimMemory)
 	if err != nil {
 		return err
 	}
@@ -105,19 +105,14 @@ func getSalesHistory(c *call) error {
 		Until:       api.Time(timeRange.To * 1000),
 		StepSeconds: int64(step / time.Second),
 		Tracked:     current.Tracked,
-		Data:        append([]api.HistoryRow{}, rows...),
+		SoldOutAt:   api.Time(timeline.SoldOutAt * 1000),
+		Data:        history.SumByInterval(timeline.Rows, step),
 		Notes:       toAPIAuditEntries(entries, current.SKU),
-		Silent:      append([]string{}, missing.Unreachable...),
-		Gaps:        toAPIPeriods(missing.Gaps),
+		Silent:      append([]string{}, timeline.Unreachable...),
+		Gaps:        toAPIPeriods(timeline.Gaps),
 	}
-	if rowQuery.Step == time.Second {
-		h.SoldOutAt = firstSoldOutAt(rows)
-	} else {
-		h.SoldOutAt = c.findSellOut(soldOutWindows(rows, rowQuery), &current, timeRange)
-	}
-	h.Data = history.SumByInterval(h.Data, step)
 	if c.accepts(xlsx.MediaType) {
-		return exportSalesHistory(c, &h, missing)
+		return exportSalesHistory(c, &h, timeline.Completeness)
 	}
 	return c.writeJSONOrFail(&h, nil)
 }
@@ -229,14 +224,17 @@ func (c *call) appendToAuditLog(before, after any) {
 // recordInSalesHistory counts the response to a reserve request in the sales history. It does nothing if req is nil
 // or a SKU was not found.
 //
-// A rejection that names a SKU counts for that SKU. A reservation counts for the SKUs that it contains. Any other
-// response counts once for each SKU in the request.
+// A rejection that names a SKU counts for that SKU, and its further short lines count as missed demand. A reservation
+// counts for the SKUs that it contains. Any other response counts once for each SKU in the request.
 func (c *call) recordInSalesHistory(req *api.ReserveRequest, code string, outcome *router.BatchOutcome) {
 	if req == nil || code == allocator.CodeSKUNotFound.String() {
 		return
 	}
 	if rejection, ok := errors.AsType[*router.Rejection](outcome.Err); ok && rejection.SKU != "" {
 		c.History.CountResponse(string(rejection.SKU), code, c.record.startedAt)
+		for sku := range rejection.OtherShortLines {
+			c.History.CountOtherMissedDemand(string(sku), c.record.startedAt)
+		}
 		return
 	}
 	for _, l := range outcome.Reservation.Lines {
@@ -257,19 +255,4 @@ func (c *call) recordInSalesHistory(req *api.ReserveRequest, code string, outcom
 			}
 		}
 	}
-}
-
-// maxSoldOutWindows limits the rows of a long history that are searched for the second of a sellout.
-const maxSoldOutWindows = 32
-
-// soldOutWindows returns queries for the seconds of each row that ends sold out. The rows are the result of query.
-func soldOutWindows(rows []api.HistoryRow, query history.RowQuery) (windows []history.RowQuery) {
-	for _, r := range rows {
-		if endsSoldOut(r) && len(windows) < maxSoldOutWindows {
-			start := r.At.Time()
-			end := start.Add(query.Step)
-			windows = append(windows, history.RowQuery{SKU: query.SKU, From: start.Unix(), To: end.Unix(), Step: time.Second, SkipFlush: true})
-		}
-	}
-	return windows
 }

@@ -235,6 +235,7 @@ func createPurchaseToken(c *call, body *api.PurchaseTokenRequest) error {
 	if err != nil {
 		return err
 	}
+	c.record.purchaseTokenSKU = body.SKU
 	respond := asyncJSONCallback(c, http.StatusCreated, func(t *api.PurchaseToken) any { return t })
 	c.Router.PurchaseTokenAsync(c.ctx, body, respond)
 	return errResponsePending

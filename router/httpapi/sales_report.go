@@ -50,6 +50,7 @@ func getSalesSummary(c *call) error {
 		Returned:     summary.Total.Returned,
 		RefusedGone:  summary.Total.Responses[history.CodeInsufficientStock],
 		RefusedOther: countOtherRejections(summary.Total.Responses),
+		MissedDemand: summary.Total.MissedDemand(),
 		Silent:       append([]string{}, summary.Unreachable...),
 		Gaps:         toAPIPeriods(summary.Gaps),
 	}, err)
@@ -82,7 +83,7 @@ func (c *call) readSalesPage(timeRange history.Period, after string, limit int) 
 		bySKU[current[i].SKU] = &current[i]
 	}
 	data := make([]api.SKUSale, len(sales))
-	const parallel = 4 // Each summary may query all nodes.
+	const parallel = 4 // The summary of sales from before format 9 may query all nodes.
 	err = router.InParallel(parallel, len(sales), func(i int) error {
 		data[i] = c.summarizeSales(&sales[i], bySKU[sales[i].SKU], timeRange)
 		return c.ctx.Err()
@@ -90,45 +91,26 @@ func (c *call) readSalesPage(timeRange history.Period, after string, limit int) 
 	return data, page, err
 }
 
-// summarizeSales adds up the sales history of one SKU, and finds when it first sold out. current is nil if the SKU
-// was deleted.
+// summarizeSales returns the totals of one SKU. current is nil if the SKU was deleted.
 func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within history.Period) api.SKUSale {
-	s := api.SKUSale{SKU: sale.SKU}
-	for _, r := range sale.IntervalRows {
-		s.Held += r.Reserved
-		s.Sold += r.Sold
-		s.Freed += r.Released
-		s.RefusedGone += r.Responses[history.CodeInsufficientStock]
-		s.Returned += r.Returned
-		s.RefusedOther += countOtherRejections(r.Responses)
+	total := c.History.Total(c.ctx, sale, current, within)
+	s := api.SKUSale{
+		SKU:          sale.SKU,
+		Held:         total.Reserved,
+		Sold:         total.Sold,
+		Freed:        total.Released,
+		Returned:     total.Returned,
+		RefusedGone:  total.Responses[history.CodeInsufficientStock],
+		RefusedOther: countOtherRejections(total.Responses),
+		MissedDemand: total.MissedDemand(),
+		SoldOutAt:    api.Time(total.SoldOutAt * 1000),
 	}
-	if current == nil {
-		return s
+	if current != nil {
+		s.Name = api.NameIn(current.Metadata)
+		s.Available = &current.Available
+		s.Tracked = current.Tracked
 	}
-	s.Name, s.Available = api.NameIn(current.Metadata), &current.Available
-	s.Tracked = current.Tracked
-	if !api.IsTracked(current.Tracked) {
-		return s
-	}
-	available := current.Available
-	if available == 0 {
-		available = min(0, current.OnHand+current.BackorderLimit-current.Reserved-current.Committed-current.SafetyStock)
-	}
-	s.SoldOutAt = c.findSellOut(sale.SellOutCandidateQueries(available), current, within)
 	return s
-}
-
-// findSellOut returns the first second of the windows in which a SKU sold out, or 0 if there is none.
-func (c *call) findSellOut(windows []history.RowQuery, current *api.SKU, within history.Period) api.Time {
-	for _, window := range windows {
-		window.From, window.To = max(window.From, within.From), min(window.To, within.To)
-		// A window covers only one interval of a report or one row of a history, so it claims no memory.
-		rows, _, _ := c.History.QueryTimeline(c.ctx, window, *current, func(int64) error { return nil })
-		if at := firstSoldOutAt(rows); at != 0 || c.ctx.Err() != nil {
-			return at
-		}
-	}
-	return 0
 }
 
 // countOtherRejections returns the number of requests that were rejected for another reason than a lack of stock.
@@ -139,20 +121,4 @@ func countOtherRejections(responsesByCode map[string]int64) (total int64) {
 		}
 	}
 	return total
-}
-
-// endsSoldOut reports whether a row has sales, and ends with stock but no available units.
-func endsSoldOut(r api.HistoryRow) bool {
-	return history.HasSalesActivity(r) && r.Available == 0 && r.OnHand+r.Reserved+r.Committed > 0
-}
-
-// firstSoldOutAt returns the time of the first row that ends sold out, or 0 if there is none. Each row must cover one
-// second, because a longer row can combine a sale with a later removal of the unsold units.
-func firstSoldOutAt(rows []api.HistoryRow) api.Time {
-	for _, r := range rows {
-		if endsSoldOut(r) {
-			return r.At
-		}
-	}
-	return 0
 }

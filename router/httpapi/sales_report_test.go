@@ -136,11 +136,11 @@ func TestSalesSummary(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		responses := history.ResponseCounts{codeOK: 9, history.CodeInsufficientStock: 5, "paused": 6}
-		h.enableSalesHistory(10, history.Row{Reserved: 1, Sold: 2, Released: 3, Returned: 4, Responses: responses}, 0)
+		h.enableSalesHistory(10, history.Row{Reserved: 1, Sold: 2, Released: 3, Returned: 4, Responses: responses, OtherMissedDemand: 2}, 0)
 		var s api.SalesSummary
 		h.do("GET", "/v1/sales/summary", "").wantStatus(http.StatusOK).decode(&s)
-		want := [...]int64{10, 20, 30, 40, 50, 60}
-		if got := [...]int64{s.Held, s.Sold, s.Freed, s.Returned, s.RefusedGone, s.RefusedOther}; got != want || len(s.Gaps) > 0 {
+		want := [...]int64{10, 20, 30, 40, 50, 60, 70}
+		if got := [...]int64{s.Held, s.Sold, s.Freed, s.Returned, s.RefusedGone, s.RefusedOther, s.MissedDemand}; got != want || len(s.Gaps) > 0 {
 			t.Errorf("the summary is %+v, want the totals %v and no gaps", s, want)
 		}
 	})

@@ -17,6 +17,7 @@ import (
 	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/eventloop"
+	"stockade/router/history"
 	"stockade/router/httpapi/problems"
 )
 
@@ -117,6 +118,9 @@ func (c *call) finishRequest() {
 	}
 	if !c.outcome.Replayed {
 		c.recordInSalesHistory(c.record.reserveRequest, code, &c.outcome)
+	}
+	if c.record.purchaseTokenSKU != "" && code == history.CodeInsufficientStock {
+		c.History.CountOtherMissedDemand(c.record.purchaseTokenSKU, c.record.startedAt)
 	}
 	m.recordRequest(c.route, status, code, time.Since(c.record.startedAt))
 	m.inFlight.Dec()

@@ -169,7 +169,7 @@ func TestSalesReport(t *testing.T) {
 			wall += "/" + sku
 		}
 	}
-	lead := fmt.Sprintf("%d units sold, %d of %d SKUs sold out, %d requests rejected as out of stock.", sold, soldOut, len(want), rejected)
+	lead := fmt.Sprintf("%d units sold, %d of %d SKUs sold out. Missed demand: %d.", sold, soldOut, len(want), rejected)
 	lastSale := time.Now()
 	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
 	// The sales history has a resolution of one second, so the restock must fall into a later second than the sales.
@@ -190,10 +190,10 @@ func TestSalesReport(t *testing.T) {
 		}
 	}
 	if len(rows) != len(want) || rows[0][3] != "5" {
-		t.Errorf("the table has %d rows, want %d; the first row is %v, want 5 rejected requests in it", len(rows), len(want), rows[0])
+		t.Errorf("the table has %d rows, want %d; the first row is %v, want a missed demand of 5 in it", len(rows), len(want), rows[0])
 	}
 	b.visit("/#/after/E-020", `document.querySelector('.lead').textContent.startsWith('Sold out at') && document.querySelector('.facts dd').textContent === '1'`)
-	summary := fmt.Sprintf(": %d units sold, %d requests rejected as out of stock.", sold, rejected)
+	summary := fmt.Sprintf(": %d units sold. Missed demand: %d.", sold, rejected)
 	b.visit("/#/", fmt.Sprintf(`document.querySelector('.together').textContent.includes(%q)`, summary))
 	if eval[bool](b, `performance.getEntriesByType('resource').some(({name}) => name.includes('v1/sales?'))`) {
 		t.Error("the Sale page read the report of all SKUs, want it to read only the summary")

@@ -78,6 +78,9 @@ func (w *historyWriter) add(shard allocator.ShardID, change *allocator.UnitChang
 		RemovedFromCommitted: int64(change.RemovedFromCommitted),
 		OnHandChange:         int64(change.OnHandDelta),
 	}
+	if change.Marks&allocator.MarkChecked != 0 {
+		row.CheckedReserved = row.Reserved
+	}
 	levels := w.levelsOf(shard, change.SKU)
 	levels.stock.OnHand += row.OnHandChange
 	levels.stock.Reserved += row.Reserved - row.Sold - row.Released

@@ -543,7 +543,10 @@ export interface History {
   until: string
   /** The length of each interval, in seconds. */
   step_seconds: number
-  /** When the SKU first had no available units in the period. Absent if it did not sell out. */
+  /**
+   * The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not
+   * sell out.
+   */
   sold_out_at?: string
   /** One row for each interval that had activity. */
   data: HistoryRow[]
@@ -580,6 +583,8 @@ export interface HistoryRow {
   returned: number
   /** The number of reservation requests by result. Each key is an error code, or `ok` for successful requests. */
   answers: Record<string, unknown>
+  /** The number of cart lines and purchase tokens that were rejected for insufficient stock during the interval. */
+  missed_demand?: number
   /** The on-hand units at the end of the interval. */
   on_hand: number
   /** The available units at the end of the interval, including units in transit between shards. */
@@ -1163,7 +1168,15 @@ export interface SKUSale {
   refused_gone: number
   /** The number of reservation requests that failed for any other reason. */
   refused_other: number
-  /** When the SKU first had no available units in the period. Absent if it did not sell out. */
+  /**
+   * The number of cart lines and purchase tokens that were rejected for insufficient stock. `refused_gone` counts a
+   * cart for only one of its SKUs, and counts no tokens.
+   */
+  missed_demand?: number
+  /**
+   * The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not
+   * sell out.
+   */
   sold_out_at?: string
   /** The number of units that are available now. Absent if the SKU was deleted. */
   available?: number
@@ -3679,12 +3692,12 @@ export class Stockade {
    * List sales totals by SKU.
    *
    * Returns how many units of each SKU were reserved, sold, released and returned in a period. It also reports how many
-   * requests were rejected. The result includes only SKUs with reservation activity in the period. The default period
-   * is the last 24 hours.
+   * requests were rejected. The result includes only SKUs with reservation activity or missed demand in the period. The
+   * default period is the last 24 hours.
    *
    * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`. The
-   * report is complete if `gaps` and `silent` are empty on every page. Data older than a day has a resolution of one
-   * minute, and a minute counts if it starts within the period.
+   * report is complete if `gaps` is empty on every page, and `silent` names at most one node. Data older than a day has
+   * a resolution of one minute, and a minute counts if it starts within the period.
    *
    * The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old units,
    * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus

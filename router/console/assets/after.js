@@ -6,6 +6,7 @@ import {concernsSales, notes} from './diary.js';
 import {exportButton} from './export.js';
 import {combineCoverage, incompleteNotice, isIncomplete} from './incomplete.js';
 import {menu} from './menu.js';
+import {missedDemand} from './missed-demand.js';
 import {LONG_TIMEOUT, pageReader} from './page-reads.js';
 import {parts} from './stock.js';
 import {describeRange, timeRange} from './time-range.js';
@@ -113,7 +114,8 @@ export function after(name) {
     else text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(sum((r) => r.sold))} sold in this period.`);
     const step = duration(1000 * h.step_seconds);
     const most = h.data.reduce((a, b) => (b.held > a.held ? b : a));
-    const rows = [['Units sold', count(sum((r) => r.sold))], [`Reserved at ${levelsAt}`, count(last.reserved)], ['Released', count(sum((r) => r.freed))],
+    const rows = [['Units sold', count(sum((r) => r.sold))], ['Missed demand', count(sum(missedDemand))],
+      [`Reserved at ${levelsAt}`, count(last.reserved)], ['Released', count(sum((r) => r.freed))],
       ['Returned', count(sum((r) => r.returned ?? 0))], [`Available at ${levelsAt}`, isTracked(h) ? count(last.available) : NOT_TRACKED],
       [`Peak reserved per ${h.step_seconds === 1 ? 'second' : step}`, count(most.held)]];
     facts.replaceChildren(...rows.map(([k, v]) => el('div', {}, el('dt', {}, k), el('dd', {}, v))));

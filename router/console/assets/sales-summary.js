@@ -1,8 +1,9 @@
 // The sentence on the Sale page that sums up the last 24 hours.
 import {fixedBadge} from './badges.js';
 import {isIncomplete} from './incomplete.js';
+import {missedDemand} from './missed-demand.js';
 import {pageReader, repeatWhileVisible} from './page-reads.js';
-import {clock, el, text, units} from './ui.js';
+import {clock, count, el, text, units} from './ui.js';
 
 const REFRESH_INTERVAL_MS = 2000; // The server shares one summary among all viewers for at least this long.
 
@@ -15,8 +16,8 @@ export function salesSummary() {
   repeatWhileVisible(REFRESH_INTERVAL_MS, async () => {
     try {
       const summary = await read('v1/sales/summary');
-      text(sentence, `Last 24 hours, as of ${clock(summary.until)}: ${units(summary.sold)} sold, ` +
-        `${units(summary.refused_gone, 'request')} rejected as out of stock.`);
+      text(sentence, `Last 24 hours, as of ${clock(summary.until)}: ${units(summary.sold)} sold. ` +
+        `Missed demand: ${count(missedDemand(summary))}.`);
       warning.hidden = !isIncomplete(summary);
     } catch {
       if (!sentence.textContent) text(sentence, 'The sales of the last 24 hours are unavailable.');

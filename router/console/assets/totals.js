@@ -4,6 +4,7 @@ import {link} from './after.js';
 import {exportButton} from './export.js';
 import {incompleteNotice, isIncomplete} from './incomplete.js';
 import {live} from './live.js';
+import {missedDemand} from './missed-demand.js';
 import {loadSalesReport} from './sales-report.js';
 import {sortableColumns} from './sorting.js';
 import {describeRange, timeRange} from './time-range.js';
@@ -11,7 +12,7 @@ import {describeRange, timeRange} from './time-range.js';
 const SHOWN = 100; // rows, until more are asked for
 const COLUMNS = [
   {name: 'SKU', key: 'sku', of: (s) => s.sku}, {name: 'Units sold', key: 'sold', of: (s) => s.sold, sum: true}, {name: 'Sold out at', key: 'sold_out_at', of: (s) => s.sold_out_at ?? null, time: true},
-  {name: 'Rejected: out of stock', key: 'out_of_stock', of: (s) => s.refused_gone, sum: true}, {name: 'Rejected: other', key: 'rejected', of: (s) => s.refused_other, sum: true},
+  {name: 'Missed demand', key: 'missed_demand', of: missedDemand, sum: true}, {name: 'Rejected: other', key: 'rejected', of: (s) => s.refused_other, sum: true},
   {name: 'Released', key: 'released', of: (s) => s.freed, sum: true}, {name: 'Available now', key: 'available', of: (s) => (isTracked(s) ? s.available ?? 0 : null), sum: true, stock: true},
   {name: 'Returned', key: 'returned', of: (s) => s.returned ?? 0, sum: true},
 ];
@@ -25,7 +26,7 @@ function cellText(column, s) {
 const sum = (all, of) => all.reduce((n, s) => n + of(s), 0);
 
 // inShort is the sentence of all SKUs together.
-const inShort = (/** @type {object[]} */ all) => `${units(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${units(all.length, 'SKU')} sold out, ${units(sum(all, (s) => s.refused_gone), 'request')} rejected as out of stock.`;
+const inShort = (/** @type {object[]} */ all) => `${units(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${units(all.length, 'SKU')} sold out. Missed demand: ${count(sum(all, missedDemand))}.`;
 
 export function totals() {
   const range = timeRange('Last 24 hours');
@@ -80,6 +81,9 @@ export function totals() {
   return {
     title: 'Reports', sku: live.sku, update() {},
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Reports'), refresh, el('button', {onclick: () => print()}, 'Print'), exportButton('sales', 'v1/sales', range.times)), el('div.period', {}, range.element, period), incomplete.element, lead, card,
-      el('p.note.aside', {}, 'By default, the SKUs with the most out-of-stock rejections come first. A request for more units than were available also counts as out of stock. The “Rejected” columns count requests, and the other columns count units. “Released” counts units that were reserved but not bought. Returns do not reduce “Units sold”. Bundles are counted under their components. SKUs without requests, sales or returns are not listed.')),
+      el('p.note.aside', {}, 'By default, the SKUs with the most missed demand come first. Missed demand counts the cart lines and purchase tokens ' +
+        'that were rejected for lack of stock. Visitors who stay in a waiting room or join a waitlist are not counted. ' +
+        '“Rejected: other” counts requests. “Released” counts units that were reserved but not bought. Returns do not reduce “Units sold”. ' +
+        'Sales of bundles are counted under their components. SKUs without requests, sales or returns are not listed.')),
   };
 }

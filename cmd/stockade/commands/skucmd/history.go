@@ -23,7 +23,8 @@ func newSKUHistoryCommand() *cobra.Command {
 		Short: "Show a SKU's sales history",
 		Long: `Show a SKU's sales history. Each row covers one interval. It shows the units that
 were reserved, sold and released (canceled or expired), the units that were
-available at the end, and the number of rejected requests.
+available at the end, and the number of rejected requests. MISSED is the missed
+demand: the cart lines and purchase tokens that were rejected for lack of stock.
 
 Per-second data is retained for one day, and per-minute data for 60 days. The last
 ten seconds are not available yet. If a node is killed, the rejections from its
@@ -69,7 +70,7 @@ func showHistory(w io.Writer, h *api.History) {
 
 func showHistoryRows(w io.Writer, h *api.History) {
 	codes := make(map[string]int64)
-	fmt.Fprintln(w, "TIME\tRESERVED\tSOLD\tRELEASED\tAVAILABLE\tREJECTED\tRETURNED")
+	fmt.Fprintln(w, "TIME\tRESERVED\tSOLD\tRELEASED\tAVAILABLE\tREJECTED\tRETURNED\tMISSED")
 	for i := range h.Data {
 		r := &h.Data[i]
 		rejected := int64(0)
@@ -81,7 +82,7 @@ func showHistoryRows(w io.Writer, h *api.History) {
 		}
 		at := r.At.Time().Local().Format(time.DateTime)
 		available := cli.FormatStock(r.Available, h.Tracked)
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%d\t%d\n", at, r.Held, r.Sold, r.Freed, available, rejected, r.Returned)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%d\t%d\t%d\n", at, r.Held, r.Sold, r.Freed, available, rejected, r.Returned, r.MissedDemand)
 	}
 	if h.SoldOutAt != 0 {
 		fmt.Fprintf(w, "\nSold out at %s\n", h.SoldOutAt.Time().Local().Format(time.DateTime))

@@ -15,3 +15,11 @@ func TestShowHistory(t *testing.T) {
 		t.Errorf("showHistory printed %s, want no response counts", out.String())
 	}
 }
+
+func TestHistoryShowsMissedDemand(t *testing.T) {
+	var out strings.Builder
+	showHistory(&out, &api.History{Data: []api.HistoryRow{{MissedDemand: 95}}})
+	if !strings.Contains(out.String(), "\tMISSED\n") || !strings.Contains(out.String(), "\t95\n") {
+		t.Errorf("showHistory printed %s, want 95 in the last column, MISSED", out.String())
+	}
+}

@@ -44,7 +44,7 @@ namespace Stockade;
  * @phpstan-type Hint array{options: list<HintOption>}
  * @phpstan-type HintOption array{name: string, value: string}
  * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, sold_out_at?: string, data: list<HistoryRow>, notes: list<Note>, silent: list<string>, tracked?: bool, gaps?: list<Period>}
- * @phpstan-type HistoryRow array{at: string, held: int, sold: int, freed: int, returned: int, answers: array<string, mixed>, on_hand: int, available: int, reserved: int, committed: int}
+ * @phpstan-type HistoryRow array{at: string, held: int, sold: int, freed: int, returned: int, answers: array<string, mixed>, missed_demand?: int, on_hand: int, available: int, reserved: int, committed: int}
  * @phpstan-type ImportColumn array{heading: string, field?: string, example?: string}
  * @phpstan-type ImportOption array{value: string, result?: string}
  * @phpstan-type ImportPart array{parameter: string, value: string, reason: string, asked?: bool, doubtful?: bool, options?: list<ImportOption>}
@@ -65,7 +65,7 @@ namespace Stockade;
  * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>, tracked?: bool}
  * @phpstan-type SKUList array{data: list<SKU>}
  * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null, total?: int}
- * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, returned: int, refused_gone: int, refused_other: int, sold_out_at?: string, available?: int, tracked?: bool}
+ * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, returned: int, refused_gone: int, refused_other: int, missed_demand?: int, sold_out_at?: string, available?: int, tracked?: bool}
  * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, low_stock?: bool, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string, tracked?: bool}
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>, gaps?: list<Period>}
@@ -1689,12 +1689,12 @@ class Stockade extends Client
      * List sales totals by SKU.
      *
      * Returns how many units of each SKU were reserved, sold, released and returned in a period. It also reports how
-     * many requests were rejected. The result includes only SKUs with reservation activity in the period. The default
-     * period is the last 24 hours.
+     * many requests were rejected. The result includes only SKUs with reservation activity or missed demand in the
+     * period. The default period is the last 24 hours.
      *
      * A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`. The
-     * report is complete if `gaps` and `silent` are empty on every page. Data older than a day has a resolution of one
-     * minute, and a minute counts if it starts within the period.
+     * report is complete if `gaps` is empty on every page, and `silent` names at most one node. Data older than a day
+     * has a resolution of one minute, and a minute counts if it starts within the period.
      *
      * The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old units,
      * and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are `sold` minus

@@ -586,7 +586,9 @@ class History(TypedDict):
     step_seconds: int
     """The length of each interval, in seconds."""
     sold_out_at: NotRequired[str]
-    """When the SKU first had no available units in the period. Absent if it did not sell out."""
+    """The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not
+    sell out.
+    """
     data: list[HistoryRow]
     """One row for each interval that had activity."""
     notes: list[Note]
@@ -620,6 +622,8 @@ class HistoryRow(TypedDict):
     """The number of sold units that were returned or given up in an exchange during the interval."""
     answers: dict[str, Any]
     """The number of reservation requests by result. Each key is an error code, or `ok` for successful requests."""
+    missed_demand: NotRequired[int]
+    """The number of cart lines and purchase tokens that were rejected for insufficient stock during the interval."""
     on_hand: int
     """The on-hand units at the end of the interval."""
     available: int
@@ -1113,8 +1117,14 @@ class SKUSale(TypedDict):
     """The number of reservation requests that were rejected for insufficient stock."""
     refused_other: int
     """The number of reservation requests that failed for any other reason."""
+    missed_demand: NotRequired[int]
+    """The number of cart lines and purchase tokens that were rejected for insufficient stock. `refused_gone` counts a
+    cart for only one of its SKUs, and counts no tokens.
+    """
     sold_out_at: NotRequired[str]
-    """When the SKU first had no available units in the period. Absent if it did not sell out."""
+    """The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not
+    sell out.
+    """
     available: NotRequired[int]
     """The number of units that are available now. Absent if the SKU was deleted."""
     tracked: NotRequired[bool]
@@ -3531,12 +3541,12 @@ class Stockade(Client):
         """List sales totals by SKU.
 
         Returns how many units of each SKU were reserved, sold, released and returned in a period. It also reports how
-        many requests were rejected. The result includes only SKUs with reservation activity in the period. The default
-        period is the last 24 hours.
+        many requests were rejected. The result includes only SKUs with reservation activity or missed demand in the
+        period. The default period is the last 24 hours.
 
         A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
-        The report is complete if `gaps` and `silent` are empty on every page. Data older than a day has a resolution of
-        one minute, and a minute counts if it starts within the period.
+        The report is complete if `gaps` is empty on every page, and `silent` names at most one node. Data older than a
+        day has a resolution of one minute, and a minute counts if it starts within the period.
 
         The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old
         units, and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are
@@ -4906,12 +4916,12 @@ class AsyncStockade(AsyncClient):
         """List sales totals by SKU.
 
         Returns how many units of each SKU were reserved, sold, released and returned in a period. It also reports how
-        many requests were rejected. The result includes only SKUs with reservation activity in the period. The default
-        period is the last 24 hours.
+        many requests were rejected. The result includes only SKUs with reservation activity or missed demand in the
+        period. The default period is the last 24 hours.
 
         A page can have fewer than `limit` entries even if more pages follow. Continue until `next_cursor` is `null`.
-        The report is complete if `gaps` and `silent` are empty on every page. Data older than a day has a resolution of
-        one minute, and a minute counts if it starts within the period.
+        The report is complete if `gaps` is empty on every page, and `silent` names at most one node. Data older than a
+        day has a resolution of one minute, and a minute counts if it starts within the period.
 
         The totals include cart changes, partial confirms and exchanges. An exchange counts as a return of the old
         units, and as a reservation and a sale of the new units. Returns do not reduce `sold`, so the net sales are
