@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // ErrMalformedResult is wrapped with a reason when bytes cannot be decoded as a result.
@@ -108,6 +109,15 @@ const statusFlagLineProgress = 0x80
 // marker and a time of zero.
 const preorderFilledAtMarker = 0x7f
 
+// One of these markers precedes the list of shipped units if Reservation.UnshippedKnown is true. Read as the length
+// of that list, each would exceed MaxLines, so no result from before format 9 has one.
+const (
+	unshippedListMarker = "\xff\x7f" // The list of unshipped units follows.
+	// allUnshippedMarker means that the list equals the lines. A confirmation thus does not repeat its SKUs, and its
+	// result is decoded without another allocation.
+	allUnshippedMarker = "\xfe\x7f"
+)
+
 // statusFlagRevision is a bit in an encoded reservation's status byte. It means that the reservation ends with a
 // revision.
 const statusFlagRevision = 8
@@ -116,7 +126,7 @@ const statusFlagRevision = 8
 // varint and hardly longer. Status and CurrentStatus share one byte.
 func (r *Reservation) appendTo(b []byte) []byte {
 	statuses := byte(r.Status | r.CurrentStatus<<4)
-	if len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.PreorderFilledAt != 0 {
+	if r.hasLineProgress() {
 		statuses |= statusFlagLineProgress
 	}
 	if r.Revision != 0 {
@@ -131,6 +141,7 @@ func (r *Reservation) appendTo(b []byte) []byte {
 	b = appendText(b, r.Reference)
 	b = appendLines(b, r.Lines)
 	if statuses&statusFlagLineProgress != 0 {
+		b = r.appendUnshipped(b)
 		b = appendLines(b, r.Shipped)
 		b = appendLines(b, r.Returned)
 		if r.PreorderFilledAt != 0 || len(r.Backordered) == preorderFilledAtMarker {
@@ -146,6 +157,21 @@ func (r *Reservation) appendTo(b []byte) []byte {
 	return b
 }
 
+// hasLineProgress reports whether the encoding needs statusFlagLineProgress.
+func (r *Reservation) hasLineProgress() bool {
+	return len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.PreorderFilledAt != 0 || r.UnshippedKnown
+}
+
+func (r *Reservation) appendUnshipped(b []byte) []byte {
+	switch {
+	case !r.UnshippedKnown:
+		return b
+	case slices.Equal(r.Unshipped, r.Lines):
+		return append(b, allUnshippedMarker...)
+	}
+	return appendLines(append(b, unshippedListMarker...), r.Unshipped)
+}
+
 func appendLines(b []byte, lines []Line) []byte {
 	b = binary.AppendUvarint(b, uint64(len(lines)))
 	for i := range lines {
@@ -157,8 +183,8 @@ func appendLines(b []byte, lines []Line) []byte {
 
 func (r *Reservation) isZero() bool {
 	return r.ID == ReservationID{} && r.Status == 0 && r.CurrentStatus == 0 &&
-		r.Created == 0 && r.Expires == 0 && r.Ended == 0 && r.Revision == 0 && r.PreorderFilledAt == 0 &&
-		len(r.Lines)+len(r.BuyerID)+len(r.Reference)+len(r.Shipped)+len(r.Returned)+len(r.Backordered) == 0
+		r.Created == 0 && r.Expires == 0 && r.Ended == 0 && r.Revision == 0 &&
+		len(r.Lines)+len(r.BuyerID)+len(r.Reference) == 0 && !r.hasLineProgress()
 }
 
 // DecodeResult decodes b into r and overwrites every field of r. It accepts only the canonical encoding, and checks
@@ -231,15 +257,39 @@ func (c *byteReader) readReservation(r *Reservation) {
 	r.Reference = string(c.text(MaxReferenceLen, "reference too long"))
 	r.Lines = c.resultLines()
 	if statuses&statusFlagLineProgress != 0 {
+		c.readUnshipped(r)
 		r.Shipped = c.resultLines()
 		r.Returned = c.resultLines()
 		c.readBackorderedOrFilledAt(r)
-		c.check(len(r.Shipped)+len(r.Returned)+len(r.Backordered) > 0 || r.PreorderFilledAt != 0, "empty part")
+		c.check(r.hasLineProgress(), "empty part")
 	}
 	if statuses&statusFlagRevision != 0 {
 		r.Revision = c.nonzeroUvarint()
 	}
 	c.check(!r.isZero(), "empty reservation")
+}
+
+// readUnshipped reads the unshipped units, if the reservation has them. They can share memory with r.Lines.
+func (c *byteReader) readUnshipped(r *Reservation) {
+	switch {
+	case c.skipMarker(allUnshippedMarker):
+		r.UnshippedKnown = true
+		r.Unshipped = r.Lines
+	case c.skipMarker(unshippedListMarker):
+		r.UnshippedKnown = true
+		r.Unshipped = c.resultLines()
+		c.check(!slices.Equal(r.Unshipped, r.Lines), "repeated lines")
+	}
+}
+
+// skipMarker reads a marker if it comes next, and reports whether it did.
+func (c *byteReader) skipMarker(marker string) bool {
+	end := c.offset + len(marker)
+	if end > len(c.buf) || string(c.buf[c.offset:end]) != marker {
+		return false
+	}
+	c.offset = end
+	return true
 }
 
 // readBackorderedOrFilledAt reads either r.Backordered or r.PreorderFilledAt. See preorderFilledAtMarker.

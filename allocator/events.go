@@ -21,8 +21,8 @@ const (
 	// EventReturned means that units of a confirmed reservation were returned.
 	EventReturned
 	// EventReturnedAfterPurge is EventReturned for a reservation whose record has been purged. Its Reservation has
-	// the units of this return as Lines, and the totals in Shipped, Returned and Backordered. The only other fields
-	// that are set are ID, Status and PreorderFilledAt.
+	// the units of this return as Lines, and the totals in Shipped, Returned, Unshipped and Backordered. The only other
+	// fields that are set are ID, Status, UnshippedKnown and PreorderFilledAt.
 	EventReturnedAfterPurge
 	// EventReservationSnapshot describes the current state of a reservation. It does not represent a change.
 	EventReservationSnapshot
@@ -74,8 +74,8 @@ const (
 	// EventExchanged means that units of a confirmed reservation were exchanged. Its Reservation may be a receipt.
 	EventExchanged
 	// EventShipmentCanceled means that shipped units of a confirmed reservation became unshipped again. Its Reservation
-	// has the canceled units as Lines, and the totals after the change in Shipped, Returned and Backordered. It may be
-	// a receipt. Since format 6.
+	// has the canceled units as Lines, and the same totals as for EventReturnedAfterPurge. It may be a receipt. Since
+	// format 6.
 	EventShipmentCanceled
 
 	eventKindCount

@@ -25,6 +25,9 @@ func TestResultsOfLargeCartsRoundTrip(t *testing.T) {
 		for name, reservation := range map[string]Reservation{
 			"backordered": {Status: StatusReserved, Lines: lines, Backordered: lines, Revision: 2},
 			"filled":      {Lines: lines, Shipped: lines, Returned: lines, PreorderFilledAt: 127},
+			"unshipped":   {Lines: lines, Unshipped: lines, UnshippedKnown: true},
+			"shipped":     {Lines: lines, Shipped: lines, UnshippedKnown: true},
+			"in an event": {Lines: lines[:1], Shipped: lines, Unshipped: longestLines('b', n), UnshippedKnown: true},
 		} {
 			want := Result{Reservation: reservation}
 			var got Result

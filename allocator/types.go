@@ -181,6 +181,11 @@ type Reservation struct {
 	// Each is nil if there are no such units.
 	Shipped  []Line `json:"Shipped"`
 	Returned []Line `json:"Returned"`
+	// Unshipped lists the units of a confirmed reservation that were neither shipped nor returned, including backordered
+	// units. It is valid only if UnshippedKnown is true, which it is not for a purged sale, in a result from before
+	// format 9, or in a read from an older release.
+	Unshipped      []Line `json:"Unshipped"`
+	UnshippedKnown bool   `json:"UnshippedKnown"`
 	// Backordered lists the units that have not arrived yet.
 	Backordered []Line `json:"Backordered"`
 	// PreorderFilledAt is the time at which the last backordered unit of a pre-order arrived. It is zero for other
@@ -213,6 +218,12 @@ func (r *Reservation) HasRemainingUnits() bool {
 		}
 	}
 	return false
+}
+
+// OmitUnshipped makes the unshipped units unknown.
+func (r *Reservation) OmitUnshipped() {
+	r.Unshipped = nil
+	r.UnshippedKnown = false
 }
 
 // IsRebuiltFromReceipt reports whether the reservation was rebuilt from a receipt, because its record has been purged.

@@ -59,12 +59,11 @@ func (s *State) setReservationResult(h records.Handle) {
 	if s.format5Since == 0 || r.Status != allocator.StatusConfirmed {
 		return
 	}
-	reservation.Shipped = resize(&s.shippedLineBuf, len(reservation.Lines))[:0]
+	s.resetShipmentsInResult()
 	progress := readProgress(p.Progress, uint8(h.RecordIndex))
-	for i, line := range reservation.Lines {
+	for i := range reservation.Lines {
 		l := p.Line(r, i)
-		shipped := s.stock.grossShippedUnits(l.Bucket, l.Units, r.Ended, progress.line(i))
-		reservation.Shipped = appendNonZeroLine(reservation.Shipped, line.SKU, shipped)
+		s.stock.appendShipmentsOfLine(reservation, i, l.Bucket, r.Ended, progress.line(i))
 	}
 }
 

@@ -59,6 +59,7 @@ func (s *State) emitEventWithAffectedLines(kind allocator.EventKind, id allocato
 	result.Reservation = allocator.Reservation{
 		ID: id, Status: allocator.StatusConfirmed, Lines: lines,
 		Shipped: current.Shipped, Returned: current.Returned, Backordered: current.Backordered, PreorderFilledAt: current.PreorderFilledAt,
+		Unshipped: current.Unshipped, UnshippedKnown: current.UnshippedKnown,
 	}
 	s.events = allocator.AppendReservationEvent(s.events, kind, result.AppendTo(nil))
 }

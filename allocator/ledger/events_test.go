@@ -81,6 +81,8 @@ func TestEventsTellEverything(t *testing.T) {
 	for id, r := range now.reservations {
 		fromEvents := consumer.reservations[id]
 		fromEvents.Shipped, r.Shipped = nil, nil // A shipment by cutoff time emits only an event for the SKU.
+		fromEvents.OmitUnshipped()
+		r.OmitUnshipped()
 		if !reflect.DeepEqual(r, fromEvents) {
 			t.Errorf("reservation built from events:\n got %+v\nwant %+v", fromEvents, r)
 		}

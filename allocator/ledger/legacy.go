@@ -83,6 +83,14 @@ func (s *State) misreadSaleBeforeRules7(sale *loadedSale) *loadedSale {
 	return misread
 }
 
+// omitUnshippedBeforeRules9 prepares a reservation from a read for its encoding in a result or an event. Older releases
+// ignore the unshipped units in the JSON of a read, but cannot decode a result that has them.
+func (s *persistentState) omitUnshippedBeforeRules9(r *allocator.Reservation) {
+	if !s.usesRules9() {
+		r.OmitUnshipped()
+	}
+}
+
 // backorderedLine identifies a reservation line that has backordered units.
 type backorderedLine struct {
 	seq       uint64

@@ -24,7 +24,8 @@ func sameReservation(a, b allocator.Reservation) bool {
 	return a.ID == b.ID && a.Status == b.Status && slices.Equal(a.Lines, b.Lines) &&
 		a.BuyerID == b.BuyerID && a.Reference == b.Reference &&
 		a.Created == b.Created && a.Expires == b.Expires && a.Ended == b.Ended && a.Revision == b.Revision && a.PreorderFilledAt == b.PreorderFilledAt && a.CurrentStatus == b.CurrentStatus && a.WaitlistPosition == b.WaitlistPosition &&
-		slices.Equal(a.Shipped, b.Shipped) && slices.Equal(a.Returned, b.Returned) && slices.Equal(a.Backordered, b.Backordered)
+		slices.Equal(a.Shipped, b.Shipped) && slices.Equal(a.Returned, b.Returned) && slices.Equal(a.Backordered, b.Backordered) &&
+		a.UnshippedKnown == b.UnshippedKnown && slices.Equal(a.Unshipped, b.Unshipped)
 }
 
 func sameReport(a, b *allocator.BucketReport) bool {

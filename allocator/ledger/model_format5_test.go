@@ -138,6 +138,7 @@ func (m *model) withReceipt(h *modelReservation, r allocator.Result) allocator.R
 		return r
 	}
 	r.Reservation.Backordered, r.Reservation.PreorderFilledAt = now.Backordered, now.PreorderFilledAt
+	r.Reservation.Unshipped, r.Reservation.UnshippedKnown = now.Unshipped, now.UnshippedKnown
 	r.Reservation.Created = h.Created
 	r.Reservation.Expires = h.soldAt
 	r.Reservation.Ended = h.soldAt

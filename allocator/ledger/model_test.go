@@ -530,6 +530,13 @@ func (h *modelReservation) asRead() allocator.Reservation {
 	r.Lines = slices.Clone(h.Lines)
 	r.Shipped = h.toLines(shipped)
 	r.Returned = h.toLines(h.returned)
+	if r.Status == allocator.StatusConfirmed {
+		unshipped := map[allocator.SKU]allocator.Quantity{}
+		for _, l := range h.Lines {
+			unshipped[l.SKU] = l.Quantity - h.netShipped(l.SKU)
+		}
+		r.Unshipped, r.UnshippedKnown = h.toLines(unshipped), true
+	}
 	r.Backordered = h.toLines(h.backordered)
 	if len(r.Backordered) == 0 {
 		r.PreorderFilledAt = h.readyAt
@@ -538,9 +545,12 @@ func (h *modelReservation) asRead() allocator.Reservation {
 }
 
 // asResult returns a copy of the reservation as a command's result contains it. Before format 5, a result omits the
-// units that were shipped by a cutoff.
+// units that were shipped by a cutoff. Before format 9, it omits the unshipped units.
 func (h *modelReservation) asResult() allocator.Reservation {
 	r := h.asRead()
+	if h.m.rules < allocator.Rules9 {
+		r.OmitUnshipped()
+	}
 	if h.m.format5Since == 0 {
 		r.Shipped = h.toLines(h.shipped)
 	}

@@ -43,6 +43,7 @@ func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.S
 		Expires:          soldAt,
 		Ended:            soldAt,
 		Revision:         uint64(r.Revision),
+		UnshippedKnown:   true,
 		PreorderFilledAt: p.Progress.PreorderFilledAt(r.RecordIndex),
 	}
 	progress := readProgress(p.Progress, r.RecordIndex)
@@ -57,13 +58,13 @@ func (s *stock) reservationFromReceipt(p *records.ReceiptPage, shard allocator.S
 	return res
 }
 
-// appendLineWithProgress adds a line to r, together with the line's shipped, returned and backordered units.
+// appendLineWithProgress adds a line to r, together with the line's shipped, unshipped, returned and backordered units.
 func (s *stock) appendLineWithProgress(
 	r *allocator.Reservation, bucketNo, units uint32, soldAt allocator.Millis, progress records.LineProgress,
 ) {
 	sku := s.buckets.At(bucketNo).sku().Clone()
 	r.Lines = append(r.Lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(units)})
-	r.Shipped = appendNonZeroLine(r.Shipped, sku, s.grossShippedUnits(bucketNo, units, soldAt, progress))
+	s.appendShipmentsOfLine(r, len(r.Lines)-1, bucketNo, soldAt, progress)
 	r.Returned = appendNonZeroLine(r.Returned, sku, progress.Returned)
 	r.Backordered = appendNonZeroLine(r.Backordered, sku, progress.Backordered)
 }
@@ -82,6 +83,7 @@ func (s *persistentState) ReservationCreatedByCommand(cmd []byte) (original allo
 	}
 	if s.records.Page(h.Slot) == nil {
 		for _, original = range s.FindReservationByKey(allocator.ReservationFilter{Key: key, IncludeSold: true}) {
+			s.omitUnshippedBeforeRules9(&original)
 			return original, true
 		}
 		return original, false
@@ -92,6 +94,7 @@ func (s *persistentState) ReservationCreatedByCommand(cmd []byte) (original allo
 	}
 	original = s.stock.reservationFromRecord(p, allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(h.RecordIndex)}, h.RecordIndex)
 	original.Expires = original.Created + allocator.Millis(r.TTL)
+	s.omitUnshippedBeforeRules9(&original)
 	return original, true
 }
 

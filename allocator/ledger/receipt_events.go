@@ -22,6 +22,7 @@ func (s *persistentState) ReceiptEvents(afterSeq uint64) (events []byte) {
 				continue
 			}
 			result.Reservation = s.stock.reservationFromReceipt(p, s.cfg.Shard, i)
+			s.omitUnshippedBeforeRules9(&result.Reservation)
 			encoded = allocator.AppendResult(encoded[:0], &result)
 			events = allocator.AppendReservationEvent(events, allocator.EventReservationSnapshot, encoded)
 			weight += allocator.CartWeight(len(result.Reservation.Lines))

@@ -258,6 +258,7 @@ func TestReplaysReturnOriginalResult(t *testing.T) {
 			if c == allocator.Command(hold) { // A confirmed reservation shows its current lines. All its units were returned.
 				want.Reservation.Lines = []allocator.Line{{SKU: a}}
 				want.Reservation.Returned = []allocator.Line{{SKU: a, Quantity: 7}}
+				want.Reservation.UnshippedKnown = true
 				want.Reservation.CurrentStatus = allocator.StatusCanceled
 			}
 			if got := s.expectCode(c, allocator.CodeOK); !sameResult(got, want) {

@@ -201,11 +201,19 @@ func (s *State) setSaleResult(sale *loadedSale) {
 	reservation.Expires = sale.soldAt
 	reservation.Ended = sale.soldAt
 	reservation.Revision = sale.revision
-	reservation.Shipped = resize(&s.shippedLineBuf, len(lines))[:0]
+	s.resetShipmentsInResult()
 	for i, l := range sale.lines {
-		grossShipped := s.stock.grossShippedUnits(l.bucket, *l.units, sale.soldAt, l.progress)
-		reservation.Shipped = appendNonZeroLine(reservation.Shipped, lines[i].SKU, grossShipped)
+		s.stock.appendShipmentsOfLine(reservation, i, l.bucket, sale.soldAt, l.progress)
 	}
+}
+
+// resetShipmentsInResult prepares the sale in the result for appendShipmentsOfLine. Results are hashed, so only the
+// rules version decides whether they have unshipped units.
+func (s *State) resetShipmentsInResult() {
+	reservation := &s.result.Reservation
+	reservation.Shipped = resize(&s.shippedLineBuf, len(reservation.Lines))[:0]
+	reservation.Unshipped = resize(&s.unshippedLineBuf, len(reservation.Lines))[:0]
+	reservation.UnshippedKnown = s.usesRules9()
 }
 
 // addLineProgressToResult adds the shipped, returned and backordered units of each line to the reservation in the

@@ -140,6 +140,7 @@ func (s *stock) reservationFromRecord(p *records.Page, id allocator.ReservationI
 		Expires:          p.Expires(index),
 		Ended:            r.Ended,
 		Revision:         p.Revision(r),
+		UnshippedKnown:   r.Status == allocator.StatusConfirmed,
 		PreorderFilledAt: p.Progress.PreorderFilledAt(uint8(index)),
 	}
 	soldAt := r.Ended

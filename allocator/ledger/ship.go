@@ -239,8 +239,15 @@ func (s *stock) shippedByCutoff(bucketNo uint32, soldAt allocator.Millis, progre
 	return progress.ShippedBySoldBefore() || max(soldAt, progress.CountsAsSoldAt) < s.at(bucketNo).shippedIfSoldBefore
 }
 
-// grossShippedUnits returns the units of a sold line that were ever shipped, including those that were returned
-// afterwards.
-func (s *stock) grossShippedUnits(bucketNo, units uint32, soldAt allocator.Millis, progress records.LineProgress) uint32 {
-	return uint32(s.netShippedUnits(bucketNo, units, soldAt, progress)) + progress.ReturnedAfterShipment
+// appendShipmentsOfLine adds the units of r.Lines[i] to r.Shipped, and to r.Unshipped if r.UnshippedKnown is true.
+// The shipped units include those that were returned afterwards.
+func (s *stock) appendShipmentsOfLine(
+	r *allocator.Reservation, i int, bucketNo uint32, soldAt allocator.Millis, progress records.LineProgress,
+) {
+	sku, units := r.Lines[i].SKU, uint32(r.Lines[i].Quantity)
+	netShipped := uint32(s.netShippedUnits(bucketNo, units, soldAt, progress))
+	r.Shipped = appendNonZeroLine(r.Shipped, sku, netShipped+progress.ReturnedAfterShipment)
+	if r.UnshippedKnown {
+		r.Unshipped = appendNonZeroLine(r.Unshipped, sku, units-netShipped)
+	}
 }

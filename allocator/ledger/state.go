@@ -120,6 +120,7 @@ type State struct {
 	linePlanBuf                  []linePlan
 	lineBuf                      []allocator.Line
 	shippedLineBuf               []allocator.Line
+	unshippedLineBuf             []allocator.Line
 	returnedLineBuf              []allocator.Line
 	backorderedLineBuf           []allocator.Line
 	recordLineBuf                []records.RecordLine

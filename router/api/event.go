@@ -142,6 +142,9 @@ type Receipt struct {
 	Shipped []Line `json:"shipped,omitempty"`
 	// Returned lists the total units that have been returned, if they are still known.
 	Returned []Line `json:"returned,omitempty"`
+	// Unshipped lists the units of the whole order that are left to ship, including backordered units. It is empty
+	// but not nil if no units are left to ship. It is nil if the units are unknown.
+	Unshipped []Line `json:"unshipped,omitzero"`
 	// Backordered lists the units that have not arrived yet.
 	Backordered []Line `json:"backordered,omitempty"`
 	// ReadyAt is the time when the last backordered unit arrived.

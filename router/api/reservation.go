@@ -143,6 +143,10 @@ type Reservation struct {
 	Shipped []Line `json:"shipped,omitempty"`
 	// Returned lists the units that have been returned so far, including units that an exchange replaced.
 	Returned []Line `json:"returned,omitempty"`
+	// Unshipped lists the units of a confirmed reservation that are left to ship, including backordered units. It is
+	// empty but not nil if no units are left to ship. It is nil if the reservation is not confirmed, or if the units
+	// are unknown.
+	Unshipped []Line `json:"unshipped,omitzero"`
 	// Backordered lists the units that are not in stock yet. It is empty if no units are backordered.
 	Backordered []Line `json:"backordered,omitempty"`
 	// ReadyAt is the time when the last backordered unit arrived and the order became ready to ship. It is set

@@ -23,8 +23,8 @@ import (
 func TestLargestEvent(t *testing.T) {
 	cart := cartOf(2000)
 	line, err := json.Marshal(api.Event{Cursor: "c1", Type: api.EventShipmentCanceled, Data: api.EventData{
-		Reservation: &api.Reservation{Lines: cart, Shipped: cart, Returned: cart, Backordered: cart},
-		Receipt:     &api.Receipt{Lines: cart, Shipped: cart, Returned: cart, Backordered: cart},
+		Reservation: &api.Reservation{Lines: cart, Shipped: cart, Returned: cart, Unshipped: cart, Backordered: cart},
+		Receipt:     &api.Receipt{Lines: cart, Shipped: cart, Returned: cart, Unshipped: cart, Backordered: cart},
 	}})
 	if err != nil {
 		t.Fatal(err)

@@ -228,7 +228,7 @@ func skusOfLine(l *api.Line) iter.Seq[string] {
 // authorizeReservation calls authorizeSKU for each line of a reservation.
 func (p principal) authorizeReservation(r *allocator.Reservation) error {
 	// In some events, Lines has only the affected units, while the other lists describe the whole order.
-	for _, lines := range [...][]allocator.Line{r.Lines, r.Shipped, r.Returned, r.Backordered} {
+	for _, lines := range [...][]allocator.Line{r.Lines, r.Shipped, r.Returned, r.Unshipped, r.Backordered} {
 		for i := range lines {
 			if err := p.authorizeSKU(string(lines[i].SKU)); err != nil {
 				return err

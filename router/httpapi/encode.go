@@ -48,6 +48,9 @@ func appendReservation(b []byte, ids allocator.IDSalt, r *allocator.Reservation)
 	if len(r.Returned) > 0 {
 		b = appendLines(append(b, `,"returned":`...), r.Returned)
 	}
+	if r.UnshippedKnown {
+		b = appendLines(append(b, `,"unshipped":`...), r.Unshipped)
+	}
 	if len(r.Backordered) > 0 {
 		b = appendLines(append(b, `,"backordered":`...), r.Backordered)
 	}

@@ -23,7 +23,7 @@ func TestAppendReservation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := rapid.Make[allocator.Reservation]().Draw(t, "reservation")
 		r.Status, r.CurrentStatus, r.Created = 1+r.Status%4, r.CurrentStatus%5, r.Created|1
-		for _, lines := range [][]allocator.Line{r.Lines, r.Shipped, r.Returned, r.Backordered} {
+		for _, lines := range [][]allocator.Line{r.Lines, r.Shipped, r.Returned, r.Unshipped, r.Backordered} {
 			for i := range lines {
 				lines[i].SKU += "-"
 			}
@@ -71,6 +71,7 @@ func TestAPIReservationHasAllFields(t *testing.T) {
 	full.CurrentStatus = allocator.StatusExpired
 	full.Shipped = full.Lines
 	full.Returned = full.Lines
+	full.Unshipped, full.UnshippedKnown = full.Lines, true
 	full.Backordered = full.Lines
 	full.PreorderFilledAt = fakeNow
 	converted := router.ReservationDocument(testIDCodec, &full)

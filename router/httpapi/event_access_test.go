@@ -24,6 +24,7 @@ func TestEventVisibilityCoversWholeOrder(t *testing.T) {
 		{allocator.Reservation{Lines: other}, false},
 		{allocator.Reservation{Lines: own, Shipped: other}, false},
 		{allocator.Reservation{Lines: own, Returned: other}, false},
+		{allocator.Reservation{Lines: own, Unshipped: other, UnshippedKnown: true}, false},
 		{allocator.Reservation{Lines: own, Backordered: other}, false},
 	} {
 		var e events.Event

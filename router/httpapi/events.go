@@ -333,7 +333,13 @@ func (w *eventWriter) appendEventJSON(b []byte, cluster uint32, p *router.EventP
 // encodeTruncatedEvent is like appendEventJSON, but includes only the first lines of the event's reservation.
 func (w *eventWriter) encodeTruncatedEvent(cluster uint32, p *router.EventPage, e events.Event) []byte {
 	e.Reservation = truncateReservation(e.Reservation)
-	return appendTruncatedMarker(w.appendEventJSON(nil, cluster, p, &e))
+	text := appendTruncatedMarker(w.appendEventJSON(nil, cluster, p, &e))
+	if len(text) > maxUntruncatedEventBytes {
+		// A late return has six lists, which exceed the limit if their SKUs consist mostly of escaped characters.
+		e.Reservation.OmitUnshipped()
+		text = appendTruncatedMarker(w.appendEventJSON(nil, cluster, p, &e))
+	}
+	return text
 }
 
 // appendReceiptData appends the data of an event about a sale whose record may have been purged. Only a return also
@@ -350,7 +356,7 @@ func (w *eventWriter) appendReceiptData(b []byte, e *events.Event) []byte {
 	if len(sale.Shipped)+len(sale.Returned) > 0 || carriesOnlyReceipt(e.Kind) {
 		b = appendJSON(append(append(b, comma...), `"receipt":`...), &api.Receipt{
 			ID: sale.ID, Lines: sale.Lines, Shipped: sale.Shipped, Returned: sale.Returned,
-			Backordered: sale.Backordered, ReadyAt: sale.ReadyAt,
+			Unshipped: sale.Unshipped, Backordered: sale.Backordered, ReadyAt: sale.ReadyAt,
 		})
 	}
 	return b

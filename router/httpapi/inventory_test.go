@@ -191,10 +191,11 @@ func TestShippingAfterRetentionPeriod(t *testing.T) {
 	id := path.Base(at)
 	one := []api.Line{{SKU: "demo", Quantity: 1}}
 	two := []api.Line{{SKU: "demo", Quantity: 2}}
-	if e, want := got[api.EventShippedLate], (&api.Receipt{ID: id, Lines: two, Shipped: two}); e.Reservation != nil || !reflect.DeepEqual(e.Receipt, want) {
+	none := []api.Line{} // Unlike nil, this is a known figure.
+	if e, want := got[api.EventShippedLate], (&api.Receipt{ID: id, Lines: two, Shipped: two, Unshipped: none}); e.Reservation != nil || !reflect.DeepEqual(e.Receipt, want) {
 		t.Errorf("the shipment event has %+v, want only the receipt %+v", e, want)
 	}
-	want := api.EventData{Reservation: &api.Reservation{ID: id, Status: api.StatusConfirmed, Lines: one}, Receipt: &api.Receipt{ID: id, Lines: one, Shipped: two, Returned: one}}
+	want := api.EventData{Reservation: &api.Reservation{ID: id, Status: api.StatusConfirmed, Lines: one}, Receipt: &api.Receipt{ID: id, Lines: one, Shipped: two, Returned: one, Unshipped: none}}
 	if e := got[api.EventReturnedLate]; !reflect.DeepEqual(e, want) {
 		t.Errorf("the return event has %+v, want %+v", e, want)
 	}

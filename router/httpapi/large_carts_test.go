@@ -84,7 +84,8 @@ func TestLineLimits(t *testing.T) {
 	h.do("POST", "/v1/reservations", longestCart).wantStatus(http.StatusCreated)
 }
 
-// largestReservation returns a pre-order of the largest possible size in JSON. Only its last line is backordered.
+// largestReservation returns a pre-order of the largest possible size in JSON. Only its last line is backordered
+// and unshipped.
 func largestReservation() allocator.Reservation {
 	lines := make([]allocator.Line, allocator.MaxLines)
 	for i := range lines {
@@ -97,6 +98,9 @@ func largestReservation() allocator.Reservation {
 		Shipped:     lines,
 		Returned:    lines[1:],
 		Backordered: lines[len(lines)-1:],
+
+		Unshipped:      lines[len(lines)-1:],
+		UnshippedKnown: true,
 	}
 }
 
@@ -110,6 +114,7 @@ func TestTruncatedEventsFitReleasedClients(t *testing.T) {
 		e.Kind = kind
 		e.Reservation = largestReservation()
 		e.Reservation.Backordered = e.Reservation.Lines
+		e.Reservation.Unshipped = e.Reservation.Lines[1:]
 		text := w.encodeTruncatedEvent(0, new(router.EventPage), e)
 		var decoded api.Event
 		err := json.Unmarshal(append([]byte("{"), text...), &decoded)
@@ -153,8 +158,8 @@ func TestLargeBatchResponseIsTruncated(t *testing.T) {
 		t.Errorf("the reservation that arrived first has %d lines, want all of them", len(got.Lines))
 	}
 	got := reservationOf(0)
-	lengths := [4]int{len(got.Lines), len(got.Shipped), len(got.Returned), len(got.Backordered)}
-	if want := [4]int{32, 32, 31, 1}; !got.Truncated || lengths != want {
+	lengths := [5]int{len(got.Lines), len(got.Shipped), len(got.Returned), len(got.Unshipped), len(got.Backordered)}
+	if want := [5]int{32, 32, 31, 1, 1}; !got.Truncated || lengths != want {
 		t.Errorf("a later reservation has lists of %v lines and truncated is %t, want %v and true", lengths, got.Truncated, want)
 	}
 }

@@ -24,17 +24,19 @@ const (
 )
 
 // truncateReservation returns a copy of a reservation that has only its first maxTruncatedLines lines. The lists of
-// shipped, returned and backordered units remain complete for the SKUs of those lines.
+// shipped, returned, unshipped and backordered units remain complete for the SKUs of those lines.
 func truncateReservation(r allocator.Reservation) allocator.Reservation {
 	r.Lines = r.Lines[:min(len(r.Lines), maxTruncatedLines)]
 	r.Shipped = entriesForLines(r.Shipped, r.Lines)
 	r.Returned = entriesForLines(r.Returned, r.Lines)
+	r.Unshipped = entriesForLines(r.Unshipped, r.Lines)
 	r.Backordered = entriesForLines(r.Backordered, r.Lines)
 	return r
 }
 
 // entriesForLines returns the entries of a list whose SKUs are in lines. If there are none, it returns the first
-// entry, because an empty list would state that nothing has shipped, or that a pre-order is ready.
+// entry, because an empty list would state that nothing has shipped, that nothing is left to ship, or that a
+// pre-order is ready.
 func entriesForLines(list, lines []allocator.Line) []allocator.Line {
 	var kept []allocator.Line
 	for _, entry := range list {

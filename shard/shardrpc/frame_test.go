@@ -213,8 +213,10 @@ func TestLongestResultFits(t *testing.T) {
 	lines := slices.Repeat([]allocator.Line{{SKU: sku, Quantity: allocator.MaxOnHand}}, allocator.MaxLines)
 	shortage := allocator.Shortage{SKU: sku, Requested: allocator.MaxOnHand, Available: allocator.MaxOnHand}
 	result := allocator.Result{
-		Reservation: allocator.Reservation{Lines: lines, Shipped: lines, Returned: lines, Backordered: lines},
-		Shortages:   slices.Repeat([]allocator.Shortage{shortage}, allocator.MaxLines),
+		Reservation: allocator.Reservation{
+			Lines: lines, Shipped: lines, Returned: lines, Backordered: lines, Unshipped: lines[1:], UnshippedKnown: true,
+		},
+		Shortages: slices.Repeat([]allocator.Shortage{shortage}, allocator.MaxLines),
 	}
 	const otherFieldsLen = 4096
 	if n := len(result.AppendTo(nil)) + otherFieldsLen; n > MaxResultLen {

@@ -367,6 +367,7 @@ func (s *replayShop) expectSameResponse(q keyedRequest, resp apitest.Response) {
 		delete(want, "lines")
 		delete(now, "lines")
 		delete(now, "returned")
+		delete(now, "unshipped")
 	}
 	delete(now, "status_now")
 	if !reflect.DeepEqual(now, want) {
@@ -406,7 +407,7 @@ func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 	for _, id := range s.soldIDs {
 		var r api.Reservation
 		apitest.MustCall(s.t, http.StatusOK, http.MethodGet, s.processes[0].HTTP, "/v1/reservations/"+id, "", nil).Decode(s.t, &r)
-		r.Returned = nil // The release does not export this field.
+		r.Returned, r.Unshipped = nil, nil // The release does not export these fields.
 		want[id] = reservationJSON(&r)
 	}
 	await.Eventually(s.t, "all events were read", clitest.Timeout, func() error {
@@ -422,7 +423,7 @@ func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 			}
 			seen[e.ID] = true
 			if r := e.Data.Reservation; r != nil && want[r.ID] != "" {
-				r.Returned = nil
+				r.Returned, r.Unshipped = nil, nil
 				got[r.ID] = reservationJSON(r)
 			}
 		}

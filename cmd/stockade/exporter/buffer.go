@@ -98,10 +98,10 @@ func estimateBytes(e *api.Event) int64 {
 // lineLists returns all lists of lines in an event.
 func lineLists(d *api.EventData) (lists [][]api.Line) {
 	if r := d.Reservation; r != nil {
-		lists = append(lists, r.Lines, r.Shipped, r.Returned, r.Backordered)
+		lists = append(lists, r.Lines, r.Shipped, r.Returned, r.Unshipped, r.Backordered)
 	}
 	if r := d.Receipt; r != nil {
-		lists = append(lists, r.Lines, r.Shipped, r.Returned, r.Backordered)
+		lists = append(lists, r.Lines, r.Shipped, r.Returned, r.Unshipped, r.Backordered)
 	}
 	return lists
 }

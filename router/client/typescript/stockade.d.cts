@@ -899,10 +899,16 @@ export interface Reservation {
    * requests, such as an extension or an exchange, do not affect it. The field is absent while the revision is 1.
    */
   revision?: number
-  /** The units that have been shipped so far. */
+  /** The units that have been shipped so far, including units that were returned afterward. */
   shipped?: HeldLine[]
   /** The units that have been returned so far, including units that an exchange replaced. */
   returned?: HeldLine[]
+  /**
+   * The units of a confirmed reservation that are left to ship. They include the `backordered` units, so subtract those
+   * for a packing list. An empty list means that no units are left to ship. Absent if the reservation is not confirmed,
+   * or if the units are unknown, as in events and replays from before format 9. Never treat an absent list as empty.
+   */
+  unshipped?: HeldLine[]
   /** The units that are not in stock yet. Absent if no units are backordered. */
   backordered?: HeldLine[]
   /**
