@@ -212,7 +212,7 @@ func (p *postgres) compareTables(ctx context.Context, want map[string]string, sk
 		FROM stockade_movements WHERE sku = $1`, sku).Scan(&moved, &sold); err != nil || moved != onHand || sold != 0 {
 		return errors.Join(err, fmt.Errorf("the movements add up to %d units, want %d; they have %d more sold units than the reservations", moved, onHand, sold))
 	}
-	rows, err := db.Query(ctx, `SELECT r.id, status, buyer_id, reference, created_at, expires_at, ended_at, quantity, shipped, returned
+	rows, err := db.Query(ctx, `SELECT r.id, status, buyer_id, reference, created_at, expires_at, ended_at, quantity, shipped, returned, unshipped
 		FROM stockade_reservations r JOIN stockade_lines l ON l.reservation = r.id WHERE l.sku = $1`, sku)
 	if err != nil {
 		return err
@@ -225,7 +225,8 @@ func (p *postgres) compareTables(ctx context.Context, want map[string]string, sk
 		shipped, returned := line, line
 		var created, expires time.Time
 		var ended *time.Time
-		if err := rows.Scan(&r.ID, &r.Status, &r.BuyerID, &r.Reference, &created, &expires, &ended, &line.Quantity, &shipped.Quantity, &returned.Quantity); err != nil {
+		var unshipped *int64
+		if err := rows.Scan(&r.ID, &r.Status, &r.BuyerID, &r.Reference, &created, &expires, &ended, &line.Quantity, &shipped.Quantity, &returned.Quantity, &unshipped); err != nil {
 			return err
 		}
 		r.Lines = []api.Line{line}
@@ -239,6 +240,12 @@ func (p *postgres) compareTables(ctx context.Context, want map[string]string, sk
 		}
 		if returned.Quantity > 0 {
 			r.Returned = []api.Line{returned}
+		}
+		if unshipped != nil {
+			r.Unshipped = []api.Line{}
+			if *unshipped > 0 {
+				r.Unshipped = append(r.Unshipped, api.Line{SKU: sku, Quantity: *unshipped})
+			}
 		}
 		if has := reservationJSON(&r); has != want[r.ID] {
 			return fmt.Errorf("the table has %s\nthe cluster has %s", has, want[r.ID])

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"stockade/router/api"
 )
@@ -13,10 +14,13 @@ import (
 
 const (
 	selectLinesSQL = `
-SELECT r.id, r.status = 'confirmed', l.sku, l.quantity, 0, 0
+SELECT r.id, r.status = 'confirmed', l.sku, l.quantity, 0, 0, NULL::bigint
 FROM stockade_lines l JOIN stockade_reservations r ON r.id = l.reservation WHERE l.reservation = ANY($1)`
 	selectLinesWithTotalsSQL = `
-SELECT r.id, r.status = 'confirmed', l.sku, l.quantity, l.shipped, l.returned
+SELECT r.id, r.status = 'confirmed', l.sku, l.quantity, l.shipped, l.returned, NULL::bigint
+FROM stockade_lines l JOIN stockade_reservations r ON r.id = l.reservation WHERE l.reservation = ANY($1)`
+	selectLinesWithUnshippedSQL = `
+SELECT r.id, r.status = 'confirmed', l.sku, l.quantity, l.shipped, l.returned, l.unshipped
 FROM stockade_lines l JOIN stockade_reservations r ON r.id = l.reservation WHERE l.reservation = ANY($1)`
 	upsertLinesSQL = `
 INSERT INTO stockade_lines (reservation, sku, quantity) SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[])
@@ -25,10 +29,18 @@ ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity`
 INSERT INTO stockade_lines (reservation, sku, quantity, shipped, returned)
 SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[], $4::bigint[], $5::bigint[])
 ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity, shipped = excluded.shipped, returned = excluded.returned`
+	upsertLinesWithUnshippedSQL = `
+INSERT INTO stockade_lines (reservation, sku, quantity, shipped, returned, unshipped)
+SELECT * FROM unnest($1::text[], $2::text[], $3::bigint[], $4::bigint[], $5::bigint[], $6::bigint[])
+ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity, shipped = excluded.shipped, returned = excluded.returned,
+  unshipped = excluded.unshipped`
 )
 
 // lineUnits contains the numbers in a row of stockade_lines. The quantity excludes returned units.
-type lineUnits struct{ quantity, shipped, returned int64 }
+type lineUnits struct {
+	quantity, shipped, returned int64
+	unshipped                   pgtype.Int8 // Only applyUnshipped changes this field.
+}
 
 // lineQuantity is a row of a query that selects a number of units for each line.
 type lineQuantity struct {
@@ -85,13 +97,16 @@ func (p *Postgres) loadOrders(ctx context.Context, tx pgx.Tx, events []api.Event
 		return b, nil
 	}
 	sql := selectLinesSQL
-	if p.optional.lineTotals {
+	switch {
+	case p.optional.unshipped:
+		sql = selectLinesWithUnshippedSQL
+	case p.optional.lineTotals:
 		sql = selectLinesWithTotalsSQL
 	}
 	var key reservationLineKey
 	var isConfirmed bool
 	var units lineUnits
-	columns := []any{&key.reservation, &isConfirmed, &key.sku, &units.quantity, &units.shipped, &units.returned}
+	columns := []any{&key.reservation, &isConfirmed, &key.sku, &units.quantity, &units.shipped, &units.returned, &units.unshipped}
 	rows, _ := tx.Query(ctx, sql, ids) // ForEachRow returns the query's error.
 	_, err := pgx.ForEachRow(rows, columns, func() error {
 		o := b.findOrAdd(key.reservation)
@@ -154,6 +169,8 @@ func (b *orderBatch) replaceOrder(e *api.Event, isConfirmed bool, lines map[stri
 	for sku, after := range lines {
 		key := reservationLineKey{id, sku}
 		before := o.lines[sku]
+		after.unshipped = before.unshipped
+		lines[sku] = after
 		switch {
 		case o.isConfirmed && isConfirmed:
 			returned := newlyReturnedUnits(e, before, after)
@@ -241,6 +258,26 @@ func (b *orderBatch) applyReceiptTotals(e *api.Event) {
 	}
 }
 
+// applyUnshipped copies the unshipped units of an event to all lines of its order. It follows apply. An event without
+// that figure makes it unknown, because the stored one may be out of date.
+func (b *orderBatch) applyUnshipped(e *api.Event) {
+	o := b.orders[reservationID(e)]
+	if o == nil {
+		return
+	}
+	var unshipped []api.Line
+	if e.Data.Receipt != nil {
+		unshipped = e.Data.Receipt.Unshipped
+	} else {
+		unshipped = e.Data.Reservation.Unshipped
+	}
+	bySKU := combineLines(unshipped, nil, nil)
+	for sku, line := range o.lines {
+		line.unshipped = pgtype.Int8{Int64: bySKU[sku].quantity, Valid: unshipped != nil}
+		o.lines[sku] = line
+	}
+}
+
 // combineLines indexes the three lists of a reservation by SKU.
 func combineLines(lines, shipped, returned []api.Line) map[string]lineUnits {
 	all := make(map[string]lineUnits, len(lines))
@@ -263,6 +300,7 @@ func combineLines(lines, shipped, returned []api.Line) map[string]lineUnits {
 func (p *Postgres) queueLines(batch *pgx.Batch, b *orderBatch) {
 	var ids, skus []string
 	var quantities, shipped, returned []int64
+	var unshipped []pgtype.Int8
 	for id, o := range b.orders {
 		for sku, units := range o.lines {
 			if stored, isStored := b.storedLines[reservationLineKey{id, sku}]; isStored && stored == units {
@@ -273,10 +311,13 @@ func (p *Postgres) queueLines(batch *pgx.Batch, b *orderBatch) {
 			quantities = append(quantities, units.quantity)
 			shipped = append(shipped, units.shipped)
 			returned = append(returned, units.returned)
+			unshipped = append(unshipped, units.unshipped)
 		}
 	}
 	switch {
 	case len(ids) == 0:
+	case p.optional.unshipped:
+		batch.Queue(upsertLinesWithUnshippedSQL, ids, skus, quantities, shipped, returned, unshipped)
 	case p.optional.lineTotals:
 		batch.Queue(upsertLinesWithTotalsSQL, ids, skus, quantities, shipped, returned)
 	default:

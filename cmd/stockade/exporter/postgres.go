@@ -236,6 +236,9 @@ func (p *Postgres) commit(ctx context.Context, batch *pgx.Batch, events []api.Ev
 		}
 		for i := range events {
 			orders.apply(&events[i])
+			if p.optional.unshipped {
+				orders.applyUnshipped(&events[i])
+			}
 		}
 		p.queueReceipts(batch, orders)
 		p.queueLines(batch, orders)

@@ -30,6 +30,7 @@ SELECT count(*) = cardinality($1::text[]) FROM pg_tables WHERE schemaname = curr
 // fills the rest of the tables if it can neither create nor use one of these.
 type optionalSchema struct {
 	lineTotals     bool // The columns shipped and returned of stockade_lines.
+	unshipped      bool // Those columns, and the column unshipped.
 	restoreColumns bool // The columns updated_at and lost_at of stockade_reservations.
 	deletedAt      bool // The column deleted_at of stockade_skus.
 	movements      bool
@@ -54,6 +55,8 @@ WHERE attrelid = to_regclass($1) AND attname = ANY($2::text[]) AND has_column_pr
 
 	addLineTotalsSQL = `
 ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS shipped bigint NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS returned bigint NOT NULL DEFAULT 0`
+	// addUnshippedSQL sets no default, because a zero would hide the existing orders from packing lists.
+	addUnshippedSQL      = `ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS unshipped bigint`
 	addRestoreColumnsSQL = `
 ALTER TABLE stockade_reservations ADD COLUMN IF NOT EXISTS updated_at timestamptz, ADD COLUMN IF NOT EXISTS lost_at timestamptz`
 	addDeletedAtSQL = `ALTER TABLE stockade_skus ADD COLUMN IF NOT EXISTS deleted_at timestamptz`
@@ -89,6 +92,7 @@ func (p *Postgres) ensureOptionalSchema(ctx context.Context, tx pgx.Tx) error {
 		isUsable *bool
 	}{
 		{"stockade_lines", []string{"shipped", "returned"}, addLineTotalsSQL, &p.optional.lineTotals},
+		{"stockade_lines", []string{"shipped", "returned", "unshipped"}, addUnshippedSQL, &p.optional.unshipped},
 		{"stockade_reservations", []string{"updated_at", "lost_at"}, addRestoreColumnsSQL, &p.optional.restoreColumns},
 		{"stockade_skus", []string{"deleted_at"}, addDeletedAtSQL, &p.optional.deletedAt},
 		{"stockade_movements", nil, createMovementTableSQL, &p.optional.movements},
