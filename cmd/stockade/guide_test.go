@@ -162,8 +162,14 @@ func checkWaitlistGuide(t *testing.T, addrs addresses, out string) {
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, addrs.Ops, "/v1/skus/lamp/restock", "receipt", api.RestockRequest{Quantity: 1})
 	t.Setenv("STOCKADE_OPS_URL", "http://"+addrs.Ops)
-	if r := runCLI(t, "sku", "preorders", "lamp", "--waiting"); !strings.HasSuffix(r.Stdout, "2 × lamp  1 × lamp\n") {
+	if r := runCLI(t, "sku", "preorders", "lamp", "--waiting"); !strings.HasSuffix(r.Stdout, "2 × lamp   1 × lamp\n") {
 		t.Errorf("the list of waiting pre-orders is wrong: %+v", r)
+	}
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, addrs.Ops, "/v1/skus/lamp/restock", "receipt-2", api.RestockRequest{Quantity: 1})
+	shipment := api.ShipRequest{Lines: []api.Line{{SKU: "lamp", Quantity: 1}}}
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, addrs.HTTP, "/v1/reservations/"+order.ID+"/ship", "shipment", shipment)
+	if r := runCLI(t, "sku", "preorders", "lamp"); !strings.Contains(r.Stdout, "1 × lamp") {
+		t.Errorf("the list of ready pre-orders is %+v, want the one lamp that is left to ship", r)
 	}
 	if r := runCLI(t, "sku", "preorders", "lmap"); r.ExitCode == exitOK {
 		t.Errorf("listing the pre-orders of an unknown SKU succeeds: %+v", r)

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -191,6 +192,9 @@ func parseLineArguments(cmd *cobra.Command, args []string) (lines []api.Line, er
 func showReservation(w io.Writer, r *api.Reservation) {
 	fmt.Fprintf(w, "reservation\t%s\n", r.ID)
 	fmt.Fprintf(w, "status\t%s\n", r.Status)
+	if r.Status == api.StatusConfirmed {
+		fmt.Fprintf(w, "fulfillment\t%s\n", cli.FormatFulfillment(r))
+	}
 	if r.BuyerID != "" {
 		fmt.Fprintf(w, "buyer\t%q\n", r.BuyerID)
 	}
@@ -202,19 +206,15 @@ func showReservation(w io.Writer, r *api.Reservation) {
 	} else if r.ExpiresAt != 0 {
 		fmt.Fprintf(w, "expires at\t%s\n", r.ExpiresAt)
 	}
-	shipped := unitsBySKU(r.Shipped)
-	returned := unitsBySKU(r.Returned)
-	backordered := unitsBySKU(r.Backordered)
-	cli.ShowTable(w, "SKU\tUNITS\tSHIPPED\tRETURNED\tBACKORDERED", r.Lines, func(l *api.Line) string {
-		return fmt.Sprintf("%s\t%d\t%d\t%d\t%d", l.SKU, l.Quantity, shipped[l.SKU], returned[l.SKU], backordered[l.SKU])
+	shipped := cli.UnitsBySKU(r.Shipped)
+	returned := cli.UnitsBySKU(r.Returned)
+	backordered := cli.UnitsBySKU(r.Backordered)
+	unshipped := cli.UnitsBySKU(r.Unshipped)
+	cli.ShowTable(w, "SKU\tUNITS\tSHIPPED\tRETURNED\tBACKORDERED\tUNSHIPPED", r.Lines, func(l *api.Line) string {
+		left := cli.NoValue
+		if r.Unshipped != nil {
+			left = strconv.FormatInt(unshipped[l.SKU], 10)
+		}
+		return fmt.Sprintf("%s\t%d\t%d\t%d\t%d\t%s", l.SKU, l.Quantity, shipped[l.SKU], returned[l.SKU], backordered[l.SKU], left)
 	})
-}
-
-// unitsBySKU indexes the quantities of lines by SKU.
-func unitsBySKU(lines []api.Line) map[string]int64 {
-	units := make(map[string]int64, len(lines))
-	for _, line := range lines {
-		units[line.SKU] = line.Quantity
-	}
-	return units
 }

@@ -1,6 +1,7 @@
 package ordercmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,8 +24,9 @@ match all flags that you pass. For references and buyers, the search ignores
 letter case, surrounding spaces and a leading #.
 
 Confirmed orders are found for the whole return window. Expired and canceled
-reservations are found only within the retention period. With --json, the
-command prints one line of JSON per reservation.`,
+reservations are found only within the retention period, and only then does an
+order show its reference. TO PACK lists the unshipped units that are not
+backordered. With --json, the command prints one line of JSON per reservation.`,
 		Example: `  stockade reservation find --reference W-10023
   stockade reservation find --buyer ann@example.com
   stockade reservation find --sku sneaker-42 --json > orders.jsonl`,
@@ -92,11 +94,17 @@ func printFoundReservations(cmd *cobra.Command, query map[string]string) (count 
 }
 
 func showFoundReservations(w io.Writer, found []api.Reservation, withHeading bool) {
-	const row = "%s\t%-9s\t%s\t%s\n" // Only the width of the status could differ between pages.
+	const row = "%s\t%-9s\t%-18s\t%s\t%s\t%s\t%s\n" // The fixed widths align the first columns across pages.
 	if withHeading {
-		fmt.Fprintf(w, row, "RESERVATION", "STATUS", "CREATED", "LINES")
+		fmt.Fprintf(w, row, "RESERVATION", "STATUS", "FULFILLMENT", "CREATED", "REFERENCE", "LINES", "TO PACK")
 	}
-	for _, r := range found {
-		fmt.Fprintf(w, row, r.ID, r.Status, r.CreatedAt, cli.FormatCartLines(r.Lines))
+	for i := range found {
+		r := &found[i]
+		reference := cli.NoValue
+		if r.Reference != "" {
+			reference = strconv.Quote(r.Reference)
+		}
+		lines := cmp.Or(cli.FormatCartLines(r.Lines), cli.NoValue)
+		fmt.Fprintf(w, row, r.ID, r.Status, cli.FormatFulfillment(r), r.CreatedAt, reference, lines, cli.FormatUnitsToPack(r))
 	}
 }

@@ -20,7 +20,7 @@ func newSKUPreordersCommand() *cobra.Command {
 		Short:      "List pre-orders that are ready to ship",
 		Long: `List pre-orders that are ready to ship, oldest first. A pre-order is a confirmed
 reservation that included backordered units. It is ready when all of its units
-have arrived, and it stays in the list until it has shipped.
+have arrived. The list shows the units that are left to ship.
 
 Without a SKU, the command lists the pre-orders of all SKUs. With --json, it
 prints one line of JSON per order.`,
@@ -51,15 +51,19 @@ func showPreorders(w io.Writer, all []api.Reservation, waiting bool) {
 	case len(all) == 0:
 		fmt.Fprintln(w, "No pre-orders are ready to ship. Use --waiting to list those that are waiting for stock.")
 	case waiting:
-		fmt.Fprintf(w, "RESERVATION\tCONFIRMED\tLINES\tBACKORDERED\n")
+		fmt.Fprintf(w, "RESERVATION\tCONFIRMED\tUNSHIPPED\tBACKORDERED\n")
 	default:
-		fmt.Fprintf(w, "RESERVATION\tCONFIRMED\tLINES\tREADY SINCE\n")
+		fmt.Fprintf(w, "RESERVATION\tCONFIRMED\tUNSHIPPED\tREADY SINCE\n")
 	}
 	for _, r := range all {
 		last := r.ReadyAt.String()
 		if waiting {
 			last = cli.FormatCartLines(r.Backordered)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, r.EndedAt, cli.FormatCartLines(r.Lines), last)
+		unshipped := cli.FormatCartLines(r.Unshipped)
+		if r.Unshipped == nil {
+			unshipped = "unknown, of " + cli.FormatCartLines(r.Lines)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", r.ID, r.EndedAt, unshipped, last)
 	}
 }
