@@ -235,24 +235,43 @@ func (b *browser) checkSaleReview() {
 	b.waitFor(`[...document.querySelectorAll('.after p')].some((e) => e.textContent.startsWith('Every unit is accounted for'))`)
 }
 
-// checkPreorders checks that a pre-order is listed as awaiting stock, and as ready to ship after a restock.
+// checkPreorders follows a pre-order through a restock, a partial shipment and its returns.
 func (b *browser) checkPreorders() {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/game", `{"on_hand":0,"backorder_limit":3}`, nil)
 	b.visit("/#/sku/game", `document.querySelector('.hero .number')?.textContent === '3'`)
 	b.expectButtons(nil, []string{"Ready to ship", "Awaiting stock"})
 	var order struct{ ID string }
-	b.callAPI("POST", b.dataURL+"/v1/reservations", `{"sku":"game","quantity":1}`, &order)
+	b.callAPI("POST", b.dataURL+"/v1/reservations", `{"sku":"game","quantity":3}`, &order)
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+order.ID+"/confirm", "", nil)
 	b.clickButton("Awaiting stock")
 	b.waitFor(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 pre-order awaiting stock')`)
+	expectOrder := func(cells string) {
+		b.t.Helper()
+		b.clickContaining(".sku-orders button", " orders")
+		b.waitFor(fmt.Sprintf(`document.querySelector('.sku-orders tbody tr')?.innerText.endsWith(%q)`, cells))
+	}
+	expectOrder("Unshipped\t–\t3\t0\t0") // Backordered units cannot be packed.
 	b.clickButton("Restock")
-	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "1\r"))
+	b.do(chromedp.SendKeys(chromedp.CSS(`dialog input[name=quantity]`), "3\r"))
 	b.waitFor(`!document.querySelector('dialog[open]') && document.querySelector('.hero .number').textContent === '3'`)
+	act := func(key, fields string) { // A batch has its idempotency keys in the body.
+		body := fmt.Sprintf(`{"actions":[{"id":%q,"idempotency_key":%q,%s}]}`, order.ID, key, fields)
+		b.callAPI("POST", b.dataURL+"/v1/actions/batch", body, nil)
+	}
+	act("shipment", `"op":"ship","lines":[{"sku":"game","quantity":2}]`)
+	expectOrder("Partly shipped\t–\t3\t2\t1")
 	b.clickButton("Ready to ship")
+	b.waitFor(`document.querySelector('.preorders tbody tr')?.innerText.includes('\t1 × game\t')`)
 	b.waitFor(`document.querySelector('.preorders [role=status]').textContent.startsWith('1 pre-order ready to ship')`)
 	b.screenshotPage("light-preorders")
 	b.checkAccessibility("pre-orders")
 	b.visit("/#/find", `document.querySelector('.preorders')?.checkVisibility()`)
+
+	for _, step := range []struct{ from, badge string }{{"unshipped", "Shipped"}, {"shipped", "No remaining units"}} {
+		act(step.from, fmt.Sprintf(`"op":"return","from":%q`, step.from))
+		b.visit("/#/find", `!document.querySelector('.story')`)
+		b.visit("/#/find/"+order.ID, fmt.Sprintf(`document.querySelector('.story .badge')?.textContent === %q`, step.badge))
+	}
 }
 
 // checkKeyboardAccess checks that the navigation and the pause button work without a mouse, and that the focus is

@@ -116,7 +116,7 @@ func (b *browser) checkSKUOrders() {
 	paid := b.mustReserve(`{"lines":[{"sku":"demo","quantity":1},{"sku":"sandal","quantity":2}],"reference":"W-1","buyer_id":"ann"}`)
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
 	b.clickButton("Refresh orders")
-	b.waitFor(`/^W-1\t.*\tConfirmed\tann\t2\t0$/.test(document.querySelector('.sku-orders tbody tr').innerText)`)
+	b.waitFor(`/^W-1\t.*\tUnshipped\tann\t2\t0\t2$/.test(document.querySelector('.sku-orders tbody tr').innerText)`)
 	b.checkViewModes("sku-orders")
 
 	for range 50 {

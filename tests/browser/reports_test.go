@@ -79,7 +79,7 @@ func (b *browser) checkPaidOrderLookup() {
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+paid+"/confirm", "", nil)
 	b.openOrdersAfterRetention()
 	b.searchOrders("#w-20017")
-	b.waitFor(fmt.Sprintf(`/^#w-20017Confirmed%s1 × scarf/.test(document.querySelector('.story')?.textContent)`, paid))
+	b.waitFor(fmt.Sprintf(`/^#w-20017Unshipped%s1 × scarf/.test(document.querySelector('.story')?.textContent)`, paid))
 }
 
 // checkBuyerSpellings searches for buyers whose IDs differ only in letter case, after the retention period. Limits and

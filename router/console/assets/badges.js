@@ -1,4 +1,5 @@
 // Status badges, and the status of a SKU's sale.
+import {fulfillmentStatus} from './fulfillment.js';
 import {live} from './live.js';
 import {el, text} from './ui.js';
 
@@ -52,10 +53,12 @@ export function skuBadgeStatus(sku) {
 const ORDER_STATUS = {
   waiting: {label: 'On the waitlist', tone: 'info'},
   reserved: {label: 'Reserved', tone: 'warning'},
-  confirmed: {label: 'Confirmed', tone: 'success'},
   canceled: {label: 'Canceled', tone: 'neutral'},
   expired: {label: 'Expired', tone: 'neutral'},
 };
 
-// orderBadge returns the badge for the status of a reservation.
-export const orderBadge = ({status}) => fixedBadge(ORDER_STATUS[status] ?? {label: status, tone: 'neutral'});
+// orderBadge returns the badge for the status of a reservation. For a confirmed order, it says how much has shipped.
+export function orderBadge(/** @type {import('./fulfillment.js').Order} */ order) {
+  if (order.status === 'confirmed') return fixedBadge(fulfillmentStatus(order));
+  return fixedBadge(ORDER_STATUS[order.status] ?? {label: order.status, tone: 'neutral'});
+}

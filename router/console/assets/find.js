@@ -2,6 +2,7 @@
 import {ask, attempt, duration, el, field, json, say, skuLink, skuPath, stamp, text, units} from './ui.js';
 import {orderBadge} from './badges.js';
 import {buyerCards, hasUnknownSpelling} from './buyers.js';
+import {linesToPack} from './fulfillment.js';
 import {live} from './live.js';
 import {pageReader} from './page-reads.js';
 import {lines, preorders} from './preorders.js';
@@ -99,20 +100,23 @@ export function find(/** @type {string} */ asked = '') {
 function story(r, again) {
   const [end, expires] = [Date.parse(r.ended_at), Date.parse(r.expires_at)];
   const sold = r.status === 'confirmed';
+  const toPack = linesToPack(r);
+  const hasUnits = r.lines.some((l) => l.quantity);
   const steps = [
     [r.created_at, r.status === 'waiting' ? 'Joined the waitlist' : sold && end === expires ? 'Reserved' : `Reserved until ${stamp(r.expires_at)}`, r.revision ? ' (modified later)' : ''],
     r.status === 'expired' && [r.ended_at, el('b', {}, 'Expired without confirmation.'), ' The units were released. If the customer was charged, your store either never confirmed the reservation or tried to confirm it too late.'],
     r.status === 'canceled' && [r.ended_at, el('b', {}, 'Canceled.'), ' The units were released.'],
     sold && [r.ended_at, el('b', {}, end > expires ? 'Confirmed after expiry (late payment accepted)' : 'Confirmed')],
-    r.ready_at && [r.ready_at, 'All items in stock, ready to ship'], r.backordered && [null, 'Backordered: ', ...lines(r.backordered)],
+    r.ready_at && [r.ready_at, 'All items in stock'], r.backordered && [null, 'Backordered: ', ...lines(r.backordered)],
     r.shipped && [null, el('b', {}, 'Shipped: '), ...lines(r.shipped)], r.returned && [null, el('b', {}, 'Returned or exchanged: '), ...lines(r.returned)],
-    sold && !r.shipped && r.lines.some((l) => l.quantity) && [null, 'Not marked as shipped'],
+    toPack?.length && [null, el('b', {}, 'Left to pack: '), ...lines(toPack)],
+    !toPack && hasUnits && [null, 'The units that are left to pack are unknown.'],
   ].filter(Boolean);
   const free = r.status === 'reserved' && expires > Date.now() ? el('button.as-staff', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
   const buyer = hasUnknownSpelling(r) ? 'Buyer ID spelled differently' : r.buyer_id;
   const identifiers = [buyer, r.reference && r.id].filter(Boolean).join(' · ');
   return el('section.story.card', {}, el('div.title', {}, el('h2', {}, r.reference ?? r.id), orderBadge(r), free),
-    identifiers ? el('p.note', {}, identifiers) : null, el('p', {}, ...lines(r.lines)),
+    identifiers ? el('p.note', {}, identifiers) : null, hasUnits ? el('p', {}, ...lines(r.lines)) : null,
     el('ol', {}, ...steps.map(([at, ...what]) => el('li', {}, el('span.note', {}, at ? stamp(at) : '–'), el('span', {}, ...what)))));
 }
 

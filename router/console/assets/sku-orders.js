@@ -1,10 +1,11 @@
 // The section of a SKU's page that lists its orders. The list is a search, so it is loaded only on request.
 import {orderBadge} from './badges.js';
+import {linesToPack} from './fulfillment.js';
 import {LONG_TIMEOUT, pageReader} from './page-reads.js';
 import {attempt, count, el, stamp, text, units} from './ui.js';
 
 const PAGE_SIZE = 50;
-const HEADINGS = ['Order', 'Created', 'Status', 'Buyer', 'Units', 'Shipped'];
+const HEADINGS = ['Order', 'Created', 'Status', 'Buyer', 'Units', 'Shipped', 'To pack'];
 
 // skuOrders returns the section for a SKU.
 export function skuOrders(/** @type {string} */ sku) {
@@ -44,6 +45,7 @@ function describeList(orderCount, hasMore) {
 
 function orderRow(sku, order) {
   const unitsIn = (lines = []) => count(lines.find((line) => line.sku === sku)?.quantity ?? 0);
+  const toPack = linesToPack(order);
   const cells = [
     el('a', {href: `#/find/${order.id}`}, order.reference ?? order.id),
     stamp(order.created_at),
@@ -51,6 +53,7 @@ function orderRow(sku, order) {
     order.buyer_id ?? '–',
     unitsIn(order.lines),
     unitsIn(order.shipped),
+    toPack ? unitsIn(toPack) : 'Unknown',
   ];
   return el('tr', {}, ...cells.map((cell) => el('td', {}, cell)));
 }
