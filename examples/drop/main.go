@@ -18,12 +18,15 @@ import (
 )
 
 const usage = `Usage:
-  drop give SKU UNITS NAME   Move units from the stock table to Stockade, once for each NAME of a drop
-  drop take-back SKU         Move the available units back after the sale has ended
-  drop status SKU            Show where the units are
+  drop give SKU UNITS NAME         Move units from the stock table to Stockade, once for each NAME.
+                                   A negative number moves units back.
+  drop take-back SKU               Move the available units back after the sale has ended
+  drop status SKU                  Show where the units are
+  drop settle SKU UNITS table      Record that staff moved units between the stock table and Stockade
+  drop settle SKU UNITS external   Record that staff added or removed other units, such as lost ones
 
-Every command is safe to repeat. PGHOST and the other PG variables select the database.
-STOCKADE_OPS_URL and STOCKADE_TOKEN select the cluster.
+Every command is safe to repeat. It compares the two systems, and fails if they differ.
+PGHOST and the other PG variables select the database. STOCKADE_OPS_URL and STOCKADE_TOKEN select the cluster.
 `
 
 const (
@@ -33,7 +36,7 @@ const (
 
 func main() {
 	args := os.Args[1:]
-	argumentCounts := map[string]int{"give": 4, "take-back": 2, "status": 2}
+	argumentCounts := map[string]int{"give": 4, "take-back": 2, "status": 2, "settle": 4}
 	if len(args) == 0 || len(args) != argumentCounts[args[0]] {
 		fmt.Fprint(os.Stderr, usage)
 		os.Exit(2)
@@ -59,61 +62,46 @@ func run(command, sku string, args []string) error {
 	}
 	defer stockade.Close()
 
+	// The handover of a concurrent command would look like a difference. The lock ends with the connection.
+	if _, err := db.Exec(ctx, `SELECT pg_advisory_lock(hashtext('drop ' || $1))`, sku); err != nil {
+		return err
+	}
 	it := item{sku: sku, db: db, stockade: stockade}
-	status, err := it.status(ctx) // This also checks that both systems have the SKU.
+	c, err := it.compare(ctx) // This also checks that both systems have the SKU.
 	if err != nil {
 		return err
 	}
-	switch command {
-	case "status":
-		fmt.Fprintln(os.Stdout, status)
-		return nil
-	case "give":
-		units, parseErr := strconv.ParseInt(args[0], 10, 64)
-		if parseErr != nil || units < 1 || units > maxUnits {
-			return fmt.Errorf("UNITS must be a whole number from 1 to %d", maxUnits)
+	var commandErr error
+	if command != "status" {
+		commandErr = it.change(ctx, command, args)
+		c, err = it.compare(ctx)
+		if err != nil {
+			return cmp.Or(commandErr, err)
 		}
-		err = it.give(ctx, args[1], units)
-		if errors.Is(err, errAlreadyGiven) { // A retry must succeed.
-			fmt.Fprintf(os.Stdout, "Drop %q has already received its units, so it gets no more. To give more units, use another name.\n", args[1])
-			err = nil
-		}
-	case "take-back":
-		err = it.takeBack(ctx)
 	}
-	if err != nil {
-		return err
-	}
-	status, err = it.status(ctx)
-	if err == nil {
-		fmt.Fprintln(os.Stdout, status)
-	}
-	return err
+	fmt.Fprintln(os.Stdout, c.describe())
+	return errors.Join(commandErr, c.check())
 }
 
-// status describes where the units of the SKU are.
-func (it item) status(ctx context.Context) (string, error) {
-	var inTable int64
-	var isPending bool
-	err := it.db.QueryRow(ctx, `SELECT quantity, EXISTS (SELECT FROM handovers WHERE sku = $1 AND state = 'pending')
-		FROM stock WHERE sku = $1`, it.sku).Scan(&inTable, &isPending)
-	if errors.Is(err, pgx.ErrNoRows) {
-		return "", errors.New("the stock table has no such SKU; check the spelling")
+// change runs a command other than status.
+func (it item) change(ctx context.Context, command string, args []string) error {
+	if command == "take-back" {
+		return it.takeBack(ctx)
 	}
-	if err != nil {
-		return "", err
+	units, err := strconv.ParseInt(args[0], 10, 64)
+	if command == "settle" {
+		if err != nil || args[1] != "table" && args[1] != "external" {
+			return errors.New(`UNITS must be a whole number, followed by "table" or "external"`)
+		}
+		return it.settle(ctx, units, args[1] == "table")
 	}
-	sku, err := it.stockade.SKU(ctx, it.sku)
-	if err != nil {
-		return "", err
+	if err != nil || units == 0 || units < -maxUnits || units > maxUnits {
+		return fmt.Errorf("UNITS must be a whole number from -%d to %[1]d, and not 0", maxUnits)
 	}
-	text := fmt.Sprintf("%s: %d in the table; in Stockade %d available, %d reserved, %d committed",
-		it.sku, inTable, sku.Available+sku.InTransit, sku.Reserved, sku.Committed)
-	if isPending {
-		text += "\nA handover is unfinished. Run the interrupted command again."
+	err = it.give(ctx, args[1], units)
+	if errors.Is(err, errAlreadyGiven) { // A retry must succeed.
+		fmt.Fprintf(os.Stdout, "The units of %q have already been moved. To move more units, use another name.\n", args[1])
+		return nil
 	}
-	if sku.Reserved > 0 && hasSaleEnded(sku) {
-		text += "\nSome buyers can still pay. Run take-back again when their reservations have ended."
-	}
-	return text, nil
+	return err
 }

@@ -8,7 +8,7 @@ CREATE TABLE stock (
 CREATE TABLE handovers (
   key        uuid PRIMARY KEY DEFAULT gen_random_uuid(), -- the Idempotency-Key
   sku        text NOT NULL REFERENCES stock,
-  drop_name  text,                                       -- NULL for units that come back
+  drop_name  text,                                       -- NULL for take-back and settle
   units      bigint NOT NULL,                            -- positive to Stockade, negative from Stockade
   state      text NOT NULL DEFAULT 'pending' CHECK (state IN ('pending', 'rejected', 'done')),
   pending_at timestamptz NOT NULL DEFAULT now(),         -- when the handover last became pending

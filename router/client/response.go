@@ -51,6 +51,8 @@ func hasRequiredFields(document any) bool {
 		return d.SKU != ""
 	case *api.ResetBuyers:
 		return d.SKU != ""
+	case *api.Audit:
+		return d.SKU != ""
 	case *api.ClearedWaitlist:
 		return d.SKU != ""
 	case *api.Event:

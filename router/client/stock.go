@@ -37,6 +37,12 @@ func (s *Stock) SKU(ctx context.Context, sku string) (*api.SKU, error) {
 	return get[api.SKU](ctx, s.c, "sku", skuPath(sku)+"?consistency=strong")
 }
 
+// Audit returns the stock reconciliation of a SKU, which includes the total units that it has received and shipped. The
+// read is strongly consistent.
+func (s *Stock) Audit(ctx context.Context, sku string) (*api.Audit, error) {
+	return get[api.Audit](ctx, s.c, "audit", skuPath(sku)+"/audit")
+}
+
 // Create creates a SKU. It fails with [PreconditionFailed] if the SKU already exists.
 //
 // If r.Tracked points to false, the SKU never sells out. Restocks, adjustments, inventory counts and moves of such a

@@ -48,8 +48,8 @@ func TestDropPage(t *testing.T) {
 
 	page := repositoryRoot + "/docs/selling/one-drop.md"
 	commands, results := codeBlocks(t, page, "sh"), codeBlocks(t, page, "text")
-	if len(commands) != 3 || len(results) != 3 {
-		t.Fatalf("the page has %d blocks of commands and %d of output, want 3 of each", len(commands), len(results))
+	if len(commands) != 4 || len(results) != 4 {
+		t.Fatalf("the page has %d blocks of commands and %d of output, want 4 of each", len(commands), len(results))
 	}
 	for i, block := range commands {
 		shell := exec.Command("sh", "-ec", ". bin/drop.env\n"+block)

@@ -77,19 +77,28 @@ func TestDropHandovers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { check(newItem(t)) })
 	}
+	for name, check := range dropStaffChecks {
+		t.Run("staff/"+name, func(t *testing.T) { check(newItem(t)) })
+	}
 }
 
-// checkDropCrashes kills both commands at a step, and repeats them. It returns false if neither has that many steps.
+// checkDropCrashes kills each command at a step, and repeats it. It returns false if no command has that many steps.
 func checkDropCrashes(d *dropItem, step int) bool {
-	giveCrashed := d.crashAt(step, "give", "10", "spring")
-	d.run("give", "10", "spring")
+	crashed := false
+	crashAndRepeat := func(args ...string) {
+		crashed = d.crashAt(step, args...) || crashed
+		d.run(args...)
+	}
+	crashAndRepeat("give", "15", "spring")
+	crashAndRepeat("give", "-3", "correction")
+	d.changeStock(-2)
+	crashAndRepeat("settle", "-2", "table")
 	d.expect(40, 10)
 	d.act(d.reserve(3), "confirm", http.StatusOK)
 	d.endSale()
-	takeBackCrashed := d.crashAt(step, "take-back")
-	d.run("take-back")
+	crashAndRepeat("take-back")
 	d.expect(47, 0)
-	return giveCrashed || takeBackCrashed
+	return crashed
 }
 
 func checkDropAftermath(d *dropItem) {
@@ -155,12 +164,17 @@ func checkCrashAfterRejection(d *dropItem) {
 // checkPaymentDuringTakeBack lets a delayed duplicate of a rejected adjustment succeed.
 func checkPaymentDuringTakeBack(d *dropItem) {
 	d.rejectTakeBack()
+	d.sendDelayedDuplicate()
+	d.run("take-back")
+	d.expect(50, 0)
+}
+
+// sendDelayedDuplicate repeats the adjustment that rejectTakeBack has caused to fail.
+func (d *dropItem) sendDelayedDuplicate() {
 	var key string
 	d.query("SELECT key::text FROM handovers WHERE sku = $1 AND state = 'rejected'", &key)
 	duplicate := api.AdjustRequest{Delta: -2, Reason: "handover " + key}
 	apitest.MustCall(d.t, http.StatusOK, http.MethodPost, d.Ops, "/v1/skus/"+d.sku+"/adjust", key, duplicate)
-	d.run("take-back")
-	d.expect(50, 0)
 }
 
 func checkConcurrentDropCommands(d *dropItem) {
@@ -179,35 +193,31 @@ func checkConcurrentDropCommands(d *dropItem) {
 }
 
 func checkDropMistakes(d *dropItem) {
-	expectError := func(want string, args ...string) {
-		d.t.Helper()
-		if out, err := d.command(args...).CombinedOutput(); err == nil || !strings.Contains(string(out), want) {
-			d.t.Errorf("drop %q returned %v and %q, want an error with %q", args, err, out, want)
-		}
-	}
 	for _, isRetry := range []bool{false, true} {
 		out, err := d.command("give", "10", "spring").CombinedOutput()
 		if err != nil || strings.Contains(string(out), "use another name") != isRetry {
 			d.t.Errorf("drop give returned %v and %q, want success, and a notice only for a retry (%t)", err, out, isRetry)
 		}
 	}
-	expectError("Usage", "give", "10")
-	expectError("whole number", "give", "-1", "summer")
-	expectError("too few units", "give", "41", "summer")
-	expectError("another name", "give", "11", "spring")
-	expectError("has not ended", "take-back")
+	d.expectError("Usage", "give", "10")
+	d.expectError("whole number", "give", "0", "summer")
+	d.expectError("too few units", "give", "-11", "summer")
+	d.expectError("followed by", "settle", "1", "shelf")
+	d.expectError("too few units", "give", "41", "summer")
+	d.expectError("another name", "give", "11", "spring")
+	d.expectError("has not ended", "take-back")
 	for _, field := range []string{"backorder_limit", "safety_stock"} {
 		d.setPolicy(field, 3)
-		expectError("set both to 0", "give", "1", "summer")
+		d.expectError("set both to 0", "give", "1", "summer")
 		d.setPolicy(field, 0)
 	}
 	d.endSale()
-	expectError("has ended", "give", "1", "summer")
+	d.expectError("has ended", "give", "1", "summer")
 	d.db.exec(d.t, "postgres", "UPDATE handovers SET state = 'pending', pending_at = '2000-01-01' WHERE sku = '"+d.sku+"'")
-	expectError("too old", "take-back")
+	d.expectError("too old", "take-back")
 	d.expect(40, 10)
 	d.sku = "missing"
-	expectError("no such SKU", "give", "1", "summer")
+	d.expectError("no such SKU", "give", "1", "summer")
 }
 
 // dropItem is a SKU that starts with 50 units in the stock table and none in Stockade.
@@ -221,7 +231,7 @@ type dropItem struct {
 // command prepares a command of the example, with the SKU as its first argument.
 func (d *dropItem) command(args ...string) *exec.Cmd {
 	cmd := exec.Command(binDir+"/drop", append([]string{args[0], d.sku}, args[1:]...)...)
-	cmd.Env = []string{"PGHOST=" + d.db.dir, "PGUSER=postgres", "PGSSLMODE=disable", "STOCKADE_OPS_URL=" + d.Ops}
+	cmd.Env = []string{"PGHOST=" + d.db.dir, "PGUSER=postgres", "PGSSLMODE=disable", "STOCKADE_OPS_URL=http://" + d.Ops}
 	return cmd
 }
 
@@ -230,6 +240,16 @@ func (d *dropItem) run(args ...string) {
 	if out, err := d.command(args...).CombinedOutput(); err != nil {
 		d.t.Errorf("drop %q failed with %v: %s", args, err, out)
 	}
+}
+
+// expectError checks that a command fails with a message that contains want, and returns its output.
+func (d *dropItem) expectError(want string, args ...string) string {
+	d.t.Helper()
+	out, err := d.command(args...).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), want) {
+		d.t.Errorf("drop %q returned %v and %q, want an error with %q", args, err, out, want)
+	}
+	return string(out)
 }
 
 // crashAt kills a command at a step. Every request to PostgreSQL or Stockade is a step, and so is every response.

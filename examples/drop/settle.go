@@ -1,0 +1,42 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+)
+
+// settle records a change that staff made in Stockade as a completed handover. If changesTable is true, the units came
+// from the stock table or belong there. The units must equal the difference, so a retry changes nothing.
+func (it item) settle(ctx context.Context, units int64, changesTable bool) error {
+	if err := it.sendPending(ctx); err != nil {
+		return err
+	}
+	c, err := it.compare(ctx)
+	if err == nil && c.surplus() < 0 && !c.wasRecreated { // A rejected handover may explain the difference.
+		if err := it.retryRejected(ctx, -c.surplus()); err != nil {
+			return err
+		}
+		c, err = it.compare(ctx)
+	}
+	switch {
+	case err != nil:
+		return err
+	case c.surplus() == 0 && !c.wasRecreated:
+		return nil
+	case c.surplus() != units:
+		return fmt.Errorf("nothing was recorded, because the difference is %d, and not %d", c.surplus(), units)
+	case c.wasRecreated && changesTable:
+		return errors.New("nothing was recorded, because the difference includes sold units")
+	}
+	return pgx.BeginFunc(ctx, it.db, func(tx pgx.Tx) error {
+		_, err := tx.Exec(ctx, `INSERT INTO handovers (sku, units, state, pending_at) VALUES ($1, $2, 'done', $3)`,
+			it.sku, units, c.now())
+		if err != nil || !changesTable {
+			return err
+		}
+		return it.subtractFromTable(ctx, tx, units)
+	})
+}
