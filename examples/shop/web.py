@@ -1,7 +1,6 @@
 """The HTTP routes of the shop."""
 
 import json
-import uuid
 from http import HTTPStatus
 from http.cookies import SimpleCookie
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -9,15 +8,35 @@ from pathlib import Path
 from sqlite3 import Row
 from urllib.parse import parse_qsl, urlsplit
 
+import checkout_page
 import pages
+import product_page
 from catalog import ITEMS, SIZES
 from checkout import OrderBusy
 from flash_sale import FlashSaleCheckouts
 from fulfillment import FulfillmentCheckouts
+from orders import is_order_number, new_order_number
 from payments import TEST_CARDS
 from stockade import Line, StockadeError
 
 MAX_FORM_BYTES = 4096
+STATIC_FILES = {"style.css": "text/css", "shoe.svg": "image/svg+xml"}
+
+
+def order_cookie(order_id: str) -> dict[str, str]:
+    """Returns the header that makes the browser remember its order. Scripts can use order numbers of their own."""
+    return {"Set-Cookie": f"order={order_id}; Path=/; HttpOnly; SameSite=Lax"} if is_order_number(order_id) else {}
+
+
+def is_placed(row: Row) -> bool:
+    return bool(row["payment_id"]) and row["state"] != "failed"
+
+
+def cart_of(form: dict[str, str]) -> dict[str, int]:
+    quantity = form.get("quantity", "1")
+    if form.get("sku") not in SIZES or quantity not in list("123456789"):
+        raise ValueError("Choose a size, and a quantity from 1 to 9.")
+    return {form["sku"]: int(quantity)} | ({"socks": 1} if "socks" in form else {})
 
 
 class ShopCheckouts(FlashSaleCheckouts, FulfillmentCheckouts):
@@ -41,16 +60,16 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         match urlsplit(self.path).path.split("/")[1:]:
             case [""]:
-                order_id = self.current_order()
-                cookie = {"Set-Cookie": f"order={order_id}; HttpOnly; SameSite=Lax"}
-                self.respond(200, pages.product(order_id, self.stock()), cookie)
-            case ["style.css"]:
-                self.respond(200, Path(__file__).with_name("style.css").read_text(), {"Content-Type": "text/css"})
+                order_id, row = self.current_order()
+                self.respond(200, product_page.render(order_id, self.stock(), row), order_cookie(order_id))
+            case [name] if name in STATIC_FILES:
+                self.respond(200, Path(__file__).with_name(name).read_text(), {"Content-Type": STATIC_FILES[name]})
             case ["checkouts", checkout_id] if self.exists(checkout_id):
                 self.show(self.load(checkout_id))
             case ["checkouts", checkout_id, "cart"] if self.exists(checkout_id):
                 row = self.load(checkout_id)
-                self.respond(200, pages.product(row["order_id"], self.stock(), row))
+                order_id = self.unused_order() if is_placed(row) else row["order_id"]
+                self.respond(200, product_page.render(order_id, self.stock(), row))
             case _:
                 self.fail(404, "This page does not exist.")
 
@@ -59,15 +78,13 @@ class Handler(BaseHTTPRequestHandler):
             form = self.read_form()
             match self.path.split("/")[1:]:
                 case ["checkouts"]:
-                    self.show(self.start(form))
+                    self.check_out(form)
                 case ["checkouts", checkout_id, action] if self.exists(checkout_id):
                     self.show(self.act(checkout_id, action, form))
                 case _:
                     self.fail(404, "This page does not exist.")
         except ValueError as error:
             self.fail(400, str(error))
-        except OrderBusy as busy:
-            self.respond(409, pages.busy(busy.checkout_id))
 
     def load(self, checkout_id: str) -> Row:
         """Returns a checkout. It ends an expired cart first, because the worker may be behind."""
@@ -76,19 +93,27 @@ class Handler(BaseHTTPRequestHandler):
             return self.checkouts.advance(checkout_id)
         return row
 
+    def check_out(self, form: dict[str, str]) -> None:
+        try:
+            self.show(self.start(form))
+        except OrderBusy as busy:
+            row = self.checkouts.get(busy.checkout_id)
+            if is_placed(row):  # The buyer has gone back to the form of an order that is already paid.
+                page = product_page.form_page(self.unused_order(), self.stock(), cart_of(form), form["buyer"], row)
+            else:
+                text = "Your checkout is on the waitlist or in progress. Open it to finish or leave it."
+                link = f"/checkouts/{row['id']}"
+                page = pages.message("Your cart was not changed", text, link, "Go to your checkout")
+            self.respond(409, page)
+
     def start(self, form: dict[str, str]) -> Row:
         # A real shop takes the buyer from its login session. Here, anyone can enter any name.
         order_id, buyer_id = form.get("order", ""), form.get("buyer", "").strip()
         if not all(text.isprintable() and 0 < len(text.encode()) <= 128 for text in (order_id, buyer_id)):
             raise ValueError("Your name and the order number must each have 1 to 128 bytes of text.")
-        quantity = form.get("quantity", "1")
-        if form.get("sku") not in SIZES or quantity not in list("123456789"):
-            raise ValueError("Choose a size, and a quantity from 1 to 9.")
+        lines: list[Line] = [{"sku": sku, "quantity": quantity} for sku, quantity in cart_of(form).items()]
         if "socks" in form and "waitlist" in form:
             raise ValueError("The waitlist is only for shoes. Remove the socks.")
-        lines: list[Line] = [{"sku": form["sku"], "quantity": int(quantity)}]
-        if "socks" in form:
-            lines.append({"sku": "socks", "quantity": 1})
         amount = sum(ITEMS[line["sku"]].cents * line["quantity"] for line in lines)
         if "waitlist" in form:
             return self.checkouts.join_waitlist(order_id, buyer_id, lines[0], amount)
@@ -106,6 +131,8 @@ class Handler(BaseHTTPRequestHandler):
                 return self.checkouts.leave(checkout_id)
             case "ship":
                 return self.checkouts.ship(checkout_id)
+            case "cancel":
+                return self.checkouts.cancel(checkout_id)
             case "refund":
                 return self.checkouts.refund(checkout_id)
             case _:
@@ -116,18 +143,27 @@ class Handler(BaseHTTPRequestHandler):
             fields = {name: row[name] for name in row.keys() if name != "request_key"}
             self.respond(200, json.dumps(fields), {"Content-Type": "application/json"})
         elif self.command == "POST":
-            self.respond(303, "", {"Location": f"/checkouts/{row['id']}"})
+            cookie = {} if is_placed(row) else order_cookie(row["order_id"])  # It may be from another device.
+            self.respond(303, "", {"Location": f"/checkouts/{row['id']}"} | cookie)
         else:
-            self.respond(200, pages.checkout(row, self.checkouts.payments.find(row["id"]), self.stock()))
+            payments = self.checkouts.payments.find(row["id"])
+            self.respond(200, checkout_page.render(row, self.checkouts.parcel(row), payments, self.stock()))
 
-    def current_order(self) -> str:
-        """Returns the browser's order, so that a new cart edits its checkout. After a sale, it starts a new order."""
+    def current_order(self) -> tuple[str, Row | None]:
+        """Returns the browser's order number and its open checkout. After a sale, it starts a new order."""
         cookie = SimpleCookie(self.headers["Cookie"]).get("order")
-        if cookie and cookie.value.isalnum() and not self.checkouts.db.query(
-                "SELECT 1 FROM checkouts WHERE order_id = ? AND payment_id NOT NULL AND state != 'failed'",
-                cookie.value):
-            return cookie.value
-        return uuid.uuid4().hex
+        if not cookie or not is_order_number(cookie.value):
+            return self.unused_order(), None
+        row = self.live_checkout(cookie.value)
+        return (self.unused_order(), None) if row and is_placed(row) else (cookie.value, row)
+
+    def unused_order(self) -> str:
+        order_id = new_order_number()
+        return self.unused_order() if self.live_checkout(order_id) else order_id
+
+    def live_checkout(self, order_id: str) -> Row | None:
+        found = self.checkouts.db.query("SELECT id FROM checkouts WHERE order_id = ? AND state != 'failed'", order_id)
+        return self.load(found[0]["id"]) if found else None
 
     def stock(self) -> dict[str, str]:
         """Describes the stock of each SKU. The result is empty while Stockade is unavailable."""
@@ -135,7 +171,7 @@ class Handler(BaseHTTPRequestHandler):
             found = self.checkouts.stockade.availabilities(skus=list(ITEMS))["data"]
         except StockadeError:
             return {}
-        stock = dict.fromkeys(ITEMS, pages.NOT_OFFERED)
+        stock = dict.fromkeys(ITEMS, product_page.NOT_OFFERED)
         for sku in found:
             is_on_sale = sku["status"] == "on_sale"
             stock[sku["sku"]] = f"{sku['available']} left" if is_on_sale else sku["status"].replace("_", " ")
@@ -151,7 +187,7 @@ class Handler(BaseHTTPRequestHandler):
         return dict(parse_qsl(self.rfile.read(length).decode()))
 
     def fail(self, status: int, message: str) -> None:
-        self.respond(status, pages.error(HTTPStatus(status).phrase, message))
+        self.respond(status, pages.message(HTTPStatus(status).phrase, message))
 
     def respond(self, status: int, body: str, headers: dict[str, str] | None = None) -> None:
         content = body.encode()

@@ -69,7 +69,10 @@ class ShopProcess:
 
     def check_out(self, **form: str) -> str:
         """Submits the form of the product page, and returns the next page."""
-        order = find(r'name="order" value="(\w+)"', self.request("/")[1])
+        return self.submit(self.request("/")[1], **form)
+
+    def submit(self, product_page: str, **form: str) -> str:
+        order = find(r'name="order" value="([\w-]+)"', product_page)
         return self.request("/checkouts", {"order": order, **form})[1]
 
     def click(self, page: str, action: str, **form: str) -> str:
@@ -108,7 +111,7 @@ class WebTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls) -> None:
         cls.cluster = Cluster(cls.addClassCleanup)
-        for sku, on_hand in ("shoe-41", 10), ("shoe-42", 0):
+        for sku, on_hand in ("shoe-41", 50), ("shoe-42", 0):
             cls.cluster.admin.put_sku(sku, on_hand=on_hand, limit_group="shoe", max_per_buyer=9, require_token=True)
 
     def start(self, **environment: str) -> ShopProcess:
@@ -132,6 +135,30 @@ class WebTest(unittest.TestCase):
         page = shop.request(path)[1]
         self.assertIn("Order number<td>W-17", page)
         self.assertEqual(set(re.findall(r"\$[\d.]+", page)), {"$99.00"})
+
+    def test_order_number_is_short_and_finds_the_reservation(self) -> None:
+        page = self.start().check_out(buyer="di", sku="shoe-41")
+        reservation = self.cluster.seller.get_reservation(find(r"Reservation<td>([\w-]+)", page))
+        self.assertEqual(find(r"Order number<td>(\w{4}-\w{4})<", page), reservation.get("reference"))
+
+    def test_product_page_leads_to_the_open_checkout(self) -> None:
+        shop = self.start()
+        shop.check_out(buyer="ed", sku="shoe-41")
+        link = f'href="/checkouts/{self.checkouts()[0]["id"]}"'
+        self.assertIn(link, shop.request("/")[1])
+        shop.browser = build_opener(ProxyHandler({}), HTTPCookieProcessor(CookieJar()))  # This is a second device.
+        self.assertNotIn(link, shop.request("/")[1])
+        shop.check_out(buyer="ed", sku="shoe-41")
+        self.assertIn(link, shop.request("/")[1])
+
+    def test_another_cart_on_the_form_of_a_paid_order(self) -> None:
+        shop = self.start()
+        old_form = shop.request("/")[1]
+        paid = shop.click(shop.submit(old_form, buyer="flo", sku="shoe-41"), "pay", card="good")
+        new_form = shop.submit(old_form, buyer="flo", sku="shoe-41", quantity="2")
+        self.assertIn('name="quantity" value="2"', new_form)
+        self.assertIn("Your cart is reserved", shop.submit(new_form, buyer="flo", sku="shoe-41", quantity="2"))
+        self.assertIn("Your order was refunded", shop.click(paid, "cancel"))
 
     def test_bad_input_changes_nothing(self) -> None:
         shop = self.start()

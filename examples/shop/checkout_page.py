@@ -1,0 +1,137 @@
+"""The page of a checkout, from the reservation to the refund."""
+
+import json
+import math
+import time
+from html import escape
+from sqlite3 import Row
+
+from catalog import ITEMS
+from checkout import deadline
+from flash_sale import FlashSaleCheckouts
+from messages import HEADINGS, REASONS, REASONS_FOR_STAFF
+from pages import page, price, table
+from payments import TEST_CARDS
+from stockade import Line
+
+POLL_SECONDS = 2
+
+
+def render(row: Row, parcel: list[Line], payments: list[Row], stock: dict[str, str]) -> str:
+    lines = json.loads(row["lines"])
+    summary = {"Order number": row["order_id"], "Buyer": row["buyer_id"], "Items": describe(lines)}
+    if row["state"] == "shipped" and parcel:
+        summary["Parcel"] = describe(parcel)
+    # A checkout stores only its total. The prices in the catalog may have changed since then.
+    summary["Total"] = price(row["amount"])
+    details = {"State": row["state"], "Reservation": row["reservation_id"] or "none"}
+    details |= {f"Payment {number}": payment["status"] for number, payment in enumerate(payments, 1)}
+    details |= {f'Stock of {line["sku"]}': stock.get(line["sku"], "unknown") for line in lines}
+    return page(heading(row), f"""
+<form class="card order" method="post">
+  <div class="order-title">
+    <img src="/shoe.svg" width="640" height="480" alt="">
+    <div><h1>{heading(row)}</h1>{deadline_notice(row)}</div>
+  </div>
+  {alert(row)}
+  {table(summary)}
+  {buyer_controls(row, payments)}
+</form>
+<form class="backstage" method="post">
+  <h2>Behind the scenes</h2>
+  {staff_alert(row)}
+  {table(details)}
+  {staff_controls(row)}
+</form>""", seconds_until_refresh(row))
+
+
+def describe(lines: list[Line]) -> str:
+    """Returns one row of text for each line. After an exchange, a SKU may not be in the catalog."""
+    names = {sku: item.name for sku, item in ITEMS.items()}
+    return "\n".join(f'{line["quantity"]} × {names.get(line["sku"], line["sku"])}' for line in lines)
+
+
+def heading(row: Row) -> str:
+    if row["reason"] == "expired":
+        return "Your cart has expired"
+    if row["reason"] == "left":
+        return HEADINGS["failed"]
+    return HEADINGS.get(row["state"], "We are processing your order")
+
+
+def alert(row: Row) -> str:
+    reason: str | None = row["reason"]
+    if not reason or row["state"] == "changing" or is_for_staff(row):
+        return ""
+    text = REASONS.get(reason, reason)
+    if row["state"] == "reserved" and reason not in ("card-declined", "cart-changed"):
+        text = f"Your change was not possible, so you keep the cart below. {text}"
+        if reason == "insufficient-stock":
+            text += " To join the waitlist instead, leave this checkout first."
+    return f'<p class="notice warning" role="alert">{escape(text)}</p>'
+
+
+def is_for_staff(row: Row) -> bool:
+    is_sold = row["state"] in ("paid", "shipping", "shipped", "repaying", "refunded")
+    return is_sold and row["reason"] in REASONS_FOR_STAFF
+
+
+def staff_alert(row: Row) -> str:
+    return f'<p class="notice warning" role="alert">{REASONS_FOR_STAFF[row["reason"]]}</p>' if is_for_staff(row) else ""
+
+
+def deadline_notice(row: Row) -> str:
+    if row["state"] not in FlashSaleCheckouts.UNPAID | {"confirming"} or deadline(row) < time.time():
+        return ""
+    texts = {"reserved": "Pay by", "waiting": "You stay on the waitlist until"}
+    when = time.strftime("%H:%M:%S %Z on %d %B", time.localtime(deadline(row)))
+    return f'<p class="note">{texts.get(row["state"], "This checkout expires at")} <strong>{when}</strong>.</p>'
+
+
+def seconds_until_refresh(row: Row) -> int | None:
+    if row["state"] == "reserved":
+        return max(1, math.ceil(deadline(row) - time.time()))
+    return POLL_SECONDS if row["state"].endswith("ing") else None
+
+
+def button(row: Row, action: str, text: str, style: str = "secondary") -> str:
+    return f'<button class="{style}" formaction="/checkouts/{row["id"]}/{action}">{text}</button>'
+
+
+def link(address: str, text: str, style: str = "secondary") -> str:
+    return f'<a class="button {style}" href="{address}">{text}</a>'
+
+
+def actions(*controls: str) -> str:
+    return f'<div class="actions">{"".join(controls)}</div>'
+
+
+def buyer_controls(row: Row, payments: list[Row]) -> str:
+    cart = f'/checkouts/{row["id"]}/cart'
+    leave = button(row, "leave", "Leave the checkout")
+    match row["state"]:
+        case "reserved":
+            cards = "".join(f'<option value="{card}">{escape(text)}</option>' for card, text in TEST_CARDS.items())
+            fields = (f'<input type="hidden" name="revision" value="{row["revision"]}">'
+                      f'<label>Test card <select name="card">{cards}</select></label>')
+            pay = button(row, "pay", f'Pay {price(row["amount"])}', "primary")
+            return fields + actions(pay, link(cart, "Edit the cart"), leave)
+        case "authorizing" if any(payment["status"] == "pending" for payment in payments):
+            return actions(button(row, "approve", "Approve at the bank", "primary"), leave)
+        case state if state in FlashSaleCheckouts.UNPAID:
+            return actions(leave)
+        case "failed":
+            return actions(link(cart, "Check out again, or join the waitlist", "primary"))
+        case _:
+            return actions(link("/", "Back to the shop", "primary"))
+
+
+def staff_controls(row: Row) -> str:
+    match row["state"]:
+        case "paid":
+            ship = button(row, "ship", "Staff: ship the order")
+            return actions(ship, button(row, "cancel", "Staff: cancel and refund"))
+        case "shipped":
+            return actions(button(row, "refund", "Staff: accept the return and refund"))
+        case _:
+            return ""

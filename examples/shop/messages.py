@@ -1,0 +1,45 @@
+"""The texts for the states and the reasons of a checkout."""
+
+from catalog import PAIRS_PER_BUYER
+
+HEADINGS = {
+    "waiting": "You are on the waitlist",
+    "reserved": "Your cart is reserved",
+    "paid": "Thank you for your order",
+    "shipped": "Your order has shipped",
+    "refunded": "Your order was refunded",
+    "failed": "Your order was not placed, and you were not charged",
+}
+
+REASONS = {
+    "left": "You left the checkout.",
+    "card-declined": "Your card was declined. Try another card.",
+    "capture-declined": "Your bank declined the payment.",
+    "insufficient-stock": "Too few units are left.",
+    "cart-changed": "Your cart was edited in another window, and you were not charged. Check it before you pay.",
+    "expired": "The time to pay has run out, and you were not charged.",
+    "sku-not-found": "An item is not in this sale.",
+    "sku-paused": "Sales are paused. Try again later.",
+    "buyer-limit-exceeded": f"This order would exceed the limit of {PAIRS_PER_BUYER} pairs per buyer.",
+    "sale-not-open": "The sale is not open.",
+    "reservation-expired": "Your reservation expired.",
+    "reservation-canceled": "The shop has canceled your reservation.",
+    "precondition-failed": "Your reservation no longer matches this cart.",
+    "buyer-counted-elsewhere": "Your cart could not be moved to your account.",
+    "waitlist-ended": "Your waitlist entry or its offer has ended.",
+    "order-canceled": "The shop has canceled your order.",
+}
+
+# These reasons come from a shipment or a refund.
+REASONS_FOR_STAFF = {
+    "order-changed": "Staff have canceled, exchanged or shipped units in Stockade, so the parcel differs from the cart."
+                     " Refund any difference in price at the payment provider.",
+    "already-shipped": "Stockade has already recorded the shipment of this order. Do not send another parcel.",
+    "shipped-before-refund": "The payment was not refunded, because Stockade has recorded a shipment of this order."
+                             " Any unshipped units were canceled. Refund the order when the parcel is back.",
+    "lines-exceed-reservation": "Nothing was shipped, because the order has just changed in Stockade. Ship it again.",
+    "reservation-backordered": "Nothing was shipped, because some units are backordered. Ship when they have arrived.",
+    "reservation-not-found": "Nothing was shipped, because Stockade no longer has this order. Refund it.",
+    "reservation-not-confirmed": "Nothing was shipped, because Stockade has lost this sale in a restore. Refund it.",
+    "return-not-recorded": "Stockade did not record the return, because it no longer has this sale. Check the stock.",
+}
