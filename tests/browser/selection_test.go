@@ -141,8 +141,8 @@ func (b *browser) checkWallboardNames() {
 	file := `{"sku":"` + sku + `","on_hand":7,"sale_ends_at":"2020-01-01T00:00:00Z"}`
 	b.callAPI("POST", b.adminURL+"/v1/skus/import", file, nil)
 	b.visit("/#/wall/"+url.PathEscape(sku), `document.querySelector('.tiles p')?.textContent`)
-	if got := eval[string](b, `document.querySelector('.tiles').textContent`); !strings.HasPrefix(got, sku+"7Sale ended") {
-		b.t.Errorf("the wallboard shows %q, want %s with 7 units and an ended sale", got, sku)
+	if got := eval[string](b, `document.querySelector('.tiles').textContent`); !strings.HasPrefix(got, sku+"7availableSale ended") {
+		b.t.Errorf("the wallboard shows %q, want %s with 7 available units and an ended sale", got, sku)
 	}
 }
 

@@ -31,10 +31,12 @@ export function wall(names) {
     tiles.style.setProperty('--rows', Math.ceil(Math.min(fit, skus.length) / columns));
     keyed(tiles, some, (s) => s.sku, ({sku}) => {
       const [name, left, state, b] = [el('h1', {title: sku}), el('b.number'), el('p'), bar()];
-      return {element: el('section', {}, name, left, b.element, state), update(s) {
+      const caption = el('span.of');
+      return {element: el('section', {}, name, left, caption, b.element, state), update(s) {
         text(name, typeof s.metadata?.name === 'string' ? `${sku} ${s.metadata.name}` : sku);
         text(left, s.missing ? '–' : availableText(s));
         left.classList.toggle('untracked', !isTracked(s));
+        text(caption, captionOf(s));
         b.element.hidden = !isTracked(s);
         if (!s.missing) b.update(s);
         text(state, stateOf(s));
@@ -58,6 +60,12 @@ export function wall(names) {
   refresh();
   const again = setInterval(show, 1000);
   return {title: 'Wallboard', sku: live.sku, element: el('div', {}, tiles, el('p.actions', {}, status, full, pass, el('a', {href: '#/skus'}, 'Back to SKUs'))), update() {}, close() { clearInterval(again); clearTimeout(timer); timer = null; document.body.classList.remove('wall'); }};
+}
+
+// captionOf says what the large number counts.
+function captionOf(s) {
+  if (s.missing || !isTracked(s)) return '';
+  return s.backorder_limit ? 'available including pre-orders' : 'available';
 }
 
 // stateOf is the line below a number.
