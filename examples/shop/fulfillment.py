@@ -22,6 +22,9 @@ def has_units(order: Reservation | LateReturn) -> bool:
 
 
 def left_to_ship(order: Reservation) -> list[Line]:
+    if "unshipped" in order:
+        return [{"sku": line["sku"], "quantity": line["quantity"]} for line in order["unshipped"]]
+    # Before format 9, Stockade lacks that field. This difference is too low if the buyer has sent units back.
     units = Counter({line["sku"]: line["quantity"] for line in order["lines"]})
     units -= Counter({line["sku"]: line["quantity"] for line in order.get("shipped", [])})
     return [{"sku": sku, "quantity": quantity} for sku, quantity in units.items()]

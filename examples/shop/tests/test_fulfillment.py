@@ -81,6 +81,12 @@ class FulfillmentTest(unittest.TestCase):
         self.sale.shop().ship(self.checkout_id)
         self.expect_parcel(self.units(2), "order-changed")
 
+    def test_unit_that_came_back_is_not_sent_again(self) -> None:
+        self.staff.ship(self.reservation_id, lines=self.units(2))
+        self.staff.return_(self.reservation_id, from_="shipped", lines=[{"sku": self.sale.sku, "quantity": 1}])
+        self.sale.shop().ship(self.checkout_id)
+        self.expect_parcel(self.units(1), "order-changed")
+
     def test_shipped_order_gets_no_second_parcel(self) -> None:
         self.cluster.admin.ship_sku(self.sale.sku, sold_before="2100-01-01T00:00:00Z")
         self.sale.shop().ship(self.checkout_id)
