@@ -50,10 +50,10 @@ func (r *Recorder) confirmSellOuts() {
 	oldest := allocator.Millis(time.Now().Add(-maxSellOutCandidateAge).UnixMilli())
 	var skus []allocator.SKU
 	for sku, candidate := range r.sellOutCandidates {
-		// Units that were removed after the reservation show that the reservation did not take the last one.
-		if candidate.emptiedAt < oldest || candidate.removedAt >= candidate.emptiedAt || r.cfg.ReadStock == nil {
+		// A removal is kept as long as a reservation, because the replica of another shard may report an earlier one later.
+		if max(candidate.emptiedAt, candidate.removedAt) < oldest || r.cfg.ReadStock == nil {
 			delete(r.sellOutCandidates, sku)
-		} else {
+		} else if candidate.emptiedAt > candidate.removedAt { // A later removal shows that units were left.
 			skus = append(skus, allocator.SKU(sku))
 		}
 	}

@@ -66,6 +66,7 @@ func TestSellOutSurvivesLaterChanges(t *testing.T) {
 // TestSellOutOnSeveralShards empties one of two shards, and polls twice.
 func TestSellOutOnSeveralShards(t *testing.T) {
 	anchor := allocator.AnchorShard("hat", 2)
+	removal := allocator.UnitChange{OnHandDelta: -8, Marks: allocator.MarkRemoved}
 	type stock struct {
 		reports     [2]allocator.BucketReport
 		failedReads int
@@ -81,7 +82,12 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 			s.reports[0].Flows = []allocator.TransferFlow{{Peer: 1, Sent: 1}}
 		}, false},
 		"the remaining units were removed": {func(n *steppedNode, _ *stock) {
-			n.change(allocator.UnitChange{OnHandDelta: -8, Marks: allocator.MarkRemoved})
+			n.change(removal)
+		}, false},
+		"a slow replica reports a reservation after the removal": {func(n *steppedNode, _ *stock) {
+			n.change(removal)
+			n.flush()
+			n.reserveLastUnits(1) // The time has not advanced.
 		}, false},
 		"the SKU was deleted":    {func(_ *steppedNode, s *stock) { s.reports = [2]allocator.BucketReport{} }, false},
 		"the first read fails":   {func(_ *steppedNode, s *stock) { s.failedReads = 1 }, true},
