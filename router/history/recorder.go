@@ -309,9 +309,18 @@ func groupIntoSeries(rows map[rowKey]*Row) []Series {
 	return coalesceSeries(series)
 }
 
-// countShardEvents adds the new events of each local replica to the unit counts, reads the stock levels of the SKUs
-// that changed, and records sellouts.
+// countShardEvents counts the new events of the local replicas, and records the sellouts among them.
 func (r *Recorder) countShardEvents() {
+	r.countUnitChanges()
+	if soldOut := r.takeCandidatesWithoutUnits(); len(soldOut) > 0 {
+		r.countUnitChanges() // The units may have been removed since the first pass.
+		r.recordSellOuts(soldOut)
+	}
+}
+
+// countUnitChanges adds the new events of each local replica to the unit counts, and reads the stock levels of the SKUs
+// that changed.
+func (r *Recorder) countUnitChanges() {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	hasOneShard := r.cfg.Cluster().ActiveShards == 1
@@ -371,7 +380,6 @@ func (r *Recorder) countShardEvents() {
 		startRow(rowKey{})
 		r.addStockLevelsToRows(ctx, allocator.ShardID(shard), touched)
 	}
-	r.confirmSellOuts()
 }
 
 // auditNodeConnectionChanges adds an audit record for each node that has connected or disconnected. To avoid

@@ -44,9 +44,9 @@ func (r *Recorder) noteSellOutMarks(row rowKey, change *allocator.UnitChange) {
 	r.sellOutCandidates[row.SKU] = candidate
 }
 
-// confirmSellOuts records a sellout for each candidate that has no available units in any shard. A candidate whose stock
-// cannot be read completely remains for the next poll.
-func (r *Recorder) confirmSellOuts() {
+// takeCandidatesWithoutUnits returns the candidates that have no available units in any shard, and drops those that have
+// units. A candidate whose stock cannot be read completely remains for the next poll.
+func (r *Recorder) takeCandidatesWithoutUnits() (soldOut []sellOutCandidate) {
 	oldest := allocator.Millis(time.Now().Add(-maxSellOutCandidateAge).UnixMilli())
 	var skus []allocator.SKU
 	for sku, candidate := range r.sellOutCandidates {
@@ -58,7 +58,7 @@ func (r *Recorder) confirmSellOuts() {
 		}
 	}
 	if len(skus) == 0 {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), sellOutReadTimeout)
 	defer cancel()
@@ -79,22 +79,26 @@ func (r *Recorder) confirmSellOuts() {
 	}
 	for chunk := range slices.Chunk(emptyAtAnchor, shardrpc.MaxSKUsPerStockRead) {
 		for sku, cut := range r.readCuts(ctx, slices.Repeat([][]allocator.SKU{chunk}, cluster.ActiveShards)) {
-			r.decideSellOut(string(sku), cut)
+			hasUnits := cut.AvailableOrInTransit() > 0
+			if !hasUnits && !cut.MissesNoUnits() {
+				continue
+			}
+			if !hasUnits && cut.HasBucket() {
+				soldOut = append(soldOut, r.sellOutCandidates[string(sku)])
+			}
+			delete(r.sellOutCandidates, string(sku))
 		}
 	}
+	return soldOut
 }
 
-// decideSellOut records or drops the candidate of a SKU, if the cut shows whether any units are left.
-func (r *Recorder) decideSellOut(sku string, cut allocator.Cut) {
-	hasUnits := cut.AvailableOrInTransit() > 0
-	if !hasUnits && !cut.MissesNoUnits() {
-		return
-	}
-	candidate := r.sellOutCandidates[sku]
-	delete(r.sellOutCandidates, sku)
-	if !hasUnits && cut.HasBucket() {
-		getOrCreateRow(r.unsavedUnitRows, candidate.row).add(&Row{SoldOutAt: int64(candidate.emptiedAt / 1000)})
-		r.hasUnsavedProgress = true
+// recordSellOuts adds the sellouts to their rows, except those that a removal has followed.
+func (r *Recorder) recordSellOuts(soldOut []sellOutCandidate) {
+	for _, candidate := range soldOut {
+		if candidate.emptiedAt > r.sellOutCandidates[candidate.row.SKU].removedAt {
+			getOrCreateRow(r.unsavedUnitRows, candidate.row).add(&Row{SoldOutAt: int64(candidate.emptiedAt / 1000)})
+			r.hasUnsavedProgress = true
+		}
 	}
 }
 

@@ -3,6 +3,7 @@ package history
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
@@ -70,6 +71,7 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 	type stock struct {
 		reports     [2]allocator.BucketReport
 		failedReads int
+		beforeRead  func()
 	}
 	for name, test := range map[string]struct {
 		scenario    func(*steppedNode, *stock)
@@ -89,6 +91,9 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 			n.flush()
 			n.reserveLastUnits(1) // The time has not advanced.
 		}, false},
+		"the units are removed between the poll and the read": {func(n *steppedNode, s *stock) {
+			s.beforeRead = sync.OnceFunc(func() { n.change(removal) })
+		}, false},
 		"the SKU was deleted":    {func(_ *steppedNode, s *stock) { s.reports = [2]allocator.BucketReport{} }, false},
 		"the first read fails":   {func(_ *steppedNode, s *stock) { s.failedReads = 1 }, true},
 		"all reads fail":         {func(_ *steppedNode, s *stock) { s.failedReads = 100 }, false},
@@ -96,11 +101,12 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
-				s := stock{reports: [2]allocator.BucketReport{{HasBucket: true}, {HasBucket: true}}}
+				s := stock{reports: [2]allocator.BucketReport{{HasBucket: true}, {HasBucket: true}}, beforeRead: func() {}}
 				n := newSteppedNode(t)
 				n.cluster.ActiveShards = 2
 				n.cluster.AnchorShards = 2
 				n.cfg.ReadStock = func(_ context.Context, q shardrpc.StockRequest) ([]allocator.BucketReport, error) {
+					s.beforeRead()
 					if q.Shard != anchor && s.failedReads > 0 {
 						s.failedReads--
 						return nil, errors.New("no leader")
