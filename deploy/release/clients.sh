@@ -4,8 +4,7 @@ set -eu
 mkdir -p "$1"
 out=$(cd "$1" && pwd)
 cd "$(dirname "$0")/../.."
-version=${VERSION:-0.1.0}
-for python in python3 /usr/bin/python3; do $python -c 'import setuptools, wheel' 2>/dev/null && break; done
+version=${VERSION:-$(deploy/release/version.sh)}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cp -r --parents LICENSE package.json composer.json router/client/typescript router/client/python router/client/php "$work"

@@ -45,7 +45,7 @@ done
 for shell in bash fish zsh; do "$own" completion $shell >"$work/$shell"; done
 gzip -9n "$work"/man/man1/*
 gzip -9n >"$work/changelog.gz" <<END
-stockade ($VERSION) unstable; urgency=medium
+stockade ($(echo "$VERSION" | sed 's/-/~/')) unstable; urgency=medium
 
   * Commit $(git rev-parse --short=12 HEAD). See CHANGELOG.md in this directory.
 

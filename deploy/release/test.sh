@@ -93,19 +93,28 @@ contents() {
   tar -xOf stockade-chart-* stockade/Chart.yaml | grep -qx "appVersion: \"$version\"" || fail "the chart is not of $version"
 }
 
-# versions: installers take the package of a later commit for a later one, before and after a tag.
+# versions checks that dpkg and RPM sort the packages after those of the untagged releases, which are 0.1.N. A pre-release
+# must also sort before its release.
 versions() {
-  git init -q "$work/history"
-  cp "${self%/*}/version.sh" "$work/history"
-  before=0.1.0
-  for tag in '' '' v0.2.0 ''; do
-    git -C "$work/history" -c user.name=test -c user.email=test@localhost -c commit.gpgSign=false commit -q --allow-empty -m next
-    [ -z "$tag" ] || git -C "$work/history" -c tag.gpgSign=false tag "$tag"
-    now=$("$work/history/version.sh")
-    dpkg --compare-versions "$now" gt "$before" || fail "version $now follows $before"
-    before=$now
+  release=${version%%-*}
+  case $version in
+  *-*) relation=lt ;;
+  *) relation=eq ;;
+  esac
+  for package in stockade_*.deb; do
+    got=$(dpkg-deb --field "$package" Version)
+    dpkg --compare-versions "$got" gt 0.1.99999 || fail "dpkg sorts $got before an untagged release"
+    dpkg --compare-versions "$got" "$relation" "$release" || fail "dpkg does not sort $got as $relation $release"
+  done
+  for package in stockade-*.rpm; do
+    got=$(rpm --query --package --queryformat '%{VERSION}' "$package")
+    [ "$(compare_with_rpm "$got" 0.1.99999)" = gt ] || fail "RPM sorts $got before an untagged release"
+    [ "$(compare_with_rpm "$got" "$release")" = "$relation" ] || fail "RPM does not sort $got as $relation $release"
   done
 }
+
+# compare_with_rpm A B prints lt, eq or gt.
+compare_with_rpm() { rpm --eval "%{expr: v\"$1\" < v\"$2\" ? \"lt\" : v\"$1\" > v\"$2\" ? \"gt\" : \"eq\"}"; }
 
 self=$(realpath "$0")
 case $1 in

@@ -42,7 +42,7 @@ var clientInstallers = map[string]clientInstaller{
 	"python":     packagedClient(installPython, "python/bin/python run.py"),
 	"asyncio":    packagedClient(installPython, "python/bin/python run.py async"),
 	"php": packagedClient("composer init --name shop/shop && composer config repositories.packagist.org false && "+
-		"composer config repositories.stockade artifact $PACKAGES && composer require stockade/stockade", "php run.php"),
+		"composer config repositories.stockade artifact $PACKAGES && composer require stockade/stockade:@alpha", "php run.php"),
 }
 
 const (
