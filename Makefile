@@ -291,11 +291,15 @@ members: ## Measure the effect on clients of adding, removing, replacing and res
 	@MEMBERS_LIVE=$(LIVE) $(GO) test -count 1 -run '^TestMembersUnderLoad$$' -v ./tests/e2e
 
 ##@ Releases
-.PHONY: release test-packages test-containers test-kubernetes test-systemd vulnerabilities
+.PHONY: release image test-packages test-containers test-kubernetes test-systemd vulnerabilities
 
-release: ## Build the release in dist: binaries for PLATFORMS, packages, container image, Helm chart, clients and checksums
+release: ## Build the release in dist: binaries for PLATFORMS, packages, Helm chart, clients and checksums
 	@scripts/install.sh release
 	@VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' deploy/release/release.sh dist
+
+image: release ## Build the release, and add its container image (requires Podman)
+	@scripts/install.sh image
+	@VERSION='$(VERSION)' deploy/release/image.sh dist
 
 # These targets need the release packages only for this machine's platform.
 test-packages test-containers test-kubernetes: PLATFORMS = $(shell $(GO) env GOOS)/$(shell $(GO) env GOARCH)
@@ -304,10 +308,12 @@ test-packages: release ## Install the release packages in copies of this system 
 	@scripts/install.sh packages
 	@deploy/release/test.sh dist
 
-test-containers: release ## Start the nodes and routers of compose.yml with Podman and run a test sale
+test-containers: image ## Start the nodes and routers of compose.yml with Podman and run a test sale
+	@scripts/install.sh containers
 	@deploy/container/test.sh dist
 
-test-kubernetes: release ## Start a Kubernetes cluster, and install, upgrade and scale with Helm under load; the first run downloads Kubernetes (4 minutes, requires root)
+test-kubernetes: image ## Start a Kubernetes cluster, and install, upgrade and scale with Helm under load; the first run downloads Kubernetes (4 minutes, requires root)
+	@scripts/require.sh root
 	@scripts/install.sh kubernetes
 	@deploy/kubernetes/cluster.sh dist deploy/kubernetes/test.sh dist
 

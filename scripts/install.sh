@@ -13,9 +13,17 @@ fail() {
   exit 1
 }
 
+# cannot_run reports that a task lacks a tool. long-tests.sh recognizes the prefix of the message.
+cannot_run() {
+  fail "Cannot run: $1" "${@:2}"
+}
+
 install_from_debian() {
-  local advice="Required packages are missing. On Debian, run as root: apt-get install $*"
-  [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null || fail "$advice"
+  if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
+    cannot_run "required tools are missing: ${missing_tools[*]:-$*}." \
+      "Install them with your package manager. On Debian, run as root: apt-get install $*"
+  fi
+  local failure="apt-get could not install $*."
   echo "installing $*"
   policy=/usr/sbin/policy-rc.d # Its exit code 101 keeps packages from starting services.
   if [ ! -e $policy ]; then
@@ -23,25 +31,33 @@ install_from_debian() {
     printf '#!/bin/sh\nexit 101\n' >$policy
     chmod +x $policy
   fi
-  apt-get update -qq >/dev/null || fail "$advice"
-  DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "$@" >/dev/null || fail "$advice"
+  apt-get update -qq >/dev/null || cannot_run "$failure"
+  DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "$@" >/dev/null || cannot_run "$failure"
 }
 
 install_from_conda() {
   local prefix=$root/bin/$1
   shift
-  command -v micromamba >/dev/null || fail \
-    "Installing $* from conda-forge requires micromamba (a single binary that does not need root)." \
+  command -v micromamba >/dev/null || cannot_run \
+    "installing $* from conda-forge requires micromamba (a single binary that does not need root)." \
     'See "Micromamba Installation" in the Mamba documentation, or run "brew install micromamba". Then run this command again.'
   echo "installing $* into $prefix"
-  micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "$@" >/dev/null
+  micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge "$@" >/dev/null ||
+    cannot_run "micromamba could not install $* from conda-forge."
 }
 
-missing=()
+missing_tools=()
+missing_packages=()
+
+# mark_missing TOOL PACKAGE... records a missing tool, and the Debian packages that provide it.
+mark_missing() {
+  missing_tools+=("$1")
+  missing_packages+=("${@:2}")
+}
 
 # need COMMAND PACKAGE... marks the packages as missing if the command does not exist.
 need() {
-  command -v "$1" >/dev/null || missing+=("${@:2}")
+  command -v "$1" >/dev/null || mark_missing "$@"
 }
 
 need_compiler() {
@@ -50,14 +66,32 @@ need_compiler() {
 }
 
 need_release_tools() {
+  need git git
+  need gzip gzip
   need npm nodejs npm
-  need /usr/bin/pip3 python3-pip python3-venv
+  python3 -m pip --version >/dev/null 2>&1 || mark_missing pip python3-pip
+  [[ $(tar --version 2>/dev/null) == *GNU* ]] || mark_missing 'GNU tar' tar
+}
+
+# Podman chooses its network backend permanently on first use, so its network tools must be installed with it.
+need_podman() {
+  need podman podman iptables runc netavark aardvark-dns
+}
+
+need_container_tools() {
+  need_podman
+  for tool in curl podman-compose runc; do
+    need $tool $tool
+  done
+  for helper in aardvark-dns netavark; do
+    [ -x /usr/lib/podman/$helper ] || [ -x /usr/libexec/podman/$helper ] || mark_missing $helper $helper
+  done
+}
+
+need_systemd_tools() {
+  need_podman
   need runc runc
-  need podman podman iptables
-  need podman-compose podman-compose
-  # Podman chooses its network backend permanently on first use, so its network tools must be installed with it.
-  need /usr/lib/podman/aardvark-dns aardvark-dns
-  need /usr/lib/podman/netavark netavark
+  need debootstrap debootstrap
 }
 
 need_package_tools() {
@@ -74,9 +108,12 @@ need_network_tools() {
 need_check_tools() {
   need_compiler
   need_release_tools
+  need_container_tools
   need_package_tools
-  compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || missing+=(postgresql)
-  for tool in chromium composer curl flake8 haproxy logrotate pgbouncer spin strace; do
+  need /usr/bin/pip3 python3-pip
+  /usr/bin/python3 -c 'import ensurepip' 2>/dev/null || mark_missing venv python3-venv
+  compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || mark_missing PostgreSQL postgresql
+  for tool in chromium composer curl flake8 haproxy logrotate pgbouncer shellcheck spin strace; do
     need $tool $tool
   done
   need promtool prometheus
@@ -99,13 +136,16 @@ need_kubernetes_tools() {
 case ${1:-} in
   check) need_check_tools ;;
   compiler) need_compiler ;;
+  containers) need_container_tools ;;
+  image) need_podman ;;
   kubernetes) need_kubernetes_tools ;;
   network) need_network_tools ;;
   packages) need_package_tools ;;
   release) need_release_tools ;;
   strace) need strace strace ;;
-  debian) missing=("${@:2}") ;;
+  systemd) need_systemd_tools ;;
+  debian) missing_packages=("${@:2}") ;;
   conda) install_from_conda "${@:2}" ;;
   *) fail "Unknown group \"${1:-}\". See the usage at the top of $0." ;;
 esac
-[ ${#missing[@]} = 0 ] || install_from_debian "${missing[@]}"
+[ ${#missing_packages[@]} = 0 ] || install_from_debian "${missing_packages[@]}"

@@ -7,7 +7,6 @@ for file in *; do
   stockade-[0-9]*.tar.gz) use="binary, manual pages and licenses: tar -xf FILE" ;;
   *.deb) use="package for Debian and Ubuntu: apt install ./FILE" ;;
   *.rpm) use="package for Red Hat and Fedora: dnf install ./FILE" ;;
-  stockade-image-*) use="container image: podman load -i FILE" ;;
   stockade-chart-*) use="Helm chart: helm install stockade FILE" ;;
   stockade-npm-*) use="JavaScript and TypeScript client: npm install ./FILE" ;;
   *.whl) use="Python client: pip install ./FILE" ;;
@@ -16,5 +15,5 @@ for file in *; do
   SHA256SUMS) use="checksums of the other files: sha256sum -c FILE" ;;
   *) echo "$0: no description for release file $file" >&2 && exit 1 ;;
   esac
-  printf '  %-39s %s\n' "$file" "$use"
+  printf '  %-46s %s\n' "$file" "$use"
 done

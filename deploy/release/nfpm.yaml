@@ -12,7 +12,7 @@ description: |
 license: Apache-2.0
 section: database
 contents:
-  - {src: "${FILES}/image/out/stockade", dst: /usr/bin/stockade, expand: true}
+  - {src: "${FILES}/binary", dst: /usr/bin/stockade, expand: true}
   - {src: "${FILES}/systemd/", dst: /usr/lib/systemd/system/, expand: true}
   - {src: "${FILES}/bash", dst: /usr/share/bash-completion/completions/stockade, expand: true}
   - {src: "${FILES}/fish", dst: /usr/share/fish/vendor_completions.d/stockade.fish, expand: true}

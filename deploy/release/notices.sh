@@ -46,11 +46,9 @@ END
 heading "Go $(go env GOVERSION): the runtime and the standard library"
 echo "Source: https://go.dev/dl/"
 root=$(go env GOROOT)
-if [ -f "$root/LICENSE" ]; then
-  printf '%s\n' "$root/LICENSE" "$root/PATENTS" | show "$root"
-else # Debian keeps them elsewhere
-  cat /usr/share/doc/golang-*-src/copyright
-fi
+# Linux distributions move these files out of GOROOT, each to a different place. The Go project's modules have the same files.
+[ -f "$root/LICENSE" ] && [ -f "$root/PATENTS" ] || root=$(go list -m -f '{{.Dir}}' golang.org/x/sys)
+printf '%s\n' "$root/LICENSE" "$root/PATENTS" | show "$root"
 
 for file in router/console/assets/vendor/*.LICENSE; do
   heading "$(basename "$file" .LICENSE), in the console"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# release.sh DIR makes all that is installed of Stockade: programs, packages for Linux, an image, a chart, and the
+# release.sh DIR makes all that is installed of Stockade: programs, packages for Linux, a chart, and the
 # clients. VERSION names it, and PLATFORMS are those to build for; one of them must be this machine's.
 set -eu
 umask 022 # archives and packages keep the modes of their files
@@ -38,7 +38,7 @@ for folder in $folders; do
 done
 
 # Packages have the program in /usr/bin.
-mkdir -p "$work/systemd" "$work/image/out/data"
+mkdir -p "$work/systemd"
 for unit in ../systemd/*.service ../systemd/*.timer; do
   sed 's,/usr/local/bin/,/usr/bin/,' "$unit" >"$work/systemd/$(basename "$unit")"
 done
@@ -51,23 +51,12 @@ stockade ($(echo "$VERSION" | sed 's/-/~/')) unstable; urgency=medium
 
  -- $(sed -n 's/^maintainer: //p' nfpm.yaml)  $(git log -1 --format=%cD)
 END
-cp -r "$work/licenses" "$work/image/out"
-sed -e '/^FROM scratch/,$!d' -e '/^HEALTHCHECK/d' -e 's/--from=build //' ../container/Containerfile >"$work/image/Containerfile"
-image=localhost/stockade:$VERSION
-built=
-podman manifest rm "$image" >/dev/null 2>&1 || true
 for platform in $PLATFORMS; do
   [ "${platform%/*}" = linux ] || continue
   export FILES="$work" ARCH="${platform#*/}"
-  install "$work/stockade-$VERSION-linux-$ARCH/stockade" "$work/image/out/stockade"
+  install "$work/stockade-$VERSION-linux-$ARCH/stockade" "$work/binary"
   for kind in deb rpm; do go tool nfpm package --packager $kind --target "$out/" >/dev/null; done
-  built="$built $(podman build --quiet --layers=false --identity-label=false --platform "$platform" --manifest "$image" \
-    --build-arg VERSION="$VERSION" --build-arg REVISION="$(git rev-parse HEAD)" "$work/image")"
 done
-podman manifest push --quiet --all "$image" "oci-archive:$out/stockade-image-$VERSION.tar:$image" >/dev/null
-podman manifest rm "$image" >/dev/null
-# shellcheck disable=SC2086 # a word for each
-podman rmi $built >/dev/null
 
 cp -r ../kubernetes/chart "$work/stockade"
 sed -i -e "s/^version: .*/version: $VERSION/" -e "s/^appVersion: .*/appVersion: \"$VERSION\"/" "$work/stockade/Chart.yaml"
