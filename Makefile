@@ -103,8 +103,27 @@ drop: build ## Start the example shop with a temporary PostgreSQL stock table, f
 deps: ## Install any missing tools for check (requires root and Debian)
 	@scripts/install.sh check
 
+# source_files lists the files that match Git patterns, including those that are not committed yet.
+source_files = $(wildcard $(shell git ls-files --cached --others --exclude-standard $(foreach pattern,$1,'$(pattern)')))
+
+# These files of the separate Go modules predate the lint check. All other files are checked, including new ones.
+GO_UNLINTED = \
+	$(patsubst %,bench/peers/%.go,certificates cloud clouddelays/loop clouddelays/main clouddelays/relay doc \
+		drivers/go/fastcgi drivers/go/main drivers/go/redis etcd internal/socket/socket peer pg redis servers \
+		socketserver/main stockade) \
+	$(patsubst %,bench/peers/%_test.go,bench buyers carts catalog cgroup chart checkouts client cloud consumer driver \
+		growth history_restart history hot languages latency machines memory overload peers requests sale stock systems \
+		table targets) \
+	$(patsubst %,tests/browser/%_test.go,bulk console drop export import keyboard messages report_loading reports roles \
+		selection stream warehouse) \
+	$(patsubst %,deploy/kubernetes/%_test.go,chart manifests render)
+lint_module = GO='$(GO)' scripts/lint-module.sh $1 $(filter-out $(GO_UNLINTED),$(call source_files,$1/*.go))
+
 lint-go: ## Lint the Go code (the first run takes 2 minutes to build the linter)
 	@$(LINT) run ./...
+	@$(call lint_module,bench/peers)
+	@$(call lint_module,tests/browser)
+	@$(call lint_module,deploy/kubernetes)
 	@cd bench/peers && $(GO) vet ./...
 	@cd tests/browser && $(GO) vet ./...
 
@@ -117,15 +136,26 @@ CONSOLE_LINTED = $(filter-out $(addprefix $(CONSOLE_ASSETS)/,$(CONSOLE_UNLINTED)
 
 DRIVERS = bench/peers/drivers
 
-lint-clients: deps ## Lint and type-check the client libraries, the console and the example shop
+# These Python files and shell scripts predate their lint checks too.
+PYTHON_UNLINTED = \
+	$(patsubst %,router/client/python/stockade/%.py,__init__ address api attempt batch call client combine connection \
+		dispatch failover keys lane legacy process protocol spool timers transport workers) \
+	$(patsubst %,router/client/conformance/%.py,batching run) \
+	$(patsubst %,$(DRIVERS)/python/%.py,asyncio_driver asyncio_redis protocol redis_steps threads_driver threads_redis)
+SHELL_UNLINTED = .ci/run .ci/time-step bench/mutants.sh bench/peers/install.sh examples/drop/run.sh examples/shop/run.sh \
+	tests/model/run.sh $(patsubst %,deploy/%.sh,container/test kubernetes/cluster kubernetes/test systemd/test) \
+	$(patsubst %,deploy/release/%.sh,clients list notices postinstall postremove preremove release test)
+
+lint-clients: deps ## Lint and type-check the client libraries, the console, the example shop and the scripts
 	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client examples/shop $(DRIVERS)/node $(CONSOLE_LINTED)
 	@cd router/client/typescript && npm install --silent --no-audit --no-fund --prefix worker && worker/node_modules/.bin/tsc
 	@bench/peers/install.sh ioredis && router/client/typescript/worker/node_modules/.bin/tsc -p $(DRIVERS)/node
 	@npx --yes pyright@1.1.414 -p router/client/python
 	@npx --yes pyright@1.1.414 -p $(DRIVERS)/python
 	@npx --yes pyright@1.1.414 -p examples/shop
-	@cd examples/shop && flake8
+	@flake8 $(filter-out $(PYTHON_UNLINTED),$(call source_files,*.py))
 	@phpcs --standard=PSR12 -n router/client/php $(DRIVERS)/php
+	@shellcheck $(filter-out $(SHELL_UNLINTED),$(call source_files,*.sh .ci/*))
 
 # These packages start no goroutines, so they need no race detector. Other packages do read a ledger while it changes,
 # and run several ledgers at once, so the ledger's tests of those two cases get the detector.

@@ -16,7 +16,8 @@ from .workers import start_job
 MAX_IDLE_CONNECTIONS = 160  # Only calls that wait for stock can need more connections.
 CONNECT_TIMEOUT = 6.0  # A busy node delays a handshake for up to five seconds.
 MAX_HANDSHAKES = 160  # While no handshake is slow, every request of a cold burst can connect at once.
-MIN_HANDSHAKES = 2  # The limit never reaches 0, because one address can stand for several nodes, of which only one is stuck.
+# The limit never reaches 0, because one address can stand for several nodes, of which only one is stuck.
+MIN_HANDSHAKES = 2
 SLOW_HANDSHAKE_TIME = 1.0  # From this age in seconds, an unfinished handshake shows that the node is busy.
 RECHECK_INTERVAL = 0.1  # How often the claims without a handshake notice that one has become slow, in seconds.
 
@@ -35,9 +36,9 @@ class Claim:
 class Pool:
     """Gives each request the first connection that becomes free or is opened.
 
-    If a request gets another connection before its own, its handshake becomes spare, and serves a later request. The pool
-    starts a handshake only while more requests wait than there are spare handshakes. A slow handshake does not count
-    toward the limit, but halves it.
+    If a request gets another connection before its own, its handshake becomes spare, and serves a later request. The
+    pool starts a handshake only while more requests wait than there are spare handshakes. A slow handshake does not
+    count toward the limit, but halves it.
     """
 
     def __init__(self, new_connection: Callable[[], Connection]) -> None:

@@ -9,14 +9,16 @@ from .attempt import Attempt
 RESPONSE_TIME_MARGIN = 3  # A queued attempt needs this multiple of the slowest recent response to finish.
 HEADROOM_DIVISOR = 5  # The time that it needs is at most its call's timeout divided by this number.
 RESPONSE_TIME_HALF_LIFE = 2.0  # How quickly a slow response stops counting as recent, in seconds.
-OVERLOADED_WAIT_DIVISOR = 10  # An attempt may wait in an overloaded queue for its call's timeout divided by this number.
+# An attempt may wait in an overloaded queue for its call's timeout divided by this number.
+OVERLOADED_WAIT_DIVISOR = 10
 
 
 class QueuePolicy:
     """The policy of one queue. A race between threads loses at most one response time.
 
-    Normally, an attempt waits until it has too little time left to finish, so that even a large burst succeeds. Sending it
-    later would waste the node's work and a connection, and could leave units reserved for a caller who gets an error.
+    Normally, an attempt waits until it has too little time left to finish, so that even a large burst succeeds.
+    Sending it later would waste the node's work and a connection, and could leave units reserved for a caller who gets
+    an error.
 
     Once that has happened, the queue is overloaded until it is empty again. Only part of the calls can succeed then, so
     they wait only briefly. Otherwise, every call would take its whole timeout, and the backlog would outlast the crowd.
@@ -33,7 +35,7 @@ class QueuePolicy:
         self._recorded_at = now
 
     def record_failover(self, now: float) -> None:
-        """Lets the attempts that are now queued wait until their deadline, because an unresponsive node has delayed them."""
+        """Lets the queued attempts wait until their deadline, because an unresponsive node has delayed them."""
         self._failover_at = now
 
     def record_empty_queue(self) -> None:
@@ -48,10 +50,12 @@ class QueuePolicy:
             return False
         remaining = attempt.end - now
         waited = now - attempt.queued_at
-        if remaining < attempt.timeout / HEADROOM_DIVISOR and remaining < RESPONSE_TIME_MARGIN * self._slowest_response_at(now):
+        is_near_deadline = remaining < attempt.timeout / HEADROOM_DIVISOR
+        if is_near_deadline and remaining < RESPONSE_TIME_MARGIN * self._slowest_response_at(now):
             self._longest_vain_wait = max(self._longest_vain_wait, waited)
             return True
-        is_overloaded = self._longest_vain_wait > attempt.timeout / 2  # The failure of a much less patient call proves nothing.
+        # The failure of a much less patient call proves nothing.
+        is_overloaded = self._longest_vain_wait > attempt.timeout / 2
         return is_overloaded and waited > attempt.timeout / OVERLOADED_WAIT_DIVISOR
 
     def _slowest_response_at(self, now: float) -> float:
