@@ -209,7 +209,16 @@ manifests: ## Validate the Kubernetes manifests against the Kubernetes API types
 	@cd deploy/kubernetes && $(GO) test -gcflags='k8s.io/...=$(UNOPTIMIZED)' ./...
 
 ##@ Longer tests
-.PHONY: sale aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag
+.PHONY: long-tests sale aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag
+
+# The longest tests come last, so that most failures show early.
+LONG_TESTS = vulnerabilities test-nswag test-runtimes test-systemd test-kubernetes members failover sale upgrades alerts \
+	aged model test-paused mutants sim fuzz chaos soak
+
+# The chaos test needs an hour to inject every fault.
+long-tests: MINUTES = 60
+long-tests: ## Run all long tests and print a summary (several hours); ONLY="chaos soak" runs some of them
+	@MINUTES=$(MINUTES) ONLY='$(ONLY)' scripts/long-tests.sh $(LONG_TESTS)
 
 sale: deps ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one and on six active shards; BUYERS per drop (default 400)
 	@SALE_BUYERS=$(or $(BUYERS),400) $(GO) test -timeout 1h -count 1 -run '^TestWholeSale$$' -v ./tests/e2e
@@ -224,6 +233,7 @@ aged: ## Restart, kill and replace the nodes of a cluster with ORDERS orders (de
 	@$(AGED) -run "^TestAged\$$/$(AGED_STEPS)"
 
 upgrades: ## Upgrade a cluster under load from every release; check covers only the oldest and the newest (requires the Git history)
+	@scripts/require.sh history
 	@ALL_UPGRADES=1 $(GO) test -timeout 1h -count 1 -v ./tests/e2e \
 	  -run '^(TestUpgradeFromRelease|TestSaleSellsOutDuringUpgrade|TestDistributionWithFormat5Nodes|TestExportsOfReleasesContinue|TestPostgresBesideReleasedExporters)$$'
 
@@ -233,6 +243,7 @@ alerts: deps ## Check with Prometheus that each fault triggers its alert, and th
 # TestMachineFaults runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It
 # cannot download modules there, so the build target runs first.
 chaos: deps build ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover every fault (requires root)
+	@scripts/require.sh root
 	@scripts/install.sh network
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestMachineFaults$$' -v ./tests/e2e
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./tests/e2e
@@ -260,11 +271,11 @@ test-runtimes: RUNTIMES = python nodejs
 test-runtimes: deps ## Test the clients on the newest Python and Node.js, or on RUNTIMES such as "python=3.13 nodejs=22" (requires micromamba)
 	@scripts/install.sh conda runtimes $(RUNTIMES)
 	@export PATH="$(CURDIR)/bin/runtimes/bin:$$PATH" && python3 --version && node --version && \
-	  $(TEST) -timeout 30m -count 1 ./tests/e2e -run '^TestPython|^TestClientConformance$$/(typescript|node-http|python|asyncio)'
+	  $(TEST) -timeout 30m -count 1 -v ./tests/e2e -run '^TestPython|^TestClientConformance$$/(typescript|node-http|python|asyncio)'
 
 test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test sale (requires micromamba)
 	@scripts/install.sh conda dotnet dotnet=10
-	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' ./tests/e2e
+	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' -v ./tests/e2e
 
 ##@ Benchmarks
 .PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports bench-webhook growth failover members
@@ -347,9 +358,12 @@ test-kubernetes: image ## Start a Kubernetes cluster, and install, upgrade and s
 	@scripts/install.sh kubernetes
 	@deploy/kubernetes/cluster.sh dist deploy/kubernetes/test.sh dist
 
-test-systemd: ## Test the package under systemd in a container; the first run downloads Debian (requires podman, runc and debootstrap)
+test-systemd: ## Test the package under systemd in a container; the first run downloads Debian (requires root)
+	@scripts/require.sh root
+	@scripts/install.sh systemd
 	@deploy/systemd/test.sh
 
 # This target is not part of check, because it needs the network and its result changes without a change to the code.
 vulnerabilities: ## Report known vulnerabilities in the code that the program uses (downloads the database from vuln.go.dev)
+	@scripts/require.sh url https://vuln.go.dev/index/db.json
 	@$(GO) run golang.org/x/vuln/cmd/govulncheck@v1.10.0 ./cmd/stockade

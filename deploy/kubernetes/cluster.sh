@@ -32,9 +32,10 @@ install_programs() {
   PATH=$programs/bin:$PATH
   for tool in etcd coredns helm kubectl kubelet kube-apiserver kube-controller-manager kube-proxy kube-scheduler; do
     command -v $tool >/dev/null && continue
-    command -v micromamba >/dev/null || { echo "install $tool first, or micromamba, which brings it" >&2; exit 1; }
+    command -v micromamba >/dev/null || { echo "Cannot run: $tool is missing. Install it, or micromamba." >&2; exit 1; }
     micromamba create -y -q -p "$programs" -c conda-forge etcd coredns kubernetes-helm \
-      kubernetes-client=1.34 kubernetes-node=1.34 kubernetes-server=1.34 >/dev/null
+      kubernetes-client=1.34 kubernetes-node=1.34 kubernetes-server=1.34 >/dev/null ||
+      { echo "Cannot run: micromamba could not install Kubernetes." >&2; exit 1; }
   done
 }
 

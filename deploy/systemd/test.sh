@@ -9,17 +9,16 @@ cd "$(dirname "$0")"
 
 dir=${DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/stockade-systemd}
 name=stockade-systemd-$$
-need=
-for tool in podman runc debootstrap; do command -v $tool >/dev/null || need="$need $tool"; done
-# Podman chooses its network at its first use, for ever, and without this it takes one that test-containers can't use.
-[ -e /usr/lib/podman/netavark ] || need="$need netavark aardvark-dns"
-[ -z "$need" ] || { echo "install these first (Debian: apt-get install$need)" >&2; exit 1; }
 
 packages=systemd,systemd-sysv,dbus,procps,needrestart
 if [ "$(cat "$dir/done" 2>/dev/null)" != $packages ]; then
   rm -rf "$dir"
   mkdir -p "$dir"
-  debootstrap --variant=minbase --include=$packages bookworm "$dir/root" >"$dir/log" || { tail "$dir/log" >&2; exit 1; }
+  debootstrap --variant=minbase --include=$packages bookworm "$dir/root" >"$dir/log" || {
+    tail "$dir/log" >&2
+    echo "Cannot run: debootstrap could not install Debian." >&2
+    exit 1
+  }
   echo $packages >"$dir/done"
 fi
 (cd ../.. && PLATFORMS="linux/$(go env GOARCH)" make release >/dev/null)

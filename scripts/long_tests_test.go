@@ -1,0 +1,82 @@
+package scripts
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// standInSteps replaces the long tests with targets that print what the real ones would.
+const standInSteps = `
+long-tests:
+	@ONLY='$(ONLY)' scripts/long-tests.sh fails passes no-history no-tool skips fails-too renamed test-paused
+fails:
+	@echo 'the cause'; false
+passes:
+	@printf '%s\n' '=== RUN   TestSale' '--- PASS: TestSale (1.00s)'
+no-history:
+	@git rev-parse HEAD >.git/shallow; scripts/require.sh history
+no-tool:
+	@mkdir tools && ln -s "$$(command -v bash)" "$$(command -v dirname)" tools
+	@PATH=$$PWD/tools scripts/install.sh conda dotnet dotnet
+skips test-paused:
+	@printf '%s\n' '=== RUN   TestA/php' '    a_test.go:7: PHP is missing' '=== CONT  TestB' '    b_test.go:9: sold 5'
+	@printf '%s\n' '--- PASS: TestA (1.00s)' '    --- SKIP: TestA/php (0.00s)'
+fails-too:
+	@printf '%s\n' '--- FAIL: TestA (1.00s)' '--- SKIP: TestB (0.00s)' 'Cannot run: no network.'; false
+renamed:
+	@echo 'ok  stockade/tests/e2e 0.01s [no tests to run]'
+`
+
+func newRepositoryWithSteps(t *testing.T) repository {
+	t.Helper()
+	r := newRepository(t, "scripts/long-tests.sh", "scripts/skipped-tests.awk", "scripts/require.sh", "scripts/install.sh")
+	r.write("Makefile", standInSteps)
+	r.mustRun("git add Makefile && git commit -q -m steps")
+	return r
+}
+
+// expectSummary runs a command, and checks whether it succeeds and that its summary has lines that match the patterns.
+func (r repository) expectSummary(command string, wantSuccess bool, patterns ...string) {
+	r.t.Helper()
+	output, err := r.run(command)
+	if (err == nil) != wantSuccess {
+		r.t.Errorf("%s returned %v, want success to be %v:\n%s", command, err, wantSuccess, output)
+	}
+	_, summary, _ := strings.Cut(output, "Long tests of ")
+	for _, pattern := range patterns {
+		if !regexp.MustCompile("(?m)^" + pattern).MatchString(summary) {
+			r.t.Errorf("the summary of %s has no line that matches %q:\n%s", command, pattern, output)
+		}
+	}
+}
+
+func TestLongTestsReportEveryStep(t *testing.T) {
+	r := newRepositoryWithSteps(t)
+	r.expectSummary("make long-tests", false,
+		`FAILED +fails .*/fails\.log`,
+		`passed +passes `,
+		`not run +no-history .* requires the whole Git history`,
+		`not run +no-tool .* requires micromamba`,
+		`not run +skips .* TestA/php was skipped: PHP is missing$`,
+		`FAILED +fails-too `,
+		`not run +renamed .* No test in stockade/tests/e2e`,
+		`passed +test-paused `,
+		`2 passed, 2 failed, 4 not run$`,
+	)
+	if log := r.mustRun("cat bin/long-tests/*/fails.log"); !strings.Contains(log, "the cause") {
+		t.Errorf("the log of the failed step is %q, want the step's output", log)
+	}
+}
+
+func TestLongTestsInParts(t *testing.T) {
+	r := newRepositoryWithSteps(t)
+	r.expectSummary("make long-tests ONLY='passes test-paused' MINUTES=5", true,
+		`passed +passes +\S+ +MINUTES=5$`, `not run +fails .* not been started`)
+	r.expectSummary("make long-tests ONLY=skips", false, `passed +passes `, `not run +skips .* was skipped`)
+	r.expectSummary("echo >>Makefile && make long-tests ONLY=test-paused", true, `not run +passes `)
+
+	if output, err := r.run("make long-tests ONLY=pass"); err == nil || !strings.Contains(output, `Unknown step "pass"`) {
+		t.Errorf("a misspelled step printed %q and returned %v, want an error that names it", output, err)
+	}
+}
