@@ -51,7 +51,7 @@ linters:
             - {pkg: github.com, desc: planners must not use third-party libraries}
             - {pkg: google.golang.org, desc: planners must not use third-party libraries}
         only-nodes:
-          files: ["**/router/*.go", "**/router/**/*.go", "**/cmd/stockade/exporter/*.go", "**/bench/*.go", "**/shard/cluster/gossip/*.go", "**/shard/shardrpc/*.go", "**/shard/levels/*.go", "**/shard/transport/peernet/*.go", "**/shard/transport/peerport/*.go", "**/shard/cluster/clusterconfig/*.go", "!**/router/history/*.go", "!$test"]
+          files: ["**/router/*.go", "**/router/**/*.go", "**/cmd/stockade/exporter/*.go", "**/bench/*.go", "**/shard/cluster/gossip/*.go", "**/shard/shardrpc/*.go", "**/shard/transport/peernet/*.go", "**/shard/transport/peerport/*.go", "**/shard/cluster/clusterconfig/*.go", "!**/router/history/*.go", "!$test"]
           deny:
             - {pkg: github.com/hashicorp/raft, desc: only a node runs Raft}
             - {pkg: go.etcd.io/bbolt, desc: only a node stores data on disk}

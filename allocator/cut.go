@@ -54,19 +54,6 @@ func (c Cut) MissesNoUnits() bool {
 	return c.IsComplete(len(c)) && c.allPairFlowsSatisfy(func(_, _ int, p pairFlow) bool { return p.acked <= p.received })
 }
 
-// CanJustifyRejection reports whether a request for more than AvailableOrInTransit can be rejected for insufficient
-// stock. That requires a consistent cut of a SKU that exists, is tracked, and is not paused in any shard.
-func (c Cut) CanJustifyRejection() bool {
-	known := false
-	for i := range c {
-		if c[i].HasBucket && (c[i].Policy.Paused || c[i].Policy.Untracked) {
-			return false
-		}
-		known = known || c[i].HasBucket
-	}
-	return known && c.MissesNoUnits()
-}
-
 // IsExact reports whether the cut counts every unit exactly once. Sums over a cut that is only consistent are upper
 // bounds.
 func (c Cut) IsExact() bool {

@@ -116,7 +116,4 @@ func TestUntrackedSKUIsNeverSoldOut(t *testing.T) {
 			t.Errorf("the decoded event has the policy %+v and the error %v, want an untracked SKU", got.SKU.Policy, err)
 		}
 	}
-	if cut := (Cut{{ActiveShards: 1, HasBucket: true, Policy: event.SKU.Policy}}); cut.CanJustifyRejection() {
-		t.Error("CanJustifyRejection is true for an untracked SKU, want false")
-	}
 }

@@ -23,11 +23,4 @@ func HomeShard(key Key, buyer BuyerHash, shards int) ShardID {
 	return ShardID(keyPrefixUint64(key) % uint64(shards))
 }
 
-// KeyForShard modifies a random key so that HomeShard maps it to home.
-func KeyForShard(key Key, home ShardID, shards int) Key {
-	n := keyPrefixUint64(key) >> 1 // The shift prevents an overflow in the next line.
-	binary.LittleEndian.PutUint64(key[:], n-n%uint64(shards)+uint64(home))
-	return key
-}
-
 func keyPrefixUint64(key Key) uint64 { return binary.LittleEndian.Uint64(key[:]) }

@@ -111,7 +111,7 @@ plant "a transfer that timed out is not retried" shard/leader/outbox/sender.go \
 plant "the newer of two competing requests keeps its units" shard/leader/waitqueue/claims.go \
 	'cmp.Compare(s.home, requester)) < 0' 'cmp.Compare(s.home, requester)) > 0' ./shard/leader/waitqueue Test
 plant "stale stock levels justify a rejection" allocator/cut.go \
-	'const MaxRejectionCutAgeMillis = 50' 'const MaxRejectionCutAgeMillis = 50_000' ./shard/levels TestLevels
+	'const MaxRejectionCutAgeMillis = 50' 'const MaxRejectionCutAgeMillis = 50_000' ./shard/leader TestStalenessOfRejections
 plant "after shard activation, the old home shard still accepts some moved keys" allocator/ledger/reserve.go \
 	's.reassignedToOtherHome(&cmd.Key, &cmd.Buyer)' 's.reassignedToOtherHome(&cmd.Key, &cmd.Buyer) && (cmd.Key[9]%4 != 1 || !s.newest())' "${protocol[@]}"
 plant "the new home shard does not consult the old one" shard/leader/waitqueue/split.go \

@@ -8,7 +8,6 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
-	"stockade/shard/levels"
 )
 
 // TestSoldOutIsProven checks that a strong availability read and a stock reconciliation report a SKU as sold out
@@ -69,39 +68,6 @@ func TestSoldOutIsProven(t *testing.T) {
 	}
 }
 
-// TestAvailabilityFromLevels checks that a read with fresh cached levels contacts no shard, and reports the age of
-// the levels.
-func TestAvailabilityFromLevels(t *testing.T) {
-	c := newFakeCluster(t, 4)
-	known := newFakeLevels(c)
-	r := c.router(t, known.install)
-	mustCreateSKU(t, r, "a", 3)
-	check := func(age time.Duration, readsShards bool) {
-		t.Helper()
-		known.age = age
-		before := c.BucketReads
-		r := c.router(t, known.install) // Use a fresh router, so that no state carries over.
-		a, err := r.Availability(t.Context(), "a", false)
-		if err != nil || a.SKU != "a" || a.Available != 3 || a.SoldOut {
-			t.Errorf("Availability returned %+v, %v, want 3 units of SKU a", a, err)
-		}
-		if (c.BucketReads > before) != readsShards {
-			t.Errorf("with levels that are %v old, shards were read: %v, want %v", age, c.BucketReads > before, readsShards)
-		}
-		if old := r.logTime().Sub(a.AsOf.Time()); !readsShards && (old < age || old > age+10*time.Second) {
-			t.Errorf("the result is %v old, want the age of the levels, %v", old, age)
-		}
-	}
-	check(0, true) // The levels are not subscribed yet.
-	known.RecordUse("a")
-	known.RecordUse("nowhere")
-	check(20*time.Millisecond, false)
-	check(levels.MaxAgeToReject+time.Second, true)
-	if _, err := r.Availability(t.Context(), "nowhere", false); !isRejectedWith(err, allocator.CodeSKUNotFound) {
-		t.Errorf("reading an unknown SKU returned %v, want CodeSKUNotFound", err)
-	}
-}
-
 // TestSaleWindowUsesLogTime checks that the sale window is compared with log time. The local clock is 27 years
 // behind in this test.
 func TestSaleWindowUsesLogTime(t *testing.T) {
@@ -117,11 +83,10 @@ func TestSaleWindowUsesLogTime(t *testing.T) {
 	})
 }
 
-// TestSaleStatus checks the status from shards and from cached levels. A SKU that cannot be bought must not appear
+// TestSaleStatus checks the status of a sale. A SKU that cannot be bought must not appear
 // available, and sold units must be distinguished from reserved ones.
 func TestSaleStatus(t *testing.T) {
 	c := newFakeCluster(t, 4)
-	known := newFakeLevels(c)
 	now := api.Time(c.LogTime)
 	clock := func(r *Router) { r.logTime = func() time.Time { return time.UnixMilli(int64(now)) } }
 	r := c.router(t, clock)
@@ -154,13 +119,10 @@ func TestSaleStatus(t *testing.T) {
 		"halted": {Status: api.SalePaused, SoldOut: true},
 	} {
 		want.SKU = sku
-		known.RecordUse(allocator.SKU(sku))
-		for name, r := range map[string]*Router{"from shards": c.router(t, clock), "by levels": c.router(t, clock, known.install)} {
-			got, err := r.Availability(t.Context(), sku, false)
-			got.AsOf = 0
-			if err != nil || !reflect.DeepEqual(got, want) {
-				t.Errorf("%s, %s: Availability returned %+v, %v, want %+v", sku, name, got, err, want)
-			}
+		got, err := r.Availability(t.Context(), sku, false)
+		got.AsOf = 0
+		if err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: Availability returned %+v, %v, want %+v", sku, got, err, want)
 		}
 	}
 }

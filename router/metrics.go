@@ -7,10 +7,9 @@ type Metrics struct {
 	inFlight      prometheus.Gauge
 	allShardReads prometheus.Counter
 
-	waiting                    prometheus.Gauge
-	rejectionsFromCachedLevels prometheus.Counter
-	abandonedReservations      prometheus.Counter
-	replays                    prometheus.Counter
+	waiting               prometheus.Gauge
+	abandonedReservations prometheus.Counter
+	replays               prometheus.Counter
 }
 
 // NewMetrics creates the metrics and registers them with r. It panics if they are already registered.
@@ -28,10 +27,6 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Name: "stockade_router_requests_waiting",
 			Help: "Requests in progress that are allowed to wait for stock (`wait_ms`). For the number that are actually waiting, use stockade_shard_parked_requests.",
 		}),
-		rejectionsFromCachedLevels: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "stockade_router_edge_refusals_total",
-			Help: "Out-of-stock responses that the router served from its stock level cache. The router does this only for requests that have no idempotency key and no buyer ID.",
-		}),
 		abandonedReservations: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_router_abandoned_reservations_total",
 			Help: "Reservations that the router canceled because the client disconnected before the response. The router does this only for requests without an idempotency key, because a client with a key can retry.",
@@ -41,6 +36,23 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Help: "Requests that returned the stored result for their idempotency key.",
 		}),
 	}
-	r.MustRegister(m.inFlight, m.allShardReads, m.waiting, m.rejectionsFromCachedLevels, m.abandonedReservations, m.replays)
+	r.MustRegister(m.inFlight, m.allShardReads, m.waiting, m.abandonedReservations, m.replays)
+	registerLevelCacheMetrics(r)
 	return m
+}
+
+// registerLevelCacheMetrics registers the metrics of the stock level cache that releases before format 9 had, because
+// dashboards and alerts may still use them.
+func registerLevelCacheMetrics(r prometheus.Registerer) {
+	const help = "No longer used. Always 0."
+	polls := prometheus.NewCounterVec(prometheus.CounterOpts{Name: "stockade_levels_polls_total", Help: help}, []string{"result"})
+	polls.WithLabelValues("answered")
+	polls.WithLabelValues("failed")
+	r.MustRegister(
+		polls,
+		prometheus.NewHistogram(prometheus.HistogramOpts{Name: "stockade_levels_age_seconds", Help: help}),
+		prometheus.NewCounter(prometheus.CounterOpts{Name: "stockade_levels_sent_total", Help: help}),
+		prometheus.NewGauge(prometheus.GaugeOpts{Name: "stockade_levels_wanted_skus", Help: help}),
+		prometheus.NewCounter(prometheus.CounterOpts{Name: "stockade_router_edge_refusals_total", Help: help}),
+	)
 }

@@ -248,8 +248,8 @@ func (r *core) checkMovementTime(field string, at api.Time) error {
 	return r.requireFormat(format.Version5)
 }
 
-// waitForCachedLevelsToExpire sleeps until cached levels from before a stock increase are too old to cause a rejection.
-// A request that is sent after the response therefore finds the new units.
+// waitForCachedLevelsToExpire sleeps until the reads from before a stock increase, which leaders and routers reuse for a
+// short time, are too old to cause a rejection. A request that is sent after the response therefore finds the new units.
 func waitForCachedLevelsToExpire(ctx context.Context) {
 	sleep.For(ctx, allocator.MaxRejectionCutAgeMillis*time.Millisecond)
 }

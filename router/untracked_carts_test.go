@@ -7,20 +7,17 @@ import (
 	"stockade/router/api"
 )
 
-// TestCartsWithUntrackedSKU checks that neither the cached levels nor the planner take an untracked SKU for sold out,
-// and that a return cannot restock it.
+// TestCartsWithUntrackedSKU checks that the planner does not take an untracked SKU for sold out, and that a
+// return cannot restock it.
 func TestCartsWithUntrackedSKU(t *testing.T) {
 	for _, shards := range []int{1, 3} {
 		c := newFakeCluster(t, shards)
-		r, levels := c.router(t), newFakeLevels(c)
-		levels.install(r)
+		r := c.router(t)
 		put := allocator.PutSKU{Key: randomKey(), SKU: "postage", Policy: allocator.Policy{Untracked: true}}
 		c.MustApply(allocator.AnchorShard(put.SKU, shards), put.AppendTo(nil))
 		mustCreateSKU(t, r, "empty", 0)
 		mustCreateSKU(t, r, "lamp", 9)
 		putBundle(t, r, "set", api.Component{SKU: "lamp", Quantity: 1}, api.Component{SKU: "postage", Quantity: 2})
-		levels.RecordUse("postage")
-		levels.RecordUse("empty")
 		lamp, postage := api.Line{SKU: "lamp", Quantity: 1}, api.Line{SKU: "postage", Quantity: 1}
 		for _, step := range []struct {
 			lines []api.Line

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
@@ -329,4 +331,16 @@ func TestAbandonedBatchIsNotRetried(t *testing.T) {
 			t.Errorf("%d commands were applied after the client disconnected, want 0", after-before)
 		}
 	})
+}
+
+// metricValue returns the value of a counter or gauge.
+func metricValue(c prometheus.Collector) float64 {
+	registry := prometheus.NewPedanticRegistry()
+	registry.MustRegister(c)
+	families, err := registry.Gather()
+	if err != nil || len(families) != 1 || len(families[0].GetMetric()) != 1 {
+		panic(fmt.Sprint(families, err))
+	}
+	m := families[0].GetMetric()[0]
+	return m.GetCounter().GetValue() + m.GetGauge().GetValue()
 }

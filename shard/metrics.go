@@ -11,11 +11,10 @@ import (
 
 // metrics holds the Prometheus metrics of the node as a whole.
 type metrics struct {
-	walWrite         prometheus.Histogram
-	walFsync         prometheus.Histogram
-	roundTrip        *prometheus.GaugeVec // Labeled by peer.
-	clockOffset      *prometheus.GaugeVec // Labeled by peer.
-	levelUpdatesSent prometheus.Counter
+	walWrite    prometheus.Histogram
+	walFsync    prometheus.Histogram
+	roundTrip   *prometheus.GaugeVec // Labeled by peer.
+	clockOffset *prometheus.GaugeVec // Labeled by peer.
 }
 
 // newMetrics creates the metrics and registers them with r, which may be nil.
@@ -45,13 +44,9 @@ func newMetrics(r prometheus.Registerer) *metrics {
 			Name: "stockade_peer_clock_offset_seconds",
 			Help: "How far the peer's wall clock is ahead of this node's, accurate to half a round trip. This measurement is used only for monitoring.",
 		}, []string{"peer"}),
-		levelUpdatesSent: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "stockade_levels_sent_total",
-			Help: "Updates that this node sent to the stock level caches of nodes and routers. Each update covers one SKU in one shard.",
-		}),
 	}
 	if r != nil {
-		r.MustRegister(m.walWrite, m.walFsync, m.roundTrip, m.clockOffset, m.levelUpdatesSent)
+		r.MustRegister(m.walWrite, m.walFsync, m.roundTrip, m.clockOffset)
 	}
 	return m
 }

@@ -430,7 +430,7 @@ var codeCases = []struct {
 	}},
 	{allocator.CodeHomeShardChanged, "reserve", func(s *shardFixture) allocator.Command {
 		s.resetToSplitCluster()
-		return &allocator.Reserve{Key: allocator.KeyForShard(s.nextKey(), 1, 2), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
+		return &allocator.Reserve{Key: ledgertest.KeyForShard(s.nextKey(), 1, 2), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
 	}},
 	{allocator.CodeTransferGap, "transfer in", func(s *shardFixture) allocator.Command {
 		return &allocator.TransferIn{From: 1, FirstSeq: 2, Messages: transferMessages(skuAnchoredAt("b", 1), 3)}

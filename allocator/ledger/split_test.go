@@ -56,7 +56,7 @@ func TestSplit(t *testing.T) {
 				w.changes++
 				c := &allocator.Change{Key: allocator.Key{w.changes, 8}, ID: rapid.SampledFrom(w.reservations).Draw(t, "reservation"), NewBuyer: w.buyer, NewBuyerID: "b"}
 				if rapid.Bool().Draw(t, "a friend") {
-					c.NewBuyer, c.NewBuyerID = allocator.BuyerHash(allocator.KeyForShard(allocator.Key{2}, 1, 2)), "friend"
+					c.NewBuyer, c.NewBuyerID = allocator.BuyerHash(ledgertest.KeyForShard(allocator.Key{2}, 1, 2)), "friend"
 				}
 				w.do(int(c.ID.Shard), c)
 			},
@@ -104,9 +104,9 @@ func newSplitCluster(t *rapid.T) *splitCluster {
 		w.do(1, &allocator.TransferIn{From: 0, FirstSeq: uint64(sku[0]-'a') + 1, Messages: []allocator.Message{{Kind: allocator.MessageUnits, SKU: sku, Quantity: 1000, Policy: policy}}})
 	}
 	w.replicas = [2]*ledger.State{w.cloneViaSnapshot(w.shards[0]), w.cloneViaSnapshot(w.shards[0])}
-	buyer := allocator.BuyerHash(allocator.KeyForShard(allocator.Key{1}, 1, 2))
+	buyer := allocator.BuyerHash(ledgertest.KeyForShard(allocator.Key{1}, 1, 2))
 	for i, lines := range [][]allocator.Line{{{SKU: "a", Quantity: 1}}, {{SKU: "a", Quantity: 2}}, {{SKU: "b", Quantity: 2}}, {{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 1}}} {
-		r := &allocator.Reserve{Key: allocator.KeyForShard(allocator.Key{0, byte(i + 1)}, 1, 2), Lines: lines}
+		r := &allocator.Reserve{Key: ledgertest.KeyForShard(allocator.Key{0, byte(i + 1)}, 1, 2), Lines: lines}
 		w.requests = append(w.requests, r.AppendTo(nil))
 		r.Key[15] = 1
 		r.Buyer, r.BuyerID = buyer, "b"
@@ -182,8 +182,8 @@ func (w *splitCluster) check(t *rapid.T) {
 	}
 }
 
-// TestSplitChangesLevels checks that a split changes the level fingerprint of every SKU, even a sold-out one. A
-// subscriber that receives only changed levels therefore learns of the split.
+// TestSplitChangesLevels checks that a split changes the level fingerprint of every SKU, even a sold-out one. The
+// wait queues therefore learn of the split.
 func TestSplitChangesLevels(t *testing.T) {
 	s := ledgertest.New(t, ledger.Config{Shards: 2, InUse: 1})
 	if _, err := s.Apply((&allocator.PutSKU{SKU: "a", HasOnHand: true}).AppendTo(nil), nil); err != nil {
@@ -209,7 +209,7 @@ func TestSplitWaitlistCapacity(t *testing.T) {
 		}
 		wait := func() allocator.Command {
 			w := s.waitCommand("a", 2).(*allocator.JoinWaitlist)
-			w.Buyer = allocator.BuyerHash(allocator.KeyForShard(allocator.Key{9}, allocator.ShardID(shard), 2))
+			w.Buyer = allocator.BuyerHash(ledgertest.KeyForShard(allocator.Key{9}, allocator.ShardID(shard), 2))
 			return w
 		}
 		for range places {
@@ -251,7 +251,7 @@ func TestExchangeAfterSplit(t *testing.T) {
 	apply(&allocator.PutSKU{SKU: "a", HasOnHand: true, OnHand: 9})
 	apply(&allocator.PutSKU{SKU: "b", HasOnHand: true, OnHand: 9, Policy: allocator.Policy{MaxPerBuyer: 3}})
 	a, b := []allocator.Line{{SKU: "a", Quantity: 1}}, []allocator.Line{{SKU: "b", Quantity: 1}}
-	buyer := allocator.BuyerHash(allocator.KeyForShard(allocator.Key{1}, 1, 2))
+	buyer := allocator.BuyerHash(ledgertest.KeyForShard(allocator.Key{1}, 1, 2))
 	id := apply(&allocator.Reserve{Key: allocator.Key{1}, Buyer: buyer, Lines: a}).Reservation.ID
 	apply(&allocator.Confirm{ID: id})
 	s.SetActiveShardCount(2)

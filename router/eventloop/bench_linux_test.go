@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// instantHandler responds immediately, like a router that rejects a request from its cached levels.
+// instantHandler responds immediately, like a leader that rejects a request for a sold-out SKU.
 type instantHandler struct {
 	pathPriorities
 	body []byte

@@ -17,7 +17,6 @@ import (
 	"stockade/router/access"
 	"stockade/router/eventloop"
 	"stockade/shard/cluster/clusterconfig"
-	"stockade/shard/levels"
 	"stockade/shard/shardrpc"
 )
 
@@ -42,19 +41,17 @@ func (instantNode) Status(context.Context) (shardrpc.Status, error) {
 	return shardrpc.Status{Node: "n1", Shards: []shardrpc.ShardStatus{{Leader: "n1", IsReadyLeader: true, Term: 1}}}, nil
 }
 
-// newBenchmarkHandler returns the data port's handler for a cluster in which the given node leads all shards.
-func newBenchmarkHandler(b *testing.B, node shardrpc.Node, shards int, levels func(*shardrpc.Directory) *levels.Table, control *access.Authenticator) http.Handler {
-	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: shards})
+// newBenchmarkHandler returns the data port's handler for a cluster in which the given node leads the only shard.
+func newBenchmarkHandler(b *testing.B, node shardrpc.Node, control *access.Authenticator) http.Handler {
+	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 	directory.SetMember("n1", node)
 	dispatcher := shardrpc.NewDispatcher(shardrpc.DispatcherConfig{Directory: directory})
 	b.Cleanup(func() { dispatcher.Close(); directory.Close() })
-	registry, members := prometheus.NewRegistry(), &fakeMembers{cluster: &clusterconfig.Cluster{Format: format.Newest, Shards: shards}}
-	r := router.New(router.Config{Members: members, Dispatcher: dispatcher, Levels: levels(directory), Metrics: router.NewMetrics(registry)})
+	registry, members := prometheus.NewRegistry(), &fakeMembers{cluster: &clusterconfig.Cluster{Format: format.Newest, Shards: 1}}
+	r := router.New(router.Config{Members: members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry)})
 	data, _ := New(Config{Router: r, Metrics: NewMetrics(registry), Log: slog.New(slog.DiscardHandler), Access: control})
 	return data
 }
-
-func noLevels(*shardrpc.Directory) *levels.Table { return nil }
 
 // benchmarkRequest sends the same POST request repeatedly.
 func benchmarkRequest(b *testing.B, data http.Handler, path, text string, headers ...string) {
@@ -100,7 +97,7 @@ func BenchmarkHandleReserve(b *testing.B) {
 		{"open", "", reserved, nil}, {"token", secret, reserved, tokens}, {"bad token", secret + "A", reserved, tokens}, {"sold out", "", soldOut, nil},
 	} {
 		b.Run(row.name, func(b *testing.B) {
-			request := newLoopRequestFunc(newBenchmarkHandler(b, row.node, 1, noLevels, row.access), "/v1/reservations", reserveOneDemo,
+			request := newLoopRequestFunc(newBenchmarkHandler(b, row.node, row.access), "/v1/reservations", reserveOneDemo,
 				"Idempotency-Key: 0190a1b2-0000-7000-8000-000000000000", "Authorization: Bearer "+row.token)
 			b.ReportAllocs()
 			for b.Loop() {
@@ -112,7 +109,7 @@ func BenchmarkHandleReserve(b *testing.B) {
 
 // BenchmarkHandleBatch measures the handler and the router with batches of 1,000 items.
 func BenchmarkHandleBatch(b *testing.B) {
-	data := newBenchmarkHandler(b, instantNode{result: allocator.Result{Reservation: sampleReservation}.AppendTo(nil)}, 1, noLevels, nil)
+	data := newBenchmarkHandler(b, instantNode{result: allocator.Result{Reservation: sampleReservation}.AppendTo(nil)}, nil)
 	for _, row := range []struct{ name, path, field, item string }{
 		{"reservations", "/v1/reservations/batch", "reservations", `{"idempotency_key":"0190a1b2-0000-7000-8000-00000000%04d","sku":"demo","quantity":1,"buyer_id":"buyer-123456"}`},
 		{"actions", "/v1/actions/batch", "actions", `{"op":"return","id":"` + testIDCodec.Format(allocator.ReservationID{Seq: 1}) + `","idempotency_key":"%04d"}`},

@@ -142,20 +142,20 @@ func TestConcurrentCartsWithOneKey(t *testing.T) {
 	})
 }
 
-// blockingLevels tracks no SKU. Once it is enabled, Track blocks until the test releases it.
-type blockingLevels struct {
-	Levels
+// blockingClock is a Replica whose Now blocks, once it is enabled, until the test releases it.
+type blockingClock struct {
+	Replica
 	enabled *atomic.Bool
 	entered chan struct{}
 	release chan struct{}
 }
 
-func (l blockingLevels) Track(allocator.SKU) bool {
-	if l.enabled.Load() {
-		l.entered <- struct{}{}
-		<-l.release
+func (c blockingClock) Now() allocator.Millis {
+	if c.enabled.CompareAndSwap(true, false) {
+		c.entered <- struct{}{}
+		<-c.release
 	}
-	return false
+	return c.Replica.Now()
 }
 
 // TestApplyIsNotMissedWhilePullerIsBusy applies a restock while the puller is busy, and also leaves a wake signal
@@ -166,20 +166,20 @@ func TestApplyIsNotMissedWhilePullerIsBusy(t *testing.T) {
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			held := make(chan *raftfsm.Item, 1)
-			slow := blockingLevels{enabled: new(atomic.Bool), entered: make(chan struct{}), release: make(chan struct{})}
+			slow := blockingClock{enabled: new(atomic.Bool), entered: make(chan struct{}), release: make(chan struct{})}
 			c := newSimCluster(t, ctx, 1, n, interceptReservations(held), func(_ *simShard, cfg *Config) {
-				slow.Levels = cfg.Levels
-				cfg.Levels = slow
+				slow.Replica = cfg.Replica
+				cfg.Replica = slow
 			})
 			c.createSKU(t, "hot", 0)
 			home := c.shards[0]
 			home.propose(newReserve(1, "hot", 1), time.Minute, time.Minute)
-			synctest.Wait()
+			home.propose(newReserve(2, "hot", 2), time.Minute, 107*time.Millisecond)
+			time.Sleep(106 * time.Millisecond)
 			slow.enabled.Store(true)
-			<-slow.entered // The puller is now blocked in a read.
+			<-slow.entered // The puller is now blocked in the read that ends the second wait.
 			home.apply((&allocator.Restock{Key: allocator.Key{3}, SKU: "hot", Quantity: 1}).AppendTo(nil))
 			home.frontend.term.Load().queues.wake <- struct{}{}
-			slow.enabled.Store(false)
 			slow.release <- struct{}{}
 			began := time.Now()
 			<-held

@@ -132,7 +132,7 @@ func (pl *puller) execute(a waitqueue.Action, now allocator.Millis) {
 	case waitqueue.ActionShed:
 		pl.respondToDequeued(r, pl.notApplied(r.shedReason()))
 	case waitqueue.ActionReadStock:
-		pl.refreshView(a)
+		pl.refreshView(a.SKU)
 	case waitqueue.ActionPull:
 		pl.pull(a)
 	case waitqueue.ActionReportLostUnits:

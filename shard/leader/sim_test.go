@@ -21,7 +21,6 @@ import (
 	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
-	"stockade/shard/levels"
 	"stockade/shard/shardrpc"
 )
 
@@ -74,7 +73,6 @@ func newSimCluster(t *testing.T, ctx context.Context, shards int, seed uint64, o
 			AnchorShards: func() int { return shards },
 			Replica:      s,
 			Cluster:      c,
-			Levels:       (*levels.Table)(nil),
 			Metrics:      metrics,
 			Log:          slog.New(slog.DiscardHandler),
 		}
@@ -112,6 +110,13 @@ func (c *simCluster) setLoss(loss float64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.loss = loss
+}
+
+// barrierCount returns the number of barriers that reads have cost.
+func (c *simCluster) barrierCount() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.barriers
 }
 
 // drawDelay returns a random duration for a commit or a network hop.

@@ -193,3 +193,58 @@ func TestDeposedLeaderDoesNotRejectAKeyThatItsSuccessorServed(t *testing.T) {
 		}
 	}, readFromSuccessor)
 }
+
+// addUnit makes a unit available in one shard, as a cancellation there does. The shard must be the SKU's anchor.
+func (s *simShard) addUnit(sku allocator.SKU, n int) {
+	s.apply((&allocator.Restock{Key: allocator.Key{3, byte(n)}, SKU: sku, Quantity: 1}).AppendTo(nil))
+}
+
+// TestWaitingBuyersGetUnitsOfOtherShards releases units at different moments between two polls.
+func TestWaitingBuyersGetUnitsOfOtherShards(t *testing.T) {
+	const buyers = 20
+	for _, shards := range []int{2, 10} {
+		runCluster(t, shards, 1, func(t *testing.T, c *simCluster) {
+			var skus []allocator.SKU
+			var responses []<-chan shardrpc.Response
+			for n := range buyers {
+				sku := skuAnchoredAt(1, shards, fmt.Sprint("sku-", n))
+				c.placeUnits(sku, 1, 0)
+				time.Sleep(37 * time.Millisecond)
+				skus = append(skus, sku)
+				responses = append(responses, c.shards[0].propose(newReserve(n, sku, 1), time.Hour, time.Minute))
+			}
+			time.Sleep(time.Second)
+			before := c.barrierCount()
+			time.Sleep(time.Second)
+			if barriers := c.barrierCount() - before; barriers > 0 {
+				t.Errorf("with %d shards, a second of waiting cost %d barriers, want 0", shards, barriers)
+			}
+			for n, response := range responses {
+				time.Sleep(time.Duration(n) * 3 * time.Millisecond)
+				c.shards[1].addUnit(skus[n], n)
+				released := time.Now()
+				result := decodeApplied(t, <-response)
+				if took := time.Since(released); result.Code != allocator.CodeOK || took > 100*time.Millisecond {
+					t.Errorf("with %d shards, buyer %d got %v after %v, want success within 100ms", shards, n, result.Code, took)
+				}
+			}
+		})
+	}
+}
+
+// TestStalenessOfRejections releases a unit in another shard right after a rejection, whose read the leader retains.
+func TestStalenessOfRejections(t *testing.T) {
+	sku := skuAnchoredAt(1, 2, "cup")
+	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
+		c.placeUnits(sku, 1, 0)
+		time.Sleep(time.Second)
+		if result, _ := c.shards[0].proposeAndWait(t, newReserve(1, sku, 1), time.Second); result.Code != allocator.CodeInsufficientStock {
+			t.Fatalf("the first request returned %v, want insufficient stock", result.Code)
+		}
+		c.shards[1].addUnit(sku, 0)
+		time.Sleep(50 * time.Millisecond)
+		if result, _ := c.shards[0].proposeAndWait(t, newReserve(2, sku, 1), time.Second); result.Code != allocator.CodeOK {
+			t.Errorf("a request 50 ms after the release returned %v, want success", result.Code)
+		}
+	})
+}

@@ -2,7 +2,6 @@ package shardrpc
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -23,7 +22,6 @@ type fakeNode struct {
 	skus        func(ListSKUsRequest) (ListSKUsResponse, error)
 	statusErr   error
 	onStatus    func() // called by Status, if set
-	levels      func() (LevelStream, error)
 	events      func(EventsRequest, func([]byte) error) (EventsResponse, error)
 
 	lastSearch SearchRequest
@@ -98,13 +96,6 @@ func (n *fakeNode) ReadEvents(_ context.Context, r EventsRequest, consume func([
 		return n.events(r, consume)
 	}
 	return EventsResponse{Reason: ReasonNoReplica}, nil
-}
-
-func (n *fakeNode) OpenLevelStream(context.Context) (LevelStream, error) {
-	if n.levels != nil {
-		return n.levels()
-	}
-	return nil, errors.ErrUnsupported
 }
 
 func (n *fakeNode) Status(context.Context) (Status, error) {

@@ -7,7 +7,15 @@ import (
 	"sync"
 
 	"stockade/allocator"
+	"stockade/shard/transport/peernet"
 )
+
+// rejectLevelsPoll rejects a poll from the stock level cache of a node or router before format 9, which then asks the
+// shards instead. A frame without a handler would close the connection, which Raft uses too.
+func rejectLevelsPoll(r peernet.Request) error {
+	r.From.Reject(r.CallID, errors.ErrUnsupported)
+	return nil
+}
 
 // readStockBeforeFormat7 performs a stock read with BucketsRequests, because a node before format 7 closes the
 // connection when it receives a frame of the kind peernet.KindStockRead.

@@ -12,7 +12,7 @@ import (
 var errLimitExceeded = errors.New("the request exceeds a limit")
 
 // RegisterHTTPHandlers adds the handlers through which node serves the reads of other nodes and routers.
-// RegisterPeernetHandlers does the same for proposals, stock reads and level streams.
+// RegisterPeernetHandlers does the same for proposals and stock reads.
 func RegisterHTTPHandlers(mux *http.ServeMux, node Node) {
 	handleValidated(mux, "/buckets", node.ReadBuckets)
 	handleValidated(mux, "/skus", node.ListSKUs)

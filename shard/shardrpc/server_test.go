@@ -2,7 +2,6 @@ package shardrpc
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"math"
 	"net/http"
@@ -51,8 +50,8 @@ func TestDocumentFixtures(t *testing.T) {
 		EventsPart       eventsChunk
 		Status           statusRequest
 		StatusAnswer     Status
-		Levels           levelsStreamRequest
-		LevelsReply      LevelsResponse
+		Levels           any // Nodes reject polls for levels without decoding them.
+		LevelsReply      any
 		BulkJob          BulkJobRequest
 		BulkJobAnswer    BulkJobResponse
 		SplitFilter      SplitFilterResponse
@@ -71,24 +70,12 @@ func TestReportValidation(t *testing.T) {
 			buckets: func(BucketsRequest) ([]BucketResponse, error) {
 				return []BucketResponse{{Shard: 3, Report: &report}}, nil
 			},
-			levels: func() (LevelStream, error) { return fixedLevelStream{&report}, nil },
 		}
 		c := waitConnected(t, startServer(t, node).client(t, "n1"))
 		read := func() (allocator.BucketReport, error) {
-			stream, err := c.OpenLevelStream(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			levels, levelsErr := stream.Poll(t.Context(), LevelsRequest{PollNumber: 1})
 			a, err := c.ReadBuckets(t.Context(), BucketsRequest{SKU: "sku-1"})
-			if (levelsErr == nil) != (err == nil) {
-				t.Fatalf("the bucket read returned %v and the level poll returned %v, want both to succeed or fail", err, levelsErr)
-			}
 			if err != nil {
 				return allocator.BucketReport{}, err
-			}
-			if !reflect.DeepEqual(levels.Shards[0].Changed[0], *a[0].Report) {
-				t.Errorf("the level poll returned %+v, want the report %+v", levels, *a[0].Report)
 			}
 			return *a[0].Report, nil
 		}
@@ -107,11 +94,16 @@ func TestReportValidation(t *testing.T) {
 	})
 }
 
-// fixedLevelStream is a LevelStream that always returns the same report.
-type fixedLevelStream struct{ report *allocator.BucketReport }
-
-func (l fixedLevelStream) Poll(context.Context, LevelsRequest) (LevelsResponse, error) {
-	return LevelsResponse{Shards: []ShardLevels{{Changed: []allocator.BucketReport{*l.report}}}}, nil
+// TestLevelsPollIsRejected sends the poll of an earlier release. The connection must stay open, because Raft uses it too.
+func TestLevelsPollIsRejected(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := waitConnected(t, startServer(t, &fakeNode{status: leaderStatus("n1", 1, 0)}).client(t, "n1"))
+		conn := c.peer.CurrentConn()
+		_, err := callAndWait(t.Context(), conn, peernet.Header{Kind: peernet.KindLevelsPoll}, []byte(`{"Stream":1}`))
+		if err == nil || conn.IsClosed() {
+			t.Errorf("the poll returned %v, and the connection is closed: %v; want an error and an open connection", err, conn.IsClosed())
+		}
+	})
 }
 
 // TestEventsAreStreamed checks that events arrive in chunks until they end, the consumer returns an error, or the
@@ -166,13 +158,12 @@ func limitCheckingNode(t *testing.T) *fakeNode {
 			}
 			return ListSKUsResponse{}, nil
 		},
-		levels: func() (LevelStream, error) { return new(countingLevelStream), nil },
 	}
 }
 
 // These are the allocation limits for decoding. An empty object takes three bytes with its comma, and becomes a
 // struct in a growing slice.
-const requestPerByte, levelsPerByte, baseBytes = 256, 1024, 128 << 10
+const requestPerByte, baseBytes = 256, 128 << 10
 
 // FuzzRequests passes arbitrary request bodies to the handlers of the peer port.
 func FuzzRequests(f *testing.F) {
@@ -180,7 +171,7 @@ func FuzzRequests(f *testing.F) {
 	for i, r := range []any{
 		BucketsRequest{SKU: "a", Shards: make([]allocator.ShardID, MaxShardsPerBucketsRequest+1)}, ReservationRequest{ID: fullReservation.ID},
 		ListSKUsRequest{Limit: MaxSKUsPerListOrLookup + 1}, SKULookupRequest{SKUs: make([]allocator.SKU, 5000)}, SearchRequest{Limit: 3}, 7,
-		statusRequest{Node: "n1"}, EventsRequest{From: events.EndOfLog}, levelsStreamRequest{1, LevelsRequest{PollNumber: 1, Subscribe: []allocator.SKU{"a"}}},
+		statusRequest{Node: "n1"}, EventsRequest{From: events.EndOfLog},
 	} {
 		b, err := peerhttp.Encode(r)
 		if err != nil {
@@ -190,28 +181,10 @@ func FuzzRequests(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, which byte, body []byte) {
 		node := limitCheckingNode(t)
-		which %= byte(len(paths) + 1)
-		if int(which) == len(paths) {
-			s := levelServer{node: node, streams: make(map[*peernet.Conn][]*serverLevelStream)}
-			fuzzing.CheckAllocationBound(t, body, requestPerByte, baseBytes, func() { _, _ = s.handlePoll(t.Context(), nil, body) })
-			return
-		}
+		which %= byte(len(paths))
 		mux := http.NewServeMux()
 		RegisterHTTPHandlers(mux, node)
 		r, w := httptest.NewRequest(http.MethodPost, paths[which], bytes.NewReader(body)), httptest.NewRecorder()
 		fuzzing.CheckAllocationBound(t, body, requestPerByte, baseBytes, func() { mux.ServeHTTP(w, r) })
-	})
-}
-
-// FuzzLevels decodes arbitrary data as the response to a level poll.
-func FuzzLevels(f *testing.F) {
-	b, err := peerhttp.Encode(LevelsResponse{Shards: []ShardLevels{{Shard: 3, AsOfPoll: 2, Changed: []allocator.BucketReport{fullReport}}}, Terms: []ShardTerm{{3, 8}}})
-	if err != nil {
-		f.Fatal(err)
-	}
-	f.Add(b)
-	f.Add([]byte(`{"Shards":[{"Changed":[` + strings.Repeat("{},", 5000) + `{}]}]}`))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		fuzzing.CheckAllocationBound(t, data, levelsPerByte, baseBytes, func() { _, _ = decodeLevels(data) })
 	})
 }

@@ -39,7 +39,7 @@ type StockResponse struct {
 }
 
 // ReadStock returns one shard's report of each SKU. The reports support the sums and checks of allocator.Cut, except
-// CanJustifyRejection and Reconcile, which need policies and outboxes.
+// Reconcile, which needs outboxes.
 //
 // Unlike ReadBucket, ReadStock does not wait for an election. It returns an *UnavailableError if the shard has no
 // reachable leader.

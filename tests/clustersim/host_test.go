@@ -128,7 +128,6 @@ func newHandlers(node *shard.Node, log *slog.Logger) (data, ops http.Handler) {
 		Router: router.New(router.Config{
 			Members:    node,
 			Dispatcher: node.Dispatcher(),
-			Levels:     node.LevelTable(),
 			Metrics:    router.NewMetrics(registry),
 		}),
 		Metrics: httpapi.NewMetrics(registry), Log: log,

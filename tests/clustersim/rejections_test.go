@@ -150,8 +150,8 @@ func TestRejectionsOfManySKUsShareReads(t *testing.T) {
 	}
 }
 
-// TestSingleRejectionsOnASlowNetwork sends one request at a time. At these round trips the level table is too old to
-// be used, and from 125 ms a linearizable read is slow enough to report a partial result first.
+// TestSingleRejectionsOnASlowNetwork sends one request at a time. From a round trip of 125 ms, a
+// linearizable read is slow enough to report a partial result first.
 func TestSingleRejectionsOnASlowNetwork(t *testing.T) {
 	withCatalogue(t, 3, 2, 0, func(shop *catalogueShop) {
 		for _, millis := range []int{70, 100, 150, 200} {
@@ -160,6 +160,21 @@ func TestSingleRejectionsOnASlowNetwork(t *testing.T) {
 			statuses := countStatuses(12, 1, func(i int) int { return shop.reserve(shop.hosts[i%defaultHosts], i%2) })
 			shop.expectAll(fmt.Sprint("round trip of ", roundTrip), statuses, http.StatusConflict)
 		}
+	})
+}
+
+// TestRequestsWithoutKeysSellOut sends as many requests without a key or a buyer as there are units. Such a request goes
+// to a random shard, which must get the last units from the others.
+func TestRequestsWithoutKeysSellOut(t *testing.T) {
+	const units = 60
+	withCatalogue(t, 3, 1, units, func(shop *catalogueShop) {
+		send := func(i int) int {
+			body := map[string]any{"sku": catalogueSKU(0), "quantity": 1}
+			response, _ := shop.hosts[i%defaultHosts].call(false, http.MethodPost, "/v1/reservations", "", body)
+			return response.status
+		}
+		shop.expectAll("in stock", countStatuses(units, 4, send), http.StatusCreated)
+		shop.expectAll("sold out", countStatuses(12, 4, send), http.StatusConflict)
 	})
 }
 

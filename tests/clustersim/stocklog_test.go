@@ -68,7 +68,7 @@ func (sim *simulation) compareStateHashes(h *host) {
 	}
 }
 
-// describeStock appends a host's buckets and cached stock levels of one SKU to text.
+// describeStock appends a host's buckets of one SKU to text.
 func describeStock(text *strings.Builder, name string, node *shard.Node, sku allocator.SKU) {
 	q := shardrpc.BucketsRequest{SKU: sku}
 	for i := range defaultShards {
@@ -79,12 +79,6 @@ func describeStock(text *strings.Builder, name string, node *shard.Node, sku all
 	for _, a := range responses {
 		if a.Report != nil {
 			fmt.Fprintf(text, " [%s, %d waiting]", bucketText(a.Report), a.WaitQueueLength)
-		}
-	}
-	if cut, asOf, ok := node.LevelTable().Cut(sku); ok {
-		fmt.Fprintf(text, "; cached levels from %v ago:", time.Since(asOf))
-		for i := range cut {
-			fmt.Fprintf(text, " [%s]", bucketText(&cut[i]))
 		}
 	}
 }

@@ -143,8 +143,6 @@ func (d *dropItem) rejectTakeBack() {
 	d.run("take-back")
 	d.expect(48, 0)
 	d.act(late, "return", http.StatusOK)
-	// The units return to another shard, which the anchor's rejections may overlook for 50 ms.
-	time.Sleep(100 * time.Millisecond)
 }
 
 // checkCrashAfterRejection loses the response to a successful retry. The handover must be pending again, or its key

@@ -177,7 +177,7 @@ func (n *virtualNode) serve(t *testing.T, runs []*scenarioRun) *scenarioDriver {
 	registry := prometheus.NewRegistry()
 	data, admin := httpapi.New(httpapi.Config{
 		Router: router.New(router.Config{
-			Members: n.Node, Dispatcher: n.Dispatcher(), Levels: n.LevelTable(), Metrics: router.NewMetrics(registry),
+			Members: n.Node, Dispatcher: n.Dispatcher(), Metrics: router.NewMetrics(registry),
 		}),
 		Metrics: httpapi.NewMetrics(registry), History: recorder, Log: n.log,
 	})

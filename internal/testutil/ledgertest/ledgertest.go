@@ -5,6 +5,9 @@
 package ledgertest
 
 import (
+	"encoding/binary"
+
+	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
@@ -41,4 +44,11 @@ func Upgrade(t T, state *ledger.State, to format.Version) {
 			t.Fatalf("cannot upgrade the ledger to format %d: %v", to, err)
 		}
 	}
+}
+
+// KeyForShard modifies a key so that allocator.HomeShard maps it to home.
+func KeyForShard(key allocator.Key, home allocator.ShardID, shards int) allocator.Key {
+	n := binary.LittleEndian.Uint64(key[:]) >> 1 // The shift prevents an overflow in the next line.
+	binary.LittleEndian.PutUint64(key[:], n-n%uint64(shards)+uint64(home))
+	return key
 }

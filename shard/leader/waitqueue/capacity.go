@@ -22,7 +22,7 @@ const (
 )
 
 // IsLargeCart reports whether a request weighs more than one reservation. The work for such a request must not delay
-// other requests, and its SKUs must not fill the level cache.
+// other requests.
 func IsLargeCart(needs []Need) bool { return allocator.CartWeight(len(needs)) > 1 }
 
 // hasOnlyLargeCarts reports whether a large cart is waiting in the queue, and no other request.

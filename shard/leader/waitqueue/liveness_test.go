@@ -15,7 +15,6 @@ func planWithoutFaults(r *rand.Rand) plan {
 		shards: 1 + r.IntN(5), skus: 1 + r.IntN(3), stock: quantityBetween(0, 6), orders: 1 + r.IntN(20),
 		lines: 1, quantity: 1 + quantityBetween(0, 4)(r), arrivalSpread: time.Duration(r.IntN(20)) * time.Millisecond,
 		timeout: 5 * time.Second, maxDelay: time.Duration(1+r.IntN(4)) * time.Millisecond,
-		useLevels: r.IntN(2) == 0,
 	}
 }
 
@@ -112,7 +111,7 @@ func TestTwoHomesDoNotSwapUnits(t *testing.T) {
 	simulate(t, 1000, func(r *rand.Rand) plan {
 		return plan{
 			shards: 2, skus: 1, stock: quantityBetween(0, 3), timeout: time.Second,
-			maxDelay: time.Duration(r.IntN(4000)) * time.Microsecond, useLevels: r.IntN(2) == 0,
+			maxDelay: time.Duration(r.IntN(4000)) * time.Microsecond,
 			setup: func(sim *simulation) {
 				first := r.IntN(2)
 				for i, units := range []allocator.Quantity{2, 1} {

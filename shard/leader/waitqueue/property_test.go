@@ -218,9 +218,8 @@ func TestSchedulerIsConsistent(t *testing.T) {
 					w.scheduler.markDirty(q)
 				}
 			},
-			"changed": func(t *rapid.T) { w.scheduler.OnRemoteLevelChanged(rapid.SampledFrom(checkedSKUs).Draw(t, "sku")) },
-			"later":   func(t *rapid.T) { w.now = w.now.Add(drawDuration(t) / 20) },
-			"":        func(t *rapid.T) { w.step() },
+			"later": func(t *rapid.T) { w.now = w.now.Add(drawDuration(t) / 20) },
+			"":      func(t *rapid.T) { w.step() },
 		})
 	})
 }

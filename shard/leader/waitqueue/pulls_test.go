@@ -201,7 +201,6 @@ func testDoubleCountedGrant(t *testing.T, pullTime, viewAge time.Duration, viewA
 	}
 	cut[1].Flows = []allocator.TransferFlow{{Peer: 0, Sent: 1}} // the unit that was granted
 	cut[2].Available = 1                                        // a unit that was released
-	c.scheduler.OnRemoteLevelChanged("a")
 	c.scheduler.OnRead("a", c.now.Add(-viewAge), cut, nil, true)
 	if viewArrivesFirst {
 		c.scheduler.OnPullFinished(c.now, "a", 1, 1)

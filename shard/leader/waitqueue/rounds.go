@@ -14,6 +14,8 @@ import (
 // A round does not wait for a shard that has failed or is overdue. Its SKUs then get a partial view, which is enough
 // to pull from the other shards. An overdue shard is asked for the SKUs that it has missed as soon as it responds. Its
 // reports complete the views, so a slow network or disk delays a rejection but does not prevent it.
+//
+// A round is linearizable unless it has only the polls of long waits. The views of polls only find units to pull.
 
 const (
 	// MaxSKUsPerRead limits the SKUs of one ShardRead. A larger round takes several calls per shard.
@@ -34,11 +36,11 @@ const (
 	stockRecordTTL = 2 * MaxViewAgeToReject
 )
 
-// ShardRead is an instruction to read the stock of SKUs from one shard, linearizably. The caller must then call
-// OnShardRead.
+// ShardRead is an instruction to read the stock of SKUs from one shard. The caller must then call OnShardRead.
 type ShardRead struct {
-	Shard allocator.ShardID
-	SKUs  []allocator.SKU
+	Shard  allocator.ShardID
+	SKUs   []allocator.SKU
+	Strong bool // The read must be linearizable.
 }
 
 // readRounds is the state of a scheduler's reads.
@@ -57,6 +59,7 @@ type readRounds struct {
 type round struct {
 	records []*stockRecord
 	entries []*entry // the entries that wait for the round, in the order in which they began to wait
+	strong  bool     // The round has a SKU that is not only polled.
 }
 
 // shardReader is the state of the reads from one shard.
@@ -64,13 +67,17 @@ type shardReader struct {
 	backlog  []*stockRecord // the SKUs of started rounds that have not been sent yet
 	inFlight []*stockRecord // the SKUs of the unanswered call, if there is one
 	sentAt   time.Time
+
+	backlogIsStrong  bool
+	inFlightIsStrong bool
 }
 
 // stockRecord is what the scheduler has read about one SKU.
 type stockRecord struct {
 	sku      allocator.SKU
 	shards   []shardReport // by shard
-	view     stockView     // the latest view that has no missing shards
+	view     stockView     // the latest linearizable view that has no missing shards
+	readAt   time.Time     // the asOf of the latest view that has no missing shards, which may be from a poll
 	lastUsed time.Time
 
 	inNextRound    bool
@@ -81,11 +88,18 @@ type stockRecord struct {
 type shardReport struct {
 	report    *allocator.BucketReport // nil if the shard has not responded yet
 	asOf      time.Time               // when the call for the report was sent
+	isPolled  bool                    // The call was not linearizable.
 	inBacklog bool
 }
 
 // ReadInNextRound adds a SKU to the next round. The round's result reaches the SKU's queue like a call of OnRead.
 func (s *Scheduler) ReadInNextRound(sku allocator.SKU) {
+	s.rounds.next.strong = true
+	s.addToNextRound(sku)
+}
+
+// addToNextRound adds a SKU to the next round without making that round linearizable.
+func (s *Scheduler) addToNextRound(sku allocator.SKU) {
 	if record := s.recordOf(sku); !record.inNextRound {
 		record.inNextRound = true
 		s.rounds.next.records = append(s.rounds.next.records, record)
@@ -131,6 +145,11 @@ func (s *Scheduler) startRound(now time.Time) {
 	activeShards := s.local.BriefBucketReport(r.current.records[0].sku).ActiveShards
 	r.shards = extendTo(r.shards, activeShards)
 	r.times.byShard = extendTo(r.times.byShard, activeShards)
+	if r.current.strong {
+		for i := range r.shards {
+			r.shards[i].backlogIsStrong = true
+		}
+	}
 	for _, record := range r.current.records {
 		record.inNextRound = false
 		record.inCurrentRound = true
@@ -155,7 +174,9 @@ func (r *shardReader) send(shard allocator.ShardID, now time.Time) ShardRead {
 	r.inFlight = slices.Clone(r.backlog[:count])
 	r.backlog = slices.Delete(r.backlog, 0, count)
 	r.sentAt = now
-	read := ShardRead{Shard: shard, SKUs: make([]allocator.SKU, count)}
+	r.inFlightIsStrong = r.backlogIsStrong
+	r.backlogIsStrong = r.backlogIsStrong && len(r.backlog) > 0
+	read := ShardRead{Shard: shard, SKUs: make([]allocator.SKU, count), Strong: r.inFlightIsStrong}
 	for i, record := range r.inFlight {
 		record.shards[shard].inBacklog = false
 		read.SKUs[i] = record.sku
@@ -194,16 +215,31 @@ func (s *Scheduler) OnShardRead(now time.Time, shard allocator.ShardID, reports 
 		reader.backlog = nil
 		return
 	}
-	s.rounds.times.record(int(shard), now.Sub(reader.sentAt), now)
+	if reader.inFlightIsStrong { // A poll includes no commit, so it says little about the duration of a pull.
+		s.rounds.times.record(int(shard), now.Sub(reader.sentAt), now)
+	}
 	applied := s.local.BriefBucketReport(answered[0].sku).AppliedCommands
 	for i, record := range answered {
 		record.shards[shard].report = &reports[i]
 		record.shards[shard].asOf = reader.sentAt
-		if asOf := record.oldestReportTime(); asOf.After(record.view.asOf) {
-			cut, _ := s.rounds.reportsSince(record, asOf)
+		record.shards[shard].isPolled = !reader.inFlightIsStrong
+		asOf := record.oldestReportTime()
+		if !asOf.After(record.readAt) {
+			continue
+		}
+		record.readAt = asOf
+		cut, _ := s.rounds.reportsSince(record, asOf)
+		if !record.hasPolledReport() {
 			s.publishView(record, s.newStockView(cut, nil, asOf, isCaughtUp(cut, s.home, applied)))
+		} else if q := s.queues[record.sku]; q != nil {
+			q.setView(s.newStockView(cut, nil, asOf, false))
 		}
 	}
+}
+
+// hasPolledReport reports whether the latest report of any shard is not linearizable.
+func (r *stockRecord) hasPolledReport() bool {
+	return slices.ContainsFunc(r.shards, func(shard shardReport) bool { return shard.isPolled })
 }
 
 // oldestReportTime returns the time as of which the reports of all shards are complete. It returns the zero time if a
@@ -261,10 +297,11 @@ func (s *Scheduler) finishRoundIfDue(now time.Time) {
 		if q == nil {
 			continue
 		}
-		if record.view.asOf.Before(r.startedAt) {
+		if record.readAt.Before(r.startedAt) {
 			cut, missing := r.reportsSince(record, r.startedAt)
 			applied := s.local.BriefBucketReport(record.sku).AppliedCommands
-			q.setView(s.newStockView(cut, missing, r.startedAt, isCaughtUp(cut, s.home, applied)))
+			canReject := !record.hasPolledReport() && isCaughtUp(cut, s.home, applied)
+			q.setView(s.newStockView(cut, missing, r.startedAt, canReject))
 		}
 		if q.reads.inProgress && !record.inNextRound {
 			q.finishRead()

@@ -217,15 +217,15 @@ func TestLongWaitsAreServedInOrder(t *testing.T) {
 		c.expectActions()
 		ids = ids[1:]
 	}
-	// A level change reveals a unit in another shard, which is then pulled.
-	c.now = c.now.Add(20 * time.Millisecond)
-	c.scheduler.OnRemoteLevelChanged("a")
-	c.expectActions(readAction("a"))
-	c.deliverView("a", 0, 0, 1)
-	c.expectActions(pullAction("a", 2, 1))
+	// A poll reveals units in other shards, which are then pulled.
+	c.now = c.now.Add(pollInterval)
+	c.expectActions()
+	c.completeRound(1)
+	c.expectActions(pullAction("a", 1, 1), pullAction("a", 2, 1))
 }
 
-// TestLongWaitEndsWithRejection checks that an entry is rejected when its wait ends, based on a new read.
+// TestLongWaitEndsWithRejection checks that an entry is rejected when its wait ends, based on a new read. The
+// polls before it are more recent than MaxViewAgeToReject, but not linearizable.
 func TestLongWaitEndsWithRejection(t *testing.T) {
 	c := newSchedulerTest(t)
 	c.setAvailable("a", 0)
@@ -235,13 +235,13 @@ func TestLongWaitEndsWithRejection(t *testing.T) {
 	c.deliverView("a", 0, 0, 0)
 	for c.now.Before(end) {
 		next := c.expectActions()
-		if idle := next.Sub(c.now); idle < 200*time.Millisecond && next.Before(end) {
-			t.Fatalf("the next idle read is due after %v, want at least 200ms", idle)
+		if idle := next.Sub(c.now); idle < pollInterval && next.Before(end) {
+			t.Fatalf("the next poll is due after %v, want %v", idle, pollInterval)
 		}
 		c.now = next
 		if c.now.Before(end) {
-			c.expectActions(readAction("a"))
-			c.deliverView("a", 0, 0, 0)
+			c.expectActions()
+			c.completeRound(0)
 		}
 	}
 	if c.now != end {

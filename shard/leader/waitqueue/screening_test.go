@@ -113,3 +113,18 @@ func TestRejectionIncludesUnitsThatArrivedAfterTheView(t *testing.T) {
 	second := c.enqueue(Arrival{Needs: []Need{need}, ReadFirst: true})
 	c.expectActions(rejectAction(second, need, 3))
 }
+
+// TestOnlyReservationsAreRejectedFromEarlierViews queues an adjustment right after a view has shown no units. Another
+// shard has released a unit since then.
+func TestOnlyReservationsAreRejectedFromEarlierViews(t *testing.T) {
+	c := newSchedulerTest(t)
+	c.setAvailable("a", 0)
+	reservation := c.enqueue(Arrival{Needs: []Need{{"a", 1}}, ReadFirst: true})
+	c.completeRound(0)
+	c.expectActions(rejectAction(reservation, Need{"a", 1}, 0))
+	c.now = c.now.Add(10 * time.Millisecond)
+	c.enqueue(Arrival{Needs: []Need{{"a", 1}}, ExemptFromShedding: true})
+	c.expectActions(readAction("a"))
+	c.deliverView("a", 0, 1, 0)
+	c.expectActions(pullAction("a", 1, 1))
+}

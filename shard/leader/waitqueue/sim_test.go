@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
 )
@@ -50,7 +51,6 @@ type plan struct {
 	duplicateDelivery float64             // A delivery arrives twice.
 	elections         int                 // the number of leader changes
 	cancel            float64             // A served order is canceled.
-	useLevels         bool                // Shards notify each other of changed levels.
 	drop              float64             // A command that is in flight when its term ends is dropped.
 	resend            float64             // A duplicate of an order arrives later.
 	retry             float64             // An order is retried while it is in flight.
@@ -218,9 +218,6 @@ func newSimulation(t testing.TB, seed uint64, p plan) *simulation {
 	}
 	for _, sh := range sim.shards {
 		sim.after(sim.randomDuration(p.arrivalSpread*2), sh.label("returns small stocks, as older releases do"), sh.returnSmallStocks)
-		if p.useLevels {
-			sim.after(sim.randomDuration(levelInterval), sh.label("publishes its levels"), func() { sh.publishLevels() })
-		}
 		if p.ttl > 0 {
 			sim.after(sim.randomDuration(tickInterval), sh.label("ticks"), func() { sh.tick() })
 		}
@@ -292,7 +289,7 @@ func (sim *simulation) placeOrder(o *order, lines []allocator.Line, delay time.D
 	if o.rival != nil {
 		o.key, o.buyer = o.rival.key, o.rival.buyer
 	} else {
-		o.key = allocator.KeyForShard(o.keyOf(reserveKeyKind), o.home.shard, sim.plan.shards)
+		o.key = ledgertest.KeyForShard(o.keyOf(reserveKeyKind), o.home.shard, sim.plan.shards)
 		if sim.plan.buyerLimit > 0 {
 			o.buyer[0] = byte(sim.rand.IntN(sim.plan.buyers + 1)) // 0 means no buyer.
 		}

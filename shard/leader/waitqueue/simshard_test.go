@@ -12,8 +12,7 @@ import (
 )
 
 const (
-	levelInterval  = 10 * time.Millisecond  // the longest time between two level updates
-	maxLevelLag    = 40 * time.Millisecond  // the extra delay of an update, so that transfers overtake it
+	maxSplitLag    = 40 * time.Millisecond  // the longest time until a shard learns of a split
 	simPullTimeout = 250 * time.Millisecond // after which a pull without a response counts as empty
 )
 
@@ -27,11 +26,10 @@ type simShard struct {
 	nextStepAt    time.Time     // when the next step of the scheduler is scheduled
 	stepScheduled bool
 	sender        *outbox.Sender
-	nextSendAt    time.Time                                 // when the next step of the sender is scheduled
-	attempts      Attempts[*order]                          // outlives terms, as in a real replica
-	touched       map[allocator.SKU]bool                    // SKUs that changed since the last check
-	published     map[allocator.SKU]ledger.LevelFingerprint // the levels that the other shards were last notified of
-	readsInFlight map[allocator.ShardID]*Scheduler          // the sender of the unanswered call to each shard
+	nextSendAt    time.Time                        // when the next step of the sender is scheduled
+	attempts      Attempts[*order]                 // outlives terms, as in a real replica
+	touched       map[allocator.SKU]bool           // SKUs that changed since the last check
+	readsInFlight map[allocator.ShardID]*Scheduler // the sender of the unanswered call to each shard
 	log           replicaLog
 	activeShards  int                // the number of active shards, as far as this node knows
 	splitFilter   ledger.SplitFilter // the filter of shard 0 from after the split, or nil
@@ -41,7 +39,7 @@ func newSimShard(sim *simulation, shard allocator.ShardID) *simShard {
 	st := sim.newLedger(ledger.Config{Shard: shard, Shards: sim.plan.shards, InUse: sim.activeShards})
 	sh := &simShard{
 		sim: sim, shard: shard, state: st, skew: sim.randomDuration(20 * time.Millisecond),
-		touched: map[allocator.SKU]bool{}, published: map[allocator.SKU]ledger.LevelFingerprint{}, activeShards: sim.activeShards,
+		touched: map[allocator.SKU]bool{}, activeShards: sim.activeShards,
 		readsInFlight: map[allocator.ShardID]*Scheduler{},
 	}
 	sh.newTerm()
@@ -623,24 +621,6 @@ func (sh *simShard) readShard(read ShardRead) {
 		}
 		respond(latency-readAfter+sh.sim.drawLatency(), reports)
 	})
-}
-
-// publishLevels notifies all shards of this shard's changed levels, and schedules the next update.
-func (sh *simShard) publishLevels() {
-	for _, sku := range sh.sim.skus {
-		level := sh.state.LevelFingerprint(sku)
-		if level == sh.published[sku] {
-			continue
-		}
-		sh.published[sku] = level
-		for _, o := range sh.sim.shards {
-			sh.sim.after(sh.sim.drawLatency()+sh.sim.randomDuration(maxLevelLag), sh.label("delivers a level"), func() {
-				o.scheduler.OnRemoteLevelChanged(sku)
-				o.scheduleStep()
-			})
-		}
-	}
-	sh.sim.after(time.Millisecond+sh.sim.randomDuration(levelInterval), sh.label("publishes its levels"), sh.publishLevels)
 }
 
 // quantityBetween returns a function that draws a quantity from low to high, inclusive.

@@ -16,7 +16,7 @@ func (sim *simulation) split() {
 	sim.activeShards = sim.plan.shards
 	sim.counts.splits++
 	for _, sh := range sim.shards {
-		sim.after(sim.randomDuration(maxLevelLag), sh.label("learns of the split"), func() {
+		sim.after(sim.randomDuration(maxSplitLag), sh.label("learns of the split"), func() {
 			sh.activeShards = sim.activeShards
 			if sim.rand.IntN(3) > 0 { // Otherwise its node never gets the filter.
 				sh.splitFilter = first.replay().Freeze().SplitFilter()
