@@ -248,3 +248,26 @@ func TestStalenessOfRejections(t *testing.T) {
 		}
 	})
 }
+
+// TestSoleShardRejectsManySKUsFromOneRead requests a different sold-out SKU every millisecond.
+func TestSoleShardRejectsManySKUsFromOneRead(t *testing.T) {
+	const skus = 500
+	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
+		cart := c.createCart(skus, 1)
+		before := c.barrierCount()
+		for n, line := range cart.Lines {
+			began := time.Now()
+			result, _ := c.shards[0].proposeAndWait(t, newReserve(n, line.SKU, 2), time.Second)
+			if result.Code != allocator.CodeInsufficientStock || result.SKU != line.SKU || result.Available != 1 {
+				t.Fatalf("request %d returned %+v, want insufficient stock with 1 available unit", n, result)
+			}
+			if took := time.Since(began); n > 0 && took > 0 {
+				t.Fatalf("request %d took %v, want a rejection from memory", n, took)
+			}
+			time.Sleep(time.Millisecond)
+		}
+		if barriers := c.barrierCount() - before; barriers > skus/20 {
+			t.Errorf("%d rejections cost %d barriers, want at most %d", skus, barriers, skus/20)
+		}
+	})
+}

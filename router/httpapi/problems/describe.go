@@ -136,7 +136,7 @@ func eventGapProblem(gap *router.EventGap) *api.Problem {
 func New(code, detail string) *api.Problem {
 	def := byCode[code]
 	return &api.Problem{
-		Type:      "/problems/" + def.Code,
+		Type:      def.typeURI,
 		Title:     def.Title,
 		Status:    def.Status,
 		Detail:    shorten(detail, maxDetailBytes),
@@ -314,7 +314,7 @@ func expandTemplate(template string, r *router.Rejection, ids allocator.IDSalt, 
 	if template == "" {
 		return ""
 	}
-	filled := make([]byte, 0, len(template)+32)
+	filled := make([]byte, 0, 256) // With a constant size, the buffer stays on the stack.
 	for {
 		before, rest, more := strings.Cut(template, "{")
 		filled = append(filled, before...)

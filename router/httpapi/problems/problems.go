@@ -53,6 +53,7 @@ const (
 type definition struct {
 	api.Explanation
 	resultCode allocator.Code // The ledger's result code, if the problem is a rejection.
+	typeURI    string         // The type field of the response.
 
 	// kind is set only if it differs from the default for the status (see defaultKind).
 	kind api.ProblemKind
@@ -107,6 +108,7 @@ func init() {
 			byResultCode[p.resultCode] = p
 		}
 		byCode[p.Code] = p
+		p.typeURI = "/problems/" + p.Code
 		p.Done = cmp.Or(p.Done, nothingChanged)
 		p.Retry = cmp.Or(p.Retry, defaultRetryAdvice(p.Status))
 		p.Retryable = isTransientStatus(p.Status) && p.Code != NotLive

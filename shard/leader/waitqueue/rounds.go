@@ -52,7 +52,9 @@ type readRounds struct {
 	startedAt   time.Time     // when the last round started
 	nextPruneAt time.Time
 	times       readTimes
-	cutBuf      allocator.Cut // the memory that reportsSince reuses for its result
+	// soleShardView is the latest view that can justify a rejection, without its stock, if only this shard is active.
+	soleShardView stockView
+	cutBuf        allocator.Cut // the memory that reportsSince reuses for its result
 }
 
 // round is one read of all shards.
@@ -231,6 +233,9 @@ func (s *Scheduler) OnShardRead(now time.Time, shard allocator.ShardID, reports 
 		cut, _ := s.rounds.reportsSince(record, asOf)
 		if !record.hasPolledReport() {
 			s.publishView(record, s.newStockView(cut, nil, asOf, isCaughtUp(cut, s.home, applied)))
+			if len(cut) == 1 && record.view.missesNoUnits && record.view.canJustifyRejection {
+				s.rounds.soleShardView = stockView{asOf: asOf, missesNoUnits: true, canJustifyRejection: true}
+			}
 		} else if q := s.queues[record.sku]; q != nil {
 			q.setView(s.newStockView(cut, nil, asOf, false))
 		}

@@ -31,10 +31,9 @@ func (s *Scheduler) assess(a *Arrival, now time.Time) (found assessment) {
 			continue
 		}
 		found.lacking = append(found.lacking, need.SKU)
-		record := s.rounds.records[need.SKU]
-		if record == nil || !record.view.isRecentFor(a, now) {
+		if view := s.recentView(need.SKU, a, now); view == nil {
 			found.needsRead = true
-		} else if units := record.view.sellableUpperBound(); record.view.canJustifyRejection && units < need.Quantity {
+		} else if units := view.sellableUpperBound(); view.canJustifyRejection && units < need.Quantity {
 			units = max(units, localUnits) // Units may have been freed in this shard since the view was read.
 			shortage := allocator.Shortage{SKU: need.SKU, Requested: need.Quantity, Available: units, HasBucket: true}
 			found.shortages = append(found.shortages, shortage)
@@ -42,6 +41,31 @@ func (s *Scheduler) assess(a *Arrival, now time.Time) (found assessment) {
 	}
 	s.lackingBuf = found.lacking
 	return found
+}
+
+// recentView returns a view of a SKU that is recent enough to reject a request, or nil if there is none.
+//
+// If only this shard is active, its own bucket is the whole stock. A read then only has to prove that the replica has
+// applied everything that was acknowledged, and the read of any SKU does that. The caller must have read the bucket
+// before, so that the check for other shards here covers that moment too.
+func (s *Scheduler) recentView(sku allocator.SKU, a *Arrival, now time.Time) *stockView {
+	r := &s.rounds
+	if record := r.records[sku]; record != nil && record.view.isRecentFor(a, now) {
+		return &record.view
+	}
+	if len(r.shards) == 1 && r.soleShardView.isRecentFor(a, now) && s.local.BriefBucketReport(sku).ActiveShards == 1 {
+		return &r.soleShardView
+	}
+	return nil
+}
+
+// needsRefresh reports whether the recent view of a SKU will soon expire, and no round is going to replace it.
+func (r *readRounds) needsRefresh(sku allocator.SKU, now time.Time) bool {
+	if len(r.shards) == 1 {
+		return !r.current.strong && !r.next.strong && now.Sub(r.soleShardView.asOf) >= viewRefreshAge
+	}
+	record := r.records[sku]
+	return !record.inCurrentRound && !record.inNextRound && now.Sub(record.view.asOf) >= viewRefreshAge
 }
 
 // KnownShortages returns the short lines of a new reservation if recent views are enough to reject it, and otherwise
@@ -61,8 +85,7 @@ func (s *Scheduler) KnownShortages(
 		return nil, false
 	}
 	for _, sku := range found.lacking {
-		record := s.rounds.records[sku]
-		if !record.inCurrentRound && !record.inNextRound && now.Sub(record.view.asOf) >= viewRefreshAge {
+		if s.rounds.needsRefresh(sku, now) {
 			s.ReadInNextRound(sku)
 			startedRefresh = true
 		}

@@ -128,3 +128,32 @@ func TestOnlyReservationsAreRejectedFromEarlierViews(t *testing.T) {
 	c.deliverView("a", 0, 1, 0)
 	c.expectActions(pullAction("a", 1, 1))
 }
+
+// TestViewOfAnotherSKUHasLimits reads one SKU while only this shard is active, and then asks about another one.
+func TestViewOfAnotherSKUHasLimits(t *testing.T) {
+	for _, row := range []struct {
+		name         string
+		age          time.Duration
+		activeShards int
+		applied      uint64
+		wantRejected bool
+	}{
+		{"fresh", MaxViewAgeToReject, 1, 7, true},
+		{"expired", MaxViewAgeToReject + 1, 1, 7, false},
+		{"after a split", 0, 3, 7, false},
+		{"key checked in an older state", 0, 1, 6, false},
+	} {
+		c := newSchedulerTest(t)
+		read := allocator.BucketReport{ActiveShards: 1, HasBucket: true, AppliedCommands: 7}
+		c.buckets["a"] = &read
+		c.scheduler.ReadInNextRound("a")
+		c.scheduler.StartReads(c.now)
+		c.scheduler.OnShardRead(c.now, 0, []allocator.BucketReport{read})
+		c.buckets["b"] = &allocator.BucketReport{ActiveShards: row.activeShards, HasBucket: true}
+		c.now = c.now.Add(row.age)
+		shortages, _ := c.scheduler.KnownShortages([]Need{{"b", 1}}, c.now, row.applied, c.now)
+		if rejected := len(shortages) > 0; rejected != row.wantRejected {
+			t.Errorf("%s: the request was rejected: %v, want %v", row.name, rejected, row.wantRejected)
+		}
+	}
+}

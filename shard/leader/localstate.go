@@ -1,0 +1,40 @@
+package leader
+
+import (
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+	"stockade/shard/leader/waitqueue"
+)
+
+// localState implements waitqueue.LocalState for a replica. Every rejection reads a bucket, so localState reuses its
+// callbacks and their results instead of allocating them. Like its Scheduler, it is not safe for concurrent use.
+type localState struct {
+	replica Replica
+
+	sku        allocator.SKU // the argument of the callbacks
+	readReport func(*ledger.State)
+	report     allocator.BucketReport
+	readUnits  func(*ledger.State)
+	units      allocator.Quantity
+}
+
+func newLocalState(replica Replica) *localState {
+	l := &localState{replica: replica}
+	l.readReport = func(s *ledger.State) { l.report = s.BriefBucketReport(l.sku) }
+	l.readUnits = func(s *ledger.State) { l.units = waitqueue.UsableUnitsIn(s, l.sku) }
+	return l
+}
+
+// BriefBucketReport implements waitqueue.LocalState.
+func (l *localState) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
+	l.sku = sku
+	l.replica.Read(l.readReport)
+	return l.report
+}
+
+// UsableUnits implements waitqueue.LocalState.
+func (l *localState) UsableUnits(sku allocator.SKU) allocator.Quantity {
+	l.sku = sku
+	l.replica.Read(l.readUnits)
+	return l.units
+}
