@@ -95,8 +95,7 @@ func (r *core) readSupplyOfSKUs(ctx context.Context, skus []allocator.SKU, suppl
 		if ctx.Err() != nil {
 			return nil
 		}
-		r.metrics.allShardReads.Inc()
-		cuts := r.dispatcher.ReadLevels(ctx, batches[i], false) // Nodes always send the metadata of a bundle.
+		cuts := r.readCuts(ctx, batches[i])
 		mu.Lock()
 		defer mu.Unlock()
 		for n, sku := range batches[i] {
@@ -121,13 +120,14 @@ func (r *core) readBundles(ctx context.Context, lines []allocator.Line, supply *
 	}
 	var mu sync.Mutex // It guards supply.
 	_ = InParallel(maxAnchorReads, len(skus), func(i int) error {
-		anchor, err := r.dispatcher.ReadBucket(ctx, allocator.AnchorShard(skus[i], r.anchorShardCount), skus[i], false)
+		anchor := allocator.AnchorShard(skus[i], r.anchorShardCount)
+		reports, err := r.dispatcher.AwaitStock(ctx, shardrpc.StockRequest{Shard: anchor, SKUs: skus[i : i+1], WithPolicies: true})
 		if err != nil {
 			return err
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		supply.Lower(string(skus[i]), supply.inAnchorReport(&anchor))
+		supply.Lower(string(skus[i]), supply.inAnchorReport(&reports[0]))
 		return nil
 	})
 }

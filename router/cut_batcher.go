@@ -11,10 +11,10 @@ import (
 )
 
 // readCuts reads the stock levels of up to shardrpc.MaxSKUsPerBucketsRequest SKUs from all active shards, in one round.
-// The cuts may be inexact.
+// The cuts may be inexact, and have only the fields that shardrpc.StockRequest.WithPolicies lists.
 func (r *core) readCuts(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 	r.metrics.allShardReads.Inc()
-	return r.dispatcher.ReadLevels(ctx, skus, false)
+	return r.dispatcher.ReadCuts(ctx, shardrpc.StockRequest{SKUs: skus, WithPolicies: true})
 }
 
 // forEachCut reads any number of SKUs with readCuts and calls visit for each. It stops with an *Unavailable if a shard

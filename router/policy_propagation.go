@@ -105,9 +105,11 @@ func (r *core) readCutWithDeadline(ctx context.Context, sku allocator.SKU, until
 	return r.dispatcher.ReadBuckets(ctx, sku, false)
 }
 
-// readPolicyVersions is readCuts with a short timeout. Shards that do not respond in time are listed as missing.
+// readPolicyVersions reads the reports of all shards with a short timeout. Shards that do not respond in time are
+// listed as missing.
 func (r *core) readPolicyVersions(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 	ctx, cancel := context.WithTimeout(ctx, policyReadTimeout)
 	defer cancel()
-	return r.readCuts(ctx, skus)
+	r.metrics.allShardReads.Inc()
+	return r.dispatcher.ReadLevels(ctx, skus, false)
 }

@@ -123,5 +123,5 @@ func (r *stockOps) countReturningUnits(
 // readCutsWithAllocations is like readCuts, but the reports include GrantedAllocations.
 func (r *core) readCutsWithAllocations(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 	r.metrics.allShardReads.Inc()
-	return r.dispatcher.ReadGrantedAllocations(ctx, skus)
+	return r.dispatcher.ReadCuts(ctx, shardrpc.StockRequest{SKUs: skus, WithPolicies: true, WithAllocations: true})
 }

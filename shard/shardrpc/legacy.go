@@ -17,13 +17,13 @@ func rejectLevelsPoll(r peernet.Request) error {
 	return nil
 }
 
-// readStockBeforeFormat7 performs a stock read with BucketsRequests, because a node before format 7 closes the
-// connection when it receives a frame of the kind peernet.KindStockRead.
-func readStockBeforeFormat7(ctx context.Context, node Node, r StockRequest) (StockResponse, error) {
+// readStockWithJSON performs a stock read with BucketsRequests, for the formats before StockRequest.binarySince.
+func readStockWithJSON(ctx context.Context, node Node, r StockRequest) (StockResponse, error) {
 	var reports []allocator.BucketReport
 	for skus := range slices.Chunk(r.SKUs, MaxSKUsPerBucketsRequest) {
 		request := BucketsRequest{
-			SKU: skus[0], ExtraSKUs: skus[1:], Shards: []allocator.ShardID{r.Shard}, Strong: r.Strong, PackExtraSKUs: true,
+			SKU: skus[0], ExtraSKUs: skus[1:], Shards: []allocator.ShardID{r.Shard}, Strong: r.Strong,
+			PackExtraSKUs: !r.WithPolicies && !r.WithAllocations, WithGrantedAllocations: r.WithAllocations,
 		}
 		response, err := readOneShard(ctx, node, request)
 		if err != nil || response.Reason != ReasonNone {
@@ -44,7 +44,7 @@ func readStockBeforeFormat7(ctx context.Context, node Node, r StockRequest) (Sto
 		report, reports = reports[0], reports[1:]
 		return report
 	}
-	return StockResponse{Packed: PackStock(r.SKUs, nextReport)}, nil
+	return StockResponse{Packed: r.Pack(nextReport)}, nil
 }
 
 // readOneShard sends a request for one shard. Unless there is an error, the response has a report or a reason.
@@ -59,8 +59,8 @@ func readOneShard(ctx context.Context, node Node, request BucketsRequest) (Bucke
 	return responses[0], nil
 }
 
-// extraSKUReports returns the reports of a request's ExtraSKUs. A node of format 6 packs them, and a node of format 4
-// or 5 lists them. A node of format 3 ignores them, and needs one more request per SKU.
+// extraSKUReports returns the reports of a request's ExtraSKUs. A node lists them, or packs them on request since
+// format 6. A node of format 3 ignores them, and needs one more request per SKU.
 func extraSKUReports(
 	ctx context.Context, node Node, request BucketsRequest, response BucketResponse,
 ) ([]allocator.BucketReport, error) {

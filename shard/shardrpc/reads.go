@@ -58,22 +58,11 @@ func (d *Dispatcher) ReadBuckets(ctx context.Context, sku allocator.SKU, strong 
 
 // ReadLevels is like ReadBuckets for up to MaxSKUsPerBucketsRequest SKUs, and returns one result per SKU. The reports
 // have the available, reserved, committed and in-transit units, and optionally the metadata. They may omit the fields
-// that only a stock reconciliation needs.
+// that only a stock reconciliation needs. Frequent reads use ReadCuts instead, which is several times cheaper.
 func (d *Dispatcher) ReadLevels(ctx context.Context, skus []allocator.SKU, withMetadata bool) []SKUReadResult {
-	return d.readLevels(ctx, skus, BucketsRequest{WithMetadata: withMetadata})
-}
-
-// ReadGrantedAllocations is like ReadLevels, but the reports also list the temporary allocations from each SKU.
-func (d *Dispatcher) ReadGrantedAllocations(ctx context.Context, skus []allocator.SKU) []SKUReadResult {
-	return d.readLevels(ctx, skus, BucketsRequest{WithGrantedAllocations: true})
-}
-
-// readLevels reads the SKUs with the options that request sets.
-func (d *Dispatcher) readLevels(ctx context.Context, skus []allocator.SKU, request BucketsRequest) []SKUReadResult {
-	request.SKU, request.ExtraSKUs = skus[0], skus[1:]
 	g := &bucketRead{
 		d:         d,
-		request:   request,
+		request:   BucketsRequest{SKU: skus[0], ExtraSKUs: skus[1:], WithMetadata: withMetadata},
 		responses: make([]BucketResponse, d.dir.ActiveShards()),
 	}
 	all := make([]SKUReadResult, len(skus))

@@ -10,13 +10,28 @@ import (
 
 var errMalformedStockRead = errors.New("malformed stock read")
 
-// encodeStockRequest encodes a request, except for its shard, which is in the frame's header. The first byte is 1 for
-// a linearizable read, and otherwise 0. Each SKU follows after a zero byte, which no name contains.
-func encodeStockRequest(r StockRequest) []byte {
-	encoded := []byte{0}
-	if r.Strong {
-		encoded[0] = 1
+// packFlags returns a bit set in which the first flag is the lowest bit.
+func packFlags(flags ...bool) (bits byte) {
+	for i, isSet := range flags {
+		if isSet {
+			bits |= 1 << i
+		}
 	}
+	return bits
+}
+
+// unpackFlags decodes the output of packFlags. It returns false if an unknown bit is set.
+func unpackFlags(bits uint64, flags ...*bool) bool {
+	for i, flag := range flags {
+		*flag = bits&(1<<i) != 0
+	}
+	return bits>>len(flags) == 0
+}
+
+// encodeStockRequest encodes a request, except for its shard, which is in the frame's header. The first byte has the
+// options. Each SKU follows after a zero byte, which no name contains.
+func encodeStockRequest(r StockRequest) []byte {
+	encoded := []byte{packFlags(r.Strong, r.WithPolicies, r.WithAllocations)}
 	for _, sku := range r.SKUs {
 		encoded = append(append(encoded, 0), sku...)
 	}
@@ -25,10 +40,10 @@ func encodeStockRequest(r StockRequest) []byte {
 
 // decodeStockRequest decodes the output of encodeStockRequest. The request shares no memory with encoded.
 func decodeStockRequest(shard allocator.ShardID, encoded []byte) (StockRequest, error) {
-	if len(encoded) < 2 || encoded[0] > 1 || encoded[1] != 0 {
+	r := StockRequest{Shard: shard}
+	if len(encoded) < 2 || encoded[1] != 0 || !unpackFlags(uint64(encoded[0]), &r.Strong, &r.WithPolicies, &r.WithAllocations) {
 		return StockRequest{}, errMalformedStockRead
 	}
-	r := StockRequest{Shard: shard, Strong: encoded[0] == 1}
 	for name := range strings.SplitSeq(string(encoded[2:]), "\x00") {
 		if len(r.SKUs) == MaxSKUsPerStockRead || !allocator.ValidSKU(allocator.SKU(name)) {
 			return StockRequest{}, errLimitExceeded
@@ -68,56 +83,114 @@ const noBucket = -1
 // typicalPackedBucketLen is about the size of a packed bucket with a few flows, in bytes.
 const typicalPackedBucketLen = 48
 
-// PackStock encodes the stock of SKUs in one shard. All calls of level must read the same state.
-//
-// The encoding is a sequence of signed varints. It starts with the number of active shards and the number of applied
-// commands. Each SKU follows with its number of flows, five quantities, and four numbers per flow.
+// PackStock is StockRequest.Pack for a request without options.
 func PackStock(skus []allocator.SKU, level func(allocator.SKU) allocator.BucketReport) []byte {
-	packed := make([]byte, 0, typicalPackedBucketLen*len(skus))
-	put := func(values ...allocator.Quantity) {
-		for _, value := range values {
-			packed = binary.AppendVarint(packed, int64(value))
-		}
-	}
-	for i, sku := range skus {
+	return StockRequest{SKUs: skus}.Pack(level)
+}
+
+// Pack encodes the stock of the request's SKUs in one shard. All calls of level must read the same state.
+//
+// The encoding is a sequence of signed varints, in which a text follows its length. It starts with the number of active
+// shards and the number of applied commands. Each SKU follows with its bucket, and the parts that the options add.
+func (r StockRequest) Pack(level func(allocator.SKU) allocator.BucketReport) []byte {
+	e := stockEncoder{packed: make([]byte, 0, typicalPackedBucketLen*len(r.SKUs))}
+	for i, sku := range r.SKUs {
 		report := level(sku)
 		if i == 0 {
-			put(allocator.Quantity(report.ActiveShards), allocator.Quantity(report.AppliedCommands))
+			e.put(allocator.Quantity(report.ActiveShards), allocator.Quantity(report.AppliedCommands))
 		}
-		if !report.HasBucket {
-			put(noBucket)
-			continue
+		e.putBucket(&report)
+		if r.WithPolicies {
+			e.putPolicy(&report)
 		}
-		put(allocator.Quantity(len(report.Flows)))
-		put(report.NetInflow(), report.Available, report.Reserved, report.Committed, report.SafetyStock)
-		for _, flow := range report.Flows {
-			put(allocator.Quantity(flow.Peer), flow.Sent, flow.Acked, flow.Received)
+		if r.WithAllocations {
+			e.putAllocations(report.GrantedAllocations)
 		}
 	}
-	return packed
+	return e.packed
 }
 
 // UnpackStock decodes the output of PackStock, and returns the shard's report of each SKU.
 func UnpackStock(packed []byte, shard allocator.ShardID, skus []allocator.SKU) ([]allocator.BucketReport, error) {
-	decoder := stockDecoder{rest: packed}
-	activeShards := int(decoder.next())
-	applied := uint64(decoder.next())
 	reports := make([]allocator.BucketReport, len(skus))
-	for i, sku := range skus {
-		report := &reports[i]
-		report.Shard = shard
-		report.ActiveShards = activeShards
-		report.SKU = sku
-		report.AppliedCommands = applied
-		decoder.readBucket(report)
-	}
-	if decoder.failed || len(decoder.rest) > 0 {
-		return nil, errMalformedStockRead
+	if err := (StockRequest{Shard: shard, SKUs: skus}).unpack(packed, reports, 1); err != nil {
+		return nil, err
 	}
 	return reports, nil
 }
 
-// stockDecoder reads the output of PackStock. After an error, it returns zeros.
+// unpack decodes the output of Pack. It stores the report of SKU i in reports[i*stride], so that the responses of all
+// shards can form cuts without being copied.
+func (r StockRequest) unpack(packed []byte, reports []allocator.BucketReport, stride int) error {
+	d := stockDecoder{rest: packed}
+	activeShards := int(d.next())
+	applied := uint64(d.next())
+	for i, sku := range r.SKUs {
+		report := &reports[i*stride]
+		*report = allocator.BucketReport{Shard: r.Shard, ActiveShards: activeShards, SKU: sku, AppliedCommands: applied}
+		d.readBucket(report)
+		if r.WithPolicies {
+			d.readPolicy(report)
+		}
+		if r.WithAllocations {
+			d.readAllocations(report)
+		}
+	}
+	if d.failed || len(d.rest) > 0 {
+		return errMalformedStockRead
+	}
+	return nil
+}
+
+// stockEncoder builds the output of Pack.
+type stockEncoder struct{ packed []byte }
+
+func (e *stockEncoder) put(values ...allocator.Quantity) {
+	for _, value := range values {
+		e.packed = binary.AppendVarint(e.packed, int64(value))
+	}
+}
+
+func (e *stockEncoder) putText(text []byte) {
+	e.put(allocator.Quantity(len(text)))
+	e.packed = append(e.packed, text...)
+}
+
+func (e *stockEncoder) putBucket(report *allocator.BucketReport) {
+	if !report.HasBucket {
+		e.put(noBucket)
+		return
+	}
+	e.put(allocator.Quantity(len(report.Flows)))
+	e.put(report.NetInflow(), report.Available, report.Reserved, report.Committed, report.SafetyStock)
+	for _, flow := range report.Flows {
+		e.put(allocator.Quantity(flow.Peer), flow.Sent, flow.Acked, flow.Received)
+	}
+}
+
+func (e *stockEncoder) putPolicy(report *allocator.BucketReport) {
+	if !report.IsAnchor {
+		e.put(0)
+		return
+	}
+	p := &report.Policy
+	e.put(allocator.Quantity(packFlags(report.IsAnchor, p.Paused, p.Deleted, p.Untracked, p.IsBundle)))
+	e.put(allocator.Quantity(p.SaleStarts), allocator.Quantity(p.SaleEnds), allocator.Quantity(p.RestockExpectedAt))
+	e.put(report.NotInWarehouse, report.Shortfall())
+	if p.IsBundle {
+		e.putText(report.Metadata)
+	}
+}
+
+func (e *stockEncoder) putAllocations(allocations []allocator.TemporaryAllocation) {
+	e.put(allocator.Quantity(len(allocations)))
+	for _, a := range allocations {
+		e.putText([]byte(a.SKU))
+		e.put(allocator.Quantity(a.BackAt), a.Units)
+	}
+}
+
+// stockDecoder reads the output of Pack. After an error, it returns zeros.
 type stockDecoder struct {
 	rest   []byte
 	failed bool
@@ -131,6 +204,17 @@ func (d *stockDecoder) next() allocator.Quantity {
 	}
 	d.rest = d.rest[size:]
 	return allocator.Quantity(value)
+}
+
+// nextText returns a text that shares memory with the input.
+func (d *stockDecoder) nextText() (text []byte) {
+	size := d.next()
+	if size < 0 || size > allocator.Quantity(len(d.rest)) {
+		d.failed = true
+		return nil
+	}
+	text, d.rest = d.rest[:size], d.rest[size:]
+	return text
 }
 
 func (d *stockDecoder) readBucket(report *allocator.BucketReport) {
@@ -155,5 +239,34 @@ func (d *stockDecoder) readBucket(report *allocator.BucketReport) {
 		flow.Sent = d.next()
 		flow.Acked = d.next()
 		flow.Received = d.next()
+	}
+}
+
+func (d *stockDecoder) readPolicy(report *allocator.BucketReport) {
+	p := &report.Policy
+	if !unpackFlags(uint64(d.next()), &report.IsAnchor, &p.Paused, &p.Deleted, &p.Untracked, &p.IsBundle) {
+		d.failed = true
+	}
+	if !report.IsAnchor {
+		return
+	}
+	p.SaleStarts = allocator.Millis(d.next())
+	p.SaleEnds = allocator.Millis(d.next())
+	p.RestockExpectedAt = allocator.Millis(d.next())
+	report.NotInWarehouse = d.next()
+	report.ShortfallSinceFormat5 = d.next()
+	report.UsesFormat5Rules = true // so that Shortfall returns that field
+	if p.IsBundle {
+		report.Metadata = d.nextText()
+	}
+}
+
+func (d *stockDecoder) readAllocations(report *allocator.BucketReport) {
+	for left := d.next(); left != 0 && !d.failed; left-- {
+		a := allocator.TemporaryAllocation{SKU: allocator.SKU(d.nextText()), SourceSKU: report.SKU}
+		a.BackAt = allocator.Millis(d.next())
+		a.Units = d.next()
+		d.failed = d.failed || !allocator.ValidSKU(a.SKU)
+		report.GrantedAllocations = append(report.GrantedAllocations, a)
 	}
 }

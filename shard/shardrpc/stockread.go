@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/format"
 	"stockade/shard/transport/peernet"
 )
@@ -29,11 +32,37 @@ type StockRequest struct {
 	SKUs []allocator.SKU
 	// Strong makes the read linearizable, at the cost of a Raft barrier.
 	Strong bool
+	// WithPolicies adds the fields of an anchor's report that decide whether its SKU is on sale. They are IsAnchor,
+	// NotInWarehouse, the shortfall, the Metadata of a bundle, and these fields of the policy: Paused, Deleted,
+	// Untracked, IsBundle, SaleStarts, SaleEnds and RestockExpectedAt. It is binary since format 9.
+	WithPolicies bool
+	// WithAllocations adds GrantedAllocations. It is binary since format 9.
+	WithAllocations bool
+}
+
+// ReportOf returns the report that Pack needs for one of the request's SKUs.
+func (r StockRequest) ReportOf(st *ledger.State, sku allocator.SKU) allocator.BucketReport {
+	report := st.BriefBucketReport(sku)
+	if r.WithPolicies && report.Policy.IsBundle {
+		report.Metadata = st.Metadata(sku)
+	}
+	if r.WithAllocations {
+		report.GrantedAllocations = st.AllocationsFrom(sku)
+	}
+	return report
+}
+
+// binarySince returns the oldest format whose nodes accept the request in a frame. An older node closes the connection.
+func (r StockRequest) binarySince() format.Version {
+	if r.WithPolicies || r.WithAllocations {
+		return format.Version9
+	}
+	return format.Version7
 }
 
 // StockResponse is the response to a StockRequest.
 type StockResponse struct {
-	Packed []byte // PackStock defines the encoding. The field is valid only if Reason is ReasonNone.
+	Packed []byte // StockRequest.Pack defines the encoding. The field is valid only if Reason is ReasonNone.
 	Reason Reason
 	Leader NodeID
 }
@@ -43,16 +72,9 @@ type StockResponse struct {
 //
 // Unlike ReadBucket, ReadStock does not wait for an election. It returns an *UnavailableError if the shard has no
 // reachable leader.
-func (d *Dispatcher) ReadStock(ctx context.Context, r StockRequest) (reports []allocator.BucketReport, err error) {
-	send := func(n Node) (Reason, NodeID, error) {
-		callCtx, cancel := d.contextWhileLeading(ctx, r.Shard, n)
-		defer cancel()
-		response, err := n.ReadStock(callCtx, r)
-		if err == nil && response.Reason == ReasonNone {
-			reports, err = UnpackStock(response.Packed, r.Shard, r.SKUs)
-		}
-		return response.Reason, response.Leader, err
-	}
+func (d *Dispatcher) ReadStock(ctx context.Context, r StockRequest) ([]allocator.BucketReport, error) {
+	reports := make([]allocator.BucketReport, len(r.SKUs))
+	send := d.stockSender(ctx, r, reports, 1)
 	for attempt := 0; attempt < stockReadAttempts && ctx.Err() == nil; attempt++ {
 		if d.readOnce(ctx, r.Shard, send) {
 			return reports, nil
@@ -61,8 +83,67 @@ func (d *Dispatcher) ReadStock(ctx context.Context, r StockRequest) (reports []a
 	return nil, d.unavailableError(r.Shard)
 }
 
+// AwaitStock is like ReadStock, but retries until ctx ends.
+func (d *Dispatcher) AwaitStock(ctx context.Context, r StockRequest) ([]allocator.BucketReport, error) {
+	reports := make([]allocator.BucketReport, len(r.SKUs))
+	if err := d.readFromLeader(ctx, r.Shard, d.stockSender(ctx, r, reports, 1)); err != nil {
+		return nil, err
+	}
+	return reports, nil
+}
+
+// ReadCuts sends a request to all active shards at once, whatever its Shard, and returns one result per SKU. It retries
+// until ctx ends, and then lists the shards that have not responded. The results have no WaitQueueLengths.
+func (d *Dispatcher) ReadCuts(ctx context.Context, r StockRequest) []SKUReadResult {
+	shards := d.dir.ActiveShards()
+	reports := make([]allocator.BucketReport, len(r.SKUs)*shards)
+	errs := make([]error, shards)
+	read := func(shard int) {
+		request := r
+		request.Shard = allocator.ShardID(shard)
+		errs[shard] = d.readFromLeader(ctx, request.Shard, d.stockSender(ctx, request, reports[shard:], shards))
+	}
+	var others sync.WaitGroup
+	for shard := 1; shard < shards; shard++ {
+		others.Go(func() { read(shard) })
+	}
+	read(0)
+	others.Wait()
+
+	var missing []allocator.ShardID
+	for shard, err := range errs {
+		if err != nil {
+			missing = append(missing, allocator.ShardID(shard))
+		}
+	}
+	all := make([]SKUReadResult, 0, len(r.SKUs))
+	for cut := range slices.Chunk(reports, shards) {
+		for _, shard := range slices.Backward(missing) {
+			cut = slices.Delete(cut, int(shard), int(shard)+1)
+		}
+		all = append(all, SKUReadResult{Cut: cut, MissingShards: missing})
+	}
+	return all
+}
+
+// stockSender returns the function that sends one attempt of a read. That function stores the reports as
+// StockRequest.unpack does.
+func (d *Dispatcher) stockSender(
+	ctx context.Context, r StockRequest, reports []allocator.BucketReport, stride int,
+) func(Node) (Reason, NodeID, error) {
+	return func(n Node) (Reason, NodeID, error) {
+		callCtx, cancel := d.contextWhileLeading(ctx, r.Shard, n)
+		defer cancel()
+		response, err := n.ReadStock(callCtx, r)
+		if err == nil && response.Reason == ReasonNone {
+			err = r.unpack(response.Packed, reports, stride)
+		}
+		return response.Reason, response.Leader, err
+	}
+}
+
 // contextWhileLeading returns a context that ends after stockReadTimeout, or when the directory names another leader
-// of the shard. A leader sends one call at a time to each shard, so a call to a frozen node must not outlast the
+// of the shard. Callers limit their concurrent calls to each shard, so a call to a frozen node must not outlast the
 // failover.
 func (d *Dispatcher) contextWhileLeading(
 	ctx context.Context, shard allocator.ShardID, leader Node,
@@ -85,8 +166,19 @@ func (d *Dispatcher) contextWhileLeading(
 
 // ReadStock implements Node.
 func (c *Client) ReadStock(ctx context.Context, r StockRequest) (StockResponse, error) {
-	if c.cfg.Format == nil || c.cfg.Format() < format.Version7 {
-		return readStockBeforeFormat7(ctx, c, r)
+	if c.cfg.Format == nil || c.cfg.Format() < r.binarySince() {
+		return readStockWithJSON(ctx, c, r)
+	}
+	if slices.ContainsFunc(r.SKUs, isInvalidSKU) { // The node would close the connection, which Raft shares.
+		return StockResponse{}, c.wrapError("stock", errLimitExceeded)
+	}
+	if r.WithPolicies {
+		select {
+		case c.policyReadSlots <- struct{}{}:
+			defer func() { <-c.policyReadSlots }()
+		case <-ctx.Done():
+			return StockResponse{}, c.wrapError("stock", ctx.Err())
+		}
 	}
 	conn := c.peer.CurrentConn()
 	if conn == nil {
@@ -100,6 +192,8 @@ func (c *Client) ReadStock(ctx context.Context, r StockRequest) (StockResponse, 
 	response, err := decodeStockResponse(body)
 	return response, c.wrapError("stock", err)
 }
+
+func isInvalidSKU(sku allocator.SKU) bool { return !allocator.ValidSKU(sku) }
 
 // pendingCall receives the response to one call.
 type pendingCall struct {
@@ -129,7 +223,7 @@ func callAndWait(ctx context.Context, conn *peernet.Conn, header peernet.Header,
 	}
 }
 
-// serveStockRead handles a stock read from another node on its own goroutine, because the read waits for a barrier.
+// serveStockRead handles a stock read from another node on its own goroutine, because the read can wait for a barrier.
 func serveStockRead(e *peernet.Endpoint, node Node, r peernet.Request) error {
 	request, err := decodeStockRequest(allocator.ShardID(r.Shard), r.Body)
 	if err != nil {

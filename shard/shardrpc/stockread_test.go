@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -35,6 +36,40 @@ func stockLevel(shard allocator.ShardID, sku allocator.SKU) allocator.BucketRepo
 	return report
 }
 
+// stockLevelWithOptions is like stockLevel, with all fields that the options of a request add. Shard 3 is the anchor.
+func stockLevelWithOptions(shard allocator.ShardID, sku allocator.SKU) allocator.BucketReport {
+	report := stockLevel(shard, sku)
+	if sku != "a" { // A shard needs no bucket of a SKU to have received an allocation from it.
+		report.GrantedAllocations = []allocator.TemporaryAllocation{{SKU: "target", SourceSKU: sku, BackAt: 1 << 41, Units: 8}}
+	}
+	if shard != 3 || !report.HasBucket {
+		return report
+	}
+	report.IsAnchor = true
+	report.NotInWarehouse = 11
+	report.UsesFormat5Rules = true
+	report.ShortfallSinceFormat5 = 9
+	report.Policy = allocator.Policy{SaleStarts: 1 << 40, SaleEnds: 1 << 42, RestockExpectedAt: 1 << 43}
+	switch sku {
+	case "a":
+		report.Policy.Paused = true
+	case "bb":
+		report.Policy.IsBundle = true
+		report.Metadata = []byte(`{"components":[]}`)
+	default:
+		report.Policy.Untracked = true
+	}
+	return report
+}
+
+// levelFor returns the function that provides the reports for a request that has all options or none.
+func levelFor(shard allocator.ShardID, withOptions bool) func(allocator.SKU) allocator.BucketReport {
+	if withOptions {
+		return func(sku allocator.SKU) allocator.BucketReport { return stockLevelWithOptions(shard, sku) }
+	}
+	return func(sku allocator.SKU) allocator.BucketReport { return stockLevel(shard, sku) }
+}
+
 // stockNode returns a node that responds like a node of the given format version.
 func stockNode(t *testing.T, version int, requests *atomic.Int64) *fakeNode {
 	return &fakeNode{buckets: func(request BucketsRequest) (responses []BucketResponse, _ error) {
@@ -43,10 +78,10 @@ func stockNode(t *testing.T, version int, requests *atomic.Int64) *fakeNode {
 			t.Errorf("expected a linearizable read, got %+v", request)
 		}
 		for _, shard := range request.Shards {
-			level := func(sku allocator.SKU) allocator.BucketReport { return stockLevel(shard, sku) }
+			level := levelFor(shard, request.WithGrantedAllocations)
 			first := level(request.SKU)
 			answer := BucketResponse{Shard: shard, Report: &first}
-			if version >= 6 {
+			if version >= 6 && request.PackExtraSKUs {
 				answer.PackedExtraSKUs = PackStock(request.ExtraSKUs, level)
 			} else if version >= 4 {
 				for _, sku := range request.ExtraSKUs {
@@ -68,7 +103,7 @@ func TestReadStockFromNodesOfOlderFormats(t *testing.T) {
 		t.Run(fmt.Sprint("format ", version), func(t *testing.T) {
 			var requests atomic.Int64
 			request := StockRequest{Shard: 3, SKUs: skus, Strong: true}
-			response, err := readStockBeforeFormat7(t.Context(), stockNode(t, version, &requests), request)
+			response, err := readStockWithJSON(t.Context(), stockNode(t, version, &requests), request)
 			if err != nil || requests.Load() != wantRequests {
 				t.Fatalf("the read returned %v after %d requests, want success after %d", err, requests.Load(), wantRequests)
 			}
@@ -88,7 +123,7 @@ func TestReadStockOfOlderFormatNoticesASplit(t *testing.T) {
 		return []BucketResponse{{Report: &report, ExtraSKUReports: extra}}, nil
 	}}
 	skus := slices.Repeat([]allocator.SKU{"a"}, MaxSKUsPerBucketsRequest+1)
-	response, err := readStockBeforeFormat7(t.Context(), node, StockRequest{SKUs: skus})
+	response, err := readStockWithJSON(t.Context(), node, StockRequest{SKUs: skus})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,15 +136,15 @@ func TestReadStockOfOlderFormatNoticesASplit(t *testing.T) {
 	}
 }
 
-// checkStock checks that a response has the result of stockLevel for each SKU.
+// checkStock checks that a response has the result of levelFor for each SKU.
 func checkStock(t *testing.T, request StockRequest, response StockResponse) {
 	t.Helper()
-	reports, err := UnpackStock(response.Packed, request.Shard, request.SKUs)
-	if err != nil {
+	reports := make([]allocator.BucketReport, len(request.SKUs))
+	if err := request.unpack(response.Packed, reports, 1); err != nil {
 		t.Fatal(err)
 	}
 	for i, sku := range request.SKUs {
-		if want := stockLevel(request.Shard, sku); !reflect.DeepEqual(reports[i], want) {
+		if want := levelFor(request.Shard, request.WithPolicies)(sku); !reflect.DeepEqual(reports[i], want) {
 			t.Fatalf("got the report %+v, want %+v", reports[i], want)
 		}
 	}
@@ -117,9 +152,11 @@ func checkStock(t *testing.T, request StockRequest, response StockResponse) {
 
 // respondWithStock responds like a node of the current format.
 func respondWithStock(_ context.Context, r StockRequest) (StockResponse, error) {
-	level := func(sku allocator.SKU) allocator.BucketReport { return stockLevel(r.Shard, sku) }
-	return StockResponse{Packed: PackStock(r.SKUs, level)}, nil
+	return StockResponse{Packed: r.Pack(levelFor(r.Shard, r.WithPolicies))}, nil
 }
+
+// stockRequestWithOptions is a request to the anchor shard that has all options.
+var stockRequestWithOptions = StockRequest{Shard: 3, SKUs: stockSKUs, Strong: true, WithPolicies: true, WithAllocations: true}
 
 func TestStockReadSurvivesEncoding(t *testing.T) {
 	want := StockRequest{Shard: 3, SKUs: append([]allocator.SKU{"größe 41"}, stockSKUs...), Strong: true}
@@ -175,6 +212,96 @@ func TestReadStockLeavesAFrozenLeader(t *testing.T) {
 	})
 }
 
+// TestReadCutsSurvivesAFailover reads while shard 0 has no leader, or a frozen one.
+func TestReadCutsSurvivesAFailover(t *testing.T) {
+	for name, fail := range map[string]func(context.Context) (StockResponse, error){
+		"election": func(context.Context) (StockResponse, error) { return StockResponse{Reason: ReasonNotLeader}, nil },
+		"frozen leader": func(ctx context.Context) (StockResponse, error) {
+			<-ctx.Done()
+			return StockResponse{}, ctx.Err()
+		},
+	} {
+		simtime.Test(t, func(t *testing.T) {
+			failoverAt := time.Now().Add(1050 * time.Millisecond)
+			stock := func(ctx context.Context, r StockRequest) (StockResponse, error) {
+				if r.Shard == 0 && time.Now().Before(failoverAt) {
+					return fail(ctx)
+				}
+				return respondWithStock(ctx, r)
+			}
+			d := newTwoNodeDispatcher(&fakeNode{stock: stock}, &fakeNode{stock: stock})
+			defer d.Directory().Close()
+			synctest.Wait()
+			failed, _, _ := d.Directory().Leader(0)
+			others := slices.DeleteFunc(d.Directory().Members(), func(id NodeID) bool { return id == failed })
+			time.AfterFunc(time.Until(failoverAt), func() { d.Directory().LearnLeader(0, others[0]) })
+
+			checkCuts := func(timeout time.Duration, wantMissing []allocator.ShardID) {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				cuts := d.ReadCuts(ctx, stockRequestWithOptions)
+				for i, sku := range stockSKUs {
+					want := SKUReadResult{MissingShards: wantMissing}
+					for shard := len(wantMissing); shard < d.Directory().ActiveShards(); shard++ {
+						want.Cut = append(want.Cut, stockLevelWithOptions(allocator.ShardID(shard), sku))
+					}
+					if !reflect.DeepEqual(cuts[i], want) {
+						t.Errorf("%s: ReadCuts returned %+v, want %+v", name, cuts[i], want)
+					}
+				}
+			}
+			checkCuts(500*time.Millisecond, []allocator.ShardID{0})
+			checkCuts(time.Second, nil)
+		})
+	}
+}
+
+// TestPolicyReadsOfAClientAreLimited checks that a crowd's reads wait in the caller, and that a leader's read passes them.
+func TestPolicyReadsOfAClientAreLimited(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		var received atomic.Int64
+		resume := make(chan struct{})
+		node := &fakeNode{status: leaderStatus("n1", 1, 0)}
+		node.stock = func(ctx context.Context, r StockRequest) (StockResponse, error) {
+			if r.WithPolicies {
+				received.Add(1)
+				<-resume
+			}
+			return respondWithStock(ctx, r)
+		}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		c.cfg.Format = func() format.Version { return format.Newest }
+		read := func(r StockRequest) {
+			if _, err := c.ReadStock(t.Context(), r); err != nil {
+				t.Errorf("ReadStock returned %v, want success", err)
+			}
+		}
+		var crowd sync.WaitGroup
+		for range 2 * maxPolicyReadsPerClient {
+			crowd.Go(func() { read(stockRequestWithOptions) })
+		}
+		time.Sleep(100 * time.Millisecond)
+		read(StockRequest{SKUs: stockSKUs})
+		if got := received.Load(); got != maxPolicyReadsPerClient {
+			t.Errorf("the node has received %d reads, want %d", got, maxPolicyReadsPerClient)
+		}
+		close(resume)
+		crowd.Wait()
+	})
+}
+
+func TestInvalidSKUKeepsTheConnectionOpen(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		node := &fakeNode{status: leaderStatus("n1", 1, 0), stock: respondWithStock}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		c.cfg.Format = func() format.Version { return format.Newest }
+		conn := c.peer.CurrentConn()
+		if _, err := c.ReadStock(t.Context(), StockRequest{SKUs: []allocator.SKU{""}}); err == nil || conn.IsClosed() {
+			t.Errorf("ReadStock returned %v and closed the connection: %v, want an error and false", err, conn.IsClosed())
+		}
+	})
+}
+
 func TestMalformedStockReadsAreRejected(t *testing.T) {
 	packed := PackStock(stockSKUs, func(sku allocator.SKU) allocator.BucketReport { return stockLevel(0, sku) })
 	malformed := [][]byte{append(slices.Clone(packed), 0), {2, 2, 0xfe, 0xff, 0xff, 0x7f}, {2, 2, 3}}
@@ -186,8 +313,15 @@ func TestMalformedStockReadsAreRejected(t *testing.T) {
 			t.Errorf("the stock %x was accepted, want an error", data)
 		}
 	}
+	withOptions, _ := respondWithStock(t.Context(), stockRequestWithOptions)
+	for size := range withOptions.Packed {
+		reports := make([]allocator.BucketReport, len(stockSKUs))
+		if err := stockRequestWithOptions.unpack(withOptions.Packed[:size], reports, 1); err == nil {
+			t.Errorf("the first %d bytes of the stock with options were accepted, want an error", size)
+		}
+	}
 	tooMany := "\x01" + strings.Repeat("\x00a", MaxSKUsPerStockRead+1)
-	for _, data := range []string{"", "\x01", "\x01\x00", "\x02\x00a", "\x01ab", "\x01\x00a\x00", tooMany} {
+	for _, data := range []string{"", "\x01", "\x01\x00", "\x08\x00a", "\x01ab", "\x01\x00a\x00", tooMany} {
 		if _, err := decodeStockRequest(0, []byte(data)); err == nil {
 			t.Errorf("the request %.20q was accepted, want an error", data)
 		}
@@ -202,10 +336,12 @@ func TestMalformedStockReadsAreRejected(t *testing.T) {
 // FuzzStockRead decodes arbitrary data as the request and as the response of a stock read. An accepted request must
 // survive encoding, and accepted reports must be safe to add up.
 func FuzzStockRead(f *testing.F) {
-	request := StockRequest{SKUs: stockSKUs, Strong: true}
-	success, _ := respondWithStock(f.Context(), request)
-	f.Add(encodeStockRequest(request))
-	f.Add(encodeStockResponse(success))
+	requests := []StockRequest{{SKUs: stockSKUs, Strong: true}, stockRequestWithOptions}
+	for _, request := range requests {
+		success, _ := respondWithStock(f.Context(), request)
+		f.Add(encodeStockRequest(request))
+		f.Add(encodeStockResponse(success))
+	}
 	f.Add(encodeStockResponse(StockResponse{Reason: ReasonNotLeader, Leader: "n2"}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		fuzzing.CheckAllocationBound(t, data, requestPerByte, baseBytes, func() {
@@ -213,34 +349,48 @@ func FuzzStockRead(f *testing.F) {
 				t.Errorf("the request %q was decoded as %+v, which has another encoding", data, decoded)
 			}
 			response, _ := decodeStockResponse(data)
-			reports, _ := UnpackStock(response.Packed, 0, stockSKUs)
-			for _, report := range reports {
-				cut := allocator.Cut{report, report}
-				cut[1].Shard = 1
-				cut.MissesNoUnits()
-				cut.OnHand()
+			for _, request := range requests {
+				reports := make([]allocator.BucketReport, len(stockSKUs))
+				if request.unpack(response.Packed, reports, 1) != nil {
+					continue
+				}
+				for _, report := range reports {
+					cut := allocator.Cut{report, report}
+					cut[0].Shard, cut[1].Shard = 0, 1
+					cut.MissesNoUnits()
+					cut.OnHand()
+				}
 			}
 		})
 	})
 }
 
-// TestStockFrameNeedsFormat7 checks which request a node receives. An older node would close the connection.
-func TestStockFrameNeedsFormat7(t *testing.T) {
-	for version, wantBucketRequests := range map[format.Version]int64{format.Version6: 1, format.Version7: 0} {
+// TestStockFrameNeedsItsFormat checks which request a node receives. An older node would close the connection.
+func TestStockFrameNeedsItsFormat(t *testing.T) {
+	plain := StockRequest{Shard: 3, SKUs: stockSKUs, Strong: true}
+	for _, row := range []struct {
+		version            format.Version
+		request            StockRequest
+		wantBucketRequests int64
+	}{
+		{format.Version6, plain, 1},
+		{format.Version7, plain, 0},
+		{format.Version8, stockRequestWithOptions, 1},
+		{format.Version9, stockRequestWithOptions, 0},
+	} {
 		simtime.Test(t, func(t *testing.T) {
 			var bucketRequests atomic.Int64
-			node := stockNode(t, 6, &bucketRequests)
+			node := stockNode(t, int(row.version), &bucketRequests)
 			node.status = leaderStatus("n1", 1, 0)
 			node.stock = respondWithStock
 			c := waitConnected(t, startServer(t, node).client(t, "n1"))
-			c.cfg.Format = func() format.Version { return version }
-			request := StockRequest{Shard: 3, SKUs: stockSKUs, Strong: true}
-			response, err := c.ReadStock(t.Context(), request)
-			if err != nil || bucketRequests.Load() != wantBucketRequests {
+			c.cfg.Format = func() format.Version { return row.version }
+			response, err := c.ReadStock(t.Context(), row.request)
+			if err != nil || bucketRequests.Load() != row.wantBucketRequests {
 				t.Fatalf("format %d: ReadStock returned %v after %d requests for buckets, want success after %d",
-					version, err, bucketRequests.Load(), wantBucketRequests)
+					row.version, err, bucketRequests.Load(), row.wantBucketRequests)
 			}
-			checkStock(t, request, response)
+			checkStock(t, row.request, response)
 		})
 	}
 }
