@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"math"
 	"slices"
 	"time"
@@ -117,28 +116,6 @@ func (r *core) listBundles(ctx context.Context) (all []allocator.SKU, err error)
 	return all, nil
 }
 
-// bundleAvailability is a bundle whose availability is being computed from its components.
-type bundleAvailability struct {
-	components []api.Component
-	result     *api.Availability // The result, which fillBundleAvailability completes.
-	// The number of bundles that the components' stock allows, whether or not they are on sale.
-	maxBundles int64
-}
-
-// bundleList collects the bundles among the SKUs of a read, for fillBundleAvailability.
-type bundleList []bundleAvailability
-
-// appendIfBundle appends the SKU of a cut to the list if that SKU is a bundle.
-func (b bundleList) appendIfBundle(cut allocator.Cut, result *api.Availability) bundleList {
-	for i := range cut {
-		if anchor := &cut[i]; anchor.HasBucket && anchor.IsAnchor && anchor.Policy.IsBundle {
-			components, _ := ComponentsAndMetadata(anchor)
-			b = append(b, bundleAvailability{components: components, result: result})
-		}
-	}
-	return b
-}
-
 // componentAccessCheckKey is the context key of the function that WithComponentAccessCheck stores.
 type componentAccessCheckKey struct{}
 
@@ -148,54 +125,49 @@ func WithComponentAccessCheck(ctx context.Context, check func(sku string) error)
 	return context.WithValue(ctx, componentAccessCheckKey{}, check)
 }
 
-// fillBundleAvailability reads the components of the bundles, and limits each bundle's availability to what its
-// components allow.
-func (r *stockOps) fillBundleAvailability(ctx context.Context, bundles bundleList, strong bool) (err error) {
-	parts := make(map[allocator.SKU]shardrpc.SKUReadResult)
-	for _, b := range bundles {
-		for _, c := range b.components {
-			parts[allocator.SKU(c.SKU)] = shardrpc.SKUReadResult{}
-		}
+// bundleAvailability reads the components of a bundle, and returns the bundle's availability.
+func (r *core) bundleAvailability(
+	ctx context.Context, sku allocator.SKU, bundle *stockLevel, read levelReader,
+) (api.Availability, error) {
+	levels := stockLevels{sku: bundle}
+	if err := levels.readComponents(ctx, read); err != nil {
+		return api.Availability{}, err
 	}
-	asOf := r.logTime()
-	if strong {
-		for sku := range parts {
-			parts[sku], err = r.readExactCut(ctx, sku, true)
-			if err != nil {
-				return err
-			}
-		}
-	} else {
-		skus := slices.Collect(maps.Keys(parts))
-		err = r.forEachCut(ctx, skus, func(sku allocator.SKU, cut shardrpc.SKUReadResult, _ time.Time) {
-			cut.WaitQueueLengths = nil
-			parts[sku] = cut
-		})
-		if err != nil {
-			return err
-		}
+	a := r.computeAvailability(sku, 1, bundle)
+	r.limitByComponents(&a, bundle.components, levels)
+	return a, nil
+}
+
+// availableBundles returns the number of bundles that the components' stock allows, whether or not they are on sale.
+func availableBundles(components []api.Component, levels stockLevels) int64 {
+	bundles := int64(math.MaxInt64)
+	for _, c := range components {
+		bundles = min(bundles, levels[allocator.SKU(c.SKU)].availableSets(allocator.Quantity(c.Quantity)))
 	}
-	for i := range bundles {
-		b := &bundles[i]
-		// Start without any limit. Each component then lowers the values.
-		b.maxBundles = math.MaxInt64
-		b.result.Available = math.MaxInt64
-		b.result.InStock = math.MaxInt64
-		b.result.SoldOut = false
-		b.result.MayReturn = true
-		b.result.Tracked = new(false)
-		for _, c := range b.components {
-			sku := allocator.SKU(c.SKU)
-			b.maxBundles = min(b.maxBundles, availableSets(parts[sku].Cut, allocator.Quantity(c.Quantity)))
-			part, err := r.computeAvailability(sku, allocator.Quantity(c.Quantity), parts[sku], asOf)
-			if err != nil { // The component was deleted in the meantime.
-				part = api.Availability{Status: api.SaleSoldOut, SoldOut: true}
-			}
-			limitByComponent(b.result, &part)
-		}
-		b.result.MayReturn = b.result.MayReturn && b.result.SoldOut
+	return bundles
+}
+
+// limitByComponents limits the availability of a bundle to what its components allow. It does nothing for a SKU without
+// components.
+func (r *core) limitByComponents(a *api.Availability, components []api.Component, levels stockLevels) {
+	if len(components) == 0 {
+		return
 	}
-	return nil
+	// Start without any limit. Each component then lowers the values.
+	a.Available = math.MaxInt64
+	a.InStock = math.MaxInt64
+	a.SoldOut = false
+	a.MayReturn = true
+	a.Tracked = new(false)
+	for _, c := range components {
+		sku := allocator.SKU(c.SKU)
+		part := api.Availability{Status: api.SaleSoldOut, SoldOut: true, AsOf: a.AsOf}
+		if level := levels[sku]; level != nil { // Otherwise, the component was deleted in the meantime.
+			part = r.computeAvailability(sku, allocator.Quantity(c.Quantity), level)
+		}
+		limitByComponent(a, &part)
+	}
+	a.MayReturn = a.MayReturn && a.SoldOut
 }
 
 // saleStatusPrecedence orders the sale statuses. A bundle gets the earliest status that it or any component has.
@@ -218,6 +190,7 @@ func limitByComponent(a, part *api.Availability) {
 	}
 	a.SoldOut = a.SoldOut || part.SoldOut
 	a.MayReturn = a.MayReturn && (part.MayReturn || !part.SoldOut)
+	a.AsOf = min(a.AsOf, part.AsOf)
 	a.OpensAt = max(a.OpensAt, part.OpensAt)
 	if a.EndsAt == 0 || part.EndsAt != 0 && part.EndsAt < a.EndsAt {
 		a.EndsAt = part.EndsAt

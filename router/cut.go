@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"stockade/allocator"
@@ -58,10 +59,20 @@ func unitsCountedTwice(cut allocator.Cut) (units allocator.Quantity) {
 	return units
 }
 
-// availableWithoutDoubleCounting returns the available units of a cut that may be inexact, without counting any unit
-// twice.
-func availableWithoutDoubleCounting(cut allocator.Cut) allocator.Quantity {
-	return max(0, cut.Available()-unitsCountedTwice(cut))
+// anchorReportIn returns the report of the anchor shard, or nil if no anchor shard knows the SKU.
+func anchorReportIn(cut allocator.Cut) *allocator.BucketReport {
+	for i := range cut {
+		if cut[i].HasBucket && cut[i].IsAnchor {
+			return &cut[i]
+		}
+	}
+	return nil
+}
+
+// canProveSellout reports whether a new request certainly gets no more units than the cut has available or in transit.
+// That requires that no request is waiting, which would be served first.
+func canProveSellout(cut shardrpc.SKUReadResult) bool {
+	return cut.MissesNoUnits() && !slices.ContainsFunc(cut.WaitQueueLengths, func(n int) bool { return n > 0 })
 }
 
 // readCut reads a SKU once from all active shards. The cut may be inexact.

@@ -38,6 +38,10 @@ func (r *core) forEachCut(
 // while the other is on the network.
 const maxConcurrentCutBatches = 2
 
+// callbackCheckInterval is how often a slow batch looks for asynchronous callers whose context has ended. It replaces
+// a timer for each caller.
+const callbackCheckInterval = 10 * time.Millisecond
+
 // cutBatcher combines concurrent reads of stock levels into batches, so that each read gets cheaper as the load
 // grows. It is safe for concurrent use.
 type cutBatcher struct {
@@ -56,22 +60,77 @@ type cutBatch struct {
 	done       chan struct{}
 	cuts       []shardrpc.SKUReadResult // It is set before done is closed.
 
-	waitingCallers int // The number of callers that still wait. cutBatcher.mu guards it.
+	// cutBatcher.mu guards the following fields.
+	waitingCallers int // The number of callers that still wait, including the callbacks.
+	callbacks      []cutCallback
+	callbackCheck  *time.Timer // It is nil until the batch has a callback.
+}
+
+// cutCallback is a caller of readAsync.
+type cutCallback struct {
+	ctx      context.Context
+	deadline time.Time
+	index    int // The index of the SKU in the batch.
+	done     func(cut shardrpc.SKUReadResult, ok bool)
 }
 
 // read returns the shards' reports on a SKU, from a read that starts after the call. It returns false if ctx ends
 // first.
 func (b *cutBatcher) read(ctx context.Context, sku allocator.SKU) (cut shardrpc.SKUReadResult, ok bool) {
+	b.mu.Lock()
 	batch, index := b.enqueue(sku)
+	b.mu.Unlock()
 	return b.await(ctx, batch, index)
+}
+
+// readAsync is like read, but passes the result to done, which must not block. ctx needs no timer for its deadline.
+func (b *cutBatcher) readAsync(ctx context.Context, sku allocator.SKU, done func(cut shardrpc.SKUReadResult, ok bool)) {
+	deadline, ok := ctx.Deadline()
+	if !ok {
+		deadline = time.Now().Add(b.timeout)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	batch, index := b.enqueue(sku)
+	batch.callbacks = append(batch.callbacks, cutCallback{ctx: ctx, deadline: deadline, index: index, done: done})
+	switch {
+	case batch.callbackCheck == nil:
+		batch.callbackCheck = time.AfterFunc(callbackCheckInterval, func() { b.failEndedCallbacks(batch) })
+	case len(batch.callbacks) == 1: // The earlier callbacks have failed, which stopped the checks.
+		batch.callbackCheck.Reset(callbackCheckInterval)
+	}
+}
+
+// failEndedCallbacks fails the callbacks of a batch whose context has ended. It runs again while others remain.
+func (b *cutBatcher) failEndedCallbacks(batch *cutBatch) {
+	now := time.Now()
+	var ended []cutCallback
+	b.mu.Lock()
+	batch.callbacks = slices.DeleteFunc(batch.callbacks, func(c cutCallback) bool {
+		hasEnded := c.ctx.Err() != nil || !now.Before(c.deadline)
+		if hasEnded {
+			ended = append(ended, c)
+		}
+		return hasEnded
+	})
+	batch.waitingCallers -= len(ended)
+	if len(batch.callbacks) > 0 {
+		batch.callbackCheck.Reset(callbackCheckInterval)
+	}
+	b.mu.Unlock()
+	for _, c := range ended {
+		c.done(shardrpc.SKUReadResult{}, false)
+	}
 }
 
 // readAll is like read for several SKUs, which it reads concurrently.
 func (b *cutBatcher) readAll(ctx context.Context, skus []allocator.SKU) (cuts []shardrpc.SKUReadResult, ok bool) {
 	batches, indexes := make([]*cutBatch, len(skus)), make([]int, len(skus))
+	b.mu.Lock()
 	for i, sku := range skus {
 		batches[i], indexes[i] = b.enqueue(sku)
 	}
+	b.mu.Unlock()
 	for i := range skus { // The loop continues after ctx has ended, so that every batch loses this caller.
 		if cut, ok := b.await(ctx, batches[i], indexes[i]); ok {
 			cuts = append(cuts, cut)
@@ -94,10 +153,8 @@ func (b *cutBatcher) await(ctx context.Context, batch *cutBatch, index int) (cut
 }
 
 // enqueue adds a SKU to the last batch that has not started, and starts a goroutine for it if the limit allows. It
-// returns the batch and the SKU's index in it.
+// returns the batch and the SKU's index in it. The caller must hold b.mu.
 func (b *cutBatcher) enqueue(sku allocator.SKU) (batch *cutBatch, index int) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
 	if n := len(b.queued); n == 0 || len(b.queued[n-1].skus) == shardrpc.MaxSKUsPerBucketsRequest {
 		b.queued = append(b.queued, &cutBatch{indexBySKU: make(map[allocator.SKU]int), done: make(chan struct{})})
 	}
@@ -123,7 +180,21 @@ func (b *cutBatcher) run() {
 		next.cuts = b.fetch(ctx, next.skus)
 		cancel()
 		close(next.done)
+		for _, c := range b.takeCallbacks(next) {
+			c.done(next.cuts[c.index], true)
+		}
 	}
+}
+
+// takeCallbacks removes and returns the callbacks of a batch that is complete.
+func (b *cutBatcher) takeCallbacks(batch *cutBatch) (callbacks []cutCallback) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if batch.callbackCheck != nil {
+		batch.callbackCheck.Stop()
+	}
+	callbacks, batch.callbacks = batch.callbacks, nil
+	return callbacks
 }
 
 // nextBatch dequeues the next batch for which a caller still waits. If there is none, it returns nil and counts the

@@ -80,3 +80,43 @@ func TestCutBatcherSkipsAbandonedBatches(t *testing.T) {
 		}
 	})
 }
+
+// TestCutBatcherEndsAsyncReadsWithTheirContexts checks the callers of a slow batch, which have no timers of their own.
+func TestCutBatcherEndsAsyncReadsWithTheirContexts(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const fetchTime = time.Second
+		var fetches atomic.Int64
+		b := &cutBatcher{timeout: 2 * fetchTime, fetch: func(_ context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
+			fetches.Add(1)
+			time.Sleep(fetchTime)
+			return make([]shardrpc.SKUReadResult, len(skus))
+		}}
+		var calls sync.WaitGroup
+		read := func(ctx context.Context, wantOK bool, wantAfter time.Duration) {
+			began := time.Now()
+			calls.Add(1)
+			b.readAsync(ctx, "a", func(_ shardrpc.SKUReadResult, ok bool) {
+				defer calls.Done()
+				if took := time.Since(began); ok != wantOK || took < wantAfter || took > wantAfter+callbackCheckInterval {
+					t.Errorf("the read returned %v after %v, want %v after %v", ok, took, wantOK, wantAfter)
+				}
+			})
+			synctest.Wait()
+		}
+		for range maxConcurrentCutBatches {
+			read(t.Context(), true, fetchTime)
+		}
+		canceled, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(25*time.Millisecond, cancel)
+		read(canceled, false, 25*time.Millisecond)
+		time.Sleep(100 * time.Millisecond) // The queued batch has no callbacks for a while.
+		short, cancel := context.WithTimeout(t.Context(), 75*time.Millisecond)
+		defer cancel()
+		read(short, false, 75*time.Millisecond)
+		calls.Wait()
+		synctest.Wait()
+		if got := fetches.Load(); got != maxConcurrentCutBatches {
+			t.Errorf("%d batches were fetched, want %d, without the one whose callers have left", got, maxConcurrentCutBatches)
+		}
+	})
+}

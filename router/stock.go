@@ -17,6 +17,7 @@ type stockOps struct {
 	*core
 	cutReads        *cutBatcher
 	allocationReads *cutBatcher // Its reports include GrantedAllocations.
+	hotSKUs         *hotSKUs
 }
 
 func newStockOps(r *core) stockOps {
@@ -24,6 +25,7 @@ func newStockOps(r *core) stockOps {
 		core:            r,
 		cutReads:        &cutBatcher{timeout: r.defaultTimeout, fetch: r.readCuts},
 		allocationReads: &cutBatcher{timeout: r.defaultTimeout, fetch: r.readCutsWithAllocations},
+		hotSKUs:         &hotSKUs{viewed: make(map[allocator.SKU]*viewedSKU)},
 	}
 }
 
@@ -49,11 +51,19 @@ func (r *stockOps) Stock(ctx context.Context, sku string, strong bool) (s Stock,
 	if err == nil {
 		s, err = stockOf(allocator.SKU(sku), all, asOf)
 	}
-	if err == nil {
-		a := api.Availability{Status: api.SaleOn}
-		err = r.fillBundleAvailability(ctx, bundleList{}.appendIfBundle(all.Cut, &a), strong)
-		s.bundleAvailable = a.Available
+	if err != nil || !s.Anchor.Policy.IsBundle {
+		return s, err
 	}
+	read := r.readCurrentLevels
+	if strong {
+		read = r.readStrongLevels
+	}
+	bundle := stockLevelOf(all, asOf)
+	levels := stockLevels{s.Anchor.SKU: bundle}
+	err = levels.readComponents(ctx, read)
+	a := api.Availability{Status: api.SaleOn} // The bundle's own status does not count.
+	r.limitByComponents(&a, bundle.components, levels)
+	s.bundleAvailable = a.Available
 	return s, err
 }
 
@@ -135,34 +145,20 @@ func (r *stockOps) SKUDocuments(ctx context.Context, skus []allocator.SKU) ([]ap
 
 // stockOf builds a Stock from the shards' reports. It returns a *Rejection if no anchor shard knows the SKU.
 func stockOf(sku allocator.SKU, all shardrpc.SKUReadResult, asOf time.Time) (Stock, error) {
-	for i := range all.Cut {
-		if all.Cut[i].HasBucket && all.Cut[i].IsAnchor {
-			return Stock{SKUReadResult: all, Anchor: &all.Cut[i], AsOf: asOf}, nil
-		}
+	if anchor := anchorReportIn(all.Cut); anchor != nil {
+		return Stock{SKUReadResult: all, Anchor: anchor, AsOf: asOf}, nil
 	}
 	return Stock{}, &Rejection{Code: allocator.CodeSKUNotFound, SKU: sku}
 }
 
-// SoldOut reports whether a new request certainly gets no unit. That requires that no unit is in any bucket or in
-// transit, and that no request is waiting, which would be served first.
-func (s *Stock) SoldOut() bool { return s.isSoldOutFor(1) }
+// SoldOut reports whether a new request certainly gets no unit.
+func (s *Stock) SoldOut() bool {
+	return !s.Anchor.Policy.Untracked && s.AvailableOrInTransit() < 1 && canProveSellout(s.SKUReadResult)
+}
 
 // HasShipments reports whether any shipment of the SKU was ever reported.
 func (s *Stock) HasShipments() bool {
 	return slices.ContainsFunc(s.Cut, func(b allocator.BucketReport) bool { return b.ShipmentsReported })
-}
-
-// isSoldOutFor is like SoldOut, for a request for the given number of units.
-func (s *Stock) isSoldOutFor(units allocator.Quantity) bool {
-	if s.Anchor.Policy.Untracked {
-		return false
-	}
-	for _, n := range s.WaitQueueLengths {
-		if n > 0 {
-			return false
-		}
-	}
-	return s.MissesNoUnits() && s.AvailableOrInTransit() < units
 }
 
 // TotalLevels returns the SKU's stock levels, summed over all shards.

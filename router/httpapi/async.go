@@ -5,6 +5,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router"
+	"stockade/router/api"
 )
 
 // errResponsePending is returned by a handler that responds asynchronously. The handler must arrange for
@@ -24,6 +25,10 @@ type asyncResponse struct {
 	onReservationResult func(allocator.Result, error)
 	outcome             router.BatchOutcome   // outcome holds the arguments of onReservationResult.
 	inFlight            router.PendingRequest // inFlight must be abandoned if the client disconnects.
+
+	// onAvailability is the router's callback for the result of an availability read.
+	onAvailability func(api.Availability, error)
+	availability   api.Availability // availability and outcome.Err hold the arguments of onAvailability.
 }
 
 // initAsyncCallbacks creates the channel and the callbacks of a new call's asyncResponse.
@@ -34,6 +39,11 @@ func (c *call) initAsyncCallbacks() {
 	c.onReservationResult = func(res allocator.Result, err error) {
 		c.outcome = router.BatchOutcome{Result: res, Err: err}
 		c.scheduleResponder(respond)
+	}
+	respondWithAvailability := c.writeAvailability
+	c.onAvailability = func(a api.Availability, err error) {
+		c.availability, c.outcome.Err = a, err
+		c.scheduleResponder(respondWithAvailability)
 	}
 }
 

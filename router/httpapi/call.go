@@ -9,6 +9,7 @@ import (
 	"stockade/internal/trace"
 	"stockade/raftfsm/format"
 	"stockade/router"
+	"stockade/router/api"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/input"
 )
@@ -73,6 +74,7 @@ func (c *call) release() {
 	c.runOnLoop = nil
 	c.loopResponder = nil
 	c.outcome = router.BatchOutcome{}
+	c.availability = api.Availability{}
 	c.inFlight = router.PendingRequest{}
 	c.copiedHead.Clear()
 	c.principal, c.record = principal{}, requestRecord{}

@@ -10,8 +10,9 @@ import (
 	"stockade/router/api"
 )
 
-// This file encodes the two most frequent responses by hand: a reservation, and the rejection for insufficient
-// stock. That takes a sixth of the time that the json package needs. Tests check that both produce the same bytes.
+// This file encodes the most frequent responses by hand: a reservation, an availability, and the rejection for
+// insufficient stock. That takes a sixth of the time that the json package needs. Tests check that both produce the
+// same bytes.
 
 // appendString appends a JSON string. It replaces invalid UTF-8, which the decoder does not accept in requests
 // anyway.
@@ -76,6 +77,35 @@ func appendLines(b []byte, lines []allocator.Line) []byte {
 		b = append(b, '}')
 	}
 	return append(b, ']')
+}
+
+// appendAvailability appends an availability in the JSON form of api.Availability.
+func appendAvailability(b []byte, a *api.Availability) []byte {
+	if len(a.Shards) > 0 {
+		return appendJSON(b, a)
+	}
+	b = appendString(append(b, `{"sku":`...), a.SKU)
+	b = appendString(append(b, `,"status":`...), string(a.Status))
+	b = strconv.AppendInt(append(b, `,"available":`...), a.Available, 10)
+	b = strconv.AppendInt(append(b, `,"in_stock":`...), a.InStock, 10)
+	b = strconv.AppendBool(append(b, `,"sold_out":`...), a.SoldOut)
+	b = strconv.AppendBool(append(b, `,"may_return":`...), a.MayReturn)
+	b = appendOptionalTime(b, `,"opens_at":`, a.OpensAt)
+	b = appendOptionalTime(b, `,"ends_at":`, a.EndsAt)
+	b = appendOptionalTime(b, `,"expected_at":`, a.ExpectedAt)
+	b = appendTime(b, `,"as_of":`, allocator.Millis(a.AsOf))
+	if a.Tracked != nil {
+		b = strconv.AppendBool(append(b, `,"tracked":`...), *a.Tracked)
+	}
+	return append(b, '}')
+}
+
+// appendOptionalTime is like appendTime, but omits a time that is not set.
+func appendOptionalTime(b []byte, name string, at api.Time) []byte {
+	if at == 0 {
+		return b
+	}
+	return appendTime(b, name, allocator.Millis(at))
 }
 
 // appendOptionalString appends a string field unless its value is empty. name includes the comma, quotes and colon.

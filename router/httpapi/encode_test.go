@@ -40,6 +40,16 @@ func TestAppendProblem(t *testing.T) {
 	})
 }
 
+// TestAppendAvailability checks for random availabilities that the handwritten encoder matches the json package.
+func TestAppendAvailability(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		a := rapid.Make[api.Availability]().Draw(t, "availability")
+		checkMatchesJSONPackage(t, appendAvailability(nil, &a), a)
+		a.Shards = nil
+		checkMatchesJSONPackage(t, appendAvailability(nil, &a), a)
+	})
+}
+
 // checkMatchesJSONPackage fails unless got equals the json package's encoding of document.
 func checkMatchesJSONPackage[T any](t *rapid.T, got []byte, document T) {
 	want, err := json.Marshal(&document)

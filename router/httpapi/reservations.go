@@ -183,9 +183,18 @@ func cancelShipment(c *call, body *api.CancelShipmentRequest) error {
 
 // getAvailability handles GET /v1/skus/{sku}/availability.
 func getAvailability(c *call) error {
-	respond := asyncJSONCallback(c, http.StatusOK, func(a *api.Availability) any { return a })
-	c.Router.AvailabilityAsync(c.ctx, c.pathArgs[0], c.wantsStrongConsistency(), respond)
+	c.Router.AvailabilityAsync(c.ctx, c.pathArgs[0], c.wantsStrongConsistency(), c.onAvailability)
 	return errResponsePending
+}
+
+// writeAvailability responds with the result of getAvailability.
+func (c *call) writeAvailability() error {
+	if c.outcome.Err != nil {
+		return c.outcome.Err
+	}
+	c.out = appendAvailability(c.out[:0], &c.availability)
+	c.write(http.StatusOK, jsonType)
+	return nil
 }
 
 // getAvailabilities handles POST /v1/availability.
