@@ -7,7 +7,7 @@
 // The operations fall into these groups:
 //   - Reservations: reserve.go, actions.go, batch.go, waitlist.go and search.go. The cart_*.go files handle carts
 //     with bundles, any_of or at_least.
-//   - Reads of stock: availability.go, stock.go and list.go.
+//   - Reads of stock: availability.go, stock.go and list.go. hot_skus.go lets page views reuse a read.
 //   - Changes of SKUs: skus.go, count.go, move.go and delete.go.
 //   - The cluster: cluster.go, members.go and cluster_settings.go.
 //   - The event stream: events.go.

@@ -14,8 +14,8 @@ const (
 	maxReusedLevelAge = allocator.MaxRejectionCutAgeMillis * time.Millisecond
 
 	// minOverlappingViews is the number of views that make a SKU hot. They must each begin while another view of the
-	// SKU waits for the shards. A client that sends one request at a time therefore sees its own writes, however fast it
-	// is, unless a crowd views the same SKU.
+	// SKU waits for the shards. A client that sends one request at a time therefore sees its own writes at any rate,
+	// unless a crowd views the same SKU.
 	minOverlappingViews = 4
 
 	// maxViewedSKUs limits the SKUs that a router watches. Each takes less than 1 KiB, plus the components of a bundle.

@@ -9,7 +9,8 @@
 //   - client.go implements Node for a node in another process. Frequent requests use package peernet
 //     (remote_proposal.go, stockread.go). The others use package peerhttp (server.go).
 //   - directory.go and clock.go track the leader of each shard and the log time.
-//   - dispatch.go sends a command to its leader, and retries until the deadline. reads.go does the same for reads.
+//   - dispatch.go sends a command to its leader, and retries until the deadline. reads.go and stockread.go do
+//     the same for reads.
 //
 // Only the Dispatcher retries.
 //
