@@ -40,7 +40,7 @@ func checkUnshippedUnits(t *testing.T, db *postgres) {
 	db.exec(t, "postgres", `CREATE DATABASE packing`)
 	w := openTables(t, db.urlFor("postgres", "packing"), new(fakeCluster))
 	w.write("c", preorder("old", nil))
-	db.exec(t, "packing", `ALTER TABLE stockade_lines DROP unshipped`)
+	db.exec(t, "packing", `ALTER TABLE stockade_lines DROP unshipped CASCADE`)
 	w.restart()
 	waiting := preorder("waiting", linesOf(3))
 	waiting.Data.Reservation.ReadyAt = 0
@@ -62,4 +62,18 @@ func checkUnshippedUnits(t *testing.T, db *postgres) {
 	snapshot.Type, snapshot.Data.FromReceipt = api.EventReservation, true
 	w.write("c", snapshot, late(api.EventShippedLate, api.Receipt{ID: "owed", Lines: linesOf(1)}))
 	w.expect("after a snapshot, and a shipment without totals", column, "done 0, old 3, owed null, waiting 3")
+
+	// A released exporter takes over, and records that a whole order has shipped.
+	db.exec(t, "packing", `INSERT INTO stockade_lines (reservation, sku, quantity, shipped, returned)
+		SELECT reservation, sku, 3, 3, 0 FROM stockade_lines WHERE reservation = 'old'
+		ON CONFLICT (reservation, sku) DO UPDATE SET quantity = excluded.quantity, shipped = excluded.shipped, returned = excluded.returned`)
+	w.expect("after a released exporter's update", column, "done 0, old null, owed null, waiting 3")
+	w.expect("after a released exporter's update", packingList, "")
+
+	// A return of a shipped unit changes the row, but not its unshipped units.
+	shipment := api.Receipt{ID: "old", Lines: linesOf(1), Shipped: linesOf(2), Unshipped: linesOf(1)}
+	refund := api.Receipt{ID: "old", Lines: linesOf(1), Shipped: linesOf(2), Returned: linesOf(1), Unshipped: linesOf(1)}
+	w.write("c", late(api.EventShipmentCanceled, shipment))
+	w.write("c", late(api.EventReturnedLate, refund))
+	w.expect("after the current exporter's return", column, "done 0, old 1, owed null, waiting 3")
 }

@@ -317,6 +317,7 @@ func (p *Postgres) queueLines(batch *pgx.Batch, b *orderBatch) {
 	switch {
 	case len(ids) == 0:
 	case p.optional.unshipped:
+		batch.Queue(keepUnshippedSQL)
 		batch.Queue(upsertLinesWithUnshippedSQL, ids, skus, quantities, shipped, returned, unshipped)
 	case p.optional.lineTotals:
 		batch.Queue(upsertLinesWithTotalsSQL, ids, skus, quantities, shipped, returned)

@@ -56,7 +56,20 @@ WHERE attrelid = to_regclass($1) AND attname = ANY($2::text[]) AND has_column_pr
 	addLineTotalsSQL = `
 ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS shipped bigint NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS returned bigint NOT NULL DEFAULT 0`
 	// addUnshippedSQL sets no default, because a zero would hide the existing orders from packing lists.
-	addUnshippedSQL      = `ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS unshipped bigint`
+	//
+	// An exporter of an older release can take over at any time, and would leave an outdated figure in the rows that it
+	// updates. The trigger therefore clears the column in each update that does not follow keepUnshippedSQL.
+	addUnshippedSQL = `
+ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS unshipped bigint;
+CREATE OR REPLACE FUNCTION stockade_clear_unshipped() RETURNS trigger LANGUAGE plpgsql
+  AS 'BEGIN NEW.unshipped := NULL; RETURN NEW; END';
+DROP TRIGGER IF EXISTS stockade_clear_unshipped ON stockade_lines;
+CREATE TRIGGER stockade_clear_unshipped BEFORE UPDATE ON stockade_lines FOR EACH ROW
+  WHEN (NEW.unshipped IS NOT NULL AND current_setting('stockade.keep_unshipped', true) IS DISTINCT FROM 'on')
+  EXECUTE FUNCTION stockade_clear_unshipped()`
+	// keepUnshippedSQL declares that the current transaction keeps the column unshipped up to date.
+	keepUnshippedSQL = `SET LOCAL stockade.keep_unshipped = 'on'`
+
 	addRestoreColumnsSQL = `
 ALTER TABLE stockade_reservations ADD COLUMN IF NOT EXISTS updated_at timestamptz, ADD COLUMN IF NOT EXISTS lost_at timestamptz`
 	addDeletedAtSQL = `ALTER TABLE stockade_skus ADD COLUMN IF NOT EXISTS deleted_at timestamptz`
