@@ -228,11 +228,20 @@ func skusOfLine(l *api.Line) iter.Seq[string] {
 // authorizeReservation calls authorizeSKU for each line of a reservation.
 func (p principal) authorizeReservation(r *allocator.Reservation) error {
 	// In some events, Lines has only the affected units, while the other lists describe the whole order.
-	for _, lines := range [...][]allocator.Line{r.Lines, r.Shipped, r.Returned, r.Unshipped, r.Backordered} {
-		for i := range lines {
-			if err := p.authorizeSKU(string(lines[i].SKU)); err != nil {
-				return err
-			}
+	// Unshipped does not hide such an event, because eventWriter.adaptEventJSON omits that list instead.
+	for _, lines := range [...][]allocator.Line{r.Lines, r.Shipped, r.Returned, r.Backordered} {
+		if err := p.authorizeReservationLines(lines); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// authorizeReservationLines calls authorizeSKU for each entry in one of a reservation's lists.
+func (p principal) authorizeReservationLines(lines []allocator.Line) error {
+	for i := range lines {
+		if err := p.authorizeSKU(string(lines[i].SKU)); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -177,11 +177,7 @@ func (w *eventWriter) writeBatch(batch *router.EventBatch) error {
 			if w.skuFilter != "" && !eventInvolvesSKU(e, w.skuFilter) || !w.isVisibleToClient(e) {
 				continue
 			}
-			text := texts[i]
-			if len(text) > maxUntruncatedEventBytes && !w.wantsFullEvents {
-				text = w.encodeTruncatedEvent(cursor.ClusterChecksum, p, *e)
-			}
-			w.appendEvent(cursor, e, text)
+			w.appendEvent(cursor, e, w.adaptEventJSON(texts[i], cursor.ClusterChecksum, p, e))
 			if len(w.out) > eventFlushBytes {
 				if err := w.flush(); err != nil {
 					return err
@@ -328,6 +324,27 @@ func (w *eventWriter) appendEventJSON(b []byte, cluster uint32, p *router.EventP
 	}
 	b = appendJSON(append(b, `,"data":`...), data)
 	return append(b, '}')
+}
+
+// adaptEventJSON returns the form of a visible event that this client receives. text is the result of appendEventJSON.
+// It modifies neither text nor e, because other streams share them.
+func (w *eventWriter) adaptEventJSON(text []byte, cluster uint32, p *router.EventPage, e *events.Event) []byte {
+	// A list of only the token's own SKUs could state that nothing is left to ship, so the whole list is omitted.
+	if w.isRestrictedToPrefix() && w.authorizeReservationLines(e.Reservation.Unshipped) != nil {
+		e = withoutUnshipped(e)
+		text = w.appendEventJSON(nil, cluster, p, e)
+	}
+	if len(text) <= maxUntruncatedEventBytes || w.wantsFullEvents {
+		return text
+	}
+	return w.encodeTruncatedEvent(cluster, p, *e)
+}
+
+// withoutUnshipped returns a copy of an event in which the unshipped units are unknown.
+func withoutUnshipped(e *events.Event) *events.Event {
+	reduced := *e
+	reduced.Reservation.OmitUnshipped()
+	return &reduced
 }
 
 // encodeTruncatedEvent is like appendEventJSON, but includes only the first lines of the event's reservation.
