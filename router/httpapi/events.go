@@ -337,6 +337,12 @@ func (w *eventWriter) adaptEventJSON(text []byte, cluster uint32, p *router.Even
 	if len(text) <= maxUntruncatedEventBytes || w.wantsFullEvents {
 		return text
 	}
+	// Released consumers expect all lines of an event that fits without its unshipped units.
+	if len(e.Reservation.Unshipped) > 0 {
+		if text = w.appendEventJSON(nil, cluster, p, withoutUnshipped(e)); len(text) <= maxUntruncatedEventBytes {
+			return text
+		}
+	}
 	return w.encodeTruncatedEvent(cluster, p, *e)
 }
 

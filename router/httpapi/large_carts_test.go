@@ -63,6 +63,31 @@ func (h *harness) wantReservedEvent(after string, lines int, truncated bool) {
 	}
 }
 
+// TestUnshippedUnitsDoNotTruncateEvents confirms a cart that fits into an event only once. Released consumers rely on
+// receiving all of its lines.
+func TestUnshippedUnitsDoNotTruncateEvents(t *testing.T) {
+	const size = 400
+	h := newHarness(t)
+	for i := range size {
+		h.createSKU(longSKU(i), 10)
+	}
+	id := h.do("POST", "/v1/reservations", cartOf(size)).wantReservation(http.StatusCreated).ID
+	cursor := h.currentEventCursor()
+	h.do("POST", "/v1/reservations/"+id+"/confirm", "").wantStatus(http.StatusOK)
+	for query, wantUnshipped := range map[string]int{"": 0, "&full=true": size} {
+		all := h.eventsAfter(cursor + query)
+		i := slices.IndexFunc(all, func(e api.Event) bool { return e.Type == api.EventConfirmed })
+		if i < 0 {
+			t.Fatalf("query %q: none of the %d events is the confirmation", query, len(all))
+		}
+		r := all[i].Data.Reservation
+		if all[i].Truncated || len(r.Lines) != size || len(r.Unshipped) != wantUnshipped || (r.Unshipped == nil) != (wantUnshipped == 0) {
+			t.Errorf("query %q: the event has %d lines, %d unshipped lines and truncated is %t, want %d, %d and false",
+				query, len(r.Lines), len(r.Unshipped), all[i].Truncated, size, wantUnshipped)
+		}
+	}
+}
+
 // TestLineLimits checks that each limit on lines has an error that names it, and that repeated SKUs count once.
 func TestLineLimits(t *testing.T) {
 	repeat := func(item string, n int) string { return "[" + strings.Repeat(item+",", n-1) + item + "]" }
