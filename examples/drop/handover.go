@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -120,7 +119,7 @@ func (it item) takeBack(ctx context.Context) error {
 	}
 	for range maxTakeBackAttempts {
 		if c.surplus() <= 0 { // Otherwise, a retry could remove units of the surplus.
-			if err := it.retryRejected(ctx, math.MaxInt64); err != nil {
+			if err := it.retryRejected(ctx); err != nil {
 				return err
 			}
 		}
@@ -143,12 +142,12 @@ func (it item) takeBack(ctx context.Context) error {
 	return errors.New("the available units keep changing; run the command again")
 }
 
-// retryRejected sends the rejected handovers of up to maxSize again. Stockade does not store a rejection, so a delayed
-// duplicate of a rejected request may have removed units after all. Sending its key again finds that out. The retry can
-// remove units too, so it is saved as pending first.
-func (it item) retryRejected(ctx context.Context, maxSize int64) error {
+// retryRejected sends the rejected handovers again. Stockade does not store a rejection, so a delayed duplicate of a
+// rejected request may have removed units after all. Sending its key again finds that out. The retry can remove units
+// too, so it is saved as pending first.
+func (it item) retryRejected(ctx context.Context) error {
 	_, err := it.db.Exec(ctx, `UPDATE handovers SET state = 'pending', pending_at = greatest(pending_at, now())
-		WHERE sku = $1 AND state = 'rejected' AND abs(units) <= $2`, it.sku, maxSize)
+		WHERE sku = $1 AND state = 'rejected'`, it.sku)
 	if err != nil {
 		return err
 	}

@@ -15,12 +15,6 @@ func (it item) settle(ctx context.Context, units int64, changesTable bool) error
 		return err
 	}
 	c, err := it.compare(ctx)
-	if err == nil && c.surplus() < 0 && !c.wasRecreated { // A rejected handover may explain the difference.
-		if err := it.retryRejected(ctx, -c.surplus()); err != nil {
-			return err
-		}
-		c, err = it.compare(ctx)
-	}
 	switch {
 	case err != nil:
 		return err
@@ -32,7 +26,13 @@ func (it item) settle(ctx context.Context, units int64, changesTable bool) error
 		return errors.New("nothing was recorded, because the difference includes sold units")
 	}
 	return pgx.BeginFunc(ctx, it.db, func(tx pgx.Tx) error {
-		_, err := tx.Exec(ctx, `INSERT INTO handovers (sku, units, state, pending_at) VALUES ($1, $2, 'done', $3)`,
+		// If a delayed duplicate of a rejected handover has succeeded, the difference includes its units. A retry of that
+		// handover would add them to the table again.
+		_, err := tx.Exec(ctx, `DELETE FROM handovers WHERE sku = $1 AND state = 'rejected'`, it.sku)
+		if err != nil {
+			return err
+		}
+		_, err = tx.Exec(ctx, `INSERT INTO handovers (sku, units, state, pending_at) VALUES ($1, $2, 'done', $3)`,
 			it.sku, units, c.now())
 		if err != nil || !changesTable {
 			return err

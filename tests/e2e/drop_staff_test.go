@@ -24,6 +24,7 @@ var dropStaffChecks = map[string]func(*dropItem){
 	"deletion":                        checkDropDeletion,
 	"mistyped quantity":               checkMistypedQuantity,
 	"settlement of a delayed request": checkSettlementOfDelayedRequest,
+	"settlement after a rejection":    checkSettlementAfterRejection,
 }
 
 func checkDropRestock(d *dropItem) {
@@ -163,6 +164,16 @@ func checkSettlementOfDelayedRequest(d *dropItem) {
 	d.sendDelayedDuplicate()
 	d.followRemedy("2 fewer", " table")
 	d.takeBackAndExpect(50)
+}
+
+// checkSettlementAfterRejection checks that settle does not carry out a rejected handover during the next sale.
+func checkSettlementAfterRejection(d *dropItem) {
+	d.rejectTakeBack()
+	d.setPolicy("sale_ends_at", nil)
+	d.run("give", "10", "summer")
+	d.changeStock(-2)
+	d.followRemedy("2 fewer", " external")
+	d.expect(38, 10)
 }
 
 // followRemedy checks that "drop status" reports a problem, and runs the suggested command that contains choice.
