@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -64,8 +65,8 @@ func TestDropHandovers(t *testing.T) {
 			step++
 		}
 		t.Logf("killed the commands at each of %d steps", step-1)
-		if step < 10 {
-			t.Errorf("the commands have only %d steps, so they must have bypassed the relays", step-1)
+		if step <= 5 { // "give" has four writes in PostgreSQL, and one in Stockade.
+			t.Errorf("the commands have only %d steps, so the relays must have missed a write", step-1)
 		}
 	})
 	for name, check := range map[string]func(*dropItem){
@@ -250,10 +251,24 @@ func (d *dropItem) expectError(want string, args ...string) string {
 	return string(out)
 }
 
-// crashAt kills a command at a step. Every request to PostgreSQL or Stockade is a step, and so is every response.
+// postgresWriteResponse matches the command tag with which PostgreSQL acknowledges a write.
+var postgresWriteResponse = regexp.MustCompile(`(INSERT|UPDATE|DELETE) [\d ]+\x00|COMMIT\x00`)
+
+// crashAt kills a command at a step. The response to every write in PostgreSQL or Stockade is a step. The command keeps
+// no state of its own, so a crash at any other message has the same effect as a crash at the step before it.
 func (d *dropItem) crashAt(step int, args ...string) bool {
 	var steps atomic.Int64
-	return d.crashWhen(func(string) bool { return steps.Add(1) >= int64(step) }, args...)
+	var isStockadeWriting atomic.Bool
+	return d.crashWhen(func(message string) bool {
+		isStep := postgresWriteResponse.MatchString(message)
+		switch {
+		case strings.HasPrefix(message, "POST "), strings.HasPrefix(message, "DELETE "):
+			isStockadeWriting.Store(true)
+		case strings.HasPrefix(message, "HTTP/"):
+			isStep = isStockadeWriting.Swap(false)
+		}
+		return isStep && steps.Add(1) >= int64(step)
+	}, args...)
 }
 
 // crashWhen runs a command, and kills it instead of delivering the first message for which isFatal returns true. It
