@@ -157,3 +157,19 @@ func TestViewOfAnotherSKUHasLimits(t *testing.T) {
 		}
 	}
 }
+
+// TestDeposedLeaderRejectsNoOtherSKU gets the report of one SKU from a successor. The successor has applied a command
+// that this replica lacks, which may be a restock of another SKU.
+func TestDeposedLeaderRejectsNoOtherSKU(t *testing.T) {
+	const applied = 7
+	c := newSchedulerTest(t)
+	for _, sku := range []allocator.SKU{"a", "b"} {
+		c.buckets[sku] = &allocator.BucketReport{ActiveShards: 1, HasBucket: true, AppliedCommands: applied}
+	}
+	c.scheduler.ReadInNextRound("a")
+	c.scheduler.StartReads(c.now)
+	c.scheduler.OnShardRead(c.now, 0, []allocator.BucketReport{{ActiveShards: 1, HasBucket: true, AppliedCommands: applied + 1}})
+	if shortages, _ := c.scheduler.KnownShortages([]Need{{"b", 1}}, c.now, applied, c.now); len(shortages) > 0 {
+		t.Errorf("got the shortages %v, want no rejection", shortages)
+	}
+}
