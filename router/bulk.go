@@ -82,7 +82,7 @@ func (r *skuOps) UndoMovement(
 	command.FirstUndoAttemptAt = allocator.Millis(since)
 	result, err := r.proposeAtAnchor(ctx, sku, command)
 	if err == nil && req.Delta > 0 {
-		waitForCachedLevelsToExpire(ctx)
+		waitForReusedReadsToExpire(ctx)
 	}
 	if err == nil && command.AllowNegative {
 		result.Effect = r.awaitPolicyVersion(ctx, command.SKU, result.internalPolicyVersion)
@@ -102,7 +102,7 @@ func (r *skuOps) UndoCount(ctx context.Context, sku string, undo allocator.Count
 	result, err := r.proposeAtAnchor(ctx, sku, command)
 	if err == nil {
 		result.Effect = r.awaitPolicyVersion(ctx, command.SKU, result.internalPolicyVersion)
-		waitForCachedLevelsToExpire(ctx)
+		waitForReusedReadsToExpire(ctx)
 	}
 	return result, err
 }

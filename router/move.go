@@ -47,7 +47,7 @@ func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest
 		err = targetErr
 	}
 	if err == nil {
-		waitForCachedLevelsToExpire(ctx)
+		waitForReusedReadsToExpire(ctx)
 	}
 	return res, err
 }

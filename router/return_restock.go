@@ -123,7 +123,7 @@ func (p *proposal) returnAndRestock() {
 		p.fail(err)
 		return
 	}
-	waitForCachedLevelsToExpire(ctx)
+	waitForReusedReadsToExpire(ctx)
 	p.finish(resp)
 }
 

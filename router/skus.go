@@ -71,7 +71,7 @@ func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChangeResul
 	res, err := r.PutSKUWithoutWaiting(ctx, req)
 	if err == nil && !res.Created {
 		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(res.SKU), res.internalPolicyVersion)
-		waitForCachedLevelsToExpire(ctx) // Lowering the safety stock makes units available.
+		waitForReusedReadsToExpire(ctx) // Lowering the safety stock makes units available.
 	}
 	return res, err
 }
@@ -215,7 +215,7 @@ func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockR
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, r.restockCommand(sku, key, req))
 	if err == nil {
-		waitForCachedLevelsToExpire(ctx)
+		waitForReusedReadsToExpire(ctx)
 	}
 	return res, err
 }
@@ -248,9 +248,10 @@ func (r *core) checkMovementTime(field string, at api.Time) error {
 	return r.requireFormat(format.Version5)
 }
 
-// waitForCachedLevelsToExpire sleeps until the reads from before a stock increase, which leaders and routers reuse for a
-// short time, are too old to cause a rejection. A request that is sent after the response therefore finds the new units.
-func waitForCachedLevelsToExpire(ctx context.Context) {
+// waitForReusedReadsToExpire sleeps until no read from before a stock increase can be reused. Leaders reuse reads for
+// rejections, and routers for the availability of hot SKUs. A request that is sent after the response therefore finds
+// the new units.
+func waitForReusedReadsToExpire(ctx context.Context) {
 	sleep.For(ctx, allocator.MaxRejectionCutAgeMillis*time.Millisecond)
 }
 
@@ -272,7 +273,7 @@ func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustReq
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, cmd)
 	if err == nil && req.Delta > 0 {
-		waitForCachedLevelsToExpire(ctx)
+		waitForReusedReadsToExpire(ctx)
 	}
 	if err == nil && cmd.AllowNegative {
 		res.Effect = r.awaitPolicyVersion(ctx, cmd.SKU, res.internalPolicyVersion)

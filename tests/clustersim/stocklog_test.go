@@ -18,8 +18,7 @@ const (
 	maxStockSamples     = 2000 // Older samples are dropped.
 )
 
-// stockLog periodically records the buckets of all leaders and the stock levels that each host has cached. It helps
-// to explain a failed run.
+// stockLog periodically records the buckets of all leaders. It helps to explain a failed run.
 type stockLog struct {
 	mu      sync.Mutex
 	samples []stockSample
