@@ -39,11 +39,22 @@ func TestVersion(t *testing.T) {
 	}
 }
 
+// TestVersionWithoutMain uses a checkout such as CI systems create, in which make check must still build the packages.
+func TestVersionWithoutMain(t *testing.T) {
+	r := newRepository(t, versionScript)
+	r.mustRun("git tag v0.2.0 && " + commit + " && git checkout -q --detach && git branch -D main")
+	if got, want := r.mustRun(versionScript+" 2>warning"), "0.3.0-alpha.2"; got != want {
+		t.Errorf("the version is %q, want %q", got, want)
+	}
+	if warning := r.mustRun("cat warning"); !strings.Contains(warning, "history of main") {
+		t.Errorf("the warning is %q, want one about the history of main", warning)
+	}
+}
+
 func TestVersionErrors(t *testing.T) {
 	for _, c := range []struct{ name, command, want string }{
 		{"a tag that sorts before the untagged releases", "git tag v0.1.5", "at least v0.2.0"},
 		{"a tag without a patch version", "git tag v0.2", "vX.Y.Z"},
-		{"a clone without main", "git tag v0.2.0 && git branch -m fixes && " + commit, "history of main"},
 	} {
 		output, err := newRepository(t, versionScript).run(c.command + " && " + versionScript)
 		if err == nil || !strings.Contains(output, c.want) {

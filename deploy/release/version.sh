@@ -24,7 +24,9 @@ is_on_patch_branch() {
   mains=$(git for-each-ref --format='%(objectname)' refs/heads/main 'refs/remotes/*/main')
   # shellcheck disable=SC2086 # Each commit is one word.
   if [ -z "$mains" ] || ! fork=$(git merge-base HEAD $mains); then
-    fail "this clone lacks the history of main. Fetch that branch, or set VERSION."
+    echo "Warning: This clone lacks the history of main, so the commit counts as part of main." \
+      "On a patch branch, fetch main or set VERSION." >&2
+    return 1
   fi
   git merge-base --is-ancestor "$fork" "$1"
 }
