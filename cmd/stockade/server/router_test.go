@@ -1,0 +1,88 @@
+package server
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/format"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/shardrpc"
+	"stockade/shard/transport/peerhttp"
+	"stockade/shard/transport/peernet"
+	"stockade/shard/transport/peerport"
+)
+
+const testClusterID = "00112233445566778899aabbccddeeff"
+
+// protocolNode is a node without stock that records the protocol of the last read.
+type protocolNode struct {
+	statusNode
+	lastProtocol atomic.Value
+}
+
+func (n *protocolNode) ReadBuckets(_ context.Context, r shardrpc.BucketsRequest) ([]shardrpc.BucketResponse, error) {
+	n.lastProtocol.Store("JSON")
+	return []shardrpc.BucketResponse{{Report: &allocator.BucketReport{SKU: r.SKU, ActiveShards: 1}}}, nil
+}
+
+func (n *protocolNode) ReadStock(context.Context, shardrpc.StockRequest) (shardrpc.StockResponse, error) {
+	n.lastProtocol.Store("binary")
+	return shardrpc.StockResponse{}, nil
+}
+
+// servePeerPort serves the requests to node "a" at the address "a", until the test ends.
+func servePeerPort(t *testing.T, network peerport.Network, node shardrpc.Node) {
+	t.Helper()
+	log := slog.New(slog.DiscardHandler)
+	port, err := peerport.Open(peerport.Config{Network: network, ListenAddress: "a", Log: log})
+	if err != nil {
+		t.Fatal(err)
+	}
+	endpoint := peernet.New(peernet.Config{Cluster: testClusterID, Self: "a", NewestFormat: format.Newest, Log: log})
+	shardrpc.RegisterPeernetHandlers(endpoint, node, nil)
+	port.AttachClusterEndpoint(testClusterID, endpoint)
+	mux := http.NewServeMux()
+	shardrpc.RegisterHTTPHandlers(mux, node)
+	server := peerhttp.NewServer(mux, log)
+	go func() { _ = server.Serve(port.HTTPListener()) }()
+	t.Cleanup(func() {
+		_ = server.Close()
+		port.Close()
+	})
+}
+
+// TestStandaloneRouterFollowsTheFormat finalizes an upgrade while a router is connected. Before that, a binary
+// availability read would make a released node close the connection.
+func TestStandaloneRouterFollowsTheFormat(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		network, node := memnet.New(), new(protocolNode)
+		servePeerPort(t, network.Host("a"), node)
+		directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
+		defer directory.Close()
+		members := newPolledClusterConfig(network.Host("router"), directory, nil, nil)
+		defer members.peers.Close()
+
+		for revision, step := range []struct {
+			format   format.Version
+			protocol string
+		}{{format.Version8, "JSON"}, {format.Version9, "binary"}} {
+			members.adoptIfNewer(&clusterconfig.Cluster{
+				ID: testClusterID, Revision: uint64(revision), Format: step.format, Shards: 1,
+				Members: []clusterconfig.Member{{ID: "a", Incarnation: "0123456789abcdef", Address: "a"}},
+			}, nil)
+			time.Sleep(time.Second) // The client connects in the background.
+			client, _ := directory.Member("a")
+			_, err := client.ReadStock(t.Context(), shardrpc.StockRequest{SKUs: []allocator.SKU{"sku"}, WithPolicies: true})
+			if got := node.lastProtocol.Load(); err != nil || got != step.protocol {
+				t.Errorf("format %d: the read used %v and returned %v, want %s and success", step.format, got, err, step.protocol)
+			}
+		}
+	})
+}
