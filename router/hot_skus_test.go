@@ -115,6 +115,27 @@ func TestLoneClientSeesItsWrites(t *testing.T) {
 	})
 }
 
+// TestRestockOutlastsAReusedSellout checks that no purchase token is rejected from a level that is older than an
+// acknowledged restock.
+func TestRestockOutlastsAReusedSellout(t *testing.T) {
+	for _, sku := range []string{"part", "set"} {
+		simtime.Test(t, func(t *testing.T) {
+			v := newViewTest(t, time.Microsecond)
+			mustCreateSKU(t, v.Router, "part", 0)
+			putBundle(t, v.Router, "set", api.Component{SKU: "part", Quantity: 2})
+			v.crowd(sku, 100)
+			reads := v.reads.Load()
+			if _, err := v.PurchaseToken(t.Context(), sku, ""); err == nil || v.reads.Load() != reads {
+				t.Fatalf("%s: PurchaseToken returned %v after %d reads, want a rejection without a read", sku, err, v.reads.Load()-reads)
+			}
+			mustRestock(t, v.Router, "part", 2)
+			if _, err := v.PurchaseToken(t.Context(), sku, ""); err != nil {
+				t.Errorf("%s: PurchaseToken returned %v after the restock, want a token", sku, err)
+			}
+		})
+	}
+}
+
 func TestHotSKUIsFoundOnceCreated(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		v := newViewTest(t, time.Millisecond)
