@@ -320,8 +320,8 @@ bench-webhook: ## Measure webhook delivery, also with a hung request; BEFORE is 
 	@WEBHOOK_ROUNDS=7 WEBHOOK_BEFORE=$(BEFORE) $(GO) test -count 1 -run '^TestWebhookSpeed$$' -v ./tests/e2e
 
 growth: PART = short
-growth: ROUNDS = $(if $(filter minute,$(PART)),1,3)
-growth: ## Measure whole sales on 1, 3 and 9 active shards and redraw docs/evaluating/growth.svg (3 minutes, requires root); PART=minute measures one long sale instead
+growth: ROUNDS = $(if $(filter minute%,$(PART)),1,3)
+growth: ## Measure whole sales on 1, 3 and 9 active shards and redraw docs/evaluating/growth.svg (5 minutes, requires root); PART=short/views measures one of them, and PART=minute one long sale
 	@export GROWTH_PICTURE=$(abspath docs/evaluating/growth.svg) && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)

@@ -14,11 +14,11 @@ import (
 )
 
 const (
-	// buyerClients is the number of Go clients, each of which stands for one application server. A single client
-	// would limit the throughput, because it keeps only a few batches in flight.
-	buyerClients = 24
+	// clientsPerNode is the number of Go clients for each node of the cluster. Each client stands for one application
+	// server. A single client would limit the throughput, because it keeps only a few batches in flight.
+	clientsPerNode = 8
 	// saleTimeout ends a sale that has stalled.
-	saleTimeout = 5 * time.Minute
+	saleTimeout = 10 * time.Minute
 	// failedCallPause is how long a caller waits before it repeats a call that the client gave up on.
 	failedCallPause = 100 * time.Millisecond
 )
@@ -27,8 +27,8 @@ const (
 type buyers []*client.Client
 
 // connectBuyers creates the clients. The caller must close them.
-func (b *benchmark) connectBuyers(routerAddr string) buyers {
-	clients := make(buyers, buyerClients)
+func (b *benchmark) connectBuyers(routerAddr string, nodes int) buyers {
+	clients := make(buyers, clientsPerNode*nodes)
 	for i := range clients {
 		// Without FixedNodes, a client could discover the nodes and bypass the router.
 		c, err := client.New(client.Config{Nodes: []string{routerAddr}, FixedNodes: true})
@@ -75,28 +75,47 @@ func (clients buyers) buy(ctx context.Context, s *wholeSale) ([]decision, error)
 	return decisions, context.Cause(ctx)
 }
 
-// decide sends request i with the same key until it is accepted or rejected for lack of stock.
+// decide sends request i with the same key until it is accepted or rejected for lack of stock. In a sale with page
+// views, it first reads the availability.
 func (s *wholeSale) decide(ctx context.Context, c *client.Client, i int, opened time.Time) (decision, error) {
 	var request api.ReserveRequest
 	for _, sku := range s.carts[i] {
 		request.Lines = append(request.Lines, api.Line{SKU: s.stock.skuName(sku), Quantity: 1})
 	}
-	d := decision{sent: time.Since(opened)}
-	for {
-		_, err := c.Reserve(ctx, s.prefix+strconv.Itoa(i), request)
-		if err == nil || errors.Is(err, client.InsufficientStock) {
-			d.accepted = err == nil
-			d.received = time.Since(opened)
-			return d, nil
-		}
-		if !errors.Is(err, client.ErrUnknown) && !errors.Is(err, client.ErrNothingDone) {
+	var d decision
+	if s.withPageViews {
+		err := d.retryTemporaryErrors(ctx, func() error {
+			_, err := c.Availability(ctx, request.Lines[0].SKU)
+			return err
+		})
+		if err != nil {
 			return d, err
+		}
+	}
+	d.sent = time.Since(opened)
+	err := d.retryTemporaryErrors(ctx, func() error {
+		_, err := c.Reserve(ctx, s.stock.prefix+strconv.Itoa(i), request)
+		return err
+	})
+	d.received = time.Since(opened)
+	d.accepted = err == nil
+	if errors.Is(err, client.InsufficientStock) {
+		return d, nil
+	}
+	return d, err
+}
+
+// retryTemporaryErrors repeats a call until it has a final result or ctx ends, and counts the failed calls.
+func (d *decision) retryTemporaryErrors(ctx context.Context, call func() error) error {
+	for {
+		err := call()
+		isTemporary := errors.Is(err, client.ErrUnknown) || errors.Is(err, client.ErrNothingDone)
+		if !isTemporary || errors.Is(err, client.InsufficientStock) {
+			return err
 		}
 		d.failedCalls++
-		select {
-		case <-ctx.Done():
-			return d, err
-		case <-time.After(failedCallPause):
+		if !sleep(ctx, failedCallPause) {
+			return err
 		}
 	}
 }

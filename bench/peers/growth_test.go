@@ -12,38 +12,47 @@ import (
 	"time"
 )
 
-// activeShardCounts lists the numbers of active shards to measure. The first is the baseline for the others.
-var activeShardCounts = []int{1, 3, 9}
+// clusterSize is the number of nodes and active shards of a measured cluster.
+type clusterSize struct{ nodes, activeShards int }
 
-var (
-	hotSale = salePlan{name: "Hot SKU", prefix: "hot-",
-		requests: 50_000, skus: 1, lines: 1, minStock: 0.7, maxStock: 0.7, callersPerClient: 256}
-	zipfSale = salePlan{name: "Zipf catalog", prefix: "zipf-",
-		requests: 40_000, skus: 150, lines: 1, zipf: true, minStock: 0.4, maxStock: 1, callersPerClient: 256}
-	cartSale = salePlan{name: "Three-SKU carts", prefix: "cart-",
-		requests: 20_000, skus: 150, lines: 3, minStock: 0.5, maxStock: 0.8, callersPerClient: 128}
-	scarceSale = salePlan{name: "Few units per SKU", prefix: "few-",
-		requests: 10_000, skus: 1000, lines: 1, minStock: 0.5, maxStock: 0.6, callersPerClient: 128}
+// clusterSizes lists the clusters to measure. The first is the baseline for the others.
+var clusterSizes = []clusterSize{{3, 1}, {9, 3}, {9, 9}}
 
-	// minuteSale is cartSale with 15 times the requests and SKUs. It includes the cost of writing the sales history.
-	minuteSale = salePlan{name: "Three-SKU carts, long sale", prefix: "long-",
-		requests: 300_000, skus: 2250, lines: 3, minStock: 0.5, maxStock: 0.8, callersPerClient: 128}
-)
+// scale returns the factor by which a sale grows on this cluster. A sale of a fixed size would understate the gain of a
+// larger cluster, because each shard would get fewer callers and fewer units.
+func (s clusterSize) scale() int { return s.nodes / clusterSizes[0].nodes }
 
-// speedupTargets contains the targets for the throughput relative to one active shard, by the number of active shards.
-var speedupTargets = map[salePlan]map[int]target{
-	hotSale:  {3: atLeast(2), 9: atLeast(2.5)},
-	zipfSale: {3: atLeast(1.5), 9: atLeast(1.4)},
-	cartSale: {3: atLeast(1), 9: atLeast(0.8)},
+// shortSales contains the sales of the smallest cluster. Each lasts a few seconds.
+var shortSales = []salePlan{
+	{id: "hot", name: "Hot SKU",
+		requests: 50_000, skus: 1, lines: 1, minStock: 0.7, maxStock: 0.7, callersPerClient: 256},
+	{id: "zipf", name: "Zipf catalog",
+		requests: 15_000, skus: 150, lines: 1, zipf: true, minStock: 0.4, maxStock: 1, callersPerClient: 128},
+	{id: "carts", name: "Carts in stock",
+		requests: 18_000, skus: 150, lines: 3, minStock: 3, maxStock: 3, callersPerClient: 128},
+	{id: "sellout", name: "Carts that sell out",
+		requests: 12_000, skus: 150, lines: 3, minStock: 0.5, maxStock: 0.8, callersPerClient: 128},
+	{id: "few", name: "Few units per SKU",
+		requests: 5_000, skus: 500, lines: 1, minStock: 0.5, maxStock: 0.6, callersPerClient: 128, growsBySKUs: true},
+	// Views are not batched. With more callers, they would wait long enough to time out.
+	{id: "views", name: "With page views",
+		requests: 8_000, skus: 500, lines: 1, minStock: 3, maxStock: 3, callersPerClient: 64, withPageViews: true},
 }
 
-// layout describes the build and the number of active shards of a measured cluster.
+// longSale has about as many units per SKU as the short sale of carts that sell out. It includes the cost of writing the
+// sales history.
+var longSale = salePlan{id: "long", name: "Carts that sell out, long sale",
+	requests: 200_000, skus: 2500, lines: 3, minStock: 0.5, maxStock: 0.8, callersPerClient: 128}
+
+// layout describes the build and the size of a measured cluster.
 type layout struct {
 	build
-	activeShards int
+	clusterSize
 }
 
-func (l layout) String() string { return fmt.Sprintf("%s--in-use %d", l.label, l.activeShards) }
+func (l layout) String() string {
+	return fmt.Sprintf("%s%d nodes with --in-use %d", l.label, l.nodes, l.activeShards)
+}
 
 // trial identifies one sale on one layout.
 type trial struct {
@@ -54,14 +63,13 @@ type trial struct {
 // growthResults contains the results of each sale on each layout.
 type growthResults struct {
 	plans   []salePlan
-	layouts []layout // The layouts of this build, in the order of activeShardCounts.
+	layouts []layout // The layouts of this build, in the order of clusterSizes.
 	before  []layout // The same layouts of the BEFORE build, if there is one.
 	rounds  map[trial][]saleResult
 }
 
-// TestGrowth measures whole sales on different numbers of active shards. It fails if a sale
-// has a wrong outcome, but not if it misses a target. The figures are valid only on an otherwise idle machine with at
-// least two cores.
+// TestGrowth measures whole sales on clusters of different sizes. It fails if a sale has a wrong outcome. The figures
+// are valid only on an otherwise idle machine with at least two cores.
 func TestGrowth(t *testing.T) {
 	picture := os.Getenv("GROWTH_PICTURE")
 	if picture == "" {
@@ -75,28 +83,51 @@ func TestGrowth(t *testing.T) {
 	defer signal.Reset(syscall.SIGPIPE)
 	b := newBenchmark(t)
 	b.subtest("short", func(b *benchmark) {
-		results := b.measureWholeSales(ctx, hotSale, zipfSale, cartSale, scarceSale)
+		plans, sizes := b.selectTrials(shortSales...)
+		results := b.measureWholeSales(ctx, plans, sizes)
 		results.print()
-		if !b.Failed() {
+		isComplete := len(plans) == len(shortSales) && len(sizes) == len(clusterSizes)
+		if isComplete && !b.Failed() {
 			b.must(os.WriteFile(picture, []byte(results.drawChart()), 0o644))
 			fmt.Println("wrote the chart to", picture)
 		}
 	})
-	b.subtest("minute", func(b *benchmark) { b.measureWholeSales(ctx, minuteSale).print() })
+	b.subtest("minute", func(b *benchmark) {
+		plans, sizes := b.selectTrials(longSale)
+		b.measureWholeSales(ctx, plans, sizes).print()
+	})
+}
+
+// selectTrials returns the sales and the clusters that the -run flag selects, for example with views/shards=3. The
+// baseline is always selected. The subtests measure nothing themselves, because the sales share their clusters.
+func (b *benchmark) selectTrials(candidates ...salePlan) (plans []salePlan, sizes []clusterSize) {
+	sizes = []clusterSize{clusterSizes[0]}
+	for _, plan := range candidates {
+		b.Run(plan.id, func(t *testing.T) {
+			plans = append(plans, plan)
+			for _, size := range clusterSizes[1:] {
+				t.Run(fmt.Sprint("shards=", size.activeShards), func(*testing.T) {
+					if !slices.Contains(sizes, size) {
+						sizes = append(sizes, size)
+					}
+				})
+			}
+		})
+	}
+	if len(plans) == 0 {
+		b.Fatal("PART selects no sale. The section \"Whole sales\" of bench/README.md lists their names.")
+	}
+	return plans, sizes
 }
 
 // measureWholeSales runs the sales on a new cluster of each layout in each round.
-func (b *benchmark) measureWholeSales(ctx context.Context, plans ...salePlan) *growthResults {
+func (b *benchmark) measureWholeSales(ctx context.Context, plans []salePlan, sizes []clusterSize) *growthResults {
 	g := &growthResults{plans: plans, rounds: make(map[trial][]saleResult)}
-	for _, shards := range activeShardCounts {
-		g.layouts = append(g.layouts, layout{b.builds[0], shards})
+	for _, size := range sizes {
+		g.layouts = append(g.layouts, layout{b.builds[0], size})
 		for _, binary := range b.builds[1:] {
-			g.before = append(g.before, layout{binary, shards})
+			g.before = append(g.before, layout{binary, size})
 		}
-	}
-	var sales []*wholeSale
-	for _, plan := range plans {
-		sales = append(sales, plan.generate())
 	}
 
 	began := time.Now()
@@ -107,14 +138,16 @@ func (b *benchmark) measureWholeSales(ctx context.Context, plans ...salePlan) *g
 		for _, l := range order {
 			fmt.Printf("%v, round %d of %d, %v\n", time.Since(began).Round(time.Second), round+1, rounds, l)
 			b.withLimitedCluster(ctx, l, func(m *limitedCluster) {
-				for _, s := range sales {
-					m.restock(s.stock)
+				sales := make([]*wholeSale, len(plans))
+				for i, plan := range plans {
+					sales[i] = plan.scaledBy(l.scale()).generate()
+					m.restock(sales[i].stock)
 				}
-				for _, s := range sales {
+				for i, s := range sales {
 					r := m.measure(ctx, s)
-					key := trial{s.salePlan, l}
+					key := trial{plans[i], l}
 					g.rounds[key] = append(g.rounds[key], r)
-					fmt.Printf("  %-18s %6.0f requests/s for %.1f s, %.0f elections, %.3f failed calls per request,"+
+					fmt.Printf("  %-19s %6.0f requests/s for %.1f s, %.0f elections, %.3f failed calls per request,"+
 						" busiest node at %.0f%% of its quota, router at %.2f cores\n",
 						s.name, r.rate, r.duration.Seconds(), r.elections, r.failedCalls, 100*r.busiestNode, r.routerCores)
 				}
@@ -146,54 +179,49 @@ func (g *growthResults) speedups(t trial, baseline layout) samples {
 	return ratios
 }
 
-func (g *growthResults) print() { fmt.Printf("\n%s\n%s\n", g.comparisons(), g.markdownTable()) }
-
-// comparisons returns the ratios that have a target, and the ratios to the BEFORE build.
-func (g *growthResults) comparisons() *resultTable {
-	table := &resultTable{}
-	oneShard := g.layouts[0]
-	for _, plan := range g.plans {
-		compare := func(goal target, l, baseline layout) {
-			for _, ratio := range g.speedups(trial{plan, l}, baseline) {
-				table.record(goal, ratio, "%s: (%v) ÷ (%v)", plan.name, l, baseline)
-			}
-		}
-		for _, l := range g.layouts {
-			if goal, ok := speedupTargets[plan][l.activeShards]; ok {
-				compare(goal, l, oneShard)
-			}
-		}
-		for i, before := range g.before {
-			compare(noTarget, g.layouts[i], before)
-		}
+func (g *growthResults) print() {
+	fmt.Printf("\n%s\n", g.markdownTable(g.layouts))
+	if len(g.before) > 0 {
+		fmt.Printf("The BEFORE build:\n\n%s\n%s\n", g.markdownTable(g.before), g.compareBuilds())
 	}
-	return table
 }
 
-// markdownTable formats the results as the table on the performance page. Elections are the total of all rounds, and
-// the other figures are medians.
-func (g *growthResults) markdownTable() string {
+// compareBuilds formats the throughput of this build relative to the BEFORE build, for each sale and layout.
+func (g *growthResults) compareBuilds() string {
 	var text strings.Builder
-	text.WriteString("| Sale | Active shards | Requests/s | Relative to one shard | Rejected |")
-	text.WriteString(" Shard calls per request | Transfers per request | Elections |\n")
+	text.WriteString("| Sale | Nodes | Active shards | Requests/s relative to the BEFORE build |\n|---|---|---|---|\n")
+	for _, plan := range g.plans {
+		for i, l := range g.layouts {
+			ratios := g.speedups(trial{plan, l}, g.before[i])
+			fmt.Fprintf(&text, "| %s | %d | %d | %s |\n", plan.name, l.nodes, l.activeShards, formatRatios(ratios))
+		}
+	}
+	return text.String()
+}
+
+// markdownTable formats the results of one build as the table on the performance page. Elections are the total of all
+// rounds, and the other figures are medians.
+func (g *growthResults) markdownTable(layouts []layout) string {
+	var text strings.Builder
+	text.WriteString("| Sale | Nodes | Active shards | Requests/s | Relative to one shard | Rejected |")
+	text.WriteString(" Transfers per request | Elections |\n")
 	text.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, plan := range g.plans {
-		for _, l := range slices.Concat(g.layouts, g.before) {
+		for i, l := range layouts {
 			t := trial{plan, l}
 			speedup := "1"
-			if l.activeShards != activeShardCounts[0] {
-				speedup = formatRatios(g.speedups(t, layout{l.build, activeShardCounts[0]}))
+			if i > 0 {
+				speedup = formatRatios(g.speedups(t, layouts[0]))
 			}
 			rejected := g.column(t, func(r saleResult) float64 { return r.rejected })
-			shardCalls := g.column(t, func(r saleResult) float64 { return r.shardCalls })
 			transfers := g.column(t, func(r saleResult) float64 { return r.transfers })
 			elections := 0.0
 			for _, r := range g.rounds[t] {
 				elections += r.elections
 			}
-			fmt.Fprintf(&text, "| %s | %s%d | %s | %s | %.0f%% | %.2f | %.3f | %.0f |\n",
-				plan.name, l.label, l.activeShards, formatRate(g.rates(t).median()), speedup,
-				100*rejected.median(), shardCalls.median(), transfers.median(), elections)
+			fmt.Fprintf(&text, "| %s | %d | %d | %s | %s | %.0f%% | %.3f | %.0f |\n",
+				plan.name, l.nodes, l.activeShards, formatRate(g.rates(t).median()), speedup,
+				100*rejected.median(), transfers.median(), elections)
 		}
 	}
 	return text.String()

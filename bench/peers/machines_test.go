@@ -7,9 +7,6 @@ import (
 	"time"
 )
 
-// machineCount is the number of nodes that withLimitedCluster starts.
-const machineCount = 9
-
 // limitedCluster is a cluster in which each node runs in its own control group, which simulates a machine.
 type limitedCluster struct {
 	*cluster
@@ -18,7 +15,8 @@ type limitedCluster struct {
 }
 
 // warmUpSale opens the connections, and lets the clients learn that they may send batches.
-var warmUpSale = salePlan{prefix: "warm-", requests: 10_000, skus: 1, lines: 1, minStock: 0.9, maxStock: 0.9, callersPerClient: 64}
+var warmUpSale = salePlan{id: "warm",
+	requests: 3_000, skus: 1, lines: 1, minStock: 0.9, maxStock: 0.9, callersPerClient: 64, withPageViews: true}
 
 // withLimitedCluster starts a cluster, warms it up, calls f, and then removes the cluster and its control groups. All
 // requests go through a standalone router that has no CPU limit.
@@ -26,13 +24,14 @@ func (b *benchmark) withLimitedCluster(ctx context.Context, l layout, f func(*li
 	m := &limitedCluster{cluster: &cluster{benchmark: b, Servers: startTestServers(b, 0)}}
 	defer m.close()
 	m.withRouter = true
+	m.nodeEnv = []string{"GOMAXPROCS=1"} // A simulated machine has one slow core, however many the real machine has.
 	shards := strconv.Itoa(l.activeShards)
-	b.must(m.startNodes(ctx, l.program, machineCount, "--shards", shards, "--in-use", shards))
-	m.createGroups(m.processes[:machineCount])
+	b.must(m.startNodes(ctx, l.program, l.nodes, "--shards", shards, "--in-use", shards))
+	m.createGroups(m.processes[:l.nodes])
 	m.mustCreateSKU("gone", 1) // flushSalesHistory needs this SKU.
-	m.buyers = b.connectBuyers(m.routerAddr)
+	m.buyers = b.connectBuyers(m.routerAddr, l.nodes)
 
-	warmUp := warmUpSale.generate()
+	warmUp := warmUpSale.scaledBy(l.scale()).generate()
 	m.restock(warmUp.stock)
 	_, err := m.buyers.buy(ctx, warmUp)
 	b.must(err)
@@ -65,7 +64,7 @@ type saleResult struct {
 	rate     float64 // Accepted and rejected requests per second.
 
 	// These counts are per request.
-	rejected, failedCalls, shardCalls, transfers float64
+	rejected, failedCalls, transfers float64
 
 	elections   float64
 	busiestNode float64 // The share of its CPU quota that the busiest node used.
@@ -77,7 +76,6 @@ type saleResult struct {
 func (m *limitedCluster) measure(ctx context.Context, s *wholeSale) saleResult {
 	m.awaitStableLeaders()
 	m.awaitQuiet()
-	shardCalls := m.watchCounter("stockade_dispatch_attempts_total")
 	transfers := m.watchCounter("stockade_transfers_total")
 	elections := m.watchCounter("stockade_shard_elections_won_total")
 	cpuBefore := make([]time.Duration, len(m.processes))
@@ -92,16 +90,15 @@ func (m *limitedCluster) measure(ctx context.Context, s *wholeSale) saleResult {
 	coresUsedBy := func(i int) float64 {
 		return (m.cpuTime(m.processes[i]) - cpuBefore[i]).Seconds() / r.duration.Seconds()
 	}
-	for i := range machineCount {
+	for i := range m.groups {
 		r.busiestNode = max(r.busiestNode, coresUsedBy(i)/coresPerMachine)
 	}
-	r.routerCores = coresUsedBy(machineCount)
+	r.routerCores = coresUsedBy(len(m.groups)) // The router is the process after the nodes.
 	m.setQuota(noQuota)
 	m.must(err)
 
 	requests := float64(len(decisions))
 	r.rate = requests / r.duration.Seconds()
-	r.shardCalls = shardCalls() / requests
 	r.transfers = transfers() / requests
 	r.elections = elections()
 	for _, d := range decisions {
@@ -136,7 +133,7 @@ func (m *limitedCluster) verifySale(ctx context.Context, s *wholeSale, decisions
 	}
 	// Retry the check, because units may still be in transit between shards.
 	return m.await(ctx, func(ctx context.Context) error {
-		levels, err := m.stockLevels(ctx, s.prefix)
+		levels, err := m.stockLevels(ctx, s.stock.prefix)
 		if err != nil {
 			return err
 		}

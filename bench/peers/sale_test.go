@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// salePlan describes a whole sale, in which demand exceeds the stock.
+// salePlan describes a whole sale.
 type salePlan struct {
+	id       string // It selects the sale in PART, and starts the names of its SKUs.
 	name     string
-	prefix   string // The common prefix of the SKUs.
 	requests int
 	skus     int
 	lines    int  // The lines in each request. Each line has one unit.
@@ -20,6 +20,17 @@ type salePlan struct {
 	// The stock of each SKU is a random share of its demand between these bounds, so SKUs sell out at different times.
 	minStock, maxStock float64
 	callersPerClient   int
+	withPageViews      bool // If true, a caller reads the availability of the first SKU before each request.
+	growsBySKUs        bool // If true, a larger sale has more SKUs instead of more units of each SKU.
+}
+
+// scaledBy returns a sale with factor times the requests, and therefore the units.
+func (p salePlan) scaledBy(factor int) salePlan {
+	p.requests *= factor
+	if p.growsBySKUs {
+		p.skus *= factor
+	}
+	return p
 }
 
 // wholeSale is the fixed list of requests and the opening stock of a salePlan.
@@ -51,7 +62,7 @@ func (p salePlan) generate() *wholeSale {
 		share := p.minStock + (p.maxStock-p.minStock)*random.Float64()
 		units[sku] = max(1, int(share*float64(demand[sku])))
 	}
-	stock := &catalog{prefix: p.prefix, skus: p.skus, units: func(sku int) int { return units[sku] }}
+	stock := &catalog{prefix: p.id + "-", skus: p.skus, units: func(sku int) int { return units[sku] }}
 	return &wholeSale{salePlan: p, stock: stock, carts: carts}
 }
 

@@ -58,7 +58,9 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 		if s.withRouter || s.withGossip {
 			flags = append(flags, "--join", gossipSeed) // On loopback, gossip is off by default.
 		}
-		if err := s.startServer(name, exec.Command(program, append(flags, args...)...), peer[i], data[i]); err != nil {
+		cmd := exec.Command(program, append(flags, args...)...)
+		cmd.Env = append(cmd.Environ(), s.nodeEnv...)
+		if err := s.startServer(name, cmd, peer[i], data[i]); err != nil {
 			return err
 		}
 	}
