@@ -34,7 +34,7 @@ BENCHPKG ?= ./allocator/...
 # How many times make bench, bench-tls, bench-peers and growth repeat each measurement, and how long a timed one lasts. Set
 # BEFORE to the path of another stockade binary to compare it with this build in make bench, bench-tls and growth.
 ROUNDS  ?= 5
-SECONDS ?= $(if $(filter clients%,$(PART)),1,$(if $(filter hot history%,$(PART)),2,3))
+SECONDS ?= $(if $(filter clients%,$(PART)),1,$(if $(filter hot,$(PART)),2,3))
 
 # The version of a release and its target platforms.
 VERSION   ?= $(shell deploy/release/version.sh)
@@ -278,7 +278,7 @@ test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test s
 	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' -v ./tests/e2e
 
 ##@ Benchmarks
-.PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports bench-webhook growth failover members
+.PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports growth failover members
 
 PEERS = cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) TARGETS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
 
@@ -286,16 +286,17 @@ PEERS = cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) TA
 if_set = $(if $(filter file,$(origin $1)),,$($1))
 OVERLOAD = OVERLOAD_ROUNDS=$(call if_set,ROUNDS) OVERLOAD_SECONDS=$(call if_set,SECONDS)
 
-# PART_PEERS lists the peers that PART needs. If it is empty, install.sh installs all peers.
-PART_PEERS = $(if $(filter hot latency socket memory,$(PART)),redis valkey) \
+# PART_PEERS lists the peers that PART needs.
+PART_PEERS = $(if $(PART),,redis valkey haproxy ioredis redis-py phpredis) \
+	$(if $(filter hot latency,$(PART)),redis valkey) \
 	$(if $(filter overload%,$(PART)),haproxy) \
 	$(if $(filter clients%,$(PART)),redis) \
 	$(if $(filter clients clients/node%,$(PART)),ioredis) \
 	$(if $(filter clients clients/asyncio% clients/threads%,$(PART)),redis-py) \
 	$(if $(filter clients clients/php%,$(PART)),phpredis)
 
-bench: ## Install Redis, Valkey, PostgreSQL and etcd and compare Stockade with them, for docs/evaluating/performance.md (over 1 hour); PART=clients or PART=hot runs one part, and DELAYS=cloud or DELAYS=loopback one setup
-	@$(if $(filter catalogue carts million history%,$(PART)),true,bench/peers/install.sh $(PART_PEERS))
+bench: ## Compare Stockade with Redis and Valkey, and measure overload and memory, for docs/evaluating/performance.md (about 1 hour); PART=clients or PART=hot runs one part, and DELAYS=cloud or DELAYS=loopback one setup
+	@$(if $(strip $(PART_PEERS)),bench/peers/install.sh $(PART_PEERS))
 	@export $(OVERLOAD) && $(PEERS) -run '^TestTargets$$/$(PART)'
 
 bench-go: ## Run the Go benchmarks that match BENCH (default all) in BENCHPKG (default ./allocator/...)
@@ -315,9 +316,6 @@ bench-aged: ## Measure snapshots, restarts and throughput of a cluster with ORDE
 
 bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS orders (default 5000000; requires Linux)
 	@AGED_ROUND_SECONDS=$(ROUND_SECONDS) $(AGED) -run "^TestAgedReports\$$/$(AGED_STEPS)"
-
-bench-webhook: ## Measure webhook delivery, also with a hung request; BEFORE is the absolute path of a binary to compare
-	@WEBHOOK_ROUNDS=7 WEBHOOK_BEFORE=$(BEFORE) $(GO) test -count 1 -run '^TestWebhookSpeed$$' -v ./tests/e2e
 
 growth: PART = short
 growth: ROUNDS = $(if $(filter minute%,$(PART)),1,3)

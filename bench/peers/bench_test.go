@@ -10,17 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// withRedis starts Redis or Valkey, calls f with its address, and then stops it.
-func (b *benchmark) withRedis(which serverSet, f func(addr string)) {
-	b.Helper()
-	s := startTestServers(b, which)
-	defer s.Close()
-	p, err := openRedisLua(b.Context(), s)
-	b.must(err)
-	b.must(p.ResetStock(b.Context(), hotUnits))
-	f(s.RedisAddr)
-}
-
 // cluster is a Stockade cluster in which each node is a process.
 type cluster struct {
 	*benchmark
@@ -28,24 +17,15 @@ type cluster struct {
 	addr string // The data port of the first node.
 }
 
-// withStockade starts three nodes with default settings, calls f, and then stops them.
-func (b *benchmark) withStockade(f func(*cluster)) {
-	b.Helper()
-	c := b.startCluster(b.builds[0], 3, 1)
-	defer c.Close()
-	c.awaitStableLeaders()
-	f(c)
-}
-
 // defaultShards is the number of shards of a cluster with default settings.
 const defaultShards = 6
 
-// startCluster starts a cluster, waits until it is ready, and creates the SKUs "demo" and "gone".
-func (b *benchmark) startCluster(binary build, nodes, activeShards int) *cluster {
+// startCluster starts three nodes, waits until they are ready, and creates the SKUs "demo" and "gone".
+func (b *benchmark) startCluster(binary build, activeShards int) *cluster {
 	b.Helper()
 	c := &cluster{benchmark: b, Servers: startTestServers(b, 0)}
 	args := []string{"--in-use", strconv.Itoa(activeShards), "--shards", strconv.Itoa(max(activeShards, defaultShards))}
-	b.must(c.startNodes(b.Context(), binary.program, nodes, args...))
+	b.must(c.startNodes(b.Context(), binary.program, 3, args...))
 	c.addr = c.StockadeAddrs[0]
 	c.mustCreateSKU("demo", hotUnits)
 	c.mustCreateSKU("gone", 1)
@@ -97,9 +77,6 @@ func (c *cluster) sumSeries(adminURLs []string, name, label string) (sum float64
 	return sum
 }
 
-// totalCPUTime returns the CPU time that all nodes have used.
-func (c *cluster) totalCPUTime() time.Duration { return c.cpuTime(c.processes...) }
-
 // cpuTime returns the total CPU time that processes have used.
 func (b *benchmark) cpuTime(processes ...*process) (sum time.Duration) {
 	b.Helper()
@@ -116,14 +93,6 @@ func (c *cluster) warmUp(p requestTemplate) {
 	c.Helper()
 	_, err := p.runLoad(64, time.Second, c.addr)
 	c.must(err)
-}
-
-// measureIdleCPU returns the CPU time that the nodes use without requests, in milliseconds per second.
-func (c *cluster) measureIdleCPU() float64 {
-	time.Sleep(time.Second) // Let the startup finish.
-	before := c.totalCPUTime()
-	time.Sleep(measurementDuration)
-	return (c.totalCPUTime() - before).Seconds() * 1000 / measurementDuration.Seconds()
 }
 
 // medianDuration calls f n times and returns the median duration of a call.

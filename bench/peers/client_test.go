@@ -29,12 +29,10 @@ type loadClient struct {
 
 // loadResult contains the counts and the latencies of one load run.
 type loadResult struct {
-	accepted             int             // successful reservations
-	rejected             int             // responses with status 409
-	unknown              int             // responses with status 504, whose outcome is not known
-	unavailableLatencies []time.Duration // latency of each response with status 503
-	duration             time.Duration
-	latencies            []time.Duration // latency of each request, sorted
+	accepted  int // successful reservations
+	rejected  int // responses with status 409
+	duration  time.Duration
+	latencies []time.Duration // latency of each request, sorted
 }
 
 // rate returns the successful reservations per second.
@@ -52,8 +50,6 @@ func (t loadResult) failed() int { return len(t.latencies) - t.accepted - t.reje
 func (t *loadResult) add(run loadResult) {
 	t.accepted += run.accepted
 	t.rejected += run.rejected
-	t.unknown += run.unknown
-	t.unavailableLatencies = append(t.unavailableLatencies, run.unavailableLatencies...)
 	t.duration += run.duration
 	t.latencies = append(t.latencies, run.latencies...)
 }
@@ -100,31 +96,6 @@ func (p requestTemplate) connect(perAddr int, config *tls.Config, addrs ...strin
 	return c, nil
 }
 
-// connectAccepted opens many connections without TLS, and reads the hot SKU's availability on each before it opens the
-// next. A node closes a new connection whose first request it has not read after five seconds.
-func (p requestTemplate) connectAccepted(connections int, addr string) (*loadClient, error) {
-	c, err := availabilityRequest.connect(0, nil)
-	if err != nil {
-		return nil, err
-	}
-	c.events = make([]syscall.EpollEvent, connections)
-	for i := 0; i < connections && err == nil; i++ {
-		err = c.dial(addr, nil)
-		if err == nil {
-			err = c.send(c.conns[i], time.Now())
-		}
-		for err == nil && len(c.latencies) <= i {
-			err = c.receiveReady(func(*conn) error { return nil })
-		}
-	}
-	if err != nil {
-		c.close()
-		return nil, fmt.Errorf("connect to %s: %w", addr, err)
-	}
-	c.requestTemplate = p
-	return c, nil
-}
-
 // dial adds one connection.
 func (c *loadClient) dial(addr string, config *tls.Config) error {
 	to, err := netip.ParseAddrPort(addr)
@@ -142,7 +113,7 @@ func (c *loadClient) dial(addr string, config *tls.Config) error {
 	opened, err := socket.New(fd)
 	c.conns = append(c.conns, &conn{Conn: opened})
 	if err == nil && config != nil {
-		err = opened.Handshake(tls.Client, config)
+		err = opened.Handshake(config)
 	}
 	if err != nil {
 		return err
@@ -159,17 +130,6 @@ func (c *loadClient) close() {
 
 // saturate runs a closed loop for d: each connection sends its next request as soon as it has a response.
 func (c *loadClient) saturate(d time.Duration) (loadResult, error) {
-	return c.saturateUntil(func(elapsed time.Duration) bool { return elapsed >= d })
-}
-
-// sendCount runs a closed loop of the given number of requests, which must be at least the number of connections.
-func (c *loadClient) sendCount(requests int) (loadResult, error) {
-	return c.saturateUntil(func(time.Duration) bool { return len(c.latencies)+len(c.conns) > requests })
-}
-
-// saturateUntil runs a closed loop. It calls done after each response, and stops using the response's connection if
-// done returns true.
-func (c *loadClient) saturateUntil(done func(elapsed time.Duration) bool) (loadResult, error) {
 	began := c.beginRun()
 	for _, conn := range c.conns {
 		if err := c.send(conn, time.Now()); err != nil {
@@ -179,7 +139,7 @@ func (c *loadClient) saturateUntil(done func(elapsed time.Duration) bool) (loadR
 	busy := len(c.conns)
 	sendNext := func(conn *conn) error {
 		now := time.Now()
-		if done(now.Sub(began)) {
+		if now.Sub(began) >= d {
 			busy--
 			return nil
 		}
@@ -308,17 +268,12 @@ func (c *loadClient) receive(from *conn) (done bool, err error) {
 	if !done {
 		return false, nil
 	}
-	latency := time.Since(from.due)
-	c.latencies = append(c.latencies, latency)
+	c.latencies = append(c.latencies, time.Since(from.due))
 	switch {
-	case accepted > 0:
-		c.accepted += accepted
+	case accepted:
+		c.accepted++
 	case bytes.HasPrefix(from.response, []byte("HTTP/1.1 409")):
 		c.rejected++
-	case bytes.HasPrefix(from.response, []byte("HTTP/1.1 503")):
-		c.unavailableLatencies = append(c.unavailableLatencies, latency)
-	case bytes.HasPrefix(from.response, []byte("HTTP/1.1 504")):
-		c.unknown++
 	}
 	return true, nil
 }

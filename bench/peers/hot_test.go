@@ -65,26 +65,6 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// compareWithSocketServer compares this build with a server that only reads and writes its sockets.
-func (b *benchmark) compareWithSocketServer() {
-	var systems []*system
-	for _, transportKind := range transports {
-		systems = append(systems, b.stockadeSystem(b.builds[0], transportKind), b.socketSystem(transportKind))
-	}
-	stop := b.startAll(systems...)
-	defer stop()
-	b.warmUpAll(systems...)
-	for _, n := range connectionCounts {
-		results := b.measureThroughputs(n, systems)
-		for pair := range slices.Chunk(systems, 2) {
-			ours, limit := pair[0], pair[1]
-			b.record(noTarget, results[ours].rate()/results[limit].rate(),
-				"%s ÷ %s, %d connections", ours.name, limit.name, n)
-			b.record(noTarget, results[limit].rate(), "%s: responses/s, %d connections", limit.name, n)
-		}
-	}
-}
-
 // clusterPairs has a cluster with TLS and a cluster without TLS for each build, in the order of the builds.
 type clusterPairs []map[transport]*system
 

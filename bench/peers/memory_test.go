@@ -38,7 +38,7 @@ func (b *benchmark) measureMillionSKUMemory() {
 	stock := uniformCatalog("m-", 1_000_000, catalogUnitsPerSKU)
 	var megabytes []float64
 	for _, binary := range b.builds {
-		c := b.startCluster(binary, 3, defaultShards)
+		c := b.startCluster(binary, defaultShards)
 		c.awaitStableLeaders()
 		restockClusters(stock, c)
 		used := float64(b.liveMemory(c.Servers)) / 1e6

@@ -17,8 +17,8 @@ type requestTemplate struct {
 	parseResponse responseParser
 }
 
-// responseParser reports whether a response is complete, and how many reservations succeeded.
-type responseParser func(answer []byte) (done bool, made int)
+// responseParser reports whether a response is complete, and whether the reservation succeeded.
+type responseParser func(response []byte) (done, accepted bool)
 
 // keyPlaceholder stands for a unique idempotency key, and skuPlaceholder for the number of a SKU in a catalog. Each
 // is as long as the digits that replace it.
@@ -67,55 +67,29 @@ func (p *requestTemplate) render(b []byte, n int64) []byte {
 	return b
 }
 
-// These variables are the HTTP requests of the benchmarks.
-var (
-	reserveRequest      = postTemplate("", "Idempotency-Key: "+keyPlaceholder+"\r\n", `{"sku":"demo","quantity":1,"ttl_seconds":3600}`, "HTTP/1.1 201")
-	availabilityRequest = getTemplate("/v1/skus/demo/availability")
-	soldOutRequest      = postTemplate("", "", `{"sku":"gone","quantity":1}`, "HTTP/1.1 409")
-	baselineRequest     = postTemplate("", "", `{"sku":"gone","quantity":1}`, "HTTP/1.1 201")
-	batchRequest        = postTemplate("/batch", "", `{"reservations":[`+strings.Repeat(`{"idempotency_key":"`+keyPlaceholder+`","sku":"demo","quantity":1,"ttl_seconds":3600},`, 499)+
-		`{"idempotency_key":"`+keyPlaceholder+`","sku":"demo","quantity":1,"ttl_seconds":3600}]}`, `"status":201`)
-)
+// reserveRequest reserves one unit of the hot SKU.
+var reserveRequest = reserveRequestTemplate(`{"sku":"demo","quantity":1,"ttl_seconds":3600}`)
 
-// postTemplate returns a reserve request to Stockade. Its response must contain successMarker once for each
-// successful reservation.
-func postTemplate(path, header, body, successMarker string) requestTemplate {
-	return httpTemplate(fmt.Sprintf("POST /v1/reservations%s HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\nContent-Length: %d\r\n%s\r\n%s",
-		path, len(body), header, body), successMarker)
-}
-
-func getTemplate(path string) requestTemplate {
-	return httpTemplate("GET "+path+" HTTP/1.1\r\nHost: bench\r\n\r\n", "HTTP/1.1 200")
-}
-
-func httpTemplate(text, successMarker string) requestTemplate {
-	return newRequestTemplate(text, func(response []byte) (bool, int) {
+// reserveRequestTemplate returns a reserve request to Stockade that has an idempotency key.
+func reserveRequestTemplate(body string) requestTemplate {
+	text := fmt.Sprintf("POST /v1/reservations HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\n"+
+		"Content-Length: %d\r\nIdempotency-Key: %s\r\n\r\n%s", len(body), keyPlaceholder, body)
+	return newRequestTemplate(text, func(response []byte) (done, accepted bool) {
 		head, body, _ := bytes.Cut(response, []byte("\r\n\r\n"))
 		_, length, _ := bytes.Cut(head, []byte("\r\nContent-Length: "))
 		length, _, _ = bytes.Cut(length, []byte("\r\n"))
 		n, err := strconv.Atoi(string(length))
-		if err != nil || len(body) < n {
-			return false, 0
-		}
-		return true, bytes.Count(response, []byte(successMarker))
+		return err == nil && len(body) >= n, bytes.HasPrefix(head, []byte("HTTP/1.1 201"))
 	})
 }
 
-// redisScriptTemplate returns a Redis pipeline that calls reserveScript n times. If replicated is true, the
-// pipeline then waits until a replica has acknowledged the writes.
-func redisScriptTemplate(n int, replicated bool) requestTemplate {
-	text := strings.Repeat(fmt.Sprintf("*5\r\n$7\r\nEVALSHA\r\n$40\r\n%s\r\n$1\r\n0\r\n$%d\r\n%s\r\n$13\r\n%d\r\n",
-		reserveScript.Hash(), len(keyPlaceholder), keyPlaceholder, time.Now().UnixMilli()), n)
-	lines := n
-	if replicated {
-		text, lines = text+"*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n", n+1
-	}
-	reserved := []byte(strings.Repeat(":1\r\n", n))
-	return newRequestTemplate(text, func(response []byte) (bool, int) {
-		done := bytes.Count(response, []byte("\n")) == lines
-		if !done || !bytes.HasPrefix(response, reserved) {
-			return done, 0
-		}
-		return true, n
+// redisScriptTemplate returns a Redis pipeline that calls reserveScript, and then waits until a replica has
+// acknowledged the write.
+func redisScriptTemplate() requestTemplate {
+	script := fmt.Sprintf("*5\r\n$7\r\nEVALSHA\r\n$40\r\n%s\r\n$1\r\n0\r\n$%d\r\n%s\r\n$13\r\n%d\r\n",
+		reserveScript.Hash(), len(keyPlaceholder), keyPlaceholder, time.Now().UnixMilli())
+	const wait = "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"
+	return newRequestTemplate(script+wait, func(response []byte) (done, accepted bool) {
+		return bytes.Count(response, []byte("\n")) == 2, bytes.HasPrefix(response, []byte(":1\r\n"))
 	})
 }

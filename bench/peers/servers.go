@@ -27,7 +27,6 @@ type serverSet uint8
 const (
 	postgres serverSet = 1 << iota
 	redisServer
-	valkey // Valkey replaces Redis.
 	etcd
 	stockadeCluster
 	replicated // Adds replicas, so that one failure loses no acknowledged order.
@@ -84,7 +83,6 @@ func StartServers(ctx context.Context, which serverSet) (*Servers, error) {
 	}{
 		{postgres, s.startPostgres},
 		{redisServer, s.startRedis},
-		{valkey, s.startValkey},
 		{etcd, s.startEtcd},
 		{stockadeCluster, s.startStockade},
 	} {
@@ -232,10 +230,6 @@ func (s *Servers) startRedis(ctx context.Context, replicas bool) error {
 	return s.startRedisCompatible(ctx, "redis", replicas)
 }
 
-func (s *Servers) startValkey(ctx context.Context, replicas bool) error {
-	return s.startRedisCompatible(ctx, "valkey", replicas)
-}
-
 // startRedisCompatible starts Redis or Valkey from the directory that install.sh uses. The primary fsyncs its
 // append-only file before each response, and the replicas do so before they acknowledge a write.
 func (s *Servers) startRedisCompatible(ctx context.Context, name string, replicas bool) error {
@@ -255,7 +249,7 @@ func (s *Servers) startRedisCompatible(ctx context.Context, name string, replica
 		dir := filepath.Join(s.dir, name+port)
 		args := []string{"--bind", "127.0.0.1", "--dir", dir, "--appendonly", "yes", "--appendfsync", "always",
 			"--auto-aof-rewrite-percentage", "0", "--save", "", "--repl-diskless-sync-delay", "0",
-			"--tcp-backlog", "4096"} // a load opens 1,024 connections at once
+			"--tcp-backlog", "4096"} // A load opens hundreds of connections at once.
 		if s.certs == nil {
 			args = append(args, "--port", port)
 		} else {

@@ -83,14 +83,7 @@ func (c *catalog) reserveTemplate(lines int) requestTemplate {
 	if lines > 1 {
 		fields = `"lines":[` + strings.Join(slices.Repeat([]string{"{" + fields + "}"}, lines), ",") + "]"
 	}
-	p := postTemplate("", "Idempotency-Key: "+keyPlaceholder+"\r\n", "{"+fields+`,"ttl_seconds":3600}`, "HTTP/1.1 201")
-	p.pick = c.pick
-	return p
-}
-
-// availabilityTemplate returns a request for the availability of a random SKU.
-func (c *catalog) availabilityTemplate() requestTemplate {
-	p := getTemplate("/v1/skus/" + c.prefix + skuPlaceholder + "/availability")
+	p := reserveRequestTemplate("{" + fields + `,"ttl_seconds":3600}`)
 	p.pick = c.pick
 	return p
 }

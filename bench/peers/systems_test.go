@@ -98,7 +98,7 @@ func (b *benchmark) stockadeSystem(binary build, transportKind transport) *syste
 	s := b.newSystem(binary.label+"Stockade", transportKind)
 	s.name += viaFollower
 	s.launch = func(ctx context.Context) error {
-		if err := s.startNodes(ctx, binary.program, 3, strings.Fields(binary.flag)...); err != nil {
+		if err := s.startNodes(ctx, binary.program, 3); err != nil {
 			return err
 		}
 		s.addr = s.StockadeAddrs[0]
@@ -182,41 +182,12 @@ func (b *benchmark) peerSystem(name string, transportKind transport) *system {
 			return err
 		}
 		s.addr = s.RedisAddr
-		s.request = redisScriptTemplate(1, true)
+		s.request = redisScriptTemplate()
 		peer, err := openRedisLua(ctx, s.Servers)
 		if err != nil {
 			return err
 		}
 		return peer.ResetStock(ctx, hotUnits)
-	}
-	return s
-}
-
-// socketSystem returns a server that only reads and writes its sockets.
-func (b *benchmark) socketSystem(transportKind transport) *system {
-	s := b.newSystem("socket server", transportKind)
-	s.launch = func(ctx context.Context) error {
-		ports, err := freePorts(1)
-		if err != nil {
-			return err
-		}
-		s.addr = "127.0.0.1:" + ports[0]
-		s.request = reserveRequest
-		args := []string{"-port", ports[0]}
-		if transportKind == withTLS {
-			args = append(args, "-certs", s.certs.nodeDir(0))
-		}
-		cmd := exec.Command(filepath.Join(b.programDir, "socketserver"), args...)
-		if err := s.startProcess("socketserver", cmd); err != nil {
-			return err
-		}
-		return s.await(ctx, func(context.Context) error {
-			c, err := s.request.connect(1, s.clientTLS(), s.addr)
-			if err == nil {
-				c.close()
-			}
-			return err
-		})
 	}
 	return s
 }

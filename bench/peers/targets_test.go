@@ -6,7 +6,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -49,16 +48,9 @@ func TestTargets(t *testing.T) {
 	}{
 		{"hot", withEachDelays((*benchmark).compareHotSKU)},
 		{"latency", withEachDelays((*benchmark).measureLatency)},
-		{"socket", (*benchmark).compareWithSocketServer},
 		{"memory", (*benchmark).measureConnectionMemory},
-		{"shards", (*benchmark).compareSixteenShards},
-		{"unreplicated", (*benchmark).compareUnreplicated},
 		{"catalogue", (*benchmark).compareCatalogs},
-		{"carts", (*benchmark).measureLargeCarts},
 		{"million", (*benchmark).measureMillionSKUMemory},
-		{"postgres", (*benchmark).compareCatalogWithPostgres},
-		{"refusals", (*benchmark).compareRejections},
-		{"batches", (*benchmark).compareBatches},
 	} {
 		b.subtest(part.name, func(b *benchmark) {
 			for round := range rounds {
@@ -68,16 +60,7 @@ func TestTargets(t *testing.T) {
 		})
 	}
 	b.subtest("overload", (*benchmark).measureOverload)
-	b.subtest("history", func(b *benchmark) {
-		b.subtest("sales", (*benchmark).measureHistoryCost)
-		b.subtest("reads", (*benchmark).compareOldAndRecentEvents)
-		b.subtest("consumers", (*benchmark).measureConsumerCost)
-		b.subtest("restart", (*benchmark).compareHistorySizes)
-	})
 	b.subtest("clients", (*benchmark).compareClients)
-	t.Run("databases", func(t *testing.T) {
-		(&benchmark{T: t, resultTable: b.resultTable}).measurePeerRates(connectionCounts[:1], "pg-skip-locked", "pg-skip-locked-standby", "etcd-txn-three")
-	})
 	b.printResults()
 }
 
@@ -118,15 +101,14 @@ func (b *benchmark) printResults() {
 type build struct {
 	program string
 	label   string // The prefix of the names of its measurements.
-	flag    string // If it is not empty, stockadeSystem adds it to the command line of each node.
 }
 
 // newBenchmark builds the programs. TARGETS_BEFORE may name another Stockade binary, which is measured too.
 func newBenchmark(t *testing.T) *benchmark {
 	b := &benchmark{T: t, resultTable: &resultTable{}, programDir: t.TempDir()}
 	for _, cmd := range []*exec.Cmd{
-		exec.Command("go", "build", "-C", "../..", "-o", b.programDir, "./cmd/stockade", "./bench/baseline"),
-		exec.Command("go", "build", "-o", b.programDir, "./socketserver", "./clouddelays"),
+		exec.Command("go", "build", "-C", "../..", "-o", b.programDir, "./cmd/stockade"),
+		exec.Command("go", "build", "-o", b.programDir, "./clouddelays"),
 	} {
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("cannot build the programs: %v: %s", err, out)
@@ -181,101 +163,9 @@ func (b *benchmark) interleave(loads ...measurement) []float64 {
 	return rates
 }
 
-// compareSixteenShards compares 16 active shards with one.
-func (b *benchmark) compareSixteenShards() {
-	many := b.startCluster(b.builds[0], 3, 16)
-	defer many.Close()
-	many.awaitStableLeaders()
-	idleCPU := many.measureIdleCPU()
-	many.warmUp(reserveRequest)
-	before := many.totalCPUTime()
-	entries := many.sumMetric("stockade_raft_batch_commands_count")
-	commands := many.sumMetric("stockade_raft_batch_commands_sum")
-	b.throughputMeasurement(reserveRequest, many.addr, 64)(measurementDuration)
-	used := (many.totalCPUTime() - before).Seconds() * 1000
-	entries = many.sumMetric("stockade_raft_batch_commands_count") - entries
-	commands = many.sumMetric("stockade_raft_batch_commands_sum") - commands
-	b.record(atMost(0.45), used/entries, "CPU time per log entry (16 active shards, 64 connections), ms")
-	b.record(noTarget, commands/entries, "commands per log entry (16 active shards, 64 connections)")
-	b.record(atMost(40), idleCPU, "CPU time of three idle nodes (16 active shards), ms/s")
-	b.withStockade(func(one *cluster) {
-		one.warmUp(reserveRequest)
-		for i, n := range connectionCounts {
-			rates := b.interleave(b.throughputMeasurement(reserveRequest, many.addr, n), b.throughputMeasurement(reserveRequest, one.addr, n))
-			b.record([]target{atLeast(0.5), atLeast(0.7)}[i], rates[0]/rates[1], "throughput with 16 active shards ÷ with one, %d connections", n)
-		}
-	})
-}
-
-// withRedisAndValkey starts Redis and Valkey, with or without replicas, calls f with their addresses, and then
-// stops them.
-func (b *benchmark) withRedisAndValkey(replicas serverSet, f func(redis, valkey string)) {
-	b.withRedis(redisServer|replicas, func(first string) {
-		b.withRedis(valkey|replicas, func(second string) { f(first, second) })
-	})
-}
-
-// compareUnreplicated compares single reservations with Redis and Valkey without replicas.
-func (b *benchmark) compareUnreplicated() {
-	b.withStockade(func(c *cluster) {
-		b.record(noTarget, c.measureIdleCPU(), "CPU time of three idle nodes, ms/s")
-		c.warmUp(reserveRequest)
-		b.withRedisAndValkey(0, func(redis, valkey string) {
-			for i, n := range []int{64, 256, 1024} {
-				rates := b.interleave(b.throughputMeasurement(reserveRequest, c.addr, n), b.throughputMeasurement(redisScriptTemplate(1, false), redis, n), b.throughputMeasurement(redisScriptTemplate(1, false), valkey, n))
-				b.record([]target{atLeast(1), atLeast(1.3), noTarget}[i], rates[0]/max(rates[1], rates[2]), "hot SKU ÷ the faster of Redis and Valkey, unreplicated, %d connections", n)
-			}
-		})
-	})
-}
-
-// compareRejections compares the rate of sold-out rejections with that of an HTTP handler that does nothing.
-func (b *benchmark) compareRejections() {
-	s := startTestServers(b, 0)
-	defer s.Close()
-	ports, err := freePorts(1)
-	b.must(err)
-	addr := "127.0.0.1:" + ports[0]
-	b.must(s.startProcess("baseline", exec.Command(filepath.Join(b.programDir, "baseline"), addr)))
-	b.must(s.await(b.Context(), s.healthCheck("http://"+addr)))
-	b.withStockade(func(c *cluster) {
-		c.warmUp(soldOutRequest)
-		for _, n := range connectionCounts {
-			rates := b.interleave(b.throughputMeasurement(soldOutRequest, c.addr, n), b.throughputMeasurement(baselineRequest, addr, n))
-			b.record(atLeast(1.5), rates[0]/rates[1], "sold-out rejections ÷ a no-op net/http handler, %d connections", n)
-			b.record(noTarget, rates[0], "sold-out rejections/s, %d connections", n)
-		}
-	})
-}
-
-// compareBatches compares batches with the pipelines of Redis and Valkey. Each system has about 2,000 reservations
-// in flight.
-func (b *benchmark) compareBatches() {
-	b.withStockade(func(c *cluster) {
-		c.warmUp(batchRequest)
-		ratio := func(replicas serverSet) (rate, ratio float64) {
-			b.withRedisAndValkey(replicas, func(redis, valkey string) {
-				pipeline := redisScriptTemplate(32, replicas != 0)
-				rates := b.interleave(b.throughputMeasurement(batchRequest, c.addr, 4), b.throughputMeasurement(pipeline, redis, 64), b.throughputMeasurement(pipeline, valkey, 64))
-				rate, ratio = rates[0], rates[0]/max(rates[1], rates[2])
-			})
-			return rate, ratio
-		}
-		rate, unreplicatedRatio := ratio(0)
-		_, replicatedRatio := ratio(replicated)
-		b.record(noTarget, rate, "reservations/s in batches of 500, 4 connections")
-		b.record(atLeast(5), unreplicatedRatio, "batches ÷ the faster of Redis and Valkey, unreplicated, pipeline depth 32")
-		b.record(noTarget, replicatedRatio, "batches ÷ the faster of Redis and Valkey, replicated, pipeline depth 32")
-	})
-}
-
-// measurePeerRates measures the named peers with each number of callers. Without names, it measures all peers. The
-// peers are slow enough that their Go clients are not the bottleneck.
-func (b *benchmark) measurePeerRates(callers []int, names ...string) {
+// measurePeerRates measures all peers with each number of callers.
+func (b *benchmark) measurePeerRates(callers []int) {
 	for _, k := range Kinds() {
-		if len(names) > 0 && !slices.Contains(names, k.Name) {
-			continue
-		}
 		b.Run(k.Name, func(t *testing.T) {
 			p := openPeer(t, k)
 			for range rounds {

@@ -1,5 +1,5 @@
 // Package socket reads and writes a TCP socket, with or without TLS, for a caller that waits with epoll. The load
-// generator and the socket server use it, because it needs only one system call to receive or send a message.
+// generator uses it, because it needs only one system call to receive or send a message.
 package socket
 
 import (
@@ -35,9 +35,9 @@ func New(fd int) (*Conn, error) {
 	)
 }
 
-// Handshake starts TLS and blocks until the handshake is complete. The side is tls.Client or tls.Server.
-func (c *Conn) Handshake(side func(net.Conn, *tls.Config) *tls.Conn, config *tls.Config) error {
-	c.tls = side(&c.transport, config)
+// Handshake starts TLS and blocks until the handshake is complete.
+func (c *Conn) Handshake(config *tls.Config) error {
+	c.tls = tls.Client(&c.transport, config)
 	c.transport.handshaking = true
 	err := c.tls.Handshake()
 	c.transport.handshaking = false
