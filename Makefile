@@ -280,7 +280,7 @@ test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test s
 ##@ Benchmarks
 .PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports growth failover members
 
-PEERS = cd bench/peers && TARGETS_ROUNDS=$(ROUNDS) TARGETS_SECONDS=$(SECONDS) TARGETS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
+PEERS = cd bench/peers && PEERS_ROUNDS=$(ROUNDS) PEERS_SECONDS=$(SECONDS) PEERS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
 
 # The part overload has its own defaults, so it gets ROUNDS and SECONDS only if you set them.
 if_set = $(if $(filter file,$(origin $1)),,$($1))
@@ -297,7 +297,7 @@ PART_PEERS = $(if $(PART),,redis valkey haproxy ioredis redis-py phpredis) \
 
 bench: ## Compare Stockade with Redis and Valkey, and measure overload and memory, for docs/evaluating/performance.md (about 1 hour); PART=clients or PART=hot runs one part, and DELAYS=cloud or DELAYS=loopback one setup
 	@$(if $(strip $(PART_PEERS)),bench/peers/install.sh $(PART_PEERS))
-	@export $(OVERLOAD) && $(PEERS) -run '^TestTargets$$/$(PART)'
+	@export $(OVERLOAD) && $(PEERS) -run '^TestParts$$/$(PART)'
 
 bench-go: ## Run the Go benchmarks that match BENCH (default all) in BENCHPKG (default ./allocator/...)
 	@$(GO) test -run '^$$' -bench '$(BENCH)' -benchmem $(BENCHPKG)
@@ -309,7 +309,7 @@ bench-peers: ## Install PostgreSQL, Redis and etcd and compare them with Stockad
 bench-tls: ROUNDS = 3
 bench-tls: SECONDS = 1
 bench-tls: ## Compare Stockade with and without TLS (1 minute); PROFILE=DIR also writes CPU profiles of a node
-	@export TARGETS_PROFILE=$(abspath $(PROFILE)) && $(PEERS) -run '^TestTLS$$'
+	@export PEERS_PROFILE=$(abspath $(PROFILE)) && $(PEERS) -run '^TestTLS$$'
 
 bench-aged: ## Measure snapshots, restarts and throughput of a cluster with ORDERS orders (default 5000000; requires Linux)
 	@$(AGED) -run "^TestAgedBenchmark\$$/$(AGED_STEPS)"

@@ -30,9 +30,9 @@ func (b *benchmark) compareCatalogs() {
 	}
 	for _, n := range connectionCounts {
 		rates := b.interleave(b.throughputMeasurement(reserveRequest, six.addr, n), b.throughputMeasurement(reserveRequest, one.addr, n))
-		b.record(noTarget, rates[0]/rates[1], "hot SKU, %d connections: six active shards ÷ one", n)
-		b.record(noTarget, rates[0], "hot SKU, %d connections, six active shards: reservations/s", n)
-		b.record(noTarget, rates[1], "hot SKU, %d connections, one active shard: reservations/s", n)
+		b.record(rates[0]/rates[1], "hot SKU, %d connections: six active shards ÷ one", n)
+		b.record(rates[0], "hot SKU, %d connections, six active shards: reservations/s", n)
+		b.record(rates[1], "hot SKU, %d connections, one active shard: reservations/s", n)
 	}
 	for _, n := range connectionCounts {
 		b.compareShardCounts(catalogWorkload, n, six, one)
@@ -52,8 +52,8 @@ func (b *benchmark) compareShardCounts(d workload, connections int, six, one *cl
 	transfers = six.transferCount() - transfers
 
 	name := fmt.Sprintf("%s, %d connections", d.name, connections)
-	b.record(noTarget, rates[0]/rates[1], "%s: six active shards ÷ one", name)
-	b.record(noTarget, transfers/float64(onSix.accepted), "%s, six active shards: transfers per reservation", name)
+	b.record(rates[0]/rates[1], "%s: six active shards ÷ one", name)
+	b.record(transfers/float64(onSix.accepted), "%s, six active shards: transfers per reservation", name)
 	b.recordOutcomes(name+", six active shards", onSix)
 	b.recordOutcomes(name+", one active shard", onOne)
 }
@@ -70,7 +70,7 @@ func (c *cluster) loadInto(total *loadResult, p requestTemplate, connections int
 
 // recordOutcomes records the throughput of a run, and the requests that did not succeed.
 func (b *benchmark) recordOutcomes(name string, run loadResult) {
-	b.record(noTarget, run.rate(), "%s: reservations/s", name)
-	b.record(noTarget, run.rejectedPercent(), "%s: rejected with 409, %%", name)
-	b.record(noTarget, float64(run.failed()), "%s: 503, 504 and other errors", name)
+	b.record(run.rate(), "%s: reservations/s", name)
+	b.record(run.rejectedPercent(), "%s: rejected with 409, %%", name)
+	b.record(float64(run.failed()), "%s: 503, 504 and other errors", name)
 }

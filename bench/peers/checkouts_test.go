@@ -13,15 +13,6 @@ import (
 // callerCounts lists the numbers of concurrent callers with which the client libraries are measured.
 var callerCounts = []int{1, 64, 512}
 
-// clientTargets has the target of each language, relative to its Redis library, for more than one caller.
-var clientTargets = map[string]target{
-	"go":      atLeast(2),
-	"node":    atLeast(1.5),
-	"asyncio": atLeast(3),
-	"threads": atLeast(2),
-	"php":     atLeast(1),
-}
-
 // clientWarmUp is how long each contender runs before it is measured.
 const clientWarmUp = time.Second
 
@@ -172,23 +163,19 @@ func (b *benchmark) runVerifiedTurn(c *contender, duration time.Duration) driver
 // recordClientRatios compares Stockade in each round with hand-batched Redis, and with the ordinary configuration
 // that has the highest median rate.
 func (b *benchmark) recordClientRatios(l language, callers int, ours *contender, peers []*contender) {
-	record := func(goal target, peer *contender, peerName string) {
+	record := func(peer *contender, peerName string) {
 		for round, rate := range ours.rates {
-			b.record(goal, rate/peer.rates[round], "%s: %s ÷ %s, callers: %d", l.name, ours.name, peerName, callers)
+			b.record(rate/peer.rates[round], "%s: %s ÷ %s, callers: %d", l.name, ours.name, peerName, callers)
 		}
 	}
 	var ordinary []*contender
 	for _, peer := range peers {
 		if peer.mode == batchedMode {
-			record(noTarget, peer, "hand-batched "+l.redisLibrary)
+			record(peer, "hand-batched "+l.redisLibrary)
 		} else {
 			ordinary = append(ordinary, peer)
 		}
 	}
 	best := slices.MaxFunc(ordinary, func(x, y *contender) int { return cmp.Compare(x.rates.median(), y.rates.median()) })
-	goal := noTarget
-	if callers > 1 {
-		goal = clientTargets[l.id]
-	}
-	record(goal, best, l.redisLibrary)
+	record(best, l.redisLibrary)
 }

@@ -34,20 +34,17 @@ func withEachDelays(measure func(*benchmark)) func(*benchmark) {
 	}
 }
 
-// record adds a value to the results, and names the delays if the part has a choice. Targets apply only to loopback.
-func (b *benchmark) record(goal target, value float64, format string, args ...any) {
+// record adds a value to the results, and names the delays if the part has a choice.
+func (b *benchmark) record(value float64, format string, args ...any) {
 	if b.delays != "" {
 		format = string(b.delays) + ": " + format
 	}
-	if b.delays == cloudDelays {
-		goal = noTarget
-	}
-	b.resultTable.record(goal, value, format, args...)
+	b.resultTable.record(value, format, args...)
 }
 
 // measureDelays records the round trip and the fsync that running servers really get, including the overhead of
-// the simulation, and returns their sum. It fails the test if cloud delays are selected but not in effect.
-func (b *benchmark) measureDelays(ours, peer *system) time.Duration {
+// the simulation. It fails the test if cloud delays are selected but not in effect.
+func (b *benchmark) measureDelays(ours, peer *system) {
 	db := openRedis(peer.Servers).db
 	defer db.Close()
 	roundTrip := b.medianDuration(200, func() error { return db.Ping(b.Context()).Err() })
@@ -63,7 +60,6 @@ func (b *benchmark) measureDelays(ours, peer *system) time.Duration {
 	if b.delays == cloudDelays && (roundTrip < cloudRoundTrip || fsync < cloudFsync) {
 		b.Errorf("a round trip took %v and an fsync %v, want at least %v and %v", roundTrip, fsync, cloudRoundTrip, cloudFsync)
 	}
-	b.record(noTarget, roundTrip.Seconds()*1000, "round trip of a Redis PING, ms")
-	b.record(noTarget, fsync.Seconds()*1000, "fsync of a Stockade node, ms")
-	return roundTrip + fsync
+	b.record(roundTrip.Seconds()*1000, "round trip of a Redis PING, ms")
+	b.record(fsync.Seconds()*1000, "fsync of a Stockade node, ms")
 }

@@ -23,14 +23,13 @@ func (b *benchmark) compareHotSKU() {
 	leaders := clusters.viaLeaders()
 	systems := slices.Concat(clusters.systems(), leaders.systems(), peers[withTLS], peers[withoutTLS])
 	b.warmUpAll(systems...)
-	targets := map[transport][]target{withTLS: {atLeast(2.2), atLeast(2)}, withoutTLS: {atLeast(2.1), atLeast(2.1)}}
-	for i, n := range connectionCounts {
+	for _, n := range connectionCounts {
 		results := b.measureThroughputs(n, systems)
 		for _, transportKind := range transports {
 			faster := max(results[peers[transportKind][0]].rate(), results[peers[transportKind][1]].rate())
 			for _, pair := range slices.Concat(clusters, leaders) {
 				ours := pair[transportKind]
-				b.record(targets[transportKind][i], results[ours].rate()/faster,
+				b.record(results[ours].rate()/faster,
 					"%s ÷ the faster of Redis and Valkey %s, %d connections", ours.name, transportKind, n)
 			}
 		}
@@ -40,7 +39,7 @@ func (b *benchmark) compareHotSKU() {
 }
 
 // TestTLS is a short version of the part "hot" for use while tuning. It has no peers, and uses the same clusters
-// for all rounds. If TARGETS_PROFILE names a directory, it also writes CPU profiles there.
+// for all rounds. If PEERS_PROFILE names a directory, it also writes CPU profiles there.
 func TestTLS(t *testing.T) {
 	b := newBenchmark(t)
 	clusters := b.clusterPairs()
@@ -56,7 +55,7 @@ func TestTLS(t *testing.T) {
 		}
 	}
 	b.printResults()
-	if dir := os.Getenv("TARGETS_PROFILE"); dir != "" {
+	if dir := os.Getenv("PEERS_PROFILE"); dir != "" {
 		b.must(os.MkdirAll(dir, 0o755))
 		for _, transportKind := range transports {
 			name := strings.ToLower(strings.ReplaceAll(string(transportKind), " ", "-"))
@@ -145,15 +144,15 @@ func (b *benchmark) recordClusterRatios(connections int, clusters clusterPairs, 
 	for _, pair := range clusters {
 		name := pair[withTLS].name
 		secure, plain := results[pair[withTLS]], results[pair[withoutTLS]]
-		b.record(atLeast(0.75), secure.rate()/plain.rate(),
+		b.record(secure.rate()/plain.rate(),
 			"%s ÷ without TLS: throughput, %d connections", name, connections)
-		b.record(atMost(1.3), secure.perReservation(secure.totalCPU)/plain.perReservation(plain.totalCPU),
+		b.record(secure.perReservation(secure.totalCPU)/plain.perReservation(plain.totalCPU),
 			"%s ÷ without TLS: CPU time on all servers, %d connections", name, connections)
 	}
 	for _, before := range clusters[1:] {
 		for _, transportKind := range transports {
 			ours := clusters[0][transportKind]
-			b.record(noTarget, results[ours].rate()/results[before[transportKind]].rate(),
+			b.record(results[ours].rate()/results[before[transportKind]].rate(),
 				"%s ÷ the BEFORE build: throughput, %d connections", ours.name, connections)
 		}
 	}
@@ -163,10 +162,10 @@ func (b *benchmark) recordClusterRatios(connections int, clusters clusterPairs, 
 func (b *benchmark) recordThroughputs(connections int, systems []*system, results map[*system]*throughput) {
 	for _, s := range systems {
 		r := results[s]
-		b.record(noTarget, r.rate(), "%s: reservations/s, %d connections", s.name, connections)
-		b.record(noTarget, r.perReservation(r.totalCPU),
+		b.record(r.rate(), "%s: reservations/s, %d connections", s.name, connections)
+		b.record(r.perReservation(r.totalCPU),
 			"%s: CPU µs per reservation on all servers, %d connections", s.name, connections)
-		b.record(noTarget, r.perReservation(r.receiverCPU),
+		b.record(r.perReservation(r.receiverCPU),
 			"%s: CPU µs per reservation on the receiving server, %d connections", s.name, connections)
 	}
 }

@@ -28,11 +28,8 @@ func (b *benchmark) measureLatency() {
 	for _, rate := range fixedRates {
 		b.measureLatencyAtRate(rate, systems)
 	}
-	seconds := b.measureSingleClientLatency(systems)
-	minimum := b.measureDelays(clusters[0], peers[0])
-	for i, s := range clusters {
-		b.record(atMost(2), seconds[i]/minimum.Seconds(), "%s: single-client latency ÷ (one fsync + one round trip)", s.name)
-	}
+	b.measureSingleClientLatency(systems)
+	b.measureDelays(clusters[0], peers[0])
 }
 
 // measureLatencyAtRate interleaves systems at a fixed rate. Percentiles are taken over all turns of a system.
@@ -57,13 +54,13 @@ func (b *benchmark) measureLatencyAtRate(rate int, systems []*system) {
 		slices.Sort(latencies[i])
 		for _, percent := range []float64{50, 99, 99.9} {
 			milliseconds := percentile(latencies[i], percent).Seconds() * 1000
-			b.record(noTarget, milliseconds, "%s: p%v latency at %d/s, ms", s.name, percent, rate)
+			b.record(milliseconds, "%s: p%v latency at %d/s, ms", s.name, percent, rate)
 		}
 	}
 }
 
-// measureSingleClientLatency records the median latency of one client, and returns it for each system.
-func (b *benchmark) measureSingleClientLatency(systems []*system) (seconds []float64) {
+// measureSingleClientLatency records the median latency of one client on each system.
+func (b *benchmark) measureSingleClientLatency(systems []*system) {
 	var loads []measurement
 	for _, s := range systems {
 		c := b.connect(s, 1)
@@ -74,9 +71,8 @@ func (b *benchmark) measureSingleClientLatency(systems []*system) (seconds []flo
 			return run.p50().Seconds()
 		})
 	}
-	seconds = b.interleave(loads...)
+	seconds := b.interleave(loads...)
 	for i, s := range systems {
-		b.record(noTarget, seconds[i]*1000, "%s: single-client latency, ms", s.name)
+		b.record(seconds[i]*1000, "%s: single-client latency, ms", s.name)
 	}
-	return seconds
 }

@@ -28,7 +28,7 @@ func (b *benchmark) measureConnectionMemory() {
 		c := b.openIdleConnections(s, idleConnections)
 		growth := b.liveMemory(s.Servers) - before
 		c.close()
-		b.record(noTarget, float64(growth)/idleConnections/1024, "%s: memory per idle connection, KiB", s.name)
+		b.record(float64(growth)/idleConnections/1024, "%s: memory per idle connection, KiB", s.name)
 	}
 }
 
@@ -44,10 +44,10 @@ func (b *benchmark) measureMillionSKUMemory() {
 		used := float64(b.liveMemory(c.Servers)) / 1e6
 		c.kill()
 		megabytes = append(megabytes, used)
-		b.record(noTarget, used, "%sa million SKUs on six active shards: memory of one node, MB", binary.label)
+		b.record(used, "%sa million SKUs on six active shards: memory of one node, MB", binary.label)
 	}
 	for _, before := range megabytes[1:] {
-		b.record(atMost(1.5), megabytes[0]/before, "a million SKUs on six active shards: memory ÷ the BEFORE build")
+		b.record(megabytes[0]/before, "a million SKUs on six active shards: memory ÷ the BEFORE build")
 	}
 }
 

@@ -15,8 +15,8 @@ import (
 
 // Environment variables can override the number of rounds and the duration of each measurement.
 var (
-	rounds              = intFromEnv("TARGETS_ROUNDS", 5)
-	measurementDuration = secondsFromEnv("TARGETS_SECONDS", 3*time.Second)
+	rounds              = intFromEnv("PEERS_ROUNDS", 5)
+	measurementDuration = secondsFromEnv("PEERS_SECONDS", 3*time.Second)
 )
 
 // connectionCounts lists the numbers of connections with which single reservations are measured.
@@ -36,11 +36,10 @@ func secondsFromEnv(name string, fallback time.Duration) time.Duration {
 	return fallback
 }
 
-// TestTargets measures the ratios on the performance page, and prints them beside their targets. Each ratio is of
-// two measurements from the same round. A missed target does not fail the test, because the results are valid only
-// on an otherwise idle machine. Each server runs only while it is measured, because even an idle cluster uses CPU
+// TestParts runs the parts of make bench. Each ratio is of two measurements from the same round. The results are valid
+// only on an otherwise idle machine. Each server runs only while it is measured, because even an idle cluster uses CPU
 // time.
-func TestTargets(t *testing.T) {
+func TestParts(t *testing.T) {
 	b := newBenchmark(t)
 	for _, part := range []struct {
 		name    string
@@ -103,7 +102,7 @@ type build struct {
 	label   string // The prefix of the names of its measurements.
 }
 
-// newBenchmark builds the programs. TARGETS_BEFORE may name another Stockade binary, which is measured too.
+// newBenchmark builds the programs. PEERS_BEFORE may name another Stockade binary, which is measured too.
 func newBenchmark(t *testing.T) *benchmark {
 	b := &benchmark{T: t, resultTable: &resultTable{}, programDir: t.TempDir()}
 	for _, cmd := range []*exec.Cmd{
@@ -115,7 +114,7 @@ func newBenchmark(t *testing.T) *benchmark {
 		}
 	}
 	b.builds = []build{{program: filepath.Join(b.programDir, "stockade")}}
-	if before := os.Getenv("TARGETS_BEFORE"); before != "" {
+	if before := os.Getenv("PEERS_BEFORE"); before != "" {
 		if _, err := exec.LookPath(before); err != nil {
 			t.Fatalf("BEFORE must be the path of a stockade binary: %v", err)
 		}
@@ -171,7 +170,7 @@ func (b *benchmark) measurePeerRates(callers []int) {
 			for range rounds {
 				b.must(p.ResetStock(t.Context(), ampleStock()*len(callers)))
 				for _, n := range callers {
-					b.record(noTarget, peerMeasurement(t, p, n)(measurementDuration), "%s: reservations/s, %d connections", k.Name, n)
+					b.record(peerMeasurement(t, p, n)(measurementDuration), "%s: reservations/s, %d connections", k.Name, n)
 				}
 			}
 		})
