@@ -304,7 +304,7 @@ bench-go: ## Run the Go benchmarks that match BENCH (default all) in BENCHPKG (d
 
 bench-peers: ## Install PostgreSQL, Redis and etcd and compare them with Stockade: correctness when clients crash, and throughput
 	@bench/peers/install.sh redis etcd postgresql
-	@$(PEERS) -run '^(TestCrash|TestRates)$$'
+	@$(PEERS) -run '^TestPatterns$$'
 
 bench-tls: ROUNDS = 3
 bench-tls: SECONDS = 1

@@ -7,8 +7,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -60,13 +58,6 @@ func TestParts(t *testing.T) {
 	}
 	b.subtest("overload", (*benchmark).measureOverload)
 	b.subtest("clients", (*benchmark).compareClients)
-	b.printResults()
-}
-
-// TestRates measures the throughput of all peers through their Go clients.
-func TestRates(t *testing.T) {
-	b := &benchmark{T: t, resultTable: &resultTable{}}
-	b.measurePeerRates(connectionCounts)
 	b.printResults()
 }
 
@@ -160,61 +151,4 @@ func (b *benchmark) interleave(loads ...measurement) []float64 {
 		}
 	}
 	return rates
-}
-
-// measurePeerRates measures all peers with each number of callers.
-func (b *benchmark) measurePeerRates(callers []int) {
-	for _, k := range Kinds() {
-		b.Run(k.Name, func(t *testing.T) {
-			p := openPeer(t, k)
-			for range rounds {
-				b.must(p.ResetStock(t.Context(), ampleStock()*len(callers)))
-				for _, n := range callers {
-					b.record(peerMeasurement(t, p, n)(measurementDuration), "%s: reservations/s, %d connections", k.Name, n)
-				}
-			}
-		})
-	}
-}
-
-// ampleStock returns more units than any peer sells during one measurement.
-func ampleStock() int { return int(50_000 * measurementDuration.Seconds()) }
-
-// peerMeasurement returns a measurement in which concurrent callers reserve units from a peer as fast as they can.
-func peerMeasurement(t *testing.T, p Peer, callers int) measurement {
-	all := func(do func(caller int) error) {
-		var wait sync.WaitGroup
-		for i := range callers {
-			wait.Go(func() {
-				if err := do(i); err != nil {
-					t.Error(err)
-				}
-			})
-		}
-		wait.Wait()
-	}
-	return func(d time.Duration) float64 {
-		all(func(int) error { // opens the connections
-			if s, ok := p.(*stockadePeer); ok {
-				return s.connect(t.Context())
-			}
-			_, err := p.ReadState(t.Context())
-			return err
-		})
-		var sold atomic.Int64
-		began := time.Now()
-		all(func(caller int) error {
-			for n := 0; time.Since(began) < d; n++ {
-				o, err := p.Reserve(t.Context(), fmt.Sprint(began.UnixNano(), "-", caller, "-", n))
-				if err != nil {
-					return err
-				}
-				if o == Sold {
-					sold.Add(1)
-				}
-			}
-			return nil
-		})
-		return float64(sold.Load()) / time.Since(began).Seconds()
-	}
 }

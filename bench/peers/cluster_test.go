@@ -2,13 +2,26 @@ package peers
 
 import (
 	"bufio"
+	"context"
 	"slices"
 	"strconv"
 	"strings"
+	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+// startTestServers starts the given servers, and stops them when the test ends.
+func startTestServers(t testing.TB, which serverSet) *Servers {
+	t.Helper()
+	s, err := StartServers(context.Background(), which)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Close)
+	return s
+}
 
 // cluster is a Stockade cluster in which each node is a process.
 type cluster struct {

@@ -234,12 +234,3 @@ func formatRatios(ratios samples) string {
 	}
 	return fmt.Sprintf("%.2f (%.2f–%.2f)", ratios.median(), slices.Min(ratios), slices.Max(ratios))
 }
-
-// formatRate formats a rate below one million. From 1,000 on, it rounds the rate to hundreds.
-func formatRate(rate float64) string {
-	if rate < 1000 {
-		return fmt.Sprintf("%.0f", rate)
-	}
-	hundreds := int(rate/100 + 0.5)
-	return fmt.Sprintf("%d,%d00", hundreds/10, hundreds%10)
-}

@@ -35,7 +35,7 @@ type StockState struct {
 // Kind describes a peer and the servers that it needs.
 type Kind struct {
 	Name    string
-	About   string // one sentence
+	About   string // The name of the pattern on the performance page.
 	open    func(ctx context.Context, s *Servers) (Peer, error)
 	servers serverSet
 }
@@ -43,21 +43,21 @@ type Kind struct {
 // Kinds returns all peers, in the order in which the results list them.
 func Kinds() []Kind {
 	return []Kind{
-		{"pg-update", "PostgreSQL: conditional UPDATE of one row, with no order row", openPGUpdate, postgres},
-		{"pg-order", "PostgreSQL: conditional UPDATE and an order row with a unique key, in one statement", openPGOrder, postgres},
-		{"pg-for-update", "PostgreSQL: SELECT … FOR UPDATE, UPDATE, INSERT in one transaction", openPGForUpdate, postgres},
-		{"pg-skip-locked", "PostgreSQL: a row for each unit, taken with FOR UPDATE SKIP LOCKED", openPGSkipLocked, postgres},
-		{"pg-skip-locked-standby", "like pg-skip-locked, with a synchronous standby", openPGSkipLocked, postgres | replicated},
-		{"pg-cleanup", "PostgreSQL: like pg-order, with a job that releases expired reservations", openPGCleanUp, postgres},
-		{"redis-decr", "Redis: DECR, and INCR if the result is negative", openRedisDecr, redisServer},
-		{"redis-lua", "Redis: a Lua script with an idempotency key and an expiring reservation", openRedisLua, redisServer},
-		{"redis-lua-wait", "like redis-lua, with two replicas that fsync, and WAIT for one of them", openRedisLuaWait, redisServer | replicated},
-		{"redis-setnx", "Redis: SET NX of a flag for the order, then DECR", openRedisSetNX, redisServer},
-		{"redis-lock", "Redis: a lock (SET NX PX) around GET and SET", openRedisLock, redisServer},
-		{"queue", "a Redis stream with one consumer that writes to PostgreSQL", openQueue, postgres | redisServer},
-		{"etcd-txn", "etcd: a transaction that compares the count and writes it with the order", openEtcd, etcd},
-		{"etcd-txn-three", "like etcd-txn, with three members", openEtcd, etcd | replicated},
-		{"stockade", "Stockade: three nodes with default settings, one HTTP request with an idempotency key", openStockade, stockadeCluster},
+		{"stockade", "Stockade: three nodes", openStockade, stockadeCluster | replicated},
+		{"pg-update", "PostgreSQL: conditional `UPDATE`, without an order row", openPGUpdate, postgres},
+		{"pg-order", "PostgreSQL: conditional `UPDATE` and an order row", openPGOrder, postgres},
+		{"pg-cleanup", "PostgreSQL: order rows, and a job that releases expired reservations", openPGCleanUp, postgres},
+		{"pg-for-update", "PostgreSQL: `SELECT … FOR UPDATE` in a transaction", openPGForUpdate, postgres},
+		{"pg-skip-locked", "PostgreSQL: one row per unit, with `SKIP LOCKED`", openPGSkipLocked, postgres},
+		{"pg-skip-locked-standby", "PostgreSQL: one row per unit, with `SKIP LOCKED`", openPGSkipLocked, postgres | replicated},
+		{"redis-decr", "Redis: `DECR`, and `INCR` if the result is negative", openRedisDecr, redisServer},
+		{"redis-setnx", "Redis: `SET NX` of a flag for the order, then `DECR`", openRedisSetNX, redisServer},
+		{"redis-lock", "Redis: a lock around `GET` and `SET`", openRedisLock, redisServer},
+		{"redis-lua", "Redis: Lua script", openRedisLua, redisServer},
+		{"redis-lua-wait", "Redis: Lua script and `WAIT 1`", openRedisLuaWait, redisServer | replicated},
+		{"queue", "Redis stream, with one consumer that writes to PostgreSQL", openQueue, postgres | redisServer},
+		{"etcd-txn", "etcd: compare-and-swap transaction", openEtcd, etcd},
+		{"etcd-txn-three", "etcd: compare-and-swap transaction", openEtcd, etcd | replicated},
 	}
 }
 

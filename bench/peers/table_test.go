@@ -55,3 +55,12 @@ func formatValue(v float64) string {
 	}
 	return fmt.Sprintf("%.3g", v)
 }
+
+// formatRate formats a rate below one million. From 1,000 on, it rounds the rate to hundreds.
+func formatRate(rate float64) string {
+	if rate < 1000 {
+		return fmt.Sprintf("%.0f", rate)
+	}
+	hundreds := int(rate/100 + 0.5)
+	return fmt.Sprintf("%d,%d00", hundreds/10, hundreds%10)
+}
