@@ -110,10 +110,9 @@ source_files = $(wildcard $(shell git ls-files --cached --others --exclude-stand
 GO_UNLINTED = \
 	$(patsubst %,bench/peers/%.go,certificates cloud clouddelays/loop clouddelays/main clouddelays/relay doc \
 		drivers/go/fastcgi drivers/go/main drivers/go/redis etcd internal/socket/socket peer pg redis servers \
-		socketserver/main stockade) \
-	$(patsubst %,bench/peers/%_test.go,bench buyers carts catalog cgroup chart checkouts client cloud consumer driver \
-		growth history_restart history hot languages latency machines memory overload peers requests sale stock systems \
-		table targets) \
+		stockade) \
+	$(patsubst %,bench/peers/%_test.go,buyers catalog cgroup chart checkouts client cloud driver growth hot languages \
+		latency machines memory overload requests sale stock systems table) \
 	$(patsubst %,tests/browser/%_test.go,bulk console drop export import keyboard messages report_loading reports roles \
 		selection stream warehouse) \
 	$(patsubst %,deploy/kubernetes/%_test.go,chart manifests render)

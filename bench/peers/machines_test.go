@@ -24,7 +24,6 @@ func (b *benchmark) withLimitedCluster(ctx context.Context, l layout, f func(*li
 	m := &limitedCluster{cluster: &cluster{benchmark: b, Servers: startTestServers(b, 0)}}
 	defer m.close()
 	m.withRouter = true
-	m.nodeEnv = []string{"GOMAXPROCS=1"} // A simulated machine has one slow core, however many the real machine has.
 	shards := strconv.Itoa(l.activeShards)
 	b.must(m.startNodes(ctx, l.program, l.nodes, "--shards", shards, "--in-use", shards))
 	m.createGroups(m.processes[:l.nodes])

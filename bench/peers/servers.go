@@ -47,8 +47,6 @@ type Servers struct {
 	withRouter bool   // if set before they start, the Stockade nodes get a standalone router
 	routerAddr string // the data port of that router
 
-	nodeEnv []string // if set before they start, the Stockade nodes get these additional environment variables
-
 	PostgresURL string
 	RedisAddr   string
 	EtcdURLs    []string

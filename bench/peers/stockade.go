@@ -59,7 +59,6 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 			flags = append(flags, "--join", gossipSeed) // On loopback, gossip is off by default.
 		}
 		cmd := exec.Command(program, append(flags, args...)...)
-		cmd.Env = append(cmd.Environ(), s.nodeEnv...)
 		if err := s.startServer(name, cmd, peer[i], data[i]); err != nil {
 			return err
 		}
