@@ -11,6 +11,6 @@
 //   - router/httpapi: the HTTP API.
 //   - router/api: the JSON types of that API.
 //
-// The tests in this directory check the repository itself for broken links between documents, references to
-// external paths, and tests that sleep. The rules for imports and for the length of functions are in .golangci.yml.
+// The tests in this directory check the repository itself for broken links between documents, pages that the manual
+// does not list, and unsafe uses of virtual time. The rules for imports and for the length of functions are in .golangci.yml.
 package stockade
