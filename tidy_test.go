@@ -115,7 +115,7 @@ func TestManualContents(t *testing.T) {
 	files := readRepositoryFiles(t)
 	for name := range files {
 		page, inManual := strings.CutPrefix(name, "docs/")
-		hasOwnIndex := path.Dir(page) == "reference" || path.Dir(page) == "runbooks"
+		hasOwnIndex := slices.Contains([]string{"reference", "runbooks", "upgrades"}, path.Dir(page))
 		needsEntry := inManual && path.Ext(page) == ".md" && !hasOwnIndex && !slices.Contains(unlistedPages, page)
 		if needsEntry && !strings.Contains(files["docs/README.md"], "]("+page+")") {
 			t.Errorf("docs/README.md does not list %s", page)
