@@ -163,7 +163,7 @@ func addOperationList(p *page, operations []operation) {
 func (r *renderer) webhooksPage() string {
 	p := newPage("Webhooks")
 	p.add("`stockade events` sends these requests to your server. " +
-		"[Events](../selling/events.md#webhooks) explains how to set it up and how to resend failed events.")
+		"[Webhooks and files](../selling/webhooks.md) explains how to set it up and how to resend failed events.")
 	for _, op := range r.operations(r.Webhooks) {
 		p.addf("## %s to your webhook URL", op.method)
 		p.addf("**%s**", op.Summary)
