@@ -11,7 +11,7 @@ import (
 // packingQueryOfManual returns the manual's packing list, with each row as one text.
 func packingQueryOfManual(t *testing.T) string {
 	t.Helper()
-	queries := codeBlocks(t, repositoryRoot+"/docs/selling/events.md", "sql")
+	queries := codeBlocks(t, repositoryRoot+"/docs/selling/postgresql.md", "sql")
 	at := slices.IndexFunc(queries, func(query string) bool { return strings.Contains(query, "stockade_preorders") })
 	if at < 0 {
 		t.Fatal("the manual has no query of stockade_preorders")
