@@ -38,6 +38,11 @@ type BucketReport struct {
 	LastPauseOrResume PauseChange `json:"LastPause,omitzero"` // Only the anchor knows it. Since format 6.
 	Counts            CountState  `json:"Counts,omitzero"`    // Only the anchor knows it. Since format 6.
 
+	// EmptiedByRemovalAt is the log time at which the bucket's last available units were taken off sale, for example by an
+	// adjustment or as safety stock. It is zero if a reservation has emptied the bucket since then. Only the anchor sets it.
+	// Since format 9.
+	EmptiedByRemovalAt Millis `json:"EmptiedByRemovalAt,omitzero"`
+
 	// InitialAndRestocked is the total of the initial stock and all restocks. Only the anchor sets it.
 	InitialAndRestocked Quantity `json:"Deposited"`
 	// NetAdjustment is the net change from adjustments, inventory counts, the backorder limit, and moves to and from

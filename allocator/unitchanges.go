@@ -41,8 +41,6 @@ const (
 	MarkChecked UnitMarks = 1 << iota
 	// MarkEmptied means that a reservation took the last available unit of this shard. Other shards may have more.
 	MarkEmptied
-	// MarkRemoved means that available units were taken off sale, for example by an adjustment or as safety stock.
-	MarkRemoved
 
 	unitMarkBits = iota
 )

@@ -21,7 +21,7 @@ func entryWithChanges() ([]byte, []UnitChange) {
 	changes := []UnitChange{
 		{SKU: []byte("hat"), At: 9, Reserved: 1},
 		{SKU: []byte("ann"), At: 9, Reserved: 1, Sold: 2, Released: 3, Returned: 4, RemovedFromCommitted: 5, WaitlistSetAsideDelta: -6, OnHandDelta: -MaxOnHand},
-		{SKU: []byte("mug"), At: 9, Reserved: 1, Marks: MarkChecked | MarkEmptied | MarkRemoved, PolicyDelta: -7},
+		{SKU: []byte("mug"), At: 9, Reserved: 1, Marks: MarkChecked | MarkEmptied, PolicyDelta: -7},
 	}
 	event := AppendReservationEvent(nil, EventReserved, Result{At: 9, Reservation: r}.AppendTo(nil))
 	return AppendUnitChanges(event, 9, changes), changes

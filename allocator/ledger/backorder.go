@@ -60,6 +60,7 @@ func (s *State) applyBackorderLimit(bucketNo uint32) {
 	b := s.stock.at(bucketNo)
 	if change := max(b.policy.BackorderLimit-b.unitsNotInStock, -b.accounts[accountAvailable]); change != 0 {
 		s.stock.adjust(bucketNo, change)
+		s.noteRemoval(bucketNo, -change)
 		s.stock.edit(bucketNo).unitsNotInStock += change
 	}
 }

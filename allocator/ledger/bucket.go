@@ -75,6 +75,8 @@ type bucket struct {
 
 	lastFutureCount futureCount // Anchor only, since format 7.
 
+	emptiedByRemovalAt allocator.Millis // See allocator.BucketReport.EmptiedByRemovalAt.
+
 	created allocator.Millis
 	updated allocator.Millis
 
@@ -318,12 +320,8 @@ func (s *stock) deposit(bucketNo uint32, q allocator.Quantity) {
 
 // adjust changes the available units by delta, and counts the change as an adjustment.
 func (s *stock) adjust(bucketNo uint32, delta allocator.Quantity) {
-	b := s.edit(bucketNo)
-	b.netAdjustments += delta
+	s.edit(bucketNo).netAdjustments += delta
 	s.addAvailable(bucketNo, delta)
-	if delta < 0 && !b.policy.Untracked {
-		s.editUnitChange(bucketNo).Marks |= allocator.MarkRemoved
-	}
 }
 
 // addAvailable changes the available units. The caller must update the total that explains the change.
@@ -420,7 +418,7 @@ func (s *stock) checkAndClearTouched() error {
 // estimateMemory returns the approximate number of bytes that the buckets and their tables use.
 func (s *stock) estimateMemory() int64 {
 	const (
-		bucketSize      = 592
+		bucketSize      = 600
 		flowSize        = 40
 		sliceSize       = 24
 		movementLogSize = 32

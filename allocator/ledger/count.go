@@ -141,7 +141,9 @@ func (s *State) changeOnHandAllowingShortfall(bucketNo uint32, change allocator.
 	b := s.stock.at(bucketNo)
 	deficit := b.unitsNotInStock - b.policy.BackorderLimit - change
 	available := b.accounts[accountAvailable]
-	s.stock.adjust(bucketNo, -min(deficit, available))
+	removed := min(deficit, available)
+	s.stock.adjust(bucketNo, -removed)
+	s.noteRemoval(bucketNo, removed)
 	b = s.stock.edit(bucketNo)
 	b.unitsNotInStock = b.policy.BackorderLimit + max(0, deficit-available)
 }

@@ -159,8 +159,7 @@ func (m *model) validateAvailable(v *rejectionSet, l allocator.Line) {
 // takeUnits moves the units of one line from available to reserved.
 func (m *model) takeUnits(h *modelReservation, l allocator.Line) {
 	b := m.buckets[l.SKU]
-	b.Available -= l.Quantity
-	b.Reserved += l.Quantity
+	b.reserve(l.Quantity)
 	h.backordered[l.SKU] = m.issueBackorderedUnits(b, l.Quantity)
 	m.countLine(h, l)
 }
@@ -511,8 +510,7 @@ func (m *model) growLines(h *modelReservation, lines []allocator.Line) {
 			continue
 		}
 		h.Expires = min(h.Expires, m.now+b.Policy.MaxTTL) // Older formats have rejected a change that this shortens.
-		b.Available -= l.Quantity - has
-		b.Reserved += l.Quantity - has
+		b.reserve(l.Quantity - has)
 		backordered := m.issueBackorderedUnits(b, l.Quantity-has)
 		h.backordered[l.SKU] += backordered
 		m.requestBackorderTicket(allocator.MessageBackorderReserved, h, l.SKU, backordered)

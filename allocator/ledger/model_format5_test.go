@@ -223,7 +223,7 @@ func (m *model) recordStockMovement(b *modelBucket, units allocator.Quantity, at
 		b.removeEmptyAllocations()
 	}
 	if m.includedInLastCount(b, at) {
-		b.applyCountCorrection(-units)
+		m.applyCountCorrection(b, -units)
 	}
 }
 

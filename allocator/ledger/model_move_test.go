@@ -34,6 +34,7 @@ func (m *model) moveStock(c *allocator.MoveStock) allocator.Result {
 	case c.Quantity > b.Available+b.setAsideUnits-b.NotInWarehouse:
 		return b.notEnoughInStockResult(c.Quantity)
 	}
+	b.releaseSetAsideUnits()
 	m.moveUnitsToSKU(b, to, c.Quantity, c.BackAt)
 	units := c.Quantity
 	for i := range b.ReceivedAllocations {
@@ -61,7 +62,7 @@ func (m *model) resolveMoveTarget(c *allocator.MoveStock) *modelBucket {
 
 func (m *model) moveUnitsToSKU(from, to *modelBucket, units allocator.Quantity, backAt allocator.Millis) {
 	from.NetAdjustment -= units
-	from.Available -= units
+	m.takeOffSale(from, units)
 	to.NetAdjustment += units
 	if !from.Policy.Deleted {
 		m.recordStockMovement(from, -units, 0, true)

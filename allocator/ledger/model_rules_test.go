@@ -86,14 +86,19 @@ func (m *model) recordLoss(b *modelBucket, c *allocator.Adjust) allocator.Result
 	if r, needed := b.needsUnitsOfOtherShards(c.Delta, c.ClusterAvailable); needed && !m.includedInLastCount(b, c.At) {
 		return r
 	}
-	b.takeLoss(-c.Delta)
+	if m.includedInLastCount(b, c.At) { // No unit is taken off sale. recordStockMovement reverses this change.
+		b.Available += c.Delta
+		b.NetAdjustment += c.Delta
+	} else {
+		m.takeLoss(b, -c.Delta)
+	}
 	m.recordStockMovement(b, c.Delta, c.At, true)
 	return m.finishCorrection(b)
 }
 
 // takeLoss records a loss that may exceed the available units. The rest becomes a shortfall (docs/guides/stock.md).
-func (b *modelBucket) takeLoss(units allocator.Quantity) {
-	b.applyCountCorrection(-units)
+func (m *model) takeLoss(b *modelBucket, units allocator.Quantity) {
+	m.applyCountCorrection(b, -units)
 	b.CountCorrection += units // Unlike a count, a loss also changes the book inventory.
 }
 

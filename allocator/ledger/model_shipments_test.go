@@ -395,7 +395,7 @@ func (m *model) applyInventoryCount(c *allocator.InventoryCount, got allocator.R
 	if c.At != 0 {
 		m.recordCountTime(b, c.At)
 	}
-	b.applyCountCorrection(change)
+	m.applyCountCorrection(b, change)
 	return m.finishCorrection(b)
 }
 
@@ -417,11 +417,11 @@ func (m *model) finishCorrection(b *modelBucket) allocator.Result {
 }
 
 // applyCountCorrection changes the on-hand stock without changing the book inventory.
-func (b *modelBucket) applyCountCorrection(change allocator.Quantity) {
+func (m *model) applyCountCorrection(b *modelBucket, change allocator.Quantity) {
 	limit := b.Policy.BackorderLimit
 	missing := b.NotInWarehouse - limit - change
 	taken := min(missing, b.Available)
-	b.Available -= taken
+	m.takeOffSale(b, taken)
 	b.NetAdjustment -= taken
 	b.CountCorrection, b.NotInWarehouse = b.CountCorrection+change, limit+max(0, missing-taken)
 }
@@ -458,7 +458,7 @@ func (m *model) reconcileBucket(b *modelBucket) {
 	b.releaseSetAsideUnits()
 	more := max(b.Policy.BackorderLimit-b.NotInWarehouse, -b.Available)
 	b.NotInWarehouse += more
-	b.Available += more
+	m.takeOffSale(b, -more)
 	b.NetAdjustment += more
 	m.serveWaitlist(b)
 	m.serveBackorderTickets(b)

@@ -102,8 +102,11 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 	before := b.Policy.MaxPerBuyer
 	b.Policy = p
 	m.scheduleLimitBackfill(b, before)
+	if more > 0 {
+		b.releaseSetAsideUnits()
+	}
 	b.SafetyStock += more
-	b.Available -= more
+	m.takeOffSale(b, more)
 	b.Metadata = slices.Clone(c.Metadata)
 	m.broadcastPolicy(c.SKU)
 	if p.BackorderLimit+p.LowAt+b.NotInWarehouse > 0 {
@@ -111,6 +114,23 @@ func (m *model) updateSKU(b *modelBucket, c *allocator.PutSKU) allocator.Result 
 	}
 	m.reconcile([]allocator.SKU{c.SKU})
 	return b.result()
+}
+
+// takeOffSale removes available units. A negative number adds units.
+func (m *model) takeOffSale(b *modelBucket, units allocator.Quantity) {
+	b.Available -= units
+	if m.rules >= allocator.Rules9 && units > 0 && b.Available == 0 {
+		b.EmptiedByRemovalAt = m.now
+	}
+}
+
+// reserve moves available units to the reserved ones.
+func (b *modelBucket) reserve(units allocator.Quantity) {
+	b.Available -= units
+	b.Reserved += units
+	if units > 0 && b.Available == 0 {
+		b.EmptiedByRemovalAt = 0
+	}
 }
 
 // result returns the result of a successful command on a SKU.
@@ -233,11 +253,16 @@ func (m *model) adjust(c *allocator.Adjust) allocator.Result {
 	if c.AllowNegative {
 		return m.recordLoss(b, c)
 	}
-	if c.Delta < 0 && -c.Delta > b.Available+b.setAsideUnits-b.NotInWarehouse && !m.includedInLastCount(b, c.At) {
-		return b.notEnoughInStockResult(-c.Delta)
+	if c.Delta < 0 && !m.includedInLastCount(b, c.At) {
+		if -c.Delta > b.Available+b.setAsideUnits-b.NotInWarehouse {
+			return b.notEnoughInStockResult(-c.Delta)
+		}
+		b.releaseSetAsideUnits()
+		m.takeOffSale(b, -c.Delta)
+	} else {
+		b.Available += c.Delta
 	}
 	b.NetAdjustment += c.Delta
-	b.Available += c.Delta
 	m.recordStockMovement(b, c.Delta, c.At, true)
 	return b.result()
 }

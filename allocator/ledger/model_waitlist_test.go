@@ -185,8 +185,7 @@ func (m *model) applyWaitlistOffer(b *modelBucket, seq uint64, qty allocator.Qua
 		m.endWaitlistEntry(h, allocator.StatusCanceled)
 		return
 	}
-	b.Available -= qty
-	b.Reserved += qty
+	b.reserve(qty)
 	if m.format5Since != 0 {
 		h.backordered[b.SKU] = m.issueBackorderedUnits(b, qty)
 		m.requestBackorderTicket(allocator.MessageBackorderReserved, h, b.SKU, h.backordered[b.SKU])

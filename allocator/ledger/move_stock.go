@@ -152,6 +152,7 @@ func (s *State) resolveMoveTarget(cmd *allocator.MoveStock) (bucketNo uint32, ok
 // SKU's anchor. A non-zero backAt makes the move an allocation.
 func (s *State) moveUnitsToSKU(from, to uint32, units allocator.Quantity, backAt allocator.Millis) {
 	s.stock.adjust(from, -units)
+	s.noteRemoval(from, units)
 	s.stock.adjust(to, units)
 	source, target := s.stock.at(from), s.stock.at(to)
 	if !source.policy.Deleted {

@@ -231,6 +231,7 @@ func (s *stock) fillBucketReport(bucketNo uint32, r *allocator.BucketReport) {
 	r.ShippedElsewhere = b.shippedElsewhereLessMovedIn
 	r.ShipmentsReported = b.clientReportsShipments
 	r.LastPauseOrResume = b.lastPauseOrResume
+	r.EmptiedByRemovalAt = b.emptiedByRemovalAt
 	r.CountCorrection = b.countCorrection
 	r.NotInWarehouse = b.unitsNotInStock
 	r.WaitlistEntries = int(b.numHomeWaitlistEntries)

@@ -40,6 +40,7 @@ import "stockade/allocator"
 // The rules of format 9 differ from those of format 7 as follows:
 //
 //   - Unit changes have marks for sellouts, and include changes of the policy (unitchanges.go).
+//   - An anchor keeps the time at which a removal emptied its bucket (sku.go).
 //   - The results and events of a sale list its unshipped units (sale.go).
 
 // Rules returns the version of the rules by which the shard applies commands.

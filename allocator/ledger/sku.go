@@ -134,6 +134,7 @@ func (s *State) replacePolicy(bucketNo uint32, cmd *allocator.PutSKU) {
 	policy.InternalChanges = b.policy.InternalChanges
 	s.stock.recordPolicyAsUnitChange(bucketNo, &policy)
 	s.stock.moveBetweenAccounts(bucketNo, accountAvailable, accountSafety, safetyIncrease)
+	s.noteRemoval(bucketNo, safetyIncrease)
 	s.stock.setMetadata(bucketNo, cmd.Metadata)
 	s.publishPolicyAndSetResult(bucketNo, policy)
 	s.emitSKUEvent(allocator.EventSKUChanged, bucketNo, 0, "")
@@ -300,6 +301,8 @@ func (s *State) adjust(cmd *allocator.Adjust) {
 func (s *State) applyAdjustmentOrReject(bucketNo uint32, cmd *allocator.Adjust) bool {
 	switch {
 	case s.includedInLastCount(bucketNo, cmd.At): // The on-hand stock will not change, so no check is needed.
+		s.stock.adjust(bucketNo, cmd.Delta)
+		return true
 	case cmd.AllowNegative && cmd.Delta < 0:
 		if s.rejectIfTransferMayAvoidShortfall(s.stock.at(bucketNo), cmd.Delta, cmd.ClusterAvailable) {
 			return false
@@ -310,5 +313,14 @@ func (s *State) applyAdjustmentOrReject(bucketNo uint32, cmd *allocator.Adjust) 
 		return false
 	}
 	s.stock.adjust(bucketNo, cmd.Delta)
+	s.noteRemoval(bucketNo, -cmd.Delta)
 	return true
+}
+
+// noteRemoval must follow every change that takes available units off sale. If they were the bucket's last units, it
+// records the time, so that the sales history does not mistake the empty SKU for a sellout.
+func (s *State) noteRemoval(bucketNo uint32, removed allocator.Quantity) {
+	if removed > 0 && s.stock.at(bucketNo).accounts[accountAvailable] == 0 && s.usesRules9() {
+		s.stock.edit(bucketNo).emptiedByRemovalAt = s.clock.now
+	}
 }

@@ -198,11 +198,15 @@ func (r snapshotReader) readBucketV3Fields(b *bucket) {
 	b.policy.LowAt = r.readQuantity()
 	b.alertQuietUntil = allocator.Millis(r.U64())
 	b.reportedAlertLevel = stockAlertLevel(r.U8())
-	flags := r.Bits(2)
+	flags := r.Bits(3)
 	b.clientReportsShipments = flags&1 != 0
 	if flags&2 != 0 {
 		b.lastFutureCount = futureCount{statedAt: r.readTime("stated count time"), recordedAt: r.readTime("count time")}
 		r.Check(b.lastFutureCount.statedAt != 0, "bad bucket")
+	}
+	if flags&4 != 0 {
+		b.emptiedByRemovalAt = r.readTime("removal time")
+		r.Check(b.emptiedByRemovalAt != 0, "bad bucket")
 	}
 	validQuantities := min(b.policy.BackorderLimit, b.unitsPulledFromAnchor, b.policy.LowAt) >= 0
 	r.Check(validQuantities && b.reportedAlertLevel < numAlertLevels, "bad bucket")

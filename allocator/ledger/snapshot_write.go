@@ -111,9 +111,12 @@ func (v *View) writeStock(w *container.SnapshotWriter) {
 			)
 			w.Buf = append(w.Buf, byte(b.reportedAlertLevel))
 			hasFutureCount := b.lastFutureCount != futureCount{}
-			w.Bits(b.clientReportsShipments, hasFutureCount)
+			w.Bits(b.clientReportsShipments, hasFutureCount, b.emptiedByRemovalAt != 0)
 			if hasFutureCount {
 				w.Uint64s(uint64(b.lastFutureCount.statedAt), uint64(b.lastFutureCount.recordedAt))
+			}
+			if b.emptiedByRemovalAt != 0 {
+				w.Uint64s(uint64(b.emptiedByRemovalAt))
 			}
 		}
 		if w.Version > 3 {

@@ -36,6 +36,7 @@ func (s *stock) recordMoveAsUnitChange(bucketNo uint32, from, to account, q allo
 		change.Marks |= allocator.MarkChecked
 		if b := s.at(bucketNo); b.accounts[accountAvailable] == 0 && !b.policy.Untracked {
 			change.Marks |= allocator.MarkEmptied
+			s.edit(bucketNo).emptiedByRemovalAt = 0
 		}
 	case from == accountReserved && to == accountAvailable:
 		change.Released += q
@@ -51,11 +52,7 @@ func (s *stock) recordMoveAsUnitChange(bucketNo uint32, from, to account, q allo
 func (s *stock) recordPolicyAsUnitChange(bucketNo uint32, policy *allocator.Policy) {
 	old := &s.at(bucketNo).policy
 	safetyIncrease := policy.SafetyStock - old.SafetyStock
-	change := s.editUnitChange(bucketNo)
-	change.PolicyDelta += policy.BackorderLimit - old.BackorderLimit - safetyIncrease
-	if safetyIncrease > 0 {
-		change.Marks |= allocator.MarkRemoved
-	}
+	s.editUnitChange(bucketNo).PolicyDelta += policy.BackorderLimit - old.BackorderLimit - safetyIncrease
 }
 
 // setAsideForWaitlist moves available units to the reserved account for the first entry of a waitlist. A negative q

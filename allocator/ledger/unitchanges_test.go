@@ -116,8 +116,8 @@ func TestSellOutMarks(t *testing.T) {
 		"some units":      {reserve("hat", 4), allocator.MarkChecked, 0},
 		"the last units":  {reserve("hat", 5), allocator.MarkChecked | allocator.MarkEmptied, 0},
 		"untracked units": {reserve("postage", 1), allocator.MarkChecked, 0},
-		"a removal":       {&allocator.Adjust{Key: allocator.Key{1}, SKU: "hat", Delta: -5, Reason: "unsold"}, allocator.MarkRemoved, 0},
-		"safety stock":    {&allocator.PutSKU{SKU: "hat", Policy: allocator.Policy{SafetyStock: 5}}, allocator.MarkRemoved, -5},
+		"a removal":       {&allocator.Adjust{Key: allocator.Key{1}, SKU: "hat", Delta: -5, Reason: "unsold"}, 0, 0},
+		"safety stock":    {&allocator.PutSKU{SKU: "hat", Policy: allocator.Policy{SafetyStock: 5}}, 0, -5},
 		"pre-orders":      {&allocator.PutSKU{SKU: "hat", Policy: allocator.Policy{BackorderLimit: 9}}, 0, 9},
 	} {
 		for _, v := range []format.Version{format.Version8, format.Version9} {
@@ -137,6 +137,59 @@ func TestSellOutMarks(t *testing.T) {
 			if !reflect.DeepEqual(got, want) {
 				t.Errorf("%s in format %d: the marks are %b and the policy delta is %d, want %b and %d",
 					name, v, got.Marks, got.PolicyDelta, want.Marks, want.PolicyDelta)
+			}
+		}
+	}
+}
+
+// TestEmptiedByRemoval starts each case with 5 hats, and applies its commands in one log entry. The time must survive a
+// restart, and format 8 must not keep it.
+func TestEmptiedByRemoval(t *testing.T) {
+	type commands = []allocator.Command
+	adjust := func(delta allocator.Quantity) allocator.Command {
+		return &allocator.Adjust{Key: allocator.Key{1}, SKU: "hat", Delta: delta, Reason: "lost"}
+	}
+	setPolicy := func(p allocator.Policy) allocator.Command { return &allocator.PutSKU{SKU: "hat", Policy: p} }
+	lines := func(units allocator.Quantity) []allocator.Line {
+		return []allocator.Line{{SKU: "hat", Quantity: units}}
+	}
+	sellOut := &allocator.Reserve{Key: allocator.Key{2}, TTL: 1000, Lines: lines(5)}
+	wait := &allocator.JoinWaitlist{Key: allocator.Key{3}, TTL: 1000, Lines: lines(1), Buyer: allocator.BuyerHash{9}, BuyerID: "ann"}
+	restock := &allocator.Restock{Key: allocator.Key{4}, SKU: "hat", Quantity: 3}
+	count := &allocator.InventoryCount{Key: allocator.Key{5}, SKU: "hat", Booked: 5, Reason: "count"}
+	move := &allocator.MoveStock{Key: allocator.Key{6}, SKU: "hat", To: "cap", Quantity: 5}
+	shortfall := &allocator.Adjust{
+		Key: allocator.Key{7}, SKU: "hat", Delta: -7, Reason: "lost", AllowNegative: true, ClusterAvailable: allocator.ClusterAvailable{SKU: "hat"},
+	}
+	for name, c := range map[string]struct {
+		commands commands
+		wantTime bool
+	}{
+		"an adjustment":             {commands{adjust(-5)}, true},
+		"a count":                   {commands{count}, true},
+		"a move":                    {commands{move}, true},
+		"safety stock":              {commands{setPolicy(allocator.Policy{SafetyStock: 5})}, true},
+		"a lower backorder limit":   {commands{setPolicy(allocator.Policy{BackorderLimit: 2}), sellOut, setPolicy(allocator.Policy{})}, true},
+		"a shortfall":               {commands{shortfall}, true},
+		"units are left":            {commands{adjust(-4)}, false},
+		"a policy after a sellout":  {commands{sellOut, setPolicy(allocator.Policy{MaxPerBuyer: 1})}, false},
+		"a waitlist gets a restock": {commands{shortfall, wait, restock}, false},
+	} {
+		for _, v := range []format.Version{format.Version8, format.Version9} {
+			s := fixtureOf(t, ledgertest.NewInFormat(t, ledger.Config{Shards: 1}, v))
+			s.mustApply(&allocator.PutSKU{SKU: "hat", HasOnHand: true, OnHand: 5})
+			s.mustApply(&allocator.PutSKU{SKU: "cap", HasOnHand: true})
+			s.begin(s.LogTime() + 1)
+			for _, command := range c.commands {
+				s.mustApply(command)
+			}
+			var want allocator.Millis
+			if c.wantTime && v == format.Version9 {
+				want = s.LogTime()
+			}
+			s.restart()
+			if got := s.BriefBucketReport("hat").EmptiedByRemovalAt; got != want {
+				t.Errorf("%s in format %d: the time of the removal is %d, want %d", name, v, got, want)
 			}
 		}
 	}

@@ -309,18 +309,9 @@ func groupIntoSeries(rows map[rowKey]*Row) []Series {
 	return coalesceSeries(series)
 }
 
-// countShardEvents counts the new events of the local replicas, and records the sellouts among them.
+// countShardEvents adds the new events of each local replica to the unit counts, reads the stock levels of the SKUs
+// that changed, and records sellouts.
 func (r *Recorder) countShardEvents() {
-	r.countUnitChanges()
-	if soldOut := r.takeCandidatesWithoutUnits(); len(soldOut) > 0 {
-		r.countUnitChanges() // The units may have been removed since the first pass.
-		r.recordSellOuts(soldOut)
-	}
-}
-
-// countUnitChanges adds the new events of each local replica to the unit counts, and reads the stock levels of the SKUs
-// that changed.
-func (r *Recorder) countUnitChanges() {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	hasOneShard := r.cfg.Cluster().ActiveShards == 1
@@ -349,10 +340,10 @@ func (r *Recorder) countUnitChanges() {
 						startRow(rowKey{Key{string(m.SKU), source}, at})
 					}
 					sum.addUnitChange(&m)
-					if !hasOneShard {
-						r.noteSellOutMarks(last, &m)
-					} else if m.Marks&allocator.MarkEmptied != 0 {
+					if emptied := m.Marks&allocator.MarkEmptied != 0; emptied && hasOneShard {
 						sum.SoldOutAt = earliest(sum.SoldOutAt, int64(m.At/1000))
+					} else if emptied {
+						r.noteSellOutCandidate(last, m.At)
 					}
 					progress.noteUnitChange(int64(m.At / 1000))
 					r.reservedUnits += int64(m.Reserved)
@@ -380,6 +371,7 @@ func (r *Recorder) countUnitChanges() {
 		startRow(rowKey{})
 		r.addStockLevelsToRows(ctx, allocator.ShardID(shard), touched)
 	}
+	r.confirmSellOuts()
 }
 
 // auditNodeConnectionChanges adds an audit record for each node that has connected or disconnected. To avoid

@@ -21,44 +21,33 @@ const (
 	sellOutReadTimeout = flushWaitTimeout / 2
 )
 
-// sellOutCandidate contains the latest marks of a SKU in the local replicas.
+// sellOutCandidate is the latest reservation of a SKU that emptied a shard of which this node has a replica.
 type sellOutCandidate struct {
-	emptiedAt allocator.Millis // When a reservation last emptied a shard, or 0.
-	row       rowKey           // The row that counts that reservation.
-	removedAt allocator.Millis // When available units were last taken off sale, or 0.
+	emptiedAt allocator.Millis
+	row       rowKey // The row that counts the reservation.
 }
 
-// noteSellOutMarks updates the candidate of a SKU with a change that is counted in the given row.
-func (r *Recorder) noteSellOutMarks(row rowKey, change *allocator.UnitChange) {
-	if change.Marks&(allocator.MarkEmptied|allocator.MarkRemoved) == 0 {
-		return
+// noteSellOutCandidate notes that a reservation, which is counted in the given row, has emptied its shard.
+func (r *Recorder) noteSellOutCandidate(row rowKey, emptiedAt allocator.Millis) {
+	if emptiedAt > r.sellOutCandidates[row.SKU].emptiedAt {
+		r.sellOutCandidates[row.SKU] = sellOutCandidate{emptiedAt, row}
 	}
-	candidate := r.sellOutCandidates[row.SKU]
-	if change.Marks&allocator.MarkEmptied != 0 && change.At > candidate.emptiedAt {
-		candidate.emptiedAt = change.At
-		candidate.row = row
-	}
-	if change.Marks&allocator.MarkRemoved != 0 {
-		candidate.removedAt = max(candidate.removedAt, change.At)
-	}
-	r.sellOutCandidates[row.SKU] = candidate
 }
 
-// takeCandidatesWithoutUnits returns the candidates that have no available units in any shard, and drops those that have
-// units. A candidate whose stock cannot be read completely remains for the next poll.
-func (r *Recorder) takeCandidatesWithoutUnits() (soldOut []sellOutCandidate) {
+// confirmSellOuts records a sellout for each candidate that took the last unit of all shards. A candidate whose stock
+// cannot be read completely remains for the next poll.
+func (r *Recorder) confirmSellOuts() {
 	oldest := allocator.Millis(time.Now().Add(-maxSellOutCandidateAge).UnixMilli())
 	var skus []allocator.SKU
 	for sku, candidate := range r.sellOutCandidates {
-		// A removal is kept as long as a reservation, because the replica of another shard may report an earlier one later.
-		if max(candidate.emptiedAt, candidate.removedAt) < oldest || r.cfg.ReadStock == nil {
+		if candidate.emptiedAt < oldest || r.cfg.ReadStock == nil {
 			delete(r.sellOutCandidates, sku)
-		} else if candidate.emptiedAt > candidate.removedAt { // A later removal shows that units were left.
+		} else {
 			skus = append(skus, allocator.SKU(sku))
 		}
 	}
 	if len(skus) == 0 {
-		return nil
+		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), sellOutReadTimeout)
 	defer cancel()
@@ -79,26 +68,23 @@ func (r *Recorder) takeCandidatesWithoutUnits() (soldOut []sellOutCandidate) {
 	}
 	for chunk := range slices.Chunk(emptyAtAnchor, shardrpc.MaxSKUsPerStockRead) {
 		for sku, cut := range r.readCuts(ctx, slices.Repeat([][]allocator.SKU{chunk}, cluster.ActiveShards)) {
-			hasUnits := cut.AvailableOrInTransit() > 0
-			if !hasUnits && !cut.MissesNoUnits() {
-				continue
-			}
-			if !hasUnits && cut.HasBucket() {
-				soldOut = append(soldOut, r.sellOutCandidates[string(sku)])
-			}
-			delete(r.sellOutCandidates, string(sku))
+			r.decideSellOut(string(sku), cut, cut.ReportOf(allocator.AnchorShard(sku, cluster.AnchorShards)))
 		}
 	}
-	return soldOut
 }
 
-// recordSellOuts adds the sellouts to their rows, except those that a removal has followed.
-func (r *Recorder) recordSellOuts(soldOut []sellOutCandidate) {
-	for _, candidate := range soldOut {
-		if candidate.emptiedAt > r.sellOutCandidates[candidate.row.SKU].removedAt {
-			getOrCreateRow(r.unsavedUnitRows, candidate.row).add(&Row{SoldOutAt: int64(candidate.emptiedAt / 1000)})
-			r.hasUnsavedProgress = true
-		}
+// decideSellOut records or drops the candidate of a SKU, if the cut shows whether any units are left. The anchor's
+// report belongs to the cut, so it includes every removal that explains why the cut has no units.
+func (r *Recorder) decideSellOut(sku string, cut allocator.Cut, anchor *allocator.BucketReport) {
+	hasUnits := cut.AvailableOrInTransit() > 0
+	if !hasUnits && (anchor == nil || !cut.MissesNoUnits()) {
+		return
+	}
+	candidate := r.sellOutCandidates[sku]
+	delete(r.sellOutCandidates, sku)
+	if !hasUnits && anchor.HasBucket && candidate.emptiedAt > anchor.EmptiedByRemovalAt {
+		getOrCreateRow(r.unsavedUnitRows, candidate.row).add(&Row{SoldOutAt: int64(candidate.emptiedAt / 1000)})
+		r.hasUnsavedProgress = true
 	}
 }
 
@@ -109,7 +95,8 @@ func (r *Recorder) readCuts(ctx context.Context, byShard [][]allocator.SKU) map[
 	for shard, skus := range byShard {
 		reads.Go(func() {
 			for chunk := range slices.Chunk(skus, shardrpc.MaxSKUsPerStockRead) {
-				more, err := r.cfg.ReadStock(ctx, shardrpc.StockRequest{Shard: allocator.ShardID(shard), SKUs: chunk})
+				request := shardrpc.StockRequest{Shard: allocator.ShardID(shard), SKUs: chunk, WithPolicies: true}
+				more, err := r.cfg.ReadStock(ctx, request)
 				if err != nil {
 					return
 				}

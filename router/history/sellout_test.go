@@ -3,12 +3,14 @@ package history
 import (
 	"context"
 	"errors"
-	"sync"
 	"testing"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -67,11 +69,9 @@ func TestSellOutSurvivesLaterChanges(t *testing.T) {
 // TestSellOutOnSeveralShards empties one of two shards, and polls twice.
 func TestSellOutOnSeveralShards(t *testing.T) {
 	anchor := allocator.AnchorShard("hat", 2)
-	removal := allocator.UnitChange{OnHandDelta: -8, Marks: allocator.MarkRemoved}
 	type stock struct {
 		reports     [2]allocator.BucketReport
 		failedReads int
-		beforeRead  func()
 	}
 	for name, test := range map[string]struct {
 		scenario    func(*steppedNode, *stock)
@@ -83,17 +83,6 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 		"units are in transit": {func(_ *steppedNode, s *stock) {
 			s.reports[0].Flows = []allocator.TransferFlow{{Peer: 1, Sent: 1}}
 		}, false},
-		"the remaining units were removed": {func(n *steppedNode, _ *stock) {
-			n.change(removal)
-		}, false},
-		"a slow replica reports a reservation after the removal": {func(n *steppedNode, _ *stock) {
-			n.change(removal)
-			n.flush()
-			n.reserveLastUnits(1) // The time has not advanced.
-		}, false},
-		"the units are removed between the poll and the read": {func(n *steppedNode, s *stock) {
-			s.beforeRead = sync.OnceFunc(func() { n.change(removal) })
-		}, false},
 		"the SKU was deleted":    {func(_ *steppedNode, s *stock) { s.reports = [2]allocator.BucketReport{} }, false},
 		"the first read fails":   {func(_ *steppedNode, s *stock) { s.failedReads = 1 }, true},
 		"all reads fail":         {func(_ *steppedNode, s *stock) { s.failedReads = 100 }, false},
@@ -101,12 +90,11 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
-				s := stock{reports: [2]allocator.BucketReport{{HasBucket: true}, {HasBucket: true}}, beforeRead: func() {}}
+				s := stock{reports: [2]allocator.BucketReport{{HasBucket: true}, {HasBucket: true}}}
 				n := newSteppedNode(t)
 				n.cluster.ActiveShards = 2
 				n.cluster.AnchorShards = 2
 				n.cfg.ReadStock = func(_ context.Context, q shardrpc.StockRequest) ([]allocator.BucketReport, error) {
-					s.beforeRead()
 					if q.Shard != anchor && s.failedReads > 0 {
 						s.failedReads--
 						return nil, errors.New("no leader")
@@ -130,6 +118,66 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 				// A search would find a sellout in this state.
 				now := api.SKU{Sums: api.Sums{OnHand: 2, Reserved: 2}, Buckets: []api.Bucket{{Reserved: 2}}}
 				n.expectSellOut(Period{reservedAt, reservedAt + secondsPerHour}, now, want)
+			})
+		})
+	}
+}
+
+// TestSellOutWithoutAnchorReplica records on a node that has no replica of the anchor shard, as in a cluster with more
+// nodes than replicas. Its shard has 2 hats, and the anchor has 8. All steps of a case happen between two polls.
+func TestSellOutWithoutAnchorReplica(t *testing.T) {
+	anchor := allocator.AnchorShard("hat", 2)
+	local := 1 - anchor
+	type step struct {
+		shard   allocator.ShardID
+		at      allocator.Millis // The shard's log time, from the start of the test.
+		command allocator.Command
+	}
+	reserve := func(shard allocator.ShardID, at allocator.Millis, units allocator.Quantity) step {
+		key := ledgertest.KeyForShard(allocator.Key{15: 1}, shard, 2)
+		return step{shard, at, &allocator.Reserve{Key: key, TTL: 60_000, Lines: []allocator.Line{{SKU: "hat", Quantity: units}}}}
+	}
+	remove := func(at allocator.Millis, units allocator.Quantity) step {
+		return step{anchor, at, &allocator.Adjust{Key: allocator.Key{2}, SKU: "hat", Delta: -units, Reason: "unsold"}}
+	}
+	for name, test := range map[string]struct {
+		steps       []step
+		wantSellOut bool
+	}{
+		"the unsold units are removed":               {[]step{reserve(local, 10, 2), remove(20, 8)}, false},
+		"the last units sell after a removal":        {[]step{remove(10, 8), reserve(local, 11, 2)}, true},
+		"an anchor with a fast clock sells the rest": {[]step{remove(500, 7), reserve(anchor, 500, 1), reserve(local, 20, 2)}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
+				start := time.Now()
+				cluster := fakeshards.New(t, 2, format.Newest)
+				n := newSteppedNode(t)
+				n.cluster.ActiveShards = 2
+				n.cluster.AnchorShards = 2
+				n.cfg.ReadStock = cluster.Dispatcher(t).ReadStock
+				apply := func(s step) {
+					cluster.LogTime = allocator.Millis(start.UnixMilli()) + s.at
+					if result := cluster.MustApply(s.shard, s.command.AppendTo(nil)); result.Code != allocator.CodeOK {
+						t.Fatalf("%T returned %v, want success", s.command, result.Code)
+					}
+					if s.shard == local {
+						n.log.Add(n.log.Retained().Next, cluster.Ledgers[local].EncodedEventsOfBatch())
+					}
+				}
+				apply(step{anchor, 0, &allocator.PutSKU{SKU: "hat", HasOnHand: true, OnHand: 2}})
+				cluster.TransferAllAvailableTo(local, "hat")
+				apply(step{anchor, 5, &allocator.Restock{Key: allocator.Key{3}, SKU: "hat", Quantity: 8}})
+				for _, s := range test.steps {
+					apply(s)
+				}
+				time.Sleep(time.Second)
+				n.flush()
+				var want int64
+				if test.wantSellOut {
+					want = start.Unix()
+				}
+				n.expectSellOut(Period{start.Unix(), start.Unix() + secondsPerHour}, api.SKU{}, want)
 			})
 		})
 	}

@@ -176,7 +176,7 @@ func (e *stockEncoder) putPolicy(report *allocator.BucketReport) {
 	p := &report.Policy
 	e.put(allocator.Quantity(packFlags(report.IsAnchor, p.Paused, p.Deleted, p.Untracked, p.IsBundle)))
 	e.put(allocator.Quantity(p.SaleStarts), allocator.Quantity(p.SaleEnds), allocator.Quantity(p.RestockExpectedAt))
-	e.put(report.NotInWarehouse, report.Shortfall())
+	e.put(report.NotInWarehouse, report.Shortfall(), allocator.Quantity(report.EmptiedByRemovalAt))
 	if p.IsBundle {
 		e.putText(report.Metadata)
 	}
@@ -256,6 +256,7 @@ func (d *stockDecoder) readPolicy(report *allocator.BucketReport) {
 	report.NotInWarehouse = d.next()
 	report.ShortfallSinceFormat5 = d.next()
 	report.UsesFormat5Rules = true // so that Shortfall returns that field
+	report.EmptiedByRemovalAt = allocator.Millis(d.next())
 	if p.IsBundle {
 		report.Metadata = d.nextText()
 	}

@@ -33,8 +33,8 @@ type StockRequest struct {
 	// Strong makes the read linearizable, at the cost of a Raft barrier.
 	Strong bool
 	// WithPolicies adds the fields of an anchor's report that decide whether its SKU is on sale. They are IsAnchor,
-	// NotInWarehouse, the shortfall, the Metadata of a bundle, and these fields of the policy: Paused, Deleted,
-	// Untracked, IsBundle, SaleStarts, SaleEnds and RestockExpectedAt. It is binary since format 9.
+	// NotInWarehouse, the shortfall, EmptiedByRemovalAt, the Metadata of a bundle, and these fields of the policy: Paused,
+	// Deleted, Untracked, IsBundle, SaleStarts, SaleEnds and RestockExpectedAt. It is binary since format 9.
 	WithPolicies bool
 	// WithAllocations adds GrantedAllocations. It is binary since format 9.
 	WithAllocations bool

@@ -53,6 +53,7 @@ func stockLevelWithOptions(shard allocator.ShardID, sku allocator.SKU) allocator
 	switch sku {
 	case "a":
 		report.Policy.Paused = true
+		report.EmptiedByRemovalAt = 1 << 41
 	case "bb":
 		report.Policy.IsBundle = true
 		report.Metadata = []byte(`{"components":[]}`)
