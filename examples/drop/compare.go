@@ -40,8 +40,10 @@ func (it item) compare(ctx context.Context) (comparison, error) {
 	}
 	c.sku, err = it.stockade.SKU(ctx, it.sku)
 	if errors.Is(err, client.SKUNotFound) {
-		return c, fmt.Errorf("the SKU does not exist in Stockade, or was deleted; create it, and run this command again:\n"+
-			"  stockade sku put %s --on-hand 0", it.sku)
+		if lastHandover == nil {
+			return c, fmt.Errorf(notCreatedMessage, quote(it.sku))
+		}
+		return c, fmt.Errorf(deletedMessage, quote(it.sku), currentTime())
 	}
 	if err != nil {
 		return c, err

@@ -20,10 +20,13 @@ func (it item) settle(ctx context.Context, units int64, changesTable bool) error
 		return err
 	case c.surplus() == 0 && !c.wasRecreated:
 		return nil
-	case c.surplus() != units:
-		return fmt.Errorf("nothing was recorded, because the difference is %d, and not %d", c.surplus(), units)
 	case c.wasRecreated && changesTable:
 		return errors.New("nothing was recorded, because the difference includes sold units")
+	case c.wasRecreated && c.surplus() != units:
+		return fmt.Errorf("nothing was recorded; if %d were sold, the new SKU must have %d units, and not %d",
+			-units, c.handedOver+units, c.received)
+	case c.surplus() != units:
+		return fmt.Errorf("nothing was recorded, because the difference is %d, and not %d", c.surplus(), units)
 	}
 	return pgx.BeginFunc(ctx, it.db, func(tx pgx.Tx) error {
 		// If a delayed duplicate of a rejected handover has succeeded, the difference includes its units. A retry of that

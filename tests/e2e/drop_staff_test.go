@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"time"
 
@@ -20,8 +21,11 @@ var dropStaffChecks = map[string]func(*dropItem){
 	"count of the whole shelf":        checkDropCount,
 	"moves":                           checkDropMoves,
 	"safety stock and pre-orders":     checkDropPolicies,
+	"pre-orders beside a difference":  checkPreOrdersBesideDifference,
 	"changes to orders":               checkDropOrderChanges,
 	"deletion":                        checkDropDeletion,
+	"recreation with an open sale":    checkRecreationWithOpenSale,
+	"name that needs quotes":          checkNameThatNeedsQuotes,
 	"mistyped quantity":               checkMistypedQuantity,
 	"settlement of a delayed request": checkSettlementOfDelayedRequest,
 	"settlement after a rejection":    checkSettlementAfterRejection,
@@ -102,6 +106,20 @@ func checkDropPolicies(d *dropItem) {
 	d.takeBackAndExpect(36)
 }
 
+func checkPreOrdersBesideDifference(d *dropItem) {
+	d.run("give", "10", "spring")
+	d.setPolicy("backorder_limit", 20)
+	id := d.reserve(14)
+	d.act(id, "confirm", http.StatusOK)
+	d.changeStock(1)
+	d.expectError("ordered 3 more", "status")
+	d.followRemedy("Pre-order limit", "sku set")
+	d.expectError("ordered 3 more", "settle", "1", "external")
+	d.followRemedy("ordered 3 more", "reservation find")
+	d.followRemedy("ordered 3 more", "reservation return", "ID", id, "UNITS", "3")
+	d.takeBackAndExpect(40)
+}
+
 // checkDropOrderChanges checks that no change to an order counts as a difference.
 func checkDropOrderChanges(d *dropItem) {
 	d.run("give", "10", "spring")
@@ -132,13 +150,43 @@ func checkDropDeletion(d *dropItem) {
 	d.endSale()
 	apitest.MustCall(d.t, http.StatusNoContent, http.MethodDelete, d.Ops, "/v1/skus/"+d.sku, "", nil)
 	d.followRemedy("was deleted", "sku put")
+	if _, sku := d.stock(); sku.SaleEndsAt == 0 {
+		d.t.Error("the recreated SKU has no end time, want a sale that has ended")
+	}
+	for _, command := range suggestedCommands(d.expectError("created again", "status")) {
+		if _, err := d.paste(command); err == nil {
+			d.t.Fatalf("%q succeeded, want it to fail until staff fill in their count", command)
+		}
+	}
 	d.expectError("includes sold units", "settle", "-10", "table")
+	d.expectError("must have 8 units", "settle", "-2", "external")
 	d.changeStock(10) // The figures agree again, but two of these units were sold.
-	d.endSale()
 	d.expectError("created again", "take-back")
-	d.changeStock(-2)
-	d.followRemedy("created again", " external")
-	d.takeBackAndExpect(48)
+	d.followRemedy("created again", "sku adjust", "UNITS", "-2")
+	d.followRemedy("created again", " external", "SOLD", "2")
+	d.run("take-back")
+	d.expect(48, 0)
+}
+
+func checkRecreationWithOpenSale(d *dropItem) {
+	d.giveTenAndSellTwo()
+	d.endSale()
+	apitest.MustCall(d.t, http.StatusNoContent, http.MethodDelete, d.Ops, "/v1/skus/"+d.sku, "", nil)
+	apitest.MustCall(d.t, http.StatusCreated, http.MethodPut, d.Ops, "/v1/skus/"+d.sku, "", map[string]any{"on_hand": 10})
+	d.followRemedy("created again", "--sale-ends-at")
+	d.followRemedy("created again", " external", "SOLD", "0") // The buyer has returned both units.
+	d.run("take-back")
+	d.expect(50, 0)
+}
+
+func checkNameThatNeedsQuotes(d *dropItem) {
+	d.sku = "men's$shoe"
+	d.db.exec(d.t, "postgres", "INSERT INTO stock VALUES ('men''s$shoe', 50)")
+	d.followRemedy("does not exist", "sku put")
+	d.run("give", "10", "spring")
+	d.changeStock(1)
+	d.followRemedy("1 more", " table")
+	d.expect(39, 11)
 }
 
 func checkMistypedQuantity(d *dropItem) {
@@ -177,22 +225,31 @@ func checkSettlementAfterRejection(d *dropItem) {
 }
 
 // followRemedy checks that "drop status" reports a problem, and runs the suggested command that contains choice.
-func (d *dropItem) followRemedy(problem, choice string) {
+// The remaining arguments are pairs of a placeholder and its value.
+func (d *dropItem) followRemedy(problem, choice string, placeholders ...string) {
 	d.t.Helper()
 	report := d.expectError(problem, "status")
-	for line := range strings.Lines(report) {
-		if !strings.HasPrefix(line, "  ") || !strings.Contains(line, choice) {
+	for _, command := range suggestedCommands(report) {
+		if !strings.Contains(command, choice) {
 			continue
 		}
-		shell := exec.Command("sh", "-c", line)
-		shell.Env = d.command("status").Env
-		shell.Env = append(shell.Env, "PATH="+binDir+":"+os.Getenv("PATH"))
-		if out, err := shell.CombinedOutput(); err != nil {
-			d.t.Fatalf("the remedy %q failed with %v: %s", line, err, out)
+		if out, err := d.paste(strings.NewReplacer(placeholders...).Replace(command)); err != nil {
+			d.t.Fatalf("the remedy %q failed with %v: %s", command, err, out)
 		}
 		return
 	}
 	d.t.Fatalf("drop status printed %q, want a command with %q", report, choice)
+}
+
+func suggestedCommands(report string) []string {
+	return regexp.MustCompile(`(?m)^  .*`).FindAllString(report, -1)
+}
+
+func (d *dropItem) paste(command string) (output []byte, err error) {
+	shell := exec.Command("sh", "-c", command)
+	shell.Env = d.command("status").Env
+	shell.Env = append(shell.Env, "PATH="+binDir+":"+os.Getenv("PATH"))
+	return shell.CombinedOutput()
 }
 
 func (d *dropItem) giveTenAndSellTwo() {
