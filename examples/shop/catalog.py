@@ -2,6 +2,8 @@
 
 from typing import NamedTuple
 
+from stockade import Line
+
 
 class Item(NamedTuple):
     name: str
@@ -9,7 +11,6 @@ class Item(NamedTuple):
 
 
 LIMIT_GROUP = "shoe"
-PAIRS_PER_BUYER = 2  # For messages only. Stockade enforces the --max-per-buyer that run.sh sets.
 SIZES = ["shoe-41", "shoe-42", "shoe-43"]
 ITEMS = {
     "shoe-41": Item("Trail shoe, size 41", 12000),
@@ -17,3 +18,7 @@ ITEMS = {
     "shoe-43": Item("Trail shoe, size 43", 12000),
     "socks": Item("Socks", 900),
 }
+
+
+def catalog_price(lines: list[Line]) -> int:
+    return sum(ITEMS[line["sku"]].cents * line["quantity"] for line in lines)

@@ -10,36 +10,43 @@ from catalog import ITEMS
 from checkout import deadline
 from flash_sale import FlashSaleCheckouts
 from messages import HEADINGS, REASONS, REASONS_FOR_STAFF
+from order_changes import changed_lines, has_partly_shipped, overpayment
 from pages import page, price, table
 from payments import TEST_CARDS
-from stockade import Line
+from stockade import Line, Reservation
 
 POLL_SECONDS = 2
 
 
-def render(row: Row, parcel: list[Line], payments: list[Row], stock: dict[str, str]) -> str:
+def render(row: Row, order: Reservation | None, parcel: list[Line], payments: list[Row], stock: dict[str, str]) -> str:
     lines = json.loads(row["lines"])
     summary = {"Order number": row["order_id"], "Buyer": row["buyer_id"], "Items": describe(lines)}
+    changed = changed_lines(row, order)
+    if changed is not None:
+        summary |= {"Items": describe(changed) or "None", "Originally ordered": describe(lines)}
     if row["state"] == "shipped" and parcel:
         summary["Parcel"] = describe(parcel)
     # A checkout stores only its total. The prices in the catalog may have changed since then.
-    summary["Total"] = price(row["amount"])
+    summary["Total" if changed is None else "Paid"] = price(row["amount"])
     details = {"State": row["state"], "Reservation": row["reservation_id"] or "none"}
     details |= {f"Payment {number}": payment["status"] for number, payment in enumerate(payments, 1)}
     details |= {f'Stock of {line["sku"]}': stock.get(line["sku"], "unknown") for line in lines}
-    return page(heading(row), f"""
+    return page(heading(row, order), f"""
 <form class="card order" method="post">
   <div class="order-title">
     <img src="/shoe.svg" width="640" height="480" alt="">
-    <div><h1>{heading(row)}</h1>{deadline_notice(row)}</div>
+    <div><h1>{heading(row, order)}</h1>{deadline_notice(row)}</div>
   </div>
   {alert(row)}
+  {order_notice(row, order)}
+  {backorder_notice(order)}
   {table(summary)}
   {buyer_controls(row, payments)}
 </form>
 <form class="backstage" method="post">
   <h2>Behind the scenes</h2>
   {staff_alert(row)}
+  {refund_alert(row, changed)}
   {table(details)}
   {staff_controls(row)}
 </form>""", seconds_until_refresh(row))
@@ -51,7 +58,9 @@ def describe(lines: list[Line]) -> str:
     return "\n".join(f'{line["quantity"]} × {names.get(line["sku"], line["sku"])}' for line in lines)
 
 
-def heading(row: Row) -> str:
+def heading(row: Row, order: Reservation | None) -> str:
+    if row["state"] == "shipped" and order and has_partly_shipped(row, order):
+        return "Part of your order has shipped"
     if row["reason"] == "expired":
         return "Your cart has expired"
     if row["reason"] == "left":
@@ -68,7 +77,41 @@ def alert(row: Row) -> str:
         text = f"Your change was not possible, so you keep the cart below. {text}"
         if reason == "insufficient-stock":
             text += " To join the waitlist instead, leave this checkout first."
+    return warning(text)
+
+
+def warning(text: str) -> str:
     return f'<p class="notice warning" role="alert">{escape(text)}</p>'
+
+
+def order_notice(row: Row, order: Reservation | None) -> str:
+    if not order and row["state"] in ("paid", "shipped"):
+        return warning("We cannot check for changes to your order, so this page shows it as you placed it.")
+    changed = changed_lines(row, order)
+    if changed is None:
+        return ""
+    cents = overpayment(row, changed)
+    refund = f" The shop refunds {price(cents)} of your payment." if cents else ""
+    return warning(f"Items of your order were canceled, returned or exchanged.{refund}")
+
+
+def backorder_notice(order: Reservation | None) -> str:
+    lines: list[Line] = [{"sku": line["sku"], "quantity": line["quantity"]}
+                         for line in (order.get("backordered", []) if order else [])]
+    text = f"Your order ships later, because these items are not in stock yet: {describe(lines)}."
+    return warning(text) if lines else ""
+
+
+def refund_alert(row: Row, changed: list[Line] | None) -> str:
+    if changed is None:
+        return ""
+    if not changed:
+        return warning(f'The order has no units left. Refund {price(row["amount"])} with the button below.')
+    cents = overpayment(row, changed)
+    if cents is None:
+        return warning("An item is not in the catalog. Refund any difference in price at the payment provider.")
+    text = f"Refund {price(cents)} at the payment provider, unless you already have. The shop makes no partial refunds."
+    return warning(text) if cents else ""
 
 
 def is_for_staff(row: Row) -> bool:
@@ -77,7 +120,7 @@ def is_for_staff(row: Row) -> bool:
 
 
 def staff_alert(row: Row) -> str:
-    return f'<p class="notice warning" role="alert">{REASONS_FOR_STAFF[row["reason"]]}</p>' if is_for_staff(row) else ""
+    return warning(REASONS_FOR_STAFF[row["reason"]]) if is_for_staff(row) else ""
 
 
 def deadline_notice(row: Row) -> str:

@@ -1,7 +1,5 @@
 """The texts for the states and the reasons of a checkout."""
 
-from catalog import PAIRS_PER_BUYER
-
 HEADINGS = {
     "waiting": "You are on the waitlist",
     "reserved": "Your cart is reserved",
@@ -20,7 +18,7 @@ REASONS = {
     "expired": "The time to pay has run out, and you were not charged.",
     "sku-not-found": "An item is not in this sale.",
     "sku-paused": "Sales are paused. Try again later.",
-    "buyer-limit-exceeded": f"This order would exceed the limit of {PAIRS_PER_BUYER} pairs per buyer.",
+    "buyer-limit-exceeded": "This order would exceed the limit per buyer, which includes your earlier orders.",
     "sale-not-open": "The sale is not open.",
     "reservation-expired": "Your reservation expired.",
     "reservation-canceled": "The shop has canceled your reservation.",
@@ -32,11 +30,10 @@ REASONS = {
 
 # These reasons come from a shipment or a refund.
 REASONS_FOR_STAFF = {
-    "order-changed": "Staff have canceled, exchanged or shipped units in Stockade, so the parcel differs from the cart."
-                     " Refund any difference in price at the payment provider.",
+    "order-changed": "The parcel differs from the cart, because staff canceled, exchanged or shipped units.",
     "already-shipped": "Stockade has already recorded the shipment of this order. Do not send another parcel.",
     "shipped-before-refund": "The payment was not refunded, because Stockade has recorded a shipment of this order."
-                             " Any unshipped units were canceled. Refund the order when the parcel is back.",
+                             " Any unshipped units were canceled. Accept the return when it arrives.",
     "lines-exceed-reservation": "Nothing was shipped, because the order has just changed in Stockade. Ship it again.",
     "reservation-backordered": "Nothing was shipped, because some units are backordered. Ship when they have arrived.",
     "reservation-not-found": "Nothing was shipped, because Stockade no longer has this order. Refund it.",

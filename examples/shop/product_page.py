@@ -4,7 +4,7 @@ import json
 from html import escape
 from sqlite3 import Row
 
-from catalog import ITEMS, PAIRS_PER_BUYER, SIZES
+from catalog import ITEMS, SIZES
 from pages import page, price
 
 NOT_OFFERED = "not in this sale"  # Stockade does not have the SKU.
@@ -43,7 +43,7 @@ def form_page(order_id: str, stock: dict[str, str], cart: dict[str, int], buyer:
       <p class="eyebrow">Limited edition</p>
       <h1>Trail shoe</h1>
       <p class="price">{price(ITEMS[SIZES[0]].cents)}</p>
-      <p class="note">A light shoe for wet rock and long descents.<br>Up to {PAIRS_PER_BUYER} pairs per buyer.</p>
+      <p class="note">A light shoe for wet rock and long descents.<br>A limit per buyer applies.</p>
     </div>
     <input type="hidden" name="order" value="{escape(order_id)}">
     <fieldset><legend>Size</legend><div class="sizes">{sizes}</div></fieldset>

@@ -11,13 +11,13 @@ from urllib.parse import parse_qsl, urlsplit
 import checkout_page
 import pages
 import product_page
-from catalog import ITEMS, SIZES
+from catalog import ITEMS, SIZES, catalog_price
 from checkout import OrderBusy
 from flash_sale import FlashSaleCheckouts
 from fulfillment import FulfillmentCheckouts
 from orders import is_order_number, new_order_number
 from payments import TEST_CARDS
-from stockade import Line, StockadeError
+from stockade import Line, Reservation, StockadeError
 
 MAX_FORM_BYTES = 4096
 STATIC_FILES = {"style.css": "text/css", "shoe.svg": "image/svg+xml"}
@@ -114,7 +114,7 @@ class Handler(BaseHTTPRequestHandler):
         lines: list[Line] = [{"sku": sku, "quantity": quantity} for sku, quantity in cart_of(form).items()]
         if "socks" in form and "waitlist" in form:
             raise ValueError("The waitlist is only for shoes. Remove the socks.")
-        amount = sum(ITEMS[line["sku"]].cents * line["quantity"] for line in lines)
+        amount = catalog_price(lines)
         if "waitlist" in form:
             return self.checkouts.join_waitlist(order_id, buyer_id, lines[0], amount)
         return self.checkouts.start(order_id, buyer_id, lines, amount)
@@ -147,7 +147,18 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(303, "", {"Location": f"/checkouts/{row['id']}"} | cookie)
         else:
             payments = self.checkouts.payments.find(row["id"])
-            self.respond(200, checkout_page.render(row, self.checkouts.parcel(row), payments, self.stock()))
+            stock = self.stock()
+            order = self.reservation(row) if stock else None  # During an outage, the page waits for only one timeout.
+            self.respond(200, checkout_page.render(row, order, self.checkouts.parcel(row), payments, stock))
+
+    def reservation(self, row: Row) -> Reservation | None:
+        """Returns the reservation of an open cart or a paid order, or None if Stockade cannot provide it."""
+        if row["state"] not in ("reserved", "paid", "shipped"):
+            return None
+        try:
+            return self.checkouts.stockade.get_reservation(row["reservation_id"])
+        except StockadeError:
+            return None
 
     def current_order(self) -> tuple[str, Row | None]:
         """Returns the browser's order number and its open checkout. After a sale, it starts a new order."""

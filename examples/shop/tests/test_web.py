@@ -102,7 +102,7 @@ class RunScriptTest(unittest.TestCase):
 
         shop = self.start("make shop".split(), directory.name)
         self.assertIn("Thank you", shop.click(page, "approve"))
-        self.assertIn("limit of 2 pairs", shop.check_out(buyer="ann", sku="shoe-43"))
+        self.assertIn("limit per buyer", shop.check_out(buyer="ann", sku="shoe-43"))
         self.assertEqual(re.findall(r"(\d+) left", shop.request("/")[1]), ["3", "1", "3", "99"])
         shop.stop(signal.SIGINT)
 
@@ -159,6 +159,36 @@ class WebTest(unittest.TestCase):
         self.assertIn('name="quantity" value="2"', new_form)
         self.assertIn("Your cart is reserved", shop.submit(new_form, buyer="flo", sku="shoe-41", quantity="2"))
         self.assertIn("Your order was refunded", shop.click(paid, "cancel"))
+
+    def test_canceling_a_partly_shipped_order_names_the_refund(self) -> None:
+        self.cluster.admin.put_sku("socks", on_hand=1)
+        shop = self.start()
+        page = shop.click(shop.check_out(buyer="gus", sku="shoe-41", quantity="2", socks="1"), "pay", card="good")
+        self.assertNotIn("refunds", page)
+        self.cluster.seller.ship(find(r"Reservation<td>([\w-]+)", page), lines=[{"sku": "shoe-41", "quantity": 1}])
+        for_buyer, for_staff = shop.click(page, "cancel").split("Behind the scenes")
+        self.assertIn("Part of your order has shipped", for_buyer)
+        self.assertIn("Items<td>1 × Trail shoe, size 41<", for_buyer)
+        self.assertIn("refunds $129.00", for_buyer)
+        self.assertIn("Refund $129.00", for_staff)
+
+    def test_pages_state_no_outdated_limit(self) -> None:
+        self.cluster.admin.patch_sku("shoe-41", max_per_buyer=1)
+        self.addCleanup(self.cluster.admin.patch_sku, "shoe-41", max_per_buyer=9)
+        shop = self.start()
+        page = shop.check_out(buyer="hal", sku="shoe-41", quantity="2")
+        self.assertIn("would exceed the limit", page)
+        self.assertNotIn("2 pairs", page + shop.request("/")[1])
+
+    def test_buyer_learns_of_backordered_units(self) -> None:
+        self.cluster.admin.patch_sku("shoe-42", backorder_limit=1)
+        self.addCleanup(self.cluster.admin.patch_sku, "shoe-42", backorder_limit=0)
+        shop = self.start()
+        checkout = shop.check_out(buyer="ida", sku="shoe-42")
+        order = shop.click(checkout, "pay", card="good")
+        shop.click(order, "cancel")
+        for page in checkout, order:
+            self.assertIn("not in stock yet: 1 × Trail shoe, size 42", page)
 
     def test_bad_input_changes_nothing(self) -> None:
         shop = self.start()
