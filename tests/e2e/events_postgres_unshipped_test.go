@@ -19,7 +19,7 @@ func packingQueryOfManual(t *testing.T) string {
 	return `SELECT concat_ws(' ', reservation, units) FROM (` + strings.TrimRight(queries[at], ";\n") + `) AS packing`
 }
 
-// checkUnshippedUnits follows pre-orders of three units through an upgrade of the tables and of the format.
+// checkUnshippedUnits follows orders of three units through an upgrade of the tables and of the format.
 func checkUnshippedUnits(t *testing.T, db *postgres) {
 	const column = `SELECT reservation || ' ' || coalesce(unshipped::text, 'null') FROM stockade_lines`
 	packingList := packingQueryOfManual(t)
@@ -76,4 +76,10 @@ func checkUnshippedUnits(t *testing.T, db *postgres) {
 	w.write("c", late(api.EventShipmentCanceled, shipment))
 	w.write("c", late(api.EventReturnedLate, refund))
 	w.expect("after the current exporter's return", column, "done 0, old 1, owed null, waiting 3")
+
+	// An order that never waited for stock has no row in stockade_preorders.
+	inStock := orderOf("in-stock", api.StatusConfirmed, 1000)
+	inStock.Unshipped = linesOf(3)
+	w.write("c", orderEvent(api.EventConfirmed, inStock), orderEvent(api.EventCanceled, orderOf("unpaid", api.StatusCanceled, 1000)))
+	w.expect("after an ordinary sale and a cancellation", packingList, "in-stock 3, old 1")
 }
