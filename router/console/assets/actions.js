@@ -159,7 +159,10 @@ const timed = (key, verb, without) => (target) => ask({
 
 // shipped tells that what was sold has left the house: before that nobody can say what a count has counted.
 const shipped = (target) => ask({
-  title: `Mark ${target.name} as shipped?`, send: 'Mark as shipped', text: 'All units sold so far are marked as shipped and no longer count as on hand. This can’t be undone.',
+  title: `Mark ${target.name} as shipped?`, send: 'Mark as shipped',
+  text: 'All units sold so far are marked as shipped and no longer count as on hand. This can’t be undone.',
+  fields: [el('p.note', {}, 'Your other systems are not notified of each order, so a packing list from PostgreSQL will still show these orders as unshipped. ',
+    'If you use such a list, ship each order with the CLI or the API instead.')],
   done: () => change(target, {sold_before: new Date().toISOString()}, 'marked as shipped'),
 });
 
