@@ -44,6 +44,18 @@ function filled(h) {
   return rows;
 }
 
+// describeReconciliation returns the result of a stock reconciliation, with each figure that explains the stock on hand.
+function describeReconciliation(/** @type {Record<string, any>} */ audit) {
+  if (!audit.balanced) return `Reconciliation failed: ${audit.problems.join('; ')}`;
+  const result = audit.short
+    ? `Shortfall: ${units(audit.short)}. Incoming and released stock covers the shortfall first.`
+    : 'Every unit is accounted for, and nothing is oversold.';
+  const figures = ['on_hand', 'committed', 'reserved', 'available'].map((field) => `${count(audit[field])} ${field.replace('_', ' ')}`);
+  if (audit.safety_stock) figures.push(`${count(audit.safety_stock)} safety stock`);
+  const backordered = audit.backordered ? ` Backordered: ${units(audit.backordered)}, reserved or sold but not in stock yet.` : '';
+  return `${result} Current stock: ${figures.join(', ')}.${backordered}`;
+}
+
 export function after(name) {
   const range = timeRange('Latest sale');
   const source = {seconds: [], notes: [], name};
@@ -92,8 +104,8 @@ export function after(name) {
     if (!isTracked(h)) return;
     const audit = await readPath(skuPath(name, '/audit'));
     if (!h.sold_out_at) lead.append(` ${units(audit.available)} available now.`);
-    text(proof, audit.balanced ? `Every unit is accounted for, and nothing is oversold. Current stock: ${count(audit.on_hand)} on hand, ${count(audit.committed)} committed, ${count(audit.reserved)} reserved, ${count(audit.available)} available.` : `Reconciliation failed: ${audit.problems.join('; ')}`);
-    proof.className = audit.balanced ? '' : 'bad';
+    text(proof, describeReconciliation(audit));
+    proof.className = audit.balanced && !audit.short ? '' : 'bad';
   };
   const show = (h) => {
     const sum = (of) => h.data.reduce((n, r) => n + of(r), 0);

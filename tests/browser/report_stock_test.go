@@ -1,0 +1,42 @@
+package browser
+
+import (
+	"fmt"
+	"testing"
+	"time"
+)
+
+// TestStockInSaleReport checks the stock that the report of a SKU shows after staff have changed it.
+func TestStockInSaleReport(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t, startDevCluster(t, "--nodes", "1"))
+	b.runSteps(
+		step{"shortfall", b.checkReportOfShortfall},
+		step{"backorders", b.checkReportOfBackorders},
+	)
+}
+
+// createAndSell creates a SKU and sells some units. It returns in a later second, so that the next change of stock has
+// its own row in the history.
+func (b *browser) createAndSell(sku, definition string, quantity int) {
+	b.t.Helper()
+	b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, definition, nil)
+	id := b.mustReserve(fmt.Sprintf(`{"sku":%q,"quantity":%d}`, sku, quantity))
+	b.callAPI("POST", b.dataURL+"/v1/reservations/"+id+"/confirm", "", nil)
+	b.waitFor(fmt.Sprintf(`Date.now() >= %d`, 1000*(time.Now().Unix()+2)))
+}
+
+func (b *browser) checkReportOfShortfall() {
+	b.createAndSell("cap", `{"on_hand":2}`, 2)
+	b.callAPI("POST", b.adminURL+"/v1/skus/cap/adjust", `{"delta":-1,"reason":"lost","allow_negative":true}`, nil)
+	b.visit("/#/after/cap?range=1h", `document.body.innerText.includes('Current stock: 1 on hand, 2 committed')`)
+	b.screenshotPage("light-report-shortfall")
+	b.waitFor(`document.querySelector('.after p.bad')?.textContent.startsWith('Shortfall: 1 unit.')`)
+}
+
+func (b *browser) checkReportOfBackorders() {
+	b.createAndSell("boot", `{"on_hand":10,"backorder_limit":3}`, 13)
+	b.visit("/#/after/boot", `document.body.innerText.includes('Current stock: 10 on hand, 13 committed')`)
+	b.screenshotPage("light-report-backorders")
+	b.waitForText("Backordered: 3 units")
+}
