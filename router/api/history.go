@@ -19,6 +19,8 @@ type History struct {
 	Tracked *bool `json:"tracked,omitzero"`
 	// Data contains one row for each interval that had activity.
 	Data []HistoryRow `json:"data"`
+	// StockChanges contains one row for each interval in which only the stock levels changed.
+	StockChanges []HistoryRow `json:"stock_changes,omitempty"`
 	// Notes lists the audit log entries of the period for this SKU and for the cluster. Only the newest 1,000
 	// entries are included.
 	Notes []Note `json:"notes"`

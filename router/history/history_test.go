@@ -189,7 +189,7 @@ func TestBuildTimeline(t *testing.T) {
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got the timeline\n%+v\nwant\n%+v", got, want)
 	}
-	if sum := SumByInterval(got, time.Minute); len(sum) != 1 || sum[0].At != 0 || sum[0].Held != 13 || sum[0].Available != 0 || sum[0].Answers["ok"] != 2 {
+	if sum, _ := SumByInterval(got, time.Minute); len(sum) != 1 || sum[0].At != 0 || sum[0].Held != 13 || sum[0].Available != 0 || sum[0].Answers["ok"] != 2 {
 		t.Errorf("the sum by minute is %+v, want one row with 13 units reserved, 0 available and 2 successes", sum)
 	}
 }

@@ -171,8 +171,8 @@ func hasSalesActivity(r api.HistoryRow) bool {
 }
 
 // SumByInterval adds up the rows of each interval, and takes the stock levels from the interval's last row. It
-// omits the intervals that have only stock movements. The step must not be shorter than the step of the rows.
-func SumByInterval(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
+// returns the intervals that have only stock movements separately. The step must not be shorter than the step of the rows.
+func SumByInterval(rows []api.HistoryRow, step time.Duration) (sales, stockChanges []api.HistoryRow) {
 	sums := []api.HistoryRow{}
 	for _, r := range rows {
 		r.At -= r.At % api.Time(step.Milliseconds())
@@ -192,7 +192,15 @@ func SumByInterval(rows []api.HistoryRow, step time.Duration) []api.HistoryRow {
 		}
 		sums = append(sums, r)
 	}
-	return slices.DeleteFunc(sums, func(r api.HistoryRow) bool { return !hasSalesActivity(r) })
+	sales = sums[:0]
+	for _, r := range sums {
+		if hasSalesActivity(r) {
+			sales = append(sales, r)
+		} else {
+			stockChanges = append(stockChanges, r)
+		}
+	}
+	return sales, stockChanges
 }
 
 // stockBeforeRows returns a shard's stock before its first row. It takes the first stock reading in the rows, and

@@ -106,11 +106,11 @@ func getSalesHistory(c *call) error {
 		StepSeconds: int64(step / time.Second),
 		Tracked:     current.Tracked,
 		SoldOutAt:   api.Time(timeline.SoldOutAt * 1000),
-		Data:        history.SumByInterval(timeline.Rows, step),
 		Notes:       toAPIAuditEntries(entries, current.SKU),
 		Silent:      append([]string{}, timeline.Unreachable...),
 		Gaps:        toAPIPeriods(timeline.Gaps),
 	}
+	h.Data, h.StockChanges = history.SumByInterval(timeline.Rows, step)
 	if c.accepts(xlsx.MediaType) {
 		return exportSalesHistory(c, &h, timeline.Completeness)
 	}

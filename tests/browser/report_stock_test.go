@@ -13,6 +13,7 @@ func TestStockInSaleReport(t *testing.T) {
 	b.runSteps(
 		step{"shortfall", b.checkReportOfShortfall},
 		step{"backorders", b.checkReportOfBackorders},
+		step{"removal", b.checkReportOfRemoval},
 	)
 }
 
@@ -39,4 +40,20 @@ func (b *browser) checkReportOfBackorders() {
 	b.visit("/#/after/boot", `document.body.innerText.includes('Current stock: 10 on hand, 13 committed')`)
 	b.screenshotPage("light-report-backorders")
 	b.waitForText("Backordered: 3 units")
+}
+
+// checkReportOfRemoval takes back the unsold units after the last sale.
+func (b *browser) checkReportOfRemoval() {
+	b.createAndSell("sock", `{"on_hand":10}`, 2)
+	beforeRemoval := time.Now().UTC().Format(time.RFC3339)
+	b.callAPI("POST", b.adminURL+"/v1/skus/sock/adjust", `{"delta":-8,"reason":"taken back"}`, nil)
+	b.waitFor(`fetch('v1/skus/sock/history?step=1').then((response) => response.json()).then((h) => h.stock_changes?.at(-1).available === 0)`)
+	for _, c := range []struct{ name, query, legend string }{
+		{"with-removal", "range=1h", "2 committed0 reserved0 available"},
+		{"before-removal", "until=" + beforeRemoval, "2 committed0 reserved8 availableat "},
+	} {
+		b.visit("/#/after/sock?"+c.query, `document.querySelector('.facts')?.textContent.includes('Available now0')`)
+		b.screenshotPage("light-report-" + c.name)
+		b.waitFor(fmt.Sprintf(`document.querySelector('.legend').textContent.startsWith(%q)`, c.legend))
+	}
 }

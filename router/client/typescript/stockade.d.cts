@@ -551,6 +551,11 @@ export interface History {
   /** One row for each interval that had activity. */
   data: HistoryRow[]
   /**
+   * One row for each interval in which only the stock levels changed, for example through a restock or a shipment.
+   * Absent if there is no such interval. An export omits these rows.
+   */
+  stock_changes?: HistoryRow[]
+  /**
    * The audit log entries of the period for this SKU and for the cluster. Only the newest 1,000 entries are included.
    */
   notes: Note[]
@@ -3728,8 +3733,8 @@ export class Stockade {
    * `returned`.
    *
    * The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
-   * stock movements has no row. The stock levels are approximate, because each shard reports them separately. For the
-   * exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
+   * stock movements has its row in `stock_changes` instead of `data`. The stock levels are approximate, because each
+   * shard reports them separately. For the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
    *
    * To export the rows as an Excel workbook, send `Accept:
    * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
@@ -3748,8 +3753,8 @@ export class Stockade {
    * `returned`.
    *
    * The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
-   * stock movements has no row. The stock levels are approximate, because each shard reports them separately. For the
-   * exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
+   * stock movements has its row in `stock_changes` instead of `data`. The stock levels are approximate, because each
+   * shard reports them separately. For the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
    *
    * To export the rows as an Excel workbook, send `Accept:
    * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.

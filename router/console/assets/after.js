@@ -24,23 +24,29 @@ const reasons = [
 const answered = (answers, why) => Object.entries(answers).reduce((n, [code, some]) => n + (reasons.find((r) => r.codes?.includes(code) ?? true) === why ? some : 0), 0);
 
 const levels = parts.slice(0, 3).map((p, i) => ({color: p.color, name: p.name, of: (r) => [r.committed, r.reserved, r.available][i]}));
+// height is the room that a row needs in the chart. With pre-orders or a shortfall, its levels exceed the stock on hand.
+const height = (r) => Math.max(r.on_hand, r.committed + r.reserved + r.available);
 const flows = [{color: 'sold', name: 'sold', of: (r) => r.sold}, {color: 'none', name: 'rejected', of: (r) => refused(r)}];
 const refused = (r) => Object.entries(r.answers).reduce((n, [code, some]) => n + (code === 'ok' ? 0 : some), 0);
 
 const DAY = 86_400_000;
 const KEPT = 60; // days of which the cluster knows the sales
 
-// filled has a row for each step: where nothing happened the stock is as it was.
+// filled has a row for each step from the first request on: where nothing happened the stock is as it was.
 function filled(h) {
   const step = h.step_seconds;
+  const timed = (r) => ({...r, at: Date.parse(r.at) / 1000});
+  const idle = (r, at) => ({...r, at, held: 0, sold: 0, freed: 0, returned: 0, answers: {}});
+  const sales = h.data.map(timed);
+  const stockChanges = (h.stock_changes ?? []).map(timed).filter((r) => r.at > sales[0].at);
   const rows = [];
-  let last;
-  for (const r of h.data) {
-    const at = Date.parse(r.at) / 1000;
-    for (let t = rows.at(-1)?.at + step; t < at; t += step) rows.push({...last, at: t, held: 0, sold: 0, freed: 0, returned: 0, answers: {}});
-    rows.push(last = {...r, at});
+  for (const r of [...sales, ...stockChanges].sort((a, b) => a.at - b.at)) {
+    const previous = rows.at(-1);
+    for (let t = previous?.at + step; t < r.at; t += step) rows.push(idle(previous, t));
+    rows.push(r);
   }
-  if (rows.length === 1) rows.push({...last, at: last.at + step}); // or there would be no area
+  const last = rows.at(-1);
+  if (rows.length === 1 || last !== sales.at(-1)) rows.push({...last, at: last.at + step}); // or its levels would have no area
   return rows;
 }
 
@@ -62,9 +68,10 @@ export function after(name) {
   const [title, when, lead] = [el('h1', {}, el('a', {href: skuLink(name)}, name)), el('p.note'), el('p.lead', {role: 'status'}, 'Loading…')];
   const facts = el('dl.facts.card');
   const [funnel, lost] = [el('ul.funnel'), el('p.note')];
+  const [reservedNow, availableNow] = [el('span', {}, '–'), el('span', {}, '–')];
   const proof = el('p');
   const list = notes();
-  const curve = chart({height: 300, label: 'Stock levels over time', format: brief, layers: levels, source, top: () => Math.max(...source.seconds.map((r) => r.on_hand))});
+  const curve = chart({height: 300, label: 'Stock levels over time', format: brief, layers: levels, source, top: () => Math.max(1, ...source.seconds.map(height))});
   const pace = chart({height: 170, label: 'Units sold and requests rejected over time', format: brief, layers: flows, source});
   const [left, right] = [legend(levels.map((l) => ({...l, show: (r) => count(l.of(r))}))), legend(flows.map((l) => ({...l, show: (r) => count(l.of(r))})))];
   const steps = el('h2');
@@ -101,11 +108,13 @@ export function after(name) {
     shown = h;
     incomplete.update(combineCoverage([searched, h]));
     show(h);
+    const stock = await readPath(skuPath(name, isTracked(h) ? '/audit' : ''));
+    text(reservedNow, count(stock.reserved));
+    text(availableNow, isTracked(h) ? count(stock.available) : NOT_TRACKED);
     if (!isTracked(h)) return;
-    const audit = await readPath(skuPath(name, '/audit'));
-    if (!h.sold_out_at) lead.append(` ${units(audit.available)} available now.`);
-    text(proof, describeReconciliation(audit));
-    proof.className = audit.balanced && !audit.short ? '' : 'bad';
+    if (!h.sold_out_at) lead.append(` ${units(stock.available)} available now.`);
+    text(proof, describeReconciliation(stock));
+    proof.className = stock.balanced && !stock.short ? '' : 'bad';
   };
   const show = (h) => {
     const sum = (of) => h.data.reduce((n, r) => n + of(r), 0);
@@ -119,16 +128,14 @@ export function after(name) {
     for (const section of [stockLevels, reconciliation]) section.hidden = !isTracked(h);
     range.suggest(h);
     text(when, describeRange(h));
-    // The rows omit stock movements after the last sale, so their levels may not be those at the end of the period.
-    const levelsAt = stamp(Math.min(Date.parse(h.data.at(-1).at) + 1000 * h.step_seconds, Date.parse(h.until), Date.now()));
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
     if (!isTracked(h)) text(lead, 'This SKU is not tracked, so it never sells out.');
     else text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(sum((r) => r.sold))} sold in this period.`);
     const step = duration(1000 * h.step_seconds);
     const most = h.data.reduce((a, b) => (b.held > a.held ? b : a));
     const rows = [['Units sold', count(sum((r) => r.sold))], ['Missed demand', count(sum(missedDemand))],
-      [`Reserved at ${levelsAt}`, count(last.reserved)], ['Released', count(sum((r) => r.freed))],
-      ['Returned', count(sum((r) => r.returned ?? 0))], [`Available at ${levelsAt}`, isTracked(h) ? count(last.available) : NOT_TRACKED],
+      ['Reserved now', reservedNow], ['Released', count(sum((r) => r.freed))],
+      ['Returned', count(sum((r) => r.returned ?? 0))], ['Available now', availableNow],
       [`Peak reserved per ${h.step_seconds === 1 ? 'second' : step}`, count(most.held)]];
     facts.replaceChildren(...rows.map(([k, v]) => el('div', {}, el('dt', {}, k), el('dd', {}, v))));
     text(steps, `Units sold and requests rejected per ${h.step_seconds === 1 ? 'second' : step}`);
@@ -143,7 +150,7 @@ export function after(name) {
     text(lost, down.length ? `${down.join(' and ')} went down during this period. Request counts may be missing for the 10 seconds before a node went down.${h.gaps?.length ? '' : ' Unit counts are complete.'}` : '');
     curve.update(lead.textContent);
     pace.update(`${count(sum((r) => r.sold))} sold`);
-    left.update(last, '');
+    left.update(last, Date.parse(h.until) < Date.now() ? `at ${stamp(h.until)}` : '');
     right.update(h.data.reduce((a, r) => ({sold: a.sold + r.sold, answers: {no: a.answers.no + refused(r)}}), {sold: 0, answers: {no: 0}}), 'in total');
     list.update(h.notes.filter(concernsSales));
   };

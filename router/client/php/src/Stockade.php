@@ -43,7 +43,7 @@ namespace Stockade;
  * @phpstan-type HeldLine array{sku: string, quantity: int}
  * @phpstan-type Hint array{options: list<HintOption>}
  * @phpstan-type HintOption array{name: string, value: string}
- * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, sold_out_at?: string, data: list<HistoryRow>, notes: list<Note>, silent: list<string>, tracked?: bool, gaps?: list<Period>}
+ * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, sold_out_at?: string, data: list<HistoryRow>, stock_changes?: list<HistoryRow>, notes: list<Note>, silent: list<string>, tracked?: bool, gaps?: list<Period>}
  * @phpstan-type HistoryRow array{at: string, held: int, sold: int, freed: int, returned: int, answers: array<string, mixed>, missed_demand?: int, on_hand: int, available: int, reserved: int, committed: int}
  * @phpstan-type ImportColumn array{heading: string, field?: string, example?: string}
  * @phpstan-type ImportOption array{value: string, result?: string}
@@ -1735,8 +1735,8 @@ class Stockade extends Client
      * `returned`.
      *
      * The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
-     * stock movements has no row. The stock levels are approximate, because each shard reports them separately. For the
-     * exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
+     * stock movements has its row in `stock_changes` instead of `data`. The stock levels are approximate, because each
+     * shard reports them separately. For the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
      *
      * To export the rows as an Excel workbook, send `Accept:
      * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.

@@ -591,6 +591,10 @@ class History(TypedDict):
     """
     data: list[HistoryRow]
     """One row for each interval that had activity."""
+    stock_changes: NotRequired[list[HistoryRow]]
+    """One row for each interval in which only the stock levels changed, for example through a restock or a shipment.
+    Absent if there is no such interval. An export omits these rows.
+    """
     notes: list[Note]
     """The audit log entries of the period for this SKU and for the cluster. Only the newest 1,000 entries are included.
     """
@@ -3584,8 +3588,8 @@ class Stockade(Client):
         `sold` minus `returned`.
 
         The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
-        stock movements has no row. The stock levels are approximate, because each shard reports them separately. For
-        the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
+        stock movements has its row in `stock_changes` instead of `data`. The stock levels are approximate, because each
+        shard reports them separately. For the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
         To export the rows as an Excel workbook, send `Accept:
         application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
@@ -4959,8 +4963,8 @@ class AsyncStockade(AsyncClient):
         `sold` minus `returned`.
 
         The period is divided into intervals of `step` seconds. An interval that has only restocks, shipments or other
-        stock movements has no row. The stock levels are approximate, because each shard reports them separately. For
-        the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
+        stock movements has its row in `stock_changes` instead of `data`. The stock levels are approximate, because each
+        shard reports them separately. For the exact current levels, use `GET /v1/skus/{sku}` with `consistency=strong`.
 
         To export the rows as an Excel workbook, send `Accept:
         application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`.
