@@ -2,6 +2,7 @@ package browser
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 )
@@ -14,6 +15,7 @@ func TestStockInSaleReport(t *testing.T) {
 		step{"shortfall", b.checkReportOfShortfall},
 		step{"backorders", b.checkReportOfBackorders},
 		step{"removal", b.checkReportOfRemoval},
+		step{"stopped sales", b.checkReportOfStoppedSales},
 	)
 }
 
@@ -55,5 +57,16 @@ func (b *browser) checkReportOfRemoval() {
 		b.visit("/#/after/sock?"+c.query, `document.querySelector('.facts')?.textContent.includes('Available now0')`)
 		b.screenshotPage("light-report-" + c.name)
 		b.waitFor(fmt.Sprintf(`document.querySelector('.legend').textContent.startsWith(%q)`, c.legend))
+	}
+}
+
+// checkReportOfStoppedSales checks that the list of changes does not present a stop of all sales as a policy field.
+func (b *browser) checkReportOfStoppedSales() {
+	b.callAPI("POST", b.adminURL+"/v1/cluster/stop-sales", "", nil)
+	b.callAPI("POST", b.adminURL+"/v1/cluster/resume-sales", "", nil)
+	b.waitFor(`fetch('v1/diary').then((response) => response.text()).then((text) => text.includes('resume_sales'))`)
+	b.visit("/#/after/sock?range=1h", `document.querySelector('.diary')?.textContent.includes('Resumed all sales')`)
+	if changes := eval[string](b, `document.querySelector('.diary').innerText`); strings.Contains(changes, "stopped:") {
+		b.t.Errorf("the changes are %q, want no field named stopped", changes)
 	}
 }

@@ -54,7 +54,7 @@ function many({detail: d}) {
 // ownEffect says what an entry for many SKUs did to the one SKU for which it was read.
 function ownEffect(n) {
   if (n.sku_uncertain) return 'May not have included this SKU';
-  if (n.target.sku || !n.after || n.operation === 'change_skus') return ''; // the event says it all
+  if (n.target.sku || !n.after || ['change_skus', 'stop_sales', 'resume_sales'].includes(n.operation)) return ''; // the event says it all
   const {on_hand: onHand, ...rules} = n.after;
   const was = n.before?.on_hand === undefined || n.before.on_hand === onHand ? '' : `${count(n.before.on_hand)} → `;
   const stock = onHand !== undefined && (n.operation === 'import_skus' && !n.before ? `Created with ${units(onHand)}` : `On hand: ${was}${count(onHand)}`);
