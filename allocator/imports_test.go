@@ -98,12 +98,19 @@ func checkImports(t *testing.T, fset *token.FileSet, files []*ast.File) {
 	}
 }
 
-func TestNoNondeterministicConstructs(t *testing.T) { forEachPackage(t, checkConstructs) }
-
-func checkConstructs(t *testing.T, fset *token.FileSet, files []*ast.File) {
-	compiled := func(path string) (io.ReadCloser, error) {
-		return os.Open(goList(t, "-export", "-f", "{{.Export}}", path))
+func TestNoNondeterministicConstructs(t *testing.T) {
+	exportFiles := map[string]string{}
+	for line := range strings.Lines(goList(t, "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", "./...")) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		exportFiles[path] = file
 	}
+	compiled := func(path string) (io.ReadCloser, error) { return os.Open(exportFiles[path]) }
+	forEachPackage(t, func(t *testing.T, fset *token.FileSet, files []*ast.File) {
+		checkConstructs(t, fset, files, compiled)
+	})
+}
+
+func checkConstructs(t *testing.T, fset *token.FileSet, files []*ast.File, compiled importer.Lookup) {
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
 	conf := types.Config{Importer: importer.ForCompiler(fset, "gc", compiled)}
 	if _, err := conf.Check(files[0].Name.Name, fset, files, info); err != nil {
