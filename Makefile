@@ -67,14 +67,45 @@ help: ## List the tasks
 build: ## Build bin/stockade
 	@$(GO) build -o bin/stockade ./cmd/stockade
 
-# These are the slowest of the short tests. The test target skips them, and test-race runs them.
-SLOW_TESTS = TestAuthorizationMatrix TestAutomaticUpgrade TestBackupAndRestoreUnderFaults TestEventsSurviveFailovers \
-	TestCompetingLargeCartsHaveAPromptWinner TestFailoverDuringDistribution TestGuideExamples TestRejectionsOfManySKUsShareReads
+# These are the slowest of the short tests, by package. The test target skips them. The target test-state runs those of
+# allocator/ledger, and test-race runs the others.
+# allocator/ledger
+SLOW_TESTS = TestDays TestRestoreDamage
+# cmd/stockade and its exporter
+SLOW_TESTS += TestExportBehindHTTP10Proxy TestGuideExamples TestImportRetryAppliesNoRowTwice TestInspect \
+	TestRecoverCommand TestRejectedEventsDoNotDelayOthers TestReservationTrace TestRestoreReportsSales TestTypesFreeFullQueue
+# raftfsm
+SLOW_TESTS += TestSnapshotDamageIsDetected TestTenTimesTheLoad
+# router and its subpackages
+SLOW_TESTS += TestActionsHaveTheirOwnQuota TestAuditLogWorkbookHasAllPages TestAuthorizationMatrix \
+	TestBatchesStayWithinServerLimits TestBriefDiskShortage TestBulkChangeContinuesAfterDisconnect \
+	TestBurstOfWaitsConnectsToDistantNode TestClearWaitlist \
+	TestLargeSaleIsCompactedBeforeAnythingIsDeleted TestOneStalledHandshakeDelaysNoOtherCall TestPacing TestRecoveryCursor \
+	TestReportsStayCompleteThroughChanges TestRestartCountsRemainingEvents TestSlowConsumerFinishesSnapshot \
+	TestSlowHandshakesAreFewAndFinish TestSlowReader TestStalledBulkChange TestStalledHandshakesDoNotBlockAnAddress \
+	TestUndoOfStalledImport
+# shard and its subpackages
+SLOW_TESTS += TestAllocationMovesBackWhenDue TestAutomaticUpgrade TestCompetingLargeCartsHaveAPromptWinner \
+	TestFailedLeadershipTransfersBackOff TestHistoryReturnsAfterLongOutageOfLastCopy TestInterruptedRestore \
+	TestLargeCartNeedsLinearWork TestLargeImportIsDistributedInBatches TestLeadershipStaysIfAllLinksAreLossy \
+	TestPowerFailureAtEveryWrite TestQuorumFromStaleDisks TestReadyMeansApplied TestStuckFollowerRaisesAlarm \
+	TestStuckLeadershipTransfer
+# tests/checker
+SLOW_TESTS += TestCorruptedHistoriesAreDetected
 
-# -short skips long simulations and most tests that start processes. This target sets no build flags, so that it reuses
-# the packages that "go run" has compiled.
+# The test target omits these packages, which contain only tests and are slow to build. The target test-race includes them.
+SLOW_PACKAGES = /tests/(clients|clustersim)$$
+
+# Most of a first run is spent on compiling and linking. These flags make that cheaper, and still reuse the packages that
+# "go run" has compiled. Each tool uses one core, because packages are built in parallel, and collects garbage only near
+# its memory limit. Little of tests/e2e runs, so that package is not optimized.
+QUICK_BUILD = -toolexec 'env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=768MiB' -gcflags='./tests/e2e=$(UNOPTIMIZED)'
+
+# -short skips long simulations and most tests that start processes. As in CI, the tests collect garbage less often.
+test: export GOGC ?= 400
 test: ## Test every package, and a sale on three real nodes with a failover; needs only Go
-	@$(SHORT_TEST) -skip "^($$(echo $(SLOW_TESTS) | tr ' ' '|'))\$$" ./...
+	@$(SHORT_TEST) $(QUICK_BUILD) -skip "^($$(echo $(SLOW_TESTS) | tr ' ' '|'))\$$" \
+	  $$($(GO) list ./... | grep -Ev '$(SLOW_PACKAGES)')
 
 fmt: ## Format the Go files
 	@$(LINT) fmt ./...
