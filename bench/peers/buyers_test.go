@@ -23,15 +23,15 @@ const (
 	failedCallPause = 100 * time.Millisecond
 )
 
-// buyers sends the requests of sales to a router.
+// buyers sends the requests of sales to the routers.
 type buyers []*client.Client
 
 // connectBuyers creates the clients. The caller must close them.
-func (b *benchmark) connectBuyers(routerAddr string, nodes int) buyers {
+func (b *benchmark) connectBuyers(routerAddrs []string, nodes int) buyers {
 	clients := make(buyers, clientsPerNode*nodes)
 	for i := range clients {
 		// Without FixedNodes, a client could discover the nodes and bypass the router.
-		c, err := client.New(client.Config{Nodes: []string{routerAddr}, FixedNodes: true})
+		c, err := client.New(client.Config{Nodes: []string{routerAddrs[i%len(routerAddrs)]}, FixedNodes: true})
 		b.must(err)
 		clients[i] = c
 	}

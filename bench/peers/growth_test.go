@@ -29,14 +29,14 @@ var shortSales = []salePlan{
 	{id: "zipf", name: "Zipf catalog",
 		requests: 15_000, skus: 150, lines: 1, zipf: true, minStock: 0.4, maxStock: 1, callersPerClient: 128},
 	{id: "carts", name: "Carts in stock",
-		requests: 18_000, skus: 150, lines: 3, minStock: 3, maxStock: 3, callersPerClient: 128},
+		requests: 36_000, skus: 150, lines: 3, minStock: 3, maxStock: 3, callersPerClient: 128},
 	{id: "sellout", name: "Carts that sell out",
 		requests: 12_000, skus: 150, lines: 3, minStock: 0.5, maxStock: 0.8, callersPerClient: 128},
 	{id: "few", name: "Few units per SKU",
 		requests: 5_000, skus: 500, lines: 1, minStock: 0.5, maxStock: 0.6, callersPerClient: 128, growsBySKUs: true},
 	// Views are not batched. With more callers, they would wait long enough to time out.
 	{id: "views", name: "With page views",
-		requests: 8_000, skus: 500, lines: 1, minStock: 3, maxStock: 3, callersPerClient: 64, withPageViews: true},
+		requests: 16_000, skus: 500, lines: 1, minStock: 3, maxStock: 3, callersPerClient: 64, withPageViews: true},
 }
 
 // longSale has about as many units per SKU as the short sale of carts that sell out. It includes the cost of writing the
@@ -148,7 +148,7 @@ func (b *benchmark) measureWholeSales(ctx context.Context, plans []salePlan, siz
 					key := trial{plans[i], l}
 					g.rounds[key] = append(g.rounds[key], r)
 					fmt.Printf("  %-19s %6.0f requests/s for %.1f s, %.0f elections, %.3f failed calls per request,"+
-						" busiest node at %.0f%% of its quota, router at %.2f cores\n",
+						" busiest node at %.0f%% of its quota, routers at %.2f cores\n",
 						s.name, r.rate, r.duration.Seconds(), r.elections, r.failedCalls, 100*r.busiestNode, r.routerCores)
 				}
 			})

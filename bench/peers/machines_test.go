@@ -19,16 +19,16 @@ var warmUpSale = salePlan{id: "warm",
 	requests: 3_000, skus: 1, lines: 1, minStock: 0.9, maxStock: 0.9, callersPerClient: 64, withPageViews: true}
 
 // withLimitedCluster starts a cluster, warms it up, calls f, and then removes the cluster and its control groups. All
-// requests go through a standalone router that has no CPU limit.
+// requests go through standalone routers that have no CPU limit.
 func (b *benchmark) withLimitedCluster(ctx context.Context, l layout, f func(*limitedCluster)) {
 	m := &limitedCluster{cluster: &cluster{benchmark: b, Servers: startTestServers(b, 0)}}
 	defer m.close()
-	m.withRouter = true
+	m.routers = l.scale() // A single router would reject the callers beyond its limit of requests in progress.
 	shards := strconv.Itoa(l.activeShards)
 	b.must(m.startNodes(ctx, l.program, l.nodes, "--shards", shards, "--in-use", shards))
 	m.createGroups(m.processes[:l.nodes])
 	m.mustCreateSKU("gone", 1) // flushSalesHistory needs this SKU.
-	m.buyers = b.connectBuyers(m.routerAddr, l.nodes)
+	m.buyers = b.connectBuyers(m.routerAddrs, l.nodes)
 
 	warmUp := warmUpSale.scaledBy(l.scale()).generate()
 	m.restock(warmUp.stock)
@@ -92,7 +92,9 @@ func (m *limitedCluster) measure(ctx context.Context, s *wholeSale) saleResult {
 	for i := range m.groups {
 		r.busiestNode = max(r.busiestNode, coresUsedBy(i)/coresPerMachine)
 	}
-	r.routerCores = coresUsedBy(len(m.groups)) // The router is the process after the nodes.
+	for i := len(m.groups); i < len(m.processes); i++ { // The routers follow the nodes.
+		r.routerCores += coresUsedBy(i)
+	}
 	m.setQuota(noQuota)
 	m.must(err)
 

@@ -36,7 +36,9 @@ func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) 
 	certs := c.benchmark.certs
 	c.Servers.certs = certs
 	c.withGossip = true
-	c.withRouter = setup == behindRouter
+	if setup == behindRouter {
+		c.routers = 1
+	}
 	c.must(c.startNodes(ctx, binary.program, 3))
 	c.createGroups(c.processes)
 	c.setQuota(overloadQuota)
@@ -52,7 +54,9 @@ func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) 
 	nodes := &system{Servers: c.Servers}
 	c.must(c.await(ctx, nodes.findLeader))
 	c.leader = nodes.leader
-	c.target = c.routerAddr
+	if setup == behindRouter {
+		c.target = c.routerAddrs[0]
+	}
 	if setup == behindHAProxy {
 		c.target = c.startHAProxy()
 		c.createGroups(c.processes[len(c.groups):])

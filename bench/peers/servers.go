@@ -43,9 +43,9 @@ type Servers struct {
 	// have cloud delays.
 	cloudSimulator string
 
-	withGossip bool   // if set before they start, the Stockade nodes gossip even without a router
-	withRouter bool   // if set before they start, the Stockade nodes get a standalone router
-	routerAddr string // the data port of that router
+	withGossip  bool     // if set before they start, the Stockade nodes gossip even without a router
+	routers     int      // if set before they start, the Stockade nodes get this many standalone routers
+	routerAddrs []string // the data ports of those routers
 
 	PostgresURL string
 	RedisAddr   string

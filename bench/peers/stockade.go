@@ -55,7 +55,7 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 		if s.certs != nil {
 			flags = append(flags, "--certs", s.certs.nodeDir(i))
 		}
-		if s.withRouter || s.withGossip {
+		if s.routers > 0 || s.withGossip {
 			flags = append(flags, "--join", gossipSeed) // On loopback, gossip is off by default.
 		}
 		cmd := exec.Command(program, append(flags, args...)...)
@@ -63,10 +63,15 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 			return err
 		}
 	}
-	if err := s.await(ctx, s.healthCheck(ready...)); err != nil || !s.withRouter {
+	if err := s.await(ctx, s.healthCheck(ready...)); err != nil {
 		return err
 	}
-	return s.startRouter(ctx, program, gossipSeed)
+	for range s.routers {
+		if err := s.startRouter(ctx, program, gossipSeed); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // startRouter starts a standalone router, and waits until it is ready.
@@ -76,13 +81,17 @@ func (s *Servers) startRouter(ctx context.Context, program, gossipSeed string) e
 		return err
 	}
 	data, admin, gossip := "127.0.0.1:"+ports[0], "127.0.0.1:"+ports[1], "127.0.0.1:"+ports[2]
-	s.routerAddr = data
+	name := "router" // Only the first router has a certificate.
+	if len(s.routerAddrs) > 0 {
+		name = fmt.Sprint("router-", len(s.routerAddrs)+1)
+	}
+	s.routerAddrs = append(s.routerAddrs, data)
 	s.StockadeAdminURLs = append(s.StockadeAdminURLs, s.urlScheme()+admin)
-	cmd := exec.Command(program, "router", "--id", "router", "--http", data, "--ops", admin, "--gossip", gossip, "--join", gossipSeed)
+	cmd := exec.Command(program, "router", "--id", name, "--http", data, "--ops", admin, "--gossip", gossip, "--join", gossipSeed)
 	if s.certs != nil {
 		cmd.Args = append(cmd.Args, "--certs", filepath.Join(s.certs.dir, "router"))
 	}
-	if err := s.startProcess("router", cmd); err != nil {
+	if err := s.startProcess(name, cmd); err != nil {
 		return err
 	}
 	return s.await(ctx, s.healthCheck(s.urlScheme()+admin+"/readyz?strict=1"))
