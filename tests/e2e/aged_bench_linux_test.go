@@ -16,11 +16,11 @@ func TestAgedBenchmark(t *testing.T) {
 	cfg.newOrders = 5_000_000 // Two parts sell at full speed until a snapshot is due.
 	cfg.waitTimeout = time.Hour
 	c := startAgedCluster(t, cfg)
-	c.measure(t, "first-snapshot", checkoutsPerSecond(cfg.rate), c.waitForFirstSnapshots)
+	c.measure(t, "first-snapshot", atRate(cfg.rate), c.waitForFirstSnapshots)
 
-	t.Run("load", func(t *testing.T) { c.measure(t, "load", noCheckouts, c.timeSnapshotLoad) })
-	t.Run("sale", func(t *testing.T) { c.measure(t, "sale", checkoutsPerSecond(cfg.rate), c.sellWithoutFollower) })
-	t.Run("restart", func(t *testing.T) { c.measure(t, "restart", noCheckouts, c.timeRestartWithLongestLog) })
+	t.Run("load", func(t *testing.T) { c.measure(t, "load", noLoad, c.timeSnapshotLoad) })
+	t.Run("sale", func(t *testing.T) { c.measure(t, "sale", atRate(cfg.rate), c.sellWithoutFollower) })
+	t.Run("restart", func(t *testing.T) { c.measure(t, "restart", noLoad, c.timeRestartWithLongestLog) })
 	c.reconcile(t)
 	t.Run("throughput", c.compareThroughputWithEmptyCluster)
 }
@@ -69,7 +69,7 @@ func (c *agedCluster) sellWithoutFollower(t *testing.T) {
 func (c *agedCluster) timeRestartWithLongestLog(t *testing.T) {
 	_, followers := c.roles(t)
 	follower := followers[0]
-	sales := c.buyers.start(checkoutsAtFullSpeed)
+	sales := c.buyers.start(atFullSpeed)
 	defer sales.stop()
 	await.Eventually(t, follower.id+" starts a snapshot", c.waitTimeout, func() error {
 		if _, writing := snapshotsOnDisk(follower, 0); !writing {
@@ -105,7 +105,7 @@ func (c *agedCluster) waitForDueSnapshots(t *testing.T) {
 // for as long on one that starts without orders.
 func (c *agedCluster) compareThroughputWithEmptyCluster(t *testing.T) {
 	t.Logf("the full cluster starts with %d orders", c.orders+int(c.buyers.count.Load()))
-	full := c.measure(t, "throughput-full", checkoutsAtFullSpeed, func(t *testing.T) {
+	full := c.measure(t, "throughput-full", atFullSpeed, func(t *testing.T) {
 		c.waitForSnapshots(t, c.appliedIndexes(t), c.nodes)
 	})
 	c.reconcile(t)
@@ -114,9 +114,10 @@ func (c *agedCluster) compareThroughputWithEmptyCluster(t *testing.T) {
 	}
 	cfg := c.agedConfig
 	cfg.orders = 0
-	empty := startAgedCluster(t, cfg).measure(t, "throughput-empty", checkoutsAtFullSpeed, func(*testing.T) {
+	empty := startAgedCluster(t, cfg).measure(t, "throughput-empty", atFullSpeed, func(*testing.T) {
 		time.Sleep(full.duration)
 	})
 	t.Logf("checkouts/s: %.0f full, %.0f empty, ratio %.2f", full.perSecond(), empty.perSecond(), full.perSecond()/empty.perSecond())
-	t.Logf("p99: %v full, %v empty, ratio %.2f", full.p99(), empty.p99(), full.p99().Seconds()/empty.p99().Seconds())
+	fullP99, emptyP99 := full.latency(99), empty.latency(99)
+	t.Logf("p99: %v full, %v empty, ratio %.2f", fullP99, emptyP99, fullP99.Seconds()/emptyP99.Seconds())
 }

@@ -1,15 +1,10 @@
 package e2e
 
 import (
-	"cmp"
 	"context"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
-
-	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"stockade/allocator"
 	"stockade/router/api"
@@ -59,89 +54,7 @@ func (b *agedBuyers) checkOut() error {
 	return nil
 }
 
-// checkoutSchedule calls checkOut until ctx ends, and returns when all calls have returned.
-type checkoutSchedule func(ctx context.Context, checkOut func())
-
-func noCheckouts(context.Context, func()) {}
-
-// checkoutsPerSecond starts checkouts at a fixed rate, however long they take. The client's timeout limits the number
-// in progress.
-func checkoutsPerSecond(rate int) checkoutSchedule {
-	return func(ctx context.Context, checkOut func()) {
-		var running sync.WaitGroup
-		for due := time.Now(); ctx.Err() == nil; due = due.Add(time.Second / time.Duration(rate)) {
-			time.Sleep(time.Until(due))
-			running.Go(checkOut)
-		}
-		running.Wait()
-	}
-}
-
-// checkoutsAtFullSpeed keeps enough checkouts in progress to saturate the cluster.
-func checkoutsAtFullSpeed(ctx context.Context, checkOut func()) {
-	const buyers = 256
-	var running sync.WaitGroup
-	for range buyers {
-		running.Go(func() {
-			for ctx.Err() == nil {
-				checkOut()
-			}
-		})
-	}
-	running.Wait()
-}
-
-// checkoutRun is one period of load. Read its results after stop has returned.
-type checkoutRun struct {
-	stop     func()
-	duration time.Duration
-
-	mu           sync.Mutex
-	succeeded    int
-	failed       int
-	firstErr     error
-	lastSuccess  time.Time
-	longestPause time.Duration // The longest time without a successful checkout.
-	microseconds *hdrhistogram.Histogram
-}
-
 // start sends checkouts until the run is stopped.
-func (b *agedBuyers) start(schedule checkoutSchedule) *checkoutRun {
-	began := time.Now()
-	run := &checkoutRun{lastSuccess: began, microseconds: hdrhistogram.New(1, time.Hour.Microseconds(), 3)}
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() {
-		schedule(ctx, func() {
-			sent := time.Now()
-			err := b.checkOut()
-			run.record(time.Since(sent), err)
-		})
-	})
-	run.stop = sync.OnceFunc(func() {
-		cancel()
-		running.Wait()
-		run.duration = time.Since(began)
-	})
-	return run
-}
-
-func (r *checkoutRun) record(took time.Duration, err error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.longestPause = max(r.longestPause, time.Since(r.lastSuccess))
-	if err != nil {
-		r.failed++
-		r.firstErr = cmp.Or(r.firstErr, err)
-		return
-	}
-	r.succeeded++
-	r.lastSuccess = time.Now()
-	_ = r.microseconds.RecordValue(took.Microseconds()) // The client's timeout keeps the value in range.
-}
-
-func (r *checkoutRun) perSecond() float64 { return float64(r.succeeded) / r.duration.Seconds() }
-
-func (r *checkoutRun) p99() time.Duration {
-	return time.Duration(r.microseconds.ValueAtQuantile(99)) * time.Microsecond
+func (b *agedBuyers) start(schedule loadSchedule) *loadRun {
+	return startLoad(schedule, func(int) error { return b.checkOut() })
 }

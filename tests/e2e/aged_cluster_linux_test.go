@@ -100,7 +100,7 @@ func startAgedCluster(t *testing.T, cfg agedConfig) *agedCluster {
 	}
 	c.buyers = newAgedBuyers(t, c)
 	fmt.Fprintln(t.Output(), agedTableHeading)
-	c.measure(t, "restore", noCheckouts, func(t *testing.T) {
+	c.measure(t, "restore", noLoad, func(t *testing.T) {
 		c.waitUntilSettled(t)
 		c.runCommand(t, "restore", backup)
 	})

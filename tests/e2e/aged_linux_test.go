@@ -38,7 +38,7 @@ func TestAgedSmall(t *testing.T) {
 
 func runAgedSteps(t *testing.T, cfg agedConfig, skipped ...string) {
 	c := startAgedCluster(t, cfg)
-	load := checkoutsPerSecond(cfg.rate)
+	load := atRate(cfg.rate)
 	c.measure(t, "first-snapshot", load, c.waitForFirstSnapshots)
 	stepsRun := 0
 	// The two steps after absent-follower restart the nodes whose logs it has shortened, with their usual settings.

@@ -36,7 +36,7 @@ var (
 
 // measure runs a step under a load, and waits until the cluster has settled. It then prints and checks the step's
 // figures, even if the step has failed.
-func (c *agedCluster) measure(t *testing.T, name string, load checkoutSchedule, step func(*testing.T)) (sales *checkoutRun) {
+func (c *agedCluster) measure(t *testing.T, name string, load loadSchedule, step func(*testing.T)) (sales *loadRun) {
 	for _, p := range c.nodes {
 		if !p.isRunning() { // An earlier step has failed.
 			c.bringBack(t, p)
@@ -53,7 +53,7 @@ func (c *agedCluster) measure(t *testing.T, name string, load checkoutSchedule, 
 	return sales
 }
 
-func (c *agedCluster) report(t *testing.T, step string, sales *checkoutRun) {
+func (c *agedCluster) report(t *testing.T, step string, sales *loadRun) {
 	m := c.meter
 	for _, p := range c.runningNodes() {
 		measureLiveHeap(t, p) // A short step may have had no collection.
@@ -72,9 +72,7 @@ func (c *agedCluster) report(t *testing.T, step string, sales *checkoutRun) {
 	}
 	fmt.Fprintf(t.Output(), agedTableRow, step, sales.duration.Seconds(), sales.succeeded+sales.failed, sales.failed,
 		sales.longestPause.Milliseconds(), sent, peakHeap>>20, m.peakRSS>>20)
-	if sales.failed > 0 {
-		t.Errorf("%s: %d checkouts failed, want 0; the first error is: %v", step, sales.failed, sales.firstErr)
-	}
+	sales.expectNoFailures(t, "checkouts during "+step)
 	// The client's retries can hide a short stop of sales.
 	if full := int64(fullHeapRatio * float64(c.memoryLimit)); peakHeap >= full {
 		t.Errorf("%s: the live heap reached %d MiB, want less than the %d MiB at which sales stop", step, peakHeap>>20, full>>20)

@@ -29,7 +29,7 @@ func TestAgedReports(t *testing.T) {
 	cfg.newOrders = 5_000_000 // The last step sells at full speed.
 	c := startAgedCluster(t, cfg)
 	if c.shop.Format >= format.Version8 { // Older releases take no snapshot after a restore.
-		c.measure(t, "first-snapshot", noCheckouts, c.waitForFirstSnapshots)
+		c.measure(t, "first-snapshot", noLoad, c.waitForFirstSnapshots)
 	}
 	t.Run("pages", c.compareReportPages)
 	t.Run("searches", c.compareSearches)

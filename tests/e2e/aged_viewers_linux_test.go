@@ -32,7 +32,7 @@ func (c *agedCluster) compareThroughputWithViewers(t *testing.T) {
 	round := time.Duration(numberFromEnv(t, "AGED_ROUND_SECONDS", 12)) * time.Second
 	var ratios []float64
 	totals := make(map[bool]float64)
-	c.measure(t, "viewers", checkoutsAtFullSpeed, func(t *testing.T) {
+	c.measure(t, "viewers", atFullSpeed, func(t *testing.T) {
 		time.Sleep(warmUp)
 		order := []bool{false, true}
 		for range pairs {

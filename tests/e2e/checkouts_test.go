@@ -46,26 +46,14 @@ func (l *machineFaultRun) runCheckouts(first *process, during func()) (all check
 		clients = append(clients, c)
 	}
 	var mu sync.Mutex
-	var running sync.WaitGroup
-	defer running.Wait()
-	ctx, stop := context.WithCancel(l.t.Context())
-	defer stop()
-	running.Go(func() {
-		tick := time.NewTicker(time.Second / checkoutRate)
-		defer tick.Stop()
-		for i := 0; ctx.Err() == nil; i++ {
-			running.Go(func() {
-				result := checkOut(l.t.Context(), clients[i%len(clients)])
-				mu.Lock()
-				defer mu.Unlock()
-				all = append(all, result)
-			})
-			<-tick.C
-		}
+	run := startLoad(atRate(checkoutRate), func(number int) error {
+		result := checkOut(l.t.Context(), clients[number%len(clients)])
+		mu.Lock()
+		defer mu.Unlock()
+		all = append(all, result)
+		return result.err
 	})
-	during()
-	stop()
-	running.Wait()
+	run.stopAfter(during)
 	return all
 }
 

@@ -37,33 +37,28 @@ func newExportBuyers(t *testing.T, node *process) *exportBuyers {
 	return &exportBuyers{shop: shop}
 }
 
-// checkOut reserves and confirms one order.
-func (b *exportBuyers) checkOut(t *testing.T) {
-	r, err := b.shop.Reserve(t.Context(), client.NewKey(), api.ReserveRequest{SKU: exportedSKU, Quantity: 1, BuyerID: "ann"})
-	if err == nil {
-		_, err = b.shop.Confirm(t.Context(), r.ID)
-	}
-	if err != nil {
-		t.Errorf("a checkout failed: %v", err)
-		return
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.confirmed = append(b.confirmed, r.ID)
+// start places orders on a schedule. Each order is reserved and confirmed.
+func (b *exportBuyers) start(t *testing.T, schedule loadSchedule) *loadRun {
+	return startLoad(schedule, func(int) error {
+		r, err := b.shop.Reserve(t.Context(), client.NewKey(), api.ReserveRequest{SKU: exportedSKU, Quantity: 1, BuyerID: "ann"})
+		if err != nil {
+			return err
+		}
+		if _, err := b.shop.Confirm(t.Context(), r.ID); err != nil {
+			return err
+		}
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.confirmed = append(b.confirmed, r.ID)
+		return nil
+	})
 }
 
 // buy places a number of orders concurrently, and waits for them.
 func (b *exportBuyers) buy(t *testing.T, orders int) {
-	const buyers = 25
-	var running sync.WaitGroup
-	for first := range buyers {
-		running.Go(func() {
-			for i := first; i < orders; i += buyers {
-				b.checkOut(t)
-			}
-		})
-	}
-	running.Wait()
+	run := b.start(t, fromCallers(25, 0).limitedTo(orders))
+	run.wait()
+	run.expectNoFailures(t, "checkouts")
 }
 
 // startExporter runs the events command of a binary until the test ends.

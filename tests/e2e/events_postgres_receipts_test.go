@@ -1,15 +1,12 @@
 package e2e
 
 import (
-	"context"
 	"errors"
 	"runtime/debug"
-	"slices"
 	"sync"
 	"testing"
 	"time"
 
-	"stockade/internal/sleep"
 	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
@@ -123,26 +120,11 @@ func TestPostgresGetsOldOrders(t *testing.T) {
 
 // startSteadySale starts up to 400 checkouts per second. The returned function stops them, and logs their latency.
 func (b *exportBuyers) startSteadySale(t *testing.T, phase string) (stop func()) {
-	const buyers, pause = 8, 20 * time.Millisecond
-	ctx, cancel := context.WithCancel(t.Context())
-	began := time.Now()
-	latencies := make([][]time.Duration, buyers)
-	var running sync.WaitGroup
-	for i := range buyers {
-		running.Go(func() {
-			for more := true; more; more = sleep.For(ctx, pause) {
-				start := time.Now()
-				b.checkOut(t)
-				latencies[i] = append(latencies[i], time.Since(start))
-			}
-		})
-	}
+	run := b.start(t, fromCallers(8, 20*time.Millisecond))
 	return sync.OnceFunc(func() {
-		cancel()
-		running.Wait()
-		all := slices.Concat(latencies...)
-		slices.Sort(all)
+		run.stop()
+		run.expectNoFailures(t, "checkouts "+phase)
 		t.Logf("%s: %d checkouts in %v, median %v, p99 %v, maximum %v",
-			phase, len(all), time.Since(began), all[len(all)/2], all[len(all)*99/100], all[len(all)-1])
+			phase, run.succeeded, run.duration, run.latency(50), run.latency(99), run.latency(100))
 	})
 }

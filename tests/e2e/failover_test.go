@@ -20,8 +20,8 @@ const (
 	failoverKillsEnv = "FAILOVER_KILLS"
 	// failoverRoutersEnv sets the number of standalone routers that receive the requests. By default, the nodes do.
 	failoverRoutersEnv = "FAILOVER_ROUTERS"
-	openLoopInterval   = 2 * time.Millisecond // between two requests
-	failoverWindow     = 3 * time.Second      // the measured time before and after a kill
+	failoverRate       = 500             // requests per second
+	failoverWindow     = 3 * time.Second // the measured time before and after a kill
 
 	// electionTime is the time after which the shards of a killed node have new leaders.
 	electionTime = 2 * time.Second
@@ -73,19 +73,18 @@ type purchase struct {
 	startedAt, endedAt time.Duration
 }
 
-// openLoop sends requests at a fixed rate without waiting for responses, so that an outage does not hide latencies.
+// openLoop reserves units at a fixed rate, and records the shard and the times of each reservation.
 type openLoop struct {
-	t        *testing.T
-	nodes    []*process
-	targets  []*process // receive the requests
-	began    time.Time
-	stopping chan struct{}
-	pacer    sync.WaitGroup
-	clients  sync.WaitGroup
+	t       *testing.T
+	nodes   []*process
+	targets []*process // receive the requests
+	began   time.Time
+	run     *loadRun
 
 	mu               sync.Mutex
 	sold             []purchase
 	failuresByStatus map[int]int // Status 0 means that no response arrived.
+	latestStart      time.Duration
 	stalls           []loadStall
 }
 
@@ -97,33 +96,27 @@ type loadStall struct{ from, to time.Duration }
 const minLoadStall = 100 * time.Millisecond
 
 func newOpenLoop(t *testing.T, nodes, targets []*process) *openLoop {
-	l := &openLoop{t: t, nodes: nodes, targets: targets, began: time.Now(), stopping: make(chan struct{}), failuresByStatus: make(map[int]int)}
-	l.pacer.Go(func() {
-		pace := time.NewTicker(openLoopInterval)
-		defer pace.Stop()
-		last := time.Duration(0)
-		for n := 0; ; n++ {
-			select {
-			case <-l.stopping:
-				return
-			case <-pace.C:
-				l.clients.Go(func() { l.reserve(n) })
-			}
-			now := time.Since(l.began)
-			if now-last > minLoadStall {
-				l.mu.Lock()
-				l.stalls = append(l.stalls, loadStall{last, now})
-				l.mu.Unlock()
-			}
-			last = now
-		}
-	})
+	l := &openLoop{t: t, nodes: nodes, targets: targets, began: time.Now(), failuresByStatus: make(map[int]int)}
+	l.run = startLoad(atRate(failoverRate), l.reserve)
+	t.Cleanup(l.run.cancel)
 	return l
 }
 
+// recordStart returns the start time of a request, and records a stall if the previous request started long before.
+func (l *openLoop) recordStart() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Since(l.began)
+	if now-l.latestStart > minLoadStall {
+		l.stalls = append(l.stalls, loadStall{l.latestStart, now})
+	}
+	l.latestStart = now
+	return now
+}
+
 // reserve reserves one unit, and retries on each target in turn.
-func (l *openLoop) reserve(n int) {
-	begun := time.Since(l.began)
+func (l *openLoop) reserve(n int) error {
+	begun := l.recordStart()
 	resp, err := sendWithRetries(l.targets, n, clitest.Timeout, func(p *process) (apitest.Response, error) {
 		body := map[string]any{"sku": "failover", "quantity": 1, "ttl_seconds": 3600}
 		resp, err := apitest.Call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprintf("failover-%d", n), body)
@@ -134,21 +127,20 @@ func (l *openLoop) reserve(n int) {
 		}
 		return resp, err
 	})
-	match := reservationIDPattern.FindSubmatch(resp.Body)
-	if err != nil || resp.Status != http.StatusCreated || match == nil {
-		l.t.Errorf("request %d returned error %v and status %d, want 201 with an ID: %s", n, err, resp.Status, resp.Body)
-		return
+	var reservation api.Reservation
+	if err := decodeSuccess(resp, err, &reservation); err != nil {
+		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.sold = append(l.sold, purchase{shard: shardOfID(string(match[1])), startedAt: begun, endedAt: time.Since(l.began)})
+	l.sold = append(l.sold, purchase{shard: shardOfID(reservation.ID), startedAt: begun, endedAt: time.Since(l.began)})
+	return nil
 }
 
-// stop ends the load, waits for all responses, and returns the successful requests.
+// stop ends the load, waits for all responses, and returns the requests, all of which must have succeeded.
 func (l *openLoop) stop() []purchase {
-	close(l.stopping)
-	l.pacer.Wait()
-	l.clients.Wait()
+	l.run.stop()
+	l.run.expectNoFailures(l.t, "reserve requests")
 	return l.sold
 }
 
@@ -253,7 +245,7 @@ func failoverTable(sold []purchase, kills []leaderKill) string {
 		oneDead = append(oneDead, latencies(startedBetween(sold, k.at+electionTime, k.at+electionTime+failoverWindow))...)
 	}
 	var b strings.Builder
-	fmt.Fprintf(&b, "%d kills of a leader at %.0f requests/s\n", len(kills), 1/openLoopInterval.Seconds())
+	fmt.Fprintf(&b, "%d kills of a leader at %d requests/s\n", len(kills), failoverRate)
 	fmt.Fprintf(&b, "%-58s %6s %8s %8s %8s %8s\n", "", "count", "min", "median", "p99", "max")
 	for _, row := range []struct {
 		name   string

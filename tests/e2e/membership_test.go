@@ -164,7 +164,7 @@ func (m *membershipLoad) otherRunningNode(node string) *process {
 
 func (m *membershipLoad) formatTable(sold []purchase) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%.0f requests/s\n", 1/openLoopInterval.Seconds())
+	fmt.Fprintf(&b, "%d requests/s\n", failoverRate)
 	fmt.Fprintf(&b, "%-24s %8s %14s %10s %10s  %s\n", "", "took, s", "worst second", "p99, s", "max, s", "retries by status")
 	for _, p := range m.phases {
 		took := latencies(startedBetween(sold, p.from, p.to))

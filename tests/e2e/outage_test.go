@@ -52,15 +52,12 @@ func testBurstAtSlowRouters(t *testing.T) {
 	})
 	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers, fewSlots...)
 	s := newBuyerLoad(t, front, "burst", libraryTimeout)
-	s.startArrivals(4)
+	s.startArrivals(t, "shop-", atRate(4))
 	// The burst lasts as long as one attempt and the pause after it, so that the retries arrive evenly.
 	const burst = 15 * capacity
 	began := time.Now()
-	pace := time.Tick((libraryTimeout + time.Second) / time.Duration(burst))
-	for n := range burst {
-		<-pace
-		s.running.Go(func() { s.buy(fmt.Sprint("burst-", n)) })
-	}
+	rate := float64(burst) / (libraryTimeout + time.Second).Seconds()
+	s.startArrivals(t, "burst-", atRate(int(rate)).limitedTo(burst))
 	await.Eventually(t, "the buyers are served", lastingOutageTimeout, func() error {
 		if bought, waiting := s.bought.Load(), s.waiting.Load(); bought < int64(burst) || waiting > 0 {
 			return fmt.Errorf("%d buyers were served, and %d are still waiting", bought, waiting)
@@ -81,8 +78,10 @@ func testAllNodesDown(t *testing.T) {
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/outage", "", map[string]any{"on_hand": 1_000_000})
 	routers, authority := startTLSRouters(t, nodes[0])
 	s := startBuyerLoad(t, clitest.RandomLoopbackPrefix()+"1", authority, routers, "outage", 100)
+	var throttles sync.WaitGroup
+	t.Cleanup(throttles.Wait)
 	for _, p := range routers {
-		s.running.Go(func() { throttle(s.ctx, p) })
+		throttles.Go(func() { throttle(t.Context(), p) })
 	}
 	time.Sleep(5 * time.Second)
 	for _, p := range nodes {
@@ -110,45 +109,41 @@ func throttle(ctx context.Context, p *process) {
 
 // buyerLoad sends buyers through HAProxy at a steady rate. Each attempt uses a new connection, as in PHP.
 type buyerLoad struct {
-	client  *http.Client
-	url     string
-	sku     string
-	ctx     context.Context
-	running sync.WaitGroup
+	client *http.Client
+	url    string
+	sku    string
+	ctx    context.Context
 	// waiting counts the buyers without a unit who had a failed attempt or have waited for a second.
 	waiting atomic.Int64
 	bought  atomic.Int64
 }
 
 // startBuyerLoad starts HAProxy on a host, and sends the given number of buyers per second through it.
-func startBuyerLoad(t *testing.T, host, authority string, routers []*process, sku string, rate time.Duration) *buyerLoad {
+func startBuyerLoad(t *testing.T, host, authority string, routers []*process, sku string, rate int) *buyerLoad {
 	t.Helper()
 	s := newBuyerLoad(t, startHAProxy(t, host, authority, routers), sku, longBuyerTimeout)
-	s.startArrivals(rate)
+	s.startArrivals(t, "shop-", atRate(rate))
 	return s
 }
 
 // newBuyerLoad returns a load without buyers. Its buyers stop when the test ends.
 func newBuyerLoad(t *testing.T, front, sku string, timeout time.Duration) *buyerLoad {
 	t.Helper()
-	s := &buyerLoad{
+	return &buyerLoad{
 		client: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: timeout},
 		url:    "http://" + front + "/v1/reservations",
 		sku:    sku,
 		ctx:    t.Context(),
 	}
-	t.Cleanup(s.running.Wait)
-	return s
 }
 
-// startArrivals starts the given number of buyers per second.
-func (l *buyerLoad) startArrivals(rate time.Duration) {
-	l.running.Go(func() {
-		for n, tick := 0, time.Tick(time.Second/rate); l.ctx.Err() == nil; n++ {
-			<-tick
-			l.running.Go(func() { l.buy(fmt.Sprint("shop-", n)) })
-		}
+// startArrivals starts buyers on a schedule until the test ends. Their idempotency keys have the given prefix.
+func (l *buyerLoad) startArrivals(t *testing.T, keyPrefix string, schedule loadSchedule) {
+	run := startLoad(schedule, func(number int) error {
+		l.buy(fmt.Sprint(keyPrefix, number))
+		return nil
 	})
+	t.Cleanup(run.stop)
 }
 
 // buy retries a reserve request until it succeeds or the test ends.

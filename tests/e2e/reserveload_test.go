@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+	"stockade/router/client"
+)
+
+// reserveWithoutRetries reserves single units until during returns, and returns their number. It never retries a
+// request, and every request must succeed.
+func reserveWithoutRetries(t *testing.T, addr, sku string, during func()) int64 {
+	t.Helper()
+	run := startLoad(fromCallers(8, reservePause), func(int) error {
+		// wait_ms allows for a busy machine.
+		body := map[string]any{"sku": sku, "quantity": 1, "ttl_seconds": 3600, "wait_ms": 20_000}
+		resp, err := apitest.Call(http.MethodPost, addr, "/v1/reservations", "", body)
+		if err == nil && resp.Status != http.StatusCreated {
+			return fmt.Errorf("got %d %s, want 201", resp.Status, resp.Body)
+		}
+		return err
+	})
+	run.stopAfter(during)
+	run.expectNoFailures(t, "reserve requests")
+	return int64(run.succeeded)
+}
+
+// reservePause is how long a caller waits after a rejection, or between requests in reserveWithoutRetries.
+const reservePause = 10 * time.Millisecond
+
+// reserveWithClient reserves single units with the Go client until during returns, and returns their number. The
+// only allowed error is insufficient stock.
+func reserveWithClient(t *testing.T, cfg client.Config, sku string, during func(sold *atomic.Int64)) int64 {
+	t.Helper()
+	cfg.Timeout = clitest.Timeout
+	c, err := client.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	var sold atomic.Int64
+	run := startLoad(fromCallers(32, 0), func(number int) error {
+		_, err := c.Reserve(t.Context(), fmt.Sprintf("%s-%d", sku, number), api.ReserveRequest{SKU: sku, Quantity: 1, TTLSeconds: 3600})
+		if errors.Is(err, client.InsufficientStock) {
+			time.Sleep(reservePause)
+			return nil
+		}
+		if err == nil {
+			sold.Add(1)
+		}
+		return err
+	})
+	run.stopAfter(func() { during(&sold) })
+	run.expectNoFailures(t, "Reserve calls")
+	return sold.Load()
+}
+
+// waitForReservations waits until the counter has reached want.
+func waitForReservations(t *testing.T, sold *atomic.Int64, want int64) {
+	t.Helper()
+	await.Eventually(t, "reservations continue", clitest.Timeout, func() error {
+		if n := sold.Load(); n < want {
+			return fmt.Errorf("%d of %d units are reserved", n, want)
+		}
+		return nil
+	})
+}
