@@ -1,19 +1,16 @@
 package e2e
 
 import (
-	"bytes"
 	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/prometheus/common/expfmt"
-	"github.com/prometheus/common/model"
 
 	"stockade/internal/testutil/apitest"
 	"stockade/shard/cluster/clusterconfig"
@@ -141,21 +138,10 @@ func largestMatch(pattern *regexp.Regexp, text []byte) (largest int64) {
 // readCounter returns the values of one of a node's counters, by labels such as "peer=n1 shard=0".
 func readCounter(t *testing.T, p *process, name string) map[string]float64 {
 	t.Helper()
-	page := apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Ops, "/metrics", "", nil)
-	parser := expfmt.NewTextParser(model.UTF8Validation)
-	families, err := parser.TextToMetricFamilies(bytes.NewReader(page.Body))
-	if err != nil {
-		t.Fatalf("read the metrics of %s: %v", p.id, err)
-	}
 	values := make(map[string]float64)
-	for _, series := range families[name].GetMetric() {
-		var labels []string
-		for _, label := range series.GetLabel() {
-			if label.GetName() != "cluster" {
-				labels = append(labels, label.GetName()+"="+label.GetValue())
-			}
-		}
-		values[strings.Join(labels, " ")] = series.GetCounter().GetValue()
+	for _, series := range readMetrics(t, p.Ops)[name] {
+		labels := slices.DeleteFunc(series.labels, func(label string) bool { return strings.HasPrefix(label, "cluster=") })
+		values[strings.Join(labels, " ")] = series.value
 	}
 	return values
 }

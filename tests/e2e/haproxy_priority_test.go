@@ -38,7 +38,8 @@ func TestHAProxyServesConfirmationsFirst(t *testing.T) {
 	for i, path := range strings.Fields(reads + " " + reservations + " " + actions) {
 		go func() { _, _ = apitest.Call(http.MethodPost, front, path, "", nil) }()
 		await.Eventually(t, "HAProxy queues "+path, clitest.Timeout, func() error {
-			return expectCount(metricSum(t, host+":8405", `haproxy_backend_current_queue{proxy="routers"}`), int64(i+1))
+			queued := readMetrics(t, host+":8405").sum("haproxy_backend_current_queue", "proxy=routers")
+			return expectCount(int64(queued), int64(i+1))
 		})
 	}
 	release <- struct{}{}

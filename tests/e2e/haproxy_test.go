@@ -14,7 +14,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -57,16 +56,20 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 
 	// HAProxy counts a request that it drops as "other", and a request that times out in the queue as "5xx".
 	// On a busy machine the timeout can come first, so the test may need several attempts.
-	const queued = `haproxy_backend_current_queue{proxy="routers"}`
-	const dropped = `haproxy_frontend_http_responses_total{proxy="selling",code="other"}`
-	awaitMetric := func(series string, want int64) error {
-		return await.Poll(time.Second, func() error { return expectCount(min(1, metricSum(t, host+":8405", series)), want) })
+	awaitMetric := func(want int64, name string, labels ...string) error {
+		return await.Poll(time.Second, func() error {
+			return expectCount(min(1, int64(readMetrics(t, host+":8405").sum(name, labels...))), want)
+		})
+	}
+	awaitQueued := func(want int64) error { return awaitMetric(want, "haproxy_backend_current_queue", "proxy=routers") }
+	awaitDropped := func() error {
+		return awaitMetric(1, "haproxy_frontend_http_responses_total", "proxy=selling", "code=other")
 	}
 	await.Eventually(t, "HAProxy drops an abandoned request from its queue", clitest.Timeout, func() error {
 		conn := sendReserve(t, front, `{}`)
-		wasQueued := awaitMetric(queued, 1)
+		wasQueued := awaitQueued(1)
 		_ = conn.Close()
-		return errors.Join(wasQueued, awaitMetric(queued, 0), awaitMetric(dropped, 1))
+		return errors.Join(wasQueued, awaitQueued(0), awaitDropped())
 	})
 
 	// HAProxy rejects a request that has been queued for so long that its client is about to abandon it.
@@ -130,7 +133,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	_ = abandoned.Close()
 	await.Eventually(t, "a router notices the disconnect", clitest.Timeout, func() error {
 		for _, router := range routers {
-			if metricSum(t, router.Ops, `code="client-gone",operation="reserve"`) > 0 {
+			if readMetrics(t, router.Ops).sum("stockade_http_requests_total", "code=client-gone", "operation=reserve") > 0 {
 				return nil
 			}
 		}
@@ -322,19 +325,6 @@ func waitForWaitQueue(t *testing.T, node *process, sku string, want int64) {
 		}
 		return expectCount(waiting, want)
 	})
-}
-
-// metricSum returns the sum of all series at an address whose name and labels contain the given text.
-func metricSum(t *testing.T, address, text string) (sum int64) {
-	t.Helper()
-	page := apitest.MustCall(t, http.StatusOK, http.MethodGet, address, "/metrics", "", nil)
-	for line := range strings.Lines(string(page.Body)) {
-		series, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if number, err := strconv.ParseInt(value, 10, 64); err == nil && strings.Contains(series, text) {
-			sum += number
-		}
-	}
-	return sum
 }
 
 func expectCount(got, want int64) error {

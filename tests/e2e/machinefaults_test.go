@@ -21,6 +21,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
+	"stockade/router/api"
 )
 
 const (
@@ -392,8 +393,6 @@ func (l *machineFaultRun) readLeaders() (leaders []string) {
 	return leaders
 }
 
-var memoryUsedMetric = regexp.MustCompile(`(?m)^stockade_memory_used_ratio(?:{.*})? (\S+)$`)
-
 // exhaustMemory restarts a node with a memory limit that it already reaches, and later without that limit.
 func (l *machineFaultRun) exhaustMemory() {
 	a, _, _ := l.shuffledNodes()
@@ -403,8 +402,6 @@ func (l *machineFaultRun) exhaustMemory() {
 		a.restart(l.t)
 		time.Sleep(90 * time.Second)
 	})
-	page, err := apitest.Call(http.MethodGet, a.Ops, "/metrics", "", nil)
-	l.t.Logf("%s uses %s of its memory (%v)", a.id, memoryUsedMetric.FindSubmatch(page.Body), err)
 	a.commandPrefix = usual
 	a.restart(l.t)
 }
@@ -503,8 +500,9 @@ func (l *machineFaultRun) checkLostWritesAreDetected(t *testing.T) {
 			got, err := sendWithRetries([]*process{at}, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
 				return apitest.Call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprint(key, i), map[string]any{"sku": plentifulSKU, "quantity": 1})
 			})
-			if id := reservationIDPattern.FindSubmatch(got.Body); err == nil && id != nil {
-				ids[string(id[1])] = true
+			var reservation api.Reservation
+			if err := decodeSuccess(got, err, &reservation); err == nil {
+				ids[reservation.ID] = true
 			} else {
 				t.Errorf("a reserve request returned %s (error %v), want a reservation", got.Body, err)
 			}
