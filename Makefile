@@ -279,7 +279,7 @@ chaos: deps build ## Inject faults under load for MINUTES (default 10) and check
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./tests/e2e
 
 soak: MINUTES = 60
-soak: ## Apply a steady load for MINUTES (default 60) and monitor memory, disk, file descriptors and goroutines
+soak: deps ## Send repeated crowds for MINUTES (default 60) with TLS and exporters, and check that memory, file descriptors and goroutines level off
 	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./tests/e2e
 
 fuzz: ## Run every fuzz target for FUZZTIME (default 30s)

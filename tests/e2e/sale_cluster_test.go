@@ -26,17 +26,19 @@ const shopRequestsPerSecond = 200
 
 // secureCluster is three nodes that require TLS and API tokens.
 type secureCluster struct {
-	nodes     []*process
-	caFile    string // the CA certificate, in a directory that has no other certificate
-	tls       *tls.Config
-	shopToken string
-	readToken string
-	asStaff   *http.Client
-	asShop    *http.Client
+	nodes      []*process
+	caFile     string // the CA certificate, in a directory that has no other certificate
+	tls        *tls.Config
+	shopToken  string
+	readToken  string
+	staffToken string
+	asStaff    *http.Client
+	asShop     *http.Client
 }
 
-// startSecureCluster starts the nodes, and creates a token for each role in the sale.
-func startSecureCluster(t *testing.T, activeShards int) *secureCluster {
+// startSecureCluster starts the nodes, and creates a token for each role in the sale. The flags override the
+// usual settings of the nodes.
+func startSecureCluster(t *testing.T, activeShards int, flags ...string) *secureCluster {
 	t.Helper()
 	// The retention period outlasts the longest run, because the final checks read every reservation.
 	c := &secureCluster{nodes: newNodes(t.TempDir(), "--in-use", strconv.Itoa(activeShards), "--retention", "2h")}
@@ -44,6 +46,7 @@ func startSecureCluster(t *testing.T, activeShards int) *secureCluster {
 	createCertificates(t, certsDir, c.nodes)
 	for _, node := range c.nodes {
 		node.args = append(node.args, "--certs", filepath.Join(certsDir, node.id))
+		node.args = append(node.args, flags...)
 		node.startWithCleanup(t)
 	}
 	startAll(t, c.nodes)
@@ -61,7 +64,8 @@ func startSecureCluster(t *testing.T, activeShards int) *secureCluster {
 	}
 	c.shopToken = createToken("shop", "--role", "sell", "--requests-per-second", strconv.Itoa(shopRequestsPerSecond))
 	c.readToken = createToken("exporter", "--role", "read")
-	c.asStaff = c.newHTTPClient(t, createToken("staff", "--role", "staff"))
+	c.staffToken = createToken("staff", "--role", "staff")
+	c.asStaff = c.newHTTPClient(t, c.staffToken)
 	c.asShop = c.newHTTPClient(t, c.shopToken)
 	for _, node := range c.nodes { // A node that has the last token also has the earlier ones.
 		await.Eventually(t, node.id+" accepts the staff's token", clitest.Timeout, func() error {

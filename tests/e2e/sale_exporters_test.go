@@ -30,19 +30,11 @@ type saleExporters struct {
 // startExporters starts both exporters, and waits until the tables exist.
 func startExporters(t *testing.T, cluster *secureCluster, db *postgres) *saleExporters {
 	t.Helper()
-	start := func(id string, args ...string) *process {
-		p := &process{id: id, dir: t.TempDir(), command: append([]string{
-			currentBinary(t), "events", "--target", strings.Join(cluster.dataURLs(), ","),
-			"--certs", filepath.Dir(cluster.caFile), "--token", cluster.readToken,
-		}, args...)}
-		p.startWithCleanup(t)
-		return p
-	}
 	e := &saleExporters{db: db, receiver: &webhookReceiver{t: t, secret: client.NewWebhookSecret()}}
 	server := httptest.NewServer(e.receiver)
 	t.Cleanup(server.Close)
-	e.toPostgres = start("postgres-exporter", "--to", db.url)
-	e.toWebhook = start("webhook-exporter", "--to", server.URL, "--after", "oldest",
+	e.toPostgres = cluster.startExporter(t, "postgres-exporter", "--to", db.url)
+	e.toWebhook = cluster.startExporter(t, "webhook-exporter", "--to", server.URL, "--after", "oldest",
 		"--secrets", testfile.Write(t, "secrets", e.receiver.secret), "--state", filepath.Join(t.TempDir(), "state"))
 	await.Eventually(t, "the exporter has created its tables", clitest.Timeout, func() error {
 		conn, err := pgx.Connect(t.Context(), db.url)
@@ -53,6 +45,17 @@ func startExporters(t *testing.T, cluster *secureCluster, db *postgres) *saleExp
 		return conn.QueryRow(t.Context(), `SELECT FROM pg_tables WHERE tablename = 'stockade_movements'`).Scan()
 	})
 	return e
+}
+
+// startExporter runs an exporter of the cluster's events until the test ends.
+func (c *secureCluster) startExporter(t *testing.T, id string, args ...string) *process {
+	t.Helper()
+	p := &process{id: id, dir: t.TempDir(), command: append([]string{
+		currentBinary(t), "events", "--target", strings.Join(c.dataURLs(), ","),
+		"--certs", filepath.Dir(c.caFile), "--token", c.readToken,
+	}, args...)}
+	p.startWithCleanup(t)
+	return p
 }
 
 // maxFailuresPerEvent keeps the exporter's retry delay, which doubles with each failure, within the tests' timeout.

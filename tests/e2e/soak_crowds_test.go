@@ -1,0 +1,97 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"stockade/bench"
+	"stockade/internal/testutil/clitest"
+)
+
+const (
+	soakPeakDuration = 15 * time.Second
+	// soakOverloadFactor is the rate of a crowd, as a multiple of the cluster's capacity.
+	soakOverloadFactor = 1.5
+	// maxServedShare is the share of useful responses up to which a crowd counts as above capacity.
+	maxServedShare = 0.9
+)
+
+// crowdKind is the application through which a crowd reaches the cluster.
+type crowdKind struct {
+	name  string
+	flags []string
+	// capacity is the highest rate of useful responses so far. A single measurement would be too low if the machine was
+	// busy then.
+	capacity float64
+}
+
+// soakCrowds runs "stockade bench crowd" repeatedly.
+type soakCrowds struct {
+	cluster       *secureCluster
+	kinds         []*crowdKind
+	sent          int
+	aboveCapacity int
+}
+
+// newSoakCrowds measures the capacity of the cluster.
+func newSoakCrowds(t *testing.T, cluster *secureCluster) *soakCrowds {
+	t.Helper()
+	c := &soakCrowds{cluster: cluster}
+	// The SKU is sold out for most of a peak, so the capacity is measured in that state.
+	result, err := c.runBench(t, "--stock", "1", "--warmup", "1s", "--duration", "5s")
+	if err != nil {
+		t.Fatalf("measure the capacity: %v", err)
+	}
+	c.kinds = []*crowdKind{
+		{name: "cold connections", capacity: result.Crowd.UsefulRate},
+		{name: "Go clients", flags: []string{"--client"}, capacity: result.Crowd.UsefulRate},
+	}
+	return c
+}
+
+// send runs the crowd of a round, and waits until the command has verified the stock.
+func (c *soakCrowds) send(t *testing.T, round int) {
+	t.Helper()
+	kind := c.kinds[round%len(c.kinds)]
+	flags := []string{"--rate", fmt.Sprint(soakOverloadFactor * kind.capacity), "--duration", soakPeakDuration.String()}
+	c.sent++
+	result, err := c.runBench(t, append(flags, kind.flags...)...)
+	if err != nil {
+		t.Errorf("crowd %d: %v", c.sent, err)
+		return
+	}
+	offered, useful := result.Rates.Offered, result.Crowd.UsefulRate
+	kind.capacity = max(kind.capacity, useful)
+	if useful <= maxServedShare*offered {
+		c.aboveCapacity++
+	}
+	t.Logf("crowd %d with %s: %.0f calls/s, %.0f useful responses/s, %d TLS handshakes",
+		c.sent, kind.name, offered, useful, result.Crowd.Handshakes)
+}
+
+// runBench runs the crowd workload. It returns an error if the stock does not balance afterward.
+func (c *soakCrowds) runBench(t *testing.T, flags ...string) (result bench.Result, err error) {
+	t.Helper()
+	args := []string{
+		"bench", "crowd", "--json", "--quiet", "--ops-url", "https://" + c.cluster.nodes[0].Ops,
+		"--certs", filepath.Dir(c.cluster.caFile), "--token", c.cluster.staffToken,
+	}
+	out := runCommand(t, append(args, flags...)...)
+	if out.ExitCode != clitest.ExitOK {
+		return result, fmt.Errorf("stockade bench exited with code %d: %s", out.ExitCode, out.Stderr)
+	}
+	err = json.Unmarshal([]byte(out.Stdout), &result)
+	return result, err
+}
+
+// expectOverload checks that the run has tested overload. Some crowds may be served completely, because the capacity
+// changes with the other work of the machine.
+func (c *soakCrowds) expectOverload(t *testing.T) {
+	t.Helper()
+	if 2*c.aboveCapacity < c.sent {
+		t.Errorf("%d of %d crowds were above the cluster's capacity, want at least half", c.aboveCapacity, c.sent)
+	}
+}
