@@ -3,7 +3,7 @@
 # succeeds, read its settings again, outlive an upgrade, stop in time, and end with its package. The first run makes a
 # Debian of 400 MB in DIR, which later runs use again.
 #
-# The script runs the system commands of the guides verbatim. TestGuideCommandsAreRun fails if the two differ.
+# The script runs the system commands of the guides verbatim. Update it when those commands change.
 set -eu
 cd "$(dirname "$0")"
 
