@@ -166,6 +166,9 @@ linters:
       - path: ^internal/testutil/
         linters: [revive]
         text: ^argument-limit  # Shared test helpers follow the rule for tests.
+      - path: ^internal/testutil/(proctest|pgtest)/
+        linters: [noctx]
+        text: os/exec\.Command  # Cleanup functions stop these processes, after the test's context has ended.
       - path: ^(router/history|shard/storage/eventstore)/
         linters: [staticcheck]
         text: S2 is superseded  # The sales history and the event history are stored in this format.

@@ -21,7 +21,7 @@ TIMEOUT  ?= 10h
 
 # For make test-paused: the largest number of pauses in each package, and the packages.
 PAUSES   ?= 30
-PACKAGES ?= $$($(GO) list ./... | grep -Ev '/tests/(e2e|clustersim)$$')
+PACKAGES ?= $$($(GO) list ./... | grep -Ev '/tests/(e2e|clients|clustersim)$$')
 
 # How long make chaos runs (make soak has its own default), and how many leaders make failover kills.
 MINUTES ?= 10
@@ -196,8 +196,9 @@ test-race: ## Run the short tests with the race detector, which needs a C compil
 	@CGO_ENABLED=1 $(SHORT_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
 	@CGO_ENABLED=1 $(TEST) -race -short -run '^(TestViewsWithConcurrentApply|TestModelOneShard|TestModelCluster)$$' ./allocator/ledger
 
-test-e2e: deps ## Run the tests with real processes
-	@$(TEST) -timeout 1h -parallel $$((2 * $(CORES))) ./tests/e2e
+# The packages run in turn, because some of their tests need the CPU alone.
+test-e2e: deps ## Run the tests with real processes, and those of the client libraries
+	@$(TEST) -timeout 1h -p 1 -parallel $$((2 * $(CORES))) ./tests/e2e ./tests/clients
 
 test-commands: deps ## Run all tests of the command line, the load generator and the dashboards
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
@@ -226,12 +227,12 @@ model: deps ## Check the protocol models with Spin (5 minutes)
 	@tests/model/run.sh
 	@cd tests/model && sha256sum run.sh *.pml >checked
 
-# This code is never run, so it is compiled without optimization. The tests in cmd/stockade and tests/e2e use Unix system
-# calls, and do not compile for Windows.
+# This code is never run, so it is compiled without optimization. The tests in cmd/stockade, tests/e2e and tests/clients
+# use Unix system calls, and do not compile for Windows.
 systems: OTHER = -gcflags='all=$(UNOPTIMIZED)'
 systems: ## Compile and vet for macOS and Windows
 	@GOOS=darwin GOARCH=arm64 $(GO) vet $(OTHER) ./...
-	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v -e '/cmd/stockade$$' -e '/tests/e2e$$')
+	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v -e '/cmd/stockade$$' -e '/tests/e2e$$' -e '/tests/clients$$')
 	@GOOS=windows GOARCH=amd64 $(GO) build $(OTHER) -o /dev/null ./cmd/stockade
 
 # The Kubernetes packages are large and hardly run, so they are compiled without optimization.
@@ -301,11 +302,11 @@ test-runtimes: RUNTIMES = python nodejs
 test-runtimes: deps ## Test the clients on the newest Python and Node.js, or on RUNTIMES such as "python=3.13 nodejs=22" (requires micromamba)
 	@scripts/install.sh conda runtimes $(RUNTIMES)
 	@export PATH="$(CURDIR)/bin/runtimes/bin:$$PATH" && python3 --version && node --version && \
-	  $(TEST) -timeout 30m -count 1 -v ./tests/e2e -run '^TestPython|^TestClientConformance$$/(typescript|node-http|python|asyncio)'
+	  $(TEST) -timeout 30m -count 1 -v ./tests/clients -run '^TestPython|^TestClientConformance$$/(typescript|node-http|python|asyncio)'
 
 test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test sale (requires micromamba)
 	@scripts/install.sh conda dotnet dotnet=10
-	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' -v ./tests/e2e
+	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' -v ./tests/clients
 
 ##@ Benchmarks
 .PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports growth failover members

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/proctest"
 )
 
 // TestAgedBenchmark measures what a full cluster's snapshots cost. The parts share one cluster, and those that add the
@@ -33,12 +34,12 @@ func (c *agedCluster) timeSnapshotLoad(t *testing.T) {
 
 // timeStart starts a node of an idle cluster, and reports how long it takes to reach the other nodes' state. Readiness
 // alone would favor a release that reports it too early.
-func (c *agedCluster) timeStart(t *testing.T, p *process) {
+func (c *agedCluster) timeStart(t *testing.T, p *proctest.Process) {
 	snapshotIndex, _ := snapshotsOnDisk(p, 0)
 	entries := c.appliedIndexes(t)[0] - snapshotIndex
 	began := time.Now()
-	p.start(t)
-	c.waitFor(t, p.id+" is ready", func() error { return checkReportedReady(t, p) })
+	p.Start(t)
+	c.waitFor(t, p.ID+" is ready", func() error { return checkReportedReady(t, p) })
 	c.waitUntilReplicasAgree(t)
 	t.Logf("start from a snapshot and %d log entries of shard 0: %.1f s, with %.1f s of CPU time",
 		entries, time.Since(began).Seconds(), readCounter(t, p, "process_cpu_seconds_total")[""])
@@ -71,13 +72,13 @@ func (c *agedCluster) timeRestartWithLongestLog(t *testing.T) {
 	follower := followers[0]
 	sales := c.buyers.start(atFullSpeed)
 	defer sales.stop()
-	await.Eventually(t, follower.id+" starts a snapshot", c.waitTimeout, func() error {
+	await.Eventually(t, follower.ID+" starts a snapshot", c.waitTimeout, func() error {
 		if _, writing := snapshotsOnDisk(follower, 0); !writing {
 			return errors.New("no snapshot is due")
 		}
 		return nil
 	})
-	follower.kill(t)
+	follower.Kill(t)
 	sales.stop()
 	t.Logf("a snapshot was due after %d more checkouts in %.0f s, of which %d failed",
 		sales.succeeded+sales.failed, sales.duration.Seconds(), sales.failed)
@@ -94,7 +95,7 @@ func (c *agedCluster) waitForDueSnapshots(t *testing.T) {
 	c.waitFor(t, "no node writes a snapshot", func() error {
 		for _, p := range c.runningNodes() {
 			if _, writing := snapshotsOnDisk(p, 0); writing {
-				return errors.New(p.id + " is still writing")
+				return errors.New(p.ID + " is still writing")
 			}
 		}
 		return nil
@@ -110,7 +111,7 @@ func (c *agedCluster) compareThroughputWithEmptyCluster(t *testing.T) {
 	})
 	c.reconcile(t)
 	for _, p := range c.nodes {
-		p.kill(t)
+		p.Kill(t)
 	}
 	cfg := c.agedConfig
 	cfg.orders = 0

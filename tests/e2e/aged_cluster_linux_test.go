@@ -15,6 +15,7 @@ import (
 	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/diagnose"
@@ -66,7 +67,7 @@ type agedCluster struct {
 	agedConfig
 	shop        *agedshop.Shop // Its ledgers have been released.
 	memoryLimit int64
-	nodes       []*process
+	nodes       []*proctest.Process
 	buyers      *agedBuyers
 	meter       *agedMeter // Measures the current step.
 }
@@ -75,14 +76,14 @@ type agedCluster struct {
 func startAgedCluster(t *testing.T, cfg agedConfig) *agedCluster {
 	shopConfig := agedshop.Config{Orders: cfg.orders, Seed: chooseSeed(t), ActiveShards: cfg.activeShards}
 	if cfg.binary == "" {
-		cfg.binary = currentBinary(t)
+		cfg.binary = proctest.CurrentBinary(t)
 	} else {
 		shopConfig.Format = format.Version7 // Every release since 8f88d4b7 can restore this format.
 	}
 	if cfg.withHistory {
 		shopConfig.HistoryDir = t.TempDir()
 	}
-	c := &agedCluster{agedConfig: cfg, shop: agedshop.Generate(t, shopConfig), nodes: newNodes(t.TempDir())}
+	c := &agedCluster{agedConfig: cfg, shop: agedshop.Generate(t, shopConfig), nodes: proctest.NewNodes(t.TempDir())}
 	backup := c.shop.BackupFile(t)
 	c.memoryLimit = memoryLimitFromManual(c.shop, cfg.newOrders)
 	c.shop.Ledgers = nil
@@ -92,9 +93,9 @@ func startAgedCluster(t *testing.T, cfg agedConfig) *agedCluster {
 
 	for _, p := range c.nodes {
 		c.configure(p, cfg.shortLog)
-		p.startWithCleanup(t)
+		p.StartWithCleanup(t)
 	}
-	startAll(t, c.nodes)
+	proctest.StartAll(t, c.nodes)
 	if cfg.withHistory {
 		c.installHistory(t)
 	}
@@ -135,36 +136,36 @@ func memoryLimitFromManual(shop *agedshop.Shop, newOrders int) int64 {
 }
 
 // configure prepares the next start of a node.
-func (c *agedCluster) configure(p *process, shortLog bool) {
-	p.program = c.binary
-	p.commandPrefix = []string{"env", fmt.Sprintf("GOMEMLIMIT=%d", c.memoryLimit), "GODEBUG=gctrace=1"}
+func (c *agedCluster) configure(p *proctest.Process, shortLog bool) {
+	p.Program = c.binary
+	p.CommandPrefix = []string{"env", fmt.Sprintf("GOMEMLIMIT=%d", c.memoryLimit), "GODEBUG=gctrace=1"}
 	if shortLog {
-		p.commandPrefix = append(p.commandPrefix, "STOCKADE_SNAPSHOT_ENTRIES="+strconv.Itoa(shortLogEntries))
+		p.CommandPrefix = append(p.CommandPrefix, "STOCKADE_SNAPSHOT_ENTRIES="+strconv.Itoa(shortLogEntries))
 	}
 	if c.fsyncDelay > 0 {
 		// With -D, the node remains the test's child, and strace exits with it. The filter lets all other system
 		// calls run at full speed.
 		inject := fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%d", c.fsyncDelay.Microseconds())
-		p.commandPrefix = append(p.commandPrefix,
+		p.CommandPrefix = append(p.CommandPrefix,
 			"strace", "-D", "-f", "--seccomp-bpf", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync", "-e", inject)
 	}
 }
 
-func (c *agedCluster) runningNodes() []*process {
-	return slices.DeleteFunc(slices.Clone(c.nodes), func(p *process) bool { return !p.isRunning() })
+func (c *agedCluster) runningNodes() []*proctest.Process {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(p *proctest.Process) bool { return !p.IsRunning() })
 }
 
-func (c *agedCluster) nodesExcept(excluded *process) []*process {
-	return slices.DeleteFunc(slices.Clone(c.nodes), func(p *process) bool { return p == excluded })
+func (c *agedCluster) nodesExcept(excluded *proctest.Process) []*proctest.Process {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(p *proctest.Process) bool { return p == excluded })
 }
 
 // roles returns the leader and the followers of shard 0.
-func (c *agedCluster) roles(t *testing.T) (leader *process, followers []*process) {
+func (c *agedCluster) roles(t *testing.T) (leader *proctest.Process, followers []*proctest.Process) {
 	leader = leaderOfFirstShard(t, c.runningNodes())
 	return leader, c.nodesExcept(leader)
 }
 
-// runCommand runs a command of the cluster's binary, and fails the test if no attempt succeeds.
+// proctest.RunCommand runs a command of the cluster's binary, and fails the test if no attempt succeeds.
 func (c *agedCluster) runCommand(t *testing.T, args ...string) {
 	t.Helper()
 	for range c.commandAttempts {
@@ -198,7 +199,7 @@ func (c *agedCluster) waitFor(t *testing.T, condition string, check func() error
 	})
 }
 
-func clusterStatusAt(t *testing.T, p *process) (status api.Cluster) {
+func clusterStatusAt(t *testing.T, p *proctest.Process) (status api.Cluster) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Ops, "/v1/cluster", "", nil).Decode(t, &status)
 	return status
@@ -224,25 +225,25 @@ func (c *agedCluster) waitUntilSettled(t *testing.T) {
 	})
 }
 
-func requireRunning(t *testing.T, p *process) {
+func requireRunning(t *testing.T, p *proctest.Process) {
 	t.Helper()
-	if !p.isRunning() {
-		t.Fatalf("%s exited:\n%s", p.id, p.logTail())
+	if !p.IsRunning() {
+		t.Fatalf("%s exited:\n%s", p.ID, p.LogTail())
 	}
 }
 
-func (c *agedCluster) kill(t *testing.T, p *process) {
+func (c *agedCluster) kill(t *testing.T, p *proctest.Process) {
 	c.meter.collect(t, p)
-	p.kill(t)
+	p.Kill(t)
 }
 
-func (c *agedCluster) stop(t *testing.T, p *process) {
+func (c *agedCluster) stop(t *testing.T, p *proctest.Process) {
 	c.meter.collect(t, p)
-	p.stop(t)
+	p.Stop(t)
 }
 
 // bringBack starts a node with the cluster's usual settings. See startAndCheckReadiness.
-func (c *agedCluster) bringBack(t *testing.T, p *process) {
+func (c *agedCluster) bringBack(t *testing.T, p *proctest.Process) {
 	c.configure(p, c.shortLog)
 	c.startAndCheckReadiness(t, p)
 }
@@ -253,13 +254,13 @@ func (c *agedCluster) waitForFirstSnapshots(t *testing.T) {
 }
 
 // waitForSnapshots waits until the nodes have a snapshot of each active shard that is newer than the shard's index.
-func (c *agedCluster) waitForSnapshots(t *testing.T, indexes []uint64, nodes []*process) {
+func (c *agedCluster) waitForSnapshots(t *testing.T, indexes []uint64, nodes []*proctest.Process) {
 	c.waitFor(t, "the nodes have written snapshots", func() (err error) {
 		for _, p := range nodes {
 			requireRunning(t, p)
 			for shard, index := range indexes {
 				if newest, _ := snapshotsOnDisk(p, shard); newest <= index {
-					err = errors.Join(err, fmt.Errorf("%s has no snapshot of shard %d after index %d", p.id, shard, index))
+					err = errors.Join(err, fmt.Errorf("%s has no snapshot of shard %d after index %d", p.ID, shard, index))
 				}
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -80,7 +81,7 @@ func (c *agedCluster) keepFollowerDownUntilSnapshot(t *testing.T) {
 	if !c.shortLog {
 		// Outrunning the default log would take so many orders that the nodes would need more memory.
 		if c.activeShards == 1 {
-			leaders = []*process{leader}
+			leaders = []*proctest.Process{leader}
 		}
 		c.shortenLogs(t, leaders)
 	}
@@ -100,7 +101,7 @@ func (c *agedCluster) keepFollowerDownUntilSnapshot(t *testing.T) {
 	c.bringBack(t, absent)
 	c.waitUntilSettled(t)
 	if c.countSnapshotsSentTo(t, absent) == sentBefore {
-		t.Errorf("%s caught up from the log, want it to need a snapshot", absent.id)
+		t.Errorf("%s caught up from the log, want it to need a snapshot", absent.ID)
 	}
 
 	peakHeap := peakLiveHeap(t, absent, logOffset)
@@ -108,11 +109,11 @@ func (c *agedCluster) keepFollowerDownUntilSnapshot(t *testing.T) {
 	ratio := float64(peakHeap) / float64(steadyHeap)
 	t.Logf("peak live heap while installing: %d MiB, which is %.2f times the steady %d MiB", peakHeap>>20, ratio, steadyHeap>>20)
 	if ratio > c.maxInstallHeapRatio {
-		t.Errorf("the live heap of %s grew to %.2f times its steady size, want at most %v", absent.id, ratio, c.maxInstallHeapRatio)
+		t.Errorf("the live heap of %s grew to %.2f times its steady size, want at most %v", absent.ID, ratio, c.maxInstallHeapRatio)
 	}
 }
 
-func (c *agedCluster) shortenLogs(t *testing.T, nodes []*process) {
+func (c *agedCluster) shortenLogs(t *testing.T, nodes []*proctest.Process) {
 	for _, p := range nodes {
 		c.stop(t, p)
 		c.configure(p, true)
@@ -122,9 +123,9 @@ func (c *agedCluster) shortenLogs(t *testing.T, nodes []*process) {
 }
 
 // countSnapshotsSentTo returns how many snapshots of shard 0 the other nodes have sent to a node since they started.
-func (c *agedCluster) countSnapshotsSentTo(t *testing.T, receiver *process) (count int) {
+func (c *agedCluster) countSnapshotsSentTo(t *testing.T, receiver *proctest.Process) (count int) {
 	for _, p := range c.nodesExcept(receiver) {
-		count += int(readCounter(t, p, snapshotsSentMetric)["peer="+receiver.id+" shard=0"])
+		count += int(readCounter(t, p, snapshotsSentMetric)["peer="+receiver.ID+" shard=0"])
 	}
 	return count
 }
@@ -140,10 +141,10 @@ func (c *agedCluster) replaceNode(t *testing.T) {
 	_, followers := c.roles(t)
 	lost := followers[1]
 	c.kill(t, lost)
-	if err := os.RemoveAll(lost.dataDir()); err != nil {
+	if err := os.RemoveAll(lost.DataDir()); err != nil {
 		t.Fatal(err)
 	}
-	c.waitFor(t, "the cluster accepts the replacement", func() error { return c.tryCommand(t, "cluster", "replace", lost.id) })
+	c.waitFor(t, "the cluster accepts the replacement", func() error { return c.tryCommand(t, "cluster", "replace", lost.ID) })
 	c.bringBack(t, lost)
 }
 
@@ -154,10 +155,10 @@ func (c *agedCluster) takeBackup(t *testing.T) {
 // restartAllNodes continues with the next node as soon as the previous one is ready, as an operator does.
 func (c *agedCluster) restartAllNodes(t *testing.T) {
 	for _, p := range c.nodes {
-		c.runCommand(t, "cluster", "drain", p.id, "--wait")
+		c.runCommand(t, "cluster", "drain", p.ID, "--wait")
 		c.stop(t, p)
 		c.bringBack(t, p)
-		c.runCommand(t, "cluster", "undrain", p.id)
+		c.runCommand(t, "cluster", "undrain", p.ID)
 	}
 }
 
@@ -195,7 +196,7 @@ func (c *agedCluster) reconcile(t *testing.T) {
 			want += c.buyers.confirmed[i].Load()
 			unknown = c.buyers.maybeConfirmed[i].Load()
 		}
-		audit := reconcileStock(t, c.runningNodes()[0].addresses, string(sku))
+		audit := reconcileStock(t, c.runningNodes()[0].Addresses, string(sku))
 		for _, shard := range audit.Shards {
 			sold += shard.Committed + shard.Shipped
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/shard/cluster/clusterconfig"
 )
 
@@ -35,7 +36,7 @@ var (
 // figures, even if the step has failed.
 func (c *agedCluster) measure(t *testing.T, name string, load loadSchedule, step func(*testing.T)) (sales *loadRun) {
 	for _, p := range c.nodes {
-		if !p.isRunning() { // An earlier step has failed.
+		if !p.IsRunning() { // An earlier step has failed.
 			c.bringBack(t, p)
 		}
 	}
@@ -78,16 +79,16 @@ func (c *agedCluster) report(t *testing.T, step string, sales *loadRun) {
 
 // agedMeter gathers the nodes' figures for one step.
 type agedMeter struct {
-	logOffsets    map[*process]int                // The lengths of the logs before the step.
-	sentBefore    map[*process]map[string]float64 // The counters of the processes that have run since then.
-	snapshotsSent map[string]int                  // By sender, receiver and shard, because a new leader starts over.
+	logOffsets    map[*proctest.Process]int                // The lengths of the logs before the step.
+	sentBefore    map[*proctest.Process]map[string]float64 // The counters of the processes that have run since then.
+	snapshotsSent map[string]int                           // By sender, receiver and shard, because a new leader starts over.
 	peakRSS       int64
 }
 
-func newAgedMeter(t *testing.T, nodes []*process) *agedMeter {
+func newAgedMeter(t *testing.T, nodes []*proctest.Process) *agedMeter {
 	m := &agedMeter{
-		logOffsets:    make(map[*process]int),
-		sentBefore:    make(map[*process]map[string]float64),
+		logOffsets:    make(map[*proctest.Process]int),
+		sentBefore:    make(map[*proctest.Process]map[string]float64),
 		snapshotsSent: make(map[string]int),
 	}
 	for _, p := range nodes {
@@ -102,9 +103,9 @@ func newAgedMeter(t *testing.T, nodes []*process) *agedMeter {
 }
 
 // collect reads the figures that a process loses when it exits. Call it once, when the process or the step ends.
-func (m *agedMeter) collect(t *testing.T, p *process) {
+func (m *agedMeter) collect(t *testing.T, p *proctest.Process) {
 	for labels, count := range readCounter(t, p, snapshotsSentMetric) {
-		m.snapshotsSent[p.id+" to "+labels] += int(count - m.sentBefore[p][labels])
+		m.snapshotsSent[p.ID+" to "+labels] += int(count - m.sentBefore[p][labels])
 	}
 	delete(m.sentBefore, p)
 	status, err := os.ReadFile(procFile(p, "status"))
@@ -114,12 +115,12 @@ func (m *agedMeter) collect(t *testing.T, p *process) {
 	m.peakRSS = max(m.peakRSS, largestMatch(peakRSSInStatus, status)<<10)
 }
 
-func procFile(p *process, name string) string {
-	return filepath.Join("/proc", strconv.Itoa(p.cmd.Process.Pid), name)
+func procFile(p *proctest.Process, name string) string {
+	return filepath.Join("/proc", strconv.Itoa(p.Cmd.Process.Pid), name)
 }
 
-func readProcessLog(t *testing.T, p *process) []byte {
-	log, err := os.ReadFile(filepath.Join(p.dir, p.id+".log"))
+func readProcessLog(t *testing.T, p *proctest.Process) []byte {
+	log, err := os.ReadFile(filepath.Join(p.Dir, p.ID+".log"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,7 +137,7 @@ func largestMatch(pattern *regexp.Regexp, text []byte) (largest int64) {
 }
 
 // readCounter returns the values of one of a node's counters, by labels such as "peer=n1 shard=0".
-func readCounter(t *testing.T, p *process, name string) map[string]float64 {
+func readCounter(t *testing.T, p *proctest.Process, name string) map[string]float64 {
 	t.Helper()
 	values := make(map[string]float64)
 	for _, series := range readMetrics(t, p.Ops)[name] {
@@ -147,12 +148,12 @@ func readCounter(t *testing.T, p *process, name string) map[string]float64 {
 }
 
 // peakLiveHeap returns the largest live heap that a node's garbage collector has logged after an offset in the log.
-func peakLiveHeap(t *testing.T, p *process, logOffset int) int64 {
+func peakLiveHeap(t *testing.T, p *proctest.Process, logOffset int) int64 {
 	return largestMatch(liveHeapInGCTrace, readProcessLog(t, p)[logOffset:]) << 20
 }
 
 // measureLiveHeap makes a node collect garbage, and returns its live heap.
-func measureLiveHeap(t *testing.T, p *process) int64 {
+func measureLiveHeap(t *testing.T, p *proctest.Process) int64 {
 	offset := len(readProcessLog(t, p))
 	for range 10 { // A log message can interrupt the collector's line.
 		apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Ops, collectGarbagePath, "", nil)
@@ -160,13 +161,13 @@ func measureLiveHeap(t *testing.T, p *process) int64 {
 			return heap
 		}
 	}
-	t.Fatalf("%s logs no garbage collections", p.id)
+	t.Fatalf("%s logs no garbage collections", p.ID)
 	return 0
 }
 
 // keepCollectingGarbage makes a node collect garbage until stop is called. Only a collection measures the live heap,
 // and a node can double its heap without one.
-func keepCollectingGarbage(p *process) (stop func()) {
+func keepCollectingGarbage(p *proctest.Process) (stop func()) {
 	stopping, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -187,9 +188,9 @@ func keepCollectingGarbage(p *process) (stop func()) {
 }
 
 // snapshotsOnDisk returns the index of a replica's newest complete snapshot, and whether another is being written.
-func snapshotsOnDisk(p *process, shard int) (newest uint64, writing bool) {
+func snapshotsOnDisk(p *proctest.Process, shard int) (newest uint64, writing bool) {
 	// The directory is missing until the node has opened the replica.
-	entries, _ := os.ReadDir(filepath.Join(clusterconfig.ReplicaDir(p.dataDir(), shard), "snapshots"))
+	entries, _ := os.ReadDir(filepath.Join(clusterconfig.ReplicaDir(p.DataDir(), shard), "snapshots"))
 	for _, entry := range entries {
 		var term, index uint64
 		if strings.HasSuffix(entry.Name(), ".tmp") {

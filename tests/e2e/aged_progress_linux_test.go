@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/diagnose"
 )
@@ -19,12 +20,12 @@ const maxLagWhenReady = 2 * diagnose.MaxReplicaLag
 // startAndCheckReadiness starts a node, waits until it reports that it is ready, and checks that it has caught up.
 // A peer's progress is read before that report and the node's own progress after it, so a delay in the test can only
 // reduce the measured lag.
-func (c *agedCluster) startAndCheckReadiness(t *testing.T, p *process) {
+func (c *agedCluster) startAndCheckReadiness(t *testing.T, p *proctest.Process) {
 	peer := c.runningNodes()[0]
 	beforeReady := [][]api.Replica{c.replicasOf(t, peer)}
-	p.start(t)
+	p.Start(t)
 	checkReady := func() error { return checkReportedReady(t, p) }
-	await.Eventually(t, p.id+" is ready", c.waitTimeout, func() error {
+	await.Eventually(t, p.ID+" is ready", c.waitTimeout, func() error {
 		if replicas := c.replicasOf(t, peer); checkReady() != nil {
 			beforeReady = append(beforeReady, replicas)
 		}
@@ -40,24 +41,24 @@ func (c *agedCluster) startAndCheckReadiness(t *testing.T, p *process) {
 		}
 		required := beforeReady[len(beforeReady)-1][shard].AppliedIndex
 		if lag := diagnose.Lag(required, reached); lag > maxLagWhenReady {
-			t.Errorf("%s was ready while %d entries behind in shard %d, want at most %d", p.id, lag, shard, maxLagWhenReady)
+			t.Errorf("%s was ready while %d entries behind in shard %d, want at most %d", p.ID, lag, shard, maxLagWhenReady)
 		}
 	}
 }
 
 // checkReportedReady returns nil if a node has written its address file, which signals strict readiness.
-func checkReportedReady(t *testing.T, p *process) error {
+func checkReportedReady(t *testing.T, p *proctest.Process) error {
 	requireRunning(t, p)
-	_, err := os.Stat(filepath.Join(p.dir, "addrs.json"))
+	_, err := os.Stat(filepath.Join(p.Dir, "addrs.json"))
 	return err
 }
 
 // replicasOf returns a node's replicas of the active shards.
-func (c *agedCluster) replicasOf(t *testing.T, p *process) []api.Replica {
+func (c *agedCluster) replicasOf(t *testing.T, p *proctest.Process) []api.Replica {
 	replicas := make([]api.Replica, c.activeShards)
-	c.waitFor(t, p.id+" reports its replicas", func() error {
+	c.waitFor(t, p.ID+" reports its replicas", func() error {
 		for i, shard := range clusterStatusAt(t, p).Shards[:c.activeShards] {
-			own := slices.IndexFunc(shard.Replicas, func(r api.Replica) bool { return r.Node == p.id })
+			own := slices.IndexFunc(shard.Replicas, func(r api.Replica) bool { return r.Node == p.ID })
 			if own < 0 {
 				return fmt.Errorf("the replicas of shard %d are %+v", i, shard.Replicas)
 			}

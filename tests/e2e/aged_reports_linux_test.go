@@ -14,6 +14,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
@@ -45,18 +46,18 @@ func TestAgedReports(t *testing.T) {
 // installHistory restarts the nodes with the shop's sales history. A node's first start needs an empty data directory.
 func (c *agedCluster) installHistory(t *testing.T) {
 	for _, p := range c.nodes {
-		p.kill(t)
+		p.Kill(t)
 	}
 	for _, p := range c.nodes {
-		if err := errors.Join(os.Remove(historyFileOf(p)), os.CopyFS(p.dataDir(), os.DirFS(c.shop.HistoryDir))); err != nil {
+		if err := errors.Join(os.Remove(historyFileOf(p)), os.CopyFS(p.DataDir(), os.DirFS(c.shop.HistoryDir))); err != nil {
 			t.Fatal(err)
 		}
 	}
 	syscall.Sync() // A node's first fsync would otherwise write the whole copy.
-	startAll(t, c.nodes)
+	proctest.StartAll(t, c.nodes)
 }
 
-func historyFileOf(p *process) string { return filepath.Join(p.dataDir(), "history.db") }
+func historyFileOf(p *proctest.Process) string { return filepath.Join(p.DataDir(), "history.db") }
 
 // reportPath returns the path of the first page of a sales report that ends now, as the console requests it.
 func reportPath(period time.Duration) string {
@@ -119,7 +120,7 @@ func (c *agedCluster) cpuTimeWhenIdle(t *testing.T) (total time.Duration) {
 }
 
 // readAllPages passes each page of a list to visit, which returns the page's next cursor.
-func readAllPages[Page any](t *testing.T, p *process, firstPage string, visit func(*Page) *string) {
+func readAllPages[Page any](t *testing.T, p *proctest.Process, firstPage string, visit func(*Page) *string) {
 	for path := firstPage; ; {
 		var page Page
 		apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Ops, path, "", nil).Decode(t, &page)

@@ -12,6 +12,7 @@ import (
 
 	"stockade/internal/sleep"
 	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/httpapi/xlsx"
 )
 
@@ -69,7 +70,7 @@ func (c *agedCluster) runViewers(t *testing.T, duration time.Duration) {
 	defer cancel()
 	var viewers sync.WaitGroup
 	var streamBytes, summaryBytes, exportBytes atomic.Int64
-	repeat := func(p *process, path, mediaType string, pause time.Duration, received *atomic.Int64) {
+	repeat := func(p *proctest.Process, path, mediaType string, pause time.Duration, received *atomic.Int64) {
 		viewers.Go(func() {
 			for ctx.Err() == nil && !t.Failed() {
 				received.Add(downloadUntilCanceled(ctx, t, "http://"+p.Ops+path, mediaType))

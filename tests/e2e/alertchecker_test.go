@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/proctest"
 )
 
 // These constants are the kinds of faults, grouped by the alerts that they should trigger.
@@ -31,7 +32,7 @@ const (
 // faultPeriod is a period during which some processes had a fault.
 type faultPeriod struct {
 	kind      string
-	processes []*process
+	processes []*proctest.Process
 	from, to  time.Time
 }
 
@@ -152,7 +153,7 @@ func firesOnErrorRatio(limit float64, windows ...time.Duration) func(*alertCheck
 // alertChecker compares the alerts that Prometheus fired with the faults that were injected.
 type alertChecker struct {
 	*prometheusServer
-	processes []*process // the processes that Prometheus monitors
+	processes []*proctest.Process // the processes that Prometheus monitors
 	began     time.Time
 	mu        sync.Mutex
 	faults    []faultPeriod
@@ -166,14 +167,14 @@ type responseTotals struct {
 }
 
 // recordFault calls inject, and records that the processes had a fault for that time.
-func (c *alertChecker) recordFault(kind string, processes []*process, inject func()) {
+func (c *alertChecker) recordFault(kind string, processes []*proctest.Process, inject func()) {
 	began := time.Now()
 	inject()
 	c.recordFaultSince(began, kind, processes)
 }
 
 // recordFaultSince records that the processes have had a fault from began until now.
-func (c *alertChecker) recordFaultSince(began time.Time, kind string, processes []*process) {
+func (c *alertChecker) recordFaultSince(began time.Time, kind string, processes []*proctest.Process) {
 	period := faultPeriod{kind: kind, processes: processes, from: began, to: time.Now()}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -185,14 +186,14 @@ func (c *alertChecker) recordFaultSince(began time.Time, kind string, processes 
 func (c *alertChecker) hasFault(at time.Time, instance string, kinds ...string) bool {
 	return slices.ContainsFunc(c.faults, func(period faultPeriod) bool {
 		return slices.Contains(kinds, period.kind) && !at.Before(period.from) && !at.After(period.to) &&
-			(instance == "" || slices.ContainsFunc(period.processes, func(proc *process) bool { return proc.Ops == instance }))
+			(instance == "" || slices.ContainsFunc(period.processes, func(proc *proctest.Process) bool { return proc.Ops == instance }))
 	})
 }
 
 // unavailableNodes returns the number of nodes that were down or partitioned at a time.
 func (c *alertChecker) unavailableNodes(at time.Time) (n int) {
 	for _, proc := range c.processes {
-		if proc.args[0] == "node" && c.hasFault(at, proc.Ops, faultDown, faultPartitioned) {
+		if proc.Args[0] == "node" && c.hasFault(at, proc.Ops, faultDown, faultPartitioned) {
 			n++
 		}
 	}
@@ -201,7 +202,7 @@ func (c *alertChecker) unavailableNodes(at time.Time) (n int) {
 
 func (c *alertChecker) countStarts(at time.Time, within time.Duration, instance string) (n int) {
 	for _, proc := range c.processes {
-		for _, started := range proc.startTimes {
+		for _, started := range proc.StartTimes {
 			if proc.Ops == instance && !started.After(at) && started.After(at.Add(-within)) && started.After(c.began) {
 				n++
 			}
@@ -283,7 +284,7 @@ func (c *alertChecker) check(t *testing.T) {
 	for _, period := range c.faults {
 		var ids []string
 		for _, proc := range period.processes {
-			ids = append(ids, proc.id)
+			ids = append(ids, proc.ID)
 		}
 		t.Logf("%s to %s: %s: %s", period.from.Format(time.TimeOnly), period.to.Format(time.TimeOnly), strings.Join(ids, ", "), period.kind)
 	}

@@ -10,6 +10,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -21,7 +22,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	const lamp, partners = "aside-lamp", 6
 	createSKU(t, nodes[0], lamp, map[string]any{"on_hand": 60})
 	for i := range partners {
@@ -30,7 +31,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	move := func(first int, key string, req api.MoveRequest) {
 		t.Helper()
 		for range 2 {
-			resp, err := sendWithRetries(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
+			resp, err := sendWithRetries(nodes, first, clitest.Timeout, func(n *proctest.Process) (apitest.Response, error) {
 				return apitest.Call(http.MethodPost, n.Ops, "/v1/skus/"+lamp+"/move", key, req)
 			})
 			if err != nil || resp.Status != http.StatusOK {
@@ -43,9 +44,9 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 		await.Eventually(t, when, clitest.Timeout, func() error {
 			sum := int64(0)
 			for i := range partners {
-				sum += reconcileStock(t, nodes[0].addresses, fmt.Sprint("aside-", i)).OnHand
+				sum += reconcileStock(t, nodes[0].Addresses, fmt.Sprint("aside-", i)).OnHand
 			}
-			if now := reconcileStock(t, nodes[0].addresses, lamp); now.OnHand != lamps || sum != others {
+			if now := reconcileStock(t, nodes[0].Addresses, lamp); now.OnHand != lamps || sum != others {
 				return fmt.Errorf("the source has %d units on hand and the partners have %d, want %d and %d", now.OnHand, sum, lamps, others)
 			}
 			return nil
@@ -53,11 +54,11 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	}
 	for i := range partners {
 		if i == 2 {
-			nodes[leaderIndex(t, nodes, int(allocator.AnchorShard(lamp, activeShardCount)))].kill(t)
+			nodes[leaderIndex(t, nodes, int(allocator.AnchorShard(lamp, proctest.ActiveShardCount)))].Kill(t)
 		}
 		move(i, fmt.Sprint("aside-", i), api.MoveRequest{ToSKU: fmt.Sprint("aside-", i), Quantity: 5})
 	}
-	startAll(t, nodes)
+	proctest.StartAll(t, nodes)
 	check("the partners have received their units", 30, partners*6)
 
 	backAt := time.Now().Add(20 * time.Second)
@@ -67,8 +68,8 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 		t.Fatalf("reserving the allocated units was rejected with %s, want success", p.Code)
 	}
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
-	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("aside-0", activeShardCount)))].kill(t)
-	startAll(t, nodes)
+	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("aside-0", proctest.ActiveShardCount)))].Kill(t)
+	proctest.StartAll(t, nodes)
 	check("the unsold units are back", 18, partners*6+12)
 
 	move(0, "aside-all", api.MoveRequest{ToSKU: "aside-1", Quantity: 18, BackAt: api.TimeOf(time.Now().Add(time.Hour))})

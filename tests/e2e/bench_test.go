@@ -16,6 +16,7 @@ import (
 	"stockade/bench"
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -27,7 +28,7 @@ var documentedBenchCommand = regexp.MustCompile(`(?m)^(?:go run \./cmd/)?stockad
 // loops. The benchmark itself verifies that the units add up. The tests in package bench check that this
 // verification detects errors.
 func TestBench(t *testing.T) {
-	node := startCluster(t)[0]
+	node := proctest.StartCluster(t)[0]
 	t.Setenv("STOCKADE_OPS_URL", "http://"+node.Ops)
 	runs := []string{
 		"bench zipf --skus 20", "bench carts --rate 100", "bench opening --rate 200", "bench mix --rate 50 --arrivals constant",
@@ -46,7 +47,7 @@ func TestBench(t *testing.T) {
 	}
 	t.Chdir(t.TempDir()) // The commands write files.
 	for _, line := range runs {
-		r := runCommand(t, append(strings.Fields(line), "--warmup", "100ms", "--duration", "500ms", "--json")...)
+		r := proctest.RunCommand(t, append(strings.Fields(line), "--warmup", "100ms", "--duration", "500ms", "--json")...)
 		var result bench.Result
 		if err := json.Unmarshal([]byte(r.Stdout), &result); err != nil || r.ExitCode != clitest.ExitOK {
 			t.Errorf("%s: exit code %d, %v: %s%s", line, r.ExitCode, err, r.Stderr, r.Stdout)
@@ -68,10 +69,10 @@ func TestBench(t *testing.T) {
 // TestBenchReports covers the output of a run: text, files and the check of objectives, also of an
 // interrupted run.
 func TestBenchReports(t *testing.T) {
-	node := startCluster(t)[0]
+	node := proctest.StartCluster(t)[0]
 	baseArgs := []string{"bench", "--ops-url", "http://" + node.Ops, "--warmup", "0s"}
 	html := filepath.Join(t.TempDir(), "r.html")
-	r := runCommand(t, append(baseArgs, "--duration", "300ms", "--html", html, "--json")...)
+	r := proctest.RunCommand(t, append(baseArgs, "--duration", "300ms", "--html", html, "--json")...)
 	if r.ExitCode != clitest.ExitOK {
 		t.Errorf("exit code %d: %s%s", r.ExitCode, r.Stdout, r.Stderr)
 	}
@@ -81,10 +82,10 @@ func TestBenchReports(t *testing.T) {
 	result := testfile.Write(t, "r.json", r.Stdout)
 	pass := testfile.Write(t, "pass.yaml", "objectives: [{measure: proof.holds, at_least: 1}]")
 	fail := testfile.Write(t, "fail.yaml", "objectives: [{measure: proof.holds, at_least: 1}, {measure: proof.sold, at_most: 0}]")
-	if r := runCommand(t, "bench", "check", "--slo", pass, result); r.ExitCode != clitest.ExitOK || r.Stdout != "PASS  proof.holds: 1 (at least 1)\n" {
+	if r := proctest.RunCommand(t, "bench", "check", "--slo", pass, result); r.ExitCode != clitest.ExitOK || r.Stdout != "PASS  proof.holds: 1 (at least 1)\n" {
 		t.Errorf("bench check returned %+v, want exit code 0 and one PASS line", r)
 	}
-	r = runCommand(t, "bench", "check", "--slo", fail, result, "--json")
+	r = proctest.RunCommand(t, "bench", "check", "--slo", fail, result, "--json")
 	r.ExpectCodeAndStderr(t, clitest.ExitError, "one or more objectives were not met")
 	if strings.Count(r.Stdout, `"pass":true`) != 1 || strings.Count(r.Stdout, `"pass":false`) != 1 {
 		t.Errorf("bench check printed %s, want one passed and one failed objective", r.Stdout)
@@ -99,7 +100,7 @@ func TestBenchReports(t *testing.T) {
 	}))
 	defer target.Close()
 	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, currentBinary(t), append(baseArgs, "--duration", "1h", "--target", target.Listener.Addr().String())...)
+	cmd := exec.CommandContext(ctx, proctest.CurrentBinary(t), append(baseArgs, "--duration", "1h", "--target", target.Listener.Addr().String())...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.Stdout = &stdout
 	cmd.Stderr = &stderr

@@ -17,6 +17,7 @@ import (
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/tests/checker"
 )
 
@@ -70,8 +71,8 @@ type campaign struct {
 	t                 *testing.T
 	seed              uint64
 	buyerCount        int
-	nodes             []*process
-	targets           []*process // receive the requests: the nodes and any routers
+	nodes             []*proctest.Process
+	targets           []*proctest.Process // receive the requests: the nodes and any routers
 	recorder          *checker.Recorder
 	onResponse        func(status int) // is called for each response, unless it is nil
 	supportsShipments bool
@@ -91,7 +92,7 @@ type campaign struct {
 
 // newCampaign creates the SKUs. Its cleanup function stops the clients before the nodes stop. supportsShipments
 // must be false if a node runs a version without shipments and inventory counts.
-func newCampaign(t *testing.T, seed uint64, nodes []*process, supportsShipments bool) *campaign {
+func newCampaign(t *testing.T, seed uint64, nodes []*proctest.Process, supportsShipments bool) *campaign {
 	t.Helper()
 	c := &campaign{
 		t:                 t,
@@ -121,7 +122,7 @@ func (c *campaign) openSale(sale int64) {
 	long, brief := saleSKUs(sale)
 	for sku, ttl := range map[string]int{long: 86_400, brief: int(briefTTL.Seconds())} {
 		body := map[string]any{"on_hand": saleStock, "default_ttl_seconds": ttl, "max_ttl_seconds": 86_400}
-		resp, err := sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
+		resp, err := sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPut, p.Ops, "/v1/skus/"+sku, "", body)
 		})
 		// The SKU already exists if an attempt with an unknown outcome was applied.
@@ -132,7 +133,7 @@ func (c *campaign) openSale(sale int64) {
 			continue
 		}
 		// An inventory count requires an earlier shipment report.
-		resp, err = sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
+		resp, err = sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPost, p.Ops, "/v1/skus/"+sku+"/ship", "", map[string]any{"sold_before": "1999-12-31T00:00:00Z"})
 		})
 		if err != nil || resp.Status != http.StatusOK {
@@ -242,8 +243,8 @@ func (b *campaignBuyer) reserve(call checker.Call, body any) checker.Response {
 func (c *campaign) sendWithRetries(first int, call checker.Call, path string, body any) (got checker.Response) {
 	c.requestGate.RLock()
 	defer c.requestGate.RUnlock()
-	_, err := sendWithRetries(c.targets, first, 2*clitest.Timeout, func(p *process) (apitest.Response, error) {
-		call.Server = p.id
+	_, err := sendWithRetries(c.targets, first, 2*clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
+		call.Server = p.ID
 		attempt := c.recorder.Begin(call)
 		addr, key := p.HTTP, call.OperationKey
 		switch call.Kind {
@@ -366,7 +367,7 @@ func (c *campaign) readFinalState() checker.FinalState {
 		if time.Since(at) > maxVerifiedAge {
 			continue
 		}
-		resp, err := sendWithRetries(c.nodes, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
+		resp, err := sendWithRetries(c.nodes, 0, clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
 			return apitest.Call(http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
 		})
 		if err != nil {
@@ -382,7 +383,7 @@ func (c *campaign) readFinalState() checker.FinalState {
 		skus = append(skus, long, brief)
 	}
 	for _, sku := range skus {
-		got := reconcileStock(c.t, c.nodes[0].addresses, sku)
+		got := reconcileStock(c.t, c.nodes[0].Addresses, sku)
 		final.ReservedOrCommitted[sku], final.OnHand[sku] = int(got.Reserved+got.Committed), int(got.OnHand)
 	}
 	return final

@@ -10,6 +10,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testseed"
 )
 
@@ -27,7 +28,7 @@ const (
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	seed, duration := chaosSettings(t)
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	c := &chaosTest{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes, true)}
 	c.run(duration)
 	c.verify()
@@ -45,7 +46,7 @@ func chaosSettings(t *testing.T) (seed uint64, duration time.Duration) {
 type chaosTest struct {
 	t             *testing.T
 	seed          uint64
-	nodes         []*process
+	nodes         []*proctest.Process
 	campaign      *campaign
 	healedAt      []time.Time // when each fault ended
 	shardProgress shardProgressTracker
@@ -70,7 +71,7 @@ func (c *chaosTest) run(duration time.Duration) {
 
 // injectProcessFault pauses, terminates or kills random nodes, brings them back, and returns the name of the fault.
 func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
-	victims := make([]*process, 0, len(c.nodes))
+	victims := make([]*proctest.Process, 0, len(c.nodes))
 	for _, i := range r.Perm(len(c.nodes))[:1+r.IntN(len(c.nodes))] {
 		victims = append(victims, c.nodes[i])
 	}
@@ -83,25 +84,25 @@ func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
 	case 1:
 		c.signalAll(victims, syscall.SIGTERM)
 		for _, p := range victims {
-			if code := p.wait(c.t); code != 0 {
-				c.t.Errorf("%s exited with code %d after SIGTERM, want 0", p.id, code)
+			if code := p.Wait(c.t); code != 0 {
+				c.t.Errorf("%s exited with code %d after SIGTERM, want 0", p.ID, code)
 			}
 		}
-		startAll(c.t, victims)
+		proctest.StartAll(c.t, victims)
 		return "terminated " + strconv.Itoa(len(victims))
 	default:
 		for _, p := range victims {
-			p.kill(c.t)
+			p.Kill(c.t)
 		}
 		time.Sleep(time.Duration(r.Int64N(int64(2 * time.Second))))
-		startAll(c.t, victims)
+		proctest.StartAll(c.t, victims)
 		return "killed " + strconv.Itoa(len(victims))
 	}
 }
 
-func (c *chaosTest) signalAll(victims []*process, s syscall.Signal) {
+func (c *chaosTest) signalAll(victims []*proctest.Process, s syscall.Signal) {
 	for _, p := range victims {
-		p.signal(c.t, s)
+		p.Signal(c.t, s)
 	}
 }
 
@@ -115,8 +116,8 @@ func (c *chaosTest) waitForProgress() time.Duration {
 	c.shardProgress.resetBaseline()
 	await.Eventually(c.t, "operations succeed in every shard", clitest.Timeout, func() error {
 		for _, p := range c.nodes {
-			if !p.isRunning() {
-				c.t.Fatalf("%s exited unexpectedly:\n%s", p.id, p.logTail())
+			if !p.IsRunning() {
+				c.t.Fatalf("%s exited unexpectedly:\n%s", p.ID, p.LogTail())
 			}
 		}
 		err := c.shardProgress.checkProgress(c.nodes)
@@ -131,8 +132,8 @@ func (c *chaosTest) waitForProgress() time.Duration {
 // verify kills and restarts all nodes, and checks the clients' responses against the state of the cluster.
 func (c *chaosTest) verify() {
 	for _, p := range c.nodes {
-		p.kill(c.t)
+		p.Kill(c.t)
 	}
-	startAll(c.t, c.nodes)
+	proctest.StartAll(c.t, c.nodes)
 	c.campaign.verify(c.healedAt)
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -31,7 +32,7 @@ type checkouts []checkout
 
 // runCheckouts starts checkouts at a fixed rate until during returns, and waits for them. It uses Go clients with
 // default settings, whose list of nodes starts with first.
-func (l *machineFaultRun) runCheckouts(first *process, during func()) (all checkouts) {
+func (l *machineFaultRun) runCheckouts(first *proctest.Process, during func()) (all checkouts) {
 	addresses := []string{first.HTTP}
 	for _, p := range l.otherNodes(first) {
 		addresses = append(addresses, p.HTTP)
@@ -116,12 +117,12 @@ func (l *machineFaultRun) expectNoFailures(all checkouts) {
 }
 
 // expectNodeAvoided records a problem unless nearly all checkouts used only other nodes than the given one.
-func (l *machineFaultRun) expectNodeAvoided(all checkouts, p *process) {
+func (l *machineFaultRun) expectNodeAvoided(all checkouts, p *proctest.Process) {
 	const maxPercent = 2
 	// A checkout without a trace counts against the client, so that the check cannot pass by accident.
 	atNode := all.where(func(c checkout) bool { return len(c.addresses) == 0 || slices.Contains(c.addresses, p.HTTP) })
-	l.t.Logf("%d of the last %d checkouts tried %s", len(atNode), len(all), p.id)
+	l.t.Logf("%d of the last %d checkouts tried %s", len(atNode), len(all), p.ID)
 	if 100*len(atNode) >= maxPercent*len(all) {
-		l.recordProblem("%d of %d checkouts tried %s, want fewer than %d%%", len(atNode), len(all), p.id, maxPercent)
+		l.recordProblem("%d of %d checkouts tried %s, want fewer than %d%%", len(atNode), len(all), p.ID, maxPercent)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"syscall"
 	"testing"
 
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -25,11 +26,11 @@ import (
 
 // patchCode pauses a process and overwrites its code at an address. The returned function restores the original
 // code.
-func patchCode(t *testing.T, p *process, address uint64, code []byte) (undo func()) {
+func patchCode(t *testing.T, p *proctest.Process, address uint64, code []byte) (undo func()) {
 	t.Helper()
-	p.signal(t, syscall.SIGSTOP)
-	defer p.signal(t, syscall.SIGCONT)
-	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", p.cmd.Process.Pid), os.O_RDWR, 0)
+	p.Signal(t, syscall.SIGSTOP)
+	defer p.Signal(t, syscall.SIGCONT)
+	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", p.Cmd.Process.Pid), os.O_RDWR, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,11 +54,11 @@ func jumpInstruction(from, to uint64) []byte {
 // The binary behaves normally until a test calls redirect.
 func buildBinaryWithFaults(t *testing.T) string {
 	t.Helper()
-	added := filepath.Join(repositoryRoot, "cmd/stockade/injectedfaults.go")
-	source := filepath.Join(repositoryRoot, "tests/e2e/testdata/faults.go")
+	added := filepath.Join(proctest.RepositoryRoot, "cmd/stockade/injectedfaults.go")
+	source := filepath.Join(proctest.RepositoryRoot, "tests/e2e/testdata/faults.go")
 	overlay := testfile.Write(t, "overlay.json", fmt.Sprintf(`{"Replace": {%q: %q}}`, added, source))
 	path := filepath.Join(t.TempDir(), "stockade")
-	if err := buildBinary(path, "-overlay", overlay); err != nil {
+	if err := proctest.BuildBinary(path, "-overlay", overlay); err != nil {
 		t.Fatal(err)
 	}
 	return path
@@ -65,10 +66,10 @@ func buildBinaryWithFaults(t *testing.T) string {
 
 // redirectFunction makes a process call the function named fault, from testdata/faults.go, in place of the function
 // original. The process must run a binary from buildBinaryWithFaults. The returned function undoes the change.
-func redirectFunction(t *testing.T, p *process, original any, fault string) (undo func()) {
+func redirectFunction(t *testing.T, p *proctest.Process, original any, fault string) (undo func()) {
 	t.Helper()
-	from := functionAddress(t, p.program, runtime.FuncForPC(reflect.ValueOf(original).Pointer()).Name())
-	to := functionAddress(t, p.program, "main."+fault)
+	from := functionAddress(t, p.Program, runtime.FuncForPC(reflect.ValueOf(original).Pointer()).Name())
+	to := functionAddress(t, p.Program, "main."+fault)
 	return patchCode(t, p, from, jumpInstruction(from, to))
 }
 
@@ -93,7 +94,7 @@ func functionAddress(t *testing.T, path, name string) uint64 {
 
 // advanceClock sets the wall clock of one process ahead by the given number of seconds. The returned function
 // undoes the change.
-func advanceClock(t *testing.T, p *process, seconds int32) (undo func()) {
+func advanceClock(t *testing.T, p *proctest.Process, seconds int32) (undo func()) {
 	t.Helper()
 	const wall, unused = "__vdso_clock_gettime", "__vdso_clock_getres" // Go calls only the first function.
 	base, offsets := findVDSOSymbols(t, p, wall, unused)
@@ -112,7 +113,7 @@ func advanceClock(t *testing.T, p *process, seconds int32) (undo func()) {
 
 // findVDSOSymbols returns the address of the vDSO in a process, and the offsets of its symbols. It fails the test
 // if one of the named symbols is missing.
-func findVDSOSymbols(t *testing.T, p *process, names ...string) (base uint64, offsets map[string]uint64) {
+func findVDSOSymbols(t *testing.T, p *proctest.Process, names ...string) (base uint64, offsets map[string]uint64) {
 	t.Helper()
 	vdsoRange := func(pid string) (from, to uint64) {
 		for line := range strings.Lines(testfile.Read(t, "/proc/"+pid+"/maps")) {
@@ -148,6 +149,6 @@ func findVDSOSymbols(t *testing.T, p *process, names ...string) (base uint64, of
 			t.Fatalf("the vDSO has no symbol %s (error %v)", name, err)
 		}
 	}
-	base, _ = vdsoRange(fmt.Sprint(p.cmd.Process.Pid))
+	base, _ = vdsoRange(fmt.Sprint(p.Cmd.Process.Pid))
 	return base, offsets
 }

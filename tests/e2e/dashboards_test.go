@@ -14,6 +14,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -30,11 +31,11 @@ func TestDashboardsDuringOutage(t *testing.T) {
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("prometheus is not installed: make deps installs it")
 	}
-	nodes := newNodes(t.TempDir(), "--in-use", "6")
+	nodes := proctest.NewNodes(t.TempDir(), "--in-use", "6")
 	for _, p := range nodes {
-		p.startWithCleanup(t)
+		p.StartWithCleanup(t)
 	}
-	startAll(t, nodes)
+	proctest.StartAll(t, nodes)
 	targets := fmt.Sprintf("- targets: [%q, %q, %q]\n  labels: {cluster: shop}\n", nodes[0].Ops, nodes[1].Ops, nodes[2].Ops)
 	prometheus := startPrometheus(t, map[string]string{"targets/stockade.yml": targets}, strings.NewReplacer(
 		"_interval: 5s", "_interval: 2s", "scheme: https", "scheme: http",
@@ -54,13 +55,13 @@ func TestDashboardsDuringOutage(t *testing.T) {
 		"Waiting requests": "0", "Full disks": "0", "Invariant violations": "0",
 	})
 
-	nodes[0].kill(t)
+	nodes[0].Kill(t)
 	prometheus.waitForPanels(t, "one node down", panels, map[string]string{
 		"Health": "Degraded, orange", "Failure tolerance": "0, red", "Leaderless shards": "0, green",
 		"Available": "960", "Reserved": "40", "Processes up": "2",
 	})
 
-	nodes[1].kill(t)
+	nodes[1].Kill(t)
 	want := map[string]string{"Health": "Outage, red", "Failure tolerance": "0, red", "Leaderless shards": "6, red", "Processes up": "1"}
 	for _, title := range []string{
 		"Committed", "Reserved", "Available", "Sell-through", "In transit", "Waiting requests", "Sales stopped",
@@ -70,7 +71,7 @@ func TestDashboardsDuringOutage(t *testing.T) {
 	}
 	prometheus.waitForPanels(t, "two nodes down", panels, want)
 
-	nodes[2].kill(t)
+	nodes[2].Kill(t)
 	want = make(map[string]string)
 	for _, p := range panels {
 		want[p.Title] = noData

@@ -9,6 +9,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -20,16 +21,16 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 	const distributionTimeout = 5 * time.Second
 	from := releases[2]
 	from.skipIfIntermediate(t)
-	nodes := newNodes(t.TempDir(), from.activeShardFlags(shards)...)
+	nodes := proctest.NewNodes(t.TempDir(), from.activeShardFlags(shards)...)
 	for _, node := range nodes {
-		node.program = from.binaryPath(t)
-		node.startWithCleanup(t)
+		node.Program = from.binaryPath(t)
+		node.StartWithCleanup(t)
 	}
-	startAll(t, nodes)
+	proctest.StartAll(t, nodes)
 	current := nodes[0]
-	current.stop(t)
-	current.startVersion(t, "")
-	runCommand(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+current.Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
+	current.Stop(t)
+	current.StartVersion(t, "")
+	proctest.RunCommand(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+current.Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
 
 	// Each attempt uses new SKUs, because leadership may still be moving back to the restarted node.
 	var skus []string
@@ -42,7 +43,7 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 		}
 		return await.Poll(distributionTimeout, func() error {
 			for _, sku := range skus {
-				if anchorHasReceivedUnits(reconcileStock(t, current.addresses, sku)) {
+				if anchorHasReceivedUnits(reconcileStock(t, current.Addresses, sku)) {
 					return nil
 				}
 			}
@@ -59,7 +60,7 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 			key := fmt.Sprintf("%s-order-%d", sku, i)
 			callAnyNode(t, nodes, want, http.MethodPost, "/v1/reservations", key, api.ReserveRequest{SKU: sku, Quantity: 1})
 		}
-		if got := reconcileStock(t, current.addresses, sku); got.Reserved != onHand || !got.SoldOut {
+		if got := reconcileStock(t, current.Addresses, sku); got.Reserved != onHand || !got.SoldOut {
 			t.Errorf("%s: expected %d reserved units and none left, got %+v", sku, onHand, got.Sums)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -28,7 +29,7 @@ func TestDropPage(t *testing.T) {
 		t.Skip("no PostgreSQL: make deps installs it")
 	}
 	var output clitest.SyncBuffer
-	script := exec.Command(repositoryRoot+"/examples/drop/run.sh", binDir)
+	script := exec.Command(proctest.RepositoryRoot+"/examples/drop/run.sh", proctest.BinDir)
 	script.Env = append(os.Environ(), "STOCKADE_HTTP=127.0.0.1:0", "STOCKADE_OPS=127.0.0.1:0", "SHOP_LISTEN=127.0.0.1:0")
 	script.Stdout, script.Stderr = &output, &output
 	if err := script.Start(); err != nil {
@@ -46,14 +47,14 @@ func TestDropPage(t *testing.T) {
 		return nil
 	})
 
-	page := repositoryRoot + "/docs/selling/one-drop.md"
-	commands, results := codeBlocks(t, page, "sh"), codeBlocks(t, page, "text")
+	page := proctest.RepositoryRoot + "/docs/selling/one-drop.md"
+	commands, results := testfile.CodeBlocks(t, page, "sh"), testfile.CodeBlocks(t, page, "text")
 	if len(commands) != 4 || len(results) != 4 {
 		t.Fatalf("the page has %d blocks of commands and %d of output, want 4 of each", len(commands), len(results))
 	}
 	for i, block := range commands {
 		shell := exec.Command("sh", "-ec", ". bin/drop.env\n"+block)
-		shell.Dir = filepath.Dir(binDir)
+		shell.Dir = filepath.Dir(proctest.BinDir)
 		if out, err := shell.CombinedOutput(); err != nil || !strings.HasSuffix(string(out), results[i]) {
 			t.Fatalf("%sreturned %v and\n%swant it to end with\n%s", block, err, out, results[i])
 		}
@@ -65,7 +66,7 @@ func TestDropPage(t *testing.T) {
 	if err := stop(); err != nil {
 		t.Errorf("stopping the example returned %v: %s", err, output.String())
 	}
-	dataDir := regexp.MustCompile(`PGHOST=(\S+)`).FindStringSubmatch(testfile.Read(t, binDir+"/drop.env"))[1]
+	dataDir := regexp.MustCompile(`PGHOST=(\S+)`).FindStringSubmatch(testfile.Read(t, proctest.BinDir+"/drop.env"))[1]
 	if _, err := os.Stat(dataDir); err == nil {
 		t.Errorf("%s still exists after the example has stopped", dataDir)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -248,7 +249,7 @@ func suggestedCommands(report string) []string {
 func (d *dropItem) paste(command string) (output []byte, err error) {
 	shell := exec.Command("sh", "-c", command)
 	shell.Env = d.command("status").Env
-	shell.Env = append(shell.Env, "PATH="+binDir+":"+os.Getenv("PATH"))
+	shell.Env = append(shell.Env, "PATH="+proctest.BinDir+":"+os.Getenv("PATH"))
 	return shell.CombinedOutput()
 }
 

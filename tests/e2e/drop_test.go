@@ -20,43 +20,44 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
 )
 
 var buildDropExample = sync.OnceValue(func() error {
-	cmd := exec.Command("go", "build", "-C", repositoryRoot, "-buildvcs=false", "-o", binDir+"/drop", "./examples/drop")
+	cmd := exec.Command("go", "build", "-C", proctest.RepositoryRoot, "-buildvcs=false", "-o", proctest.BinDir+"/drop", "./examples/drop")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the drop example: %w: %s", err, out)
 	}
-	_, err := os.ReadDir(repositoryRoot + "/examples/drop") // Go's test cache then notices changes to the example.
+	_, err := os.ReadDir(proctest.RepositoryRoot + "/examples/drop") // Go's test cache then notices changes to the example.
 	return err
 })
 
 // dropBinary returns the path of the program in examples/drop. The stockade binary is in the same directory.
 func dropBinary(t *testing.T) string {
 	t.Helper()
-	currentBinary(t)
+	proctest.CurrentBinary(t)
 	if err := buildDropExample(); err != nil {
 		t.Fatal(err)
 	}
-	return binDir + "/drop"
+	return proctest.BinDir + "/drop"
 }
 
 // TestDropHandovers runs examples/drop against PostgreSQL and a cluster. No unit may be lost, or on sale in both.
 func TestDropHandovers(t *testing.T) {
 	t.Parallel()
 	dropBinary(t)
-	db, nodes := startPostgres(t), startCluster(t)
+	db, nodes := startPostgres(t), proctest.StartCluster(t)
 	db.waitUntilReady(t)
-	db.exec(t, "postgres", testfile.Read(t, repositoryRoot+"/examples/drop/schema.sql"))
+	db.exec(t, "postgres", testfile.Read(t, proctest.RepositoryRoot+"/examples/drop/schema.sql"))
 	var count int
 	newItem := func(t *testing.T) *dropItem {
 		count++
-		d := &dropItem{t: t, db: db, addresses: nodes[0].addresses, sku: fmt.Sprint("shoe-", count)}
+		d := &dropItem{t: t, db: db, Addresses: nodes[0].Addresses, sku: fmt.Sprint("shoe-", count)}
 		db.exec(t, "postgres", "INSERT INTO stock VALUES ('"+d.sku+"', 50)")
-		createSampleSKU(t, nodes[0], d.sku, 0)
+		proctest.CreateSKU(t, nodes[0], d.sku, 0)
 		return d
 	}
 	t.Run("crashes", func(t *testing.T) {
@@ -221,7 +222,7 @@ func checkDropMistakes(d *dropItem) {
 
 // dropItem is a SKU that starts with 50 units in the stock table and none in Stockade.
 type dropItem struct {
-	addresses
+	proctest.Addresses
 	t   *testing.T
 	db  *postgres
 	sku string
@@ -229,8 +230,8 @@ type dropItem struct {
 
 // command prepares a command of the example, with the SKU as its first argument.
 func (d *dropItem) command(args ...string) *exec.Cmd {
-	cmd := exec.Command(binDir+"/drop", append([]string{args[0], d.sku}, args[1:]...)...)
-	cmd.Env = []string{"PGHOST=" + d.db.dir, "PGUSER=postgres", "PGSSLMODE=disable", "STOCKADE_OPS_URL=http://" + d.Ops}
+	cmd := exec.Command(proctest.BinDir+"/drop", append([]string{args[0], d.sku}, args[1:]...)...)
+	cmd.Env = []string{"PGHOST=" + d.db.Dir, "PGUSER=postgres", "PGSSLMODE=disable", "STOCKADE_OPS_URL=http://" + d.Ops}
 	return cmd
 }
 
@@ -286,7 +287,7 @@ func (d *dropItem) crashWhen(isFatal func(message string) bool, args ...string) 
 		}
 		return !crashed.Load()
 	}
-	dbPort := startMessageRelay(d.t, "unix", filepath.Join(d.db.dir, ".s.PGSQL.5432"), mayDeliver)
+	dbPort := startMessageRelay(d.t, "unix", filepath.Join(d.db.Dir, ".s.PGSQL.5432"), mayDeliver)
 	adminPort := startMessageRelay(d.t, "tcp", d.Ops, mayDeliver)
 	cmd.Env = append(cmd.Env, "PGHOST=127.0.0.1", "PGPORT="+dbPort, "STOCKADE_OPS_URL=127.0.0.1:"+adminPort)
 	cmd.Stderr = d.t.Output()
@@ -345,7 +346,7 @@ func startMessageRelay(t *testing.T, network, server string, mayDeliver func(mes
 // query reads one value. The query's parameter is the SKU.
 func (d *dropItem) query(sql string, result any) {
 	d.t.Helper()
-	conn, err := pgx.Connect(d.t.Context(), d.db.url)
+	conn, err := pgx.Connect(d.t.Context(), d.db.URL)
 	if err != nil {
 		d.t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -26,7 +27,7 @@ type exportBuyers struct {
 	confirmed []string   // the IDs of the acknowledged confirmations
 }
 
-func newExportBuyers(t *testing.T, node *process) *exportBuyers {
+func newExportBuyers(t *testing.T, node *proctest.Process) *exportBuyers {
 	t.Helper()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+exportedSKU, "", map[string]int{"on_hand": 100_000_000})
 	shop, err := client.New(client.Config{Nodes: []string{node.HTTP}, Timeout: clitest.Timeout})
@@ -62,10 +63,10 @@ func (b *exportBuyers) buy(t *testing.T, orders int) {
 }
 
 // startExporter runs the events command of a binary until the test ends.
-func startExporter(t *testing.T, binary string, node *process, flags ...string) *process {
+func startExporter(t *testing.T, binary string, node *proctest.Process, flags ...string) *proctest.Process {
 	t.Helper()
-	p := &process{id: "exporter", dir: t.TempDir(), command: append([]string{binary, "events", "--target", node.HTTP}, flags...)}
-	p.startWithCleanup(t)
+	p := &proctest.Process{ID: "exporter", Dir: t.TempDir(), Command: append([]string{binary, "events", "--target", node.HTTP}, flags...)}
+	p.StartWithCleanup(t)
 	return p
 }
 
@@ -81,7 +82,7 @@ func (p *postgres) compareSales(ctx context.Context, orders int, units int64) er
 
 // compareText returns an error unless a query selects the wanted text.
 func (p *postgres) compareText(ctx context.Context, query, want string) error {
-	db, err := pgx.Connect(ctx, p.url)
+	db, err := pgx.Connect(ctx, p.URL)
 	if err != nil {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
@@ -63,7 +64,7 @@ func TestEveryOrderReachesEveryDestination(t *testing.T) {
 			t.Errorf("after the faults have ended: %v", err)
 		}
 	}
-	if sold := reconcileStock(t, x.node.addresses, exportedSKU).Committed; sold != int64(len(x.buyers.confirmed)) {
+	if sold := reconcileStock(t, x.node.Addresses, exportedSKU).Committed; sold != int64(len(x.buyers.confirmed)) {
 		t.Errorf("the cluster has sold %d units, want the %d of the tables", sold, len(x.buyers.confirmed))
 	}
 }
@@ -72,21 +73,21 @@ func TestEveryOrderReachesEveryDestination(t *testing.T) {
 type faultyExport struct {
 	t      *testing.T
 	rng    *rand.Rand
-	node   *process
+	node   *proctest.Process
 	buyers *exportBuyers
 
 	db       *postgres
 	receiver *faultyReceiver
 	files    []string // the output file, followed by its rotated predecessors
 
-	toPostgres, toWebhook, toFile [2]*process
+	toPostgres, toWebhook, toFile [2]*proctest.Process
 }
 
 // startFaultyExport starts all processes, and waits until each destination receives orders.
 func startFaultyExport(t *testing.T, seed uint64) *faultyExport {
 	dir := t.TempDir()
 	x := &faultyExport{
-		t: t, rng: rand.New(rand.NewPCG(seed, 0)), node: startDev(t), db: startPostgres(t),
+		t: t, rng: rand.New(rand.NewPCG(seed, 0)), node: proctest.StartDev(t), db: startPostgres(t),
 		receiver: &faultyReceiver{rng: rand.New(rand.NewPCG(seed, 1)), accepted: make(map[string]bool)},
 		files:    []string{filepath.Join(dir, "events.jsonl")},
 	}
@@ -94,9 +95,9 @@ func startFaultyExport(t *testing.T, seed uint64) *faultyExport {
 	x.db.waitUntilReady(t)
 	server := httptest.NewServer(x.receiver)
 	t.Cleanup(server.Close)
-	binary := cmp.Or(os.Getenv("EXPORT_BINARY"), currentBinary(t))
+	binary := cmp.Or(os.Getenv("EXPORT_BINARY"), proctest.CurrentBinary(t))
 	secrets := testfile.Write(t, "secrets", client.NewWebhookSecret())
-	for i, database := range []string{x.db.url, x.db.startTransactionPooler(t)} {
+	for i, database := range []string{x.db.URL, x.db.startTransactionPooler(t)} {
 		x.toPostgres[i] = startExporter(t, binary, x.node, "--to", database)
 		x.toWebhook[i] = startExporter(t, binary, x.node, "--to", server.URL, "--after", client.Oldest,
 			"--types", string(api.EventConfirmed), "--secrets", secrets, "--state", filepath.Join(dir, "state"))
@@ -153,23 +154,23 @@ func (x *faultyExport) hangDestinations() {
 	defer close(recovered)
 	x.receiver.setFaults(0.1, recovered)
 	defer x.receiver.setFaults(0, nil)
-	lock := openSession(x.t, x.db.url, `BEGIN; LOCK stockade_lines IN EXCLUSIVE MODE`)
+	lock := openSession(x.t, x.db.URL, `BEGIN; LOCK stockade_lines IN EXCLUSIVE MODE`)
 	defer lock.Close(x.t.Context())
 	x.killExporters()
 	x.pauseUpTo(2 * time.Second)
 }
 
 // oneOfEach returns the first or the second exporter of each destination.
-func (x *faultyExport) oneOfEach(i int) []*process {
-	return []*process{x.toPostgres[i], x.toWebhook[i], x.toFile[i]}
+func (x *faultyExport) oneOfEach(i int) []*proctest.Process {
+	return []*proctest.Process{x.toPostgres[i], x.toWebhook[i], x.toFile[i]}
 }
 
 func (x *faultyExport) killExporters() {
 	for _, i := range x.rng.Perm(2) {
 		x.duringSale(func() {
 			for _, p := range x.oneOfEach(i) {
-				p.kill(x.t)
-				p.start(x.t)
+				p.Kill(x.t)
+				p.Start(x.t)
 			}
 		})
 	}
@@ -180,7 +181,7 @@ func (x *faultyExport) freezeExporters() {
 	for _, i := range x.rng.Perm(2) {
 		signal := func(s syscall.Signal) {
 			for _, p := range x.oneOfEach(i) {
-				p.signal(x.t, s)
+				p.Signal(x.t, s)
 			}
 		}
 		x.duringSale(func() { signal(syscall.SIGSTOP) })
@@ -204,12 +205,12 @@ func (x *faultyExport) rotateFile() {
 	x.duringSale(rename)
 	x.duringSale(func() {
 		for _, p := range x.toFile {
-			p.kill(x.t)
+			p.Kill(x.t)
 		}
 	})
 	x.duringSale(rename)
 	for _, p := range x.toFile {
-		p.start(x.t)
+		p.Start(x.t)
 	}
 }
 

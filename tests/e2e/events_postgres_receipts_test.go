@@ -10,6 +10,7 @@ import (
 	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -67,19 +68,19 @@ func TestPostgresGetsOldOrders(t *testing.T) {
 		units += sold
 	}
 	debug.FreeOSMemory() // The nodes need the memory of the generated ledgers.
-	nodes := newNodes(t.TempDir())
+	nodes := proctest.NewNodes(t.TempDir())
 	for _, p := range nodes {
-		p.startWithCleanup(t)
+		p.StartWithCleanup(t)
 	}
-	startAll(t, nodes)
-	runCommand(t, "restore", "--yes", backup, "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
+	proctest.StartAll(t, nodes)
+	proctest.RunCommand(t, "restore", "--yes", backup, "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
 
 	db := startPostgres(t)
-	tables := openTables(t, db.url, new(fakeCluster))
+	tables := openTables(t, db.URL, new(fakeCluster))
 	tables.write(cursorAt(1, 1)) // The cursor is from before the restore.
 	tables.Close()
 	// The database stalls once it has some old orders, for as long as the test holds a lock.
-	stall := openSession(t, db.url, `SELECT pg_advisory_lock(1);
+	stall := openSession(t, db.URL, `SELECT pg_advisory_lock(1);
 		CREATE FUNCTION stall() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
 			PERFORM pg_advisory_xact_lock(1) FROM stockade_reservations WHERE buyer_id = '' AND status = 'confirmed' LIMIT 1;
 			RETURN NULL;
@@ -92,17 +93,17 @@ func TestPostgresGetsOldOrders(t *testing.T) {
 	stopSale()
 	stopSale = buyers.startSteadySale(t, "during the export")
 	defer stopSale()
-	exporter := startExporter(t, currentBinary(t), nodes[0], "--to", db.url)
+	exporter := startExporter(t, proctest.CurrentBinary(t), nodes[0], "--to", db.URL)
 	await.Eventually(t, "the database stalls", timeout, func() error {
-		if queryValue[bool](t, db.url, `SELECT bool_and(granted) FROM pg_locks WHERE locktype = 'advisory'`) {
+		if queryValue[bool](t, db.URL, `SELECT bool_and(granted) FROM pg_locks WHERE locktype = 'advisory'`) {
 			return errors.New("the exporter is not waiting")
 		}
 		return nil
 	})
-	exporter.kill(t)
+	exporter.Kill(t)
 	stall.Close(t.Context())
-	observer := openSession(t, db.url, `DROP TRIGGER stall ON stockade_reservations`)
-	exporter.start(t)
+	observer := openSession(t, db.URL, `DROP TRIGGER stall ON stockade_reservations`)
+	exporter.Start(t)
 	await.Eventually(t, "the exporter has written all receipts", timeout, func() error {
 		var cursor string
 		err := observer.QueryRow(t.Context(), `SELECT cursor FROM stockade_position`).Scan(&cursor)
@@ -115,7 +116,7 @@ func TestPostgresGetsOldOrders(t *testing.T) {
 	await.Eventually(t, "the tables have all orders", timeout, func() error {
 		return db.compareSales(t.Context(), orders+len(buyers.confirmed), units+int64(len(buyers.confirmed)))
 	})
-	t.Logf("the exporter's log:\n%s", exporter.logTail())
+	t.Logf("the exporter's log:\n%s", exporter.LogTail())
 }
 
 // startSteadySale starts up to 400 checkouts per second. The returned function stops them, and logs their latency.

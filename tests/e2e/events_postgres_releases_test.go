@@ -8,6 +8,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 )
 
@@ -20,7 +21,7 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 			r.skipIfIntermediate(t)
 			t.Parallel()
 			binary := r.binaryPath(t)
-			db, node := startPostgres(t), startDev(t)
+			db, node := startPostgres(t), proctest.StartDev(t)
 			buyers := newExportBuyers(t, node)
 			sellAndExport := func(when string) {
 				const query = `SELECT count(*)::text FROM stockade_reservations JOIN stockade_lines ON reservation = id
@@ -30,7 +31,7 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 					return db.compareText(t.Context(), query, fmt.Sprint(len(buyers.confirmed)))
 				})
 			}
-			url := db.url
+			url := db.URL
 			if r.format >= format.Version7 {
 				db.waitUntilReady(t)
 				db.startPooler(t, "\npostgres = host=%s user=postgres pool_mode=session")
@@ -38,12 +39,12 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 			}
 			released := startExporter(t, binary, node, "--to", url+"&application_name=released")
 			sellAndExport("with the released exporter")
-			current := startExporter(t, currentBinary(t), node, "--to", db.url)
+			current := startExporter(t, proctest.CurrentBinary(t), node, "--to", db.URL)
 			waitForStandby(t, current)
 			sellAndExport("with both exporters")
-			released.kill(t)
+			released.Kill(t)
 			sellAndExport("after the upgrade")
-			released.start(t)
+			released.Start(t)
 			if r.format < format.Version8 { // These releases take over at once, because they ignore the lease.
 				await.Eventually(t, "the released exporter has its session lock", clitest.Timeout, func() error {
 					const query = `SELECT count(*)::text FROM pg_locks JOIN pg_stat_activity USING (pid)
@@ -53,17 +54,17 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 				sellAndExport("after the return of the released exporter")
 			} else {
 				waitForStandby(t, released)
-				current.kill(t)
+				current.Kill(t)
 				sellAndExport("after the return of the released exporter")
-				current.start(t)
+				current.Start(t)
 			}
-			released.kill(t)
+			released.Kill(t)
 			sellAndExport("after the second upgrade")
 
 			// Early releases write no movements, so an order may have none.
 			const query = `SELECT max(units) FROM (
 				SELECT sum(quantity) AS units FROM stockade_movements WHERE type = 'sold' GROUP BY reservation) AS sales`
-			if units := queryValue[int](t, db.url, query); units != 1 {
+			if units := queryValue[int](t, db.URL, query); units != 1 {
 				t.Errorf("the movements have up to %d units per order, want 1", units)
 			}
 		})
@@ -71,10 +72,10 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 }
 
 // waitForStandby waits until an exporter logs that another one is active.
-func waitForStandby(t *testing.T, exporter *process) {
+func waitForStandby(t *testing.T, exporter *proctest.Process) {
 	t.Helper()
 	await.Eventually(t, "the exporter waits on standby", clitest.Timeout, func() error {
-		if !strings.Contains(exporter.logTail(), "standby") {
+		if !strings.Contains(exporter.LogTail(), "standby") {
 			return errors.New("its log does not say so")
 		}
 		return nil

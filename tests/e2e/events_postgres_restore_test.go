@@ -18,6 +18,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -264,10 +265,10 @@ func TestPostgresAfterRestore(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	db, node := startPostgres(t), startCluster(t)[0]
+	db, node := startPostgres(t), proctest.StartCluster(t)[0]
 	backup := filepath.Join(t.TempDir(), "backup")
 	command := func(args ...string) string {
-		r := runCommand(t, append(args, "--ops-url", "http://"+node.Ops)...)
+		r := proctest.RunCommand(t, append(args, "--ops-url", "http://"+node.Ops)...)
 		r.ExpectCodeAndStderr(t, clitest.ExitOK)
 		return strings.TrimSpace(r.Stdout)
 	}
@@ -280,7 +281,7 @@ func TestPostgresAfterRestore(t *testing.T) {
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, node.HTTP, "/v1/reservations/"+id+"/confirm", "", nil)
 	}
 	exportUntil := func(want string, flags ...string) {
-		cmd := exec.Command(currentBinary(t), append([]string{"events", "--to", db.url, "--target", node.HTTP}, flags...)...)
+		cmd := exec.Command(proctest.CurrentBinary(t), append([]string{"events", "--to", db.URL, "--target", node.HTTP}, flags...)...)
 		cmd.Stderr = t.Output()
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
@@ -298,7 +299,7 @@ func TestPostgresAfterRestore(t *testing.T) {
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/lost", "", map[string]int{"on_hand": 1})
 	exportUntil("3 confirmed, 0 lost, 3 sold, 2 SKUs")
 
-	node = startCluster(t)[0]
+	node = proctest.StartCluster(t)[0]
 	command("restore", "--yes", backup)
 	var cluster api.Cluster
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, node.Ops, "/v1/cluster", "", nil).Decode(t, &cluster)

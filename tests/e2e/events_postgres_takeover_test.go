@@ -48,7 +48,7 @@ func TestPostgresTakeover(t *testing.T) {
 func (p *postgres) startTransactionPooler(t *testing.T) string {
 	t.Helper()
 	p.startPooler(t, "\npostgres = host=%s user=postgres pool_mode=transaction pool_size=2")
-	return p.url + "/pooler"
+	return p.URL + "/pooler"
 }
 
 // checkStaleWriter replaces an exporter during a snapshot, when the cursor does not move.

@@ -38,7 +38,7 @@ func (p *postgres) exec(t *testing.T, database, sql string) {
 func (p *postgres) waitUntilReady(t *testing.T) {
 	t.Helper()
 	await.Eventually(t, "PostgreSQL accepts connections", clitest.Timeout, func() error {
-		c, err := pgx.Connect(t.Context(), p.url)
+		c, err := pgx.Connect(t.Context(), p.URL)
 		if err == nil {
 			err = c.Close(t.Context())
 		}
@@ -48,7 +48,7 @@ func (p *postgres) waitUntilReady(t *testing.T) {
 
 // urlFor returns the URL for connecting to a database with a role.
 func (p *postgres) urlFor(role, database string) string {
-	return fmt.Sprintf("postgres:///%s?user=%s&host=%s", database, role, p.dir)
+	return fmt.Sprintf("postgres:///%s?user=%s&host=%s", database, role, p.Dir)
 }
 
 // queryValue returns the single value that a query selects. It also works through a transaction pooler.
@@ -372,7 +372,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		db.exec(t, "postgres", `CREATE DATABASE hangs`)
 		s := open(t, db.urlFor("postgres", "hangs"))
 		s.Timeout = 100 * time.Millisecond
-		pid := queryValue[int](t, db.url, `SELECT pid FROM pg_stat_activity WHERE datname = 'hangs'`)
+		pid := queryValue[int](t, db.URL, `SELECT pid FROM pg_stat_activity WHERE datname = 'hangs'`)
 		if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 			t.Fatal(err)
 		}
@@ -386,7 +386,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 		db.startPooler(t, `
 session = host=%[1]s dbname=postgres user=postgres pool_mode=session
 postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default_transaction_read_only = on'`)
-		pooler := db.dir + "/pooler"
+		pooler := db.Dir + "/pooler"
 		targets := func(database string) string {
 			return fmt.Sprintf("postgres:///%s?user=postgres&host=%s", database, pooler)
 		}
@@ -397,7 +397,7 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 			return err
 		})
 		// The first of the two servers is read-only, like a standby.
-		s := open(t, fmt.Sprintf("postgres:///postgres?user=postgres&host=%s,%s", pooler, db.dir))
+		s := open(t, fmt.Sprintf("postgres:///postgres?user=postgres&host=%s,%s", pooler, db.Dir))
 		if err := writeReservationEvent(s, "b"); err != nil {
 			t.Error(err)
 		}
@@ -411,22 +411,22 @@ func (p *postgres) startPooler(t *testing.T, databases string) {
 	if err != nil {
 		t.Skip("no PgBouncer: make deps installs it")
 	}
-	dir := filepath.Join(p.dir, "pooler")
-	config := filepath.Join(p.dir, "pooler.ini")
-	text := "[databases]" + fmt.Sprintf(databases, p.dir) + "\n[pgbouncer]\nauth_type = any\nlisten_port = 5432\nunix_socket_dir = " + dir + "\n"
+	dir := filepath.Join(p.Dir, "pooler")
+	config := filepath.Join(p.Dir, "pooler.ini")
+	text := "[databases]" + fmt.Sprintf(databases, p.Dir) + "\n[pgbouncer]\nauth_type = any\nlisten_port = 5432\nunix_socket_dir = " + dir + "\n"
 	if err := os.WriteFile(config, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if p.credential != nil {
-		if err := os.Chown(dir, int(p.credential.Uid), int(p.credential.Gid)); err != nil {
+	if p.Credential != nil {
+		if err := os.Chown(dir, int(p.Credential.Uid), int(p.Credential.Gid)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	cmd := exec.Command(program, config)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.credential}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: p.Credential}
 	cmd.Stderr = t.Output()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

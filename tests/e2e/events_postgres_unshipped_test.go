@@ -5,13 +5,15 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
 
 // packingQueryOfManual returns the manual's packing list, with each row as one text.
 func packingQueryOfManual(t *testing.T) string {
 	t.Helper()
-	queries := codeBlocks(t, repositoryRoot+"/docs/selling/postgresql.md", "sql")
+	queries := testfile.CodeBlocks(t, proctest.RepositoryRoot+"/docs/selling/postgresql.md", "sql")
 	at := slices.IndexFunc(queries, func(query string) bool { return strings.Contains(query, "stockade_preorders") })
 	if at < 0 {
 		t.Fatal("the manual has no query of stockade_preorders")

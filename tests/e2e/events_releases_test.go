@@ -15,6 +15,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/client"
 )
@@ -26,7 +27,7 @@ func TestExportsOfReleasesContinue(t *testing.T) {
 	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) {
 			r.skipIfIntermediate(t)
-			programs := []string{r.binaryPath(t), currentBinary(t), r.binaryPath(t)}
+			programs := []string{r.binaryPath(t), proctest.CurrentBinary(t), r.binaryPath(t)}
 			if r == firstRelease { // Its state file cannot contain events.
 				programs = programs[:2]
 			}
@@ -40,7 +41,7 @@ func TestExportsOfReleasesContinue(t *testing.T) {
 
 // exportHandover is a webhook and a file to which several versions export in turn. Each event has a unique reference.
 type exportHandover struct {
-	node         *process
+	node         *proctest.Process
 	state        string
 	output       string
 	webhookFlags []string
@@ -53,7 +54,7 @@ type exportHandover struct {
 
 func newExportHandover(t *testing.T) *exportHandover {
 	dir := t.TempDir()
-	x := &exportHandover{node: startSingleNode(t, dir, "node", ""), output: filepath.Join(dir, "events.jsonl")}
+	x := &exportHandover{node: proctest.StartSingleNode(t, dir, "node", ""), output: filepath.Join(dir, "events.jsonl")}
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, x.node.Ops, "/v1/skus/mug", "", map[string]int{"on_hand": 100})
 	server := httptest.NewServer(x)
 	t.Cleanup(server.Close)
@@ -81,13 +82,13 @@ func (x *exportHandover) runExporters(t *testing.T, program string, turn int, st
 	x.rejectedReference = rejected
 	x.mu.Unlock()
 	x.reserve(t, fmt.Sprint("while-stopped-", turn))
-	var exporters []*process
+	var exporters []*proctest.Process
 	for _, flags := range [][]string{x.webhookFlags, {"--to", x.output}} {
-		p := &process{id: "exporter", dir: t.TempDir(), command: slices.Concat([]string{program, "events", "--target", x.node.HTTP}, flags)}
+		p := &proctest.Process{ID: "exporter", Dir: t.TempDir(), Command: slices.Concat([]string{program, "events", "--target", x.node.HTTP}, flags)}
 		if turn == 0 { // In later turns, the flag would hide a lost position.
-			p.command = append(p.command, "--after", "oldest")
+			p.Command = append(p.Command, "--after", "oldest")
 		}
-		p.startWithCleanup(t)
+		p.StartWithCleanup(t)
 		exporters = append(exporters, p)
 	}
 	await.Eventually(t, "the exporters catch up", clitest.Timeout, x.compare)
@@ -101,7 +102,7 @@ func (x *exportHandover) runExporters(t *testing.T, program string, turn int, st
 		return err
 	})
 	for _, p := range exporters {
-		p.stop(t)
+		p.Stop(t)
 	}
 }
 

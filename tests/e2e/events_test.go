@@ -8,13 +8,10 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"os/user"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 
@@ -23,71 +20,18 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/pgtest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
 )
 
-// postgres is a PostgreSQL server that belongs to one test, which may kill it.
-type postgres struct {
-	dir, bin, url string
-	credential    *syscall.Credential // set if the test runs as root, which the server must not
-	cmd           *exec.Cmd
-}
+// postgres is a PostgreSQL server with the queries that the tests of the exporter need.
+type postgres struct{ *pgtest.Server }
 
-// startPostgres starts a server in a temporary directory. It skips the test if PostgreSQL is not installed.
 func startPostgres(t *testing.T) *postgres {
 	t.Helper()
-	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
-	if len(found) == 0 {
-		t.Skip("no PostgreSQL: make deps installs it")
-	}
-	dir, err := os.MkdirTemp("/tmp", "pg-*") // The socket path must be short, and reachable by the server's user.
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	p := &postgres{dir: dir, bin: filepath.Dir(found[0]), url: "postgres:///postgres?user=postgres&host=" + dir}
-	if os.Getuid() == 0 {
-		owner, err := user.Lookup("postgres")
-		if err != nil {
-			t.Skip(err)
-		}
-		uid, _ := strconv.ParseUint(owner.Uid, 10, 32)
-		gid, _ := strconv.ParseUint(owner.Gid, 10, 32)
-		p.credential = &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}
-		if err := os.Chown(dir, int(uid), int(gid)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if out, err := p.command("initdb", "-D", dir+"/data", "-U", "postgres", "-A", "trust", "--no-sync").CombinedOutput(); err != nil {
-		t.Fatalf("initdb failed: %v: %s", err, out)
-	}
-	p.start(t)
-	t.Cleanup(p.kill)
-	return p
-}
-
-func (p *postgres) command(name string, args ...string) *exec.Cmd {
-	cmd := exec.Command(filepath.Join(p.bin, name), args...)
-	cmd.Dir, cmd.SysProcAttr = p.dir, &syscall.SysProcAttr{Credential: p.credential, Setpgid: true}
-	return cmd
-}
-
-func (p *postgres) start(t *testing.T) {
-	t.Helper()
-	p.cmd = p.command("postgres", "-D", p.dir+"/data", "-k", p.dir, "-c", "listen_addresses=")
-	// All server processes inherit this pipe, so kill waits for the last of them.
-	p.cmd.Stderr = t.Output()
-	if err := p.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// kill kills the server, and waits until its child processes have exited too. A new server cannot start while one
-// of them still has the shared memory.
-func (p *postgres) kill() {
-	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
-	_ = p.cmd.Wait()
+	return &postgres{pgtest.Start(t)}
 }
 
 // TestPostgresTablesMatchCluster sells units while the event sink, PostgreSQL and a node are killed. Afterward,
@@ -97,13 +41,13 @@ func TestPostgresTablesMatchCluster(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	db, nodes := startPostgres(t), startCluster(t)
+	db, nodes := startPostgres(t), proctest.StartCluster(t)
 	var targets []string
 	for _, n := range nodes {
 		targets = append(targets, n.HTTP)
 	}
 	startSink := func() *exec.Cmd {
-		cmd := exec.Command(currentBinary(t), "events", "--to", db.url, "--target", strings.Join(targets, ","))
+		cmd := exec.Command(proctest.CurrentBinary(t), "events", "--to", db.URL, "--target", strings.Join(targets, ","))
 		cmd.Stderr = os.Stderr
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
@@ -136,12 +80,12 @@ func TestPostgresTablesMatchCluster(t *testing.T) {
 		case units / 5:
 			_, _ = sink.Process.Kill(), sink.Wait()
 		case 2 * units / 5:
-			db.kill()
-			db.start(t)
+			db.Kill()
+			db.Start(t)
 		case 3 * units / 5:
-			nodes[2].kill(t)
+			nodes[2].Kill(t)
 		case 4 * units / 5:
-			nodes[2].start(t)
+			nodes[2].Start(t)
 		}
 	}
 	selling.Wait()
@@ -195,7 +139,7 @@ func reservationJSON(r *api.Reservation) string {
 // compareTables returns an error unless the tables contain exactly the reservations in want, and the given on-hand
 // level.
 func (p *postgres) compareTables(ctx context.Context, want map[string]string, sku string, onHand int64) error {
-	db, err := pgx.Connect(ctx, p.url)
+	db, err := pgx.Connect(ctx, p.URL)
 	if err != nil {
 		return err
 	}
@@ -264,8 +208,8 @@ func TestEventsCommandPrintsEvents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	nodes := startCluster(t)
-	cmd := exec.Command(currentBinary(t), "events", "--ops-url", "http://"+nodes[1].Ops, "--after", "0")
+	nodes := proctest.StartCluster(t)
+	cmd := exec.Command(proctest.CurrentBinary(t), "events", "--ops-url", "http://"+nodes[1].Ops, "--after", "0")
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()

@@ -13,6 +13,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -37,10 +38,10 @@ func TestFailover(t *testing.T) {
 	l := newOpenLoop(t, nodes, targets)
 	var killed []leaderKill
 	for i := range kills {
-		killed = append(killed, l.killLeader(i%activeShardCount))
+		killed = append(killed, l.killLeader(i%proctest.ActiveShardCount))
 	}
 	sold := l.stop()
-	if got := reconcileStock(t, nodes[0].addresses, "failover"); int(got.Reserved) != len(sold) {
+	if got := reconcileStock(t, nodes[0].Addresses, "failover"); int(got.Reserved) != len(sold) {
 		t.Errorf("clients created %d reservations, want as many reserved units in %+v", len(sold), got)
 	}
 	t.Log(failoverTable(sold, killed))
@@ -55,11 +56,11 @@ func TestFailover(t *testing.T) {
 }
 
 // failoverCluster starts the cluster. It returns the nodes, and the processes that receive the requests.
-func failoverCluster(t *testing.T) (nodes, targets []*process) {
+func failoverCluster(t *testing.T) (nodes, targets []*proctest.Process) {
 	t.Helper()
-	nodes = startCluster(t)
+	nodes = proctest.StartCluster(t)
 	for i := range int(numberFromEnv(t, failoverRoutersEnv, 0)) {
-		targets = append(targets, startRouter(t, fmt.Sprintf("r%d", i+1), "--join", nodes[0].Gossip))
+		targets = append(targets, proctest.StartRouter(t, fmt.Sprintf("r%d", i+1), "--join", nodes[0].Gossip))
 	}
 	if len(targets) == 0 {
 		targets = nodes
@@ -76,8 +77,8 @@ type purchase struct {
 // openLoop reserves units at a fixed rate, and records the shard and the times of each reservation.
 type openLoop struct {
 	t       *testing.T
-	nodes   []*process
-	targets []*process // receive the requests
+	nodes   []*proctest.Process
+	targets []*proctest.Process // receive the requests
 	began   time.Time
 	run     *loadRun
 
@@ -95,7 +96,7 @@ type loadStall struct{ from, to time.Duration }
 // minLoadStall is the shortest delay of the load generator that is recorded as a stall.
 const minLoadStall = 100 * time.Millisecond
 
-func newOpenLoop(t *testing.T, nodes, targets []*process) *openLoop {
+func newOpenLoop(t *testing.T, nodes, targets []*proctest.Process) *openLoop {
 	l := &openLoop{t: t, nodes: nodes, targets: targets, began: time.Now(), failuresByStatus: make(map[int]int)}
 	l.run = startLoad(atRate(failoverRate), l.reserve)
 	t.Cleanup(l.run.cancel)
@@ -117,7 +118,7 @@ func (l *openLoop) recordStart() time.Duration {
 // reserve reserves one unit, and retries on each target in turn.
 func (l *openLoop) reserve(n int) error {
 	begun := l.recordStart()
-	resp, err := sendWithRetries(l.targets, n, clitest.Timeout, func(p *process) (apitest.Response, error) {
+	resp, err := sendWithRetries(l.targets, n, clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
 		body := map[string]any{"sku": "failover", "quantity": 1, "ttl_seconds": 3600}
 		resp, err := apitest.Call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprintf("failover-%d", n), body)
 		if resp.Status != http.StatusCreated {
@@ -164,17 +165,17 @@ type leaderKill struct {
 func (l *openLoop) killLeader(shard int) leaderKill {
 	time.Sleep(failoverWindow)
 	leaders := l.waitForLeaders()
-	victim := l.nodes[slices.IndexFunc(l.nodes, func(p *process) bool { return p.id == leaders[shard] })]
+	victim := l.nodes[slices.IndexFunc(l.nodes, func(p *proctest.Process) bool { return p.ID == leaders[shard] })]
 	k := leaderKill{at: time.Since(l.began)}
-	victim.kill(l.t)
+	victim.Kill(l.t)
 	for s, leader := range leaders {
-		if leader == victim.id {
+		if leader == victim.ID {
 			k.ledShards = append(k.ledShards, s)
 		}
 	}
 	time.Sleep(electionTime + failoverWindow)
-	victim.start(l.t)
-	victim.waitUntilReady(l.t)
+	victim.Start(l.t)
+	victim.WaitUntilReady(l.t)
 	time.Sleep(electionTime) // The replicas of the node catch up.
 	return k
 }
@@ -185,7 +186,7 @@ func (l *openLoop) waitForLeaders() []string {
 	await.Eventually(l.t, "all shards have leaders", clitest.Timeout, func() error {
 		var view api.Cluster
 		apitest.MustCall(l.t, http.StatusOK, http.MethodGet, l.nodes[0].Ops, "/v1/cluster", "", nil).Decode(l.t, &view)
-		leaders = make([]string, activeShardCount)
+		leaders = make([]string, proctest.ActiveShardCount)
 		for _, s := range view.Shards {
 			if s.Leader == nil {
 				return fmt.Errorf("shard %d has no leader", s.Shard)
@@ -211,7 +212,7 @@ func (k leaderKill) describeSlowFailover(sold []purchase) string {
 		return ""
 	}
 	text := fmt.Sprintf("the node led the shards %v;", k.ledShards)
-	for s := range activeShardCount {
+	for s := range proctest.ActiveShardCount {
 		last := k.at - failoverWindow
 		var from, longest time.Duration
 		in := endedBetween(sold, last, k.at+2*failoverWindow, func(p purchase) bool { return p.shard == s })
@@ -236,7 +237,7 @@ func failoverTable(sold []purchase, kills []leaderKill) string {
 			outages = append(outages, timeUntilSuccess(sold, s, k.at).Seconds())
 		}
 		elsewhere := func(p purchase) bool { return !slices.Contains(k.ledShards, p.shard) }
-		if len(k.ledShards) < activeShardCount {
+		if len(k.ledShards) < proctest.ActiveShardCount {
 			before := endedBetween(sold, k.at-failoverWindow, k.at, elsewhere)
 			after := endedBetween(sold, k.at, k.at+failoverWindow, elsewhere)
 			others = append(others, float64(len(after))/float64(len(before)))

@@ -20,6 +20,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/syscallgate"
 	"stockade/router/api"
 )
@@ -32,10 +33,10 @@ func TestLeaderAndFollowerFsyncInParallel(t *testing.T) {
 	var barrier atomic.Pointer[fsyncBarrier]
 	var gates sync.WaitGroup
 	t.Cleanup(gates.Wait)
-	nodes := newNodes(t.TempDir(), "--shards", "1")
+	nodes := proctest.NewNodes(t.TempDir(), "--shards", "1")
 	for _, p := range nodes {
-		p.commandPrefix = []string{"env", "GOMAXPROCS=1"}
-		p.startCommand = func(cmd *exec.Cmd) error {
+		p.CommandPrefix = []string{"env", "GOMAXPROCS=1"}
+		p.StartCommand = func(cmd *exec.Cmd) error {
 			// Go's monitor thread cannot finish a sleep during a blocked fsync, so it cannot rescue a stopped node.
 			gate, err := syscallgate.Start(cmd, unix.SYS_FDATASYNC, unix.SYS_NANOSLEEP)
 			if err == nil {
@@ -43,15 +44,15 @@ func TestLeaderAndFollowerFsyncInParallel(t *testing.T) {
 			}
 			return err
 		}
-		p.startWithCleanup(t)
+		p.StartWithCleanup(t)
 	}
-	startAll(t, nodes)
+	proctest.StartAll(t, nodes)
 
 	for round := range 10 { // A leader can send a single entry early by chance.
 		b := &fsyncBarrier{sku: fmt.Sprint("parallel-fsync-", round), open: make(chan struct{})}
 		barrier.Store(b)
 		leader := awaitOnlyShardLeader(t, nodes)
-		_, err := sendWithRetries([]*process{leader}, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
+		_, err := sendWithRetries([]*proctest.Process{leader}, 0, clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPut, p.Ops, "/v1/skus/"+b.sku, "", map[string]any{"on_hand": 1})
 		})
 		if arrived := b.arrived.Load(); err != nil || arrived < 2 {
@@ -60,7 +61,7 @@ func TestLeaderAndFollowerFsyncInParallel(t *testing.T) {
 	}
 }
 
-func awaitOnlyShardLeader(t *testing.T, nodes []*process) *process {
+func awaitOnlyShardLeader(t *testing.T, nodes []*proctest.Process) *proctest.Process {
 	t.Helper()
 	var leader int
 	await.Eventually(t, "the shard has a leader", clitest.Timeout, func() error {
@@ -70,7 +71,7 @@ func awaitOnlyShardLeader(t *testing.T, nodes []*process) *process {
 		if id == nil {
 			return errors.New("no leader")
 		}
-		leader = slices.IndexFunc(nodes, func(p *process) bool { return p.id == *id })
+		leader = slices.IndexFunc(nodes, func(p *proctest.Process) bool { return p.ID == *id })
 		return nil
 	})
 	return nodes[leader]
@@ -78,7 +79,7 @@ func awaitOnlyShardLeader(t *testing.T, nodes []*process) *process {
 
 // passCallsThroughBarrier executes a node's held calls, until the node has exited. During a blocked fsync of the log,
 // the node's sleeps wait too. It executes Bolt's fsyncs at once, because a held one would stop the node.
-func passCallsThroughBarrier(t *testing.T, p *process, gate syscallgate.Gate, barrier *atomic.Pointer[fsyncBarrier]) {
+func passCallsThroughBarrier(t *testing.T, p *proctest.Process, gate syscallgate.Gate, barrier *atomic.Pointer[fsyncBarrier]) {
 	defer gate.Close()
 	var calls sync.WaitGroup
 	defer calls.Wait()
@@ -116,10 +117,10 @@ func passCallsThroughBarrier(t *testing.T, p *process, gate syscallgate.Gate, ba
 	}
 }
 
-func expectResponseDuringFsync(t *testing.T, p *process) {
+func expectResponseDuringFsync(t *testing.T, p *proctest.Process) {
 	_, err := apitest.Call(http.MethodGet, p.Ops, "/problems/overloaded", "", nil)
 	if err != nil && t.Context().Err() == nil {
-		t.Errorf("%s did not respond during its fsync: %v", p.id, err)
+		t.Errorf("%s did not respond during its fsync: %v", p.ID, err)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/stubrouter"
 )
 
 // TestHAProxyServesConfirmationsFirst queues requests in the wrong order, and then frees one connection to a router.
@@ -17,7 +18,7 @@ func TestHAProxyServesConfirmationsFirst(t *testing.T) {
 	needHAProxy(t)
 	var occupied atomic.Int64
 	release, served := make(chan struct{}), make(chan string, 10)
-	routers, authority := startStubRouters(t, func(_ http.ResponseWriter, r *http.Request) {
+	routers, authority := stubrouter.Start(t, func(_ http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); string(body) != "occupy" {
 			served <- r.URL.Path
 			return

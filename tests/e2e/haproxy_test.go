@@ -3,14 +3,12 @@ package e2e
 import (
 	"bufio"
 	"bytes"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -20,10 +18,11 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/certs"
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/stubrouter"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -42,7 +41,7 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 	needHAProxy(t)
 	var received atomic.Int64
 	released := make(chan struct{})
-	routers, authority := startStubRouters(t, func(w http.ResponseWriter, r *http.Request) {
+	routers, authority := stubrouter.Start(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		received.Add(1)
 		<-released
@@ -89,7 +88,7 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 func TestHAProxyIsolatesWaitingRequests(t *testing.T) {
 	needHAProxy(t)
 	var received atomic.Int64
-	routers, authority := startStubRouters(t, func(w http.ResponseWriter, r *http.Request) {
+	routers, authority := stubrouter.Start(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if bytes.Contains(body, []byte("wait_ms")) {
 			received.Add(1)
@@ -112,7 +111,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	needHAProxy(t)
 	const sku = "haproxy-disconnect"
 	const body = `{"sku":"` + sku + `","quantity":1,"wait_ms":30000}`
-	node := startCluster(t)[0]
+	node := proctest.StartCluster(t)[0]
 	routers, authority := startTLSRouters(t, node)
 	front := startHAProxy(t, clitest.RandomLoopbackPrefix()+"1", authority, routers)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": 0})
@@ -143,7 +142,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, node.Ops, "/v1/skus/"+sku+"/restock", sku, map[string]any{"quantity": 2})
 	expectStatus(t, connected, http.StatusCreated)
 	await.Eventually(t, "only the connected client keeps a unit", clitest.Timeout, func() error {
-		return expectCount(reconcileStock(t, node.addresses, sku).Reserved, 1)
+		return expectCount(reconcileStock(t, node.Addresses, sku).Reserved, 1)
 	})
 	for lines := bufio.NewScanner(events.Body); !strings.Contains(lines.Text(), string(api.EventReserved)); {
 		if !lines.Scan() {
@@ -158,7 +157,7 @@ func TestHAProxySparesFallbackNode(t *testing.T) {
 	type state struct{ fallback, notReady, want string }
 	var current atomic.Pointer[state]
 	current.Store(new(state))
-	nodes, authority := startStubs(t, func(id string) http.Handler {
+	nodes, authority := stubrouter.StartWithHandlers(t, func(id string) http.Handler {
 		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			state := current.Load()
 			excluded := id == state.fallback && r.Header.Get("X-Exclude-Fallback") == "1"
@@ -214,60 +213,14 @@ func needHAProxy(t *testing.T) {
 
 // startTLSRouters starts two routers with certificates, which join the cluster of a node that has none. It returns the
 // routers and the path of the CA certificate.
-func startTLSRouters(t *testing.T, node *process) (routers []*process, authority string) {
+func startTLSRouters(t *testing.T, node *proctest.Process) (routers []*proctest.Process, authority string) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
 	for _, id := range []string{"r1", "r2"} {
 		host := clitest.RandomLoopbackPrefix() + "1"
-		runCommand(t, "certs", "create", dir, "--router", id+"="+host).ExpectCodeAndStderr(t, clitest.ExitOK)
-		routers = append(routers, startRouter(t, id, "--join", node.Gossip, "--http", host+":8400", "--ops", host+":8401",
+		proctest.RunCommand(t, "certs", "create", dir, "--router", id+"="+host).ExpectCodeAndStderr(t, clitest.ExitOK)
+		routers = append(routers, proctest.StartRouter(t, id, "--join", node.Gossip, "--http", host+":8400", "--ops", host+":8401",
 			"--certs", filepath.Join(dir, id), "--accept-plain", "--gossip-key-file", ""))
-	}
-	return routers, filepath.Join(dir, "ca.crt")
-}
-
-// startStubRouters calls startStubs. The stubs pass POST requests to reserve, and respond to other requests with 200.
-func startStubRouters(t *testing.T, reserve http.HandlerFunc) (routers []*process, authority string) {
-	t.Helper()
-	handler := http.NewServeMux()
-	handler.HandleFunc("POST /", reserve)
-	handler.HandleFunc("GET /", func(http.ResponseWriter, *http.Request) {})
-	return startStubs(t, func(string) http.Handler { return handler })
-}
-
-// startStubs starts two HTTPS servers in place of the routers r1 and r2. Like routers, they prefer HTTP/2. It returns
-// the stubs and the path of the CA certificate.
-func startStubs(t *testing.T, handlerFor func(id string) http.Handler) (routers []*process, authority string) {
-	t.Helper()
-	dir := filepath.Join(t.TempDir(), "certs")
-	ca, err := certs.OpenAuthority(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, id := range []string{"r1", "r2"} {
-		host := clitest.RandomLoopbackPrefix() + "1"
-		if _, err := ca.Issue(certs.Member{Name: id, IsRouter: true, Addresses: []string{host}}, 24*time.Hour); err != nil {
-			t.Fatal(err)
-		}
-		certificate, err := tls.LoadX509KeyPair(filepath.Join(dir, id, "tls.crt"), filepath.Join(dir, id, "tls.key"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		router := &process{id: id, addresses: addresses{HTTP: host + ":8400", Ops: host + ":8401"}}
-		for _, address := range []string{router.HTTP, router.Ops} {
-			listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", address)
-			if err != nil {
-				t.Fatal(err)
-			}
-			stub := &httptest.Server{
-				Listener: listener,
-				Config:   &http.Server{Handler: handlerFor(id), ReadHeaderTimeout: time.Minute},
-				TLS:      &tls.Config{Certificates: []tls.Certificate{certificate}, NextProtos: []string{"h2", "http/1.1"}},
-			}
-			stub.StartTLS()
-			t.Cleanup(stub.Close)
-		}
-		routers = append(routers, router)
 	}
 	return routers, filepath.Join(dir, "ca.crt")
 }
@@ -313,7 +266,7 @@ func expectStatus(t *testing.T, conn net.Conn, want int) {
 }
 
 // waitForWaitQueue waits until the given number of requests are waiting for units of a SKU.
-func waitForWaitQueue(t *testing.T, node *process, sku string, want int64) {
+func waitForWaitQueue(t *testing.T, node *proctest.Process, sku string, want int64) {
 	t.Helper()
 	await.Eventually(t, "requests wait for units", clitest.Timeout, func() error {
 		var availability api.Availability
@@ -341,13 +294,13 @@ func TestHAProxy(t *testing.T) {
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		t.Skip("haproxy is not installed: make deps installs it")
 	}
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	at := clitest.RandomLoopbackPrefix()
 	dir := filepath.Join(t.TempDir(), "certs")
-	var routers []*process
+	var routers []*proctest.Process
 	for _, n := range []string{"1", "2"} {
-		runCommand(t, "certs", "make", dir, "--router", "r"+n+"="+at+n).ExpectCodeAndStderr(t, clitest.ExitOK)
-		routers = append(routers, startRouter(t, "r"+n, "--join", nodes[0].Gossip, "--http", at+n+":8400", "--ops", at+n+":8401",
+		proctest.RunCommand(t, "certs", "make", dir, "--router", "r"+n+"="+at+n).ExpectCodeAndStderr(t, clitest.ExitOK)
+		routers = append(routers, proctest.StartRouter(t, "r"+n, "--join", nodes[0].Gossip, "--http", at+n+":8400", "--ops", at+n+":8401",
 			// The nodes have no certificates.
 			"--certs", filepath.Join(dir, "r"+n), "--accept-plain", "--gossip-key-file", ""))
 	}
@@ -365,25 +318,25 @@ func TestHAProxy(t *testing.T) {
 				}
 			})
 		}
-		routers[0].restart(t)
+		routers[0].Restart(t)
 		waiting.Wait()
 	})
 	sold += reserveWithClient(t, client.Config{Nodes: []string{front}, FixedNodes: true}, "haproxy", func(sold *atomic.Int64) {
-		for _, p := range []*process{routers[0], nodes[0]} {
+		for _, p := range []*proctest.Process{routers[0], nodes[0]} {
 			waitForReservations(t, sold, sold.Load()+200)
-			p.kill(t)
+			p.Kill(t)
 			waitForReservations(t, sold, sold.Load()+200)
-			startAll(t, []*process{p})
+			proctest.StartAll(t, []*proctest.Process{p})
 		}
 	})
-	if got := reconcileStock(t, nodes[1].addresses, "haproxy"); got.Reserved != sold {
+	if got := reconcileStock(t, nodes[1].Addresses, "haproxy"); got.Reserved != sold {
 		t.Errorf("clients reserved %d units, want as many reserved units in %+v", sold, got.Sums)
 	}
 }
 
 // startHAProxy starts HAProxy on a host, with the repository's configuration and two routers. It returns the
 // address of the frontend. The optional edits are pairs of old and new text for the configuration.
-func startHAProxy(t *testing.T, host, authority string, routers []*process, edits ...string) (front string) {
+func startHAProxy(t *testing.T, host, authority string, routers []*proctest.Process, edits ...string) (front string) {
 	t.Helper()
 	front = host + ":8480"
 	addresses := strings.NewReplacer("127.0.0.1:8480", front, "127.0.0.1:8405", host+":8405", "/etc/haproxy/ca.crt", authority, "log /dev/log", "log stderr",
@@ -393,6 +346,6 @@ func startHAProxy(t *testing.T, host, authority string, routers []*process, edit
 	if out, err := exec.Command("haproxy", "-c", "-q", "-f", path).CombinedOutput(); err != nil {
 		t.Fatalf("haproxy -c rejected the configuration: %v\n%s", err, out)
 	}
-	startServer(t, exec.Command("haproxy", "-db", "-f", path), front, "/v1/nodes")
+	proctest.StartServer(t, exec.Command("haproxy", "-db", "-f", path), front, "/v1/nodes")
 	return front
 }

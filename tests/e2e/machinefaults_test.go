@@ -20,6 +20,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -68,7 +69,7 @@ type machineFaultRun struct {
 	*chaosTest
 	*machines
 	t           *testing.T
-	router      *process
+	router      *proctest.Process
 	certsDir    string
 	backupDir   string
 	rand        *rand.Rand
@@ -87,37 +88,37 @@ func newMachineFaultRun(t *testing.T, m *machines, seed uint64) *machineFaultRun
 		backupDir: filepath.Join(dir, "backups"),
 		rand:      rand.New(rand.NewPCG(seed, 0)),
 	}
-	var nodes []*process
+	var nodes []*proctest.Process
 	for _, n := range []string{"1", "2", "3"} {
-		nodes = append(nodes, newNode(dir, m.addressPrefix, n, "--in-use", "6"))
+		nodes = append(nodes, proctest.NewNode(dir, m.addressPrefix, n, "--in-use", "6"))
 	}
 	at := m.addressPrefix + "5"
-	l.router = &process{id: "r1", dir: filepath.Join(dir, "r1"), args: []string{
+	l.router = &proctest.Process{ID: "r1", Dir: filepath.Join(dir, "r1"), Args: []string{
 		"router", "--id", "r1", "--http", at + ":8400", "--ops", at + ":8401", "--join", m.addressPrefix + "1:8403," + m.addressPrefix + "2:8403",
 	}}
 	all := append(slices.Clone(nodes), l.router)
 	createCertificates(t, l.certsDir, all)
 	for i, p := range all {
 		m.place(p, []string{"1", "2", "3", "5"}[i])
-		p.args = append(p.args, "--certs", filepath.Join(l.certsDir, p.id), "--accept-plain", "--log-format", "json")
+		p.Args = append(p.Args, "--certs", filepath.Join(l.certsDir, p.ID), "--accept-plain", "--log-format", "json")
 		if p != l.router {
-			p.args = append(p.args, "--snapshot-entries", "2000") // This yields one snapshot per minute.
+			p.Args = append(p.Args, "--snapshot-entries", "2000") // This yields one snapshot per minute.
 		}
-		p.startWithCleanup(t)
+		p.StartWithCleanup(t)
 	}
-	startAll(t, all)
+	proctest.StartAll(t, all)
 	l.chaosTest = &chaosTest{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes, true)}
 	l.campaign.targets, l.campaign.buyerCount = all, machineFaultBuyers
 	for sku, units := range map[string]int{"queue": 1_000_000, checkoutSKU: plentifulStock} {
 		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
 	}
-	l.haproxyLoad = startBuyerLoad(t, m.addressPrefix+"254", filepath.Join(l.certsDir, "ca.crt"), []*process{l.router, nodes[0]}, "queue", 10)
+	l.haproxyLoad = startBuyerLoad(t, m.addressPrefix+"254", filepath.Join(l.certsDir, "ca.crt"), []*proctest.Process{l.router, nodes[0]}, "queue", 10)
 	l.startMonitoring(all)
 	return l
 }
 
 // startMonitoring starts Prometheus, periodic backups, and readiness probes like those of a load balancer.
-func (l *machineFaultRun) startMonitoring(all []*process) {
+func (l *machineFaultRun) startMonitoring(all []*proctest.Process) {
 	var targets []string
 	for _, p := range all {
 		targets = append(targets, strconv.Quote(p.Ops))
@@ -133,7 +134,7 @@ func (l *machineFaultRun) startMonitoring(all []*process) {
 	if err := os.Mkdir(l.backupDir, 0o700); err != nil {
 		l.t.Fatal(err)
 	}
-	timer := exec.Command(currentBinary(l.t), "backup", "--to", l.backupDir, "--every", "15s", "--keep", "5",
+	timer := exec.Command(proctest.CurrentBinary(l.t), "backup", "--to", l.backupDir, "--every", "15s", "--keep", "5",
 		"--certs", filepath.Join(l.certsDir, "n1"), "--ops-url", l.adminURLs())
 	log, err := os.Create(filepath.Join(l.backupDir, "log"))
 	if err == nil {
@@ -171,7 +172,7 @@ func (l *machineFaultRun) adminURLs() string {
 func (l *machineFaultRun) runAdminCommand(args ...string) (out string) {
 	args = append(args, "--ops-url", l.adminURLs(), "--certs", filepath.Join(l.certsDir, "n1"))
 	err := await.Poll(clitest.Timeout, func() error {
-		r := runCommand(l.t, args...)
+		r := proctest.RunCommand(l.t, args...)
 		if out = r.Stdout; r.ExitCode != clitest.ExitOK {
 			return errors.New(r.Stderr)
 		}
@@ -242,7 +243,7 @@ func (l *machineFaultRun) injectFaults(duration time.Duration) {
 }
 
 // shuffledNodes returns the three nodes in random order.
-func (l *machineFaultRun) shuffledNodes() (a, b, c *process) {
+func (l *machineFaultRun) shuffledNodes() (a, b, c *proctest.Process) {
 	i := l.rand.Perm(3)
 	return l.nodes[i[0]], l.nodes[i[1]], l.nodes[i[2]]
 }
@@ -257,13 +258,13 @@ func (l *machineFaultRun) killOrPauseNodes() {
 }
 
 // killAndRestart kills nodes, and restarts them after the given duration.
-func (l *machineFaultRun) killAndRestart(duration time.Duration, victims ...*process) {
+func (l *machineFaultRun) killAndRestart(duration time.Duration, victims ...*proctest.Process) {
 	l.alerts.recordFault(faultDown, victims, func() {
 		for _, p := range victims {
-			p.kill(l.t)
+			p.Kill(l.t)
 		}
 		time.Sleep(duration)
-		startAll(l.t, victims)
+		proctest.StartAll(l.t, victims)
 	})
 }
 
@@ -279,16 +280,16 @@ func (l *machineFaultRun) killTwoNodes() {
 
 func (l *machineFaultRun) pauseNode() {
 	a, _, _ := l.shuffledNodes()
-	l.alerts.recordFault(faultDown, []*process{a}, func() {
-		a.signal(l.t, syscall.SIGSTOP)
+	l.alerts.recordFault(faultDown, []*proctest.Process{a}, func() {
+		a.Signal(l.t, syscall.SIGSTOP)
 		time.Sleep(l.randomFaultDuration())
-		a.signal(l.t, syscall.SIGCONT)
+		a.Signal(l.t, syscall.SIGCONT)
 	})
 }
 
 func (l *machineFaultRun) partitionNode() {
 	a, b, c := l.shuffledNodes()
-	l.alerts.recordFault(faultPartitioned, []*process{a}, func() {
+	l.alerts.recordFault(faultPartitioned, []*proctest.Process{a}, func() {
 		l.dropTraffic(a, hostOf(b), hostOf(c), hostOf(l.router))
 		time.Sleep(l.randomFaultDuration())
 		l.restoreTraffic(a)
@@ -297,7 +298,7 @@ func (l *machineFaultRun) partitionNode() {
 
 func (l *machineFaultRun) cutOneLink() {
 	a, b, _ := l.shuffledNodes()
-	l.alerts.recordFault(faultLinkCut, []*process{a, b}, func() {
+	l.alerts.recordFault(faultLinkCut, []*proctest.Process{a, b}, func() {
 		l.dropTraffic(a, hostOf(b))
 		time.Sleep(l.randomFaultDuration())
 		l.restoreTraffic(a)
@@ -310,35 +311,35 @@ func (l *machineFaultRun) dropAllPackets() {
 }
 
 // silence drops all packets of a node's machine until during returns.
-func (l *machineFaultRun) silence(p *process, during func()) {
+func (l *machineFaultRun) silence(p *proctest.Process, during func()) {
 	began := time.Now()
 	l.dropTraffic(p)
 	during()
 	l.restoreTraffic(p)
-	l.alerts.recordFaultSince(began, faultDown, []*process{p})
-	l.alerts.recordFaultSince(began, faultUnreliableLink, []*process{p})
+	l.alerts.recordFaultSince(began, faultDown, []*proctest.Process{p})
+	l.alerts.recordFaultSince(began, faultUnreliableLink, []*proctest.Process{p})
 }
 
 // exhaustDisk first leaves a node with little disk space, and then with none. The node must exit.
 func (l *machineFaultRun) exhaustDisk() {
 	a, _, _ := l.shuffledNodes()
-	l.alerts.recordFault(faultLowDisk, []*process{a}, func() {
+	l.alerts.recordFault(faultLowDisk, []*proctest.Process{a}, func() {
 		l.fillDisk(a, "50000")
 		time.Sleep(90 * time.Second)
 	})
-	l.alerts.recordFault(faultFullDisk, []*process{a}, func() {
+	l.alerts.recordFault(faultFullDisk, []*proctest.Process{a}, func() {
 		l.fillDisk(a, "0")
 		select {
-		case <-a.exited:
+		case <-a.Exited:
 			l.expectLogLine(a, "the disk is full")
 		case <-time.After(3 * time.Minute):
-			l.recordProblem("%s kept running with a full disk, want it to exit", a.id)
+			l.recordProblem("%s kept running with a full disk, want it to exit", a.ID)
 		}
 	})
-	l.alerts.recordFault(faultDown, []*process{a}, func() {
+	l.alerts.recordFault(faultDown, []*proctest.Process{a}, func() {
 		time.Sleep(l.randomFaultDuration())
 		l.freeDisk(a)
-		startAll(l.t, []*process{a})
+		proctest.StartAll(l.t, []*proctest.Process{a})
 	})
 }
 
@@ -346,7 +347,7 @@ func (l *machineFaultRun) exhaustDisk() {
 // keep them while the disk is slow, and return shard 0 afterward. The fault ends before an alert is due.
 func (l *machineFaultRun) slowDownLeader() {
 	leaders := l.readLeaders()
-	i := slices.IndexFunc(l.nodes, func(p *process) bool { return len(leaders) > 0 && p.id == leaders[0] })
+	i := slices.IndexFunc(l.nodes, func(p *proctest.Process) bool { return len(leaders) > 0 && p.ID == leaders[0] })
 	if i < 0 {
 		l.recordProblem("the leaders are %q, want one for shard 0", leaders)
 		return
@@ -354,8 +355,8 @@ func (l *machineFaultRun) slowDownLeader() {
 	slow := l.nodes[i]
 	delay := []time.Duration{150 * time.Millisecond, 1500 * time.Millisecond, 5 * time.Second}[l.rand.IntN(3)]
 	checkOthersLead := func() error {
-		if leaders := l.readLeaders(); slices.Contains(leaders, slow.id) || slices.Contains(leaders, "") {
-			return fmt.Errorf("the leaders are %q, want other nodes than %s, whose fsyncs take %v", leaders, slow.id, delay)
+		if leaders := l.readLeaders(); slices.Contains(leaders, slow.ID) || slices.Contains(leaders, "") {
+			return fmt.Errorf("the leaders are %q, want other nodes than %s, whose fsyncs take %v", leaders, slow.ID, delay)
 		}
 		return nil
 	}
@@ -363,15 +364,15 @@ func (l *machineFaultRun) slowDownLeader() {
 	restore := l.delayFsyncs(slow, delay)
 	err := await.Poll(clitest.Timeout, checkOthersLead)
 	if err == nil {
-		l.t.Logf("%s gave up its shards after %v of fsyncs of %v", slow.id, time.Since(began).Round(time.Second), delay)
+		l.t.Logf("%s gave up its shards after %v of fsyncs of %v", slow.ID, time.Since(began).Round(time.Second), delay)
 		time.Sleep(slowDiskDuration)
 		err = checkOthersLead()
 	}
 	restore()
 	if err == nil {
 		err = await.Poll(time.Minute, func() error {
-			if leaders := l.readLeaders(); len(leaders) == 0 || leaders[0] != slow.id {
-				return fmt.Errorf("the leaders are %q, want %s to lead shard 0 again", leaders, slow.id)
+			if leaders := l.readLeaders(); len(leaders) == 0 || leaders[0] != slow.ID {
+				return fmt.Errorf("the leaders are %q, want %s to lead shard 0 again", leaders, slow.ID)
 			}
 			return nil
 		})
@@ -396,48 +397,48 @@ func (l *machineFaultRun) readLeaders() (leaders []string) {
 // exhaustMemory restarts a node with a memory limit that it already reaches, and later without that limit.
 func (l *machineFaultRun) exhaustMemory() {
 	a, _, _ := l.shuffledNodes()
-	usual := a.commandPrefix
-	a.commandPrefix = append(slices.Clone(usual), "env", "GOMEMLIMIT=10MiB")
-	l.alerts.recordFault(faultLowMemory, []*process{a}, func() {
-		a.restart(l.t)
+	usual := a.CommandPrefix
+	a.CommandPrefix = append(slices.Clone(usual), "env", "GOMEMLIMIT=10MiB")
+	l.alerts.recordFault(faultLowMemory, []*proctest.Process{a}, func() {
+		a.Restart(l.t)
 		time.Sleep(90 * time.Second)
 	})
-	a.commandPrefix = usual
-	a.restart(l.t)
+	a.CommandPrefix = usual
+	a.Restart(l.t)
 }
 
 // rollingRestart sends SIGHUP to all nodes, and then restarts all processes as the upgrade procedure describes.
 func (l *machineFaultRun) rollingRestart() {
 	for _, p := range l.nodes {
-		p.signal(l.t, syscall.SIGHUP)
+		p.Signal(l.t, syscall.SIGHUP)
 	}
-	l.router.restart(l.t)
+	l.router.Restart(l.t)
 	for _, p := range l.nodes {
-		l.runAdminCommand("cluster", "drain", p.id, "--wait")
-		p.restart(l.t)
-		runCommand(l.t, "health", "--wait", "60s", "--ops-url", "https://"+p.Ops, "--certs", filepath.Join(l.certsDir, p.id)).ExpectCodeAndStderr(l.t, clitest.ExitOK)
-		l.runAdminCommand("cluster", "undrain", p.id)
+		l.runAdminCommand("cluster", "drain", p.ID, "--wait")
+		p.Restart(l.t)
+		proctest.RunCommand(l.t, "health", "--wait", "60s", "--ops-url", "https://"+p.Ops, "--certs", filepath.Join(l.certsDir, p.ID)).ExpectCodeAndStderr(l.t, clitest.ExitOK)
+		l.runAdminCommand("cluster", "undrain", p.ID)
 	}
 }
 
 func (l *machineFaultRun) replaceNode() {
 	a, _, _ := l.shuffledNodes()
-	l.alerts.recordFault(faultDown, []*process{a}, func() {
-		a.kill(l.t)
+	l.alerts.recordFault(faultDown, []*proctest.Process{a}, func() {
+		a.Kill(l.t)
 		l.replaceDisk(a, "")
 		time.Sleep(5 * time.Second)
-		l.runAdminCommand("cluster", "replace", a.id)
-		startAll(l.t, []*process{a})
+		l.runAdminCommand("cluster", "replace", a.ID)
+		proctest.StartAll(l.t, []*proctest.Process{a})
 	})
 }
 
 // takeStaleDiskCopy copies the disk of a node, and lets the node run on so that the copy becomes stale. It returns
 // the directory of the copy.
-func (l *machineFaultRun) takeStaleDiskCopy(p *process) (dir string) {
-	p.signal(l.t, syscall.SIGTERM)
-	p.wait(l.t)
+func (l *machineFaultRun) takeStaleDiskCopy(p *proctest.Process) (dir string) {
+	p.Signal(l.t, syscall.SIGTERM)
+	p.Wait(l.t)
 	dir = l.copyDisk(p)
-	startAll(l.t, []*process{p})
+	proctest.StartAll(l.t, []*proctest.Process{p})
 	time.Sleep(20 * time.Second)
 	return dir
 }
@@ -450,20 +451,20 @@ func (l *machineFaultRun) restoreStaleDisk() {
 func (l *machineFaultRun) restoreStaleDiskWhilePeerDown() {
 	a, b, _ := l.shuffledNodes()
 	dir := l.takeStaleDiskCopy(a)
-	l.alerts.recordFault(faultDown, []*process{a, b}, func() {
-		b.kill(l.t)
+	l.alerts.recordFault(faultDown, []*proctest.Process{a, b}, func() {
+		b.Kill(l.t)
 		time.Sleep(5 * time.Second)
 		l.restartFromStaleDisk(a, dir)
 		time.Sleep(5 * time.Second)
-		startAll(l.t, []*process{b})
+		proctest.StartAll(l.t, []*proctest.Process{b})
 	})
 }
 
 // restartFromStaleDisk restarts a node from an old copy of its disk. The node must detect the missing entries.
-func (l *machineFaultRun) restartFromStaleDisk(p *process, dir string) {
-	p.kill(l.t)
+func (l *machineFaultRun) restartFromStaleDisk(p *proctest.Process, dir string) {
+	p.Kill(l.t)
 	l.replaceDisk(p, dir)
-	startAll(l.t, []*process{p})
+	proctest.StartAll(l.t, []*proctest.Process{p})
 	l.expectLogLine(p, "replica is missing entries that it had acknowledged")
 }
 
@@ -471,15 +472,15 @@ func (l *machineFaultRun) restartFromStaleDisk(p *process, dir string) {
 func (l *machineFaultRun) runDuplicateNode() {
 	a, b, _ := l.shuffledNodes()
 	dir := l.takeStaleDiskCopy(a)
-	copied := &process{id: a.id, dir: l.t.TempDir()}
-	for _, arg := range a.args {
-		copied.args = append(copied.args, strings.ReplaceAll(strings.ReplaceAll(arg, hostOf(a)+":", l.addressPrefix+"4:"), a.dir, copied.dir))
+	copied := &proctest.Process{ID: a.ID, Dir: l.t.TempDir()}
+	for _, arg := range a.Args {
+		copied.Args = append(copied.Args, strings.ReplaceAll(strings.ReplaceAll(arg, hostOf(a)+":", l.addressPrefix+"4:"), a.Dir, copied.Dir))
 	}
 	l.place(copied, "4")
 	l.replaceDisk(copied, dir)
-	copied.startWithCleanup(l.t)
-	if code := copied.wait(l.t); code == clitest.ExitOK || !strings.Contains(copied.logTail(), "another process is running with the same node identity") {
-		l.recordProblem("the copy of %s exited with code %d, want an error about the duplicate identity:\n%s", a.id, code, copied.logTail())
+	copied.StartWithCleanup(l.t)
+	if code := copied.Wait(l.t); code == clitest.ExitOK || !strings.Contains(copied.LogTail(), "another process is running with the same node identity") {
+		l.recordProblem("the copy of %s exited with code %d, want an error about the duplicate identity:\n%s", a.ID, code, copied.LogTail())
 	}
 	l.expectLogLine(b, "two processes are running as the same node")
 	l.expectLogLine(b, fmt.Sprintf(`"connected":"%s:`, hostOf(a)))
@@ -494,10 +495,10 @@ func (l *machineFaultRun) checkLostWritesAreDetected(t *testing.T) {
 	a := l.nodes[0] // keeps all writes
 	b := l.nodes[1] // is down during the lost writes
 	c := l.nodes[2] // restarts from an old copy of its disk
-	reserve := func(at *process, key string) (ids map[string]bool) {
+	reserve := func(at *proctest.Process, key string) (ids map[string]bool) {
 		ids = map[string]bool{}
 		for i := range 100 {
-			got, err := sendWithRetries([]*process{at}, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
+			got, err := sendWithRetries([]*proctest.Process{at}, 0, clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
 				return apitest.Call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprint(key, i), map[string]any{"sku": plentifulSKU, "quantity": 1})
 			})
 			var reservation api.Reservation
@@ -509,35 +510,35 @@ func (l *machineFaultRun) checkLostWritesAreDetected(t *testing.T) {
 		}
 		return ids
 	}
-	b.kill(t)
+	b.Kill(t)
 	dir := l.takeStaleDiskCopy(c)
 	lost := reserve(a, "lost")
-	a.kill(t)
-	c.kill(t)
+	a.Kill(t)
+	c.Kill(t)
 	l.replaceDisk(c, dir)
-	startAll(t, []*process{b, c})
+	proctest.StartAll(t, []*proctest.Process{b, c})
 	for id := range reserve(b, "new") {
 		if lost[id] {
 			t.Errorf("the reservation ID %s was issued twice", id)
 		}
 	}
-	a.start(t)
-	if code := a.wait(t); code != clitest.ExitNeedsOperator {
+	a.Start(t)
+	if code := a.Wait(t); code != clitest.ExitNeedsOperator {
 		t.Errorf("the node with the lost writes exited with code %d, want the code for operator action", code)
 	}
 	l.expectLogLine(a, "older copies of their disks")
 }
 
 // expectLogLine waits until the end of a process's log contains a text, and records a problem if it does not.
-func (l *machineFaultRun) expectLogLine(p *process, line string) {
+func (l *machineFaultRun) expectLogLine(p *proctest.Process, line string) {
 	err := await.Poll(clitest.Timeout, func() error {
-		if tail := p.logTail(); !strings.Contains(tail, line) {
+		if tail := p.LogTail(); !strings.Contains(tail, line) {
 			return errors.New(tail)
 		}
 		return nil
 	})
 	if err != nil {
-		l.recordProblem("%s did not log %q: %v", p.id, line, err)
+		l.recordProblem("%s did not log %q: %v", p.ID, line, err)
 	}
 }
 
@@ -550,7 +551,7 @@ func (l *machineFaultRun) recordProblem(format string, args ...any) {
 // verifyBackups verifies the backups that were taken during the run.
 func (l *machineFaultRun) verifyBackups(t *testing.T) {
 	t.Helper()
-	r := runCommand(t, "backup", "verify", l.backupDir)
+	r := proctest.RunCommand(t, "backup", "verify", l.backupDir)
 	r.ExpectCodeAndStderr(t, clitest.ExitOK)
 	t.Logf("backups:\n%s\n%s", r.Stdout, testfile.Read(t, filepath.Join(l.backupDir, "log")))
 }

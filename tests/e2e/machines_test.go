@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/proctest"
 )
 
 // machineDiskSize is the size of a machine's disk. The disk is in memory, because slow fsyncs on a busy host would
@@ -48,7 +50,7 @@ func (m *machines) sh(script string, args ...string) {
 }
 
 // place creates the machine whose address ends in n, and makes a process run on it.
-func (m *machines) place(p *process, n string) {
+func (m *machines) place(p *proctest.Process, n string) {
 	m.t.Helper()
 	m.sh(`ip netns add $0
 		ip link add v$0 type veth peer name eth0 netns $0
@@ -57,22 +59,22 @@ func (m *machines) place(p *process, n string) {
 		ip -n $0 link set eth0 up
 		ip -n $0 link set lo up
 		mkdir -p $2
-		mount -t tmpfs -o size=$3 tmpfs $2`, "m"+n, m.addressPrefix+n, p.dataDir(), machineDiskSize)
-	m.t.Cleanup(func() { m.sh("umount -l $0", p.dataDir()) })
+		mount -t tmpfs -o size=$3 tmpfs $2`, "m"+n, m.addressPrefix+n, p.DataDir(), machineDiskSize)
+	m.t.Cleanup(func() { m.sh("umount -l $0", p.DataDir()) })
 	// The kernel schedules CPU time by session. On a busy host, processes in one session would starve together.
-	p.commandPrefix = []string{"nsenter", "--net=/run/netns/m" + n, "setsid"}
+	p.CommandPrefix = []string{"nsenter", "--net=/run/netns/m" + n, "setsid"}
 }
 
 // firewall runs iptables commands on the machine of a process. Other machines notice only that packets are missing.
-func (m *machines) firewall(p *process, rules ...string) {
+func (m *machines) firewall(p *proctest.Process, rules ...string) {
 	m.t.Helper()
 	for _, rule := range rules {
-		m.sh(strings.Join(p.commandPrefix[:2], " ") + " iptables -w " + rule)
+		m.sh(strings.Join(p.CommandPrefix[:2], " ") + " iptables -w " + rule)
 	}
 }
 
 // dropTraffic drops a process's packets from and to the given addresses. Without addresses, it drops all packets.
-func (m *machines) dropTraffic(p *process, from ...string) {
+func (m *machines) dropTraffic(p *proctest.Process, from ...string) {
 	m.t.Helper()
 	if len(from) == 0 {
 		m.firewall(p, "-A INPUT -i eth0 -j DROP", "-A OUTPUT -o eth0 -j DROP")
@@ -82,14 +84,14 @@ func (m *machines) dropTraffic(p *process, from ...string) {
 	}
 }
 
-func (m *machines) restoreTraffic(p *process) {
+func (m *machines) restoreTraffic(p *proctest.Process) {
 	m.t.Helper()
 	m.firewall(p, "-F")
 }
 
 // losePackets drops a percentage of the packets between a process and all others, including the test, until restore
 // is called. The receivers drop them, because a sender would notice a drop by its own firewall.
-func (m *machines) losePackets(p *process, others []*process, percent int) (restore func()) {
+func (m *machines) losePackets(p *proctest.Process, others []*proctest.Process, percent int) (restore func()) {
 	m.t.Helper()
 	randomDrop := fmt.Sprintf(" -m statistic --mode random --probability %.2f -j DROP", float64(percent)/100)
 	dropFromProcess := "-A INPUT -s " + hostOf(p) + randomDrop
@@ -119,7 +121,7 @@ func (m *machines) forgetLocalConnections(ports []string) (restore func()) {
 }
 
 // limitIncomingRate limits the bandwidth toward a process, until restore is called. The rate has the syntax of tc.
-func (m *machines) limitIncomingRate(p *process, rate string) (restore func()) {
+func (m *machines) limitIncomingRate(p *proctest.Process, rate string) (restore func()) {
 	m.t.Helper()
 	device := "vm" + strings.TrimPrefix(hostOf(p), m.addressPrefix)
 	m.sh("tc qdisc add dev $0 root tbf rate $1 burst 32k latency 100ms", device, rate)
@@ -127,48 +129,48 @@ func (m *machines) limitIncomingRate(p *process, rate string) (restore func()) {
 }
 
 // hostOf returns the IP address of a process's machine.
-func hostOf(p *process) string {
+func hostOf(p *proctest.Process) string {
 	h, _, _ := net.SplitHostPort(p.HTTP)
 	return h
 }
 
 // copyDisk copies the disk of a stopped process, and returns the directory of the copy.
-func (m *machines) copyDisk(p *process) (dir string) {
+func (m *machines) copyDisk(p *proctest.Process) (dir string) {
 	m.t.Helper()
 	dir = m.t.TempDir()
-	m.sh("cp -a $0/. $1", p.dataDir(), dir)
+	m.sh("cp -a $0/. $1", p.DataDir(), dir)
 	return dir
 }
 
 // replaceDisk replaces the contents of a process's disk with those of dir. If dir is empty, it wipes the disk.
-func (m *machines) replaceDisk(p *process, dir string) {
+func (m *machines) replaceDisk(p *proctest.Process, dir string) {
 	m.t.Helper()
-	m.sh("find $0 -mindepth 1 -delete", p.dataDir())
+	m.sh("find $0 -mindepth 1 -delete", p.DataDir())
 	if dir != "" {
-		m.sh("cp -a $1/. $0", p.dataDir(), dir)
+		m.sh("cp -a $1/. $0", p.DataDir(), dir)
 	}
 }
 
 // fillDisk fills a process's disk until only freeKB kilobytes are free.
-func (m *machines) fillDisk(p *process, freeKB string) {
+func (m *machines) fillDisk(p *proctest.Process, freeKB string) {
 	m.t.Helper()
 	m.sh(`left=$(df -k --output=avail $0 | tail -1); n=$((left - $1))
-		[ $n -le 0 ] || head -c ${n}K /dev/zero >>$0/ballast || true`, p.dataDir(), freeKB)
+		[ $n -le 0 ] || head -c ${n}K /dev/zero >>$0/ballast || true`, p.DataDir(), freeKB)
 }
 
-func (m *machines) freeDisk(p *process) {
+func (m *machines) freeDisk(p *proctest.Process) {
 	m.t.Helper()
-	if err := os.Remove(filepath.Join(p.dataDir(), "ballast")); err != nil {
+	if err := os.Remove(filepath.Join(p.DataDir(), "ballast")); err != nil {
 		m.t.Error(err)
 	}
 }
 
 // delayFsyncs makes each fsync of a running process take longer, until restore is called.
-func (m *machines) delayFsyncs(p *process, delay time.Duration) (restore func()) {
+func (m *machines) delayFsyncs(p *proctest.Process, delay time.Duration) (restore func()) {
 	m.t.Helper()
 	inject := fmt.Sprintf("inject=fsync,fdatasync:delay_enter=%d", delay.Microseconds())
 	tracer := exec.Command("strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fsync,fdatasync", "-e", inject,
-		"-p", strconv.Itoa(p.cmd.Process.Pid))
+		"-p", strconv.Itoa(p.Cmd.Process.Pid))
 	if err := tracer.Start(); err != nil {
 		m.t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -27,14 +28,14 @@ const membersLiveEnv = "MEMBERS_LIVE"
 func TestMembersUnderLoad(t *testing.T) {
 	live := int(numberFromEnvOrSkip(t, membersLiveEnv, "members"))
 	dir, network := t.TempDir(), clitest.RandomLoopbackPrefix()
-	var all []*process
+	var all []*proctest.Process
 	for _, n := range []string{"1", "2", "3", "4", "5"} {
-		all = append(all, newNode(dir, network, n))
+		all = append(all, proctest.NewNode(dir, network, n))
 	}
 	for _, p := range all[:3] {
-		p.startWithCleanup(t)
+		p.StartWithCleanup(t)
 	}
-	startAll(t, all[:3])
+	proctest.StartAll(t, all[:3])
 	t.Setenv("STOCKADE_OPS_URL", "http://"+all[0].Ops)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, all[0].Ops, "/v1/skus/failover", "", map[string]any{"on_hand": 100_000_000})
 	reserveThousands(t, all[0], api.ReserveRequest{SKU: "failover", Quantity: 1, TTLSeconds: 3600}, live/1000)
@@ -42,57 +43,57 @@ func TestMembersUnderLoad(t *testing.T) {
 	m := &membershipLoad{openLoop: newOpenLoop(t, all[:3], all[:3]), t: t}
 	m.runPhase("nothing changes", func() { time.Sleep(failoverWindow) })
 	m.runPhase("one shard becomes six", func() {
-		if r := runCommand(t, "cluster", "split", "--yes"); r.ExitCode != clitest.ExitOK {
+		if r := proctest.RunCommand(t, "cluster", "split", "--yes"); r.ExitCode != clitest.ExitOK {
 			t.Fatal(r.Stderr)
 		}
 		time.Sleep(failoverWindow)
 	})
 	m.runPhase("3 nodes become 5", func() {
 		for _, p := range all[3:] {
-			p.startWithCleanup(t)
-			p.waitUntilReady(t)
+			p.StartWithCleanup(t)
+			p.WaitUntilReady(t)
 		}
 	})
 	m.runPhase("5 nodes become 3", func() {
 		for _, p := range all[3:] {
-			m.runNodeCommand("remove", p.id)
-			p.wait(t)
+			m.runNodeCommand("remove", p.ID)
+			p.Wait(t)
 		}
 	})
 	m.runPhase("a node is replaced", func() {
 		lost := all[2]
-		lost.kill(t)
-		if err := os.RemoveAll(lost.dataDir()); err != nil {
+		lost.Kill(t)
+		if err := os.RemoveAll(lost.DataDir()); err != nil {
 			t.Fatal(err)
 		}
 		await.Eventually(t, "the cluster accepts the replacement", clitest.Timeout, func() error {
-			if r := runCommand(t, "cluster", "replace", lost.id); r.ExitCode != clitest.ExitOK {
+			if r := proctest.RunCommand(t, "cluster", "replace", lost.ID); r.ExitCode != clitest.ExitOK {
 				return fmt.Errorf("%s", r.Stderr)
 			}
 			return nil
 		})
-		lost.startWithCleanup(t)
-		lost.waitUntilReady(t)
+		lost.StartWithCleanup(t)
+		lost.WaitUntilReady(t)
 	})
 	m.runPhase("all nodes are restarted", func() {
 		for _, p := range all[:3] {
-			m.runNodeCommand("drain", p.id)
-			p.signal(t, syscall.SIGTERM)
-			p.wait(t)
-			p.startWithCleanup(t)
-			p.waitUntilReady(t)
-			m.runNodeCommand("undrain", p.id)
+			m.runNodeCommand("drain", p.ID)
+			p.Signal(t, syscall.SIGTERM)
+			p.Wait(t)
+			p.StartWithCleanup(t)
+			p.WaitUntilReady(t)
+			m.runNodeCommand("undrain", p.ID)
 		}
 	})
 	sold := m.stop()
-	if got := reconcileStock(t, all[0].addresses, "failover"); int(got.Reserved) != len(sold)+live {
+	if got := reconcileStock(t, all[0].Addresses, "failover"); int(got.Reserved) != len(sold)+live {
 		t.Errorf("clients created %d reservations, want as many reserved units in %+v", len(sold)+live, got)
 	}
 	t.Log(m.formatTable(sold))
 }
 
 // reserveThousands sends the given number of batches with 1,000 reservations each.
-func reserveThousands(t *testing.T, at *process, single api.ReserveRequest, thousands int) {
+func reserveThousands(t *testing.T, at *proctest.Process, single api.ReserveRequest, thousands int) {
 	t.Helper()
 	for range thousands {
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, at.HTTP, "/v1/reservations/batch", "", batchOfThousand(single))
@@ -150,7 +151,7 @@ func (m *membershipLoad) failureCounts() map[int]int {
 // runNodeCommand runs a "stockade cluster" command for a node, and waits until the change is complete.
 func (m *membershipLoad) runNodeCommand(command, node string) {
 	await.Eventually(m.t, command+" "+node, clitest.Timeout, func() error {
-		if r := runCommand(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.otherRunningNode(node).Ops); r.ExitCode != clitest.ExitOK {
+		if r := proctest.RunCommand(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.otherRunningNode(node).Ops); r.ExitCode != clitest.ExitOK {
 			return fmt.Errorf("%s", r.Stderr)
 		}
 		return nil
@@ -158,8 +159,8 @@ func (m *membershipLoad) runNodeCommand(command, node string) {
 }
 
 // otherRunningNode returns a running node other than the named one.
-func (m *membershipLoad) otherRunningNode(node string) *process {
-	return m.nodes[slices.IndexFunc(m.nodes, func(p *process) bool { return p.id != node && p.isRunning() })]
+func (m *membershipLoad) otherRunningNode(node string) *proctest.Process {
+	return m.nodes[slices.IndexFunc(m.nodes, func(p *proctest.Process) bool { return p.ID != node && p.IsRunning() })]
 }
 
 func (m *membershipLoad) formatTable(sold []purchase) string {

@@ -9,6 +9,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -16,21 +17,21 @@ import (
 // other process.
 func TestMovedNodeIsFound(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
-	router, moved := startRouter(t, "r1", "--join", nodes[0].Gossip), nodes[2]
-	moved.kill(t)
+	nodes := proctest.StartCluster(t)
+	router, moved := proctest.StartRouter(t, "r1", "--join", nodes[0].Gossip), nodes[2]
+	moved.Kill(t)
 	old, _, _ := strings.Cut(moved.Peer, ":")
 	host := clitest.RandomLoopbackPrefix() + "1"
 	for _, p := range nodes { // The other nodes get the new address at their next start.
-		for i := range p.args {
-			p.args[i] = strings.ReplaceAll(p.args[i], old+":", host+":")
+		for i := range p.Args {
+			p.Args[i] = strings.ReplaceAll(p.Args[i], old+":", host+":")
 		}
 	}
-	moved.addresses = addresses{}
-	moved.start(t)
-	moved.waitUntilReady(t)
-	for _, p := range []*process{nodes[0], nodes[1], router} {
-		await.Eventually(t, p.id+" finds the node that moved", clitest.Timeout, func() error {
+	moved.Addresses = proctest.Addresses{}
+	moved.Start(t)
+	moved.WaitUntilReady(t)
+	for _, p := range []*proctest.Process{nodes[0], nodes[1], router} {
+		await.Eventually(t, p.ID+" finds the node that moved", clitest.Timeout, func() error {
 			var c api.Cluster
 			resp, err := apitest.Call(http.MethodGet, p.Ops, "/v1/cluster", "", nil)
 			if err != nil {
@@ -38,7 +39,7 @@ func TestMovedNodeIsFound(t *testing.T) {
 			}
 			resp.Decode(t, &c)
 			for _, n := range c.Nodes {
-				if n.ID == moved.id && n.Alive && n.Peer == moved.Peer && n.HTTP == moved.HTTP {
+				if n.ID == moved.ID && n.Alive && n.Peer == moved.Peer && n.HTTP == moved.HTTP {
 					return nil
 				}
 			}

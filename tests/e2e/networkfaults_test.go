@@ -20,6 +20,7 @@ import (
 	"stockade/internal/sleep"
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -41,16 +42,16 @@ const (
 )
 
 // otherNodes returns all nodes except the given ones.
-func (l *machineFaultRun) otherNodes(except ...*process) []*process {
-	return slices.DeleteFunc(slices.Clone(l.nodes), func(p *process) bool { return slices.Contains(except, p) })
+func (l *machineFaultRun) otherNodes(except ...*proctest.Process) []*proctest.Process {
+	return slices.DeleteFunc(slices.Clone(l.nodes), func(p *proctest.Process) bool { return slices.Contains(except, p) })
 }
 
 // leaderOf waits until a shard has a leader, and returns it.
-func (l *machineFaultRun) leaderOf(shard int) (leader *process) {
+func (l *machineFaultRun) leaderOf(shard int) (leader *proctest.Process) {
 	await.Eventually(l.t, "the shard has a leader", networkFaultTimeout, func() error {
 		leaders := l.readLeaders()
 		for _, p := range l.nodes {
-			if shard < len(leaders) && leaders[shard] == p.id {
+			if shard < len(leaders) && leaders[shard] == p.ID {
 				leader = p
 				return nil
 			}
@@ -84,14 +85,14 @@ func (l *machineFaultRun) cutOffFollower() {
 	all := l.runCheckouts(follower, func() {
 		time.Sleep(healthyPeriod)
 		began = time.Now()
-		l.alerts.recordFault(faultPartitioned, []*process{follower}, func() {
+		l.alerts.recordFault(faultPartitioned, []*proctest.Process{follower}, func() {
 			l.dropTraffic(follower, hostOf(others[0]), hostOf(others[1]), hostOf(l.router))
 			time.Sleep(clientAdaptationTime + measuredPeriod)
 			l.restoreTraffic(follower)
 		})
 	})
 	measured := all.after(began.Add(clientAdaptationTime))
-	l.t.Logf("while %s was cut off: %v", follower.id, all.after(began))
+	l.t.Logf("while %s was cut off: %v", follower.ID, all.after(began))
 	l.t.Logf("without the first %v: %v", clientAdaptationTime, measured)
 	l.expectNoFailures(all)
 	l.expectNodeAvoided(measured, follower)
@@ -100,7 +101,7 @@ func (l *machineFaultRun) cutOffFollower() {
 // losePacketsOfLeader returns a fault in which the link of a leader loses a percentage of its packets in each direction.
 func (l *machineFaultRun) losePacketsOfLeader(percent int) func() {
 	return func() {
-		l.degradeLinkOfLeader(func(ctx context.Context, leader *process) {
+		l.degradeLinkOfLeader(func(ctx context.Context, leader *proctest.Process) {
 			restore := l.losePackets(leader, append(l.otherNodes(leader), l.router), percent)
 			<-ctx.Done()
 			restore()
@@ -111,7 +112,7 @@ func (l *machineFaultRun) losePacketsOfLeader(percent int) func() {
 // flapLinkOfLeader takes the link of a leader down repeatedly, each time for longer than an election.
 func (l *machineFaultRun) flapLinkOfLeader() {
 	const downTime, upTime = 3 * time.Second, 9 * time.Second
-	l.degradeLinkOfLeader(func(ctx context.Context, leader *process) {
+	l.degradeLinkOfLeader(func(ctx context.Context, leader *proctest.Process) {
 		for ctx.Err() == nil {
 			l.dropTraffic(leader)
 			time.Sleep(downTime)
@@ -124,17 +125,17 @@ func (l *machineFaultRun) flapLinkOfLeader() {
 // degradeLinkOfLeader runs degrade for the leader of shard 0, and stops it through its context. The doctor command must
 // name the node, and the clients must stop using it. The other nodes must take over its shards, keep them during the
 // fault, and return shards afterward.
-func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *process)) {
+func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *proctest.Process)) {
 	poor := l.leaderOf(0)
 	checkOthersLead := func() error {
-		if leaders := l.readLeaders(); slices.Contains(leaders, poor.id) || slices.Contains(leaders, "") {
-			return fmt.Errorf("the leaders are %q, want other nodes than %s", leaders, poor.id)
+		if leaders := l.readLeaders(); slices.Contains(leaders, poor.ID) || slices.Contains(leaders, "") {
+			return fmt.Errorf("the leaders are %q, want other nodes than %s", leaders, poor.ID)
 		}
 		return nil
 	}
 	var began, named time.Time
 	var all checkouts
-	l.alerts.recordFault(faultUnreliableLink, []*process{poor}, func() {
+	l.alerts.recordFault(faultUnreliableLink, []*proctest.Process{poor}, func() {
 		ctx, stop := context.WithCancel(l.t.Context())
 		var fault sync.WaitGroup
 		defer fault.Wait()
@@ -143,7 +144,7 @@ func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *pro
 			time.Sleep(healthyPeriod)
 			began = time.Now()
 			fault.Go(func() { degrade(ctx, poor) })
-			l.awaitOutcome("doctor names "+poor.id, began, func() error { return l.checkDoctorNames(poor) })
+			l.awaitOutcome("doctor names "+poor.ID, began, func() error { return l.checkDoctorNames(poor) })
 			named = time.Now()
 			l.awaitOutcome("other nodes lead all shards", began, checkOthersLead)
 			time.Sleep(max(time.Until(began.Add(linkAdaptationTime)), 0) + measuredPeriod)
@@ -159,9 +160,9 @@ func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *pro
 	l.expectNodeAvoided(all.after(named.Add(measuredPeriod/2)), poor)
 	ended := time.Now()
 	l.awaitOutcome("all links are good", ended, l.checkLinksAreGood)
-	l.alerts.recordFaultSince(named, faultReportedLink, []*process{poor})
-	l.awaitOutcome(poor.id+" leads again", ended, func() error {
-		if leaders := l.readLeaders(); !slices.Contains(leaders, poor.id) {
+	l.alerts.recordFaultSince(named, faultReportedLink, []*proctest.Process{poor})
+	l.awaitOutcome(poor.ID+" leads again", ended, func() error {
+		if leaders := l.readLeaders(); !slices.Contains(leaders, poor.ID) {
 			return fmt.Errorf("the leaders are %q", leaders)
 		}
 		return nil
@@ -169,11 +170,11 @@ func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *pro
 }
 
 // checkDoctorNames returns an error unless the doctor command reports a poor link for exactly the given node.
-func (l *machineFaultRun) checkDoctorNames(poor *process) error {
+func (l *machineFaultRun) checkDoctorNames(poor *proctest.Process) error {
 	asked := l.otherNodes(poor)[0]
-	r := runCommand(l.t, "doctor", "--ops-url", "https://"+asked.Ops, "--certs", filepath.Join(l.certsDir, asked.id))
-	if !strings.Contains(strings.Join(strings.Fields(r.Stdout), " "), "network link of node "+poor.id+" ") {
-		return fmt.Errorf("doctor does not name %s:\n%s%s", poor.id, r.Stdout, r.Stderr)
+	r := proctest.RunCommand(l.t, "doctor", "--ops-url", "https://"+asked.Ops, "--certs", filepath.Join(l.certsDir, asked.ID))
+	if !strings.Contains(strings.Join(strings.Fields(r.Stdout), " "), "network link of node "+poor.ID+" ") {
+		return fmt.Errorf("doctor does not name %s:\n%s%s", poor.ID, r.Stdout, r.Stderr)
 	}
 	return nil
 }
@@ -228,13 +229,13 @@ func (l *machineFaultRun) forgetWebhookConnection() {
 	}
 
 	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: receiver.Certificate().Raw})
-	exporter := &process{id: "webhook-exporter", dir: l.t.TempDir(), command: []string{
+	exporter := &proctest.Process{ID: "webhook-exporter", Dir: l.t.TempDir(), Command: []string{
 		"env", "SSL_CERT_FILE=" + testfile.Write(l.t, "receiver.crt", string(certificate)),
-		currentBinary(l.t), "events", "--target", l.router.HTTP, "--to", receiver.URL,
+		proctest.CurrentBinary(l.t), "events", "--target", l.router.HTTP, "--to", receiver.URL,
 		"--secrets", testfile.Write(l.t, "secrets", client.NewWebhookSecret()), "--state", filepath.Join(l.t.TempDir(), "state"),
 	}}
-	exporter.startWithCleanup(l.t)
-	defer exporter.kill(l.t)
+	exporter.StartWithCleanup(l.t)
+	defer exporter.Kill(l.t)
 	l.awaitOutcome("webhooks arrive", time.Now(), checkNewConnection)
 	time.Sleep(healthyPeriod)
 
@@ -251,20 +252,20 @@ func (l *machineFaultRun) forgetWebhookConnection() {
 func (l *machineFaultRun) loseLeaderDuringSnapshot() {
 	const transferRate = "4mbit"
 	follower, _, _ := l.shuffledNodes()
-	l.alerts.recordFault(faultDown, []*process{follower}, func() {
-		follower.kill(l.t)
+	l.alerts.recordFault(faultDown, []*proctest.Process{follower}, func() {
+		follower.Kill(l.t)
 		l.outgrowLogs(l.otherNodes(follower))
 	})
 	var began time.Time
 	all := l.runCheckouts(l.otherNodes(follower)[0], func() {
-		var leader *process
+		var leader *proctest.Process
 		restoreRate := l.limitIncomingRate(follower, transferRate)
-		l.alerts.recordFault(faultDown, []*process{follower}, func() {
-			var leaders []*process
-			for shard := range activeShardCount {
+		l.alerts.recordFault(faultDown, []*proctest.Process{follower}, func() {
+			var leaders []*proctest.Process
+			for shard := range proctest.ActiveShardCount {
 				leaders = append(leaders, l.leaderOf(shard))
 			}
-			follower.start(l.t)
+			follower.Start(l.t)
 			leader = leaders[l.waitForIncomingSnapshot(follower)]
 		})
 		began = time.Now()
@@ -273,14 +274,14 @@ func (l *machineFaultRun) loseLeaderDuringSnapshot() {
 			time.Sleep(measuredPeriod)
 		})
 	})
-	follower.waitUntilReady(l.t)
+	follower.WaitUntilReady(l.t)
 	l.t.Logf("after the leader was lost: %v", all.after(began))
 	l.expectNoFailures(all.after(began))
 }
 
 // outgrowLogs waits until one of the given nodes has dropped log entries that a stopped node needs. It first adds
 // reservations, so that the snapshots are large enough to interrupt.
-func (l *machineFaultRun) outgrowLogs(nodes []*process) {
+func (l *machineFaultRun) outgrowLogs(nodes []*proctest.Process) {
 	const batches, batchSize = 15, 1000
 	reservations := slices.Repeat([]map[string]any{{"sku": checkoutSKU, "quantity": 1, "reference": strings.Repeat("r", 250)}}, batchSize)
 	time.Sleep(healthyPeriod) // The shards of the stopped node need new leaders.
@@ -291,7 +292,7 @@ func (l *machineFaultRun) outgrowLogs(nodes []*process) {
 	}
 	countAttempts := func() (count int) {
 		for _, p := range nodes {
-			count += strings.Count(testfile.Read(l.t, filepath.Join(p.dir, p.id+".log")), "failed to install snapshot")
+			count += strings.Count(testfile.Read(l.t, filepath.Join(p.Dir, p.ID+".log")), "failed to install snapshot")
 		}
 		return count
 	}
@@ -305,9 +306,9 @@ func (l *machineFaultRun) outgrowLogs(nodes []*process) {
 }
 
 // waitForIncomingSnapshot waits until a node has an unfinished snapshot, and returns the shard.
-func (l *machineFaultRun) waitForIncomingSnapshot(p *process) (shard int) {
+func (l *machineFaultRun) waitForIncomingSnapshot(p *proctest.Process) (shard int) {
 	await.Eventually(l.t, "the node receives a snapshot", networkFaultTimeout, func() error {
-		unfinished, err := filepath.Glob(filepath.Join(p.dataDir(), "shards", "*", "snapshots", "*.tmp"))
+		unfinished, err := filepath.Glob(filepath.Join(p.DataDir(), "shards", "*", "snapshots", "*.tmp"))
 		if len(unfinished) == 0 {
 			return errors.Join(errors.New("there is no unfinished snapshot"), err)
 		}

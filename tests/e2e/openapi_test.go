@@ -21,6 +21,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/openapitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/shard"
 )
@@ -29,7 +30,7 @@ import (
 // the cluster serves.
 type openAPIChecker struct {
 	t            *testing.T
-	node         *process
+	node         *proctest.Process
 	doc          *openapitest.Document
 	statusCounts map[string]map[int]int // responses by operation and status
 	secondID     string                 // replaces {id} if that is the second parameter of a path
@@ -112,7 +113,7 @@ func (c *openAPIChecker) reserve(body string) string {
 // checks the responses against that document.
 func TestResponsesMatchOpenAPI(t *testing.T) {
 	t.Parallel()
-	c := &openAPIChecker{t: t, node: startCluster(t)[0], statusCounts: make(map[string]map[int]int)}
+	c := &openAPIChecker{t: t, node: proctest.StartCluster(t)[0], statusCounts: make(map[string]map[int]int)}
 	doc, err := openapitest.Parse(apitest.MustCall(t, http.StatusOK, http.MethodGet, c.node.Ops, "/openapi.json", "", nil).Body)
 	if err != nil {
 		t.Fatal(err)
@@ -218,7 +219,7 @@ func (c *openAPIChecker) checkBackupAndRestore() {
 	c.expect(400, "backup-damaged", restore, "", content[1:])
 	c.expect(409, "cluster-in-use", restore, "", content)
 	shards := strconv.Itoa(shard.DefaultShards)
-	c.node = startDev(c.t, "--nodes", "1", "--shards", shards, "--seed", "none")
+	c.node = proctest.StartDev(c.t, "--nodes", "1", "--shards", shards, "--seed", "none")
 	c.expect(202, "", "POST /v1/cluster/split", "", "")
 	c.expect(200, "", restore, "", content)
 }

@@ -14,6 +14,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -95,8 +96,8 @@ func TestOperations(t *testing.T) {
 		t:             t,
 		root:          t.TempDir(),
 		addressPrefix: clitest.RandomLoopbackPrefix(),
-		env:           append(os.Environ(), "PATH="+filepath.Dir(currentBinary(t))+":"+os.Getenv("PATH")),
-		services:      make(map[string]*process),
+		env:           append(os.Environ(), "PATH="+filepath.Dir(proctest.CurrentBinary(t))+":"+os.Getenv("PATH")),
+		services:      make(map[string]*proctest.Process),
 	}
 	for _, line := range operationsCommands(t) {
 		o.runLine(line)
@@ -105,12 +106,12 @@ func TestOperations(t *testing.T) {
 		t.Errorf("found %d services and %d other commands, want 6 and at least 12; have the pages changed?", len(o.services), o.commandsRun)
 	}
 	for _, p := range o.services {
-		if !p.isRunning() { // The node was removed.
+		if !p.IsRunning() { // The node was removed.
 			continue
 		}
-		await.Eventually(t, p.id+" has reloaded the single gossip key", clitest.Timeout, func() error {
-			if !strings.Contains(p.logTail(), "keys=1 ") {
-				return errors.New(p.logTail())
+		await.Eventually(t, p.ID+" has reloaded the single gossip key", clitest.Timeout, func() error {
+			if !strings.Contains(p.LogTail(), "keys=1 ") {
+				return errors.New(p.LogTail())
 			}
 			return nil
 		})
@@ -124,7 +125,7 @@ type operator struct {
 	addressPrefix string   // replaces "10.0.0."
 	env           []string // the environment of the operator's shell, which services do not inherit
 	machine       string   // the machine on which commands run
-	services      map[string]*process
+	services      map[string]*proctest.Process
 	commandsRun   int
 }
 
@@ -168,8 +169,8 @@ func (o *operator) localize(command string) string {
 // startService runs a node or router in the background, as the service of the current machine.
 func (o *operator) startService(command string) {
 	o.t.Helper()
-	p := &process{id: o.machine, dir: filepath.Join(o.root, "at", o.machine), args: strings.Fields(command)[1:]}
-	p.startWithCleanup(o.t)
+	p := &proctest.Process{ID: o.machine, Dir: filepath.Join(o.root, "at", o.machine), Args: strings.Fields(command)[1:]}
+	p.StartWithCleanup(o.t)
 	o.services[o.machine] = p
 }
 
@@ -183,7 +184,7 @@ func (o *operator) runBackupService() {
 		o.t.Fatal(err)
 	}
 	args := strings.Fields(o.localize(command))[1:]
-	if out, err := exec.Command(currentBinary(o.t), args...).CombinedOutput(); err != nil {
+	if out, err := exec.Command(proctest.CurrentBinary(o.t), args...).CombinedOutput(); err != nil {
 		o.t.Fatalf("the backup service failed: %v: %s", err, out)
 	}
 }
@@ -193,18 +194,18 @@ func (o *operator) systemctl(args []string) {
 	p := o.services[o.machine]
 	switch args[0] {
 	case "restart":
-		p.signal(o.t, syscall.SIGTERM)
-		if code := p.wait(o.t); code != 0 {
-			o.t.Errorf("%s exited with code %d after SIGTERM, want 0", p.id, code)
+		p.Signal(o.t, syscall.SIGTERM)
+		if code := p.Wait(o.t); code != 0 {
+			o.t.Errorf("%s exited with code %d after SIGTERM, want 0", p.ID, code)
 		}
-		p.start(o.t)
+		p.Start(o.t)
 	case "stop":
-		p.signal(o.t, syscall.SIGTERM)
-		p.wait(o.t)
+		p.Signal(o.t, syscall.SIGTERM)
+		p.Wait(o.t)
 	case "kill":
-		p.kill(o.t)
+		p.Kill(o.t)
 	case "start":
-		p.start(o.t)
+		p.Start(o.t)
 	default:
 		o.t.Fatalf("the test does not support systemctl %v", args)
 	}

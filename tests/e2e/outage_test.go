@@ -15,6 +15,8 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/stubrouter"
 )
 
 // lastingOutageTimeout is the time after which buyers who still wait count as never served. Recovery normally takes
@@ -42,7 +44,7 @@ func testBurstAtSlowRouters(t *testing.T) {
 		latency  = 400 * time.Millisecond
 		capacity = int(routerSlots * time.Second / latency) // requests per second
 	)
-	routers, authority := startStubRouters(t, func(w http.ResponseWriter, r *http.Request) {
+	routers, authority := stubrouter.Start(t, func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		select {
 		case <-time.After(latency):
@@ -70,11 +72,11 @@ func testBurstAtSlowRouters(t *testing.T) {
 // testAllNodesDown stops all nodes for half a minute while buyers keep arriving, at two routers that have a tenth of a
 // core each. A buyer whose request fails retries after a second, so thousands are waiting when the nodes return.
 func testAllNodesDown(t *testing.T) {
-	nodes := newNodes(t.TempDir())
+	nodes := proctest.NewNodes(t.TempDir())
 	for _, p := range nodes {
-		p.startWithCleanup(t)
+		p.StartWithCleanup(t)
 	}
-	startAll(t, nodes)
+	proctest.StartAll(t, nodes)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/outage", "", map[string]any{"on_hand": 1_000_000})
 	routers, authority := startTLSRouters(t, nodes[0])
 	s := startBuyerLoad(t, clitest.RandomLoopbackPrefix()+"1", authority, routers, "outage", 100)
@@ -85,10 +87,10 @@ func testAllNodesDown(t *testing.T) {
 	}
 	time.Sleep(5 * time.Second)
 	for _, p := range nodes {
-		p.kill(t)
+		p.Kill(t)
 	}
 	time.Sleep(30 * time.Second)
-	startAll(t, nodes)
+	proctest.StartAll(t, nodes)
 	waiting := s.waiting.Load()
 	took, err := s.waitUntilServed()
 	t.Logf("%d buyers waited, and were served after %v", waiting, took)
@@ -98,11 +100,11 @@ func testAllNodesDown(t *testing.T) {
 }
 
 // throttle lets a process run for a tenth of the time.
-func throttle(ctx context.Context, p *process) {
+func throttle(ctx context.Context, p *proctest.Process) {
 	for ctx.Err() == nil {
-		_ = p.cmd.Process.Signal(syscall.SIGSTOP)
+		_ = p.Cmd.Process.Signal(syscall.SIGSTOP)
 		time.Sleep(90 * time.Millisecond)
-		_ = p.cmd.Process.Signal(syscall.SIGCONT)
+		_ = p.Cmd.Process.Signal(syscall.SIGCONT)
 		time.Sleep(10 * time.Millisecond)
 	}
 }
@@ -119,7 +121,7 @@ type buyerLoad struct {
 }
 
 // startBuyerLoad starts HAProxy on a host, and sends the given number of buyers per second through it.
-func startBuyerLoad(t *testing.T, host, authority string, routers []*process, sku string, rate int) *buyerLoad {
+func startBuyerLoad(t *testing.T, host, authority string, routers []*proctest.Process, sku string, rate int) *buyerLoad {
 	t.Helper()
 	s := newBuyerLoad(t, startHAProxy(t, host, authority, routers), sku, longBuyerTimeout)
 	s.startArrivals(t, "shop-", atRate(rate))

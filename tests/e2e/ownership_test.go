@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/shard/cluster/clusterconfig"
 )
 
@@ -23,24 +24,24 @@ func TestFileOwnedByRoot(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	p, at := &process{id: "a", dir: dir}, clitest.RandomLoopbackPrefix()+"1"
-	p.args = []string{"node", "--id", "a", "--initial-cluster", "a=" + at + ":8402", "--http", at + ":8400", "--ops", at + ":8401", "--data-dir", p.dataDir()}
-	p.startWithCleanup(t)
-	p.waitUntilReady(t)
-	p.signal(t, syscall.SIGTERM)
-	p.wait(t)
-	f := shellDir{t: t, dir: p.dir}
-	f.run("cp "+currentBinary(t)+" stockade && chown -R nobody . && chown root data/journal/votes.db", nil)
-	p.program = filepath.Join(dir, "stockade")
-	p.commandPrefix = []string{"setpriv", "--reuid", "nobody", "--clear-groups"}
-	p.start(t)
-	code := p.wait(t)
-	log := p.logTail()
+	p, at := &proctest.Process{ID: "a", Dir: dir}, clitest.RandomLoopbackPrefix()+"1"
+	p.Args = []string{"node", "--id", "a", "--initial-cluster", "a=" + at + ":8402", "--http", at + ":8400", "--ops", at + ":8401", "--data-dir", p.DataDir()}
+	p.StartWithCleanup(t)
+	p.WaitUntilReady(t)
+	p.Signal(t, syscall.SIGTERM)
+	p.Wait(t)
+	f := proctest.ShellDir{T: t, Dir: p.Dir}
+	f.Run("cp "+proctest.CurrentBinary(t)+" stockade && chown -R nobody . && chown root data/journal/votes.db", nil)
+	p.Program = filepath.Join(dir, "stockade")
+	p.CommandPrefix = []string{"setpriv", "--reuid", "nobody", "--clear-groups"}
+	p.Start(t)
+	code := p.Wait(t)
+	log := p.LogTail()
 	if code != clitest.ExitError || !strings.Contains(log, "belongs to root") ||
 		!strings.Contains(log, "chown -R nobody") || strings.Contains(log, "move the") {
 		t.Errorf("the node exited with code %d, want code 1 and advice to run chown: %s", code, log)
 	}
-	if fault := clusterconfig.LoadFault(p.dataDir()); fault != nil {
+	if fault := clusterconfig.LoadFault(p.DataDir()); fault != nil {
 		t.Errorf("the node recorded the fault %+v, want none", fault)
 	}
 }

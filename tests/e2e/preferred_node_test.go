@@ -9,6 +9,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -18,7 +19,7 @@ func TestNodeNamesPreferredNode(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	dev := startDev(t, "--nodes", "1", "--in-use", "1")
+	dev := proctest.StartDev(t, "--nodes", "1", "--in-use", "1")
 	// If its start has made the node busy, the node needs half a minute of low load.
 	await.Eventually(t, "the node prefers itself", time.Minute+clitest.Timeout, func() error {
 		// A slow response names no node. This request is invalid, so it does not wait for the disk.

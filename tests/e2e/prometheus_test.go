@@ -24,6 +24,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/client"
 	"stockade/shard/cluster/clusterconfig"
@@ -48,7 +49,7 @@ func TestPrometheusFiles(t *testing.T) {
 // then injects the faults that must trigger alerts, from a restarting router to the loss of all nodes.
 func TestPrometheus(t *testing.T) {
 	numberFromEnvOrSkip(t, "ALERTS", "alerts")
-	w := startMonitoredCluster(t, newNodes(t.TempDir(), monitoredNodeArgs...), "")
+	w := startMonitoredCluster(t, proctest.NewNodes(t.TempDir(), monitoredNodeArgs...), "")
 	for _, step := range []struct {
 		name string
 		do   func(*testing.T)
@@ -82,8 +83,8 @@ func writeKubernetesJobConfig(t *testing.T) string {
 // without TLS, such as those of the router.
 type monitoredCluster struct {
 	*prometheusServer
-	nodes        []*process
-	router       *process
+	nodes        []*proctest.Process
+	router       *proctest.Process
 	exporterAddr string // The address at which Prometheus scrapes the exporter.
 	exporter     *exec.Cmd
 	certsDir     string
@@ -95,27 +96,27 @@ var monitoredNodeArgs = []string{"--accept-plain", "--in-use", "6"}
 
 // startMonitoredCluster starts the nodes, a router and Prometheus. extraTargets is YAML with more scrape targets.
 // The optional times are pairs of old and new text that take precedence over shortenedTimes.
-func startMonitoredCluster(t *testing.T, nodes []*process, extraTargets string, times ...string) *monitoredCluster {
+func startMonitoredCluster(t *testing.T, nodes []*proctest.Process, extraTargets string, times ...string) *monitoredCluster {
 	t.Helper()
 	w := &monitoredCluster{nodes: nodes, certsDir: t.TempDir()}
 	createCertificates(t, w.certsDir, w.nodes)
 	for _, p := range w.nodes {
-		p.args = append(p.args, "--certs", filepath.Join(w.certsDir, p.id))
-		p.startWithCleanup(t)
+		p.Args = append(p.Args, "--certs", filepath.Join(w.certsDir, p.ID))
+		p.StartWithCleanup(t)
 	}
-	startAll(t, w.nodes)
+	proctest.StartAll(t, w.nodes)
 	host := clitest.RandomLoopbackPrefix() + "1" // The address must stay the same across restarts.
-	w.router = startRouter(t, "r1", "--http", host+":8400", "--ops", host+":8401",
-		"--initial-cluster", w.nodes[0].args[slices.Index(w.nodes[0].args, "--initial-cluster")+1])
+	w.router = proctest.StartRouter(t, "r1", "--http", host+":8400", "--ops", host+":8401",
+		"--initial-cluster", w.nodes[0].Args[slices.Index(w.nodes[0].Args, "--initial-cluster")+1])
 	tls, err := certs.ClientTLSConfig(filepath.Join(w.certsDir, "n1"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	w.client = &http.Client{Transport: &http.Transport{TLSClientConfig: tls}, Timeout: clitest.Timeout}
 	w.exporterAddr = host + ":9100"
-	w.exporter = exec.Command(currentBinary(t), "events", "--to", filepath.Join(t.TempDir(), "events.jsonl"),
+	w.exporter = exec.Command(proctest.CurrentBinary(t), "events", "--to", filepath.Join(t.TempDir(), "events.jsonl"),
 		"--target", w.nodes[0].HTTP, "--metrics", w.exporterAddr)
-	startServer(t, w.exporter, w.exporterAddr, "/metrics")
+	proctest.StartServer(t, w.exporter, w.exporterAddr, "/metrics")
 	w.prometheusServer = startPrometheus(t, map[string]string{
 		"exporters.yml": fmt.Sprintf("- targets: [%q]\n", w.exporterAddr),
 		"ca.crt":        testfile.Read(t, filepath.Join(w.certsDir, "ca.crt")),
@@ -129,7 +130,7 @@ func startMonitoredCluster(t *testing.T, nodes []*process, extraTargets string, 
 // runAdminCommand runs a stockade command against the first node, and returns its standard output.
 func (w *monitoredCluster) runAdminCommand(t *testing.T, args ...string) string {
 	t.Helper()
-	r := runCommand(t, append(args, "--ops-url", "https://"+w.nodes[0].Ops, "--certs", filepath.Join(w.certsDir, "n1"))...)
+	r := proctest.RunCommand(t, append(args, "--ops-url", "https://"+w.nodes[0].Ops, "--certs", filepath.Join(w.certsDir, "n1"))...)
 	if r.ExitCode != clitest.ExitOK {
 		t.Errorf("the command %v failed: %s%s", args, r.Stdout, r.Stderr)
 	}
@@ -153,7 +154,7 @@ func (w *monitoredCluster) checkHealthySale(t *testing.T) {
 	}
 	sold := reserveWithClient(t, client.Config{Nodes: addrs, FixedNodes: true}, "sale", func(sold *atomic.Int64) {
 		for _, p := range append(slices.Clone(w.nodes), w.router) {
-			p.restart(t)
+			p.Restart(t)
 			w.waitForValue(t, `max(stockade_failure_tolerance)`, "1")
 		}
 		waitForReservations(t, sold, stock)
@@ -189,9 +190,9 @@ func (w *monitoredCluster) checkExporterDownAlert(t *testing.T) {
 
 func (w *monitoredCluster) checkRouterRestartAlert(t *testing.T) {
 	for i := range 4 {
-		w.router.kill(t)
-		w.router.start(t)
-		w.router.waitUntilReady(t)
+		w.router.Kill(t)
+		w.router.Start(t)
+		w.router.WaitUntilReady(t)
 		w.waitForValue(t, fmt.Sprintf(`changes(process_start_time_seconds{instance=%q}[1m]) > %d`, w.router.Ops, i), "")
 	}
 	w.waitForAlert(t, "StockadeRestarts", fmt.Sprintf("instance=%q", w.router.Ops))
@@ -200,25 +201,25 @@ func (w *monitoredCluster) checkRouterRestartAlert(t *testing.T) {
 // checkRouterCutOffAlerts makes the nodes require certificates, which locks the router out.
 func (w *monitoredCluster) checkRouterCutOffAlerts(t *testing.T) {
 	for _, p := range w.nodes {
-		i := slices.Index(p.args, "--accept-plain")
-		p.args = slices.Delete(p.args, i, i+1)
-		p.restart(t)
+		i := slices.Index(p.Args, "--accept-plain")
+		p.Args = slices.Delete(p.Args, i, i+1)
+		p.Restart(t)
 	}
 	w.waitForAlert(t, "StockadeCutOff", fmt.Sprintf("instance=%q", w.router.Ops))
 	w.waitForAlert(t, "StockadeShardWithoutLeader", `shard="0"`) // There is no other router.
-	w.router.kill(t)
+	w.router.Kill(t)
 }
 
 // checkDamagedNodeAlerts corrupts the write-ahead log of a node. The node must not start, and its alert must fire,
 // until the log is moved away.
 func (w *monitoredCluster) checkDamagedNodeAlerts(t *testing.T) {
 	p := w.nodes[2]
-	p.signal(t, syscall.SIGTERM)
-	p.wait(t)
-	journal := filepath.Join(p.dataDir(), clusterconfig.WALDir)
+	p.Signal(t, syscall.SIGTERM)
+	p.Wait(t)
+	journal := filepath.Join(p.DataDir(), clusterconfig.WALDir)
 	corruptFile(t, filepath.Join(journal, "000001.log"), 4096)
-	p.start(t)
-	if p.wait(t) == clitest.ExitOK {
+	p.Start(t)
+	if p.Wait(t) == clitest.ExitOK {
 		t.Error("the node exited with code 0 despite a damaged log, want an error")
 	}
 	w.waitForAlert(t, "StockadeNodeDamaged", `node="n3"`)
@@ -231,8 +232,8 @@ func (w *monitoredCluster) checkDamagedNodeAlerts(t *testing.T) {
 	if err := os.Rename(journal, journal+"-damaged"); err != nil {
 		t.Fatal(err)
 	}
-	p.start(t)
-	p.waitUntilReady(t)
+	p.Start(t)
+	p.WaitUntilReady(t)
 	w.waitForValue(t, `count(ALERTS{alertname="StockadeNodeDamaged"}) or vector(0)`, "0")
 	w.waitForValue(t, `count(count_over_time(ALERTS{alertname="StockadeInvariantViolated"}[10m])) or vector(0)`, "0")
 }
@@ -260,15 +261,15 @@ func corruptFile(t *testing.T, path string, offset int64) {
 }
 
 func (w *monitoredCluster) checkOutageAlerts(t *testing.T) {
-	w.nodes[1].kill(t)
-	w.nodes[2].kill(t)
+	w.nodes[1].Kill(t)
+	w.nodes[2].Kill(t)
 	w.withFailingRequests(t, func() {
 		w.waitForAlert(t, "StockadeShardWithoutLeader", `shard="0"`)
 		for _, alert := range []string{"StockadeErrorsNow", "StockadeErrorBudgetBurnsFast", "StockadeErrorBudgetBurnsSlowly"} {
 			w.waitForAlert(t, alert, "")
 		}
 	})
-	w.nodes[0].kill(t)
+	w.nodes[0].Kill(t)
 	w.waitForAlert(t, "StockadeShardWithoutLeader", `shard=""`) // The alert covers all shards.
 	w.waitForAlert(t, "StockadeBackupOld", "")
 }
@@ -390,7 +391,7 @@ func startPrometheus(t *testing.T, files map[string]string, times *strings.Repla
 	p := &prometheusServer{addr: clitest.RandomLoopbackPrefix() + "1:8490"}
 	cmd := exec.Command("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data", "--web.listen-address="+p.addr, "--log.level=warn")
 	cmd.Dir = dir
-	startServer(t, cmd, p.addr, "/-/ready")
+	proctest.StartServer(t, cmd, p.addr, "/-/ready")
 	return p
 }
 

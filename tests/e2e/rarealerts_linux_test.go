@@ -24,6 +24,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
 	"stockade/router/diagnose"
@@ -37,8 +38,8 @@ func TestRareAlerts(t *testing.T) {
 	dir, sink := t.TempDir(), clitest.RandomLoopbackPrefix()+"1:9100"
 	binary := buildBinaryWithFaults(t)
 	for _, n := range []string{"1", "2", "3", "4", "5"} {
-		node := newNode(dir, r.addressPrefix, n, slices.Concat(monitoredNodeArgs, []string{"--snapshot-entries", "100"})...)
-		node.program = binary
+		node := proctest.NewNode(dir, r.addressPrefix, n, slices.Concat(monitoredNodeArgs, []string{"--snapshot-entries", "100"})...)
+		node.Program = binary
 		r.allNodes = append(r.allNodes, node)
 	}
 	r.monitoredCluster = startMonitoredCluster(t, r.allNodes[:3], fmt.Sprintf("- targets: [%q]\n  labels: {__scheme__: http}\n- targets: [%q, %q]\n",
@@ -83,7 +84,7 @@ func TestRareAlerts(t *testing.T) {
 type rareAlertsCluster struct {
 	*monitoredCluster
 	*machines
-	allNodes []*process
+	allNodes []*proctest.Process
 }
 
 func (r *rareAlertsCluster) checkClockSkewAlert(t *testing.T) {
@@ -100,8 +101,8 @@ func (r *rareAlertsCluster) checkPanicAlert(t *testing.T) {
 }
 
 func (r *rareAlertsCluster) checkFollowerBehindAlert(t *testing.T) {
-	r.nodes[2].signal(t, syscall.SIGSTOP)
-	defer r.nodes[2].signal(t, syscall.SIGCONT)
+	r.nodes[2].Signal(t, syscall.SIGSTOP)
+	defer r.nodes[2].Signal(t, syscall.SIGCONT)
 	r.waitForAlert(t, "StockadeFollowerBehind", `peer="n3"`)
 }
 
@@ -119,11 +120,11 @@ func (r *rareAlertsCluster) checkDiskFullAlert(t *testing.T) {
 	p := r.nodes[2]
 	redirectFunction(t, p, platform.SyncData, "faultDiskFull") // The redirection ends with the process.
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, r.nodes[0].Ops, "/v1/skus/full", "", map[string]any{"on_hand": 1})
-	p.wait(t)
+	p.Wait(t)
 	r.waitForAlert(t, "StockadeDiskFull", `node="n3"`)
 	r.waitForValue(t, `count(ALERTS{alertname="StockadeNodeDamaged"}) or vector(0)`, "0")
-	p.start(t)
-	p.waitUntilReady(t)
+	p.Start(t)
+	p.WaitUntilReady(t)
 	r.waitForValue(t, `count(ALERTS{alertname="StockadeDiskFull"}) or vector(0)`, "0")
 }
 
@@ -145,8 +146,8 @@ func (r *rareAlertsCluster) checkSlowDiskAlerts(t *testing.T) {
 func (r *rareAlertsCluster) checkLostShardStrandsNoStock(t *testing.T) {
 	createCertificates(t, r.monitoredCluster.certsDir, r.allNodes[3:])
 	for _, p := range r.allNodes[3:] {
-		p.args = append(p.args, "--certs", filepath.Join(r.monitoredCluster.certsDir, p.id))
-		p.startWithCleanup(t)
+		p.Args = append(p.Args, "--certs", filepath.Join(r.monitoredCluster.certsDir, p.ID))
+		p.StartWithCleanup(t)
 	}
 	var c api.Cluster
 	await.Eventually(t, "all five nodes have their replicas", 2*clitest.Timeout, func() error {
@@ -158,11 +159,11 @@ func (r *rareAlertsCluster) checkLostShardStrandsNoStock(t *testing.T) {
 	})
 	lost := diagnose.ActiveShards(&c)[0].Voters[:2]
 	for _, p := range r.allNodes {
-		if slices.Contains(lost, p.id) {
-			p.kill(t)
+		if slices.Contains(lost, p.ID) {
+			p.Kill(t)
 		}
 	}
-	left := r.nodes[slices.IndexFunc(r.nodes, func(p *process) bool { return !slices.Contains(lost, p.id) })]
+	left := r.nodes[slices.IndexFunc(r.nodes, func(p *proctest.Process) bool { return !slices.Contains(lost, p.ID) })]
 	for i := range 12 { // The anchor shard sends each pause to all other shards.
 		go func() {
 			sku := fmt.Sprint("/v1/skus/new-", i)
@@ -204,7 +205,7 @@ func startStalledSink(t *testing.T, w *monitoredCluster, metrics string) {
 		t.Fatal(err)
 	}
 	const foreignCursor = "AQAAAAA" // The exporter finds a gap as soon as it starts.
-	startServer(t, exec.Command(currentBinary(t), "events", "--to", "http://"+clitest.RandomLoopbackPrefix()+"1:1/stock", "--secrets", secrets,
+	proctest.StartServer(t, exec.Command(proctest.CurrentBinary(t), "events", "--to", "http://"+clitest.RandomLoopbackPrefix()+"1:1/stock", "--secrets", secrets,
 		"--state", filepath.Join(dir, "state"), "--after", foreignCursor, "--target", w.nodes[0].HTTP, "--metrics", metrics), metrics, "/metrics")
 }
 

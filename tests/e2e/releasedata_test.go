@@ -10,6 +10,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -20,11 +21,11 @@ func TestDataFromFirstRelease(t *testing.T) {
 	old := firstRelease.binaryPath(t)
 	t.Parallel()
 	dir := t.TempDir()
-	early, late := startSingleNode(t, dir, "early", old), startSingleNode(t, dir, "late", old)
+	early, late := proctest.StartSingleNode(t, dir, "early", old), proctest.StartSingleNode(t, dir, "late", old)
 	receipt, receiptNeighbor := sellOne(t, early)
 	purged, neighbor := sellOne(t, late)
-	early.stop(t)
-	early.startVersion(t, "")
+	early.Stop(t)
+	early.StartVersion(t, "")
 	finishUpgrade(t, early)
 	apitest.ReserveOne(t, early.HTTP, "drop", "next") // Receipts start with the next log entry of the shard.
 
@@ -34,19 +35,19 @@ func TestDataFromFirstRelease(t *testing.T) {
 	if out, err := exec.Command(old, "backup", "--to", backup, "--ops-url", "http://"+late.Ops).CombinedOutput(); err != nil {
 		t.Fatalf("the backup with the first release failed: %v: %s", err, out)
 	}
-	late.stop(t)
-	runCommand(t, "cluster", "recover", filepath.Join(late.dataDir(), "n1"), "--to", recovered, "--give-up").ExpectCodeAndStderr(t, clitest.ExitOK)
-	late.startVersion(t, "")
+	late.Stop(t)
+	proctest.RunCommand(t, "cluster", "recover", filepath.Join(late.DataDir(), "n1"), "--to", recovered, "--give-up").ExpectCodeAndStderr(t, clitest.ExitOK)
+	late.StartVersion(t, "")
 	finishUpgrade(t, late)
-	all := []*process{late}
+	all := []*proctest.Process{late}
 	for _, file := range []string{backup, recovered} {
-		p := startSingleNode(t, dir, "new "+filepath.Base(file), "")
-		runCommand(t, "restore", "--yes", file, "--ops-url", "http://"+p.Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
+		p := proctest.StartSingleNode(t, dir, "new "+filepath.Base(file), "")
+		proctest.RunCommand(t, "restore", "--yes", file, "--ops-url", "http://"+p.Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
 		all = append(all, p)
 	}
 	for _, p := range all {
 		if again := apitest.ReserveOne(t, p.HTTP, "drop", "held").ID; again != held {
-			t.Errorf("%s: the key created reservation %s, but its retry returned %s", p.id, held, again)
+			t.Errorf("%s: the key created reservation %s, but its retry returned %s", p.ID, held, again)
 		}
 		expectReturnStatus(t, p, purged, "", http.StatusNotFound)
 		expectReturnStatus(t, p, purged, "one", http.StatusOK)
@@ -60,30 +61,15 @@ func TestDataFromFirstRelease(t *testing.T) {
 	expectReturnStatus(t, early, receipt, "", http.StatusOK)
 	expectReturnStatus(t, early, receipt, "more", http.StatusBadRequest)
 	for _, p := range append(all, early) {
-		if a := reconcileStock(t, p.addresses, "drop"); a.OnHand != 10 || a.Reserved != 1 || a.Committed != 0 {
-			t.Errorf("%s: the stock is %+v, want 10 units on hand, 1 reserved and none committed", p.id, a)
+		if a := reconcileStock(t, p.Addresses, "drop"); a.OnHand != 10 || a.Reserved != 1 || a.Committed != 0 {
+			t.Errorf("%s: the stock is %+v, want 10 units on hand, 1 reserved and none committed", p.ID, a)
 		}
 	}
 }
 
-// startSingleNode starts a cluster of one node with the shortest retention period. An empty program selects the
-// current version.
-func startSingleNode(t *testing.T, dir, id, program string) *process {
-	t.Helper()
-	host := clitest.RandomLoopbackPrefix() + "1"
-	p := &process{id: id, dir: filepath.Join(dir, id), program: program}
-	p.args = []string{
-		"dev", "--nodes", "1", "--shards", "1", "--retention", "1m", "--seed", "none", "--data-dir", p.dataDir(),
-		"--http", host + ":8400", "--ops", host + ":8401", "--peer", host + ":8402",
-	}
-	p.startWithCleanup(t)
-	p.waitUntilReady(t)
-	return p
-}
-
 // sellOne confirms a reservation of one unit, and then fills its block of records with short reservations. It
 // returns the IDs of the sale and of one short reservation, which are purged together.
-func sellOne(t *testing.T, p *process) (sold, neighbor string) {
+func sellOne(t *testing.T, p *proctest.Process) (sold, neighbor string) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, p.Ops, "/v1/skus/drop", "", map[string]any{"on_hand": 10})
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, p.Ops, "/v1/skus/pin", "", map[string]any{"on_hand": 1000})
@@ -99,7 +85,7 @@ func sellOne(t *testing.T, p *process) (sold, neighbor string) {
 }
 
 // waitForPurge waits until the record of an unconfirmed reservation has been purged.
-func waitForPurge(t *testing.T, p *process, id string) {
+func waitForPurge(t *testing.T, p *proctest.Process, id string) {
 	t.Helper()
 	await.Eventually(t, "the reservation is purged", 3*clitest.Timeout, func() error {
 		a, err := apitest.CallWith(apitest.PatientClient, http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
@@ -111,7 +97,7 @@ func waitForPurge(t *testing.T, p *process, id string) {
 }
 
 // expectReturnStatus returns one unit of a reservation, and checks the status of the response.
-func expectReturnStatus(t *testing.T, p *process, id, key string, want int) {
+func expectReturnStatus(t *testing.T, p *proctest.Process, id, key string, want int) {
 	t.Helper()
 	single := api.ReturnRequest{Lines: []api.Line{{SKU: "drop", Quantity: 1}}}
 	apitest.MustCall(t, want, http.MethodPost, p.HTTP, "/v1/reservations/"+id+"/return", key, single)

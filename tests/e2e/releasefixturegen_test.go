@@ -20,6 +20,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
@@ -50,13 +51,13 @@ func TestWriteReleaseFixtures(t *testing.T) {
 
 func writeReleaseFixture(t *testing.T, r *release) {
 	host := clitest.RandomLoopbackPrefix() + "1"
-	node := &process{id: "n1", dir: t.TempDir(), program: r.binaryPath(t)}
-	args := append(r.activeShardFlags(fixtureShards), "--id", node.id, "--initial-cluster", node.id+"="+host+":8402",
-		"--http", host+":8400", "--ops", host+":8401", "--data-dir", node.dataDir(), "--retention", fixtureRetention.String())
-	node.args = slices.Concat([]string{"node", "--snapshot-entries", "100"}, args)
-	node.startWithCleanup(t)
-	node.waitUntilReady(t)
-	driver := &scenarioDriver{t: t, client: apitest.Client, servers: []addresses{node.addresses}}
+	node := &proctest.Process{ID: "n1", Dir: t.TempDir(), Program: r.binaryPath(t)}
+	args := append(r.activeShardFlags(fixtureShards), "--id", node.ID, "--initial-cluster", node.ID+"="+host+":8402",
+		"--http", host+":8400", "--ops", host+":8401", "--data-dir", node.DataDir(), "--retention", fixtureRetention.String())
+	node.Args = slices.Concat([]string{"node", "--snapshot-entries", "100"}, args)
+	node.StartWithCleanup(t)
+	node.WaitUntilReady(t)
+	driver := &scenarioDriver{t: t, client: apitest.Client, servers: []proctest.Addresses{node.Addresses}}
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+fillerSKU, "", map[string]any{"on_hand": 10_000})
 
 	// The first runs become older than the retention period, so that their records can be purged.
@@ -93,9 +94,9 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	since := time.Now()
 	filler = reserveFiller(t, node)
 	waitForSnapshots(t, node, since, fixtureShards)
-	node.stop(t)
-	node.args = slices.Concat([]string{"node", "--snapshot-entries", "1000000"}, args)
-	node.startVersion(t, node.program)
+	node.Stop(t)
+	node.Args = slices.Concat([]string{"node", "--snapshot-entries", "1000000"}, args)
+	node.StartVersion(t, node.Program)
 
 	// The log tail contains every step of every scenario, followed by a state hash.
 	driver.advance(r.format)
@@ -107,18 +108,18 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	manifest := releaseManifest{Calls: append(reads, recordResponses(driver)...), Runs: driver.runs}
 	expectSameResponses(driver, manifest.Calls, nil) // This fails if stock was in transit during the recording.
 	dir := t.TempDir()
-	backup := exec.Command(node.program, "backup", "--to", filepath.Join(dir, fixtureBackup), "--ops-url", "http://"+node.Ops)
+	backup := exec.Command(node.Program, "backup", "--to", filepath.Join(dir, fixtureBackup), "--ops-url", "http://"+node.Ops)
 	if out, err := backup.CombinedOutput(); err != nil {
 		t.Fatalf("the backup with the release failed: %v: %s", err, out)
 	}
-	node.stop(t)
+	node.Stop(t)
 	manifest.StoppedAt = time.Now().UTC()
-	expectLogTails(t, node.dataDir())
+	expectLogTails(t, node.DataDir())
 
 	text, err := json.Marshal(manifest)
 	noError(t, err)
 	noError(t, os.WriteFile(filepath.Join(dir, fixtureManifest), text, 0o600))
-	noError(t, os.Rename(node.dataDir(), filepath.Join(dir, fixtureDataDir)))
+	noError(t, os.Rename(node.DataDir(), filepath.Join(dir, fixtureDataDir)))
 	noError(t, writeFile(r.fixturePath(), func(w io.Writer) error {
 		archive := zip.NewWriter(w)
 		noError(t, archive.AddFS(os.DirFS(dir)))
@@ -163,7 +164,7 @@ func overflowLineTotals(driver *scenarioDriver) (reads []recordedCall) {
 
 // reserveFiller creates reservations that expire at once, and returns their IDs. They give each shard enough log
 // entries for a snapshot. They also complete the current block of 256 records, which a shard purges only as a whole.
-func reserveFiller(t *testing.T, node *process) (ids []string) {
+func reserveFiller(t *testing.T, node *proctest.Process) (ids []string) {
 	t.Helper()
 	body := map[string]any{"sku": fillerSKU, "quantity": 1, "ttl_seconds": 1, "wait_ms": 5000}
 	for range 320 * fixtureShards {
@@ -176,7 +177,7 @@ func reserveFiller(t *testing.T, node *process) (ids []string) {
 
 // passCheckpoint cancels the given reservations repeatedly, until each shard has written its state hash to the log.
 // A version that replays the log with different results then stops with a hash mismatch.
-func passCheckpoint(t *testing.T, node *process, ids []string) {
+func passCheckpoint(t *testing.T, node *proctest.Process, ids []string) {
 	t.Helper()
 	var batch api.ActionsRequest
 	for _, id := range ids {

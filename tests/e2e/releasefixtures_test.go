@@ -21,6 +21,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm/format"
@@ -181,9 +182,9 @@ func (n *virtualNode) serve(t *testing.T, runs []*scenarioRun) *scenarioDriver {
 		}),
 		Metrics: httpapi.NewMetrics(registry), History: recorder, Log: n.log,
 	})
-	ports := addresses{HTTP: "localhost:8400", Ops: "localhost:8401"}
+	ports := proctest.Addresses{HTTP: "localhost:8400", Ops: "localhost:8401"}
 	client := &http.Client{Transport: handlerTransport{ports.HTTP: data, ports.Ops: admin}}
-	return &scenarioDriver{t: t, client: client, servers: []addresses{ports}, runs: runs}
+	return &scenarioDriver{t: t, client: client, servers: []proctest.Addresses{ports}, runs: runs}
 }
 
 // handlerTransport passes each request directly to the handler for its address, without a connection.

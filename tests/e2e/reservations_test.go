@@ -13,21 +13,22 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
 // These tests cover features that span several shards, most of them while a leader is killed.
 
 // createSKU creates a SKU through a node.
-func createSKU(t *testing.T, at *process, sku string, policy map[string]any) {
+func createSKU(t *testing.T, at *proctest.Process, sku string, policy map[string]any) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, at.Ops, "/v1/skus/"+sku, "", policy)
 }
 
 // callAnyNode sends a request to the nodes in turn until it has a final response, which must have the status want.
-func callAnyNode(t *testing.T, nodes []*process, want int, method, path, key string, body any) apitest.Response {
+func callAnyNode(t *testing.T, nodes []*proctest.Process, want int, method, path, key string, body any) apitest.Response {
 	t.Helper()
-	resp, err := sendWithRetries(nodes, 0, clitest.Timeout, func(n *process) (apitest.Response, error) {
+	resp, err := sendWithRetries(nodes, 0, clitest.Timeout, func(n *proctest.Process) (apitest.Response, error) {
 		if strings.HasPrefix(path, "/v1/skus/") {
 			return apitest.Call(method, n.Ops, path, key, body)
 		}
@@ -40,7 +41,7 @@ func callAnyNode(t *testing.T, nodes []*process, want int, method, path, key str
 }
 
 // reserveLines reserves a cart. It returns the reservation, or the problem if the request is rejected.
-func reserveLines(t *testing.T, at *process, key, buyer string, lines ...api.Line) (r api.Reservation, p api.Problem) {
+func reserveLines(t *testing.T, at *proctest.Process, key, buyer string, lines ...api.Line) (r api.Reservation, p api.Problem) {
 	t.Helper()
 	resp, err := apitest.CallWith(apitest.PatientClient, http.MethodPost, at.HTTP, "/v1/reservations", key, api.ReserveRequest{Lines: lines, BuyerID: buyer})
 	if err != nil {
@@ -58,7 +59,7 @@ func reserveLines(t *testing.T, at *process, key, buyer string, lines ...api.Lin
 // with sale-not-open. They must not report insufficient stock or wait for units.
 func TestRejectionAfterSaleEnds(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	createSKU(t, nodes[0], "ending", map[string]any{"on_hand": 1})
 	held := apitest.ReserveOne(t, nodes[0].HTTP, "ending", "ending")
 	apitest.MustCall(t, http.StatusOK, http.MethodPatch, nodes[0].Ops, "/v1/skus/ending", "", map[string]any{"sale_ends_at": time.Now().Add(500 * time.Millisecond)})
@@ -70,7 +71,7 @@ func TestRejectionAfterSaleEnds(t *testing.T) {
 		}
 		return nil
 	})
-	nodes[leaderIndex(t, nodes, shardOfID(held.ID))].kill(t)
+	nodes[leaderIndex(t, nodes, shardOfID(held.ID))].Kill(t)
 	for i := range 24 { // The keys are spread over all shards.
 		var p api.Problem
 		body := map[string]any{"sku": "ending", "quantity": 1, "wait_ms": i % 2 * 3000}
@@ -85,7 +86,7 @@ func TestRejectionAfterSaleEnds(t *testing.T) {
 // idempotency key names the fields that differ.
 func TestRejectionDetails(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	lines := []api.Line{{SKU: "lack-a", Quantity: 2}, {SKU: "lack-b", Quantity: 1}, {SKU: "lack-c", Quantity: 5}, {SKU: "lack-d", Quantity: 3}}
 	for i, l := range lines {
 		createSKU(t, nodes[0], l.SKU, map[string]any{"on_hand": []int{1, 100, 4, 0}[i]})
@@ -109,7 +110,7 @@ func TestRejectionDetails(t *testing.T) {
 // rejected change must leave the reservation as it was. The leader of the home shard is killed meanwhile.
 func TestCartChanges(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	createSKU(t, nodes[0], "tee", map[string]any{"on_hand": 12, "max_per_buyer": 3})
 	createSKU(t, nodes[0], "cap", map[string]any{"on_hand": 3})
 	held, _ := reserveLines(t, nodes[0], "order-1", "ann", api.Line{SKU: "tee", Quantity: 2})
@@ -118,7 +119,7 @@ func TestCartChanges(t *testing.T) {
 	}
 	change := func(first int, id, key string, body any) (r api.Reservation, p api.Problem) {
 		t.Helper()
-		a, err := sendWithRetries(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
+		a, err := sendWithRetries(nodes, first, clitest.Timeout, func(n *proctest.Process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPost, n.HTTP, "/v1/reservations/"+id+"/change", key, body)
 		})
 		if err != nil {
@@ -133,7 +134,7 @@ func TestCartChanges(t *testing.T) {
 	}
 	three := map[string]any{"lines": []api.Line{{SKU: "cap", Quantity: 1}, {SKU: "tee", Quantity: 3}}}
 	killed := leaderIndex(t, nodes, shardOfID(held.ID))
-	nodes[killed].kill(t)
+	nodes[killed].Kill(t)
 	r, p := change(killed, held.ID, "change-1", three)
 	if want := three["lines"]; r.ID != held.ID || r.Revision != 2 || !slices.Equal(r.Lines, want.([]api.Line)) {
 		t.Fatalf("the change to three units returned %+v and %+v, want revision 2 with the new lines", r, p)
@@ -141,7 +142,7 @@ func TestCartChanges(t *testing.T) {
 	if again, _ := change(killed+1, held.ID, "change-1", three); again.Revision != 2 {
 		t.Errorf("the retry of the change returned %+v, want revision 2", again)
 	}
-	startAll(t, nodes)
+	proctest.StartAll(t, nodes)
 	four := map[string]any{"lines": []api.Line{{SKU: "tee", Quantity: 4}}}
 	if _, p := change(0, held.ID, "change-2", four); p.Code != "buyer-limit-exceeded" {
 		t.Errorf("a change above the limit returned %+v, want buyer-limit-exceeded", p)
@@ -161,7 +162,7 @@ func TestCartChanges(t *testing.T) {
 		t.Errorf("the retry of the reserve request returned %+v, want the same reservation, reserved for bob", now)
 	}
 	for sku, reserved := range map[string]int64{"tee": 12, "cap": 2} {
-		if got := reconcileStock(t, nodes[0].addresses, sku); got.Reserved != reserved {
+		if got := reconcileStock(t, nodes[0].Addresses, sku); got.Reserved != reserved {
 			t.Errorf("%s has the stock %+v, want %d reserved units", sku, got.Sums, reserved)
 		}
 	}
@@ -172,13 +173,13 @@ func TestCartChanges(t *testing.T) {
 func TestBundles(t *testing.T) {
 	t.Parallel()
 	const lamps, bulbs, tried = 10, 40, 14
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	createSKU(t, nodes[0], "bundle-lamp", map[string]any{"on_hand": lamps})
 	createSKU(t, nodes[0], "bundle-bulb", map[string]any{"on_hand": bulbs})
 	createSKU(t, nodes[0], "bundle", map[string]any{"components": []api.Component{{SKU: "bundle-lamp", Quantity: 1}, {SKU: "bundle-bulb", Quantity: 3}}})
 	reserve := func(first, i int) (r api.Reservation, code string) {
 		t.Helper()
-		a, err := sendWithRetries(nodes, first, clitest.Timeout, func(n *process) (apitest.Response, error) {
+		a, err := sendWithRetries(nodes, first, clitest.Timeout, func(n *proctest.Process) (apitest.Response, error) {
 			return apitest.Call(http.MethodPost, n.HTTP, "/v1/reservations", fmt.Sprintf("bundle-%d", i), api.ReserveRequest{SKU: "bundle", Quantity: 1})
 		})
 		if err != nil {
@@ -203,10 +204,10 @@ func TestBundles(t *testing.T) {
 			sold = append(sold, r.ID)
 		}
 		if i == lamps/2 {
-			nodes[leaderIndex(t, nodes, shardOfID(r.ID))].kill(t)
+			nodes[leaderIndex(t, nodes, shardOfID(r.ID))].Kill(t)
 		}
 	}
-	startAll(t, nodes)
+	proctest.StartAll(t, nodes)
 	for i, id := range sold {
 		if again, code := reserve(i+1, i); again.ID != id || !slices.Equal(again.Lines, parts) {
 			t.Errorf("the retry of request %d returned %+v and the code %q, want the original reservation", i, again, code)
@@ -219,7 +220,7 @@ func TestBundles(t *testing.T) {
 		t.Errorf("after a cancellation, the availability is %+v, want one bundle", a)
 	}
 	for sku, reserved := range map[string]int64{"bundle-lamp": lamps - 1, "bundle-bulb": 3 * (lamps - 1), "bundle": 0} {
-		if got := reconcileStock(t, nodes[0].addresses, sku); got.Reserved != reserved {
+		if got := reconcileStock(t, nodes[0].Addresses, sku); got.Reserved != reserved {
 			t.Errorf("%s has the stock %+v, want %d reserved units", sku, got.Sums, reserved)
 		}
 	}
@@ -229,12 +230,12 @@ func TestBundles(t *testing.T) {
 // was set.
 func TestBuyerLimitSetDuringSale(t *testing.T) {
 	t.Parallel()
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	createSKU(t, nodes[0], "drop", map[string]any{"on_hand": 200})
 	held, _ := reserveLines(t, nodes[0], "drop-1", "reseller", api.Line{SKU: "drop", Quantity: 50})
 	sold, _ := reserveLines(t, nodes[1], "drop-2", "regular", api.Line{SKU: "drop", Quantity: 1})
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[1].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
-	nodes[leaderIndex(t, nodes, shardOfID(held.ID))].kill(t)
+	nodes[leaderIndex(t, nodes, shardOfID(held.ID))].Kill(t)
 	await.Eventually(t, "the limit is in effect", clitest.Timeout, func() error {
 		var sku api.SKU
 		callAnyNode(t, nodes, http.StatusOK, http.MethodPatch, "/v1/skus/drop", "", map[string]any{"max_per_buyer": 2}).Decode(t, &sku)
@@ -269,7 +270,7 @@ func TestShipmentsAndCounts(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	createSKU(t, nodes[0], "crate", map[string]any{"on_hand": 60})
 	var sold []string
 	for i := range 12 { // The buyers are spread over all shards.
@@ -293,7 +294,7 @@ func TestShipmentsAndCounts(t *testing.T) {
 	for i, id := range sold {
 		if i == len(sold)/2 {
 			killed = leaderIndex(t, nodes, shardOfID(id))
-			nodes[killed].kill(t)
+			nodes[killed].Kill(t)
 		}
 		for range 2 {
 			callAnyNode(t, nodes, http.StatusOK, http.MethodPost, "/v1/reservations/"+id+"/ship", "parcel-"+id, parcel)
@@ -304,7 +305,7 @@ func TestShipmentsAndCounts(t *testing.T) {
 		callAnyNode(t, nodes, http.StatusOK, http.MethodPost, "/v1/skus/crate/count", "night", map[string]any{"counted": 58, "booked": 60})
 	}
 	expectStock(46, 34)
-	reconcileStock(t, nodes[(killed+1)%len(nodes)].addresses, "crate")
+	reconcileStock(t, nodes[(killed+1)%len(nodes)].Addresses, "crate")
 }
 
 // TestWaitlistSurvivesFailover puts buyers from all shards on one waitlist, and kills the leader of the anchor
@@ -314,7 +315,7 @@ func TestWaitlistSurvivesFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	createSKU(t, nodes[0], "vinyl", map[string]any{"on_hand": 0})
 	var waiting []string
 	join := func(i int) (r api.Reservation) {
@@ -326,7 +327,7 @@ func TestWaitlistSurvivesFailover(t *testing.T) {
 	for i := range 10 {
 		waiting = append(waiting, join(i).ID)
 	}
-	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("vinyl", activeShardCount)))].kill(t)
+	nodes[leaderIndex(t, nodes, int(allocator.AnchorShard("vinyl", proctest.ActiveShardCount)))].Kill(t)
 	if again := join(3); again.ID != waiting[3] || again.Status != api.StatusWaiting {
 		t.Errorf("the retry returned %+v, want the same waiting entry", again)
 	}
@@ -353,9 +354,11 @@ func TestWaitlistSurvivesFailover(t *testing.T) {
 }
 
 // leaderIndex returns the index of the node that leads a shard, or -1 if the shard has no leader.
-func leaderIndex(t *testing.T, nodes []*process, shard int) int {
+func leaderIndex(t *testing.T, nodes []*proctest.Process, shard int) int {
 	t.Helper()
 	var view api.Cluster
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &view)
-	return slices.IndexFunc(nodes, func(n *process) bool { return view.Shards[shard].Leader != nil && *view.Shards[shard].Leader == n.id })
+	return slices.IndexFunc(nodes, func(n *proctest.Process) bool {
+		return view.Shards[shard].Leader != nil && *view.Shards[shard].Leader == n.ID
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -26,7 +27,7 @@ const shopRequestsPerSecond = 200
 
 // secureCluster is three nodes that require TLS and API tokens.
 type secureCluster struct {
-	nodes      []*process
+	nodes      []*proctest.Process
 	caFile     string // the CA certificate, in a directory that has no other certificate
 	tls        *tls.Config
 	shopToken  string
@@ -41,15 +42,15 @@ type secureCluster struct {
 func startSecureCluster(t *testing.T, activeShards int, flags ...string) *secureCluster {
 	t.Helper()
 	// The retention period outlasts the longest run, because the final checks read every reservation.
-	c := &secureCluster{nodes: newNodes(t.TempDir(), "--in-use", strconv.Itoa(activeShards), "--retention", "2h")}
+	c := &secureCluster{nodes: proctest.NewNodes(t.TempDir(), "--in-use", strconv.Itoa(activeShards), "--retention", "2h")}
 	certsDir := filepath.Join(t.TempDir(), "certs")
 	createCertificates(t, certsDir, c.nodes)
 	for _, node := range c.nodes {
-		node.args = append(node.args, "--certs", filepath.Join(certsDir, node.id))
-		node.args = append(node.args, flags...)
-		node.startWithCleanup(t)
+		node.Args = append(node.Args, "--certs", filepath.Join(certsDir, node.ID))
+		node.Args = append(node.Args, flags...)
+		node.StartWithCleanup(t)
 	}
-	startAll(t, c.nodes)
+	proctest.StartAll(t, c.nodes)
 
 	c.caFile = testfile.Write(t, "ca.crt", testfile.Read(t, filepath.Join(certsDir, "n1", "ca.crt")))
 	var err error
@@ -58,7 +59,7 @@ func startSecureCluster(t *testing.T, activeShards int, flags ...string) *secure
 	}
 	createToken := func(args ...string) string {
 		connection := []string{"--ops-url", "https://" + c.nodes[0].Ops, "--certs", filepath.Join(certsDir, "n1")}
-		result := runCommand(t, slices.Concat([]string{"token", "create"}, args, connection)...)
+		result := proctest.RunCommand(t, slices.Concat([]string{"token", "create"}, args, connection)...)
 		result.ExpectCodeAndStderr(t, clitest.ExitOK)
 		return strings.TrimSpace(result.Stdout)
 	}
@@ -68,7 +69,7 @@ func startSecureCluster(t *testing.T, activeShards int, flags ...string) *secure
 	c.asStaff = c.newHTTPClient(t, c.staffToken)
 	c.asShop = c.newHTTPClient(t, c.shopToken)
 	for _, node := range c.nodes { // A node that has the last token also has the earlier ones.
-		await.Eventually(t, node.id+" accepts the staff's token", clitest.Timeout, func() error {
+		await.Eventually(t, node.ID+" accepts the staff's token", clitest.Timeout, func() error {
 			resp, err := apitest.CallWith(c.asStaff, http.MethodGet, node.Ops, "/v1/cluster", "", nil)
 			return decodeSuccess(resp, err, new(api.Cluster))
 		})
@@ -104,24 +105,24 @@ func (c *secureCluster) dataURLs() []string {
 	return urls
 }
 
-func dataPort(node *process) string  { return node.HTTP }
-func adminPort(node *process) string { return node.Ops }
+func dataPort(node *proctest.Process) string  { return node.HTTP }
+func adminPort(node *proctest.Process) string { return node.Ops }
 
 // call sends a request as staff, and tries one node after another until the response is final.
-func (c *secureCluster) call(port func(*process) string, method, path, key string, body any) (apitest.Response, error) {
-	return sendWithRetries(c.nodes, 0, clitest.Timeout, func(node *process) (apitest.Response, error) {
+func (c *secureCluster) call(port func(*proctest.Process) string, method, path, key string, body any) (apitest.Response, error) {
+	return sendWithRetries(c.nodes, 0, clitest.Timeout, func(node *proctest.Process) (apitest.Response, error) {
 		return apitest.CallWith(c.asStaff, method, port(node), path, key, body)
 	})
 }
 
 // get decodes the resource at path into result.
-func (c *secureCluster) get(port func(*process) string, path string, result any) error {
+func (c *secureCluster) get(port func(*proctest.Process) string, path string, result any) error {
 	resp, err := c.call(port, http.MethodGet, path, "", nil)
 	return decodeSuccess(resp, err, result)
 }
 
 // mustGet is like get, but fails the test on an error.
-func (c *secureCluster) mustGet(t *testing.T, port func(*process) string, path string, result any) {
+func (c *secureCluster) mustGet(t *testing.T, port func(*proctest.Process) string, path string, result any) {
 	t.Helper()
 	if err := c.get(port, path, result); err != nil {
 		t.Fatalf("GET %s: %v", path, err)
@@ -146,13 +147,13 @@ func (c *secureCluster) administer(t *testing.T, method, path string, body any) 
 }
 
 // waitForLeader waits until shard 0, which receives all new stock, is led by a running node. It returns that node.
-func (c *secureCluster) waitForLeader(t *testing.T) (leader *process) {
+func (c *secureCluster) waitForLeader(t *testing.T) (leader *proctest.Process) {
 	t.Helper()
 	await.Eventually(t, "a running node leads shard 0", clitest.Timeout, func() error {
 		var view api.Cluster
 		c.mustGet(t, adminPort, "/v1/cluster", &view)
 		for _, node := range c.nodes {
-			if id := view.Shards[0].Leader; id != nil && *id == node.id && node.isRunning() {
+			if id := view.Shards[0].Leader; id != nil && *id == node.ID && node.IsRunning() {
 				leader = node
 				return nil
 			}

@@ -15,6 +15,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 )
@@ -32,7 +33,7 @@ const (
 // Afterward, the payments, the shop, Stockade, PostgreSQL and the webhook must agree. See tests/README.md.
 func TestWholeSale(t *testing.T) {
 	t.Parallel()
-	currentBinary(t)
+	proctest.CurrentBinary(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("python3 is not installed: make deps installs it")
 	}
@@ -41,7 +42,7 @@ func TestWholeSale(t *testing.T) {
 		t.Fatalf("%s is %d, want at least %d", saleBuyersEnv, buyers, minSaleBuyers)
 	}
 	seed := chooseSeed(t)
-	for _, activeShards := range []int{1, activeShardCount} {
+	for _, activeShards := range []int{1, proctest.ActiveShardCount} {
 		t.Run(fmt.Sprint("shards=", activeShards), func(t *testing.T) {
 			t.Parallel()
 			t.Logf("%s=%d %s=%d", testseed.Env, seed, saleBuyersEnv, buyers)
@@ -117,7 +118,7 @@ func startWholeSale(t *testing.T, activeShards, buyers int) *wholeSale {
 	s.cluster.administer(t, http.MethodPut, "/v1/skus/"+socksSKU, map[string]any{"on_hand": 0})
 	// The export starts with a snapshot, which would lack the stock movements of an earlier restock.
 	await.Eventually(t, "PostgreSQL has the SKUs", clitest.Timeout, func() error {
-		exported := queryValue[int64](t, db.url, `SELECT count(*) FROM stockade_skus`)
+		exported := queryValue[int64](t, db.URL, `SELECT count(*) FROM stockade_skus`)
 		return expectCount(exported, int64(len(shoeSizes)+1))
 	})
 	return s
@@ -177,7 +178,7 @@ func (s *wholeSale) serveCrowd(t *testing.T, crowd []crowdBuyer) {
 	running.Wait()
 	s.stopIfAborted(t)
 	for _, node := range s.cluster.nodes {
-		node.waitUntilReady(t)
+		node.WaitUntilReady(t)
 	}
 }
 

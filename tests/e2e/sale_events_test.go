@@ -59,7 +59,7 @@ func describeEvent(t *testing.T, event api.Event) string {
 func (e *saleExporters) readTables(t *testing.T) saleRecords {
 	t.Helper()
 	tables := newSaleRecords("PostgreSQL")
-	for _, r := range queryValue[[]api.Reservation](t, e.db.url, `SELECT coalesce(json_agg(r), '[]') FROM (
+	for _, r := range queryValue[[]api.Reservation](t, e.db.URL, `SELECT coalesce(json_agg(r), '[]') FROM (
 		SELECT id, status, buyer_id, reference,
 			(SELECT json_agg(json_build_object('sku', sku, 'quantity', quantity)) FROM stockade_lines WHERE reservation = id) AS lines
 		FROM stockade_reservations) r`) {
@@ -69,7 +69,7 @@ func (e *saleExporters) readTables(t *testing.T) saleRecords {
 		SKU                    string
 		OnHand, Received, Sold int64
 	}
-	for _, row := range queryValue[[]skuRow](t, e.db.url, `SELECT coalesce(json_agg(s), '[]') FROM (
+	for _, row := range queryValue[[]skuRow](t, e.db.URL, `SELECT coalesce(json_agg(s), '[]') FROM (
 		SELECT sku, on_hand AS onhand,
 			sum(quantity) FILTER (WHERE reservation IS NULL) AS received,
 			sum(CASE type WHEN 'sold' THEN quantity WHEN 'returned' THEN -quantity END) AS sold

@@ -14,6 +14,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -23,8 +24,8 @@ import (
 type saleExporters struct {
 	db         *postgres
 	receiver   *webhookReceiver
-	toPostgres *process
-	toWebhook  *process
+	toPostgres *proctest.Process
+	toWebhook  *proctest.Process
 }
 
 // startExporters starts both exporters, and waits until the tables exist.
@@ -33,11 +34,11 @@ func startExporters(t *testing.T, cluster *secureCluster, db *postgres) *saleExp
 	e := &saleExporters{db: db, receiver: &webhookReceiver{t: t, secret: client.NewWebhookSecret()}}
 	server := httptest.NewServer(e.receiver)
 	t.Cleanup(server.Close)
-	e.toPostgres = cluster.startExporter(t, "postgres-exporter", "--to", db.url)
+	e.toPostgres = cluster.startExporter(t, "postgres-exporter", "--to", db.URL)
 	e.toWebhook = cluster.startExporter(t, "webhook-exporter", "--to", server.URL, "--after", "oldest",
 		"--secrets", testfile.Write(t, "secrets", e.receiver.secret), "--state", filepath.Join(t.TempDir(), "state"))
 	await.Eventually(t, "the exporter has created its tables", clitest.Timeout, func() error {
-		conn, err := pgx.Connect(t.Context(), db.url)
+		conn, err := pgx.Connect(t.Context(), db.URL)
 		if err != nil {
 			return err
 		}
@@ -48,13 +49,13 @@ func startExporters(t *testing.T, cluster *secureCluster, db *postgres) *saleExp
 }
 
 // startExporter runs an exporter of the cluster's events until the test ends.
-func (c *secureCluster) startExporter(t *testing.T, id string, args ...string) *process {
+func (c *secureCluster) startExporter(t *testing.T, id string, args ...string) *proctest.Process {
 	t.Helper()
-	p := &process{id: id, dir: t.TempDir(), command: append([]string{
-		currentBinary(t), "events", "--target", strings.Join(c.dataURLs(), ","),
+	p := &proctest.Process{ID: id, Dir: t.TempDir(), Command: append([]string{
+		proctest.CurrentBinary(t), "events", "--target", strings.Join(c.dataURLs(), ","),
 		"--certs", filepath.Dir(c.caFile), "--token", c.readToken,
 	}, args...)}
-	p.startWithCleanup(t)
+	p.StartWithCleanup(t)
 	return p
 }
 

@@ -13,6 +13,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -52,24 +53,24 @@ func (s *wholeSale) stopSales(t *testing.T) bool {
 }
 
 func (s *wholeSale) killLeader(t *testing.T) bool {
-	s.cluster.waitForLeader(t).kill(t)
+	s.cluster.waitForLeader(t).Kill(t)
 	return true
 }
 
 func (s *wholeSale) restartNode(t *testing.T) bool {
 	s.cluster.waitForLeader(t)
-	stopped := slices.IndexFunc(s.cluster.nodes, func(node *process) bool { return !node.isRunning() })
-	s.cluster.nodes[stopped].start(t)
+	stopped := slices.IndexFunc(s.cluster.nodes, func(node *proctest.Process) bool { return !node.IsRunning() })
+	s.cluster.nodes[stopped].Start(t)
 	return true
 }
 
 // killShop kills and restarts the shop. It reports whether a checkout was in the middle of a call to Stockade.
 func (s *wholeSale) killShop(t *testing.T) bool {
-	s.shop.kill(t)
+	s.shop.Kill(t)
 	interrupted := slices.ContainsFunc(s.shop.checkouts(t), func(c shopCheckout) bool {
 		return slices.Contains([]string{"reserving", "changing", "extending", "confirming", "canceling", "returning"}, c.State)
 	})
-	s.shop.start(t)
+	s.shop.Start(t)
 	return interrupted
 }
 
@@ -92,7 +93,7 @@ func (s *wholeSale) failHalfOfWebhooks(t *testing.T) bool {
 // event but has no response.
 func (s *wholeSale) killExporters(t *testing.T) bool {
 	e := s.exporters
-	conn, err := pgx.Connect(t.Context(), e.db.url)
+	conn, err := pgx.Connect(t.Context(), e.db.URL)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +105,7 @@ func (s *wholeSale) killExporters(t *testing.T) bool {
 	s.restock(t, shoeSizes[0], 1) // The exporters now have an event, even if all buyers are waiting.
 	await.Eventually(t, "the exporter tries to save its cursor", clitest.Timeout, func() error {
 		const query = `SELECT count(*) FROM pg_locks WHERE NOT granted AND relation = 'stockade_position'::regclass`
-		if queryValue[int](t, e.db.url, query) == 0 {
+		if queryValue[int](t, e.db.URL, query) == 0 {
 			return errors.New("no connection is waiting for the table")
 		}
 		return nil
@@ -115,9 +116,9 @@ func (s *wholeSale) killExporters(t *testing.T) bool {
 	case <-time.After(clitest.Timeout):
 		t.Fatal("timed out waiting for a delivery to the webhook")
 	}
-	for _, exporter := range []*process{e.toPostgres, e.toWebhook} {
-		exporter.kill(t)
-		exporter.start(t)
+	for _, exporter := range []*proctest.Process{e.toPostgres, e.toWebhook} {
+		exporter.Kill(t)
+		exporter.Start(t)
 	}
 	return true
 }

@@ -197,15 +197,15 @@ func (s *wholeSale) loseResponse(t *testing.T, size string) bool {
 	reserved := make(chan bool, 1)
 	go func() { reserved <- v.checkOut() }()
 	queueErr := s.waitForQueueLength(size, 1, wait)
-	s.shop.signal(t, syscall.SIGSTOP)
+	s.shop.Signal(t, syscall.SIGSTOP)
 	s.restock(t, size, 1)
 	var found []api.Reservation
 	reserveErr := await.Poll(wait, func() error {
 		found = s.cluster.reservationsOf(t, buyer)
 		return expectCount(int64(len(found)), 1)
 	})
-	s.shop.kill(t)
-	s.shop.start(t)
+	s.shop.Kill(t)
+	s.shop.Start(t)
 	if <-reserved {
 		v.pay("good")
 	}

@@ -15,6 +15,7 @@ import (
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 )
 
 // These values repeat the catalog of the example shop.
@@ -37,7 +38,7 @@ var errOrderBusy = errors.New("the checkout cannot be edited now")
 
 // exampleShop is examples/shop, running as a process.
 type exampleShop struct {
-	*process
+	*proctest.Process
 	url  string
 	http *http.Client
 }
@@ -66,8 +67,8 @@ type shopPayment struct {
 // startExampleShop starts the shop without waiting until it is ready. The shop keeps its address in a restart.
 func startExampleShop(t *testing.T, cluster *secureCluster, timeout time.Duration) *exampleShop {
 	t.Helper()
-	shopDir := filepath.Join(repositoryRoot, "examples", "shop")
-	clientDir := filepath.Join(repositoryRoot, "router", "client", "python")
+	shopDir := filepath.Join(proctest.RepositoryRoot, "examples", "shop")
+	clientDir := filepath.Join(proctest.RepositoryRoot, "router", "client", "python")
 	// The go command discards a cached test result when a directory that the test has read changes.
 	for _, dir := range []string{shopDir, filepath.Join(clientDir, "stockade")} {
 		if _, err := os.ReadDir(dir); err != nil {
@@ -75,7 +76,7 @@ func startExampleShop(t *testing.T, cluster *secureCluster, timeout time.Duratio
 		}
 	}
 	address, dataDir := clitest.RandomLoopbackPrefix()+"1:8080", t.TempDir()
-	p := &process{id: "shop", dir: dataDir, command: []string{
+	p := &proctest.Process{ID: "shop", Dir: dataDir, Command: []string{
 		"env",
 		"PYTHONPATH=" + clientDir,
 		"SHOP_STOCKADE_URLS=" + strings.Join(cluster.dataURLs(), ","),
@@ -87,9 +88,9 @@ func startExampleShop(t *testing.T, cluster *secureCluster, timeout time.Duratio
 		fmt.Sprint("SHOP_WAIT_MS=", shopWaitMS),
 		"python3", "-B", filepath.Join(shopDir, "shop.py"),
 	}}
-	p.startWithCleanup(t)
+	p.StartWithCleanup(t)
 	browser := &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
-	return &exampleShop{process: p, url: "http://" + address, http: browser}
+	return &exampleShop{Process: p, url: "http://" + address, http: browser}
 }
 
 // send sends one request to a checkout route, and returns the checkout in the response.
@@ -110,12 +111,12 @@ func (s *exampleShop) send(method, path string, form url.Values) (checkout shopC
 
 func (s *exampleShop) checkouts(t *testing.T) []shopCheckout {
 	t.Helper()
-	return readSQLiteTable[shopCheckout](t, filepath.Join(s.dir, "shop.db"), "checkouts")
+	return readSQLiteTable[shopCheckout](t, filepath.Join(s.Dir, "shop.db"), "checkouts")
 }
 
 func (s *exampleShop) payments(t *testing.T) []shopPayment {
 	t.Helper()
-	return readSQLiteTable[shopPayment](t, filepath.Join(s.dir, "payments.db"), "payments")
+	return readSQLiteTable[shopPayment](t, filepath.Join(s.Dir, "payments.db"), "payments")
 }
 
 // readSQLiteTable returns all rows of a table. It runs Python, because the Go module has no SQLite driver.

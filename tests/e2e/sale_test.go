@@ -10,6 +10,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -22,16 +23,16 @@ func TestSaleWithFailover(t *testing.T) {
 		t.Skip("needs a loopback address for each node, which only Linux provides by default")
 	}
 	const sku, onHand, buyers = "sneaker", 600, 16
-	binary, err := buildCurrentBinary()
+	binary, err := proctest.BuildCurrentBinary()
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodes := newNodes(t.TempDir(), "--shards", "1")
+	nodes := proctest.NewNodes(t.TempDir(), "--shards", "1")
 	for _, node := range nodes {
-		node.program = binary
-		node.startWithCleanup(t)
+		node.Program = binary
+		node.StartWithCleanup(t)
 	}
-	startAll(t, nodes)
+	proctest.StartAll(t, nodes)
 	callAnyNode(t, nodes, http.StatusCreated, http.MethodPut, "/v1/skus/"+sku, "", map[string]any{"on_hand": onHand})
 	shop, err := client.New(client.Config{Nodes: []string{nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP}, Timeout: clitest.Timeout})
 	if err != nil {
@@ -61,15 +62,15 @@ func TestSaleWithFailover(t *testing.T) {
 		}
 		sold[id] = true
 		if len(sold) == onHand/3 {
-			leader.kill(t)
+			leader.Kill(t)
 		}
 	}
 	if len(sold) != onHand {
 		t.Fatalf("buyers confirmed %d orders, want %d", len(sold), onHand)
 	}
 
-	startAll(t, nodes)
-	if got := reconcileStock(t, leader.addresses, sku); got.Committed != onHand || !got.SoldOut {
+	proctest.StartAll(t, nodes)
+	if got := reconcileStock(t, leader.Addresses, sku); got.Committed != onHand || !got.SoldOut {
 		t.Errorf("the restarted node reports %+v, want %d committed units and none left", got.Sums, onHand)
 	}
 }
@@ -92,7 +93,7 @@ func buyUntilSoldOut(ctx context.Context, shop *client.Client, sku string, order
 }
 
 // leaderOfFirstShard waits until shard 0 has a leader, and returns that node.
-func leaderOfFirstShard(t *testing.T, nodes []*process) *process {
+func leaderOfFirstShard(t *testing.T, nodes []*proctest.Process) *proctest.Process {
 	t.Helper()
 	index := -1
 	await.Eventually(t, "shard 0 has a leader", clitest.Timeout, func() error {

@@ -12,6 +12,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
@@ -21,7 +22,7 @@ import (
 type scenarioDriver struct {
 	t       *testing.T
 	client  *http.Client
-	servers []addresses // receive the requests in turn
+	servers []proctest.Addresses // receive the requests in turn
 	sent    int
 	runs    []*scenarioRun
 }

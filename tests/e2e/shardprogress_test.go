@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -29,7 +30,7 @@ func (s *shardProgressTracker) resetBaseline() { s.baseline = map[int]uint64{} }
 // readApplied returns the number of commands that the leader of each shard has applied, from the first node that
 // responds. It omits shards whose leader does not respond, because a follower that catches up would look like
 // progress.
-func (s *shardProgressTracker) readApplied(nodes []*process) (applied map[int]uint64, err error) {
+func (s *shardProgressTracker) readApplied(nodes []*proctest.Process) (applied map[int]uint64, err error) {
 	if s.maxApplied == nil {
 		s.maxApplied, s.baseline = map[int]uint64{}, map[int]uint64{}
 	}
@@ -37,7 +38,7 @@ func (s *shardProgressTracker) readApplied(nodes []*process) (applied map[int]ui
 	for _, p := range nodes {
 		resp, nodeErr := apitest.CallWith(client, http.MethodGet, p.Ops, "/v1/cluster", "", nil)
 		if nodeErr == nil && resp.Status != http.StatusOK {
-			nodeErr = fmt.Errorf("%s: %d %s", p.id, resp.Status, resp.Body)
+			nodeErr = fmt.Errorf("%s: %d %s", p.ID, resp.Status, resp.Body)
 		}
 		var view api.Cluster
 		if nodeErr == nil {
@@ -68,7 +69,7 @@ func (s *shardProgressTracker) record(view *api.Cluster) (applied map[int]uint64
 
 // checkProgress returns nil if every shard has applied commands since resetBaseline. A shard must exceed every
 // count that was seen earlier, because a restarted leader first replays old commands.
-func (s *shardProgressTracker) checkProgress(nodes []*process) error {
+func (s *shardProgressTracker) checkProgress(nodes []*proctest.Process) error {
 	known := map[int]uint64{}
 	for shard, n := range s.maxApplied {
 		known[shard] = n
@@ -108,7 +109,7 @@ func TestShardProgressTracker(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	nodes := []*process{{id: "away", addresses: addresses{Ops: "127.0.0.1:1"}}, {id: "n1", addresses: addresses{Ops: s.Listener.Addr().String()}}}
+	nodes := []*proctest.Process{{ID: "away", Addresses: proctest.Addresses{Ops: "127.0.0.1:1"}}, {ID: "n1", Addresses: proctest.Addresses{Ops: s.Listener.Addr().String()}}}
 	var tracker shardProgressTracker
 	expect := func(what string, wantProgress bool) {
 		t.Helper()

@@ -18,6 +18,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
@@ -70,7 +71,7 @@ func TestShopDay(t *testing.T) {
 type shopCluster struct {
 	t            *testing.T
 	rand         *rand.Rand
-	nodes        []*process
+	nodes        []*proctest.Process
 	activeShards int
 	clockOffset  time.Duration // how far the nodes' clocks are ahead of this machine's
 	nightStarts  []time.Time
@@ -84,12 +85,12 @@ func newShopCluster(t *testing.T, seed uint64, activeShards int) *shopCluster {
 		t:            t,
 		rand:         rand.New(rand.NewPCG(seed, 0)),
 		activeShards: activeShards,
-		nodes:        newNodes(t.TempDir(), "--in-use", strconv.Itoa(activeShards), "--timer-slack", "0"),
+		nodes:        proctest.NewNodes(t.TempDir(), "--in-use", strconv.Itoa(activeShards), "--timer-slack", "0"),
 	}
 	t.Cleanup(func() {
 		for _, p := range s.nodes {
-			if p.isRunning() {
-				p.kill(t)
+			if p.IsRunning() {
+				p.Kill(t)
 			}
 		}
 	})
@@ -113,19 +114,19 @@ func newShopCluster(t *testing.T, seed uint64, activeShards int) *shopCluster {
 func (s *shopCluster) startNodes() {
 	s.t.Helper()
 	for _, p := range s.nodes {
-		if p.isRunning() {
+		if p.IsRunning() {
 			continue
 		}
-		p.start(s.t)
+		p.Start(s.t)
 		await.Eventually(s.t, "the program is in memory", clitest.Timeout, func() error {
-			if maps := testfile.Read(s.t, fmt.Sprintf("/proc/%d/maps", p.cmd.Process.Pid)); !strings.Contains(maps, "[vdso]") {
+			if maps := testfile.Read(s.t, fmt.Sprintf("/proc/%d/maps", p.Cmd.Process.Pid)); !strings.Contains(maps, "[vdso]") {
 				return errors.New(maps)
 			}
 			return nil
 		})
 		advanceClock(s.t, p, int32(s.clockOffset/time.Second))
 	}
-	startAll(s.t, s.nodes)
+	proctest.StartAll(s.t, s.nodes)
 }
 
 // runDay runs one day in all shops, while it kills and restarts random nodes.
@@ -142,7 +143,7 @@ func (s *shopCluster) runDay(day int) {
 	}
 	for left.Load() > 0 {
 		for _, i := range s.rand.Perm(len(s.nodes))[:1+s.rand.IntN(len(s.nodes))] {
-			s.nodes[i].kill(s.t)
+			s.nodes[i].Kill(s.t)
 		}
 		s.startNodes()
 		busy := s.requestCount.Load() + shopCount*shopActionsPerDay/3
@@ -164,7 +165,7 @@ func (s *shopCluster) runNight() {
 	last := s.fillRecordPages()
 	s.forEachShop((*modelShop).runEvening)
 	for _, p := range s.nodes {
-		p.kill(s.t)
+		p.Kill(s.t)
 	}
 	s.nightStarts = append(s.nightStarts, time.Now().Add(s.clockOffset+nightDuration/4))
 	s.clockOffset += nightDuration

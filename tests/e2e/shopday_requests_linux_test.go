@@ -18,6 +18,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -200,7 +201,7 @@ func (m shopRequest) asBatch() shopRequest {
 }
 
 // send sends the request once.
-func (m shopRequest) send(to *process) (apitest.Response, error) {
+func (m shopRequest) send(to *proctest.Process) (apitest.Response, error) {
 	var body io.Reader
 	if m.body != nil {
 		text, err := json.Marshal(m.body)

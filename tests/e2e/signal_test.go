@@ -13,15 +13,16 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 )
 
 // TestSecondSignal blocks the graceful shutdown of "stockade dev" with a request that never ends. The readiness
 // probe must fail during the shutdown, and a second signal must end the process immediately. The process leaves its
 // temporary directory behind, and the next start must remove that directory.
 func TestSecondSignal(t *testing.T) {
-	p := &process{id: "dev", dir: t.TempDir(), args: clitest.WithFreePortFlags("dev", "--nodes", "1", "--shards", "1")}
-	p.startWithCleanup(t)
-	p.waitUntilReady(t)
+	p := &proctest.Process{ID: "dev", Dir: t.TempDir(), Args: clitest.WithFreePortFlags("dev", "--nodes", "1", "--shards", "1")}
+	p.StartWithCleanup(t)
+	p.WaitUntilReady(t)
 	c, err := net.Dial("tcp", p.HTTP)
 	if err != nil {
 		t.Fatal(err)
@@ -35,7 +36,7 @@ func TestSecondSignal(t *testing.T) {
 	if line, err := bufio.NewReader(c).ReadString('\n'); err != nil || !strings.Contains(line, "100 Continue") {
 		t.Fatalf("read %q (error %v), want 100 Continue", line, err)
 	}
-	p.signal(t, syscall.SIGTERM)
+	p.Signal(t, syscall.SIGTERM)
 	await.Eventually(t, "/readyz fails", clitest.Timeout, func() error {
 		a, err := apitest.Call(http.MethodGet, p.Ops, "/readyz", "", nil)
 		if err != nil {
@@ -46,26 +47,26 @@ func TestSecondSignal(t *testing.T) {
 		}
 		return nil
 	})
-	if !p.isRunning() {
+	if !p.IsRunning() {
 		t.Fatal("the process exited, want it to wait for the request")
 	}
-	p.signal(t, syscall.SIGTERM)
-	p.wait(t)
-	if status, ok := p.cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || !status.Signaled() {
-		t.Errorf("the process ended with %v, want it killed by the signal", p.cmd.ProcessState)
+	p.Signal(t, syscall.SIGTERM)
+	p.Wait(t)
+	if status, ok := p.Cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || !status.Signaled() {
+		t.Errorf("the process ended with %v, want it killed by the signal", p.Cmd.ProcessState)
 	}
 
 	left := func() string {
-		found, err := filepath.Glob(filepath.Join(p.dir, "stockade-dev-*"))
+		found, err := filepath.Glob(filepath.Join(p.Dir, "stockade-dev-*"))
 		if err != nil || len(found) != 1 {
 			t.Fatalf("found the temporary directories %v (error %v), want exactly one", found, err)
 		}
 		return found[0]
 	}
 	before := left()
-	p.start(t)
-	p.waitUntilReady(t)
-	if left() == before || !strings.Contains(p.logTail(), "removed temporary directories") || !strings.Contains(p.logTail(), before) {
-		t.Errorf("want %s to be removed and its removal logged, but the log is: %s", before, p.logTail())
+	p.Start(t)
+	p.WaitUntilReady(t)
+	if left() == before || !strings.Contains(p.LogTail(), "removed temporary directories") || !strings.Contains(p.LogTail(), before) {
+		t.Errorf("want %s to be removed and its removal logged, but the log is: %s", before, p.LogTail())
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"stockade/bench"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 )
 
 const (
@@ -79,7 +80,7 @@ func (c *soakCrowds) runBench(t *testing.T, flags ...string) (result bench.Resul
 		"bench", "crowd", "--json", "--quiet", "--ops-url", "https://" + c.cluster.nodes[0].Ops,
 		"--certs", filepath.Dir(c.cluster.caFile), "--token", c.cluster.staffToken,
 	}
-	out := runCommand(t, append(args, flags...)...)
+	out := proctest.RunCommand(t, append(args, flags...)...)
 	if out.ExitCode != clitest.ExitOK {
 		return result, fmt.Errorf("stockade bench exited with code %d: %s", out.ExitCode, out.Stderr)
 	}

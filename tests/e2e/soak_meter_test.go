@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/apitest"
+	"stockade/internal/testutil/proctest"
 )
 
 // minSoakWindows is the smallest number of windows that can show whether a resource levels off.
@@ -66,7 +67,7 @@ type meteredGroup struct {
 // soakMeter samples the resources of the nodes and the exporters.
 type soakMeter struct {
 	groups []*meteredGroup
-	nodes  []*process
+	nodes  []*proctest.Process
 	// diskMiB is only reported, because the event history and the sales history grow for days by design.
 	diskMiB windowMinimums
 }
@@ -100,7 +101,7 @@ func (m *soakMeter) sampleUntil(t *testing.T, window int, end time.Time) {
 		}
 		var diskBytes int64
 		for _, node := range m.nodes {
-			diskBytes += directoryBytes(node.dataDir())
+			diskBytes += directoryBytes(node.DataDir())
 		}
 		m.diskMiB.record(window, float64(diskBytes>>20))
 	}

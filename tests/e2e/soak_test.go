@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/proctest"
 )
 
 const (
@@ -65,8 +67,8 @@ func TestSoak(t *testing.T) {
 }
 
 // causeElections pauses a node for long enough that it loses the shards that it leads.
-func causeElections(t *testing.T, node *process) {
-	node.signal(t, syscall.SIGSTOP)
+func causeElections(t *testing.T, node *proctest.Process) {
+	node.Signal(t, syscall.SIGSTOP)
 	time.Sleep(soakPauseDuration)
-	node.signal(t, syscall.SIGCONT)
+	node.Signal(t, syscall.SIGCONT)
 }

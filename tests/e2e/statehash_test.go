@@ -8,12 +8,13 @@ import (
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
 // checkReplicasAgree waits until all replicas of each shard have applied the same number of commands, and compares
 // their state hashes. The test must not write meanwhile.
-func checkReplicasAgree(t *testing.T, nodes []*process) {
+func checkReplicasAgree(t *testing.T, nodes []*proctest.Process) {
 	t.Helper()
 	var view api.Cluster
 	deadline := time.Now().Add(clitest.Timeout)

@@ -12,6 +12,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -24,7 +25,7 @@ func TestStockAlertEvents(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	nodes := startCluster(t)
+	nodes := proctest.StartCluster(t)
 	const sku = "supply"
 	createSKU(t, nodes[0], sku, map[string]any{"on_hand": 12, "low_at": 5})
 	createSKU(t, nodes[0], "no-threshold", map[string]any{"on_hand": 0})
@@ -94,9 +95,9 @@ func TestStockAlertEvents(t *testing.T) {
 		}
 		if i == 0 {
 			expectLowStock(sku)
-			nodes[leaderIndex(t, nodes, int(allocator.AnchorShard(sku, activeShardCount)))].kill(t)
+			nodes[leaderIndex(t, nodes, int(allocator.AnchorShard(sku, proctest.ActiveShardCount)))].Kill(t)
 		} else {
-			startAll(t, nodes)
+			proctest.StartAll(t, nodes)
 		}
 	}
 	expectLowStock(sku)

@@ -16,34 +16,35 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/client"
 )
 
 // createCertificates creates a certificate in dir for the name and the address of each process.
-func createCertificates(t *testing.T, dir string, all []*process) {
+func createCertificates(t *testing.T, dir string, all []*proctest.Process) {
 	t.Helper()
 	args := []string{"certs", "make", dir}
 	for _, p := range all {
-		host, _, _ := strings.Cut(p.args[slices.Index(p.args, "--http")+1], ":")
-		if p.args[0] == "router" {
+		host, _, _ := strings.Cut(p.Args[slices.Index(p.Args, "--http")+1], ":")
+		if p.Args[0] == "router" {
 			args = append(args, "--router")
 		}
-		args = append(args, p.id+"="+host)
+		args = append(args, p.ID+"="+host)
 	}
-	runCommand(t, args...).ExpectCodeAndStderr(t, clitest.ExitOK)
+	proctest.RunCommand(t, args...).ExpectCodeAndStderr(t, clitest.ExitOK)
 }
 
 // TestSecurityChangesUnderLoad enables TLS in a running cluster by two rolling restarts, and switches its clients
 // to TLS and a token. It then rotates the gossip keys, the certificates and the CA. No request may fail.
 func TestSecurityChangesUnderLoad(t *testing.T) {
 	t.Parallel()
-	nodes, dir := newNodes(t.TempDir()), filepath.Join(t.TempDir(), "certs")
+	nodes, dir := proctest.NewNodes(t.TempDir()), filepath.Join(t.TempDir(), "certs")
 	for _, p := range nodes {
-		p.startWithCleanup(t)
+		p.StartWithCleanup(t)
 	}
-	startAll(t, nodes)
-	router := startRouter(t, "r1", "--join", nodes[0].Gossip+","+nodes[1].Gossip)
+	proctest.StartAll(t, nodes)
+	router := proctest.StartRouter(t, "r1", "--join", nodes[0].Gossip+","+nodes[1].Gossip)
 	all := append(slices.Clone(nodes), router)
 	createCertificates(t, dir, all)
 	sold := map[string]int64{"plain": 0, "both": 0, "secure": 0} // by SKU
@@ -56,17 +57,17 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 	}
 	sold["plain"] = reserveWithClient(t, client.Config{Nodes: addrs, FixedNodes: true}, "plain", func(sold *atomic.Int64) {
 		for _, p := range all {
-			p.restart(t, "--certs", filepath.Join(dir, p.id), "--accept-plain")
+			p.Restart(t, "--certs", filepath.Join(dir, p.ID), "--accept-plain")
 			waitForReservations(t, sold, sold.Load()+100)
 		}
 	})
-	r := runCommand(t, "doctor", "--ops-url", "https://"+nodes[1].Ops, "--certs", dir)
-	if !strings.Contains(r.Stdout, "node n1 also accepts connections without TLS") || !strings.Contains(router.logTail(), "--accept-plain") {
+	r := proctest.RunCommand(t, "doctor", "--ops-url", "https://"+nodes[1].Ops, "--certs", dir)
+	if !strings.Contains(r.Stdout, "node n1 also accepts connections without TLS") || !strings.Contains(router.LogTail(), "--accept-plain") {
 		t.Errorf("want the doctor and the router's log to warn about connections without TLS; the doctor printed: %s", r.Stdout)
 	}
 
 	// Clients get a token before it is required. They get no certificate.
-	made := runCommand(t, "token", "make", "shop", "--role", "sell", "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"))
+	made := proctest.RunCommand(t, "token", "make", "shop", "--role", "sell", "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"))
 	made.ExpectCodeAndStderr(t, clitest.ExitOK)
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[1].HTTP, "/v1/skus/plain/availability", "", nil)
 	trust := func() client.Config {
@@ -79,9 +80,9 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 	}
 	sold["both"] = reserveWithClient(t, trust(), "both", func(sold *atomic.Int64) {
 		for _, p := range all {
-			i := slices.Index(p.args, "--accept-plain")
-			p.args = slices.Delete(p.args, i, i+1)
-			p.restart(t)
+			i := slices.Index(p.Args, "--accept-plain")
+			p.Args = slices.Delete(p.Args, i, i+1)
+			p.Restart(t)
 			waitForReservations(t, sold, sold.Load()+100)
 		}
 		rotateSecrets(t, dir, all, 1, "add", "add-authority")
@@ -91,28 +92,28 @@ func TestSecurityChangesUnderLoad(t *testing.T) {
 		waitForReservations(t, sold, sold.Load()+100)
 		rotateSecrets(t, dir, all, 3, "remove", "remove-authority")
 		for _, p := range nodes { // The new connections can use only the new CA.
-			p.restart(t)
+			p.Restart(t)
 			waitForReservations(t, sold, sold.Load()+100)
 		}
 	})
 	for sku, want := range sold {
-		r := runCommand(t, "sku", "get", sku, "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"), "--json")
+		r := proctest.RunCommand(t, "sku", "get", sku, "--ops-url", "https://"+nodes[1].Ops, "--certs", filepath.Join(dir, "n2"), "--json")
 		if !strings.Contains(r.Stdout, fmt.Sprintf(`"reserved":%d,`, want)) {
 			t.Errorf("want %d reserved units of %s, got: %s %s", want, sku, r.Stdout, r.Stderr)
 		}
 	}
-	runCommand(t, "health", "--ops-url", "http://"+nodes[1].Ops).ExpectCodeAndStderr(t, clitest.ExitError, "400", "use https://")
-	runCommand(t, "health", "--ops-url", "https://"+nodes[1].Ops).ExpectCodeAndStderr(t, clitest.ExitError, "--certs or STOCKADE_CERTS")
+	proctest.RunCommand(t, "health", "--ops-url", "http://"+nodes[1].Ops).ExpectCodeAndStderr(t, clitest.ExitError, "400", "use https://")
+	proctest.RunCommand(t, "health", "--ops-url", "https://"+nodes[1].Ops).ExpectCodeAndStderr(t, clitest.ExitError, "--certs or STOCKADE_CERTS")
 }
 
 // rotateSecrets performs one step of the rotation of the gossip keys and the CA, and waits until all processes have
 // reloaded both.
-func rotateSecrets(t *testing.T, dir string, all []*process, step int, keys, authority string) {
+func rotateSecrets(t *testing.T, dir string, all []*proctest.Process, step int, keys, authority string) {
 	t.Helper()
 	file := filepath.Join(dir, server.GossipKeysFile)
 	args := []string{"cluster", "keys", keys, "--gossip-key-file", file}
 	if keys != "add" {
-		names := strings.Fields(runCommand(t, "cluster", "keys", "list", "--gossip-key-file", file).Stdout)
+		names := strings.Fields(proctest.RunCommand(t, "cluster", "keys", "list", "--gossip-key-file", file).Stdout)
 		args = append(args, names[len(names)-1]) // The last key is not the primary key.
 	}
 	certsArgs := []string{"certs", authority, dir}
@@ -120,17 +121,17 @@ func rotateSecrets(t *testing.T, dir string, all []*process, step int, keys, aut
 		args = append(args, "--yes")
 		certsArgs = append(certsArgs, "--yes")
 	}
-	runCommand(t, args...).ExpectCodeAndStderr(t, clitest.ExitOK)
+	proctest.RunCommand(t, args...).ExpectCodeAndStderr(t, clitest.ExitOK)
 	for _, p := range all {
-		if err := os.WriteFile(filepath.Join(dir, p.id, server.GossipKeysFile), []byte(testfile.Read(t, file)), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, p.ID, server.GossipKeysFile), []byte(testfile.Read(t, file)), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	runCommand(t, certsArgs...).ExpectCodeAndStderr(t, clitest.ExitOK)
+	proctest.RunCommand(t, certsArgs...).ExpectCodeAndStderr(t, clitest.ExitOK)
 	for _, p := range all {
-		await.Eventually(t, p.id+" reloads its keys and certificates", clitest.Timeout, func() error {
+		await.Eventually(t, p.ID+" reloads its keys and certificates", clitest.Timeout, func() error {
 			for _, msg := range []string{"reloaded the gossip keys", "reloaded the certificates"} {
-				if n := strings.Count(p.logTail(), msg); n < step {
+				if n := strings.Count(p.LogTail(), msg); n < step {
 					return errors.New(msg + " only " + fmt.Sprint(n) + " times")
 				}
 			}

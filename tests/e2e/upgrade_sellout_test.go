@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -22,17 +23,17 @@ func TestSaleSellsOutDuringUpgrade(t *testing.T) {
 	t.Parallel()
 	from := releases[slices.IndexFunc(releases, func(r *release) bool { return r.format == format.Version6 })]
 	from.skipIfIntermediate(t)
-	u := &upgradeRun{t: t, nodes: newNodes(t.TempDir(), from.activeShardFlags(6)...)}
+	u := &upgradeRun{t: t, nodes: proctest.NewNodes(t.TempDir(), from.activeShardFlags(6)...)}
 	for _, node := range u.nodes {
-		node.program = from.binaryPath(t)
-		node.startWithCleanup(t)
+		node.Program = from.binaryPath(t)
+		node.StartWithCleanup(t)
 	}
-	startAll(t, u.nodes)
+	proctest.StartAll(t, u.nodes)
 	for _, node := range u.nodes {
-		sellOutCatalog(t, u.nodes, node.id, func() {
-			node.stop(t)
-			node.startVersion(t, "")
-			health := runCommand(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+node.Ops)
+		sellOutCatalog(t, u.nodes, node.ID, func() {
+			node.Stop(t)
+			node.StartVersion(t, "")
+			health := proctest.RunCommand(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+node.Ops)
 			health.ExpectCodeAndStderr(t, clitest.ExitOK)
 			u.leadEvenShards(node)
 		})
@@ -42,7 +43,7 @@ func TestSaleSellsOutDuringUpgrade(t *testing.T) {
 
 // sellOutCatalog creates SKUs, and sells them until every buyer has been told that each one is sold out. It calls
 // interrupt when a third of the units are sold.
-func sellOutCatalog(t *testing.T, nodes []*process, prefix string, interrupt func()) {
+func sellOutCatalog(t *testing.T, nodes []*proctest.Process, prefix string, interrupt func()) {
 	t.Helper()
 	const skuCount, onHand, buyers = 8, 45, 16
 	var skus []string
@@ -79,7 +80,7 @@ func sellOutCatalog(t *testing.T, nodes []*process, prefix string, interrupt fun
 		}
 	}
 	for _, sku := range skus {
-		stock := reconcileStock(t, nodes[0].addresses, sku)
+		stock := reconcileStock(t, nodes[0].Addresses, sku)
 		if soldBySKU[sku] != onHand || stock.Reserved != onHand {
 			t.Errorf("buyers got %d units of %s, and the cluster reports %+v, want %d reserved units", soldBySKU[sku], sku, stock.Sums, onHand)
 		}

@@ -21,6 +21,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
@@ -60,9 +61,9 @@ func upgradeFrom(t *testing.T, from *release) {
 	u.restart(u.nodes[1], "")
 	u.restart(u.nodes[1], old)
 	u.restart(u.nodes[2], "")
-	early := runCommand(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops)
+	early := proctest.RunCommand(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops)
 	if changesFormat {
-		early.ExpectCodeAndStderr(t, clitest.ExitError, "(waiting for "+u.nodes[1].id+")")
+		early.ExpectCodeAndStderr(t, clitest.ExitError, "(waiting for "+u.nodes[1].ID+")")
 	} else {
 		early.ExpectCodeAndStderr(t, clitest.ExitOK)
 	}
@@ -100,14 +101,14 @@ func upgradeFrom(t *testing.T, from *release) {
 }
 
 // expectRollbackFails checks that a release does not start on the data of a node that uses a newer format.
-func expectRollbackFails(t *testing.T, node *process, from *release) {
+func expectRollbackFails(t *testing.T, node *proctest.Process, from *release) {
 	t.Helper()
-	node.stop(t)
-	node.program = from.binaryPath(t)
-	node.start(t)
+	node.Stop(t)
+	node.Program = from.binaryPath(t)
+	node.Start(t)
 	reason := regexp.MustCompile(fmt.Sprintf("uses format %d, .* formats up to %d", format.Newest, from.format))
-	if code := node.wait(t); code != clitest.ExitError && code != clitest.ExitNeedsOperator || !reason.MatchString(node.logTail()) {
-		t.Errorf("want the release to reject the upgraded data, but it exited with %d: %s", code, node.logTail())
+	if code := node.Wait(t); code != clitest.ExitError && code != clitest.ExitNeedsOperator || !reason.MatchString(node.LogTail()) {
+		t.Errorf("want the release to reject the upgraded data, but it exited with %d: %s", code, node.LogTail())
 	}
 }
 
@@ -115,8 +116,8 @@ func expectRollbackFails(t *testing.T, node *process, from *release) {
 type upgradeRun struct {
 	t         *testing.T
 	format    format.Version // the format that the cluster uses
-	nodes     []*process
-	router    *process
+	nodes     []*proctest.Process
+	router    *proctest.Process
 	shop      *replayShop
 	campaign  *campaign
 	scenarios *scenarioDriver
@@ -127,33 +128,33 @@ type upgradeRun struct {
 func startReleased(t *testing.T, from *release) *upgradeRun {
 	t.Helper()
 	args := append(from.activeShardFlags(6), "--snapshot-entries", "100")
-	u := &upgradeRun{t: t, format: from.format, nodes: newNodes(t.TempDir(), args...)}
-	begin := func(all ...*process) {
+	u := &upgradeRun{t: t, format: from.format, nodes: proctest.NewNodes(t.TempDir(), args...)}
+	begin := func(all ...*proctest.Process) {
 		for _, p := range all {
-			p.program = from.binaryPath(t)
-			p.startWithCleanup(t)
+			p.Program = from.binaryPath(t)
+			p.StartWithCleanup(t)
 		}
-		startAll(t, all)
+		proctest.StartAll(t, all)
 	}
 	begin(u.nodes...)
-	u.router = newRouter(t, "r1", "--join", u.nodes[0].Gossip)
+	u.router = proctest.NewRouter(t, "r1", "--join", u.nodes[0].Gossip)
 	begin(u.router)
-	u.shop = &replayShop{t: t, format: from.format, processes: append([]*process{u.router}, u.nodes...)}
+	u.shop = &replayShop{t: t, format: from.format, processes: append([]*proctest.Process{u.router}, u.nodes...)}
 	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Version4)
 	u.scenarios = &scenarioDriver{t: t, client: apitest.Client}
 	for _, p := range u.shop.processes {
-		u.scenarios.servers = append(u.scenarios.servers, p.addresses)
+		u.scenarios.servers = append(u.scenarios.servers, p.Addresses)
 	}
 	return u
 }
 
 // restart restarts a process with a version, waits as an operator should, and checks the cluster.
-func (u *upgradeRun) restart(p *process, program string) {
+func (u *upgradeRun) restart(p *proctest.Process, program string) {
 	u.t.Helper()
-	u.t.Logf("restarting %s with %s", p.id, cmp.Or(program, "the current version"))
-	p.stop(u.t)
-	p.startVersion(u.t, program)
-	runCommand(u.t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+p.Ops).ExpectCodeAndStderr(u.t, clitest.ExitOK)
+	u.t.Logf("restarting %s with %s", p.ID, cmp.Or(program, "the current version"))
+	p.Stop(u.t)
+	p.StartVersion(u.t, program)
+	proctest.RunCommand(u.t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+p.Ops).ExpectCodeAndStderr(u.t, clitest.ExitOK)
 	u.healedAt = append(u.healedAt, time.Now())
 	if p != u.router {
 		u.leadEvenShards(p)
@@ -163,10 +164,10 @@ func (u *upgradeRun) restart(p *process, program string) {
 
 // leadEvenShards makes a node the leader of the even shards, so that both versions lead some shards and follow in
 // others.
-func (u *upgradeRun) leadEvenShards(node *process) {
+func (u *upgradeRun) leadEvenShards(node *proctest.Process) {
 	u.t.Helper()
 	for shard := 0; shard < len(getCluster(u.t, node).Shards); shard += 2 {
-		path := fmt.Sprintf("/v1/cluster/shards/%d/handoff?to=%s", shard, node.id)
+		path := fmt.Sprintf("/v1/cluster/shards/%d/handoff?to=%s", shard, node.ID)
 		await.Eventually(u.t, "POST "+path+" succeeds", clitest.Timeout, func() error {
 			resp, err := apitest.Call(http.MethodPost, node.Ops, path, "", nil)
 			if err == nil && resp.Status >= http.StatusMultipleChoices {
@@ -234,11 +235,11 @@ func (u *upgradeRun) expectSales(want int) {
 
 // waitForSnapshots waits until a node has written snapshots of the given number of shards since a time.
 // A shard checks every 30 to 60 seconds whether a snapshot is due.
-func waitForSnapshots(t *testing.T, node *process, since time.Time, shards int) {
+func waitForSnapshots(t *testing.T, node *proctest.Process, since time.Time, shards int) {
 	t.Helper()
-	await.Eventually(t, node.id+" writes snapshots", 3*clitest.Timeout, func() error {
+	await.Eventually(t, node.ID+" writes snapshots", 3*clitest.Timeout, func() error {
 		written := make(map[string]bool)
-		err := filepath.WalkDir(node.dataDir(), func(path string, entry fs.DirEntry, err error) error {
+		err := filepath.WalkDir(node.DataDir(), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.Name() != "state.bin" || strings.HasSuffix(filepath.Dir(path), ".tmp") {
 				return err
 			}
@@ -256,18 +257,18 @@ func waitForSnapshots(t *testing.T, node *process, since time.Time, shards int) 
 }
 
 // finishUpgrade finalizes an upgrade, and waits until the given nodes use the newest format.
-func finishUpgrade(t *testing.T, nodes ...*process) {
+func finishUpgrade(t *testing.T, nodes ...*proctest.Process) {
 	t.Helper()
-	runCommand(t, "cluster", "upgrade", "--yes", "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
+	proctest.RunCommand(t, "cluster", "upgrade", "--yes", "--ops-url", "http://"+nodes[0].Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
 	for _, p := range nodes {
 		waitForFormat(t, p, format.Newest)
 	}
 }
 
 // waitForFormat waits until a process reports that the cluster uses the given format.
-func waitForFormat(t *testing.T, p *process, f format.Version) {
+func waitForFormat(t *testing.T, p *proctest.Process, f format.Version) {
 	t.Helper()
-	await.Eventually(t, fmt.Sprintf("%s writes format %d", p.id, f), clitest.Timeout, func() error {
+	await.Eventually(t, fmt.Sprintf("%s writes format %d", p.ID, f), clitest.Timeout, func() error {
 		if now := getCluster(t, p).Format; now != int(f) {
 			return fmt.Errorf("the format is %d", now)
 		}
@@ -275,7 +276,7 @@ func waitForFormat(t *testing.T, p *process, f format.Version) {
 	})
 }
 
-func getCluster(t *testing.T, p *process) (c api.Cluster) {
+func getCluster(t *testing.T, p *proctest.Process) (c api.Cluster) {
 	t.Helper()
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Ops, "/v1/cluster", "", nil).Decode(t, &c)
 	return c
@@ -284,7 +285,7 @@ func getCluster(t *testing.T, p *process) (c api.Cluster) {
 // replayShop places orders during an upgrade, and checks that every process replays their original responses.
 type replayShop struct {
 	t         *testing.T
-	processes []*process
+	processes []*proctest.Process
 	requests  []keyedRequest
 	soldIDs   []string // reservation IDs
 
@@ -329,7 +330,7 @@ func (s *replayShop) orderAndReplay() {
 		}
 		more := api.ReserveRequest{SKU: limitedSKU, Quantity: 1, BuyerID: fmt.Sprintf("buyer-%d", (n+i)%len(s.soldIDs))}
 		if resp := s.sendWithRetries(p, http.StatusConflict, "/v1/reservations", "", more); !bytes.Contains(resp.Body, []byte("buyer-limit-exceeded")) {
-			s.t.Errorf("%s rejected a request above the limit with %s, want buyer-limit-exceeded", p.id, resp.Body)
+			s.t.Errorf("%s rejected a request above the limit with %s, want buyer-limit-exceeded", p.ID, resp.Body)
 		}
 	}
 }
@@ -345,13 +346,13 @@ func (s *replayShop) sendFirstAttempt(path, key string, body any) map[string]any
 
 // sendWithRetries sends a request to one process until it has a final response. The response must have the status
 // want, or any successful status if want is 0.
-func (s *replayShop) sendWithRetries(p *process, want int, path, key string, body any) apitest.Response {
+func (s *replayShop) sendWithRetries(p *proctest.Process, want int, path, key string, body any) apitest.Response {
 	s.t.Helper()
-	resp, err := sendWithRetries([]*process{p}, 0, clitest.Timeout, func(p *process) (apitest.Response, error) {
+	resp, err := sendWithRetries([]*proctest.Process{p}, 0, clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
 		return apitest.Call(http.MethodPost, p.HTTP, path, key, body)
 	})
 	if err != nil || want != 0 && resp.Status != want || want == 0 && resp.Status >= http.StatusBadRequest {
-		s.t.Fatalf("%s: %s with the key %s returned error %v and the unexpected status %d: %s", p.id, path, key, err, resp.Status, resp.Body)
+		s.t.Fatalf("%s: %s with the key %s returned error %v and the unexpected status %d: %s", p.ID, path, key, err, resp.Status, resp.Body)
 	}
 	return resp
 }
@@ -394,7 +395,7 @@ func (s *replayShop) startEventExport(program string) *exec.Cmd {
 	return cmd
 }
 
-func (s *replayShop) eventsFile() string { return filepath.Join(s.processes[0].dir, "events.jsonl") }
+func (s *replayShop) eventsFile() string { return filepath.Join(s.processes[0].Dir, "events.jsonl") }
 
 // finishEventExport kills the exporter of the release, and lets the current version continue its file. No change
 // may be exported twice, and the last event of each reservation must match the cluster.
@@ -402,7 +403,7 @@ func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 	s.t.Helper()
 	_, _ = reader.Process.Kill(), reader.Wait()
 	s.orderAndReplay()
-	s.startEventExport(currentBinary(s.t))
+	s.startEventExport(proctest.CurrentBinary(s.t))
 	want := make(map[string]string)
 	for _, id := range s.soldIDs {
 		var r api.Reservation
@@ -433,6 +434,6 @@ func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 		return nil
 	})
 	for _, sku := range []string{limitedSKU, unlimitedSKU} {
-		reconcileStock(s.t, s.processes[0].addresses, sku)
+		reconcileStock(s.t, s.processes[0].Addresses, sku)
 	}
 }

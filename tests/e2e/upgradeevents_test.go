@@ -16,6 +16,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 )
 
@@ -26,10 +27,10 @@ const (
 )
 
 // eventCursor returns the current position of a process's event stream.
-func eventCursor(t *testing.T, p *process) (cursor string) {
+func eventCursor(t *testing.T, p *proctest.Process) (cursor string) {
 	t.Helper()
 	readTime := minEventReadTime
-	await.Eventually(t, p.id+" reports a cursor", clitest.Timeout, func() error {
+	await.Eventually(t, p.ID+" reports a cursor", clitest.Timeout, func() error {
 		events, err := readEvents(p, "", readTime)
 		readTime = min(2*readTime, maxEventReadTime)
 		if err == nil {
@@ -41,7 +42,7 @@ func eventCursor(t *testing.T, p *process) (cursor string) {
 }
 
 // expectSameEvents waits until all processes report the same events of the scenarios after a cursor.
-func expectSameEvents(t *testing.T, all []*process, cursor string) {
+func expectSameEvents(t *testing.T, all []*proctest.Process, cursor string) {
 	t.Helper()
 	nextReadTime := minEventReadTime
 	await.Eventually(t, "all processes report the same events", clitest.Timeout, func() error {
@@ -58,7 +59,7 @@ func expectSameEvents(t *testing.T, all []*process, cursor string) {
 				first = got
 			}
 			if len(got) == 0 || !maps.Equal(got, first) {
-				return fmt.Errorf("%s reports\n%v\n%s reports\n%v", all[0].id, first, p.id, got)
+				return fmt.Errorf("%s reports\n%v\n%s reports\n%v", all[0].ID, first, p.ID, got)
 			}
 		}
 		return nil
@@ -67,7 +68,7 @@ func expectSameEvents(t *testing.T, all []*process, cursor string) {
 
 // readEvents reads a process's event stream for the given time, starting after a cursor or at the current position.
 // It returns at least one event or checkpoint, or an error.
-func readEvents(p *process, cursor string, readTime time.Duration) (events []api.Event, err error) {
+func readEvents(p *proctest.Process, cursor string, readTime time.Duration) (events []api.Event, err error) {
 	address := "http://" + p.HTTP + "/v1/events"
 	if cursor != "" {
 		address += "?after=" + url.QueryEscape(cursor)
@@ -79,7 +80,7 @@ func readEvents(p *process, cursor string, readTime time.Duration) (events []api
 	request.Header.Set("X-Timeout-Ms", strconv.FormatInt(readTime.Milliseconds(), 10))
 	got, err := apitest.Send(apitest.Client, request)
 	if err != nil || got.Status != http.StatusOK || len(got.Body) == 0 {
-		return nil, errors.Join(err, fmt.Errorf("%s returned %d %s", p.id, got.Status, got.Body))
+		return nil, errors.Join(err, fmt.Errorf("%s returned %d %s", p.ID, got.Status, got.Body))
 	}
 	for line := range bytes.Lines(got.Body) {
 		var event api.Event

@@ -1,5 +1,5 @@
 // Package clitest has helpers for tests that run the stockade command. The tests in cmd/stockade run the command in
-// their own process, and those in tests/e2e run the binary.
+// their own process, and those in tests/e2e and tests/clients run the binary with package proctest.
 package clitest
 
 import (

@@ -1,4 +1,4 @@
-// Tests both transports against local servers. To run the tests: go test ./tests/e2e -run TestJavaScriptTransports
+// Tests both transports against local servers. To run the tests: go test ./tests/clients -run TestJavaScriptTransports
 import assert from 'node:assert/strict'
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { once } from 'node:events'

@@ -1,0 +1,80 @@
+package clients
+
+// These scenarios of TestClientBatching check that slow or numerous calls do not harm other calls.
+
+import (
+	"stockade/router/api"
+)
+
+// manyCalls is more than the number of requests that a client has in flight, not counting calls that wait for units.
+const manyCalls = 160
+
+// checkSlowShard checks that requests without a response do not hold up later calls until their attempts time out.
+func checkSlowShard(r *batchingRound) {
+	c := r.open(clientOptions{})
+	slow := r.reserves(4, nil)
+	release := r.proxy.hold(func(request *proxiedRequest) bool { return hasLabelOfAny(request.firstArrival, slow) })
+	for _, call := range slow {
+		c.start(call)
+		r.waitForArrival(call)
+	}
+	others := r.reserves(groupSize, nil)
+	c.run(others...)
+	r.expectStatus(api.StatusReserved, others...)
+	r.repeatUnless(r.proxy.abandonedCount() == 0, "the other calls ended only after a slow request had timed out")
+	release()
+	r.wait(slow...)
+	r.expectStatus(api.StatusReserved, slow...)
+	r.requireBatched(others...)
+}
+
+// checkWaitingCalls checks that calls with wait_ms delay neither each other nor any other call. The proxy holds them as
+// a node does while it has no units.
+func checkWaitingCalls(r *batchingRound) {
+	c := r.open(clientOptions{})
+	waiting := r.reserves(manyCalls, callFields{"wait_ms": 20_000})
+	release := r.proxy.hold(func(request *proxiedRequest) bool { return request.containsAny(waiting) })
+	neighbors := r.reserves(groupSize, nil)
+	c.start(surround(neighbors, waiting...)...)
+	r.waitForArrival(waiting...)
+	if r.wasBatched(waiting...) {
+		r.t.Fatal("a call with wait_ms was in a batch, want a request of its own")
+	}
+	r.wait(neighbors...)
+	r.expectStatus(api.StatusReserved, neighbors...)
+	confirms := r.actions("confirm", neighbors, nil)
+	c.run(confirms...)
+	r.expectStatus(api.StatusConfirmed, confirms...)
+	r.repeatUnless(r.proxy.abandonedCount() == 0, "the other calls ended only after a waiting call had timed out")
+	release()
+	r.wait(waiting...)
+	r.expectStatus(api.StatusReserved, waiting...)
+	r.requireBatched(append(neighbors, confirms...)...)
+}
+
+// checkRateLimit checks that a new client does not use up the quota of the following seconds. A node accepts a batch of
+// any size, and then rejects all requests until the quota has recovered.
+func checkRateLimit(r *batchingRound) {
+	const limit = 40
+	token := r.cluster.createToken(r.t, api.PutTokenRequest{Role: api.RoleSell, RequestsPerSecond: limit})
+	c := r.openNew(clientOptions{Token: token})
+	reserves := r.reserves(2*limit, nil)
+	c.run(reserves...)
+	r.expectStatus(api.StatusReserved, reserves...)
+	for _, batch := range r.proxy.batches() {
+		if len(batch.labels) > limit {
+			r.t.Errorf("a batch had %d calls, want at most the %d that the token allows per second", len(batch.labels), limit)
+		}
+	}
+	r.expectUnitsTaken(len(reserves))
+	r.requireBatched(reserves...)
+}
+
+// checkBurst checks that a new client queues a burst of checkouts, instead of opening a connection for each.
+func checkBurst(r *batchingRound) {
+	const checkouts = 512
+	r.requireBatched(r.checkOut(r.openNew(clientOptions{}), checkouts)...)
+	// The proxy can be late to notice that a connection was closed.
+	peak := r.proxy.peakConnectionCount()
+	r.repeatUnless(peak <= checkouts/2, "%d checkouts had %d connections open at once, want at most half as many", checkouts, peak)
+}

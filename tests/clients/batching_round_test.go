@@ -1,0 +1,262 @@
+package clients
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"testing"
+
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+)
+
+const (
+	// maxRounds limits how often a scenario is repeated.
+	maxRounds = 20
+	// groupSize is a number of concurrent calls that is enough to form a batch.
+	groupSize = 12
+)
+
+// batchingRun is a run of the scenarios with one client library, with batching either on or off.
+type batchingRun struct {
+	cluster  *batchingCluster
+	runner   *callRunner
+	language string
+	batch    bool
+}
+
+// batchingRound is one execution of a scenario, with its own proxy and SKU.
+//
+// A scenario has two kinds of checks. A check that holds under any timing fails the test at once. A check that a slow
+// machine can upset, for example by causing a retry or by spreading calls over several requests, uses repeatUnless.
+type batchingRound struct {
+	batchingRun
+	t            *testing.T
+	proxy        *batchingProxy
+	sku          string
+	inconclusive string // The reason to repeat the scenario, if any.
+}
+
+// repeatUntilConclusive runs rounds of a scenario until one has failed or has passed all of its checks.
+func (run batchingRun) repeatUntilConclusive(t *testing.T, scenario batchingScenario) {
+	reason := ""
+	for range maxRounds {
+		reason = run.runRound(t, scenario)
+		if reason == "" || t.Failed() {
+			return
+		}
+		t.Logf("the round is inconclusive: %s", reason)
+	}
+	t.Errorf("none of %d rounds passed: %s", maxRounds, reason)
+}
+
+func (run batchingRun) runRound(t *testing.T, scenario batchingScenario) (inconclusive string) {
+	r := &batchingRound{batchingRun: run, t: t, sku: run.cluster.createSKU(t, api.PolicyRequest{})}
+	r.proxy = newBatchingProxy(run.cluster.node.HTTP)
+	defer r.proxy.stop()
+	scenario.run(r)
+	if !run.batch {
+		r.expectNoBatches("with batching off")
+	}
+	return r.inconclusive
+}
+
+// repeatUnless makes the round inconclusive unless a condition holds. The test fails if no round is conclusive.
+func (r *batchingRound) repeatUnless(condition bool, format string, args ...any) {
+	if !condition {
+		r.inconclusive = cmp.Or(r.inconclusive, fmt.Sprintf(format, args...))
+	}
+}
+
+// runnerClient is a client that a runner has opened.
+type runnerClient struct {
+	round *batchingRound
+	id    int64
+}
+
+// openNew opens a client that has not sent a request yet. By default, the client uses the proxy and the admin token,
+// and has a timeout that no call reaches.
+func (r *batchingRound) openNew(options clientOptions) runnerClient {
+	options.Batch = r.batch
+	return r.openWith(options)
+}
+
+// openUnbatched opens a client that shows the outcome of a call without batching, and that bypasses the proxy.
+func (r *batchingRound) openUnbatched() runnerClient {
+	return r.openWith(clientOptions{Node: "http://" + r.cluster.node.HTTP})
+}
+
+func (r *batchingRound) openWith(options clientOptions) runnerClient {
+	r.t.Helper()
+	options.Node = cmp.Or(options.Node, r.proxy.URL)
+	options.Token = cmp.Or(options.Token, r.cluster.adminToken)
+	options.TimeoutMS = cmp.Or(options.TimeoutMS, clitest.Timeout.Milliseconds())
+	c := runnerClient{round: r, id: r.runner.newID()}
+	r.runner.execute(r.t, runnerCommand{Do: "open", Client: c.id, Options: options})
+	return c
+}
+
+// open is like openNew, but also makes one call, because a client sends no batch before its first response.
+func (r *batchingRound) open(options clientOptions) runnerClient {
+	r.t.Helper()
+	c := r.openNew(options)
+	await.Eventually(r.t, "the first call succeeds", clitest.Timeout, func() error {
+		call := r.reserve(callFields{"sku": r.cluster.warmUpSKU})
+		c.run(call)
+		if call.outcome.Error != nil {
+			return fmt.Errorf("the outcome is %v", call.outcome)
+		}
+		return nil
+	})
+	return c
+}
+
+func (c runnerClient) execute(command string, calls []*runnerCall) {
+	c.round.t.Helper()
+	c.round.runner.execute(c.round.t, runnerCommand{Do: command, Client: c.id, Calls: calls})
+}
+
+// start starts calls concurrently. The proxy holds all requests meanwhile, so that the calls queue up in the client.
+func (c runnerClient) start(calls ...*runnerCall) {
+	c.round.t.Helper()
+	release := c.round.proxy.holdAll()
+	c.execute("start", calls)
+	release()
+}
+
+// run starts calls concurrently, and waits for their outcomes.
+func (c runnerClient) run(calls ...*runnerCall) {
+	c.round.t.Helper()
+	c.start(calls...)
+	c.round.wait(calls...)
+}
+
+// wait waits for the outcomes of calls.
+func (r *batchingRound) wait(calls ...*runnerCall) {
+	r.t.Helper()
+	for _, call := range calls {
+		call.outcome = r.runner.waitFor(r.t, call.ID, call)
+	}
+}
+
+// waitForArrival waits until each call has arrived at the proxy.
+func (r *batchingRound) waitForArrival(calls ...*runnerCall) {
+	r.t.Helper()
+	await.Eventually(r.t, "the calls arrive at the proxy", clitest.Timeout, func() error {
+		if arrived := r.countArrived(calls); arrived < len(calls) {
+			return fmt.Errorf("%d of %d calls have arrived", arrived, len(calls))
+		}
+		return nil
+	})
+}
+
+func (r *batchingRound) countArrived(calls []*runnerCall) (arrived int) {
+	for _, call := range calls {
+		if r.proxy.arrivalCount(call) > 0 {
+			arrived++
+		}
+	}
+	return arrived
+}
+
+// reserve returns a call that reserves one unit of the round's SKU, unless the given fields say otherwise.
+func (r *batchingRound) reserve(fields callFields) *runnerCall {
+	with := callFields{"reference": r.cluster.newName("call")}
+	if fields["lines"] == nil {
+		with["sku"] = r.sku
+		with["quantity"] = 1
+	}
+	maps.Copy(with, fields)
+	return &runnerCall{ID: r.runner.newID(), Method: "reserve", With: with, label: with["reference"].(string)}
+}
+
+// reserves returns count reserve calls with the given fields.
+func (r *batchingRound) reserves(count int, fields callFields) (calls []*runnerCall) {
+	for range count {
+		calls = append(calls, r.reserve(fields))
+	}
+	return calls
+}
+
+// action returns a call of an action on a reservation.
+func (r *batchingRound) action(method, id string, fields callFields) *runnerCall {
+	with := callFields{"id": id}
+	maps.Copy(with, fields)
+	return &runnerCall{ID: r.runner.newID(), Method: method, With: with, label: id}
+}
+
+// actions returns a call of an action for the reservation of each given call, which must have succeeded.
+func (r *batchingRound) actions(method string, earlier []*runnerCall, fields callFields) (calls []*runnerCall) {
+	for _, call := range earlier {
+		calls = append(calls, r.action(method, call.outcome.Reservation.ID, fields))
+	}
+	return calls
+}
+
+// repeat returns a new call with the arguments of an earlier call, of which the given fields are replaced.
+func (r *batchingRound) repeat(earlier *runnerCall, fields callFields) *runnerCall {
+	with := maps.Clone(earlier.With)
+	maps.Copy(with, fields)
+	return &runnerCall{ID: r.runner.newID(), Method: earlier.Method, With: with, label: earlier.label}
+}
+
+// surround returns the calls with neighbors before and after them. The first neighbors occupy the request slots.
+func surround(neighbors []*runnerCall, calls ...*runnerCall) []*runnerCall {
+	before := len(neighbors) * 2 / 3
+	return slices.Concat(neighbors[:before], calls, neighbors[before:])
+}
+
+// expectStatus stops the scenario unless each call has returned its own reservation with the given status.
+func (r *batchingRound) expectStatus(want api.Status, calls ...*runnerCall) {
+	r.t.Helper()
+	for _, call := range calls {
+		got := call.outcome.Reservation
+		if got == nil || got.Status != want || (got.Reference != call.label && got.ID != call.label) {
+			r.t.Fatalf("%v had the outcome %v, want its own reservation with the status %s", call, call.outcome, want)
+		}
+	}
+}
+
+// expectCode stops the scenario unless each call has failed with the given error code.
+func (r *batchingRound) expectCode(want string, calls ...*runnerCall) {
+	r.t.Helper()
+	for _, call := range calls {
+		if got := call.outcome.Error; got == nil || got.Problem == nil || got.Problem.Code != want {
+			r.t.Fatalf("%v had the outcome %v, want the error %s", call, call.outcome, want)
+		}
+	}
+}
+
+// expectUnitsTaken waits until exactly the given number of units of the round's SKU are reserved or sold.
+func (r *batchingRound) expectUnitsTaken(want int) {
+	r.t.Helper()
+	// Units are not available while they are in transit between shards.
+	await.Eventually(r.t, "the stock matches the outcomes of the calls", clitest.Timeout, func() error {
+		left, err := r.cluster.client.StrongAvailability(r.t.Context(), r.sku)
+		if err == nil && left.Available != int64(initialUnits-want) {
+			err = fmt.Errorf("%d units are taken, want %d", initialUnits-left.Available, want)
+		}
+		return err
+	})
+}
+
+// wasBatched reports whether one of the calls has shared a request with another call.
+func (r *batchingRound) wasBatched(calls ...*runnerCall) bool {
+	return slices.ContainsFunc(r.proxy.batches(), func(batch *proxiedRequest) bool {
+		return len(batch.labels) > 1 && batch.containsAny(calls)
+	})
+}
+
+// requireBatched repeats the scenario if batching is on and none of the calls was in a batch.
+func (r *batchingRound) requireBatched(calls ...*runnerCall) {
+	r.repeatUnless(!r.batch || r.wasBatched(calls...), "no batch contained %v or a similar call", calls[0])
+}
+
+func (r *batchingRound) expectNoBatches(situation string) {
+	r.t.Helper()
+	if batches := len(r.proxy.batches()); batches > 0 {
+		r.t.Errorf("the client sent %d batches %s, want none", batches, situation)
+	}
+}

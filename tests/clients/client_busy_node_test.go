@@ -1,0 +1,143 @@
+package clients
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"stockade/internal/sleep"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
+)
+
+// slowCallScripts cancel the reservation "slow". Meanwhile, they keep making other calls, in PHP with another process.
+var slowCallScripts = map[string]struct{ command, script string }{
+	"typescript": {"node --input-type=module -", `
+import { Stockade } from './stockade.cjs'
+const client = new Stockade(process.env.NODES.split(' '))
+let isDone = false
+client.cancel('slow').then(() => { isDone = true })
+while (!isDone) await client.getReservation('r')`},
+	"python": {"python3 -B -", `
+import concurrent.futures, os, stockade
+client = stockade.Stockade(os.environ["NODES"].split())
+slow = concurrent.futures.ThreadPoolExecutor().submit(client.cancel, "slow")
+while not slow.done():
+    client.get_reservation("r")`},
+	"php": {"php -d apc.enable_cli=1", `<?php
+spl_autoload_register(fn ($class) => require 'src/' . substr($class, strlen('Stockade\\')) . '.php');
+$client = new Stockade\Stockade(explode(' ', getenv('NODES')));
+if (pcntl_fork() === 0) {
+    $client->cancel('slow');
+    exit;
+}
+while (pcntl_wait($status, WNOHANG) === 0) {
+    $client->getReservation('r');
+}`},
+}
+
+// TestClientsStayWithBusyNode has a node miss the deadline of one attempt while it serves other calls. The client must
+// neither probe the node nor connect to another one.
+func TestClientsStayWithBusyNode(t *testing.T) {
+	t.Parallel()
+	needPHPSignals(t)
+	for language, c := range slowCallScripts {
+		// A stall of the machine can cause a probe, so the test allows further tries with new nodes.
+		await.Eventually(t, language+" stays with a busy node", clitest.Timeout, func() error {
+			var probes, slowAttempts atomic.Int64
+			busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodHead {
+					probes.Add(1)
+				}
+				if strings.Contains(r.URL.Path, "/slow/") && slowAttempts.Add(1) == 1 {
+					sleep.For(r.Context(), slowRequestDelay)
+					writeErrorResponse(w, "503 as deadline-exceeded", false)
+					return
+				}
+				respondWithReservation(w, r)
+			}))
+			defer busy.Close()
+			other := httptest.NewUnstartedServer(http.HandlerFunc(respondWithReservation))
+			connections := countNewConnections(other)
+			other.Start()
+			defer other.Close()
+			env := []string{"NODES=" + busy.URL + " " + other.URL, "no_proxy=127.0.0.1"}
+			shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, language), Env: env}
+			shell.Run(c.command, []byte(c.script))
+			if probes.Load() != 0 || connections.Load() != 0 {
+				return fmt.Errorf("got %d probes and %d connections to the other node, want none", probes.Load(), connections.Load())
+			}
+			return nil
+		})
+	}
+}
+
+func respondWithReservation(w http.ResponseWriter, _ *http.Request) {
+	fmt.Fprint(w, `{"id":"r","status":"canceled"}`)
+}
+
+// startProbedNode starts a TLS stub that responds to a call only after a probe has arrived. If isProbeLate is true, the
+// response to the probe follows that to the call.
+func startProbedNode(t *testing.T, isProbeLate bool) *phpNode {
+	probed, served := make(chan struct{}, 100), make(chan struct{}, 100)
+	node := startPHPNode(t, "https", func(w http.ResponseWriter, r *http.Request) bool {
+		receiveUntilDisconnect(r, probed)
+		respondWithReservation(w, r)
+		served <- struct{}{}
+		return true
+	})
+	onProbe := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		probed <- struct{}{}
+		if isProbeLate {
+			receiveUntilDisconnect(r, served)
+			sleep.For(r.Context(), slowRequestDelay/10)
+		}
+	})
+	node.onProbe.Store(&onProbe)
+	return node
+}
+
+func receiveUntilDisconnect(r *http.Request, signal <-chan struct{}) {
+	select {
+	case <-signal:
+	case <-r.Context().Done():
+	}
+}
+
+// TestPHPProbesOverPersistentConnection makes slow calls in several web requests of one worker.
+func TestPHPProbesOverPersistentConnection(t *testing.T) {
+	t.Parallel()
+	for _, isProbeLate := range []bool{false, true} {
+		node := startProbedNode(t, isProbeLate)
+		worker := startPHPWorker(t, node)
+		script := fmt.Sprintf(`echo cancel('r', new Stockade\Stockade([getenv('NODE'), '%s'], ca: getenv('CA')));`, unreachableNode(t))
+		for range 3 {
+			worker.expectOutput(script, "r")
+		}
+		node.expectConnections(t, 2)
+	}
+}
+
+func TestPythonProbesOverIdleConnection(t *testing.T) {
+	t.Parallel()
+	const script = `
+import os, stockade
+client = stockade.Stockade(os.environ["NODE"], os.environ["GONE"], ca=os.environ["CA"])
+for _ in range(3):
+    client.cancel("r")`
+	// A stall of the machine can delay the return of a probe's connection, so the test allows further tries.
+	await.Eventually(t, "probes reuse a connection", clitest.Timeout, func() error {
+		node := startProbedNode(t, false)
+		shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: append(phpEnvironment(node), "GONE="+unreachableNode(t))}
+		shell.Run("python3 -B -", []byte(script))
+		if got := node.connections.Load(); got != 2 {
+			return fmt.Errorf("the client opened %d connections, want 2", got)
+		}
+		return nil
+	})
+}

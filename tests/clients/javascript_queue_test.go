@@ -1,0 +1,27 @@
+package clients
+
+import (
+	"path/filepath"
+	"testing"
+
+	"stockade/internal/testutil/proctest"
+)
+
+// TestJavaScriptQueues runs the tests of the JavaScript client that need virtual time.
+func TestJavaScriptQueues(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "typescript")}
+	shell.Run("node queue.test.mjs", nil)
+}
+
+// TestJavaScriptTransports runs the tests of the JavaScript client that need real connections.
+func TestJavaScriptTransports(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	packages := t.TempDir()
+	env := []string{"PACKAGES=" + packages, "NODE_PATH=" + filepath.Join(packages, "node_modules")}
+	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "typescript"), Env: env}
+	shell.Run(`npm install --no-audit --no-fund --prefix "$PACKAGES" "undici@$(node -p process.versions.undici)"`, nil)
+	shell.Run("node transports.test.mjs", nil)
+}

@@ -1,0 +1,9 @@
+package clients
+
+import (
+	"testing"
+
+	"stockade/internal/testutil/proctest"
+)
+
+func TestMain(m *testing.M) { proctest.Main(m) }

@@ -1,0 +1,144 @@
+package clients
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
+)
+
+// phpFPM is a pool that starts a new worker for each web request, so that only APCu can carry state between them.
+type phpFPM struct {
+	t      *testing.T
+	socket string
+}
+
+func startPHPFPM(t *testing.T, setting string) *phpFPM {
+	t.Helper()
+	needClients(t)
+	programs, _ := filepath.Glob("/usr/sbin/php-fpm*")
+	if _, err := exec.LookPath("cgi-fcgi"); err != nil || len(programs) == 0 {
+		t.Skip("PHP-FPM or cgi-fcgi is not installed: make deps installs them")
+	}
+	dir := t.TempDir()
+	pool := &phpFPM{t: t, socket: filepath.Join(dir, "s")}
+	const config = "[global]\nerror_log=%s/log\n[shop]\nlisten=%s\npm=static\npm.max_children=1\npm.max_requests=1\n"
+	configFile := testfile.Write(t, "fpm.conf", fmt.Sprintf(config, dir, pool.socket))
+	cmd := exec.CommandContext(t.Context(), programs[len(programs)-1], "-F", "-R", "-y", configFile, "-d", setting)
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // This stops the workers too.
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() })
+	await.Eventually(t, "PHP-FPM accepts connections", clitest.Timeout, func() error {
+		conn, err := net.Dial("unix", pool.socket)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+	return pool
+}
+
+// request runs a script in one web request, and returns its output.
+func (p *phpFPM) request(script string, env []string) string {
+	p.t.Helper()
+	cmd := exec.CommandContext(p.t.Context(), "cgi-fcgi", "-bind", "-connect", p.socket)
+	cmd.Env = append([]string{"REQUEST_METHOD=GET", "SCRIPT_FILENAME=" + testfile.Write(p.t, "index.php", script)}, env...)
+	out, err := cmd.CombinedOutput()
+	head, body, _ := strings.Cut(string(out), "\r\n\r\n")
+	if err != nil || strings.Contains(head, "PHP message") {
+		p.t.Fatalf("the web request returned %s (%v), want no error", out, err)
+	}
+	return body
+}
+
+// TestPHPRemembersNodes makes three web requests with two calls each, and counts the calls that a frozen node delays.
+func TestPHPRemembersNodes(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		name, setting string
+		frozen        int
+		wantNodes     string // A regular expression for the nodes that served the calls.
+		wantDelayed   int64
+	}{
+		{"the leader", "apc.enabled=1", 1, "022222", 0},
+		{"a frozen first node", "apc.enabled=1", 0, "[12]22222", 1},
+		{"a frozen leader", "apc.enabled=1", 2, "000000", 1},
+		{"a frozen leader without APCu", "apc.enabled=0", 2, "000000", 0},
+		{"a frozen first node without APCu", "disable_functions=apcu_store", 0, "[12]{6}", 3},
+	} {
+		pool := startPHPFPM(t, row.setting)
+		// A stall of the machine can cause a failover, so the test allows further tries with new nodes.
+		await.Eventually(t, row.name, clitest.Timeout, func() error {
+			nodes := startPreferringNodes(t)
+			nodes.frozen[row.frozen].Store(true)
+			var served []byte
+			for range 3 {
+				served = append(served, pool.request(stepScripts["php"].script, nodes.environment("write write"))...)
+			}
+			if delayed := nodes.unanswered.Load(); delayed != row.wantDelayed || !regexp.MustCompile(row.wantNodes).Match(served) {
+				return fmt.Errorf("got the nodes %s and %d delayed calls, want %s and %d", served, delayed, row.wantNodes, row.wantDelayed)
+			}
+			return nil
+		})
+	}
+}
+
+// TestPHPTriesCutOffNodeLast checks that a web request skips a node at which an earlier one found no leader, even when
+// that node is next in its list.
+func TestPHPTriesCutOffNodeLast(t *testing.T) {
+	t.Parallel()
+	pool := startPHPFPM(t, "apc.enabled=1")
+	var cutOffRequests atomic.Int64
+	cutOff := startPHPNode(t, "http", func(w http.ResponseWriter, _ *http.Request) bool {
+		cutOffRequests.Add(1)
+		writeErrorResponse(w, "503 as shard-unavailable", false)
+		return true
+	})
+	healthy := startPHPNode(t, "http", nil)
+	gone := unreachableNode(t)
+	for _, nodes := range [][]string{{cutOff.URL, healthy.URL, gone}, {gone, cutOff.URL, healthy.URL}} {
+		script := phpPrelude + `echo cancel('r', new Stockade\Stockade(explode(' ', getenv('NODES'))));`
+		if got := pool.request(script, append(phpEnvironment(healthy), "NODES="+strings.Join(nodes, " "))); got != "r" {
+			t.Errorf("the web request printed %q, want r", got)
+		}
+	}
+	if got := cutOffRequests.Load(); got != 1 {
+		t.Errorf("the cut-off node got %d requests, want 1", got)
+	}
+}
+
+func TestPHPUnbuildableRequest(t *testing.T) {
+	t.Parallel()
+	pool := startPHPFPM(t, "apc.enabled=1")
+	node := startPHPNode(t, "http", nil)
+	for _, arguments := range []string{
+		`$node, token: "first\nsecond"`, `$node, token: "a\0b"`, `"{$node}000"`, `["x$node", "$node x"]`,
+	} {
+		script := phpPrelude + `$node = getenv('NODE');
+$client = new Stockade\Stockade(` + arguments + `);
+foreach ([fn () => $client->cancel('r')['id'], fn () => $client->watch()->current()] as $call) {
+    try {
+        echo $call();
+    } catch (Stockade\StockadeError $error) {
+        echo $error->kind, $error->unknown ? ', unknown;' : ';';
+    }
+}`
+		if got, want := pool.request(script, phpEnvironment(node)), "invalid;invalid;"; got != want {
+			t.Errorf("a client for %s printed %q, want %q", arguments, got, want)
+		}
+	}
+	node.expectConnections(t, 0)
+	expectPHPOutput(t, node, `echo cancel('r', new Stockade\Stockade(['x' . getenv('NODE'), getenv('NODE')]));`, "r")
+}

@@ -1,0 +1,62 @@
+package clients
+
+import (
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/testfile"
+)
+
+// TestPHPContinuesSlowHandshake delays the two writes of a TLS handshake beyond the connect timeout, as a lack of CPU
+// time does. The client must keep the connection, and must still verify the server.
+func TestPHPContinuesSlowHandshake(t *testing.T) {
+	t.Parallel()
+	if _, err := exec.LookPath("strace"); err != nil {
+		t.Skip("strace is not installed: make deps installs it")
+	}
+	const (
+		slowPHP = "strace -y -o trace -e trace=write -e inject=write:delay_exit=300000:when=1..2 php"
+		script  = phpPrelude + `echo cancel('r', client(timeout: (float) getenv('TIMEOUT')));`
+	)
+	delayedSocketWrite := regexp.MustCompile(`<socket:.*\(DELAYED\)`)
+	cancel := func(t *testing.T, node *phpNode, timeout, want string) {
+		t.Helper()
+		shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: append(phpEnvironment(node), "TIMEOUT="+timeout)}
+		if got := string(shell.Run(slowPHP, []byte(script))); got != want {
+			t.Errorf("the call printed %q, want %q", got, want)
+		}
+		if trace := testfile.Read(t, filepath.Join(shell.Dir, "trace")); len(delayedSocketWrite.FindAllString(trace, -1)) != 2 {
+			t.Errorf("the trace does not have two delayed writes to a socket:\n%s", trace)
+		}
+	}
+	t.Run("a trusted server", func(t *testing.T) {
+		t.Parallel()
+		node := startPHPNode(t, "https", nil)
+		cancel(t, node, "60", "r")
+		node.expectConnections(t, 1)
+	})
+	t.Run("another CA", func(t *testing.T) {
+		t.Parallel()
+		node := startPHPNode(t, "https", nil)
+		_, node.authority = newLoopbackCertificate(t)
+		cancel(t, node, "3", "failed")
+	})
+	t.Run("only the common name", func(t *testing.T) {
+		t.Parallel()
+		node := startPHPNode(t, "https", nil)
+		node.URL = strings.Replace(node.URL, "127.0.0.1", "localhost", 1)
+		cancel(t, node, "3", "failed")
+	})
+	t.Run("another name", func(t *testing.T) {
+		t.Parallel()
+		node := startPHPNode(t, "https", nil)
+		node.TLS.Certificates[0], node.authority = newSelfSignedCertificate(t, &x509.Certificate{Subject: pkix.Name{CommonName: "other"}})
+		cancel(t, node, "3", "failed")
+	})
+}

@@ -1,0 +1,102 @@
+package clients
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/proctest"
+)
+
+// TestPythonTLSFailureStaysOnItsConnection checks that an abandoned TLS connection does not fail the next connection of
+// its thread. That happens only since Python 3.13 and with a recent OpenSSL, which make test-runtimes installs.
+func TestPythonTLSFailureStaysOnItsConnection(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	const setup = `
+import os, stockade
+client = stockade.Stockade(os.environ["SILENT_NODE"], os.environ["NODE"], ca=os.environ["CA"])
+`
+	for name, call := range map[string]string{"call": `client.cancel("r-1")`, "stream": `next(client.events())`} {
+		t.Run(name, func(t *testing.T) {
+			network := newClientNetwork(t, "https")
+			network.tls.SessionTicketsDisabled = true // Receiving a ticket would clear the stale error.
+			node := network.serve(func(w http.ResponseWriter, _ *http.Request) {
+				time.Sleep(50 * time.Millisecond) // The stale error affects only a read that has to wait.
+				fmt.Fprintln(w, `{"id":"r-1","status":"canceled","cursor":"1"}`)
+			})
+			env := []string{"NODE=" + node, "SILENT_NODE=" + network.serveSilently(), "CA=" + network.ca}
+			f := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: env}
+			f.Run("python3 -B -", []byte(setup+call))
+		})
+	}
+}
+
+// TestPythonRejectsUnbuildableRequests checks that such a request is invalid, and causes no connection and no retry.
+func TestPythonRejectsUnbuildableRequests(t *testing.T) {
+	t.Parallel()
+	const script = `
+import asyncio, os, sys, time
+from stockade import AsyncStockade, Stockade, StockadeError
+time.sleep = asyncio.sleep = lambda seconds: sys.exit("the client paused for a retry")
+node = os.environ["NODE"]
+
+def expect_invalid(subject, call):
+    try:
+        error = call()[0].error  # Only a batch method returns its error.
+    except StockadeError as raised:
+        error = raised
+    assert (error.kind, error.unknown) == ("invalid", False), (error.kind, error)
+    assert subject in str(error) and "secret" not in str(error), error
+
+client = Stockade(node)
+for text in "order-\u0141-1", "order\n1", "order\0":
+    expect_invalid("Idempotency-Key", lambda: client.reserve(sku="mug", quantity=1, key=text))
+    expect_invalid("If-Match", lambda: asyncio.run(AsyncStockade(node).confirm("r-1", if_match=text)))
+expect_invalid("Unicode", lambda: client.availability("\ud800"))
+expect_invalid("Unicode", lambda: next(client.events(sku="\ud800")))
+
+for subject, client in [
+    ("Authorization", Stockade(node, token="secret\nsecret")),
+    ("address", Stockade(node + "/my shop")),
+    ("address", Stockade(node + "x")),
+]:
+    expect_invalid(subject, lambda: client.cancel("r-1"))
+    expect_invalid(subject, lambda: client.reserve_batch(reservations=[{"sku": "mug", "quantity": 1}]))
+    expect_invalid(subject, lambda: next(client.events()))
+`
+	if _, connections := runPythonWithStubNode(t, script); connections != 0 {
+		t.Errorf("the client opened %d connections, want 0", connections)
+	}
+}
+
+// TestPythonIgnoresMalformedAddress checks that the other addresses still work.
+func TestPythonIgnoresMalformedAddress(t *testing.T) {
+	t.Parallel()
+	const script = `
+import os, stockade
+node = os.environ["NODE"]
+print(stockade.Stockade(node + "x", "[::1:8400", node).cancel("r-1")["status"], end="")
+`
+	if got := runPython(t, script, acceptCancel); got != "canceled" {
+		t.Errorf("the call returned the status %q, want %q", got, "canceled")
+	}
+}
+
+// TestPythonSendsRequestInOneWrite observes the writes through Python's audit events.
+func TestPythonSendsRequestInOneWrite(t *testing.T) {
+	t.Parallel()
+	const script = `
+import os, sys, stockade
+writes = []
+def record(event, arguments):
+    if event == "http.client.send":
+        writes.append(arguments[1])
+sys.addaudithook(record)
+stockade.Stockade(os.environ["NODE"]).cancel("r-1")
+assert writes[0].startswith(b"POST ") and writes[0].endswith(b"{}"), writes
+`
+	runPython(t, script, acceptCancel)
+}
