@@ -1,0 +1,130 @@
+package e2e
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"stockade/cmd/stockade/exporter"
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+)
+
+// checkTablesOfAnotherCluster checks that the exporter rejects tables that another cluster has filled.
+func checkTablesOfAnotherCluster(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE earlier`)
+	first := openSink(t, db.urlFor("postgres", "earlier"))
+	if err := writeReservationEvent(first, "ann"); err != nil {
+		t.Fatal(err)
+	}
+	first.Close()
+	other := exporter.Postgres{
+		URL:     db.urlFor("postgres", "earlier"),
+		Timeout: clitest.Timeout,
+		Cluster: &fakeCluster{isForeign: true},
+	}
+	defer other.Close()
+	if _, err := other.Open(t.Context()); err == nil || !strings.Contains(err.Error(), "another cluster") || !strings.Contains(err.Error(), "search_path") {
+		t.Errorf("Open returned %v, want an error that mentions another cluster and search_path", err)
+	}
+}
+
+// checkLatin1Database writes names that the encoding of the database cannot represent.
+func checkLatin1Database(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE old ENCODING 'LATIN1' TEMPLATE template0 LOCALE 'C'`)
+	s := openSink(t, db.urlFor("postgres", "old"))
+	if err := writeReservationEvent(s, "Łukasz Gänger"); err != nil {
+		t.Fatal(err)
+	}
+	if buyer := queryValue[string](t, db.urlFor("postgres", "old")+"&client_encoding=UTF8", `SELECT buyer_id FROM stockade_reservations`); buyer != "?ukasz Gänger" {
+		t.Errorf("the buyer is %q, want \"?ukasz Gänger\"", buyer)
+	}
+	if _, err := s.Write(t.Context(), []api.Event{{ID: "0-2-0", Type: api.EventBuyerErased, Data: api.EventData{BuyerID: "Łukasz Gänger"}}}, "c2"); err != nil {
+		t.Fatal(err)
+	}
+	if buyer := queryValue[string](t, db.urlFor("postgres", "old"), `SELECT buyer_id FROM stockade_reservations`); buyer != "" {
+		t.Errorf("the erased buyer is %q, want an empty string", buyer)
+	}
+	var events []api.Event
+	for i, sku := range []string{"KOŁO-2", "KOŚO-2"} {
+		events = append(events,
+			api.Event{ID: fmt.Sprint("0-3-", i), Type: api.EventSKUCreated, Data: api.EventData{SKU: &api.SKUSummary{SKU: sku, OnHand: 1, Policy: api.Policy{LimitGroup: sku}}}},
+			api.Event{ID: fmt.Sprint("0-4-", i), Type: api.EventConfirmed, Data: api.EventData{Reservation: &api.Reservation{
+				ID: fmt.Sprint("p", i), Status: api.StatusConfirmed, Lines: []api.Line{{SKU: sku, Quantity: 1}},
+			}}})
+	}
+	if _, err := s.Write(t.Context(), events, "c3"); err != nil {
+		t.Fatal(err)
+	}
+	if skus := queryValue[string](t, db.urlFor("postgres", "old"), `SELECT string_agg(sku, ' ' ORDER BY sku) FROM stockade_skus JOIN stockade_lines USING (sku)`); skus != "KO<U+0141>O-2 KO<U+015A>O-2" {
+		t.Errorf("the SKUs are %q, want both with escaped code points", skus)
+	}
+}
+
+// checkRestrictedRole writes to existing tables with a role that cannot create any.
+func checkRestrictedRole(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE strict`)
+	openSink(t, db.urlFor("postgres", "strict")).Close()
+	db.exec(t, "strict", `CREATE ROLE shop LOGIN;
+		GRANT SELECT, INSERT, UPDATE ON stockade_reservations, stockade_lines, stockade_skus, stockade_position TO shop`)
+	var s *exporter.Postgres
+	await.Eventually(t, "the lock is free", clitest.Timeout, func() error {
+		s = &exporter.Postgres{URL: db.urlFor("shop", "strict"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
+		_, err := s.Open(t.Context())
+		return err
+	})
+	defer s.Close()
+	if err := writeReservationEvent(s, "b"); err != nil {
+		t.Error(err)
+	}
+}
+
+// checkHangingServer checks that a write to a paused server times out.
+func checkHangingServer(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE hangs`)
+	s := openSink(t, db.urlFor("postgres", "hangs"))
+	s.Timeout = 100 * time.Millisecond
+	pid := queryValue[int](t, db.URL, `SELECT pid FROM pg_stat_activity WHERE datname = 'hangs'`)
+	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = syscall.Kill(pid, syscall.SIGCONT) }()
+	if err := writeReservationEvent(s, "b"); err == nil {
+		t.Error("a write to a paused server succeeded, want a timeout")
+	}
+}
+
+// checkPgBouncer connects through a session pooler, and past a read-only server.
+func checkPgBouncer(t *testing.T, db *postgres) {
+	db.startPooler(t, `
+session = host=%[1]s dbname=postgres user=postgres pool_mode=session
+postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default_transaction_read_only = on'`)
+	pooler := db.Dir + "/pooler"
+	targets := func(database string) string {
+		return fmt.Sprintf("postgres:///%s?user=postgres&host=%s", database, pooler)
+	}
+	await.Eventually(t, "PgBouncer accepts connections, and the lock is free", clitest.Timeout, func() error {
+		s := &exporter.Postgres{URL: targets("session"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
+		defer s.Close()
+		_, err := s.Open(t.Context())
+		return err
+	})
+	// The first of the two servers is read-only, like a standby.
+	s := openSink(t, fmt.Sprintf("postgres:///postgres?user=postgres&host=%s,%s", pooler, db.Dir))
+	if err := writeReservationEvent(s, "b"); err != nil {
+		t.Error(err)
+	}
+}
+
+// writeReservationEvent writes an event about a reservation of the given buyer to a sink.
+func writeReservationEvent(to *exporter.Postgres, buyer string) error {
+	_, err := to.Write(context.Background(), []api.Event{{ID: "0-1-0", Type: api.EventReserved, Data: api.EventData{
+		Reservation: &api.Reservation{ID: "r1", Status: api.StatusReserved, BuyerID: buyer},
+	}}}, "c1")
+	return err
+}
