@@ -155,7 +155,6 @@ func TestSellOutWithoutAnchorReplica(t *testing.T) {
 				n := newSteppedNode(t)
 				n.cluster.ActiveShards = 2
 				n.cluster.AnchorShards = 2
-				n.cfg.ReadStock = cluster.Dispatcher(t).ReadStock
 				apply := func(s step) {
 					cluster.LogTime = allocator.Millis(start.UnixMilli()) + s.at
 					if result := cluster.MustApply(s.shard, s.command.AppendTo(nil)); result.Code != allocator.CodeOK {
@@ -171,6 +170,7 @@ func TestSellOutWithoutAnchorReplica(t *testing.T) {
 				for _, s := range test.steps {
 					apply(s)
 				}
+				n.cfg.ReadStock = cluster.Dispatcher(t).ReadStock // The dispatcher reads LogTime in the background.
 				time.Sleep(time.Second)
 				n.flush()
 				var want int64
