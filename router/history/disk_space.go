@@ -43,7 +43,7 @@ func (s *Store) growthLimit(now time.Time, spareDiskBytes int64) int64 {
 		return math.MaxInt64
 	}
 	if !s.canPunchHoles() {
-		return s.limitWithoutHoles(size, spareDiskBytes)
+		return s.limitWithoutHoles(now, size, spareDiskBytes)
 	}
 	if s.shortage == nil {
 		s.log.Warn("the disk is low on space, so the sales history will stop growing and delete its oldest data; free up disk space",
@@ -58,12 +58,18 @@ func (s *Store) growthLimit(now time.Time, spareDiskBytes int64) int64 {
 
 // limitWithoutHoles returns the limit of a file that can shrink only through a copy, and therefore cannot wait until sales
 // need the space. If the copy would not fit, deleting is in vain, so the file only stops growing.
-func (s *Store) limitWithoutHoles(size, spareDiskBytes int64) int64 {
+func (s *Store) limitWithoutHoles(now time.Time, size, spareDiskBytes int64) int64 {
 	limit := max(spareDiskBytes, s.thresholds.keptBytes)
-	if !s.hasRoomFor(limit + rewriteMarginBytes) {
-		return size
+	if s.hasRoomFor(limit + rewriteMarginBytes) {
+		s.shortage = nil
+		return limit
 	}
-	return limit
+	if s.shortage == nil {
+		s.log.Warn("the disk is low on space, so new sales history replaces the oldest; free up disk space")
+		s.shortage = &diskShortage{since: now, fileBytes: math.MaxInt64}
+	}
+	s.shortage.fileBytes = min(s.shortage.fileBytes, size)
+	return s.shortage.fileBytes
 }
 
 // holdFileAtGrowthLimit releases the free pages of a file that has outgrown its limit. That happens although the data fits,

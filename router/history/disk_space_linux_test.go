@@ -181,6 +181,19 @@ func TestNoDeletionIfNoCopyFits(t *testing.T) {
 	})
 }
 
+func TestFileStopsGrowingIfNoCopyFits(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newCrowdedNode(t)
+		n.checkHoleSupport = func(*os.File, int64) error { return errors.ErrUnsupported }
+		_, before := n.fileUsage() // The setup has left holes, so the size of the file would grow in any case.
+		n.setFree(0)
+		n.sellForHours(storedHours / 2)
+		if _, after := n.fileUsage(); after > before*5/4 {
+			t.Errorf("the data has grown from %d to %d bytes, want at most a quarter more", before, after)
+		}
+	})
+}
+
 func TestLossOfSecondsIsCounted(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)
