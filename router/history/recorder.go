@@ -88,6 +88,8 @@ type Config struct {
 	IsCatchingUp func(allocator.ShardID) bool
 	// ReadStock reads from the leader of a shard. Without it, sellouts are recorded only with one active shard.
 	ReadStock func(context.Context, shardrpc.StockRequest) ([]allocator.BucketReport, error)
+	// LogTime returns the current time of the shards, which can lag behind the clock. The default is time.Now.
+	LogTime func() time.Time
 }
 
 // Cluster contains the parts of the cluster's current configuration that affect the history.
@@ -113,6 +115,9 @@ func (cfg Config) withDefaults() Config {
 	}
 	if cfg.IsCatchingUp == nil {
 		cfg.IsCatchingUp = func(allocator.ShardID) bool { return false }
+	}
+	if cfg.LogTime == nil {
+		cfg.LogTime = time.Now
 	}
 	return cfg
 }

@@ -37,7 +37,10 @@ func (r *Recorder) noteSellOutCandidate(row rowKey, emptiedAt allocator.Millis) 
 // confirmSellOuts records a sellout for each candidate that took the last unit of all shards. A candidate whose stock
 // cannot be read completely remains for the next poll.
 func (r *Recorder) confirmSellOuts() {
-	oldest := allocator.Millis(time.Now().Add(-maxSellOutCandidateAge).UnixMilli())
+	if len(r.sellOutCandidates) == 0 { // An idle process must not ask for the log time, which causes a request.
+		return
+	}
+	oldest := allocator.Millis(r.cfg.LogTime().Add(-maxSellOutCandidateAge).UnixMilli())
 	var skus []allocator.SKU
 	for sku, candidate := range r.sellOutCandidates {
 		if candidate.emptiedAt < oldest || r.cfg.ReadStock == nil {

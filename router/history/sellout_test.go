@@ -87,6 +87,10 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 		"the first read fails":   {func(_ *steppedNode, s *stock) { s.failedReads = 1 }, true},
 		"all reads fail":         {func(_ *steppedNode, s *stock) { s.failedReads = 100 }, false},
 		"the reservation is old": {func(*steppedNode, *stock) { time.Sleep(2 * maxSellOutCandidateAge) }, false},
+		"log time lags behind the clock": {func(n *steppedNode, _ *stock) {
+			time.Sleep(time.Minute)
+			n.cfg.LogTime = func() time.Time { return time.Now().Add(-time.Minute) }
+		}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
