@@ -102,7 +102,6 @@ func (r *skuOps) UndoCount(ctx context.Context, sku string, undo allocator.Count
 	result, err := r.proposeAtAnchor(ctx, sku, command)
 	if err == nil {
 		result.Effect = r.awaitPolicyVersion(ctx, command.SKU, result.internalPolicyVersion)
-		waitForReusedReadsToExpire(ctx)
 	}
 	return result, err
 }

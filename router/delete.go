@@ -89,7 +89,8 @@ func (r *skuOps) prepareDelete(
 	if conditions.ifStockUnchanged {
 		command.IfStockStamp = allocator.StockStamp(anchor.InitialAndRestocked, anchor.NetAdjustment, anchor.NotInWarehouse)
 	}
-	if e := r.awaitPolicyVersion(ctx, sku, anchor.Policy.Version); len(e.PendingShards) > 0 {
+	shardsBehind := func(read *shardrpc.SKUReadResult) []int { return shardsBehindVersion(read, anchor.Policy.Version) }
+	if e := r.awaitShards(ctx, sku, shardsBehind); len(e.PendingShards) > 0 {
 		return nil, shardUnavailable(allocator.ShardID(e.PendingShards[0]), shardrpc.ReasonDeadline, time.Time{})
 	}
 	cut, err := r.readCutAfterTransfers(ctx, sku)

@@ -136,6 +136,22 @@ func TestRestockOutlastsAReusedSellout(t *testing.T) {
 	}
 }
 
+func TestPauseAndResumeOutlastAReusedLevel(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		v := newViewTest(t, time.Microsecond)
+		mustCreateSKU(t, v.Router, "hat", 5)
+		for _, paused := range []bool{true, false} {
+			v.crowd("hat", 100)
+			if _, err := v.SetPaused(t.Context(), "hat", paused); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := v.Availability(t.Context(), "hat", false); err != nil || (got.Status == api.SalePaused) != paused {
+				t.Errorf("after SetPaused(%v), Availability returned %+v and %v, want the new state", paused, got, err)
+			}
+		}
+	})
+}
+
 func TestHotSKUIsFoundOnceCreated(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		v := newViewTest(t, time.Millisecond)

@@ -37,9 +37,14 @@ func hasMessagesInTransit(cut allocator.Cut, to *allocator.BucketReport) bool {
 
 // awaitPolicyVersion waits until all shards use the given version of a SKU's policy, or until ctx is about to end.
 // The result lists the shards that are still pending. The anchor shard has stored the change, and delivers it as
-// soon as those shards are reachable.
+// soon as those shards are reachable. Views of a hot SKU show the policy later than the shards, so it waits for them too.
 func (r *skuOps) awaitPolicyVersion(ctx context.Context, sku allocator.SKU, version uint64) api.Effect {
-	return r.awaitShards(ctx, sku, func(read *shardrpc.SKUReadResult) []int { return shardsBehindVersion(read, version) })
+	effect := r.awaitShards(ctx, sku, func(read *shardrpc.SKUReadResult) []int { return shardsBehindVersion(read, version) })
+	if len(effect.PendingShards) == 0 {
+		waitForReusedReadsToExpire(ctx)
+		effect.EffectiveAt = api.TimeOf(r.logTime())
+	}
+	return effect
 }
 
 // awaitShards reads a SKU from all shards until shardsBehind returns no shard, or until ctx is about to end. The

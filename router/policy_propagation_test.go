@@ -59,8 +59,8 @@ func TestPauseReportsEffectiveTime(t *testing.T) {
 	}
 }
 
-// TestPauseWaitsForItsMessages checks that a pause takes effect as soon as its messages have arrived, and not
-// before.
+// TestPauseWaitsForItsMessages checks that a pause takes effect as soon as its messages have arrived and the
+// reused reads have expired, and not before.
 func TestPauseWaitsForItsMessages(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newFakeCluster(t, 4)
@@ -81,8 +81,8 @@ func TestPauseWaitsForItsMessages(t *testing.T) {
 		c.Mu.Lock()
 		c.DeliverAll()
 		c.Mu.Unlock()
-		if got := <-done; got.EffectiveAt.Time().Sub(began) < 300*time.Millisecond || got.EffectiveAt.Time().Sub(began) > 350*time.Millisecond {
-			t.Errorf("the pause took effect after %v, want 300ms to 350ms", got.EffectiveAt.Time().Sub(began))
+		if took := (<-done).EffectiveAt.Time().Sub(began); took < 350*time.Millisecond || took > 400*time.Millisecond {
+			t.Errorf("the pause took effect after %v, want 350ms to 400ms", took)
 		}
 	})
 }

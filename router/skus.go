@@ -71,7 +71,6 @@ func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChangeResul
 	res, err := r.PutSKUWithoutWaiting(ctx, req)
 	if err == nil && !res.Created {
 		res.Effect = r.awaitPolicyVersion(ctx, allocator.SKU(res.SKU), res.internalPolicyVersion)
-		waitForReusedReadsToExpire(ctx) // Lowering the safety stock makes units available.
 	}
 	return res, err
 }
@@ -248,9 +247,9 @@ func (r *core) checkMovementTime(field string, at api.Time) error {
 	return r.requireFormat(format.Version5)
 }
 
-// waitForReusedReadsToExpire sleeps until no read from before a stock increase can be reused. Leaders reuse reads for
+// waitForReusedReadsToExpire sleeps until no read from before a change can be reused. Leaders reuse reads for
 // rejections, and routers for the availability of hot SKUs. A request that is sent after the response therefore finds
-// the new units.
+// the new units or the new policy.
 func waitForReusedReadsToExpire(ctx context.Context) {
 	sleep.For(ctx, allocator.MaxRejectionCutAgeMillis*time.Millisecond)
 }
