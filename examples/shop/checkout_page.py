@@ -106,7 +106,7 @@ def refund_alert(row: Row, changed: list[Line] | None) -> str:
     if changed is None:
         return ""
     if not changed:
-        return warning(f'The order has no units left. Refund {price(row["amount"])} with the button below.')
+        return warning("The order has no units left. Refund the rest of the payment with the button below.")
     cents = overpayment(row, changed)
     if cents is None:
         return warning("An item is not in the catalog. Refund any difference in price at the payment provider.")
