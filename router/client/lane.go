@@ -139,7 +139,7 @@ func (l *lane) dispatch() {
 			l.redirectQueue()
 			return
 		}
-		attempts := l.takeNext(maxSize)
+		attempts := l.takeNext(min(maxSize, l.congestion.batchLimit()))
 		switch {
 		case len(attempts) == 1:
 			attempts[0].slot = l.takeSlot()

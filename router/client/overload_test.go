@@ -162,9 +162,7 @@ func TestOverloadNarrowsTheLane(t *testing.T) {
 		if !isOverloaded.Load() || !strings.HasSuffix(q.path, "/batch") {
 			return replyReserved(q)
 		}
-		problem := &api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}
-		results := slices.Repeat([]api.BatchResult{{Status: problem.Status, Problem: problem}}, len(q.keys))
-		return fakeReply{status: http.StatusOK, body: api.BatchAnswer{Results: results}}
+		return replyItemsShed(q)
 	}}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 		var running sync.WaitGroup
@@ -185,7 +183,7 @@ func TestOverloadNarrowsTheLane(t *testing.T) {
 			t.Errorf("got %d requests per round trip under overload, want at most %d", n, 2*batchSlots)
 		}
 		isOverloaded.Store(false)
-		if n := requestsPerRoundTripAfter(20); n < maxBatchesInFlight {
+		if n := requestsPerRoundTripAfter(25); n < maxBatchesInFlight {
 			t.Errorf("got %d requests per round trip after the overload, want at least %d", n, maxBatchesInFlight)
 		}
 	})
@@ -198,4 +196,44 @@ func TestShedItemWaitsBeforeItsRetry(t *testing.T) {
 	if delay := new(call).retryDelay(a.result); delay < time.Second {
 		t.Errorf("got a retry delay of %v, want at least a second", delay)
 	}
+}
+
+// TestSlowResponsesShrinkBatchesOnlyAfterARejection sends bursts to a slow node that sheds at most one batch.
+func TestSlowResponsesShrinkBatchesOnlyAfterARejection(t *testing.T) {
+	const latency = 500 * time.Millisecond
+	for batchesToShed, want := range []int{maxBatchCalls, 32} {
+		var batches atomic.Int64
+		f := &fakeNodes{latency: latency, reply: func(q *fakeRequest) fakeReply {
+			if strings.HasSuffix(q.path, "/batch") && batches.Add(1) <= int64(batchesToShed) {
+				return replyItemsShed(q)
+			}
+			return replyReserved(q)
+		}}
+		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+			var running sync.WaitGroup
+			defer running.Wait()
+			burst := func() (largestBatch int) {
+				before := len(f.requests())
+				for range 3 * maxBatchCalls {
+					running.Go(func() { _ = crowdCalls["reserve"](t.Context(), c) })
+				}
+				time.Sleep(4 * latency)
+				for _, q := range f.requests()[before:] {
+					largestBatch = max(largestBatch, len(q.keys))
+				}
+				return largestBatch
+			}
+			burst()
+			burst()
+			if got := burst(); got != want {
+				t.Errorf("after %d shed batches, the largest batch has %d calls, want %d", batchesToShed, got, want)
+			}
+		})
+	}
+}
+
+func replyItemsShed(q *fakeRequest) fakeReply {
+	problem := &api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}
+	results := slices.Repeat([]api.BatchResult{{Status: problem.Status, Problem: problem}}, len(q.keys))
+	return fakeReply{status: http.StatusOK, body: api.BatchAnswer{Results: results}}
 }
