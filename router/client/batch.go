@@ -74,7 +74,7 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 		c.batchLimits.recordRejection(result.problem.Status, time.Now())
 	}
 	setResults(batch, result, body)
-	s.release(isMostlyShed(batch))
+	s.release(route == reserveBatchRoute && isMostlyShed(batch)) // Confirmations are never held back.
 	for _, a := range batch {
 		close(a.done)
 	}

@@ -58,7 +58,7 @@ func (k *call) writeBatchable(l *lane, write batchable) (*api.Reservation, error
 // sendOwnRequest makes one attempt of a write without a batch. It releases the slot s, which can be nil.
 func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, reservation *api.Reservation) {
 	if s != nil {
-		defer func() { s.release(result.isShed()) }()
+		defer s.release(false) // The rejection of one call can be due to its SKU or its deadline.
 	}
 	r, err := write.ownRequest()
 	if err != nil {

@@ -216,7 +216,7 @@ func (l *lane) takeSlot() *slot {
 	return s
 }
 
-// release records that the slot's request has ended, and whether a node has rejected most of its calls as overloaded.
+// release records that the slot's request has ended, and whether it was a batch of reservations that a node has mostly shed.
 func (s *slot) release(wasShed bool) {
 	s.lateTimer.Stop()
 	s.lane.mu.Lock()

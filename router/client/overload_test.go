@@ -232,6 +232,25 @@ func TestSlowResponsesShrinkBatchesOnlyAfterARejection(t *testing.T) {
 	}
 }
 
+func TestOneShedCallDoesNotNarrowTheLane(t *testing.T) {
+	var requests atomic.Int64
+	f := &fakeNodes{reply: func(q *fakeRequest) fakeReply {
+		if requests.Add(1) > 1 {
+			return replyReserved(q)
+		}
+		problem := api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}
+		return fakeReply{status: problem.Status, body: problem}
+	}}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		if err := crowdCalls["reserve"](t.Context(), c); err != nil || requests.Load() != 2 {
+			t.Fatalf("Reserve returned %v after %d requests, want success after 2", err, requests.Load())
+		}
+		if got := c.reserveLane.congestion.limit(maxBatchesInFlight); got != maxBatchesInFlight {
+			t.Errorf("the lane allows %d requests, want %d", got, maxBatchesInFlight)
+		}
+	})
+}
+
 func replyItemsShed(q *fakeRequest) fakeReply {
 	problem := &api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}
 	results := slices.Repeat([]api.BatchResult{{Status: problem.Status, Problem: problem}}, len(q.keys))
