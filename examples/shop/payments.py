@@ -54,6 +54,7 @@ class Payments:
         self.set_status(payment_id, "authorized", "voided")
 
     def refund(self, payment_id: str) -> None:
+        """Refunds the remaining balance. Staff may already have refunded a part at the provider."""
         self.set_status(payment_id, "captured", "refunded")
 
     def approve(self, reference: str) -> None:

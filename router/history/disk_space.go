@@ -57,7 +57,7 @@ func (s *Store) growthLimit(now time.Time, spareDiskBytes int64) int64 {
 }
 
 // limitWithoutHoles returns the limit of a file that can shrink only through a copy, and therefore cannot wait until sales
-// need the space. If the copy would not fit, deleting is in vain, so the file only stops growing.
+// need the space. If the copy would not fit, the file keeps its size, and new data replaces the oldest.
 func (s *Store) limitWithoutHoles(now time.Time, size, spareDiskBytes int64) int64 {
 	limit := max(spareDiskBytes, s.thresholds.keptBytes)
 	if s.hasRoomFor(limit + rewriteMarginBytes) {

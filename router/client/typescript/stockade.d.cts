@@ -912,6 +912,7 @@ export interface Reservation {
    * The units of a confirmed reservation that are left to ship. They include the `backordered` units, so subtract those
    * for a packing list. An empty list means that no units are left to ship. Absent if the reservation is not confirmed,
    * or if the units are unknown, as in events and replays from before format 9. Never treat an absent list as empty.
+   * The replay of a reserve request also has the list once the reservation is confirmed.
    */
   unshipped?: HeldLine[]
   /** The units that are not in stock yet. Absent if no units are backordered. */
