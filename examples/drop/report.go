@@ -38,7 +38,7 @@ Then replace SOLD with your count:
   drop settle %[1]s -SOLD external`
 
 	policyMessage = `the SKU has a backorder limit ("Pre-order limit" in the console) or safety stock.
-It does not sell exactly its units, so set both to 0:
+It can therefore sell more or fewer units than drop gave it. Set both to 0:
   stockade sku set %[1]s --backorder-limit 0 --safety-stock 0`
 
 	surplusMessage = `the SKU has %[2]d more in Stockade than drop gave it, for example after a restock, a count or a move.

@@ -106,11 +106,11 @@ def refund_alert(row: Row, changed: list[Line] | None) -> str:
     if changed is None:
         return ""
     if not changed:
-        return warning("The order has no units left. Refund the rest of the payment with the button below.")
+        return warning("The order has no units left. Use the refund button below to repay the balance.")
     cents = overpayment(row, changed)
     if cents is None:
         return warning("An item is not in the catalog. Refund any difference in price at the payment provider.")
-    text = f"Refund {price(cents)} at the payment provider, unless you already have. The shop makes no partial refunds."
+    text = f"Refund {price(cents)} at the payment provider, unless you already have. This page cannot refund a part."
     return warning(text) if cents else ""
 
 
