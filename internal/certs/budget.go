@@ -26,7 +26,7 @@ type cpuSource struct {
 	threadTime  func() time.Duration
 }
 
-var systemCPU = cpuSource{cores: platform.Cores, processTime: platform.CPUTime, threadTime: platform.ThreadCPUTime}
+var systemCPU = cpuSource{cores: platform.ObtainableCores, processTime: platform.CPUTime, threadTime: platform.ThreadCPUTime}
 
 // cpuBudget holds the CPU time that the handshakes of one port may use, in two token buckets. A handshake may start
 // while either balance is positive. A cpuBudget is not safe for concurrent use.
