@@ -3,8 +3,8 @@ package platform
 import (
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
-	"runtime"
 	"sync"
 	"time"
 )
@@ -19,10 +19,10 @@ const (
 var processContention = contentionMeter{root: os.DirFS("/")}
 
 // ObtainableCores is like Cores, but excludes the CPU time that other processes take from this one. That happens on a
-// shared machine, for example in a container with a CPU request but no limit. The result describes the time since the
-// previous call. Only Linux reports contention.
+// shared machine, for example in a container with a CPU request but no limit. The result describes the time between
+// the last two samples, which calls take at least minContentionInterval apart. Only Linux reports contention.
 func ObtainableCores() float64 {
-	return min(Cores(), processContention.estimateCores(time.Now(), float64(runtime.GOMAXPROCS(0))))
+	return min(Cores(), processContention.estimateCores(time.Now()))
 }
 
 // contentionMeter compares the time for which the threads of the process have run with the time for which they have
@@ -36,22 +36,20 @@ type contentionMeter struct {
 	cores       float64       // The estimate at sampledAt.
 }
 
-// estimateCores returns the cores that the process would get if it tried to use maxCores.
-func (m *contentionMeter) estimateCores(now time.Time, maxCores float64) float64 {
+// estimateCores returns the cores that a starved process has obtained. It returns infinity if the process is not starved.
+func (m *contentionMeter) estimateCores(now time.Time) float64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	elapsed := now.Sub(m.sampledAt)
-	if elapsed < minContentionInterval {
+	if elapsed.Abs() < minContentionInterval {
 		return m.cores
 	}
 	totalRan, totalWaited := readThreadTimes(m.root)
 	ran, waited := totalRan-m.ran, totalWaited-m.waited
-	m.cores = maxCores
-	// The first sample describes only the start of the process. The totals fall if a thread has ended.
-	if !m.sampledAt.IsZero() && ran > 0 && waited > 0 {
-		obtainedShare := ran.Seconds() / (ran + waited).Seconds()
-		usedCores := ran.Seconds() / elapsed.Seconds() // Threads also wait for each other, which lowers only the share.
-		m.cores = max(maxCores*obtainedShare, usedCores, minContendedCores)
+	m.cores = math.Inf(1)
+	// The threads of an idle process can also wait longer than they run, but only for a small part of the time.
+	if isStarved := elapsed > 0 && waited > ran && waited > elapsed/2; isStarved {
+		m.cores = max(ran.Seconds()/elapsed.Seconds(), minContendedCores)
 	}
 	m.sampledAt = now
 	m.ran, m.waited = totalRan, totalWaited
