@@ -126,11 +126,12 @@ func (cfg Config) withDefaults() Config {
 // It also collects audit records and token uses, and queries the stores of all nodes. It is safe for concurrent
 // use.
 type Recorder struct {
-	cfg           Config
-	flushRequests chan chan struct{} // Run closes each channel that it receives, after a flush.
-	done          chan struct{}      // It is closed when Run returns.
-	lastFlush     atomic.Pointer[flushState]
-	summary       chan cachedSummary // It holds one value, except while QuerySummary has taken it.
+	cfg            Config
+	flushRequests  chan chan struct{} // Run closes each channel that it receives, after a flush.
+	done           chan struct{}      // It is closed when Run returns.
+	lastFlush      atomic.Pointer[flushState]
+	isSendingBatch atomic.Bool        // Run has taken a batch that the nodes may not have stored yet.
+	summary        chan cachedSummary // It holds one value, except while QuerySummary has taken it.
 
 	// Only Run uses these fields.
 	unsavedUnitRows    map[rowKey]*Row             // The unit counts that are not saved yet.
@@ -234,7 +235,9 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 		if !running || flushed != nil || isDue || r.hasAuditRecords() {
 			lastFlush = now
 			r.saveUnitRows(now)
+			r.isSendingBatch.Store(true)
 			r.sendBatch(r.takeBatch())
+			r.isSendingBatch.Store(false)
 		}
 		if flushed != nil {
 			close(flushed)

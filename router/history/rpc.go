@@ -171,7 +171,7 @@ func (r *Recorder) queryRows(ctx context.Context, query RowQuery, admit func(jso
 // QueryAuditLog returns the matching audit records from all nodes, newest first and without duplicates. It also
 // lists the nodes that did not respond.
 func (r *Recorder) QueryAuditLog(ctx context.Context, query AuditQuery) (records []AuditRecord, unreachable []string) {
-	if r != nil && r.hasAuditRecords() { // The caller may have just made a change through this process.
+	if r != nil && (r.hasAuditRecords() || r.isSendingBatch.Load()) { // The caller may have just made a change through this process.
 		r.flushAndWait(ctx)
 	}
 	if query.SKU != "" {
