@@ -110,7 +110,7 @@ def refund_alert(row: Row, changed: list[Line] | None) -> str:
     cents = overpayment(row, changed)
     if cents is None:
         return warning("An item is not in the catalog. Refund any difference in price at the payment provider.")
-    text = f"Refund {price(cents)} at the payment provider, unless you already have. This page cannot refund a part."
+    text = f"Refund {price(cents)} at the payment provider, unless you already have. This page refunds only in full."
     return warning(text) if cents else ""
 
 
