@@ -350,7 +350,7 @@ bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS
 
 growth: PART = short
 growth: ROUNDS = $(if $(filter minute%,$(PART)),1,3)
-growth: ## Measure whole sales on 1, 3 and 9 active shards and redraw docs/evaluating/growth.svg (5 minutes, requires root); PART=short/views measures one of them, and PART=minute one long sale
+growth: ## Measure whole sales on 1, 3 and 9 active shards and redraw docs/evaluating/growth.svg (10 minutes, requires root); PART=short/views measures one of them, and PART=minute one long sale
 	@export GROWTH_PICTURE=$(abspath docs/evaluating/growth.svg) && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)
