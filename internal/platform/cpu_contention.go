@@ -20,7 +20,7 @@ var processContention = contentionMeter{root: os.DirFS("/")}
 
 // ObtainableCores is like Cores, but excludes the CPU time that other processes take from this one. That happens on a
 // shared machine, for example in a container with a CPU request but no limit. The result describes the time between
-// the last two samples, which calls take at least minContentionInterval apart. Only Linux reports contention.
+// the last two samples, which are at least minContentionInterval apart. Only Linux reports contention.
 func ObtainableCores() float64 {
 	return min(Cores(), processContention.estimateCores(time.Now()))
 }
@@ -48,7 +48,8 @@ func (m *contentionMeter) estimateCores(now time.Time) float64 {
 	ran, waited := totalRan-m.ran, totalWaited-m.waited
 	m.cores = math.Inf(1)
 	// The threads of an idle process can also wait longer than they run, but only for a small part of the time.
-	if isStarved := elapsed > 0 && waited > ran && waited > elapsed/2; isStarved {
+	// The totals fall if a thread has ended, which makes the sample useless.
+	if isStarved := elapsed > 0 && ran > 0 && waited > ran && waited > elapsed/2; isStarved {
 		m.cores = max(ran.Seconds()/elapsed.Seconds(), minContendedCores)
 	}
 	m.sampledAt = now
