@@ -208,7 +208,7 @@ func checkDropMistakes(d *dropItem) {
 	d.expectError("has not ended", "take-back")
 	for _, field := range []string{"backorder_limit", "safety_stock"} {
 		d.setPolicy(field, 3)
-		d.expectError("set both to 0", "give", "1", "summer")
+		d.expectError("Set both to 0", "give", "1", "summer")
 		d.setPolicy(field, 0)
 	}
 	d.endSale()
