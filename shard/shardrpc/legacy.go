@@ -7,14 +7,40 @@ import (
 	"sync"
 
 	"stockade/allocator"
-	"stockade/shard/transport/peernet"
 )
 
-// rejectLevelsPoll rejects a poll from the stock level cache of a node or router before format 9, which then asks the
-// shards instead. A frame without a handler would close the connection, which Raft uses too.
-func rejectLevelsPoll(r peernet.Request) error {
-	r.From.Reject(r.CallID, errors.ErrUnsupported)
-	return nil
+// MaxSKUsPerLevelStream limits the SKUs to which the LevelsRequests of one stream subscribe.
+const MaxSKUsPerLevelStream = 1024
+
+// LevelsRequest is a poll from a release before format 9. It asks for the stock levels that have changed since the
+// previous poll of the same stream.
+type LevelsRequest struct {
+	StreamID    uint64          `json:"Stream"`
+	PollNumber  uint64          `json:"Probe"` // The first poll of a stream has the number 1.
+	Subscribe   []allocator.SKU `json:"Add"`
+	Unsubscribe []allocator.SKU `json:"Drop"`
+}
+
+// LevelsResponse is the response to a LevelsRequest.
+type LevelsResponse struct {
+	PollNumber uint64        `json:"Probe"`
+	Shards     []ShardLevels `json:"Shards"`
+	Terms      []ShardTerm   `json:"Terms"`
+}
+
+// ShardLevels has the changed stock levels of a shard that the node leads.
+type ShardLevels struct {
+	Shard allocator.ShardID `json:"Shard"`
+	// The stream's levels include every write that the shard acknowledged before the poll AsOfPoll was sent. It is 0
+	// if changes are missing.
+	AsOfPoll uint64                   `json:"AsOf"`
+	Changed  []allocator.BucketReport `json:"Changed"`
+}
+
+// ShardTerm is a replica's current Raft term. An old leader trusts its own levels only while a quorum is in its term.
+type ShardTerm struct {
+	Shard allocator.ShardID `json:"Shard"`
+	Term  uint64            `json:"Term"`
 }
 
 // readStockWithJSON performs a stock read with BucketsRequests, for the formats before StockRequest.binarySince.

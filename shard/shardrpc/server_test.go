@@ -16,7 +16,6 @@ import (
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format/formattest"
 	"stockade/shard/transport/peerhttp"
-	"stockade/shard/transport/peernet"
 )
 
 var fullReport = allocator.BucketReport{
@@ -50,8 +49,8 @@ func TestDocumentFixtures(t *testing.T) {
 		EventsPart       eventsChunk
 		Status           statusRequest
 		StatusAnswer     Status
-		Levels           any // Nodes reject polls for levels without decoding them.
-		LevelsReply      any
+		Levels           LevelsRequest
+		LevelsReply      LevelsResponse
 		BulkJob          BulkJobRequest
 		BulkJobAnswer    BulkJobResponse
 		SplitFilter      SplitFilterResponse
@@ -90,18 +89,6 @@ func TestReportValidation(t *testing.T) {
 			if _, err := read(); !errors.Is(err, errInvalidReport) {
 				t.Errorf("reading %+v returned %v, want errInvalidReport", report, err)
 			}
-		}
-	})
-}
-
-// TestLevelsPollIsRejected sends the poll of an earlier release. The connection must stay open, because Raft uses it too.
-func TestLevelsPollIsRejected(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
-		c := waitConnected(t, startServer(t, &fakeNode{status: leaderStatus("n1", 1, 0)}).client(t, "n1"))
-		conn := c.peer.CurrentConn()
-		_, err := callAndWait(t.Context(), conn, peernet.Header{Kind: peernet.KindLevelsPoll}, []byte(`{"Stream":1}`))
-		if err == nil || conn.IsClosed() {
-			t.Errorf("the poll returned %v, and the connection is closed: %v; want an error and an open connection", err, conn.IsClosed())
 		}
 	})
 }

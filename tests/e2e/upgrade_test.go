@@ -180,12 +180,14 @@ func (u *upgradeRun) leadEvenShards(node *proctest.Process) {
 
 // check runs every step of every scenario, and checks that:
 //   - all processes replay their earlier responses
+//   - all processes reject requests for more units than there are
 //   - all processes report the same events
 //   - sales can be stopped and resumed
 //   - the replicas of each shard have the same hash
 func (u *upgradeRun) check() {
 	u.t.Helper()
 	u.shop.orderAndReplay()
+	u.shop.expectOutOfStock()
 	cursor := eventCursor(u.t, u.router)
 	u.scenarios.advance(u.format)
 	expectSameEvents(u.t, u.shop.processes, cursor)
@@ -302,6 +304,7 @@ type keyedRequest struct {
 const (
 	limitedSKU   = "upgrade-tee" // has a per-buyer limit of one
 	unlimitedSKU = "upgrade-mug"
+	scarceSKU    = "upgrade-pin" // has one unit
 
 	probeSKU = "upgrade-probe" // shows whether sales are stopped
 )
@@ -311,6 +314,18 @@ func (s *replayShop) createSKUs() {
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+limitedSKU, "", map[string]any{"on_hand": 1000, "max_per_buyer": 1})
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+unlimitedSKU, "", map[string]any{"on_hand": 1000})
 	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+probeSKU, "", map[string]any{"on_hand": 1_000_000})
+	apitest.MustCall(s.t, http.StatusCreated, http.MethodPut, s.processes[0].Ops, "/v1/skus/"+scarceSKU, "", map[string]any{"on_hand": 1})
+}
+
+// expectOutOfStock asks for too many units, with enough keys to reach the leaders of both versions. A leader needs the
+// stock of all shards to reject a request.
+func (s *replayShop) expectOutOfStock() {
+	s.t.Helper()
+	request := api.ReserveRequest{SKU: scarceSKU, Quantity: 2}
+	for i := range 12 {
+		key := fmt.Sprintf("too-many-%d-%d", len(s.soldIDs), i)
+		s.sendWithRetries(s.processes[i%len(s.processes)], http.StatusConflict, "/v1/reservations", key, request)
+	}
 }
 
 // orderAndReplay confirms a cart for a new buyer, and returns one unit. It then retries all earlier requests on

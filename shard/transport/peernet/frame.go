@@ -35,7 +35,7 @@ const (
 
 	// KindPropose is a proposal, for package shardrpc.
 	KindPropose
-	// KindLevelsPoll is a poll for stock levels, which only releases before format 9 send. Package shardrpc rejects it.
+	// KindLevelsPoll is a poll for stock levels, which only releases before format 9 send.
 	KindLevelsPoll
 	// KindStockRead is a read of one shard's stock, for package shardrpc. It requires format 7.
 	KindStockRead
