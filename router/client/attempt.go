@@ -87,8 +87,8 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	stopMonitor := c.monitorResponsiveness(attempt, n, probeDelay, abandon)
 	startedAt := time.Now()
 	if r.pool != poolWaits {
-		n.requestsInFlight.Add(1)
-		defer n.requestsInFlight.Add(-1)
+		c.nodes.recordRequestStart(n, startedAt)
+		defer c.nodes.recordRequestEnd(n)
 	}
 	response := c.roundTrip(attempt, n, r)
 	stopMonitor()

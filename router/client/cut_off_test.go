@@ -100,6 +100,22 @@ func TestDiscoveryUsesUpNoTrial(t *testing.T) {
 
 // TestSlowNodeDoesNotTakeAllSlots sends reads faster than a cut-off node's first response can mark that node.
 func TestSlowNodeDoesNotTakeAllSlots(t *testing.T) {
+	if n := countReadsDelayedByCutOffNode(t, time.Millisecond); n > congestedRequests {
+		t.Errorf("%d reads were delayed, want at most %d", n, congestedRequests)
+	}
+}
+
+func TestStalledNodeGetsNoNewCalls(t *testing.T) {
+	const interval = 50 * time.Millisecond
+	if n, limit := countReadsDelayedByCutOffNode(t, interval), int64(maxProbeDelay/interval); n > limit {
+		t.Errorf("%d reads were delayed, want at most %d", n, limit)
+	}
+}
+
+// countReadsDelayedByCutOffNode starts reads for two seconds, while one of three nodes holds requests until their timeout.
+func countReadsDelayedByCutOffNode(t *testing.T, interval time.Duration) int64 {
+	t.Helper()
+	var delayed atomic.Int64
 	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
 		if q.host == "n1:1" {
 			time.Sleep(q.timeout)
@@ -109,8 +125,7 @@ func TestSlowNodeDoesNotTakeAllSlots(t *testing.T) {
 	}}
 	runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1", "n3:1"}}, f, func(t *testing.T, c *Client) {
 		var running sync.WaitGroup
-		var delayed atomic.Int64
-		for range 2000 {
+		for range 2 * time.Second / interval {
 			running.Go(func() {
 				began := time.Now()
 				_ = crowdCalls["read"](t.Context(), c)
@@ -118,13 +133,11 @@ func TestSlowNodeDoesNotTakeAllSlots(t *testing.T) {
 					delayed.Add(1)
 				}
 			})
-			time.Sleep(time.Millisecond)
+			time.Sleep(interval)
 		}
 		running.Wait()
-		if n := delayed.Load(); n > congestedRequests {
-			t.Errorf("%d reads were delayed, want at most %d", n, congestedRequests)
-		}
 	})
+	return delayed.Load()
 }
 
 func TestPurchaseTokenProvesNoLeader(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -37,7 +36,15 @@ type node struct {
 	notPreferredUntil         time.Time
 	latestResponsivenessCheck *responsivenessCheck // The latest check, or nil. It is guarded by nodeList.mu.
 
-	requestsInFlight atomic.Int64 // Requests that wait for units do not count.
+	requestsInFlight int       // Requests that wait for units do not count.
+	busySince        time.Time // When requestsInFlight last rose from 0.
+}
+
+// isCongested reports whether many requests wait for the node, or whether it has stopped responding to them. A node
+// that has just been cut off holds each request until its timeout, and responds to probes meanwhile.
+func (n *node) isCongested(now time.Time) bool {
+	isStalled := n.requestsInFlight > 0 && min(now.Sub(n.busySince), now.Sub(n.respondedAt)) > maxProbeDelay
+	return isStalled || n.requestsInFlight >= congestedRequests
 }
 
 // isHealthy reports whether the node has responded to its last attempt, and is not cut off.
@@ -121,7 +128,7 @@ func (l *nodeList) pickLocked(now time.Time, avoid *node) *node {
 	skipsCutOff := l.containsNode(func(n *node) bool { return isUsable(n) && n.isHealthy() })
 	isCandidate := func(n *node) bool { return isUsable(n) && (!skipsCutOff || !n.leaderAccess.isCutOff()) }
 	for _, list := range lists {
-		if n := nextInTurn(list, l.roundRobinIndex, isCandidate); n != nil {
+		if n := nextInTurn(list, l.roundRobinIndex, now, isCandidate); n != nil {
 			return n
 		}
 	}
@@ -134,18 +141,33 @@ func (l *nodeList) pickLocked(now time.Time, avoid *node) *node {
 
 // nextInTurn returns the first candidate from the given position on, or nil. It passes over congested nodes if it can,
 // so that one slow node does not take all slots of a requestLimit.
-func nextInTurn(list []*node, position int, isCandidate func(*node) bool) (congested *node) {
+func nextInTurn(list []*node, position int, now time.Time, isCandidate func(*node) bool) (congested *node) {
 	for i := range list {
 		n := list[(position+i)%len(list)]
 		switch {
 		case !isCandidate(n):
-		case n.requestsInFlight.Load() < congestedRequests:
+		case !n.isCongested(now):
 			return n
 		case congested == nil:
 			congested = n
 		}
 	}
 	return congested
+}
+
+func (l *nodeList) recordRequestStart(n *node, now time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if n.requestsInFlight == 0 {
+		n.busySince = now
+	}
+	n.requestsInFlight++
+}
+
+func (l *nodeList) recordRequestEnd(n *node) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n.requestsInFlight--
 }
 
 // recordFailure pauses a node. The pause doubles with each consecutive failure.
