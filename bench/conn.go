@@ -36,6 +36,9 @@ const (
 	responseGracePeriod = 500 * time.Millisecond
 	// maxResponseBytes is large enough for the response to a full batch.
 	maxResponseBytes = 4 << 20
+	// idleConnectionTimeout is just below a node's own. With the default of fasthttp, all workers of a crowd would
+	// disconnect at once, ten seconds after the peak.
+	idleConnectionTimeout = 10 * time.Minute
 )
 
 func newConn(cfg *Config, worker int) *conn {
@@ -47,6 +50,7 @@ func newConn(cfg *Config, worker int) *conn {
 			TLSConfig:                cfg.TLS,
 			DialTimeout:              cfg.dial,
 			MaxConns:                 1,
+			MaxIdleConnDuration:      idleConnectionTimeout,
 			MaxResponseBodySize:      maxResponseBytes,
 			NoDefaultUserAgentHeader: true,
 			// The driver must see every attempt.
