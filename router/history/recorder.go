@@ -134,15 +134,16 @@ type Recorder struct {
 	summary        chan cachedSummary // It holds one value, except while QuerySummary has taken it.
 
 	// Only Run uses these fields.
-	unsavedUnitRows    map[rowKey]*Row             // The unit counts that are not saved yet.
-	maxUnitRows        int                         // At this size of unsavedUnitRows, no more events are read until a flush.
-	progress           map[string]*shardProgress   // By source. It includes unsavedUnitRows.
-	hasUnsavedProgress bool                        // A position has advanced since the last flush, even if no units changed.
-	isBuildingTotals   bool                        // The store may lack totals.
-	reservedUnits      int64                       // The units that were reserved since the last tick.
-	isBusy             bool                        // See busyUnitsPerSecond.
-	wasNodeConnected   map[shardrpc.NodeID]bool    // Whether each other node was connected at the last check.
-	sellOutCandidates  map[string]sellOutCandidate // By SKU.
+	unsavedUnitRows     map[rowKey]*Row             // The unit counts that are not saved yet.
+	maxUnitRows         int                         // At this size of unsavedUnitRows, no more events are read until a flush.
+	progress            map[string]*shardProgress   // By source. It includes unsavedUnitRows.
+	hasUnsavedProgress  bool                        // A position has advanced since the last flush, even if no units changed.
+	isBuildingTotals    bool                        // The store may lack totals.
+	reservedUnits       int64                       // The units that were reserved since the last tick.
+	isBusy              bool                        // See busyUnitsPerSecond.
+	wasNodeConnected    map[shardrpc.NodeID]bool    // Whether each other node was connected at the last check.
+	sellOutCandidates   map[string]sellOutCandidate // By SKU.
+	sellOutsPausedUntil time.Time
 
 	responses responseCounters
 
@@ -223,6 +224,7 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 		case flushed = <-r.flushRequests:
 		case <-stop:
 			running = false
+			r.sellOutsPausedUntil = time.Time{}
 			r.hasUnsavedProgress = true // The covered periods grow without events too.
 		}
 		if r.cfg.Store != nil {
@@ -379,7 +381,7 @@ func (r *Recorder) countShardEvents() {
 		startRow(rowKey{})
 		r.addStockLevelsToRows(ctx, allocator.ShardID(shard), touched)
 	}
-	r.confirmSellOuts()
+	r.confirmSellOutsIfDue()
 }
 
 // auditNodeConnectionChanges adds an audit record for each node that has connected or disconnected. To avoid

@@ -14,11 +14,15 @@ import (
 // either. This file checks that after each poll of the events.
 
 const (
-	// maxSellOutCandidateAge is how long the current stock can confirm a sellout. It spans a failover. A replica that
-	// counts older events leaves their sellouts to the other replicas.
-	maxSellOutCandidateAge = 10 * time.Second
+	// maxSellOutCandidateAge is how long the current stock can confirm a sellout. It spans a failover and
+	// several slow checks. A replica that counts older events leaves their sellouts to the other replicas.
+	maxSellOutCandidateAge = 20 * time.Second
 	// sellOutReadTimeout limits the reads of one poll. A query waits for the poll, for up to flushWaitTimeout.
 	sellOutReadTimeout = flushWaitTimeout / 2
+	// A check that takes longer than slowSellOutCheck shows that the leaders are busy. The next one then waits for
+	// sellOutPauseFactor times as long, because all replicas would otherwise repeat their reads in every poll.
+	slowSellOutCheck   = 100 * time.Millisecond
+	sellOutPauseFactor = 10
 )
 
 // sellOutCandidate is the latest reservation of a SKU that emptied a shard of which this node has a replica.
@@ -34,8 +38,20 @@ func (r *Recorder) noteSellOutCandidate(row rowKey, emptiedAt allocator.Millis) 
 	}
 }
 
+// confirmSellOutsIfDue calls confirmSellOuts, unless a recent call was slow.
+func (r *Recorder) confirmSellOutsIfDue() {
+	startedAt := time.Now()
+	if startedAt.Before(r.sellOutsPausedUntil) {
+		return
+	}
+	r.confirmSellOuts()
+	if took := time.Since(startedAt); took > slowSellOutCheck {
+		r.sellOutsPausedUntil = startedAt.Add(sellOutPauseFactor * min(took, sellOutReadTimeout))
+	}
+}
+
 // confirmSellOuts records a sellout for each candidate that took the last unit of all shards. A candidate whose stock
-// cannot be read completely remains for the next poll.
+// cannot be read completely remains for the next call.
 func (r *Recorder) confirmSellOuts() {
 	if len(r.sellOutCandidates) == 0 { // An idle process must not ask for the log time, which causes a request.
 		return

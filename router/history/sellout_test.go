@@ -127,6 +127,33 @@ func TestSellOutOnSeveralShards(t *testing.T) {
 	}
 }
 
+func TestSellOutCheckSparesBusyLeaders(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newSteppedNode(t)
+		n.cluster.ActiveShards = 2
+		n.cluster.AnchorShards = 2
+		start := time.Now()
+		timeouts := 0
+		n.cfg.ReadStock = func(ctx context.Context, q shardrpc.StockRequest) ([]allocator.BucketReport, error) {
+			if time.Since(start) < 9*time.Second {
+				timeouts++
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return []allocator.BucketReport{{SKU: "hat", Shard: q.Shard, ActiveShards: 2, HasBucket: true}}, nil
+		}
+		n.reserveLastUnits(2)
+		for range 15 {
+			n.flush()
+			time.Sleep(time.Second)
+		}
+		if timeouts > 2 {
+			t.Errorf("the busy leader got %d reads, want at most 2", timeouts)
+		}
+		n.expectSellOut(Period{start.Unix(), start.Unix() + secondsPerHour}, api.SKU{}, start.Unix())
+	})
+}
+
 // TestSellOutWithoutAnchorReplica records on a node that has no replica of the anchor shard, as in a cluster with more
 // nodes than replicas. Its shard has 2 hats, and the anchor has 8. All steps of a case happen between two polls.
 func TestSellOutWithoutAnchorReplica(t *testing.T) {
