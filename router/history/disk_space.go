@@ -57,10 +57,10 @@ func (s *Store) growthLimit(now time.Time, spareDiskBytes int64) int64 {
 }
 
 // limitWithoutHoles returns the limit of a file that can shrink only through a copy, and therefore cannot wait until sales
-// need the space. If the copy would not fit, the file keeps its size, and new data replaces the oldest.
+// need the space. Unless a copy can follow at once, the file keeps its size, and new data replaces the oldest.
 func (s *Store) limitWithoutHoles(now time.Time, size, spareDiskBytes int64) int64 {
 	limit := max(spareDiskBytes, s.thresholds.keptBytes)
-	if s.hasRoomFor(limit + rewriteMarginBytes) {
+	if s.isRewriteDue(now, size, limit) && s.hasRoomFor(limit+rewriteMarginBytes) {
 		s.shortage = nil
 		return limit
 	}

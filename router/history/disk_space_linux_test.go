@@ -171,6 +171,16 @@ func TestFileWithoutHolesShrinksThroughCopy(t *testing.T) {
 	})
 }
 
+func TestNoDeletionIfNoCopyFollows(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		n := newCrowdedNode(t)
+		n.checkHoleSupport = func(*os.File, int64) error { return errors.ErrUnsupported }
+		n.snapshotBytes = n.recorder.cfg.SpareDiskBytes() - n.size()*3/4
+		n.recorder.saveUnitRows(time.Now())
+		n.expectLostHours(0, 0)
+	})
+}
+
 func TestNoDeletionIfNoCopyFits(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		n := newCrowdedNode(t)

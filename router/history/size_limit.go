@@ -57,7 +57,7 @@ func (s *Store) fileUsage() (size, inUse int64) {
 // data, but never truncates its file. Writes wait until the file is rewritten.
 func (s *Store) shrinkFileIfOversized(now time.Time) error {
 	size, inUse := s.fileUsage()
-	if size <= s.maxBytes*oversizePercent/100 || now.Sub(s.rewrittenAt) < minRewriteInterval {
+	if !s.isRewriteDue(now, size, s.maxBytes) {
 		return nil
 	}
 	s.rewrittenAt = now
@@ -76,6 +76,10 @@ func (s *Store) shrinkFileIfOversized(now time.Time) error {
 		err = os.Rename(s.copyPath(), s.path)
 	}
 	return errors.Join(err, platform.SyncDir(filepath.Dir(s.path)), s.open(), s.removeCopy())
+}
+
+func (s *Store) isRewriteDue(now time.Time, size, limit int64) bool {
+	return size > limit*oversizePercent/100 && now.Sub(s.rewrittenAt) >= minRewriteInterval
 }
 
 // hasRoomFor reports whether the disk has size bytes free. It returns true if the file system does not report its space.
