@@ -402,8 +402,14 @@ func TestBusyNodeShedsDelayedReservations(t *testing.T) {
 	})
 }
 
-// TestConfirmationOvertakesReservations delays the requests at the node, and then the responses at the client.
-func TestConfirmationOvertakesReservations(t *testing.T) {
+func TestActionsOvertakeReservations(t *testing.T) {
+	for _, action := range []allocator.Kind{allocator.KindConfirm, allocator.KindChange, allocator.KindReturn} {
+		expectToOvertakeReservations(t, action)
+	}
+}
+
+// expectToOvertakeReservations delays the requests at the node, and then the responses at the client.
+func expectToOvertakeReservations(t *testing.T, action allocator.Kind) {
 	for _, slowSide := range []string{"node", "client"} {
 		simtime.Test(t, func(t *testing.T) {
 			workAt := func(side string) {
@@ -428,10 +434,10 @@ func TestConfirmationOvertakesReservations(t *testing.T) {
 				propose(allocator.KindReserve)
 			}
 			time.Sleep(5 * time.Millisecond)
-			propose(allocator.KindConfirm)
+			propose(action)
 			for position := range reservations + 1 {
-				if <-finished == allocator.KindConfirm && position != 1 {
-					t.Errorf("slow %s: the confirmation finished after %d reservations, want 1", slowSide, position)
+				if <-finished == action && position != 1 {
+					t.Errorf("slow %s: %v finished after %d reservations, want 1", slowSide, action, position)
 				}
 			}
 		})
