@@ -108,13 +108,17 @@ func (s *levelsServer) findOrOpenStream(from *peernet.Conn, request shardrpc.Lev
 	return nil, errLevelStreamEnded
 }
 
-// verifiedLeaders returns the replicas that pass a barrier. They have every write that was acknowledged before the call.
+// verifiedLeaders returns the replicas of active shards that pass a barrier. They have every write that was
+// acknowledged before the call.
 func (s *levelsServer) verifiedLeaders(ctx context.Context) (leaders []*replica) {
 	ctx, cancel := context.WithTimeout(ctx, levelsBarrierTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var barriers sync.WaitGroup
 	for _, r := range s.node.replicas.all() {
+		if int(r.shard) >= s.node.Cluster().ActiveShards() {
+			continue
+		}
 		barriers.Go(func() {
 			if reason, _ := r.checkServing(ctx, true); reason == shardrpc.ReasonNone {
 				mu.Lock()

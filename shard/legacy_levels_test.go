@@ -9,6 +9,7 @@ import (
 	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 	"stockade/shard/transport/peerhttp"
+	"stockade/shard/transport/peernet"
 )
 
 func pollLevels(t *testing.T, s *levelsServer, number uint64, subscribe ...allocator.SKU) (response shardrpc.LevelsResponse) {
@@ -52,6 +53,29 @@ func TestLevelPollsOfFormat5(t *testing.T) {
 		defer c.net.Links().UnblockAll()
 		if got := pollLevels(t, s, 4); len(got.Shards) != 0 {
 			t.Errorf("an isolated leader returned %+v, want no levels", got)
+		}
+	})
+}
+
+// pollResult receives the error of a call.
+type pollResult chan error
+
+func (r pollResult) HandleResponse(_ []byte, err error) { r <- err }
+
+// TestLaterFormatRejectsLevelPolls also checks that the connection stays open, because Raft uses it too.
+func TestLaterFormatRejectsLevelPolls(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 1, nil)
+		c.startAll()
+		defer c.stopAll()
+		leader := c.waitForLeader(0)
+		conn, err := leader.streams.Peer(string(c.otherNode(leader).replica(0).server())).Conn(t.Context())
+		must(t, err)
+		result := make(pollResult, 1)
+		poll := peernet.Text(`{"Stream":1,"Probe":1}`)
+		conn.Call(peernet.Header{Kind: peernet.KindLevelsPoll}, poll, time.Now().Add(time.Second), 0, result)
+		if err := <-result; err == nil || conn.IsClosed() {
+			t.Errorf("the poll returned %v, and the connection is closed: %v; want an error and an open connection", err, conn.IsClosed())
 		}
 	})
 }
