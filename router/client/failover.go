@@ -113,7 +113,7 @@ func (c *Client) isUnresponsive(n *node, headStart time.Duration) bool {
 	others := c.nodes.alternatives(n)
 	nodeResponded := make(chan struct{}, 1)
 	otherResponded := make(chan struct{}, len(others))
-	go c.probe(ctx, n, nodeResponded)
+	go c.probe(n, nodeResponded)
 	select {
 	case <-nodeResponded:
 		return false
@@ -121,7 +121,7 @@ func (c *Client) isUnresponsive(n *node, headStart time.Duration) bool {
 	}
 	started := time.Now()
 	for _, other := range others {
-		go c.probe(ctx, other, otherResponded)
+		go c.probe(other, otherResponded)
 	}
 	select {
 	case <-nodeResponded:
@@ -141,9 +141,10 @@ func (c *Client) isUnresponsive(n *node, headStart time.Duration) bool {
 }
 
 // probe signals on responded if the node responds. A 503 does not count, because a node that is starting responds
-// faster than a busy one, but cannot take its place.
-func (c *Client) probe(ctx context.Context, n *node, responded chan<- struct{}) {
-	response := c.roundTrip(ctx, n, &request{method: http.MethodHead, path: probePath, timeout: responsivenessCheckTimeout})
+// faster than a busy one, but cannot take its place. A probe outlasts its check, because canceling it would close a
+// connection that confirmations need.
+func (c *Client) probe(n *node, responded chan<- struct{}) {
+	response := c.roundTrip(c.lifetime, n, &request{method: http.MethodHead, path: probePath, timeout: responsivenessCheckTimeout})
 	if response.status != 0 && response.status != http.StatusServiceUnavailable {
 		responded <- struct{}{}
 	}

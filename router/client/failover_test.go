@@ -139,3 +139,16 @@ func TestForeignSuccess(t *testing.T) {
 		})
 	}
 }
+
+// TestProbeOutlastsItsCheck checks that a late probe is not canceled, which would close its connection.
+func TestProbeOutlastsItsCheck(t *testing.T) {
+	f := &fakeNodes{reply: replyReserved}
+	f.frozen.Store("n1:1")
+	runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1"}, FixedNodes: true}, f, func(t *testing.T, c *Client) {
+		c.isUnresponsive(c.nodes.seeds[0], maxProbeDelay)
+		time.Sleep(maxProbeDelay)
+		if n := f.hangingRequests.Load(); n != 1 {
+			t.Errorf("%d probes still wait for the slow node, want 1", n)
+		}
+	})
+}

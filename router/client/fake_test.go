@@ -32,6 +32,8 @@ type fakeNodes struct {
 
 	frozen atomic.Value // The host that accepts requests and never responds.
 	probes atomic.Int64 // The number of probes that the other hosts have received.
+
+	hangingRequests atomic.Int64 // The number of requests that wait for the frozen host.
 }
 
 // fakeRequest is a request received by a node.
@@ -127,6 +129,8 @@ func (f *fakeNodes) hangIfFrozen(r *http.Request) error {
 	if r.URL.Host != f.frozen.Load() {
 		return nil
 	}
+	f.hangingRequests.Add(1)
+	defer f.hangingRequests.Add(-1)
 	<-r.Context().Done()
 	return context.Cause(r.Context())
 }
