@@ -218,6 +218,12 @@ func (k *call) pool() pool {
 // pickNode chooses the node for a request of the call. Requests that wait for units stay spread over the nodes, because
 // each node limits their number.
 func (k *call) pickNode(r *request, now time.Time) *node {
+	if k.op == opPurchaseToken && k.lastResult.node == nil {
+		if n := k.client.nodes.usablePreferred(now); n != nil {
+			return n
+		}
+		return k.client.nodes.pickWithoutTrial(now)
+	}
 	if r.method == http.MethodPost && k.waitForUnits == 0 {
 		return k.client.nodes.pickForWrite(now, k.lastResult.node)
 	}

@@ -150,3 +150,16 @@ func TestPurchaseTokenProvesNoLeader(t *testing.T) {
 		}
 	})
 }
+
+func TestPurchaseTokenUsesNoTrial(t *testing.T) {
+	f := &fakeNodes{reply: replySoldOut}
+	runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1"}, FixedNodes: true}, f, func(t *testing.T, c *Client) {
+		c.nodes.recordLeaderMissed(c.nodes.seeds[0], time.Now())
+		time.Sleep(minTrialInterval)
+		_ = crowdCalls["token"](t.Context(), c)
+		_ = crowdCalls["read"](t.Context(), c)
+		if got := f.requests(); got[0].host != "n2:1" || got[1].host != "n1:1" {
+			t.Errorf("the token went to %s and the read to %s, want only the read to try n1:1", got[0].host, got[1].host)
+		}
+	})
+}

@@ -77,7 +77,7 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 	return func(yield func(api.Event, error) bool) {
 		hasBegun := false
 		mustSpool := c.spoolDir != ""
-		n := c.nodes.pick(time.Now(), nil)
+		n := c.nodes.pickWithoutTrial(time.Now())
 		for failures := 0; ; failures++ {
 			hasWorked := false
 			consume := func(e *api.Event) bool {
@@ -117,7 +117,7 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 // cluster. If the stream had worked, the reconnect counts as a first attempt, which also avoids fallback nodes.
 func (c *Client) nextStreamNode(last *node, hadWorked bool) *node {
 	if hadWorked {
-		if n := c.nodes.pick(time.Now(), nil); n != last {
+		if n := c.nodes.pickWithoutTrial(time.Now()); n != last {
 			return n
 		}
 	}

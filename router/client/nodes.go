@@ -40,10 +40,10 @@ type node struct {
 	busySince        time.Time // When requestsInFlight last rose from 0.
 }
 
-// isCongested reports whether many requests wait for the node, or whether it has stopped responding to them. A node
-// that has just been cut off holds each request until its timeout, and responds to probes meanwhile.
+// isCongested reports whether many requests wait for the node, or whether it has stopped getting results for them. A
+// node that has just been cut off holds each request until its timeout, and responds to probes meanwhile.
 func (n *node) isCongested(now time.Time) bool {
-	isStalled := n.requestsInFlight > 0 && min(now.Sub(n.busySince), now.Sub(n.respondedAt)) > maxProbeDelay
+	isStalled := n.requestsInFlight > 0 && min(now.Sub(n.busySince), now.Sub(n.leaderAccess.provenAt)) > maxProbeDelay
 	return isStalled || n.requestsInFlight >= congestedRequests
 }
 
@@ -110,8 +110,8 @@ func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	return l.pickLocked(now, avoid)
 }
 
-// pickForDiscovery is like pick, but uses up no trial, because a node that is cut off still returns its list.
-func (l *nodeList) pickForDiscovery(now time.Time) *node {
+// pickWithoutTrial is like pick, for a request whose response does not show whether the node is still cut off.
+func (l *nodeList) pickWithoutTrial(now time.Time) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.pickLocked(now, nil)
@@ -300,7 +300,7 @@ func (c *Client) runDiscovery(ctx context.Context) {
 // the same cluster ID, because an address may be valid only in the cluster's own network. If no address is usable,
 // the list stays unchanged.
 func (c *Client) discoverNodes(ctx context.Context) {
-	from := c.nodes.pickForDiscovery(time.Now())
+	from := c.nodes.pickWithoutTrial(time.Now())
 	list, err := c.fetchNodeList(ctx, from)
 	if err != nil {
 		c.nodes.recordFailure(from, time.Now()) // The next refresh asks another node.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
@@ -32,7 +34,7 @@ func startPHPFPM(t *testing.T, setting string) *phpFPM {
 	}
 	dir := t.TempDir()
 	pool := &phpFPM{t: t, socket: filepath.Join(dir, "s")}
-	const config = "[global]\nerror_log=%s/log\n[shop]\nlisten=%s\npm=static\npm.max_children=1\npm.max_requests=1\n"
+	const config = "[global]\nerror_log=%s/log\n[shop]\nlisten=%s\npm=static\npm.max_children=2\npm.max_requests=1\n"
 	configFile := testfile.Write(t, "fpm.conf", fmt.Sprintf(config, dir, pool.socket))
 	cmd := exec.CommandContext(t.Context(), programs[len(programs)-1], "-F", "-R", "-y", configFile, "-d", setting)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // This stops the workers too.
@@ -116,6 +118,39 @@ func TestPHPTriesCutOffNodeLast(t *testing.T) {
 	}
 	if got := cutOffRequests.Load(); got != 1 {
 		t.Errorf("the cut-off node got %d requests, want 1", got)
+	}
+}
+
+// TestPHPPurchaseTokenProvesNoLeader lets a cut-off node sign a token for another worker while a call is late.
+func TestPHPPurchaseTokenProvesNoLeader(t *testing.T) {
+	t.Parallel()
+	const probeDelay = 250 * time.Millisecond
+	pool := startPHPFPM(t, "apc.enabled=1")
+	healthy := startPHPNode(t, "http", nil)
+	run := func(firstNode, statement string) string {
+		script := phpPrelude + `$client = new Stockade\Stockade([getenv('FIRST'), getenv('NODE')]);` + statement
+		return pool.request(script, append(phpEnvironment(healthy), "FIRST="+firstNode))
+	}
+	var failedRequests atomic.Int64
+	cutOff := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodHead || r.URL.Path == "/v1/tokens" {
+			_, _ = fmt.Fprint(w, `{"token":"t","expires_at":"2100-01-01T00:00:00.000Z"}`)
+			return
+		}
+		failedRequests.Add(1)
+		time.Sleep(probeDelay)
+		// After a stall of the machine, this request can go to the other node, which has no tokens.
+		run("http://"+r.Host, `try { $client->createPurchaseToken('hat', 'buyer'); } catch (Stockade\StockadeError) {}`)
+		writeErrorResponse(w, "503 as shard-unavailable", false)
+	}))
+	defer cutOff.Close()
+	for range 2 {
+		if got := run(cutOff.URL, `echo cancel('r', $client);`); got != "r" {
+			t.Errorf("the web request printed %q, want r", got)
+		}
+	}
+	if got := failedRequests.Load(); got != 1 {
+		t.Errorf("%d requests failed at the cut-off node, want 1", got)
 	}
 }
 

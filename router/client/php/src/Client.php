@@ -303,7 +303,8 @@ abstract class Client
             $this->selector->recordSuccess($node);
         }
         if (self::showsService($url, $answer)) {
-            $this->selector->recordService($node);
+            // A node signs some purchase tokens without asking a leader.
+            $this->selector->recordService($node, hasReachedLeader: !str_ends_with($url, '/v1/tokens'));
         }
         return $answer;
     }
@@ -341,7 +342,7 @@ abstract class Client
     private function leaveUnlessBusy(array &$call): void
     {
         $lateAt = ($call['sentAt'] ?? INF) + NodeMonitor::probeDelay($this->timeout);
-        $isBusy = $this->selector->lastService($call['node']) > $lateAt;
+        $isBusy = $this->selector->lastLeaderAccess($call['node']) > $lateAt;
         if ($isBusy && !isset($call['hasExcusedNode'])) {
             $call['hasExcusedNode'] = true;
         } else {

@@ -92,16 +92,29 @@ final class NodeSelector
     }
 
     /** Tells the other workers that a node has served a call. */
-    public function recordService(int $node): void
+    public function recordService(int $node, bool $hasReachedLeader): void
     {
         $this->share("served:{$this->addresses[$node]}", microtime(true));
+        if ($hasReachedLeader) {
+            $this->share("reached-leader:{$this->addresses[$node]}", microtime(true));
+        }
     }
 
     /** Returns when a node last served a call of any worker, in the seconds of microtime, or 0 if that is unknown. */
     public function lastService(int $node): float
     {
-        $key = "$this->keyPrefix:served:{$this->addresses[$node]}";
-        $time = $this->keyPrefix === null ? 0.0 : (float) apcu_fetch($key);
+        return $this->sharedTime("served:{$this->addresses[$node]}");
+    }
+
+    /** Like lastService, but counts only the calls that needed a leader. */
+    public function lastLeaderAccess(int $node): float
+    {
+        return $this->sharedTime("reached-leader:{$this->addresses[$node]}");
+    }
+
+    private function sharedTime(string $name): float
+    {
+        $time = $this->keyPrefix === null ? 0.0 : (float) apcu_fetch("$this->keyPrefix:$name");
         return $time <= microtime(true) ? $time : 0.0; // The clock may have been set back.
     }
 
