@@ -41,17 +41,18 @@ func (c *agedCluster) measure(t *testing.T, name string, load loadSchedule, step
 		}
 	}
 	c.meter = newAgedMeter(t, c.nodes)
+	began := time.Now()
 	sales = c.buyers.start(load)
 	defer func() {
 		sales.stop()
-		c.report(t, name, sales)
+		c.report(t, name, time.Since(began), sales)
 	}()
 	step(t)
 	c.waitUntilSettled(t)
 	return sales
 }
 
-func (c *agedCluster) report(t *testing.T, step string, sales *loadRun) {
+func (c *agedCluster) report(t *testing.T, step string, took time.Duration, sales *loadRun) {
 	m := c.meter
 	for _, p := range c.runningNodes() {
 		measureLiveHeap(t, p) // A short step may have had no collection.
@@ -68,7 +69,7 @@ func (c *agedCluster) report(t *testing.T, step string, sales *loadRun) {
 			t.Errorf("%s: %d snapshots were sent by %s, want at most 1", step, count, route)
 		}
 	}
-	fmt.Fprintf(t.Output(), agedTableRow, step, sales.duration.Seconds(), sales.succeeded+sales.failed, sales.failed,
+	fmt.Fprintf(t.Output(), agedTableRow, step, took.Seconds(), sales.succeeded+sales.failed, sales.failed,
 		sales.longestPause.Milliseconds(), sent, peakHeap>>20, m.peakRSS>>20)
 	sales.expectNoFailures(t, "checkouts during "+step)
 	// The client's retries can hide a short stop of sales.
