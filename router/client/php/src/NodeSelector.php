@@ -106,7 +106,7 @@ final class NodeSelector
         return $this->sharedTime("served:{$this->addresses[$node]}");
     }
 
-    /** Like lastService, but counts only the calls that needed a leader. */
+    /** Like lastService, but ignores requests for purchase tokens. */
     public function lastLeaderAccess(int $node): float
     {
         return $this->sharedTime("reached-leader:{$this->addresses[$node]}");
