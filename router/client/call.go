@@ -218,6 +218,7 @@ func (k *call) pool() pool {
 // pickNode chooses the node for a request of the call. Requests that wait for units stay spread over the nodes, because
 // each node limits their number.
 func (k *call) pickNode(r *request, now time.Time) *node {
+	// A token proves no access to a leader, so its first attempt must not use up the trial of a cut-off node.
 	if k.op == opPurchaseToken && k.lastResult.node == nil {
 		if n := k.client.nodes.usablePreferred(now); n != nil {
 			return n

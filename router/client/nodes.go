@@ -43,7 +43,8 @@ type node struct {
 // isCongested reports whether many requests wait for the node, or whether it has stopped getting results for them. A
 // node that has just been cut off holds each request until its timeout, and responds to probes meanwhile.
 func (n *node) isCongested(now time.Time) bool {
-	isStalled := n.requestsInFlight > 0 && min(now.Sub(n.busySince), now.Sub(n.leaderAccess.provenAt)) > maxProbeDelay
+	timeWithoutResult := min(now.Sub(n.busySince), now.Sub(n.leaderAccess.provenAt))
+	isStalled := n.requestsInFlight > 0 && timeWithoutResult > maxProbeDelay
 	return isStalled || n.requestsInFlight >= congestedRequests
 }
 

@@ -224,6 +224,7 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 		case flushed = <-r.flushRequests:
 		case <-stop:
 			running = false
+			// The last poll must check the remaining candidates, because they are not saved.
 			r.sellOutsPausedUntil = time.Time{}
 			r.hasUnsavedProgress = true // The covered periods grow without events too.
 		}
