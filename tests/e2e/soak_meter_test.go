@@ -17,6 +17,9 @@ import (
 // minSoakWindows is the smallest number of windows that can show whether a resource levels off.
 const minSoakWindows = 3
 
+// maxSteadyGrowth replaces the maxGrowth of a resource that rises in every window of the second half, as a leak does.
+const maxSteadyGrowth = 0.05
+
 // soakResource is a resource whose use must level off.
 type soakResource struct {
 	name   string
@@ -36,13 +39,28 @@ var soakResources = []soakResource{
 
 // checkLevel returns an error unless the values of consecutive windows level off.
 func (r soakResource) checkLevel(windows []float64) error {
-	early := slices.Max(windows[:(len(windows)+1)/2])
-	limit := early + max(r.maxGrowth*early, r.slack)
+	half := (len(windows) + 1) / 2
+	growth := r.maxGrowth
+	if risesSteadily(windows[half-1:]) {
+		growth = maxSteadyGrowth
+	}
+	early := slices.Max(windows[:half])
+	limit := early + max(growth*early, r.slack)
 	if last := windows[len(windows)-1]; last > limit {
 		return fmt.Errorf("%s grew from %.0f in the first half of the run to %.0f in the last window, want at most %.0f",
 			r.name, early, last, limit)
 	}
 	return nil
+}
+
+// risesSteadily reports whether each value is higher than the previous one.
+func risesSteadily(values []float64) bool {
+	for i := 1; i < len(values); i++ {
+		if values[i] <= values[i-1] {
+			return false
+		}
+	}
+	return true
 }
 
 // windowMinimums has the lowest sample of each window. A leak raises the minimum, but the remains of a crowd do not.
@@ -174,6 +192,8 @@ func TestSoakFindsGrowth(t *testing.T) {
 		"decline":               {[]float64{500, 500, 500, 400, 300, 200}, true},
 		"small process":         {[]float64{20, 20, 20, 22, 25, 27}, true},
 		"steady leak":           {[]float64{500, 525, 550, 575, 600, 625}, false},
+		"slow leak":             {[]float64{500, 516, 532, 548, 564, 580}, false},
+		"fluctuation":           {[]float64{500, 516, 532, 570, 520, 580}, true},
 		"late leak":             {[]float64{500, 500, 500, 500, 500, 600}, false},
 		"leak in small process": {[]float64{20, 24, 28, 32, 36, 40}, false},
 		"leak in shortest run":  {[]float64{500, 600, 700}, false},
