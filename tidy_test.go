@@ -124,6 +124,18 @@ func TestManualContents(t *testing.T) {
 	}
 }
 
+// TestPackagesContainTheManual finds pages that the Linux packages omit.
+func TestPackagesContainTheManual(t *testing.T) {
+	const definition = "deploy/release/nfpm.yaml"
+	files := readRepositoryFiles(t)
+	for name := range files {
+		dir := path.Dir(name)
+		if path.Dir(dir) == "docs" && path.Ext(name) == ".md" && !strings.Contains(files[definition], "src: ../../"+dir+"/,") {
+			t.Errorf("%s does not list the directory of %s", definition, name)
+		}
+	}
+}
+
 // TestVirtualTimeUsesSimtime finds tests that start virtual time in a way that can crash the race detector.
 func TestVirtualTimeUsesSimtime(t *testing.T) {
 	for name, text := range readRepositoryFiles(t) {

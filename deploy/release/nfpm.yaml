@@ -28,6 +28,7 @@ contents:
   - {src: ../../docs/operations/, dst: /usr/share/doc/stockade/operations/}
   - {src: ../../docs/reference/, dst: /usr/share/doc/stockade/reference/}
   - {src: ../../docs/runbooks/, dst: /usr/share/doc/stockade/runbooks/}
+  - {src: ../../docs/upgrades/, dst: /usr/share/doc/stockade/upgrades/}
   - {src: ../../CHANGELOG.md, dst: /usr/share/doc/stockade/CHANGELOG.md}
   - {src: "${FILES}/man/man1/", dst: /usr/share/man/man1/, expand: true}
   - {src: "${FILES}/licenses/", dst: /usr/share/licenses/stockade/, expand: true, packager: rpm}
