@@ -51,6 +51,23 @@ func TestVersionWithoutMain(t *testing.T) {
 	}
 }
 
+func TestVersionOfModifiedRelease(t *testing.T) {
+	for _, change := range []string{"echo >>" + versionScript, "touch untracked.go"} {
+		output := newRepository(t, versionScript).mustRun("git tag v0.2.0 && " + change + " && " + versionScript)
+		if !strings.Contains(output, "differ from v0.2.0") || !strings.HasSuffix(output, "\n0.2.1-alpha.1") {
+			t.Errorf("after %q, the script printed %q, want a warning and a pre-release", change, output)
+		}
+	}
+}
+
+func TestVersionWithoutTags(t *testing.T) {
+	r := newRepository(t, versionScript)
+	output := r.mustRun("git tag v0.3.0 && git clone -q --no-tags . clone && clone/" + versionScript)
+	if !strings.Contains(output, "git fetch --tags") {
+		t.Errorf("the script printed %q, want a warning about the missing tags", output)
+	}
+}
+
 func TestVersionErrors(t *testing.T) {
 	for _, c := range []struct{ name, command, want string }{
 		{"a tag that sorts before the untagged releases", "git tag v0.1.5", "at least v0.2.0"},

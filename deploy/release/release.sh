@@ -3,7 +3,7 @@
 # clients. VERSION names it, and PLATFORMS are those to build for; one of them must be this machine's.
 set -eu
 umask 022 # archives and packages keep the modes of their files
-: "${VERSION:?set VERSION, or build from a Git clone}"
+: "${VERSION:?the version is unknown. Correct the error above, or set VERSION}"
 rm -rf "$1"
 mkdir -p "$1"
 out=$(cd "$1" && pwd)

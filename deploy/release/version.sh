@@ -25,7 +25,7 @@ is_on_patch_branch() {
   # shellcheck disable=SC2086 # Each commit is one word.
   if [ -z "$mains" ] || ! fork=$(git merge-base HEAD $mains); then
     echo "Warning: This clone lacks the history of main, so the commit counts as part of main." \
-      "On a patch branch, fetch main or set VERSION." >&2
+      "On a patch branch, run: git fetch origin main:refs/remotes/origin/main" >&2
     return 1
   fi
   git merge-base --is-ancestor "$fork" "$1"
@@ -34,16 +34,22 @@ is_on_patch_branch() {
 commit_count=$(git rev-list --count HEAD) || fail "this directory is not a Git clone. Build from a clone."
 
 tag=$(highest_release --points-at HEAD)
-if [ -n "$tag" ]; then
+if [ -z "$tag" ]; then
+  invalid_tag=$(git tag --list --points-at HEAD 'v[0-9]*' | head -n 1)
+  [ -z "$invalid_tag" ] || fail "the tag $invalid_tag is not a release. Use the form vX.Y.Z, and at least v0.2.0."
+elif [ -z "$(git status --porcelain)" ]; then
   echo "${tag#v}"
   exit
+else
+  echo "Warning: This build is a pre-release, because the files differ from $tag. To list them, run: git status" >&2
 fi
-
-invalid_tag=$(git tag --list --points-at HEAD 'v[0-9]*' | head -n 1)
-[ -z "$invalid_tag" ] || fail "the tag $invalid_tag is not a release. Use the form vX.Y.Z, and at least v0.2.0."
 
 if [ "$(git rev-parse --is-shallow-repository)" = true ]; then
   echo "Warning: The version is too low, because this clone is shallow. Run: git fetch --unshallow" >&2
+fi
+
+if git config --get-regexp '^remote\..*\.tagopt$' 'no-tags' >/dev/null; then
+  echo "Warning: The version can be too low, because this clone fetches no tags. Run: git fetch --tags" >&2
 fi
 
 previous=$(highest_release --merged HEAD)
