@@ -23,8 +23,8 @@ TIMEOUT  ?= 10h
 PAUSES   ?= 30
 PACKAGES ?= $$($(GO) list ./... | grep -Ev '/tests/(e2e|clients|clustersim)$$')
 
-# How long make chaos runs (make soak has its own default), and how many leaders make failover kills.
-MINUTES ?= 10
+# How long make chaos and make soak run, and how many leaders make failover kills.
+MINUTES ?= 60
 KILLS   ?= 50
 
 # Which benchmarks make bench-go runs.
@@ -103,7 +103,7 @@ QUICK_BUILD = -toolexec 'env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=768MiB' -gcflags='
 
 # -short skips long simulations and most tests that start processes. As in CI, the tests collect garbage less often.
 test: export GOGC ?= 400
-test: ## Test every package, and a sale on three real nodes with a failover; needs only Go
+test: ## Run the quick tests, and a sale on three real nodes with a failover; needs only Go, Git and Bash
 	@$(SHORT_TEST) $(QUICK_BUILD) -skip "^($$(echo $(SLOW_TESTS) | tr ' ' '|'))\$$" \
 	  $$($(GO) list ./... | grep -Ev '$(SLOW_PACKAGES)')
 
@@ -202,6 +202,7 @@ test-e2e: deps ## Run the tests with real processes, and those of the client lib
 
 test-commands: deps ## Run all tests of the command line, the load generator and the dashboards
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
+	@cd bench/peers && $(TEST) -run '^TestRemainingUnits$$' .
 
 test-state: ## Run the long tests of the state machine, and of a node's memory use
 	@$(TEST) -timeout 30m ./allocator/...
@@ -217,9 +218,10 @@ console: deps ## Test the console in a browser during a demo sale (2 minutes); s
 # Simulated disks never call fsync, but the simulators also write real files. They run twice as fast on an in-memory
 # file system.
 sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power failures (default 500), CLUSTERS whole clusters (default 50) with FAULTS faults each (default 60), bulk jobs of BULK_SKUS SKUs (default 20000) and fixed scenarios (several minutes)
-	@STOCKADE_SIM_SEEDS=$(SEEDS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestProtocol$$' -v ./shard/leader/waitqueue
+	@STOCKADE_SIM_SEEDS=$(SEEDS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./shard/leader/waitqueue
 	@[ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
 	  POWERLOSS_MOMENTS=$(MOMENTS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestPowerLoss$$' -v ./shard && \
+	  $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestPowerFailureAtEveryWrite$$' -v ./shard/storage/eventstore && \
 	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=$(FAULTS) CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./tests/clustersim
 
 # Spin explores all states of transfers, rejections and pulls (see tests/model/README.md).
@@ -246,10 +248,8 @@ manifests: ## Validate the Kubernetes manifests against the Kubernetes API types
 LONG_TESTS = vulnerabilities test-nswag test-runtimes test-systemd test-kubernetes members failover sale upgrades alerts \
 	aged model test-paused mutants sim fuzz chaos soak
 
-# The chaos test needs an hour to inject every fault.
-long-tests: MINUTES = 60
 long-tests: ## Run all long tests and print a summary (several hours); ONLY="chaos soak" runs some of them
-	@MINUTES=$(MINUTES) ONLY='$(ONLY)' scripts/long-tests.sh $(LONG_TESTS)
+	@ONLY='$(ONLY)' scripts/long-tests.sh $(LONG_TESTS)
 
 sale: deps ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one and on six active shards; BUYERS per drop (default 400)
 	@SALE_BUYERS=$(or $(BUYERS),400) $(GO) test -timeout 1h -count 1 -run '^TestWholeSale$$' -v ./tests/e2e
@@ -273,13 +273,12 @@ alerts: deps ## Check with Prometheus that each fault triggers its alert, and th
 
 # TestMachineFaults runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It
 # cannot download modules there, so the build target runs first.
-chaos: deps build ## Inject faults under load for MINUTES (default 10) and check responses and alerts; 60 minutes cover every fault (requires root)
+chaos: deps build ## Inject faults under load for MINUTES (default 60, which covers every fault) and check responses and alerts (requires root)
 	@scripts/require.sh root
 	@scripts/install.sh network
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestMachineFaults$$' -v ./tests/e2e
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./tests/e2e
 
-soak: MINUTES = 60
 soak: deps ## Send repeated crowds for MINUTES (default 60) with TLS and exporters, and check that memory, file descriptors and goroutines level off
 	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./tests/e2e
 
@@ -290,6 +289,7 @@ fuzz: ## Run every fuzz target for FUZZTIME (default 30s)
 	done
 
 mutants: ## Inject known bugs one at a time and check that a test catches each (several minutes)
+	@scripts/require.sh committed
 	@bench/mutants.sh
 
 # A paused process uses no CPU, so many packages are tested at once.

@@ -20,22 +20,33 @@ only=${ONLY:-}
 read -r -a selected_steps <<<"${only//,/ }"
 [ ${#selected_steps[@]} != 0 ] || selected_steps=("$@")
 
+# print_uncommitted_changes prints the changes to tracked files, and a checksum of each untracked file.
+print_uncommitted_changes() {
+  git diff HEAD
+  git ls-files -z --others --exclude-standard | xargs -0 -r cksum
+}
+
 # print_code_version prints the commit, followed by a hash of the uncommitted changes if there are any.
 print_code_version() {
-  local commit
+  local commit changes
   commit=$(git rev-parse --short=12 HEAD) || return
-  if git diff --quiet HEAD; then
+  changes=$(print_uncommitted_changes)
+  if [ -z "$changes" ]; then
     echo "$commit"
   else
-    echo "$commit-modified-$(git diff HEAD | git hash-object --stdin | cut -c -8)"
+    echo "$commit-modified-$(git hash-object --stdin <<<"$changes" | cut -c -8)"
   fi
 }
 
-# print_overrides prints the variables from make's command line, because they can shorten a test.
+# print_overrides prints the Makefile's variables that the caller has set, because they can shorten a test. make also
+# exports the variables from its command line.
 print_overrides() {
-  local overrides=" ${MAKEFLAGS:-}"
-  [[ $overrides == *' -- '* ]] || return 0
-  sed -E -e 's/ ONLY=([^ \\]|\\.)*//' -e 's/^ //' <<<" ${overrides#* -- }"
+  local name
+  grep -Eo '\$\([A-Z_]+\)' Makefile | tr -cd 'A-Z_\n' | sort -u | while read -r name; do
+    if [ "$name" != ONLY ] && printenv "$name" >/dev/null; then
+      printf '%s=%s ' "$name" "$(printenv "$name")"
+    fi
+  done
 }
 
 format_duration() {

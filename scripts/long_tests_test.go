@@ -13,7 +13,7 @@ long-tests:
 fails:
 	@echo 'the cause'; false
 passes:
-	@printf '%s\n' '=== RUN   TestSale' '--- PASS: TestSale (1.00s)'
+	@printf '%s\n' '=== RUN   TestSale' '--- PASS: TestSale (1.00s)' 'It ran for $(MINUTES) minutes.'
 no-history:
 	@git rev-parse HEAD >.git/shallow; scripts/require.sh history
 no-tool:
@@ -32,7 +32,8 @@ func newRepositoryWithSteps(t *testing.T) repository {
 	t.Helper()
 	r := newRepository(t, "scripts/long-tests.sh", "scripts/skipped-tests.awk", "scripts/require.sh", "scripts/install.sh")
 	r.write("Makefile", standInSteps)
-	r.mustRun("git add Makefile && git commit -q -m steps")
+	r.write(".gitignore", "/bin/\n")
+	r.mustRun("git add . && git commit -q -m steps")
 	return r
 }
 
@@ -75,6 +76,8 @@ func TestLongTestsInParts(t *testing.T) {
 		`passed +passes +\S+ +MINUTES=5$`, `not run +fails .* not been started`)
 	r.expectSummary("make long-tests ONLY=skips", false, `passed +passes `, `not run +skips .* was skipped`)
 	r.expectSummary("echo >>Makefile && make long-tests ONLY=test-paused", true, `not run +passes `)
+	r.expectSummary("touch new.go && MINUTES=1 make long-tests ONLY=passes", true,
+		`passed +passes +\S+ +MINUTES=1$`, `not run +test-paused `)
 
 	if output, err := r.run("make long-tests ONLY=pass"); err == nil || !strings.Contains(output, `Unknown step "pass"`) {
 		t.Errorf("a misspelled step printed %q and returned %v, want an error that names it", output, err)

@@ -2,9 +2,10 @@
 # Fails unless this machine meets a requirement of a test. long-tests.sh recognizes the prefix of the message.
 #
 # Usage:
-#   require.sh root     the user is root, and may create namespaces
-#   require.sh history  the clone has the whole Git history
-#   require.sh url URL  the URL can be downloaded
+#   require.sh root       the user is root, and may create namespaces
+#   require.sh history    the clone has the whole Git history
+#   require.sh committed  the clone has no uncommitted changes
+#   require.sh url URL    the URL can be downloaded
 set -eu
 
 cannot_run() {
@@ -20,6 +21,9 @@ case ${1:-} in
   history)
     [ "$(git rev-parse --is-shallow-repository)" = false ] ||
       cannot_run "this test requires the whole Git history. Run: git fetch --unshallow"
+    ;;
+  committed)
+    [ -z "$(git status --porcelain)" ] || cannot_run "this test checks the last commit. Commit your changes first."
     ;;
   url)
     error=$(curl --fail --silent --show-error --max-time 30 --output /dev/null "$2" 2>&1) ||
