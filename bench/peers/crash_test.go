@@ -95,7 +95,9 @@ type crashFindings struct {
 	storesOrders bool // If it is false, duplicated and lost orders cannot be counted.
 }
 
-func (f crashFindings) isCorrect() bool { return f.oversold+f.stranded+f.duplicated+f.lost == 0 }
+func (f crashFindings) isCorrect() bool {
+	return f.storesOrders && f.sold == crashStock && f.stranded+f.duplicated+f.lost == 0
+}
 
 func (c *crashSale) countErrors(t *testing.T, p Peer) crashFindings {
 	t.Helper()

@@ -41,7 +41,7 @@ func TestPatterns(t *testing.T) {
 			p := openPeer(t, k)
 			r := patternResult{Kind: k, crash: runCrashSale(t, p)}
 			if crashSafePeers[k.Name] && !r.crash.isCorrect() {
-				t.Errorf("got %+v, want no oversold, stranded, duplicated or lost units", r.crash)
+				t.Errorf("got %+v, want %d stored orders, and no stranded, duplicated or lost units", r.crash, crashStock)
 			}
 			for range rounds {
 				r.rates = append(r.rates, measurePeerRate(t, p))

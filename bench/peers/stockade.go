@@ -172,8 +172,7 @@ type stockadePeer struct {
 	sale     atomic.Int64  // number of sales so far, each of which has its own SKU
 }
 
-// stockadeIdleConns is the number of idle connections kept to each node. It equals the largest number of callers in
-// any run.
+// stockadeIdleConns is the number of idle connections kept to each node. It exceeds the number of callers in any run.
 const stockadeIdleConns = 256
 
 func openStockade(ctx context.Context, s *Servers) (Peer, error) {

@@ -149,7 +149,10 @@ func (c *agedCluster) replaceNode(t *testing.T) {
 }
 
 func (c *agedCluster) takeBackup(t *testing.T) {
-	c.runCommand(t, "backup", filepath.Join(t.TempDir(), "sale.backup"))
+	dir := t.TempDir()
+	c.runCommand(t, "backup", filepath.Join(dir, "sale.backup"))
+	snapshotBytes := readMetrics(t, c.nodes[0].Ops).sum("stockade_snapshot_size_bytes")
+	t.Logf("the backup takes %d MB, and a node's latest snapshots take %.0f MB", directoryBytes(dir)/1e6, snapshotBytes/1e6)
 }
 
 // restartAllNodes continues with the next node as soon as the previous one is ready, as an operator does.

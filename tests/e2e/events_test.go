@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -65,14 +64,11 @@ func TestPostgresTablesMatchCluster(t *testing.T) {
 	}
 	defer shop.Close()
 	sold := make(chan string, units)
-	var selling sync.WaitGroup
-	for buyer := range 30 {
-		selling.Go(func() {
-			for i := range units / 30 {
-				sold <- placeOrder(t, shop, sku, buyer+i)
-			}
-		})
-	}
+	selling := startLoad(fromCallers(30, 0).limitedTo(units), func(number int) error {
+		sold <- placeOrder(t, shop, sku, number)
+		return nil
+	})
+	defer selling.stop()
 	var ids []string
 	for len(ids) < units {
 		ids = append(ids, <-sold)
@@ -88,7 +84,6 @@ func TestPostgresTablesMatchCluster(t *testing.T) {
 			nodes[2].Start(t)
 		}
 	}
-	selling.Wait()
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[0].Ops, "/v1/skus/"+sku+"/restock", "events", map[string]int{"quantity": 7})
 
 	want, shipped := make(map[string]string), 0

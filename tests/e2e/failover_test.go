@@ -132,6 +132,9 @@ func (l *openLoop) reserve(n int) error {
 	if err := decodeSuccess(resp, err, &reservation); err != nil {
 		return err
 	}
+	if resp.Status != http.StatusCreated || reservation.ID == "" {
+		return fmt.Errorf("got %d %s, want 201 with an ID", resp.Status, resp.Body)
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sold = append(l.sold, purchase{shard: shardOfID(reservation.ID), startedAt: begun, endedAt: time.Since(l.began)})

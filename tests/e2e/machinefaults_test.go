@@ -502,7 +502,7 @@ func (l *machineFaultRun) checkLostWritesAreDetected(t *testing.T) {
 				return apitest.Call(http.MethodPost, p.HTTP, "/v1/reservations", fmt.Sprint(key, i), map[string]any{"sku": plentifulSKU, "quantity": 1})
 			})
 			var reservation api.Reservation
-			if err := decodeSuccess(got, err, &reservation); err == nil {
+			if err := decodeSuccess(got, err, &reservation); err == nil && reservation.ID != "" {
 				ids[reservation.ID] = true
 			} else {
 				t.Errorf("a reserve request returned %s (error %v), want a reservation", got.Body, err)

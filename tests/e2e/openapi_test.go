@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -605,23 +604,16 @@ func (c *openAPIChecker) checkStockMovements() {
 func (c *openAPIChecker) fillToMaxStock(sku string) {
 	const deposits, each = 1000, 1_000_000_000
 	c.expect(201, "", putSKU, sku, fmt.Sprintf(`{"on_hand":%d}`, each))
-	work := make(chan int, deposits)
-	for i := range deposits - 1 {
-		work <- i
-	}
-	close(work)
-	var clients sync.WaitGroup
-	for range 32 {
-		clients.Go(func() {
-			for i := range work {
-				resp, err := apitest.CallWith(apitest.PatientClient, http.MethodPost, c.node.Ops, "/v1/skus/"+sku+"/restock", fmt.Sprintf("fill-%d", i), map[string]any{"quantity": each})
-				if err != nil || resp.Status != http.StatusOK {
-					c.t.Errorf("a restock returned error %v and status %d, want 200: %s", err, resp.Status, resp.Body)
-				}
-			}
-		})
-	}
-	clients.Wait()
+	run := startLoad(fromCallers(32, 0).limitedTo(deposits-1), func(number int) error {
+		key, body := fmt.Sprint("fill-", number), map[string]any{"quantity": each}
+		resp, err := apitest.CallWith(apitest.PatientClient, http.MethodPost, c.node.Ops, "/v1/skus/"+sku+"/restock", key, body)
+		if err == nil && resp.Status != http.StatusOK {
+			return fmt.Errorf("got %d %s, want 200", resp.Status, resp.Body)
+		}
+		return err
+	})
+	run.wait()
+	run.expectNoFailures(c.t, "restocks")
 }
 
 func (c *openAPIChecker) checkLists() {

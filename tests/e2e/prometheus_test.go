@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -277,18 +276,11 @@ func (w *monitoredCluster) checkOutageAlerts(t *testing.T) {
 // withFailingRequests calls during while it sends reserve requests that the first node cannot serve.
 func (w *monitoredCluster) withFailingRequests(t *testing.T, during func()) {
 	t.Helper()
-	ctx, cancel := context.WithCancel(t.Context())
-	var callers sync.WaitGroup
-	defer callers.Wait()
-	defer cancel()
-	for range 16 {
-		callers.Go(func() {
-			for ctx.Err() == nil {
-				w.sendFailingReserve(ctx)
-			}
-		})
-	}
-	during()
+	run := startLoad(fromCallers(16, 0), func(int) error {
+		w.sendFailingReserve(t.Context())
+		return nil
+	})
+	run.stopAfter(during)
 }
 
 // sendFailingReserve sends a reserve request with a short timeout, and ignores the response.

@@ -14,7 +14,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -179,21 +178,13 @@ func (r *rareAlertsCluster) checkLostShardStrandsNoStock(t *testing.T) {
 // to one shard. The returned function stops the callers.
 func (r *rareAlertsCluster) startOverload(t *testing.T) (end func()) {
 	t.Helper()
-	var over atomic.Bool
-	var all sync.WaitGroup
-	for range 40 {
-		all.Go(func() {
-			for !over.Load() {
-				single := api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 5}
-				_, _ = apitest.Call(http.MethodPost, r.nodes[0].HTTP, "/v1/reservations/batch", "", batchOfThousand(single))
-				time.Sleep(100 * time.Millisecond) // A rejection returns immediately.
-			}
-		})
-	}
-	return func() {
-		over.Store(true)
-		all.Wait()
-	}
+	const pause = 100 * time.Millisecond // A rejection returns immediately.
+	run := startLoad(fromCallers(40, pause), func(int) error {
+		single := api.ReserveRequest{SKU: "rare", Quantity: 1, BuyerID: "crowd", TTLSeconds: 5}
+		_, err := apitest.Call(http.MethodPost, r.nodes[0].HTTP, "/v1/reservations/batch", "", batchOfThousand(single))
+		return err
+	})
+	return run.stop
 }
 
 // startStalledSink starts an event sink whose webhook is unreachable.

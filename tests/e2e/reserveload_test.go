@@ -28,8 +28,8 @@ func reserveWithoutRetries(t *testing.T, addr, sku string, during func()) int64 
 		}
 		return err
 	})
+	defer run.expectNoFailures(t, "reserve requests") // The failures can explain a t.Fatal in during.
 	run.stopAfter(during)
-	run.expectNoFailures(t, "reserve requests")
 	return int64(run.succeeded)
 }
 
@@ -58,8 +58,8 @@ func reserveWithClient(t *testing.T, cfg client.Config, sku string, during func(
 		}
 		return err
 	})
+	defer run.expectNoFailures(t, "Reserve calls") // The failures can explain a t.Fatal in during.
 	run.stopAfter(func() { during(&sold) })
-	run.expectNoFailures(t, "Reserve calls")
 	return sold.Load()
 }
 
