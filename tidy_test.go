@@ -99,7 +99,7 @@ func TestLinksOfReleases(t *testing.T) {
 		"README.md", "api.md", "client-failover.md", "configuration.md", "errors.md", "operations.md", "reference/README.md",
 		"operations/backups.md", "operations/deployment.md", "operations/kubernetes.md", "operations/monitoring.md",
 		"operations/recovery.md#stale-disks", "operations/scaling.md", "operations/sizing.md", "operations/upgrades.md",
-		"selling/events.md",
+		"runbooks/StockadeFollowerStuck.md", "selling/events.md#webhooks",
 	} {
 		name, anchor, _ := strings.Cut(link, "#")
 		if html, exists := pages["docs/"+name]; !exists || anchor != "" && !hasSection(html, anchor) {

@@ -8,7 +8,7 @@ import (
 )
 
 // This file detects a node that accepts connections but does not respond. The other clients follow the same rule,
-// which docs/clients.md describes.
+// which DESIGN.md describes.
 
 const (
 	// The probe delay of a call is its timeout divided by probeDelayDivisor, and at most maxProbeDelay. Detecting an

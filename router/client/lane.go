@@ -11,7 +11,7 @@ import (
 )
 
 // This file limits the batchable requests in flight, and queues the attempts that exceed the limit. The other clients
-// follow the same rules, which docs/clients.md describes.
+// follow the same rules, which DESIGN.md describes.
 
 // These constants are the number of slots of a lane, and its limit on requests in flight.
 const (

@@ -26,7 +26,8 @@ func (c *call) stopSalesByPausingSKUs(stop bool) error {
 }
 
 // isFirstReleaseGoClient reports whether a request comes from the Go client of the first release, which is the only
-// client that sends no Accept header. That client stops at events that have neither a reservation nor a SKU.
+// client that sends no Accept header. That release's webhook exporter stops at events that have neither a reservation
+// nor a SKU.
 func isFirstReleaseGoClient(h http.Header) bool {
 	return h.Get("Accept") == "" && strings.HasPrefix(h.Get("User-Agent"), "Go-http-client/")
 }

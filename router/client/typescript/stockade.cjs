@@ -10,7 +10,7 @@ const failoverGrace = 400
 /** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
 const silence = 45_000
 
-// These constants control the detection of unresponsive nodes, which docs/clients.md describes.
+// These constants control the detection of unresponsive nodes, which router/client/DESIGN.md describes.
 /** The probe delay is the timeout divided by probeDelayDivisor, and at most maxProbeDelay. */
 const probeDelayDivisor = 5
 const maxProbeDelay = 250
@@ -992,7 +992,7 @@ class WaitPacer {
   }
 }
 
-// Lanes limit the number of concurrent requests, and therefore of connections. See docs/clients.md.
+// Lanes limit the number of concurrent requests, and therefore of connections. See router/client/DESIGN.md.
 
 /**
  * @typedef {object} LaneLimits

@@ -7,7 +7,7 @@ namespace Stockade;
 /**
  * Detects that the node of an attempt accepts connections but does not respond.
  *
- * All clients follow the same rule, which docs/clients.md describes. Until the response arrives, a transport
+ * All clients follow the same rule, which router/client/DESIGN.md describes. Until the response arrives, a transport
  * calls check, waits for at most timeToNextCheck, and reports that wait to countWait. It then calls stop.
  *
  * @internal

@@ -1,6 +1,6 @@
 """Chooses the node for each attempt, and detects nodes that accept connections but do not respond.
 
-All clients follow the same rule, which docs/clients.md describes.
+All clients follow the same rule, which router/client/DESIGN.md describes.
 """
 
 from __future__ import annotations

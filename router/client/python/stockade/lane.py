@@ -1,4 +1,4 @@
-"""Queues the attempts of one kind, and limits their requests in flight. docs/clients.md has the rules."""
+"""Queues the attempts of one kind, and limits their requests in flight. router/client/DESIGN.md has the rules."""
 
 from __future__ import annotations
 
