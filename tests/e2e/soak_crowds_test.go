@@ -71,6 +71,9 @@ func (c *soakCrowds) send(t *testing.T, round int) {
 	}
 	t.Logf("crowd %d with %s: %.0f calls/s, %.0f useful responses/s, %d TLS handshakes",
 		c.sent, kind.name, offered, useful, result.Crowd.Handshakes)
+	if result.Driver.Bottleneck != "" {
+		t.Logf("the load generator limited this result: %s", result.Driver.Bottleneck)
+	}
 }
 
 // runBench runs the crowd workload. It returns an error if the stock does not balance afterward.
