@@ -38,11 +38,17 @@ print_code_version() {
   fi
 }
 
-# print_overrides prints the Makefile's variables that the caller has set, because they can shorten a test. make also
-# exports the variables from its command line.
+# print_variable_names prints the variables of the Makefile, and those that the tests read directly.
+print_variable_names() {
+  grep -Eo '\$\([A-Z_]+\)' Makefile | tr -cd 'A-Z_\n'
+  printf '%s\n' CHAOS_ONLY GOFLAGS TEST_SEED
+}
+
+# print_overrides prints the variables that the caller has set, because they can shorten a test. make also exports the
+# variables from its command line.
 print_overrides() {
   local name
-  grep -Eo '\$\([A-Z_]+\)' Makefile | tr -cd 'A-Z_\n' | sort -u | while read -r name; do
+  print_variable_names | sort -u | while read -r name; do
     if [ "$name" != ONLY ] && printenv "$name" >/dev/null; then
       printf '%s=%s ' "$name" "$(printenv "$name")"
     fi

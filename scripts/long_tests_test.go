@@ -76,8 +76,8 @@ func TestLongTestsInParts(t *testing.T) {
 		`passed +passes +\S+ +MINUTES=5$`, `not run +fails .* not been started`)
 	r.expectSummary("make long-tests ONLY=skips", false, `passed +passes `, `not run +skips .* was skipped`)
 	r.expectSummary("echo >>Makefile && make long-tests ONLY=test-paused", true, `not run +passes `)
-	r.expectSummary("touch new.go && MINUTES=1 make long-tests ONLY=passes", true,
-		`passed +passes +\S+ +MINUTES=1$`, `not run +test-paused `)
+	r.expectSummary("touch new.go && MINUTES=1 make long-tests ONLY=passes CHAOS_ONLY=disk", true,
+		`passed +passes +\S+ +CHAOS_ONLY=disk MINUTES=1$`, `not run +test-paused `)
 
 	if output, err := r.run("make long-tests ONLY=pass"); err == nil || !strings.Contains(output, `Unknown step "pass"`) {
 		t.Errorf("a misspelled step printed %q and returned %v, want an error that names it", output, err)

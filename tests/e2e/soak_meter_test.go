@@ -53,14 +53,14 @@ func (r soakResource) checkLevel(windows []float64) error {
 	return nil
 }
 
-// risesSteadily reports whether each value is higher than the previous one.
+// risesSteadily reports whether each value is higher than the previous one. A single rise is not a trend.
 func risesSteadily(values []float64) bool {
 	for i := 1; i < len(values); i++ {
 		if values[i] <= values[i-1] {
 			return false
 		}
 	}
-	return true
+	return len(values) > 2
 }
 
 // windowMinimums has the lowest sample of each window. A leak raises the minimum, but the remains of a crowd do not.
@@ -196,6 +196,7 @@ func TestSoakFindsGrowth(t *testing.T) {
 		"fluctuation":           {[]float64{500, 516, 532, 570, 520, 580}, true},
 		"late leak":             {[]float64{500, 500, 500, 500, 500, 600}, false},
 		"leak in small process": {[]float64{20, 24, 28, 32, 36, 40}, false},
+		"rise in shortest run":  {[]float64{500, 480, 530}, true},
 		"leak in shortest run":  {[]float64{500, 600, 700}, false},
 	} {
 		var minimums windowMinimums
