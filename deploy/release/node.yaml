@@ -2,7 +2,7 @@
 #   systemctl enable --now stockade@node
 #
 # Unchanged, this file runs a single-node cluster that accepts only local connections. To set up a production cluster,
-# see /usr/share/doc/stockade/operations/deployment.md. To list all settings and their current values, run:
+# see /usr/share/doc/stockade/guides/deploy.md. To list all settings and their current values, run:
 #   stockade config print --origins --config /etc/stockade/node.yaml
 
 # The node's unique ID. You cannot change it after the first start.

@@ -324,7 +324,7 @@ func (c *Cluster) replanPlacement(next *Cluster) (*Cluster, error) {
 func (c *Cluster) withDrainedMember(m Member) (*Cluster, error) {
 	canLeadInstead := func(o Member) bool { return o.ID != m.ID && o.State == Serving }
 	if m.State == Serving && !slices.ContainsFunc(c.Members, canLeadInstead) {
-		return nil, Reject("cannot drain node %s: no other node could lead the shards, because all others are drained or are being removed or replaced", m.ID)
+		return nil, Reject("cannot drain node %s: no other node could lead the shards; undrain or add another node, or restart this node without a drain", m.ID)
 	}
 	return c.withMemberState(m, Drained), nil
 }

@@ -99,7 +99,7 @@ func TestRejectedChanges(t *testing.T) {
 	rejection(Change{Op: "paint", Node: "a"}, false, "does not support the cluster change")
 	must(Change{Op: Drain, Node: "a"})
 	must(Change{Op: Drain, Node: "b"})
-	rejection(Change{Op: Drain, Node: "c"}, false, "all others are drained")
+	rejection(Change{Op: Drain, Node: "c"}, false, "undrain or add another node, or restart this node without a drain")
 	rejection(Change{Op: SetPreferredLeader, Shard: 1, Node: "a"}, false, "is not drained")
 	must(Change{Op: SetPreferredLeader, Shard: 1, Node: "c"})
 	if now.Hosts[1][0] != "c" {
