@@ -20,8 +20,8 @@ const maxExporterLagSeconds = 5
 
 // soakExporter is a running exporter that serves its metrics.
 type soakExporter struct {
-	id             string
-	metricsAddress string
+	meteredProcess
+	id string
 }
 
 // startSoakExporters starts one exporter for PostgreSQL, and one for a webhook that discards its events.
@@ -35,12 +35,12 @@ func startSoakExporters(t *testing.T, cluster *secureCluster) []soakExporter {
 	t.Cleanup(webhook.Close)
 	start := func(id string, args ...string) soakExporter {
 		address := clitest.RandomLoopbackPrefix() + "1:8404"
-		cluster.startExporter(t, id, append(args, "--metrics", address)...)
+		exporter := cluster.startExporter(t, id, append(args, "--metrics", address)...)
 		await.Eventually(t, id+" serves its metrics", clitest.Timeout, func() error {
 			_, err := apitest.Call(http.MethodGet, address, "/metrics", "", nil)
 			return err
 		})
-		return soakExporter{id: id, metricsAddress: address}
+		return soakExporter{id: id, meteredProcess: meteredProcess{pid: exporter.Cmd.Process.Pid, metricsAddress: address}}
 	}
 	secrets := testfile.Write(t, "secrets", client.NewWebhookSecret())
 	return []soakExporter{

@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/prometheus/procfs"
+
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/proctest"
 )
@@ -20,21 +22,36 @@ const minSoakWindows = 3
 // maxSteadyGrowth replaces the maxGrowth of a resource that rises in every window of the second half, as a leak does.
 const maxSteadyGrowth = 0.05
 
-// soakResource is a resource whose use must level off.
+// processSample is the state of a process at one time.
+type processSample struct {
+	metrics metricPage
+	status  procfs.ProcStatus
+}
+
+func (s processSample) anonymousMiB() float64 { return float64(s.status.RssAnon) / (1 << 20) }
+func (s processSample) mappedMiB() float64 {
+	return float64(s.status.RssFile+s.status.RssShmem) / (1 << 20)
+}
+func (s processSample) descriptors() float64 { return s.metrics.sum("process_open_fds") }
+func (s processSample) goroutines() float64  { return s.metrics.sum("go_goroutines") }
+
+// soakResource is a resource that the soak measures.
 type soakResource struct {
-	name   string
-	metric string
-	unit   float64 // The metric's value for one unit of the table.
+	name           string
+	read           func(processSample) float64
+	isOnlyReported bool
 	// The last window may exceed the first half of the run by the fraction maxGrowth, or by slack units if that is more.
 	maxGrowth float64
 	slack     float64
 }
 
-// soakResources allows memory the most growth, because the Go runtime takes its time to release the memory of a crowd.
 var soakResources = []soakResource{
-	{name: "resident MiB", metric: "process_resident_memory_bytes", unit: 1 << 20, maxGrowth: 0.15, slack: 8},
-	{name: "descriptors", metric: "process_open_fds", unit: 1, maxGrowth: 0.10, slack: 4},
-	{name: "goroutines", metric: "go_goroutines", unit: 1, maxGrowth: 0.10, slack: 8},
+	// Memory may grow the most, because the Go runtime takes its time to release the memory of a crowd.
+	{name: "memory MiB", read: processSample.anonymousMiB, maxGrowth: 0.15, slack: 8},
+	// Mapped files include the sales history, which grows for days. The kernel can reclaim their pages.
+	{name: "mapped MiB", read: processSample.mappedMiB, isOnlyReported: true},
+	{name: "descriptors", read: processSample.descriptors, maxGrowth: 0.10, slack: 4},
+	{name: "goroutines", read: processSample.goroutines, maxGrowth: 0.10, slack: 8},
 }
 
 // checkLevel returns an error unless the values of consecutive windows level off.
@@ -74,11 +91,30 @@ func (m *windowMinimums) record(window int, sample float64) {
 	(*m)[window] = min((*m)[window], sample)
 }
 
+// meteredProcess is a process that serves metrics.
+type meteredProcess struct {
+	pid            int
+	metricsAddress string
+}
+
+func (p meteredProcess) sample(t *testing.T, client *http.Client) processSample {
+	t.Helper()
+	process, err := procfs.NewProc(p.pid)
+	if err != nil {
+		t.Fatal(err)
+	}
+	status, err := process.NewStatus()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return processSample{metrics: readMetricsWith(t, client, p.metricsAddress), status: status}
+}
+
 // meteredGroup is a group of processes whose resources are added up.
 type meteredGroup struct {
 	name      string
 	client    *http.Client
-	addresses []string
+	processes []meteredProcess
 	minimums  []windowMinimums // It has the same indexes as soakResources.
 }
 
@@ -93,20 +129,20 @@ type soakMeter struct {
 // newSoakMeter puts all nodes into one group, because the resources of a node change with the shards that it leads.
 func newSoakMeter(cluster *secureCluster, exporters []soakExporter) *soakMeter {
 	m := &soakMeter{nodes: cluster.nodes}
-	var adminAddresses []string
+	var nodes []meteredProcess
 	for _, node := range cluster.nodes {
-		adminAddresses = append(adminAddresses, node.Ops)
+		nodes = append(nodes, meteredProcess{pid: node.Cmd.Process.Pid, metricsAddress: node.Ops})
 	}
-	m.addGroup("all nodes", cluster.asStaff, adminAddresses...)
+	m.addGroup("all nodes", cluster.asStaff, nodes...)
 	for _, exporter := range exporters {
-		m.addGroup(exporter.id, apitest.PatientClient, exporter.metricsAddress)
+		m.addGroup(exporter.id, apitest.PatientClient, exporter.meteredProcess)
 	}
 	return m
 }
 
-func (m *soakMeter) addGroup(name string, client *http.Client, addresses ...string) {
+func (m *soakMeter) addGroup(name string, client *http.Client, processes ...meteredProcess) {
 	minimums := make([]windowMinimums, len(soakResources))
-	m.groups = append(m.groups, &meteredGroup{name: name, client: client, addresses: addresses, minimums: minimums})
+	m.groups = append(m.groups, &meteredGroup{name: name, client: client, processes: processes, minimums: minimums})
 }
 
 // sampleUntil adds samples to a window until the given time. It takes at least one sample.
@@ -128,14 +164,14 @@ func (m *soakMeter) sampleUntil(t *testing.T, window int, end time.Time) {
 func (g *meteredGroup) sample(t *testing.T, window int) {
 	t.Helper()
 	totals := make([]float64, len(soakResources))
-	for _, address := range g.addresses {
-		page := readMetricsWith(t, g.client, address)
+	for _, process := range g.processes {
+		sample := process.sample(t, g.client)
 		for i, resource := range soakResources {
-			value := page.sum(resource.metric)
+			value := resource.read(sample)
 			if value <= 0 {
-				t.Fatalf("%s at %s is %v, want a positive value", resource.metric, address, value)
+				t.Fatalf("%s at %s is %v, want a positive value", resource.name, process.metricsAddress, value)
 			}
-			totals[i] += value / resource.unit
+			totals[i] += value
 		}
 	}
 	for i, total := range totals {
@@ -174,6 +210,9 @@ func (m *soakMeter) expectLevel(t *testing.T, windows int) {
 	t.Helper()
 	for _, group := range m.groups {
 		for i, resource := range soakResources {
+			if resource.isOnlyReported {
+				continue
+			}
 			if err := resource.checkLevel(group.minimums[i][:windows]); err != nil {
 				t.Errorf("%s: %v", group.name, err)
 			}
