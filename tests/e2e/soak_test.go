@@ -34,9 +34,10 @@ const (
 func TestSoak(t *testing.T) {
 	duration := time.Duration(numberFromEnvOrSkip(t, soakMinutesEnv, "soak") * float64(time.Minute))
 	cluster := startSecureCluster(t, 3, "--shards", "3", "--retention", soakRetention, "--returns-for", soakRetention)
+	shoppers := newSoakShoppers(t, cluster)
+	shoppers.fillEventBuffers(t)
 	exporters := startSoakExporters(t, cluster)
 	meter := newSoakMeter(cluster, exporters)
-	shoppers := newSoakShoppers(t, cluster)
 	crowds := newSoakCrowds(t, cluster)
 
 	rounds := int(math.Ceil(float64(duration) / float64(soakRound)))
