@@ -2,8 +2,12 @@ package dashboards
 
 // These PromQL expressions select the signs of an outage. They return no series while the cluster is healthy.
 const (
-	// leaderlessShards includes shards whose replicas are all down, because every process reports which shards it reaches.
-	leaderlessShards = `(max by (shard) (stockade_shard_ready) or 0 * max by (shard) (stockade_shard_reachable)) == 0`
+	// shardsWithoutScrapedLeader includes shards whose replicas are all down, because every process reports which shards
+	// it reaches.
+	shardsWithoutScrapedLeader = `(max by (shard) (stockade_shard_ready) or 0 * max by (shard) (stockade_shard_reachable)) == 0`
+	// leaderlessShards omits a shard if all its scraped replicas reach a leader.
+	leaderlessShards = shardsWithoutScrapedLeader +
+		` unless min by (shard) (stockade_shard_reachable and on (instance, shard) stockade_shard_ready) == 1`
 	// shardsCutOffFromRouters selects the shards that no standalone router can reach.
 	shardsCutOffFromRouters = `max by (shard) (stockade_shard_reachable unless on (instance) stockade_shard_ready) == 0`
 	// degradations selects problems that do not stop sales.
@@ -20,10 +24,10 @@ func activeOnly(shards string) string {
 	return `(` + shards + `) unless on (shard) min by (shard) (stockade_shard_idle) == 1`
 }
 
-// whileShardsHaveLeaders hides a total while an active shard has no leader. Only leaders report stock, so a partial
-// total would look like a sellout.
+// whileShardsHaveLeaders hides a total while an active shard has no scraped leader. Only leaders report stock, so a
+// partial total would look like a sellout.
 func whileShardsHaveLeaders(total string) string {
-	return `(` + total + `) and on () stockade_shard_ready == 1 unless on () (` + activeOnly(leaderlessShards) + `)`
+	return `(` + total + `) and on () stockade_shard_ready == 1 unless on () (` + activeOnly(shardsWithoutScrapedLeader) + `)`
 }
 
 // whileScraped hides a rate while no node or router responds. The rate would otherwise keep its last value for the

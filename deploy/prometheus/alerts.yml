@@ -40,13 +40,14 @@ groups:
           runbook: docs/runbooks/StockadeStockStranded.md
       - alert: StockadeShardWithoutLeader
         # Fires in three cases:
-        # - An active shard has no leader.
+        # - An active shard has no leader. If all scraped replicas reach one, Prometheus merely cannot scrape the leader.
         # - No standalone router can reach the leader of an active shard.
         # - The cluster was seen in the last day, but none of its nodes can be scraped now. This case is suppressed if a
         #   new cluster has replaced the old one, either on some of the same machines or in the list of targets.
         expr: |-
           (
             max by (cluster, shard) (stockade_shard_ready) == 0
+              unless min by (cluster, shard) (stockade_shard_reachable and on (cluster, instance, shard) stockade_shard_ready) == 1
             or max by (cluster, shard) (stockade_shard_reachable unless on (cluster, instance) stockade_shard_ready) == 0
           ) unless on (cluster, shard) min by (cluster, shard) (stockade_shard_idle) == 1
           or group by (cluster) (last_over_time(stockade_shard_ready[1d:5m]))

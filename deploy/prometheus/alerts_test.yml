@@ -62,6 +62,20 @@ tests:
       - {series: 'stockade_shard_idle{instance="n1",shard="2"}', values: "1x20"}
     alert_rule_test:
       - {alertname: StockadeShardWithoutLeader, eval_time: 4m, exp_alerts: []}
+  - name: A leader that Prometheus cannot scrape, and one that is not ready
+    interval: 15s
+    input_series:
+      - {series: 'stockade_shard_ready{instance="follower",shard="2"}', values: "0x20"}
+      - {series: 'stockade_shard_reachable{instance="follower",shard="2"}', values: "1x20"}
+      - {series: 'stockade_shard_ready{instance="leader",shard="2"}', values: "1 stale _x8 0x10"}
+      - {series: 'stockade_shard_reachable{instance="leader",shard="2"}', values: "1 stale _x8 0x10"}
+    alert_rule_test:
+      - {alertname: StockadeShardWithoutLeader, eval_time: 2m, exp_alerts: []}
+      - alertname: StockadeShardWithoutLeader
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {shard: "2", severity: critical}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: A restore on other machines, and on some of the same
     interval: 15s
     input_series:
