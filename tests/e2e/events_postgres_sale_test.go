@@ -71,11 +71,12 @@ func checkCostOfSale(t *testing.T, db *postgres) {
 }
 
 // checkUpgradeDuringReport checks that the sink stops waiting to add a column, because all other queries wait behind it.
+// The sink must have committed its changes to other tables by then, because their locks could deadlock the report.
 func checkUpgradeDuringReport(t *testing.T, db *postgres) {
 	const codeLockNotAvailable = "55P03"
 	db.exec(t, "postgres", `CREATE DATABASE report`)
 	w := openTables(t, db.urlFor("postgres", "report"), new(fakeCluster))
-	db.exec(t, "report", `ALTER TABLE stockade_skus DROP deleted_at`)
+	db.exec(t, "report", `ALTER TABLE stockade_skus DROP deleted_at; ALTER TABLE stockade_reservations DROP lost_at`)
 	report, err := pgx.Connect(t.Context(), w.URL)
 	if err != nil {
 		t.Fatal(err)
@@ -92,4 +93,5 @@ func checkUpgradeDuringReport(t *testing.T, db *postgres) {
 		}
 		return nil
 	})
+	w.expect("during the report", `SELECT count(lost_at)::text FROM stockade_reservations`, "0")
 }

@@ -109,7 +109,7 @@ func (p *Postgres) takeOver(ctx context.Context) error {
 	if err := p.checkTablesBelongToCluster(ctx, id); err != nil {
 		return err
 	}
-	return p.transact(ctx, "", func(tx pgx.Tx) error { return p.ensureSchema(ctx, tx) })
+	return p.ensureSchema(ctx)
 }
 
 // readSampleID returns the ID of one stored reservation, or an empty string if there is none.

@@ -83,21 +83,34 @@ func hasTables(ctx context.Context, conn *pgx.Conn, names ...string) (exist bool
 
 // ensureSchema creates the missing tables and columns. It checks first, so that a role without the CREATE privilege can
 // use existing tables.
-func (p *Postgres) ensureSchema(ctx context.Context, tx pgx.Tx) error {
-	exist, err := hasTables(ctx, tx.Conn(), "stockade_reservations", "stockade_lines", "stockade_skus", "stockade_position")
-	if err != nil {
-		return fmt.Errorf("check for tables: %w", err)
-	}
-	if !exist {
-		if _, err := tx.Exec(ctx, createRequiredTablesSQL); err != nil {
-			return fmt.Errorf("create tables: %w", err)
+//
+// Each change to an existing schema has its own transaction. A transaction that locks two tables could deadlock a query
+// that joins them.
+func (p *Postgres) ensureSchema(ctx context.Context) error {
+	for isComplete := false; !isComplete; {
+		err := p.transact(ctx, "", func(tx pgx.Tx) (err error) {
+			isComplete, err = p.extendSchema(ctx, tx)
+			return err
+		})
+		if err != nil {
+			return err
 		}
 	}
-	return p.ensureOptionalSchema(ctx, tx)
+	return nil
 }
 
-// ensureOptionalSchema creates the optional tables and columns as far as the role may, and sets p.optional.
-func (p *Postgres) ensureOptionalSchema(ctx context.Context, tx pgx.Tx) error {
+// extendSchema creates a whole new schema, or adds one missing part to an existing schema, as far as the role may. It
+// reports whether it has checked all parts, in which case p.optional describes them.
+func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool, err error) {
+	existed, err := hasTables(ctx, tx.Conn(), "stockade_reservations", "stockade_lines", "stockade_skus", "stockade_position")
+	if err != nil {
+		return false, fmt.Errorf("check for tables: %w", err)
+	}
+	if !existed {
+		if _, err := tx.Exec(ctx, createRequiredTablesSQL); err != nil {
+			return false, fmt.Errorf("create tables: %w", err)
+		}
+	}
 	for _, part := range []struct {
 		table    string
 		columns  []string // Empty if the whole table is optional.
@@ -111,9 +124,12 @@ func (p *Postgres) ensureOptionalSchema(ctx context.Context, tx pgx.Tx) error {
 		{"stockade_movements", nil, createMovementTableSQL, &p.optional.movements},
 		{"stockade_preorders", nil, createPreorderTableSQL, &p.optional.preorders},
 	} {
-		isUsable, err := ensureOptionalPart(ctx, tx, part.table, part.columns, part.create)
+		isUsable, wasAdded, err := ensureOptionalPart(ctx, tx, part.table, part.columns, part.create)
 		if err != nil {
-			return fmt.Errorf("check or extend table %s: %w", part.table, err)
+			return false, fmt.Errorf("check or extend table %s: %w", part.table, err)
+		}
+		if wasAdded && existed {
+			return false, nil
 		}
 		if !isUsable {
 			p.Log.Warn("skipping an optional table or columns, because the database role cannot create or use them; "+
@@ -121,12 +137,12 @@ func (p *Postgres) ensureOptionalSchema(ctx context.Context, tx pgx.Tx) error {
 		}
 		*part.isUsable = isUsable
 	}
-	return nil
+	return true, nil
 }
 
 // ensureOptionalPart creates a table or columns if they are missing, and reports whether the role may use them. A
 // missing permission is not an error.
-func ensureOptionalPart(ctx context.Context, tx pgx.Tx, table string, columns []string, create string) (isUsable bool, err error) {
+func ensureOptionalPart(ctx context.Context, tx pgx.Tx, table string, columns []string, create string) (isUsable, wasAdded bool, err error) {
 	check := func() error {
 		if len(columns) == 0 {
 			return tx.QueryRow(ctx, canInsertSQL, table).Scan(&isUsable)
@@ -134,17 +150,17 @@ func ensureOptionalPart(ctx context.Context, tx pgx.Tx, table string, columns []
 		return tx.QueryRow(ctx, canUseColumnsSQL, table, columns).Scan(&isUsable)
 	}
 	if err := check(); err != nil || isUsable {
-		return isUsable, err
+		return isUsable, false, err
 	}
 	err = pgx.BeginFunc(ctx, tx, func(savepoint pgx.Tx) error {
 		_, err := savepoint.Exec(ctx, limitLockWaitSQL+create)
 		return err
 	})
 	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == codeInsufficientPrivilege {
-		return false, nil
+		return false, false, nil
 	}
 	if err == nil { // The table may have existed already, with another owner.
 		err = check()
 	}
-	return isUsable, err
+	return isUsable, isUsable, err
 }
