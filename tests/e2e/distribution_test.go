@@ -30,7 +30,7 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 	current := nodes[0]
 	current.Stop(t)
 	current.StartVersion(t, "")
-	proctest.RunCommand(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+current.Ops).ExpectCodeAndStderr(t, clitest.ExitOK)
+	proctest.WaitUntilHealthy(t, "--ops-url", "http://"+current.Ops)
 
 	// Each attempt uses new SKUs, because leadership may still be moving back to the restarted node.
 	var skus []string

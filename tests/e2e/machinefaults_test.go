@@ -416,7 +416,7 @@ func (l *machineFaultRun) rollingRestart() {
 	for _, p := range l.nodes {
 		l.runAdminCommand("cluster", "drain", p.ID, "--wait")
 		p.Restart(l.t)
-		proctest.RunCommand(l.t, "health", "--wait", "60s", "--ops-url", "https://"+p.Ops, "--certs", filepath.Join(l.certsDir, p.ID)).ExpectCodeAndStderr(l.t, clitest.ExitOK)
+		proctest.WaitUntilHealthy(l.t, "--ops-url", "https://"+p.Ops, "--certs", filepath.Join(l.certsDir, p.ID))
 		l.runAdminCommand("cluster", "undrain", p.ID)
 	}
 }

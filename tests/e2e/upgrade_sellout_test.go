@@ -33,8 +33,7 @@ func TestSaleSellsOutDuringUpgrade(t *testing.T) {
 		sellOutCatalog(t, u.nodes, node.ID, func() {
 			node.Stop(t)
 			node.StartVersion(t, "")
-			health := proctest.RunCommand(t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+node.Ops)
-			health.ExpectCodeAndStderr(t, clitest.ExitOK)
+			proctest.WaitUntilHealthy(t, "--ops-url", "http://"+node.Ops)
 			u.leadEvenShards(node)
 		})
 	}

@@ -154,7 +154,7 @@ func (u *upgradeRun) restart(p *proctest.Process, program string) {
 	u.t.Logf("restarting %s with %s", p.ID, cmp.Or(program, "the current version"))
 	p.Stop(u.t)
 	p.StartVersion(u.t, program)
-	proctest.RunCommand(u.t, "health", "--wait", clitest.Timeout.String(), "--ops-url", "http://"+p.Ops).ExpectCodeAndStderr(u.t, clitest.ExitOK)
+	proctest.WaitUntilHealthy(u.t, "--ops-url", "http://"+p.Ops)
 	u.healedAt = append(u.healedAt, time.Now())
 	if p != u.router {
 		u.leadEvenShards(p)

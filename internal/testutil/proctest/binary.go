@@ -73,3 +73,18 @@ func RunCommand(t *testing.T, args ...string) clitest.Result {
 	}
 	return clitest.Result{ExitCode: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
 }
+
+// WaitUntilHealthy runs "stockade health --wait" with the given flags. The command may warn only of slow sales, which a
+// busy machine causes.
+func WaitUntilHealthy(t *testing.T, flags ...string) {
+	t.Helper()
+	result := RunCommand(t, append([]string{"health", "--wait", clitest.Timeout.String()}, flags...)...)
+	if result.ExitCode != clitest.ExitOK {
+		t.Errorf("stockade health exited with code %d, want 0", result.ExitCode)
+	}
+	for line := range strings.Lines(result.Stderr) {
+		if !strings.HasPrefix(line, "Warning: Sales are slow") {
+			t.Errorf("stockade health printed %q, want no such message", line)
+		}
+	}
+}
