@@ -61,7 +61,7 @@ func (r soakResource) checkLevel(windows []float64) error {
 	if risesSteadily(windows[half-1:]) {
 		growth = maxSteadyGrowth
 	}
-	early := slices.Max(windows[:half])
+	early := slices.Max(windows[1:half]) // The first window still has the remains of the warm-up.
 	limit := early + max(growth*early, r.slack)
 	if last := windows[len(windows)-1]; last > limit {
 		return fmt.Errorf("%s grew from %.0f in the first half of the run to %.0f in the last window, want at most %.0f",
@@ -233,9 +233,10 @@ func TestSoakFindsGrowth(t *testing.T) {
 		"steady leak":           {[]float64{500, 525, 550, 575, 600, 625}, false},
 		"slow leak":             {[]float64{500, 516, 532, 548, 564, 580}, false},
 		"fluctuation":           {[]float64{500, 516, 532, 570, 520, 580}, true},
+		"leak after warm-up":    {[]float64{900, 525, 550, 575, 600, 625}, false},
 		"late leak":             {[]float64{500, 500, 500, 500, 500, 600}, false},
 		"leak in small process": {[]float64{20, 24, 28, 32, 36, 40}, false},
-		"rise in shortest run":  {[]float64{500, 480, 530}, true},
+		"rise in shortest run":  {[]float64{500, 490, 530}, true},
 		"leak in shortest run":  {[]float64{500, 600, 700}, false},
 	} {
 		var minimums windowMinimums

@@ -40,7 +40,7 @@ func (s *soakShoppers) fillEventBuffers(t *testing.T) {
 			return nil
 		})
 	})
-	t.Logf("the warm-up made %d reservations in %v", run.succeeded, run.duration.Round(time.Second))
+	t.Logf("the warm-up created %d reservations in %v", run.succeeded, run.duration.Round(time.Second))
 }
 
 func randomText(length int) string {

@@ -124,11 +124,11 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 		{"stockade_movements", nil, createMovementTableSQL, &p.optional.movements},
 		{"stockade_preorders", nil, createPreorderTableSQL, &p.optional.preorders},
 	} {
-		isUsable, wasAdded, err := ensureOptionalPart(ctx, tx, part.table, part.columns, part.create)
+		isUsable, becameUsable, err := ensureOptionalPart(ctx, tx, part.table, part.columns, part.create)
 		if err != nil {
 			return false, fmt.Errorf("check or extend table %s: %w", part.table, err)
 		}
-		if wasAdded && existed {
+		if becameUsable && existed {
 			return false, nil
 		}
 		if !isUsable {
@@ -142,7 +142,7 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 
 // ensureOptionalPart creates a table or columns if they are missing, and reports whether the role may use them. A
 // missing permission is not an error.
-func ensureOptionalPart(ctx context.Context, tx pgx.Tx, table string, columns []string, create string) (isUsable, wasAdded bool, err error) {
+func ensureOptionalPart(ctx context.Context, tx pgx.Tx, table string, columns []string, create string) (isUsable, becameUsable bool, err error) {
 	check := func() error {
 		if len(columns) == 0 {
 			return tx.QueryRow(ctx, canInsertSQL, table).Scan(&isUsable)
