@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"net/url"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -30,6 +31,8 @@ type soakShoppers struct {
 	client   *client.Client
 	reserved atomic.Int64
 	rejected atomic.Int64
+
+	cleanedSKUs map[string]bool // The SKUs of crowds whose leftovers have been canceled.
 }
 
 // newSoakShoppers creates the SKUs. The first one has so few units that many requests are rejected or must wait.
@@ -48,7 +51,7 @@ func newSoakShoppers(t *testing.T, cluster *secureCluster) *soakShoppers {
 		t.Fatal(err)
 	}
 	t.Cleanup(shop.Close)
-	return &soakShoppers{cluster: cluster, client: shop}
+	return &soakShoppers{cluster: cluster, client: shop, cleanedSKUs: map[string]bool{}}
 }
 
 func soakSKU(i int) string { return fmt.Sprintf("soak-%d", i) }
@@ -98,6 +101,50 @@ func (s *soakShoppers) finish(ctx context.Context, id string) (err error) {
 		}
 	}
 	return err
+}
+
+// cancelLeftoversOfCrowds cancels the reservations that crowds have left open. They would last for a day, and each would
+// keep its whole page of records in memory.
+func (s *soakShoppers) cancelLeftoversOfCrowds(t *testing.T) {
+	t.Helper()
+	const firstPage = "/v1/skus?prefix=bench-"
+	for path := firstPage; ; {
+		var skus api.SKUPage
+		s.readWithRetries(t, path, &skus)
+		for _, sku := range skus.Data {
+			if !s.cleanedSKUs[sku.SKU] {
+				s.cleanedSKUs[sku.SKU] = true
+				s.cancelOpenReservations(t, sku.SKU)
+			}
+		}
+		if skus.NextCursor == nil {
+			return
+		}
+		path = firstPage + "&cursor=" + url.QueryEscape(*skus.NextCursor)
+	}
+}
+
+func (s *soakShoppers) cancelOpenReservations(t *testing.T, sku string) {
+	t.Helper()
+	for !t.Failed() {
+		var open api.ReservationPage
+		s.readWithRetries(t, "/v1/skus/"+sku+"/reservations", &open)
+		if len(open.Data) == 0 {
+			return
+		}
+		run := startLoad(atFullSpeed.limitedTo(len(open.Data)), func(number int) error {
+			_, err := s.client.Cancel(t.Context(), open.Data[number].ID)
+			return err
+		})
+		run.wait()
+		run.expectNoFailures(t, "cancellations")
+	}
+}
+
+// readWithRetries reads from the admin port, which can fail during an election.
+func (s *soakShoppers) readWithRetries(t *testing.T, path string, result any) {
+	t.Helper()
+	await.Eventually(t, "GET "+path+" succeeds", clitest.Timeout, func() error { return s.cluster.get(adminPort, path, result) })
 }
 
 // verify checks that every unit becomes available again after the load has stopped.
