@@ -397,10 +397,12 @@ func (b *browser) click(selector string) {
 	b.clickContaining(selector, "")
 }
 
-// clickContaining is like click, but takes the first element whose parent contains a text.
+// clickContaining is like click, but takes the first element whose parent contains a text. It skips a closed dialog,
+// which stays in the page until the browser has delivered its close event.
 func (b *browser) clickContaining(selector, text string) {
 	b.t.Helper()
 	b.waitFor(fmt.Sprintf(`[...document.querySelectorAll(%q)]
+		.filter((e) => !e.closest('dialog:not([open])'))
 		.some((e) => e.parentElement.textContent.includes(%q) && (e.click(), true))`, selector, text))
 }
 
