@@ -74,8 +74,8 @@ func RunCommand(t *testing.T, args ...string) clitest.Result {
 	return clitest.Result{ExitCode: cmd.ProcessState.ExitCode(), Stdout: stdout.String(), Stderr: stderr.String()}
 }
 
-// WaitUntilHealthy runs "stockade health --wait" with the given flags. It allows the warnings about latency, because a
-// busy machine causes them.
+// WaitUntilHealthy runs "stockade health --wait" with the given flags. It allows all warnings, because a busy machine
+// causes warnings about latency.
 func WaitUntilHealthy(t *testing.T, flags ...string) {
 	t.Helper()
 	result := RunCommand(t, append([]string{"health", "--wait", clitest.Timeout.String()}, flags...)...)
