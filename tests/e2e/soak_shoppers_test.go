@@ -104,7 +104,7 @@ func (s *soakShoppers) finish(ctx context.Context, id string) (err error) {
 }
 
 // cancelLeftoversOfCrowds cancels the reservations that crowds have left open. They would last for a day, and each would
-// keep its whole page of records in memory.
+// keep its whole block of records in memory.
 func (s *soakShoppers) cancelLeftoversOfCrowds(t *testing.T) {
 	t.Helper()
 	const firstPage = "/v1/skus?prefix=bench-"
@@ -126,18 +126,32 @@ func (s *soakShoppers) cancelLeftoversOfCrowds(t *testing.T) {
 
 func (s *soakShoppers) cancelOpenReservations(t *testing.T, sku string) {
 	t.Helper()
-	for !t.Failed() {
+	ids := s.listOpenReservations(t, sku)
+	if len(ids) == 0 {
+		return
+	}
+	run := startLoad(atFullSpeed.limitedTo(len(ids)), func(number int) error {
+		_, err := s.client.Cancel(t.Context(), ids[number])
+		return err
+	})
+	run.wait()
+	run.expectNoFailures(t, "cancellations")
+	t.Logf("canceled %d open reservations of %s in %v", run.succeeded, sku, run.duration.Round(time.Millisecond))
+}
+
+func (s *soakShoppers) listOpenReservations(t *testing.T, sku string) (ids []string) {
+	t.Helper()
+	firstPage := "/v1/skus/" + sku + "/reservations"
+	for path := firstPage; ; {
 		var open api.ReservationPage
-		s.readWithRetries(t, "/v1/skus/"+sku+"/reservations", &open)
-		if len(open.Data) == 0 {
-			return
+		s.readWithRetries(t, path, &open)
+		for _, reservation := range open.Data {
+			ids = append(ids, reservation.ID)
 		}
-		run := startLoad(atFullSpeed.limitedTo(len(open.Data)), func(number int) error {
-			_, err := s.client.Cancel(t.Context(), open.Data[number].ID)
-			return err
-		})
-		run.wait()
-		run.expectNoFailures(t, "cancellations")
+		if open.NextCursor == nil {
+			return ids
+		}
+		path = firstPage + "?cursor=" + url.QueryEscape(*open.NextCursor)
 	}
 }
 
