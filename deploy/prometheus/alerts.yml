@@ -40,7 +40,7 @@ groups:
           runbook: docs/runbooks/StockadeStockStranded.md
       - alert: StockadeShardWithoutLeader
         # Fires in three cases:
-        # - An active shard has no leader. A leader that cannot be scraped counts if all scraped replicas reach it.
+        # - An active shard has no scraped leader. This case is suppressed if all scraped replicas reach a leader.
         # - No standalone router can reach the leader of an active shard.
         # - The cluster was seen in the last day, but none of its nodes can be scraped now. This case is suppressed if a
         #   new cluster has replaced the old one, either on some of the same machines or in the list of targets.

@@ -140,8 +140,8 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 	return true, nil
 }
 
-// ensureOptionalPart creates a table or columns if they are missing, and reports whether the role may use them. A
-// missing permission is not an error.
+// ensureOptionalPart creates a table or columns if they are missing, and reports whether the role may use them.
+// becameUsable is true if that required creating them. A missing permission is not an error.
 func ensureOptionalPart(ctx context.Context, tx pgx.Tx, table string, columns []string, create string) (isUsable, becameUsable bool, err error) {
 	check := func() error {
 		if len(columns) == 0 {
