@@ -111,7 +111,7 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 			return false, fmt.Errorf("create tables: %w", err)
 		}
 	}
-	for _, part := range []struct {
+	parts := []struct {
 		table    string
 		columns  []string // Empty if the whole table is optional.
 		create   string
@@ -123,7 +123,8 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 		{"stockade_skus", []string{"deleted_at"}, addDeletedAtSQL, &p.optional.deletedAt},
 		{"stockade_movements", nil, createMovementTableSQL, &p.optional.movements},
 		{"stockade_preorders", nil, createPreorderTableSQL, &p.optional.preorders},
-	} {
+	}
+	for _, part := range parts {
 		isUsable, becameUsable, err := ensureOptionalPart(ctx, tx, part.table, part.columns, part.create)
 		if err != nil {
 			return false, fmt.Errorf("check or extend table %s: %w", part.table, err)
@@ -131,11 +132,13 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 		if becameUsable && existed {
 			return false, nil
 		}
-		if !isUsable {
+		*part.isUsable = isUsable
+	}
+	for _, part := range parts { // Only the last transaction gets here, so no warning is repeated.
+		if !*part.isUsable {
 			p.Log.Warn("skipping an optional table or columns, because the database role cannot create or use them; "+
 				"run the command once with the role that owns the tables, and grant access", "table", part.table, "columns", part.columns)
 		}
-		*part.isUsable = isUsable
 	}
 	return true, nil
 }
