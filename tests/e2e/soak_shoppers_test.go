@@ -136,7 +136,6 @@ func (s *soakShoppers) cancelOpenReservations(t *testing.T, sku string) {
 	})
 	run.wait()
 	run.expectNoFailures(t, "cancellations")
-	t.Logf("canceled %d open reservations of %s in %v", run.succeeded, sku, run.duration.Round(time.Millisecond))
 }
 
 func (s *soakShoppers) listOpenReservations(t *testing.T, sku string) (ids []string) {
