@@ -3,6 +3,8 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -94,4 +96,23 @@ func checkUpgradeDuringReport(t *testing.T, db *postgres) {
 		return nil
 	})
 	w.expect("during the report", `SELECT count(lost_at)::text FROM stockade_reservations`, "0")
+}
+
+// checkPartialUpgrade checks the log of a role that can create the missing tables, but cannot add a column.
+func checkPartialUpgrade(t *testing.T, db *postgres) {
+	db.exec(t, "postgres", `CREATE DATABASE partial`)
+	w := openTables(t, db.urlFor("postgres", "partial"), new(fakeCluster))
+	db.exec(t, "partial", `DROP TABLE stockade_movements, stockade_preorders;
+		ALTER TABLE stockade_skus DROP deleted_at;
+		CREATE ROLE creator LOGIN;
+		GRANT CREATE ON SCHEMA public TO creator;
+		GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA public TO creator`)
+	var log strings.Builder
+	w.URL = db.urlFor("creator", "partial")
+	w.Log = slog.New(slog.NewTextHandler(&log, nil))
+	w.restart()
+	w.expect("after the upgrade", `SELECT count(*)::text FROM stockade_preorders`, "0")
+	if warnings := strings.Count(log.String(), "deleted_at"); warnings != 1 {
+		t.Errorf("got %d warnings about the missing column, want 1:\n%s", warnings, &log)
+	}
 }
