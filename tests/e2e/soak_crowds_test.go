@@ -18,6 +18,9 @@ const (
 	soakOverloadFactor = 1.5
 	// maxServedShare is the share of useful responses up to which a crowd counts as above capacity.
 	maxServedShare = 0.9
+	// A crowd with a share of useful responses below minServedShare does not count. Either the cluster collapsed, or the
+	// load generator had too little CPU time to send the calls.
+	minServedShare = 0.1
 )
 
 // crowdKind is the application through which a crowd reaches the cluster.
@@ -66,7 +69,7 @@ func (c *soakCrowds) send(t *testing.T, round int) {
 	}
 	offered, useful := result.Rates.Offered, result.Crowd.UsefulRate
 	kind.capacity = max(kind.capacity, useful)
-	if useful <= maxServedShare*offered {
+	if share := useful / offered; minServedShare <= share && share <= maxServedShare {
 		c.aboveCapacity++
 	}
 	t.Logf("crowd %d with %s: %.0f calls/s, %.0f useful responses/s, %d TLS handshakes",
@@ -96,6 +99,7 @@ func (c *soakCrowds) runBench(t *testing.T, flags ...string) (result bench.Resul
 func (c *soakCrowds) expectOverload(t *testing.T) {
 	t.Helper()
 	if 2*c.aboveCapacity < c.sent {
-		t.Errorf("%d of %d crowds were above the cluster's capacity, want at least half", c.aboveCapacity, c.sent)
+		t.Errorf("%d of %d crowds had %.0f%% to %.0f%% useful responses, want at least half; run the soak on an idle machine",
+			c.aboveCapacity, c.sent, 100*minServedShare, 100*maxServedShare)
 	}
 }
