@@ -3,6 +3,7 @@ package peers
 import (
 	"bufio"
 	"context"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,7 +78,11 @@ func (c *cluster) sumSeries(adminURLs []string, name, label string) (sum float64
 	for _, url := range adminURLs {
 		res, err := c.adminClient().Get(url + "/metrics")
 		c.must(err)
-		for lines := bufio.NewScanner(res.Body); lines.Scan(); {
+		if res.StatusCode != http.StatusOK {
+			c.Fatalf("GET %s/metrics returned %s", url, res.Status)
+		}
+		lines := bufio.NewScanner(res.Body)
+		for lines.Scan() {
 			hasName := strings.HasPrefix(lines.Text(), name+"{") || strings.HasPrefix(lines.Text(), name+" ")
 			if hasName && strings.Contains(lines.Text(), label) {
 				v, err := strconv.ParseFloat(lines.Text()[strings.LastIndexByte(lines.Text(), ' ')+1:], 64)
@@ -86,6 +91,7 @@ func (c *cluster) sumSeries(adminURLs []string, name, label string) (sum float64
 			}
 		}
 		res.Body.Close()
+		c.must(lines.Err())
 	}
 	return sum
 }
