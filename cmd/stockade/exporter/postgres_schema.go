@@ -144,7 +144,7 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 }
 
 // ensureOptionalPart creates a table or columns if they are missing, and reports whether the role may use them.
-// becameUsable is true if that required creating them. A missing permission is not an error.
+// becameUsable is true if this call made them usable. A missing permission is not an error.
 func ensureOptionalPart(ctx context.Context, tx pgx.Tx, table string, columns []string, create string) (isUsable, becameUsable bool, err error) {
 	check := func() error {
 		if len(columns) == 0 {
