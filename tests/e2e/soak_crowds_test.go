@@ -18,8 +18,8 @@ const (
 	soakOverloadFactor = 1.5
 	// maxServedShare is the share of useful responses up to which a crowd counts as above capacity.
 	maxServedShare = 0.9
-	// A crowd with a share of useful responses below minServedShare does not count. Either the cluster collapsed, or the
-	// load generator had too little CPU time to send the calls.
+	// minServedShare is the share below which a crowd does not count. Either the cluster collapsed, or the load
+	// generator had too little CPU time to send the calls.
 	minServedShare = 0.1
 )
 
@@ -69,13 +69,16 @@ func (c *soakCrowds) send(t *testing.T, round int) {
 	}
 	offered, useful := result.Rates.Offered, result.Crowd.UsefulRate
 	kind.capacity = max(kind.capacity, useful)
-	if share := useful / offered; minServedShare <= share && share <= maxServedShare {
+	share := useful / offered
+	if minServedShare <= share && share <= maxServedShare {
 		c.aboveCapacity++
 	}
 	t.Logf("crowd %d with %s: %.0f calls/s, %.0f useful responses/s, %d TLS handshakes",
 		c.sent, kind.name, offered, useful, result.Crowd.Handshakes)
 	if result.Driver.Bottleneck != "" {
 		t.Logf("the load generator limited this result: %s", result.Driver.Bottleneck)
+	} else if share < minServedShare {
+		t.Errorf("crowd %d had %.1f%% useful responses, want at least %.0f%%", c.sent, 100*share, 100*minServedShare)
 	}
 }
 

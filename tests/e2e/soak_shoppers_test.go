@@ -32,7 +32,7 @@ type soakShoppers struct {
 	reserved atomic.Int64
 	rejected atomic.Int64
 
-	cleanedSKUs map[string]bool // The SKUs of crowds whose leftovers have been canceled.
+	cleanedSKUs map[string]bool // The SKUs of crowds that have been cleaned up.
 }
 
 // newSoakShoppers creates the SKUs. The first one has so few units that many requests are rejected or must wait.
@@ -103,9 +103,9 @@ func (s *soakShoppers) finish(ctx context.Context, id string) (err error) {
 	return err
 }
 
-// cancelLeftoversOfCrowds cancels the reservations that crowds have left open. They would last for a day, and each would
-// keep its whole block of records in memory.
-func (s *soakShoppers) cancelLeftoversOfCrowds(t *testing.T) {
+// cleanUpAfterCrowds removes data that outlasts the retention period by design, because its growth would hide a leak. An
+// open reservation keeps its whole block of records for a day, and a per-buyer limit keeps a counter for each winner.
+func (s *soakShoppers) cleanUpAfterCrowds(t *testing.T) {
 	t.Helper()
 	const firstPage = "/v1/skus?prefix=bench-"
 	for path := firstPage; ; {
@@ -115,6 +115,9 @@ func (s *soakShoppers) cancelLeftoversOfCrowds(t *testing.T) {
 			if !s.cleanedSKUs[sku.SKU] {
 				s.cleanedSKUs[sku.SKU] = true
 				s.cancelOpenReservations(t, sku.SKU)
+				if sku.MaxPerBuyer > 0 {
+					s.cluster.administer(t, http.MethodDelete, "/v1/skus/"+sku.SKU+"/buyers", nil)
+				}
 			}
 		}
 		if skus.NextCursor == nil {
