@@ -75,7 +75,9 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	move(0, "aside-all", api.MoveRequest{ToSKU: "aside-1", Quantity: 18, BackAt: api.TimeOf(time.Now().Add(time.Hour))})
 	await.Eventually(t, "visitors keep waiting for the allocated units", clitest.Timeout, func() error {
 		var got api.Admission
-		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].HTTP, "/v1/skus/"+lamp+"/admission", "", nil).Decode(t, &got)
+		if err := getJSON(nodes[0].HTTP, "/v1/skus/"+lamp+"/admission", &got); err != nil {
+			return err
+		}
 		if got.Admit != 0 || !got.MoreLater {
 			return fmt.Errorf("got %+v, want admit 0 and more_later", got)
 		}

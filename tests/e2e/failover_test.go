@@ -188,7 +188,9 @@ func (l *openLoop) waitForLeaders() []string {
 	var leaders []string
 	await.Eventually(l.t, "all shards have leaders", clitest.Timeout, func() error {
 		var view api.Cluster
-		apitest.MustCall(l.t, http.StatusOK, http.MethodGet, l.nodes[0].Ops, "/v1/cluster", "", nil).Decode(l.t, &view)
+		if err := getJSON(l.nodes[0].Ops, "/v1/cluster", &view); err != nil {
+			return err
+		}
 		leaders = make([]string, proctest.ActiveShardCount)
 		for _, s := range view.Shards {
 			if s.Leader == nil {

@@ -66,7 +66,9 @@ func awaitOnlyShardLeader(t *testing.T, nodes []*proctest.Process) *proctest.Pro
 	var leader int
 	await.Eventually(t, "the shard has a leader", clitest.Timeout, func() error {
 		var status api.Cluster
-		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &status)
+		if err := getJSON(nodes[0].Ops, "/v1/cluster", &status); err != nil {
+			return err
+		}
 		id := status.Shards[0].Leader
 		if id == nil {
 			return errors.New("no leader")

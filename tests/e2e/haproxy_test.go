@@ -271,7 +271,9 @@ func waitForWaitQueue(t *testing.T, node *proctest.Process, sku string, want int
 	await.Eventually(t, "requests wait for units", clitest.Timeout, func() error {
 		var availability api.Availability
 		path := "/v1/skus/" + sku + "/availability?consistency=strong"
-		apitest.MustCall(t, http.StatusOK, http.MethodGet, node.HTTP, path, "", nil).Decode(t, &availability)
+		if err := getJSON(node.HTTP, path, &availability); err != nil {
+			return err
+		}
 		var waiting int64
 		for _, shard := range availability.Shards {
 			waiting += int64(shard.Waiting)

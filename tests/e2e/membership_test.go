@@ -124,9 +124,13 @@ func (m *membershipLoad) runPhase(name string, change func()) {
 	change()
 	await.Eventually(m.t, name+": done", clitest.Timeout, func() error {
 		var left api.Operations
-		apitest.MustCall(m.t, http.StatusOK, http.MethodGet, m.nodes[0].Ops, "/v1/cluster/operations", "", nil).Decode(m.t, &left)
+		if err := getJSON(m.nodes[0].Ops, "/v1/cluster/operations", &left); err != nil {
+			return err
+		}
 		var now api.Cluster
-		apitest.MustCall(m.t, http.StatusOK, http.MethodGet, m.nodes[0].Ops, "/v1/cluster", "", nil).Decode(m.t, &now)
+		if err := getJSON(m.nodes[0].Ops, "/v1/cluster", &now); err != nil {
+			return err
+		}
 		if len(left.Operations) > 0 || now.FailureTolerance < 1 {
 			return fmt.Errorf("the pending operations are %+v, and the cluster tolerates %d failures", left.Operations, now.FailureTolerance)
 		}

@@ -150,7 +150,9 @@ func (r *rareAlertsCluster) checkLostShardStrandsNoStock(t *testing.T) {
 	}
 	var c api.Cluster
 	await.Eventually(t, "all five nodes have their replicas", 2*clitest.Timeout, func() error {
-		apitest.MustCall(t, http.StatusOK, http.MethodGet, r.nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &c)
+		if err := getJSON(r.nodes[0].Ops, "/v1/cluster", &c); err != nil {
+			return err
+		}
 		if len(c.Nodes) < 5 || len(c.Operations) > 0 {
 			return fmt.Errorf("%d nodes, %+v", len(c.Nodes), c.Operations)
 		}

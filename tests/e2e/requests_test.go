@@ -26,6 +26,12 @@ func sendWithRetries(nodes []*proctest.Process, first int, limit time.Duration, 
 	}
 }
 
+// getJSON reads a resource into result. It returns its errors, so that a test that polls can try again.
+func getJSON(address, path string, result any) error {
+	resp, err := apitest.Call(http.MethodGet, address, path, "", nil)
+	return decodeSuccess(resp, err, result)
+}
+
 // reconcileStock returns the stock reconciliation of a SKU, and fails the test unless it is balanced.
 func reconcileStock(t *testing.T, at proctest.Addresses, sku string) (a api.Audit) {
 	t.Helper()

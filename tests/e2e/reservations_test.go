@@ -65,7 +65,9 @@ func TestRejectionAfterSaleEnds(t *testing.T) {
 	apitest.MustCall(t, http.StatusOK, http.MethodPatch, nodes[0].Ops, "/v1/skus/ending", "", map[string]any{"sale_ends_at": time.Now().Add(500 * time.Millisecond)})
 	await.Eventually(t, "the sale ends", clitest.Timeout, func() error {
 		var a api.Availability
-		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].HTTP, "/v1/skus/ending/availability", "", nil).Decode(t, &a)
+		if err := getJSON(nodes[0].HTTP, "/v1/skus/ending/availability", &a); err != nil {
+			return err
+		}
 		if a.Status != api.SaleEnded {
 			return errors.New(string(a.Status))
 		}

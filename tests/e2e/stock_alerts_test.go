@@ -34,7 +34,9 @@ func TestStockAlertEvents(t *testing.T) {
 		t.Helper()
 		await.Eventually(t, "the filter follows the events", clitest.Timeout, func() error {
 			var page api.SKUPage
-			apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/skus?filter=low&with=total", "", nil).Decode(t, &page)
+			if err := getJSON(nodes[0].Ops, "/v1/skus?filter=low&with=total", &page); err != nil {
+				return err
+			}
 			var got []string
 			for _, row := range page.Data {
 				if row.LowStock {
