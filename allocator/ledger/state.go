@@ -106,31 +106,35 @@ func (c Config) initialActiveShards() int {
 type State struct {
 	persistentState
 	eventBuffer
+	commandScratch
 	fatalErr error // The error that made this state unusable.
 
-	// The remaining fields are scratch space for the current command. Reusing them avoids memory allocations. See
-	// resize.
+	waitlistEntriesAwaitingEvent []records.Handle          // Entries that got an offer or were canceled, and need an event.
+	readyPreordersAwaitingEvent  []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
+}
+
+// commandScratch is scratch space for the current command. Reusing it avoids memory allocations. See resize. It carries
+// nothing from one command to the next, because Freeze resets it.
+type commandScratch struct {
 	decoder allocator.CommandDecoder
 	// result is the result of the current command. Its texts and lines point into the command, the state and the
 	// buffers below.
-	result                       allocator.Result
-	storedResult                 allocator.StoredResult // Replaces result if replaysStoredResult is true.
-	replaysStoredResult          bool
-	encodeBuf                    []byte // Holds an encoded result that is being stored or emitted.
-	linePlanBuf                  []linePlan
-	lineBuf                      []allocator.Line
-	shippedLineBuf               []allocator.Line
-	unshippedLineBuf             []allocator.Line
-	returnedLineBuf              []allocator.Line
-	backorderedLineBuf           []allocator.Line
-	recordLineBuf                []records.RecordLine
-	progressBuf                  []records.LineProgress
-	existingLineBuf              []changeLine // The lines of a reservation before a change or an exchange.
-	changeLineBuf                []changeLine
-	currentSale                  loadedSale
-	waitlistEntriesAwaitingEvent []records.Handle          // Entries that got an offer or were canceled, and need an event.
-	readyPreordersAwaitingEvent  []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
-	prefetchSink                 uint64                    // Keeps the compiler from removing the reads of Prefetch.
+	result              allocator.Result
+	storedResult        allocator.StoredResult // Replaces result if replaysStoredResult is true.
+	replaysStoredResult bool
+	encodeBuf           []byte // Holds an encoded result that is being stored or emitted.
+	linePlanBuf         []linePlan
+	lineBuf             []allocator.Line
+	shippedLineBuf      []allocator.Line
+	unshippedLineBuf    []allocator.Line
+	returnedLineBuf     []allocator.Line
+	backorderedLineBuf  []allocator.Line
+	recordLineBuf       []records.RecordLine
+	progressBuf         []records.LineProgress
+	existingLineBuf     []changeLine // The lines of a reservation before a change or an exchange.
+	changeLineBuf       []changeLine
+	currentSale         loadedSale
+	prefetchSink        uint64 // Keeps the compiler from removing the reads of Prefetch.
 }
 
 // persistentState is the part of a State that lasts from one command to the next. Its methods only read.

@@ -36,5 +36,13 @@ func (s *State) Freeze() *View {
 		v.keysPossiblyLostUntil = s.keysPossiblyLostUntil
 	}
 	s.setCopyOnWriteEpoch(s.stock.copyOnWriteEpoch + 1)
+	s.releaseReusedBuffers()
 	return v
+}
+
+// releaseReusedBuffers drops the buffers that point into the state, for example to SKU names. Each old item in their
+// spare capacity would keep a whole page in memory after a write has replaced that page.
+func (s *State) releaseReusedBuffers() {
+	s.commandScratch = commandScratch{}
+	s.stock.unitChanges.list = slices.Clone(s.stock.unitChanges.list) // The current entry may still need its changes.
 }
