@@ -19,8 +19,8 @@ func (s *persistentState) maxLines() int {
 	return allocator.MaxLinesFormat5
 }
 
-// resize sets the length of a scratch buffer and returns the buffer. The buffer grows to the largest cart so far, and
-// its elements are not cleared.
+// resize sets the length of a scratch buffer and returns the buffer. The buffer grows to the largest cart since the
+// last Freeze, and its elements are not cleared.
 func resize[T any](buf *[]T, n int) []T {
 	if n > cap(*buf) {
 		*buf = slices.Grow((*buf)[:0], n)

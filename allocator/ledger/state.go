@@ -113,8 +113,8 @@ type State struct {
 	readyPreordersAwaitingEvent  []allocator.ReservationID // Pre-orders that got their last unit, and need an event.
 }
 
-// commandScratch is scratch space for the current command. Reusing it avoids memory allocations. See resize. It carries
-// nothing from one command to the next, because Freeze resets it.
+// commandScratch is scratch space for the current command. Reusing it avoids memory allocations. See resize. No command
+// may depend on its earlier contents, because Freeze resets it at different times on each replica.
 type commandScratch struct {
 	decoder allocator.CommandDecoder
 	// result is the result of the current command. Its texts and lines point into the command, the state and the

@@ -40,9 +40,9 @@ func (s *State) Freeze() *View {
 	return v
 }
 
-// releaseReusedBuffers drops the buffers that point into the state, for example to SKU names. Each old item in their
+// releaseReusedBuffers replaces the buffers that point into the state, for example to SKU names. Each old item in their
 // spare capacity would keep a whole page in memory after a write has replaced that page.
 func (s *State) releaseReusedBuffers() {
 	s.commandScratch = commandScratch{}
-	s.stock.unitChanges.list = slices.Clone(s.stock.unitChanges.list) // The current entry may still need its changes.
+	s.stock.unitChanges.list = slices.Clone(s.stock.unitChanges.list) // EncodedEventsOfBatch may still need the changes.
 }
