@@ -11,11 +11,7 @@ import (
 // Each cart is shorter than the previous one, so it leaves the end of the scratch buffers as it was.
 func TestReplacedBucketsAreFreed(t *testing.T) {
 	const maxLines = 10
-	c := &testShard{State: newTestState(t, Config{Shards: 1, Retention: 300}), t: t}
-	c.begin(1000)
-	for _, line := range cartLines(0, maxLines, 0) {
-		c.mustApply(&allocator.PutSKU{SKU: line.SKU, HasOnHand: true, OnHand: maxLines})
-	}
+	c := newCatalogShard(t, maxLines, maxLines, allocator.Policy{})
 	var versions []weak.Pointer[bucket]
 	for lines := maxLines; lines > 0; lines-- {
 		c.Freeze()
