@@ -97,9 +97,10 @@ func newestFormat() format.Version { return format.Newest }
 // testReplica is a standalone replica whose state machine stores only a raftfsm.MetaRecord.
 type testReplica struct {
 	*Group
-	fsm   *raftfsm.FSM
-	disk  *simdisk.Disk
-	fatal chan error
+	fsm     *raftfsm.FSM
+	disk    *simdisk.Disk
+	fatal   chan error
+	network *memnet.Network
 }
 
 // startReplicas starts the replicas of a new group, and stops them when the test ends.
@@ -107,7 +108,7 @@ func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 	t.Helper()
 	n := memnet.New()
 	for _, name := range names {
-		s := &testReplica{disk: simdisk.New(1, func() time.Duration { return 0 }), fatal: make(chan error, 1)}
+		s := &testReplica{disk: simdisk.New(1, func() time.Duration { return 0 }), fatal: make(chan error, 1), network: n}
 		fail := func(err error) {
 			select {
 			case s.fatal <- err:

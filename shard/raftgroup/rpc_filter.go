@@ -19,6 +19,7 @@ import (
 //   - A follower does not know the terms of entries that are only in a snapshot. See stripAppliedEntries.
 //   - A follower installs every snapshot that it receives, even if it has newer entries. See isRedundantSnapshot.
 //   - A replica that is being rebuilt would vote like any other. See rebuild.go.
+//   - A candidate may remember a lost leader forever, and then never votes. See candidate.go.
 //   - A leader may have entries that are not on its disk yet. After losing leadership, it must not acknowledge them
 //     to the next leader before they are durable. See BeforeResponse.
 //   - An entry of an unknown type or an invalid configuration causes a panic. See checkEntries.
@@ -32,6 +33,8 @@ type rpcFilter struct {
 	elections elections
 	peerAcks  peerAcks
 	log       *slog.Logger
+	// beforePreVote is called before Raft receives a request for a pre-vote, with which an election starts. It may be nil.
+	beforePreVote func()
 
 	// highestLeaderCommit is the highest commit index that any leader has sent. Raft's own commit index never
 	// exceeds the local log, so it does not show that the replica lags.
@@ -97,6 +100,10 @@ func (f *rpcFilter) Admit(rpc *raft.RPC) bool {
 		}
 		limitCommitIndex(req)
 		f.stripAppliedEntries(req)
+	case *raft.RequestPreVoteRequest:
+		if f.beforePreVote != nil {
+			f.beforePreVote()
+		}
 	case *raft.RequestVoteRequest:
 		f.elections.requestedTerm.Store(req.Term)
 	case *raft.InstallSnapshotRequest:
