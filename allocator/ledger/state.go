@@ -114,7 +114,7 @@ type State struct {
 }
 
 // commandScratch is scratch space for the current command. Reusing it avoids memory allocations. See resize. No command
-// may depend on its earlier contents, because Freeze resets it at different times on each replica.
+// may depend on what an earlier one left here, because Freeze resets this space at different times on each replica.
 type commandScratch struct {
 	decoder allocator.CommandDecoder
 	// result is the result of the current command. Its texts and lines point into the command, the state and the

@@ -18,8 +18,8 @@ const (
 	soakOverloadFactor = 1.5
 	// maxServedShare is the share of useful responses up to which a crowd counts as above capacity.
 	maxServedShare = 0.9
-	// minServedShare is the share below which a crowd does not count. If the load generator kept up, the cluster
-	// has collapsed, and the test fails.
+	// minServedShare is the share below which a crowd does not count. A lower share from a load generator that kept up
+	// means that the cluster has collapsed, and the test fails.
 	minServedShare = 0.1
 )
 
