@@ -7,7 +7,7 @@
 //   - rebuild.go and peer_acks.go stop a replica from voting after it has lost acknowledged entries.
 //   - coldstart.go avoids reusing terms after a long time without a leader.
 //   - election.go lets elections succeed on slow disks.
-//   - candidate.go lets a candidate forget a lost leader, so that it votes again.
+//   - lagging_voter.go lets a replica vote although it knows only an outdated leader or outdated members.
 //   - heartbeats.go keeps a leader from stepping down while its followers respond slowly.
 //   - read_lease.go keeps such a leader from serving reads once it could have a successor.
 //   - commitnotice.go informs followers of the last commit without delay.
@@ -144,7 +144,7 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 	g.fsm = fsm
 	g.logTracker.appliedTerms = fsm.Terms
 	filter := newRPCFilter(g.logTracker, g.cfg.Log)
-	filter.beforePreVote = g.followKnownLeader
+	filter.beforeVote = g.prepareVote
 	if g.logStore.Votes().Withheld() || g.hadStateOnDisk {
 		filter.votes = new(voteFilter)
 	}

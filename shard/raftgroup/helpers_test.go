@@ -103,6 +103,14 @@ type testReplica struct {
 	network *memnet.Network
 }
 
+// isolate disconnects the replica from the network, or reconnects it.
+func (r *testReplica) isolate(isolated bool) { r.network.Isolate(string(r.cfg.Self), isolated) }
+
+func (r *testReplica) stop(t *testing.T) {
+	r.PrepareShutdown(t.Context())
+	r.Shutdown()
+}
+
 // startReplicas starts the replicas of a new group, and stops them when the test ends.
 func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 	t.Helper()

@@ -76,6 +76,17 @@ func (t *logTracker) containsEntry(index, term uint64) bool {
 	return t.logStore.GetLog(index, &l) == nil && l.Term == term
 }
 
+// endsBefore reports whether the local log is less up to date than one whose last entry has this index and term.
+func (t *logTracker) endsBefore(index, term uint64) bool {
+	last := t.snapshots.LastEntry()
+	lastInLog, _ := t.logStore.LastIndex() // LastIndex cannot fail.
+	var l raft.Log
+	if lastInLog > last.Index && t.logStore.GetLog(lastInLog, &l) == nil {
+		last = snapshots.LastEntry{Index: l.Index, Term: l.Term}
+	}
+	return last.Term < term || last.Term == term && last.Index < index
+}
+
 // extendEntries appends the log entries that follow the given ones, up to maxExtendedEntries and maxExtendedBytes.
 func (t *logTracker) extendEntries(entries []*raft.Log) []*raft.Log {
 	r := t.raft.Load()

@@ -19,7 +19,7 @@ import (
 //   - A follower does not know the terms of entries that are only in a snapshot. See stripAppliedEntries.
 //   - A follower installs every snapshot that it receives, even if it has newer entries. See isRedundantSnapshot.
 //   - A replica that is being rebuilt would vote like any other. See rebuild.go.
-//   - A candidate may remember a lost leader forever, and then never votes. See candidate.go.
+//   - A replica that lags may reject the only candidate that can win. See lagging_voter.go.
 //   - A leader may have entries that are not on its disk yet. After losing leadership, it must not acknowledge them
 //     to the next leader before they are durable. See BeforeResponse.
 //   - An entry of an unknown type or an invalid configuration causes a panic. See checkEntries.
@@ -33,8 +33,8 @@ type rpcFilter struct {
 	elections elections
 	peerAcks  peerAcks
 	log       *slog.Logger
-	// beforePreVote is called before Raft receives a request for a pre-vote, with which an election starts. It may be nil.
-	beforePreVote func()
+	// beforeVote is called before Raft receives a request for a vote or a pre-vote. By default, it does nothing.
+	beforeVote func(candidate *raft.RPCHeader, lastIndex, lastTerm uint64)
 
 	// highestLeaderCommit is the highest commit index that any leader has sent. Raft's own commit index never
 	// exceeds the local log, so it does not show that the replica lags.
@@ -48,7 +48,7 @@ type rpcFilter struct {
 }
 
 func newRPCFilter(state logState, log *slog.Logger) *rpcFilter {
-	return &rpcFilter{toRaft: make(chan raft.RPC), state: state, log: log}
+	return &rpcFilter{toRaft: make(chan raft.RPC), state: state, log: log, beforeVote: func(*raft.RPCHeader, uint64, uint64) {}}
 }
 
 // maxReadyLag is how many committed entries a replica may have left to apply without counting as catching up. The
@@ -101,10 +101,9 @@ func (f *rpcFilter) Admit(rpc *raft.RPC) bool {
 		limitCommitIndex(req)
 		f.stripAppliedEntries(req)
 	case *raft.RequestPreVoteRequest:
-		if f.beforePreVote != nil {
-			f.beforePreVote()
-		}
+		f.beforeVote(&req.RPCHeader, req.LastLogIndex, req.LastLogTerm)
 	case *raft.RequestVoteRequest:
+		f.beforeVote(&req.RPCHeader, req.LastLogIndex, req.LastLogTerm)
 		f.elections.requestedTerm.Store(req.Term)
 	case *raft.InstallSnapshotRequest:
 		if req.Term >= f.state.currentTerm() && f.state.failIfEntryConflicts(req.LastLogIndex, req.LastLogTerm) {

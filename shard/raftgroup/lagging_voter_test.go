@@ -1,12 +1,14 @@
 package raftgroup
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/placement"
 )
 
 // TestCandidateForgetsLostLeader covers a replica that receives a snapshot after its election timer has expired. The
@@ -15,7 +17,7 @@ func TestCandidateForgetsLostLeader(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		all := startReplicas(t, "a", "b", "c")
 		leader, lagging := waitForLeader(t, all)
-		lagging.network.Isolate(string(lagging.cfg.Self), true)
+		lagging.isolate(true)
 		revision := commitNextRecord(t, leader)
 		eventually(t, "the isolated replica is a candidate", func() bool { return lagging.Raft.State() == raft.Candidate })
 
@@ -23,15 +25,52 @@ func TestCandidateForgetsLostLeader(t *testing.T) {
 		if _, id := lagging.Raft.LeaderWithID(); id != leader.cfg.Self || lagging.Raft.State() != raft.Candidate {
 			t.Fatal("the replica is not a candidate with a leader; the library may have fixed the hazard")
 		}
-		leader.PrepareShutdown(t.Context())
-		leader.Shutdown()
-		lagging.network.Isolate(string(lagging.cfg.Self), false)
-
-		successor, _ := waitForLeader(t, all)
-		if got := successor.fsm.MetaRecord().Revision; got != revision {
-			t.Errorf("the new leader has revision %d, want %d", got, revision)
-		}
+		leader.stop(t)
+		lagging.isolate(false)
+		expectLeaderWithRevision(t, all, revision)
 	})
+}
+
+// TestLaggingReplicaVotesForNewMember covers a replica that is absent while another one is replaced. The leader is then
+// lost, and the new member needs this replica's vote.
+func TestLaggingReplicaVotesForNewMember(t *testing.T) {
+	for name, knowsNonvoter := range map[string]bool{"unknown member": false, "known as a non-voter": true} {
+		t.Run(name, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) { replaceMemberAndLoseLeader(t, knowsNonvoter) })
+		})
+	}
+}
+
+func replaceMemberAndLoseLeader(t *testing.T, knowsNonvoter bool) {
+	all := startReplicas(t, "a", "b", "c", "d")
+	leader, _ := waitForLeader(t, all)
+	followers := slices.DeleteFunc(slices.Clone(all), func(r *testReplica) bool { return r == leader })
+	lagging, replaced, added := followers[0], followers[1], followers[2]
+	change := func(action placement.Action, r *testReplica) {
+		must(t, leader.ChangeMembership(t.Context(), action, string(r.cfg.Self)))
+	}
+	change(placement.Remove, added)
+	if knowsNonvoter {
+		change(placement.AddNonvoter, added)
+	}
+	eventually(t, "the replica knows the old members", func() bool { return slices.Equal(lagging.Servers(), leader.Servers()) })
+
+	lagging.isolate(true)
+	change(placement.Promote, added)
+	change(placement.Remove, replaced)
+	revision := commitNextRecord(t, leader)
+	replaced.stop(t)
+	leader.stop(t)
+	lagging.isolate(false)
+	expectLeaderWithRevision(t, all, revision)
+}
+
+func expectLeaderWithRevision(t *testing.T, all []*testReplica, want uint64) {
+	t.Helper()
+	leader, _ := waitForLeader(t, all)
+	if got := leader.fsm.MetaRecord().Revision; got != want {
+		t.Errorf("the new leader has revision %d, want %d", got, want)
+	}
 }
 
 // sendTruncatedSnapshot passes a snapshot without data directly to a replica's Raft, and waits until it has failed.
