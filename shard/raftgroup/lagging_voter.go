@@ -16,6 +16,7 @@ import (
 // identify the candidate's last entry. It must not be called while Raft handles another request.
 func (g *Group) prepareVote(candidate *raft.RPCHeader, lastIndex, lastTerm uint64) {
 	g.followKnownLeader()
+	// Only a newer log can have newer members. For other candidates, the check keeps removed servers from disrupting.
 	if g.logTracker.endsBefore(lastIndex, lastTerm) {
 		g.skipMembershipCheck(candidate)
 	}
@@ -24,8 +25,8 @@ func (g *Group) prepareVote(candidate *raft.RPCHeader, lastIndex, lastTerm uint6
 // skipMembershipCheck makes Raft consider a candidate that may have become a voter in entries that this replica lacks.
 //
 // A server must vote without consulting its configuration (Ongaro's dissertation, section 4.1), but the library rejects
-// candidates that it does not know as voters. It uses the ID in the request only for that check, and records the vote
-// for the address. The ID can therefore be replaced with that of any voter.
+// candidates that it does not know as voters. The library uses the ID in the request only for that check, and records
+// the vote for the address. It rejects a pre-vote with an empty ID, so the ID is replaced with that of any voter.
 func (g *Group) skipMembershipCheck(candidate *raft.RPCHeader) {
 	servers := g.Servers()
 	if i := slices.IndexFunc(servers, func(s placement.Server) bool { return s.Voter }); i >= 0 {

@@ -65,6 +65,40 @@ func replaceMemberAndLoseLeader(t *testing.T, knowsNonvoter bool) {
 	expectLeaderWithRevision(t, all, revision)
 }
 
+// TestVotesForUnknownCandidates checks that such a candidate needs a newer log, and that a term still has only one vote.
+func TestVotesForUnknownCandidates(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		leader, voter := waitForLeader(t, startReplicas(t, "a", "b"))
+		leader.stop(t)
+		eventually(t, "the replica has no leader", func() bool { return voter.Raft.State() == raft.Candidate })
+		term, last := voter.Raft.CurrentTerm(), voter.Raft.LastIndex()
+
+		steps := []struct {
+			candidate                 string
+			term, lastTerm, lastIndex uint64
+			wantGranted               bool
+			wantTerm                  uint64
+		}{
+			{"shorter-log", term + 1, term, last - 1, false, term},
+			{"equal-log", term + 1, term, last, false, term},
+			{"older-term", term + 1, term - 1, last + 1, false, term},
+			{"longer-log", term + 1, term, last + 1, true, term + 1},
+			{"second-in-term", term + 1, term, last + 2, false, term + 1},
+			{"newer-term", term + 2, term + 1, last - 1, true, term + 2},
+		}
+		for _, step := range steps {
+			from := openNet(t, voter.network, step.candidate).NewTransport(0, nil, nil)
+			request := &raft.RequestVoteRequest{Term: step.term, LastLogTerm: step.lastTerm, LastLogIndex: step.lastIndex}
+			var got raft.RequestVoteResponse
+			must(t, from.RequestVote(voter.cfg.Self, raft.ServerAddress(voter.cfg.Self), request, &got))
+			if got.Granted != step.wantGranted || got.Term != step.wantTerm {
+				t.Errorf("%s: granted is %v in term %d, want %v in term %d",
+					step.candidate, got.Granted, got.Term, step.wantGranted, step.wantTerm)
+			}
+		}
+	})
+}
+
 func expectLeaderWithRevision(t *testing.T, all []*testReplica, want uint64) {
 	t.Helper()
 	leader, _ := waitForLeader(t, all)
