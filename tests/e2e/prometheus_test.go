@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"stockade/deploy/dashboards"
 	"stockade/internal/certs"
@@ -142,6 +143,16 @@ func (w *monitoredCluster) waitForAlert(t *testing.T, alert, labels string) {
 	w.waitForValue(t, fmt.Sprintf(`ALERTS{alertstate="firing", alertname=%q, %s}`, alert, labels), "")
 }
 
+// waitForRecovery waits until new scrapes of all processes show that a node may fail, and the alert rule has seen that.
+// Otherwise, consecutive restarts would count as one outage, which can exceed the shortened delay of the alert.
+func (w *monitoredCluster) waitForRecovery(t *testing.T) {
+	t.Helper()
+	const recovered = `count(stockade_failure_tolerance == 1 and timestamp(stockade_failure_tolerance) > %d / 1000)`
+	nodesAndRouter := len(w.nodes) + 1
+	w.waitForValue(t, fmt.Sprintf(recovered, time.Now().UnixMilli()), fmt.Sprint(nodesAndRouter))
+	w.waitForValue(t, `count(ALERTS{alertname="StockadeNoneMayFail"}) or vector(0)`, "0")
+}
+
 func (w *monitoredCluster) checkHealthySale(t *testing.T) {
 	const stock = 10_000
 	runPromtool(t, apitest.MustCall(t, http.StatusOK, http.MethodGet, w.router.Ops, "/metrics", "", nil).Body, "check", "metrics")
@@ -154,7 +165,7 @@ func (w *monitoredCluster) checkHealthySale(t *testing.T) {
 	sold := reserveWithClient(t, client.Config{Nodes: addrs, FixedNodes: true}, "sale", func(sold *atomic.Int64) {
 		for _, p := range append(slices.Clone(w.nodes), w.router) {
 			p.Restart(t)
-			w.waitForValue(t, `max(stockade_failure_tolerance)`, "1")
+			w.waitForRecovery(t)
 		}
 		waitForReservations(t, sold, stock)
 		checkAllQueries(t, w.prometheusServer) // Buyers are being rejected at this point.
