@@ -194,8 +194,8 @@ func (g *Group) Run(ctx context.Context) {
 	g.leader.watch(ctx, g.Raft)
 }
 
-// PrepareShutdown cancels a snapshot that is being written, closes the transport, and waits for pending barriers until
-// ctx ends. Each of them would otherwise block Shutdown.
+// PrepareShutdown cancels a snapshot that is being written, closes the transport, and waits for pending barriers and
+// membership changes until ctx ends. Each of them would otherwise block Shutdown or outlast it.
 func (g *Group) PrepareShutdown(ctx context.Context) {
 	g.logAdapter.shuttingDown.Store(true)
 	g.cancel()
@@ -205,6 +205,7 @@ func (g *Group) PrepareShutdown(ctx context.Context) {
 	if g.barriers != nil {
 		g.barriers.close(ctx)
 	}
+	g.waitForPendingChanges(ctx)
 }
 
 // Shutdown stops Raft and waits until it has stopped.

@@ -1,12 +1,16 @@
 package raftgroup
 
 import (
+	"context"
+	"errors"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/placement"
 	"stockade/shard/storage/wal"
 )
 
@@ -27,4 +31,21 @@ func TestInterruptedBootstrap(t *testing.T) {
 	if last, _ := store.Log(0).LastIndex(); last != 1 {
 		t.Errorf("the log ends at index %d, want the first entry", last)
 	}
+}
+
+// A membership change that is committed while Raft shuts down never completes, so its goroutine would remain.
+func TestShutdownWaitsForMembershipChange(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		leader, follower := waitForLeader(t, startReplicas(t, "a", "b"))
+		defer stallDisk(follower)()
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		if err := leader.ChangeMembership(ctx, placement.AddNonvoter, "c"); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("ChangeMembership returned %v, want a timeout", err)
+		}
+		leader.PrepareShutdown(t.Context())
+		if leader.CommittedServers() == nil {
+			t.Error("PrepareShutdown returned while the change was pending")
+		}
+	})
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/sleep"
 	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
 )
@@ -84,6 +85,20 @@ func (g *Group) addPendingChanges(delta int) {
 	g.pendingChanges += delta
 }
 
+// waitForPendingChanges waits until Raft has reported the outcome of every membership change, or ctx ends. It must be
+// called before Raft shuts down, because a change that is left in the state machine's queue never completes.
+func (g *Group) waitForPendingChanges(ctx context.Context) {
+	const pollInterval = 10 * time.Millisecond
+	for {
+		g.membershipMu.Lock()
+		pending := g.pendingChanges
+		g.membershipMu.Unlock()
+		if pending == 0 || !sleep.For(ctx, pollInterval) {
+			return
+		}
+	}
+}
+
 // FollowerLags returns how many entries of the leader's log each follower has not acknowledged. It omits followers
 // that have not responded since this node started. The result is meaningful only on the leader.
 func (g *Group) FollowerLags() map[raft.ServerID]uint64 {
@@ -116,6 +131,9 @@ func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, s
 	return await(ctx, func() error {
 		g.addPendingChanges(1)
 		defer g.addPendingChanges(-1)
+		if g.ctx.Err() != nil { // PrepareShutdown may already have waited for the pending changes.
+			return raft.ErrRaftShutdown
+		}
 		switch action {
 		case placement.AddNonvoter:
 			return g.Raft.AddNonvoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
