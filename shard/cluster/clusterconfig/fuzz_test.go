@@ -206,6 +206,7 @@ func checkBootstrap(t *testing.T, a *clusterFormation) {
 // rejected and stay unchanged.
 func FuzzLockFile(f *testing.F) {
 	f.Add([]byte("4711\n"))
+	f.Add([]byte("47\x00\x00\x00"))
 	f.Add([]byte(""))
 	f.Add([]byte("somebody's"))
 	f.Add([]byte("12345678901234567890123"))
@@ -225,7 +226,8 @@ func FuzzLockFile(f *testing.F) {
 			}
 			return
 		}
-		if len(content) > maxLockFileLen || len(bytes.Trim(content, "0123456789\n")) > 0 {
+		written := bytes.TrimRight(content, "\x00") // A power failure can leave zeros at the end.
+		if len(content) > maxLockFileLen || len(bytes.Trim(written, "0123456789\n")) > 0 {
 			t.Errorf("%q was accepted as a lock file, want only a process ID to be accepted", content)
 		}
 		check(t, d.close())
