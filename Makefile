@@ -282,11 +282,15 @@ chaos: deps build ## Inject faults under load for MINUTES (default 60, which cov
 soak: deps ## Send repeated crowds for MINUTES (default 60) with TLS and exporters, and check that memory, file descriptors and goroutines level off
 	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./tests/e2e
 
+# By default, Go spends up to a minute on shrinking each new input, which can use up a target's whole time.
 fuzz: ## Run every fuzz target for FUZZTIME (default 30s)
-	@grep -rHo --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' . | sed 's/:func / /' | while read -r file target; do \
-	  echo "$$target in $$(dirname $$file)"; \
-	  $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) "$$(dirname $$file)" || exit 1; \
-	done
+	@failed=; \
+	for match in $$(grep -rHo --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' . | sed 's/:func /:/'); do \
+	  target=$${match#*:}; dir=$$(dirname $${match%:*}); \
+	  echo "$$target in $$dir"; \
+	  $(GO) test -run '^$$' -fuzz "^$$target\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 100x "$$dir" || failed="$$failed $$target"; \
+	done; \
+	[ -z "$$failed" ] || { echo "These fuzz targets failed:$$failed"; exit 1; }
 
 mutants: ## Inject known bugs one at a time and check that a test catches each (several minutes)
 	@scripts/require.sh committed
