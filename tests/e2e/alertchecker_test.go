@@ -112,6 +112,9 @@ var alertModels = map[string]alertModel{
 			if p.unavailableNodes(at.Add(-back)) > 0 || p.hasFault(at.Add(-back), "", faultBriefRestart, faultUnreliableLink) {
 				return mayFire // Requests that were sent to an unresponsive machine fail.
 			}
+			if p.hasFault(at.Add(-back), "", faultLowMemory) {
+				return mayFire // The node restarts and is then slow, so requests can time out in HAProxy's queue.
+			}
 		}
 		return mustNotFire
 	}},
