@@ -95,8 +95,7 @@ func (c *compactor) recordSnapshot(index, baseIndex uint64) {
 	if c.policy.Adaptive {
 		obsolete = max(baseIndex, c.lastIndexBeyondLimit(index))
 	} else {
-		last, _ := c.log.LastIndex()
-		obsolete = last - min(last, c.policy.Trailing)
+		obsolete = index - min(index, c.policy.Trailing)
 	}
 	c.mu.Lock()
 	c.coveredThrough = index
