@@ -315,8 +315,8 @@ func (r *replica) close(ctx context.Context) error {
 	if r.proposer != nil {
 		r.proposer.Close()
 	}
-	r.group.PrepareShutdown(ctx)
 	if r.shutdownStarted.CompareAndSwap(false, true) { // close may be called again after a timeout.
+		r.group.PrepareShutdown(ctx)
 		go func() {
 			r.group.Shutdown()
 			r.tasks.running.Wait()

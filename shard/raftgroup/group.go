@@ -195,7 +195,8 @@ func (g *Group) Run(ctx context.Context) {
 }
 
 // PrepareShutdown cancels a snapshot that is being written, closes the transport, and waits for pending barriers and
-// membership changes until ctx ends. Each of them would otherwise block Shutdown or outlast it.
+// membership changes until ctx ends. The snapshot and the transport could block Shutdown, and a pending operation might
+// never complete.
 func (g *Group) PrepareShutdown(ctx context.Context) {
 	g.logAdapter.shuttingDown.Store(true)
 	g.cancel()

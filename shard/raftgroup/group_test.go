@@ -33,7 +33,7 @@ func TestInterruptedBootstrap(t *testing.T) {
 	}
 }
 
-// A membership change that is committed while Raft shuts down never completes, so its goroutine would remain.
+// TestShutdownWaitsForMembershipChange checks that no change is pending when Raft shuts down. It might never complete.
 func TestShutdownWaitsForMembershipChange(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		leader, follower := waitForLeader(t, startReplicas(t, "a", "b"))
@@ -46,6 +46,9 @@ func TestShutdownWaitsForMembershipChange(t *testing.T) {
 		leader.PrepareShutdown(t.Context())
 		if leader.CommittedServers() == nil {
 			t.Error("PrepareShutdown returned while the change was pending")
+		}
+		if err := leader.ChangeMembership(t.Context(), placement.AddNonvoter, "d"); !errors.Is(err, raft.ErrRaftShutdown) {
+			t.Errorf("a later change returned %v, want ErrRaftShutdown", err)
 		}
 	})
 }

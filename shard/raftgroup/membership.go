@@ -86,7 +86,8 @@ func (g *Group) addPendingChanges(delta int) {
 }
 
 // waitForPendingChanges waits until Raft has reported the outcome of every membership change, or ctx ends. It must be
-// called before Raft shuts down, because a change that is left in the state machine's queue never completes.
+// called before Raft shuts down, because a change that is left in the state machine's queue never completes. Once the
+// transport is closed, an uncommitted change fails when the leader's lease ends.
 func (g *Group) waitForPendingChanges(ctx context.Context) {
 	const pollInterval = 10 * time.Millisecond
 	for {
@@ -181,7 +182,7 @@ func await(ctx context.Context, operation func() error) error {
 		return context.Cause(ctx)
 	}
 	result := make(chan error, 1)
-	// The operation completes on a timeout, at the end of the term, or when Raft shuts down.
+	// The operation completes on a timeout or at the end of the term. For a shutdown, see waitForPendingChanges.
 	go func() { result <- operation() }()
 	select {
 	case err := <-result:
