@@ -282,7 +282,7 @@ chaos: deps build ## Inject faults under load for MINUTES (default 60, which cov
 soak: deps ## Send repeated crowds for MINUTES (default 60) with TLS and exporters, and check that memory, file descriptors and goroutines level off
 	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./tests/e2e
 
-# By default, Go spends up to a minute on shrinking each new input, which can use up a target's whole time.
+# By default, Go spends up to a minute minimizing each new input, which can use up a target's whole time.
 fuzz: ## Run every fuzz target for FUZZTIME (default 30s)
 	@failed=; \
 	for match in $$(grep -rHo --include='*_test.go' '^func Fuzz[A-Za-z0-9_]*' . | sed 's/:func /:/'); do \

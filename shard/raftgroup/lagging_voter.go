@@ -16,7 +16,8 @@ import (
 // identify the candidate's last entry. It must not be called while Raft handles another request.
 func (g *Group) prepareVote(candidate *raft.RPCHeader, lastIndex, lastTerm uint64) {
 	g.followKnownLeader()
-	// Only a newer log can have newer members. For other candidates, the check keeps removed servers from disrupting.
+	// Only a newer log can have newer members. For other candidates, Raft's membership check keeps removed servers
+	// from disrupting the group.
 	if g.logTracker.endsBefore(lastIndex, lastTerm) {
 		g.skipMembershipCheck(candidate)
 	}
@@ -26,7 +27,7 @@ func (g *Group) prepareVote(candidate *raft.RPCHeader, lastIndex, lastTerm uint6
 //
 // A server must vote without consulting its configuration (Ongaro's dissertation, section 4.1), but the library rejects
 // candidates that it does not know as voters. The library uses the ID in the request only for that check, and records
-// the vote for the address. It rejects a pre-vote with an empty ID, so the ID is replaced with that of any voter.
+// the vote for the address. A pre-vote with an empty ID is rejected, so the ID is replaced with that of any voter.
 func (g *Group) skipMembershipCheck(candidate *raft.RPCHeader) {
 	servers := g.Servers()
 	if i := slices.IndexFunc(servers, func(s placement.Server) bool { return s.Voter }); i >= 0 {

@@ -65,7 +65,7 @@ func replaceMemberAndLoseLeader(t *testing.T, knowsNonvoter bool) {
 	expectLeaderWithRevision(t, all, revision)
 }
 
-// TestVotesForUnknownCandidates checks that such a candidate needs a newer log, and that a term still has only one vote.
+// TestVotesForUnknownCandidates checks that an unknown candidate needs a newer log, and that a replica votes once per term.
 func TestVotesForUnknownCandidates(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		leader, voter := waitForLeader(t, startReplicas(t, "a", "b"))

@@ -143,7 +143,7 @@ func (w *monitoredCluster) waitForAlert(t *testing.T, alert, labels string) {
 	w.waitForValue(t, fmt.Sprintf(`ALERTS{alertstate="firing", alertname=%q, %s}`, alert, labels), "")
 }
 
-// waitForRecovery waits until new scrapes of all processes show that a node may fail, and the alert rule has seen that.
+// waitForRecovery waits until new scrapes of all processes report a failure tolerance of 1, and its alert is not pending.
 // Otherwise, consecutive restarts would count as one outage, which can exceed the shortened delay of the alert.
 func (w *monitoredCluster) waitForRecovery(t *testing.T) {
 	t.Helper()
