@@ -16,7 +16,7 @@ func TestFindOrdersAfterRetention(t *testing.T) {
 	h.createSKU("hat", 100)
 	for _, buyer := range []string{"Buyer.One@example.com", "two@example.com", "three@example.com"} {
 		body := fmt.Sprintf(`{"sku":"hat","quantity":1,"buyer_id":%q,"reference":"#W-1"}`, buyer)
-		// With 1 in 256 idempotency keys, an exact search also matches another spelling, so the keys are fixed.
+		// With 1 in 256 idempotency keys, an exact search also matches another spelling, so the keys are constant.
 		id := h.do("POST", "/v1/reservations", body, "Idempotency-Key: order-of-"+buyer).wantReservation(http.StatusCreated).ID
 		h.do("POST", "/v1/reservations/"+id+"/confirm", "").wantStatus(http.StatusOK)
 	}

@@ -95,7 +95,11 @@ func (c *compactor) recordSnapshot(index, baseIndex uint64) {
 	if c.policy.Adaptive {
 		obsolete = max(baseIndex, c.lastIndexBeyondLimit(index))
 	} else {
-		obsolete = index - min(index, c.policy.Trailing)
+		last, _ := c.log.LastIndex()
+		obsolete = last - min(last, c.policy.Trailing)
+		if c.policy.Trailing > 0 {
+			obsolete = min(obsolete, index-1) // A follower that installs this snapshot needs its last entry. See trim.
+		}
 	}
 	c.mu.Lock()
 	c.coveredThrough = index

@@ -33,7 +33,8 @@ func TestInterruptedBootstrap(t *testing.T) {
 	}
 }
 
-// TestShutdownWaitsForMembershipChange checks that no change is pending when Raft shuts down. It might never complete.
+// TestShutdownWaitsForMembershipChange checks that no change is pending when Raft shuts down. A pending change might
+// never complete.
 func TestShutdownWaitsForMembershipChange(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		leader, follower := waitForLeader(t, startReplicas(t, "a", "b"))

@@ -143,8 +143,8 @@ func (w *monitoredCluster) waitForAlert(t *testing.T, alert, labels string) {
 	w.waitForValue(t, fmt.Sprintf(`ALERTS{alertstate="firing", alertname=%q, %s}`, alert, labels), "")
 }
 
-// waitForRecovery waits until new scrapes of all processes report a failure tolerance of 1, and its alert is not pending.
-// Otherwise, consecutive restarts would count as one outage, which can exceed the shortened delay of the alert.
+// waitForRecovery waits until new scrapes of all processes report a failure tolerance of 1, and StockadeNoneMayFail is
+// inactive. Otherwise, consecutive restarts would count as one outage, which can exceed the alert's shortened delay.
 func (w *monitoredCluster) waitForRecovery(t *testing.T) {
 	t.Helper()
 	const recovered = `count(stockade_failure_tolerance == 1 and timestamp(stockade_failure_tolerance) > %d / 1000)`
