@@ -20,6 +20,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -56,6 +57,7 @@ type phpNode struct {
 	*httptest.Server
 	authority   string // The path of the CA certificate, if the stub uses TLS.
 	connections atomic.Int64
+	plainConns  sync.Map // Its keys are the accepted *net.TCPConn values, if the stub does not use TLS.
 	onProbe     atomic.Pointer[http.HandlerFunc]
 }
 
@@ -82,9 +84,12 @@ func startPHPNode(t *testing.T, scheme string, intercept func(w http.ResponseWri
 	})
 	node.Server = httptest.NewUnstartedServer(handler)
 	node.Config.ErrorLog = log.New(io.Discard, "", 0)
-	node.Config.ConnState = func(_ net.Conn, state http.ConnState) {
+	node.Config.ConnState = func(conn net.Conn, state http.ConnState) {
 		if state == http.StateNew {
 			node.connections.Add(1)
+			if plain, ok := conn.(*net.TCPConn); ok {
+				node.plainConns.Store(plain, nil)
+			}
 		}
 	}
 	if scheme == "https" {
@@ -122,6 +127,15 @@ func newSelfSignedCertificate(t *testing.T, template *x509.Certificate) (certifi
 	}
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, testfile.Write(t, "ca.crt", string(text))
+}
+
+// CloseClientConnections ends the connections so that the client sees it at once. Closing a socket sends nothing while a
+// process that another test is starting still has a copy of it. A TLS connection sends an alert in any case.
+func (n *phpNode) CloseClientConnections() {
+	for conn := range n.plainConns.Range {
+		_ = conn.(*net.TCPConn).CloseWrite() // It may already be closed.
+	}
+	n.Server.CloseClientConnections()
 }
 
 func (n *phpNode) expectConnections(t *testing.T, want int64) {
