@@ -63,14 +63,14 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 			}))
 			defer busy.Close()
 			other := httptest.NewUnstartedServer(http.HandlerFunc(respondWithReservation))
-			connections := countNewConnections(other)
+			connections := trackConnections(other)
 			other.Start()
 			defer other.Close()
 			env := []string{"NODES=" + busy.URL + " " + other.URL, "no_proxy=127.0.0.1"}
 			shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, language), Env: env}
 			shell.Run(c.command, []byte(c.script))
-			if probes.Load() != 0 || connections.Load() != 0 {
-				return fmt.Errorf("got %d probes and %d connections to the other node, want none", probes.Load(), connections.Load())
+			if probes.Load() != 0 || connections.count() != 0 {
+				return fmt.Errorf("got %d probes and %d connections to the other node, want none", probes.Load(), connections.count())
 			}
 			return nil
 		})
@@ -135,7 +135,7 @@ for _ in range(3):
 		node := startProbedNode(t, false)
 		shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: append(phpEnvironment(node), "GONE="+unreachableNode(t))}
 		shell.Run("python3 -B -", []byte(script))
-		if got := node.connections.Load(); got != 2 {
+		if got := node.connections.count(); got != 2 {
 			return fmt.Errorf("the client opened %d connections, want 2", got)
 		}
 		return nil

@@ -40,7 +40,7 @@ with ThreadPoolExecutor(30) as threads:
 	})
 	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: phpEnvironment(node)}
 	shell.Run("python3 -B -", []byte(script))
-	if got := node.connections.Load(); got > 30 {
+	if got := node.connections.count(); got > 30 {
 		t.Errorf("30 calls opened %d connections, want at most one per call", got)
 	}
 }

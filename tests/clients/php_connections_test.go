@@ -20,7 +20,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -56,8 +55,7 @@ function cancel(string $id, ?Stockade\Stockade $client = null): string {
 type phpNode struct {
 	*httptest.Server
 	authority   string // The path of the CA certificate, if the stub uses TLS.
-	connections atomic.Int64
-	plainConns  sync.Map // Its keys are the accepted *net.TCPConn values, if the stub does not use TLS.
+	connections *connectionTracker
 	onProbe     atomic.Pointer[http.HandlerFunc]
 }
 
@@ -84,14 +82,7 @@ func startPHPNode(t *testing.T, scheme string, intercept func(w http.ResponseWri
 	})
 	node.Server = httptest.NewUnstartedServer(handler)
 	node.Config.ErrorLog = log.New(io.Discard, "", 0)
-	node.Config.ConnState = func(conn net.Conn, state http.ConnState) {
-		if state == http.StateNew {
-			node.connections.Add(1)
-			if plain, ok := conn.(*net.TCPConn); ok {
-				node.plainConns.Store(plain, nil)
-			}
-		}
-	}
+	node.connections = trackConnections(node.Server)
 	if scheme == "https" {
 		var certificate tls.Certificate
 		certificate, node.authority = newLoopbackCertificate(t)
@@ -129,18 +120,9 @@ func newSelfSignedCertificate(t *testing.T, template *x509.Certificate) (certifi
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, testfile.Write(t, "ca.crt", string(text))
 }
 
-// CloseClientConnections ends the connections so that the client sees it at once. Closing a socket sends nothing while a
-// process that another test is starting still has a copy of it. A TLS connection sends an alert in any case.
-func (n *phpNode) CloseClientConnections() {
-	for conn := range n.plainConns.Range {
-		_ = conn.(*net.TCPConn).CloseWrite() // It may already be closed.
-	}
-	n.Server.CloseClientConnections()
-}
-
 func (n *phpNode) expectConnections(t *testing.T, want int64) {
 	t.Helper()
-	if got := n.connections.Load(); got != want {
+	if got := n.connections.count(); got != want {
 		t.Errorf("the client opened %d connections, want %d", got, want)
 	}
 }
@@ -243,7 +225,7 @@ func TestPHPKeepsConnectionAcrossWebRequests(t *testing.T) {
 		node.expectConnections(t, 1)
 
 		// A 401 does not settle earlier attempts, so the outcome is unknown if the client tries the closed connection.
-		node.CloseClientConnections()
+		node.connections.closeAll()
 		worker.expectOutput(`echo cancel('unauthorized');`, "unauthorized")
 		node.expectConnections(t, 2)
 	})

@@ -3,7 +3,6 @@ package clients
 import (
 	"encoding/pem"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -51,7 +50,7 @@ func TestPythonReplacesClosedConnection(t *testing.T) {
 				}
 				fmt.Fprint(w, `{"id":"r-1","status":"canceled"}`)
 			}))
-			connections := countNewConnections(node)
+			connections := trackConnections(node)
 			authority := filepath.Join(t.TempDir(), "ca.crt")
 			if scheme == "https" {
 				node.StartTLS()
@@ -63,7 +62,7 @@ func TestPythonReplacesClosedConnection(t *testing.T) {
 				node.Start()
 			}
 			defer node.Close()
-			closer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { node.CloseClientConnections() }))
+			closer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { connections.closeAll() }))
 			defer closer.Close()
 
 			env := []string{"NODE=" + node.URL, "CA=" + authority, "CLOSER=" + closer.Listener.Addr().String()}
@@ -71,7 +70,7 @@ func TestPythonReplacesClosedConnection(t *testing.T) {
 			if got, want := string(f.Run("python3 -B -", []byte(closedConnectionScript))), "unauthorized False"; got != want {
 				t.Errorf("the code and the unknown attribute of the error are %q, want %q", got, want)
 			}
-			if got := connections.Load(); got != 2 {
+			if got := connections.count(); got != 2 {
 				t.Errorf("the client opened %d connections, want 2", got)
 			}
 		})
@@ -122,17 +121,6 @@ func runPython(t *testing.T, script string, handler http.HandlerFunc) string {
 	return string(f.Run("python3 -B -", []byte(script)))
 }
 
-// countNewConnections returns the number of connections that a server accepts. The server must not have started yet.
-func countNewConnections(node *httptest.Server) *atomic.Int64 {
-	var connections atomic.Int64
-	node.Config.ConnState = func(_ net.Conn, state http.ConnState) {
-		if state == http.StateNew {
-			connections.Add(1)
-		}
-	}
-	return &connections
-}
-
 // runPythonWithStubNode runs a script against a node that accepts every action. It returns the script's output and the
 // number of connections that the script opened.
 func runPythonWithStubNode(t *testing.T, script string) (output string, connections int64) {
@@ -141,12 +129,12 @@ func runPythonWithStubNode(t *testing.T, script string) (output string, connecti
 	node := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		fmt.Fprint(w, `{"id":"r-1","status":"canceled"}`)
 	}))
-	opened := countNewConnections(node)
+	opened := trackConnections(node)
 	node.Start()
 	defer node.Close()
 	f := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: []string{"NODE=" + node.URL}}
 	output = string(f.Run("python3 -B -", []byte(script)))
-	return output, opened.Load()
+	return output, opened.count()
 }
 
 // TestPythonThreadsShareConnections makes one call in each of several threads, sequentially.
