@@ -98,7 +98,7 @@ func (c *compactor) recordSnapshot(index, baseIndex uint64) {
 		last, _ := c.log.LastIndex()
 		obsolete = last - min(last, c.policy.Trailing)
 		if c.policy.Trailing > 0 {
-			obsolete = min(obsolete, index-1) // A follower that installs this snapshot needs its last entry. See trim.
+			obsolete = min(obsolete, index-1) // A follower that installs this snapshot needs its last entry once a newer one exists.
 		}
 	}
 	c.mu.Lock()
@@ -117,8 +117,8 @@ func (c *compactor) trim() {
 	if first == 0 || first > through {
 		return
 	}
-	// A request names the term of the follower's last entry, so that entry must stay too. Raft knows the term of a
-	// snapshot's last entry without the log.
+	// A request names the term of the follower's last entry, so that entry must stay too. Raft knows the term of the
+	// newest snapshot's last entry without the log.
 	if slowest, ok := c.followers.slowestPosition(time.Now()); ok && slowest < covered {
 		through = min(through, max(slowest-1, c.lastIndexBeyondLimit(covered)))
 	}

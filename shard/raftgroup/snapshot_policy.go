@@ -24,7 +24,8 @@ type SnapshotPolicy struct {
 	CheckInterval time.Duration
 	// Entries is the number of new log entries that a snapshot requires.
 	Entries uint64
-	// Trailing is the number of entries that stay in the log after a snapshot. An adaptive policy ignores it.
+	// Trailing is the number of entries that stay in the log after a snapshot. Unless it is 0, the snapshot's last entry
+	// also stays. An adaptive policy ignores it.
 	Trailing uint64
 	// Adaptive makes snapshots rarer as the state grows, and keeps the log back to the previous snapshot.
 	Adaptive bool
