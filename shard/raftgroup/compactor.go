@@ -98,7 +98,9 @@ func (c *compactor) recordSnapshot(index, baseIndex uint64) {
 		last, _ := c.log.LastIndex()
 		obsolete = last - min(last, c.policy.Trailing)
 		if c.policy.Trailing > 0 {
-			obsolete = min(obsolete, index-1) // A follower that installs this snapshot needs its last entry once a newer one exists.
+			// A follower may install this snapshot. Once a newer snapshot exists, the leader needs this snapshot's last
+			// entry to replicate to that follower.
+			obsolete = min(obsolete, index-1)
 		}
 	}
 	c.mu.Lock()

@@ -25,7 +25,7 @@ type SnapshotPolicy struct {
 	// Entries is the number of new log entries that a snapshot requires.
 	Entries uint64
 	// Trailing is the number of entries that stay in the log after a snapshot. Unless it is 0, the snapshot's last entry
-	// also stays. An adaptive policy ignores it.
+	// also stays. An adaptive policy ignores Trailing.
 	Trailing uint64
 	// Adaptive makes snapshots rarer as the state grows, and keeps the log back to the previous snapshot.
 	Adaptive bool

@@ -14,7 +14,7 @@ type connectionTracker struct {
 	accepted []net.Conn
 }
 
-// trackConnections must be called before the server starts.
+// trackConnections returns a tracker of the server's connections. The server must not have started yet.
 func trackConnections(server *httptest.Server) *connectionTracker {
 	tracker := &connectionTracker{server: server}
 	server.Config.ConnState = func(conn net.Conn, state http.ConnState) {
