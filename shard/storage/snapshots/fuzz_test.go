@@ -36,10 +36,13 @@ func FuzzSnapshotFiles(f *testing.F) {
 	f.Add(name, replaced(`"Servers":[`, `"Servers":[`+strings.Repeat("{},", 5000)), sum, true)
 	f.Add("17-2-5", meta, sum, false)
 	f.Add("2-17-1.tmp", []byte("{"), []byte{}, false)
+	f.Add(".", meta, sum, false)
+	f.Add("..", meta, sum, false)
+	f.Add("/", meta, sum, false)
 	f.Fuzz(func(t *testing.T, name string, meta, sum []byte, reseal bool) {
 		dir := t.TempDir()
 		snapshot := filepath.Join(dir, snapshotsDir, name)
-		if name != filepath.Base(name) || os.MkdirAll(snapshot, 0o700) != nil {
+		if name != filepath.Base(snapshot) || os.MkdirAll(snapshot, 0o700) != nil {
 			return // not a valid directory name
 		}
 		if reseal {
