@@ -111,6 +111,9 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 		response.err = fmt.Errorf("%w: %w", ctx.Err(), response.err)
 	}
 	result := response.classify(n)
+	if ctx.Err() == nil {
+		n.isMisconfigured.Store(result.outcome == outcomeUnsendable)
+	}
 	c.batchLimits.recordRateLimit(response.rateLimitPolicy, &result)
 	return result, response.body
 }
@@ -157,6 +160,7 @@ func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source 
 	timeoutHeader := []string{formatTimeout(r.timeout)}
 	req.Header["X-Timeout-Ms"] = timeoutHeader
 	if !c.hasCustomHTTP { // A custom client may not report its connections, and has its own limits for them.
+		dial.isWaiting.Store(true) // A request that ends before net/http asks for a connection was not sent.
 		startedAt := time.Now()
 		giveUp := time.AfterFunc(min(source.maxWait, r.timeout), func() { abort(errNoConnection) })
 		defer giveUp.Stop()

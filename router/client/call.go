@@ -23,7 +23,6 @@ type call struct {
 	// The call is a PATCH, which has no idempotency key, so a rejection says nothing about earlier attempts.
 	isPatch            bool
 	attempts           int
-	hasUsableNode      bool // An attempt had another outcome than outcomeUnsendable.
 	mayHaveTakenEffect bool // An earlier attempt may have taken effect.
 	hasLargeResponse   bool // The reservation is too large for the response to a batch.
 	lastResult         attemptResult
@@ -54,8 +53,9 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		if k.op != opPurchaseToken { // A node signs some tokens without asking a leader.
 			k.client.recordLeaderAccess(&result, attemptedAt)
 		}
-		if result.outcome == outcomeUnsendable && k.hasUsableNode {
-			result.outcome = outcomeNodeUnreachable // One misconfigured node does not make the call invalid.
+		// The call is invalid only if every node is misconfigured and no attempt may have taken effect.
+		if result.outcome == outcomeUnsendable && (k.mayHaveTakenEffect || !k.client.nodes.areAllMisconfigured()) {
+			result.outcome = outcomeNodeUnreachable
 		}
 		k.attempts++
 		k.lastResult = result
@@ -67,11 +67,9 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		case outcomeRejected, outcomeUnencodable, outcomeDropped:
 			return k.newError(nil)
 		case outcomeUnsendable:
-			if k.attempts >= k.client.nodes.size() {
+			if k.attempts >= k.client.nodes.size() { // A node may have been repaired since another call tried it.
 				return k.newError(nil)
 			}
-		default:
-			k.hasUsableNode = true
 		}
 		if result.node != nil && !errors.Is(k.ctx.Err(), context.Canceled) {
 			k.client.nodes.suspendPreference(result.node, time.Now())

@@ -41,7 +41,7 @@ func connectionTraceOf(ctx context.Context) *connectionTrace {
 	return ctx.Value(connectionTraceKey{}).(*connectionTrace)
 }
 
-// stillWaits reports whether the request has asked for a connection, and has neither obtained one nor ended.
+// stillWaits reports whether the request needs a connection, and has neither obtained one nor ended.
 func (t *connectionTrace) stillWaits() bool {
 	select {
 	case <-t.ended:

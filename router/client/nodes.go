@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -38,6 +39,8 @@ type node struct {
 
 	requestsInFlight int       // Requests that wait for units do not count.
 	busySince        time.Time // When requestsInFlight last rose from 0.
+
+	isMisconfigured atomic.Bool // The latest attempt on the node had outcomeUnsendable.
 }
 
 // isCongested reports whether many requests wait for the node, or whether it has stopped getting results for them. A
@@ -197,6 +200,13 @@ func (l *nodeList) hasAlternative(n *node) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.containsNode(func(other *node) bool { return other.baseURL != n.baseURL })
+}
+
+// areAllMisconfigured reports whether the latest attempt on every node has found it misconfigured.
+func (l *nodeList) areAllMisconfigured() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.containsNode(func(n *node) bool { return !n.isMisconfigured.Load() })
 }
 
 // containsNode reports whether a discovered or configured node matches. The caller must hold l.mu.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"net"
 	"sync"
@@ -104,6 +105,57 @@ func TestMalformedAddressDoesNotHideUnknownOutcome(t *testing.T) {
 				t.Fatalf("Reserve returned %v of kind %s, want unknown", err, KindOf(err))
 			}
 			time.Sleep(maxNodePause)
+		}
+	})
+}
+
+var untrustedReply = fakeReply{
+	err: &net.OpError{Op: "dial", Err: &tls.CertificateVerificationError{Err: errors.New("unknown authority")}},
+}
+
+// TestUntrustedCertificateAfterAnotherFailure checks which earlier failures make a call retry after a certificate error.
+func TestUntrustedCertificateAfterAnotherFailure(t *testing.T) {
+	refused := fakeReply{err: connectionRefusedError()}
+	for name, row := range map[string]struct {
+		nodes []string
+		first fakeReply
+		want  api.ProblemKind
+	}{
+		"the only node was unreachable": {[]string{"n1:1"}, refused, api.KindInvalid},
+		"one of two was unreachable":    {[]string{"n1:1", "n2:1"}, refused, api.KindInvalid},
+		"another node is still down":    {[]string{"n1:1", "down:1"}, refused, api.KindTemporary},
+		"a response was lost":           {[]string{"n1:1"}, fakeReply{err: errBrokenConnection}, api.KindUnknown},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := &fakeNodes{reply: func(request *fakeRequest) fakeReply {
+				if request.sequence == 0 || request.host == "down:1" {
+					return row.first
+				}
+				return untrustedReply
+			}}
+			runInVirtualTime(t, Config{Nodes: row.nodes, FixedNodes: true}, f, func(t *testing.T, c *Client) {
+				if _, err := c.Reserve(t.Context(), "", reserveOneUnit); KindOf(err) != row.want {
+					t.Errorf("Reserve returned %v of kind %s, want %s", err, KindOf(err), row.want)
+				}
+			})
+		})
+	}
+}
+
+// TestUntrustedCertificateWhileOtherNodeIsPaused checks that repeated attempts on one misconfigured node do not count
+// as attempts on all nodes.
+func TestUntrustedCertificateWhileOtherNodeIsPaused(t *testing.T) {
+	f := &fakeNodes{reply: func(request *fakeRequest) fakeReply {
+		if request.host == "n1:1" {
+			return untrustedReply
+		}
+		return problemReply(409, "sold-out")
+	}}
+	runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1"}, FixedNodes: true}, f, func(t *testing.T, c *Client) {
+		c.nodes.pauseUnresponsive(c.nodes.find("http://n2:1"), time.Now())
+		_, err := c.Reserve(t.Context(), "", reserveOneUnit)
+		if failure, ok := errors.AsType[*Error](err); !ok || failure.Problem == nil {
+			t.Errorf("Reserve returned %v, want the response of n2", err)
 		}
 	})
 }
