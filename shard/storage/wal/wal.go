@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -44,7 +45,7 @@ type WAL struct {
 	recentFsyncs recentFsyncs
 	logs         []*Log
 	closed       chan struct{}
-	closeOnce    sync.Once
+	isClosing    atomic.Bool
 	done         sync.WaitGroup
 	writer       *writer
 
@@ -209,21 +210,22 @@ func createEmptyWAL(cfg Config) error {
 func (wal *WAL) Log(shard int) *Log { return wal.logs[shard] }
 
 // Close writes the pending entries and closes the files. The caller must not write afterwards. If the WAL has
-// failed, Close does not wait, because a write may be hung.
-func (wal *WAL) Close() (err error) {
-	wal.closeOnce.Do(func() {
-		close(wal.closed)
-		if wal.Failure() == nil {
-			wal.done.Wait()
-			err = wal.writer.closeFiles()
-			return
-		}
-		go func() {
-			wal.done.Wait()
-			_ = wal.writer.closeFiles() // The earlier failure is the error that matters.
-		}()
-	})
-	return err
+// failed, Close does not wait, because a write may be hung. Later calls return nil immediately, even if the
+// first call has not finished.
+func (wal *WAL) Close() error {
+	if wal.isClosing.Swap(true) { // Waiting for a sync.Once would stop virtual time in tests.
+		return nil
+	}
+	close(wal.closed)
+	if wal.Failure() == nil {
+		wal.done.Wait()
+		return wal.writer.closeFiles()
+	}
+	go func() {
+		wal.done.Wait()
+		_ = wal.writer.closeFiles() // The earlier failure is the error that matters.
+	}()
+	return nil
 }
 
 func (w *writer) closeFiles() error {

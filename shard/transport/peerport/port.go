@@ -216,9 +216,10 @@ func (p *Port) Close() {
 		_ = p.listener.Close()
 		_ = p.httpQueue.Close()
 		p.conns.closeAll()
-		if joined := p.membership.Load(); joined != nil {
-			joined.endpoint.Close()
-		}
-		p.done.Wait()
 	})
+	// These calls wait outside closeOnce, because a goroutine that waits for a mutex stops virtual time in tests.
+	if joined := p.membership.Load(); joined != nil {
+		joined.endpoint.Close()
+	}
+	p.done.Wait()
 }

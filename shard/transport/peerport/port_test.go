@@ -203,3 +203,22 @@ func TestRequestsAreRouted(t *testing.T) {
 		waitClosed(t, out)
 	})
 }
+
+// TestConcurrentCloseWaitsForEndpoint closes the port from two goroutines, as a node does after a fatal error. If one
+// waited for a mutex, virtual time would stop, and the test would hang.
+func TestConcurrentCloseWaitsForEndpoint(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		p := openTestPort(t, memnet.New(), "a")
+		hasEnded := false
+		check(t, p.membership.Load().endpoint.Go(func(context.Context) {
+			<-time.After(time.Second)
+			hasEnded = true
+		}))
+		go p.Close()
+		synctest.Wait()
+		p.Close()
+		if !hasEnded {
+			t.Error("the second Close returned before the endpoint's goroutine ended, want it to wait")
+		}
+	})
+}
