@@ -67,7 +67,8 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		case outcomeRejected, outcomeUnencodable, outcomeDropped:
 			return k.newError(nil)
 		case outcomeUnsendable:
-			if k.attempts >= k.client.nodes.size() { // A node may have been repaired since another call tried it.
+			// Allow one attempt per node, because a node may have been repaired since another call tried it.
+			if k.attempts >= k.client.nodes.size() {
 				return k.newError(nil)
 			}
 		}

@@ -39,7 +39,8 @@
 //   - If Stockade returns 401 or 403 after an attempt with an unknown outcome, the call also fails with
 //     ErrUnknown.
 //   - If the client does not trust any node's certificate, the call fails immediately with
-//     ErrNothingDone. It keeps retrying while a node is unreachable, or if an attempt may have taken effect.
+//     ErrNothingDone. However, the client keeps retrying if a node is unreachable, or if an earlier
+//     attempt may have taken effect.
 //
 // Reads change nothing, so they never fail with ErrUnknown. Retries use exponential backoff with jitter, and
 // a retry budget limits the extra load during an outage.
