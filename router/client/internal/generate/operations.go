@@ -13,6 +13,7 @@ type operation struct {
 	ID                string
 	Method            string
 	Path              string
+	Class             string  // Class is one of classes.
 	Doc               string  // Doc is the summary and the description, in CommonMark.
 	Fields            []field // Fields has the parameters and the fields of the request body, in argument order.
 	HasIdempotencyKey bool
@@ -23,6 +24,9 @@ type operation struct {
 	// ResponseFields are the fields by which a client recognizes the response as one from Stockade.
 	ResponseFields []string
 }
+
+// classes lists the values of x-stockade-class. The class decides how urgent a request is under overload.
+var classes = []string{"read", "demand", "action", "internal"}
 
 // maxIdentifyingResponseFields limits operation.ResponseFields. Older nodes can lack the required fields that follow.
 const maxIdentifyingResponseFields = 2
@@ -103,6 +107,7 @@ type operationObject struct {
 	RequestBody requestOrResponseBody
 	Responses   map[string]requestOrResponseBody // The key is the HTTP status.
 
+	Class string `json:"x-stockade-class"`
 	// AddedFields lists the fields that the first release did not have.
 	AddedFields []string `json:"x-added"`
 }
@@ -121,7 +126,16 @@ func (api *spec) parseOperation(method, path string, text []byte) (operation, er
 	if err := json.Unmarshal(text, &object); err != nil {
 		return operation{}, err
 	}
-	op := operation{ID: object.OperationID, Method: method, Path: path, Doc: object.Summary + ".\n\n" + object.Description}
+	if !slices.Contains(classes, object.Class) {
+		return operation{}, fmt.Errorf("x-stockade-class is %q, but must be one of %q", object.Class, classes)
+	}
+	op := operation{
+		ID:     object.OperationID,
+		Method: method,
+		Path:   path,
+		Class:  object.Class,
+		Doc:    object.Summary + ".\n\n" + object.Description,
+	}
 	for _, p := range object.Parameters {
 		f := api.parameterField(p)
 		if f.Name != "" && f.Name != fullEventsParameter {
