@@ -31,6 +31,7 @@ var releases = []*release{
 	{commit: "c6dbdf9e", format: 6},
 	{commit: "8f88d4b7", format: 7},
 	{commit: "8600ce54", format: 8},
+	{commit: "2c161c35", format: 9},
 }
 
 var (

@@ -1,11 +1,13 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
+	"stockade/router/api"
 )
 
 // scenario is a short sequence of requests that uses some features, with the stock that is expected after each step.
@@ -352,6 +354,37 @@ var scenarios = []scenario{
 			r.expectSearchFindsOrder("@cap")
 		},
 	}},
+	{"unshipped units, removal and sellout", format.Version9, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@scarf", `{"on_hand":5}`)
+			r.reserve(`"sku":"@scarf","quantity":3`)
+			r.expectUnshipped(r.confirm(), 3)
+			r.post("/v1/skus/@scarf/adjust", `{"delta":-2,"reason":"broken"}`) // This removes the last available units.
+			r.expect("@scarf", stockTotals{OnHand: 3, Committed: 3})
+		},
+		func(r *scenarioRun) {
+			r.expectUnshipped(r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@scarf","quantity":1}]}`), 2)
+			r.post("/v1/skus/@scarf/restock", `{"quantity":2}`)
+			r.mustSucceed("PATCH /v1/skus/@scarf", "", `{"safety_stock":1}`)
+			r.expect("@scarf", stockTotals{OnHand: 4, Committed: 2})
+		},
+		func(r *scenarioRun) {
+			r.expectUnshipped(r.mustSucceed("GET /v1/reservations/$id", "", ""), 2)
+			r.reserve(`"sku":"@scarf","quantity":1`) // This sells the SKU out.
+			r.expectUnshipped(r.confirm(), 1)
+			r.expect("@scarf", stockTotals{OnHand: 4, Committed: 3})
+		},
+	}},
+}
+
+// expectUnshipped checks how many units are left to ship in a response that contains an order with one line.
+func (r *scenarioRun) expectUnshipped(c recordedCall, want int64) {
+	r.driver.t.Helper()
+	var order api.Reservation
+	noError(r.driver.t, json.Unmarshal(c.Response, &order))
+	if len(order.Unshipped) != 1 || order.Unshipped[0].Quantity != want {
+		r.driver.t.Errorf("%v: want %d unshipped units, but %v", r, want, c)
+	}
 }
 
 // expectSearchFindsOrder waits until a search by SKU lists the latest reservation.

@@ -423,7 +423,7 @@ func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 	for _, id := range s.soldIDs {
 		var r api.Reservation
 		apitest.MustCall(s.t, http.StatusOK, http.MethodGet, s.processes[0].HTTP, "/v1/reservations/"+id, "", nil).Decode(s.t, &r)
-		r.Returned, r.Unshipped = nil, nil // The release does not export these fields.
+		r.Returned, r.Unshipped = nil, nil // Older releases do not export these fields.
 		want[id] = reservationJSON(&r)
 	}
 	await.Eventually(s.t, "all events were read", clitest.Timeout, func() error {
