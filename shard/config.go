@@ -57,10 +57,9 @@ type Config struct {
 	// limit.
 	MemoryUsedRatio func() float64
 
-	// HasSpareCPU provides shardrpc.Status.HasSpareCPU. If it is nil, the node reports false.
-	HasSpareCPU func() bool
-	// IsSaturated reports whether the process has recently used all of its CPU time. It may be nil.
-	IsSaturated func() bool
+	// MeasureCPU is platform.MeasureCPU in a real process. If it is nil, the node has no spare CPU time, but is not
+	// saturated.
+	MeasureCPU func() platform.CPULoad
 
 	// ReadTCPStats returns the statistics of a connection to a peer. If it is nil, the node measures no packet loss.
 	ReadTCPStats func(net.Conn) (platform.TCPStats, bool)
@@ -138,6 +137,14 @@ func (c Config) Validate() error {
 		listen = errors.New("no peer address is configured")
 	}
 	return errors.Join(c.Config.Validate(), listen, c.Timing.validate(), c.Storage.validate())
+}
+
+// cpuLoad returns the result of MeasureCPU, which may be nil.
+func (c *Config) cpuLoad() platform.CPULoad {
+	if c.MeasureCPU == nil {
+		return platform.CPULoad{}
+	}
+	return c.MeasureCPU()
 }
 
 func (t Timing) validate() error {

@@ -3,24 +3,20 @@ package shard
 import (
 	"context"
 	"log/slog"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"stockade/internal/platform"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/wal"
 )
 
-const (
-	// diskPollTimeout limits the wait for the statuses of other nodes, so that a dead node delays no sample.
-	diskPollTimeout = placement.DiskSampleInterval / 2
-	// schedulingDelaySamples is how many measurements measureSchedulingDelay takes. Single ones vary widely.
-	schedulingDelaySamples = 8
-)
+// diskPollTimeout limits the wait for the statuses of other nodes, so that a dead node delays no sample.
+const diskPollTimeout = placement.DiskSampleInterval / 2
 
 // diskMonitor compares the node's disk with those of its peers. It decides whether the node should avoid leading
 // (see placement.DiskState), and adapts the election timeouts of the replicas to the disks.
@@ -28,6 +24,7 @@ type diskMonitor struct {
 	self     shardrpc.NodeID
 	cluster  func() *clusterconfig.Cluster // Set before run is called.
 	replicas *replicaSet
+	cpuLoad  func() platform.CPULoad
 	log      *slog.Logger
 	wal      atomic.Pointer[wal.WAL] // nil until the WAL is open. Set before run is called.
 
@@ -132,10 +129,7 @@ func (m *diskMonitor) baseline() (lowest time.Duration) {
 
 // updateState takes a sample, and logs when the disk becomes slow or recovers.
 func (m *diskMonitor) updateState() {
-	sample := placement.DiskSample{Latency: m.latency(), Baseline: m.baseline()}
-	if sample.Latency > placement.SlowFsync {
-		sample.SchedulingDelay = measureSchedulingDelay()
-	}
+	sample := placement.DiskSample{Latency: m.latency(), Baseline: m.baseline(), SchedulingDelay: m.cpuLoad().SchedulingDelay}
 	m.mu.Lock()
 	wasSlow := m.state.Slow
 	m.state = m.state.Next(sample)
@@ -148,17 +142,6 @@ func (m *diskMonitor) updateState() {
 	case wasSlow && !isSlow:
 		m.log.Info("this node's disk has recovered; the node can lead shards again", "fsync", sample.Latency)
 	}
-}
-
-// measureSchedulingDelay returns how long a goroutine may have to wait for a core. A goroutine that yields waits in
-// the same queue as one that returns from an fsync.
-func measureSchedulingDelay() (longest time.Duration) {
-	for range schedulingDelaySamples {
-		began := time.Now()
-		runtime.Gosched()
-		longest = max(longest, time.Since(began))
-	}
-	return longest
 }
 
 // adaptElectionTimeouts gives each replica enough time to write its own vote, and to collect the votes of the

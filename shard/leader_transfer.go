@@ -87,7 +87,7 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, to string) {
 // transfer gains little, and tends to time out and to cause further elections.
 func (p *placer) postponesBalancing(ctx context.Context, to string) bool {
 	env := p.replica.env
-	if env.isSaturated == nil || !env.isSaturated() {
+	if !env.cfg.cpuLoad().IsSaturated {
 		return false
 	}
 	c := env.cluster()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/platform"
 	"stockade/internal/testutil/simtime"
 )
 
@@ -13,7 +14,11 @@ func TestOverloadPostponesBalancing(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		var isSaturated, hasSpareCPU atomic.Bool
 		c := newTestCluster(t, 3, 3, nil)
-		c.configureNode = func(cfg *Config) { cfg.IsSaturated, cfg.HasSpareCPU = isSaturated.Load, hasSpareCPU.Load }
+		c.configureNode = func(cfg *Config) {
+			cfg.MeasureCPU = func() platform.CPULoad {
+				return platform.CPULoad{IsSaturated: isSaturated.Load(), HasSpare: hasSpareCPU.Load()}
+			}
+		}
 		c.startAll()
 		defer c.stopAll()
 		c.waitForPlacement()

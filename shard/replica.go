@@ -63,7 +63,6 @@ type replicaEnv struct {
 	memory         *memoryPressure
 	reachability   *reachability
 	links          *linkMonitor
-	isSaturated    func() bool // See Config.IsSaturated.
 	disks          *diskMonitor
 	eventStore     *eventstore.Store
 	historyPacer   historyPacer

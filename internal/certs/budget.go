@@ -10,13 +10,9 @@ const (
 	// guaranteedCPUShare is the share of the process's cores that the handshakes of one port get under any load. More
 	// connections do not help a saturated process, but probes, operators and new applications must still get in.
 	guaranteedCPUShare = 0.2
-	// saturatedCPUShare is the usage of the whole process up to which handshakes may exceed their guaranteed share.
-	saturatedCPUShare = 0.9
-	// budgetPeriod is the time over which both shares are averaged. It is the default period of a CPU quota, in which a
+	// budgetPeriod is the time over which the shares are averaged. It is the default period of a CPU quota, in which a
 	// saturated process first runs at full speed, and then not at all.
 	budgetPeriod = 100 * time.Millisecond
-	// coresRefreshInterval is how long the number of cores is cached, because Linux reports it in several files.
-	coresRefreshInterval = time.Second
 )
 
 // cpuSource measures the CPU time that a process has and uses. Tests replace it.
@@ -26,7 +22,11 @@ type cpuSource struct {
 	threadTime  func() time.Duration
 }
 
-var systemCPU = cpuSource{cores: platform.ObtainableCores, processTime: platform.CPUTime, threadTime: platform.ThreadCPUTime}
+var systemCPU = cpuSource{
+	cores:       func() float64 { return platform.MeasureCPU().Cores },
+	processTime: platform.CPUTime,
+	threadTime:  platform.ThreadCPUTime,
+}
 
 // cpuBudget holds the CPU time that the handshakes of one port may use, in two token buckets. A handshake may start
 // while either balance is positive. A cpuBudget is not safe for concurrent use.
@@ -34,12 +34,11 @@ type cpuBudget struct {
 	source cpuSource
 
 	guaranteed time.Duration // Only handshakes draw on this balance.
-	spare      time.Duration // All work of the process draws on this balance.
+	spare      time.Duration // All work of the process draws on this balance, which ends at saturation.
 
 	refilledAt  time.Time
 	processTime time.Duration // The CPU time that the process had used at refilledAt.
 	cores       float64
-	coresReadAt time.Time
 }
 
 func newCPUBudget(source cpuSource) cpuBudget {
@@ -49,9 +48,7 @@ func newCPUBudget(source cpuSource) cpuBudget {
 // refill brings both balances up to date.
 func (b *cpuBudget) refill() {
 	now, processTime := time.Now(), b.source.processTime()
-	if now.Sub(b.coresReadAt) >= coresRefreshInterval {
-		b.cores, b.coresReadAt = b.source.cores(), now
-	}
+	b.cores = b.source.cores()
 	elapsed, used := now.Sub(b.refilledAt), processTime-b.processTime
 	b.refilledAt, b.processTime = now, processTime
 
@@ -60,7 +57,7 @@ func (b *cpuBudget) refill() {
 
 	// The debt is limited too, so that handshakes are fast again soon after a long overload.
 	spareLimit := b.shareOf(budgetPeriod, 1)
-	b.spare += b.shareOf(elapsed, saturatedCPUShare) - used
+	b.spare += b.shareOf(elapsed, platform.SaturatedCPUShare) - used
 	b.spare = max(-spareLimit, min(b.spare, spareLimit))
 }
 

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
-	"sync"
 	"time"
 )
 
@@ -16,45 +14,37 @@ const (
 	minContendedCores = 0.1
 )
 
-var processContention = contentionMeter{root: os.DirFS("/")}
-
-// ObtainableCores is like Cores, but excludes the CPU time that other processes take from this one. That happens on a
-// shared machine, for example in a container with a CPU request but no limit. The result describes the time between
-// the last two samples, which are at least minContentionInterval apart. Only Linux reports contention.
-func ObtainableCores() float64 {
-	return min(Cores(), processContention.estimateCores(time.Now()))
+// contention compares the time for which the threads of the process have run with the time for which they have waited
+// for a core.
+type contention struct {
+	sampledAt    time.Duration
+	ran, waited  time.Duration // The totals at sampledAt.
+	starvedCores float64       // The cores that the process obtained before sampledAt, or 0 if it was not starved.
 }
 
-// contentionMeter compares the time for which the threads of the process have run with the time for which they have
-// waited for a core. It is safe for concurrent use.
-type contentionMeter struct {
-	root fs.FS
-
-	mu          sync.Mutex
-	sampledAt   time.Time
-	ran, waited time.Duration // The totals at sampledAt.
-	cores       float64       // The estimate at sampledAt.
+// obtainableCores returns the cores that a starved process has obtained. It returns infinity if the process is not starved.
+func (c *contention) obtainableCores(now time.Duration, threadTimes func() (ran, waited time.Duration)) float64 {
+	if elapsed := now - c.sampledAt; elapsed >= minContentionInterval {
+		totalRan, totalWaited := threadTimes()
+		c.starvedCores = starvedCores(elapsed, totalRan-c.ran, totalWaited-c.waited)
+		c.sampledAt = now
+		c.ran, c.waited = totalRan, totalWaited
+	}
+	if c.starvedCores == 0 {
+		return math.Inf(1)
+	}
+	return c.starvedCores
 }
 
-// estimateCores returns the cores that a starved process has obtained. It returns infinity if the process is not starved.
-func (m *contentionMeter) estimateCores(now time.Time) float64 {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	elapsed := now.Sub(m.sampledAt)
-	if elapsed.Abs() < minContentionInterval {
-		return m.cores
+// starvedCores returns the cores that a process has obtained in an interval, or 0 if it was not starved. A starved
+// process obtains less than busyCPUShare of the time that it asks for, so its usage alone would not show it as busy.
+func starvedCores(elapsed, ran, waited time.Duration) float64 {
+	// The totals fall if a thread has ended, which makes the sample useless. The threads of an idle process can also
+	// wait longer than they run, but only for a small part of the time.
+	if ran <= 0 || waited <= elapsed/2 || ran.Seconds() >= busyCPUShare*(ran+waited).Seconds() {
+		return 0
 	}
-	totalRan, totalWaited := readThreadTimes(m.root)
-	ran, waited := totalRan-m.ran, totalWaited-m.waited
-	m.cores = math.Inf(1)
-	// The threads of an idle process can also wait longer than they run, but only for a small part of the time.
-	// The totals fall if a thread has ended, which makes the sample useless.
-	if isStarved := elapsed > 0 && ran > 0 && waited > ran && waited > elapsed/2; isStarved {
-		m.cores = max(ran.Seconds()/elapsed.Seconds(), minContendedCores)
-	}
-	m.sampledAt = now
-	m.ran, m.waited = totalRan, totalWaited
-	return m.cores
+	return max(ran.Seconds()/elapsed.Seconds(), minContendedCores)
 }
 
 // readThreadTimes returns how long the threads of the process have run, and how long they have waited for a core. It

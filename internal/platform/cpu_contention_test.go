@@ -21,16 +21,15 @@ func TestContentionLowersTheCores(t *testing.T) {
 		"the system reports no such figure": {"", unlimited},
 	} {
 		root := fstest.MapFS{}
-		m := contentionMeter{root: root}
-		start := time.Now()
-		m.estimateCores(start)
+		threadTimes := func() (ran, waited time.Duration) { return readThreadTimes(root) }
 		root["proc/self/task/1/schedstat"] = &fstest.MapFile{Data: []byte(test.statistics)}
 		root["proc/self/task/2/schedstat"] = &fstest.MapFile{Data: []byte(test.statistics)}
-		if got := m.estimateCores(start.Add(time.Second)); got != test.want {
-			t.Errorf("%s: estimateCores returned %v, want %v", name, got, test.want)
+		var c contention
+		if got := c.obtainableCores(time.Second, threadTimes); got != test.want {
+			t.Errorf("%s: obtainableCores returned %v, want %v", name, got, test.want)
 		}
-		if got := m.estimateCores(start.Add(2 * time.Second)); got != unlimited {
-			t.Errorf("%s: estimateCores returned %v after a second without waits, want no limit", name, got)
+		if got := c.obtainableCores(2*time.Second, threadTimes); got != unlimited {
+			t.Errorf("%s: obtainableCores returned %v after a second without waits, want no limit", name, got)
 		}
 	}
 }

@@ -4,16 +4,10 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"os"
 	"path"
-	"runtime"
 	"slices"
 	"strings"
 )
-
-// Cores returns the number of cores that the process may use, which can be a fraction. It reads the CPU quota each
-// time, because a container can be resized while it runs.
-func Cores() float64 { return min(float64(runtime.GOMAXPROCS(0)), cpuQuota(os.DirFS("/"))) }
 
 // cpuQuota returns the number of cores to which Linux control groups limit the process, or infinity if it finds no
 // limit. GOMAXPROCS is no substitute, because Go rounds the quota up to at least two cores.

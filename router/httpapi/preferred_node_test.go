@@ -17,19 +17,10 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// nodeWithLoad is a node that reports whether it has spare CPU time, and can delay proposals.
+// nodeWithLoad is a node that reports whether it has spare CPU time.
 type nodeWithLoad struct {
 	shardrpc.Node
-	isBusy     atomic.Bool
-	hasBacklog atomic.Bool
-}
-
-func (n *nodeWithLoad) Propose(p *shardrpc.Proposal) {
-	if n.hasBacklog.Load() {
-		time.AfterFunc(11*time.Millisecond, func() { n.Node.Propose(p) })
-		return
-	}
-	n.Node.Propose(p)
+	isBusy atomic.Bool
 }
 
 func (n *nodeWithLoad) Status(ctx context.Context) (shardrpc.Status, error) {
@@ -72,11 +63,6 @@ func TestPreferredNodeHeader(t *testing.T) {
 		directory.SetActiveShards(1)
 		expect("one active shard", "seller", "http-n1")
 		expect("rate limit", "boss", "")
-
-		leader.hasBacklog.Store(true)
-		expect("burst that the leader has not reported yet", "seller", "")
-		leader.hasBacklog.Store(false)
-		expect("after a short burst", "seller", "http-n1")
 
 		leader.isBusy.Store(true)
 		expect("busy leader", "seller", "")

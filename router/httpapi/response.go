@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"net/http"
 	"strconv"
-	"time"
 
 	"stockade/router"
 	"stockade/router/api"
@@ -32,7 +31,6 @@ type response struct {
 	// preferredNodeSource is set if the response may name a preferred node. It is queried when the response is written,
 	// because the leader can fail during the request.
 	preferredNodeSource *router.Router
-	receivedAt          time.Time // receivedAt is set together with preferredNodeSource.
 }
 
 var newline = []byte("\n")
@@ -139,7 +137,7 @@ func (r *response) setCommonHeaders() {
 	if r.preferredNodeSource == nil {
 		return
 	}
-	if address := r.preferredNodeSource.PreferredNode(time.Since(r.receivedAt)); address != "" {
+	if address := r.preferredNodeSource.PreferredNode(); address != "" {
 		r.setHeader(api.HeaderPreferredNode, address)
 	}
 }

@@ -156,7 +156,7 @@ func (c *call) dispatch() error {
 		return err
 	}
 	if c.mayPreferNode() {
-		c.preferredNodeSource, c.receivedAt = c.Router, c.record.startedAt
+		c.preferredNodeSource = c.Router
 	}
 	if c.isRestrictedToPrefix() {
 		c.ctx = router.WithComponentAccessCheck(c.ctx, c.authorizeSKU)

@@ -22,7 +22,7 @@ func TestNodeNamesPreferredNode(t *testing.T) {
 	dev := proctest.StartDev(t, "--nodes", "1", "--in-use", "1")
 	// If its start has made the node busy, the node needs half a minute of low load.
 	await.Eventually(t, "the node prefers itself", time.Minute+clitest.Timeout, func() error {
-		// A slow response names no node. This request is invalid, so it does not wait for the disk.
+		// The request is invalid, so that the polls reserve nothing.
 		request := api.ReserveRequest{SKU: "demo", Quantity: -1}
 		response := apitest.MustCall(t, http.StatusBadRequest, http.MethodPost, dev.HTTP, "/v1/reservations", "", &request)
 		if got := response.Header.Get(api.HeaderPreferredNode); got != dev.HTTP {
