@@ -84,6 +84,30 @@ func TestWorkerRetries(t *testing.T) {
 	}
 }
 
+// TestWaitsLeaveWorkersFree checks that waits for units cannot occupy all workers.
+func TestWaitsLeaveWorkersFree(t *testing.T) {
+	node := httptest.NewServer(http.NotFoundHandler())
+	defer node.Close()
+	cfg := DefaultConfig()
+	cfg.Nodes = []string{node.Listener.Addr().String()}
+	cfg.Connections = 3
+	cfg.Timeout = time.Minute
+	pool := newWorkerPool(&cfg)
+	defer pool.close()
+
+	sendWait := pool.tryAcquire(opWait)
+	if pool.tryAcquire(opWait) != nil {
+		t.Error("a second wait got one of three workers, want none")
+	}
+	if pool.tryAcquire(opReserve) == nil {
+		t.Error("a reservation got no worker during a wait, want one")
+	}
+	sendWait(call{op: opWait, sku: "x", buyer: "ann"})
+	if pool.tryAcquire(opWait) == nil {
+		t.Error("a wait got no worker after the first wait had ended, want one")
+	}
+}
+
 // TestHandshakeTimesOut checks that a server that never responds to a handshake cannot block a worker.
 func TestHandshakeTimesOut(t *testing.T) {
 	if testing.Short() {

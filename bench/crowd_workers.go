@@ -12,6 +12,9 @@ const (
 	workerAttempts = 3
 	maxRetryJitter = 100 * time.Millisecond
 	maxRetryAfter  = 5 * time.Second
+	// workersPerWait limits the waits for units to a third of the workers. Otherwise, waits would occupy nearly all
+	// workers at a high rate, and the run would measure the pool instead of the cluster.
+	workersPerWait = 3
 )
 
 // workerPool is an application whose workers make one call at a time, like the processes of PHP-FPM. Each worker opens
@@ -19,13 +22,14 @@ const (
 type workerPool struct {
 	attemptTimeout time.Duration
 
-	mu      sync.Mutex
-	idle    []*conn      // The worker that was used last is used next, so the others stay cold until the peak.
-	waiters []chan *conn // The callers of acquire, in order of arrival.
+	mu           sync.Mutex
+	idle         []*conn      // The worker that was used last is used next, so the others stay cold until the peak.
+	waiters      []chan *conn // The callers of acquire, in order of arrival.
+	allowedWaits int          // How many more workers may wait for units.
 }
 
 func newWorkerPool(cfg *Config) *workerPool {
-	p := &workerPool{attemptTimeout: cfg.Timeout}
+	p := &workerPool{attemptTimeout: cfg.Timeout, allowedWaits: max(1, cfg.Connections/workersPerWait)}
 	for i := range cfg.Connections {
 		p.idle = append(p.idle, newConn(cfg, i))
 	}
@@ -48,10 +52,27 @@ func (p *workerPool) close() {
 	}
 }
 
-func (p *workerPool) tryAcquire(operation) sendFunc {
+func (p *workerPool) tryAcquire(op operation) sendFunc {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.takeIdleLocked()
+	if op != opWait {
+		return p.takeIdleLocked()
+	}
+	if p.allowedWaits == 0 || len(p.idle) == 0 {
+		return nil
+	}
+	p.allowedWaits--
+	send := p.takeIdleLocked()
+	return func(k call) callResult {
+		defer p.endWait()
+		return send(k)
+	}
+}
+
+func (p *workerPool) endWait() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.allowedWaits++
 }
 
 func (p *workerPool) acquire() sendFunc {
