@@ -39,7 +39,7 @@ type callGroup struct {
 	P95     float64 `json:"p95_ms"`
 }
 
-// dropResult contains the figures of one case of the overload benchmark.
+// dropResult contains the figures of one run of the overload benchmark.
 type dropResult struct {
 	crowdResult
 	capacity float64
@@ -48,7 +48,20 @@ type dropResult struct {
 	overloadedResponses, failedHandshakes float64
 	exitedProcesses, failedProbes         int
 	slowestProbe                          time.Duration
-	stopSales, resumeSales                string
+	stopSales, resumeSales                commandResult
+}
+
+// commandResult describes a command that ran during the peak.
+type commandResult struct {
+	took   time.Duration
+	failed bool
+}
+
+func (c commandResult) String() string {
+	if c.failed {
+		return fmt.Sprintf("failed after %.1f s", c.took.Seconds())
+	}
+	return fmt.Sprintf("%.1f s", c.took.Seconds())
 }
 
 func (r *dropResult) print() {
@@ -90,12 +103,18 @@ func (r *dropResult) printSummary() {
 }
 
 func (r *dropResult) describeSuccess(operation string) string {
+	g := r.group(operation)
+	return fmt.Sprintf("%d of %d, p95 %.2f s", g.Useful, g.Calls, g.P95/1000)
+}
+
+// group returns the calls of an operation. The group is empty if the run has no such operation.
+func (r *dropResult) group(operation string) callGroup {
 	for _, g := range r.Crowd.Groups {
 		if g.Operation == operation {
-			return fmt.Sprintf("%d of %d, p95 %.2f s", g.Useful, g.Calls, g.P95/1000)
+			return g
 		}
 	}
-	return "none"
+	return callGroup{}
 }
 
 func (r *dropResult) printGroups() {

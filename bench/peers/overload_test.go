@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"sync"
 	"syscall"
 	"time"
@@ -33,43 +34,83 @@ const (
 	leaderKilled  dropSetup = "failover"
 )
 
+// dropCrowd is the application through which a crowd reaches the cluster. Its value is the name of a subtest.
+type dropCrowd string
+
+const (
+	goClients      dropCrowd = "client" // The command's eight clients stand for about 100 application processes.
+	scaledWorkers  dropCrowd = "workers"
+	extremeWorkers dropCrowd = "extreme"
+)
+
+// The benchmark stands for a shop with shopWorkers workers, whose nodes have shopNodeCores cores each. A handshake
+// costs a small node as much CPU time as a large one, so the workers must shrink with the nodes.
+const (
+	shopWorkers   = 3000
+	shopNodeCores = 2
+	// extremeShopWorkers is far more than a shop should connect to three nodes without a load balancer.
+	extremeShopWorkers = 40_000
+)
+
+// workers returns the size of a crowd of workers, in proportion to the CPU time of a node.
+func (c dropCrowd) workers() int {
+	inShop := shopWorkers
+	if c == extremeWorkers {
+		inShop = extremeShopWorkers
+	}
+	return inShop * int(overloadQuota.Microseconds()) / int(shopNodeCores*cpuPeriod.Microseconds())
+}
+
+// flags returns the flags of stockade bench crowd that select the application.
+func (c dropCrowd) flags() []string {
+	if c == goClients {
+		return []string{"--client"}
+	}
+	return []string{"--connections", strconv.Itoa(c.workers())}
+}
+
 // dropCase is one case of the overload benchmark.
 type dropCase struct {
-	setup       dropSetup
-	application string // "client" or "workers"
-	loadFactor  float64
+	setup      dropSetup
+	crowd      dropCrowd
+	loadFactor float64
 }
 
 func (d dropCase) String() string {
-	return fmt.Sprintf("%s/%s/%vx", d.setup, d.application, d.loadFactor)
+	return fmt.Sprintf("%s/%s/%vx", d.setup, d.crowd, d.loadFactor)
 }
 
-// measureOverload runs stockade bench crowd above the capacity of a cluster, and prints each case when it ends.
+// dropCases has only one load for workers. All workers are busy at that load, so a higher one would not reach the cluster.
+var dropCases = []dropCase{
+	{directToNodes, goClients, 3},
+	{directToNodes, goClients, 10},
+	{behindHAProxy, goClients, 3},
+	{behindRouter, scaledWorkers, 3},
+	{leaderKilled, scaledWorkers, 3},
+	{behindRouter, extremeWorkers, 3},
+}
+
+// measureOverload runs stockade bench crowd above the capacity of a cluster. It prints each run when it ends, and then
+// a table of all rounds. Each round runs every case, so that a slow phase of the machine affects all cases alike.
 func (b *benchmark) measureOverload() {
 	// Catch signals, so that the control groups are always removed.
 	ctx, stop := signal.NotifyContext(b.Context(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
-	for _, d := range allDropCases() {
-		b.subtest(d.String(), func(b *benchmark) {
-			for range overloadRounds {
+	results := make(dropTable)
+	defer results.print(b.builds)
+	for round := range overloadRounds {
+		for _, d := range dropCases {
+			b.subtest(d.String(), func(b *benchmark) {
 				for _, binary := range b.builds {
 					result := b.measureDrop(ctx, binary, d)
-					fmt.Printf("\n%s%v, peak of %v\n\n", binary.label, d, peakDuration)
+					fmt.Printf("\n%s%v, peak of %v, round %d of %d\n\n", binary.label, d, peakDuration, round+1, overloadRounds)
 					result.print()
+					results.add(binary, d, result)
 				}
-			}
-		})
-		b.must(ctx.Err())
-	}
-}
-
-func allDropCases() (cases []dropCase) {
-	for _, setup := range []dropSetup{directToNodes, behindHAProxy, behindRouter, leaderKilled} {
-		for _, application := range []string{"client", "workers"} {
-			cases = append(cases, dropCase{setup, application, 3}, dropCase{setup, application, 10})
+			})
+			b.must(ctx.Err())
 		}
 	}
-	return cases
 }
 
 // measureDrop starts a cluster, measures its capacity, and then runs one case on it.
@@ -120,10 +161,7 @@ func (c *dropCluster) runDrop(ctx context.Context, d dropCase, r *dropResult) {
 		}
 	})
 	flags := []string{"--rate", fmt.Sprint(d.loadFactor * r.capacity), "--duration", peakDuration.String(), "--warmup", "3s"}
-	if d.application == "client" {
-		flags = append(flags, "--client")
-	}
-	r.crowdResult = c.runCrowd(ctx, flags...)
+	r.crowdResult = c.runCrowd(ctx, append(flags, d.crowd.flags()...)...)
 }
 
 // intervene kills the leader if the case requires it, and stops and resumes sales near the end of the peak.
@@ -147,14 +185,12 @@ func (c *dropCluster) intervene(ctx context.Context, d dropCase, r *dropResult) 
 	return nil
 }
 
-// timeCommand runs a command, and describes its duration and any failure.
-func (c *dropCluster) timeCommand(ctx context.Context, args ...string) string {
+// timeCommand runs a command, and logs any failure.
+func (c *dropCluster) timeCommand(ctx context.Context, args ...string) commandResult {
 	began := time.Now()
 	_, err := c.command(ctx, args...)
-	took := fmt.Sprintf("%.2f s", time.Since(began).Seconds())
 	if err != nil {
 		c.Log(err)
-		return "failed after " + took
 	}
-	return took
+	return commandResult{took: time.Since(began), failed: err != nil}
 }

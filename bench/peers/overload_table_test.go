@@ -1,0 +1,129 @@
+package peers
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// dropTable collects the runs of the overload benchmark for the table in docs/evaluating/performance.md.
+type dropTable map[dropRow]dropRounds
+
+type dropRow struct {
+	build
+	dropCase
+}
+
+// dropRounds contains the result of one case in each round.
+type dropRounds []*dropResult
+
+var dropHeadings = []string{
+	"Setup", "Crowd", "Load", "Useful responses ÷ capacity", "In the first 5 s", "Reservations decided",
+	"Shoppers' confirmations, p95", "Winners' confirmations, p95", "Elections", "`stop-sales`", "Recovery",
+}
+
+var setupLabels = map[dropSetup]string{
+	directToNodes: "Direct",
+	behindHAProxy: "HAProxy",
+	behindRouter:  "One router",
+	leaderKilled:  "Leader killed",
+}
+
+func (c dropCrowd) label() string {
+	if c == goClients {
+		return "Go clients"
+	}
+	return fmt.Sprintf("%d workers", c.workers())
+}
+
+func (t dropTable) add(binary build, d dropCase, r *dropResult) {
+	row := dropRow{binary, d}
+	t[row] = append(t[row], r)
+}
+
+// print prints a Markdown table with the cases that have run.
+func (t dropTable) print(builds []build) {
+	fmt.Printf("\n| %s |\n%s|\n", strings.Join(dropHeadings, " | "), strings.Repeat("|---", len(dropHeadings)))
+	for _, d := range dropCases {
+		for _, binary := range builds {
+			row := dropRow{binary, d}
+			if runs := t[row]; len(runs) > 0 {
+				fmt.Printf("| %s |\n", strings.Join(runs.cells(row), " | "))
+			}
+		}
+	}
+	fmt.Print("\n† The load generator did not keep up in at least one round.\n\n")
+}
+
+// cells returns a cell for each of dropHeadings. The ratios are medians, and the percentages count the calls of all
+// rounds. The other figures are those of the worst round.
+func (runs dropRounds) cells(row dropRow) []string {
+	load := fmt.Sprintf("%v×", row.loadFactor)
+	if slices.ContainsFunc(runs, func(r *dropResult) bool { return r.Driver.Limit != "" }) {
+		load += " †"
+	}
+	return []string{
+		row.label + setupLabels[row.setup],
+		row.crowd.label(),
+		load,
+		formatRatios(runs.column(func(r *dropResult) float64 { return r.Crowd.UsefulRate / r.capacity })),
+		formatRatios(runs.column(func(r *dropResult) float64 { return r.Crowd.OpeningUsefulRate / r.capacity })),
+		runs.usefulShare("reserve"),
+		runs.describeConfirmations("shopper_confirm"),
+		runs.describeConfirmations("confirm"),
+		fmt.Sprintf("%.0f", slices.Max(runs.column(func(r *dropResult) float64 { return r.activeShardElections }))),
+		runs.worstStopSales().String(),
+		runs.worstRecovery(),
+	}
+}
+
+func (runs dropRounds) column(figure func(*dropResult) float64) (values samples) {
+	for _, r := range runs {
+		values = append(values, figure(r))
+	}
+	return values
+}
+
+// usefulShare describes how many calls of an operation got a useful response. It rounds down, so that no failure is hidden.
+func (runs dropRounds) usefulShare(operation string) string {
+	var useful, calls int
+	for _, r := range runs {
+		g := r.group(operation)
+		useful += g.Useful
+		calls += g.Calls
+	}
+	switch {
+	case calls == 0:
+		return "No calls"
+	case useful == calls:
+		return "All"
+	}
+	perMille := 1000 * useful / calls
+	return fmt.Sprintf("%.1f%%", float64(perMille)/10)
+}
+
+func (runs dropRounds) describeConfirmations(operation string) string {
+	p95 := runs.column(func(r *dropResult) float64 { return r.group(operation).P95 / 1000 })
+	return fmt.Sprintf("%s, %.1f s", runs.usefulShare(operation), slices.Max(p95))
+}
+
+func (runs dropRounds) worstStopSales() (worst commandResult) {
+	for _, r := range runs {
+		if r.stopSales.failed {
+			return r.stopSales
+		}
+		worst.took = max(worst.took, r.stopSales.took)
+	}
+	return worst
+}
+
+func (runs dropRounds) worstRecovery() string {
+	var worst float64
+	for _, r := range runs {
+		if r.Crowd.RecoverySeconds == nil {
+			return "Not within the run"
+		}
+		worst = max(worst, *r.Crowd.RecoverySeconds)
+	}
+	return fmt.Sprintf("%.0f s", worst)
+}
