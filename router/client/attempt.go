@@ -43,6 +43,7 @@ type request struct {
 	ifMatch        int64         // The revision that the reservation must have, or 0 for any.
 	createOnly     bool          // The request must fail if the resource exists.
 	pool           pool
+	onConnection   func() // It runs when the default HTTP client has a connection for the request, and may be nil.
 }
 
 // newPost returns a POST request whose body is document as JSON. If document is nil, the request has no body.
@@ -77,43 +78,35 @@ type rawResponse struct {
 	nodeIsStarting   bool // The node rejects all requests, because it is still loading its data.
 }
 
-// send sends one attempt to a node, and returns the result and the response body. It records whether the node
-// is usable. A cancellation by the caller does not count as a failure of the node. If there is no response after
+// send sends one request to a node, and returns the result and the response body. If there is no response after
 // probeDelay, send checks whether the node is responsive.
 func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.Duration) (attemptResult, []byte) {
+	startedAt := time.Now()
 	attempt, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
 	stopWatchingClose := context.AfterFunc(c.lifetime, func() { abandon(ErrClosed) })
 	stopMonitor := c.monitorResponsiveness(attempt, n, probeDelay, abandon)
-	startedAt := time.Now()
 	if r.pool != poolWaits {
-		c.nodes.recordRequestStart(n, startedAt)
-		defer c.nodes.recordRequestEnd(n)
+		c.nodes.addRequestsInFlight(n, 1)
+		defer c.nodes.addRequestsInFlight(n, -1)
 	}
 	response := c.roundTrip(attempt, n, r)
 	stopMonitor()
 	stopWatchingClose()
 	switch {
 	case response.nodeIsStarting:
-		c.nodes.recordFailure(n, time.Now())
 	case response.status != 0:
-		c.nodes.recordSuccess(n)
+		c.nodes.recordResponse(n)
 		if r.method == http.MethodPost {
 			c.nodes.setPreferred(response.preferredNode)
 		}
 	case c.lifetime.Err() != nil:
 		response.err = fmt.Errorf("%w: %w", ErrClosed, context.Canceled)
-	case errors.Is(response.err, errNoConnection) && c.nodes.lastResponseTime(n).After(startedAt): // The node is only busy.
-	case ctx.Err() == nil:
-		c.nodes.recordFailure(n, time.Now())
-		c.triggerDiscovery()
-	case !errors.Is(response.err, ctx.Err()): // If the context has a cause, net/http reports only the cause.
+	case ctx.Err() != nil && !errors.Is(response.err, ctx.Err()): // If the context has a cause, net/http reports only the cause.
 		response.err = fmt.Errorf("%w: %w", ctx.Err(), response.err)
 	}
 	result := response.classify(n)
-	if ctx.Err() == nil {
-		n.isMisconfigured.Store(result.outcome == outcomeUnsendable)
-	}
+	result.startedAt = startedAt
 	c.batchLimits.recordRateLimit(response.rateLimitPolicy, &result)
 	return result, response.body
 }
@@ -137,7 +130,7 @@ func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source 
 	defer cancel()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	dial := connectionTrace{source: source}
+	dial := connectionTrace{node: n, source: source}
 	req, err := http.NewRequestWithContext(dial.attach(ctx), r.method, n.baseURL+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return rawResponse{err: fmt.Errorf("create request: %w", err), certainlyNotSent: true}
@@ -166,6 +159,9 @@ func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source 
 		defer giveUp.Stop()
 		dial.onFirstConnection = func() {
 			giveUp.Stop()
+			if r.onConnection != nil {
+				r.onConnection()
+			}
 			// The node must not execute the request after its caller has given up.
 			timeoutHeader[0] = formatTimeout(r.timeout - time.Since(startedAt))
 		}
@@ -207,12 +203,16 @@ func readBody(res *http.Response) ([]byte, error) {
 // isMisconfigured reports whether the node's address is malformed, the client does not trust the node's certificate, or
 // the node does not use TLS. Such an error persists until the configuration of the client or the node changes.
 func isMisconfigured(err error) bool {
+	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
+	return isMalformedAddress(err) || untrusted || errors.Is(err, http.ErrSchemeMismatch)
+}
+
+func isMalformedAddress(err error) bool {
 	if urlErr, ok := errors.AsType[*url.Error](err); ok && urlErr.Op == "parse" {
 		return true
 	}
 	_, malformed := errors.AsType[*net.AddrError](err)
-	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
-	return malformed || untrusted || errors.Is(err, http.ErrSchemeMismatch)
+	return malformed
 }
 
 // maxRetryAfterSeconds caps the delay that the client accepts from a Retry-After header.
@@ -225,6 +225,7 @@ type attemptResult struct {
 	retryAfter time.Duration // It is 0 if the response has no Retry-After header.
 	err        error
 	node       *node
+	startedAt  time.Time // When the attempt left the client's queue.
 	requestID  string
 	// The response came from a proxy, which may have forwarded the request whatever its status says.
 	fromProxy bool
@@ -233,6 +234,11 @@ type attemptResult struct {
 	wasResent bool
 	// The node is still loading its data, so its Retry-After header does not apply to other nodes.
 	nodeIsStarting bool
+}
+
+// isShed reports whether a node has rejected the attempt only because of its load or the token's rate limit.
+func (result *attemptResult) isShed() bool {
+	return result.problem != nil && (result.problem.Code == "overloaded" || result.problem.Status == http.StatusTooManyRequests)
 }
 
 // leavesCallOutcomeUnknown reports whether the outcome of a call is unknown after this attempt, given whether it was
@@ -290,14 +296,18 @@ func (response *rawResponse) classify(n *node) attemptResult {
 		return result
 	}
 	result.outcome = outcomeOfErrorStatus(response.status)
-	var p api.Problem
-	if err := json.Unmarshal(response.body, &p); err != nil || p.Code == "" || p.Status != response.status {
-		// The response came from an intermediary such as a proxy, so only its status is meaningful.
-		p = api.Problem{Status: response.status, Code: "http-" + strconv.Itoa(response.status), Detail: fmt.Sprintf("%.200q", response.body)}
-		result.fromProxy = true
-	}
-	result.problem = &p
+	result.problem, result.fromProxy = decodeProblem(response.status, response.body)
 	return result
+}
+
+// decodeProblem returns the problem in an error response. If the response came from an intermediary such as a proxy, only
+// its status is meaningful.
+func decodeProblem(status int, body []byte) (p *api.Problem, fromProxy bool) {
+	p = new(api.Problem)
+	if err := json.Unmarshal(body, p); err != nil || p.Code == "" || p.Status != status {
+		return &api.Problem{Status: status, Code: "http-" + strconv.Itoa(status), Detail: fmt.Sprintf("%.200q", body)}, true
+	}
+	return p, false
 }
 
 // outcomeOfErrorStatus returns the outcome of an attempt that got a status other than 2xx.

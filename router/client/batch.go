@@ -65,7 +65,7 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 		if a.call.deadline.Before(deadline) {
 			deadline = a.call.deadline
 		}
-		delay = min(delay, a.call.probeDelay())
+		delay = min(delay, a.call.probeDelay)
 	}
 	r := &request{method: http.MethodPost, path: route.path, body: route.encode(batch), timeout: c.batchTimeout(deadline)}
 	r.pool = batch[0].call.pool()
@@ -74,7 +74,7 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 		c.batchLimits.recordRejection(result.problem.Status, time.Now())
 	}
 	setResults(batch, result, body)
-	s.release(route == reserveBatchRoute && isMostlyShed(batch)) // Confirmations are never held back.
+	s.release()
 	for _, a := range batch {
 		close(a.done)
 	}
@@ -132,7 +132,7 @@ func (a *queuedAttempt) setItemResult(r *api.BatchResult, isResponseShortened bo
 	case r.Status/100 != 2 && r.Problem != nil:
 		a.result.outcome = outcomeOfErrorStatus(r.Status)
 		a.result.problem = r.Problem
-		if a.result.isShed() {
+		if r.Problem.Code == "overloaded" {
 			a.result.retryAfter = shedItemRetryAfter
 		}
 		// The error for an invalid item refers to the body of the batch. A shortened error has no marker.

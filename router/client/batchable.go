@@ -34,7 +34,7 @@ func (k *call) writeBatchable(l *lane, write batchable) (*api.Reservation, error
 	err := k.runWithRetries(func(k *call) (result attemptResult) {
 		var s *slot
 		if item != nil && k.client.maxBatchSize() > 0 {
-			a := l.admit(k, item)
+			a := l.admit(k.ctx, k, item)
 			if a.slot == nil && !a.needsOwnRequest {
 				reservation = a.reservation
 				return a.result
@@ -58,7 +58,7 @@ func (k *call) writeBatchable(l *lane, write batchable) (*api.Reservation, error
 // sendOwnRequest makes one attempt of a write without a batch. It releases the slot s, which can be nil.
 func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, reservation *api.Reservation) {
 	if s != nil {
-		defer s.release(false) // The rejection of one call can be due to its SKU or its deadline.
+		defer s.release()
 	}
 	r, err := write.ownRequest()
 	if err != nil {
@@ -69,7 +69,7 @@ func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, r
 		result, body = k.sendUnbatched(r)
 	} else {
 		isLarge := k.hasLargeResponse || write.lineCount() > maxBatchedLines || len(r.body) > maxBatchedBytes
-		result, body = k.sendWithinLimit(r, isLarge)
+		result, body = k.sendInLane(r, isLarge)
 	}
 	if result.outcome == outcomeSucceeded {
 		reservation = decodeResponse[api.Reservation](&result, body)

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -70,4 +71,16 @@ func backoff(attempts int) time.Duration {
 // jitterRetryAfter returns a random delay between 1 and 1.5 times the server's Retry-After value.
 func jitterRetryAfter(retryAfter time.Duration) time.Duration {
 	return retryAfter + rand.N(retryAfter/2+1)
+}
+
+// sleep waits for d. It returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
 }

@@ -7,21 +7,31 @@ import (
 	"time"
 )
 
+// requestClass is the class that openapi.json declares for an operation, which decides how urgent its requests are.
+type requestClass uint8
+
+const (
+	classAction requestClass = iota // A write that asks for no new reservation, such as a confirmation.
+	classDemand                     // A new reservation or waitlist entry.
+	classRead                       // A call that changes nothing, so that its outcome is never unknown.
+)
+
 // call holds the retry state of one call of a client method. Only one goroutine uses it.
 type call struct {
 	client         *Client
 	op             string
+	class          requestClass
 	idempotencyKey string
 	startedAt      time.Time
 	deadline       time.Time
 	ctx            context.Context
 	cancel         context.CancelFunc
+	probeDelay     time.Duration // How long an attempt waits for a response before it checks the node.
 	waitForUnits   time.Duration // How long the server may wait for units in each attempt.
 
-	isRead        bool // The call changes nothing, so its outcome is never unknown.
-	isReservation bool // The call creates a reservation.
 	// The call is a PATCH, which has no idempotency key, so a rejection says nothing about earlier attempts.
 	isPatch            bool
+	standsForMany      bool // The call sends a read for several other calls.
 	attempts           int
 	mayHaveTakenEffect bool // An earlier attempt may have taken effect.
 	hasLargeResponse   bool // The reservation is too large for the response to a batch.
@@ -29,16 +39,20 @@ type call struct {
 }
 
 // newCall starts a call. The caller must call its cancel function.
-func (c *Client) newCall(ctx context.Context, op, key string) *call {
-	k := &call{client: c, op: op, idempotencyKey: key, startedAt: time.Now()}
+func (c *Client) newCall(ctx context.Context, class requestClass, op, key string) *call {
+	k := &call{client: c, op: op, class: class, idempotencyKey: key, startedAt: time.Now()}
 	deadline, hasDeadline := ctx.Deadline()
 	k.deadline = deadline
 	if !hasDeadline {
 		k.deadline = k.startedAt.Add(c.defaultCallTimeout)
 	}
+	k.probeDelay = probeDelay(k.timeout())
 	k.ctx, k.cancel = context.WithDeadline(ctx, k.deadline)
 	return k
 }
+
+// timeout returns the time limit of the whole call.
+func (k *call) timeout() time.Duration { return k.deadline.Sub(k.startedAt) }
 
 // runWithRetries makes attempts until one succeeds, one fails definitively, or the call runs out of time. Any error
 // is an *Error.
@@ -48,18 +62,15 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		if err := k.abortReason(); err != nil {
 			return k.newError(err)
 		}
-		attemptedAt := time.Now()
 		result := attempt(k)
-		if k.op != opPurchaseToken { // A node signs some tokens without asking a leader.
-			k.client.recordLeaderAccess(&result, attemptedAt)
-		}
+		k.recordResult(&result)
 		// The call is invalid only if every node is misconfigured and no attempt may have taken effect.
 		if result.outcome == outcomeUnsendable && (k.mayHaveTakenEffect || !k.client.nodes.areAllMisconfigured()) {
 			result.outcome = outcomeNodeUnreachable
 		}
 		k.attempts++
 		k.lastResult = result
-		k.mayHaveTakenEffect = (!k.isRead && result.leavesCallOutcomeUnknown(k.mayHaveTakenEffect)) ||
+		k.mayHaveTakenEffect = (k.class != classRead && result.leavesCallOutcomeUnknown(k.mayHaveTakenEffect)) ||
 			(k.isPatch && k.mayHaveTakenEffect)
 		switch result.outcome {
 		case outcomeSucceeded:
@@ -71,9 +82,6 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 			if k.attempts >= k.client.nodes.size() {
 				return k.newError(nil)
 			}
-		}
-		if result.node != nil && !errors.Is(k.ctx.Err(), context.Canceled) {
-			k.client.nodes.suspendPreference(result.node, time.Now())
 		}
 		now, wait := time.Now(), k.retryDelay(result)
 		if now.Add(wait).After(k.lastRetryTime()) {
@@ -92,8 +100,8 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 // lastRetryTime returns the latest time at which the call may start its next attempt. A new reservation that has
 // waited in vain for a connection stops early, because a late attempt could reserve units for a caller who gets an error.
 func (k *call) lastRetryTime() time.Time {
-	if k.isReservation && !k.mayHaveTakenEffect && errors.Is(k.lastResult.err, errNoConnection) {
-		return k.deadline.Add(-min(k.deadline.Sub(k.startedAt)/headroomDivisor, k.client.attemptTimeout))
+	if k.class == classDemand && !k.mayHaveTakenEffect && errors.Is(k.lastResult.err, errNoConnection) {
+		return k.deadline.Add(-min(k.timeout()/headroomDivisor, k.client.attemptTimeout))
 	}
 	return k.deadline
 }
@@ -113,7 +121,9 @@ func (k *call) retryDelay(result attemptResult) time.Duration {
 		return 0
 	case result.retryAfter > 0:
 		return jitterRetryAfter(result.retryAfter)
-	case (result.outcome == outcomeNodeUnreachable || result.outcome == outcomeUnsendable) && k.attempts <= k.client.nodes.size():
+	case isMisconfigured(result.err) && k.attempts <= misconfigurationProof*k.client.nodes.size():
+		return 0
+	case result.outcome == outcomeNodeUnreachable && k.attempts <= k.client.nodes.size():
 		return 0
 	default:
 		return backoff(k.attempts - 1)
@@ -153,40 +163,27 @@ func (k *call) attemptTimeoutAt(now time.Time) time.Duration {
 	return min(remaining, k.client.attemptTimeout+k.waitForUnits, maxRequestTimeout)
 }
 
-// probeDelay returns how long an attempt of the call waits for a response before it checks the node.
-func (k *call) probeDelay() time.Duration {
-	return probeDelay(k.deadline.Sub(k.startedAt))
-}
-
-// isUrgent reports whether the call's next attempt goes before reads and new reservations, and is sent however little
-// time it has left. That includes the retry of a reservation that may already hold units.
+// isUrgent reports whether the call's next attempt goes to the front of its lane, and is sent however little time it
+// has left. That includes the retry of a reservation that may already hold units.
 func (k *call) isUrgent() bool {
-	return k.mayHaveTakenEffect || !k.isRead && !k.isReservation
+	return k.class == classAction || k.mayHaveTakenEffect || k.standsForMany
 }
 
-// sendWithinLimit is like sendUnbatched, but first waits until the limit for the call's kind of request allows it.
-func (k *call) sendWithinLimit(r *request, isLarge bool) (attemptResult, []byte) {
-	limit := &k.client.otherWrites
-	switch {
-	case k.isRead:
-		limit = &k.client.reads
-	case k.waitForUnits > 0:
-		limit = &k.client.startingWaits
-	case isLarge:
-		limit = &k.client.largeWrites
-	case k.isReservation:
-		limit = &k.client.reservations
-	}
-	release, ok := limit.acquire(k)
-	if !ok {
-		if err := k.ctx.Err(); err != nil {
-			return attemptResult{outcome: outcomeNotExecuted, err: err}, nil
-		}
-		return resultDropped, nil
-	}
-	defer release()
+// sendInLane is like sendUnbatched, but first waits for a slot in the lane for the call's kind of request.
+func (k *call) sendInLane(r *request, isLarge bool) (attemptResult, []byte) {
+	queueing := k.ctx
 	if k.waitForUnits > 0 {
-		defer time.AfterFunc(waitSlotTime, release).Stop()
+		var cancel context.CancelFunc
+		queueing, cancel = context.WithTimeout(k.ctx, min(k.waitForUnits, time.Until(k.deadline)-k.timeout()/lastChanceDivisor))
+		defer cancel()
+	}
+	a := k.client.lanes.forOwnRequest(k, isLarge).admit(queueing, k, nil)
+	if a.slot == nil {
+		return a.result, nil
+	}
+	defer a.slot.release()
+	if k.waitForUnits > 0 {
+		r.onConnection = a.slot.vacate
 	}
 	return k.sendUnbatched(r)
 }
@@ -198,17 +195,19 @@ func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
 	}
 	now := time.Now()
 	r.timeout, r.pool = k.attemptTimeoutAt(now), k.pool()
-	return k.client.send(k.ctx, k.pickNode(r, now), r, k.probeDelay())
+	return k.client.send(k.ctx, k.pickNode(r, now), r, k.probeDelay)
 }
 
-// pool returns the connections for the call's requests. It reads only fields that never change.
+// pool returns the connections for the call's requests.
 func (k *call) pool() pool {
 	switch {
-	case k.isRead:
+	case k.op == opPurchaseToken:
+		return poolTokens
+	case k.class == classRead:
 		return poolReads
 	case k.waitForUnits > 0:
 		return poolWaits
-	case k.isReservation:
+	case k.class == classDemand:
 		return poolReservations
 	}
 	return poolUrgent
@@ -217,13 +216,6 @@ func (k *call) pool() pool {
 // pickNode chooses the node for a request of the call. Requests that wait for units stay spread over the nodes, because
 // each node limits their number.
 func (k *call) pickNode(r *request, now time.Time) *node {
-	// A token proves no access to a leader, so its first attempt must not use up the trial of a cut-off node.
-	if k.op == opPurchaseToken && k.lastResult.node == nil {
-		if n := k.client.nodes.usablePreferred(now); n != nil {
-			return n
-		}
-		return k.client.nodes.pickWithoutTrial(now)
-	}
 	if r.method == http.MethodPost && k.waitForUnits == 0 {
 		return k.client.nodes.pickForWrite(now, k.lastResult.node)
 	}

@@ -49,7 +49,7 @@ type Config struct {
 	// HTTP is the HTTP client that sends the requests. If it is nil, the client creates one. If you set it,
 	// leave its Timeout at 0, and configure certificates and redirects on it, because the settings in TLS do not
 	// apply to it. For the best throughput, restrict its transport to HTTP/1.1 and raise MaxIdleConnsPerHost.
-	// Only the default client limits its concurrent TLS handshakes, and keeps separate connections for writes.
+	// Only the default client limits how many connections it opens at a time, and keeps separate connections for writes.
 	HTTP *http.Client
 	// TruncateEvents makes [Client.Watch] and [Client.Events] yield events of at most 60 KiB. The event of a very
 	// large cart then has only its first lines, and has Truncated set. By default, events have all of their lines.
@@ -64,7 +64,8 @@ type Config struct {
 	// before they yield it. By default, they do so only after a snapshot was interrupted, and use [os.TempDir].
 	// If the directory is not writable or is full, they keep the snapshot compressed in memory.
 	SpoolDir string
-	// DisableBatching gives each call its own request. Set it if a proxy or a tracing library must see each call.
+	// DisableBatching gives each call its own request, so that writes form no batches and identical reads share no
+	// request. Set it if a proxy or a tracing library must see each call.
 	DisableBatching bool
 }
 
@@ -85,12 +86,8 @@ type Client struct {
 	disableBatching    bool
 	batchLimits        batchLimits
 	batchableCalls     atomic.Int64 // The number of calls in progress that can join a batch.
-
-	reserveLane *lane // It admits the reserve requests that can be batched.
-	actionLane  *lane // It admits the actions that can be batched.
-
-	// These limits admit the requests that have no slot in a lane.
-	reads, reservations, otherWrites, largeWrites, startingWaits requestLimit
+	lanes              lanes
+	sharedReads        sharedReads
 
 	lifetime      context.Context // Close cancels this context.
 	endLifetime   context.CancelFunc
@@ -114,20 +111,14 @@ func New(cfg Config) (*Client, error) {
 		reservedStream: cfg.ReservedStream, includeReceipts: cfg.IncludeReceipts, spoolDir: cfg.SpoolDir,
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 		disableBatching: cfg.DisableBatching,
-
-		reads:         requestLimit{freeSlots: maxRequestsInFlight},
-		reservations:  requestLimit{freeSlots: maxRequestsInFlight},
-		otherWrites:   requestLimit{freeSlots: maxRequestsInFlight},
-		largeWrites:   requestLimit{freeSlots: maxLargeRequestsInFlight},
-		startingWaits: requestLimit{freeSlots: waitSlots},
 	}
 	if cfg.Token != "" { // validateAndSetDefaults has trimmed the token.
 		c.authorization = []string{"Bearer " + cfg.Token}
 	}
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
-	c.pools = newPools(c.lifetime, &cfg)
-	c.reserveLane = &lane{client: c, route: reserveBatchRoute, freeSlots: batchSlots, maxInFlight: maxBatchesInFlight}
-	c.actionLane = &lane{client: c, route: actionsBatchRoute, freeSlots: batchSlots, maxInFlight: maxBatchesInFlight}
+	c.pools = newPools(c.lifetime, nodes, &cfg)
+	c.lanes = newLanes(c)
+	c.sharedReads.byPath = make(map[string]*pathReads)
 	if cfg.FixedNodes {
 		close(c.discoveryDone)
 	} else {

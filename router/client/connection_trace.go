@@ -11,6 +11,7 @@ import (
 // connectionTrace follows how one request gets its connections. A redirect or a broken connection makes it need more
 // than one. Without a connection, the request cannot have been sent. A custom Config.HTTP may report nothing.
 type connectionTrace struct {
+	node              *node
 	source            connectionSource
 	onFirstConnection func()          // It runs before the request is written, and may be nil.
 	ended             <-chan struct{} // It is closed when the request has ended.
@@ -49,12 +50,6 @@ func (t *connectionTrace) stillWaits() bool {
 	default:
 		return t.isWaiting.Load()
 	}
-}
-
-// hasSpareHandshake reports whether the request's unfinished handshake can be expected to serve another request. The
-// handshake of a request that gave up may be stuck.
-func (t *connectionTrace) hasSpareHandshake() bool {
-	return !t.stillWaits() && (t.connsObtained.Load() > 0 || t.source.isRevisited)
 }
 
 // neverConnected reports whether a request that failed with err certainly had no connection. A dial error alone proves

@@ -12,12 +12,17 @@ import (
 )
 
 // This file creates the client's connections. A TLS handshake costs a node as much as many requests, and a busy node
-// delays it, so the client starts few handshakes with a busy node, and lets each of them finish.
+// delays it, so the client opens only a few connections at a time, and lets each handshake finish.
 
 const (
 	dialTimeout = time.Second
 	// handshakeTimeout is longer than a busy node lets a handshake wait.
-	handshakeTimeout = 10 * time.Second
+	handshakeTimeout = 6 * time.Second
+	// maxOpeningConns limits the connections that one pool is opening to one address.
+	maxOpeningConns = 2
+	// stuckHandshakeTime is how long an address must be silent before its handshakes stop counting toward that limit. One
+	// address can stand for several nodes, of which only one is frozen. A node that responds is only busy.
+	stuckHandshakeTime = time.Second
 	// maxConnectionWait is how long an attempt waits for a connection before the call tries another node. The handshake
 	// continues, and a later request uses its connection.
 	maxConnectionWait = time.Second
@@ -44,16 +49,16 @@ const (
 	poolUrgent pool = iota // It serves all writes except new reservations, and also probes and discovery.
 	poolReservations
 	poolReads
+	poolTokens
 	poolWaits // It serves reservations that wait for units, and event streams.
 	poolCount
 )
 
 // connectionSource says where a request looks for a connection, and how long it waits for one.
 type connectionSource struct {
-	pool        pool
-	maxWait     time.Duration
-	idleOnly    bool // The request opens no connection.
-	isRevisited bool // The request returns to this pool later, so its handshake stays useful.
+	pool     pool
+	maxWait  time.Duration
+	idleOnly bool // The request opens no connection.
 }
 
 // connectionSources returns the sources that a request of the pool tries in turn. If a node is slow to accept a new
@@ -63,7 +68,7 @@ func (p pool) connectionSources() []connectionSource {
 		return []connectionSource{{pool: p, maxWait: maxConnectionWait}}
 	}
 	return []connectionSource{
-		{pool: poolUrgent, maxWait: waitBeforeBorrowing, isRevisited: true},
+		{pool: poolUrgent, maxWait: waitBeforeBorrowing},
 		{pool: poolReservations, maxWait: waitBeforeBorrowing, idleOnly: true},
 		{pool: poolUrgent, maxWait: maxConnectionWait - waitBeforeBorrowing},
 	}
@@ -71,11 +76,11 @@ func (p pool) connectionSources() []connectionSource {
 
 // newPools returns the HTTP client of each pool. A custom Config.HTTP serves all pools. The end of lifetime aborts the
 // handshakes in progress.
-func newPools(lifetime context.Context, cfg *Config) (pools [poolCount]*http.Client) {
+func newPools(lifetime context.Context, nodes *nodeList, cfg *Config) (pools [poolCount]*http.Client) {
 	for i := range pools {
 		pools[i] = cfg.HTTP
 		if cfg.HTTP == nil {
-			pools[i] = newDefaultHTTPClient(newDialer(lifetime, cfg.TLS))
+			pools[i] = newDefaultHTTPClient(newDialer(lifetime, nodes, cfg.TLS))
 		}
 	}
 	return pools
@@ -96,36 +101,61 @@ func newDefaultHTTPClient(d *dialer) *http.Client {
 // dialer opens the connections of one pool. It is safe for concurrent use.
 type dialer struct {
 	lifetime  context.Context
+	nodes     *nodeList
 	dialTCP   func(ctx context.Context, network, address string) (net.Conn, error)
 	tlsConfig *tls.Config
-	pacers    sync.Map // It maps an address to its *handshakePacer.
+	turns     sync.Map // It maps an address to a channel that has one element for each connection that is being opened.
 }
 
-func newDialer(lifetime context.Context, config *tls.Config) *dialer {
+func newDialer(lifetime context.Context, nodes *nodeList, config *tls.Config) *dialer {
 	tcp := net.Dialer{Timeout: dialTimeout}
-	return &dialer{lifetime: lifetime, dialTCP: tcp.DialContext, tlsConfig: offerOnlyHTTP1(config)}
+	return &dialer{lifetime: lifetime, nodes: nodes, dialTCP: tcp.DialContext, tlsConfig: offerOnlyHTTP1(config)}
+}
+
+// awaitTurn waits until a request may open a connection, and returns the function that ends its turn. net/http dials for
+// every request that finds no idle connection, but gives the request any connection that becomes idle meanwhile.
+func (d *dialer) awaitTurn(request *connectionTrace, address string) (context.CancelFunc, error) {
+	if request.source.idleOnly {
+		return nil, errNoConnection
+	}
+	stored, _ := d.turns.LoadOrStore(address, make(chan struct{}, maxOpeningConns))
+	turns := stored.(chan struct{})
+	select {
+	case turns <- struct{}{}:
+	case <-request.ended:
+		return nil, errConnectionNotNeeded
+	}
+	if !request.stillWaits() {
+		<-turns
+		return nil, errConnectionNotNeeded
+	}
+	turn, endTurn := context.WithCancel(d.lifetime)
+	go func() { // It ends with the turn.
+		if sleep(turn, stuckHandshakeTime) {
+			d.nodes.awaitSilence(turn, request.node, stuckHandshakeTime)
+		}
+		<-turns
+	}()
+	return endTurn, nil
 }
 
 // dialPlain opens a connection without TLS, or to a proxy.
 func (d *dialer) dialPlain(ctx context.Context, network, address string) (net.Conn, error) {
-	if connectionTraceOf(ctx).source.idleOnly {
-		return nil, errNoConnection
+	endTurn, err := d.awaitTurn(connectionTraceOf(ctx), address)
+	if err != nil {
+		return nil, err
 	}
+	defer endTurn()
 	return d.dialTCP(ctx, network, address)
 }
 
-// dialTLS opens a connection when the node's handshakePacer allows it.
+// dialTLS opens a connection with TLS.
 func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
-	request := connectionTraceOf(ctx)
-	if request.source.idleOnly {
-		return nil, errNoConnection
+	endTurn, err := d.awaitTurn(connectionTraceOf(ctx), address)
+	if err != nil {
+		return nil, err
 	}
-	pacer, _ := d.pacers.LoadOrStore(address, new(handshakePacer))
-	endHandshake := pacer.(*handshakePacer).start(request)
-	if endHandshake == nil {
-		return nil, errConnectionNotNeeded
-	}
-	defer endHandshake()
+	defer endTurn()
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	stopWatchingClose := context.AfterFunc(d.lifetime, cancel)

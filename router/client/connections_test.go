@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -20,7 +21,7 @@ import (
 	"stockade/router/api"
 )
 
-// slowTLSNode is a node that delays its handshakes and its responses.
+// slowTLSNode is a sold-out node that delays its handshakes and its responses.
 type slowTLSNode struct {
 	handshakeDelay atomic.Int64
 	handshakes     atomic.Int64
@@ -30,8 +31,20 @@ type slowTLSNode struct {
 
 func (n *slowTLSNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.lastTimeout.Store(r.Header.Get("X-Timeout-Ms"))
-	time.Sleep(n.latency)
+	body, _ := io.ReadAll(r.Body)
+	var request struct {
+		WaitMS       int64 `json:"wait_ms"`
+		Reservations []json.RawMessage
+	}
+	_ = json.Unmarshal(body, &request) // Only reservations have these fields.
+	timeout, _ := time.ParseDuration(r.Header.Get("X-Timeout-Ms") + "ms")
+	wait := min(time.Duration(request.WaitMS)*time.Millisecond, timeout-2*n.latency)
+	time.Sleep(n.latency + max(0, wait))
 	reply := replySoldOut(&fakeRequest{path: r.URL.Path, keys: []string{""}})
+	if items := len(request.Reservations); items > 0 {
+		rejection := api.BatchResult{Status: reply.status, Problem: new(reply.body.(api.Problem))}
+		reply = fakeReply{status: http.StatusOK, body: api.BatchAnswer{Results: slices.Repeat([]api.BatchResult{rejection}, items)}}
+	}
 	w.WriteHeader(reply.status)
 	_ = json.NewEncoder(w).Encode(reply.body)
 }
@@ -62,7 +75,7 @@ func (n *slowTLSNode) run(t *testing.T, test func(t *testing.T, c *Client)) {
 		}
 		defer c.Close()
 		for i := range c.pools {
-			d := newDialer(c.lifetime, trust)
+			d := newDialer(c.lifetime, c.nodes, trust)
 			d.dialTCP = func(ctx context.Context, _, address string) (net.Conn, error) {
 				return network.Host("shop").Dial(ctx, "", address)
 			}
@@ -88,60 +101,66 @@ func burstOfRejections(t *testing.T, calls int, call func() error) {
 }
 
 func TestSlowHandshakesAreFewAndFinish(t *testing.T) {
+	const handshakeSeconds = 4
 	node := &slowTLSNode{latency: time.Millisecond}
-	node.handshakeDelay.Store(int64(3500 * time.Millisecond))
+	node.handshakeDelay.Store(int64(handshakeSeconds*time.Second - time.Millisecond))
 	node.run(t, func(t *testing.T, c *Client) {
-		burstOfRejections(t, 300, func() error { return crowdCalls["read"](t.Context(), c) })
+		burstOfRejections(t, 300, func() error { return crowdCalls["browse"](t.Context(), c) })
 		time.Sleep(time.Minute)
-		if got, want := node.handshakes.Load(), int64(maxConcurrentHandshakes+10*minHandshakeLimit); got > want {
+		if got, want := node.handshakes.Load(), int64((handshakeSeconds+1)*maxOpeningConns); got > want {
 			t.Errorf("the client started %d handshakes, want at most %d", got, want)
 		}
 	})
 }
 
-// TestSpareHandshakesServeLaterRequests lets two callers share one open connection while a second one is being opened.
-func TestSpareHandshakesServeLaterRequests(t *testing.T) {
+// TestBusyNodeGetsNoFurtherHandshakes lets many callers share one open connection while the next ones are being opened.
+func TestBusyNodeGetsNoFurtherHandshakes(t *testing.T) {
 	node := &slowTLSNode{latency: 10 * time.Millisecond}
 	node.run(t, func(t *testing.T, c *Client) {
-		read := func() error { return crowdCalls["read"](t.Context(), c) }
-		burstOfRejections(t, 1, read)
-		node.handshakeDelay.Store(int64(900 * time.Millisecond))
-		for range 100 {
-			burstOfRejections(t, 2, read)
+		browse := func() error { return crowdCalls["browse"](t.Context(), c) }
+		burstOfRejections(t, 1, browse)
+		node.handshakeDelay.Store(int64(5 * time.Second))
+		for range 8 {
+			burstOfRejections(t, 50, browse)
 		}
-		if got := node.handshakes.Load(); got != 2 {
-			t.Errorf("the client started %d handshakes, want 2", got)
+		if got := node.handshakes.Load(); got != 1+maxOpeningConns {
+			t.Errorf("the client started %d handshakes, want %d", got, 1+maxOpeningConns)
 		}
 	})
 }
 
-func TestColdBurstWithShortTimeoutSucceeds(t *testing.T) {
-	const calls = 50
-	node := &slowTLSNode{latency: 100 * time.Millisecond}
-	node.handshakeDelay.Store(int64(250 * time.Millisecond))
-	node.run(t, func(t *testing.T, c *Client) {
-		c.disableBatching = true
-		burstOfRejections(t, 1, func() error { return crowdCalls["reserve"](t.Context(), c) })
-		ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
-		defer cancel()
-		var confirming sync.WaitGroup
-		for range calls {
-			confirming.Go(func() {
-				if _, err := c.Confirm(ctx, "r-1"); err != nil {
-					t.Errorf("Confirm returned %v, want success", err)
-				}
+// TestColdBurstSucceeds sends bursts over a round trip of 10 ms. Each needs most of the timeout, or more connections
+// than the client can open within it.
+func TestColdBurstSucceeds(t *testing.T) {
+	const roundTrip = 10 * time.Millisecond
+	wait := func(ms int64) func(context.Context, *Client) error {
+		return func(ctx context.Context, c *Client) error {
+			_, err := c.Reserve(ctx, "", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: ms})
+			return err
+		}
+	}
+	for _, row := range []struct {
+		name  string
+		call  func(context.Context, *Client) error
+		calls int
+	}{
+		{"reads of different SKUs", crowdCalls["browse"], 2500},
+		{"short waits", wait(100), 1000},
+		{"long waits", wait(900), 1000},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			node := &slowTLSNode{latency: roundTrip}
+			node.handshakeDelay.Store(int64(2 * roundTrip))
+			node.run(t, func(t *testing.T, c *Client) {
+				c.defaultCallTimeout = time.Second // A short timeout keeps the bursts small.
+				burstOfRejections(t, row.calls, func() error { return row.call(t.Context(), c) })
 			})
-		}
-		burstOfRejections(t, calls, func() error { return crowdCalls["read"](ctx, c) })
-		confirming.Wait()
-		if got := node.handshakes.Load(); got > 1+2*calls {
-			t.Errorf("the client started %d handshakes, want at most one per call", got)
-		}
-	})
+		})
+	}
 }
 
 func TestOneStalledHandshakeDelaysNoOtherCall(t *testing.T) {
-	node := &slowTLSNode{latency: 5 * time.Second}
+	node := &slowTLSNode{latency: time.Millisecond}
 	node.run(t, func(t *testing.T, c *Client) {
 		wait := func(ctx context.Context) error {
 			_, err := c.Reserve(ctx, "", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000})
@@ -157,7 +176,7 @@ func TestOneStalledHandshakeDelaysNoOtherCall(t *testing.T) {
 		if got := node.handshakes.Load(); got != 2 {
 			t.Errorf("the client started %d handshakes for two calls, want 2", got)
 		}
-		time.Sleep(slowHandshakeTime)
+		time.Sleep(stuckHandshakeTime)
 		burstOfRejections(t, 500, func() error { return wait(t.Context()) })
 	})
 }
@@ -182,7 +201,7 @@ func TestStalledHandshakesDoNotBlockAnAddress(t *testing.T) {
 		time.AfterFunc(time.Second/2, func() { node.handshakeDelay.Store(0) })
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 		defer cancel()
-		burstOfRejections(t, 300, func() error { return crowdCalls["read"](ctx, c) })
+		burstOfRejections(t, 300, func() error { return crowdCalls["browse"](ctx, c) })
 	})
 }
 
@@ -201,8 +220,10 @@ func TestWaitForConnectionCountsTowardTheTimeout(t *testing.T) {
 
 func TestReservationIsNotSentAtItsDeadline(t *testing.T) {
 	node := &slowTLSNode{latency: time.Second}
-	node.handshakeDelay.Store(int64(DefaultTimeout - 200*time.Millisecond))
+	const timeout = 5 * time.Second
+	node.handshakeDelay.Store(int64(timeout - 200*time.Millisecond))
 	node.run(t, func(t *testing.T, c *Client) {
+		c.defaultCallTimeout = timeout
 		if err := crowdCalls["reserve"](t.Context(), c); !errors.Is(err, ErrNothingDone) {
 			t.Errorf("Reserve returned %v, want ErrNothingDone", err)
 		}
@@ -210,7 +231,7 @@ func TestReservationIsNotSentAtItsDeadline(t *testing.T) {
 }
 
 func TestBurstOfWaitsConnectsToDistantNode(t *testing.T) {
-	node := &slowTLSNode{latency: 7 * time.Second}
+	node := &slowTLSNode{latency: 50 * time.Millisecond}
 	node.handshakeDelay.Store(int64(100 * time.Millisecond))
 	node.run(t, func(t *testing.T, c *Client) {
 		burstOfRejections(t, 200, func() error {
@@ -226,7 +247,7 @@ func TestConfirmationNeedsNoNewConnection(t *testing.T) {
 		burstOfRejections(t, 1, func() error { return crowdCalls["reserve"](t.Context(), c) })
 		node.handshakeDelay.Store(int64(time.Minute))
 		for range 100 {
-			go func() { _ = crowdCalls["read"](t.Context(), c) }()
+			go func() { _ = crowdCalls["browse"](t.Context(), c) }()
 		}
 		began, want := time.Now(), waitBeforeBorrowing+node.latency
 		if _, err := c.Confirm(t.Context(), "r-1"); err != nil || time.Since(began) > want {

@@ -77,7 +77,7 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 	return func(yield func(api.Event, error) bool) {
 		hasBegun := false
 		mustSpool := c.spoolDir != ""
-		n := c.nodes.pickWithoutTrial(time.Now())
+		n := c.nodes.pick(time.Now(), nil)
 		for failures := 0; ; failures++ {
 			hasWorked := false
 			consume := func(e *api.Event) bool {
@@ -117,7 +117,7 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 // cluster. If the stream had worked, the reconnect counts as a first attempt, which also avoids fallback nodes.
 func (c *Client) nextStreamNode(last *node, hadWorked bool) *node {
 	if hadWorked {
-		if n := c.nodes.pickWithoutTrial(time.Now()); n != last {
+		if n := c.nodes.pick(time.Now(), nil); n != last {
 			return n
 		}
 	}
@@ -155,7 +155,7 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 	defer cancel(nil)
 	idleTimer := time.AfterFunc(streamIdleTimeout, func() { cancel(errUnresponsive) })
 	defer idleTimer.Stop()
-	var trace connectionTrace
+	trace := connectionTrace{node: n}
 	req, err := http.NewRequestWithContext(trace.attach(ctx), http.MethodGet, n.baseURL+"/v1/events?"+query, nil)
 	if err != nil {
 		return err
@@ -171,6 +171,7 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 	if c.authorization != nil {
 		req.Header["Authorization"] = c.authorization
 	}
+	startedAt := time.Now()
 	opening, endOpening := context.WithCancel(ctx)
 	stopMonitor := c.monitorResponsiveness(opening, n, probeDelay(c.defaultCallTimeout), cancel)
 	if !c.hasCustomHTTP {
@@ -182,15 +183,14 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 	stopMonitor()
 	endOpening()
 	if err != nil {
-		c.nodes.recordFailure(n, time.Now())
-		c.triggerDiscovery()
+		c.recordFailure(n, startedAt, pauseAfterRefusal)
 		return err
 	}
 	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK {
 		return streamRequestError(n, res)
 	}
-	c.nodes.recordSuccess(n)
+	c.nodes.recordResponse(n)
 	lines := bufio.NewReaderSize(res.Body, streamBufferBytes)
 	for {
 		// The timer runs only during reads, because the caller may take any time to process an event.
@@ -199,7 +199,7 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 		idleTimer.Stop()
 		if err != nil {
 			if errors.Is(context.Cause(ctx), errUnresponsive) {
-				c.nodes.pauseUnresponsive(n, time.Now())
+				c.recordFailure(n, time.Now(), pauseAfterSilence)
 			}
 			return fmt.Errorf("read events from %s: %w", n.baseURL, err)
 		}

@@ -50,7 +50,7 @@ func (c *Client) monitorResponsiveness(
 	}
 	since := time.Now()
 	timer := time.AfterFunc(delay, func() {
-		for c.awaitSilence(ctx, n, delay) {
+		for c.nodes.awaitSilence(ctx, n, delay) { // A node that is only busy gets no probes.
 			check := c.findOrStartCheck(n, since, max(delay, minProbeHeadStart))
 			select {
 			case <-ctx.Done():
@@ -70,20 +70,6 @@ func (c *Client) monitorResponsiveness(
 	return timer.Stop
 }
 
-// awaitSilence waits until a node has responded to no attempt for the given time. A node that is only busy therefore
-// gets no probes. It returns false if ctx ends first.
-func (c *Client) awaitSilence(ctx context.Context, n *node, silence time.Duration) bool {
-	for {
-		remaining := time.Until(c.nodes.lastResponseTime(n).Add(silence))
-		if remaining <= 0 {
-			return true
-		}
-		if !sleep(ctx, remaining) {
-			return false
-		}
-	}
-}
-
 // findOrStartCheck returns a check of the node that started after since, and starts one if there is none. The check
 // outlives the attempt that started it, so that later calls avoid the node. It ends within responsivenessCheckTimeout.
 func (c *Client) findOrStartCheck(n *node, since time.Time, headStart time.Duration) *responsivenessCheck {
@@ -98,8 +84,7 @@ func (c *Client) findOrStartCheck(n *node, since time.Time, headStart time.Durat
 		defer close(check.done)
 		check.unresponsive = c.isUnresponsive(n, headStart) && !c.nodes.lastResponseTime(n).After(check.started)
 		if check.unresponsive {
-			c.nodes.pauseUnresponsive(n, time.Now())
-			c.triggerDiscovery()
+			c.recordFailure(n, check.started, pauseAfterSilence)
 		}
 	}()
 	return check

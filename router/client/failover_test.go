@@ -39,7 +39,7 @@ func TestFrozenNodeFailsNoCall(t *testing.T) {
 						})
 					}
 					calls.Wait()
-					sleep(t.Context(), time.Second) // Later rounds run after the pause of the node has ended.
+					sleep(t.Context(), 3*time.Second) // Later rounds run after the pause of the node has ended.
 				}
 			})
 		}
@@ -70,7 +70,7 @@ func TestSlowNodesKeepTheirAttempts(t *testing.T) {
 			var calls sync.WaitGroup
 			for range concurrentCalls {
 				calls.Go(func() {
-					if _, err := c.Availability(t.Context(), "demo"); err != nil {
+					if _, err := c.Availability(t.Context(), NewKey()); err != nil {
 						t.Errorf("nodes %v: got %v, want success", row.nodes, err)
 					}
 				})

@@ -215,7 +215,7 @@ func runInVirtualTime(t *testing.T, cfg Config, f *fakeNodes, test func(t *testi
 
 // allowOneBatchInFlight makes the calls that follow a first call wait for its response, so that they form a batch.
 func allowOneBatchInFlight(c *Client) {
-	c.reserveLane.maxInFlight, c.actionLane.maxInFlight = 1, 1
+	c.lanes.reserveBatches.limits.maxRequests, c.lanes.actionBatches.limits.maxRequests = 1, 1
 }
 
 // newRealTimeClient returns a client for a server with real connections. Its timeouts outlast a stalled machine.

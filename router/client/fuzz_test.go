@@ -67,7 +67,7 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(http.StatusOK, "", []byte(`{"lines":[`+strings.Repeat("{},", 5000)+`{}]}`))
 	f.Fuzz(func(t *testing.T, status int, retryAfter string, body []byte) {
 		c := newFixedClient(t, &fixedTransport{status, retryAfter, body})
-		k := c.newCall(t.Context(), "cancel", "")
+		k := c.newCall(t.Context(), classAction, "cancel", "")
 		defer k.cancel()
 		write := &actionWrite{Op: api.ActionCancel, ID: "r-1"}
 		attempts := make([]*queuedAttempt, 3)
@@ -79,7 +79,7 @@ func FuzzAnswer(f *testing.F) {
 			alone.result, alone.reservation = k.sendOwnRequest(write, nil)
 		})
 		fuzzing.CheckAllocationBound(t, body, responseAllocPerByte, responseBaseAlloc, func() {
-			c.sendBatch(actionsBatchRoute, batch, c.actionLane.admit(k, nil).slot)
+			c.sendBatch(actionsBatchRoute, batch, c.lanes.actionBatches.admit(k.ctx, k, nil).slot)
 		})
 		for _, a := range batch {
 			<-a.done

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"runtime"
 	"slices"
 	"sort"
@@ -10,42 +11,32 @@ import (
 	"stockade/router/api"
 )
 
-// This file limits the batchable requests in flight, and queues the attempts that exceed the limit. The other clients
-// follow the same rules, which DESIGN.md describes.
-
-// These constants are the number of slots of a lane, and its limit on requests in flight.
-const (
-	batchSlots         = 2
-	maxBatchesInFlight = 16
-)
-
-// lateResponseDelay is the time after which a request without a response gives up its slot, so that a slow shard does
-// not hold up the calls for other shards.
-const lateResponseDelay = 100 * time.Millisecond
+// This file has the client's one kind of queue. The other clients follow the same rules, which DESIGN.md describes.
 
 // maxGatherYields limits how often a call yields to other goroutines while their calls keep joining the queue.
 const maxGatherYields = 4
 
-// lane admits the requests for one batch route. An attempt that finds no free slot waits in the lane's queue, and the
-// waiting attempts leave together in one request. A lane is safe for concurrent use.
+// lane limits the requests of one kind. An attempt that finds no free slot waits in the lane's queue. If the lane has
+// a route, the waiting attempts leave together in one batch. A lane is safe for concurrent use.
 type lane struct {
-	client      *Client
-	route       *batchRoute
-	maxInFlight int
+	client *Client
+	route  *batchRoute // It is nil if each attempt needs its own request.
+	limits laneLimits
 
-	mu          sync.Mutex
-	freeSlots   int
-	inFlight    int              // The number of requests in flight, including those that have given up their slots.
-	queue       []*queuedAttempt // The urgent attempts come first.
-	policy      queuePolicy
-	congestion  congestionWindow
-	isGathering bool // A goroutine is in gather, and calls dispatch afterward.
+	mu               sync.Mutex
+	occupiedSlots    int
+	requestsInFlight int
+	callsInFlight    int
+	queue            []*queuedAttempt // The urgent attempts come first.
+	policy           queuePolicy
+	isGathering      bool // A goroutine is in gather, and calls dispatch afterward.
 }
 
 // queuedAttempt is one attempt of one call in a lane.
 type queuedAttempt struct {
-	call         *call  // The lane may read only the fields that never change, because the call can end at any time.
-	item         []byte // The JSON of the call as an item of a batch.
+	call         *call           // While ctx is live, the lane may read the fields that attempts do not change.
+	ctx          context.Context // The attempt leaves the queue when this context ends.
+	item         []byte          // The JSON of the call as an item of a batch.
 	nodeToAvoid  *node
 	isUrgent     bool
 	done         chan struct{} // It is closed when the attempt has a slot or a result, or needs its own request.
@@ -59,10 +50,10 @@ type queuedAttempt struct {
 	reservation     *api.Reservation
 }
 
-// admit queues an attempt of a call, and waits until the attempt is done or the call's context ends. If the returned
-// attempt has a slot, the caller must release it.
-func (l *lane) admit(k *call, item []byte) *queuedAttempt {
-	a := &queuedAttempt{call: k, item: item, nodeToAvoid: k.lastResult.node, isUrgent: k.isUrgent(), done: make(chan struct{})}
+// admit queues an attempt of a call, and waits until the attempt is done or ctx ends. If the returned attempt has a
+// slot, the caller must release it.
+func (l *lane) admit(ctx context.Context, k *call, item []byte) *queuedAttempt {
+	a := &queuedAttempt{call: k, ctx: ctx, item: item, nodeToAvoid: k.lastResult.node, isUrgent: k.isUrgent(), done: make(chan struct{})}
 	l.mu.Lock()
 	l.enqueue(a)
 	if !l.isGathering {
@@ -73,7 +64,7 @@ func (l *lane) admit(k *call, item []byte) *queuedAttempt {
 	select {
 	case <-a.done:
 		return a
-	case <-k.ctx.Done():
+	case <-ctx.Done():
 		return l.abandon(a)
 	}
 }
@@ -94,7 +85,7 @@ func (l *lane) enqueue(a *queuedAttempt) {
 // wakes many callers at once, and the first of them would otherwise take a slot for its next call alone. The caller
 // must hold l.mu, which gather releases temporarily.
 func (l *lane) gather() {
-	if !l.hasFreeSlot() || l.client.batchableCalls.Load() <= 1 {
+	if l.route == nil || !l.hasFreeSlot() || l.client.batchableCalls.Load() <= 1 {
 		return
 	}
 	l.isGathering = true
@@ -120,35 +111,40 @@ func (l *lane) abandon(a *queuedAttempt) *queuedAttempt {
 		return a
 	default:
 	}
-	result := attemptResult{outcome: outcomeNotExecuted, err: a.call.ctx.Err()}
-	if a.isInBatch {
-		result.outcome = outcomeUnknown
+	switch err := a.call.ctx.Err(); {
+	case a.isInBatch:
+		return &queuedAttempt{result: attemptResult{outcome: outcomeUnknown, err: err}}
+	case err != nil:
+		return &queuedAttempt{result: attemptResult{outcome: outcomeNotExecuted, err: err}}
 	}
-	return &queuedAttempt{result: result}
+	return &queuedAttempt{result: resultDropped} // Only the time in the queue has run out.
 }
 
 func (l *lane) hasFreeSlot() bool {
-	return l.freeSlots > 0 && l.inFlight < l.congestion.limit(l.maxInFlight)
+	return l.occupiedSlots < l.limits.slots && l.requestsInFlight < l.limits.maxRequests && l.callsInFlight < l.limits.maxCalls
 }
 
 // dispatch gives the free slots to the queued attempts. The caller must hold l.mu.
 func (l *lane) dispatch() {
 	for len(l.queue) > 0 && l.hasFreeSlot() {
-		maxSize := l.client.maxBatchSize()
+		maxSize := 1
+		if l.route != nil {
+			maxSize = l.client.maxBatchSize()
+		}
 		if maxSize == 0 {
 			l.redirectQueue()
 			return
 		}
-		attempts := l.takeNext(min(maxSize, l.congestion.batchLimit()))
+		attempts := l.takeNext(min(maxSize, l.limits.maxCalls-l.callsInFlight))
 		switch {
 		case len(attempts) == 1:
-			attempts[0].slot = l.takeSlot()
+			attempts[0].slot = l.takeSlot(1)
 			close(attempts[0].done)
 		case len(attempts) > 1:
 			for _, a := range attempts {
 				a.isInBatch = true
 			}
-			go l.client.sendBatch(l.route, attempts, l.takeSlot()) // It ends with its request, which Close cancels.
+			go l.client.sendBatch(l.route, attempts, l.takeSlot(len(attempts))) // It ends with its request, which Close cancels.
 		}
 	}
 }
@@ -173,9 +169,12 @@ func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 	for ; visited < len(l.queue) && len(taken) < maxSize; visited++ {
 		a := l.queue[visited]
 		l.queue[visited] = nil
+		if a.ctx.Err() != nil {
+			continue
+		}
 		timeout := a.call.attemptTimeoutAt(now)
 		switch {
-		case timeout <= 0 || a.call.ctx.Err() != nil: // The end of its context wakes the call.
+		case timeout <= 0: // The end of its context wakes the call.
 		case !a.isUrgent && !a.waitingSince.IsZero() && l.policy.drops(a.call, a.waitingSince, now):
 			a.result = resultDropped
 			close(a.done)
@@ -198,40 +197,48 @@ func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 // slot is the permission to send one request.
 type slot struct {
 	lane      *lane
+	calls     int // The number of calls in the request.
 	takenAt   time.Time
-	lateTimer *time.Timer
-	isVacated bool // It is guarded by lane.mu.
+	lateTimer *time.Timer // It is nil if the lane has no slotTime.
+	isVacated bool        // It is guarded by lane.mu.
 }
 
-// takeSlot occupies a free slot. The caller must hold l.mu.
-func (l *lane) takeSlot() *slot {
-	l.freeSlots--
-	l.inFlight++
-	s := &slot{lane: l, takenAt: time.Now()}
-	s.lateTimer = time.AfterFunc(lateResponseDelay, func() {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		s.vacate()
-	})
+// takeSlot occupies a free slot for a request with the given number of calls. The caller must hold l.mu.
+func (l *lane) takeSlot(calls int) *slot {
+	l.occupiedSlots++
+	l.requestsInFlight++
+	l.callsInFlight += calls
+	s := &slot{lane: l, calls: calls, takenAt: time.Now()}
+	if l.limits.slotTime > 0 {
+		s.lateTimer = time.AfterFunc(l.limits.slotTime, s.vacate)
+	}
 	return s
 }
 
-// release records that the slot's request has ended, and whether it was a batch of reservations that a node has mostly shed.
-func (s *slot) release(wasShed bool) {
-	s.lateTimer.Stop()
+// release records that the slot's request has ended.
+func (s *slot) release() {
+	if s.lateTimer != nil {
+		s.lateTimer.Stop()
+	}
 	s.lane.mu.Lock()
 	defer s.lane.mu.Unlock()
-	s.lane.congestion.record(s.takenAt, s.lane.maxInFlight, wasShed)
-	s.lane.inFlight--
+	s.lane.requestsInFlight--
+	s.lane.callsInFlight -= s.calls
 	s.lane.policy.recordResponse(s.takenAt, time.Now())
-	s.vacate()
+	s.vacateLocked()
 }
 
-// vacate lets the next request use the slot. The caller must hold lane.mu.
+// vacate lets the next request use the slot, while the slot's own request stays in flight.
 func (s *slot) vacate() {
+	s.lane.mu.Lock()
+	defer s.lane.mu.Unlock()
+	s.vacateLocked()
+}
+
+func (s *slot) vacateLocked() {
 	if !s.isVacated {
 		s.isVacated = true
-		s.lane.freeSlots++
+		s.lane.occupiedSlots--
 	}
 	s.lane.dispatch()
 }

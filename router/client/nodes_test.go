@@ -91,8 +91,8 @@ func TestCanceledCallIsNotANodeFailure(t *testing.T) {
 		if _, err := c.Availability(ctx, "demo"); err == nil {
 			t.Error("the call succeeded before the node responded, want an error")
 		}
-		if n := c.nodes.seeds[0]; n.consecutiveFailures != 0 {
-			t.Errorf("the node has %d failures after a canceled call, want 0", n.consecutiveFailures)
+		if n := c.nodes.seeds[0]; n.pause != 0 {
+			t.Errorf("the node is paused for %v after a canceled call, want no pause", n.pause)
 		}
 	})
 }
@@ -114,34 +114,32 @@ func TestUnreachableAddressIsTriedOncePerDiscovery(t *testing.T) {
 // TestFailingNodesArePaused checks that the pause of a failing node grows. If all nodes are paused, pick must
 // return the node whose pause ends first.
 func TestFailingNodesArePaused(t *testing.T) {
-	l, err := newNodeList(&Config{Nodes: []string{"a:1", "b:1"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	a, b := l.seeds[0], l.seeds[1]
-	now := time.Now()
-	l.recordFailure(a, now)
-	if n := l.pick(now, nil); n != b {
-		t.Error("pick returned the paused node, want the other node")
-	}
-	if n := l.pick(now, b); n != b {
-		t.Error("pick returned the paused node, want the node to avoid")
-	}
-	l.recordFailure(a, now)
-	l.recordFailure(b, now)
-	if n := l.pick(now, nil); n != b {
-		t.Error("pick returned the node with the longer pause, want the one whose pause ends first")
-	}
-	for range 20 {
-		l.recordFailure(a, now)
-	}
-	if a.pausedUntil.Sub(now) != maxNodePause {
-		t.Errorf("after many failures the node is paused for %v, want %v", a.pausedUntil.Sub(now), maxNodePause)
-	}
-	l.recordSuccess(a)
-	if n := l.pick(now, b); n != a {
-		t.Error("pick skipped a node that has responded, want its pause to end")
-	}
+	runInVirtualTime(t, Config{Nodes: []string{"a:1", "b:1"}}, new(fakeNodes), func(t *testing.T, c *Client) {
+		l, now := c.nodes, time.Now()
+		a, b := l.seeds[0], l.seeds[1]
+		l.recordFailure(a, now, pauseAfterRefusal)
+		if n := l.pick(now, nil); n != b {
+			t.Error("pick returned the paused node, want the other node")
+		}
+		if n := l.pick(now, b); n != b {
+			t.Error("pick returned the paused node, want the node to avoid")
+		}
+		l.recordFailure(a, now, pauseAfterRefusal)
+		l.recordFailure(b, now, pauseAfterRefusal)
+		if n := l.pick(now, nil); n != b {
+			t.Error("pick returned the node with the longer pause, want the one whose pause ends first")
+		}
+		for range 20 {
+			l.recordFailure(a, now, pauseAfterRefusal)
+		}
+		if got := a.pausedUntil.Sub(now); got != pauseAfterRefusal.longest {
+			t.Errorf("after many failures the node is paused for %v, want %v", got, pauseAfterRefusal.longest)
+		}
+		l.recordService(a)
+		if n := l.pick(now, b); n != a {
+			t.Error("pick skipped a node that has served a call, want its pause to end")
+		}
+	})
 }
 
 // TestRetryBudget checks that first attempts earn retries, and that retries beyond the budget must wait.

@@ -29,6 +29,10 @@ var crowdCalls = map[string]func(context.Context, *Client) error{
 		_, err := c.Availability(ctx, "demo")
 		return err
 	},
+	"browse": func(ctx context.Context, c *Client) error { // No two of these reads can share a request.
+		_, err := c.Availability(ctx, NewKey())
+		return err
+	},
 	"token": func(ctx context.Context, c *Client) error {
 		_, err := c.PurchaseToken(ctx, "demo", "")
 		return err
@@ -76,7 +80,7 @@ func TestLastingOverload(t *testing.T) {
 	for _, row := range []struct {
 		call     string
 		inFlight int
-	}{{"read", maxRequestsInFlight}, {"reserve", maxBatchesInFlight}} {
+	}{{"browse", maxRequestsInFlight}, {"reserve", maxBatchesInFlight}} {
 		f := &fakeNodes{latency: latency, reply: func(q *fakeRequest) fakeReply {
 			reply := replySoldOut(q)
 			reply.policy = `"requests";q=1;w=1` // This keeps the lane's capacity small.
@@ -144,7 +148,7 @@ func TestRespondingNodeGetsNoProbes(t *testing.T) {
 			if i == 30 { // Both nodes have started to respond.
 				f.probes.Store(0)
 			}
-			running.Go(func() { _ = crowdCalls["read"](t.Context(), c) })
+			running.Go(func() { _ = crowdCalls["browse"](t.Context(), c) })
 			time.Sleep(50 * time.Millisecond)
 		}
 		running.Wait()
@@ -154,37 +158,32 @@ func TestRespondingNodeGetsNoProbes(t *testing.T) {
 	})
 }
 
-// TestOverloadNarrowsTheLane sheds every item of the batches for a while.
-func TestOverloadNarrowsTheLane(t *testing.T) {
-	const latency = 2 * maxBatchesInFlight * lateResponseDelay / batchSlots
-	var isOverloaded atomic.Bool
-	f := &fakeNodes{latency: latency, reply: func(q *fakeRequest) fakeReply {
-		if !isOverloaded.Load() || !strings.HasSuffix(q.path, "/batch") {
-			return replyReserved(q)
-		}
-		return replyItemsShed(q)
-	}}
+// TestReservationsInFlightAreLimited sends a burst to a node that is slow enough for requests to give up their slots.
+func TestReservationsInFlightAreLimited(t *testing.T) {
+	const latency = time.Second
+	f := &fakeNodes{latency: latency, reply: replyReserved}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		var running sync.WaitGroup
-		defer running.Wait()
-		requestsPerRoundTripAfter := func(roundTrips int) (count int) {
-			for range roundTrips {
-				before := len(f.requests())
-				for range 100 {
-					running.Go(func() { _ = crowdCalls["reserve"](t.Context(), c) })
-					time.Sleep(latency / 100)
-				}
-				count = len(f.requests()) - before
-			}
-			return count
+		reserveBurst(t, c, 1, reserveOneUnit)() // The response shows that the token has no rate limit.
+		defer reserveBurst(t, c, 4*maxReservationsInFlight, reserveOneUnit)()
+		time.Sleep(latency - 1)
+		inFlight := 0
+		for _, q := range f.requests()[1:] {
+			inFlight += len(q.keys)
 		}
-		isOverloaded.Store(true)
-		if n := requestsPerRoundTripAfter(8); n > 2*batchSlots {
-			t.Errorf("got %d requests per round trip under overload, want at most %d", n, 2*batchSlots)
+		if inFlight != maxReservationsInFlight {
+			t.Errorf("got %d reservations in flight, want %d", inFlight, maxReservationsInFlight)
 		}
-		isOverloaded.Store(false)
-		if n := requestsPerRoundTripAfter(25); n < maxBatchesInFlight {
-			t.Errorf("got %d requests per round trip after the overload, want at least %d", n, maxBatchesInFlight)
+	})
+}
+
+func TestLargeConfirmationDoesNotWaitForLargeReservations(t *testing.T) {
+	const latency = time.Second
+	f := &fakeNodes{latency: latency, reply: replyReserved}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		defer reserveBurst(t, c, 2*maxLargeRequestsInFlight, api.ReserveRequest{Lines: cartOf(33)})()
+		began := time.Now()
+		if _, err := c.Confirm(t.Context(), "r-1", cartOf(33)...); err != nil || time.Since(began) != latency {
+			t.Errorf("Confirm returned %v after %v, want success after %v", err, time.Since(began), latency)
 		}
 	})
 }
@@ -196,63 +195,4 @@ func TestShedItemWaitsBeforeItsRetry(t *testing.T) {
 	if delay := new(call).retryDelay(a.result); delay < time.Second {
 		t.Errorf("got a retry delay of %v, want at least a second", delay)
 	}
-}
-
-// TestSlowResponsesShrinkBatchesOnlyAfterARejection sends bursts to a slow node that sheds at most one batch.
-func TestSlowResponsesShrinkBatchesOnlyAfterARejection(t *testing.T) {
-	const latency = 500 * time.Millisecond
-	for batchesToShed, want := range []int{maxBatchCalls, 32} {
-		var batches atomic.Int64
-		f := &fakeNodes{latency: latency, reply: func(q *fakeRequest) fakeReply {
-			if strings.HasSuffix(q.path, "/batch") && batches.Add(1) <= int64(batchesToShed) {
-				return replyItemsShed(q)
-			}
-			return replyReserved(q)
-		}}
-		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-			var running sync.WaitGroup
-			defer running.Wait()
-			burst := func() (largestBatch int) {
-				before := len(f.requests())
-				for range 3 * maxBatchCalls {
-					running.Go(func() { _ = crowdCalls["reserve"](t.Context(), c) })
-				}
-				time.Sleep(4 * latency)
-				for _, q := range f.requests()[before:] {
-					largestBatch = max(largestBatch, len(q.keys))
-				}
-				return largestBatch
-			}
-			burst()
-			burst()
-			if got := burst(); got != want {
-				t.Errorf("after %d shed batches, the largest batch has %d calls, want %d", batchesToShed, got, want)
-			}
-		})
-	}
-}
-
-func TestOneShedCallDoesNotNarrowTheLane(t *testing.T) {
-	var requests atomic.Int64
-	f := &fakeNodes{reply: func(q *fakeRequest) fakeReply {
-		if requests.Add(1) > 1 {
-			return replyReserved(q)
-		}
-		problem := api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}
-		return fakeReply{status: problem.Status, body: problem}
-	}}
-	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		if err := crowdCalls["reserve"](t.Context(), c); err != nil || requests.Load() != 2 {
-			t.Fatalf("Reserve returned %v after %d requests, want success after 2", err, requests.Load())
-		}
-		if got := c.reserveLane.congestion.limit(maxBatchesInFlight); got != maxBatchesInFlight {
-			t.Errorf("the lane allows %d requests, want %d", got, maxBatchesInFlight)
-		}
-	})
-}
-
-func replyItemsShed(q *fakeRequest) fakeReply {
-	problem := &api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}
-	results := slices.Repeat([]api.BatchResult{{Status: problem.Status, Problem: problem}}, len(q.keys))
-	return fakeReply{status: http.StatusOK, body: api.BatchAnswer{Results: results}}
 }

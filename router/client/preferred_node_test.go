@@ -21,7 +21,7 @@ func TestClientFollowsPreferredNode(t *testing.T) {
 	f := &fakeNodes{reply: func(request *fakeRequest) fakeReply {
 		reply := replyReservedOrAvailable(request)
 		if failsOnce.Swap(false) {
-			reply = problemReply(http.StatusServiceUnavailable, "overloaded")
+			reply = problemReply(http.StatusServiceUnavailable, "shard-unavailable")
 		}
 		if request.method == http.MethodPost {
 			reply.preferred, _ = preferred.Load().(string)
@@ -56,7 +56,9 @@ func TestClientFollowsPreferredNode(t *testing.T) {
 		expectAtLeader("waiting reservations", waitingCall, evenShare)
 
 		failsOnce.Store(true)
-		expectAtLeader("after a failure", writeCall, evenShare)
+		expectAtLeader("after a failure", writeCall, 0)
+		time.Sleep(pauseAfterError.first)
+		expectAtLeader("after the pause", writeCall, evenShare)
 		time.Sleep(failureMemory)
 		expectAtLeader("long after a failure", writeCall, calls)
 

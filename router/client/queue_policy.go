@@ -51,7 +51,7 @@ func (p *queuePolicy) slowestResponseAt(now time.Time) time.Duration {
 
 // drops reports whether an attempt that has reached the front of the queue must fail instead of being sent.
 func (p *queuePolicy) drops(k *call, queuedAt, now time.Time) bool {
-	timeout, remaining := k.deadline.Sub(k.startedAt), k.deadline.Sub(now)
+	timeout, remaining := k.timeout(), k.deadline.Sub(now)
 	waited := now.Sub(queuedAt)
 	if remaining < timeout/headroomDivisor && remaining < responseTimeMargin*p.slowestResponseAt(now) {
 		p.longestVainWait = max(p.longestVainWait, waited)

@@ -31,11 +31,17 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 	if key == "" {
 		key = NewKey()
 	}
-	k := c.newCall(ctx, "reserve", key)
+	k := c.newCall(ctx, classDemand, "reserve", key)
 	defer k.cancel()
-	k.isReservation = true
 	k.waitForUnits = time.Duration(min(max(0, r.WaitMS), maxRequestTimeout.Milliseconds())) * time.Millisecond
-	return k.writeBatchable(c.reserveLane, &reserveWrite{IdempotencyKey: key, ReserveRequest: r})
+	write := &reserveWrite{IdempotencyKey: key, ReserveRequest: r}
+	held, err = k.writeBatchable(c.lanes.reserveBatches, write)
+	if k.waitForUnits > 0 && k.lastResult.outcome == outcomeDropped {
+		// The call has spent its wait in the queue. Without a wait, it can join a batch and needs no new connection.
+		k.waitForUnits, write.WaitMS = 0, 0
+		return k.writeBatchable(c.lanes.reserveBatches, write)
+	}
+	return held, err
 }
 
 // JoinWaitlist adds a buyer to the waitlist of a SKU. It returns a reservation that has no units while its
@@ -51,15 +57,14 @@ func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistReq
 	if err != nil {
 		return nil, err
 	}
-	k := c.newCall(ctx, "join waitlist", key)
+	k := c.newCall(ctx, classDemand, "join waitlist", key)
 	defer k.cancel()
-	k.isReservation = true
 	return sendAndDecode[api.Reservation](k, req)
 }
 
 // writeUnbatched sends a write that cannot be part of a batch, with retries, and returns the decoded response.
 func writeUnbatched[T any](ctx context.Context, c *Client, op string, req *request) (*T, error) {
-	k := c.newCall(ctx, op, req.idempotencyKey)
+	k := c.newCall(ctx, classAction, op, req.idempotencyKey)
 	defer k.cancel()
 	k.isPatch = req.method == http.MethodPatch
 	return sendAndDecode[T](k, req)
@@ -68,8 +73,13 @@ func writeUnbatched[T any](ctx context.Context, c *Client, op string, req *reque
 // sendAndDecode sends a request with retries, and returns the decoded response.
 func sendAndDecode[T any](k *call, req *request) (*T, error) {
 	var document *T
-	err := k.runWithRetries(func(k *call) attemptResult {
-		result, body := k.sendWithinLimit(req, false)
+	err := k.runWithRetries(func(k *call) (result attemptResult) {
+		var body []byte
+		if req.method == http.MethodGet && !k.client.disableBatching {
+			result, body = k.client.sharedReads.send(k, req)
+		} else {
+			result, body = k.sendInLane(req, false)
+		}
 		if result.outcome == outcomeSucceeded {
 			document = decodeResponse[T](&result, body)
 		}
@@ -282,9 +292,9 @@ func (c *Client) CancelShipment(
 
 // performAction sends an action on a reservation, with retries.
 func (c *Client) performAction(ctx context.Context, a api.Action) (*api.Reservation, error) {
-	k := c.newCall(ctx, string(a.Op), a.IdempotencyKey)
+	k := c.newCall(ctx, classAction, string(a.Op), a.IdempotencyKey)
 	defer k.cancel()
-	return k.writeBatchable(c.actionLane, (*actionWrite)(&a))
+	return k.writeBatchable(c.lanes.actionBatches, (*actionWrite)(&a))
 }
 
 // Reservation returns the current state of a reservation. The read is strongly consistent: it reflects every
@@ -342,9 +352,8 @@ func get[T any](ctx context.Context, c *Client, op, path string) (*T, error) {
 // sendRead sends a request that changes nothing, with retries. On an error it returns an empty document, because
 // callers may rely on a result that is never nil.
 func sendRead[T any](ctx context.Context, c *Client, op string, r *request) (*T, error) {
-	k := c.newCall(ctx, op, "")
+	k := c.newCall(ctx, classRead, op, "")
 	defer k.cancel()
-	k.isRead = true
 	document, err := sendAndDecode[T](k, r)
 	if err != nil {
 		return new(T), err

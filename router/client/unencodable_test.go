@@ -104,7 +104,7 @@ func TestMalformedAddressDoesNotHideUnknownOutcome(t *testing.T) {
 			if _, err := c.Reserve(t.Context(), "", reserveOneUnit); KindOf(err) != api.KindUnknown {
 				t.Fatalf("Reserve returned %v of kind %s, want unknown", err, KindOf(err))
 			}
-			time.Sleep(maxNodePause)
+			time.Sleep(failureMemory)
 		}
 	})
 }
@@ -152,10 +152,26 @@ func TestUntrustedCertificateWhileOtherNodeIsPaused(t *testing.T) {
 		return problemReply(409, "sold-out")
 	}}
 	runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1"}, FixedNodes: true}, f, func(t *testing.T, c *Client) {
-		c.nodes.pauseUnresponsive(c.nodes.find("http://n2:1"), time.Now())
+		c.nodes.recordFailure(c.nodes.find("http://n2:1"), time.Now(), pauseAfterSilence)
 		_, err := c.Reserve(t.Context(), "", reserveOneUnit)
 		if failure, ok := errors.AsType[*Error](err); !ok || failure.Problem == nil {
 			t.Errorf("Reserve returned %v, want the response of n2", err)
 		}
 	})
+}
+
+// TestOneBadCertificateBehindLoadBalancer covers one address that stands for several nodes, of which one is not trusted.
+func TestOneBadCertificateBehindLoadBalancer(t *testing.T) {
+	for name, failures := range map[string][]fakeReply{
+		"first connection": {untrustedReply},
+		"after a response": {problemReply(503, "overloaded"), untrustedReply},
+		"several in a row": {untrustedReply, untrustedReply, untrustedReply},
+	} {
+		f := &fakeNodes{reply: failFirst(failures...)}
+		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+			if _, err := c.Confirm(t.Context(), "r-1"); err != nil {
+				t.Errorf("%s: Confirm returned %v of kind %s, want success", name, err, KindOf(err))
+			}
+		})
+	}
 }

@@ -71,44 +71,59 @@ func TestListOfCutOffNodeIsIgnored(t *testing.T) {
 	}
 }
 
-func TestFailedLeaderDoesNotRankAboveSurvivors(t *testing.T) {
-	l, err := newNodeList(&Config{Nodes: []string{"leader:1", "survivor:1"}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	leader, survivor, now := l.seeds[0], l.seeds[1], time.Now()
-	l.recordFailure(leader, now.Add(-maxNodePause))
-	l.recordLeaderMissed(survivor, now)
-	first, second := l.pick(now, nil), l.pick(now, nil)
-	if first != survivor && second != survivor {
-		t.Error("pick returned only the failed leader, want the survivor too")
-	}
-}
-
-func TestDiscoveryUsesUpNoTrial(t *testing.T) {
-	hosts := []string{"n1:1", "n2:1"}
-	list := newNodeListResponse("c", hosts...)
-	f := &fakeNodes{reply: replyReserved, nodeLists: map[string]api.NodeList{hosts[0]: list, hosts[1]: list}}
-	runInVirtualTime(t, Config{Nodes: hosts}, f, func(t *testing.T, c *Client) {
-		c.nodes.recordLeaderMissed(c.nodes.seeds[0], time.Now())
-		time.Sleep(10 * time.Minute)
-		if n := countRequestsTo(t, c, f, hosts[0], 10); n < 5 {
-			t.Errorf("the recovered node got %d of 10 calls, want at least 5", n)
+// TestFrozenLeaderDoesNotRankAboveSurvivors lets a survivor fail during the election that follows the freeze.
+func TestFrozenLeaderDoesNotRankAboveSurvivors(t *testing.T) {
+	runInVirtualTime(t, Config{Nodes: []string{"leader:1", "survivor:1"}}, new(fakeNodes), func(t *testing.T, c *Client) {
+		leader, survivor := c.nodes.seeds[0], c.nodes.seeds[1]
+		c.nodes.recordFailure(leader, time.Now(), pauseAfterSilence)
+		time.Sleep(DefaultAttemptTimeout)
+		c.nodes.recordFailure(survivor, time.Now(), pauseAfterError)
+		if c.nodes.pick(time.Now(), nil) != survivor {
+			t.Error("pick returned the frozen leader, want the survivor")
 		}
 	})
 }
 
-// TestSlowNodeDoesNotTakeAllSlots sends reads faster than a cut-off node's first response can mark that node.
-func TestSlowNodeDoesNotTakeAllSlots(t *testing.T) {
-	if n := countReadsDelayedByCutOffNode(t, time.Millisecond); n > congestedRequests {
-		t.Errorf("%d reads were delayed, want at most %d", n, congestedRequests)
-	}
+func TestAttemptsThatFailTogetherCountOnce(t *testing.T) {
+	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
+		if q.host == "n1:1" {
+			return problemReply(http.StatusServiceUnavailable, "shard-unavailable")
+		}
+		return replyReserved(q)
+	}}
+	runInVirtualTime(t, Config{Nodes: threeNodes, DisableBatching: true}, f, func(t *testing.T, c *Client) {
+		reserveBurst(t, c, 30, reserveOneUnit)()
+		if got := c.nodes.seeds[0].pause; got != pauseAfterError.first {
+			t.Errorf("the node is paused for %v, want %v", got, pauseAfterError.first)
+		}
+	})
 }
 
-func TestStalledNodeGetsNoNewCalls(t *testing.T) {
-	const interval = 50 * time.Millisecond
-	if n, limit := countReadsDelayedByCutOffNode(t, interval), int64(maxProbeDelay/interval); n > limit {
-		t.Errorf("%d reads were delayed, want at most %d", n, limit)
+// TestNodeThatServesOtherCallsIsNotPaused lets one attempt miss its deadline, as it does if one shard is slow.
+func TestNodeThatServesOtherCallsIsNotPaused(t *testing.T) {
+	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
+		if q.sequence == 0 {
+			time.Sleep(time.Second)
+			return problemReply(http.StatusServiceUnavailable, "deadline-exceeded")
+		}
+		return replyReserved(q)
+	}}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		waitForSlowCall := reserveBurst(t, c, 1, reserveOneUnit)
+		reserveBurst(t, c, 1, reserveOneUnit)()
+		waitForSlowCall()
+		if failedAt := c.nodes.seeds[0].failedAt; !failedAt.IsZero() {
+			t.Errorf("the node has a failure at %v, want none", failedAt)
+		}
+	})
+}
+
+// TestStalledNodeDelaysFewCalls sends reads faster than a cut-off node's first response can pause that node.
+func TestStalledNodeDelaysFewCalls(t *testing.T) {
+	for _, interval := range []time.Duration{time.Millisecond, 50 * time.Millisecond} {
+		if n := countReadsDelayedByCutOffNode(t, interval); n > 2 {
+			t.Errorf("with a read every %v, %d reads were delayed, want at most 2", interval, n)
+		}
 	}
 }
 
@@ -128,7 +143,7 @@ func countReadsDelayedByCutOffNode(t *testing.T, interval time.Duration) int64 {
 		for range 2 * time.Second / interval {
 			running.Go(func() {
 				began := time.Now()
-				_ = crowdCalls["read"](t.Context(), c)
+				_ = crowdCalls["browse"](t.Context(), c)
 				if time.Since(began) > f.latency {
 					delayed.Add(1)
 				}
@@ -143,23 +158,10 @@ func countReadsDelayedByCutOffNode(t *testing.T, interval time.Duration) int64 {
 func TestPurchaseTokenProvesNoLeader(t *testing.T) {
 	f := &fakeNodes{reply: replySoldOut}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		c.nodes.recordLeaderMissed(c.nodes.seeds[0], time.Now())
+		c.nodes.recordFailure(c.nodes.seeds[0], time.Now(), pauseAfterError)
 		_ = crowdCalls["token"](t.Context(), c)
-		if !c.nodes.seeds[0].leaderAccess.isCutOff() {
-			t.Error("the node counts as healthy after a request for a token, want it to stay cut off")
-		}
-	})
-}
-
-func TestPurchaseTokenUsesNoTrial(t *testing.T) {
-	f := &fakeNodes{reply: replySoldOut}
-	runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1"}, FixedNodes: true}, f, func(t *testing.T, c *Client) {
-		c.nodes.recordLeaderMissed(c.nodes.seeds[0], time.Now())
-		time.Sleep(minTrialInterval)
-		_ = crowdCalls["token"](t.Context(), c)
-		_ = crowdCalls["read"](t.Context(), c)
-		if got := f.requests(); got[0].host != "n2:1" || got[1].host != "n1:1" {
-			t.Errorf("the token went to %s and the read to %s, want only the read to try n1:1", got[0].host, got[1].host)
+		if !c.nodes.seeds[0].isPaused(time.Now()) {
+			t.Error("the node counts as healthy after a request for a token, want it to stay paused")
 		}
 	})
 }
