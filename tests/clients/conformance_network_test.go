@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -54,6 +55,23 @@ func (n clientNetwork) serve(handler http.HandlerFunc) string {
 	}
 	n.t.Cleanup(server.Close)
 	return server.URL
+}
+
+// serveWithUntrustedFirstConnection is like serve, but simulates a load balancer that passes its first TLS connection to a
+// node with a certificate from another CA.
+func (n clientNetwork) serveWithUntrustedFirstConnection(handler http.HandlerFunc) string {
+	if n.tls == nil {
+		return n.serve(handler)
+	}
+	trusted, untrusted := n.tls, newClientNetwork(n.t, "https").tls
+	var handshakes atomic.Int64
+	n.tls = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		if handshakes.Add(1) == 1 {
+			return untrusted, nil
+		}
+		return trusted, nil
+	}}
+	return n.serve(handler)
 }
 
 // serveSilently returns the URL of a node that completes the TLS handshake, but never responds to a request.

@@ -38,8 +38,7 @@ type conformanceCall struct {
 	With    any     `json:"with"`
 	Take    int     `json:"take"`    // the number of events to read, with distinct subjects
 	Seconds float64 `json:"seconds"` // the client's timeout
-	// Nodes lists "gone", "frozen", "silent", "proxy", "second proxy", "watched" or "without http". connect replaces each
-	// by an address.
+	// Nodes lists names such as "proxy", "frozen" or "gone". connect has all names, and replaces each by an address.
 	Nodes    []string `json:"nodes"`
 	Faults   []string `json:"faults"`   // see faultyProxy
 	Times    int      `json:"times"`    // how often the call is repeated
@@ -183,6 +182,10 @@ func (c *conformanceRun) connect(call *conformanceCall) {
 		switch name {
 		case "proxy", "second proxy": // They share the faults and the request count.
 			call.Nodes[i] = network.serve(call.proxy.ServeHTTP)
+		case "proxy that fails probes": // A stall of the machine cannot make a client leave another node for this one.
+			call.Nodes[i] = network.serve(failProbes(call.proxy.ServeHTTP))
+		case "balancer":
+			call.Nodes[i] = network.serveWithUntrustedFirstConnection(call.proxy.ServeHTTP)
 		case "watched":
 			call.Watched.proxy = &faultyProxy{t: c.t, nodes: c.nodes, faults: call.Watched.Faults}
 			call.Nodes[i] = network.serve(call.Watched.proxy.ServeHTTP)
@@ -201,6 +204,18 @@ func (c *conformanceRun) connect(call *conformanceCall) {
 		default:
 			c.t.Fatalf("a case names the unknown node %q", name)
 		}
+	}
+}
+
+// failProbes returns a handler that responds to probes like a node that is starting.
+func failProbes(handler http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodHead {
+			handler(w, r)
+			return
+		}
+		w.Header().Set(api.HeaderNodeStarting, "true")
+		w.WriteHeader(http.StatusServiceUnavailable)
 	}
 }
 
