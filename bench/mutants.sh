@@ -146,6 +146,6 @@ plant "an earlier SKU-wide shipment includes units added by an exchange" allocat
 plant "the write queue is not fair across SKUs" raftfsm/queue.go \
 	'% flowCount)' '% 1)' ./raftfsm '(TestHotSKUDoesNotDelayOthers|TestFlows)$'
 plant "reads can use up a router's entire request capacity" router/admission.go \
-	'priorityRead        priority = 2' 'priorityRead        priority = math.MaxInt64' ./router 'TestReadsAreRejectedFirst$'
+	'r.inFlightLimit - r.inFlightLimit/2' 'r.inFlightLimit' ./router 'TestReadsAreRejectedFirst$'
 
 exit $bad

@@ -100,8 +100,8 @@ func (s *pendingSet) isOverloadedForLargeCart(item *Item) bool {
 	if large.items.len() > 0 && large.bytes+len(item.Command) > s.limits.MaxQueueBytes/largeCartQueueDivisor {
 		return true
 	}
-	isReserve := allocator.CommandKind(item.Command) == allocator.KindReserve
-	if !isReserve || large.weight < s.limits.MaxBatchCommands/alwaysAdmittedBatchDivisor {
+	isUrgent := allocator.CommandClass(item.Command).IsUrgent()
+	if isUrgent || large.weight < s.limits.MaxBatchCommands/alwaysAdmittedBatchDivisor {
 		return false
 	}
 	if s.largeCartThroughput.estimateWait(large.weight) > s.limits.MaxQueueWait {

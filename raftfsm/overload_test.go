@@ -231,6 +231,42 @@ func TestConfirmationsHavePriority(t *testing.T) {
 	})
 }
 
+// TestWaitlistCrowdDelaysNoOtherRequests sends three times the capacity to one waitlist. The excess must be rejected at
+// once, and must delay neither confirmations nor the reservations of another SKU.
+func TestWaitlistCrowdDelaysNoOtherRequests(t *testing.T) {
+	quietSKU := allocator.SKU("quiet")
+	for flowForSKU(quietSKU) == flowForSKU(testSKU) {
+		quietSKU += "x"
+	}
+	withSlowDisk(t, 2*time.Second, func(c *loadGenerator) {
+		c.offer(3*slowDiskMaxRate, 3*time.Second, func(n int) (string, []byte) {
+			switch n % 100 {
+			case 0:
+				return "confirm", (&allocator.Confirm{ID: allocator.ReservationID{Seq: uint64(n)}}).AppendTo(nil)
+			case 50:
+				return "quiet", reserveCommandForSKU(n, quietSKU)
+			}
+			join := allocator.JoinWaitlist{
+				Key: testKey(n), Fingerprint: 1, TTL: 60_000, Buyer: allocator.BuyerHash{1}, BuyerID: "buyer",
+				Lines: []allocator.Line{{SKU: testSKU, Quantity: 1}},
+			}
+			return "crowd", join.AppendTo(nil)
+		})
+		c.awaitAll()
+		entry := slowDiskFsync + slowDiskBatchSize*slowDiskPerCommand
+		for _, client := range []string{"confirm", "quiet"} {
+			if p99 := percentile(c.served[client], 99); p99 > 4*entry || c.rejected[client]+c.failed[client] > 0 {
+				t.Errorf("%s has p99 %v with %d rejected and %d failed, want at most %v and none",
+					client, p99, c.rejected[client], c.failed[client], 4*entry)
+			}
+		}
+		if c.rejected["crowd"] < c.sent/2 || c.failed["crowd"] > 0 {
+			t.Errorf("of %d requests, %d waitlist entries were rejected and %d timed out, want at least half and none",
+				c.sent, c.rejected["crowd"], c.failed["crowd"])
+		}
+	})
+}
+
 // TestBurstIsAbsorbed checks that requests that can be served within MaxQueueWait are not rejected, even right
 // after an overload.
 func TestBurstIsAbsorbed(t *testing.T) {

@@ -24,8 +24,8 @@ type Item struct {
 	// Done receives the outcome and is required. It is called exactly once, on any goroutine, possibly within
 	// Submit. It must not block, because thousands of other callbacks may follow in the same loop.
 	Done func(Completion)
-	// BatchWith lists further items to put into the same log entry, if the entry has room. Commands other than
-	// reservations come first in the entry. The limits for large carts do not apply to these items, because other
+	// BatchWith lists further items to put into the same log entry, if the entry has room. Urgent commands
+	// come first in the entry. The limits for large carts do not apply to these items, because other
 	// requests could take their units before a later entry.
 	BatchWith []*Item
 
@@ -68,9 +68,9 @@ type Limits struct {
 	MaxInFlight      int // The entries that are proposed but not yet applied.
 	MaxQueueCommands int // The commands in the queue.
 	MaxQueueBytes    int // The bytes of the commands in the queue.
-	// MaxQueueWait is how long a reserve command may wait in the queue, estimated from the current throughput. The
+	// MaxQueueWait is how long new demand may wait in the queue, estimated from the current throughput. The
 	// command is rejected immediately if it would wait longer, or if its result is expected after three quarters of
-	// the time until its deadline. These rules do not apply to other commands.
+	// the time until its deadline. These rules do not apply to urgent commands.
 	MaxQueueWait time.Duration
 	// EnqueueTimeout bounds how long Raft's main loop may take to accept an entry. At most one disk write blocks
 	// that loop.

@@ -9,12 +9,11 @@ import (
 	"stockade/raftfsm/outcome"
 )
 
-// flowCount is the number of flows (sub-queues) among which reserve commands are distributed by their first SKU. It
-// is large enough that few SKUs share a flow with a popular SKU. Each flow takes 32 bytes.
+// flowCount is the number of flows (sub-queues) among which new demand is distributed by its first SKU. It is large
+// enough that few SKUs share a flow with a popular SKU. Each flow takes 32 bytes.
 const flowCount = 1024
 
-// urgentFlow is the flow of all commands except reserve commands. It has priority, because confirmations,
-// cancellations and transfers free resources, and earlier reservations limit their number.
+// urgentFlow is the flow of the commands whose allocator.Class is urgent. It has priority over all other flows.
 const urgentFlow = -1
 
 // flowSeed is random, so that clients cannot choose SKUs that share a flow with a given SKU.
@@ -24,13 +23,24 @@ func flowForSKU(sku allocator.SKU) int {
 	return int(maphash.String(flowSeed, string(sku)) % flowCount)
 }
 
-// fairQueue contains the items that wait for a log entry. Urgent items go first. Reserve commands are in flows that
+// firstSKUOf returns the first SKU that a command of allocator.ClassDemand asks for.
+func firstSKUOf(command allocator.Command) allocator.SKU {
+	switch c := command.(type) {
+	case *allocator.Reserve:
+		return c.Lines[0].SKU
+	case *allocator.JoinWaitlist:
+		return c.Lines[0].SKU
+	}
+	return ""
+}
+
+// fairQueue contains the items that wait for a log entry. Urgent items go first. New demand is in flows that
 // are served round robin, so that high demand for one SKU does not delay other SKUs (stochastic fairness queueing,
 // McKenney 1990). Commands on large carts have a separate flow (see large_carts.go). Each flow is first in, first out.
 // The lock of pendingSet guards the queue.
 type fairQueue struct {
 	urgent      fifo[*Item]
-	flows       []fifo[*Item] // Allocated when the first reserve command arrives.
+	flows       []fifo[*Item] // Allocated when the first demand arrives.
 	activeFlows fifo[int]     // The non-empty flows, in the order in which they are served.
 	largeCarts  largeCartQueue
 	count       int
@@ -132,8 +142,8 @@ func (q *fairQueue) peek(withLargeCarts bool) *Item {
 	return nil
 }
 
-// pop removes and returns the item that peek has returned, given its flow. A flow of reserve commands moves to the end
-// of the round.
+// pop removes and returns the item that peek has returned, given its flow. A flow of new demand moves to the end of the
+// round.
 func (q *fairQueue) pop(flow int) (item *Item) {
 	switch flow {
 	case urgentFlow:
@@ -282,13 +292,12 @@ func (item *Item) validateAndAssignFlow(sharesEntry bool) {
 	}
 	item.weight = allocator.CartWeight(lines)
 	item.reservation = reservation
-	reserve, isReserve := command.(*allocator.Reserve)
 	switch {
 	case item.weight > 1:
 		item.flow = largeCartFlow
-	case isReserve:
-		item.flow = flowForSKU(reserve.Lines[0].SKU)
-	default:
+	case command.Kind().Class().IsUrgent():
 		item.flow = urgentFlow
+	default:
+		item.flow = flowForSKU(firstSKUOf(command))
 	}
 }

@@ -20,7 +20,7 @@ func (r *reservationOps) ActAsync(ctx context.Context, a *api.Action, done func(
 		return PendingRequest{}
 	}
 	p.permits.addCartLines(lineCountOf(a), 0)
-	return r.submit(ctx, priorityHighest, p, done)
+	return r.submit(ctx, p, done)
 }
 
 // Act is like ActAsync, but waits for the result.
@@ -30,7 +30,7 @@ func (r *reservationOps) Act(ctx context.Context, a *api.Action) (allocator.Resu
 		return allocator.Result{}, err
 	}
 	p.permits.addCartLines(lineCountOf(a), 0)
-	return r.submitAndWait(ctx, priorityHighest, p)
+	return r.submitAndWait(ctx, p)
 }
 
 // lineCountOf returns the number of lines in all lists of an action.

@@ -2,23 +2,27 @@ package router
 
 import (
 	"context"
-	"math"
 	"time"
 
 	"stockade/allocator"
 	"stockade/shard/shardrpc"
 )
 
-// priority determines which operations are rejected first under overload. An operation with the value n must leave
-// 1/n of the in-flight limit free for more important operations. Buyers' reads are therefore rejected first, and
-// confirmations last.
-type priority int64
+// administrationClass is the class with which the router admits the reads of the admin port. No crowd sends them, staff
+// need them most during an overload, and many of them are steps of an action.
+const administrationClass = allocator.ClassAction
 
-const (
-	priorityRead        priority = 2
-	priorityReservation priority = 8
-	priorityHighest     priority = math.MaxInt64 // Confirmations, cancellations and administration may use all permits.
-)
+// inFlightLimitFor returns how much of the in-flight limit may be in use after a request of a class is admitted. The
+// rest stays free for the more urgent classes.
+func (r *core) inFlightLimitFor(class allocator.Class) int64 {
+	switch {
+	case class.IsUrgent():
+		return r.inFlightLimit
+	case class == allocator.ClassDemand:
+		return r.inFlightLimit - r.inFlightLimit/8
+	}
+	return r.inFlightLimit - r.inFlightLimit/2
+}
 
 // permits is the capacity that a request takes from the router's two admission limits.
 type permits struct {
@@ -70,7 +74,7 @@ func WithShedding(ctx context.Context) context.Context {
 
 // acquirePermits admits a request. It returns an *Unavailable if the request must be shed, too many requests are in
 // progress, or the deadline has passed. After success, the caller must call releasePermits.
-func (r *core) acquirePermits(ctx context.Context, prio priority, n permits) error {
+func (r *core) acquirePermits(ctx context.Context, class allocator.Class, n permits) error {
 	if ctx.Value(sheddingKey{}) != nil {
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
 	}
@@ -80,7 +84,7 @@ func (r *core) acquirePermits(ctx context.Context, prio priority, n permits) err
 	if !r.waitLimiter.tryAcquire(n.waitingCost()) {
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true, TooManyWaitingRequests: true}
 	}
-	if r.inFlight.Add(r.inFlightCost(n)) > r.inFlightLimit-r.inFlightLimit/int64(prio) {
+	if r.inFlight.Add(r.inFlightCost(n)) > r.inFlightLimitFor(class) {
 		r.inFlight.Add(-r.inFlightCost(n))
 		r.waitLimiter.connectedRequests.Add(-n.waitingCost())
 		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
@@ -104,8 +108,10 @@ func (r *core) releasePermits(n permits) {
 
 // admitSyncOperation admits an operation that blocks until it has its result. The returned context ends at the
 // operation's deadline. The caller must call release when the operation is complete.
-func (r *core) admitSyncOperation(ctx context.Context, prio priority) (bounded context.Context, release func(), err error) {
-	if err := r.acquirePermits(ctx, prio, onePermit); err != nil {
+func (r *core) admitSyncOperation(
+	ctx context.Context, class allocator.Class,
+) (bounded context.Context, release func(), err error) {
+	if err := r.acquirePermits(ctx, class, onePermit); err != nil {
 		return nil, nil, err
 	}
 	bounded, cancel := r.withDeadlineTimer(ctx)

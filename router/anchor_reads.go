@@ -27,7 +27,7 @@ func (r *core) newAnchorReadBatcher(anchor allocator.ShardID) *cutBatcher {
 // stock. The report may omit the outbox, the transfer vector and the allocations. The read can be rejected with
 // CodeSKUNotFound.
 func (r *skuOps) ReadAtAnchor(ctx context.Context, sku string) (allocator.BucketReport, error) {
-	admitted, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	admitted, release, err := r.admitSyncOperation(ctx, administrationClass)
 	if err != nil {
 		return allocator.BucketReport{}, err
 	}

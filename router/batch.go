@@ -28,7 +28,7 @@ func (r *reservationOps) ReserveBatchAsync(ctx context.Context, reqs []api.Reser
 		needed.addRequest(wait)
 		needed.addCartLines(len(reqs[i].Lines), wait)
 	}
-	return r.submitBatch(ctx, priorityReservation, needed, receiver, func(i int) (*proposal, error) {
+	return r.submitBatch(ctx, allocator.KindReserve.Class(), needed, receiver, func(i int) (*proposal, error) {
 		return r.reserveProposal(&reqs[i])
 	})
 }
@@ -40,7 +40,7 @@ func (r *reservationOps) ActBatchAsync(ctx context.Context, actions []api.Action
 	for i := range actions {
 		needed.addCartLines(lineCountOf(&actions[i]), 0)
 	}
-	return r.submitBatch(ctx, priorityHighest, needed, receiver, func(i int) (*proposal, error) {
+	return r.submitBatch(ctx, allocator.ClassAction, needed, receiver, func(i int) (*proposal, error) {
 		return r.actionProposal(&actions[i])
 	})
 }
@@ -48,9 +48,9 @@ func (r *reservationOps) ActBatchAsync(ctx context.Context, actions []api.Action
 // submitBatch admits a batch and sends its proposals. The batch has one item for each in-flight or waiting permit in
 // needed.
 func (r *reservationOps) submitBatch(
-	ctx context.Context, prio priority, needed permits, receiver BatchReceiver, item func(int) (*proposal, error),
+	ctx context.Context, class allocator.Class, needed permits, receiver BatchReceiver, item func(int) (*proposal, error),
 ) PendingRequest {
-	if err := r.acquirePermits(ctx, prio, needed); err != nil {
+	if err := r.acquirePermits(ctx, class, needed); err != nil {
 		receiver.Finish(err)
 		return PendingRequest{}
 	}

@@ -12,7 +12,7 @@ import (
 
 // BulkJob returns the entries of a bulk job, starting at the given index.
 func (r *skuOps) BulkJob(ctx context.Context, id string, from int) (allocator.BulkJobPage, error) {
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, administrationClass)
 	if err != nil {
 		return allocator.BulkJobPage{}, err
 	}
@@ -108,7 +108,7 @@ func (r *skuOps) UndoCount(ctx context.Context, sku string, undo allocator.Count
 
 // ComponentsByBundle returns the components of every bundle in the cluster.
 func (r *stockOps) ComponentsByBundle(ctx context.Context) (map[string][]api.Component, error) {
-	admitted, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	admitted, release, err := r.admitSyncOperation(ctx, administrationClass)
 	if err != nil {
 		return nil, err
 	}

@@ -39,7 +39,7 @@ type clusterOps struct {
 // Cluster returns the status of all nodes and shards. A node that does not respond within a second is reported as
 // down, and does not cause an error.
 func (r *clusterOps) Cluster(ctx context.Context) (status api.Cluster, err error) {
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassInternal)
 	if err != nil {
 		return status, err
 	}

@@ -80,7 +80,7 @@ func (r *clusterOps) SetReturnWindow(
 	if err := r.requireFormat(format.Version5); err != nil {
 		return s, err
 	}
-	bounded, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	bounded, release, err := r.admitSyncOperation(ctx, allocator.ClassAction)
 	if err != nil {
 		return s, err
 	}

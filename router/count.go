@@ -93,7 +93,7 @@ func (r *skuOps) queryAnchors(
 	if err := r.requireFormat(format.Version5); err != nil {
 		return err
 	}
-	if err := r.acquirePermits(ctx, priorityHighest, onePermit); err != nil {
+	if err := r.acquirePermits(ctx, allocator.ClassAction, onePermit); err != nil {
 		return err
 	}
 	defer r.releasePermits(onePermit)
@@ -163,7 +163,7 @@ func (r *skuOps) unknownShippingError(ctx context.Context, sku string) error {
 // findSoldWithoutShipments reports for each item whether its SKU has sold units although no shipment of it was ever
 // reported to any shard.
 func (r *skuOps) findSoldWithoutShipments(ctx context.Context, items []CountItem) ([]bool, error) {
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassAction)
 	if err != nil {
 		return nil, err
 	}

@@ -110,7 +110,7 @@ func (r *skuOps) prepareDelete(
 // readCutAfterTransfers reads an exact cut in which no units are in transit. Units that arrived later might belong to
 // an allocation that must be returned, and would be lost.
 func (r *skuOps) readCutAfterTransfers(ctx context.Context, sku allocator.SKU) (shardrpc.SKUReadResult, error) {
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassAction)
 	if err != nil {
 		return shardrpc.SKUReadResult{}, err
 	}

@@ -40,7 +40,7 @@ func (r *stockOps) ListSKUs(
 	if err != nil {
 		return nil, "", err
 	}
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, administrationClass)
 	if err != nil {
 		return nil, "", err
 	}
@@ -127,7 +127,7 @@ func (r *stockOps) CountSKUs(ctx context.Context, s SKUSelection) (int, error) {
 		})
 		return int(total.Load()), err
 	}
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, administrationClass)
 	if err != nil {
 		return 0, err
 	}

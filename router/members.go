@@ -39,7 +39,7 @@ const (
 // change is not possible. Shard 0 stores the configuration. The change is sent only while that shard has a leader,
 // so an *Unavailable guarantees that nothing was applied.
 func (r *clusterOps) ChangeCluster(ctx context.Context, change clusterconfig.Change) error {
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassInternal)
 	if err != nil {
 		return err
 	}

@@ -27,13 +27,13 @@ type ReservationQuery struct {
 	Limit        int
 }
 
-// priority returns the query's priority under overload. A scan of all orders gives way to checkouts. The other queries
+// class returns the query's class under overload. A scan of all orders gives way to checkouts. The other queries
 // are cheap, and a cancellation by key or an erasure depends on them.
-func (q *ReservationQuery) priority() priority {
+func (q *ReservationQuery) class() allocator.Class {
 	if q.Key == "" && (q.IncludeSold || q.IncludeEnded) {
-		return priorityRead
+		return allocator.ClassRead
 	}
-	return priorityHighest
+	return administrationClass
 }
 
 // SearchResult is one page of the reservations that match a query.
@@ -55,7 +55,7 @@ func (r *stockOps) SearchReservations(ctx context.Context, query ReservationQuer
 	if err != nil {
 		return SearchResult{}, err
 	}
-	ctx, release, err := r.admitSyncOperation(ctx, query.priority())
+	ctx, release, err := r.admitSyncOperation(ctx, query.class())
 	if err != nil {
 		return SearchResult{}, err
 	}

@@ -41,7 +41,7 @@ type Stock struct {
 // Stock reads a SKU from all active shards until their reports count every unit exactly once. A strong read is
 // linearizable. The read can be rejected with CodeSKUNotFound.
 func (r *stockOps) Stock(ctx context.Context, sku string, strong bool) (s Stock, err error) {
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, administrationClass)
 	if err != nil {
 		return s, err
 	}
@@ -89,7 +89,7 @@ func (r *stockOps) ForEachStock(ctx context.Context, skus []allocator.SKU, visit
 // so the batch can count units twice that moved in between. All such SKUs are read again together, because a restock
 // puts many SKUs in transit at the same time.
 func (r *stockOps) readExactCuts(ctx context.Context, skus []allocator.SKU) ([]shardrpc.SKUReadResult, error) {
-	ctx, release, err := r.admitSyncOperation(ctx, priorityHighest)
+	ctx, release, err := r.admitSyncOperation(ctx, administrationClass)
 	if err != nil {
 		return nil, err
 	}

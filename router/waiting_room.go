@@ -40,7 +40,7 @@ func hasSaleEnded(a *api.Availability) bool {
 // expectsAllocatedUnits reports whether temporary allocations can put a sold-out SKU or bundle on sale again before
 // saleEnds, which is 0 for a sale without an end.
 func (r *stockOps) expectsAllocatedUnits(ctx context.Context, sku allocator.SKU, saleEnds allocator.Millis) (bool, error) {
-	ctx, release, err := r.admitSyncOperation(ctx, priorityRead)
+	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassRead)
 	if err != nil {
 		return false, err
 	}

@@ -38,7 +38,7 @@ func (r *reservationOps) JoinWaitlist(
 	wait.Fingerprint = r.hasher.fingerprint(newCanonicalBody(domainWaitlist).
 		text(wait.BuyerID).text(wait.Reference).number(int64(wait.TTL)).lines(wait.Lines))
 	p.Command = wait.AppendTo(nil)
-	res, err = r.submitAndWait(ctx, priorityReservation, p)
+	res, err = r.submitAndWait(ctx, p)
 	if err == nil {
 		r.fillWaitlistPosition(ctx, &res.Reservation)
 	}
@@ -58,7 +58,7 @@ func (r *core) fillWaitlistPosition(ctx context.Context, res *allocator.Reservat
 	if cmp.Or(res.CurrentStatus, res.Status) != allocator.StatusWaiting {
 		return
 	}
-	ctx, release, err := r.admitSyncOperation(ctx, priorityRead)
+	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassRead)
 	if err != nil {
 		return
 	}

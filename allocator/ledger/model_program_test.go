@@ -165,7 +165,7 @@ func (w *modelCluster) applyAndCompare(shard int, cmd allocator.Command) allocat
 	return got
 }
 
-// apply encodes a command and applies it to a state. It also checks the prediction for a reserve command.
+// apply encodes a command and applies it to a state. It also checks the prediction for new demand.
 func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.Result {
 	wire := cmd.AppendTo(nil)
 	if err := ledger.ValidateCommand(wire); err != nil {
@@ -174,7 +174,7 @@ func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.R
 	prefix := []byte("before")
 	var preview ledger.Preview
 	var outlook ledger.Prediction
-	previewed := preview.DecodeReserve(wire)
+	previewed := preview.DecodeReserve(wire) || preview.DecodeJoinWaitlist(wire)
 	if previewed {
 		outlook = preview.Predict(s, s.LogTime())
 	}
@@ -192,9 +192,10 @@ func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.R
 	if err := allocator.DecodeResult(out[len(prefix):], &r); err != nil {
 		w.Fatalf("DecodeResult of %T%+v: %v", cmd, cmd, err)
 	}
-	if reserve, ok := cmd.(*allocator.Reserve); ok != previewed || ok && !predictionMatches(outlook, r) {
+	isDemand := cmd.Kind().Class() == allocator.ClassDemand
+	if isDemand != previewed || isDemand && !predictionMatches(outlook, r) {
 		w.Fatalf("the prediction for %+v was %+v (decoded: %v), want it to match the result %+v",
-			reserve, outlook, previewed, r)
+			cmd, outlook, previewed, r)
 	}
 	return r
 }

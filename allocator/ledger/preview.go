@@ -15,11 +15,12 @@ import (
 // lack of units need not enter the log. A retry must enter it, to get the original result.
 type Preview struct {
 	decoder        allocator.CommandDecoder
-	decodedReserve *allocator.Reserve // The command that DecodeReserve decoded last.
+	decodedReserve *allocator.Reserve // The command that was decoded last.
+	joinsWaitlist  bool               // That command is a JoinWaitlist.
 	linePlanBuf    []linePlan
 }
 
-// Prediction is the expected outcome of a reserve command.
+// Prediction is the expected outcome of a Reserve or JoinWaitlist command.
 type Prediction struct {
 	// KeySeen is true if the idempotency key was used before, so that the command would replay its original result.
 	KeySeen bool
@@ -37,7 +38,21 @@ func (p *Preview) DecodeReserve(cmd []byte) bool {
 	}
 	c, err := p.decoder.Decode(cmd)
 	p.decodedReserve, _ = c.(*allocator.Reserve)
+	p.joinsWaitlist = false
 	return err == nil
+}
+
+// DecodeJoinWaitlist is like DecodeReserve for a JoinWaitlist command.
+func (p *Preview) DecodeJoinWaitlist(cmd []byte) bool {
+	c, err := p.decoder.Decode(cmd)
+	join, isJoin := c.(*allocator.JoinWaitlist)
+	if err != nil || !isJoin {
+		return false
+	}
+	join.TTL = 0 // The policy's TTL limits do not apply to an offer.
+	p.decodedReserve = (*allocator.Reserve)(join)
+	p.joinsWaitlist = true
+	return true
 }
 
 // Predict returns the outcome that the decoded command would have now. It uses now to detect a sale window that has
@@ -67,6 +82,9 @@ func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction
 	code, lineIndex := s.validateLines(cmd, lines)
 	if bundleCode, _ := s.validateBundles(cmd, &waivers{}); outranks(bundleCode, code) {
 		code = bundleCode
+	}
+	if p.joinsWaitlist {
+		code = s.validateWaitlistEntry(&lines[0], code)
 	}
 	prediction.Code = code
 	if code == allocator.CodeSKUHasComponents {

@@ -140,15 +140,7 @@ func (s *State) joinWaitlist(
 	cmd *allocator.Reserve, offerTTL allocator.Millis, probe *container.Probe, code allocator.Code,
 ) error {
 	line := &s.linePlanBuf[0]
-	if code == allocator.CodeInsufficientStock {
-		code = allocator.CodeOK
-	}
-	if line.hasBucket && s.stock.at(line.bucket).policy.Untracked {
-		code = allocator.CodeSKUUntracked
-	}
-	if code == allocator.CodeOK {
-		code = s.checkWaitlistCapacity(line.bucket)
-	}
+	code = s.validateWaitlistEntry(line, code)
 	if code != allocator.CodeOK {
 		s.rejectReserve(code, cmd, line)
 		s.addShortagesIfTransferMayHelp(code, s.linePlanBuf[:1], nil)
@@ -171,6 +163,17 @@ func (s *State) joinWaitlist(
 		s.commandEventKind = allocator.EventWaitlisted
 	}
 	return nil
+}
+
+// validateWaitlistEntry returns the outcome of joining a waitlist, given the outcome that reserving the line would have.
+func (s *persistentState) validateWaitlistEntry(line *linePlan, reserveCode allocator.Code) allocator.Code {
+	switch {
+	case line.hasBucket && s.stock.at(line.bucket).policy.Untracked:
+		return allocator.CodeSKUUntracked
+	case reserveCode == allocator.CodeOK, reserveCode == allocator.CodeInsufficientStock:
+		return s.checkWaitlistCapacity(line.bucket)
+	}
+	return reserveCode
 }
 
 // checkWaitlistCapacity returns allocator.CodeOK if this shard can add an entry to a SKU's waitlist, and otherwise

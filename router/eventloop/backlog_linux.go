@@ -5,6 +5,8 @@ package eventloop
 import (
 	"container/list"
 	"time"
+
+	"stockade/allocator"
 )
 
 const (
@@ -22,8 +24,8 @@ const (
 // backlog holds the requests that a loop has received, but has had no CPU time to start. DESIGN.md explains the
 // rules. Only the loop may use it.
 type backlog struct {
-	queues    [PriorityUrgent]list.List // Each holds the *queuedRequest values of one priority, the oldest first.
-	allowance int                       // The number of requests that may still start in this round.
+	demand, reads list.List // Each holds *queuedRequest values, the oldest first.
+	allowance     int       // The number of requests that may still start in this round.
 }
 
 // queuedRequest is a request in a backlog.
@@ -38,7 +40,7 @@ func weightOf(contentLength int64) int {
 	return 1 + int(min(max(contentLength, 0)/bodyBytesPerRequest, requestsPerRound))
 }
 
-func (b *backlog) size() int { return b.queues[PriorityLow].Len() + b.queues[PriorityNormal].Len() }
+func (b *backlog) size() int { return b.demand.Len() + b.reads.Len() }
 
 // beginRound renews the allowance.
 func (b *backlog) beginRound() { b.allowance = requestsPerRound }
@@ -46,7 +48,7 @@ func (b *backlog) beginRound() { b.allowance = requestsPerRound }
 // isRoundUsedUp reports whether only urgent requests may start before the next round.
 func (b *backlog) isRoundUsedUp() bool { return b.allowance <= 0 }
 
-// tryStartNow reports whether a request of any priority may start without queueing, and counts the request if so.
+// tryStartNow reports whether a request of any class may start without queueing, and counts the request if so.
 func (b *backlog) tryStartNow(weight int) bool {
 	if b.isRoundUsedUp() || b.size() > 0 {
 		return false
@@ -56,12 +58,18 @@ func (b *backlog) tryStartNow(weight int) bool {
 }
 
 // add queues a request that is not urgent.
-func (b *backlog) add(p Priority, r *queuedRequest) { b.queues[p].PushBack(r) }
+func (b *backlog) add(class allocator.Class, r *queuedRequest) {
+	if class == allocator.ClassDemand {
+		b.demand.PushBack(r)
+	} else {
+		b.reads.PushBack(r)
+	}
+}
 
 // serve sheds the requests that exceed a limit, and then starts the most important ones with the round's allowance.
 func (b *backlog) serve(now time.Time) {
-	for _, p := range [...]Priority{PriorityLow, PriorityNormal} {
-		for queue := &b.queues[p]; queue.Len() > 0; {
+	for _, queue := range [...]*list.List{&b.reads, &b.demand} {
+		for queue.Len() > 0 {
 			oldest := queue.Front().Value.(*queuedRequest)
 			queueTime := now.Sub(oldest.receivedAt)
 			if queueTime < maxQueueTime && b.size() <= maxQueuedRequests {
@@ -71,8 +79,8 @@ func (b *backlog) serve(now time.Time) {
 			oldest.start(Delay{QueueTime: queueTime, MustShed: true})
 		}
 	}
-	for _, p := range [...]Priority{PriorityNormal, PriorityLow} {
-		for queue := &b.queues[p]; queue.Len() > 0 && !b.isRoundUsedUp(); {
+	for _, queue := range [...]*list.List{&b.demand, &b.reads} {
+		for queue.Len() > 0 && !b.isRoundUsedUp() {
 			oldest := queue.Remove(queue.Front()).(*queuedRequest)
 			b.allowance -= oldest.weight
 			oldest.start(Delay{QueueTime: now.Sub(oldest.receivedAt)})

@@ -4,6 +4,7 @@ package eventloop
 
 import (
 	"bufio"
+	"container/list"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,26 +14,27 @@ import (
 	"testing"
 	"time"
 
+	"stockade/allocator"
 	"stockade/internal/testutil/await"
 )
 
-// pathPriorities gives a test handler priorities that depend on the end of the path.
-type pathPriorities struct{}
+// pathClasses gives a test handler classes that depend on the end of the path.
+type pathClasses struct{}
 
-func (pathPriorities) Priority(_, path string) Priority {
+func (pathClasses) Class(_, path string) allocator.Class {
 	switch {
 	case strings.HasSuffix(path, "/confirm"):
-		return PriorityUrgent
+		return allocator.ClassAction
 	case strings.HasSuffix(path, "/reserve"):
-		return PriorityNormal
+		return allocator.ClassDemand
 	}
-	return PriorityLow
+	return allocator.ClassRead
 }
 
 // TestBacklogShedsByDelay offers constant loads, in multiples of what the loop can start.
 func TestBacklogShedsByDelay(t *testing.T) {
 	for _, row := range []struct {
-		load     [2]float64 // The index is the priority.
+		load     [2]float64 // The loads of reads and of new demand.
 		wantShed [2]bool
 	}{
 		{[2]float64{0.5, 0.5}, [2]bool{false, false}},
@@ -45,10 +47,10 @@ func TestBacklogShedsByDelay(t *testing.T) {
 		var shed [2]bool
 		started, now := 0, time.Now()
 		for range rounds {
-			for p, load := range row.load {
-				for range int(load * requestsPerRound) {
-					b.add(Priority(p), &queuedRequest{receivedAt: now, weight: 1, start: func(d Delay) {
-						shed[p] = shed[p] || d.MustShed
+			for i, class := range []allocator.Class{allocator.ClassRead, allocator.ClassDemand} {
+				for range int(row.load[i] * requestsPerRound) {
+					b.add(class, &queuedRequest{receivedAt: now, weight: 1, start: func(d Delay) {
+						shed[i] = shed[i] || d.MustShed
 						if !d.MustShed {
 							started++
 						}
@@ -67,7 +69,7 @@ func TestBacklogShedsByDelay(t *testing.T) {
 
 // delayHandler responds with each request's MustShed, and records the paths of the requests that a loop starts.
 type delayHandler struct {
-	pathPriorities
+	pathClasses
 	paths []string // Only the loop may use it.
 }
 
@@ -111,8 +113,8 @@ func saturate(t *testing.T, s *testServer) *saturatedLoop {
 
 // useUpRound runs once per round, after the loop has read its connections and before it serves its backlog.
 func (l *saturatedLoop) useUpRound() {
-	for p := range l.backlog.queues {
-		for e := l.backlog.queues[p].Front(); e != nil; e = e.Next() {
+	for _, queue := range []*list.List{&l.backlog.demand, &l.backlog.reads} {
+		for e := queue.Front(); e != nil; e = e.Next() {
 			e.Value.(*queuedRequest).receivedAt = l.now.Add(-l.heldTime)
 		}
 	}
@@ -120,7 +122,7 @@ func (l *saturatedLoop) useUpRound() {
 		return
 	}
 	if l.backlog.size() == 0 {
-		l.backlog.add(PriorityLow, &queuedRequest{receivedAt: l.now, start: func(Delay) {}})
+		l.backlog.add(allocator.ClassRead, &queuedRequest{receivedAt: l.now, start: func(Delay) {}})
 	}
 	l.backlog.allowance = 0
 	l.post(task{do: l.useUpRound})

@@ -11,7 +11,7 @@ import (
 
 // instantHandler responds immediately, like a leader that rejects a request for a sold-out SKU.
 type instantHandler struct {
-	pathPriorities
+	pathClasses
 	body []byte
 }
 

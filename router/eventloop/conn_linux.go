@@ -240,9 +240,9 @@ func (c *conn) admitOrQueue(head requestHead) bool {
 	}
 	weight := weightOf(head.contentLength)
 	if !l.backlog.tryStartNow(weight) {
-		if priority := l.server.handler.Priority(r.Method, r.Path); priority != PriorityUrgent {
+		if class := l.server.handler.Class(r.Method, r.Path); !class.IsUrgent() {
 			c.state, c.deadline = stateQueued, time.Time{}
-			l.backlog.add(priority, &queuedRequest{receivedAt: l.now, weight: weight, start: c.startQueuedRequest})
+			l.backlog.add(class, &queuedRequest{receivedAt: l.now, weight: weight, start: c.startQueuedRequest})
 			return false
 		}
 	}

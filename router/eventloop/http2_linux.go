@@ -44,8 +44,8 @@ func (s http2Server) run() {
 
 // serveHTTP2 passes a request through the backlog of a loop, so that one order applies to both protocols.
 func (s *loopServer) serveHTTP2(w http.ResponseWriter, r *http.Request) {
-	priority := s.handler.Priority(r.Method, r.URL.EscapedPath())
-	if priority == PriorityUrgent {
+	class := s.handler.Class(r.Method, r.URL.EscapedPath())
+	if class.IsUrgent() {
 		s.handler.ServeHTTP(w, r)
 		return
 	}
@@ -54,7 +54,7 @@ func (s *loopServer) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 	l := s.loops[rand.N(len(s.loops))] // The list was complete before the first connection was accepted.
 	l.post(task{do: func() {
 		queued.receivedAt = l.now
-		l.backlog.add(priority, queued)
+		l.backlog.add(class, queued)
 	}})
 	select {
 	case delay := <-started:

@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"net/http"
+
+	"stockade/allocator"
 )
 
 // Handler is an http.Handler that can serve some requests without blocking.
@@ -13,8 +15,9 @@ type Handler interface {
 	// returns true, the handler must call x.Finish once the response is decided. If the client disconnects, which
 	// Request.Context and x.Pending report, the handler must call x.Finish immediately.
 	ServeAsync(x *Exchange) bool
-	// Priority returns the priority of the requests with a method and an escaped path. It must not block.
-	Priority(method, path string) Priority
+	// Class returns the class of the requests with a method and an escaped path. It must not block. A server that is
+	// short of CPU time starts urgent requests at once, and queues the others, with new demand before reads.
+	Class(method, path string) allocator.Class
 }
 
 // Server has the methods of *http.Server that a program needs, with the same meaning.

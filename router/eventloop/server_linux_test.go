@@ -24,7 +24,7 @@ import (
 
 // echoHandler responds with a description of the request. It serves paths below /async without blocking.
 type echoHandler struct {
-	pathPriorities
+	pathClasses
 	disconnected chan struct{} // It receives a value when the client of a /wait request disconnects.
 	started      chan struct{} // It receives a value when a /wait request starts.
 	release      chan struct{} // Closing it lets the /wait requests respond.
@@ -270,7 +270,7 @@ func testClientDisconnects(t *testing.T, tr transport) {
 
 // abandonableHandler is a handler whose requests end only when they are abandoned.
 type abandonableHandler struct {
-	pathPriorities
+	pathClasses
 	http.Handler
 	begun chan struct{}
 	once  sync.Once

@@ -16,7 +16,7 @@ import (
 )
 
 // protocolHandler responds with the server that called it, the protocol and the TLS state.
-type protocolHandler struct{ pathPriorities }
+type protocolHandler struct{ pathClasses }
 
 func describeProtocol(how, proto string, state *tls.ConnectionState) []byte {
 	certified := state != nil && len(state.VerifiedChains) > 0

@@ -121,7 +121,7 @@ func (q *request) hasClusterCertificate() bool {
 // applyRateLimit counts the request against the token's quota for the route, and sets the RateLimit headers. It
 // returns an error if the quota is used up.
 func (c *call) applyRateLimit(t *access.Token) error {
-	quota, limited := t.TakeQuota(c.route.quota)
+	quota, limited := t.TakeQuota(c.route.quota())
 	if !limited {
 		return nil
 	}

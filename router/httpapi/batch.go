@@ -146,7 +146,7 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 // It also charges all items to the token's rate limit.
 func admitValidItems[I any](c *call, items []I) (valid []I, indexes []int) {
 	if c.token != nil {
-		c.token.ChargeExtraQuota(c.route.quota, len(items)-1)
+		c.token.ChargeExtraQuota(c.route.quota(), len(items)-1)
 	}
 	indexes = make([]int, 0, len(items))
 	for i := range items {

@@ -102,7 +102,7 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		return progress.Finish(), nil
 	}
 	if c.token != nil {
-		c.token.ChargeExtraQuota(c.route.quota, len(skus))
+		c.token.ChargeExtraQuota(c.route.quota(), len(skus))
 	}
 	if detail.CanBeUndone() {
 		progress.Result.ID, detail.ID = id, id

@@ -28,7 +28,7 @@ func importSKUs(c *call) error {
 		return err
 	}
 	if c.token != nil {
-		c.token.ChargeExtraQuota(c.route.quota, len(im.File.Rows)-1)
+		c.token.ChargeExtraQuota(c.route.quota(), len(im.File.Rows)-1)
 	}
 	dryRun := c.boolParam("dry_run")
 	if err := im.Prepare(c.ctx, dryRun); err != nil {

@@ -337,6 +337,9 @@ func checkOperation(t *testing.T, doc *openapitest.Document, r *route, op map[st
 	if op["operationId"] != r.op {
 		t.Errorf("%s %s is %s, the document says %v", r.method, r.path, r.op, op["operationId"])
 	}
+	if op["x-stockade-class"] != r.class.String() {
+		t.Errorf("%s has the class %q, the document says %v", r.op, r.class, op["x-stockade-class"])
+	}
 	role, _ := json.Marshal(op["security"])
 	if want := `[{"token":["` + string(r.role) + `"]}]`; string(role) != want && (string(role) != "null" || r.role != rolePublic) {
 		t.Errorf("%s needs %s, the document says %s", r.op, want, role)

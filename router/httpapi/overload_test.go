@@ -7,27 +7,29 @@ import (
 	"testing"
 	"time"
 
+	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/eventloop"
 )
 
-func TestRequestPriorities(t *testing.T) {
+func TestRequestClasses(t *testing.T) {
 	data := newHarness(t).data.(eventloop.Handler)
-	for want, requests := range map[eventloop.Priority][]string{
-		eventloop.PriorityUrgent: {
+	for want, requests := range map[allocator.Class][]string{
+		classInternal: {"HEAD /problems/overloaded", "GET /v1/nodes", "GET /v1/events"},
+		classAction: {
 			"POST /v1/reservations/r-1/confirm", "POST /v1/reservations/r-1/cancel", "POST /v1/reservations/cancel",
-			"POST /v1/actions/batch", "HEAD /problems/overloaded", "GET /v1/nodes", "GET /v1/events",
+			"POST /v1/actions/batch",
 		},
-		eventloop.PriorityNormal: {"POST /v1/reservations", "POST /v1/reservations/batch", "POST /v1/waitlist"},
-		eventloop.PriorityLow: {
+		classDemand: {"POST /v1/reservations", "POST /v1/reservations/batch", "POST /v1/waitlist"},
+		classRead: {
 			"GET /v1/skus/demo/availability", "POST /v1/availability", "GET /v1/skus/demo/admission", "POST /v1/tokens",
 			"GET /v1/reservations/r-1", "GET /unknown",
 		},
 	} {
 		for _, request := range requests {
 			method, path, _ := strings.Cut(request, " ")
-			if got := data.Priority(method, path); got != want {
-				t.Errorf("%s has priority %d, want %d", request, got, want)
+			if got := data.Class(method, path); got != want {
+				t.Errorf("%s has the class %q, want %q", request, got, want)
 			}
 		}
 	}

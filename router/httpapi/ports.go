@@ -5,12 +5,12 @@ import (
 	"net/http"
 	"net/http/pprof"
 
+	"stockade/allocator"
 	"stockade/internal/rejectlog"
 	"stockade/internal/trace"
 	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/console"
-	"stockade/router/eventloop"
 	"stockade/router/history"
 	"stockade/router/httpapi/budget"
 	"stockade/shard/cluster/clusterconfig"
@@ -56,7 +56,7 @@ func New(c Config) (data, admin http.Handler) {
 	}
 	if c.Demo != nil {
 		routes = append(routes[:len(routes):len(routes)], route{
-			method: "POST", path: "/v1/demo/{node}/{what}", op: "demo", role: roleAdmin,
+			method: "POST", path: "/v1/demo/{node}/{what}", op: "demo", class: classInternal, role: roleAdmin,
 			handleRaw: func(c *call) { c.Demo.ServeHTTP(c.w, c.r) },
 		})
 	}
@@ -99,6 +99,7 @@ const (
 	opStopSales         = "stop_sales"
 	opBulk              = "change_skus"
 	opPprof             = "pprof"
+	opRelease           = "release"
 	opBackup            = "backup"
 )
 
@@ -113,6 +114,14 @@ const (
 	roleAdmin = clusterconfig.RoleAdmin
 )
 
+// These are the classes that a route can have.
+const (
+	classRead     = allocator.ClassRead
+	classDemand   = allocator.ClassDemand
+	classAction   = allocator.ClassAction
+	classInternal = allocator.ClassInternal
+)
+
 const (
 	reservationPath = "/v1/reservations/{id}"
 	skuPath         = "/v1/skus/{sku}"
@@ -124,101 +133,104 @@ const (
 // is a relative URL.
 var dataRoutes = []route{
 	{
-		method: "POST", path: "/v1/reservations", op: opReserve, role: roleSell, priority: eventloop.PriorityNormal,
+		method: "POST", path: "/v1/reservations", op: opReserve, class: classDemand, role: roleSell,
 		handlerChecksSKUPrefix: true, noDefaultTimeout: true, canRunOnEventLoop: true,
 		acceptsLines: true, handle: withBody(reserve),
 	},
 	{
-		method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, role: roleSell, priority: eventloop.PriorityNormal,
+		method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, class: classDemand, role: roleSell,
 		handlerChecksSKUPrefix: true, noDefaultTimeout: true, canRunOnEventLoop: true, body: bodyBatch,
 		handle: withBody(reserveBatch),
 	},
 	{
-		method: "POST", path: "/v1/reservations/cancel", op: "cancel_key", role: roleSell, quota: access.ActionQuota,
+		method: "POST", path: "/v1/reservations/cancel", op: "cancel_key", class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, idempotent: true, handle: withBody(cancelByIdempotencyKey),
 	},
 	{
-		method: "POST", path: "/v1/waitlist", op: opJoinWaitlist, role: roleSell, priority: eventloop.PriorityNormal,
+		method: "POST", path: "/v1/waitlist", op: opJoinWaitlist, class: classDemand, role: roleSell,
 		handlerChecksSKUPrefix: true, handle: withBody(joinWaitlist),
 	},
 	{
-		method: "GET", path: reservationPath, op: opGetReservation, role: roleRead,
+		method: "GET", path: reservationPath, op: opGetReservation, class: classRead, role: roleRead,
 		handlerChecksSKUPrefix: true, handle: getReservation,
 	},
 	{
-		method: "POST", path: reservationPath + "/confirm", op: opConfirm, role: roleSell, quota: access.ActionQuota,
+		method: "POST", path: reservationPath + "/confirm", op: opConfirm, class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
 		acceptsLines: true, handle: withBody(confirmReservation),
 	},
 	{
-		method: "POST", path: reservationPath + "/cancel", op: opCancel, role: roleSell, quota: access.ActionQuota,
+		method: "POST", path: reservationPath + "/cancel", op: opCancel, class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
 		handle: withBody(cancelReservation),
 	},
 	{
-		method: "POST", path: reservationPath + "/extend", op: "extend", role: roleSell, quota: access.ActionQuota,
+		method: "POST", path: reservationPath + "/extend", op: "extend", class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, handle: withBody(extendReservation),
 	},
 	{
-		method: "POST", path: reservationPath + "/change", op: opChangeReservation, role: roleSell, quota: access.ActionQuota,
+		method: "POST", path: reservationPath + "/change", op: opChangeReservation, class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true,
 		acceptsLines: true, handle: withBody(changeReservation),
 	},
 	{
-		method: "POST", path: reservationPath + "/exchange", op: opExchange, role: roleSell, quota: access.ActionQuota,
+		method: "POST", path: reservationPath + "/exchange", op: opExchange, class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true,
 		acceptsLines: true, handle: withBody(exchangeUnits),
 	},
 	{
-		method: "POST", path: reservationPath + "/return", op: opReturn, role: roleSell, quota: access.ActionQuota,
+		method: "POST", path: reservationPath + "/return", op: opReturn, class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, body: bodyOptionalJSON,
 		acceptsLines: true, handle: withBody(returnUnits),
 	},
 	{
-		method: "POST", path: reservationPath + "/ship", op: opShip, role: roleSell, quota: access.ActionQuota,
+		method: "POST", path: reservationPath + "/ship", op: opShip, class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
 		acceptsLines: true, handle: withBody(shipReservation),
 	},
 	{
-		method: "POST", path: reservationPath + "/cancel-shipment", op: "cancel_shipment", role: roleSell, quota: access.ActionQuota,
+		method: "POST", path: reservationPath + "/cancel-shipment", op: "cancel_shipment", class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true,
 		acceptsLines: true, handle: withBody(cancelShipment),
 	},
 	{
-		method: "POST", path: "/v1/actions/batch", op: "actions_batch", role: roleSell, quota: access.ActionQuota,
+		method: "POST", path: "/v1/actions/batch", op: "actions_batch", class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, body: bodyBatch, handle: withBody(applyActionBatch),
 	},
 	{
-		method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead,
+		method: "GET", path: skuPath + "/availability", op: "availability", class: classRead, role: roleRead,
 		canRunOnEventLoop: true, queryParams: []string{"consistency"}, handle: getAvailability,
 	},
 	{
-		method: "POST", path: "/v1/availability", op: "availabilities", role: roleRead,
+		method: "POST", path: "/v1/availability", op: "availabilities", class: classRead, role: roleRead,
 		handlerChecksSKUPrefix: true, idempotent: true, handle: withBody(getAvailabilities),
 	},
 	{
-		method: "GET", path: "/v1/availability", op: "list_availability", role: roleRead,
+		method: "GET", path: "/v1/availability", op: "list_availability", class: classRead, role: roleRead,
 		handlerChecksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor"}, handle: listAvailability,
 	},
-	{method: "GET", path: skuPath + "/admission", op: "admission", role: roleRead, canRunOnEventLoop: true, handle: getWaitingRoomAdmission},
 	{
-		method: "POST", path: "/v1/tokens", op: "create_purchase_token", role: roleSell,
+		method: "GET", path: skuPath + "/admission", op: "admission", class: classRead, role: roleRead,
+		canRunOnEventLoop: true, handle: getWaitingRoomAdmission,
+	},
+	{
+		method: "POST", path: "/v1/tokens", op: "create_purchase_token", class: classRead, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, handle: withBody(createPurchaseToken),
 	},
 	// Every client needs the node list, even one with a restricted token.
 	{
-		method: "GET", path: "/v1/nodes", op: "nodes", role: roleRead, priority: eventloop.PriorityUrgent,
+		method: "GET", path: "/v1/nodes", op: "nodes", class: classInternal, role: roleRead,
 		handlerChecksSKUPrefix: true, handle: listNodes,
 	},
 	{
-		method: "GET", path: "/v1/events", op: "events", role: roleRead, priority: eventloop.PriorityUrgent,
+		method: "GET", path: "/v1/events", op: "events", class: classInternal, role: roleRead,
 		handlerChecksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku", "full"},
 		handle: streamEvents,
 	},
-	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listErrorCodes},
+	{method: "GET", path: "/problems", op: "list_problems", class: classRead, role: rolePublic, handle: listErrorCodes},
 	// The client libraries probe this page, and would leave a node that is only busy if the probe had to queue.
 	{
-		method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, priority: eventloop.PriorityUrgent,
+		method: "GET", path: "/problems/{code}", op: "get_problem", class: classInternal, role: rolePublic,
 		handle: explainErrorCode,
 	},
 }
@@ -226,226 +238,265 @@ var dataRoutes = []route{
 // adminRoutes lists the operations of the admin port.
 var adminRoutes = []route{
 	{
-		method: "GET", path: "/v1/skus", op: "list_skus", role: roleRead,
+		method: "GET", path: "/v1/skus", op: "list_skus", class: classRead, role: roleRead,
 		handlerChecksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor", "with", "top", "search", "filter", "time_zone"},
 		handle: listSKUs,
 	},
 	{
-		method: "POST", path: "/v1/bulk", op: opBulk, role: roleStock,
+		method: "POST", path: "/v1/bulk", op: opBulk, class: classAction, role: roleStock,
 		handlerChecksSKUPrefix: true, queryParams: []string{"dry_run", "list_rejected"}, noDefaultTimeout: true, idempotent: true, body: bodyBatch,
 		handle: withBody(changeSKUsInBulk),
 	},
 	{
-		method: "POST", path: "/v1/bulk/undo", op: "undo_change", role: roleStaff,
+		method: "POST", path: "/v1/bulk/undo", op: "undo_change", class: classAction, role: roleStaff,
 		handlerChecksSKUPrefix: true, queryParams: []string{"dry_run", "list_rejected"}, noDefaultTimeout: true, idempotent: true,
 		handle: withBody(undoBulkChange),
 	},
 	{
-		method: "POST", path: "/v1/skus/import", op: opImport, role: roleStaff,
+		method: "POST", path: "/v1/skus/import", op: opImport, class: classAction, role: roleStaff,
 		queryParams: importParameters, noDefaultTimeout: true, body: bodyStockFile, handle: importSKUs,
 	},
-	{method: "GET", path: skuPath, op: "get_sku", role: roleRead, queryParams: []string{"consistency"}, handle: getSKU},
-	{method: "PUT", path: skuPath, op: opPutSKU, role: roleStaff, readAuditState: stateOfSKU, handle: withBody(putSKU)},
 	{
-		method: "PATCH", path: skuPath, op: "patch_sku", role: roleStaff,
+		method: "GET", path: skuPath, op: "get_sku", class: classRead, role: roleRead,
+		queryParams: []string{"consistency"}, handle: getSKU,
+	},
+	{
+		method: "PUT", path: skuPath, op: opPutSKU, class: classAction, role: roleStaff,
+		readAuditState: stateOfSKU, handle: withBody(putSKU),
+	},
+	{
+		method: "PATCH", path: skuPath, op: "patch_sku", class: classAction, role: roleStaff,
 		idempotent: true, readAuditState: stateOfSKU, handle: withBody(patchSKU),
 	},
 	{
-		method: "DELETE", path: skuPath, op: opDeleteSKU, role: roleStaff,
+		method: "DELETE", path: skuPath, op: opDeleteSKU, class: classAction, role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(deleteSKU),
 	},
 	{
-		method: "POST", path: skuPath + "/restock", op: "restock", role: roleStaff,
+		method: "POST", path: skuPath + "/restock", op: "restock", class: classAction, role: roleStaff,
 		requiresIdempotencyKey: true, readAuditState: stateOfSKU, handle: withBody(restockSKU),
 	},
 	{
-		method: "POST", path: skuPath + "/adjust", op: "adjust", role: roleStaff,
+		method: "POST", path: skuPath + "/adjust", op: "adjust", class: classAction, role: roleStaff,
 		readAuditState: stateOfSKU, handle: withBody(adjustStock),
 	},
 	{
-		method: "POST", path: skuPath + "/move", op: "move", role: roleStock,
+		method: "POST", path: skuPath + "/move", op: "move", class: classAction, role: roleStock,
 		readAuditState: stateOfSKU, handle: withBody(moveStock),
 	},
 	{
-		method: "POST", path: skuPath + "/count", op: "count", role: roleStock,
+		method: "POST", path: skuPath + "/count", op: "count", class: classAction, role: roleStock,
 		requiresIdempotencyKey: true, readAuditState: stateOfSKU, handle: withBody(recordInventoryCount),
 	},
 	{
-		method: "POST", path: "/v1/counts/batch", op: "counts_batch", role: roleStock,
+		method: "POST", path: "/v1/counts/batch", op: "counts_batch", class: classAction, role: roleStock,
 		handlerChecksSKUPrefix: true, body: bodyBatch, handle: withBody(recordCountBatch),
 	},
 	{
-		method: "POST", path: skuPath + "/ship", op: opShipSKU, role: roleStock,
+		method: "POST", path: skuPath + "/ship", op: opShipSKU, class: classAction, role: roleStock,
 		idempotent: true, readAuditState: stateOfSKU, handle: withBody(shipSoldUnitsOfSKU),
 	},
 	{
-		method: "POST", path: skuPath + "/pause", op: "pause", role: roleStaff,
+		method: "POST", path: skuPath + "/pause", op: "pause", class: classAction, role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(pauseHandler(true)),
 	},
 	{
-		method: "POST", path: skuPath + "/resume", op: "resume", role: roleStaff,
+		method: "POST", path: skuPath + "/resume", op: "resume", class: classAction, role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(pauseHandler(false)),
 	},
 	{
-		method: "GET", path: skuPath + "/availability", op: "availability", role: roleRead,
+		method: "GET", path: skuPath + "/availability", op: "availability", class: classRead, role: roleRead,
 		canRunOnEventLoop: true, queryParams: []string{"consistency"}, handle: getAvailability,
 	},
-	{method: "GET", path: skuPath + "/buyers/{buyer}", op: "get_buyer", role: roleRead, handle: getBuyerUsage},
 	{
-		method: "DELETE", path: skuPath + "/buyers/{buyer}", op: "reset_buyer", role: roleStaff,
+		method: "GET", path: skuPath + "/buyers/{buyer}", op: "get_buyer", class: classRead, role: roleRead,
+		handle: getBuyerUsage,
+	},
+	{
+		method: "DELETE", path: skuPath + "/buyers/{buyer}", op: "reset_buyer", class: classAction, role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfBuyer, handle: withBody(resetBuyerUsage),
 	},
 	{
-		method: "DELETE", path: skuPath + "/buyers", op: "reset_buyers", role: roleStaff,
+		method: "DELETE", path: skuPath + "/buyers", op: "reset_buyers", class: classAction, role: roleStaff,
 		body: bodyOptionalJSON, handle: withBody(resetAllBuyers),
 	},
 	{
-		method: "DELETE", path: skuPath + "/waitlist", op: "clear_waitlist", role: roleStaff,
+		method: "DELETE", path: skuPath + "/waitlist", op: "clear_waitlist", class: classAction, role: roleStaff,
 		body: bodyOptionalJSON, handle: withBody(clearWaitlist),
 	},
 	{
-		method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", role: roleStaff,
+		method: "POST", path: "/v1/buyers/erase", op: "erase_buyer", class: classAction, role: roleStaff,
 		idempotent: true, handle: withBody(eraseBuyer),
 	},
 	{
-		method: "GET", path: reservationPath, op: opGetReservation, role: roleRead,
+		method: "GET", path: reservationPath, op: opGetReservation, class: classRead, role: roleRead,
 		handlerChecksSKUPrefix: true, handle: getReservation,
 	},
 	{
-		method: "GET", path: "/v1/reservations", op: "find_reservations", role: roleRead,
+		method: "GET", path: "/v1/reservations", op: "find_reservations", class: classRead, role: roleRead,
 		queryParams: []string{"buyer", "key", "reference", "preorders", "sku", "limit", "cursor", "ended", "spelling"},
 		handle:      findReservations,
 	},
-	{method: "GET", path: skuPath + "/audit", op: "audit", role: roleRead, handle: reconcileStock},
+	{method: "GET", path: skuPath + "/audit", op: "audit", class: classRead, role: roleRead, handle: reconcileStock},
 	{
-		method: "GET", path: skuPath + "/history", op: "get_history", role: roleRead,
+		method: "GET", path: skuPath + "/history", op: "get_history", class: classRead, role: roleRead,
 		queryParams: []string{"since", "until", "step", "time_zone"}, handle: getSalesHistory,
 	},
 	{
-		method: "GET", path: "/v1/sales", op: "list_sales", role: roleRead,
+		method: "GET", path: "/v1/sales", op: "list_sales", class: classRead, role: roleRead,
 		queryParams: []string{"since", "until", "limit", "cursor", "time_zone"}, noDefaultTimeout: true,
 		handle: getSalesReport,
 	},
 	{
-		method: "GET", path: "/v1/sales/summary", op: "get_sales_summary", role: roleRead,
+		method: "GET", path: "/v1/sales/summary", op: "get_sales_summary", class: classRead, role: roleRead,
 		noDefaultTimeout: true, handle: getSalesSummary,
 	},
 	{
-		method: "POST", path: "/v1/stock", op: "get_skus", role: roleRead,
+		method: "POST", path: "/v1/stock", op: "get_skus", class: classRead, role: roleRead,
 		handlerChecksSKUPrefix: true, idempotent: true, handle: withBody(getSKUs),
 	},
 	{
-		method: "GET", path: "/v1/diary", op: "list_notes", role: roleRead,
+		method: "GET", path: "/v1/diary", op: "list_notes", class: classRead, role: roleRead,
 		queryParams: []string{"since", "until", "sku", "limit", "cursor", "time_zone"}, handle: listAuditLog,
 	},
 	{
-		method: "GET", path: skuPath + "/reservations", op: "list_reservations", role: roleRead,
+		method: "GET", path: skuPath + "/reservations", op: "list_reservations", class: classRead, role: roleRead,
 		queryParams: []string{"buyer", "key", "older_than", "limit", "cursor"}, handle: listOpenReservationsOfSKU,
 	},
 	{
-		method: "POST", path: skuPath + "/reservations/{id}/release", op: "release", role: roleStaff, quota: access.ActionQuota,
+		method: "POST", path: skuPath + "/reservations/{id}/release", op: opRelease, class: classAction, role: roleStaff,
 		idempotent: true, readAuditState: stateOfReservation, handle: withBody(releaseReservation),
 	},
 
-	{method: "GET", path: "/v1/cluster", op: "cluster", role: roleRead, handle: getCluster},
+	{method: "GET", path: "/v1/cluster", op: "cluster", class: classInternal, role: roleRead, handle: getCluster},
 	{
-		method: "GET", path: "/v1/cluster/operations", op: "cluster_operations", role: roleRead,
+		method: "GET", path: "/v1/cluster/operations", op: "cluster_operations", class: classInternal, role: roleRead,
 		handle: listClusterOperations,
 	},
-	{method: "GET", path: nodePath + "/removal", op: "show_removal", role: roleRead, handle: previewNodeRemoval},
 	{
-		method: "POST", path: nodePath + "/drain", op: "drain_node", role: roleAdmin,
+		method: "GET", path: nodePath + "/removal", op: "show_removal", class: classInternal, role: roleRead,
+		handle: previewNodeRemoval,
+	},
+	{
+		method: "POST", path: nodePath + "/drain", op: "drain_node", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
 		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Drain),
 	},
 	{
-		method: "POST", path: nodePath + "/undrain", op: "undrain_node", role: roleAdmin,
+		method: "POST", path: nodePath + "/undrain", op: "undrain_node", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
 		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Undrain),
 	},
 	{
-		method: "POST", path: nodePath + "/replace", op: "replace_node", role: roleAdmin,
+		method: "POST", path: nodePath + "/replace", op: "replace_node", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
 		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Replace),
 	},
 	{
-		method: "DELETE", path: nodePath, op: "remove_node", role: roleAdmin,
+		method: "DELETE", path: nodePath, op: "remove_node", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON,
 		readAuditState: stateOfNode, handle: nodeChangeHandler(clusterconfig.Remove),
 	},
 	{
-		method: "POST", path: "/v1/cluster/shards/{shard}/handoff", op: "handoff_shard", role: roleAdmin,
+		method: "POST", path: "/v1/cluster/shards/{shard}/handoff", op: "handoff_shard", class: classInternal, role: roleAdmin,
 		queryParams: []string{"to"}, idempotent: true, body: bodyOptionalJSON,
 		readAuditState: stateOfShardLeader, handle: withBody(handOffShard),
 	},
 	{
-		method: "POST", path: "/v1/cluster/split", op: "split_cluster", role: roleAdmin,
+		method: "POST", path: "/v1/cluster/split", op: "split_cluster", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfActiveShards, handle: withBody(activateAllShards),
 	},
 	{
-		method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, role: roleStaff,
+		method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, class: classAction, role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSales, handle: withBody(stopOrResumeHandler(true)),
 	},
 	{
-		method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", role: roleStaff,
+		method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", class: classAction, role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSales, handle: withBody(stopOrResumeHandler(false)),
 	},
 	{
-		method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", role: roleAdmin,
+		method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfFormat, handle: withBody(finalizeUpgrade),
 	},
 	{
-		method: "PUT", path: "/v1/cluster/returns-for", op: "set_returns_for", role: roleAdmin,
+		method: "PUT", path: "/v1/cluster/returns-for", op: "set_returns_for", class: classAction, role: roleAdmin,
 		queryParams: []string{"dry_run"}, idempotent: true, handle: withBody(setReturnWindow),
 	},
-	{method: "GET", path: "/v1/cluster/tokens", op: "list_tokens", role: roleAdmin, handle: listTokens},
+	{method: "GET", path: "/v1/cluster/tokens", op: "list_tokens", class: classInternal, role: roleAdmin, handle: listTokens},
 	{
-		method: "PUT", path: apiTokenPath, op: "put_token", role: roleAdmin,
+		method: "PUT", path: apiTokenPath, op: "put_token", class: classInternal, role: roleAdmin,
 		idempotent: true, readAuditState: stateOfToken, handle: withBody(putToken),
 	},
 	{
-		method: "DELETE", path: apiTokenPath, op: "revoke_token", role: roleAdmin,
+		method: "DELETE", path: apiTokenPath, op: "revoke_token", class: classInternal, role: roleAdmin,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfToken, handle: withBody(revokeToken),
 	},
 
 	// Probes need no token. The liveness and startup probes ignore parameters, so that a misconfigured probe does
 	// not restart the process.
-	{method: "GET", path: "/livez", op: "livez", role: rolePublic, ignoresInvalidParams: true, handle: probeLiveness},
 	{
-		method: "GET", path: "/readyz", op: "readyz", role: rolePublic,
+		method: "GET", path: "/livez", op: "livez", class: classInternal, role: rolePublic,
+		ignoresInvalidParams: true, handle: probeLiveness,
+	},
+	{
+		method: "GET", path: "/readyz", op: "readyz", class: classInternal, role: rolePublic,
 		queryParams: []string{"strict", "verbose"}, handle: probeReadiness,
 	},
-	{method: "GET", path: "/startupz", op: "startupz", role: rolePublic, ignoresInvalidParams: true, handle: probeStartup},
-
-	{method: "GET", path: "/", op: "list_pages", role: rolePublic, handle: serveFrontPage},
-	{method: "GET", path: "/console/*", op: "console", role: rolePublic, handleRaw: serveConsoleFile},
 	{
-		method: "GET", path: "/console/stream", op: "console_stream", role: roleRead,
+		method: "GET", path: "/startupz", op: "startupz", class: classInternal, role: rolePublic,
+		ignoresInvalidParams: true, handle: probeStartup,
+	},
+
+	{method: "GET", path: "/", op: "list_pages", class: classRead, role: rolePublic, handle: serveFrontPage},
+	{method: "GET", path: "/console/*", op: "console", class: classRead, role: rolePublic, handleRaw: serveConsoleFile},
+	{
+		method: "GET", path: "/console/stream", op: "console_stream", class: classRead, role: roleRead,
 		queryParams: []string{"sku"}, handleRaw: serveConsoleStream,
 	},
-	{method: "GET", path: "/problems", op: "list_problems", role: rolePublic, handle: listErrorCodes},
-	{method: "GET", path: "/problems/{code}", op: "get_problem", role: rolePublic, handle: explainErrorCode},
-	{method: "GET", path: "/openapi.json", op: "openapi", role: rolePublic, handle: serveOpenAPI},
+	{method: "GET", path: "/problems", op: "list_problems", class: classRead, role: rolePublic, handle: listErrorCodes},
 	{
-		method: "GET", path: "/metrics", op: "metrics", role: roleRead,
+		method: "GET", path: "/problems/{code}", op: "get_problem", class: classInternal, role: rolePublic,
+		handle: explainErrorCode,
+	},
+	{method: "GET", path: "/openapi.json", op: "openapi", class: classRead, role: rolePublic, handle: serveOpenAPI},
+	{
+		method: "GET", path: "/metrics", op: "metrics", class: classInternal, role: roleRead,
 		handleRaw: func(c *call) { c.MetricsPage.ServeHTTP(c.w, c.r) },
 	},
-	{method: "GET", path: "/debug/pprof/cmdline", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Cmdline)},
-	{method: "GET", path: "/debug/pprof/profile", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Profile)},
-	{method: "GET", path: "/debug/pprof/symbol", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Symbol)},
-	{method: "POST", path: "/debug/pprof/symbol", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Symbol)},
-	{method: "GET", path: "/debug/pprof/trace", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Trace)},
-	{method: "GET", path: "/debug/pprof/*", op: opPprof, role: roleAdmin, handleRaw: pprofHandler(pprof.Index)},
+	{
+		method: "GET", path: "/debug/pprof/cmdline", op: opPprof, class: classInternal, role: roleAdmin,
+		handleRaw: pprofHandler(pprof.Cmdline),
+	},
+	{
+		method: "GET", path: "/debug/pprof/profile", op: opPprof, class: classInternal, role: roleAdmin,
+		handleRaw: pprofHandler(pprof.Profile),
+	},
+	{
+		method: "GET", path: "/debug/pprof/symbol", op: opPprof, class: classInternal, role: roleAdmin,
+		handleRaw: pprofHandler(pprof.Symbol),
+	},
+	{
+		method: "POST", path: "/debug/pprof/symbol", op: opPprof, class: classInternal, role: roleAdmin,
+		handleRaw: pprofHandler(pprof.Symbol),
+	},
+	{
+		method: "GET", path: "/debug/pprof/trace", op: opPprof, class: classInternal, role: roleAdmin,
+		handleRaw: pprofHandler(pprof.Trace),
+	},
+	{
+		method: "GET", path: "/debug/pprof/*", op: opPprof, class: classInternal, role: roleAdmin,
+		handleRaw: pprofHandler(pprof.Index),
+	},
 }
 
 // backupRoutes lists the additional operations of a node's admin port. A standalone router does not have them.
 var backupRoutes = []route{
 	{
-		method: "GET", path: "/v1/cluster/backup", op: opBackup, role: roleAdmin,
+		method: "GET", path: "/v1/cluster/backup", op: opBackup, class: classInternal, role: roleAdmin,
 		noDefaultTimeout: true, handle: createBackup,
 	},
 	{
-		method: "POST", path: "/v1/cluster/restore", op: "restore", role: roleAdmin,
+		method: "POST", path: "/v1/cluster/restore", op: "restore", class: classInternal, role: roleAdmin,
 		noDefaultTimeout: true, handle: restoreBackup,
 	},
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"stockade/allocator"
 	"stockade/router/access"
-	"stockade/router/eventloop"
 	"stockade/router/httpapi/input"
 	"stockade/shard/cluster/clusterconfig"
 )
@@ -27,10 +27,8 @@ type route struct {
 
 	// The role that the token must have. If it is empty, any valid token is accepted.
 	role clusterconfig.Role
-	// The quota of the token's rate limit that the request uses.
-	quota access.QuotaClass
-	// The priority on a data port that is short of CPU time. An action on a reservation is always urgent.
-	priority eventloop.Priority
+	// The class under overload. Tests compare it with the route's commands, the OpenAPI document and haproxy.cfg.
+	class allocator.Class
 	// readAuditState reads the state that the operation changes, for the audit log. It may be nil.
 	readAuditState func(context.Context, *call) (any, error)
 	// The handler checks a token's SKU prefix itself, so restricted tokens may call it.
@@ -50,6 +48,15 @@ type route struct {
 // isAdministrative reports whether the route requires a role above sell. The log and the audit log record the
 // requests to such a route.
 func (r *route) isAdministrative() bool { return r.role.Includes(roleStock) }
+
+// quota returns the quota of a token's rate limit that the route's requests use. Of the actions, only those on
+// reservations have a quota of their own.
+func (r *route) quota() access.QuotaClass {
+	if r.class == classAction && (r.role == roleSell || r.op == opRelease) {
+		return access.ActionQuota
+	}
+	return access.GeneralQuota
+}
 
 // bodyKind is the kind of request body that a route accepts.
 type bodyKind uint8

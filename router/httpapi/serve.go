@@ -15,7 +15,6 @@ import (
 	"stockade/allocator"
 	"stockade/internal/rejectlog"
 	"stockade/router"
-	"stockade/router/access"
 	"stockade/router/eventloop"
 	"stockade/router/history"
 	"stockade/router/httpapi/problems"
@@ -75,16 +74,13 @@ func (a *portHandler) ServeAsync(x *eventloop.Exchange) bool {
 	return true
 }
 
-// Priority implements eventloop.Handler.
-func (a *portHandler) Priority(method, path string) eventloop.Priority {
+// Class implements eventloop.Handler. A request that matches no route counts as a read.
+func (a *portHandler) Class(method, path string) allocator.Class {
 	route, _, _ := a.routes.find(method, path)
-	switch {
-	case route == nil:
-		return eventloop.PriorityLow
-	case route.quota == access.ActionQuota:
-		return eventloop.PriorityUrgent
+	if route == nil {
+		return classRead
 	}
-	return route.priority
+	return route.class
 }
 
 // runHandlerOrResponder runs a handler or a responder, and writes the error response if that fails or panics. It

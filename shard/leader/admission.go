@@ -22,6 +22,15 @@ type admission struct {
 	existence *existenceChecker
 }
 
+// tryHandleDemand rejects, queues or proposes a command of allocator.ClassDemand that needs more than an ordinary
+// proposal. It returns false, and does nothing, if the caller must propose the command.
+func (a *admission) tryHandleDemand(p *shardrpc.Proposal) bool {
+	if allocator.CommandKind(p.Command) == allocator.KindJoinWaitlist {
+		return a.rejectWaitlistEntryIfFull(p) || a.proposeWaitlistBehindQueue(p)
+	}
+	return a.tryBypassLog(p)
+}
+
 // tryBypassLog rejects or queues a reservation without writing a log entry. It returns false if the caller must
 // propose the reservation.
 func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {

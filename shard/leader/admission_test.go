@@ -110,6 +110,47 @@ func TestFullMemoryRejectsNewReservations(t *testing.T) {
 	})
 }
 
+// TestFullMemoryRejectsNewWaitlistEntries checks that a full shard stores no waitlist entry, but still replays existing
+// entries, and still returns the rejections that a retry cannot change.
+func TestFullMemoryRejectsNewWaitlistEntries(t *testing.T) {
+	runCluster(t, 2, 1, func(t *testing.T, c *simCluster) {
+		newEntry := func(n int, sku allocator.SKU) *allocator.JoinWaitlist {
+			join := (*allocator.JoinWaitlist)(newReserve(n, sku, 1))
+			join.TTL = allocator.MaxTTL
+			join.Buyer, join.BuyerID = allocator.BuyerHash{byte(n)}, "buyer"
+			return join
+		}
+		c.createSKU(t, "gone", 0)
+		c.createSKU(t, "in-stock", 10)
+		anchor := c.shards[allocator.AnchorShard("gone", 2)]
+		if res, _ := anchor.proposeAndWait(t, newEntry(1, "gone"), time.Minute); res.Code != allocator.CodeOK {
+			t.Fatalf("joining the waitlist returned %v, want success", res.Code)
+		}
+		for _, home := range c.shards {
+			home.full.Store(true)
+			for _, sku := range []allocator.SKU{"gone", "in-stock"} {
+				_, r := home.proposeAndWait(t, newEntry(2, sku), time.Minute)
+				if r.Outcome != shardrpc.NotApplied || r.Reason != shardrpc.ReasonMemoryFull {
+					t.Errorf("an entry for %s in shard %d returned %v (%v), want not applied because memory is full",
+						sku, home.shard, r.Outcome, r.Reason)
+				}
+			}
+		}
+		if again, _ := anchor.proposeAndWait(t, newEntry(1, "gone"), time.Minute); again.Code != allocator.CodeOK || !again.Replayed {
+			t.Errorf("a retry returned %v, want a replayed success", again.Code)
+		}
+		anchor.proposeAndWait(t, &allocator.SetPaused{SKU: "gone", Paused: true}, time.Minute)
+		if paused, r := anchor.proposeAndWait(t, newEntry(2, "gone"), time.Minute); paused.Code != allocator.CodeSKUPaused {
+			t.Errorf("an entry for a paused SKU returned %v (%v), want sku-paused", paused.Code, r.Reason)
+		}
+		anchor.proposeAndWait(t, &allocator.SetPaused{SKU: "gone"}, time.Minute)
+		anchor.full.Store(false)
+		if next, _ := anchor.proposeAndWait(t, newEntry(2, "gone"), time.Minute); next.Code != allocator.CodeOK || next.Replayed {
+			t.Errorf("an entry after memory was freed returned %+v, want a new entry", next)
+		}
+	})
+}
+
 // succeededCluster, once enabled, makes the reports of shard 1 look as if a newer leader had sent them.
 type succeededCluster struct {
 	Cluster

@@ -10,18 +10,40 @@ import (
 	"stockade/shard/shardrpc"
 )
 
+// rejectWaitlistEntryIfFull rejects a JoinWaitlist command that could store an entry in a shard without memory for it,
+// and reports whether it did. A retry of a stored entry and a command that the ledger would reject need no memory, and
+// get their results from the log.
+func (a *admission) rejectWaitlistEntryIfFull(p *shardrpc.Proposal) bool {
+	fullReason := a.Replica.CapacityRejection()
+	if fullReason == shardrpc.ReasonNone {
+		return false
+	}
+	preview := previewPool.Get().(*ledger.Preview)
+	defer previewPool.Put(preview)
+	if !preview.DecodeJoinWaitlist(p.Command) {
+		return false // The proposer rejects an invalid command.
+	}
+	var outcome ledger.Prediction
+	now := a.Replica.Now()
+	a.Replica.Read(func(s *ledger.State) { outcome = preview.Predict(s, now) })
+	// A shard without a bucket would fetch one from the anchor, and then store the entry.
+	mayStore := outcome.Code == allocator.CodeOK || waitqueue.Decide(outcome, false) == waitqueue.DecisionAskAnchor
+	if outcome.KeySeen || !mayStore {
+		return false
+	}
+	a.respond(p, a.notApplied(fullReason))
+	return true
+}
+
 // The ledger does not know about wait queues, so it would serve the waitlist before any queued request. To keep the
 // order of arrival, a buyer who joins the waitlist while requests are queued also gets a position at the end of the
 // queue. The ledger skips that buyer's ticket until the position reaches the front. If the leader changes, the
 // ledger skips the ticket until the waits of those requests would have ended.
 
 // proposeWaitlistBehindQueue proposes a JoinWaitlist command whose ticket stays behind the requests that are
-// already queued for its SKU. It returns false, and does nothing, for other commands, if no queued request waits
-// for stock, if the SKU's anchor is another shard, or if the shard does not use format 5 yet.
+// already queued for its SKU. It returns false, and does nothing, if no queued request waits for stock, if the SKU's
+// anchor is another shard, or if the shard does not use format 5 yet.
 func (a *admission) proposeWaitlistBehindQueue(p *shardrpc.Proposal) bool {
-	if allocator.CommandKind(p.Command) != allocator.KindJoinWaitlist {
-		return false
-	}
 	command, err := allocator.DecodeCommand(p.Command)
 	if err != nil {
 		return false

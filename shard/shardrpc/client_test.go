@@ -382,29 +382,39 @@ func TestClientLimitsPendingProposals(t *testing.T) {
 	})
 }
 
-// TestBusyNodeShedsDelayedReservations sends a restock behind more reservations than a node can decide in time.
-func TestBusyNodeShedsDelayedReservations(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
-		node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
-			time.Sleep(maxReservationDelay * 2 / 3)
-			p.Done(Response{Outcome: Applied})
-		}}
-		c := waitConnected(t, startServer(t, node).client(t, "n1"))
-		got := newResponseCollector(t)
-		for i, kind := range []allocator.Kind{allocator.KindReserve, allocator.KindReserve, allocator.KindReserve, allocator.KindRestock} {
-			c.Propose(got.proposal(string([]byte{byte(kind), byte(i)}), time.Minute))
-		}
-		for i, want := range []Reason{ReasonNone, ReasonNone, ReasonOverloaded, ReasonNone} {
-			if r := got.next(); r.Reason != want {
-				t.Errorf("proposal %d got %+v, want the reason %v", i, r, want)
+// TestBusyNodeShedsDelayedDemand sends more commands than a node can decide in time. Only new demand may be rejected.
+func TestBusyNodeShedsDelayedDemand(t *testing.T) {
+	for kind, wantLast := range map[allocator.Kind]Reason{
+		allocator.KindReserve:      ReasonOverloaded,
+		allocator.KindJoinWaitlist: ReasonOverloaded,
+		allocator.KindRestock:      ReasonNone,
+		allocator.KindTransferIn:   ReasonNone,
+	} {
+		simtime.Test(t, func(t *testing.T) {
+			node := &fakeNode{status: leaderStatus("n1", 1, 0), propose: func(p *Proposal) {
+				time.Sleep(maxDemandDelay * 2 / 3)
+				p.Done(Response{Outcome: Applied})
+			}}
+			c := waitConnected(t, startServer(t, node).client(t, "n1"))
+			got := newResponseCollector(t)
+			wants := []Reason{ReasonNone, ReasonNone, wantLast}
+			for i := range wants {
+				c.Propose(got.proposal(string([]byte{byte(kind), byte(i)}), time.Minute))
 			}
-		}
-	})
+			for i, want := range wants {
+				if r := got.next(); r.Reason != want {
+					t.Errorf("%s %d got %+v, want the reason %v", kind.Name(), i, r, want)
+				}
+			}
+		})
+	}
 }
 
-func TestActionsOvertakeReservations(t *testing.T) {
-	for _, action := range []allocator.Kind{allocator.KindConfirm, allocator.KindChange, allocator.KindReturn} {
-		expectToOvertakeReservations(t, action)
+func TestUrgentCommandsOvertakeReservations(t *testing.T) {
+	for _, kind := range []allocator.Kind{
+		allocator.KindConfirm, allocator.KindChange, allocator.KindReturn, allocator.KindRestock, allocator.KindTransferIn,
+	} {
+		expectToOvertakeReservations(t, kind)
 	}
 }
 

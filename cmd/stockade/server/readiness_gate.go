@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi"
@@ -32,14 +33,14 @@ func (g *startupGate) ServeAsync(x *eventloop.Exchange) bool {
 	return false
 }
 
-// Priority implements eventloop.Handler.
-func (g *startupGate) Priority(method, path string) eventloop.Priority {
+// Class implements eventloop.Handler.
+func (g *startupGate) Class(method, path string) allocator.Class {
 	if h := g.handler.Load(); h != nil {
 		if h, ok := (*h).(eventloop.Handler); ok {
-			return h.Priority(method, path)
+			return h.Class(method, path)
 		}
 	}
-	return eventloop.PriorityUrgent // The client must learn at once that it needs another node.
+	return allocator.ClassInternal // The client must learn at once that it needs another node.
 }
 
 // closeConnectionIfStopping makes the response close its connection if the process is shutting down. Otherwise, the

@@ -270,7 +270,7 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: MemoryFull, Status: http.StatusServiceUnavailable,
 		Title: "Out of memory",
-		What:  "A node that would store the data is low on memory. Near its limit, new SKUs and longer metadata are rejected. At the limit, new reservations are rejected too. Existing reservations can still be confirmed, extended, canceled, and returned.",
+		What:  "A node that would store the data is low on memory. Near its limit, new SKUs and longer metadata are rejected. At the limit, new reservations and waitlist entries are rejected too. Existing reservations can still be confirmed, extended, canceled, and returned.",
 		Do:    "Retry with exponential backoff. Memory is freed as ended reservations pass the retention period. If the error persists, give the nodes more memory. stockade doctor shows which nodes are full.",
 	}},
 	{Explanation: api.Explanation{

@@ -1,0 +1,179 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/openapitest"
+	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/testfile"
+	"stockade/shard/shardrpc"
+)
+
+// The tests in this file keep the class of each route in step with its commands and with the load balancer.
+// TestOpenAPIHasEveryRoute compares the classes with the OpenAPI document.
+
+func TestEveryRouteHasClass(t *testing.T) {
+	for _, r := range slices.Concat(allRoutes(true), allRoutes(false)) {
+		if r.class == 0 {
+			t.Errorf("%s %s has no class", r.method, r.path)
+		}
+	}
+}
+
+// TestRoutesHaveTheClassOfTheirCommands sends an example to each route that can write, and compares the route's class
+// with that of each command that reaches a shard.
+func TestRoutesHaveTheClassOfTheirCommands(t *testing.T) {
+	for _, r := range slices.Concat(allRoutes(true), allRoutes(false)) {
+		if r.method == http.MethodGet || r.class == classInternal {
+			continue
+		}
+		t.Run(r.op, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) { checkClassOfCommands(t, &r) })
+		})
+	}
+}
+
+func checkClassOfCommands(t *testing.T, r *route) {
+	kinds, response := sendExample(newHarness(t), r)
+	for _, kind := range kinds {
+		if kind.Class() != r.class {
+			t.Errorf("the route has the class %q, but its command %s has the class %q", r.class, kind.Name(), kind.Class())
+		}
+	}
+	if len(kinds) == 0 && r.class != classRead {
+		t.Errorf("the example caused no command, want at least one. The response is %s", response.body)
+	}
+}
+
+// exampleBodies replaces the documented examples that would be rejected before they reach a shard of a harness.
+var exampleBodies = map[string]string{
+	"cancel_key":      `{"idempotency_key":"first"}`,
+	"cancel_shipment": `{"lines":[{"sku":"mug","quantity":1}],"happened_at":"2026-09-21T14:00:00Z"}`,
+	"change_skus":     `{"prefix":"mug","rules":{"max_per_buyer":2}}`,
+	"undo_change":     `{"id":"{change}"}`,
+	"patch_sku":       `{"max_per_buyer":6}`,
+	"count":           `{"counted":7,"counted_at":"2026-09-21T14:13:20Z"}`,
+	"counts_batch":    `{"counts":[{"sku":"mug","idempotency_key":"count","counted":7,"counted_at":"2026-09-21T14:13:20Z"}]}`,
+	"import_skus":     "sku,on_hand\ncap,40\n",
+}
+
+// reservationIDPattern matches a reservation ID in an example.
+var reservationIDPattern = regexp.MustCompile(`r-[0-9a-z]{16}`)
+
+// exampleBody returns a request body for a route. It is empty if the route needs none.
+func exampleBody(r *route) string {
+	if body, ok := exampleBodies[r.op]; ok {
+		return body
+	}
+	operation := "/paths/" + openapitest.EscapePointerToken(r.path) + "/" + strings.ToLower(r.method)
+	example, _ := loadOpenAPI().Resolve(operation + "/requestBody/content/application~1json/example")
+	if example == nil {
+		return ""
+	}
+	body, _ := json.Marshal(example) // The example was parsed from JSON.
+	return reservationIDPattern.ReplaceAllString(string(body), "{id}")
+}
+
+// sendExample sends an example request to a route. It returns the kinds of the commands that the shards received.
+func sendExample(h *harness, r *route) (kinds []allocator.Kind, response *testResponse) {
+	idOf := func(response *testResponse) string {
+		var created struct{ ID string }
+		if err := json.Unmarshal(response.body, &created); err != nil {
+			h.t.Fatal(err)
+		}
+		return created.ID
+	}
+	reservation := idOf(h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":2}`, "Idempotency-Key: first"))
+	change := idOf(h.do("POST", "/v1/bulk", `{"prefix":"demo","rules":{"max_per_buyer":2}}`))
+	sku := "mug"
+	if r.op == opDeleteSKU { // The SKU must be paused, and must have no reservation.
+		sku = "demo"
+		h.do("POST", "/v1/skus/demo/pause", "")
+	}
+	placeholders := strings.NewReplacer("{id}", reservation, "{change}", change, "{sku}", sku, "{buyer}", "buyer")
+	var headers []string
+	switch {
+	case r.body == bodyStockFile:
+		headers = append(headers, "Content-Type: text/csv")
+	case r.body != bodyBatch && r.class != classRead:
+		headers = append(headers, "Idempotency-Key: example")
+	}
+	h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+		kinds = append(kinds, allocator.CommandKind(p.Command))
+		return fakeshards.NoFault
+	})
+	response = h.do(r.method, placeholders.Replace(r.path), placeholders.Replace(exampleBody(r)), headers...)
+	return kinds, response
+}
+
+// TestHAProxyQueuesByClass applies the priority rules of the HAProxy configuration to each route of the data port.
+func TestHAProxyQueuesByClass(t *testing.T) {
+	config := testfile.Read(t, "../../deploy/haproxy/haproxy.cfg")
+	// HAProxy serves the lowest value first.
+	want := map[allocator.Class]string{classRead: "0", classDemand: "-1", classAction: "-2", classInternal: "-2"}
+	for _, r := range dataRoutes {
+		request := haproxyRequest{t: t, config: config, method: r.method, path: r.path}
+		if got := request.priority(); got != want[r.class] {
+			t.Errorf("HAProxy gives %s %s the priority %s, want %s for the class %q", r.method, r.path, got, want[r.class], r.class)
+		}
+	}
+}
+
+var (
+	haproxyPriorityRule = regexp.MustCompile(`(?m)^\s*http-request set-priority-class int\((.*)\) if (.*)$`)
+	haproxyTerm         = regexp.MustCompile(`\{[^}]*\}|\S+`)
+)
+
+// haproxyRequest evaluates the conditions of an HAProxy configuration for one request.
+type haproxyRequest struct {
+	t            *testing.T
+	config       string
+	method, path string
+}
+
+// priority returns the value of the last rule that matches the request.
+func (r haproxyRequest) priority() string {
+	priority := "0"
+	for _, rule := range haproxyPriorityRule.FindAllStringSubmatch(r.config, -1) {
+		if slices.ContainsFunc(strings.Split(rule[2], "||"), r.matchesAllTerms) {
+			priority = rule[1]
+		}
+	}
+	return priority
+}
+
+func (r haproxyRequest) matchesAllTerms(terms string) bool {
+	for _, term := range haproxyTerm.FindAllString(terms, -1) {
+		if !r.matchesTerm(term) {
+			return false
+		}
+	}
+	return true
+}
+
+// matchesTerm evaluates a method, a criterion for the path, or the name of an ACL.
+func (r haproxyRequest) matchesTerm(term string) bool {
+	if method, ok := strings.CutPrefix(term, "METH_"); ok {
+		return r.method == method
+	}
+	words := strings.Fields(strings.Trim(term, "{}"))
+	switch words[0] {
+	case "path":
+		return slices.Contains(words[1:], r.path)
+	case "path_beg":
+		return slices.ContainsFunc(words[1:], func(prefix string) bool { return strings.HasPrefix(r.path, prefix) })
+	}
+	_, acl, found := strings.Cut(r.config, " acl "+term+" ")
+	if !found {
+		r.t.Fatalf("cannot evaluate the HAProxy condition %q", term)
+	}
+	criterion, _, _ := strings.Cut(acl, "\n")
+	return r.matchesTerm(criterion)
+}
