@@ -328,6 +328,9 @@ func (c *conn) sendResponse() {
 	}
 	c.closeAfterResponse = c.closeAfterResponse || c.socket.hungUp || l.server.draining.Load() || response.Close
 	response.Close = c.closeAfterResponse
+	if l.server.keepAlive != "" {
+		response.AddHeader(keepAliveHeader, l.server.keepAlive)
+	}
 	l.output = response.AppendTo(l.output[:0], l.httpDate())
 	response.Reset() // An idle connection must not keep a large body.
 	c.hasServed = true

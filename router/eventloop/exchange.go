@@ -77,7 +77,7 @@ func (r *Response) Reset() {
 // has confirmed a large cart would keep a buffer of that size.
 const maxReusedBodyBytes = 32 << 10
 
-// AddHeader adds a header field. The fields Date, Content-Length and Connection are added automatically.
+// AddHeader adds a header field. The fields Date, Content-Length, Connection and Keep-Alive are added automatically.
 func (r *Response) AddHeader(name, value string) { r.header = appendField(r.header, name, value) }
 
 // AddHeaderBytes is AddHeader for a value that is built in a buffer.

@@ -34,6 +34,8 @@ func New(server *http.Server, maxConns int, secure TLSWrapper) Server {
 	if s.handler != nil {
 		s.http2.Handler = http.HandlerFunc(s.serveHTTP2)
 	}
+	s.keepAlive = keepAliveValue(server)
+	AnnounceIdleTimeout(server)
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return c.(lentRequest).withDelay(ctx)
 	}
@@ -56,6 +58,7 @@ type loopServer struct {
 	maxConns     int
 	loopCount    int
 	maxHeadBytes int
+	keepAlive    string         // The value of keepAliveHeader, or empty.
 	openConns    sync.WaitGroup // It counts the connections that belong to a loop.
 
 	draining atomic.Bool   // Connections close when they are idle, or after their response.

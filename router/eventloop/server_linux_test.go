@@ -120,8 +120,11 @@ func readUntilClosed(t *testing.T, c net.Conn) string {
 
 var dateField = regexp.MustCompile(`Date: .*\r\n`)
 
-// closeField matches the only header field that the two servers write at different positions.
-var closeField = regexp.MustCompile(`(Connection: close\r\n)((?:.+\r\n)*)`)
+// These header fields are the only ones that the two servers write at different positions.
+var (
+	closeField     = regexp.MustCompile(`(Connection: close\r\n)((?:.+\r\n)*)`)
+	keepAliveField = regexp.MustCompile(`(Keep-Alive: .*\r\n)((?:.+\r\n)*)`)
+)
 
 // TestSameAsNetHTTP sends the same bytes to this server and to net/http, and expects the same responses. The last
 // request of each case closes the connection.
@@ -171,6 +174,7 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 					c.closeWrite()
 				}
 				got[i] = closeField.ReplaceAllString(dateField.ReplaceAllString(readUntilClosed(t, c), ""), "$2$1")
+				got[i] = keepAliveField.ReplaceAllString(got[i], "$2$1")
 			}
 			if got[0] != got[1] {
 				t.Errorf("got\n%.1000s\nwant, as from net/http,\n%.1000s\n(%d and %d responses)", got[0], got[1],

@@ -12,6 +12,7 @@ import (
 // New returns a server with the handler and the limits of server. It accepts at most maxConns connections at a time,
 // and further clients wait.
 func New(server *http.Server, maxConns int, secure TLSWrapper) Server {
+	AnnounceIdleTimeout(server)
 	return &limitedServer{server, maxConns, secure}
 }
 

@@ -79,6 +79,7 @@ func newDataServer(l net.Listener, sec *portSecurity) *httpServer {
 func newAdminServer(l net.Listener, sec *portSecurity) *httpServer {
 	g := new(startupGate)
 	server := newHTTPServerWithTimeouts(g, adminWriteTimeout, sec.log)
+	eventloop.AnnounceIdleTimeout(server)
 	return &httpServer{
 		name:     "ops",
 		gate:     g,

@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"net/http"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -40,6 +41,27 @@ func TestHAProxyKeepsIdleConnectionsAsLongAsServer(t *testing.T) {
 		value := found[0][1]
 		if timeout, err := time.ParseDuration(value); err != nil || timeout < idleTimeout {
 			t.Errorf("haproxy.cfg sets %q to %s, want at least %v", name, value, idleTimeout)
+		}
+	}
+}
+
+// TestBothPortsAnnounceIdleTimeout checks the header without which Node.js closes an idle connection after seconds.
+func TestBothPortsAnnounceIdleTimeout(t *testing.T) {
+	for _, newServer := range []func(net.Listener, *portSecurity) *httpServer{newDataServer, newAdminServer} {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := newServer(listener, newPortSecurity(nil, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)))
+		s.start()
+		t.Cleanup(func() { _ = s.server.Close() })
+		response, err := http.Get("http://" + listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = response.Body.Close()
+		if got, want := response.Header.Get("Keep-Alive"), "timeout=620"; got != want {
+			t.Errorf("the %s server sent the header Keep-Alive with %q, want %q", s.name, got, want)
 		}
 	}
 }

@@ -1,0 +1,37 @@
+package eventloop
+
+import (
+	"net/http"
+	"strconv"
+	"time"
+)
+
+// keepAliveHeader tells a client how long it can keep an idle connection. Without the header, Node.js closes its
+// connections after four seconds, and needs a TLS handshake for its next request.
+const keepAliveHeader = "Keep-Alive"
+
+// keepAliveValue returns the value of keepAliveHeader for a server. It is empty if the server has no idle timeout of
+// at least a second.
+func keepAliveValue(server *http.Server) string {
+	seconds := int(server.IdleTimeout / time.Second)
+	if seconds <= 0 {
+		return ""
+	}
+	return "timeout=" + strconv.Itoa(seconds)
+}
+
+// AnnounceIdleTimeout wraps the handler of server, so that HTTP/1.1 responses state its IdleTimeout in the header
+// Keep-Alive. The servers that New returns already send that header.
+func AnnounceIdleTimeout(server *http.Server) {
+	value := keepAliveValue(server)
+	if value == "" {
+		return
+	}
+	handler := server.Handler
+	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.ProtoMajor == 1 && r.ProtoMinor == 1 { // HTTP/2 forbids the header.
+			w.Header().Set(keepAliveHeader, value)
+		}
+		handler.ServeHTTP(w, r)
+	})
+}
