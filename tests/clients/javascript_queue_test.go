@@ -1,6 +1,8 @@
 package clients
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"testing"
 
@@ -20,7 +22,9 @@ func TestJavaScriptTransports(t *testing.T) {
 	t.Parallel()
 	needClients(t)
 	packages := t.TempDir()
-	env := []string{"PACKAGES=" + packages, "NODE_PATH=" + filepath.Join(packages, "node_modules")}
+	untrusted := httptest.NewTLSServer(http.NotFoundHandler())
+	defer untrusted.Close()
+	env := []string{"PACKAGES=" + packages, "NODE_PATH=" + filepath.Join(packages, "node_modules"), "UNTRUSTED_NODE=" + untrusted.URL}
 	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "typescript"), Env: env}
 	shell.Run(`npm install --no-audit --no-fund --prefix "$PACKAGES" "undici@$(node -p process.versions.undici)"`, nil)
 	shell.Run("node transports.test.mjs", nil)

@@ -7,6 +7,7 @@ import { Stockade } from './stockade.cjs'
 /**
  * @typedef {object} HeldRequest
  * @property {string} url
+ * @property {RequestInit} init
  * @property {string | null} timeout The value of X-Timeout-Ms.
  * @property {(body: object, status?: number) => void} respond
  */
@@ -21,7 +22,7 @@ class Runtime {
   #now = 0
   /** @type {Set<() => void>} */
   intervals = new Set()
-  /** @type {Set<{ delay: number, fire: () => void }>} Only leaveFrozenNode fires these timers. */
+  /** @type {Set<{ delay: number, fire: () => void }>} Only leaveFrozenNode and fire run these timers. */
   #timeouts = new Set()
 
   /** @param {import('node:test').TestContext} context */
@@ -29,8 +30,11 @@ class Runtime {
     mock.method(Date, 'now', () => this.#now)
     mock.method(performance, 'now', () => this.#now)
     mock.method(globalThis, 'setTimeout', (/** @type {(value: unknown) => void} */ callback, delay = 0, value = undefined) => {
-      this.#timeouts.add({ delay, fire: () => callback(value) })
+      const timeout = { delay, fire: () => callback(value) }
+      this.#timeouts.add(timeout)
+      return timeout
     })
+    mock.method(globalThis, 'clearTimeout', (/** @type {never} */ timeout) => this.#timeouts.delete(timeout))
     mock.method(globalThis, 'setInterval', (/** @type {() => void} */ callback) => {
       this.intervals.add(callback)
       return callback
@@ -44,7 +48,7 @@ class Runtime {
     return new Promise((resolve, reject) => {
       init.signal?.addEventListener('abort', () => reject(init.signal?.reason))
       const timeout = new Headers(init.headers).get('X-Timeout-Ms')
-      this.requests.push({ url, timeout, respond: (body, status = 200) => resolve(Response.json(body, { status })) })
+      this.requests.push({ url, init, timeout, respond: (body, status = 200) => resolve(Response.json(body, { status })) })
     })
   }
 
@@ -66,6 +70,29 @@ class Runtime {
    */
   async pass(milliseconds) {
     for (let passed = 0; passed < milliseconds; passed += 20) await this.turn(20)
+  }
+
+  /**
+   * Runs the oldest timer that has the given delay.
+   *
+   * @type {(delay: number) => Promise<void>}
+   */
+  async fire(delay) {
+    const timeout = [...this.#timeouts].find((candidate) => candidate.delay === delay)
+    assert.ok(timeout, `no timer has a delay of ${delay} ms`)
+    this.#timeouts.delete(timeout)
+    timeout.fire()
+    await settle()
+  }
+
+  /**
+   * Responds to requests, and lets the client send the next ones.
+   *
+   * @type {(requests: HeldRequest[], body: object, status?: number) => Promise<void>}
+   */
+  async respond(requests, body, status) {
+    for (const request of requests) request.respond(body, status)
+    for (let count = 0; count < 3; count++) await settle()
   }
 
   /**
@@ -194,50 +221,147 @@ test('the time lost on a frozen node does not shorten the wait of queued calls',
 test('a queued retry can use the extra time that follows a frozen node', async (context) => {
   const runtime = new Runtime(context)
   const client = new Stockade(['frozen.invalid', 'healthy.invalid'], { timeout: 1_000 })
-  for (let count = 0; count < 64; count++) client.availability('demo').catch(assert.ifError)
+  for (let count = 0; count < 8; count++) client.availability(`sku-${count}`).catch(assert.ifError)
   await runtime.pass(40)
   await runtime.leaveFrozenNode(1_000)
   await runtime.pass(40)
-  assert.equal(runtime.take('healthy.invalid/v1').length, 64, 'the number of retries')
+  assert.equal(runtime.take('healthy.invalid/v1').length, 8, 'the number of retries')
 })
 
-test('a cold burst opens its connections without waiting for a response', async (context) => {
+test('a lane opens eight connections at a time, each of which counts for a second', async (context) => {
   const runtime = new Runtime(context)
   const client = new Stockade('https://stockade.invalid')
-  for (let count = 0; count < 200; count++) void client.availability('demo')
-  await runtime.pass(100)
-  assert.equal(runtime.requests.length, 128)
+  for (let count = 0; count < 500; count++) void client.availability(`sku-${count}`)
+  await runtime.pass(900)
+  assert.equal(runtime.requests.length, 8, 'the number of requests without any response')
+  await runtime.pass(200)
+  assert.equal(runtime.requests.length, 16, 'the number of requests after a second')
+  const counts = []
+  for (let round = 0; round < 7; round++) {
+    await runtime.respond(runtime.take('/availability'), availability)
+    counts.push(runtime.requests.length)
+  }
+  assert.deepEqual(counts, [24, 32, 40, 48, 56, 64, 64], 'the number of requests after each round of responses')
 })
 
-for (const { stalled, reads, waits } of [
-  { stalled: 2, reads: 32, waits: 100 },
-  { stalled: 10, reads: 2, waits: 1 },
-]) {
-  test(`${stalled} stalled handshakes leave room for ${reads} more, until they complete`, async (context) => {
+test('at most 512 reservations are in flight', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid')
+  for (let count = 0; count < 2_000; count++) void client.reserve({ sku: 'demo', quantity: 1 })
+  await settle()
+  await runtime.respond(runtime.requests.splice(0, 1), reservation, 201) // The first response enables batching.
+  await runtime.pass(1_000)
+  const sizes = runtime.requests.map(({ init }) => JSON.parse(`${init.body}`).reservations?.length ?? 1)
+  assert.deepEqual(sizes, [1, 256, 255])
+})
+
+test('a crowd for tokens and the waitlist delays neither a read nor a confirmation', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid')
+  for (let count = 0; count < 200; count++) {
+    void client.createPurchaseToken({ sku: 'demo', buyer_id: `buyer-${count}` })
+    void client.joinWaitlist({ sku: 'demo', buyer_id: `buyer-${count}`, quantity: 1 })
+  }
+  void client.availability('demo')
+  void client.confirm('r-1', { key: 'this key rules out a batch' })
+  await settle()
+  assert.deepEqual([runtime.take('/availability').length, runtime.take('/confirm').length], [1, 1])
+})
+
+test('a wait that gets no connection in time continues in a batch, with its key', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid')
+  void client.cancel('r-1')
+  await settle()
+  await runtime.respond(runtime.take('/cancel'), reservation) // The first response enables batching.
+  const keys = Array.from({ length: 100 }, (_, index) => `order-${index}`)
+  for (const key of keys) void client.reserve({ sku: 'demo', quantity: 1, wait_ms: 150, key })
+  void client.reserveBatch({ reservations: [{ sku: 'demo', quantity: 1, wait_ms: 150, idempotency_key: 'gift' }] })
+  await settle()
+  await runtime.pass(200)
+  const items = runtime.take('/batch').flatMap(({ init }) => JSON.parse(`${init.body}`).reservations)
+  assert.equal(runtime.requests.length, 17, 'the number of waits: one on the idle connection, and twice eight')
+  items.sort((a, b) => a.idempotency_key.localeCompare(b.idempotency_key, 'en', { numeric: true }))
+  assert.deepEqual(items, ['gift', ...keys.slice(17)].map((key) => ({ idempotency_key: key, sku: 'demo', quantity: 1 })))
+})
+
+test('reads share the next request, and never one that was sent before they began', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid')
+  const first = client.availability('demo')
+  await settle()
+  const later = [client.availability('demo'), client.availability('demo')]
+  void client.availability('demo', { consistency: 'strong' })
+  await settle()
+  assert.equal(runtime.take('strong').length, 1, 'the number of requests with another query')
+  assert.equal(runtime.requests.length, 1, 'the number of requests before the first response')
+  await runtime.respond(runtime.take('/availability'), availability)
+  assert.equal(runtime.requests.length, 1, 'the number of requests after the first response')
+  await runtime.respond(runtime.take('/availability'), { ...availability, available: 0, nested: {} })
+  const results = await Promise.all([first, ...later])
+  assert.deepEqual(results.map(({ available }) => available), [1, 0, 0])
+  assert.notEqual(results[1].nested, results[2].nested, 'two calls have the same result object')
+})
+
+for (const [timeout, holdTime] of [[10_000, 100], [300, 30]]) {
+  test(`a read with a timeout of ${timeout} ms waits ${holdTime} ms for a slow request`, async (context) => {
     const runtime = new Runtime(context)
-    const client = new Stockade('https://stockade.invalid')
-    for (let count = 0; count < stalled; count++) void client.availability('demo')
-    await runtime.pass(1_000)
-    const stalledRequests = runtime.take('/availability')
+    const client = new Stockade('stockade.invalid', { timeout })
     void client.availability('demo')
-    await runtime.pass(20)
-    runtime.requests.pop()?.respond(availability)
-    await runtime.pass(20)
-
-    for (let count = 0; count < 100; count++) {
-      void client.availability('demo')
-      void client.reserve({ sku: 'demo', quantity: 1, wait_ms: 5_000 })
-    }
-    await runtime.pass(200)
-    assert.equal(runtime.take('/availability').length, reads + 1, 'the number of reads, of which one has an idle connection')
-    assert.equal(runtime.take('/reservations').length, waits, 'the number of waits')
-
-    for (const request of stalledRequests) request.respond(availability)
-    await runtime.pass(200)
-    assert.equal(runtime.take('/availability').length, 99 - reads, 'the number of reads after the handshakes')
-    assert.equal(runtime.take('/reservations').length, 100 - waits, 'the number of waits after the handshakes')
+    await settle()
+    void client.availability('demo')
+    await runtime.fire(holdTime)
+    assert.equal(runtime.requests.length, 2)
   })
 }
+
+test('the calls of a shared read are aborted and fail separately', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid')
+  const buyer = new AbortController()
+  const calls = [buyer.signal, undefined, undefined].map((signal) => client.availability('demo', { signal }).catch((error) => error))
+  await settle()
+  assert.equal(runtime.requests.length, 1)
+  buyer.abort()
+  assert.equal((await calls[0]).cause, buyer.signal.reason)
+  await runtime.respond(runtime.requests, { status: 404, code: 'sku-not-found', detail: 'a test' }, 404)
+  const [, second, third] = await Promise.all(calls)
+  assert.deepEqual([second.code, third.code], ['sku-not-found', 'sku-not-found'])
+  assert.notEqual(second.problem, third.problem)
+})
+
+test('a shared read outlasts the deadline of its oldest call', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid', { timeout: 1_000 })
+  for (let count = 0; count < 8; count++) void client.getReservation(`r-${count}`)
+  const slow = await settle().then(() => runtime.take('/reservations'))
+  const oldest = assert.rejects(client.availability('demo'), { kind: 'temporary', message: /timed out/ })
+  await runtime.turn(900)
+  const newest = client.availability('demo')
+  await runtime.respond(slow, reservation)
+  assert.deepEqual(runtime.requests.map(({ timeout }) => timeout), ['1000'])
+  await runtime.turn(600)
+  await runtime.fire(1_500)
+  await oldest
+  await runtime.respond(runtime.requests, availability)
+  assert.deepEqual(await newest, availability)
+})
+
+test('reads share no request if batching is off', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid', { batch: false })
+  for (let count = 0; count < 3; count++) void client.availability('demo')
+  await settle()
+  assert.equal(runtime.requests.length, 3)
+})
+
+test('randomStart starts at a random address, and the default at the first', async (context) => {
+  const runtime = new Runtime(context)
+  context.mock.method(Math, 'random', () => 0.99)
+  for (const randomStart of [undefined, true]) void new Stockade(['a.invalid', 'b.invalid', 'c.invalid'], { randomStart }).cancel('r-1')
+  await settle()
+  assert.deepEqual(runtime.requests.map(({ url }) => new URL(url).host), ['a.invalid', 'c.invalid'])
+})
 
 test('no timer can end a stream while its consumer processes an event', async ({ mock }) => {
   const timers = new Set()

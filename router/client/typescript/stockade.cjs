@@ -21,8 +21,13 @@ const checkTimeout = 2_000
 /** Both ports serve this small static page without a token. */
 const probePath = '/problems/overloaded'
 
-/** Like reads, these requests come from the crowd, and yield to the calls of buyers who already have units. */
-const sheddablePaths = ['/v1/tokens', '/v1/reservations', '/v1/reservations/batch']
+/**
+ * @typedef {object} Operation An operation of the API, as openapi.json declares it.
+ * @property {string} method
+ * @property {string} path
+ * @property {'read' | 'demand' | 'action' | 'internal'} requestClass
+ * @property {string[] | null} fields The fields that identify a response or a batch's value, or null if there is no content.
+ */
 
 /**
  * @typedef {object} Answer The response of a node, or the reason why there is none.
@@ -36,7 +41,8 @@ const sheddablePaths = ['/v1/tokens', '/v1/reservations', '/v1/reservations/batc
  * @property {boolean} [unresponsive] Whether the attempt was abandoned because the node is unresponsive.
  * @property {boolean} [unbuildable] Whether the request cannot be built for any node.
  * @property {boolean} [expired] Whether the attempt was never sent, because the call had timed out or was aborted.
- * @property {boolean} [resendAlone] Whether the call needs a request of its own, because a batch could not serve it.
+ * @property {boolean} [resendAlone] Whether the call needs a request of its own, because a shared one could not serve it.
+ * @property {boolean} [resendWithoutWait] Whether the attempt was never sent, and the call must continue without wait_ms.
  * @property {boolean} [mayHaveTakenEffect] With resendAlone, whether the batch may have executed the call.
  */
 
@@ -47,12 +53,13 @@ const sheddablePaths = ['/v1/tokens', '/v1/reservations', '/v1/reservations/batc
  * @property {number} wait How long a request may wait for units.
  * @property {number} grace The time beyond the deadline that retries can use.
  * @property {number} retries
- * @property {boolean} [isSheddable] Whether the call is a read, a request for a purchase token or a reservation.
+ * @property {boolean} [isSheddable] Whether the call is a read or new demand, which yield to the calls of buyers who have units.
  * @property {boolean} [mayHaveTakenEffect] Whether an earlier attempt has an unknown outcome.
  * @property {string} node The node of the latest attempt.
  * @property {number} [sentAt] When the latest attempt started, on the clock of performance.now.
  * @property {boolean} [hasExcusedNode] Whether the call has stayed with a busy node after an error response other than overload.
- * @property {QueuedItem | undefined} item It is defined while the attempts of the call can join a batch.
+ * @property {QueuedItem | undefined} [item] It is defined while the attempts of the call can join a batch.
+ * @property {string | undefined} [sharedURL] It is defined while the attempts of the call can share a read.
  * @property {AbortSignal | undefined} [signal] The caller's signal. Such a call never joins a batch.
  */
 
@@ -94,43 +101,50 @@ class Client {
   #credentials
   #timeout
   #probeDelay
-  #sheddableLane
-  #urgentLane = new Lane(singleLimits)
-  #waitingLane
+  #idleConnections = new IdleConnections()
+  /** The lanes of the calls that are not batched. */
+  #lanes = {
+    sheddable: new Lane(singleLimits, this.#idleConnections),
+    urgent: new Lane(singleLimits, this.#idleConnections),
+    waiting: new Lane(waitingLimits, this.#idleConnections),
+  }
   /** @type {Batcher | undefined} */
   #batcher
+  /** @type {SharedReads | undefined} */
+  #sharedReads
 
   /**
    * @param {string | string[]} nodes
    * @param {api.Options} options
    */
-  constructor(nodes, { token = '', timeout = 10_000, batch = true, transport = 'fetch' } = {}) {
+  constructor(nodes, { token = '', timeout = 10_000, batch = true, transport = 'fetch', randomStart = false } = {}) {
     if (![nodes].flat()[0]) throw new TypeError("at least one node address is required")
     const urls = [nodes].flat().map((node) => (node.includes('://') ? node : `http://${node}`).replace(/\/$/, ''))
-    this.#nodes = new NodeSelector(urls)
-    const pacer = urls.some((url) => /^https:/i.test(url)) ? new HandshakePacer() : undefined
-    this.#sheddableLane = new Lane(singleLimits, { pacer })
-    this.#waitingLane = new Lane(waitingLimits, { pacer: pacer && new WaitPacer(pacer) })
+    this.#nodes = new NodeSelector(urls, randomStart)
     this.#transport = transportNamed(transport)
     this.#credentials = token.trim() ? { Authorization: `Bearer ${token.trim()}` } : {}
     this.#timeout = timeout
     this.#probeDelay = Math.min(timeout / probeDelayDivisor, maxProbeDelay)
-    if (batch && !hasRequestScopedIO) this.#batcher = new Batcher((call, url, body) => this.#postBatch(call, url, body))
+    if (!batch || hasRequestScopedIO) return
+    this.#batcher = new Batcher((call, url, body) => this.#postBatch(call, url, body), this.#idleConnections)
+    this.#sharedReads = new SharedReads(new Lane(singleLimits, this.#idleConnections), timeout)
   }
 
   /**
-   * Makes a call. The response must be an object with responseFields, or have no content if responseFields is null.
+   * Makes a call, and returns the body of its response.
    *
-   * @type {<T>(method: string, path: string, request: object, responseFields?: string[] | null) => Promise<T>}
+   * @type {<T>(operation: Operation, request: object) => Promise<T>}
    */
-  async send(method, path, request, responseFields = []) {
+  async send({ method, path, requestClass, fields }, request) {
     const item = this.#batcher && method === 'POST' ? encodeItem(path, request) : undefined
     let composed = item ? undefined : compose(method, path, request)
-    const call = this.#startCall(composed?.wait ?? 0, item, Object(request).signal)
-    call.isSheddable = method === 'GET' || sheddablePaths.includes(path)
-    const sendAlone = () => {
+    const call = this.#startCall(requestClass, composed?.wait ?? 0, Object(request).signal)
+    call.item = item
+    if (method === 'GET') call.sharedURL = composed?.url // A GET request has only the client's own headers.
+    /** @type {SendAttempt} */
+    const sendAlone = (state) => {
       composed ??= distributeFields(method, path, decodeItem(/** @type {QueuedItem} */ (item)))
-      return this.#attempt(call, method, composed, responseFields)
+      return this.#attempt(state, method, composed, fields)
     }
     let unknown = false
     /** @type {Answer | undefined} */
@@ -139,11 +153,19 @@ class Client {
       call.mayHaveTakenEffect = unknown
       const answer = await this.#attemptInTurn(call, sendAlone)
       if ('body' in answer) return /** @type {never} */ (answer.body)
+      if (answer.resendWithoutWait && composed) {
+        const ordinary = { ...JSON.parse(composed.body ?? ''), wait_ms: undefined, key: composed.headers['Idempotency-Key'] }
+        composed = compose(method, path, ordinary)
+        call.wait = 0
+        if (!call.signal) call.item = this.#batcher && encodeItem(path, ordinary)
+        continue
+      }
       if (answer.resendAlone) {
         if (answer.mayHaveTakenEffect) unknown = true
         call.item = undefined
+        call.sharedURL = undefined
         if (!isOverdue(call, Date.now())) continue
-        failed ??= expiredAnswer(call, 'before it could be resent outside its batch')
+        failed ??= expiredAnswer(call, 'before it could be resent in a request of its own')
         break
       }
       if (answer.expired) {
@@ -158,24 +180,20 @@ class Client {
   }
 
   /**
-   * Makes a batch call, and retries only the items that need it. The value of an item is the resultField of its
-   * result, and must have valueFields.
+   * Makes a batch call, and retries only the items that need it. The value of an item is the resultField of its result.
    *
    * @template Value
-   * @param {string} path
-   * @param {string} itemsField
+   * @param {Operation} operation
+   * @param {Record<'itemsField' | 'resultField', string>} layout
    * @param {object[]} given
-   * @param {string} resultField
-   * @param {string[]} valueFields
    * @param {AbortSignal} [signal]
    * @returns {Promise<api.BatchOutcome<Value>[]>}
    */
-  async sendBatch(path, itemsField, given, resultField, valueFields, signal) {
+  async sendBatch({ path, requestClass, fields }, { itemsField, resultField }, given, signal) {
     /** @type {BatchItem[]} Retries must send the same items, even if the caller changes them meanwhile. */
     const items = JSON.parse(JSON.stringify(given)).map(keyedItem)
     const wait = items.reduce((longest, item) => Math.max(longest, Number(item.wait_ms) || 0), 0)
-    const call = this.#startCall(wait, undefined, signal)
-    call.isSheddable = sheddablePaths.includes(path)
+    const call = this.#startCall(requestClass, wait, signal)
     /** @type {api.BatchOutcome<Value>[]} */
     const outcomes = []
     let pending = items.map((item, index) => ({ item, index }))
@@ -185,6 +203,12 @@ class Client {
       call.mayHaveTakenEffect = sent.some(({ index }) => outcomes[index]?.error?.unknown)
       const request = compose('POST', path, { [itemsField]: sent.map(({ item }) => item) })
       const answer = await this.#attemptInTurn(call, () => this.#attempt(call, 'POST', request, ['results']))
+      if (answer.resendWithoutWait) {
+        for (const { item } of sent) delete item.wait_ms
+        call.wait = 0
+        pending = sent
+        continue
+      }
       if (answer.expired && call.retries > 0) break // The items keep the errors of the previous attempt.
       const results = resultsOf(answer, sent.length)
       /** @type {Answer[]} */
@@ -192,7 +216,7 @@ class Client {
       for (const [position, { item, index }] of sent.entries()) {
         const { status = 0, replayed = false, problem, [resultField]: value } = results[position] ?? {}
         const key = item.idempotency_key
-        if ([200, 201].includes(status) && hasFields(value, valueFields)) {
+        if ([200, 201].includes(status) && hasFields(value, fields ?? [])) {
           outcomes[index] = { value: /** @type {Value} */ (value), key, replayed }
           continue
         }
@@ -210,39 +234,30 @@ class Client {
     return outcomes
   }
 
-  /** @type {(wait: number, item: QueuedItem | undefined, signal: AbortSignal | undefined) => Call} */
-  #startCall(wait, item, signal) {
+  /** @type {(requestClass: Operation['requestClass'], wait: number, signal: AbortSignal | undefined) => Call} */
+  #startCall(requestClass, wait, signal) {
     const start = Date.now()
-    return { start, end: start + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#nodes.current, item, signal }
+    const isSheddable = requestClass === 'read' || requestClass === 'demand'
+    return { start, end: start + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#nodes.current, isSheddable, signal }
   }
 
   /**
-   * Makes one attempt of a call when its lane has a free slot, either in a batch or with sendAlone.
+   * Makes one attempt of a call, in a shared read, in a batch or alone.
    *
-   * @type {(call: Call, sendAlone: () => Promise<Answer>) => Promise<Answer>}
+   * @type {(call: Call, sendAlone: SendAttempt) => Answer | Promise<Answer>}
    */
-  async #attemptInTurn(call, sendAlone) {
+  #attemptInTurn(call, sendAlone) {
     if (call.signal?.aborted) return abortedAnswer(call)
-    if (hasRequestScopedIO) return sendAlone()
-    const result = await this.#laneOf(call).enqueue(call)
-    // Without the await, this call would resume after the others in its batch, and miss their next batch.
-    if ('sendBatch' in result) return await result.sendBatch()
-    if (!('release' in result)) return result
-    /** @type {Answer | undefined} */
-    let answer
-    try {
-      answer = call.signal?.aborted ? abortedAnswer(call) : await sendAlone()
-      return answer
-    } finally {
-      result.release(answer)
-    }
+    if (hasRequestScopedIO) return sendAlone(call)
+    if (call.sharedURL && this.#sharedReads) return this.#sharedReads.attempt(call, call.sharedURL, sendAlone)
+    return this.#laneOf(call).attempt(call, sendAlone)
   }
 
   /** @type {(call: Call) => Lane} */
   #laneOf({ item, wait, isSheddable }) {
     if (item && this.#batcher) return this.#batcher.lanes[item.kind]
-    if (wait > 0) return this.#waitingLane
-    return isSheddable ? this.#sheddableLane : this.#urgentLane
+    if (wait > 0) return this.#lanes.waiting
+    return isSheddable ? this.#lanes.sheddable : this.#lanes.urgent
   }
 
   /** @type {PostBatch} */
@@ -311,7 +326,7 @@ class Client {
   /** @type {(call: Call, url: string, limit: number, request: OutgoingRequest) => Promise<CompleteResponse>} */
   async #exchange({ node, signal }, url, limit, request) {
     const exchange = this.#transport(node + url, request)
-    const timer = setTimeout(() => exchange.abort(new DOMException('the attempt timed out', 'TimeoutError')), Math.max(1, limit))
+    const timer = setTimeout(() => exchange.abort(attemptTimedOut()), Math.max(1, limit))
     /** @type {Error | undefined} */
     let unresponsive
     const stopMonitor = this.#monitor(node, (reason) => {
@@ -434,9 +449,9 @@ class Client {
   /**
    * Reads the event stream, and resumes from the last cursor when a node fails.
    *
-   * @type {(method: string, path: string, request: api.EventsRequest) => AsyncGenerator<api.Event>}
+   * @type {(operation: Operation, request: api.EventsRequest) => AsyncGenerator<api.Event>}
    */
-  async *follow(method, path, request) {
+  async *follow({ method, path }, request) {
     let after = request.after
     let hasSeenSnapshot = false
     for (let failures = 0, began = false; ; failures++) {
@@ -519,11 +534,14 @@ class NodeSelector {
   #servedAt = new Map()
   #byHostAndPort
 
-  /** @param {string[]} urls */
-  constructor(urls) {
+  /**
+   * @param {string[]} urls
+   * @param {boolean} randomStart
+   */
+  constructor(urls, randomStart) {
     this.all = [...new Set(urls)]
     /** The node for all attempts that do not go to the preferred node. */
-    this.current = urls[0] ?? ''
+    this.current = this.all[randomStart ? Math.floor(Math.random() * this.all.length) : 0] ?? ''
     this.#byHostAndPort = new Map(urls.map((url) => [url.split('://')[1]?.toLowerCase(), url]))
   }
 
@@ -655,6 +673,7 @@ function sendWithNode(module, url, request) {
     const fail = (cause) => reject(new Error('the request failed', { cause }))
     outgoing.on('error', fail)
     outgoing.on('response', (incoming) => {
+      keepIdleConnection(incoming)
       const status = incoming.statusCode ?? 0
       const headers = { get: (/** @type {string} */ name) => incoming.headers[name.toLowerCase()]?.toString() ?? null }
       /** @type {Buffer[]} */
@@ -666,6 +685,27 @@ function sendWithNode(module, url, request) {
   })
   outgoing.end(request.body)
   return { response, abort }
+}
+
+/** The default global agent closes a connection that has been idle for this many milliseconds. */
+const defaultIdleTimeout = 5_000
+/** The client closes an idle connection this many milliseconds before the node does. */
+const idleTimeoutMargin = 2_000
+
+/**
+ * Keeps the connection of a response for as long as the header Keep-Alive allows, as fetch does. An agent uses that
+ * header only to shorten its timeout. If the application has chosen another timeout, that one stays.
+ *
+ * @type {(incoming: import('node:http').IncomingMessage) => void}
+ */
+function keepIdleConnection({ headers, socket }) {
+  const seconds = Number(/^timeout=(\d{1,6})\b/.exec(`${headers['keep-alive']}`)?.[1])
+  const timeout = 1_000 * seconds - idleTimeoutMargin
+  if (!(timeout > defaultIdleTimeout)) return
+  // The agent sets its timeout in an earlier listener of the same event.
+  socket.once('free', () => {
+    if (socket.timeout === defaultIdleTimeout) socket.setTimeout(timeout)
+  })
 }
 
 /** @type {Transport} */
@@ -879,137 +919,36 @@ class QueuePolicy {
   }
 }
 
-// fetch opens a connection for each request that finds no idle one, and does not report the handshake. The pacers
-// therefore infer from the responses which requests need a new connection, and whether the node keeps up with them.
-
-/** While no handshake is stalled, every request of a cold burst can connect at once. */
-const maxHandshakes = 128
-/** The limit never reaches 0, because one address can stand for several nodes, of which only one is stuck. */
-const minHandshakes = 2
-/** A new connection is stalled if it has no response after this many milliseconds, although a later request has one. */
-const stallTime = 1_000
-/** Node.js closes a connection that has been idle for this many milliseconds. */
-const idleConnectionTime = 4_000
-/** While the limit of handshakes is at its minimum, calls that wait for stock open one connection in this many milliseconds. */
-const slowWaitInterval = 500
-
-/**
- * @typedef {object} Pacer Decides when a lane may send a request that could need a TLS handshake.
- * @property {(now: number) => boolean} admits
- * @property {(now: number) => (hasResponse: boolean) => void} start Counts a request, and returns the function that ends it.
- */
-
-/** Estimates the idle connections that the requests of one lane have left behind. */
-class IdleConnections {
-  /** @type {number[]} When each connection became idle, oldest first. */
-  #idleSince = []
-
-  /** @type {(now: number) => number} */
-  count(now) {
-    while (now - (this.#idleSince[0] ?? Infinity) > idleConnectionTime) this.#idleSince.shift()
-    return this.#idleSince.length
-  }
-
-  /** @type {(now: number) => boolean} */
-  take(now) {
-    return this.count(now) > 0 && this.#idleSince.pop() !== undefined
-  }
-
-  add() {
-    this.#idleSince.push(performance.now())
-  }
-}
-
-/** @type {(stalled: number) => number} */
-const handshakeLimit = (stalled) => Math.max(minHandshakes, maxHandshakes / 2 ** stalled)
-
-/** Limits the handshakes of a lane. A stalled handshake does not count toward the limit, but halves it. */
-class HandshakePacer {
-  #idle = new IdleConnections()
-  /** @type {Set<{ sentAt: number }>} The requests on new connections, oldest first. */
-  #opening = new Set()
-  /** When the newest request that has a response was sent. */
-  #newestAnsweredAt = -Infinity
-
-  /** @type {Pacer['admits']} */
-  admits(now) {
-    if (this.#idle.count(now) > 0) return true
-    const stalled = this.#countStalled(now)
-    return this.#opening.size - stalled < handshakeLimit(stalled)
-  }
-
-  /** @type {(now: number) => boolean} */
-  isAtMinimum(now) {
-    return handshakeLimit(this.#countStalled(now)) === minHandshakes
-  }
-
-  /** @type {(now: number) => number} */
-  #countStalled(now) {
-    const sentBefore = Math.min(now - stallTime, this.#newestAnsweredAt)
-    let count = 0
-    for (const { sentAt } of this.#opening) {
-      if (sentAt >= sentBefore) break
-      count++
-    }
-    return count
-  }
-
-  /** @type {Pacer['start']} */
-  start(now) {
-    const request = { sentAt: now }
-    if (!this.#idle.take(now)) this.#opening.add(request)
-    return (hasResponse) => {
-      this.#opening.delete(request)
-      if (!hasResponse) return
-      this.#idle.add()
-      this.#newestAnsweredAt = Math.max(this.#newestAnsweredAt, now)
-    }
-  }
-}
-
-/** Paces the calls that wait for stock. Their responses are late anyway, so it follows the handshakes of another lane. */
-class WaitPacer {
-  #handshakes
-  #idle = new IdleConnections()
-  #openedAt = -Infinity
-
-  /** @param {HandshakePacer} handshakes */
-  constructor(handshakes) {
-    this.#handshakes = handshakes
-  }
-
-  /** @type {Pacer['admits']} */
-  admits(now) {
-    return this.#idle.count(now) > 0 || !this.#handshakes.isAtMinimum(now) || now - this.#openedAt >= slowWaitInterval
-  }
-
-  /** @type {Pacer['start']} */
-  start(now) {
-    if (!this.#idle.take(now)) this.#openedAt = now
-    return (hasResponse) => {
-      if (hasResponse) this.#idle.add()
-    }
-  }
-}
-
 // Lanes limit the number of concurrent requests, and therefore of connections. See router/client/DESIGN.md.
 
 /**
  * @typedef {object} LaneLimits
- * @property {number} slots
+ * @property {number} slots A batch always needs a slot. Any other request needs one only to open a connection.
  * @property {number} slotTime The time after which a request without a response gives up its slot, in milliseconds.
- * @property {number} maxInFlight The limit includes the slow requests that have given up their slots.
+ * @property {number} maxRequests The limit of requests in flight, with or without a slot.
+ * @property {number} maxCalls The limit of the calls in those requests.
  */
 
+const maxReservationsInFlight = 512
+
 /** @type {LaneLimits} */
-const batchLimits = { slots: 2, slotTime: 100, maxInFlight: 16 }
+const actionBatchLimits = { slots: 2, slotTime: 100, maxRequests: 16, maxCalls: Infinity }
 /** @type {LaneLimits} */
-const singleLimits = { slots: 32, slotTime: 15, maxInFlight: 128 }
-/** @type {LaneLimits} Each request that waits for stock needs its own connection. */
-const waitingLimits = { slots: 32, slotTime: 15, maxInFlight: Infinity }
+const reservationBatchLimits = { ...actionBatchLimits, maxCalls: maxReservationsInFlight }
+/** @type {LaneLimits} */
+const singleLimits = { slots: 8, slotTime: 1_000, maxRequests: 64, maxCalls: Infinity }
+/**
+ * Each request that waits for stock needs its own connection. Its response comes long after the handshake, so it keeps
+ * its slot only briefly.
+ *
+ * @type {LaneLimits}
+ */
+const waitingLimits = { slots: 8, slotTime: 100, maxRequests: Infinity, maxCalls: Infinity }
 
 /** The time between the checks of a queue for free slots and expired calls, in milliseconds. */
 const queueCheckInterval = 20
+/** A call stops waiting for a connection of its own when this part of its timeout is left. */
+const lastChanceShare = 1 / 4
 /** A batch gets the shortest timeout of its calls, so their timeouts may differ only by this factor. */
 const maxTimeoutRatio = 2
 
@@ -1019,6 +958,8 @@ const maxTimeoutRatio = 2
  */
 const hasRequestScopedIO =
   globalThis.navigator?.userAgent === 'Cloudflare-Workers' || 'WebSocketPair' in globalThis || 'EdgeRuntime' in globalThis
+
+/** @typedef {(call: Call) => Promise<Answer>} SendAttempt Sends one request, with the deadline of the given call. */
 
 /**
  * @typedef {object} Turn The permission to send one request.
@@ -1044,16 +985,42 @@ const hasRequestScopedIO =
  *   fails. It returns the result of the first ticket.
  */
 
+/**
+ * Counts the idle connections of a client. The runtime opens a connection for each request that finds no idle one, and
+ * fetch does not report that. The count is therefore an estimate: each response leaves an idle connection behind.
+ */
+class IdleConnections {
+  count = 0
+
+  /** Uses an idle connection, and reports whether there was one. */
+  take() {
+    if (this.count === 0) return false
+    this.count--
+    return true
+  }
+
+  /**
+   * Records the end of a request. After a request without a response, the other connections may be broken too. The
+   * count has a limit, because a proxy can close idle connections unnoticed.
+   *
+   * @type {(answer: Answer | undefined) => void}
+   */
+  record(answer) {
+    this.count = answer?.status ? Math.min(this.count + 1, singleLimits.maxRequests) : 0
+  }
+}
+
 /** Queues the attempts of one kind of call until a request slot is free. */
 class Lane {
   #limits
   #batchSender
-  #pacer
+  #idleConnections
   /** @type {Ticket[]} */
   #queue = []
   /** @type {Set<{ started: number }>} The requests that occupy a slot, oldest first. */
   #slots = new Set()
-  #inFlight = 0
+  #requestsInFlight = 0
+  #callsInFlight = 0
   #policy = new QueuePolicy()
   #dispatchScheduled = false
   /** @type {ReturnType<typeof setInterval> | undefined} The timer runs only while calls wait for a slot. */
@@ -1064,24 +1031,43 @@ class Lane {
 
   /**
    * @param {LaneLimits} limits
-   * @param {object} [options]
-   * @param {BatchSender} [options.batchSender] Without it, each call gets its own request.
-   * @param {Pacer | undefined} [options.pacer]
+   * @param {IdleConnections} idleConnections The lanes of a client share the connections of the runtime.
+   * @param {BatchSender} [batchSender] Without it, each call gets its own request.
    */
-  constructor(limits, { batchSender, pacer } = {}) {
-    this.#pacer = pacer
+  constructor(limits, idleConnections, batchSender) {
+    this.#idleConnections = idleConnections
     this.#limits = limits
     this.#batchSender = batchSender
   }
 
   /**
-   * Queues an attempt. Returns its result if the attempt expired or joined the batch of another call. Otherwise, the
-   * caller gets a turn and sends the request itself, so that tracing libraries and frameworks see the caller's
-   * asynchronous context. The lane sends nothing, because it runs in the context of whichever call last woke it.
+   * Makes one attempt of a call when the lane has room, either in a batch or with sendAlone. The request starts here,
+   * so that tracing libraries and frameworks see the caller's asynchronous context. The dispatch sends nothing, because
+   * it runs in the context of whichever call last woke the lane.
+   *
+   * @type {(call: Call, sendAlone: SendAttempt) => Promise<Answer>}
+   */
+  async attempt(call, sendAlone) {
+    const result = await this.#enqueue(call)
+    // Without the await, this call would resume after the others in its batch, and miss their next batch.
+    if ('sendBatch' in result) return await result.sendBatch()
+    if (!('release' in result)) return result
+    /** @type {Answer | undefined} */
+    let answer
+    try {
+      answer = call.signal?.aborted ? abortedAnswer(call) : await sendAlone(call)
+      return answer
+    } finally {
+      result.release(answer)
+    }
+  }
+
+  /**
+   * Returns a turn, or the result of the attempt if it expired or joined the batch of another call.
    *
    * @type {(call: Call) => Promise<Turn | BatchTurn | Answer>}
    */
-  enqueue(call) {
+  #enqueue(call) {
     return new Promise((resolve) => {
       const ticket = { call, queuedAt: Date.now(), resolve }
       // A reservation that may already hold units goes first, so that its caller learns about them.
@@ -1105,13 +1091,13 @@ class Lane {
    * turn of the event loop, and would open another one before then.
    */
   #dispatchAfterRequest() {
-    if (this.#inFlight > 0 && globalThis.setImmediate) globalThis.setImmediate(() => this.#dispatch())
+    if (this.#requestsInFlight > 0 && globalThis.setImmediate) globalThis.setImmediate(() => this.#dispatch())
     else this.#scheduleDispatch()
   }
 
   #dispatch() {
     if (!this.#timer) this.#advanceClock()
-    while (this.#queue.length > 0 && this.#hasFreeSlot()) {
+    while (this.#queue.length > 0 && this.#hasRoom()) {
       const [first, ...others] = this.#takeTickets()
       first?.resolve(this.#startTurn(first.call, others))
     }
@@ -1126,7 +1112,7 @@ class Lane {
 
   /** @type {(call: Call, others: Ticket[]) => Turn | BatchTurn} */
   #startTurn(call, others) {
-    const release = this.#occupySlot()
+    const release = this.#startRequest(1 + others.length)
     if (others.length === 0) return { release }
     const sendBatch = () => new Promise((resolve) => this.#batchSender?.send([{ call, resolve }, ...others]).then(release))
     return { sendBatch }
@@ -1152,35 +1138,42 @@ class Lane {
     this.#clockUpdated = now
   }
 
-  #hasFreeSlot() {
+  #hasRoom() {
     for (const slot of this.#slots) {
       if (this.#clock - slot.started < this.#limits.slotTime) break
       this.#slots.delete(slot)
     }
-    if (this.#slots.size >= this.#limits.slots || this.#inFlight >= this.#limits.maxInFlight) return false
-    return this.#pacer?.admits(performance.now()) ?? true
+    const { slots, maxRequests, maxCalls } = this.#limits
+    if (this.#requestsInFlight >= maxRequests || this.#callsInFlight >= maxCalls) return false
+    return this.#slots.size < slots || (!this.#batchSender && this.#idleConnections.count > 0)
   }
 
-  /** Counts a new request, and returns the function to call when the request has ended. */
-  #occupySlot() {
+  /**
+   * Counts a new request, and returns the function to call when the request has ended.
+   *
+   * @type {(calls: number) => Turn['release']}
+   */
+  #startRequest(calls) {
     const slot = { started: this.#clock }
-    this.#slots.add(slot)
-    this.#inFlight++
+    const hasConnection = this.#idleConnections.take()
+    if (this.#batchSender || !hasConnection) this.#slots.add(slot)
+    this.#requestsInFlight++
+    this.#callsInFlight += calls
     const sentAt = Date.now()
-    const endPacing = this.#pacer?.start(performance.now())
-    return (/** @type {Answer | undefined} */ answer) => {
-      endPacing?.(Boolean(answer?.status))
+    return (answer) => {
+      this.#idleConnections.record(answer)
       if (answer?.unresponsive) this.#policy.recordFailover(Date.now())
       else this.#policy.recordResponse(sentAt, Date.now())
       this.#slots.delete(slot)
-      this.#inFlight--
+      this.#requestsInFlight--
+      this.#callsInFlight -= calls
       if (this.#queue.length > 0) this.#dispatchAfterRequest()
     }
   }
 
   /** Removes the tickets for the next request from the queue. The list is empty if all tickets had expired. */
   #takeTickets() {
-    const maxSize = this.#batchSender?.maxSize() ?? 1
+    const maxSize = Math.min(this.#batchSender?.maxSize() ?? 1, this.#limits.maxCalls - this.#callsInFlight)
     const now = Date.now()
     const taken = []
     const skipped = []
@@ -1217,11 +1210,25 @@ class Lane {
       resolve(abortedAnswer(call))
       return true
     }
-    if (this.#timer === undefined || !(this.#policy.drops(ticket, now) || isOverdue(call, now))) return false
-    resolve(expiredAnswer(call, 'in the queue of the client, because earlier requests have not finished'))
+    if (this.#timer === undefined) return false
+    if (hasMissedWait(ticket, now)) {
+      resolve({ status: 0, resendWithoutWait: true })
+      return true
+    }
+    if (!this.#policy.drops(ticket, now) && !isOverdue(call, now)) return false
+    resolve(expiredInQueue(call))
     return true
   }
 }
+
+/**
+ * Reports whether a call with wait_ms has queued for so long that it should continue as an ordinary reservation. It then
+ * needs no connection of its own, and still gets units or a rejection.
+ *
+ * @type {(ticket: Ticket, now: number) => boolean}
+ */
+const hasMissedWait = ({ call: { start, end, wait }, queuedAt }, now) =>
+  wait > 0 && (now - queuedAt >= wait || end - now < (end - start) * lastChanceShare)
 
 // Automatic batching combines the attempts of concurrent calls into batch requests. See docs/clients.md.
 
@@ -1357,11 +1364,17 @@ class Batcher {
   /** The size is 1 until a response has shown whether the token has a rate limit. */
   #maxSize = 1
   #blockedUntil = 0
-  lanes = { reservations: this.#newLane('reservations'), actions: this.#newLane('actions') }
 
-  /** @param {PostBatch} post */
-  constructor(post) {
+  /**
+   * @param {PostBatch} post
+   * @param {IdleConnections} idleConnections
+   */
+  constructor(post, idleConnections) {
     this.#post = post
+    this.lanes = {
+      reservations: new Lane(reservationBatchLimits, idleConnections, this.#senderOf('reservations')),
+      actions: new Lane(actionBatchLimits, idleConnections, this.#senderOf('actions')),
+    }
   }
 
   /**
@@ -1378,9 +1391,9 @@ class Batcher {
     }
   }
 
-  /** @type {(kind: QueuedItem['kind']) => Lane} */
-  #newLane(kind) {
-    return new Lane(batchLimits, { batchSender: { maxSize: () => this.#maxSize, send: (tickets) => this.#send(kind, tickets) } })
+  /** @type {(kind: QueuedItem['kind']) => BatchSender} */
+  #senderOf(kind) {
+    return { maxSize: () => this.#maxSize, send: (tickets) => this.#send(kind, tickets) }
   }
 
   /** @type {(kind: QueuedItem['kind'], tickets: Omit<Ticket, 'queuedAt'>[]) => Promise<Answer | undefined>} */
@@ -1424,7 +1437,7 @@ const sharedCall = (calls) => {
   const end = Math.min(...calls.map((call) => call.end))
   const endOfGrace = Math.min(...calls.map((call) => call.end + call.grace))
   const grace = end === Infinity ? 0 : endOfGrace - end
-  return { start: Date.now(), end, wait: 0, grace, retries: 0, node: '', item: undefined }
+  return { start: Date.now(), end, wait: 0, grace, retries: 0, node: '' }
 }
 
 /**
@@ -1458,240 +1471,454 @@ const reservationFields = ['id', 'status']
 /** @type {(mayHaveTakenEffect: boolean) => Answer} */
 const resendAlone = (mayHaveTakenEffect) => ({ status: 0, resendAlone: true, mayHaveTakenEffect })
 
+// Concurrent attempts of identical reads share a request. See router/client/DESIGN.md.
+
+/** A read waits for the previous request for its timeout divided by holdTimeDivisor, and at most for maxHoldTime. */
+const holdTimeDivisor = 10
+const maxHoldTime = 100
+/** setTimeout treats a longer delay as none. */
+const maxTimerDelay = 2 ** 31 - 1
+
+/** One GET request, and the calls that wait for its response. */
+class SharedRead {
+  /** @type {Set<(answer: Answer) => void>} Each function ends the attempt of one call. */
+  #waiters = new Set()
+  /** No call may join a request that was sent, because the response could miss the caller's own writes. */
+  isSent = false
+  /** Queues the next request for the same URL, if there is one. */
+  startNext = () => {}
+
+  /** @param {Call} first */
+  constructor(first) {
+    /** @type {Call} The request has the latest deadline of its calls, and no caller's signal. */
+    this.call = { ...first, signal: undefined }
+  }
+
+  /**
+   * Returns the result of the request, unless the call is aborted or times out before.
+   *
+   * @type {(call: Call) => Promise<Answer>}
+   */
+  join(call) {
+    const { start, end, grace, signal } = call
+    if (end + grace > this.call.end + this.call.grace) Object.assign(this.call, { start, end, grace })
+    return new Promise((resolve) => {
+      /** @param {Answer} answer */
+      const finish = (answer) => {
+        this.#waiters.delete(finish)
+        clearTimeout(timer)
+        signal?.removeEventListener('abort', abort)
+        Object.assign(call, { node: this.call.node, sentAt: this.call.sentAt })
+        resolve(answer)
+      }
+      const abort = () => finish(abortedAnswer(call))
+      const timeOut = () => finish(this.isSent ? { status: 0, node: this.call.node, cause: attemptTimedOut() } : expiredInQueue(call))
+      const timer = setTimeout(timeOut, Math.min(end + slack - Date.now(), maxTimerDelay))
+      signal?.addEventListener('abort', abort)
+      this.#waiters.add(finish)
+    })
+  }
+
+  /** @type {(sendAlone: SendAttempt) => Promise<Answer>} */
+  send(sendAlone) {
+    this.isSent = true
+    return this.#waiters.size > 0 ? sendAlone(this.call) : Promise.resolve(expiredInQueue(this.call))
+  }
+
+  /**
+   * Gives each call its own copy of the body. Each call also decodes its own error from the text.
+   *
+   * @type {(answer: Answer) => void}
+   */
+  deliver(answer) {
+    for (const [index, finish] of [...this.#waiters].entries()) {
+      finish(index > 0 && answer.body ? { ...answer, body: JSON.parse(answer.text ?? '') } : answer)
+    }
+  }
+}
+
+/** Lets the reads that start while an identical request is in flight share the next request. */
+class SharedReads {
+  /** @type {Map<string, SharedRead>} The newest request for each URL, until it ends. */
+  #newest = new Map()
+  #lane
+  #holdTime
+
+  /**
+   * @param {Lane} lane Only shared reads use it, so that no other calls can starve them.
+   * @param {number} timeout
+   */
+  constructor(lane, timeout) {
+    this.#lane = lane
+    this.#holdTime = Math.min(timeout / holdTimeDivisor, maxHoldTime)
+  }
+
+  /** @type {(call: Call, url: string, sendAlone: SendAttempt) => Promise<Answer>} */
+  attempt(call, url, sendAlone) {
+    const newest = this.#newest.get(url)
+    if (newest && !newest.isSent) return newest.join(call)
+    const read = new SharedRead(call)
+    this.#newest.set(url, read)
+    void this.#run(url, read, newest, sendAlone)
+    return read.join(call)
+  }
+
+  /** @type {(url: string, read: SharedRead, previous: SharedRead | undefined, sendAlone: SendAttempt) => Promise<void>} */
+  async #run(url, read, previous, sendAlone) {
+    if (previous) await this.#waitFor(previous)
+    // A framework can throw from fetch to interrupt its caller. That must affect only the calls that it concerns.
+    const answer = await this.#lane.attempt(read.call, () => read.send(sendAlone)).catch(() => resendAlone(false))
+    if (this.#newest.get(url) === read) this.#newest.delete(url)
+    read.deliver(answer)
+    read.startNext()
+  }
+
+  /**
+   * Waits until a request has ended, but at most for the hold time. It also waits for the end of that turn of the event
+   * loop, so that the callers of that request can join the next one, and so that Node.js has freed the connection.
+   *
+   * @type {(previous: SharedRead) => Promise<void>}
+   */
+  #waitFor(previous) {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, this.#holdTime)
+      previous.startNext = () => {
+        clearTimeout(timer)
+        if (globalThis.setImmediate) globalThis.setImmediate(resolve)
+        else resolve()
+      }
+    })
+  }
+}
+
 class Stockade extends Client {
   /** @param {api.ReserveRequest & api.Abortable} request */
   reserve(request) {
-    return this.send('POST', '/v1/reservations', keyed(request), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations', requestClass: 'demand', fields: ['id', 'status'] }
+    return this.send(operation, keyed(request))
   }
 
   /** @param {api.FindReservationsRequest} request */
   findReservations(request = {}) {
-    return this.send('GET', '/v1/reservations', request, ['data', 'next_cursor'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/reservations', requestClass: 'read', fields: ['data', 'next_cursor'] }
+    return this.send(operation, request)
   }
 
   /** @param {Given} request */
   getReservation(...request) {
-    return this.send('GET', '/v1/reservations/{id}', about('id', request), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/reservations/{id}', requestClass: 'read', fields: ['id', 'status'] }
+    return this.send(operation, about('id', request))
   }
 
   /** @param {Given} request */
   extend(...request) {
-    return this.send('POST', '/v1/reservations/{id}/extend', keyed(about('id', request)), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/extend', requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, keyed(about('id', request)))
   }
 
   /** @param {Given} request */
   change(...request) {
-    return this.send('POST', '/v1/reservations/{id}/change', keyed(about('id', request)), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/change', requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, keyed(about('id', request)))
   }
 
   /** @param {Given} request */
   confirm(...request) {
-    return this.send('POST', '/v1/reservations/{id}/confirm', keyed(about('id', request)), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/confirm', requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, keyed(about('id', request)))
   }
 
   /** @param {Given} request */
   cancel(...request) {
-    return this.send('POST', '/v1/reservations/{id}/cancel', keyed(about('id', request)), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/cancel', requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, keyed(about('id', request)))
   }
 
   /** @param {api.CancelKeyRequest} request */
   cancelKey(request) {
-    return this.send('POST', '/v1/reservations/cancel', request, ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations/cancel', requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, request)
   }
 
   /** @param {api.ReserveBatchRequest & api.Abortable} request */
   reserveBatch(request) {
-    return this.sendBatch('/v1/reservations/batch', 'reservations', request.reservations, 'reservation', ['id', 'status'], request.signal)
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations/batch', requestClass: 'demand', fields: ['id', 'status'] }
+    return this.sendBatch(operation, { itemsField: 'reservations', resultField: 'reservation' }, request.reservations, request.signal)
   }
 
   /** @param {api.ActionsBatchRequest} request */
   actionsBatch(request) {
-    return this.sendBatch('/v1/actions/batch', 'actions', request.actions, 'reservation', ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/actions/batch', requestClass: 'action', fields: ['id', 'status'] }
+    return this.sendBatch(operation, { itemsField: 'actions', resultField: 'reservation' }, request.actions)
   }
 
   /** @param {Given} request */
   listReservations(...request) {
-    return this.send('GET', '/v1/skus/{sku}/reservations', about('sku', request), ['data', 'next_cursor'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/reservations', requestClass: 'read', fields: ['data', 'next_cursor'] }
+    return this.send(operation, about('sku', request))
   }
 
   /** @param {Given} request */
   release(...request) {
-    return this.send('POST', '/v1/skus/{sku}/reservations/{id}/release', keyed(about('sku', request)), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/reservations/{id}/release', requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {Given} request */
   exchange(...request) {
-    return this.send('POST', '/v1/reservations/{id}/exchange', keyed(about('id', request)), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/exchange', requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, keyed(about('id', request)))
   }
 
   /** @param {Given} request */
   ship(...request) {
-    return this.send('POST', '/v1/reservations/{id}/ship', keyed(about('id', request)), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/ship', requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, keyed(about('id', request)))
   }
 
   /** @param {Given} request */
   cancelShipment(...request) {
-    return this.send('POST', '/v1/reservations/{id}/cancel-shipment', keyed(about('id', request)), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/cancel-shipment', requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, keyed(about('id', request)))
   }
 
   /** @param {Given} request */
   return(...request) {
-    return this.send('POST', '/v1/reservations/{id}/return', keyed(about('id', request)), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/reservations/{id}/return', requestClass: 'action', fields: ['id', 'status'] }
+    return this.send(operation, keyed(about('id', request)))
   }
 
   /** @param {Given} request */
   shipSku(...request) {
-    return this.send('POST', '/v1/skus/{sku}/ship', keyed(about('sku', request)), ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/ship', requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {api.JoinWaitlistRequest} request */
   joinWaitlist(request) {
-    return this.send('POST', '/v1/waitlist', keyed(request), ['id', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/waitlist', requestClass: 'demand', fields: ['id', 'status'] }
+    return this.send(operation, keyed(request))
   }
 
   /** @param {Given} request */
   availability(...request) {
-    return this.send('GET', '/v1/skus/{sku}/availability', about('sku', request), ['sku', 'status'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/availability', requestClass: 'read', fields: ['sku', 'status'] }
+    return this.send(operation, about('sku', request))
   }
 
   /** @param {api.ListAvailabilityRequest} request */
   listAvailability(request = {}) {
-    return this.send('GET', '/v1/availability', request, ['data', 'next_cursor'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/availability', requestClass: 'read', fields: ['data', 'next_cursor'] }
+    return this.send(operation, request)
   }
 
   /** @param {api.AvailabilitiesRequest} request */
   availabilities(request) {
-    return this.send('POST', '/v1/availability', request, ['data', 'unknown'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/availability', requestClass: 'read', fields: ['data', 'unknown'] }
+    return this.send(operation, request)
   }
 
   /** @param {Given} request */
   admission(...request) {
-    return this.send('GET', '/v1/skus/{sku}/admission', about('sku', request), ['sku', 'admit'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/admission', requestClass: 'read', fields: ['sku', 'admit'] }
+    return this.send(operation, about('sku', request))
   }
 
   /** @param {api.CreatePurchaseTokenArguments} request */
   createPurchaseToken(request) {
-    return this.send('POST', '/v1/tokens', request, ['token', 'expires_at'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/tokens', requestClass: 'read', fields: ['token', 'expires_at'] }
+    return this.send(operation, request)
   }
 
   /** @param {api.EventsRequest} request */
   events(request = {}) {
-    return this.follow('GET', '/v1/events', request)
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/events', requestClass: 'internal', fields: [] }
+    return this.follow(operation, request)
   }
 
   /** @param {api.ListSkusRequest} request */
   listSkus(request = {}) {
-    return this.send('GET', '/v1/skus', request, ['data', 'next_cursor'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/skus', requestClass: 'read', fields: ['data', 'next_cursor'] }
+    return this.send(operation, request)
   }
 
   /** @param {Given} request */
   getSku(...request) {
-    return this.send('GET', '/v1/skus/{sku}', about('sku', request), ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/skus/{sku}', requestClass: 'read', fields: ['sku', 'version'] }
+    return this.send(operation, about('sku', request))
   }
 
   /** @param {Given} request */
   putSku(...request) {
-    return this.send('PUT', '/v1/skus/{sku}', keyed(about('sku', request)), ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'PUT', path: '/v1/skus/{sku}', requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {Given} request */
   patchSku(...request) {
-    return this.send('PATCH', '/v1/skus/{sku}', about('sku', request), ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'PATCH', path: '/v1/skus/{sku}', requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, about('sku', request))
   }
 
   /** @param {Given} request */
   deleteSku(...request) {
-    return this.send('DELETE', '/v1/skus/{sku}', about('sku', request), null)
+    /** @type {Operation} */
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}', requestClass: 'action', fields: null }
+    return this.send(operation, about('sku', request))
   }
 
   /** @param {api.GetSkusRequest} request */
   getSkus(request) {
-    return this.send('POST', '/v1/stock', request, ['data'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/stock', requestClass: 'read', fields: ['data'] }
+    return this.send(operation, request)
   }
 
   /** @param {Given} request */
   pause(...request) {
-    return this.send('POST', '/v1/skus/{sku}/pause', keyed(about('sku', request)), ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/pause', requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {Given} request */
   resume(...request) {
-    return this.send('POST', '/v1/skus/{sku}/resume', keyed(about('sku', request)), ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/resume', requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {Given} request */
   restock(...request) {
-    return this.send('POST', '/v1/skus/{sku}/restock', keyed(about('sku', request)), ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/restock', requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {Given} request */
   adjust(...request) {
-    return this.send('POST', '/v1/skus/{sku}/adjust', keyed(about('sku', request)), ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/adjust', requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {Given} request */
   count(...request) {
-    return this.send('POST', '/v1/skus/{sku}/count', keyed(about('sku', request)), ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/count', requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {api.CountsBatchRequest} request */
   countsBatch(request) {
-    return this.sendBatch('/v1/counts/batch', 'counts', request.counts, 'sku', ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/counts/batch', requestClass: 'action', fields: ['sku', 'version'] }
+    return this.sendBatch(operation, { itemsField: 'counts', resultField: 'sku' }, request.counts)
   }
 
   /** @param {Given} request */
   move(...request) {
-    return this.send('POST', '/v1/skus/{sku}/move', keyed(about('sku', request)), ['sku', 'version'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/skus/{sku}/move', requestClass: 'action', fields: ['sku', 'version'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {api.ChangeSkusRequest} request */
   changeSkus(request) {
-    return this.send('POST', '/v1/bulk', keyed(request), ['done', 'total'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/bulk', requestClass: 'action', fields: ['done', 'total'] }
+    return this.send(operation, keyed(request))
   }
 
   /** @param {api.UndoChangeRequest} request */
   undoChange(request) {
-    return this.send('POST', '/v1/bulk/undo', keyed(request), ['done', 'total'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/bulk/undo', requestClass: 'action', fields: ['done', 'total'] }
+    return this.send(operation, keyed(request))
   }
 
   /** @param {Given} request */
   getBuyer(...request) {
-    return this.send('GET', '/v1/skus/{sku}/buyers/{buyer}', about('sku', request), ['sku', 'buyer_id'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/buyers/{buyer}', requestClass: 'read', fields: ['sku', 'buyer_id'] }
+    return this.send(operation, about('sku', request))
   }
 
   /** @param {Given} request */
   resetBuyer(...request) {
-    return this.send('DELETE', '/v1/skus/{sku}/buyers/{buyer}', about('sku', request), null)
+    /** @type {Operation} */
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/buyers/{buyer}', requestClass: 'action', fields: null }
+    return this.send(operation, about('sku', request))
   }
 
   /** @param {Given} request */
   resetBuyers(...request) {
-    return this.send('DELETE', '/v1/skus/{sku}/buyers', keyed(about('sku', request)), ['sku'])
+    /** @type {Operation} */
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/buyers', requestClass: 'action', fields: ['sku'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {Given} request */
   clearWaitlist(...request) {
-    return this.send('DELETE', '/v1/skus/{sku}/waitlist', keyed(about('sku', request)), ['sku', 'canceled'])
+    /** @type {Operation} */
+    const operation = { method: 'DELETE', path: '/v1/skus/{sku}/waitlist', requestClass: 'action', fields: ['sku', 'canceled'] }
+    return this.send(operation, keyed(about('sku', request)))
   }
 
   /** @param {api.EraseBuyerRequest} request */
   eraseBuyer(request) {
-    return this.send('POST', '/v1/buyers/erase', request, ['erased', 'silent'])
+    /** @type {Operation} */
+    const operation = { method: 'POST', path: '/v1/buyers/erase', requestClass: 'action', fields: ['erased', 'silent'] }
+    return this.send(operation, request)
   }
 
   /** @param {api.ListSalesRequest} request */
   listSales(request = {}) {
-    return this.send('GET', '/v1/sales', request, ['since', 'until'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/sales', requestClass: 'read', fields: ['since', 'until'] }
+    return this.send(operation, request)
   }
 
   /** @param {Given} request */
   getHistory(...request) {
-    return this.send('GET', '/v1/skus/{sku}/history', about('sku', request), ['sku', 'since'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/skus/{sku}/history', requestClass: 'read', fields: ['sku', 'since'] }
+    return this.send(operation, about('sku', request))
   }
 
   /** @param {api.ListNotesRequest} request */
   listNotes(request = {}) {
-    return this.send('GET', '/v1/diary', request, ['data', 'next_cursor'])
+    /** @type {Operation} */
+    const operation = { method: 'GET', path: '/v1/diary', requestClass: 'read', fields: ['data', 'next_cursor'] }
+    return this.send(operation, request)
   }
 
   /** @param {api.EventsRequest} request */
@@ -1757,8 +1984,13 @@ const answerOf = ({ status, ok, headers, text }, responseFields) => {
   return { status, text, requestId, retryAfter: Number(headers.get('Retry-After')) }
 }
 
+const attemptTimedOut = () => new DOMException('the attempt timed out', 'TimeoutError')
+
 /** @type {(call: Call, when: string) => Answer} */
 const expiredAnswer = ({ node }, when) => ({ status: 0, node, cause: new Error(`the call timed out ${when}`), expired: true })
+
+/** @type {(call: Call) => Answer} */
+const expiredInQueue = (call) => expiredAnswer(call, 'in the queue of the client, because earlier requests have not finished')
 
 /** @type {(call: Call) => Answer} */
 const abortedAnswer = ({ node, signal }) => ({ status: 0, node, cause: signal?.reason, expired: true })
@@ -1924,13 +2156,19 @@ const causeOf = (error) => Object(Object(error).cause) // The error from fetch h
 /** @type {(error: unknown) => string} */
 const why = (error) => causeOf(error).message || causeOf(error).code || String(error)
 
+/** The codes with which Node.js reports that it could not connect, or that it does not trust the certificate. */
+const connectionErrorCodes = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/
+const certificateErrorCodes = /^(CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|INVALID_(CA|PURPOSE)$|ERR_TLS_CERT_ALTNAME_)/
+
 /**
  * Reports whether the request could not be built, or the platform says that the connection could not be established.
  *
  * @type {(error: unknown) => boolean}
  */
-const unsent = (error) =>
-  error instanceof UnbuildableError || /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(causeOf(error).code ?? '')
+const unsent = (error) => {
+  const { code = '' } = causeOf(error)
+  return error instanceof UnbuildableError || connectionErrorCodes.test(code) || certificateErrorCodes.test(code)
+}
 
 /** @type {(attempt: number) => number} */
 const backoff = (attempt) => Math.random() * Math.min(1000, 20 * 2 ** attempt)

@@ -2354,8 +2354,9 @@ export interface Options {
    */
   timeout?: number | undefined
   /**
-   * Whether to combine concurrent reservations and actions into batch requests. The default is true.
-   * Set it to false if a proxy or a tracing library must see each call as its own request.
+   * Whether to combine concurrent reservations and actions into batch requests, and to let identical concurrent reads
+   * share a request. The default is true. Set it to false if a proxy or a tracing library must see each call as its own
+   * request.
    */
   batch?: boolean | undefined
   /**
@@ -2363,6 +2364,11 @@ export interface Options {
    * bypasses the mocks, wrappers and dispatchers of fetch. Event streams always use fetch.
    */
   transport?: 'fetch' | 'node:http' | undefined
+  /**
+   * Whether to start at a random address instead of the first. The default is false. Set it to spread the processes of
+   * an application over the nodes.
+   */
+  randomStart?: boolean | undefined
 }
 
 /**

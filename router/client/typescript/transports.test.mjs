@@ -8,6 +8,7 @@ import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { test } from 'node:test'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Stockade } from './stockade.cjs'
 
 const undici = createRequire(import.meta.url)('undici')
@@ -73,6 +74,15 @@ for (const transport of ['fetch', 'node:http']) {
     }
   })
 
+  test(`${transport} reports a write that failed on a certificate as not sent`, async (context) => {
+    const client = new Stockade(process.env.UNTRUSTED_NODE, { transport, timeout })
+    const buyer = new AbortController()
+    context.mock.method(Math, 'random', () => buyer.abort() ?? 0) // The pause before the first retry is random.
+    const error = await client.reserve({ sku: 'demo', signal: buyer.signal }).catch((reason) => reason)
+    assert.match(error.message, /certificate/)
+    assert.deepEqual([error.kind, error.unknown], ['temporary', false])
+  })
+
   test(`${transport} closes the connection of an aborted call`, async (context) => {
     const { server, url } = await serve(context, (request) => request.resume())
     const buyer = new AbortController()
@@ -82,6 +92,18 @@ for (const transport of ['fetch', 'node:http']) {
     await Promise.all([once(response, 'close'), assert.rejects(call, { kind: 'unknown' })])
   })
 }
+
+test('both transports keep an idle connection for as long as the server allows', async (context) => {
+  const { server, url } = await serve(context)
+  server.keepAliveTimeout = 620_000
+  let connections = 0
+  server.on('connection', () => connections++)
+  const clients = ['fetch', 'node:http'].map((transport) => new Stockade(url, { transport, timeout }))
+  for (const client of clients) await client.cancel('r-1')
+  await sleep(5_500) // By default, fetch closes a connection after four seconds, and the global agent after five.
+  for (const client of clients) await client.cancel('r-1')
+  assert.equal(connections, clients.length)
+})
 
 test('a replacement of fetch can support other schemes', async (context) => {
   const { mock } = context.mock.method(globalThis, 'fetch', async () => Response.json(reservation))
