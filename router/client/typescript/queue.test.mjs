@@ -244,6 +244,18 @@ test('a lane opens eight connections at a time, each of which counts for a secon
   assert.deepEqual(counts, [24, 32, 40, 48, 56, 64, 64], 'the number of requests after each round of responses')
 })
 
+test('a lane opens no more connections while a busy node responds on its open ones', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('https://stockade.invalid')
+  for (let count = 0; count < 100; count++) void client.availability(`sku-${count}`)
+  for (let round = 0; round < 4; round++) {
+    await runtime.pass(500)
+    await runtime.respond(runtime.requests.splice(-1), availability)
+  }
+  const inFlight = runtime.requests.length
+  assert.ok(inFlight <= 12, `${inFlight} requests are in flight, want at most eight and one for each response`)
+})
+
 test('at most 512 reservations are in flight', async (context) => {
   const runtime = new Runtime(context)
   const client = new Stockade('stockade.invalid')

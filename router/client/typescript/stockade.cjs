@@ -925,6 +925,8 @@ class QueuePolicy {
  * @typedef {object} LaneLimits
  * @property {number} slots A batch always needs a slot. Any other request needs one only to open a connection.
  * @property {number} slotTime The time after which a request without a response gives up its slot, in milliseconds.
+ * @property {boolean} [isPatient] Whether requests keep their slots while other requests get responses. The node is then
+ *   only busy, and more handshakes would make that worse.
  * @property {number} maxRequests The limit of requests in flight, with or without a slot.
  * @property {number} maxCalls The limit of the calls in those requests.
  */
@@ -936,7 +938,7 @@ const actionBatchLimits = { slots: 2, slotTime: 100, maxRequests: 16, maxCalls: 
 /** @type {LaneLimits} */
 const reservationBatchLimits = { ...actionBatchLimits, maxCalls: maxReservationsInFlight }
 /** @type {LaneLimits} */
-const singleLimits = { slots: 8, slotTime: 1_000, maxRequests: 64, maxCalls: Infinity }
+const singleLimits = { slots: 8, slotTime: 1_000, isPatient: true, maxRequests: 64, maxCalls: Infinity }
 /**
  * Each request that waits for stock needs its own connection. Its response comes long after the handshake, so it keeps
  * its slot only briefly.
@@ -991,6 +993,7 @@ const hasRequestScopedIO =
  */
 class IdleConnections {
   count = 0
+  lastResponseAt = -Infinity
 
   /** Uses an idle connection, and reports whether there was one. */
   take() {
@@ -1006,6 +1009,7 @@ class IdleConnections {
    * @type {(answer: Answer | undefined) => void}
    */
   record(answer) {
+    if (answer?.status) this.lastResponseAt = performance.now()
     this.count = answer?.status ? Math.min(this.count + 1, singleLimits.maxRequests) : 0
   }
 }
@@ -1097,6 +1101,7 @@ class Lane {
 
   #dispatch() {
     if (!this.#timer) this.#advanceClock()
+    this.#freeOldSlots()
     while (this.#queue.length > 0 && this.#hasRoom()) {
       const [first, ...others] = this.#takeTickets()
       first?.resolve(this.#startTurn(first.call, others))
@@ -1138,11 +1143,16 @@ class Lane {
     this.#clockUpdated = now
   }
 
-  #hasRoom() {
+  #freeOldSlots() {
+    const { slotTime, isPatient } = this.#limits
+    if (isPatient && performance.now() - this.#idleConnections.lastResponseAt < slotTime) return
     for (const slot of this.#slots) {
-      if (this.#clock - slot.started < this.#limits.slotTime) break
+      if (this.#clock - slot.started < slotTime) break
       this.#slots.delete(slot)
     }
+  }
+
+  #hasRoom() {
     const { slots, maxRequests, maxCalls } = this.#limits
     if (this.#requestsInFlight >= maxRequests || this.#callsInFlight >= maxCalls) return false
     return this.#slots.size < slots || (!this.#batchSender && this.#idleConnections.count > 0)
