@@ -5,8 +5,8 @@ import { setTimeout } from 'node:timers/promises'
 import pg from 'pg'
 import { type Event, newKey, Stockade, StockadeError } from '../stockade.cjs' // In your project, import from 'stockade'.
 
-const selling = new Stockade(process.env.STOCKADE_URL ?? 'http://127.0.0.1:8400')
-const stock = new Stockade(process.env.STOCKADE_OPS_URL ?? 'http://127.0.0.1:8401')
+const selling = new Stockade(process.env.STOCKADE_URL ?? 'http://127.0.0.1:8400', { transport: 'node:http' })
+const stock = new Stockade(process.env.STOCKADE_OPS_URL ?? 'http://127.0.0.1:8401', { transport: 'node:http' })
 const db = new pg.Pool({ connectionString: process.env.DATABASE_URL })
 
 /** Restocks each new delivery. The idempotency key is saved first, so that a retry cannot add the units twice. */
