@@ -27,5 +27,5 @@ func TestJavaScriptTransports(t *testing.T) {
 	env := []string{"PACKAGES=" + packages, "NODE_PATH=" + filepath.Join(packages, "node_modules"), "UNTRUSTED_NODE=" + untrusted.URL}
 	shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "typescript"), Env: env}
 	shell.Run(`npm install --no-audit --no-fund --prefix "$PACKAGES" "undici@$(node -p process.versions.undici)"`, nil)
-	shell.Run("node transports.test.mjs", nil)
+	shell.Run("node --expose-gc transports.test.mjs", nil)
 }

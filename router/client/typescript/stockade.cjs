@@ -500,7 +500,7 @@ class Client {
     let timer = setTimeout(() => dead.abort(), silence)
     try {
       const stopMonitor = this.#monitor(node, (reason) => dead.abort(reason))
-      const answer = await openWithFetch(node + url, { method: 'GET', headers: this.#credentials }, dead.signal).finally(stopMonitor)
+      const answer = await openWithFetch(node + url, { method: 'GET', headers: this.#credentials }, { signal: dead.signal }).finally(stopMonitor)
       if (!answer.ok || !answer.body) throw failure({ status: answer.status, text: await answer.text() })
       let rest = ''
       for await (const part of answer.body.pipeThrough(new TextDecoderStream())) {
@@ -708,25 +708,67 @@ function keepIdleConnection({ headers, socket }) {
   })
 }
 
+/**
+ * With these options, the fetch of Node.js does not copy the request and its body, which is slow. Some other runtimes
+ * reject them.
+ *
+ * @type {RequestInit}
+ */
+const uncopiedRequest = globalThis.process?.versions?.undici ? { redirect: 'error', window: null } : {}
+
+/**
+ * Converts the error with which fetch rejects a redirect to a response, and throws any other error. The error lacks the
+ * exact status.
+ *
+ * @type {(error: unknown) => CompleteResponse}
+ */
+function recoverRedirect(error) {
+  if (causeOf(error).message !== 'unexpected redirect') throw error
+  return { status: 300, ok: false, headers: new Headers(), text: '' }
+}
+
+const utf8 = new TextDecoder()
+
 /** @type {Transport} */
 function sendWithFetch(url, request) {
   const controller = new AbortController()
-  const response = openWithFetch(url, request, controller.signal).then(async (opened) => {
-    return { status: opened.status, ok: opened.ok, headers: opened.headers, text: await opened.text() }
-  })
-  return { response, abort: (reason) => controller.abort(reason) }
+  /** @type {ReadableStreamDefaultReader<Uint8Array> | undefined} */
+  let reader
+  const receive = async () => {
+    const opened = await openWithFetch(url, request, { ...uncopiedRequest, signal: controller.signal })
+    reader = opened.body?.getReader?.() // A replacement of fetch can have another kind of stream.
+    const text = await (reader ? readText(reader) : opened.text())
+    if (controller.signal.aborted) throw controller.signal.reason
+    return { status: opened.status, ok: opened.ok, headers: opened.headers, text }
+  }
+  /** @type {Exchange['abort']} */
+  const abort = (reason) => {
+    controller.abort(reason)
+    // Once the headers have arrived, garbage collection can disconnect the signal from a request that was not copied.
+    reader?.cancel(reason).catch(() => {})
+  }
+  return { response: receive().catch(recoverRedirect), abort }
+}
+
+/** @type {(reader: ReadableStreamDefaultReader<Uint8Array>) => Promise<string>} */
+async function readText(reader) {
+  const parts = []
+  for (let part = await reader.read(); !part.done; part = await reader.read()) parts.push(part.value)
+  if (parts.length === 1) return utf8.decode(parts[0]) // A decoder for several parts is slow to create.
+  const decoder = new TextDecoder()
+  return parts.map((part) => decoder.decode(part, { stream: true })).join('') + decoder.decode()
 }
 
 /**
  * Sends a request with fetch, and returns the response before its body has arrived.
  *
- * @type {(url: string, request: OutgoingRequest, signal: AbortSignal) => Promise<Response>}
+ * @type {(url: string, request: OutgoingRequest, options: RequestInit) => Promise<Response>}
  */
-async function openWithFetch(url, request, signal) {
+async function openWithFetch(url, request, options) {
   validateHeaders(request)
   const { method, headers, body } = request
   /** @type {RequestInit} */
-  const init = { redirect: 'manual', cache: 'no-store', signal, method, headers: new Headers(headers), ...http1Options() }
+  const init = { redirect: 'manual', cache: 'no-store', method, headers: { ...headers }, ...options, ...http1Options() }
   if (body) init.body = body
   try {
     return await fetch(url, init)
@@ -2155,6 +2197,7 @@ const failure = (answer, fields = {}) => {
  * @type {(answer: Answer) => string}
  */
 const describeFailure = ({ status, text = '', node, cause }) => {
+  if (status >= 300 && status < 400) return 'unexpected redirect: the client follows no redirects, so use the final address'
   if (status) return `unexpected response with HTTP status ${status}: ${text.slice(0, 200)}`
   if (cause instanceof UnbuildableError) return `cannot build a request for ${node}: ${cause.message}`
   return `no response from ${node}: ${why(cause)}`

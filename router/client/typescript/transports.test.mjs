@@ -83,6 +83,13 @@ for (const transport of ['fetch', 'node:http']) {
     assert.deepEqual([error.kind, error.unknown], ['temporary', false])
   })
 
+  test(`${transport} neither follows nor retries a redirect`, async (context) => {
+    const handler = context.mock.fn((_, response) => response.writeHead(307, { Location: '/login' }).end())
+    const client = new Stockade((await serve(context, handler)).url, { transport, timeout })
+    await assert.rejects(client.cancel('r-1'), { kind: 'invalid', unknown: true, message: /redirect/ })
+    assert.equal(handler.mock.callCount(), 1)
+  })
+
   test(`${transport} closes the connection of an aborted call`, async (context) => {
     const { server, url } = await serve(context, (request) => request.resume())
     const buyer = new AbortController()
@@ -92,6 +99,21 @@ for (const transport of ['fetch', 'node:http']) {
     await Promise.all([once(response, 'close'), assert.rejects(call, { kind: 'unknown' })])
   })
 }
+
+test('fetch aborts a response whose body has stalled, also after a garbage collection', { timeout }, async (context) => {
+  const { server, url } = await serve(context, (_, response) => response.write('{'))
+  const send = fetch
+  const opened = new Promise((resolve) => {
+    context.mock.method(globalThis, 'fetch', (...given) => send(...given).finally(resolve))
+  })
+  const buyer = new AbortController()
+  const call = new Stockade(url, { timeout }).reserve({ sku: 'demo', signal: buyer.signal })
+  const [[, response]] = await Promise.all([once(server, 'request'), opened])
+  await sleep(0)
+  globalThis.gc()
+  buyer.abort()
+  await Promise.all([once(response, 'close'), assert.rejects(call, { kind: 'unknown' })])
+})
 
 test('both transports keep an idle connection for as long as the server allows', async (context) => {
   const { server, url } = await serve(context)
