@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -16,6 +17,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -151,6 +153,56 @@ func TestPHPPurchaseTokenProvesNoLeader(t *testing.T) {
 	}
 	if got := failedRequests.Load(); got != 1 {
 		t.Errorf("%d requests failed at the cut-off node, want 1", got)
+	}
+}
+
+// TestPHPRandomStart forks workers from a process that has used its client. Each worker reads with that client, and
+// then with two new ones, as later web requests would. All processes share APCu.
+func TestPHPRandomStart(t *testing.T) {
+	t.Parallel()
+	needPHPSignals(t)
+	const script = phpPrelude + `
+$newClient = fn () => new Stockade\Stockade(explode(' ', getenv('NODES')), timeout: 60, randomStart: true);
+$inherited = $newClient();
+$inherited->getReservation('r');
+for ($worker = 0; $worker < 40; $worker++) {
+    if (pcntl_fork() === 0) {
+        foreach ([$inherited, $newClient(), $newClient()] as $client) {
+            echo $client->getReservation('r')['id'];
+        }
+        echo ' ';
+        posix_kill(getmypid(), SIGKILL); // The shutdown of PHP is slow.
+    }
+    pcntl_wait($status);
+}`
+	for _, row := range []struct {
+		name        string
+		isFirstDown bool
+		want        []string // The distinct outputs of the workers.
+	}{
+		{"healthy nodes", false, []string{"000", "111", "222"}},
+		{"a failed node", true, []string{"111", "222"}},
+	} {
+		// A stall of the machine can cause a failover, and chance can leave a node out, so the test allows further tries.
+		await.Eventually(t, row.name, clitest.Timeout, func() error {
+			nodes := startPreferringNodes(t)
+			var failedRequests atomic.Int64
+			if row.isFirstDown {
+				down := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+					failedRequests.Add(1)
+					writeErrorResponse(w, "503 as shard-unavailable", false)
+				}))
+				defer down.Close()
+				nodes.urls[0] = down.URL
+			}
+			shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: nodes.environment("")}
+			got := strings.Fields(string(shell.Run("php -d apc.enable_cli=1", []byte(script))))
+			slices.Sort(got)
+			if got = slices.Compact(got); !slices.Equal(got, row.want) || failedRequests.Load() > 1 {
+				return fmt.Errorf("the workers used the nodes %q, and %d requests failed, want %q and at most 1", got, failedRequests.Load(), row.want)
+			}
+			return nil
+		})
 	}
 }
 

@@ -59,12 +59,14 @@ abstract class Client
      * @param ?string $ca The path of the cluster's CA certificate, ca.crt. By default, the system's CAs are trusted.
      * @param float $timeout The time limit of a call in seconds, including retries. If a request has wait_ms, that
      *     time is added.
+     * @param bool $randomStart Whether each process starts at a random address instead of the first one.
      */
     final public function __construct(
         string|array $nodes,
         #[\SensitiveParameter] private ?string $token = null,
         private ?string $ca = null,
         private float $timeout = 10,
+        bool $randomStart = false,
     ) {
         $this->nodes = array_values(array_unique(array_map(fn ($node) => rtrim($node, '/'), (array) $nodes)));
         foreach (self::INTERNAL_CLASSES as $name) {
@@ -72,7 +74,7 @@ abstract class Client
                 require __DIR__ . "/$name.php";
             }
         }
-        $this->selector = new NodeSelector($this->nodes);
+        $this->selector = new NodeSelector($this->nodes, $randomStart);
     }
 
     /**

@@ -17,36 +17,58 @@ final class NodeSelector
     private const FAILURE_MEMORY = 60;
 
     /** The node for all attempts that do not go to the preferred node. */
-    private int $current = 0;
+    private int $current;
+    /** The ID of the process for which the current node was chosen. It is 0 without a random start. */
+    private ?int $process = null;
     /** The HOST:PORT that the cluster has last named for writes, or ''. */
     private string $preferred = '';
-    /** @var array<int, float> The time of the latest failure, by node. */
+    /** @var array<int, float> The time of the latest failure, by node. Use the method failedAt to read it. */
     private array $failedAt = [];
     /** The prefix of the keys in APCu, or null if nothing is shared. */
     private ?string $keyPrefix = null;
 
     /** @param list<string> $addresses */
-    public function __construct(private readonly array $addresses)
+    public function __construct(private readonly array $addresses, private readonly bool $randomStart)
     {
-        if (count($addresses) < 2 || !self::hasApcu()) {
-            return;
+        if (count($addresses) > 1 && self::hasApcu()) {
+            sort($addresses); // Applications may shuffle the list.
+            $this->keyPrefix = 'stockade:' . implode(',', $addresses);
+            $this->preferred = (string) apcu_fetch("$this->keyPrefix:preferred");
         }
-        sort($addresses); // Applications may shuffle the list.
-        $this->keyPrefix = 'stockade:' . implode(',', $addresses);
-        $this->preferred = (string) apcu_fetch("$this->keyPrefix:preferred");
-        $working = [];
-        foreach (array_keys($this->addresses) as $node) {
-            $this->failedAt[$node] = (float) apcu_fetch("$this->keyPrefix:failed:{$this->addresses[$node]}");
-            if (!$this->hasFailedRecently($node)) {
-                $working[] = $node;
-            }
-        }
-        $this->current = $working[0] ?? 0;
     }
 
+    /** Returns the current node. With a random start, a forked child chooses its own. */
     public function current(): int
     {
+        $process = $this->randomStart && function_exists('getmypid') ? (int) getmypid() : 0;
+        if ($process !== $this->process) {
+            $this->process = $process;
+            $this->current = $this->firstWorkingNode($this->randomStart ? self::randomNumberOf($process) : 0);
+        }
         return $this->current;
+    }
+
+    /**
+     * Returns a number that is the same in all web requests of a process, so that the process needs only one
+     * connection. The host name separates containers, whose process IDs are equal.
+     */
+    private static function randomNumberOf(int $process): int
+    {
+        $host = function_exists('gethostname') ? gethostname() : '';
+        $process = $process ?: random_int(1, PHP_INT_MAX); // Without getmypid, no connection is persistent.
+        return (int) hexdec(substr(md5("$host:$process"), 0, 7));
+    }
+
+    /** Returns the first node from a position in the list that has not failed, or else the node at that position. */
+    private function firstWorkingNode(int $start): int
+    {
+        $count = count($this->addresses);
+        for ($position = $start; $position < $start + $count; $position++) {
+            if (!$this->hasFailedRecently($position % $count)) {
+                return $position % $count;
+            }
+        }
+        return $start % $count;
     }
 
     /** Returns the preferred node, or the current node if no preferred node is usable. */
@@ -58,7 +80,7 @@ final class NodeSelector
                 return $node;
             }
         }
-        return $this->current;
+        return $this->current();
     }
 
     /** Prefers the node that the response to a POST request names. Any other value ends the preference. */
@@ -124,7 +146,7 @@ final class NodeSelector
         $best = ($node + 1) % $count;
         for ($step = 2; $step < $count; $step++) {
             $other = ($node + $step) % $count;
-            if (($this->failedAt[$other] ?? 0) < ($this->failedAt[$best] ?? 0)) {
+            if ($this->failedAt($other) < $this->failedAt($best)) {
                 $best = $other;
             }
         }
@@ -141,7 +163,12 @@ final class NodeSelector
 
     private function hasFailedRecently(int $node): bool
     {
-        return microtime(true) - ($this->failedAt[$node] ?? 0) < self::FAILURE_MEMORY;
+        return microtime(true) - $this->failedAt($node) < self::FAILURE_MEMORY;
+    }
+
+    private function failedAt(int $node): float
+    {
+        return $this->failedAt[$node] ??= $this->sharedTime("failed:{$this->addresses[$node]}");
     }
 
     private function setFailedAt(int $node, float $time): void
