@@ -11,6 +11,9 @@ namespace Stockade;
  * deadline that retries can use, the number of retries, the node and the start of the latest attempt, and whether the
  * call has stayed with a busy node after a failure other than overload. Times are in seconds.
  *
+ * The client writes global functions and constants with a leading backslash. PHP would otherwise look for each of them
+ * in this namespace first, and do so again in every web request.
+ *
  * @phpstan-type Call array{end: float, wait: float, grace: float, retries: int, node: int, sentAt?: float,
  *     hasExcusedNode?: bool}
  * @phpstan-type Answer array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool,
@@ -41,8 +44,11 @@ abstract class Client
     ];
 
     /** @var list<string> */
-    private array $nodes;
+    private array $nodes = [];
     private NodeSelector $selector;
+    private float $probeDelay;
+    /** @var array<int, mixed> The options of every cURL connection. Nodes serve HTTP/1.1 faster than HTTP/2. */
+    private array $curlOptions = [\CURLOPT_HTTP_VERSION => \CURL_HTTP_VERSION_1_1];
     /** @var array<int, true> The nodes whose addresses cURL has rejected. */
     private array $malformed = [];
     /** @var array<int, SocketTransport> The transports of the nodes that the client has used, by node. */
@@ -68,13 +74,22 @@ abstract class Client
         private float $timeout = 10,
         bool $randomStart = false,
     ) {
-        $this->nodes = array_values(array_unique(array_map(fn ($node) => rtrim($node, '/'), (array) $nodes)));
+        foreach ((array) $nodes as $node) {
+            $address = \rtrim($node, '/');
+            if (!\in_array($address, $this->nodes, true)) {
+                $this->nodes[] = $address;
+            }
+        }
         foreach (self::INTERNAL_CLASSES as $name) {
-            if (!class_exists(__NAMESPACE__ . "\\$name", autoload: false)) {
+            if (!\class_exists(__NAMESPACE__ . "\\$name", autoload: false)) {
                 require __DIR__ . "/$name.php";
             }
         }
         $this->selector = new NodeSelector($this->nodes, $randomStart);
+        $this->probeDelay = NodeMonitor::probeDelay($timeout);
+        if ($ca !== null) {
+            $this->curlOptions[\CURLOPT_CAINFO] = $ca;
+        }
     }
 
     /**
@@ -85,9 +100,9 @@ abstract class Client
      */
     final public static function newKey(): string
     {
-        $hex = sprintf('%012x7%s', (int) (microtime(true) * 1000), bin2hex(random_bytes(10)));
-        $hex[16] = '89ab'[hexdec($hex[16]) & 3];
-        return substr($hex, 0, 8) . '-' . implode('-', str_split(substr($hex, 8, 12), 4)) . '-' . substr($hex, 20, 12);
+        $hex = \sprintf('%012x7%s', (int) (\microtime(true) * 1000), \bin2hex(\random_bytes(10)));
+        $hex[16] = '89ab'[\hexdec($hex[16]) & 3];
+        return \vsprintf('%s%s-%s-%s-%s-%s%s%s', \str_split($hex, 4));
     }
 
     /**
@@ -103,26 +118,26 @@ abstract class Client
      */
     final public static function webhookEvent(string $secret, array $headers, string $body): array
     {
-        $headers = array_change_key_case($headers);
+        $headers = \array_change_key_case($headers);
         [$id, $time] = [$headers['webhook-id'] ?? '', $headers['webhook-timestamp'] ?? ''];
         $right = self::signature($secret, $id, $time, $body);
-        $signatures = array_filter(explode(' ', $headers['webhook-signature'] ?? ''));
+        $signatures = \array_filter(\explode(' ', $headers['webhook-signature'] ?? ''));
         $wrong = match (true) {
             $id === '' || $time === '' || !$signatures
                 => 'invalid webhook: the webhook-id, webhook-timestamp or webhook-signature header is missing',
-            !array_filter($signatures, fn (string $one): bool => hash_equals($right, $one))
+            !\array_filter($signatures, fn (string $one): bool => \hash_equals($right, $one))
                 => 'invalid webhook signature: check the secret, and pass the raw request body',
-            abs(time() - (int) $time) >= 300
+            \abs(\time() - (int) $time) >= 300
                 => 'invalid webhook timestamp: it differs from the local clock by more than five minutes',
             default => null,
         };
-        return $wrong ? throw new StockadeError($wrong) : json_decode($body, true, flags: JSON_THROW_ON_ERROR);
+        return $wrong ? throw new StockadeError($wrong) : \json_decode($body, true, flags: \JSON_THROW_ON_ERROR);
     }
 
     /** Generates a random webhook secret, for use with "stockade events --secrets" and webhookEvent. */
     final public static function newWebhookSecret(): string
     {
-        return 'whsec_' . base64_encode(random_bytes(32));
+        return 'whsec_' . \base64_encode(\random_bytes(32));
     }
 
     /**
@@ -132,18 +147,18 @@ abstract class Client
      */
     final public static function signWebhook(string $secret, string $body): array
     {
-        [$id, $time] = [self::newKey(), (string) time()];
+        [$id, $time] = [self::newKey(), (string) \time()];
         $signature = self::signature($secret, $id, $time, $body);
         return ['webhook-id' => $id, 'webhook-timestamp' => $time, 'webhook-signature' => $signature];
     }
 
     private static function signature(string $secret, string $id, string $time, string $body): string
     {
-        $key = (string) base64_decode(str_replace('whsec_', '', trim($secret)), true);
-        if (strlen($key) < 24) { // Anyone could sign with an empty key.
+        $key = (string) \base64_decode(\str_replace('whsec_', '', \trim($secret)), true);
+        if (\strlen($key) < 24) { // Anyone could sign with an empty key.
             throw new StockadeError('invalid webhook secret: expected whsec_ followed by at least 24 base64-encoded bytes');
         }
-        return 'v1,' . base64_encode(hash_hmac('sha256', "$id.$time.$body", $key, true));
+        return 'v1,' . \base64_encode(\hash_hmac('sha256', "$id.$time.$body", $key, true));
     }
 
     /**
@@ -167,7 +182,7 @@ abstract class Client
             $hasDocument = $responseFields !== null && self::hasFields($answer['body'], $responseFields);
             $succeeded = $answer['status'] === 204
                 ? !$responseFields
-                : intdiv($answer['status'], 100) === 2 && $hasDocument;
+                : \intdiv($answer['status'], 100) === 2 && $hasDocument;
             if ($succeeded) {
                 return $answer['body'];
             }
@@ -193,19 +208,19 @@ abstract class Client
         string $resultField,
         array $valueFields,
     ): array {
-        $pending = array_map(self::keyedItem(...), array_values($items)); // An item keeps its index until it is final.
-        $call = $this->startCall(max([0, ...array_filter(array_column($pending, 'wait_ms'), is_int(...))]));
+        $pending = \array_map(self::keyedItem(...), \array_values($items)); // An item keeps its index in retries.
+        $call = $this->startCall(\max([0, ...\array_filter(\array_column($pending, 'wait_ms'), \is_int(...))]));
         $outcomes = [];
         while ($pending) {
-            $request = $this->compose('POST', $path, [$itemsField => array_values($pending)]);
+            $request = $this->compose('POST', $path, [$itemsField => \array_values($pending)]);
             $answer = $this->attempt($call, 'POST', $request);
-            $results = self::resultsOf($answer, count($pending));
+            $results = self::resultsOf($answer, \count($pending));
             $overloads = [];
-            foreach (array_keys($pending) as $position => $index) {
+            foreach (\array_keys($pending) as $position => $index) {
                 $result = $results[$position] ?? [];
                 $key = $pending[$index]['idempotency_key'] ?? null;
                 $value = $result[$resultField] ?? null;
-                if (in_array($result['status'] ?? 0, [200, 201], true) && self::hasFields($value, $valueFields)) {
+                if (\in_array($result['status'] ?? 0, [200, 201], true) && self::hasFields($value, $valueFields)) {
                     $outcomes[$index] = new BatchOutcome($value, key: $key, replayed: $result['replayed'] ?? false);
                     unset($pending[$index]);
                     continue;
@@ -223,7 +238,7 @@ abstract class Client
                     unset($pending[$index]);
                 }
             }
-            $isOverload = count($overloads) === count($pending);
+            $isOverload = \count($overloads) === \count($pending);
             if ($pending && !$this->prepareRetry($call, $isOverload ? $overloads[0] : $answer)) {
                 break;
             }
@@ -239,9 +254,9 @@ abstract class Client
      */
     private static function keyedItem(array $item): array
     {
-        $item = array_filter($item, fn (mixed $value): bool => $value !== null);
+        $item = \array_filter($item, fn (mixed $value): bool => $value !== null);
         $key = (string) ($item['idempotency_key'] ?? '');
-        if ($key === '' && in_array($item['op'] ?? null, self::KEYLESS_ACTIONS, true)) {
+        if ($key === '' && \in_array($item['op'] ?? null, self::KEYLESS_ACTIONS, true)) {
             return $item;
         }
         return ['idempotency_key' => $key === '' ? self::newKey() : $key] + $item;
@@ -256,14 +271,14 @@ abstract class Client
     private static function resultsOf(array $answer, int $count): array
     {
         $results = $answer['body']['results'] ?? null;
-        return $answer['status'] === 200 && is_array($results) && count($results) === $count ? $results : [];
+        return $answer['status'] === 200 && \is_array($results) && \count($results) === $count ? $results : [];
     }
 
     /** @return Call */
     private function startCall(int $waitMilliseconds): array
     {
         $wait = $waitMilliseconds / 1000.0;
-        $end = microtime(true) + $this->timeout + $wait;
+        $end = \microtime(true) + $this->timeout + $wait;
         return ['end' => $end, 'wait' => $wait, 'grace' => 0.0, 'retries' => 0, 'node' => $this->selector->current()];
     }
 
@@ -279,12 +294,13 @@ abstract class Client
         [$url, $headers, $body] = $request;
         $mayPrefer = $method === 'POST' && $call['retries'] === 0 && $call['wait'] <= 0;
         $node = $mayPrefer ? $this->selector->preferred() : $this->selector->current();
+        $now = \microtime(true);
         $call['node'] = $node;
-        $call['sentAt'] = microtime(true);
-        $remaining = $call['end'] - microtime(true);
-        $limit = max(0.001, min($remaining + $call['grace'], self::ATTEMPT + $call['wait'], 30));
+        $call['sentAt'] = $now;
+        $remaining = $call['end'] - $now;
+        $limit = \max(0.001, \min($remaining + $call['grace'], self::ATTEMPT + $call['wait'], 30));
         $headers[] = 'X-Timeout-Ms: ' . (int) ($limit * 1000);
-        $deadline = microtime(true) + max(0.001, min($limit, $remaining) + self::SLACK);
+        $deadline = $now + \max(0.001, \min($limit, $remaining) + self::SLACK);
         try {
             $answer = $this->roundTrip($node, $method, [$url, $headers, $body], $deadline);
         } catch (TransportError $error) {
@@ -306,7 +322,7 @@ abstract class Client
         }
         if (self::showsService($url, $answer)) {
             // A node signs some purchase tokens without asking a leader.
-            $this->selector->recordService($node, hasReachedLeader: !str_ends_with($url, '/v1/tokens'));
+            $this->selector->recordService($node, hasReachedLeader: !\str_ends_with($url, '/v1/tokens'));
         }
         return $answer;
     }
@@ -326,12 +342,12 @@ abstract class Client
         if ($answer['unresponsive'] ?? false) {
             $call['grace'] = self::FAILOVER_GRACE;
         }
-        $pause = max(0, $answer['retryAfter']) * random_int(100, 150) / 100 ?: self::backoff($call['retries']);
-        if (microtime(true) + $pause > $call['end'] + $call['grace']) {
+        $pause = \max(0, $answer['retryAfter']) * \random_int(100, 150) / 100 ?: self::backoff($call['retries']);
+        if (\microtime(true) + $pause > $call['end'] + $call['grace']) {
             return false;
         }
         $call['retries']++;
-        usleep((int) ($pause * 1e6));
+        \usleep((int) ($pause * 1e6));
         return true;
     }
 
@@ -343,7 +359,7 @@ abstract class Client
      */
     private function leaveUnlessBusy(array &$call): void
     {
-        $lateAt = ($call['sentAt'] ?? INF) + NodeMonitor::probeDelay($this->timeout);
+        $lateAt = ($call['sentAt'] ?? \INF) + $this->probeDelay;
         $isBusy = $this->selector->lastLeaderAccess($call['node']) > $lateAt;
         if ($isBusy && !isset($call['hasExcusedNode'])) {
             $call['hasExcusedNode'] = true;
@@ -366,10 +382,10 @@ abstract class Client
      */
     private static function showsService(string $url, array $answer): bool
     {
-        if (str_ends_with($url, '/batch')) {
-            return $answer['status'] === 200 && preg_match('/"status":(20[01]|409)\b/', $answer['text']);
+        if (\str_ends_with($url, '/batch')) {
+            return $answer['status'] === 200 && \preg_match('/"status":(20[01]|409)\b/', $answer['text']);
         }
-        return intdiv($answer['status'], 100) === 2 || $answer['status'] === 409;
+        return \intdiv($answer['status'], 100) === 2 || $answer['status'] === 409;
     }
 
     /**
@@ -383,7 +399,7 @@ abstract class Client
             return true;
         }
         $status = $answer['status'];
-        return $status >= 300 && $status < 500 && !in_array($status, self::RETRY_LATER_STATUSES, true);
+        return $status >= 300 && $status < 500 && !\in_array($status, self::RETRY_LATER_STATUSES, true);
     }
 
     /**
@@ -399,7 +415,7 @@ abstract class Client
         if (self::problem($answer) === null) { // A proxy may have forwarded the request despite its error.
             return true;
         }
-        if (in_array($answer['status'], self::RETRY_LATER_STATUSES, true)) {
+        if (\in_array($answer['status'], self::RETRY_LATER_STATUSES, true)) {
             return $unknownBefore;
         }
         if (!self::isRejection($answer)) {
@@ -407,7 +423,7 @@ abstract class Client
         }
         // A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
         return $unknownBefore
-            && (in_array($answer['status'], [401, 403], true) || in_array($method, ['PATCH', 'DELETE'], true));
+            && (\in_array($answer['status'], [401, 403], true) || \in_array($method, ['PATCH', 'DELETE'], true));
     }
 
     /**
@@ -427,7 +443,7 @@ abstract class Client
                     if (!$refused) {
                         $this->selector->leave($node);
                     }
-                    if ($refused || !$began && $failures + 1 >= count($this->nodes)) {
+                    if ($refused || !$began && $failures + 1 >= \count($this->nodes)) {
                         throw $event;
                     }
                     break;
@@ -437,7 +453,7 @@ abstract class Client
                 yield $event;
                 $given['after'] = $event['cursor'];
             }
-            usleep((int) (self::backoff($failures) * 1e6));
+            \usleep((int) (self::backoff($failures) * 1e6));
         }
     }
 
@@ -451,51 +467,53 @@ abstract class Client
     private function compose(string $method, string $path, array $given, array $changes = []): array
     {
         $rest = [];
-        foreach ($given as $name => $value) { // Most fields are null, and array_filter would make a call for each.
-            if ($value !== null) {
+        foreach ($given as $name => $value) {
+            if ($value === null) {
+                continue;
+            }
+            if (\str_contains($path, "{{$name}}")) {
+                $path = \str_replace("{{$name}}", self::segment($name, $value), $path);
+            } else {
                 $rest[$name] = $value;
             }
         }
         $rest += $changes;
-        $url = preg_replace_callback('/{(\w+)}/', function (array $name) use (&$rest): string {
-            $value = self::segment($name[1], $rest[$name[1]]);
-            unset($rest[$name[1]]);
-            return $value;
-        }, $path);
-        $headers = ['Content-Type: application/json', 'Expect:'];
+        $headers = ['Content-Type: application/json'];
         if ($this->token !== null) {
-            if (preg_match('/[[:cntrl:]]/', trim($this->token))) {
+            if (\preg_match('/[[:cntrl:]]/', \trim($this->token))) {
                 $reason = 'invalid API token: it must be a single line without control characters';
                 throw new StockadeError($reason, key: $given['key'] ?? null);
             }
-            $headers[] = 'Authorization: Bearer ' . trim($this->token);
+            $headers[] = 'Authorization: Bearer ' . \trim($this->token);
         }
         if ($method === 'GET') {
-            return [$url . '?' . http_build_query($rest), $headers, ''];
+            return [$path . '?' . \http_build_query($rest), $headers, ''];
         }
-        foreach (array_intersect_key(self::HEADERS, $rest) as $name => $header) {
-            if (preg_match('/[[:cntrl:]]/', $rest[$name])) {
+        foreach (\array_intersect_key(self::HEADERS, $rest) as $name => $header) {
+            if (\preg_match('/[[:cntrl:]]/', $rest[$name])) {
                 throw new \InvalidArgumentException("invalid $name: it must not contain control characters");
             }
-            $headers[] = "$header: $rest[$name]";
+            if (\trim($rest[$name]) !== '') {
+                $headers[] = "$header: $rest[$name]";
+            }
             unset($rest[$name]);
         }
         if (($rest['metadata'] ?? null) === []) { // An empty array would be encoded as a JSON list.
             $rest['metadata'] = new \stdClass();
         }
-        return [$url, $headers, json_encode((object) $rest, JSON_THROW_ON_ERROR)];
+        return [$path, $headers, \json_encode((object) $rest, \JSON_THROW_ON_ERROR)];
     }
 
     /** Encodes a path segment. SKU names that a proxy might change are encoded in base64url. */
     private static function segment(string $name, string $value): string
     {
-        if ($name === 'sku' && !preg_match('/^(?!\.+$)[\w.:-]+$/D', $value)) {
-            return '~' . strtr(base64_encode($value), '+/', '-_');
+        if ($name === 'sku' && !\preg_match('/^(?!\.+$)[\w.:-]+$/D', $value)) {
+            return '~' . \strtr(\base64_encode($value), '+/', '-_');
         }
-        if (trim($value, '.') === '') { // It would change the path.
+        if (\trim($value, '.') === '') { // It would change the path.
             throw new \InvalidArgumentException("invalid $name '$value': it must not be empty or consist only of dots");
         }
-        return rawurlencode($value);
+        return \rawurlencode($value);
     }
 
     /**
@@ -506,9 +524,8 @@ abstract class Client
      */
     private function roundTrip(int $node, string $method, array $request, float $deadline): array
     {
-        $started = microtime(true);
-        $monitor = $this->monitor($node);
-        $monitor->useSockets($this->socketTransport(...));
+        $started = \microtime(true);
+        $monitor = $this->monitor($node, $this->socketTransport(...));
         $response = $this->socketTransport($node)->send($method, $request, $deadline, $monitor);
         if ($method === 'POST') { // With cURL, a second node would cost each web request another connection.
             $this->selector->prefer($response?->headers['x-preferred-node'] ?? '');
@@ -517,7 +534,7 @@ abstract class Client
             return self::answer($response->status, $response->headers, $response->body);
         }
         $monitor = $this->monitor($node);
-        $monitor->countWait(min(microtime(true) - $started, $monitor->probeDelay));
+        $monitor->countWait(\min(\microtime(true) - $started, $this->probeDelay));
         return $this->roundTripWithCurl($node, $method, $request, $deadline, $monitor);
     }
 
@@ -535,7 +552,7 @@ abstract class Client
         return [
             'status' => $status,
             'text' => $text,
-            'body' => json_decode($text, true),
+            'body' => \json_decode($text, true),
             'id' => $headers['request-id'] ?? null,
             'retryAfter' => (int) ($headers['retry-after'] ?? 0),
             'unsent' => false,
@@ -555,36 +572,36 @@ abstract class Client
     ): array {
         [$url, $headers, $body] = $request;
         $received = [];
-        $this->curl ??= curl_init();
-        curl_setopt_array($this->curl, $this->options($node, $url) + [
-            CURLOPT_CUSTOMREQUEST => $method,
-            CURLOPT_POSTFIELDS => $body,
-            CURLOPT_HTTPHEADER => $headers,
-            CURLOPT_RETURNTRANSFER => true,
-            CURLOPT_TIMEOUT_MS => max(1, (int) ceil(($deadline - microtime(true)) * 1000)),
-            CURLOPT_HEADERFUNCTION => static function (\CurlHandle $curl, string $line) use (&$received): int {
-                if (preg_match('/^([\w-]+): *(\S+)/', $line, $found)) {
-                    $received[strtolower($found[1])] = $found[2];
+        $this->curl ??= \curl_init();
+        \curl_setopt_array($this->curl, $this->options($node, $url) + [
+            \CURLOPT_CUSTOMREQUEST => $method,
+            \CURLOPT_POSTFIELDS => $body,
+            \CURLOPT_HTTPHEADER => [...$headers, 'Expect:'],
+            \CURLOPT_RETURNTRANSFER => true,
+            \CURLOPT_TIMEOUT_MS => \max(1, (int) \ceil(($deadline - \microtime(true)) * 1000)),
+            \CURLOPT_HEADERFUNCTION => static function (\CurlHandle $curl, string $line) use (&$received): int {
+                if (\preg_match('/^([\w-]+): *(\S+)/', $line, $found)) {
+                    $received[\strtolower($found[1])] = $found[2];
                 }
-                return strlen($line);
+                return \strlen($line);
             },
         ]);
         $this->execute($this->curl, $monitor);
-        $status = curl_getinfo($this->curl, CURLINFO_RESPONSE_CODE);
-        return self::answer($status, $received, (string) curl_multi_getcontent($this->curl));
+        $status = \curl_getinfo($this->curl, \CURLINFO_RESPONSE_CODE);
+        return self::answer($status, $received, (string) \curl_multi_getcontent($this->curl));
     }
 
     /** Runs a prepared cURL request. Throws a TransportError if no complete response arrives. */
     private function execute(\CurlHandle $curl, NodeMonitor $monitor): void
     {
-        if (count($this->nodes) === 1) {
-            if (curl_exec($curl) === false) {
+        if (\count($this->nodes) === 1) {
+            if (\curl_exec($curl) === false) {
                 throw self::curlError($curl);
             }
             return;
         }
-        $this->transfers ??= curl_multi_init();
-        curl_multi_add_handle($this->transfers, $curl);
+        $this->transfers ??= \curl_multi_init();
+        \curl_multi_add_handle($this->transfers, $curl);
         $monitor->join($this->transfers);
         try {
             while (($result = self::advance($this->transfers, $curl)) === null) {
@@ -593,29 +610,29 @@ abstract class Client
                     throw self::curlError($curl, $replacement);
                 }
             }
-            if ($result !== CURLE_OK) {
+            if ($result !== \CURLE_OK) {
                 throw self::curlError($curl);
             }
         } finally {
             $monitor->stop();
-            curl_multi_remove_handle($this->transfers, $curl);
+            \curl_multi_remove_handle($this->transfers, $curl);
         }
     }
 
     private static function curlError(\CurlHandle $curl, ?int $replacement = null): TransportError
     {
-        $reason = $replacement === null ? curl_error($curl) : NodeMonitor::UNRESPONSIVE;
-        $unsent = curl_getinfo($curl, CURLINFO_PRETRANSFER_TIME) == 0;
+        $reason = $replacement === null ? \curl_error($curl) : NodeMonitor::UNRESPONSIVE;
+        $unsent = \curl_getinfo($curl, \CURLINFO_PRETRANSFER_TIME) == 0;
         $isMalformed = $unsent && $replacement === null
-            && in_array(curl_errno($curl), [CURLE_URL_MALFORMAT, CURLE_UNSUPPORTED_PROTOCOL], true);
+            && \in_array(\curl_errno($curl), [\CURLE_URL_MALFORMAT, \CURLE_UNSUPPORTED_PROTOCOL], true);
         return new TransportError($reason, $unsent, $replacement, $isMalformed);
     }
 
     /** Advances all transfers. Returns the cURL result code of the attempt if it has ended, and null otherwise. */
     private static function advance(\CurlMultiHandle $transfers, \CurlHandle $attempt): ?int
     {
-        curl_multi_exec($transfers, $running);
-        while ($ended = curl_multi_info_read($transfers)) {
+        \curl_multi_exec($transfers, $running);
+        while ($ended = \curl_multi_info_read($transfers)) {
             if ($ended['handle'] === $attempt) {
                 return $ended['result'];
             }
@@ -623,10 +640,14 @@ abstract class Client
         return null;
     }
 
-    /** Returns a monitor for an attempt at a node. */
-    private function monitor(int $node): NodeMonitor
+    /**
+     * Returns a monitor for an attempt at a node.
+     *
+     * @param ?\Closure(int): SocketTransport $socketTransport Without it, the probes use cURL.
+     */
+    private function monitor(int $node, ?\Closure $socketTransport = null): NodeMonitor
     {
-        return new NodeMonitor($this->nodes, $node, $this->timeout, $this->connectionOptions(), $this->selector);
+        return new NodeMonitor($this->selector, $node, $this->probeDelay, $this->curlOptions, $socketTransport);
     }
 
     /** Waits briefly for a monitored cURL attempt. Returns the node to switch to if its node is unresponsive. */
@@ -634,9 +655,9 @@ abstract class Client
     {
         $replacement = $monitor->check();
         if ($replacement === null) {
-            $started = microtime(true);
-            curl_multi_select($transfers, $monitor->timeToNextCheck());
-            $monitor->countWait(microtime(true) - $started);
+            $started = \microtime(true);
+            \curl_multi_select($transfers, $monitor->timeToNextCheck());
+            $monitor->countWait(\microtime(true) - $started);
         }
         return $replacement;
     }
@@ -645,7 +666,7 @@ abstract class Client
     private function recordMalformed(int $node): bool
     {
         $this->malformed[$node] = true;
-        return count($this->malformed) === count($this->nodes);
+        return \count($this->malformed) === \count($this->nodes);
     }
 
     private function unanswered(int $node, string $reason): string
@@ -656,19 +677,7 @@ abstract class Client
     /** @return array<int, mixed> */
     private function options(int $node, string $url): array
     {
-        return [CURLOPT_URL => $this->nodes[$node] . $url] + $this->connectionOptions();
-    }
-
-    /**
-     * Returns the cURL options that every connection needs. Over TLS, cURL would choose HTTP/2, which nodes serve
-     * more slowly than HTTP/1.1.
-     *
-     * @return array<int, mixed>
-     */
-    private function connectionOptions(): array
-    {
-        $trust = $this->ca === null ? [] : [CURLOPT_CAINFO => $this->ca];
-        return [CURLOPT_HTTP_VERSION => CURL_HTTP_VERSION_1_1] + $trust;
+        return [\CURLOPT_URL => $this->nodes[$node] . $url] + $this->curlOptions;
     }
 
     /**
@@ -682,7 +691,7 @@ abstract class Client
         [$url, $headers] = $this->compose($method, $path, $given + ['full' => 'true']);
         foreach ($this->stream($url, $headers) as $event) {
             $invalidParts = $event instanceof StockadeError ? $event->problem['errors'] ?? [] : [];
-            if (in_array('full', array_column($invalidParts, 'parameter'), true)) {
+            if (\in_array('full', \array_column($invalidParts, 'parameter'), true)) {
                 [$url, $headers] = $this->compose($method, $path, $given);
                 yield from $this->stream($url, $headers);
                 return;
@@ -693,7 +702,7 @@ abstract class Client
 
     private static function isSnapshotEvent(mixed $event): bool
     {
-        return is_array($event) && in_array($event['type'] ?? null, ['reservation.present', 'sku.present'], true);
+        return \is_array($event) && \in_array($event['type'] ?? null, ['reservation.present', 'sku.present'], true);
     }
 
     /**
@@ -703,18 +712,18 @@ abstract class Client
     private static function spoolSnapshot(\Generator $events): \Generator
     {
         for (; $events->valid(); $events->next()) {
-            $spool = self::isSnapshotEvent($events->current()) ? tmpfile() : false;
+            $spool = self::isSnapshotEvent($events->current()) ? \tmpfile() : false;
             if ($spool !== false) {
                 // The events contain buyer IDs, which must not outlive a crash. Windows removes the file on closing.
-                if (PHP_OS_FAMILY !== 'Windows') {
-                    unlink(stream_get_meta_data($spool)['uri'] ?? '');
+                if (\PHP_OS_FAMILY !== 'Windows') {
+                    \unlink(\stream_get_meta_data($spool)['uri'] ?? '');
                 }
                 $lines = self::downloadSnapshot($events, $spool);
-                rewind($spool);
+                \rewind($spool);
                 for (; $lines > 0; $lines--) {
-                    yield json_decode((string) fgets($spool), true, flags: JSON_THROW_ON_ERROR);
+                    yield \json_decode((string) \fgets($spool), true, flags: \JSON_THROW_ON_ERROR);
                 }
-                fclose($spool);
+                \fclose($spool);
             }
             yield $events->current();
         }
@@ -728,17 +737,17 @@ abstract class Client
      */
     private static function downloadSnapshot(\Generator $events, mixed $spool): int
     {
-        $lastSnapshotEventAt = microtime(true);
-        for ($lines = 0; is_array($event = $events->current()); $events->next()) {
+        $lastSnapshotEventAt = \microtime(true);
+        for ($lines = 0; \is_array($event = $events->current()); $events->next()) {
             if (self::isSnapshotEvent($event)) {
-                $lastSnapshotEventAt = microtime(true);
+                $lastSnapshotEventAt = \microtime(true);
             }
             $isUpToDate = !isset($event['type']) && !isset($event['behind_since']);
-            if ($isUpToDate || microtime(true) - $lastSnapshotEventAt > self::MAX_SNAPSHOT_PAUSE) {
+            if ($isUpToDate || \microtime(true) - $lastSnapshotEventAt > self::MAX_SNAPSHOT_PAUSE) {
                 break;
             }
-            $line = json_encode($event, JSON_PRESERVE_ZERO_FRACTION) . "\n";
-            if (@fwrite($spool, $line) !== strlen($line)) {
+            $line = \json_encode($event, \JSON_PRESERVE_ZERO_FRACTION) . "\n";
+            if (@\fwrite($spool, $line) !== \strlen($line)) {
                 break;
             }
             $lines++;
@@ -751,28 +760,28 @@ abstract class Client
     {
         $text = '';
         $node = $this->selector->current();
-        $curl = curl_init();
-        curl_setopt_array($curl, $this->options($node, $url) + [
-            CURLOPT_HTTPHEADER => $headers,
-            CURLOPT_CONNECTTIMEOUT_MS => (int) (1000 * (self::ATTEMPT + self::SLACK)),
-            CURLOPT_LOW_SPEED_LIMIT => 1,
-            CURLOPT_LOW_SPEED_TIME => self::SILENCE,
-            CURLOPT_WRITEFUNCTION => function (\CurlHandle $curl, string $part) use (&$text): int {
+        $curl = \curl_init();
+        \curl_setopt_array($curl, $this->options($node, $url) + [
+            \CURLOPT_HTTPHEADER => $headers,
+            \CURLOPT_CONNECTTIMEOUT_MS => (int) (1000 * (self::ATTEMPT + self::SLACK)),
+            \CURLOPT_LOW_SPEED_LIMIT => 1,
+            \CURLOPT_LOW_SPEED_TIME => self::SILENCE,
+            \CURLOPT_WRITEFUNCTION => function (\CurlHandle $curl, string $part) use (&$text): int {
                 $text .= $part;
-                return strlen($part);
+                return \strlen($part);
             },
         ]);
-        $transfer = curl_multi_init();
-        curl_multi_add_handle($transfer, $curl);
-        $monitor = count($this->nodes) > 1 ? $this->monitor($node) : null;
+        $transfer = \curl_multi_init();
+        \curl_multi_add_handle($transfer, $curl);
+        $monitor = \count($this->nodes) > 1 ? $this->monitor($node) : null;
         $monitor?->join($transfer);
         do {
             $running = self::advance($transfer, $curl) === null;
-            $status = curl_getinfo($curl, CURLINFO_RESPONSE_CODE);
-            while ($status === 200 && ($end = strpos($text, "\n")) !== false) {
-                $line = substr($text, 0, $end);
-                $text = substr($text, $end + 1);
-                $event = json_decode($line, true);
+            $status = \curl_getinfo($curl, \CURLINFO_RESPONSE_CODE);
+            while ($status === 200 && ($end = \strpos($text, "\n")) !== false) {
+                $line = \substr($text, 0, $end);
+                $text = \substr($text, $end + 1);
+                $event = \json_decode($line, true);
                 if (!self::hasFields($event, ['cursor'])) {
                     yield self::error(['status' => $status, 'text' => $line, 'body' => null], false, null);
                     return;
@@ -781,15 +790,15 @@ abstract class Client
             }
             if ($status !== 0 || !$running || $monitor === null) {
                 $monitor?->stop();
-                curl_multi_select($transfer);
+                \curl_multi_select($transfer);
             } elseif (($replacement = self::waitForTransfers($transfer, $monitor)) !== null) {
                 $this->selector->leave($node, $replacement);
                 yield new StockadeError($this->unanswered($node, NodeMonitor::UNRESPONSIVE), retryable: true);
                 return;
             }
         } while ($running);
-        $reason = $text ?: $this->unanswered($node, curl_error($curl) ?: 'the event stream ended');
-        $answer = ['status' => $status, 'text' => $reason, 'body' => json_decode($text, true)];
+        $reason = $text ?: $this->unanswered($node, \curl_error($curl) ?: 'the event stream ended');
+        $answer = ['status' => $status, 'text' => $reason, 'body' => \json_decode($text, true)];
         $answer['unbuildable'] = self::curlError($curl)->malformedAddress && $this->recordMalformed($node);
         yield self::error($answer, false, null);
     }
@@ -801,7 +810,7 @@ abstract class Client
      */
     private static function hasFields(mixed $body, array $fields): bool
     {
-        return is_array($body) && !array_diff($fields, array_keys($body));
+        return \is_array($body) && !\array_diff_key(\array_flip($fields), $body);
     }
 
     /** @param array{status: int, text: string, body: mixed, ...} $answer */
@@ -809,7 +818,7 @@ abstract class Client
     {
         $problem = self::problem($answer);
         $reason = ($answer['status'] ? "unexpected response with HTTP status $answer[status]: " : '')
-            . substr($answer['text'], 0, 200);
+            . \substr($answer['text'], 0, 200);
         if ($problem) {
             $reason = "$problem[code]: $problem[detail]";
         }
@@ -825,12 +834,12 @@ abstract class Client
     private static function problem(array $answer): ?array
     {
         $body = $answer['body'];
-        $ours = is_string($body['code'] ?? null) && is_string($body['detail'] ?? null);
+        $ours = \is_string($body['code'] ?? null) && \is_string($body['detail'] ?? null);
         return $ours && ($body['status'] ?? 0) === $answer['status'] ? $body : null;
     }
 
     private static function backoff(int $attempt): float
     {
-        return random_int(0, 1000) / 1000 * min(1, 0.02 * 2 ** min($attempt, 9));
+        return \random_int(0, 1000) / 1000 * \min(1, 0.02 * 2 ** \min($attempt, 9));
     }
 }

@@ -27,7 +27,6 @@ final class NodeMonitor
     /** Both ports serve this small static page without a token. */
     private const PROBE_PATH = '/problems/overloaded';
 
-    public readonly float $probeDelay;
     /** How often the attempt's node has responded to a probe over a persistent socket. */
     public int $socketResponses = 0;
     /**
@@ -39,45 +38,32 @@ final class NodeMonitor
     private float $servedAt;
     /** @var array<int, SocketProbe|\CurlHandle> The probes of the current check, by node. */
     private array $probes = [];
-    /** @var ?\Closure(int): SocketTransport Returns the transport of a node, if probes can use persistent sockets. */
-    private ?\Closure $socketTransport = null;
     /** Runs the cURL probes. */
     private ?\CurlMultiHandle $transfers = null;
     /** Whether the transfers belong to a cURL attempt, which then advances them. */
     private bool $hasJoined = false;
 
     /**
-     * @param list<string> $nodes The addresses of the nodes, without a trailing slash.
      * @param int $node The index of the attempt's node.
-     * @param float $timeout The timeout of the call, in seconds.
-     * @param array<int, mixed> $connectionOptions The cURL options that every connection needs.
+     * @param array<int, mixed> $curlOptions The options that every cURL connection needs.
+     * @param ?\Closure(int): SocketTransport $socketTransport Returns the transport of a node. With it, probes use
+     *     persistent sockets where possible, so that a slow call costs no TLS handshake.
      */
     public function __construct(
-        private array $nodes,
-        private int $node,
-        float $timeout,
-        private array $connectionOptions,
         private NodeSelector $selector,
+        private int $node,
+        public readonly float $probeDelay,
+        private array $curlOptions,
+        private ?\Closure $socketTransport,
     ) {
-        $this->probeDelay = self::probeDelay($timeout);
-        $this->elapsed = -$this->probeDelay;
-        $this->servedAt = microtime(true);
+        $this->elapsed = -$probeDelay;
+        $this->servedAt = \microtime(true);
     }
 
     /** Returns the probe delay for a call's timeout, in seconds. */
     public static function probeDelay(float $timeout): float
     {
-        return min($timeout / self::PROBE_DELAY_DIVISOR, self::MAX_PROBE_DELAY);
-    }
-
-    /**
-     * Makes the probes use persistent sockets where possible, so that a slow call costs no TLS handshake.
-     *
-     * @param \Closure(int): SocketTransport $socketTransport Returns the transport of a node.
-     */
-    public function useSockets(\Closure $socketTransport): void
-    {
-        $this->socketTransport = $socketTransport;
+        return \min($timeout / self::PROBE_DELAY_DIVISOR, self::MAX_PROBE_DELAY);
     }
 
     /** Makes the probes join the transfers of a cURL attempt, so that a retry reuses their connections. */
@@ -90,7 +76,7 @@ final class NodeMonitor
     /** Returns how long the transport can wait for the response before it must call check, in seconds. */
     public function timeToNextCheck(): float
     {
-        return count($this->nodes) === 1 ? INF : max(self::POLL_INTERVAL, -$this->elapsed);
+        return \count($this->selector->addresses) === 1 ? \INF : \max(self::POLL_INTERVAL, -$this->elapsed);
     }
 
     public function countWait(float $seconds): void
@@ -105,11 +91,11 @@ final class NodeMonitor
      */
     public function check(): ?int
     {
-        if ($this->elapsed < 0 || count($this->nodes) === 1 || $this->postponeAfterService()) {
+        if ($this->elapsed < 0 || \count($this->selector->addresses) === 1 || $this->postponeAfterService()) {
             return null;
         }
-        $targets = $this->elapsed < $this->probeDelay ? [$this->node] : array_keys($this->nodes);
-        foreach (array_diff($targets, array_keys($this->probes)) as $target) {
+        $targets = $this->elapsed < $this->probeDelay ? [$this->node] : \array_keys($this->selector->addresses);
+        foreach (\array_diff($targets, \array_keys($this->probes)) as $target) {
             $this->probes[$target] = $this->probeWithSocket($target) ?? $this->probeWithCurl($target);
         }
         $this->advanceProbes();
@@ -124,7 +110,7 @@ final class NodeMonitor
         }
         foreach ($this->probes as $target => $probe) {
             // The response time of another node counts twice, as a margin that grows when everything is slow.
-            if ($this->elapsed >= $this->probeDelay + 2 * (self::responseTime($probe) ?? INF)) {
+            if ($this->elapsed >= $this->probeDelay + 2 * (self::responseTime($probe) ?? \INF)) {
                 return $target;
             }
         }
@@ -138,7 +124,7 @@ final class NodeMonitor
     private function postponeAfterService(): bool
     {
         $servedAt = $this->selector->lastService($this->node);
-        $silentTime = microtime(true) - $servedAt;
+        $silentTime = \microtime(true) - $servedAt;
         if ($servedAt <= $this->servedAt || $silentTime >= $this->probeDelay) {
             return false;
         }
@@ -157,7 +143,7 @@ final class NodeMonitor
             }
         }
         if ($this->transfers !== null && !$this->hasJoined) {
-            curl_multi_exec($this->transfers, $running);
+            \curl_multi_exec($this->transfers, $running);
         }
     }
 
@@ -169,11 +155,11 @@ final class NodeMonitor
 
     private function probeWithCurl(int $node): \CurlHandle
     {
-        $probe = curl_init();
-        $url = $this->nodes[$node] . self::PROBE_PATH;
-        curl_setopt_array($probe, [CURLOPT_URL => $url, CURLOPT_NOBODY => true] + $this->connectionOptions);
-        $this->transfers ??= curl_multi_init();
-        curl_multi_add_handle($this->transfers, $probe);
+        $probe = \curl_init();
+        $url = $this->selector->addresses[$node] . self::PROBE_PATH;
+        \curl_setopt_array($probe, [\CURLOPT_URL => $url, \CURLOPT_NOBODY => true] + $this->curlOptions);
+        $this->transfers ??= \curl_multi_init();
+        \curl_multi_add_handle($this->transfers, $probe);
         return $probe;
     }
 
@@ -182,8 +168,8 @@ final class NodeMonitor
     {
         [$status, $time] = $probe instanceof SocketProbe
             ? [$probe->status, $probe->responseTime]
-            : [curl_getinfo($probe, CURLINFO_RESPONSE_CODE), curl_getinfo($probe, CURLINFO_TOTAL_TIME)];
-        return in_array($status, [0, 503], true) ? null : $time;
+            : [\curl_getinfo($probe, \CURLINFO_RESPONSE_CODE), \curl_getinfo($probe, \CURLINFO_TOTAL_TIME)];
+        return \in_array($status, [0, 503], true) ? null : $time;
     }
 
     /** Ends the current check. */
@@ -193,7 +179,7 @@ final class NodeMonitor
             if ($probe instanceof SocketProbe) {
                 $probe->stop();
             } else {
-                curl_multi_remove_handle($this->transfers, $probe);
+                \curl_multi_remove_handle($this->transfers, $probe);
             }
         }
         $this->probes = [];

@@ -28,19 +28,19 @@ final class NodeSelector
     private ?string $keyPrefix = null;
 
     /** @param list<string> $addresses */
-    public function __construct(private readonly array $addresses, private readonly bool $randomStart)
+    public function __construct(public readonly array $addresses, private readonly bool $randomStart)
     {
-        if (count($addresses) > 1 && self::hasApcu()) {
-            sort($addresses); // Applications may shuffle the list.
-            $this->keyPrefix = 'stockade:' . implode(',', $addresses);
-            $this->preferred = (string) apcu_fetch("$this->keyPrefix:preferred");
+        if (\count($addresses) > 1 && self::hasApcu()) {
+            \sort($addresses); // Applications may shuffle the list.
+            $this->keyPrefix = 'stockade:' . \implode(',', $addresses);
+            $this->preferred = (string) \apcu_fetch("$this->keyPrefix:preferred");
         }
     }
 
     /** Returns the current node. With a random start, a forked child chooses its own. */
     public function current(): int
     {
-        $process = $this->randomStart && function_exists('getmypid') ? (int) getmypid() : 0;
+        $process = $this->randomStart && \function_exists('getmypid') ? (int) \getmypid() : 0;
         if ($process !== $this->process) {
             $this->process = $process;
             $this->current = $this->firstWorkingNode($this->randomStart ? self::randomNumberOf($process) : 0);
@@ -54,15 +54,15 @@ final class NodeSelector
      */
     private static function randomNumberOf(int $process): int
     {
-        $host = function_exists('gethostname') ? gethostname() : '';
-        $process = $process ?: random_int(1, PHP_INT_MAX); // Without getmypid, no connection is persistent.
-        return (int) hexdec(substr(md5("$host:$process"), 0, 7));
+        $host = \function_exists('gethostname') ? \gethostname() : '';
+        $process = $process ?: \random_int(1, \PHP_INT_MAX); // Without getmypid, no connection is persistent.
+        return (int) \hexdec(\substr(\md5("$host:$process"), 0, 7));
     }
 
     /** Returns the first node from a position in the list that has not failed, or else the node at that position. */
     private function firstWorkingNode(int $start): int
     {
-        $count = count($this->addresses);
+        $count = \count($this->addresses);
         for ($position = $start; $position < $start + $count; $position++) {
             if (!$this->hasFailedRecently($position % $count)) {
                 return $position % $count;
@@ -75,8 +75,8 @@ final class NodeSelector
     public function preferred(): int
     {
         foreach ($this->addresses as $node => $address) {
-            $hostAndPort = explode('://', $address)[1] ?? $address;
-            if (strcasecmp($hostAndPort, $this->preferred) === 0 && !$this->hasFailedRecently($node)) {
+            $hostAndPort = \explode('://', $address)[1] ?? $address;
+            if (\strcasecmp($hostAndPort, $this->preferred) === 0 && !$this->hasFailedRecently($node)) {
                 return $node;
             }
         }
@@ -87,7 +87,7 @@ final class NodeSelector
     public function prefer(string $hostAndPort): void
     {
         // Without a memory of failures, every web request would wait for a leader that this machine cannot reach.
-        $remembersFailures = $this->keyPrefix !== null || PHP_SAPI === 'cli';
+        $remembersFailures = $this->keyPrefix !== null || \PHP_SAPI === 'cli';
         if ($remembersFailures && $hostAndPort !== $this->preferred) {
             $this->preferred = $hostAndPort;
             $this->share('preferred', $hostAndPort);
@@ -103,9 +103,9 @@ final class NodeSelector
     public function leave(int $node, ?int $next = null, bool $isBusy = false): void
     {
         if ($isBusy) {
-            $this->failedAt[$node] = microtime(true);
+            $this->failedAt[$node] = \microtime(true);
         } else {
-            $this->setFailedAt($node, microtime(true));
+            $this->setFailedAt($node, \microtime(true));
         }
         $this->prefer('');
         if ($this->current === $node) {
@@ -113,19 +113,17 @@ final class NodeSelector
         }
     }
 
-    /** Tells the other workers that a node has served a call. */
+    /** Records for the other workers that a node has served a call. */
     public function recordService(int $node, bool $hasReachedLeader): void
     {
-        $this->share("served:{$this->addresses[$node]}", microtime(true));
-        if ($hasReachedLeader) {
-            $this->share("reached-leader:{$this->addresses[$node]}", microtime(true));
-        }
+        $record = $hasReachedLeader ? 'reached-leader' : 'served-alone';
+        $this->share("$record:{$this->addresses[$node]}", \microtime(true));
     }
 
     /** Returns when a node last served a call of any worker, in the seconds of microtime, or 0 if that is unknown. */
     public function lastService(int $node): float
     {
-        return $this->sharedTime("served:{$this->addresses[$node]}");
+        return \max($this->lastLeaderAccess($node), $this->sharedTime("served-alone:{$this->addresses[$node]}"));
     }
 
     /** Like lastService, but ignores requests for purchase tokens. */
@@ -136,13 +134,13 @@ final class NodeSelector
 
     private function sharedTime(string $name): float
     {
-        $time = $this->keyPrefix === null ? 0.0 : (float) apcu_fetch("$this->keyPrefix:$name");
-        return $time <= microtime(true) ? $time : 0.0; // The clock may have been set back.
+        $time = $this->keyPrefix === null ? 0.0 : (float) \apcu_fetch("$this->keyPrefix:$name");
+        return $time <= \microtime(true) ? $time : 0.0; // The clock may have been set back.
     }
 
     private function successorOf(int $node): int
     {
-        $count = count($this->addresses);
+        $count = \count($this->addresses);
         $best = ($node + 1) % $count;
         for ($step = 2; $step < $count; $step++) {
             $other = ($node + $step) % $count;
@@ -163,7 +161,7 @@ final class NodeSelector
 
     private function hasFailedRecently(int $node): bool
     {
-        return microtime(true) - $this->failedAt($node) < self::FAILURE_MEMORY;
+        return \microtime(true) - $this->failedAt($node) < self::FAILURE_MEMORY;
     }
 
     private function failedAt(int $node): float
@@ -180,14 +178,14 @@ final class NodeSelector
     private function share(string $name, float|string $value): void
     {
         if ($this->keyPrefix !== null) {
-            apcu_store("$this->keyPrefix:$name", $value, self::FAILURE_MEMORY);
+            \apcu_store("$this->keyPrefix:$name", $value, self::FAILURE_MEMORY);
         }
     }
 
     /** Checks each function, because hosting providers can disable them separately. */
     private static function hasApcu(): bool
     {
-        return function_exists('apcu_fetch') && function_exists('apcu_store') && function_exists('apcu_enabled')
-            && apcu_enabled();
+        return \function_exists('apcu_fetch') && \function_exists('apcu_store') && \function_exists('apcu_enabled')
+            && \apcu_enabled();
     }
 }

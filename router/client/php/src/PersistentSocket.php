@@ -65,7 +65,7 @@ final class PersistentSocket
     {
         // PHP finds a persistent socket by its name, and ignores the path when it connects. The process ID keeps a
         // forked child off its parent's sockets. The slot separates loans that overlap, such as in a signal handler.
-        $prefix = "tcp://$address/stockade-$settings-" . getmypid();
+        $prefix = "tcp://$address/stockade-$settings-" . \getmypid();
         $freeName = null;
         for ($slot = 0; $slot < self::USUAL_SLOTS || $freeName === null; $slot++) {
             $name = "$prefix-$slot";
@@ -100,14 +100,14 @@ final class PersistentSocket
     private function endLoan(?int $mark): void
     {
         if ($mark !== null) {
-            stream_set_chunk_size($this->stream, $mark);
+            \stream_set_chunk_size($this->stream, $mark);
             self::$idle[$this->name] = $this->stream;
         } else {
-            fclose($this->stream);
+            \fclose($this->stream);
         }
         unset(self::$lent[$this->name]);
-        if (count(self::$idle) > self::MAX_IDLE_SOCKETS) {
-            fclose(array_shift(self::$idle));
+        if (\count(self::$idle) > self::MAX_IDLE_SOCKETS) {
+            \fclose(\array_shift(self::$idle));
         }
     }
 
@@ -117,12 +117,12 @@ final class PersistentSocket
         // Without a flag for connecting, PHP returns the socket that it has kept, or else an unconnected one.
         $socket = self::$idle[$name] ?? self::open($name, 0, 0);
         unset(self::$idle[$name]);
-        if (!is_resource($socket)) {
+        if (!\is_resource($socket)) {
             return null;
         }
-        $mark = stream_set_chunk_size($socket, self::IN_USE);
+        $mark = \stream_set_chunk_size($socket, self::IN_USE);
         if (!self::isReusable($socket, $mark)) {
-            fclose($socket);
+            \fclose($socket);
             return null;
         }
         $loan = new self($name, $socket, $mark);
@@ -135,12 +135,13 @@ final class PersistentSocket
 
     private static function connect(string $name, float $timeout, bool $inBackground): ?self
     {
-        $socket = self::open($name, $timeout, STREAM_CLIENT_CONNECT | ($inBackground ? STREAM_CLIENT_ASYNC_CONNECT : 0));
-        if (!is_resource($socket)) {
+        $flags = \STREAM_CLIENT_CONNECT | ($inBackground ? \STREAM_CLIENT_ASYNC_CONNECT : 0);
+        $socket = self::open($name, $timeout, $flags);
+        if (!\is_resource($socket)) {
             return null;
         }
-        if (stream_set_chunk_size($socket, self::IN_USE) !== self::NEW || !self::prepare($socket)) {
-            fclose($socket);
+        if (\stream_set_chunk_size($socket, self::IN_USE) !== self::NEW || !self::prepare($socket)) {
+            \fclose($socket);
             return null;
         }
         return new self($name, $socket, self::NEW);
@@ -150,9 +151,9 @@ final class PersistentSocket
     private static function open(string $name, float $timeout, int $flags): mixed
     {
         // The default context would bring in the application's TLS options.
-        $context = stream_context_create(['socket' => ['tcp_nodelay' => true]]);
-        $flags |= STREAM_CLIENT_PERSISTENT;
-        return stream_socket_client($name, $errorCode, $errorMessage, $timeout, $flags, $context);
+        $context = \stream_context_create(['socket' => ['tcp_nodelay' => true]]);
+        $flags |= \STREAM_CLIENT_PERSISTENT;
+        return \stream_socket_client($name, $errorCode, $errorMessage, $timeout, $flags, $context);
     }
 
     /**
@@ -162,11 +163,11 @@ final class PersistentSocket
      */
     private static function prepare(mixed $socket): bool
     {
-        stream_set_blocking($socket, false);
-        stream_set_read_buffer($socket, 0);
+        \stream_set_blocking($socket, false);
+        \stream_set_read_buffer($socket, 0);
         $writable = [$socket];
         try {
-            return stream_select($none, $writable, $none, 0) !== false;
+            return \stream_select($none, $writable, $none, 0) !== false;
         } catch (\ValueError) {
             return false;
         }
@@ -180,7 +181,7 @@ final class PersistentSocket
         }
         // An idle socket is readable if the server has closed it, or has sent something that no request asked for.
         $readable = [$socket];
-        return self::awaitsProbe($mark) || stream_select($readable, $none, $none, 0) === 0;
+        return self::awaitsProbe($mark) || \stream_select($readable, $none, $none, 0) === 0;
     }
 
     private static function awaitsProbe(int $mark): bool
@@ -190,6 +191,6 @@ final class PersistentSocket
 
     private static function idleMark(): int
     {
-        return self::IDLE + 2 * hrtime()[0];
+        return self::IDLE + 2 * \hrtime()[0];
     }
 }

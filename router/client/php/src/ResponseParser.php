@@ -43,9 +43,9 @@ final class ResponseParser
         }
         if ($this->isChunked) {
             $this->parseChunks();
-        } elseif ($this->length !== null && strlen($this->buffer) >= $this->length) {
-            $this->body = substr($this->buffer, 0, $this->length);
-            $this->buffer = substr($this->buffer, $this->length);
+        } elseif ($this->length !== null && \strlen($this->buffer) >= $this->length) {
+            $this->body = \substr($this->buffer, 0, $this->length);
+            $this->buffer = \substr($this->buffer, $this->length);
             $this->isComplete = true;
         }
     }
@@ -70,33 +70,33 @@ final class ResponseParser
     /** Returns false if the header section is incomplete. */
     private function parseHeaderSection(): bool
     {
-        $parts = preg_split('/\n\r?\n/', $this->buffer, 2);
-        self::limitSize(strlen($parts[0]));
-        if (count($parts) < 2) {
+        $parts = \preg_split('/\n\r?\n/', $this->buffer, 2);
+        self::limitSize(\strlen($parts[0]));
+        if (\count($parts) < 2) {
             return false;
         }
         $this->buffer = $parts[1];
-        if (!preg_match('~^HTTP/1\.([01]) ([1-9]\d\d)\b~', $parts[0], $statusLine)) {
+        if (!\preg_match('~^HTTP/1\.([01]) ([1-9]\d\d)\b~', $parts[0], $statusLine)) {
             throw new TransportError('the response is not HTTP/1.1');
         }
         $headers = [];
-        preg_match_all(self::USED_HEADERS, $parts[0], $lines, PREG_SET_ORDER);
+        \preg_match_all(self::USED_HEADERS, $parts[0], $lines, \PREG_SET_ORDER);
         foreach ($lines as [, $name, $value]) {
-            $name = strtolower($name);
-            $value = trim($value);
+            $name = \strtolower($name);
+            $value = \trim($value);
             $headers[$name] = isset($headers[$name]) ? "$headers[$name], $value" : $value;
         }
         $this->status = (int) $statusLine[2];
         $this->headers = $headers;
-        $this->keepAlive = $statusLine[1] === '1' && stripos($headers['connection'] ?? '', 'close') === false;
+        $this->keepAlive = $statusLine[1] === '1' && \stripos($headers['connection'] ?? '', 'close') === false;
         $this->isChunked = false;
         $this->length = null;
         if ($this->status < 200 || $this->status === 204 || $this->status === 304) {
             $this->length = 0;
         } elseif (isset($headers['transfer-encoding'])) {
-            $this->isChunked = stripos($headers['transfer-encoding'], 'chunked') !== false;
+            $this->isChunked = \stripos($headers['transfer-encoding'], 'chunked') !== false;
         } elseif (isset($headers['content-length'])) {
-            if (!preg_match('/^(\d{1,15})(?:, ?\1)*$/D', $headers['content-length'], $length)) {
+            if (!\preg_match('/^(\d{1,15})(?:, ?\1)*$/D', $headers['content-length'], $length)) {
                 throw new TransportError('the response has an invalid Content-Length');
             }
             $this->length = (int) $length[1];
@@ -108,26 +108,26 @@ final class ResponseParser
     private function parseChunks(): void
     {
         while (!$this->isComplete) {
-            $lineEnd = strpos($this->buffer, "\n");
+            $lineEnd = \strpos($this->buffer, "\n");
             if ($lineEnd === false) {
-                self::limitSize(strlen($this->buffer));
+                self::limitSize(\strlen($this->buffer));
                 return;
             }
-            $line = rtrim(substr($this->buffer, 0, $lineEnd), "\r");
+            $line = \rtrim(\substr($this->buffer, 0, $lineEnd), "\r");
             $size = 0;
             if ($this->inTrailer) {
                 $this->isComplete = $line === '';
-            } elseif (preg_match('/^[0-9a-f]{1,15}\b/i', $line, $digits)) {
-                $size = (int) hexdec($digits[0]);
+            } elseif (\preg_match('/^[0-9a-f]{1,15}\b/i', $line, $digits)) {
+                $size = (int) \hexdec($digits[0]);
                 $this->inTrailer = $size === 0;
             } elseif ($line !== '') { // An empty line is the line break that follows the data of a chunk.
                 throw new TransportError('the response has an invalid chunk');
             }
-            if (strlen($this->buffer) < $lineEnd + 1 + $size) {
+            if (\strlen($this->buffer) < $lineEnd + 1 + $size) {
                 return;
             }
-            $this->body .= substr($this->buffer, $lineEnd + 1, $size);
-            $this->buffer = substr($this->buffer, $lineEnd + 1 + $size);
+            $this->body .= \substr($this->buffer, $lineEnd + 1, $size);
+            $this->buffer = \substr($this->buffer, $lineEnd + 1 + $size);
         }
     }
 

@@ -37,7 +37,7 @@ final class SocketProbe
         private readonly ?TlsSettings $tls,
         private readonly float $connectTimeout,
     ) {
-        $this->startedAt = microtime(true);
+        $this->startedAt = \microtime(true);
         $this->isConnected = !$socket->isNew;
         $this->isWaiting = $socket->awaitsProbe;
         if ($socket->isNew) {
@@ -78,7 +78,7 @@ final class SocketProbe
     private function connect(): void
     {
         $writable = [$this->socket->stream];
-        if (stream_select($none, $writable, $none, 0) !== 1) {
+        if (\stream_select($none, $writable, $none, 0) !== 1) {
             return;
         }
         $isReady = $this->tls ? $this->tls->advanceHandshake($this->socket->stream, $this->connectTimeout) : true;
@@ -90,23 +90,23 @@ final class SocketProbe
     {
         $this->hasSent = true;
         $this->isWaiting = true;
-        $this->hasFailed = fwrite($this->socket->stream, $this->message) !== strlen($this->message);
+        $this->hasFailed = \fwrite($this->socket->stream, $this->message) !== \strlen($this->message);
     }
 
     private function receive(): void
     {
-        $this->received .= fread($this->socket->stream, self::MAX_RESPONSE_BYTES);
-        $parts = explode("\r\n\r\n", $this->received, 2);
-        if (count($parts) < 2 || !preg_match('~^HTTP/1\.(\d) ([2-5]\d\d)~', $this->received, $found)) {
-            $isInvalid = count($parts) === 2 || strlen($this->received) > self::MAX_RESPONSE_BYTES;
-            $this->hasFailed = $isInvalid || feof($this->socket->stream);
+        $this->received .= \fread($this->socket->stream, self::MAX_RESPONSE_BYTES);
+        $parts = \explode("\r\n\r\n", $this->received, 2);
+        if (\count($parts) < 2 || !\preg_match('~^HTTP/1\.(\d) ([2-5]\d\d)~', $this->received, $found)) {
+            $isInvalid = \count($parts) === 2 || \strlen($this->received) > self::MAX_RESPONSE_BYTES;
+            $this->hasFailed = $isInvalid || \feof($this->socket->stream);
             return;
         }
         $this->status = (int) $found[2];
-        $this->responseTime = microtime(true) - $this->startedAt;
+        $this->responseTime = \microtime(true) - $this->startedAt;
         $this->isWaiting = false;
         $this->received = '';
-        $endsConnection = $found[1] === '0' || preg_match('/^Connection:.*close/mi', $parts[0]);
+        $endsConnection = $found[1] === '0' || \preg_match('/^Connection:.*close/mi', $parts[0]);
         $this->hasFailed = $endsConnection || $parts[1] !== '';
     }
 }

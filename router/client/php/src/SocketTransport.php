@@ -34,17 +34,21 @@ final class SocketTransport
 
     public function __construct(string $node, private readonly ?string $ca)
     {
-        $hasFunctions = array_filter(self::REQUIRED_FUNCTIONS, function_exists(...)) === self::REQUIRED_FUNCTIONS;
-        if (!$hasFunctions || !preg_match(self::PLAIN_ADDRESS, $node, $parts)) {
+        foreach (self::REQUIRED_FUNCTIONS as $function) {
+            if (!\function_exists($function)) {
+                return;
+            }
+        }
+        if (!\preg_match(self::PLAIN_ADDRESS, $node, $parts)) {
             return;
         }
         [, $scheme, $host, $port, $this->basePath] = $parts;
-        $this->isSecure = strtolower($scheme) === 'https';
+        $this->isSecure = \strtolower($scheme) === 'https';
         $defaultPort = $this->isSecure ? '443' : '80';
         $port = $port === '' ? $defaultPort : $port;
-        $this->host = strtolower(trim($host, '[]'));
+        $this->host = \strtolower(\trim($host, '[]'));
         $this->hostHeader = $port === $defaultPort ? $host : "$host:$port";
-        if ((int) $port <= 65535 && (!$this->isSecure || extension_loaded('openssl'))) {
+        if ((int) $port <= 65535 && (!$this->isSecure || \extension_loaded('openssl'))) {
             $this->address = "$host:$port";
         }
     }
@@ -54,6 +58,7 @@ final class SocketTransport
      * unsent. Throws a TransportError if no complete response arrives.
      *
      * @param array{string, list<string>, string} $request The path with the query, the header lines, and the body.
+     *     A header line must not contain a line break, or the server could see two requests.
      * @param float $deadline The end of the attempt, in the seconds of microtime.
      */
     public function send(string $method, array $request, float $deadline, NodeMonitor $monitor): ?ResponseParser
@@ -61,15 +66,14 @@ final class SocketTransport
         if ($this->address === null || $this->mayNeedProxy()) {
             return null;
         }
-        $message = $this->format($method, ...$request);
-        if ($message === null) {
-            return null;
-        }
+        [$path, $headers, $body] = $request;
+        $message = "$method $this->basePath$path HTTP/1.1\r\nHost: $this->hostHeader\r\nAccept: */*\r\n"
+            . \implode("\r\n", $headers) . "\r\nContent-Length: " . \strlen($body) . "\r\n\r\n$body";
         $socket = null;
         $response = new ResponseParser();
         $isSent = false;
         // Socket functions report failures as warnings, which the application's handler might turn into exceptions.
-        set_error_handler(static fn (): bool => true);
+        \set_error_handler(static fn (): bool => true);
         try {
             do {
                 $socket?->release(false);
@@ -89,7 +93,7 @@ final class SocketTransport
         } finally {
             $socket?->release($isSent && $response->allowsReuse());
             $monitor->stop();
-            restore_error_handler();
+            \restore_error_handler();
         }
     }
 
@@ -108,41 +112,21 @@ final class SocketTransport
     private function mayNeedProxy(): bool
     {
         $proxy = $this->isSecure
-            ? getenv('https_proxy', true) . getenv('HTTPS_PROXY', true)
-            : getenv('http_proxy', true);
-        if ($proxy . getenv('all_proxy', true) . getenv('ALL_PROXY', true) === '') {
+            ? \getenv('https_proxy', true) . \getenv('HTTPS_PROXY', true)
+            : \getenv('http_proxy', true);
+        if ($proxy . \getenv('all_proxy', true) . \getenv('ALL_PROXY', true) === '') {
             return false;
         }
-        $exceptions = strtolower(getenv('no_proxy', true) ?: getenv('NO_PROXY', true) ?: '');
-        $isName = inet_pton($this->host) === false;
-        foreach (explode(',', $exceptions) as $exception) {
-            $exception = ltrim(trim($exception), '.');
-            $isInDomain = $isName && $exception !== '' && str_ends_with($this->host, ".$exception");
+        $exceptions = \strtolower(\getenv('no_proxy', true) ?: \getenv('NO_PROXY', true) ?: '');
+        $isName = \inet_pton($this->host) === false;
+        foreach (\explode(',', $exceptions) as $exception) {
+            $exception = \ltrim(\trim($exception), '.');
+            $isInDomain = $isName && $exception !== '' && \str_ends_with($this->host, ".$exception");
             if ($exception === $this->host || $isInDomain) {
                 return false;
             }
         }
         return $exceptions !== '*';
-    }
-
-    /**
-     * Returns the bytes of a request. Returns null if a header has a line break, because the server could then see two
-     * requests, and send a second response.
-     *
-     * @param list<string> $headers As in cURL, a header without a value is omitted.
-     */
-    private function format(string $method, string $path, array $headers, string $body): ?string
-    {
-        $message = "$method $this->basePath$path HTTP/1.1\r\nHost: $this->hostHeader\r\nAccept: */*\r\n";
-        foreach ($headers as $header) {
-            if (str_contains($header, "\n") || str_contains($header, "\r")) {
-                return null;
-            }
-            if (strlen(rtrim($header)) > strpos($header, ':') + 1) {
-                $message .= "$header\r\n";
-            }
-        }
-        return $message . 'Content-Length: ' . strlen($body) . "\r\n\r\n$body";
     }
 
     /** Connecting for a call blocks, so it gets only the time until the monitor would start to check the node. */
@@ -198,8 +182,8 @@ final class SocketTransport
         float $deadline,
         NodeMonitor $monitor,
     ): bool {
-        for ($offset = 0; $offset < strlen($message); $offset += $written) {
-            $written = (int) fwrite($stream, substr($message, $offset, self::BLOCK_BYTES));
+        for ($offset = 0; $offset < \strlen($message); $offset += $written) {
+            $written = (int) \fwrite($stream, \substr($message, $offset, self::BLOCK_BYTES));
             if ($written === 0) {
                 self::await($stream, $deadline, $monitor, orWritable: true);
                 self::read($stream, $response);
@@ -218,10 +202,10 @@ final class SocketTransport
      */
     private static function read(mixed $stream, ResponseParser $response): void
     {
-        $bytes = (string) fread($stream, self::BLOCK_BYTES);
+        $bytes = (string) \fread($stream, self::BLOCK_BYTES);
         if ($bytes !== '') {
             $response->feed($bytes);
-        } elseif (feof($stream)) {
+        } elseif (\feof($stream)) {
             $response->finish();
         }
     }
@@ -233,7 +217,7 @@ final class SocketTransport
      */
     private static function await(mixed $stream, float $deadline, NodeMonitor $monitor, bool $orWritable = false): void
     {
-        $remaining = $deadline - microtime(true);
+        $remaining = $deadline - \microtime(true);
         if ($remaining <= 0) {
             throw new TransportError('the attempt timed out');
         }
@@ -247,9 +231,9 @@ final class SocketTransport
         }
         $readable = [$stream];
         $writable = $orWritable ? [$stream] : null;
-        $microseconds = (int) ceil(min($remaining, $monitor->timeToNextCheck()) * 1e6);
-        $started = microtime(true);
-        stream_select($readable, $writable, $none, intdiv($microseconds, 1_000_000), $microseconds % 1_000_000);
-        $monitor->countWait(microtime(true) - $started);
+        $microseconds = (int) \ceil(\min($remaining, $monitor->timeToNextCheck()) * 1e6);
+        $started = \microtime(true);
+        \stream_select($readable, $writable, $none, 0, $microseconds);
+        $monitor->countWait(\microtime(true) - $started);
     }
 }

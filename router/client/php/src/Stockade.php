@@ -134,7 +134,7 @@ class Stockade extends Client
         ?int $at_least = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/reservations', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -181,7 +181,7 @@ class Stockade extends Client
         ?string $ended = null,
         ?string $spelling = null,
     ): array {
-        return $this->send('GET', '/v1/reservations', get_defined_vars(), responseFields: ['data', 'next_cursor']);
+        return $this->send('GET', '/v1/reservations', \get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
 
     /**
@@ -209,7 +209,7 @@ class Stockade extends Client
     public function getReservation(
         string $id,
     ): array {
-        return $this->send('GET', '/v1/reservations/{id}', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('GET', '/v1/reservations/{id}', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -236,7 +236,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/extend', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/reservations/{id}/extend', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -292,7 +292,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/change', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/reservations/{id}/change', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -336,7 +336,7 @@ class Stockade extends Client
         ?string $if_match = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/confirm', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/reservations/{id}/confirm', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -360,7 +360,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/cancel', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/reservations/{id}/cancel', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -386,7 +386,7 @@ class Stockade extends Client
         string $idempotency_key,
         ?string $buyer_id = null,
     ): array {
-        return $this->send('POST', '/v1/reservations/cancel', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/reservations/cancel', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -458,7 +458,7 @@ class Stockade extends Client
         ?string $cursor = null,
         ?string $key = null,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}/reservations', get_defined_vars(), responseFields: ['data', 'next_cursor']);
+        return $this->send('GET', '/v1/skus/{sku}/reservations', \get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
 
     /**
@@ -485,7 +485,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/reservations/{id}/release', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/skus/{sku}/reservations/{id}/release', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -530,7 +530,7 @@ class Stockade extends Client
         ?bool $within_limit_group = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/exchange', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/reservations/{id}/exchange', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -570,7 +570,7 @@ class Stockade extends Client
         ?string $happened_at = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/ship', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/reservations/{id}/ship', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -608,7 +608,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/cancel-shipment', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/reservations/{id}/cancel-shipment', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -658,7 +658,7 @@ class Stockade extends Client
         ?string $happened_at = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/reservations/{id}/return', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/reservations/{id}/return', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -694,7 +694,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/ship', get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('POST', '/v1/skus/{sku}/ship', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -746,7 +746,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/waitlist', get_defined_vars(), responseFields: ['id', 'status']);
+        return $this->send('POST', '/v1/waitlist', \get_defined_vars(), responseFields: ['id', 'status']);
     }
 
     /**
@@ -771,7 +771,7 @@ class Stockade extends Client
         string $sku,
         ?string $consistency = null,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}/availability', get_defined_vars(), responseFields: ['sku', 'status']);
+        return $this->send('GET', '/v1/skus/{sku}/availability', \get_defined_vars(), responseFields: ['sku', 'status']);
     }
 
     /**
@@ -792,7 +792,7 @@ class Stockade extends Client
         ?int $limit = null,
         ?string $cursor = null,
     ): array {
-        return $this->send('GET', '/v1/availability', get_defined_vars(), responseFields: ['data', 'next_cursor']);
+        return $this->send('GET', '/v1/availability', \get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
 
     /**
@@ -809,7 +809,7 @@ class Stockade extends Client
     public function availabilities(
         array $skus,
     ): array {
-        return $this->send('POST', '/v1/availability', get_defined_vars(), responseFields: ['data', 'unknown']);
+        return $this->send('POST', '/v1/availability', \get_defined_vars(), responseFields: ['data', 'unknown']);
     }
 
     /**
@@ -833,7 +833,7 @@ class Stockade extends Client
     public function admission(
         string $sku,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}/admission', get_defined_vars(), responseFields: ['sku', 'admit']);
+        return $this->send('GET', '/v1/skus/{sku}/admission', \get_defined_vars(), responseFields: ['sku', 'admit']);
     }
 
     /**
@@ -872,7 +872,7 @@ class Stockade extends Client
         ?string $limit_group = null,
         ?bool $allow_sold_out = null,
     ): array {
-        return $this->send('POST', '/v1/tokens', get_defined_vars(), responseFields: ['token', 'expires_at']);
+        return $this->send('POST', '/v1/tokens', \get_defined_vars(), responseFields: ['token', 'expires_at']);
     }
 
     /**
@@ -891,7 +891,7 @@ class Stockade extends Client
         ?string $after = null,
         ?string $sku = null,
     ): \Generator {
-        return $this->follow('GET', '/v1/events', get_defined_vars());
+        return $this->follow('GET', '/v1/events', \get_defined_vars());
     }
 
     /**
@@ -935,7 +935,7 @@ class Stockade extends Client
         ?string $filter = null,
         ?string $time_zone = null,
     ): array {
-        return $this->send('GET', '/v1/skus', get_defined_vars(), responseFields: ['data', 'next_cursor']);
+        return $this->send('GET', '/v1/skus', \get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
 
     /**
@@ -957,7 +957,7 @@ class Stockade extends Client
         string $sku,
         ?string $consistency = null,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}', get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('GET', '/v1/skus/{sku}', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1066,7 +1066,7 @@ class Stockade extends Client
         ?bool $tracked = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('PUT', '/v1/skus/{sku}', get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('PUT', '/v1/skus/{sku}', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1129,7 +1129,7 @@ class Stockade extends Client
         string $sku,
         ?string $if_match = null,
     ): void {
-        $this->send('DELETE', '/v1/skus/{sku}', get_defined_vars(), responseFields: null);
+        $this->send('DELETE', '/v1/skus/{sku}', \get_defined_vars(), responseFields: null);
     }
 
     /**
@@ -1148,7 +1148,7 @@ class Stockade extends Client
     public function getSkus(
         array $skus,
     ): array {
-        return $this->send('POST', '/v1/stock', get_defined_vars(), responseFields: ['data']);
+        return $this->send('POST', '/v1/stock', \get_defined_vars(), responseFields: ['data']);
     }
 
     /**
@@ -1176,7 +1176,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/pause', get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('POST', '/v1/skus/{sku}/pause', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1204,7 +1204,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/resume', get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('POST', '/v1/skus/{sku}/resume', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1240,7 +1240,7 @@ class Stockade extends Client
         ?string $happened_at = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/restock', get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('POST', '/v1/skus/{sku}/restock', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1288,7 +1288,7 @@ class Stockade extends Client
         ?bool $allow_negative = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/adjust', get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('POST', '/v1/skus/{sku}/adjust', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1344,7 +1344,7 @@ class Stockade extends Client
         ?string $counted_at = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/count', get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('POST', '/v1/skus/{sku}/count', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1411,7 +1411,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/skus/{sku}/move', get_defined_vars(), responseFields: ['sku', 'version']);
+        return $this->send('POST', '/v1/skus/{sku}/move', \get_defined_vars(), responseFields: ['sku', 'version']);
     }
 
     /**
@@ -1505,7 +1505,7 @@ class Stockade extends Client
         ?bool $delete = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/bulk', get_defined_vars(), responseFields: ['done', 'total']);
+        return $this->send('POST', '/v1/bulk', \get_defined_vars(), responseFields: ['done', 'total']);
     }
 
     /**
@@ -1550,7 +1550,7 @@ class Stockade extends Client
         ?string $list_rejected = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/bulk/undo', get_defined_vars(), responseFields: ['done', 'total']);
+        return $this->send('POST', '/v1/bulk/undo', \get_defined_vars(), responseFields: ['done', 'total']);
     }
 
     /**
@@ -1573,7 +1573,7 @@ class Stockade extends Client
         string $sku,
         string $buyer,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}/buyers/{buyer}', get_defined_vars(), responseFields: ['sku', 'buyer_id']);
+        return $this->send('GET', '/v1/skus/{sku}/buyers/{buyer}', \get_defined_vars(), responseFields: ['sku', 'buyer_id']);
     }
 
     /**
@@ -1597,7 +1597,7 @@ class Stockade extends Client
         string $sku,
         string $buyer,
     ): void {
-        $this->send('DELETE', '/v1/skus/{sku}/buyers/{buyer}', get_defined_vars(), responseFields: null);
+        $this->send('DELETE', '/v1/skus/{sku}/buyers/{buyer}', \get_defined_vars(), responseFields: null);
     }
 
     /**
@@ -1626,7 +1626,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('DELETE', '/v1/skus/{sku}/buyers', get_defined_vars(), responseFields: ['sku']);
+        return $this->send('DELETE', '/v1/skus/{sku}/buyers', \get_defined_vars(), responseFields: ['sku']);
     }
 
     /**
@@ -1656,7 +1656,7 @@ class Stockade extends Client
         ?string $key = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('DELETE', '/v1/skus/{sku}/waitlist', get_defined_vars(), responseFields: ['sku', 'canceled']);
+        return $this->send('DELETE', '/v1/skus/{sku}/waitlist', \get_defined_vars(), responseFields: ['sku', 'canceled']);
     }
 
     /**
@@ -1682,7 +1682,7 @@ class Stockade extends Client
     public function eraseBuyer(
         string $buyer_id,
     ): array {
-        return $this->send('POST', '/v1/buyers/erase', get_defined_vars(), responseFields: ['erased', 'silent']);
+        return $this->send('POST', '/v1/buyers/erase', \get_defined_vars(), responseFields: ['erased', 'silent']);
     }
 
     /**
@@ -1719,7 +1719,7 @@ class Stockade extends Client
         ?string $cursor = null,
         ?string $time_zone = null,
     ): array {
-        return $this->send('GET', '/v1/sales', get_defined_vars(), responseFields: ['since', 'until']);
+        return $this->send('GET', '/v1/sales', \get_defined_vars(), responseFields: ['since', 'until']);
     }
 
     /**
@@ -1759,7 +1759,7 @@ class Stockade extends Client
         ?int $step = null,
         ?string $time_zone = null,
     ): array {
-        return $this->send('GET', '/v1/skus/{sku}/history', get_defined_vars(), responseFields: ['sku', 'since']);
+        return $this->send('GET', '/v1/skus/{sku}/history', \get_defined_vars(), responseFields: ['sku', 'since']);
     }
 
     /**
@@ -1795,7 +1795,7 @@ class Stockade extends Client
         ?string $cursor = null,
         ?string $time_zone = null,
     ): array {
-        return $this->send('GET', '/v1/diary', get_defined_vars(), responseFields: ['data', 'next_cursor']);
+        return $this->send('GET', '/v1/diary', \get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
 
     /**

@@ -22,7 +22,7 @@ final class TlsSettings
     public function __construct(private readonly string $host, ?string $ca)
     {
         // The curl extension reads these two settings in the same order.
-        $this->caFile = $ca ?? (ini_get('openssl.cafile') ?: ini_get('curl.cainfo') ?: null);
+        $this->caFile = $ca ?? (\ini_get('openssl.cafile') ?: \ini_get('curl.cainfo') ?: null);
         $this->fingerprint = $this->readFingerprint();
     }
 
@@ -37,7 +37,7 @@ final class TlsSettings
             'verify_peer' => true,
             'verify_peer_name' => true,
             'peer_name' => $this->host,
-            'SNI_enabled' => inet_pton($this->host) === false,
+            'SNI_enabled' => \inet_pton($this->host) === false,
             'alpn_protocols' => 'http/1.1',
             'capture_peer_cert' => true,
         ];
@@ -45,7 +45,7 @@ final class TlsSettings
             $options['cafile'] = $this->caFile;
         }
         foreach ($options as $name => $value) {
-            stream_context_set_option($socket, 'ssl', $name, $value);
+            \stream_context_set_option($socket, 'ssl', $name, $value);
         }
     }
 
@@ -76,11 +76,11 @@ final class TlsSettings
      */
     private static function handshakeStep(mixed $socket, float $connectTimeout): int|bool
     {
-        $versions = STREAM_CRYPTO_METHOD_TLSv1_2_CLIENT | STREAM_CRYPTO_METHOD_TLSv1_3_CLIENT;
+        $versions = \STREAM_CRYPTO_METHOD_TLSv1_2_CLIENT | \STREAM_CRYPTO_METHOD_TLSv1_3_CLIENT;
         for ($retries = 0;; $retries++) {
-            $started = microtime(true);
-            $result = stream_socket_enable_crypto($socket, true, $versions);
-            $mayHaveTimedOut = $result === false && microtime(true) - $started >= $connectTimeout;
+            $started = \microtime(true);
+            $result = \stream_socket_enable_crypto($socket, true, $versions);
+            $mayHaveTimedOut = $result === false && \microtime(true) - $started >= $connectTimeout;
             if (!$mayHaveTimedOut || $retries === self::MAX_STEP_RETRIES) {
                 return $result;
             }
@@ -91,13 +91,13 @@ final class TlsSettings
     private function readFingerprint(): ?string
     {
         // PHP's streams trust the CAs in openssl.capath, SSL_CERT_FILE and SSL_CERT_DIR, which cURL can ignore.
-        if (ini_get('openssl.capath')) {
+        if (\ini_get('openssl.capath')) {
             return null;
         }
         if ($this->caFile === null) {
-            return getenv('SSL_CERT_FILE', true) || getenv('SSL_CERT_DIR', true) ? null : 'system';
+            return \getenv('SSL_CERT_FILE', true) || \getenv('SSL_CERT_DIR', true) ? null : 'system';
         }
-        return $this->caFile === '' ? null : (hash_file('xxh128', $this->caFile) ?: null);
+        return $this->caFile === '' ? null : (\hash_file('xxh128', $this->caFile) ?: null);
     }
 
     /**
@@ -108,17 +108,17 @@ final class TlsSettings
      */
     private function hasAlternativeName(mixed $socket): bool
     {
-        $certificate = openssl_x509_parse(stream_context_get_options($socket)['ssl']['peer_certificate'] ?? '');
-        $names = explode(', ', strtolower($certificate['extensions']['subjectAltName'] ?? ''));
-        $address = inet_pton($this->host);
+        $certificate = \openssl_x509_parse(\stream_context_get_options($socket)['ssl']['peer_certificate'] ?? '');
+        $names = \explode(', ', \strtolower($certificate['extensions']['subjectAltName'] ?? ''));
+        $address = \inet_pton($this->host);
         if ($address === false) {
-            $wildcard = '*' . strstr($this->host, '.');
-            $allowsWildcard = substr_count(rtrim($wildcard, '.'), '.') >= 2; // cURL rejects *.internal, for example.
-            return in_array("dns:$this->host", $names, true)
-                || ($allowsWildcard && in_array("dns:$wildcard", $names, true));
+            $wildcard = '*' . \strstr($this->host, '.');
+            $allowsWildcard = \substr_count(\rtrim($wildcard, '.'), '.') >= 2; // cURL rejects *.internal, for example.
+            return \in_array("dns:$this->host", $names, true)
+                || ($allowsWildcard && \in_array("dns:$wildcard", $names, true));
         }
         foreach ($names as $name) {
-            if (str_starts_with($name, 'ip address:') && inet_pton(trim(explode(':', $name, 2)[1])) === $address) {
+            if (\str_starts_with($name, 'ip address:') && \inet_pton(\trim(\explode(':', $name, 2)[1])) === $address) {
                 return true;
             }
         }
