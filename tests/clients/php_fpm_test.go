@@ -19,6 +19,7 @@ import (
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
+	"stockade/router/api"
 )
 
 // phpFPM is a pool that starts a new worker for each web request, so that only APCu can carry state between them.
@@ -204,6 +205,41 @@ for ($worker = 0; $worker < 40; $worker++) {
 			return nil
 		})
 	}
+}
+
+// TestPHPTreatsTokenAsRead makes a call that is a read, although its method is POST.
+func TestPHPTreatsTokenAsRead(t *testing.T) {
+	t.Parallel()
+	var preferredNodeRequests atomic.Int64
+	preferred := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			preferredNodeRequests.Add(1)
+			w.WriteHeader(http.StatusNotFound)
+		}
+	}))
+	defer preferred.Close()
+	// The node has no route for tokens. Its 404 is no problem document, which leaves the outcome of a write unknown.
+	node := startPHPNode(t, "http", func(w http.ResponseWriter, _ *http.Request) bool {
+		w.Header().Set(api.HeaderPreferredNode, preferred.Listener.Addr().String())
+		return false
+	})
+	const script = phpPrelude + `
+$client = new Stockade\Stockade([getenv('NODE'), getenv('PREFERRED')], timeout: 60);
+$client->cancel('r');
+try {
+    $client->createPurchaseToken('hat', 'buyer');
+} catch (Stockade\StockadeError $error) {
+    echo $error->unknown ? 'unknown' : 'known';
+}`
+	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: append(phpEnvironment(node), "PREFERRED="+preferred.URL)}
+	// A stall of the machine can cause a failover, so the test allows further tries.
+	await.Eventually(t, "the token is a read", clitest.Timeout, func() error {
+		got := string(shell.Run("php", []byte(script)))
+		if requests := preferredNodeRequests.Swap(0); got != "known" || requests != 0 {
+			return fmt.Errorf("the outcome is %s after %d requests to the preferred node, want known and 0", got, requests)
+		}
+		return nil
+	})
 }
 
 func TestPHPUnbuildableRequest(t *testing.T) {

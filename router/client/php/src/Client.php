@@ -8,19 +8,21 @@ namespace Stockade;
  * Sends requests, and retries them according to the API's retry rules.
  *
  * A Call is the retry state of one call: its deadline, how long a request may wait for units, the time beyond the
- * deadline that retries can use, the number of retries, the node and the start of the latest attempt, and whether the
- * call has stayed with a busy node after a failure other than overload. Times are in seconds.
+ * deadline that retries can use, the number of retries, the node and the start of the latest attempt, whether the call
+ * is a read, and whether it has stayed with a busy node after a failure other than overload. Times are in seconds.
  *
  * The client writes global functions and constants with a leading backslash. PHP would otherwise look for each of them
  * in this namespace first, and do so again in every web request.
  *
- * @phpstan-type Call array{end: float, wait: float, grace: float, retries: int, node: int, sentAt?: float,
- *     hasExcusedNode?: bool}
+ * @phpstan-type Call array{end: float, wait: float, grace: float, retries: int, node: int, isRead: bool,
+ *     sentAt?: float, hasExcusedNode?: bool}
  * @phpstan-type Answer array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool,
  *     unresponsive?: bool, unbuildable?: bool, id?: ?string}
  */
 abstract class Client
 {
+    /** @var array<string, true> The methods and paths of the operations whose class in openapi.json is read. */
+    protected const READS = [];
     /** The deadline of one attempt, and the extra time for its response to arrive, in seconds. */
     private const ATTEMPT = 2.0;
     private const SLACK = 0.5;
@@ -175,7 +177,7 @@ abstract class Client
         ?array $responseFields = [],
     ): mixed {
         $request = $this->compose($method, $path, $given, $changes);
-        $call = $this->startCall($given['wait_ms'] ?? 0);
+        $call = $this->startCall("$method $path", $given['wait_ms'] ?? 0);
         $unknown = false;
         while (true) {
             $answer = $this->attempt($call, $method, $request);
@@ -186,7 +188,7 @@ abstract class Client
             if ($succeeded) {
                 return $answer['body'];
             }
-            $unknown = self::leavesUnknown($method, $answer, $unknown);
+            $unknown = !$call['isRead'] && self::leavesUnknown($method, $answer, $unknown);
             if (self::isRejection($answer) || !$this->prepareRetry($call, $answer)) {
                 throw self::error($answer, $unknown, $given['key'] ?? null);
             }
@@ -209,7 +211,8 @@ abstract class Client
         array $valueFields,
     ): array {
         $pending = \array_map(self::keyedItem(...), \array_values($items)); // An item keeps its index in retries.
-        $call = $this->startCall(\max([0, ...\array_filter(\array_column($pending, 'wait_ms'), \is_int(...))]));
+        $waits = \array_filter(\array_column($pending, 'wait_ms'), \is_int(...));
+        $call = $this->startCall("POST $path", \max([0, ...$waits]));
         $outcomes = [];
         while ($pending) {
             $request = $this->compose('POST', $path, [$itemsField => \array_values($pending)]);
@@ -275,11 +278,17 @@ abstract class Client
     }
 
     /** @return Call */
-    private function startCall(int $waitMilliseconds): array
+    private function startCall(string $operation, int $waitMilliseconds): array
     {
         $wait = $waitMilliseconds / 1000.0;
-        $end = \microtime(true) + $this->timeout + $wait;
-        return ['end' => $end, 'wait' => $wait, 'grace' => 0.0, 'retries' => 0, 'node' => $this->selector->current()];
+        return [
+            'end' => \microtime(true) + $this->timeout + $wait,
+            'wait' => $wait,
+            'grace' => 0.0,
+            'retries' => 0,
+            'node' => $this->selector->current(),
+            'isRead' => isset(static::READS[$operation]),
+        ];
     }
 
     /**
@@ -292,7 +301,7 @@ abstract class Client
     private function attempt(array &$call, string $method, array $request): array
     {
         [$url, $headers, $body] = $request;
-        $mayPrefer = $method === 'POST' && $call['retries'] === 0 && $call['wait'] <= 0;
+        $mayPrefer = $method === 'POST' && !$call['isRead'] && $call['retries'] === 0 && $call['wait'] <= 0;
         $node = $mayPrefer ? $this->selector->preferred() : $this->selector->current();
         $now = \microtime(true);
         $call['node'] = $node;
@@ -403,13 +412,13 @@ abstract class Client
     }
 
     /**
-     * Reports whether the outcome of a call is unknown after a failed attempt, given whether it was unknown before.
+     * Reports whether the outcome of a write is unknown after a failed attempt, given whether it was unknown before.
      *
      * @param Answer $answer
      */
     private static function leavesUnknown(string $method, array $answer, bool $unknownBefore): bool
     {
-        if ($method === 'GET' || $answer['unsent']) {
+        if ($answer['unsent']) {
             return $unknownBefore;
         }
         if (self::problem($answer) === null) { // A proxy may have forwarded the request despite its error.

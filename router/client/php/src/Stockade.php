@@ -75,6 +75,25 @@ namespace Stockade;
  */
 class Stockade extends Client
 {
+    /** @internal */
+    protected const READS = [
+        'GET /v1/reservations' => true,
+        'GET /v1/reservations/{id}' => true,
+        'GET /v1/skus/{sku}/reservations' => true,
+        'GET /v1/skus/{sku}/availability' => true,
+        'GET /v1/availability' => true,
+        'POST /v1/availability' => true,
+        'GET /v1/skus/{sku}/admission' => true,
+        'POST /v1/tokens' => true,
+        'GET /v1/skus' => true,
+        'GET /v1/skus/{sku}' => true,
+        'POST /v1/stock' => true,
+        'GET /v1/skus/{sku}/buyers/{buyer}' => true,
+        'GET /v1/sales' => true,
+        'GET /v1/skus/{sku}/history' => true,
+        'GET /v1/diary' => true,
+    ];
+
     /**
      * Create a reservation.
      *
