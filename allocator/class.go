@@ -19,7 +19,7 @@ const (
 	ClassInternal
 )
 
-// IsUrgent reports whether work of this class goes before reads and new demand, and is never rejected for its delay.
+// IsUrgent reports whether work of this class goes before reads and new demand, and is not shed for its expected wait.
 func (c Class) IsUrgent() bool { return c == ClassAction || c == ClassInternal }
 
 var classNames = [...]string{ClassRead: "read", ClassDemand: "demand", ClassAction: "action", ClassInternal: "internal"}

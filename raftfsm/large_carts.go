@@ -94,7 +94,8 @@ func (q *fairQueue) reweigh(item *Item, weigh cartWeigher) (changed bool) {
 	return true
 }
 
-// isOverloadedForLargeCart is isOverloadedFor for an item in largeCartFlow. The caller holds mu.
+// isOverloadedForLargeCart reports whether an item in largeCartFlow does not fit into that flow's part of the queue, or
+// is new demand that would wait too long. The caller holds mu.
 func (s *pendingSet) isOverloadedForLargeCart(item *Item) bool {
 	large := &s.queue.largeCarts
 	if large.items.len() > 0 && large.bytes+len(item.Command) > s.limits.MaxQueueBytes/largeCartQueueDivisor {

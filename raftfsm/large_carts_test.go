@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/raftfsm/outcome"
 )
 
@@ -80,6 +82,7 @@ func TestLargeCartsAreRejectedBeforeOrdinaryCommands(t *testing.T) {
 			r.commit(1)
 		}
 		r.submit(cart, 0).expectOutcome(outcome.NotApplied, outcome.Overloaded)
+		overloadtest.ExpectOnly(t, r.metrics.overloadRejections, overload.LargeCarts, 1)
 		ordinary := r.submit(reserveCommand(1), 0)
 		r.commit(1)
 		r.commit(1)

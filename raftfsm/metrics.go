@@ -7,6 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/raftfsm/outcome"
 )
 
@@ -21,6 +22,8 @@ type Metrics struct {
 	entriesInFlight   prometheus.Gauge
 	freezeSeconds     prometheus.Histogram
 	snapshotSeconds   prometheus.Histogram
+
+	overloadRejections *overload.Counter // The whole process shares it, so it has no such label.
 }
 
 // NewMetrics creates the metrics of a shard's replica, and registers them unless r is nil. It panics if they are
@@ -42,6 +45,7 @@ func NewMetrics(r prometheus.Registerer, shard allocator.ShardID) *Metrics {
 			"Time for which a shard stops applying commands while it takes a snapshot.", nil),
 		snapshotSeconds: b.histogram("stockade_raft_snapshot_seconds",
 			"Time to write a snapshot.", nil),
+		overloadRejections: overload.SharedCounter(r),
 	}
 	b.addProposalCounters(m)
 	if r != nil {

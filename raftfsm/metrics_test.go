@@ -28,6 +28,9 @@ func TestMetricsAreWellFormed(t *testing.T) {
 		"stockade_raft_snapshot_freeze_seconds": true, "stockade_raft_snapshot_seconds": true,
 	}
 	for _, f := range families {
+		if f.GetName() == "stockade_overload_rejections_total" {
+			continue // It belongs to the process, and not to a shard.
+		}
 		if !want[f.GetName()] {
 			t.Errorf("unexpected metric %s", f.GetName())
 		}

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/raftfsm/outcome"
 )
 
@@ -264,6 +266,7 @@ func TestWaitlistCrowdDelaysNoOtherRequests(t *testing.T) {
 			t.Errorf("of %d requests, %d waitlist entries were rejected and %d timed out, want at least half and none",
 				c.sent, c.rejected["crowd"], c.failed["crowd"])
 		}
+		overloadtest.ExpectOnly(t, c.r.metrics.overloadRejections, overload.LogQueueDelay, c.rejected["crowd"])
 	})
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"stockade/internal/overload"
 	"stockade/raftfsm/outcome"
 )
 
@@ -100,8 +101,11 @@ func (s *pendingSet) enqueue(item *Item) bool {
 	case item.rejectReason != outcome.None: // The command is invalid.
 	case s.rejectReason != outcome.None:
 		item.rejectReason = s.rejectReason
-	case s.isOverloadedFor(item):
-		item.rejectReason = outcome.Overloaded
+	default:
+		if limit := s.limitExceededBy(item); limit != overload.None {
+			s.metrics.overloadRejections.Count(limit, 1)
+			item.rejectReason = outcome.Overloaded
+		}
 	}
 	if item.rejectReason != outcome.None {
 		return false
@@ -117,17 +121,24 @@ func (s *pendingSet) enqueue(item *Item) bool {
 	return true
 }
 
-// isOverloadedFor reports whether an item must be rejected because the queue is full or the item would wait too long.
-// An item that is rejected now can be retried elsewhere, whereas at its deadline it cannot. The caller holds mu.
-func (s *pendingSet) isOverloadedFor(item *Item) bool {
+// limitExceededBy returns the limit at which an item must be rejected, or overload.None. The caller holds mu.
+func (s *pendingSet) limitExceededBy(item *Item) overload.Limit {
+	switch {
+	case s.queue.len() >= s.limits.MaxQueueCommands, s.queue.bytes+len(item.Command) > s.limits.MaxQueueBytes:
+		return overload.LogQueueSize
+	case item.flow == largeCartFlow && s.isOverloadedForLargeCart(item):
+		return overload.LargeCarts
+	case item.flow != largeCartFlow && item.flow != urgentFlow && s.wouldWaitTooLong(item):
+		return overload.LogQueueDelay
+	}
+	return overload.None
+}
+
+// wouldWaitTooLong reports whether an item in the flow of a SKU would wait too long. An item that is rejected now can be
+// retried elsewhere, whereas at its deadline it cannot. The caller holds mu.
+func (s *pendingSet) wouldWaitTooLong(item *Item) bool {
 	l := &s.limits
-	if s.queue.len() >= l.MaxQueueCommands || s.queue.bytes+len(item.Command) > l.MaxQueueBytes {
-		return true
-	}
-	if item.flow == largeCartFlow {
-		return s.isOverloadedForLargeCart(item)
-	}
-	if item.flow == urgentFlow || s.queue.len() == 0 {
+	if s.queue.len() == 0 {
 		return false
 	}
 	ahead := s.queue.itemsAhead(item.flow)
@@ -224,6 +235,9 @@ func (s *pendingSet) recordCommit(f *inflightEntry) {
 // completeEntryItems completes the items of an entry that has ended. The argument applied is nil unless the outcome is
 // Applied.
 func (s *pendingSet) completeEntryItems(f *inflightEntry, applied *AppliedEntry, c Completion) {
+	if c.Reason == outcome.Overloaded { // Raft did not accept the entry in time.
+		s.metrics.overloadRejections.Count(overload.LogStall, len(f.items))
+	}
 	for i, item := range f.items {
 		if applied != nil {
 			c.Result = applied.Result(len(f.maintenanceCommands) + i)

@@ -12,6 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
@@ -120,6 +122,7 @@ func TestProposerRejectsWhenQueueIsFull(t *testing.T) {
 		synctest.Wait()
 		waiting := r.submitReserves(1, 21)
 		r.submit(reserveCommand(21), 0).expectOutcome(outcome.NotApplied, outcome.Overloaded)
+		overloadtest.ExpectOnly(t, r.metrics.overloadRejections, overload.LogQueueSize, 1)
 		r.commit(1) // The queued items move into an entry.
 		r.submit(reserveCommand(22), 0).expectPending()
 		r.commit(1)
@@ -245,6 +248,7 @@ func TestProposerWhenRaftIsBlocked(t *testing.T) {
 		time.Sleep(DefaultLimits().EnqueueTimeout)
 		short.expectOutcome(outcome.NotApplied, outcome.Overloaded)
 		long.expectOutcome(outcome.NotApplied, outcome.Overloaded)
+		overloadtest.ExpectOnly(t, r.metrics.overloadRejections, overload.LogStall, 2)
 		r.raft.set(func(f *fakeRaft) {
 			close(f.block)
 			f.block = nil

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/shard/shardrpc"
 )
 
@@ -56,6 +57,9 @@ func (n *permits) addCartLines(lines int, wait time.Duration) {
 	}
 }
 
+// requests returns the number of requests or batch items that the permits are for.
+func (n *permits) requests() int { return int(n.inFlight + n.waiting) }
+
 // waitingCost returns how much of the limit on waiting requests a request uses.
 func (n *permits) waitingCost() int64 { return n.waiting + n.extraWaitingWeight }
 
@@ -76,24 +80,34 @@ func WithShedding(ctx context.Context) context.Context {
 // progress, or the deadline has passed. After success, the caller must call releasePermits.
 func (r *core) acquirePermits(ctx context.Context, class allocator.Class, n permits) error {
 	if ctx.Value(sheddingKey{}) != nil {
-		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
+		return r.rejectAtLimit(overload.CPUQueue, n.requests())
 	}
 	if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !deadline.After(time.Now()) {
 		return &Unavailable{Reason: shardrpc.ReasonDeadline, RejectedByRouter: true}
 	}
 	if !r.waitLimiter.tryAcquire(n.waitingCost()) {
-		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true, TooManyWaitingRequests: true}
+		return r.rejectAtLimit(overload.WaitingRequests, n.requests())
 	}
 	if r.inFlight.Add(r.inFlightCost(n)) > r.inFlightLimitFor(class) {
 		r.inFlight.Add(-r.inFlightCost(n))
 		r.waitLimiter.connectedRequests.Add(-n.waitingCost())
-		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
+		return r.rejectAtLimit(overload.RequestsInFlight, n.requests())
 	}
 	r.metrics.inFlight.Add(float64(n.inFlight))
 	if n.waiting != 0 {
 		r.metrics.waiting.Add(float64(n.waiting))
 	}
 	return nil
+}
+
+// rejectAtLimit counts the requests or batch items that a limit of the router rejects, and returns their error.
+func (r *core) rejectAtLimit(limit overload.Limit, requests int) error {
+	r.metrics.overloadRejections.Count(limit, requests)
+	return &Unavailable{
+		Reason:                 shardrpc.ReasonOverloaded,
+		RejectedByRouter:       true,
+		TooManyWaitingRequests: limit == overload.WaitingRequests,
+	}
 }
 
 // releasePermits frees the capacity that acquirePermits took.

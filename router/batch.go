@@ -54,9 +54,9 @@ func (r *reservationOps) submitBatch(
 		receiver.Finish(err)
 		return PendingRequest{}
 	}
-	count := needed.inFlight + needed.waiting
+	count := needed.requests()
 	var unfinished atomic.Int64
-	unfinished.Store(count + 1) // The loop below also counts, so that the batch cannot finish while it runs.
+	unfinished.Store(int64(count) + 1) // The loop below also counts, so that the batch cannot finish while it runs.
 	finishOne := func() {
 		if unfinished.Add(-1) == 0 {
 			r.releasePermits(needed)
@@ -65,7 +65,7 @@ func (r *reservationOps) submitBatch(
 	}
 	var searches batchSearches
 	var last *proposal
-	for i := range int(count) {
+	for i := range count {
 		p, err := item(i)
 		if err != nil {
 			receiver.Receive(i, BatchOutcome{Err: err})

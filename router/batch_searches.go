@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/router/api"
-	"stockade/shard/shardrpc"
 )
 
 // maxSearchedCandidates limits the SKUs for which the items of one batch plan carts at the same time. Each SKU may be a
@@ -89,7 +89,7 @@ func (p *proposal) beginSearchTurn(heldLines int) bool {
 	}
 	slots := min(candidates, maxSearchedCandidates)
 	if !p.batchSearches.acquire(slots, time.Now().Add(time.Until(p.Deadline)/2)) {
-		p.fail(&Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true})
+		p.fail(p.router.rejectAtLimit(overload.BatchSearches, 1))
 		return false
 	}
 	p.searchSlots.Store(int64(slots))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/internal/sleep"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
@@ -80,7 +81,7 @@ func (f *eventFeed) StreamEvents(ctx context.Context, request EventStreamRequest
 	case takeSlot(&f.readers, maxEventReaders):
 		defer f.readers.Add(-1)
 	default:
-		return &Unavailable{Reason: shardrpc.ReasonOverloaded, RejectedByRouter: true}
+		return f.rejectAtLimit(overload.EventStreams, 1)
 	}
 	if request.After != "" {
 		f.requireCurrentReplicas()

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
@@ -277,6 +279,7 @@ func TestStreamsCannotLockOutExporter(t *testing.T) {
 				x.t.Errorf("with UsesReservedSlot %t, the stream returned %v, want only an exporter to be served", isExporter, err)
 			}
 		}
+		overloadtest.ExpectOnly(x.t, x.router.metrics.overloadRejections, overload.EventStreams, 1)
 	})
 }
 

@@ -33,6 +33,19 @@ func (s *SKUSelection) usesFlag(flag shardrpc.SKUFlag) bool {
 func (r *stockOps) ListSKUs(
 	ctx context.Context, s SKUSelection, cursor string, limit int,
 ) (rows []allocator.SKUSummary, next string, err error) {
+	return r.listSKUs(ctx, administrationClass, s, cursor, limit)
+}
+
+// ListSKUsForBuyer is like ListSKUs for the SKUs with a prefix, but has the class of a buyer's read.
+func (r *stockOps) ListSKUsForBuyer(
+	ctx context.Context, prefix, cursor string, limit int,
+) (rows []allocator.SKUSummary, next string, err error) {
+	return r.listSKUs(ctx, allocator.ClassRead, SKUSelection{Prefix: prefix}, cursor, limit)
+}
+
+func (r *stockOps) listSKUs(
+	ctx context.Context, class allocator.Class, s SKUSelection, cursor string, limit int,
+) (rows []allocator.SKUSummary, next string, err error) {
 	after, err := decodeSKUCursor(cursor)
 	if err == nil && s.usesFlag(shardrpc.FlagLowStock) {
 		err = r.requireFormat(format.Version7)
@@ -40,7 +53,7 @@ func (r *stockOps) ListSKUs(
 	if err != nil {
 		return nil, "", err
 	}
-	ctx, release, err := r.admitSyncOperation(ctx, administrationClass)
+	ctx, release, err := r.admitSyncOperation(ctx, class)
 	if err != nil {
 		return nil, "", err
 	}

@@ -1,6 +1,10 @@
 package router
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"stockade/internal/overload"
+)
 
 // Metrics holds the Prometheus metrics of a router.
 type Metrics struct {
@@ -10,6 +14,7 @@ type Metrics struct {
 	waiting               prometheus.Gauge
 	abandonedReservations prometheus.Counter
 	replays               prometheus.Counter
+	overloadRejections    *overload.Counter
 }
 
 // NewMetrics creates the metrics and registers them with r. It panics if they are already registered.
@@ -35,6 +40,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Name: "stockade_router_replays_total",
 			Help: "Requests that returned the stored result for their idempotency key.",
 		}),
+		overloadRejections: overload.SharedCounter(r),
 	}
 	r.MustRegister(m.inFlight, m.allShardReads, m.waiting, m.abandonedReservations, m.replays)
 	registerLevelCacheMetrics(r)

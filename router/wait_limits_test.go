@@ -11,7 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -144,6 +146,7 @@ func TestWaitingRequestsHaveSeparateLimit(t *testing.T) {
 			t.Errorf("a batch with a waiting request above the limit returned %v, want an *Unavailable with Waiting", err)
 		}
 		mustReserve(t, r, singleRequest("a", 1, "7"))
+		overloadtest.ExpectOnly(t, r.metrics.overloadRejections, overload.WaitingRequests, 3) // Both items of the batch count.
 		if got := metricValue(r.metrics.waiting); got != 3 {
 			t.Errorf("the metric reports %v waiting requests, want 3", got)
 		}

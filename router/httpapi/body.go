@@ -108,7 +108,7 @@ func (c *call) receiveBodyWithinLimits() error {
 	c.bodyClaim = c.BodyBudget.NewClaim()
 	for ; !c.hasWholeBody; size = min(2*size+1, limit) {
 		if !c.bodyClaim.Resize(c.route.body.estimateFromSize(size)) {
-			return errBodyBudgetFull
+			return c.rejectAtBodyBudget()
 		}
 		if err := c.receiveBodyUpTo(int(size) + 1); err != nil { // The extra byte shows whether the body continues.
 			return err
@@ -118,7 +118,7 @@ func (c *call) receiveBodyWithinLimits() error {
 		}
 	}
 	if !c.bodyClaim.Resize(c.route.body.estimateFromContent(c.body.Bytes())) {
-		return errBodyBudgetFull
+		return c.rejectAtBodyBudget()
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 
+	"stockade/internal/overload"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/budget"
@@ -92,5 +93,11 @@ func (c *call) claimMemory(bytes int64) error {
 		return &router.Invalid{Errors: []api.FieldError{api.FieldAt("", "needs more memory than this node has left: "+
 			"split the file, or use stockade sku import, which sends large files in parts")}}
 	}
+	return c.rejectAtBodyBudget()
+}
+
+// rejectAtBodyBudget counts a request for which the memory budget has no room, and returns its error.
+func (c *call) rejectAtBodyBudget() error {
+	c.Metrics.overloadRejections.Count(overload.BodyMemory, 1)
 	return errBodyBudgetFull
 }

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/overload"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/budget"
@@ -129,6 +131,7 @@ func TestRejectionReachesSendingClient(t *testing.T) {
 			t.Errorf("after %d bytes, the response is %s with error %v, want overloaded", len(body), problem, err)
 		}
 	}
+	overloadtest.ExpectOnly(t, overload.SharedCounter(h.reg), overload.BodyMemory, 2)
 }
 
 // TestRejectedHTTP2BodyIsDiscarded checks that an HTTP/2 stream is not reset while the client is still sending.

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/http"
 	"regexp"
@@ -9,14 +10,17 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/openapitest"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
+	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
 
-// The tests in this file keep the class of each route in step with its commands and with the load balancer.
+// The tests in this file keep the class of each route in step with its commands, the router and the load balancer.
 // TestOpenAPIHasEveryRoute compares the classes with the OpenAPI document.
 
 func TestEveryRouteHasClass(t *testing.T) {
@@ -41,7 +45,18 @@ func TestRoutesHaveTheClassOfTheirCommands(t *testing.T) {
 }
 
 func checkClassOfCommands(t *testing.T, r *route) {
-	kinds, response := sendExample(newHarness(t), r)
+	h, sku := newHarness(t), "mug"
+	if r.op == opDeleteSKU { // The SKU must be paused, and must have no reservation.
+		sku = "demo"
+		h.do("POST", "/v1/skus/demo/pause", "")
+	}
+	placeholders := prepareExamples(h, sku)
+	var kinds []allocator.Kind
+	h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+		kinds = append(kinds, allocator.CommandKind(p.Command))
+		return fakeshards.NoFault
+	})
+	response := sendExample(h, r, placeholders)
 	for _, kind := range kinds {
 		if kind.Class() != r.class {
 			t.Errorf("the route has the class %q, but its command %s has the class %q", r.class, kind.Name(), kind.Class())
@@ -81,8 +96,9 @@ func exampleBody(r *route) string {
 	return reservationIDPattern.ReplaceAllString(string(body), "{id}")
 }
 
-// sendExample sends an example request to a route. It returns the kinds of the commands that the shards received.
-func sendExample(h *harness, r *route) (kinds []allocator.Kind, response *testResponse) {
+// prepareExamples creates the reservation and the bulk change to which the examples refer. It returns the values of
+// the placeholders in paths and bodies.
+func prepareExamples(h *harness, sku string) *strings.Replacer {
 	idOf := func(response *testResponse) string {
 		var created struct{ ID string }
 		if err := json.Unmarshal(response.body, &created); err != nil {
@@ -91,26 +107,54 @@ func sendExample(h *harness, r *route) (kinds []allocator.Kind, response *testRe
 		return created.ID
 	}
 	reservation := idOf(h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":2}`, "Idempotency-Key: first"))
-	change := idOf(h.do("POST", "/v1/bulk", `{"prefix":"demo","rules":{"max_per_buyer":2}}`))
-	sku := "mug"
-	if r.op == opDeleteSKU { // The SKU must be paused, and must have no reservation.
-		sku = "demo"
-		h.do("POST", "/v1/skus/demo/pause", "")
-	}
-	placeholders := strings.NewReplacer("{id}", reservation, "{change}", change, "{sku}", sku, "{buyer}", "buyer")
+	change := idOf(h.do("POST", "/v1/bulk", `{"prefix":"demo","rules":{"max_per_reservation":2}}`))
+	return strings.NewReplacer("{id}", reservation, "{change}", change, "{sku}", sku, "{buyer}", "buyer")
+}
+
+// sendExample sends an example request to a route.
+func sendExample(h *harness, r *route, placeholders *strings.Replacer) *testResponse {
 	var headers []string
 	switch {
 	case r.body == bodyStockFile:
 		headers = append(headers, "Content-Type: text/csv")
-	case r.body != bodyBatch && r.class != classRead:
-		headers = append(headers, "Idempotency-Key: example")
+	case r.method != http.MethodGet && r.body != bodyBatch && r.class != classRead:
+		headers = append(headers, "Idempotency-Key: "+r.op)
 	}
-	h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
-		kinds = append(kinds, allocator.CommandKind(p.Command))
-		return fakeshards.NoFault
+	return h.do(r.method, placeholders.Replace(r.path), placeholders.Replace(exampleBody(r)), headers...)
+}
+
+// TestRouterRejectsOnlyReadsAtHalfItsLimit fills half of the router's limit on requests in flight, and then sends an example
+// to each route of the data port. A read must be rejected before it contacts a shard, and no other request may be.
+func TestRouterRejectsOnlyReadsAtHalfItsLimit(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		placeholders := prepareExamples(h, "mug")
+		h.shards.InjectFaults(fakeshards.AlwaysFault(fakeshards.HoldProposal))
+		const halfOfLimit = 8192
+		held := &api.ReserveBatchItem{ReserveRequest: api.ReserveRequest{SKU: "demo", Quantity: 1, BuyerID: "buyer"}}
+		for range halfOfLimit {
+			h.router.ReserveAsync(t.Context(), held, func(allocator.Result, error) {})
+		}
+		h.shards.InjectFaults(nil)
+		reads := 0
+		for _, r := range dataRoutes {
+			if r.role == rolePublic || r.op == "events" {
+				continue // These routes take no permit.
+			}
+			isRead := r.class == classRead
+			for shard := range allocator.ShardID(shardCount) {
+				h.shards.SetDown(h.shards.Leader(shard), isRead)
+			}
+			response := sendExample(h, &r, placeholders)
+			if isRejected := bytes.Contains(response.body, []byte(`"code":"overloaded"`)); isRejected != isRead {
+				t.Errorf("%s has the class %q, and returned %s", r.op, r.class, response.body)
+			}
+			if isRead {
+				reads++
+			}
+		}
+		overloadtest.ExpectOnly(t, overload.SharedCounter(h.reg), overload.RequestsInFlight, reads)
 	})
-	response = h.do(r.method, placeholders.Replace(r.path), placeholders.Replace(exampleBody(r)), headers...)
-	return kinds, response
 }
 
 // TestHAProxyQueuesByClass applies the priority rules of the HAProxy configuration to each route of the data port.

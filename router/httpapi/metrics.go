@@ -12,6 +12,7 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/router/console"
 	"stockade/router/httpapi/problems"
 )
@@ -28,6 +29,8 @@ type Metrics struct {
 	inFlight   prometheus.Gauge
 	queueTime  prometheus.Counter
 	panics     prometheus.Counter
+
+	overloadRejections *overload.Counter
 
 	reserved, soldOut, rejected, failed atomic.Uint64 // These count the responses to reserve requests.
 }
@@ -62,6 +65,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "stockade_http_panics_total",
 			Help: "Panics in HTTP handlers. Each panic is logged and returns status 500.",
 		}),
+		overloadRejections: overload.SharedCounter(reg),
 	}
 	reg.MustRegister(m.requests, m.batchItems, m.durations, m.inFlight, m.queueTime, m.panics)
 	return m

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/eventloop"
 )
@@ -74,5 +76,6 @@ func TestDelayedRequests(t *testing.T) {
 				t.Errorf("%s returned %d and had %v left, want success and 600ms", r[1], w.Code, h.lastTimeout)
 			}
 		}
+		overloadtest.ExpectOnly(t, overload.SharedCounter(h.reg), overload.CPUQueue, 8)
 	})
 }

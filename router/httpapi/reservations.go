@@ -213,7 +213,7 @@ func listAvailability(c *call) error {
 	if err := c.authorizeSKU(prefix); err != nil {
 		return err
 	}
-	rows, cursor, err := c.Router.ListSKUs(c.ctx, router.SKUSelection{Prefix: prefix}, c.query.Get("cursor"), c.pageSize())
+	rows, cursor, err := c.Router.ListSKUsForBuyer(c.ctx, prefix, c.query.Get("cursor"), c.pageSize())
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/overload"
 	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
 )
@@ -66,7 +67,7 @@ func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 		arrival := waitqueue.Arrival{Needs: needs, QueuedAt: predicted.logTime, ReadFirst: true, MustNotQueue: true}
 		a.queues.add(&queuedRequest{Proposal: p, fullReason: fullReason}, arrival)
 	case fullReason != shardrpc.ReasonNone:
-		a.respond(p, a.notApplied(fullReason))
+		a.respond(p, a.rejectAtLimit(overload.Memory, fullReason))
 	case decision == waitqueue.DecisionAskAnchor:
 		a.enqueueIfSKUExists(p, needs, predicted)
 	case decision == waitqueue.DecisionEnqueue && a.queues.tryPass(needs):
@@ -119,7 +120,7 @@ func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 // enqueue adds a reservation that has not been proposed yet to the wait queues of its SKUs, or sheds it.
 func (a *admission) enqueue(p *shardrpc.Proposal, needs []waitqueue.Need, predicted prediction) {
 	if a.queues.isPullerBehind() {
-		a.respond(p, a.notApplied(shardrpc.ReasonOverloaded))
+		a.respond(p, a.rejectAtLimit(overload.WaitQueueDelay, shardrpc.ReasonOverloaded))
 		return
 	}
 	a.queues.add(&queuedRequest{Proposal: p}, waitqueue.Arrival{
@@ -173,7 +174,7 @@ func (a *admission) enqueueIfSKUExists(p *shardrpc.Proposal, needs []waitqueue.N
 				Shard:   allocator.AnchorShard(predicted.firstSKUWithoutBucket, a.AnchorShards()),
 			})
 		case existenceOverloaded:
-			a.respond(p, a.notApplied(shardrpc.ReasonOverloaded))
+			a.respond(p, a.rejectAtLimit(overload.SKULookups, shardrpc.ReasonOverloaded))
 		}
 	})
 }

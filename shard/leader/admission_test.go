@@ -9,6 +9,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
+	"stockade/internal/testutil/overloadtest"
+	"stockade/raftfsm"
 	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
 )
@@ -104,6 +107,7 @@ func TestFullMemoryRejectsNewReservations(t *testing.T) {
 			}
 		}
 		home.full.Store(false)
+		overloadtest.ExpectOnly(t, home.frontend.Metrics.overloadRejections, overload.Memory, 1)
 		if next, _ := home.proposeAndWait(t, newReserve(3, "hot", 1), time.Minute); next.Code != allocator.CodeOK {
 			t.Errorf("a reservation after memory was freed returned %v, want success", next.Code)
 		}
@@ -145,10 +149,35 @@ func TestFullMemoryRejectsNewWaitlistEntries(t *testing.T) {
 		}
 		anchor.proposeAndWait(t, &allocator.SetPaused{SKU: "gone"}, time.Minute)
 		anchor.full.Store(false)
+		overloadtest.ExpectOnly(t, anchor.frontend.Metrics.overloadRejections, overload.Memory, 4)
 		if next, _ := anchor.proposeAndWait(t, newEntry(2, "gone"), time.Minute); next.Code != allocator.CodeOK || next.Replayed {
 			t.Errorf("an entry after memory was freed returned %+v, want a new entry", next)
 		}
 	})
+}
+
+func TestCatalogRejectionIsCounted(t *testing.T) {
+	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
+		shard := c.shards[0]
+		shard.full.Store(true)
+		shard.proposeAndWait(t, &allocator.PutSKU{Key: allocator.Key{1}, SKU: "new", HasOnHand: true}, time.Minute)
+		overloadtest.ExpectOnly(t, shard.frontend.Metrics.overloadRejections, overload.CatalogMemory, 1)
+	})
+}
+
+func TestFullOutboxIsCounted(t *testing.T) {
+	fillOutbox := func(s *simShard, _ *Config) {
+		s.intercept = func(item *raftfsm.Item) bool {
+			result := allocator.Result{Code: allocator.CodeOutboxFull}.AppendTo(nil)
+			item.Done(raftfsm.Completion{Outcome: shardrpc.Applied, Result: result})
+			return true
+		}
+	}
+	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
+		shard := c.shards[0]
+		shard.proposeAndWait(t, &allocator.SetPaused{SKU: "mug", Paused: true}, time.Minute)
+		overloadtest.ExpectOnly(t, shard.frontend.Metrics.overloadRejections, overload.Outbox, 1)
+	}, fillOutbox)
 }
 
 // succeededCluster, once enabled, makes the reports of shard 1 look as if a newer leader had sent them.
@@ -312,6 +341,7 @@ func TestWaitQueueIsBounded(t *testing.T) {
 			t.Errorf("got %d overloaded and %d unreachable, want 100 and %d",
 				overloaded.Load(), unreachable.Load(), waitqueue.MaxEntries)
 		}
+		overloadtest.ExpectOnly(t, home.frontend.Metrics.overloadRejections, overload.WaitQueueSize, 100)
 	})
 }
 

@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"stockade/internal/overload"
 )
 
 // Metrics holds the metrics of wait queues, pulls and distribution. All shards of a node share one Metrics.
@@ -13,6 +15,7 @@ type Metrics struct {
 	pullDuration         prometheus.Histogram
 	outOfStockRejections prometheus.Counter
 	viewsWithLostUnits   prometheus.Counter
+	overloadRejections   *overload.Counter
 
 	anchorReturnTransfers prometheus.Counter
 	distributedUnits      prometheus.Counter
@@ -48,6 +51,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "stockade_shard_false_refusals_total",
 			Help: "Reads of a SKU's stock across all shards that missed some units. Stockade discards such a read, so that it cannot cause a false out-of-stock rejection. Any value above 0 indicates a bug.",
 		}),
+		overloadRejections: overload.SharedCounter(reg),
 		anchorReturnTransfers: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "stockade_shard_home_moves_total",
 			Help: "Transfers in which a shard returned unused units of a SKU with backorders, a shortfall or a waitlist to the anchor shard.",

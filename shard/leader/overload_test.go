@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/internal/sleep"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/shard/shardrpc"
 )
 
@@ -85,6 +87,8 @@ func TestLargeCartsBeyondTheTransferCapacity(t *testing.T) {
 		if served < best*8/10 || outcomes[shardrpc.ReasonOverloaded.String()] == 0 || len(outcomes) != 2 {
 			t.Errorf("expected at least 80%% of %d carts to be served and the rest to be overloaded, got %v", best, outcomes)
 		}
+		shed := outcomes[shardrpc.ReasonOverloaded.String()]
+		overloadtest.ExpectOnly(t, c.shards[0].frontend.Metrics.overloadRejections, overload.TransferDelay, shed)
 	}, throttle)
 }
 
@@ -151,5 +155,6 @@ func TestSlowPullerShedsOnlyQueuedRequests(t *testing.T) {
 		if result, _ := shard.proposeAndWait(t, newReserve(5, "gone", 1), time.Minute); result.Code != allocator.CodeInsufficientStock {
 			t.Errorf("a reservation after the overload got %v, want insufficient stock", result.Code)
 		}
+		overloadtest.ExpectOnly(t, shard.frontend.Metrics.overloadRejections, overload.WaitQueueDelay, 1)
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/raftfsm"
 	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
@@ -130,7 +131,7 @@ func (pl *puller) execute(a waitqueue.Action, now allocator.Millis) {
 		}
 		pl.respondToDequeued(r, pl.notApplied(shardrpc.ReasonDeadline))
 	case waitqueue.ActionShed:
-		pl.respondToDequeued(r, pl.notApplied(r.shedReason()))
+		pl.respondToDequeued(r, pl.shed(r, overload.TransferDelay))
 	case waitqueue.ActionReadStock:
 		pl.refreshView(a.SKU)
 	case waitqueue.ActionPull:

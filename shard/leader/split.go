@@ -3,6 +3,7 @@ package leader
 import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/overload"
 	"stockade/raftfsm"
 	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
@@ -42,6 +43,8 @@ func (f *Frontend) responseFor(command []byte, c raftfsm.Completion) shardrpc.Re
 		r.Shard = f.homeOf(command)
 	case allocator.CodeKeyReused:
 		r.Result = f.withOriginalReservation(command, r.Result)
+	case allocator.CodeOutboxFull: // The router reports this result as overload.
+		f.Metrics.overloadRejections.Count(overload.Outbox, 1)
 	}
 	return r
 }

@@ -5,6 +5,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/overload"
 	"stockade/raftfsm"
 	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
@@ -31,7 +32,7 @@ func (a *admission) rejectWaitlistEntryIfFull(p *shardrpc.Proposal) bool {
 	if outcome.KeySeen || !mayStore {
 		return false
 	}
-	a.respond(p, a.notApplied(fullReason))
+	a.respond(p, a.rejectAtLimit(overload.Memory, fullReason))
 	return true
 }
 

@@ -12,7 +12,9 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/internal/testutil/memnet"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/transport/peernet"
 )
@@ -334,7 +336,8 @@ func TestWaitingProposalsDoNotBlockTransfers(t *testing.T) {
 			}
 			queued <- p
 		}}
-		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		server := startServer(t, node)
+		c := waitConnected(t, server.client(t, "n1"))
 		const surplus = 1000
 		waiting, transfer := newResponseCollector(t), newResponseCollector(t)
 		for i := range maxPendingPerConn + surplus {
@@ -367,6 +370,7 @@ func TestWaitingProposalsDoNotBlockTransfers(t *testing.T) {
 		if r := transfer.next(); r.Outcome != Applied {
 			t.Fatalf("a proposal after the overload got %+v, want Applied", r)
 		}
+		overloadtest.ExpectOnly(t, server.port.metrics.overloadRejections, overload.IncomingCommands, surplus)
 	})
 }
 
@@ -379,6 +383,7 @@ func TestClientLimitsPendingProposals(t *testing.T) {
 		if r := got.next(); r.Outcome != NotApplied || r.Reason != ReasonOverloaded {
 			t.Errorf("got response %+v, want NotApplied with ReasonOverloaded", r)
 		}
+		overloadtest.ExpectOnly(t, c.cfg.Metrics.overloadRejections, overload.OutgoingCommands, 1)
 	})
 }
 
@@ -395,7 +400,8 @@ func TestBusyNodeShedsDelayedDemand(t *testing.T) {
 				time.Sleep(maxDemandDelay * 2 / 3)
 				p.Done(Response{Outcome: Applied})
 			}}
-			c := waitConnected(t, startServer(t, node).client(t, "n1"))
+			server := startServer(t, node)
+			c := waitConnected(t, server.client(t, "n1"))
 			got := newResponseCollector(t)
 			wants := []Reason{ReasonNone, ReasonNone, wantLast}
 			for i := range wants {
@@ -405,6 +411,9 @@ func TestBusyNodeShedsDelayedDemand(t *testing.T) {
 				if r := got.next(); r.Reason != want {
 					t.Errorf("%s %d got %+v, want the reason %v", kind.Name(), i, r, want)
 				}
+			}
+			if wantLast == ReasonOverloaded {
+				overloadtest.ExpectOnly(t, server.port.metrics.overloadRejections, overload.InboxDelay, 1)
 			}
 		})
 	}

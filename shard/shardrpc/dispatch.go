@@ -12,6 +12,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/deadlines"
+	"stockade/internal/overload"
 )
 
 const (
@@ -128,6 +129,7 @@ func (d *Dispatcher) admit(f *pendingProposal, now time.Time) Reason {
 		return ReasonStopping
 	case d.inFlight.Len() >= d.maxInFlight && !f.p.NoPull:
 		// NoPull proposals are exempt, because they move the units that other proposals wait for.
+		d.metrics.overloadRejections.Count(overload.CommandsInFlight, 1)
 		return ReasonOverloaded
 	}
 	d.nextID++

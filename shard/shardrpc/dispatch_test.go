@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/overload"
+	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/outcome"
 )
@@ -240,6 +242,7 @@ func TestDispatcherLimitsProposalsInFlight(t *testing.T) {
 		if r := got.next(); r.Reason == ReasonOverloaded {
 			t.Error("completed proposals still count against the limit")
 		}
+		overloadtest.ExpectOnly(t, d.metrics.overloadRejections, overload.CommandsInFlight, 1)
 		dir.Close()
 	})
 }

@@ -3,6 +3,8 @@ package shardrpc
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
+	"stockade/allocator"
+	"stockade/internal/overload"
 	"stockade/raftfsm/outcome"
 )
 
@@ -14,6 +16,8 @@ type Metrics struct {
 	inFlight         prometheus.Gauge
 	refreshes        prometheus.Counter
 	readRounds       prometheus.Counter
+
+	overloadRejections *overload.Counter
 }
 
 // NewMetrics creates the metrics, and registers them with r unless r is nil. It panics if they are already
@@ -44,6 +48,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Name: "stockade_dispatch_read_rounds_total",
 			Help: "Attempts to read a SKU or a reservation from one or more shards. Each retry counts.",
 		}),
+		overloadRejections: overload.SharedCounter(r),
 	}
 	for _, result := range []string{"opened", "failed", "broken"} {
 		m.connectionEvents.WithLabelValues(result) // Prometheus computes no increase for a series that starts at 1.
@@ -65,6 +70,12 @@ func (m *Metrics) orUnregistered() *Metrics {
 // CountConnectionEvent counts an event on a connection to a node. The result is "opened", "failed" or "broken".
 func (m *Metrics) CountConnectionEvent(result string) {
 	m.connectionEvents.WithLabelValues(result).Inc()
+}
+
+// rejectAtLimit counts a proposal that a limit rejects, and returns its response.
+func (m *Metrics) rejectAtLimit(limit overload.Limit, shard allocator.ShardID) Response {
+	m.overloadRejections.Count(limit, 1)
+	return Response{Outcome: NotApplied, Reason: ReasonOverloaded, Shard: shard}
 }
 
 // outcomeCounters holds one counter per outcome and reason, which avoids a label lookup for each proposal.

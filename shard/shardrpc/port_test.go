@@ -20,6 +20,7 @@ type testPort struct {
 	http         chan net.Conn
 	server       *http.Server
 	peers        *peernet.Endpoint
+	metrics      *Metrics
 	done         sync.WaitGroup
 }
 
@@ -29,7 +30,8 @@ func openPort(l net.Listener, node Node) *testPort {
 	RegisterHTTPHandlers(mux, node)
 	p := &testPort{Listener: l, from: l, http: make(chan net.Conn), server: peerhttp.NewServer(mux, slog.New(slog.DiscardHandler))}
 	p.peers = peernet.New(peernet.Config{Cluster: self.ClusterID, Self: string(self.Node), NewestFormat: format.Newest, Log: slog.New(slog.DiscardHandler)})
-	RegisterPeernetHandlers(p.peers, node, nil)
+	p.metrics = NewMetrics(nil)
+	RegisterPeernetHandlers(p.peers, node, p.metrics, nil)
 	p.done.Go(func() { _ = p.server.Serve(p) })
 	p.done.Go(p.accept)
 	return p

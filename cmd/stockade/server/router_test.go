@@ -46,7 +46,7 @@ func servePeerPort(t *testing.T, network peerport.Network, node shardrpc.Node) {
 		t.Fatal(err)
 	}
 	endpoint := peernet.New(peernet.Config{Cluster: testClusterID, Self: "a", NewestFormat: format.Newest, Log: log})
-	shardrpc.RegisterPeernetHandlers(endpoint, node, nil)
+	shardrpc.RegisterPeernetHandlers(endpoint, node, shardrpc.NewMetrics(nil), nil)
 	port.AttachClusterEndpoint(testClusterID, endpoint)
 	mux := http.NewServeMux()
 	shardrpc.RegisterHTTPHandlers(mux, node)

@@ -265,7 +265,7 @@ var nonRejectionDefinitions = []definition{
 		Code: Overloaded, Status: http.StatusServiceUnavailable,
 		Title: "Server overloaded",
 		What:  "The request waited too long for a busy node, a request queue is full, or the node has no memory left for a request body of this size. The request was rejected before it was processed.",
-		Do:    "Retry with exponential backoff. If the error persists, reduce concurrency or use the batch endpoints. stockade_http_in_flight and the queue metrics show where requests are waiting.",
+		Do:    "Retry with exponential backoff. If the error persists, reduce concurrency or use the batch endpoints. The metric stockade_overload_rejections_total names the limit that rejected the request.",
 	}},
 	{Explanation: api.Explanation{
 		Code: MemoryFull, Status: http.StatusServiceUnavailable,

@@ -59,8 +59,8 @@ func (o occupancy) hasRoomFor(a *Arrival, limit, longWaitLimit int) bool {
 	return o.all <= limit && (a.WaitUntil.IsZero() || o.longWaits <= longWaitLimit)
 }
 
-// hasRoomFor reports whether the limits on entries allow another request.
-func (s *Scheduler) hasRoomFor(a *Arrival) bool {
+// HasRoomFor reports whether the limits on entries allow another request.
+func (s *Scheduler) HasRoomFor(a *Arrival) bool {
 	if IsLargeCart(a.Needs) && !s.largeCartOccupancy.hasRoomFor(a, maxLargeCartEntries, maxLargeCartEntries/2) {
 		return false
 	}
