@@ -87,8 +87,8 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	stopWatchingClose := context.AfterFunc(c.lifetime, func() { abandon(ErrClosed) })
 	stopMonitor := c.monitorResponsiveness(attempt, n, probeDelay, abandon)
 	if r.pool != poolWaits {
-		c.nodes.addRequestsInFlight(n, 1)
-		defer c.nodes.addRequestsInFlight(n, -1)
+		c.nodes.recordRequestStart(n)
+		defer c.nodes.recordRequestEnd(n, startedAt)
 	}
 	response := c.roundTrip(attempt, n, r)
 	stopMonitor()
@@ -102,7 +102,9 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 		}
 	case c.lifetime.Err() != nil:
 		response.err = fmt.Errorf("%w: %w", ErrClosed, context.Canceled)
-	case ctx.Err() != nil && !errors.Is(response.err, ctx.Err()): // If the context has a cause, net/http reports only the cause.
+	case ctx.Err() == nil:
+		response.err = c.nodes.explainFailure(n, response.err)
+	case !errors.Is(response.err, ctx.Err()): // If the context has a cause, net/http reports only the cause.
 		response.err = fmt.Errorf("%w: %w", ctx.Err(), response.err)
 	}
 	result := response.classify(n)

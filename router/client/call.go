@@ -163,10 +163,10 @@ func (k *call) attemptTimeoutAt(now time.Time) time.Duration {
 	return min(remaining, k.client.attemptTimeout+k.waitForUnits, maxRequestTimeout)
 }
 
-// isUrgent reports whether the call's next attempt goes to the front of its lane, and is sent however little time it
-// has left. That includes the retry of a reservation that may already hold units.
+// isUrgent reports whether the call's next attempt is sent however little time it has left. That includes the retry of
+// a reservation that may already hold units.
 func (k *call) isUrgent() bool {
-	return k.class == classAction || k.mayHaveTakenEffect || k.standsForMany
+	return k.class == classAction || k.mayHaveTakenEffect
 }
 
 // sendInLane is like sendUnbatched, but first waits for a slot in the lane for the call's kind of request.
@@ -213,7 +213,7 @@ func (k *call) pool() pool {
 	return poolUrgent
 }
 
-// pickNode chooses the node for a request of the call. Requests that wait for units stay spread over the nodes, because
+// pickNode chooses the node for a request of the call. Requests that wait for units ignore the preferred node, because
 // each node limits their number.
 func (k *call) pickNode(r *request, now time.Time) *node {
 	if r.method == http.MethodPost && k.waitForUnits == 0 {

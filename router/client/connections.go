@@ -131,7 +131,8 @@ func (d *dialer) awaitTurn(request *connectionTrace, address string) (context.Ca
 	}
 	turn, endTurn := context.WithCancel(d.lifetime)
 	go func() { // It ends with the turn.
-		if sleep(turn, stuckHandshakeTime) {
+		// A confirmation must get a connection even if only the other nodes of the address respond.
+		if sleep(turn, stuckHandshakeTime) && request.source.pool != poolUrgent {
 			d.nodes.awaitSilence(turn, request.node, stuckHandshakeTime)
 		}
 		<-turns

@@ -101,13 +101,13 @@ func burstOfRejections(t *testing.T, calls int, call func() error) {
 }
 
 func TestSlowHandshakesAreFewAndFinish(t *testing.T) {
-	const handshakeSeconds = 4
+	const handshakeTime = 3500 * time.Millisecond
 	node := &slowTLSNode{latency: time.Millisecond}
-	node.handshakeDelay.Store(int64(handshakeSeconds*time.Second - time.Millisecond))
+	node.handshakeDelay.Store(int64(handshakeTime))
 	node.run(t, func(t *testing.T, c *Client) {
 		burstOfRejections(t, 300, func() error { return crowdCalls["browse"](t.Context(), c) })
 		time.Sleep(time.Minute)
-		if got, want := node.handshakes.Load(), int64((handshakeSeconds+1)*maxOpeningConns); got > want {
+		if got, want := node.handshakes.Load(), int64(handshakeTime/stuckHandshakeTime+2)*maxOpeningConns; got > want {
 			t.Errorf("the client started %d handshakes, want at most %d", got, want)
 		}
 	})
@@ -253,5 +253,44 @@ func TestConfirmationNeedsNoNewConnection(t *testing.T) {
 		if _, err := c.Confirm(t.Context(), "r-1"); err != nil || time.Since(began) > want {
 			t.Errorf("Confirm returned %v after %v, want success within %v", err, time.Since(began), want)
 		}
+	})
+}
+
+// TestConfirmationPassesFrozenNodeBehindLoadBalancer stalls the first handshakes of a confirmation while reads get responses.
+func TestConfirmationPassesFrozenNodeBehindLoadBalancer(t *testing.T) {
+	node := &slowTLSNode{latency: 10 * time.Millisecond}
+	node.run(t, func(t *testing.T, c *Client) {
+		go func() {
+			for range 100 {
+				_ = crowdCalls["read"](t.Context(), c)
+				time.Sleep(100 * time.Millisecond)
+			}
+		}()
+		time.Sleep(time.Second)
+		node.handshakeDelay.Store(int64(time.Minute))
+		time.AfterFunc(stuckHandshakeTime/2, func() { node.handshakeDelay.Store(0) })
+		ctx, cancel := context.WithTimeout(t.Context(), 2*stuckHandshakeTime)
+		defer cancel()
+		if _, err := c.Confirm(ctx, "r-1"); err != nil {
+			t.Errorf("Confirm returned %v, want success", err)
+		}
+	})
+}
+
+// TestBurstReportsUntrustedCertificate starts more calls than can make a handshake each.
+func TestBurstReportsUntrustedCertificate(t *testing.T) {
+	node := new(slowTLSNode)
+	node.handshakeDelay.Store(int64(100 * time.Millisecond))
+	node.run(t, func(t *testing.T, c *Client) {
+		c.pools[poolReads].Transport.(*http.Transport).TLSClientConfig.ServerName = "wrong.invalid"
+		var running sync.WaitGroup
+		for range 300 {
+			running.Go(func() {
+				if err := crowdCalls["browse"](t.Context(), c); KindOf(err) != api.KindInvalid || !isMisconfigured(err) {
+					t.Errorf("got %v of kind %s, want a certificate error of kind invalid", err, KindOf(err))
+				}
+			})
+		}
+		running.Wait()
 	})
 }

@@ -38,8 +38,8 @@
 //     because the proxy may have forwarded the request.
 //   - If Stockade returns 401 or 403 after an attempt with an unknown outcome, the call also fails with
 //     ErrUnknown.
-//   - If the client does not trust any node's certificate, the call fails immediately with
-//     ErrNothingDone. However, the client keeps retrying if a node is unreachable, or if an earlier
+//   - If the client does not trust any node's certificate, the call fails with ErrNothingDone
+//     after a few handshakes. However, the client keeps retrying if a node is unreachable, or if an earlier
 //     attempt may have taken effect.
 //
 // Reads change nothing, so they never fail with ErrUnknown. Retries use exponential backoff with jitter, and
@@ -52,7 +52,10 @@
 // few requests. Each call still succeeds or fails separately. A large call, such as a cart with more than 32 lines,
 // gets a request of its own. Set [Config.DisableBatching] to give every call its own request.
 //
-// The client limits its batches in flight, so a burst of calls waits in a queue. A call that times out or is
+// Concurrent reads of the same resource share requests too. A read never joins a request that was sent before the
+// read began, so it still reflects your earlier writes.
+//
+// The client limits its requests in flight, so a burst of calls waits in a queue. A call that times out or is
 // canceled in the queue is not sent. See docs/clients.md.
 //
 // # Node discovery

@@ -99,12 +99,16 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 				hasBegun = true
 				failures = 0
 			}
-			unreachable := !hasBegun && failures+1 >= c.nodes.size()
+			triesPerNode, delay := 1, backoff(failures)
+			if !hasBegun && isMisconfigured(err) { // Only one of the nodes behind an address may be misconfigured.
+				triesPerNode, delay = misconfigurationProof, 0
+			}
+			unreachable := !hasBegun && failures+1 >= triesPerNode*c.nodes.size()
 			if isFinalStreamError(err) || unreachable || ctx.Err() != nil {
 				yield(api.Event{}, errors.Join(asStreamError(err), ctx.Err()))
 				return
 			}
-			if !sleep(ctx, backoff(failures)) {
+			if !sleep(ctx, delay) {
 				yield(api.Event{}, ctx.Err())
 				return
 			}
@@ -155,7 +159,7 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 	defer cancel(nil)
 	idleTimer := time.AfterFunc(streamIdleTimeout, func() { cancel(errUnresponsive) })
 	defer idleTimer.Stop()
-	trace := connectionTrace{node: n}
+	trace := connectionTrace{node: n, source: connectionSource{pool: poolWaits}}
 	req, err := http.NewRequestWithContext(trace.attach(ctx), http.MethodGet, n.baseURL+"/v1/events?"+query, nil)
 	if err != nil {
 		return err

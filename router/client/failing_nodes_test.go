@@ -84,6 +84,52 @@ func TestFrozenLeaderDoesNotRankAboveSurvivors(t *testing.T) {
 	})
 }
 
+// browseSteadily starts a read of another SKU at each interval, and waits for all of them.
+func browseSteadily(t *testing.T, c *Client, interval time.Duration, calls int) {
+	var running sync.WaitGroup
+	for range calls {
+		running.Go(func() { _ = crowdCalls["browse"](t.Context(), c) })
+		time.Sleep(interval)
+	}
+	running.Wait()
+}
+
+func TestElectionPausesNodesOnlyBriefly(t *testing.T) {
+	f := &fakeNodes{latency: 5 * time.Millisecond, reply: func(*fakeRequest) fakeReply {
+		return problemReply(http.StatusServiceUnavailable, "shard-unavailable")
+	}}
+	runInVirtualTime(t, Config{Nodes: threeNodes, Timeout: 500 * time.Millisecond}, f, func(t *testing.T, c *Client) {
+		browseSteadily(t, c, 10*time.Millisecond, 100)
+		for _, n := range c.nodes.seeds {
+			if n.pause != pauseAfterError.first {
+				t.Errorf("%s is paused for %v, want %v", n.baseURL, n.pause, pauseAfterError.first)
+			}
+		}
+	})
+}
+
+// TestSheddingNodeAttractsNoCalls lets one node reject its requests much faster than the others serve theirs.
+func TestSheddingNodeAttractsNoCalls(t *testing.T) {
+	const calls = 900
+	var shed atomic.Int64
+	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
+		if q.host == "n1:1" {
+			shed.Add(1)
+			reply := problemReply(http.StatusServiceUnavailable, "overloaded")
+			reply.retryAfter = "1"
+			return reply
+		}
+		time.Sleep(20 * time.Millisecond)
+		return replySoldOut(q)
+	}}
+	runInVirtualTime(t, Config{Nodes: threeNodes}, f, func(t *testing.T, c *Client) {
+		browseSteadily(t, c, 2*time.Millisecond, calls)
+		if got := shed.Load(); got < calls/4 || got > calls/2 {
+			t.Errorf("the node shed %d of %d calls, want about a third", got, calls)
+		}
+	})
+}
+
 func TestAttemptsThatFailTogetherCountOnce(t *testing.T) {
 	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
 		if q.host == "n1:1" {
@@ -121,8 +167,8 @@ func TestNodeThatServesOtherCallsIsNotPaused(t *testing.T) {
 // TestStalledNodeDelaysFewCalls sends reads faster than a cut-off node's first response can pause that node.
 func TestStalledNodeDelaysFewCalls(t *testing.T) {
 	for _, interval := range []time.Duration{time.Millisecond, 50 * time.Millisecond} {
-		if n := countReadsDelayedByCutOffNode(t, interval); n > 2 {
-			t.Errorf("with a read every %v, %d reads were delayed, want at most 2", interval, n)
+		if n := countReadsDelayedByCutOffNode(t, interval); n > backlogStep {
+			t.Errorf("with a read every %v, %d reads were delayed, want at most %d", interval, n, backlogStep)
 		}
 	}
 }

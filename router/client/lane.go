@@ -27,7 +27,7 @@ type lane struct {
 	occupiedSlots    int
 	requestsInFlight int
 	callsInFlight    int
-	queue            []*queuedAttempt // The urgent attempts come first.
+	queue            []*queuedAttempt // The attempts with goesFirst are at the front.
 	policy           queuePolicy
 	isGathering      bool // A goroutine is in gather, and calls dispatch afterward.
 }
@@ -39,6 +39,7 @@ type queuedAttempt struct {
 	item         []byte          // The JSON of the call as an item of a batch.
 	nodeToAvoid  *node
 	isUrgent     bool
+	goesFirst    bool
 	done         chan struct{} // It is closed when the attempt has a slot or a result, or needs its own request.
 	waitingSince time.Time     // It is zero if the attempt found a free slot.
 	isInBatch    bool          // It is guarded by lane.mu.
@@ -54,6 +55,7 @@ type queuedAttempt struct {
 // slot, the caller must release it.
 func (l *lane) admit(ctx context.Context, k *call, item []byte) *queuedAttempt {
 	a := &queuedAttempt{call: k, ctx: ctx, item: item, nodeToAvoid: k.lastResult.node, isUrgent: k.isUrgent(), done: make(chan struct{})}
+	a.goesFirst = a.isUrgent || k.standsForMany
 	l.mu.Lock()
 	l.enqueue(a)
 	if !l.isGathering {
@@ -69,14 +71,14 @@ func (l *lane) admit(ctx context.Context, k *call, item []byte) *queuedAttempt {
 	}
 }
 
-// enqueue adds an attempt behind those that are at least as urgent. The caller must hold l.mu.
+// enqueue adds an attempt behind those of the same rank. The caller must hold l.mu.
 func (l *lane) enqueue(a *queuedAttempt) {
 	if !l.hasFreeSlot() {
 		a.waitingSince = time.Now()
 	}
 	position := len(l.queue)
-	if a.isUrgent {
-		position = sort.Search(len(l.queue), func(i int) bool { return !l.queue[i].isUrgent })
+	if a.goesFirst {
+		position = sort.Search(len(l.queue), func(i int) bool { return !l.queue[i].goesFirst })
 	}
 	l.queue = slices.Insert(l.queue, position, a)
 }

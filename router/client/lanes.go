@@ -14,7 +14,8 @@ const (
 
 	batchSlots         = 2
 	maxBatchesInFlight = 16
-	// maxReservationsInFlight keeps the backlog of a crowd in the client, where it costs the cluster nothing.
+	// maxReservationsInFlight keeps the backlog of a crowd in the client, where it costs the cluster nothing. If that many
+	// reservations wait for a slow shard, the calls for other shards wait too.
 	maxReservationsInFlight = batchSlots * maxBatchCalls
 
 	// maxRequestsInFlight lets a burst of about 140,000 calls finish within the default timeout at a round trip of 10 ms.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"time"
 )
 
@@ -14,7 +15,7 @@ const (
 	failureMemory = time.Minute
 	// pauseGrowth multiplies the pause after each further failure.
 	pauseGrowth = 4
-	// misconfigurationProof is the number of consecutive unsendable attempts after which an address counts as
+	// misconfigurationProof is the number of consecutive unsendable requests after which an address counts as
 	// misconfigured. One address can stand for several nodes, of which only one has a bad certificate.
 	misconfigurationProof = 10
 )
@@ -38,12 +39,26 @@ type nodeHealth struct {
 	servedAt    time.Time // When the node last decided a call.
 	failedAt    time.Time
 
-	pause              time.Duration // The latest pause. It is 0 if the node has served a call since.
-	pausedUntil        time.Time
-	unsendableAttempts int // The number of consecutive failures with outcomeUnsendable.
+	// backlog is the number of requests in flight that have started since servedAt, apart from those that wait for units.
+	backlog int
+
+	pause time.Duration // The pause that began at failedAt. It is 0 if the node has served a call since.
+
+	unsendableRequests int   // The number of consecutive requests with outcomeUnsendable.
+	unsendableError    error // The error of the last one.
 }
 
-func (h *nodeHealth) isPaused(now time.Time) bool { return now.Before(h.pausedUntil) }
+func (h *nodeHealth) isPaused(now time.Time) bool {
+	return h.pause > 0 && now.Before(h.failedAt.Add(h.pause))
+}
+
+// lastResortTime ranks the nodes while all of them are paused. A long pause counts only briefly, so that nodes that keep
+// failing cannot hide a node that has recovered.
+func (h *nodeHealth) lastResortTime() time.Time {
+	return h.failedAt.Add(min(h.pause, pauseAfterSilence.first))
+}
+
+func (h *nodeHealth) isMisconfigured() bool { return h.unsendableRequests >= misconfigurationProof }
 
 // recordResult updates the health of a node from the result of a call's attempt.
 func (k *call) recordResult(result *attemptResult) {
@@ -55,8 +70,7 @@ func (k *call) recordResult(result *attemptResult) {
 			c.nodes.recordService(n)
 		}
 	case result.problem == nil && k.abortReason() != nil: // The caller has given up.
-	case result.outcome == outcomeUnsendable:
-		c.nodes.recordUnsendable(result)
+	case errors.Is(result.err, errNoConnection) && c.nodes.lastResponseTime(n).After(result.startedAt): // The node is only busy.
 	case result.outcome == outcomeNodeUnreachable || result.nodeIsStarting:
 		c.recordFailure(n, result.startedAt, pauseAfterRefusal)
 	default:
@@ -71,40 +85,19 @@ func (c *Client) recordFailure(n *node, startedAt time.Time, pauses pauseRange) 
 	}
 }
 
-// recordFailure pauses a node after the failure of an attempt that started at the given time. It reports whether the
-// failure counts.
+// recordFailure pauses a node after the failure of an attempt that started at the given time, and reports whether it did
+// so. Attempts that fail together count only once. A node that has served another call during the attempt is only busy.
 func (l *nodeList) recordFailure(n *node, startedAt time.Time, pauses pauseRange) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	counts := n.fail(startedAt, pauses)
-	if counts {
-		n.unsendableAttempts = 0
-	}
-	return counts
-}
-
-// recordUnsendable is like recordFailure, for an attempt with outcomeUnsendable.
-func (l *nodeList) recordUnsendable(result *attemptResult) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	n := result.node
-	if n.fail(result.startedAt, pauseAfterError) {
-		n.unsendableAttempts++
-	}
-	if isMalformedAddress(result.err) { // Another connection could not fare better.
-		n.unsendableAttempts = misconfigurationProof
-	}
-}
-
-// fail starts the next pause, and reports whether it did so. Attempts that fail together count only once. A node that
-// has served another call during the attempt is only busy.
-func (h *nodeHealth) fail(startedAt time.Time, pauses pauseRange) bool {
-	if h.failedAt.After(startedAt) || h.servedAt.After(startedAt) {
+	if n.failedAt.After(startedAt) || n.servedAt.After(startedAt) {
 		return false
 	}
-	h.failedAt = time.Now()
-	h.pause = min(max(pauseGrowth*h.pause, pauses.first), pauses.longest)
-	h.pausedUntil = h.failedAt.Add(h.pause)
+	if !n.isPaused(startedAt) { // During an election, all nodes are paused and keep failing.
+		n.pause *= pauseGrowth
+	}
+	n.failedAt = time.Now()
+	n.pause = min(max(n.pause, pauses.first), pauses.longest)
 	return true
 }
 
@@ -113,7 +106,7 @@ func (l *nodeList) recordService(n *node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n.servedAt = time.Now()
-	n.pause, n.pausedUntil = 0, time.Time{}
+	n.pause, n.backlog = 0, 0
 }
 
 // recordResponse records that a node has sent a response, whatever its status.
@@ -121,7 +114,41 @@ func (l *nodeList) recordResponse(n *node) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n.respondedAt = time.Now()
-	n.unsendableAttempts = 0
+	n.unsendableRequests = 0
+}
+
+// explainFailure records why a request got no response, and returns the error to report for it. A request that has only
+// waited in vain for its turn to connect gets the error of the node, if the node is misconfigured.
+func (l *nodeList) explainFailure(n *node, err error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case isMalformedAddress(err): // Another connection could not fare better.
+		n.unsendableRequests, n.unsendableError = misconfigurationProof, err
+	case isMisconfigured(err):
+		n.unsendableRequests, n.unsendableError = n.unsendableRequests+1, err
+	case !errors.Is(err, errNoConnection):
+		n.unsendableRequests = 0
+	case n.isMisconfigured():
+		return n.unsendableError
+	}
+	return err
+}
+
+// recordRequestStart adds a request to the backlog of a node.
+func (l *nodeList) recordRequestStart(n *node) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n.backlog++
+}
+
+// recordRequestEnd removes a request that started at the given time from the backlog of a node.
+func (l *nodeList) recordRequestEnd(n *node, startedAt time.Time) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if n.backlog > 0 && !n.servedAt.After(startedAt) {
+		n.backlog--
+	}
 }
 
 // lastResponseTime returns when a node last responded to an attempt.
@@ -149,5 +176,5 @@ func (l *nodeList) awaitSilence(ctx context.Context, n *node, silence time.Durat
 func (l *nodeList) areAllMisconfigured() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return !l.containsNode(func(n *node) bool { return n.unsendableAttempts < misconfigurationProof })
+	return !l.containsNode(func(n *node) bool { return !n.isMisconfigured() })
 }

@@ -12,11 +12,14 @@ import (
 
 // This file chooses the node for each request. DESIGN.md describes the rules.
 
+// backlogStep is the unit in which the backlogs of nodes are compared. Exact numbers would favor the fastest node, which
+// may be fast only because it sheds its requests.
+const backlogStep = 4
+
 // node is the address of a node, and what the client has observed there. nodeList.mu guards all fields except baseURL.
 type node struct {
 	baseURL string // The scheme, host and port.
 	nodeHealth
-	requestsInFlight          int                  // Requests that wait for units do not count.
 	latestResponsivenessCheck *responsivenessCheck // It may be nil.
 }
 
@@ -64,8 +67,8 @@ func parseBaseURL(address string) (string, error) {
 	return u.Scheme + "://" + u.Host, nil
 }
 
-// pick returns the node that has the fewest requests in flight, among those that are not paused. It returns avoid only
-// if all other nodes are paused. If avoid is paused too, it returns the other node whose pause ends first.
+// pick returns the next node that is not paused. It returns avoid only if all other nodes are paused. If avoid is paused
+// too, it returns the other node that is most likely to work again.
 //
 // A first attempt, which has no node to avoid, goes to a fallback node only if all regular nodes are paused. A retry
 // can go to any node, because the regular nodes may all be shedding load.
@@ -78,7 +81,7 @@ func (l *nodeList) pick(now time.Time, avoid *node) *node {
 		lists = lists[1:]
 	}
 	for _, list := range lists {
-		if n := l.leastBusy(list, now, avoid); n != nil {
+		if n := l.nextInTurn(list, now, avoid); n != nil {
 			return n
 		}
 	}
@@ -86,20 +89,20 @@ func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	if len(others) == 0 || avoid != nil && !avoid.isPaused(now) {
 		return avoid
 	}
-	return slices.MinFunc(others, func(a, b *node) int { return a.pausedUntil.Compare(b.pausedUntil) })
+	return slices.MinFunc(others, func(a, b *node) int { return a.lastResortTime().Compare(b.lastResortTime()) })
 }
 
-// leastBusy returns the usable node of a list that has the fewest requests in flight, or nil. Equally busy nodes take
-// turns. A node that holds its requests until their timeout therefore gets few of them. The caller must hold l.mu.
-func (l *nodeList) leastBusy(list []*node, now time.Time, avoid *node) (best *node) {
+// nextInTurn returns the next usable node of a list, or nil. It passes over a node whose backlog is larger than that of
+// another, because a node that has just been cut off holds each request until its timeout. The caller must hold l.mu.
+func (l *nodeList) nextInTurn(list []*node, now time.Time, avoid *node) (next *node) {
 	for i := range list {
 		n := list[(l.roundRobinIndex+i)%len(list)]
 		isUsable := n != avoid && !n.isPaused(now)
-		if isUsable && (best == nil || n.requestsInFlight < best.requestsInFlight) {
-			best = n
+		if isUsable && (next == nil || n.backlog/backlogStep < next.backlog/backlogStep) {
+			next = n
 		}
 	}
-	return best
+	return next
 }
 
 // pickForWrite is like pick, but returns the preferred node for a first attempt.
@@ -127,13 +130,6 @@ func (l *nodeList) setPreferred(address string) {
 			}
 		}
 	}
-}
-
-// addRequestsInFlight changes the count of a node's requests in flight.
-func (l *nodeList) addRequestsInFlight(n *node, change int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	n.requestsInFlight += change
 }
 
 // hasAlternative reports whether there is a node with another address than n.

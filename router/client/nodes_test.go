@@ -124,19 +124,22 @@ func TestFailingNodesArePaused(t *testing.T) {
 		if n := l.pick(now, b); n != b {
 			t.Error("pick returned the paused node, want the node to avoid")
 		}
+		time.Sleep(a.pause)
+		now = time.Now()
 		l.recordFailure(a, now, pauseAfterRefusal)
 		l.recordFailure(b, now, pauseAfterRefusal)
 		if n := l.pick(now, nil); n != b {
 			t.Error("pick returned the node with the longer pause, want the one whose pause ends first")
 		}
 		for range 20 {
-			l.recordFailure(a, now, pauseAfterRefusal)
+			time.Sleep(a.pause)
+			l.recordFailure(a, time.Now(), pauseAfterRefusal)
 		}
-		if got := a.pausedUntil.Sub(now); got != pauseAfterRefusal.longest {
+		if got := a.pause; got != pauseAfterRefusal.longest {
 			t.Errorf("after many failures the node is paused for %v, want %v", got, pauseAfterRefusal.longest)
 		}
 		l.recordService(a)
-		if n := l.pick(now, b); n != a {
+		if n := l.pick(time.Now(), b); n != a {
 			t.Error("pick skipped a node that has served a call, want its pause to end")
 		}
 	})

@@ -37,7 +37,7 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 	write := &reserveWrite{IdempotencyKey: key, ReserveRequest: r}
 	held, err = k.writeBatchable(c.lanes.reserveBatches, write)
 	if k.waitForUnits > 0 && k.lastResult.outcome == outcomeDropped {
-		// The call has spent its wait in the queue. Without a wait, it can join a batch and needs no new connection.
+		// The call has spent its wait in the queue. Without a wait, it needs no connection of its own.
 		k.waitForUnits, write.WaitMS = 0, 0
 		return k.writeBatchable(c.lanes.reserveBatches, write)
 	}

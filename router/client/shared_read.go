@@ -27,17 +27,20 @@ type pathReads struct {
 	next       *sharedRead // The request that new calls join, or nil.
 }
 
-// sharedRead is one request for several calls.
+// sharedRead is one request for several calls. Calls can join it until it has a slot, so a path has at most one such
+// request in the queue.
 type sharedRead struct {
 	// sender stands in for the calls, so that the end of one call does not affect the others. It has their latest deadline
 	// and their shortest probe delay.
 	sender     call
-	startBy    time.Time
-	startTimer *time.Timer
+	queueBy    time.Time
+	queueTimer *time.Timer
+	isQueued   bool
 
-	done   chan struct{} // It is closed when the following fields may be read.
-	result attemptResult
-	body   []byte
+	done           chan struct{} // It is closed when the following fields may be read.
+	queuedDeadline time.Time     // The sender's deadline when the request was queued.
+	result         attemptResult
+	body           []byte
 }
 
 // send makes one attempt of a GET request. The caller must not change the returned body.
@@ -53,6 +56,9 @@ func (s *sharedReads) send(k *call, r *request) (attemptResult, []byte) {
 	case <-shared.done:
 	}
 	result := shared.result
+	if result.outcome == outcomeDropped && k.deadline.After(shared.queuedDeadline) {
+		result.outcome = outcomeNotExecuted // The call has joined later, and has more time.
+	}
 	if result.problem != nil { // Each caller gets a problem of its own.
 		result.problem, _ = decodeProblem(result.problem.Status, shared.body)
 	}
@@ -71,9 +77,9 @@ func (s *sharedReads) join(k *call, path string) (reads *pathReads, shared *shar
 		return reads, nil
 	}
 	delay := min(k.timeout()/sharingDelayDivisor, lateResponseDelay)
-	startBy := time.Now().Add(delay)
+	queueBy := time.Now().Add(delay)
 	if reads.next == nil {
-		reads.next = s.newSharedRead(reads, k, startBy)
+		reads.next = s.newSharedRead(reads, k, queueBy)
 		return reads, reads.next
 	}
 	shared = reads.next
@@ -85,40 +91,63 @@ func (s *sharedReads) join(k *call, path string) (reads *pathReads, shared *shar
 	if k.lastResult.node != nil {
 		shared.sender.lastResult.node = k.lastResult.node
 	}
-	if startBy.Before(shared.startBy) {
-		shared.startBy = startBy
-		shared.startTimer.Reset(delay)
+	if queueBy.Before(shared.queueBy) {
+		shared.queueBy = queueBy
+		shared.queueTimer.Reset(delay)
 	}
 	return reads, shared
 }
 
-// newSharedRead returns a request that starts at the given time, unless the previous request ends earlier.
-func (s *sharedReads) newSharedRead(reads *pathReads, first *call, startBy time.Time) *sharedRead {
-	shared := &sharedRead{sender: *first, startBy: startBy, done: make(chan struct{})}
-	shared.startTimer = time.AfterFunc(time.Until(startBy), func() {
+// newSharedRead returns a request that is queued at the given time, unless the previous request ends earlier.
+func (s *sharedReads) newSharedRead(reads *pathReads, first *call, queueBy time.Time) *sharedRead {
+	shared := &sharedRead{sender: *first, queueBy: queueBy, done: make(chan struct{})}
+	shared.queueTimer = time.AfterFunc(time.Until(queueBy), func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		if reads.next == shared {
-			s.startNext(reads)
+			s.queueNext(reads)
 		}
 	})
 	return shared
 }
 
-// startNext sends the next request of a path, which no further call can join. The caller must hold s.mu.
-func (s *sharedReads) startNext(reads *pathReads) {
+// queueNext queues the next request of a path, unless it is queued already. The caller must hold s.mu.
+func (s *sharedReads) queueNext(reads *pathReads) {
 	shared := reads.next
-	shared.startTimer.Stop()
-	reads.next = nil
+	if shared.isQueued {
+		return
+	}
+	shared.isQueued = true
+	shared.queueTimer.Stop()
+	shared.queuedDeadline = shared.sender.deadline
 	reads.inProgress++
-	go func() { // It ends at the sender's deadline, or when the client is closed.
-		sender := &shared.sender
-		sender.ctx, sender.cancel = context.WithDeadline(context.Background(), sender.deadline)
-		defer sender.cancel()
-		shared.result, shared.body = sender.sendInLane(&request{method: http.MethodGet, path: reads.path}, false)
-		s.finish(reads)
-		close(shared.done)
-	}()
+	go s.sendNext(reads, shared, shared.sender) // It ends at the sender's deadline, or when the client is closed.
+}
+
+// sendNext waits for a slot, and then sends a shared request. The lane gets a copy of the sender, because the calls that
+// join meanwhile change the original.
+func (s *sharedReads) sendNext(reads *pathReads, shared *sharedRead, queued call) {
+	defer close(shared.done)
+	defer s.finish(reads)
+	queued.detachContext()
+	defer queued.cancel()
+	a := queued.client.lanes.reads.admit(queued.ctx, &queued, nil)
+	s.mu.Lock()
+	reads.next = nil
+	s.mu.Unlock()
+	if a.slot == nil {
+		shared.result = a.result
+		return
+	}
+	defer a.slot.release()
+	shared.sender.detachContext()
+	defer shared.sender.cancel()
+	shared.result, shared.body = shared.sender.sendUnbatched(&request{method: http.MethodGet, path: reads.path})
+}
+
+// detachContext gives a copy of a call a context of its own, which ends only at the copy's deadline.
+func (k *call) detachContext() {
+	k.ctx, k.cancel = context.WithDeadline(context.Background(), k.deadline)
 }
 
 // finish records that a request of a path has ended.
@@ -127,7 +156,7 @@ func (s *sharedReads) finish(reads *pathReads) {
 	defer s.mu.Unlock()
 	reads.inProgress--
 	if reads.next != nil {
-		s.startNext(reads)
+		s.queueNext(reads)
 	} else if reads.inProgress == 0 {
 		delete(s.byPath, reads.path)
 	}

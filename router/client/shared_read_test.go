@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -157,6 +159,29 @@ func TestSharedReadOvertakesSingleReads(t *testing.T) {
 		burstOfRejections(t, 100, func() error { return crowdCalls["read"](t.Context(), c) })
 		if took := time.Since(began); took != 2*latency {
 			t.Errorf("the reads took %v, want %v for the next free slot and their own request", took, 2*latency)
+		}
+	})
+}
+
+// TestSharedReadsOfManySKUsDoNotPileUp has more hot SKUs than slots, and responses that are slower than the sharing delay.
+func TestSharedReadsOfManySKUsDoNotPileUp(t *testing.T) {
+	f := &fakeNodes{latency: time.Second, reply: replyWithSequence}
+	runInVirtualTime(t, Config{Timeout: 4 * time.Second}, f, func(t *testing.T, c *Client) {
+		var running sync.WaitGroup
+		var failures atomic.Int64
+		for range 100 {
+			for sku := range maxRequestsInFlight / 2 {
+				running.Go(func() {
+					if _, err := c.Availability(t.Context(), strconv.Itoa(sku)); err != nil {
+						failures.Add(1)
+					}
+				})
+			}
+			time.Sleep(lateResponseDelay / 2)
+		}
+		running.Wait()
+		if got := failures.Load(); got != 0 {
+			t.Errorf("%d reads failed, want none", got)
 		}
 	})
 }

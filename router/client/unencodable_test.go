@@ -175,3 +175,15 @@ func TestOneBadCertificateBehindLoadBalancer(t *testing.T) {
 		})
 	}
 }
+
+func TestStreamPassesOneBadCertificateBehindLoadBalancer(t *testing.T) {
+	f := &fakeNodes{reply: failFirst(untrustedReply, fakeReply{status: 200, body: `{"cursor":"c1"}` + "\n"})}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		for _, err := range c.Events(t.Context(), "") {
+			if err != nil {
+				t.Errorf("Events yielded %v, want a checkpoint", err)
+			}
+			break
+		}
+	})
+}
