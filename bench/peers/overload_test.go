@@ -86,6 +86,7 @@ var dropCases = []dropCase{
 	{directToNodes, goClients, 10},
 	{behindHAProxy, goClients, 3},
 	{behindRouter, scaledWorkers, 3},
+	{leaderKilled, goClients, 3},
 	{leaderKilled, scaledWorkers, 3},
 	{behindRouter, extremeWorkers, 3},
 }
