@@ -236,3 +236,30 @@ except stockade.StockadeError as error:
 		t.Errorf("the cause and the unknown attribute of the error are %q, want %q", got, want)
 	}
 }
+
+// TestPythonStartsAtRandomAddress forks workers from a process that has already used its client. The chance that 40
+// workers choose the same of two addresses is negligible.
+func TestPythonStartsAtRandomAddress(t *testing.T) {
+	t.Parallel()
+	const script = `
+import os, random, stockade
+nodes = [os.environ["NODE"] + "/first", os.environ["NODE"] + "/second"]
+for options, want in ({}, {"first"}), ({"random_start": True}, {"first", "second"}):
+    client = stockade.Stockade(nodes, timeout=60, **options)
+    client.cancel("r-1")
+    used = set()
+    for _ in range(40):
+        if os.fork() == 0:
+            random.seed(1)
+            os._exit(client.cancel("r-1")["id"] == "second")
+        used.add("second" if os.wait()[1] else "first")
+    assert used == want, f"with {options}, the workers used {used}"
+`
+	runPython(t, script, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodHead { // A probe that succeeds could move a worker.
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprintf(w, `{"id":%q,"status":"canceled"}`, strings.Split(r.URL.Path, "/")[1])
+	})
+}

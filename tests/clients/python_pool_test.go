@@ -16,59 +16,76 @@ time.monotonic = lambda: now
 handshakes = []
 stockade.pool.start_job = lambda job: handshakes.append(job) or True
 stockade.timers.start_job = lambda job: True
-connection = Mock()
-pool = Pool(lambda: connection)
+pool = Pool(Mock)
+stockade.pool.is_reusable = lambda socket: True
 
-def add_claims(count):
-    claims = [Claim(2.5) for _ in range(count)]
-    for claim in claims:
-        pool._add(claim, is_urgent=False)
+def add_claims(use, count):
+    claims = [Claim(use, 2.5) for _ in range(count)]
+    pool._claims[use] += claims
+    pool._serve_claims()
     return claims
-
-def abandon_handshakes(count):
-    for claim in add_claims(count):
-        pool._withdraw(claim)
 
 def expect_handshakes(want):
     assert len(handshakes) == want, f"the pool started {len(handshakes)} handshakes, want {want}"
+
+def advance(seconds):
+    global now
+    now += seconds
+    stockade.timers.timers.get()._run_due()
+    handshakes.pop()()  # The timer has started this job.
 `
 
-func TestPythonPacesHandshakes(t *testing.T) {
+func TestPythonPool(t *testing.T) {
 	t.Parallel()
 	scripts := map[string]string{
-		"a cold burst connects at once": `
-add_claims(128)
-expect_handshakes(128)`,
-		"a call does not wait for an abandoned handshake": `
-abandon_handshakes(2)
-add_claims(1)
-expect_handshakes(3)`,
-		"two slow handshakes leave room for a burst": `
-abandon_handshakes(2)
-now += 1
-add_claims(100)
-expect_handshakes(2 + 40)`,
-		"many slow handshakes leave room for two": `
-abandon_handshakes(10)
-now += 1
-add_claims(100)
-expect_handshakes(10 + 2)`,
-		"a spare handshake serves a later call until it is slow": `
-add_claims(1)
-pool.keep(Mock())
-add_claims(1)
-expect_handshakes(1)
-now += 1
-stockade.timers.timers.get()._run_due()
-handshakes.pop()()  # The timer has started this job.
-expect_handshakes(2)`,
-		"a call gets the result of its own handshake": `
-first, second, third = add_claims(3)
-handshakes[2]()
-assert third.connection, "another call took the connection"
-connection.connect.side_effect = ConnectionRefusedError()
+		"a burst opens two connections at a time": `
+add_claims("combined", 100)
+expect_handshakes(2)
 handshakes[0]()
-assert first.error and not second.error, "another call got the error"`,
+expect_handshakes(3)`,
+		"a silent address gets two more handshakes after a second": `
+add_claims("wait", 100)
+advance(1)
+expect_handshakes(4)`,
+		"a slow handshake keeps its turn while the address responds": `
+add_claims("wait", 100)
+advance(0.9)
+pool.keep(Mock(use="action"))
+advance(0.9)
+expect_handshakes(2)`,
+		"an action does not wait for the handshakes of the crowd": `
+for use in "combined", "single", "wait":
+    add_claims(use, 100)
+(action,) = add_claims("action", 1)
+handshakes[-1]()
+assert action.connection, "the action has no handshake of its own"`,
+		"an action gets the next connection of the crowd": `
+add_claims("single", 100)
+(action,) = add_claims("action", 1)
+pool.keep(Mock(use="single"))
+assert action.connection, "a token took the connection"`,
+		"the crowd does not take the connection of an action": `
+pool.keep(Mock(use="action"))
+for use in "combined", "single", "wait":
+    assert not add_claims(use, 1)[0].connection, f"the use {use} took the connection"`,
+		"shared reads and tokens keep their own connections": `
+tokens, reads = add_claims("single", 100), add_claims("combined", 100)
+pool.keep(Mock(use="single"))
+assert tokens[0].connection, "a read took the connection of the tokens"
+pool.keep(Mock(use="combined"))
+assert reads[0].connection, "a token took the connection of the reads"`,
+		"a lone caller needs one connection": `
+connection = Mock(use="combined")
+for use in "single", "combined", "action":
+    pool.keep(connection)
+    assert pool.take(Claim(use, 0)) is connection`,
+		"a call gets the result of its own handshake": `
+first, second, third = add_claims("combined", 3)
+handshakes[1]()
+assert second.connection, "another call took the connection"
+pool._new_connection = Mock(side_effect=ConnectionRefusedError())
+handshakes[2]()
+assert third.error and not first.has_ended.is_set(), "another call got the error"`,
 	}
 	for name, script := range scripts {
 		t.Run(name, func(t *testing.T) { runPython(t, pythonPoolPrelude+script, http.NotFound) })

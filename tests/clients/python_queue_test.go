@@ -9,7 +9,8 @@ import (
 const pythonQueuePrelude = `
 import time, stockade
 from stockade import lane
-from stockade.protocol import Answer
+from stockade.call import SingleCall
+from stockade.protocol import Answer, Route
 
 now = 0.0
 time.monotonic = lambda: now
@@ -17,8 +18,19 @@ lane.start_job = lambda job: True
 stockade.timers.start_job = lambda job: True
 client = stockade.Stockade("stockade.invalid", batch=False)
 
-def enqueue(method, path):
-    call = client._single_call(method, path, {}, [], keyed=method == "POST")
+READ = Route("GET", "/v1/skus/demo/availability", "read")
+RESERVE = Route("POST", "/v1/reservations", "demand", keyed=True)
+CONFIRM = Route("POST", "/v1/reservations/r-1/confirm", "action", keyed=True)
+
+def start_call(route, **fields):
+    call = SingleCall(route, fields, [])
+    call.start(client._transport.failover.get(), 10)
+    return call
+
+def enqueue(route):
+    return enqueue_attempt(start_call(route))
+
+def enqueue_attempt(call):
     attempt = call.next_attempt()
     queue = client._dispatcher.get().lane_for(attempt)
     queue.enqueue(attempt)
@@ -29,15 +41,15 @@ def respond_after(seconds):
         global now
         now += seconds
         return Answer(200, b"{}")
-    client._transport.exchange = exchange
+    client._transport.send = exchange
 `
 
 func TestPythonConfirmsAheadOfReads(t *testing.T) {
 	t.Parallel()
 	runPython(t, pythonQueuePrelude+`
 respond_after(0)
-enqueue("GET", "/v1/skus/demo/availability")
-queue, confirmation = enqueue("POST", "/v1/reservations/r-1/confirm")
+enqueue(READ)
+queue, confirmation = enqueue(CONFIRM)
 queue._send_next()
 assert confirmation.answer, "the confirmation waits behind a read"
 `, http.NotFound)
@@ -48,7 +60,7 @@ func TestPythonSendsNoReservationTooLate(t *testing.T) {
 	runPython(t, pythonQueuePrelude+`
 def count_served(response_time):
     respond_after(response_time)
-    queued = [enqueue("POST", "/v1/reservations") for _ in range(100)]
+    queued = [enqueue(RESERVE) for _ in range(100)]
     queue = queued[0][0]
     while queue._send_next():
         queue._check_queue()
@@ -70,13 +82,13 @@ def abandon(*arguments):
     now += 9
     return Answer(0, cause=stockade.failover.UnresponsiveError(), unsent=True)
 
-client._transport.exchange = abandon
-call = client._single_call("POST", "/v1/reservations", {}, [], keyed=True)
+client._transport.send = abandon
+call = start_call(RESERVE)
 first = call.next_attempt()
 queue = client._dispatcher.get().lane_for(first)
 queue.enqueue(first)
-enqueue("POST", "/v1/reservations")
-_, third = enqueue("POST", "/v1/reservations")
+enqueue(RESERVE)
+_, third = enqueue(RESERVE)
 queue._send_next()
 respond_after(0.3)
 queue._send_next()
@@ -96,11 +108,85 @@ assert retry.is_queued, "a retry was dropped within its extra time"
 func TestPythonPausesAfterOverloadedItem(t *testing.T) {
 	t.Parallel()
 	runPython(t, pythonQueuePrelude+`
-call = client._single_call("POST", "/v1/reservations", {}, [], keyed=True)
+call = start_call(RESERVE)
 attempt = call.next_attempt()
 response = b'{"results":[{"status":503,"problem":{"status":503,"code":"overloaded","detail":"a test"}}]}'
 stockade.combine.split_answer(Answer(200, response), [attempt])
 call.record(attempt)
 assert call.pause >= 1, f"the pause is {call.pause} seconds, want at least 1"
+`, http.NotFound)
+}
+
+// TestPythonLanesFollowClass observes the lanes of generated methods.
+func TestPythonLanesFollowClass(t *testing.T) {
+	t.Parallel()
+	runPython(t, pythonQueuePrelude+`
+client._make = lambda call: call.start(None, 10) or client._dispatcher.get().lane_for(call.next_attempt())
+action = client.confirm("r-1")
+assert client.join_waitlist(sku="demo", quantity=1, buyer_id="ann") is not action, "a waitlist entry is an action"
+assert client.availabilities(skus=["demo"]) is not action, "a read with a body is an action"
+assert client.cancel_key(idempotency_key="k") is action, "a cancellation waits with the crowd"
+`, http.NotFound)
+}
+
+func TestPythonLimitsReservationsInFlight(t *testing.T) {
+	t.Parallel()
+	runPython(t, pythonQueuePrelude+`
+client = stockade.Stockade("stockade.invalid")
+client._dispatcher.get()._batch_size = 200
+queue, _ = [enqueue(RESERVE) for _ in range(1000)][0]
+sizes = []
+def send_slowly(attempts, on_connected):
+    sizes.append(len(attempts))
+    queue._in_slots.clear()
+    queue._send_next()
+queue._send = send_slowly
+queue._send_next()
+assert sizes == [200, 200, 112], f"the batches in flight have {sizes} calls, want 512 in all"
+`, http.NotFound)
+}
+
+// TestPythonQueuedWaitBecomesReservation checks that a call needs no connection of its own once its wait_ms has passed.
+func TestPythonQueuedWaitBecomesReservation(t *testing.T) {
+	t.Parallel()
+	runPython(t, pythonQueuePrelude+`
+call = start_call(RESERVE, sku="demo", wait_ms=5000, key="order-1")
+queue, waiting = enqueue_attempt(call)
+now += 4.9
+queue._check_queue()
+assert waiting.is_queued, "the call stopped waiting early"
+now += 0.2
+queue._check_queue()
+assert not waiting.is_queued, "the call still waits for a connection"
+call.record(waiting)
+assert not call.is_over, "the call failed"
+item = call.next_attempt().item
+assert item == b'{"idempotency_key":"order-1","sku": "demo"}', f"the call continues as {item}"
+`, http.NotFound)
+}
+
+// TestPythonSendsNoCanceledWait cancels a call that has moved to another queue without ever being sent.
+func TestPythonSendsNoCanceledWait(t *testing.T) {
+	t.Parallel()
+	runPython(t, pythonQueuePrelude+`
+import asyncio
+client = stockade.AsyncStockade("stockade.invalid")
+continued = []
+client._finish_canceled = lambda *arguments: continued.append(arguments)
+
+async def main():
+    global now
+    task = asyncio.create_task(client.reserve(sku="demo", quantity=1, wait_ms=1000, key="order-1"))
+    await asyncio.sleep(0)
+    now += 2
+    client._dispatcher.get()._waiting._check_queue()
+    while not client._dispatcher.get()._reservations._queue:
+        await asyncio.sleep(0)
+    task.cancel()
+    await asyncio.wait([task])
+
+asyncio.run(main())
+client._canceled_call_threads.get().shutdown()
+assert not continued, "the canceled call continues in the background"
 `, http.NotFound)
 }

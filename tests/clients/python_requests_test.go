@@ -100,3 +100,20 @@ assert writes[0].startswith(b"POST ") and writes[0].endswith(b"{}"), writes
 `
 	runPython(t, script, acceptCancel)
 }
+
+// TestPythonStreamSurvivesUntrustedCertificate opens a stream through a load balancer with one misconfigured node.
+func TestPythonStreamSurvivesUntrustedCertificate(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	const script = `
+import os, stockade
+next(stockade.Stockade(os.environ["NODE"], ca=os.environ["CA"], timeout=60).events())
+`
+	network := newClientNetwork(t, "https")
+	node := network.serveWithUntrustedFirstConnection(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintln(w, `{"cursor":"1"}`)
+	})
+	env := []string{"NODE=" + node, "CA=" + network.ca}
+	f := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: env}
+	f.Run("python3 -B -", []byte(script))
+}

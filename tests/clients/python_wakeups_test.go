@@ -13,11 +13,11 @@ func TestPythonWakesEveryCaller(t *testing.T) {
 import math, threading
 from stockade import lane
 from stockade.attempt import WAKE_WINDOW, Attempt
-from stockade.protocol import Request
+from stockade.protocol import Request, Route
 
 lane.SENDER_CHECK_INTERVAL = 3600
 queued = threading.Semaphore(0)
-full = lane.Lane(lane.Capacity(0, 1, 0), None, None)  # It never sends.
+full = lane.Lane(lane.Capacity(0, 1, 0), None)  # It never sends.
 
 class Waiting(Attempt):
     def wait(self, timeout):
@@ -30,7 +30,7 @@ class Interrupted(Attempt):
         raise SystemExit
 
 def attempts(kind):
-    return [kind(Request("POST", "/", {}, None, 0), None, math.inf, 0, False) for _ in range(3 * WAKE_WINDOW)]
+    return [kind(Request(Route("POST", "/", "action"), "/", {}, None, 0), None, math.inf, 0, False) for _ in range(3 * WAKE_WINDOW)]
 
 tasks, callers = attempts(Attempt), attempts(Interrupted) + attempts(Waiting)
 returned = []

@@ -5,8 +5,10 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Literal, cast
 
-from .batch import Batch, BatchOutcome
+from .batch import BatchCall, BatchOutcome
+from .call import SingleCall
 from .client import AsyncClient, Client
+from .protocol import Route
 
 # Pydantic inspects these types at run time. Before Python 3.12, it accepts only the TypedDict of typing_extensions,
 # which it installs.
@@ -2312,7 +2314,7 @@ class Stockade(Client):
             at_least: The minimum number of units to accept if fewer than `quantity` are available. Stockade then
                 reserves as many units as it can. Cannot be combined with `wait_ms`.
         """
-        return self._send("POST", "/v1/reservations", {**request}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/reservations", "demand", keyed=True), {**request}, ["id", "status"]))
 
     def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
         """Search for reservations.
@@ -2344,7 +2346,7 @@ class Stockade(Client):
                 ignoring case, accents and punctuation. After the retention period of a confirmed reservation, `part`
                 works like `any`.
         """
-        return self._send("GET", "/v1/reservations", {**request}, ["data", "next_cursor"])
+        return self._make(SingleCall(Route("GET", "/v1/reservations", "read"), {**request}, ["data", "next_cursor"]))
 
     def get_reservation(self, id: str, **request: Unpack[GetReservationOptions]) -> Reservation:
         """Get a reservation.
@@ -2368,7 +2370,7 @@ class Stockade(Client):
         Args:
             id: The ID of the reservation.
         """
-        return self._send("GET", "/v1/reservations/{id}", {**request, "id": id}, ["id", "status"])
+        return self._make(SingleCall(Route("GET", "/v1/reservations/{id}", "read"), {**request, "id": id}, ["id", "status"]))
 
     def extend(self, id: str, **request: Unpack[ExtendOptions]) -> Reservation:
         """Extend a reservation.
@@ -2388,7 +2390,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/reservations/{id}/extend", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     def change(self, id: str, **request: Unpack[ChangeOptions]) -> Reservation:
         """Change a reservation.
@@ -2433,7 +2435,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/reservations/{id}/change", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     def confirm(self, id: str, **request: Unpack[ConfirmOptions]) -> Reservation:
         """Confirm a reservation.
@@ -2469,7 +2471,7 @@ class Stockade(Client):
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
-        return self._send("POST", "/v1/reservations/{id}/confirm", {**request, "id": id}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/reservations/{id}/confirm", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     def cancel(self, id: str, **request: Unpack[CancelOptions]) -> Reservation:
         """Cancel a reservation.
@@ -2487,7 +2489,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/reservations/{id}/cancel", {**request, "id": id}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/reservations/{id}/cancel", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     def cancel_key(self, **request: Unpack[CancelKeyRequest]) -> Reservation:
         """Cancel a reservation by idempotency key.
@@ -2507,7 +2509,7 @@ class Stockade(Client):
             idempotency_key: The idempotency key of the request that created the reservation.
             buyer_id: The `buyer_id` of the request that created the reservation. Omit it if that request had none.
         """
-        return self._send("POST", "/v1/reservations/cancel", {**request}, ["id", "status"])
+        return self._make(SingleCall(Route("POST", "/v1/reservations/cancel", "action"), {**request}, ["id", "status"]))
 
     def reserve_batch(self, **request: Unpack[ReserveBatchRequest]) -> list[BatchOutcome[Reservation]]:
         """Creates up to 1,000 independent reservations with one request. If items have `wait_ms`, the call returns when
@@ -2522,7 +2524,7 @@ class Stockade(Client):
         Args:
             reservations: The reservations to create, from 1 to 1,000. Together, they can have up to 64,000 lines.
         """
-        return self._send_batch(Batch("/v1/reservations/batch", "reservations", request, "reservation", ["id", "status"]))
+        return self._make(BatchCall(Route("POST", "/v1/reservations/batch", "demand"), "reservations", request, "reservation", ["id", "status"]))
 
     def actions_batch(self, **request: Unpack[ActionsBatchRequest]) -> list[BatchOutcome[Reservation | LateReturn]]:
         """Performs up to 1,000 actions on existing reservations with one request. Actions on the same reservation can
@@ -2537,7 +2539,7 @@ class Stockade(Client):
         Args:
             actions: The actions to perform, from 1 to 1,000. Together, they can have up to 64,000 lines.
         """
-        return self._send_batch(Batch("/v1/actions/batch", "actions", request, "reservation", ["id", "status"]))
+        return self._make(BatchCall(Route("POST", "/v1/actions/batch", "action"), "actions", request, "reservation", ["id", "status"]))
 
     def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
@@ -2560,7 +2562,7 @@ class Stockade(Client):
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
         """
-        return self._send("GET", "/v1/skus/{sku}/reservations", {**request, "sku": sku}, ["data", "next_cursor"])
+        return self._make(SingleCall(Route("GET", "/v1/skus/{sku}/reservations", "read"), {**request, "sku": sku}, ["data", "next_cursor"]))
 
     def release(self, sku: str, **request: Unpack[ReleaseOptions]) -> Reservation:
         """Release a buyer's reservation.
@@ -2579,7 +2581,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/skus/{sku}/reservations/{id}/release", {**request, "sku": sku}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/skus/{sku}/reservations/{id}/release", "action", keyed=True), {**request, "sku": sku}, ["id", "status"]))
 
     def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
         """Exchange units of a confirmed reservation.
@@ -2615,7 +2617,7 @@ class Stockade(Client):
                 SKUs in `lines` and `instead_of` must be in one limit group, and the exchange must not add more units
                 than it removes.
         """
-        return self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/reservations/{id}/exchange", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     def ship(self, id: str, **request: Unpack[ShipOptions]) -> Reservation | LateReturn:
         """Record a shipment.
@@ -2647,7 +2649,7 @@ class Stockade(Client):
                 client generates one for its own retries.
             happened_at: When the units left the warehouse. The default is now.
         """
-        return self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/reservations/{id}/ship", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     def cancel_shipment(self, id: str, **request: Unpack[CancelShipmentOptions]) -> Reservation | LateReturn:
         """Cancel a shipment.
@@ -2676,7 +2678,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/reservations/{id}/cancel-shipment", {**request, "id": id}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/reservations/{id}/cancel-shipment", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
         """Record a return.
@@ -2714,7 +2716,7 @@ class Stockade(Client):
                 client generates one for its own retries.
             happened_at: When the units came back. The default is now.
         """
-        return self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/reservations/{id}/return", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
         """Mark earlier sales of a SKU as shipped.
@@ -2742,7 +2744,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/skus/{sku}/ship", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
         """Join the waitlist of a SKU.
@@ -2783,7 +2785,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/waitlist", {**request}, ["id", "status"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/waitlist", "demand", keyed=True), {**request}, ["id", "status"]))
 
     def availability(self, sku: str, **request: Unpack[AvailabilityOptions]) -> Availability:
         """Get the availability of a SKU.
@@ -2803,7 +2805,7 @@ class Stockade(Client):
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
-        return self._send("GET", "/v1/skus/{sku}/availability", {**request, "sku": sku}, ["sku", "status"])
+        return self._make(SingleCall(Route("GET", "/v1/skus/{sku}/availability", "read"), {**request, "sku": sku}, ["sku", "status"]))
 
     def list_availability(self, **request: Unpack[ListAvailabilityRequest]) -> AvailabilityPage:
         """List availability by SKU prefix.
@@ -2818,7 +2820,7 @@ class Stockade(Client):
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
-        return self._send("GET", "/v1/availability", {**request}, ["data", "next_cursor"])
+        return self._make(SingleCall(Route("GET", "/v1/availability", "read"), {**request}, ["data", "next_cursor"]))
 
     def availabilities(self, **request: Unpack[AvailabilitiesRequest]) -> AvailabilityList:
         """Get the availability of several SKUs.
@@ -2831,7 +2833,7 @@ class Stockade(Client):
         Args:
             skus: The names of the SKUs, from 1 to 1,000.
         """
-        return self._send("POST", "/v1/availability", {**request}, ["data", "unknown"])
+        return self._make(SingleCall(Route("POST", "/v1/availability", "read"), {**request}, ["data", "unknown"]))
 
     def admission(self, sku: str, **request: Unpack[AdmissionOptions]) -> Admission:
         """Get the number of visitors to admit.
@@ -2851,7 +2853,7 @@ class Stockade(Client):
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
         """
-        return self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku}, ["sku", "admit"])
+        return self._make(SingleCall(Route("GET", "/v1/skus/{sku}/admission", "read"), {**request, "sku": sku}, ["sku", "admit"]))
 
     def create_purchase_token(self, **request: Unpack[CreatePurchaseTokenArguments]) -> PurchaseToken:
         """Create a purchase token.
@@ -2883,7 +2885,7 @@ class Stockade(Client):
             allow_sold_out: Whether to issue the token even if `sku` is sold out, so that the buyer can join its
                 waitlist. You also need this field if you issue tokens before you load the stock.
         """
-        return self._send("POST", "/v1/tokens", {**request}, ["token", "expires_at"])
+        return self._make(SingleCall(Route("POST", "/v1/tokens", "read"), {**request}, ["token", "expires_at"]))
 
     def events(self, **request: Unpack[EventsRequest]) -> Iterator[Event]:
         """Yields the same events as `watch`, and also checkpoints.
@@ -2897,7 +2899,7 @@ class Stockade(Client):
                 default, the stream starts with the next change.
             sku: Sends only the events of this SKU and of reservations that contain it.
         """
-        return self._follow("GET", "/v1/events", {**request})
+        return self._follow(Route("GET", "/v1/events", "internal"), {**request})
 
     def list_skus(self, **request: Unpack[ListSkusRequest]) -> SKUPage:
         """List SKUs.
@@ -2929,7 +2931,7 @@ class Stockade(Client):
                 per-reservation limit). Prefix a condition with `not_` to negate it.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
-        return self._send("GET", "/v1/skus", {**request}, ["data", "next_cursor"])
+        return self._make(SingleCall(Route("GET", "/v1/skus", "read"), {**request}, ["data", "next_cursor"]))
 
     def get_sku(self, sku: str, **request: Unpack[GetSkuOptions]) -> SKU:
         """Get a SKU.
@@ -2946,7 +2948,7 @@ class Stockade(Client):
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
-        return self._send("GET", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"])
+        return self._make(SingleCall(Route("GET", "/v1/skus/{sku}", "read"), {**request, "sku": sku}, ["sku", "version"]))
 
     def put_sku(self, sku: str, **request: Unpack[PutSkuOptions]) -> SKU | SKUVersion:
         """Create or replace a SKU.
@@ -3024,7 +3026,7 @@ class Stockade(Client):
                 `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
                 If you omit it, a new SKU is tracked and an existing SKU keeps its value.
         """
-        return self._send("PUT", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return self._make(SingleCall(Route("PUT", "/v1/skus/{sku}", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     def patch_sku(self, sku: str, **request: Unpack[PatchSkuOptions]) -> SKU | SKUVersion:
         """Update a SKU's policy.
@@ -3084,7 +3086,7 @@ class Stockade(Client):
             tracked: Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only
                 the current value is accepted. `null` keeps the value.
         """
-        return self._send("PATCH", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"])
+        return self._make(SingleCall(Route("PATCH", "/v1/skus/{sku}", "action"), {**request, "sku": sku}, ["sku", "version"]))
 
     def delete_sku(self, sku: str, **request: Unpack[DeleteSkuOptions]) -> None:
         """Delete a SKU.
@@ -3109,7 +3111,7 @@ class Stockade(Client):
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
-        return self._send("DELETE", "/v1/skus/{sku}", {**request, "sku": sku}, None)
+        return self._make(SingleCall(Route("DELETE", "/v1/skus/{sku}", "action"), {**request, "sku": sku}, None))
 
     def get_skus(self, **request: Unpack[GetSkusRequest]) -> SKUList:
         """Get several SKUs.
@@ -3124,7 +3126,7 @@ class Stockade(Client):
         Args:
             skus: The names of the SKUs, from 1 to 1,000.
         """
-        return self._send("POST", "/v1/stock", {**request}, ["data"])
+        return self._make(SingleCall(Route("POST", "/v1/stock", "read"), {**request}, ["data"]))
 
     def pause(self, sku: str, **request: Unpack[PauseOptions]) -> SKU | SKUVersion:
         """Pause the sale of a SKU.
@@ -3146,7 +3148,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/skus/{sku}/pause", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/skus/{sku}/pause", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     def resume(self, sku: str, **request: Unpack[ResumeOptions]) -> SKU | SKUVersion:
         """Resume the sale of a SKU.
@@ -3168,7 +3170,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/skus/{sku}/resume", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/skus/{sku}/resume", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     def restock(self, sku: str, **request: Unpack[RestockOptions]) -> SKU | SKUVersion:
         """Restock a SKU.
@@ -3195,7 +3197,7 @@ class Stockade(Client):
                 client generates one for its own retries.
             happened_at: When the units were received. The default is now.
         """
-        return self._send("POST", "/v1/skus/{sku}/restock", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/skus/{sku}/restock", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     def adjust(self, sku: str, **request: Unpack[AdjustOptions]) -> SKU | SKUVersion:
         """Adjust the stock of a SKU.
@@ -3233,7 +3235,7 @@ class Stockade(Client):
                 (`short`), so the SKU stops selling until incoming or released units cover it. It has no effect if
                 `delta` is positive.
         """
-        return self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/skus/{sku}/adjust", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     def count(self, sku: str, **request: Unpack[CountOptions]) -> SKU | SKUVersion:
         """Record an inventory count.
@@ -3279,7 +3281,7 @@ class Stockade(Client):
             counted_at: When the units were counted, accurate to the millisecond. A time without a fraction means the
                 end of its second. The time can be up to three days ago.
         """
-        return self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/skus/{sku}/count", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     def counts_batch(self, **request: Unpack[CountsBatchRequest]) -> list[BatchOutcome[CountedSKU]]:
         """Records up to 1,000 inventory counts with one request.
@@ -3293,7 +3295,7 @@ class Stockade(Client):
         Args:
             counts: The counts to record, from 1 to 1,000.
         """
-        return self._send_batch(Batch("/v1/counts/batch", "counts", request, "sku", ["sku", "version"]))
+        return self._make(BatchCall(Route("POST", "/v1/counts/batch", "action"), "counts", request, "sku", ["sku", "version"]))
 
     def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
         """Move units to another SKU.
@@ -3333,7 +3335,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("POST", "/v1/skus/{sku}/move", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/skus/{sku}/move", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> BulkResult:
         """Change SKUs in bulk.
@@ -3403,7 +3405,7 @@ class Stockade(Client):
             delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
                 are deleted before their components. This action cannot be undone.
         """
-        return self._send("POST", "/v1/bulk", {**request}, ["done", "total"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/bulk", "action", keyed=True), {**request}, ["done", "total"]))
 
     def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
         """Undo a bulk change or an import.
@@ -3439,7 +3441,7 @@ class Stockade(Client):
                 changing anything.
             list_rejected: Set to `1` to get the rejected SKUs, each with its reason, in `rejected`.
         """
-        return self._send("POST", "/v1/bulk/undo", {**request}, ["done", "total"], keyed=True)
+        return self._make(SingleCall(Route("POST", "/v1/bulk/undo", "action", keyed=True), {**request}, ["done", "total"]))
 
     def get_buyer(self, sku: str, **request: Unpack[GetBuyerOptions]) -> Buyer:
         """Get a buyer's limit usage.
@@ -3457,7 +3459,7 @@ class Stockade(Client):
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
-        return self._send("GET", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku}, ["sku", "buyer_id"])
+        return self._make(SingleCall(Route("GET", "/v1/skus/{sku}/buyers/{buyer}", "read"), {**request, "sku": sku}, ["sku", "buyer_id"]))
 
     def reset_buyer(self, sku: str, **request: Unpack[ResetBuyerOptions]) -> None:
         """Reset a buyer's limit usage.
@@ -3476,7 +3478,7 @@ class Stockade(Client):
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
-        return self._send("DELETE", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku}, None)
+        return self._make(SingleCall(Route("DELETE", "/v1/skus/{sku}/buyers/{buyer}", "action"), {**request, "sku": sku}, None))
 
     def reset_buyers(self, sku: str, **request: Unpack[ResetBuyersOptions]) -> ResetBuyers:
         """Reset the limit usage of all buyers.
@@ -3499,7 +3501,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("DELETE", "/v1/skus/{sku}/buyers", {**request, "sku": sku}, ["sku"], keyed=True)
+        return self._make(SingleCall(Route("DELETE", "/v1/skus/{sku}/buyers", "action", keyed=True), {**request, "sku": sku}, ["sku"]))
 
     def clear_waitlist(self, sku: str, **request: Unpack[ClearWaitlistOptions]) -> ClearedWaitlist:
         """Clear the waitlist of a SKU.
@@ -3523,7 +3525,7 @@ class Stockade(Client):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return self._send("DELETE", "/v1/skus/{sku}/waitlist", {**request, "sku": sku}, ["sku", "canceled"], keyed=True)
+        return self._make(SingleCall(Route("DELETE", "/v1/skus/{sku}/waitlist", "action", keyed=True), {**request, "sku": sku}, ["sku", "canceled"]))
 
     def erase_buyer(self, **request: Unpack[EraseBuyerRequest]) -> ErasedBuyer:
         """Erase a buyer's personal data.
@@ -3545,7 +3547,7 @@ class Stockade(Client):
         Args:
             buyer_id: The `buyer_id` to erase, exactly as you sent it with reservations.
         """
-        return self._send("POST", "/v1/buyers/erase", {**request}, ["erased", "silent"])
+        return self._make(SingleCall(Route("POST", "/v1/buyers/erase", "action"), {**request}, ["erased", "silent"]))
 
     def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
         """List sales totals by SKU.
@@ -3573,7 +3575,7 @@ class Stockade(Client):
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
-        return self._send("GET", "/v1/sales", {**request}, ["since", "until"])
+        return self._make(SingleCall(Route("GET", "/v1/sales", "read"), {**request}, ["since", "until"]))
 
     def get_history(self, sku: str, **request: Unpack[GetHistoryOptions]) -> History:
         """Get the history of a SKU.
@@ -3604,7 +3606,7 @@ class Stockade(Client):
                 Stockade chooses a length that suits the period.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
-        return self._send("GET", "/v1/skus/{sku}/history", {**request, "sku": sku}, ["sku", "since"])
+        return self._make(SingleCall(Route("GET", "/v1/skus/{sku}/history", "read"), {**request, "sku": sku}, ["sku", "since"]))
 
     def list_notes(self, **request: Unpack[ListNotesRequest]) -> Notes:
         """List audit log entries.
@@ -3630,7 +3632,7 @@ class Stockade(Client):
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
-        return self._send("GET", "/v1/diary", {**request}, ["data", "next_cursor"])
+        return self._make(SingleCall(Route("GET", "/v1/diary", "read"), {**request}, ["data", "next_cursor"]))
 
     def watch(self, **request: Unpack[EventsRequest]) -> Iterator[TypedEvent]:
         """Yields events as they happen, and resumes on another node if a node fails. Checkpoints are omitted."""
@@ -3639,6 +3641,8 @@ class Stockade(Client):
 
 class AsyncStockade(AsyncClient):
     """A client for the Stockade API with the same methods as Stockade, for use with asyncio."""
+
+    _cancel_key_route = Route("POST", "/v1/reservations/cancel", "action")
 
     async def reserve(self, **request: Unpack[ReserveRequest]) -> Reservation:
         """Create a reservation.
@@ -3687,7 +3691,7 @@ class AsyncStockade(AsyncClient):
             at_least: The minimum number of units to accept if fewer than `quantity` are available. Stockade then
                 reserves as many units as it can. Cannot be combined with `wait_ms`.
         """
-        return await self._send("POST", "/v1/reservations", {**request}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/reservations", "demand", keyed=True), {**request}, ["id", "status"]))
 
     async def find_reservations(self, **request: Unpack[FindReservationsRequest]) -> ReservationPage:
         """Search for reservations.
@@ -3719,7 +3723,7 @@ class AsyncStockade(AsyncClient):
                 ignoring case, accents and punctuation. After the retention period of a confirmed reservation, `part`
                 works like `any`.
         """
-        return await self._send("GET", "/v1/reservations", {**request}, ["data", "next_cursor"])
+        return await self._make(SingleCall(Route("GET", "/v1/reservations", "read"), {**request}, ["data", "next_cursor"]))
 
     async def get_reservation(self, id: str, **request: Unpack[GetReservationOptions]) -> Reservation:
         """Get a reservation.
@@ -3743,7 +3747,7 @@ class AsyncStockade(AsyncClient):
         Args:
             id: The ID of the reservation.
         """
-        return await self._send("GET", "/v1/reservations/{id}", {**request, "id": id}, ["id", "status"])
+        return await self._make(SingleCall(Route("GET", "/v1/reservations/{id}", "read"), {**request, "id": id}, ["id", "status"]))
 
     async def extend(self, id: str, **request: Unpack[ExtendOptions]) -> Reservation:
         """Extend a reservation.
@@ -3763,7 +3767,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/reservations/{id}/extend", {**request, "id": id}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/reservations/{id}/extend", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     async def change(self, id: str, **request: Unpack[ChangeOptions]) -> Reservation:
         """Change a reservation.
@@ -3808,7 +3812,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/reservations/{id}/change", {**request, "id": id}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/reservations/{id}/change", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     async def confirm(self, id: str, **request: Unpack[ConfirmOptions]) -> Reservation:
         """Confirm a reservation.
@@ -3844,7 +3848,7 @@ class AsyncStockade(AsyncClient):
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
-        return await self._send("POST", "/v1/reservations/{id}/confirm", {**request, "id": id}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/reservations/{id}/confirm", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     async def cancel(self, id: str, **request: Unpack[CancelOptions]) -> Reservation:
         """Cancel a reservation.
@@ -3862,7 +3866,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/reservations/{id}/cancel", {**request, "id": id}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/reservations/{id}/cancel", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     async def cancel_key(self, **request: Unpack[CancelKeyRequest]) -> Reservation:
         """Cancel a reservation by idempotency key.
@@ -3882,7 +3886,7 @@ class AsyncStockade(AsyncClient):
             idempotency_key: The idempotency key of the request that created the reservation.
             buyer_id: The `buyer_id` of the request that created the reservation. Omit it if that request had none.
         """
-        return await self._send("POST", "/v1/reservations/cancel", {**request}, ["id", "status"])
+        return await self._make(SingleCall(Route("POST", "/v1/reservations/cancel", "action"), {**request}, ["id", "status"]))
 
     async def reserve_batch(self, **request: Unpack[ReserveBatchRequest]) -> list[BatchOutcome[Reservation]]:
         """Creates up to 1,000 independent reservations with one request. If items have `wait_ms`, the call returns when
@@ -3897,7 +3901,7 @@ class AsyncStockade(AsyncClient):
         Args:
             reservations: The reservations to create, from 1 to 1,000. Together, they can have up to 64,000 lines.
         """
-        return await self._send_batch(Batch("/v1/reservations/batch", "reservations", request, "reservation", ["id", "status"]))
+        return await self._make(BatchCall(Route("POST", "/v1/reservations/batch", "demand"), "reservations", request, "reservation", ["id", "status"]))
 
     async def actions_batch(self, **request: Unpack[ActionsBatchRequest]) -> list[BatchOutcome[Reservation | LateReturn]]:
         """Performs up to 1,000 actions on existing reservations with one request. Actions on the same reservation can
@@ -3912,7 +3916,7 @@ class AsyncStockade(AsyncClient):
         Args:
             actions: The actions to perform, from 1 to 1,000. Together, they can have up to 64,000 lines.
         """
-        return await self._send_batch(Batch("/v1/actions/batch", "actions", request, "reservation", ["id", "status"]))
+        return await self._make(BatchCall(Route("POST", "/v1/actions/batch", "action"), "actions", request, "reservation", ["id", "status"]))
 
     async def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
@@ -3935,7 +3939,7 @@ class AsyncStockade(AsyncClient):
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
         """
-        return await self._send("GET", "/v1/skus/{sku}/reservations", {**request, "sku": sku}, ["data", "next_cursor"])
+        return await self._make(SingleCall(Route("GET", "/v1/skus/{sku}/reservations", "read"), {**request, "sku": sku}, ["data", "next_cursor"]))
 
     async def release(self, sku: str, **request: Unpack[ReleaseOptions]) -> Reservation:
         """Release a buyer's reservation.
@@ -3954,7 +3958,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/skus/{sku}/reservations/{id}/release", {**request, "sku": sku}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/skus/{sku}/reservations/{id}/release", "action", keyed=True), {**request, "sku": sku}, ["id", "status"]))
 
     async def exchange(self, id: str, **request: Unpack[ExchangeOptions]) -> Reservation:
         """Exchange units of a confirmed reservation.
@@ -3990,7 +3994,7 @@ class AsyncStockade(AsyncClient):
                 SKUs in `lines` and `instead_of` must be in one limit group, and the exchange must not add more units
                 than it removes.
         """
-        return await self._send("POST", "/v1/reservations/{id}/exchange", {**request, "id": id}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/reservations/{id}/exchange", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     async def ship(self, id: str, **request: Unpack[ShipOptions]) -> Reservation | LateReturn:
         """Record a shipment.
@@ -4022,7 +4026,7 @@ class AsyncStockade(AsyncClient):
                 client generates one for its own retries.
             happened_at: When the units left the warehouse. The default is now.
         """
-        return await self._send("POST", "/v1/reservations/{id}/ship", {**request, "id": id}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/reservations/{id}/ship", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     async def cancel_shipment(self, id: str, **request: Unpack[CancelShipmentOptions]) -> Reservation | LateReturn:
         """Cancel a shipment.
@@ -4051,7 +4055,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/reservations/{id}/cancel-shipment", {**request, "id": id}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/reservations/{id}/cancel-shipment", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     async def return_(self, id: str, **request: Unpack[ReturnOptions]) -> Reservation | LateReturn:
         """Record a return.
@@ -4089,7 +4093,7 @@ class AsyncStockade(AsyncClient):
                 client generates one for its own retries.
             happened_at: When the units came back. The default is now.
         """
-        return await self._send("POST", "/v1/reservations/{id}/return", {**request, "id": id}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/reservations/{id}/return", "action", keyed=True), {**request, "id": id}, ["id", "status"]))
 
     async def ship_sku(self, sku: str, **request: Unpack[ShipSkuOptions]) -> SKU | SKUVersion:
         """Mark earlier sales of a SKU as shipped.
@@ -4117,7 +4121,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/skus/{sku}/ship", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/skus/{sku}/ship", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     async def join_waitlist(self, **request: Unpack[JoinWaitlistRequest]) -> Reservation:
         """Join the waitlist of a SKU.
@@ -4158,7 +4162,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/waitlist", {**request}, ["id", "status"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/waitlist", "demand", keyed=True), {**request}, ["id", "status"]))
 
     async def availability(self, sku: str, **request: Unpack[AvailabilityOptions]) -> Availability:
         """Get the availability of a SKU.
@@ -4178,7 +4182,7 @@ class AsyncStockade(AsyncClient):
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
-        return await self._send("GET", "/v1/skus/{sku}/availability", {**request, "sku": sku}, ["sku", "status"])
+        return await self._make(SingleCall(Route("GET", "/v1/skus/{sku}/availability", "read"), {**request, "sku": sku}, ["sku", "status"]))
 
     async def list_availability(self, **request: Unpack[ListAvailabilityRequest]) -> AvailabilityPage:
         """List availability by SKU prefix.
@@ -4193,7 +4197,7 @@ class AsyncStockade(AsyncClient):
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
         """
-        return await self._send("GET", "/v1/availability", {**request}, ["data", "next_cursor"])
+        return await self._make(SingleCall(Route("GET", "/v1/availability", "read"), {**request}, ["data", "next_cursor"]))
 
     async def availabilities(self, **request: Unpack[AvailabilitiesRequest]) -> AvailabilityList:
         """Get the availability of several SKUs.
@@ -4206,7 +4210,7 @@ class AsyncStockade(AsyncClient):
         Args:
             skus: The names of the SKUs, from 1 to 1,000.
         """
-        return await self._send("POST", "/v1/availability", {**request}, ["data", "unknown"])
+        return await self._make(SingleCall(Route("POST", "/v1/availability", "read"), {**request}, ["data", "unknown"]))
 
     async def admission(self, sku: str, **request: Unpack[AdmissionOptions]) -> Admission:
         """Get the number of visitors to admit.
@@ -4226,7 +4230,7 @@ class AsyncStockade(AsyncClient):
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
         """
-        return await self._send("GET", "/v1/skus/{sku}/admission", {**request, "sku": sku}, ["sku", "admit"])
+        return await self._make(SingleCall(Route("GET", "/v1/skus/{sku}/admission", "read"), {**request, "sku": sku}, ["sku", "admit"]))
 
     async def create_purchase_token(self, **request: Unpack[CreatePurchaseTokenArguments]) -> PurchaseToken:
         """Create a purchase token.
@@ -4258,7 +4262,7 @@ class AsyncStockade(AsyncClient):
             allow_sold_out: Whether to issue the token even if `sku` is sold out, so that the buyer can join its
                 waitlist. You also need this field if you issue tokens before you load the stock.
         """
-        return await self._send("POST", "/v1/tokens", {**request}, ["token", "expires_at"])
+        return await self._make(SingleCall(Route("POST", "/v1/tokens", "read"), {**request}, ["token", "expires_at"]))
 
     def events(self, **request: Unpack[EventsRequest]) -> AsyncIterator[Event]:
         """Yields the same events as `watch`, and also checkpoints.
@@ -4272,7 +4276,7 @@ class AsyncStockade(AsyncClient):
                 default, the stream starts with the next change.
             sku: Sends only the events of this SKU and of reservations that contain it.
         """
-        return self._follow("GET", "/v1/events", {**request})
+        return self._follow(Route("GET", "/v1/events", "internal"), {**request})
 
     async def list_skus(self, **request: Unpack[ListSkusRequest]) -> SKUPage:
         """List SKUs.
@@ -4304,7 +4308,7 @@ class AsyncStockade(AsyncClient):
                 per-reservation limit). Prefix a condition with `not_` to negate it.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
-        return await self._send("GET", "/v1/skus", {**request}, ["data", "next_cursor"])
+        return await self._make(SingleCall(Route("GET", "/v1/skus", "read"), {**request}, ["data", "next_cursor"]))
 
     async def get_sku(self, sku: str, **request: Unpack[GetSkuOptions]) -> SKU:
         """Get a SKU.
@@ -4321,7 +4325,7 @@ class AsyncStockade(AsyncClient):
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
         """
-        return await self._send("GET", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"])
+        return await self._make(SingleCall(Route("GET", "/v1/skus/{sku}", "read"), {**request, "sku": sku}, ["sku", "version"]))
 
     async def put_sku(self, sku: str, **request: Unpack[PutSkuOptions]) -> SKU | SKUVersion:
         """Create or replace a SKU.
@@ -4399,7 +4403,7 @@ class AsyncStockade(AsyncClient):
                 `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
                 If you omit it, a new SKU is tracked and an existing SKU keeps its value.
         """
-        return await self._send("PUT", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return await self._make(SingleCall(Route("PUT", "/v1/skus/{sku}", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     async def patch_sku(self, sku: str, **request: Unpack[PatchSkuOptions]) -> SKU | SKUVersion:
         """Update a SKU's policy.
@@ -4459,7 +4463,7 @@ class AsyncStockade(AsyncClient):
             tracked: Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only
                 the current value is accepted. `null` keeps the value.
         """
-        return await self._send("PATCH", "/v1/skus/{sku}", {**request, "sku": sku}, ["sku", "version"])
+        return await self._make(SingleCall(Route("PATCH", "/v1/skus/{sku}", "action"), {**request, "sku": sku}, ["sku", "version"]))
 
     async def delete_sku(self, sku: str, **request: Unpack[DeleteSkuOptions]) -> None:
         """Delete a SKU.
@@ -4484,7 +4488,7 @@ class AsyncStockade(AsyncClient):
             if_match: Applies the request only if the current version matches this `ETag` value. `*` matches any
                 version.
         """
-        return await self._send("DELETE", "/v1/skus/{sku}", {**request, "sku": sku}, None)
+        return await self._make(SingleCall(Route("DELETE", "/v1/skus/{sku}", "action"), {**request, "sku": sku}, None))
 
     async def get_skus(self, **request: Unpack[GetSkusRequest]) -> SKUList:
         """Get several SKUs.
@@ -4499,7 +4503,7 @@ class AsyncStockade(AsyncClient):
         Args:
             skus: The names of the SKUs, from 1 to 1,000.
         """
-        return await self._send("POST", "/v1/stock", {**request}, ["data"])
+        return await self._make(SingleCall(Route("POST", "/v1/stock", "read"), {**request}, ["data"]))
 
     async def pause(self, sku: str, **request: Unpack[PauseOptions]) -> SKU | SKUVersion:
         """Pause the sale of a SKU.
@@ -4521,7 +4525,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/skus/{sku}/pause", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/skus/{sku}/pause", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     async def resume(self, sku: str, **request: Unpack[ResumeOptions]) -> SKU | SKUVersion:
         """Resume the sale of a SKU.
@@ -4543,7 +4547,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/skus/{sku}/resume", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/skus/{sku}/resume", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     async def restock(self, sku: str, **request: Unpack[RestockOptions]) -> SKU | SKUVersion:
         """Restock a SKU.
@@ -4570,7 +4574,7 @@ class AsyncStockade(AsyncClient):
                 client generates one for its own retries.
             happened_at: When the units were received. The default is now.
         """
-        return await self._send("POST", "/v1/skus/{sku}/restock", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/skus/{sku}/restock", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     async def adjust(self, sku: str, **request: Unpack[AdjustOptions]) -> SKU | SKUVersion:
         """Adjust the stock of a SKU.
@@ -4608,7 +4612,7 @@ class AsyncStockade(AsyncClient):
                 (`short`), so the SKU stops selling until incoming or released units cover it. It has no effect if
                 `delta` is positive.
         """
-        return await self._send("POST", "/v1/skus/{sku}/adjust", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/skus/{sku}/adjust", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     async def count(self, sku: str, **request: Unpack[CountOptions]) -> SKU | SKUVersion:
         """Record an inventory count.
@@ -4654,7 +4658,7 @@ class AsyncStockade(AsyncClient):
             counted_at: When the units were counted, accurate to the millisecond. A time without a fraction means the
                 end of its second. The time can be up to three days ago.
         """
-        return await self._send("POST", "/v1/skus/{sku}/count", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/skus/{sku}/count", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     async def counts_batch(self, **request: Unpack[CountsBatchRequest]) -> list[BatchOutcome[CountedSKU]]:
         """Records up to 1,000 inventory counts with one request.
@@ -4668,7 +4672,7 @@ class AsyncStockade(AsyncClient):
         Args:
             counts: The counts to record, from 1 to 1,000.
         """
-        return await self._send_batch(Batch("/v1/counts/batch", "counts", request, "sku", ["sku", "version"]))
+        return await self._make(BatchCall(Route("POST", "/v1/counts/batch", "action"), "counts", request, "sku", ["sku", "version"]))
 
     async def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
         """Move units to another SKU.
@@ -4708,7 +4712,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("POST", "/v1/skus/{sku}/move", {**request, "sku": sku}, ["sku", "version"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/skus/{sku}/move", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
     async def change_skus(self, **request: Unpack[ChangeSkusRequest]) -> BulkResult:
         """Change SKUs in bulk.
@@ -4778,7 +4782,7 @@ class AsyncStockade(AsyncClient):
             delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
                 are deleted before their components. This action cannot be undone.
         """
-        return await self._send("POST", "/v1/bulk", {**request}, ["done", "total"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/bulk", "action", keyed=True), {**request}, ["done", "total"]))
 
     async def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
         """Undo a bulk change or an import.
@@ -4814,7 +4818,7 @@ class AsyncStockade(AsyncClient):
                 changing anything.
             list_rejected: Set to `1` to get the rejected SKUs, each with its reason, in `rejected`.
         """
-        return await self._send("POST", "/v1/bulk/undo", {**request}, ["done", "total"], keyed=True)
+        return await self._make(SingleCall(Route("POST", "/v1/bulk/undo", "action", keyed=True), {**request}, ["done", "total"]))
 
     async def get_buyer(self, sku: str, **request: Unpack[GetBuyerOptions]) -> Buyer:
         """Get a buyer's limit usage.
@@ -4832,7 +4836,7 @@ class AsyncStockade(AsyncClient):
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
-        return await self._send("GET", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku}, ["sku", "buyer_id"])
+        return await self._make(SingleCall(Route("GET", "/v1/skus/{sku}/buyers/{buyer}", "read"), {**request, "sku": sku}, ["sku", "buyer_id"]))
 
     async def reset_buyer(self, sku: str, **request: Unpack[ResetBuyerOptions]) -> None:
         """Reset a buyer's limit usage.
@@ -4851,7 +4855,7 @@ class AsyncStockade(AsyncClient):
             buyer: The buyer's `buyer_id`, as sent with reservations. Percent-encode special characters, for example a
                 slash as `%2F`.
         """
-        return await self._send("DELETE", "/v1/skus/{sku}/buyers/{buyer}", {**request, "sku": sku}, None)
+        return await self._make(SingleCall(Route("DELETE", "/v1/skus/{sku}/buyers/{buyer}", "action"), {**request, "sku": sku}, None))
 
     async def reset_buyers(self, sku: str, **request: Unpack[ResetBuyersOptions]) -> ResetBuyers:
         """Reset the limit usage of all buyers.
@@ -4874,7 +4878,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("DELETE", "/v1/skus/{sku}/buyers", {**request, "sku": sku}, ["sku"], keyed=True)
+        return await self._make(SingleCall(Route("DELETE", "/v1/skus/{sku}/buyers", "action", keyed=True), {**request, "sku": sku}, ["sku"]))
 
     async def clear_waitlist(self, sku: str, **request: Unpack[ClearWaitlistOptions]) -> ClearedWaitlist:
         """Clear the waitlist of a SKU.
@@ -4898,7 +4902,7 @@ class AsyncStockade(AsyncClient):
             key: The idempotency key. Repeat a call with the same key to retry it safely. If you omit the key, the
                 client generates one for its own retries.
         """
-        return await self._send("DELETE", "/v1/skus/{sku}/waitlist", {**request, "sku": sku}, ["sku", "canceled"], keyed=True)
+        return await self._make(SingleCall(Route("DELETE", "/v1/skus/{sku}/waitlist", "action", keyed=True), {**request, "sku": sku}, ["sku", "canceled"]))
 
     async def erase_buyer(self, **request: Unpack[EraseBuyerRequest]) -> ErasedBuyer:
         """Erase a buyer's personal data.
@@ -4920,7 +4924,7 @@ class AsyncStockade(AsyncClient):
         Args:
             buyer_id: The `buyer_id` to erase, exactly as you sent it with reservations.
         """
-        return await self._send("POST", "/v1/buyers/erase", {**request}, ["erased", "silent"])
+        return await self._make(SingleCall(Route("POST", "/v1/buyers/erase", "action"), {**request}, ["erased", "silent"]))
 
     async def list_sales(self, **request: Unpack[ListSalesRequest]) -> SalesPage:
         """List sales totals by SKU.
@@ -4948,7 +4952,7 @@ class AsyncStockade(AsyncClient):
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
-        return await self._send("GET", "/v1/sales", {**request}, ["since", "until"])
+        return await self._make(SingleCall(Route("GET", "/v1/sales", "read"), {**request}, ["since", "until"]))
 
     async def get_history(self, sku: str, **request: Unpack[GetHistoryOptions]) -> History:
         """Get the history of a SKU.
@@ -4979,7 +4983,7 @@ class AsyncStockade(AsyncClient):
                 Stockade chooses a length that suits the period.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
-        return await self._send("GET", "/v1/skus/{sku}/history", {**request, "sku": sku}, ["sku", "since"])
+        return await self._make(SingleCall(Route("GET", "/v1/skus/{sku}/history", "read"), {**request, "sku": sku}, ["sku", "since"]))
 
     async def list_notes(self, **request: Unpack[ListNotesRequest]) -> Notes:
         """List audit log entries.
@@ -5005,7 +5009,7 @@ class AsyncStockade(AsyncClient):
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
-        return await self._send("GET", "/v1/diary", {**request}, ["data", "next_cursor"])
+        return await self._make(SingleCall(Route("GET", "/v1/diary", "read"), {**request}, ["data", "next_cursor"]))
 
     def watch(self, **request: Unpack[EventsRequest]) -> AsyncIterator[TypedEvent]:
         """Yields events as they happen, and resumes on another node if a node fails. Checkpoints are omitted."""

@@ -20,35 +20,27 @@ WAKE_WINDOW = 16  # This many threads of a batch are woken at once.
 
 
 class AbortHandle:
-    """Lets a caller close the connection of its request, which another thread sends."""
+    """Lets a caller close the connection of its request or event stream, which another thread reads."""
 
-    def __init__(self) -> None:
-        self.is_aborted = False
-        self._close: Optional[Callable[[], None]] = None
-        self._lock = threading.Lock()  # It keeps a late abort from hitting the next request on the connection.
+    is_aborted = False
+    _close: Optional[Callable[[], None]] = None
 
     def attach(self, close: Callable[[], None]) -> None:
         """Sets the function that closes the connection. It calls that function at once after an earlier abort."""
-        with self._lock:
-            self._close = close
-            if self.is_aborted:
-                close()
-
-    def detach(self) -> None:
-        with self._lock:
-            self._close = None
+        self._close = close
+        if self.is_aborted:
+            close()
 
     def abort(self) -> None:
-        with self._lock:
-            self.is_aborted = True
-            if self._close:
-                self._close()
+        self.is_aborted = True
+        if self._close:
+            self._close()
 
 
 class Attempt:
     """One attempt of a call. Times are in seconds."""
 
-    # The sender sets the outcome. If it sets nothing, the call has run out of time in the queue.
+    # The sender sets the outcome. If it sets nothing, the call has run out of time before its response.
     answer: Optional[Answer] = None  # The response, or the reason why there is none.
     reservation: Any = None  # The result of the attempt, if it succeeded in a batch.
     error: Optional[BaseException] = None  # An unexpected exception, which the caller must raise.
@@ -60,16 +52,17 @@ class Attempt:
     timeout = math.inf  # The time limit of the whole call.
     may_have_taken_effect = False  # Whether an earlier attempt of the call has an unknown outcome.
     queued_at = math.inf
+    queue_until = math.inf  # If the attempt is still queued at this time, its call continues in another lane.
     is_queued = False  # The lane clears this under its lock, when it sends or drops the attempt.
     has_waiting_thread = False  # Whether a thread waits in Lane.run. That thread must call stop_waiting.
     future: Optional[asyncio.Future[None]] = None  # A task waits for this future.
-    abort_handle: Optional[AbortHandle] = None  # It is set if a task waits for stock. Such an attempt is sent alone.
     _unwoken: Optional[deque[Attempt]] = None  # The attempts that finished with this one, and whose callers still sleep.
 
     def __init__(self, request: Request, item: Optional[bytes], end: float, grace: float, is_retry: bool) -> None:
         self.request = request
         self.item = item  # The request as an item of a batch, if it can be batched.
         self.is_retry = is_retry
+        self.abort_handle = AbortHandle() if request.wait > 0 else None  # Such an attempt is sent alone.
         self.end = end  # The deadline of the call.
         self.expiry = end + grace  # The attempt is not sent after this time.
         self.context = contextvars.copy_context()  # Tracing libraries read it when the attempt is sent alone.

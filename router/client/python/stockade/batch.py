@@ -6,10 +6,11 @@ import json
 from dataclasses import dataclass
 from typing import Any, Generic, Mapping, Optional, Sequence, TypeVar
 
+from .attempt import Attempt
+from .call import Call, queue_timeout
+from .combine import KEYLESS_ACTIONS, results_of
 from .keys import new_key
-from .protocol import Answer, Request, StockadeError, compose, has_fields, parse_document
-
-KEYLESS_ACTIONS = ("confirm", "cancel", "extend")  # These actions are idempotent, and accept no key.
+from .protocol import Answer, Route, StockadeError, compose, has_fields
 
 Value = TypeVar("Value")
 
@@ -28,13 +29,13 @@ class BatchOutcome(Generic[Value]):
     """Whether an earlier call, or an earlier attempt of this call, had already applied the item."""
 
 
-class Batch:
-    """The items of one batch call, and their outcomes so far."""
+class BatchCall(Call):
+    """A call of a batch method, which retries only the items that need it."""
 
     def __init__(
-        self, path: str, items_field: str, given: Mapping[str, Any], result_field: str, value_fields: Sequence[str]
+        self, route: Route, items_field: str, given: Mapping[str, Any], result_field: str, value_fields: Sequence[str]
     ) -> None:
-        self.path = path
+        self._route = route
         self._items_field = items_field
         self._result_field = result_field
         self._value_fields = value_fields
@@ -42,48 +43,67 @@ class Batch:
         if unexpected:
             raise TypeError(f"unexpected argument {min(unexpected)}: a batch has only {items_field}")
         # Retries must send the same items, even if the caller changes them meanwhile.
-        self.items: list[dict[str, Any]] = json.loads(json.dumps(given[items_field]))
-        self.generated_keys: set[str] = set()
-        for item in self.items:
+        self._items: list[dict[str, Any]] = json.loads(json.dumps(given[items_field]))
+        self._generated_keys: set[str] = set()
+        for item in self._items:
             if not item.get("idempotency_key") and item.get("op") not in KEYLESS_ACTIONS:
                 item["idempotency_key"] = new_key()
-                self.generated_keys.add(item["idempotency_key"])
-        self.wait: float = max((item.get("wait_ms") or 0 for item in self.items), default=0) / 1000
-        self.outcomes: list[BatchOutcome[Any]] = [BatchOutcome() for _ in self.items]
-        self.pending: list[int] = list(range(len(self.items)))  # The indexes of the items for the next attempt.
+                self._generated_keys.add(item["idempotency_key"])
+        super().__init__(route, wait=max((item.get("wait_ms") or 0 for item in self._items), default=0) / 1000)
+        self._outcomes: list[BatchOutcome[Any]] = [BatchOutcome() for _ in self._items]
+        self._pending: list[int] = list(range(len(self._items)))  # The indexes of the items for the next attempt.
+        self.has_generated_holds = route.request_class == "demand" and bool(self._generated_keys)
+        self.is_over = not self._items
 
-    def request(self) -> Request:
-        """Returns the request for the pending items."""
-        return compose("POST", self.path, {self._items_field: [self.items[index] for index in self.pending]})
+    def next_attempt(self) -> Attempt:
+        request = compose(self._route, {self._items_field: [self._items[index] for index in self._pending]})
+        return self._new_attempt(request._replace(wait=self.wait), None)
 
-    def record(self, answer: Answer) -> list[Answer]:
-        """Records the result of the latest attempt. The items that need a retry stay pending, and it returns their failures."""
+    def record(self, attempt: Attempt) -> None:
+        if attempt.error:
+            raise attempt.error
+        if attempt.answer is None:
+            if not self._retries:  # Otherwise, the items keep the errors of the previous attempt.
+                self._record_items(queue_timeout())
+            self.is_over = True
+        elif failures := self._record_items(attempt.answer):
+            is_overload = all(failure.is_overload() for failure in failures)
+            self._prepare_retry(attempt, failures[0] if is_overload else attempt.answer)
+        else:
+            self.is_over = True
+
+    def _record_items(self, answer: Answer) -> list[Answer]:
+        """Sets the outcomes of the pending items. The items that need a retry stay pending, and it returns their failures."""
         failures: list[Answer] = []
-        sent = self.pending
-        self.pending = []
+        sent = self._pending
+        self._pending = []
         for index, result in zip(sent, results_of(answer, len(sent))):
-            key = self.items[index].get("idempotency_key")
+            key = self._items[index].get("idempotency_key")
             value = result.get(self._result_field)
             if result.get("status") in (200, 201) and has_fields(value, self._value_fields):
-                self.outcomes[index] = BatchOutcome(value=value, key=key, replayed=result.get("replayed", False))
+                self._outcomes[index] = BatchOutcome(value=value, key=key, replayed=result.get("replayed", False))
                 continue
             failure = answer  # Without a result of its own, the item shares the failure of the whole request.
             if "problem" in result:
                 failure = answer.item_failure(result["status"], result["problem"])
-            earlier = self.outcomes[index].error
+            earlier = self._outcomes[index].error
             error = failure.error(failure.leaves_unknown("POST", earlier is not None and earlier.unknown), key)
             error.__cause__ = failure.cause
-            self.outcomes[index] = BatchOutcome(error=error, key=key)
+            self._outcomes[index] = BatchOutcome(error=error, key=key)
             if not failure.is_rejection():
-                self.pending.append(index)
+                self._pending.append(index)
                 failures.append(failure)
         return failures
 
+    def result(self) -> Any:
+        return self._outcomes
 
-def results_of(answer: Answer, count: int) -> list[dict[str, Any]]:
-    """Returns the results in a batch response. They are empty unless the response has one for each item."""
-    document = parse_document(answer.text, ["results"]) if answer.status == 200 else None
-    results: list[Any] = document["results"] if document and isinstance(document["results"], list) else []
-    if len(results) == count and all(has_fields(result, ["status"]) for result in results):
-        return results
-    return [{}] * count
+    def is_unknown(self) -> bool:
+        return any(outcome.error and outcome.error.unknown for outcome in self._outcomes)
+
+    def generated_holds(self) -> dict[str, Optional[str]]:
+        return {
+            item["idempotency_key"]: item.get("buyer_id")
+            for item, outcome in zip(self._items, self._outcomes)
+            if self.has_generated_holds and outcome.key in self._generated_keys and (not outcome.error or outcome.error.unknown)
+        }

@@ -2,42 +2,39 @@
 
 from __future__ import annotations
 
+import json
 import random
 import time
 from abc import ABC, abstractmethod
-from typing import Any, NamedTuple, Optional, Sequence
+from typing import Any, Mapping, Optional, Sequence
 
 from .attempt import Attempt
-from .batch import Batch
+from .combine import item_of
 from .failover import Failover, UnresponsiveError
-from .protocol import Answer, Request, parse_document
+from .protocol import Answer, Request, Route, compose, parse_document
 
 FAILOVER_GRACE = 0.4  # The part of SLACK that a call can use for retries after it has lost time on an unresponsive node.
 MAX_BACKOFF_DOUBLINGS = 6  # The backoff has reached its maximum by then, and a larger exponent could overflow.
-HOLDS = ("/v1/reservations", "/v1/reservations/batch", "/v1/waitlist")  # The paths that create reservations.
-
-
-class Hold(NamedTuple):
-    """Identifies a reservation whose ID may be unknown."""
-
-    key: str
-    buyer: Optional[str]
 
 
 class Call(ABC):
     """The retry state of one call. Times are in seconds."""
 
-    has_started = False  # Whether an attempt of an asyncio call has left the queue.
+    has_started = False  # Whether an attempt of an asyncio call has been sent.
+    has_generated_holds = False  # Whether the call creates reservations with keys that the caller does not know.
     is_over = False
     pause = 0.0  # The time to wait before the next attempt.
     _grace = 0.0  # The time beyond the deadline that retries can use.
     _retries = 0
     _has_excused_node = False  # Whether the call has stayed with a busy node after an error response other than overload.
 
-    def __init__(self, failover: Failover, timeout: float, wait: float) -> None:
-        self.waits_for_stock = wait > 0
+    def __init__(self, route: Route, wait: float) -> None:
+        self.is_read = route.request_class == "read"
+        self.wait = wait  # How long the call may wait for units.
+
+    def start(self, failover: Failover, timeout: float) -> None:
         self._failover = failover
-        self._timeout = timeout + wait
+        self._timeout = timeout + self.wait
         self._end = time.monotonic() + self._timeout
 
     @abstractmethod
@@ -57,12 +54,8 @@ class Call(ABC):
         """Reports whether an attempt may have taken effect without a response that says so."""
 
     @abstractmethod
-    def has_generated_holds(self) -> bool:
-        """Reports whether the call creates reservations with keys that the caller does not know."""
-
-    @abstractmethod
-    def generated_holds(self) -> list[Hold]:
-        """Returns those of these reservations that the recorded attempts may have created."""
+    def generated_holds(self) -> dict[str, Optional[str]]:
+        """Returns the generated keys of the reservations that the recorded attempts may have created, with their buyers."""
 
     def _new_attempt(self, request: Request, item: Optional[bytes]) -> Attempt:
         attempt = Attempt(request, item, self._end, self._grace, is_retry=self._retries > 0)
@@ -93,21 +86,25 @@ class Call(ABC):
 class SingleCall(Call):
     """A call of one operation."""
 
-    item: Optional[bytes] = None  # The request as an item of a batch, while the call can be batched.
-    hold: Optional[Hold] = None  # The reservation that the call creates, if its key is generated.
     _has_succeeded = False
     _document: Any = None
     _failure: Optional[Answer] = None  # The latest failure.
     _unknown = False
 
-    def __init__(self, failover: Failover, timeout: float, request: Request, response_fields: Optional[Sequence[str]]) -> None:
+    def __init__(self, route: Route, given: Mapping[str, Any], response_fields: Optional[Sequence[str]]) -> None:
         """The response must be an object with response_fields, or have no content if that is None."""
-        super().__init__(failover, timeout, request.wait)
-        self._request = request
+        self._request = compose(route, given)
+        super().__init__(route, self._request.wait)
+        self.has_generated_holds = route.request_class == "demand" and not given.get("key")
+        self._buyer = given.get("buyer_id")
+        self._item = item_of(given, self._request)  # The request as an item of a batch, while the call can be batched.
         self._response_fields = response_fields
 
     def next_attempt(self) -> Attempt:
-        return self._new_attempt(self._request, self.item)
+        attempt = self._new_attempt(self._request, self._item)
+        if self.wait > 0:
+            attempt.queue_until = self._end - self._timeout + self.wait
+        return attempt
 
     def record(self, attempt: Attempt) -> None:
         if attempt.error:
@@ -115,6 +112,8 @@ class SingleCall(Call):
         answer = attempt.answer
         if attempt.must_resend_alone:
             self._prepare_resend(answer)
+        elif answer is None and self.wait > 0:
+            self._stop_waiting()
         elif answer is None:
             self.is_over = True
         elif self._read_success(attempt, answer):
@@ -122,7 +121,7 @@ class SingleCall(Call):
             self.is_over = True
         else:
             self._failure = answer
-            self._unknown = answer.leaves_unknown(self._request.method, self._unknown)
+            self._unknown = answer.leaves_unknown(self._request.route.method, self._unknown)
             if answer.is_rejection():
                 self.is_over = True
             else:
@@ -138,11 +137,20 @@ class SingleCall(Call):
             self._document = parse_document(answer.text, self._response_fields)
         return self._document is not None
 
+    def _stop_waiting(self) -> None:
+        """Continues without wait_ms, which has passed in the queue. The call then needs no connection of its own."""
+        fields = json.loads(self._request.body or "")
+        del fields["wait_ms"]
+        self._request = self._request._replace(body=json.dumps(fields).encode(), wait=0)
+        self._item = item_of(fields, self._request)
+        self.wait = 0
+        self.pause = 0
+
     def _prepare_resend(self, answer: Optional[Answer]) -> None:
         """Takes the call out of batching. The response describes the batch, so it cannot settle earlier attempts."""
-        self.item = None
+        self._item = None
         self.pause = 0
-        if answer and answer.leaves_unknown(self._request.method, False):
+        if answer and answer.leaves_unknown(self._request.route.method, False):
             self._unknown = True
 
     def result(self) -> Any:
@@ -154,60 +162,14 @@ class SingleCall(Call):
     def is_unknown(self) -> bool:
         return self._unknown
 
-    def has_generated_holds(self) -> bool:
-        return self.hold is not None
-
-    def generated_holds(self) -> list[Hold]:
-        return [self.hold] if self.hold and (self._has_succeeded or self._unknown) else []
-
-
-class BatchCall(Call):
-    """A call of a batch method, which retries only the items that need it."""
-
-    def __init__(self, failover: Failover, timeout: float, batch: Batch) -> None:
-        super().__init__(failover, timeout, batch.wait)
-        self._batch = batch
-        self.is_over = not batch.pending
-
-    def next_attempt(self) -> Attempt:
-        return self._new_attempt(self._batch.request()._replace(wait=self._batch.wait), None)
-
-    def record(self, attempt: Attempt) -> None:
-        if attempt.error:
-            raise attempt.error
-        if attempt.answer is None:
-            if not self._retries:  # Otherwise, the items keep the errors of the previous attempt.
-                self._batch.record(queue_timeout())
-            self.is_over = True
-            return
-        failures = self._batch.record(attempt.answer)
-        if failures:
-            is_overload = all(failure.is_overload() for failure in failures)
-            self._prepare_retry(attempt, failures[0] if is_overload else attempt.answer)
-        else:
-            self.is_over = True
-
-    def result(self) -> Any:
-        return self._batch.outcomes
-
-    def is_unknown(self) -> bool:
-        return any(outcome.error and outcome.error.unknown for outcome in self._batch.outcomes)
-
-    def has_generated_holds(self) -> bool:
-        return self._batch.path in HOLDS and bool(self._batch.generated_keys)
-
-    def generated_holds(self) -> list[Hold]:
-        holds: list[Hold] = []
-        for item, outcome in zip(self._batch.items, self._batch.outcomes):
-            may_exist = outcome.value is not None or (outcome.error is not None and outcome.error.unknown)
-            if may_exist and item["idempotency_key"] in self._batch.generated_keys:
-                holds.append(Hold(item["idempotency_key"], item.get("buyer_id")))
-        return holds
+    def generated_holds(self) -> dict[str, Optional[str]]:
+        may_exist = self.has_generated_holds and (self._has_succeeded or self._unknown)
+        return {self._request.headers["Idempotency-Key"]: self._buyer} if may_exist else {}
 
 
 def queue_timeout() -> Answer:
-    """Returns the failure of a call that ran out of time before it got a request slot."""
-    return Answer(0, cause=TimeoutError("the call timed out in the client's queue"), node="Stockade", unsent=True)
+    """Returns the failure of a call that ran out of time in the queue, or before the end of a shared read."""
+    return Answer(0, cause=TimeoutError("the call timed out while it waited in the client"), node="Stockade", unsent=True)
 
 
 def backoff(attempt: int) -> float:

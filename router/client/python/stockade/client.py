@@ -9,21 +9,21 @@ import hmac
 import json
 import math
 import os
+import ssl
 import time
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Mapping, Optional, Sequence, Union
 
 from .attempt import AbortHandle, Attempt
-from .batch import Batch
-from .call import HOLDS, BatchCall, Call, Hold, SingleCall, backoff
-from .combine import item_of
+from .call import Call, SingleCall, backoff
 from .dispatch import Dispatcher
+from .failover import Watch
 from .keys import new_key
 from .legacy import Connections as Connections
 from .process import PerProcess, is_uwsgi_master
-from .protocol import Answer, StockadeError, compose, parse_document
+from .protocol import Answer, Request, Route, StockadeError, compose, parse_document
 from .spool import is_snapshot_event, spool_snapshot
 from .transport import NETWORK_ERRORS, Exchange, Transport
 
@@ -43,6 +43,7 @@ class Client:
         ca: Optional[str] = None,
         timeout: float = 10,
         batch: bool = True,
+        random_start: bool = False,
     ):
         """Creates a client. It connects when you make the first call.
 
@@ -54,32 +55,18 @@ class Client:
             ca: The path of the cluster's CA certificate, ca.crt. By default, the system's CAs are trusted.
             timeout: The time limit of a call in seconds, including retries. If a request has wait_ms, that time
                 is added.
-            batch: Whether to combine concurrent calls into batch requests.
+            batch: Whether to combine concurrent calls into batch requests, and identical reads into one request.
+            random_start: Whether each process starts at a random address instead of the first one.
         """
         if not node:
             raise ValueError("at least one node address is required")
         nodes = (node, *more) if isinstance(node, str) else (*node, *more)
-        self._transport = Transport(nodes, token, ca, timeout)
-        self._dispatcher = PerProcess(partial(Dispatcher, self._transport, None))
+        self._transport = Transport(nodes, token, ca, timeout, random_start)
+        self._dispatcher = PerProcess(partial(Dispatcher, self._transport, batch, None))
         self._timeout = timeout
-        self._combines_calls = batch
 
-    def _send(self, method: str, path: str, given: Mapping[str, Any], response_fields: Optional[Sequence[str]], keyed: bool = False) -> Any:
-        return self._run(self._single_call(method, path, given, response_fields, keyed))
-
-    def _send_batch(self, batch: Batch) -> Any:
-        return self._run(BatchCall(self._transport.failover, self._timeout, batch))
-
-    def _single_call(self, method: str, path: str, given: Mapping[str, Any], response_fields: Optional[Sequence[str]], keyed: bool) -> SingleCall:
-        request = compose(method, path, given, keyed)
-        call = SingleCall(self._transport.failover, self._timeout, request, response_fields)
-        if self._combines_calls:
-            call.item = item_of(path, given, request)
-        if path in HOLDS and keyed and not given.get("key"):
-            call.hold = Hold(request.headers["Idempotency-Key"], given.get("buyer_id"))
-        return call
-
-    def _run(self, call: Call) -> Any:
+    def _make(self, call: Call) -> Any:
+        call.start(self._transport.failover.get(), self._timeout)
         while not call.is_over:
             self._run_attempt(call)
         return call.result()
@@ -91,82 +78,73 @@ class Client:
         self._dispatcher.get().lane_for(attempt).run(attempt)
         call.record(attempt)
 
-    def _follow(self, method: str, path: str, given: Mapping[str, Any]) -> Any:
-        return self._read(Stream(), method, path, given)
+    def _follow(self, route: Route, given: Mapping[str, Any]) -> Any:
+        return self._read(AbortHandle(), route, given)
 
-    def _read(self, stream: Stream, method: str, path: str, given: Mapping[str, Any]) -> Iterator[Any]:
+    def _read(self, stream: AbortHandle, route: Route, given: Mapping[str, Any]) -> Iterator[Any]:
         """Reads the event stream, and resumes from the last cursor when a node fails."""
-        failure = self._transport.validate(self._transport.headers)
+        # Inside the loop, an invalid request would count as a failure of the node.
+        failure = self._transport.validate(compose(route, given))
         if failure:
             raise failure.error()
-        compose(method, path, given)  # Inside the loop, an invalid argument would count as a failure of the node.
         after, began, failures = given.get("after"), False, 0
         has_seen_snapshot = False
-        while not stream.over:
-            at = self._transport.failover.current
+        deadline = time.monotonic() + self._timeout
+        while not stream.is_aborted:
+            at = self._transport.failover.get().current
             try:
                 fields = {**given, "after": after} if after else given
-                events = self._read_in_full(stream, at, method, path, fields)
+                events = self._read_in_full(stream, at, route, fields)
                 for event in spool_snapshot(events) if has_seen_snapshot else events:
                     began, failures = True, 0
                     has_seen_snapshot = has_seen_snapshot or is_snapshot_event(event)
                     yield event
                     after = event["cursor"]
             except (*NETWORK_ERRORS, StockadeError) as error:
-                if stream.over:
+                if stream.is_aborted:
                     return
                 refused = isinstance(error, StockadeError) and error.problem and error.problem["status"] < 500
                 if not refused:
-                    self._transport.failover.leave(at)
-                if refused or not began and failures + 1 >= len(self._transport.nodes):
+                    self._transport.failover.get().leave(at)
+                # Behind a load balancer, the next connection can reach a node with a good certificate.
+                may_reach_other_node = isinstance(error, ssl.SSLCertVerificationError) and time.monotonic() < deadline
+                if refused or not began and not may_reach_other_node and failures + 1 >= len(self._transport.nodes):
                     if isinstance(error, StockadeError):
                         raise
                     raise Answer(0, cause=error, node=self._transport.nodes[at].url).error() from error
             time.sleep(backoff(failures))
             failures += 1
 
-    def _read_in_full(self, stream: Stream, at: int, method: str, path: str, given: Mapping[str, Any]) -> Iterator[Any]:
+    def _read_in_full(self, stream: AbortHandle, at: int, route: Route, given: Mapping[str, Any]) -> Iterator[Any]:
         """Yields the events of one node with all of their lines.
 
         A node that predates the parameter full rejects it. Such a node has no large carts, so its events are complete
         without the parameter.
         """
         try:
-            yield from self._read_node(stream, at, self._transport.url(at, compose(method, path, {**given, "full": "true"}).url))
+            yield from self._read_node(stream, at, compose(route, {**given, "full": "true"}))
         except StockadeError as error:
             invalid_parts = error.problem.get("errors", []) if error.problem else []
-            if stream.over or not any(part.get("parameter") == "full" for part in invalid_parts):
+            if stream.is_aborted or not any(part.get("parameter") == "full" for part in invalid_parts):
                 raise
-            yield from self._read_node(stream, at, self._transport.url(at, compose(method, path, given).url))
+            yield from self._read_node(stream, at, compose(route, given))
 
-    def _read_node(self, stream: Stream, at: int, url: str) -> Iterator[Any]:
+    def _read_node(self, stream: AbortHandle, at: int, request: Request) -> Iterator[Any]:
         """Yields the events of one connection, and then raises the reason why the connection ended."""
-        exchange = Exchange(self._transport.new_pool(at))  # A stream has a connection of its own.
-        stream.exchange = exchange
-        with exchange.discard_on_error():
-            send = partial(exchange.send, "GET", url, None, self._transport.headers, SILENCE)
-            with self._transport.failover.monitor(at, send, exchange.abort) as answer:
-                if answer.status != 200:
-                    raise Answer(answer.status, answer.read()).error()
-                for line in answer:
-                    event = parse_document(line, ["cursor"])
-                    if event is None:
-                        raise Answer(answer.status, line).error()
-                    yield event
+        exchange = Exchange("wait", SILENCE)
+        pool = self._transport.new_pool(at)  # A stream has a connection of its own.
+        stream.attach(exchange.abort)
+        with ExitStack() as connection:
+            with Watch(self._transport.failover.get(), at, exchange.abort):
+                answer = connection.enter_context(exchange.send(pool, self._transport.prepare(at, request)))
+            if answer.status != 200:
+                raise Answer(answer.status, answer.read()).error()
+            for line in answer:
+                event = parse_document(line, ["cursor"])
+                if event is None:
+                    raise Answer(answer.status, line).error()
+                yield event
             raise ConnectionError("the event stream ended")
-
-
-class Stream:
-    """An event stream that another thread can close."""
-
-    def __init__(self) -> None:
-        self.over = False
-        self.exchange: Optional[Exchange] = None
-
-    def end(self) -> None:
-        self.over = True
-        if self.exchange:
-            self.exchange.abort()
 
 
 class AsyncClient(Client):
@@ -174,6 +152,8 @@ class AsyncClient(Client):
 
     The client keeps no state for an event loop, so any number of loops can use it.
     """
+
+    _cancel_key_route: Route  # The generated subclass sets it.
 
     def __init__(
         self,
@@ -184,6 +164,7 @@ class AsyncClient(Client):
         timeout: float = 10,
         threads: Optional[int] = None,
         batch: bool = True,
+        random_start: bool = False,
     ):
         """Creates a client with the same arguments as Stockade.
 
@@ -191,25 +172,20 @@ class AsyncClient(Client):
             threads: The most threads for each kind of request, and for event streams. A request in flight occupies
                 one thread.
         """
-        super().__init__(node, *more, token=token, ca=ca, timeout=timeout, batch=batch)
+        super().__init__(node, *more, token=token, ca=ca, timeout=timeout, batch=batch, random_start=random_start)
         if threads is not None and threads <= 0:
             raise ValueError("threads must be greater than 0")
-        self._dispatcher = PerProcess(partial(Dispatcher, self._transport, threads))
+        self._dispatcher = PerProcess(partial(Dispatcher, self._transport, batch, threads))
         new_pool = partial(ThreadPoolExecutor, threads or DEFAULT_POOL_THREADS, "stockade")
         self._stream_threads = PerProcess(new_pool)
         # The interpreter waits for a pool before it exits, so a canceled call outlives its event loop.
         self._canceled_call_threads = PerProcess(new_pool)
         self._failed_release_started_at = -math.inf  # It refers to the latest release that found Stockade unavailable.
 
-    async def _send(self, method: str, path: str, given: Mapping[str, Any], response_fields: Optional[Sequence[str]], keyed: bool = False) -> Any:
-        return await self._run_async(self._single_call(method, path, given, response_fields, keyed))
-
-    async def _send_batch(self, batch: Batch) -> Any:
-        return await self._run_async(BatchCall(self._transport.failover, self._timeout, batch))
-
-    async def _run_async(self, call: Call) -> Any:
+    async def _make(self, call: Call) -> Any:
         if is_uwsgi_master():  # No thread can start there, and blocking the event loop delays no web request.
-            return self._run(call)
+            return super()._make(call)
+        call.start(self._transport.failover.get(), self._timeout)
         while not call.is_over:
             if call.pause:
                 try:
@@ -219,8 +195,6 @@ class AsyncClient(Client):
                     raise
             attempt = call.next_attempt()
             attempt.future = asyncio.get_running_loop().create_future()
-            if call.waits_for_stock:
-                attempt.abort_handle = AbortHandle()
             lane = self._dispatcher.get().lane_for(attempt)
             lane.enqueue(attempt)
             if lane.is_stalled() and lane.withdraw(attempt):  # Sending the request here would block the event loop.
@@ -231,15 +205,15 @@ class AsyncClient(Client):
             except asyncio.CancelledError:
                 self._abandon(call, None if lane.withdraw(attempt) else attempt)
                 raise
-            call.has_started = True
+            call.has_started |= attempt.answer is not None
             call.record(attempt)
         return call.result()
 
     def _abandon(self, call: Call, in_flight: Optional[Attempt]) -> None:
-        """Finishes a canceled call in the background, unless the call has never left the queue."""
-        if not in_flight and not call.has_started:
+        """Finishes a canceled call in the background, unless the call is a read or has never left the queue."""
+        if call.is_read or not (in_flight or call.has_started):
             return
-        if call.waits_for_stock:  # A node withdraws the request when its connection closes. A retry would queue it again.
+        if call.wait > 0:  # A node withdraws the request when its connection closes. A retry would queue it again.
             call.is_over = True
             if in_flight and in_flight.abort_handle:
                 in_flight.abort_handle.abort()
@@ -248,38 +222,37 @@ class AsyncClient(Client):
 
     def _finish_canceled(self, call: Call, in_flight: Optional[Attempt], canceled_at: float) -> None:
         """Continues a canceled call. It then releases reservations with generated keys, which the caller cannot find."""
-        needs_release = call.has_generated_holds()
-        if needs_release and canceled_at < self._failed_release_started_at:
+        if call.has_generated_holds and canceled_at < self._failed_release_started_at:
             return  # This release has waited through an outage. Thousands of timeouts in a row would block the exit.
         if in_flight:
             in_flight.wait()
             call.record(in_flight)
         # A release must first learn the outcome, because a lost request could arrive after it.
-        while not call.is_over and (call.is_unknown() or not needs_release):
+        while not call.is_over and (call.is_unknown() or not call.has_generated_holds):
             self._run_attempt(call)
-        for hold in call.generated_holds():
+        for key, buyer in call.generated_holds().items():
             started_at = time.monotonic()
-            if not self._cancel_hold(hold):
+            if not self._cancel_hold(key, buyer):
                 self._failed_release_started_at = started_at
                 return  # Each further reservation would block the thread for another timeout.
 
-    def _cancel_hold(self, hold: Hold) -> bool:
+    def _cancel_hold(self, key: str, buyer: Optional[str]) -> bool:
         """Cancels a reservation. Returns False if Stockade is unavailable. The reservation then expires normally."""
-        fields = {"idempotency_key": hold.key, **({"buyer_id": hold.buyer} if hold.buyer else {})}
+        fields = {"idempotency_key": key, **({"buyer_id": buyer} if buyer else {})}
         try:
-            self._run(self._single_call("POST", "/v1/reservations/cancel", fields, [], keyed=False))
+            super()._make(SingleCall(self._cancel_key_route, fields, []))
         except StockadeError as error:
             return error.problem is not None and Answer(error.problem["status"]).is_rejection()
         return True
 
-    async def _follow(self, method: str, path: str, given: Mapping[str, Any]) -> AsyncIterator[Any]:
-        stream = Stream()
-        events = self._read(stream, method, path, given)
+    async def _follow(self, route: Route, given: Mapping[str, Any]) -> AsyncIterator[Any]:
+        stream = AbortHandle()
+        events = self._read(stream, route, given)
         try:
             while event := await asyncio.get_running_loop().run_in_executor(self._stream_threads.get(), next, events, None):
                 yield event
         finally:
-            stream.end()
+            stream.abort()
 
 
 def webhook_event(secret: str, headers: Mapping[str, str], body: Union[bytes, str]) -> Event:

@@ -4,52 +4,41 @@ from __future__ import annotations
 
 import json
 import re
-from typing import Any, Mapping, NamedTuple, Optional, Sequence
+from typing import Any, Mapping, Optional, Sequence
 
 from .attempt import Attempt
-from .batch import KEYLESS_ACTIONS, results_of
-from .protocol import PLAIN_SEGMENT, Answer, Request, has_fields
+from .protocol import PLAIN_SEGMENT, Answer, Request, has_fields, parse_document
 
 MAX_ITEM_LINES = 32
 MAX_ITEM_BYTES = 16 << 10
 MAX_UNTRUNCATED_BYTES = 4 << 20  # A node shortens the errors in a larger response, without marking them.
-RESERVE_PATH = "/v1/reservations"
 RESERVATION_FIELDS = ("id", "status")
+KEYLESS_ACTIONS = ("confirm", "cancel", "extend")  # These actions are idempotent, and accept no key.
 
 # These values mean the same in a header as in JSON, and need no escapes.
 PLAIN_KEY = re.compile(r"[!#-\[\]-~]{1,255}")
 PLAIN_REVISION = re.compile(r'"([1-9][0-9]{0,8})"')
 
-
-class Operation(NamedTuple):
-    """An operation that a batch can express."""
-
-    action: Optional[str]  # It is None for a reservation.
-    arguments: frozenset[str]  # A call with another argument is sent alone, because a batch might interpret it differently.
-
-
-def operation(action: Optional[str], *arguments: str) -> Operation:
-    return Operation(action, frozenset(("key", *arguments)))
-
-
-OPERATIONS = {
-    RESERVE_PATH: operation(None, "sku", "quantity", "at_least", "lines", "ttl_seconds", "buyer_id", "reference", "wait_ms"),
-    "/v1/reservations/{id}/confirm": operation("confirm", "id", "lines", "if_match"),
-    "/v1/reservations/{id}/cancel": operation("cancel", "id"),
-    "/v1/reservations/{id}/extend": operation("extend", "id", "ttl_seconds"),
-    "/v1/reservations/{id}/change": operation("change", "id", "lines", "buyer_id", "reference", "ttl_seconds", "if_match"),
-    "/v1/reservations/{id}/exchange": operation("exchange", "id", "lines", "instead_of", "within_limit_group"),
-    "/v1/reservations/{id}/return": operation("return", "id", "lines", "buyer_id", "from_", "disposition", "happened_at"),
-    "/v1/reservations/{id}/ship": operation("ship", "id", "lines", "happened_at"),
-    "/v1/reservations/{id}/cancel-shipment": operation("cancel_shipment", "id", "lines", "happened_at"),
+# The operations that a batch can express, with their arguments. A call with another argument is sent alone, because a
+# batch might interpret it differently.
+ARGUMENTS = {
+    "/v1/reservations": {"key", "sku", "quantity", "at_least", "lines", "ttl_seconds", "buyer_id", "reference", "wait_ms"},
+    "/v1/reservations/{id}/confirm": {"key", "id", "lines", "if_match"},
+    "/v1/reservations/{id}/cancel": {"key", "id"},
+    "/v1/reservations/{id}/extend": {"key", "id", "ttl_seconds"},
+    "/v1/reservations/{id}/change": {"key", "id", "lines", "buyer_id", "reference", "ttl_seconds", "if_match"},
+    "/v1/reservations/{id}/exchange": {"key", "id", "lines", "instead_of", "within_limit_group"},
+    "/v1/reservations/{id}/return": {"key", "id", "lines", "buyer_id", "from_", "disposition", "happened_at"},
+    "/v1/reservations/{id}/ship": {"key", "id", "lines", "happened_at"},
+    "/v1/reservations/{id}/cancel-shipment": {"key", "id", "lines", "happened_at"},
 }
 
 
-def item_of(path: str, given: Mapping[str, Any], request: Request) -> Optional[bytes]:
+def item_of(given: Mapping[str, Any], request: Request) -> Optional[bytes]:
     """Returns a request as the JSON of a batch item. Returns None if the call needs a request of its own."""
-    found = OPERATIONS.get(path)
+    arguments = ARGUMENTS.get(request.route.path)
     body = request.body
-    if not found or not body or request.wait or not found.arguments.issuperset(given):
+    if not arguments or not body or request.wait or not arguments.issuperset(given):
         return None
     key = request.headers["Idempotency-Key"]
     if len(body) > MAX_ITEM_BYTES or count_lines(given) > MAX_ITEM_LINES or not PLAIN_KEY.fullmatch(key):
@@ -57,14 +46,15 @@ def item_of(path: str, given: Mapping[str, Any], request: Request) -> Optional[b
     # Python encodes a lone surrogate, NaN and infinity, but a node rejects the whole batch for them.
     if (b"\\ud" in body or b"NaN" in body or b"Infinity" in body) and not is_strict_json(body):
         return None
-    head = action_fields(found.action, given, key) if found.action else f'"idempotency_key":"{key}"'
+    head = action_fields(request.route.path, given, key) if "id" in arguments else f'"idempotency_key":"{key}"'
     if head is None:
         return None
     return b"{%b}" % head.encode() if body == b"{}" else b"{%b,%b" % (head.encode(), body[1:])
 
 
-def action_fields(action: str, given: Mapping[str, Any], key: str) -> Optional[str]:
+def action_fields(path: str, given: Mapping[str, Any], key: str) -> Optional[str]:
     """Returns the JSON fields that replace the path and headers of an action, or None if there is no exact form."""
+    action = path.rpartition("/")[2].replace("-", "_")
     reservation_id = str(given["id"])
     if not PLAIN_SEGMENT.fullmatch(reservation_id):
         return None
@@ -100,7 +90,7 @@ def is_strict_json(text: bytes) -> bool:
 def batch_request(items_field: str, attempts: Sequence[Attempt]) -> Request:
     """Returns the request for a batch of reservations or actions."""
     items = b",".join([attempt.item for attempt in attempts if attempt.item])
-    return Request("POST", f"/v1/{items_field}/batch", {}, b'{"%b":[%b]}' % (items_field.encode(), items), 0)
+    return Request(attempts[0].request.route, f"/v1/{items_field}/batch", {}, b'{"%b":[%b]}' % (items_field.encode(), items), 0)
 
 
 def split_answer(answer: Answer, attempts: Sequence[Attempt]) -> None:
@@ -124,3 +114,12 @@ def split_answer(answer: Answer, attempts: Sequence[Attempt]) -> None:
             attempt.must_resend_alone = attempt.answer.is_rejection() and (is_invalid or may_be_truncated)
         else:
             attempt.must_resend_alone = answer.is_rejection()
+
+
+def results_of(answer: Answer, count: int) -> list[dict[str, Any]]:
+    """Returns the results in a batch response. They are empty unless the response has one for each item."""
+    document = parse_document(answer.text, ["results"]) if answer.status == 200 else None
+    results: list[Any] = document["results"] if document and isinstance(document["results"], list) else []
+    if len(results) == count and all(has_fields(result, ["status"]) for result in results):
+        return results
+    return [{}] * count

@@ -6,12 +6,16 @@ import os
 import socket
 import ssl
 from http.client import HTTPConnection, HTTPSConnection
-from typing import Any, Mapping, Optional
+from typing import Any, Literal, Mapping, Optional
+
+# Reads and new demand are "combined" if concurrent calls can share the request, and otherwise "single".
+Use = Literal["action", "combined", "single", "wait"]
 
 
 class Connection(HTTPConnection):
     """An HTTP connection that can send the headers and the body of a request together."""
 
+    use: Use  # The kind of request for which the connection was opened.
     _collected: Optional[list[bytes]] = None  # The parts of the request that is being encoded.
 
     def request_in_one_write(self, method: str, url: str, body: Optional[bytes], headers: Mapping[str, str]) -> None:

@@ -7,15 +7,15 @@ from __future__ import annotations
 
 import math
 import queue
-import threading
+import secrets
 import time
 from concurrent.futures import Future
 from contextlib import suppress
 from functools import partial
-from typing import Callable, NamedTuple, Optional, Sequence, TypeVar
+from typing import Callable, Optional, Sequence
 
 from .timers import timers
-from .workers import run_in_thread
+from .workers import start_job
 
 # The probe delay is the timeout divided by PROBE_DELAY_DIVISOR, and at most MAX_PROBE_DELAY. Times are in seconds.
 PROBE_DELAY_DIVISOR = 5
@@ -24,38 +24,29 @@ RECHECK_INTERVAL = 1.0  # The time between the checks of a node during a long at
 CHECK_TIMEOUT = 2.0  # The time limit of a check in which no node responds.
 FAILURE_MEMORY = 60.0  # A node that has failed is not preferred for this long.
 
-T = TypeVar("T")
-
 
 class UnresponsiveError(TimeoutError):
     """The reason why an attempt was abandoned."""
 
 
-class Check(NamedTuple):
-    """One check of a node, which concurrent attempts share."""
-
-    started: float
-    first_to_respond: Future[int]
-
-
 class Failover:
     """Tracks which node a client uses. Nodes are identified by their index.
 
-    Threads share an instance without a lock, which a fork could copy while it is held. A race causes at most one
-    extra check or one extra attempt at a failed node.
+    Threads share an instance without a lock. A race causes at most one extra check or one extra attempt at a failed node.
     """
 
-    def __init__(self, addresses: Sequence[str], timeout: float, probe: Callable[[int, float], bool]) -> None:
+    def __init__(self, addresses: Sequence[str], timeout: float, probe: Callable[[int, float], bool], random_start: bool) -> None:
         """Each address is a lowercase HOST:PORT. The probe reports whether a node responds within the given seconds."""
-        self.current = 0  # The node for all attempts that do not go to the preferred node.
+        # The node for all attempts that do not go to the preferred node. Workers can share the state of the random module.
+        self.current = secrets.randbelow(len(addresses)) if random_start and addresses else 0
         self._preferred: Optional[int] = None
         self._failed_at = [-math.inf] * len(addresses)
-        self._served_at = [-math.inf] * len(addresses)  # When each node last served a call.
+        self.served_at = [-math.inf] * len(addresses)  # When each node last served a call.
         self._node_by_address = {address: addresses.index(address) for address in addresses}
-        self._node_count = len(addresses)
-        self._probe_delay = min(timeout / PROBE_DELAY_DIVISOR, MAX_PROBE_DELAY)
+        self.node_count = len(addresses)
+        self.probe_delay = min(timeout / PROBE_DELAY_DIVISOR, MAX_PROBE_DELAY)
         self._probe = probe
-        self._checks: dict[int, Check] = {}  # The latest check of each node.
+        self._checks: dict[int, tuple[float, Future[int]]] = {}  # The start and result of each node's latest check.
 
     def preferred_or_current(self) -> int:
         """Returns the node for the first attempt of a write."""
@@ -76,46 +67,22 @@ class Failover:
         self._failed_at[node] = time.monotonic()
         self._preferred = None
         if self.current == node:
-            self.current = self._successor_of(node) if successor is None else successor
-
-    def _successor_of(self, node: int) -> int:
-        others = [(node + step) % self._node_count for step in range(1, self._node_count)]
-        return min(others, key=self._failed_at.__getitem__, default=node)
-
-    def record_service(self, node: int) -> None:
-        self._served_at[node] = time.monotonic()
+            others = [(node + step) % self.node_count for step in range(1, self.node_count)]
+            self.current = min(others, key=self._failed_at.__getitem__, default=node) if successor is None else successor
 
     def is_busy(self, node: int, sent_at: float) -> bool:
         """Reports whether a node has served other calls while the attempt that started at the given time was late."""
-        return self._served_at[node] > sent_at + self._probe_delay
-
-    def time_until_silent(self, node: int) -> float:
-        """Returns how long a node needs no probe, because it has just served a call."""
-        return self._served_at[node] + self._probe_delay - time.monotonic()
-
-    def monitor(self, node: int, attempt: Callable[[], T], abort: Callable[[], None]) -> T:
-        """Returns the result of an attempt. If the node is unresponsive, calls abort and raises UnresponsiveError."""
-        if self._node_count == 1:
-            return attempt()
-        watch = Watch(self, node, abort)
-        try:
-            watch.start(self._probe_delay)
-            return attempt()
-        except Exception:
-            if watch.has_aborted:
-                raise UnresponsiveError("the node is unresponsive") from None
-            raise
-        finally:
-            watch.stop()
+        return self.served_at[node] > sent_at + self.probe_delay
 
     def check_since(self, node: int, since: float) -> Future[int]:
         """Returns the result of a check that started after the given time, and starts one if there is none."""
         check = self._checks.get(node)
-        if check is None or check.started <= since:
-            check = Check(time.monotonic(), Future())
-            self._checks[node] = check
-            run_in_thread(partial(self._first_to_respond, node), check.first_to_respond)
-        return check.first_to_respond
+        if check and check[0] > since:
+            return check[1]
+        result: Future[int] = Future()
+        self._checks[node] = (time.monotonic(), result)
+        start_job(lambda: result.set_result(self._first_to_respond(node)))
+        return result
 
     def _first_to_respond(self, node: int) -> int:
         """Probes a node, and after the probe delay also the other nodes.
@@ -133,59 +100,63 @@ class Failover:
                 return
             if target != node:
                 time.sleep(time.monotonic() - started)
-            responded.put(node if self._served_at[node] > check_started else target)
+            responded.put(node if self.served_at[node] > check_started else target)
 
-        run_in_thread(partial(probe, node), Future())
+        start_job(partial(probe, node))
         with suppress(queue.Empty):
-            return responded.get(timeout=self._probe_delay)
-        if self._served_at[node] > check_started:
+            return responded.get(timeout=self.probe_delay)
+        if self.served_at[node] > check_started:
             return node
-        for other in range(self._node_count):
+        for other in range(self.node_count):
             if other != node:
-                run_in_thread(partial(probe, other), Future())
+                start_job(partial(probe, other))
         with suppress(queue.Empty):
-            return responded.get(timeout=CHECK_TIMEOUT - self._probe_delay)
+            return responded.get(timeout=CHECK_TIMEOUT - self.probe_delay)
         return node
 
 
 class Watch:
-    """Checks the node of one attempt while its response is late, and aborts the attempt if the node is unresponsive."""
+    """Checks the node of an attempt during a with block. If it is unresponsive, aborts and raises UnresponsiveError."""
+
+    _since = 0.0
+    _is_stopped = False
+    _has_aborted = False
 
     def __init__(self, failover: Failover, node: int, abort: Callable[[], None]) -> None:
-        self.has_aborted = False
         self._failover = failover
         self._node = node
         self._abort = abort
-        self._since = 0.0
-        self._is_stopped = False
-        self._lock = threading.Lock()  # It keeps a late abort from hitting the next request on the connection.
 
-    def start(self, delay: float) -> None:
-        """Schedules the next check."""
+    def __enter__(self) -> None:
+        if self._failover.node_count > 1:
+            self._schedule_check(self._failover.probe_delay)
+
+    def __exit__(self, _type: object, error: Optional[BaseException], _traceback: object) -> None:
+        self._is_stopped = True
+        timers.get().cancel(self._check)
+        if self._has_aborted and isinstance(error, Exception):
+            raise UnresponsiveError("the node is unresponsive") from None
+
+    def _schedule_check(self, delay: float) -> None:
         self._since = time.monotonic()
         timers.get().set(self._check, delay)
 
-    def stop(self) -> None:
-        with self._lock:
-            self._is_stopped = True
-        timers.get().cancel(self._check)
-
     def _check(self) -> None:
-        delay = self._failover.time_until_silent(self._node)
-        if delay > 0:
-            with self._lock:
-                if not self._is_stopped:
-                    timers.get().set(self._check, delay)
+        if self._is_stopped:
             return
-        self._failover.check_since(self._node, self._since).add_done_callback(self._decide)
+        # A node that has just served a call needs no probe.
+        delay = self._failover.served_at[self._node] + self._failover.probe_delay - time.monotonic()
+        if delay > 0:
+            timers.get().set(self._check, delay)
+        else:
+            self._failover.check_since(self._node, self._since).add_done_callback(self._decide)
 
     def _decide(self, first_to_respond: Future[int]) -> None:
-        with self._lock:
-            if self._is_stopped:
-                return
-            if first_to_respond.result() == self._node:
-                self.start(RECHECK_INTERVAL)
-                return
-            self._failover.leave(self._node, first_to_respond.result())
-            self.has_aborted = True
-            self._abort()
+        if self._is_stopped:
+            return
+        if first_to_respond.result() == self._node:
+            self._schedule_check(RECHECK_INTERVAL)
+            return
+        self._failover.leave(self._node, first_to_respond.result())
+        self._has_aborted = True
+        self._abort()

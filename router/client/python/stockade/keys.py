@@ -4,26 +4,12 @@ from __future__ import annotations
 
 import os
 import time
-from typing import NamedTuple
+from contextlib import suppress
+from functools import lru_cache
 
 KEYS_PER_READ = 64
 RANDOM_BYTES_PER_KEY = 10
 MAX_BUFFER_AGE_MS = 20
-
-
-class RandomBuffer(NamedTuple):
-    """Random values for the next keys. Each read from the system releases the GIL, which costs a thread switch.
-
-    A copy of the process must never use the same values. A fork has another process ID, and a process that is restored
-    from a snapshot finds the buffer too old.
-    """
-
-    process: int
-    read_at_ms: int
-    values: list[str]  # Each value is hexadecimal.
-
-
-_buffer = RandomBuffer(0, 0, [])
 
 
 def new_key() -> str:
@@ -41,14 +27,18 @@ def new_key() -> str:
 
 def random_digits(now_ms: int) -> str:
     """Returns the random hexadecimal digits for one key."""
-    global _buffer
-    process, read_at_ms, values = _buffer
-    if process == os.getpid() and 0 <= now_ms - read_at_ms <= MAX_BUFFER_AGE_MS:
-        try:
+    values = random_buffer(os.getpid(), now_ms // MAX_BUFFER_AGE_MS)
+    while True:
+        with suppress(IndexError):  # No value is left.
             return values.pop()
-        except IndexError:
-            pass
-    values = os.urandom(KEYS_PER_READ * RANDOM_BYTES_PER_KEY).hex(" ", RANDOM_BYTES_PER_KEY).split()
-    digits = values.pop()
-    _buffer = RandomBuffer(os.getpid(), now_ms, values)
-    return digits
+        values += os.urandom(KEYS_PER_READ * RANDOM_BYTES_PER_KEY).hex(" ", RANDOM_BYTES_PER_KEY).split()
+
+
+@lru_cache(maxsize=1)
+def random_buffer(process: int, period: int) -> list[str]:
+    """Returns the values for the next keys. Each read from the system releases the GIL, which costs a thread switch.
+
+    A copy of the process must never use the same values. A fork has another process ID, and a process that is restored
+    from a snapshot is in another period.
+    """
+    return []

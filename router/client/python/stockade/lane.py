@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 from collections import deque
 from functools import partial
-from typing import Callable, NamedTuple, Optional
+from typing import Callable, NamedTuple
 
 from .attempt import Attempt
 from .failover import UnresponsiveError
@@ -21,8 +22,9 @@ MAX_LIMIT_RATIO = 2  # The time limits of the attempts in a batch differ by at m
 
 class Capacity(NamedTuple):
     slots: int
-    slot_time: float  # A request gives up its slot after this many seconds without a response.
+    slot_time: float  # A request gives up its slot when it has no response this many seconds after it got a connection.
     max_in_flight: float  # This includes the requests that have given up their slots.
+    max_calls: float = math.inf  # The attempts in all of these requests.
 
 
 class Flight:
@@ -30,10 +32,11 @@ class Flight:
 
     def __init__(self, attempts: list[Attempt]) -> None:
         self.attempts = attempts
+        self.unfinished = attempts  # The attempts whose callers still wait.
 
-    def was_abandoned(self) -> bool:
-        answer = self.attempts[0].answer
-        return answer is not None and isinstance(answer.cause, UnresponsiveError)
+
+# Makes one request for the attempts, and sets their outcomes. It calls its second argument when it has a connection.
+Send = Callable[[list[Attempt], Callable[[], None]], None]
 
 
 class Lane:
@@ -46,8 +49,7 @@ class Lane:
     thread that frees a slot looks at the queue afterwards.
     """
 
-    def __init__(self, capacity: Capacity, send: Callable[[list[Attempt]], None], batch_size: Callable[[], int]) -> None:
-        """The send function makes one request for up to batch_size() attempts, and sets their outcomes."""
+    def __init__(self, capacity: Capacity, send: Send, batch_size: Callable[[], int] = lambda: 1) -> None:
         self._capacity = capacity
         self._send = send
         self._batch_size = batch_size
@@ -57,13 +59,17 @@ class Lane:
         self._lock = threading.Lock()
         self._in_flight: set[Flight] = set()
         self._in_slots: set[Flight] = set()
+        self._calls_in_flight = 0
         self._is_batching = False  # Whether the latest request had several attempts.
         self._is_sender_starting = False
         self._lacks_sender = False  # Whether the latest sender could not get a thread.
 
     def run(self, attempt: Attempt) -> None:
         """Makes an attempt, and returns when it has finished."""
-        flight = self._take_slot_alone(attempt)
+        flight = None
+        if self._can_skip_queue(attempt):
+            with self._lock:
+                flight = self._take_slot([attempt]) if self._can_skip_queue(attempt) else None
         if flight:
             try:
                 self._send_flight(flight)
@@ -86,13 +92,8 @@ class Lane:
         """Starts an attempt without waiting for it."""
         attempt.is_queued = True
         attempt.queued_at = time.monotonic()
-        if attempt.may_have_taken_effect and attempt.request.is_sheddable:
-            with self._lock:  # The reservation may already hold units, so it goes first.
-                self._queue.appendleft(attempt)
-        else:
-            self._queue.append(attempt)
-        self._start_sender()
-        self._schedule_check()
+        self._add(attempt)
+        self._serve_queue()
 
     def is_stalled(self) -> bool:
         """Reports whether no thread could start, and no running sender will send the queued attempts."""
@@ -102,28 +103,43 @@ class Lane:
         """Keeps an attempt from being sent. Returns False if it has already left the queue."""
         with self._lock:
             was_queued = attempt.is_queued
-            attempt.is_queued = False
+            if was_queued:
+                self._remove(attempt)
         return was_queued
 
+    def _add(self, attempt: Attempt) -> None:
+        if attempt.may_have_taken_effect and attempt.request.is_sheddable:
+            with self._lock:  # The reservation may already hold units, so it goes first.
+                self._queue.appendleft(attempt)
+        else:
+            self._queue.append(attempt)
+
+    def _remove(self, attempt: Attempt) -> None:
+        """Marks an attempt as no longer queued, so that its entry is skipped. The caller must hold the lock."""
+        attempt.is_queued = False
+
     def _has_room(self) -> bool:
-        return len(self._in_slots) < self._capacity.slots and len(self._in_flight) < self._capacity.max_in_flight
+        slots, _, max_in_flight, max_calls = self._capacity
+        return len(self._in_slots) < slots and len(self._in_flight) < max_in_flight and self._calls_in_flight < max_calls
 
-    def _take_slot_alone(self, attempt: Attempt) -> Optional[Flight]:
-        """Takes a slot for a caller that sends its own request, which saves a lone caller two thread switches.
+    def _can_skip_queue(self, attempt: Attempt) -> bool:
+        """Reports whether a caller can send its own request, which saves a lone caller two thread switches.
 
-        Under load it returns None, because the first caller of each wave would otherwise use a slot for itself.
+        Under load it cannot, because the first caller of each wave would otherwise use a slot for itself.
         """
-        if self._is_batching or self._queue or not self._has_room():
-            return None
-        with self._lock:
-            return self._take_slot([attempt]) if self._has_room() else None
+        return not self._is_batching and not self._queue and self._has_room()
 
     def _take_slot(self, attempts: list[Attempt]) -> Flight:
         flight = Flight(attempts)
         self._in_flight.add(flight)
         self._in_slots.add(flight)
+        self._calls_in_flight += len(attempts)
         self._is_batching = len(attempts) > 1
         return flight
+
+    def _serve_queue(self) -> None:
+        self._start_sender()
+        self._timers.set(self._check_queue, QUEUE_CHECK_INTERVAL)
 
     def _start_sender(self) -> None:
         """Starts a sender if one is needed. A race starts an extra sender, which finds nothing to do."""
@@ -158,17 +174,17 @@ class Lane:
         except BaseException as error:
             for attempt in attempts:
                 attempt.error = error
-        Attempt.finish_all(attempts)
+        Attempt.finish_all(flight.unfinished)
         return True
 
     def _take_batch(self) -> list[Attempt]:
         """Removes the oldest attempt from the queue, together with those that can share its request."""
         now = time.monotonic()
-        size = self._batch_size()
+        size = min(self._batch_size(), self._capacity.max_calls - self._calls_in_flight)
         batch: list[Attempt] = []
         expired: list[Attempt] = []
         skipped: list[Attempt] = []
-        shortest = float("inf")
+        shortest = math.inf
         longest = 0.0
         while self._queue and len(batch) < size:
             attempt = self._queue.popleft()
@@ -176,10 +192,10 @@ class Lane:
                 continue
             limit = attempt.limit(now)
             if attempt.expiry <= now:
-                attempt.is_queued = False
+                self._remove(attempt)
                 expired.append(attempt)
             elif longest / MAX_LIMIT_RATIO <= limit <= shortest * MAX_LIMIT_RATIO:
-                attempt.is_queued = False
+                self._remove(attempt)
                 batch.append(attempt)
                 shortest = min(shortest, limit)
                 longest = max(longest, limit)
@@ -194,15 +210,18 @@ class Lane:
     def _send_flight(self, flight: Flight) -> None:
         """Sends the request of a flight, and frees its slot."""
         give_up_slot = partial(self._give_up_slot, flight)
+        slot_time = self._capacity.slot_time
         sent_at = time.monotonic()
         try:
-            self._timers.set(give_up_slot, self._capacity.slot_time)
-            self._send(flight.attempts)
+            self._send(flight.attempts, partial(self._timers.set, give_up_slot, slot_time) if slot_time else give_up_slot)
         finally:
-            self._in_slots.discard(flight)
-            self._in_flight.discard(flight)
             self._timers.cancel(give_up_slot)
-        if flight.was_abandoned():
+            with self._lock:
+                self._in_slots.discard(flight)
+                self._in_flight.discard(flight)
+                self._calls_in_flight -= len(flight.attempts)
+        answer = flight.attempts[0].answer
+        if answer and isinstance(answer.cause, UnresponsiveError):
             self._policy.record_failover(time.monotonic())
         else:
             self._policy.record_response(sent_at, time.monotonic())
@@ -211,24 +230,16 @@ class Lane:
         self._in_slots.discard(flight)
         self._start_sender()
 
-    def _schedule_check(self) -> None:
-        self._timers.set(self._check_queue, QUEUE_CHECK_INTERVAL)
-
     def _check_queue(self) -> None:
         """Ends the attempts that have waited too long. It repeats until the queue is empty."""
-        now = time.monotonic()
         with self._lock:
-            expired = [attempt for attempt in self._queue.copy() if attempt.is_queued and self._is_too_late(attempt, now)]
+            expired = self._policy.too_late(self._queue.copy(), time.monotonic())
             for attempt in expired:
-                attempt.is_queued = False
+                self._remove(attempt)
             while self._queue and not self._queue[0].is_queued:
                 self._queue.popleft()
         Attempt.finish_all(expired)
         if self._queue:
-            self._start_sender()
-            self._schedule_check()
+            self._serve_queue()
         else:
             self._policy.record_empty_queue()
-
-    def _is_too_late(self, attempt: Attempt, now: float) -> bool:
-        return self._policy.drops(attempt, now) or attempt.expiry <= now

@@ -17,12 +17,11 @@ if TYPE_CHECKING:
 HEADERS = {"key": "Idempotency-Key", "if_match": "If-Match", "if_none_match": "If-None-Match"}
 PLAIN_SEGMENT = re.compile(r"[A-Za-z0-9_-]+")  # Such a path segment needs no encoding.
 RETRY_LATER_STATUSES = (408, 429, 503)  # A node asks for a retry of a request that it did not execute.
-# Like reads, these requests come from the crowd, and yield to the calls of buyers who already have units.
-SHEDDABLE_PATHS = ("/v1/tokens", "/v1/reservations", "/v1/reservations/batch")
 SERVED_ITEM = re.compile(rb'"status":(20[01]|409)\b')  # A leader has decided such an item of a batch.
 ITEM_RETRY_AFTER = 1.0  # Items have no Retry-After header. Nodes send this number of seconds to a single request.
 
 ErrorKind = Literal["rejected", "temporary", "unknown", "invalid"]
+RequestClass = Literal["read", "demand", "action", "internal"]
 
 
 class StockadeError(Exception):
@@ -71,8 +70,17 @@ class BuildError(ValueError):
     """The reason why a request cannot be built, which no retry can change."""
 
 
-class Request(NamedTuple):
+class Route(NamedTuple):
+    """An operation, as openapi.json declares it."""
+
     method: str
+    path: str
+    request_class: RequestClass
+    keyed: bool = False  # Whether the operation takes an idempotency key.
+
+
+class Request(NamedTuple):
+    route: Route
     url: str
     headers: dict[str, str]
     body: Optional[bytes]
@@ -80,25 +88,26 @@ class Request(NamedTuple):
 
     @property
     def is_sheddable(self) -> bool:
-        return self.method == "GET" or self.url in SHEDDABLE_PATHS
+        """Reports whether the request comes from the crowd, and yields to the calls of buyers who already have units."""
+        return self.route.request_class in ("read", "demand")
 
 
-def compose(method: str, path: str, given: Mapping[str, Any], keyed: bool = False) -> Request:
+def compose(route: Route, given: Mapping[str, Any]) -> Request:
     """Distributes the fields of a request over the path, the headers, and the query or body."""
     rest = {name.rstrip("_"): value for name, value in given.items()}
-    if keyed:
+    if route.keyed:
         rest["key"] = rest.get("key") or new_key()
-    url = path
+    url = route.path
     try:
-        for name in path_parameters(path):
+        for name in path_parameters(route.path):
             url = url.replace(f"{{{name}}}", segment(name, rest.pop(name, None)))
-        if method == "GET":
-            return Request(method, f"{url}?{urlencode(rest)}", {}, None, 0)
+        if route.method == "GET":
+            return Request(route, f"{url}?{urlencode(rest)}", {}, None, 0)
     except UnicodeEncodeError as cause:
         raise unbuildable(f"{cause.object!r} is not valid Unicode; correct the argument").error(key=rest.get("key")) from cause
     headers = {header: str(rest.pop(name)) for name, header in HEADERS.items() if name in rest}
     body = json.dumps(rest).encode() if rest else b"{}"
-    return Request(method, url, headers, body, rest.get("wait_ms", 0) / 1000)
+    return Request(route, url, headers, body, rest.get("wait_ms", 0) / 1000)
 
 
 @cache

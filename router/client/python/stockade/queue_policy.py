@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from typing import Iterable
 
 from .attempt import Attempt
 
@@ -41,8 +42,21 @@ class QueuePolicy:
     def record_empty_queue(self) -> None:
         self._longest_vain_wait = 0.0
 
-    def drops(self, attempt: Attempt, now: float) -> bool:
-        """Reports whether a queued attempt must fail instead of being sent."""
+    def too_late(self, queue: Iterable[Attempt], now: float) -> list[Attempt]:
+        """Returns the queued attempts that must fail instead of being sent."""
+        # A queue can have thousands of attempts, so cheap tests come first.
+        candidates = [
+            attempt
+            for attempt in queue
+            if attempt.end - now < attempt.timeout / HEADROOM_DIVISOR
+            or attempt.queue_until <= now
+            or (self._longest_vain_wait and now - attempt.queued_at > attempt.timeout / OVERLOADED_WAIT_DIVISOR)
+        ]
+        return [attempt for attempt in candidates if attempt.is_queued and self._drops(attempt, now)]
+
+    def _drops(self, attempt: Attempt, now: float) -> bool:
+        if min(attempt.expiry, attempt.queue_until) <= now:
+            return True
         if not attempt.request.is_sheddable or attempt.may_have_taken_effect:
             return False
         has_lost_time_on_failover = attempt.expiry > attempt.end or attempt.queued_at <= self._failover_at

@@ -5,21 +5,23 @@ from __future__ import annotations
 import logging
 import re
 import socket
+import threading
 import time
 from contextlib import contextmanager, suppress
 from functools import partial
 from http.client import HTTPException, HTTPResponse
-from typing import Generator, Mapping, NamedTuple, Optional, Sequence
+from typing import Callable, Generator, Optional, Sequence
 
 from .address import Address, parse_address
-from .attempt import ATTEMPT, SLACK, AbortHandle
-from .connection import Connection, SecureConnection, Trust
-from .failover import Failover
+from .attempt import ATTEMPT, SLACK
+from .connection import Connection, SecureConnection, Trust, Use
+from .failover import Failover, UnresponsiveError, Watch
 from .pool import Claim, Pool
 from .process import PerProcess
-from .protocol import Answer, Request, unbuildable
+from .protocol import Answer, Request, Route, unbuildable
 
 PROBE_PATH = "/problems/overloaded"  # Both ports serve this small static page without a token.
+PROBE = Request(Route("HEAD", PROBE_PATH, "internal"), PROBE_PATH, {}, None, 0)
 NETWORK_ERRORS = (OSError, HTTPException, ValueError)
 ADDRESS_ADVICE = "use an address such as https://10.0.0.1:8400"
 HEADER_VALUE = re.compile(r"[\t -~\x80-\xff]*")
@@ -29,150 +31,115 @@ RATE_LIMIT = re.compile(r";\s*q=([0-9]{1,18})")  # The requests per second in th
 class Exchange:
     """One request to one node, which another thread can abort."""
 
-    def __init__(self, pool: Pool, is_urgent: bool = False) -> None:
-        """An urgent request gets a connection before the others."""
+    def __init__(self, use: Use, timeout: float, on_connected: Callable[[], None] = lambda: None) -> None:
         self.sent = False  # Whether the request may have reached the node.
-        self._pool = pool
-        self._is_urgent = is_urgent
-        self._aborted = False
-        self._connection: Optional[Connection] = None
+        self.is_aborted = False
+        self._timeout = timeout
+        self._claim = Claim(use, min(timeout, ATTEMPT + SLACK))
+        self._on_connected = on_connected
         self._socket: Optional[socket.socket] = None
-        self._claim: Optional[Claim] = None
-
-    def send(self, method: str, url: str, body: Optional[bytes], headers: Mapping[str, str], timeout: float) -> HTTPResponse:
-        """Sends the request, and returns when the response headers have arrived. Call it within discard_on_error."""
-        connection = self._pool.take_idle() or self._wait_for_connection(min(timeout, ATTEMPT + SLACK))
-        self._connection = connection
-        self._socket = connection.sock
-        connection.sock.settimeout(timeout)
-        if self._aborted:
-            raise ConnectionAbortedError("the attempt was aborted")
-        self.sent = True
-        connection.request_in_one_write(method, url, body, headers)
-        return connection.getresponse()
-
-    def _wait_for_connection(self, timeout: float) -> Connection:
-        self._claim = Claim(timeout)
-        if self._aborted:
-            raise ConnectionAbortedError("the attempt was aborted")
-        return self._pool.wait(self._claim, self._is_urgent)
+        self._lock = threading.Lock()  # It keeps a late abort from hitting the next request on the connection.
 
     @contextmanager
-    def discard_on_error(self) -> Generator[None, None, None]:
-        """Discards the connection if the block fails. All I/O that can raise an error belongs in such a block."""
+    def send(self, pool: Pool, request: Request) -> Generator[HTTPResponse, None, None]:
+        """Yields the response. The connection returns to its pool, unless the block raises an exception."""
+        connection = pool.take(self._claim)
+        self._on_connected()
+        self._socket = connection.sock
         try:
-            yield
+            connection.sock.settimeout(self._timeout)
+            if self.is_aborted:
+                raise ConnectionAbortedError("the attempt was aborted")
+            self.sent = True
+            connection.request_in_one_write(request.route.method, request.url, request.body, request.headers)
+            with connection.getresponse() as response:
+                yield response
         except GeneratorExit:  # The reader of a stream has stopped, possibly during interpreter shutdown.
-            if self._connection:
-                self._connection.close()
+            connection.close()
             raise
         except BaseException:
-            if self._connection:
-                self._connection.discard()
+            connection.discard()
             raise
-
-    def keep_connection(self) -> None:
-        """Returns the connection to its pool, after a complete response."""
-        if self._connection and self._aborted:
-            self._connection.close()
-        elif self._connection:
-            self._pool.keep(self._connection)
+        with self._lock:
+            self._socket = None
+            if self.is_aborted:
+                connection.close()
+        pool.keep(connection)
 
     def abort(self) -> None:
         """Makes the thread that waits for the response fail. That thread closes the connection."""
-        self._aborted = True
-        if self._claim:
+        with self._lock, suppress(OSError):  # The socket is already closed.
+            self.is_aborted = True
             self._claim.has_ended.set()
-        if self._socket:
-            with suppress(OSError):  # The socket is already closed.
+            if self._socket:
                 # SSLSocket.shutdown would turn off encryption while the other thread may still be sending.
                 socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
-
-
-class NodePools(NamedTuple):
-    """The connections to one node. Requests that wait for stock would otherwise occupy all of them."""
-
-    calls: Pool
-    waits: Pool
 
 
 class Transport:
     """The nodes of one client, and the connections to them. Nodes are identified by their index."""
 
-    def __init__(self, nodes: Sequence[str], token: str, ca: Optional[str], timeout: float) -> None:
+    def __init__(self, nodes: Sequence[str], token: str, ca: Optional[str], timeout: float, random_start: bool) -> None:
         self.nodes = valid_addresses(nodes)
-        self.failover = Failover([node.host_and_port() for node in self.nodes], timeout, self._probe)
-        self.headers = {"Content-Type": "application/json"}
+        addresses = [node.host_and_port() for node in self.nodes]
+        self.failover = PerProcess(partial(Failover, addresses, timeout, self._probe, random_start))
+        self._headers = {"Content-Type": "application/json"}
         if token:
-            self.headers["Authorization"] = f"Bearer {token.strip()}"
+            self._headers["Authorization"] = f"Bearer {token.strip()}"
         self._trust = Trust(ca) if any(node.is_secure for node in self.nodes) else None
-        self._pools = PerProcess(lambda: [NodePools(self.new_pool(at), self.new_pool(at)) for at in range(len(self.nodes))])
+        self._pools = PerProcess(lambda: [self.new_pool(at) for at in range(len(self.nodes))])
 
-    def validate(self, headers: Mapping[str, str]) -> Optional[Answer]:
-        """Returns the failure of a request with the given headers if it cannot be built, and otherwise None."""
+    def validate(self, request: Request) -> Optional[Answer]:
+        """Returns the failure of a request that cannot be built, and otherwise None."""
         if not self.nodes:
             return unbuildable(f"the client has no valid node address; {ADDRESS_ADVICE}")
-        for name, value in headers.items():
+        for name, value in {**self._headers, **request.headers}.items():
             if not HEADER_VALUE.fullmatch(value):  # The message omits the value, which can be a token.
                 return unbuildable(f"the {name} header has a character that HTTP does not allow; use printable ASCII")
         return None
 
-    def exchange(self, at: int, request: Request, limit: float, timeout: float, abort_handle: Optional[AbortHandle]) -> Answer:
-        """Sends one request. The node has limit seconds for it, and the client waits for timeout seconds."""
-        headers = {**self.headers, **request.headers, "X-Timeout-Ms": str(int(limit * 1000))}
-        failure = self.validate(headers)
+    def send(self, at: int, exchange: Exchange, request: Request, limit: float) -> Answer:
+        """Sends one request, for which the node has limit seconds."""
+        failure = self.validate(request)
         if failure:
             return failure
+        request = self.prepare(at, request)
+        request.headers["X-Timeout-Ms"] = str(int(limit * 1000))
+        failover = self.failover.get()
+        pool = self._pools.get()[at]
         sent_at = time.monotonic()
-        pools = self._pools.get()[at]
-        exchange = Exchange(pools.waits if request.wait else pools.calls, is_urgent=not request.is_sheddable)
-
-        def round_trip() -> Answer:
-            with exchange.discard_on_error():
-                with exchange.send(request.method, self.url(at, request.url), request.body, headers, timeout) as response:
-                    return read_answer(response)
-
-        if abort_handle:
-            abort_handle.attach(exchange.abort)
         try:
-            answer = self.failover.monitor(at, round_trip, exchange.abort)
+            with Watch(failover, at, exchange.abort), exchange.send(pool, request) as response:
+                answer = read_answer(response)
         except NETWORK_ERRORS as cause:
+            was_canceled = exchange.is_aborted and not isinstance(cause, UnresponsiveError)
             # After a failover of a load balancer, all connections are broken but look open. Each would cost a retry.
-            if exchange.sent and not (abort_handle and abort_handle.is_aborted) and not self.failover.is_busy(at, sent_at):
-                for pool in pools:
-                    pool.close_idle()
+            if exchange.sent and not was_canceled and not failover.is_busy(at, sent_at):
+                pool.close_idle()
             return Answer(0, cause=cause, node=self.nodes[at].url, unsent=not exchange.sent)
-        finally:
-            if abort_handle:
-                abort_handle.detach()
         if answer.shows_service(request.url):
-            self.failover.record_service(at)
-        exchange.keep_connection()
+            failover.served_at[at] = time.monotonic()
         return answer
 
     def _probe(self, at: int, timeout: float) -> bool:
         """Reports whether a node responds. The 503 of a node that is starting does not count."""
-        exchange = Exchange(self._pools.get()[at].calls, is_urgent=True)
         try:
-            with exchange.discard_on_error():
-                response = exchange.send("HEAD", self.url(at, PROBE_PATH), None, self.headers, timeout)
-                response.close()
+            with Exchange("action", timeout).send(self._pools.get()[at], self.prepare(at, PROBE)) as response:
+                return response.status != 503
         except NETWORK_ERRORS:
             return False
-        exchange.keep_connection()
-        return response.status != 503
 
     def new_pool(self, at: int) -> Pool:
-        return Pool(partial(new_connection, self.nodes[at], self._trust))
+        return Pool(partial(self._new_connection, self.nodes[at]))
 
-    def url(self, at: int, path: str) -> str:
-        return self.nodes[at].path_prefix + path
+    def _new_connection(self, node: Address) -> Connection:
+        if self._trust and node.is_secure:
+            return SecureConnection(node.host, node.port, self._trust.context())
+        return Connection(node.host, node.port)
 
-
-def new_connection(node: Address, trust: Optional[Trust]) -> Connection:
-    if trust and node.is_secure:
-        return SecureConnection(node.host, node.port, trust.context())
-    return Connection(node.host, node.port)
+    def prepare(self, at: int, request: Request) -> Request:
+        """Returns a copy of a request with the node's path prefix and the client's headers."""
+        return request._replace(url=self.nodes[at].path_prefix + request.url, headers={**self._headers, **request.headers})
 
 
 def valid_addresses(nodes: Sequence[str]) -> list[Address]:
