@@ -75,10 +75,27 @@ func (c *soakCrowds) send(t *testing.T, round int) {
 	}
 	t.Logf("crowd %d with %s: %.0f calls/s, %.0f useful responses/s, %d TLS handshakes",
 		c.sent, kind.name, offered, useful, result.Crowd.Handshakes)
+	c.expectConfirmations(t, result.Crowd)
 	if result.Driver.Bottleneck != "" {
 		t.Logf("the load generator limited this result: %s", result.Driver.Bottleneck)
 	} else if share < minServedShare {
 		t.Errorf("crowd %d had %.1f%% useful responses, want at least %.0f%%", c.sent, 100*share, 100*minServedShare)
+	}
+}
+
+// expectConfirmations checks that the crowd's winners and the shoppers beside them have confirmed, without a failure.
+func (c *soakCrowds) expectConfirmations(t *testing.T, crowd *bench.CrowdResult) {
+	t.Helper()
+	groups := map[string]bench.CallGroup{}
+	for _, group := range crowd.Groups {
+		groups[group.Operation] = group
+	}
+	for _, operation := range []string{"confirm", "shopper_confirm"} {
+		group := groups[operation]
+		t.Logf("crowd %d: %d of %d calls of %s succeeded", c.sent, group.Useful, group.Calls, operation)
+		if group.Calls == 0 || group.Useful < group.Calls {
+			t.Errorf("crowd %d: the calls of %s are %+v, want at least one, and only successes", c.sent, operation, group)
+		}
 	}
 }
 

@@ -32,6 +32,9 @@ func (s processSample) anonymousMiB() float64 { return float64(s.status.RssAnon)
 func (s processSample) mappedMiB() float64 {
 	return float64(s.status.RssFile+s.status.RssShmem) / (1 << 20)
 }
+func (s processSample) liveHeapMiB() float64 {
+	return s.metrics.sum("go_gc_heap_live_bytes") / (1 << 20)
+}
 func (s processSample) descriptors() float64 { return s.metrics.sum("process_open_fds") }
 func (s processSample) goroutines() float64  { return s.metrics.sum("go_goroutines") }
 
@@ -48,6 +51,8 @@ type soakResource struct {
 var soakResources = []soakResource{
 	// Memory may grow the most, because the Go runtime takes its time to release the memory of a crowd.
 	{name: "memory MiB", read: processSample.anonymousMiB, maxGrowth: 0.15, slack: 8},
+	// The live heap is what the last garbage collection kept, so it excludes the runtime's reserves.
+	{name: "live heap MiB", read: processSample.liveHeapMiB, maxGrowth: 0.10, slack: 4},
 	// Mapped files include the sales history, which grows for days. The kernel can reclaim their pages.
 	{name: "mapped MiB", read: processSample.mappedMiB, isOnlyReported: true},
 	{name: "descriptors", read: processSample.descriptors, maxGrowth: 0.10, slack: 4},

@@ -29,8 +29,8 @@ const (
 )
 
 // TestSoak runs three nodes with TLS and API tokens, and two exporters, under a steady load and repeated crowds above
-// the cluster's capacity. The memory, file descriptors and goroutines of all processes must level off. A run that is too
-// short to show that is reported as skipped, unless another check fails.
+// the cluster's capacity. No confirmation may fail. The resident memory, live heap, file descriptors and goroutines of all
+// processes must level off. A run that is too short to show that is reported as skipped, unless another check fails.
 func TestSoak(t *testing.T) {
 	duration := time.Duration(numberFromEnvOrSkip(t, soakMinutesEnv, "soak") * float64(time.Minute))
 	cluster := startSecureCluster(t, 3, "--shards", "3", "--retention", soakRetention, "--returns-for", soakRetention)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net/http"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -29,7 +30,10 @@ func NewRegistry(version string) *prometheus.Registry {
 		Help:        "Always 1. The labels identify the build.",
 		ConstLabels: prometheus.Labels{"version": version, "go_version": runtime.Version()},
 	}, func() float64 { return 1 })
-	registry.MustRegister(build, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	// The live heap distinguishes a leak from memory that the runtime has not released yet.
+	liveHeap := collectors.GoRuntimeMetricsRule{Matcher: regexp.MustCompile(`^/gc/heap/live:bytes$`)}
+	goRuntime := collectors.NewGoCollector(collectors.WithGoCollectorRuntimeMetrics(liveHeap))
+	registry.MustRegister(build, goRuntime, collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return registry
 }
 
