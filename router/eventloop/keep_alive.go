@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// keepAliveHeader tells a client how long it can keep an idle connection. Without the header, Node.js closes its
+// keepAliveHeader states how long a client can keep an idle connection. Without the header, Node.js closes its
 // connections after four seconds, and needs a TLS handshake for its next request.
 const keepAliveHeader = "Keep-Alive"
 
