@@ -85,7 +85,7 @@ handshakes[1]()
 assert second.connection, "another call took the connection"
 pool._new_connection = Mock(side_effect=ConnectionRefusedError())
 handshakes[2]()
-assert third.error and not first.has_ended.is_set(), "another call got the error"`,
+assert third.error and first.wakeup.empty(), "another call got the error"`,
 	}
 	for name, script := range scripts {
 		t.Run(name, func(t *testing.T) { runPython(t, pythonPoolPrelude+script, http.NotFound) })

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import queue
 import threading
 import time
 from functools import partial
@@ -29,14 +30,14 @@ SOURCES: dict[Use, tuple[Use, ...]] = {
 
 
 class Claim:
-    """The place of one request in the queue for a connection. Setting has_ended ends the wait."""
+    """The place of one request in the queue for a connection. An item in wakeup ends the wait."""
 
     def __init__(self, use: Use, timeout: float) -> None:
         self.use: Use = use
         self.timeout = timeout
         self.connection: Optional[Connection] = None
         self.error: Optional[BaseException] = None
-        self.has_ended = threading.Event()
+        self.wakeup: queue.SimpleQueue[None] = queue.SimpleQueue()  # It is much cheaper to create than an Event.
 
 
 class Pool:
@@ -66,7 +67,9 @@ class Pool:
             with self._lock:
                 self._claims[claim.use].append(claim)
             self._serve_claims()
-            claim.has_ended.wait(claim.timeout)
+            claim.wakeup.get(timeout=claim.timeout)
+        except queue.Empty:
+            pass
         finally:
             with self._lock:
                 self._end(claim)
@@ -101,7 +104,7 @@ class Pool:
             return False
         self._claims[claim.use].remove(claim)
         claim.connection = connection
-        claim.has_ended.set()
+        claim.wakeup.put(None)
         return True
 
     def _serve_claims(self, freed: Optional[Connection] = None) -> None:
@@ -110,13 +113,15 @@ class Pool:
         with self._lock:
             if freed:
                 self._idle[freed.use].append(freed)
+            if not any(self._claims.values()):
+                return
+            if freed:
                 self._pass_idle("action")
                 self._pass_idle(freed.use)
             for use in SOURCES:
                 self._pass_idle(use)
                 admitted += self._admit_handshakes(use)
-        if any(self._claims.values()):
-            timers.get().set(self._recheck, RECHECK_INTERVAL)
+        timers.get().set(self._recheck, RECHECK_INTERVAL)
         for claim in admitted:
             if not start_job(partial(self._connect, claim, CONNECT_TIMEOUT)):
                 self._connect(claim, claim.timeout)  # Without a thread, the handshake blocks the call.
@@ -131,8 +136,6 @@ class Pool:
 
     def _admit_handshakes(self, use: Use) -> list[Claim]:
         """Returns the claims whose handshakes start now. The caller must hold the lock."""
-        if not self._claims[use]:
-            return []
         now = time.monotonic()
         starts = [started_at for claim, started_at in self._handshakes.items() if claim.use == use]
         counting = sum(now - max(started_at, self._responded_at) < MAX_SILENCE for started_at in starts)

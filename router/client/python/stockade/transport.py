@@ -70,7 +70,7 @@ class Exchange:
         """Makes the thread that waits for the response fail. That thread closes the connection."""
         with self._lock, suppress(OSError):  # The socket is already closed.
             self.is_aborted = True
-            self._claim.has_ended.set()
+            self._claim.wakeup.put(None)
             if self._socket:
                 # SSLSocket.shutdown would turn off encryption while the other thread may still be sending.
                 socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
@@ -139,7 +139,8 @@ class Transport:
 
     def prepare(self, at: int, request: Request) -> Request:
         """Returns a copy of a request with the node's path prefix and the client's headers."""
-        return request._replace(url=self.nodes[at].path_prefix + request.url, headers={**self._headers, **request.headers})
+        url = self.nodes[at].path_prefix + request.url
+        return Request(request.route, url, {**self._headers, **request.headers}, request.body, request.wait)
 
 
 def valid_addresses(nodes: Sequence[str]) -> list[Address]:
