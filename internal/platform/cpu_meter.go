@@ -21,6 +21,10 @@ const (
 	// leader can be at its limit while further cores are idle.
 	maxCountedCores = 2
 
+	// backlogDelay is the scheduling delay from which work piles up in a starved process. A process that only wakes up
+	// late on a busy machine has a delay of 1 to 2 ms, and one that cannot keep up has 4 to 15 ms.
+	backlogDelay = 5 * time.Millisecond
+
 	// SaturatedCPUShare is the share of all its cores from which a process is saturated.
 	SaturatedCPUShare = 0.9
 	// saturationMemory is how long a process then counts as saturated.
@@ -33,7 +37,7 @@ type CPULoad struct {
 	Cores float64
 	// HasSpare is true if the process is not busy, and can take work from others.
 	HasSpare bool
-	// IsSaturated is true if the process has recently used nearly all of Cores.
+	// IsSaturated is true if the process has recently needed nearly all of Cores.
 	IsSaturated bool
 	// SchedulingDelay is how long a goroutine may have to wait for a core.
 	SchedulingDelay time.Duration
@@ -49,8 +53,8 @@ type CPULoad struct {
 //
 // The meter compares the CPU time that the process uses with the time that it can obtain. GOMAXPROCS and a CPU quota
 // limit the obtainable time. So do other processes on a shared machine, for example in a container with a CPU request
-// but no limit. A process that they starve obtains only what it uses, and is therefore saturated. Only Linux reports
-// quotas and starvation.
+// but no limit. A process that they starve obtains only what it uses. It is therefore saturated as soon as its work piles
+// up. Only Linux reports quotas and starvation.
 //
 // The meter has no goroutine. A call takes a sample if the last one is older than cpuSamplePeriod, and the result
 // describes the time between the last two samples. That is real time, so code that runs in virtual time must take the
@@ -106,11 +110,16 @@ func (m *cpuMeter) measure() CPULoad {
 func (m *cpuMeter) sample(now time.Duration) {
 	usedTime := m.source.usedTime()
 	usedCores := (usedTime - m.usedTime).Seconds() / (now - m.sampledAt).Seconds()
-	cores := min(m.source.allowedCores(), m.contention.obtainableCores(now, m.source.threadTimes))
-	if usedCores >= SaturatedCPUShare*cores {
+	allowedCores, delay := m.source.allowedCores(), m.source.schedulingDelay()
+	cores := min(allowedCores, m.contention.obtainableCores(now, m.source.threadTimes))
+	limit := allowedCores
+	if delay >= backlogDelay {
+		limit = cores
+	}
+	if usedCores >= SaturatedCPUShare*limit {
 		m.saturatedUntil = now + saturationMemory
 	}
-	share := usedCores / min(cores, maxCountedCores)
+	share := usedCores / min(limit, maxCountedCores)
 	wasBusy := m.busyUntil > m.sampledAt
 	if share >= busyCPUShare || wasBusy && share >= quietCPUShare {
 		m.busyUntil = now + quietPeriod
@@ -120,6 +129,6 @@ func (m *cpuMeter) sample(now time.Duration) {
 		Cores:           cores,
 		HasSpare:        now >= m.busyUntil,
 		IsSaturated:     now < m.saturatedUntil,
-		SchedulingDelay: m.source.schedulingDelay(),
+		SchedulingDelay: delay,
 	}
 }

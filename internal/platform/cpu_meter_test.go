@@ -9,6 +9,7 @@ import (
 type fakeProcess struct {
 	meter            *cpuMeter
 	now, ran, waited time.Duration
+	schedulingDelay  time.Duration
 }
 
 func newFakeProcess(allowedCores float64) *fakeProcess {
@@ -18,7 +19,7 @@ func newFakeProcess(allowedCores float64) *fakeProcess {
 		usedTime:        func() time.Duration { return p.ran },
 		allowedCores:    func() float64 { return allowedCores },
 		threadTimes:     func() (ran, waited time.Duration) { return p.ran, p.waited },
-		schedulingDelay: func() time.Duration { return 0 },
+		schedulingDelay: func() time.Duration { return p.schedulingDelay },
 	})
 	return p
 }
@@ -78,12 +79,15 @@ func TestCPULoadCountsOtherProcesses(t *testing.T) {
 		running, waiting float64
 		want             CPULoad
 	}{
-		"the process needs one of two cores":   {1, 0, CPULoad{Cores: 2, HasSpare: true}},
-		"the process obtains one of two cores": {1, 1, CPULoad{Cores: 1, IsSaturated: true}},
+		"the process needs one of two cores":   {1, 0, CPULoad{Cores: 2, HasSpare: true, SchedulingDelay: backlogDelay}},
+		"the process obtains one of two cores": {1, 1, CPULoad{Cores: 1, IsSaturated: true, SchedulingDelay: backlogDelay}},
 		"the process obtains most of both":     {1.25, 0.75, CPULoad{Cores: 2}},
 		"an idle process wakes up late":        {0.01, 0.1, CPULoad{Cores: 2, HasSpare: true}},
+		"a busy machine, but no backlog":       {0.25, 1, CPULoad{Cores: 0.25, HasSpare: true, SchedulingDelay: time.Millisecond}},
 	} {
-		if got := newFakeProcess(2).run(time.Second, test.running, test.waiting); got != test.want {
+		p := newFakeProcess(2)
+		p.schedulingDelay = test.want.SchedulingDelay
+		if got := p.run(time.Second, test.running, test.waiting); got != test.want {
 			t.Errorf("%s: the load is %+v, want %+v", name, got, test.want)
 		}
 	}
