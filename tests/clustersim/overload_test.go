@@ -57,6 +57,9 @@ type crowdKind struct {
 	perSync int // The requests that the crowd sends during one fsync.
 	// isOnlyAtLeader sends the crowd to the leader's node. Other crowds also use one follower.
 	isOnlyAtLeader bool
+	// fillsNodes marks a crowd that reaches its nodes' limit on requests in progress, before the leader has measured its
+	// throughput. That limit applies to all SKUs, so the quiet SKUs then sell through the node without a crowd.
+	fillsNodes bool
 	// isBelowCapacity marks a crowd that only CPU time could limit. CPU time is free in virtual time.
 	isBelowCapacity bool
 }
@@ -77,7 +80,7 @@ func crowdKinds() []crowdKind {
 	return []crowdKind{
 		{name: "reservations", request: reserveUnits(0, hot), perSync: commands},
 		{name: "batches", request: reserveBatch, perSync: commands / crowdBatchItems},
-		{name: "carts", request: reserveUnits(0, cart[:3]...), perSync: commands},
+		{name: "carts", request: reserveUnits(0, cart[:3]...), perSync: commands, fillsNodes: true},
 		{name: "large carts", request: reserveUnits(0, cart...), perSync: largeCarts},
 		{name: "waits", request: reserveUnits(waitMS, hot), perSync: commands},
 		{name: "waits after the sellout", request: reserveUnits(waitMS, soldOutSKU), perSync: commands},
@@ -156,12 +159,13 @@ func (s *catalogueShop) sellDuringCrowd(kind crowdKind) {
 		}
 		reservationIDs[i] = reservation.ID
 	}
-	// A node's limit on requests in progress applies to the reservations of all SKUs, and a crowd can reach that limit
-	// before the leader has measured its throughput. The quiet SKUs therefore sell through a node without a crowd.
 	hosts := s.hostsFromLeader()
-	crowdHosts, quietHost := hosts[:2], hosts[2]
+	crowdHosts, quietHosts := hosts[:2], hosts
 	if kind.isOnlyAtLeader {
 		crowdHosts = hosts[:1]
+	}
+	if kind.fillsNodes {
+		quietHosts = hosts[2:]
 	}
 	setSyncTime(slowLogSync, hosts...)
 
@@ -170,7 +174,7 @@ func (s *catalogueShop) sellDuringCrowd(kind crowdKind) {
 	var calls sync.WaitGroup
 	calls.Go(func() { sendCrowd(kind, crowdHosts, &crowd) })
 	for i, id := range reservationIDs {
-		h, quiet := hosts[i%len(hosts)], i%quietSKUs
+		h, quietHost, quiet := hosts[i%len(hosts)], quietHosts[i%len(quietHosts)], i%quietSKUs
 		calls.Go(func() { confirmations.add(h.call(false, http.MethodPost, "/v1/reservations/"+id+"/confirm", "", nil)) })
 		calls.Go(func() {
 			key := fmt.Sprintf("quiet-shopper-%06d", i)
