@@ -10,18 +10,22 @@ import (
 // connections after four seconds, and needs a TLS handshake for its next request.
 const keepAliveHeader = "Keep-Alive"
 
-// keepAliveValue returns the value of keepAliveHeader for a server. It is empty if the server has no idle timeout of
-// at least a second.
+// keepAliveMargin is how much longer the server keeps an idle connection than it announces. Some clients use all of the
+// announced time, and start counting later than the server. They would otherwise send into a closing connection.
+const keepAliveMargin = 20 * time.Second
+
+// keepAliveValue returns the value of keepAliveHeader for a server. It is empty if the server has no idle timeout
+// beyond keepAliveMargin.
 func keepAliveValue(server *http.Server) string {
-	seconds := int(server.IdleTimeout / time.Second)
+	seconds := int((server.IdleTimeout - keepAliveMargin) / time.Second)
 	if seconds <= 0 {
 		return ""
 	}
 	return "timeout=" + strconv.Itoa(seconds)
 }
 
-// AnnounceIdleTimeout wraps the handler of server, so that HTTP/1.1 responses state its IdleTimeout in the header
-// Keep-Alive. The servers that New returns already send that header.
+// AnnounceIdleTimeout wraps the handler of server, so that HTTP/1.1 responses have a Keep-Alive header with a little
+// less than its IdleTimeout. The servers that New returns already send that header.
 func AnnounceIdleTimeout(server *http.Server) {
 	value := keepAliveValue(server)
 	if value == "" {

@@ -46,6 +46,7 @@ func TestHAProxyKeepsIdleConnectionsAsLongAsServer(t *testing.T) {
 }
 
 // TestBothPortsAnnounceIdleTimeout checks the header without which Node.js closes an idle connection after seconds.
+// The announced time must end before the server closes the connection.
 func TestBothPortsAnnounceIdleTimeout(t *testing.T) {
 	for _, newServer := range []func(net.Listener, *portSecurity) *httpServer{newDataServer, newAdminServer} {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -60,7 +61,7 @@ func TestBothPortsAnnounceIdleTimeout(t *testing.T) {
 			t.Fatal(err)
 		}
 		_ = response.Body.Close()
-		if got, want := response.Header.Get("Keep-Alive"), "timeout=620"; got != want {
+		if got, want := response.Header.Get("Keep-Alive"), "timeout=600"; got != want {
 			t.Errorf("the %s server sent the header Keep-Alive with %q, want %q", s.name, got, want)
 		}
 	}
