@@ -40,7 +40,6 @@ var kindClasses = [len(commandFactories)]Class{
 	KindReturn:         ClassAction,
 	KindShip:           ClassAction,
 	KindCancelShipment: ClassAction,
-	KindSealKey:        ClassAction,
 
 	KindPutSKU:           ClassAction,
 	KindDeleteSKU:        ClassAction,
@@ -51,6 +50,7 @@ var kindClasses = [len(commandFactories)]Class{
 	KindMoveStock:        ClassAction,
 	KindShipSoldBefore:   ClassAction,
 	KindAppendBulkEntry:  ClassAction,
+	KindSealKey:          ClassAction,
 	KindCountBuyerUnits:  ClassAction,
 	KindResetBuyerCounts: ClassAction,
 	KindEraseBuyer:       ClassAction,
