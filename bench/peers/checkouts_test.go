@@ -116,9 +116,6 @@ func (b *benchmark) measureClients(l language, callers int, servers checkoutServ
 	all := slices.Concat(ours, peers)
 	for range rounds {
 		for _, i := range rand.Perm(len(all)) {
-			if l.closesIdleConnections {
-				b.runVerifiedTurn(all[i], 0) // Reopen the connections that were closed during the other turns.
-			}
 			b.measureTurn(all[i])
 		}
 	}

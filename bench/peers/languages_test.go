@@ -22,12 +22,11 @@ type language struct {
 	// options lists the modes of Stockade's client that are measured in addition to its defaults.
 	options []driverMode
 	// ordinary returns the configurations of the Redis library that can be the fastest for concurrent callers.
-	ordinary              func(callers int) []redisConfig
-	canBatch              bool          // Whether callers share a process, so that an application can batch their calls.
-	compileTime           time.Duration // It extends the warm-up, for a just-in-time compiler.
-	closesIdleConnections bool          // Whether the runtime closes an HTTP connection after a few idle seconds.
-	start                 func(*benchmark, driverSettings) *driver
-	versions              func(*benchmark) string
+	ordinary    func(callers int) []redisConfig
+	canBatch    bool          // Whether callers share a process, so that an application can batch their calls.
+	compileTime time.Duration // It extends the warm-up, for a just-in-time compiler.
+	start       func(*benchmark, driverSettings) *driver
+	versions    func(*benchmark) string
 }
 
 // redisConfig is a way to use a Redis library.
@@ -67,9 +66,9 @@ var languages = []language{
 	},
 	{
 		id: "node", name: "Node.js", redisLibrary: "ioredis", canBatch: true,
-		compileTime: time.Second, closesIdleConnections: true,
-		options:  []driverMode{nodeHTTPMode},
-		ordinary: func(int) []redisConfig { return []redisConfig{{autoMode, 1}, {autoMode, 2}} },
+		compileTime: time.Second,
+		options:     []driverMode{nodeHTTPMode},
+		ordinary:    func(int) []redisConfig { return []redisConfig{{autoMode, 1}, {autoMode, 2}} },
 		start: func(b *benchmark, s driverSettings) *driver {
 			return b.startDriver(s, "node", "drivers/node/driver.mjs")
 		},
