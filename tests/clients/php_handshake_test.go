@@ -1,12 +1,14 @@
 package clients
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"stockade/internal/testutil/proctest"
@@ -59,4 +61,26 @@ func TestPHPContinuesSlowHandshake(t *testing.T) {
 		node.TLS.Certificates[0], node.authority = newSelfSignedCertificate(t, &x509.Certificate{Subject: pkix.Name{CommonName: "other"}})
 		cancel(t, node, "3", "failed")
 	})
+}
+
+// TestPHPStreamSurvivesBadCertificate uses one address, whose first connection presents an untrusted certificate.
+func TestPHPStreamSurvivesBadCertificate(t *testing.T) {
+	t.Parallel()
+	node := startPHPNode(t, "https", nil)
+	untrusted, _ := newLoopbackCertificate(t)
+	var handshakes atomic.Int64
+	node.TLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		if handshakes.Add(1) == 1 {
+			return &tls.Config{Certificates: []tls.Certificate{untrusted}}, nil
+		}
+		return node.TLS, nil
+	}
+	// The stub has no event stream, so a request that reaches it gets the status 404.
+	const script = `
+try {
+    client()->events()->current();
+} catch (Stockade\StockadeError $error) {
+    echo str_contains($error->getMessage(), 'status 404') ? 'reached' : $error->getMessage();
+}`
+	expectPHPOutput(t, node, script, "reached")
 }

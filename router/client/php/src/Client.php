@@ -26,6 +26,8 @@ abstract class Client
     /** The deadline of one attempt, and the extra time for its response to arrive, in seconds. */
     private const ATTEMPT = 2.0;
     private const SLACK = 0.5;
+    /** A stream tries an address this often if the certificate is untrusted, because it can stand for several nodes. */
+    private const CERTIFICATE_TRIES = 10;
     /** The part of SLACK that a call can use for retries after it has lost time on an unresponsive node. */
     private const FAILOVER_GRACE = 0.4;
     /** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
@@ -765,7 +767,7 @@ abstract class Client
     }
 
     /** Yields the lines of a stream, followed by a StockadeError that describes why the stream ended. */
-    private function stream(string $url, array $headers): \Generator
+    private function stream(string $url, array $headers, int $tries = self::CERTIFICATE_TRIES): \Generator
     {
         $text = '';
         $node = $this->selector->current();
@@ -806,6 +808,10 @@ abstract class Client
                 return;
             }
         } while ($running);
+        if ($tries > 1 && \curl_errno($curl) === \CURLE_SSL_CACERT) {
+            yield from $this->stream($url, $headers, $tries - 1);
+            return;
+        }
         $reason = $text ?: $this->unanswered($node, \curl_error($curl) ?: 'the event stream ended');
         $answer = ['status' => $status, 'text' => $reason, 'body' => \json_decode($text, true)];
         $answer['unbuildable'] = self::curlError($curl)->malformedAddress && $this->recordMalformed($node);
