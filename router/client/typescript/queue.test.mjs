@@ -47,7 +47,7 @@ class Runtime {
   #hold(url, init) {
     return new Promise((resolve, reject) => {
       init.signal?.addEventListener('abort', () => reject(init.signal?.reason))
-      const timeout = new Headers(init.headers).get('X-Timeout-Ms')
+      const timeout = /** @type {Headers} */ (init.headers).get('X-Timeout-Ms') // Wrappers of fetch rely on that type.
       this.requests.push({ url, init, timeout, respond: (body, status = 200) => resolve(Response.json(body, { status })) })
     })
   }
@@ -145,15 +145,15 @@ class Runtime {
   }
 }
 
-test('slots expire while the process waits, but not while it lacks CPU time', async (context) => {
+test('a batch without a response gives up its slot after 100 ms', async (context) => {
   const runtime = new Runtime(context)
   const client = new Stockade('stockade.invalid')
   for (let count = 0; count < 4; count++) void client.cancel('r-1')
   await settle()
-  for (let count = 0; count < 5; count++) await runtime.turn(200)
-  assert.equal(runtime.requests.length, 2, 'the number of requests after five late turns')
-  for (let count = 0; count < 5; count++) await runtime.turn(20)
-  assert.equal(runtime.requests.length, 4, 'the number of requests after five punctual turns')
+  await runtime.pass(80)
+  assert.equal(runtime.requests.length, 2, 'the number of requests after 80 ms')
+  await runtime.pass(20)
+  assert.equal(runtime.requests.length, 4, 'the number of requests after 100 ms')
   assert.equal(runtime.intervals.size, 0, 'the number of timers after the queue has emptied')
 })
 
@@ -189,21 +189,14 @@ test('a queued reservation is sent only if it has enough time left for a respons
   const runtime = new Runtime(context)
   const client = new Stockade('stockade.invalid')
   const reserve = () => client.reserve({ sku: 'demo', quantity: 1 }).then(() => 'reserved', ({ kind }) => kind)
-  const calls = [reserve(), reserve(), reserve(), reserve()]
-  const respond = async () => {
-    runtime.requests.shift()?.respond(reservation, 201)
-    await settle()
-    await settle()
-  }
+  const calls = Array.from({ length: 18 }, reserve)
   await settle()
-  await runtime.turn(7_000)
-  runtime.requests.shift()?.respond({ status: 401, code: 'unauthorized', detail: 'a test' }, 401) // It allows no batches.
-  await settle()
-  await settle()
-  assert.equal(runtime.requests.length, 2, 'the number of requests with three seconds left')
+  await runtime.pass(7_000)
+  await runtime.respond(runtime.requests.splice(0, 1), { status: 401, code: 'unauthorized', detail: 'a test' }, 401) // It allows no batches.
+  assert.equal(runtime.requests.length, 16, 'the number of requests with three seconds left')
   await runtime.turn(2_000)
-  for (let count = 0; count < 3; count++) await respond()
-  assert.deepEqual(await Promise.all(calls), ['invalid', 'reserved', 'reserved', 'temporary'])
+  await runtime.respond(runtime.requests, reservation, 201)
+  assert.deepEqual(await Promise.all(calls), ['invalid', ...Array(16).fill('reserved'), 'temporary'])
 })
 
 test('the time lost on a frozen node does not shorten the wait of queued calls', async (context) => {
@@ -212,9 +205,7 @@ test('the time lost on a frozen node does not shorten the wait of queued calls',
   for (let count = 0; count < 30; count++) client.reserve({ sku: 'demo', quantity: 1 }).catch(assert.ifError)
   await runtime.leaveFrozenNode(1_200)
   await runtime.turn(500)
-  runtime.take('healthy.invalid/v1')[0]?.respond(reservation, 201)
-  await runtime.turn(0)
-  await runtime.turn(0)
+  await runtime.respond(runtime.take('healthy.invalid/v1'), reservation, 201)
   assert.equal(runtime.take('/batch').length, 1, 'the number of batches with 300 ms left')
 })
 
@@ -254,6 +245,19 @@ test('a lane opens no more connections while a busy node responds on its open on
   }
   const inFlight = runtime.requests.length
   assert.ok(inFlight <= 12, `${inFlight} requests are in flight, want at most eight and one for each response`)
+})
+
+test('stuck connections do not block confirmations while reads get responses', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('https://stockade.invalid', { batch: false })
+  for (let count = 0; count < 100; count++) void client.availability('demo')
+  for (let count = 0; count < 9; count++) void client.confirm('r-1')
+  await settle()
+  for (let round = 0; round < 4; round++) {
+    await runtime.respond(runtime.take('/availability').slice(0, 1), availability)
+    await runtime.pass(500)
+  }
+  assert.equal(runtime.take('/confirm').length, 9)
 })
 
 test('at most 512 reservations are in flight', async (context) => {
@@ -357,6 +361,30 @@ test('a shared read outlasts the deadline of its oldest call', async (context) =
   await oldest
   await runtime.respond(runtime.requests, availability)
   assert.deepEqual(await newest, availability)
+})
+
+test('an overloaded queue does not drop a read that has just joined an older one', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid', { timeout: 1_000 })
+  for (let count = 0; count < 20; count++) client.getReservation(`r-${count}`).catch(() => {})
+  await settle()
+  await runtime.pass(500)
+  client.availability('demo').catch(() => {})
+  await runtime.pass(280)
+  await runtime.respond(runtime.requests.splice(0, 1), reservation) // After this slow response, the oldest reads lack time.
+  const newest = client.availability('demo').catch((error) => error)
+  await runtime.pass(40)
+  await runtime.respond(runtime.take('/reservations'), reservation)
+  await runtime.respond(runtime.take('/availability'), availability)
+  assert.deepEqual(await newest, availability)
+})
+
+test('a read that uses POST has no unknown outcome', async (context) => {
+  const runtime = new Runtime(context)
+  const call = new Stockade('stockade.invalid').createPurchaseToken({ sku: 'demo', buyer_id: 'ann' })
+  await settle()
+  runtime.requests[0]?.respond({}, 404) // A proxy's error leaves the outcome of a write unknown.
+  await assert.rejects(call, { unknown: false })
 })
 
 test('reads share no request if batching is off', async (context) => {

@@ -9,6 +9,8 @@ const slack = 500
 const failoverGrace = 400
 /** Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead. */
 const silence = 45_000
+/** A new stream tries each address this often if the certificate is untrusted, because the address can stand for several nodes. */
+const certificateTries = 10
 
 // These constants control the detection of unresponsive nodes, which router/client/DESIGN.md describes.
 /** The probe delay is the timeout divided by probeDelayDivisor, and at most maxProbeDelay. */
@@ -53,6 +55,7 @@ const probePath = '/problems/overloaded'
  * @property {number} wait How long a request may wait for units.
  * @property {number} grace The time beyond the deadline that retries can use.
  * @property {number} retries
+ * @property {boolean} [isRead] Whether the class of the call is read, whatever its method.
  * @property {boolean} [isSheddable] Whether the call is a read or new demand, which yield to the calls of buyers who have units.
  * @property {boolean} [mayHaveTakenEffect] Whether an earlier attempt has an unknown outcome.
  * @property {string} node The node of the latest attempt.
@@ -101,13 +104,7 @@ class Client {
   #credentials
   #timeout
   #probeDelay
-  #idleConnections = new IdleConnections()
-  /** The lanes of the calls that are not batched. */
-  #lanes = {
-    sheddable: new Lane(singleLimits, this.#idleConnections),
-    urgent: new Lane(singleLimits, this.#idleConnections),
-    waiting: new Lane(waitingLimits, this.#idleConnections),
-  }
+  #lanes
   /** @type {Batcher | undefined} */
   #batcher
   /** @type {SharedReads | undefined} */
@@ -125,9 +122,18 @@ class Client {
     this.#credentials = token.trim() ? { Authorization: `Bearer ${token.trim()}` } : {}
     this.#timeout = timeout
     this.#probeDelay = Math.min(timeout / probeDelayDivisor, maxProbeDelay)
-    if (!batch || hasRequestScopedIO) return
-    this.#batcher = new Batcher((call, url, body) => this.#postBatch(call, url, body), this.#idleConnections)
-    this.#sharedReads = new SharedReads(new Lane(singleLimits, this.#idleConnections), timeout)
+    const idleConnections = new IdleConnections()
+    if (batch && !hasRequestScopedIO) {
+      this.#batcher = new Batcher((call, url, body) => this.#postBatch(call, url, body))
+      this.#sharedReads = new SharedReads(new Lane(crowdLimits, idleConnections), timeout)
+    }
+    this.#lanes = {
+      reservations: new Lane(reservationBatchLimits, idleConnections, this.#batcher),
+      actions: new Lane(actionBatchLimits, idleConnections, this.#batcher),
+      sheddable: new Lane(crowdLimits, idleConnections),
+      urgent: new Lane(actionLimits, idleConnections),
+      waiting: new Lane(waitingLimits, idleConnections),
+    }
   }
 
   /**
@@ -173,7 +179,7 @@ class Client {
         break
       }
       failed = answer
-      unknown = leavesUnknown(method, answer, unknown)
+      unknown = !call.isRead && leavesUnknown(method, answer, unknown)
       if (isRejection(answer) || !(await this.#prepareRetry(call, answer))) break
     }
     throw failure(failed, { unknown, key: item?.key ?? composed?.headers['Idempotency-Key'] })
@@ -237,8 +243,9 @@ class Client {
   /** @type {(requestClass: Operation['requestClass'], wait: number, signal: AbortSignal | undefined) => Call} */
   #startCall(requestClass, wait, signal) {
     const start = Date.now()
-    const isSheddable = requestClass === 'read' || requestClass === 'demand'
-    return { start, end: start + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#nodes.current, isSheddable, signal }
+    const isRead = requestClass === 'read'
+    const isSheddable = isRead || requestClass === 'demand'
+    return { start, end: start + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#nodes.current, isRead, isSheddable, signal }
   }
 
   /**
@@ -255,7 +262,7 @@ class Client {
 
   /** @type {(call: Call) => Lane} */
   #laneOf({ item, wait, isSheddable }) {
-    if (item && this.#batcher) return this.#batcher.lanes[item.kind]
+    if (item) return this.#lanes[item.kind]
     if (wait > 0) return this.#lanes.waiting
     return isSheddable ? this.#lanes.sheddable : this.#lanes.urgent
   }
@@ -470,9 +477,11 @@ class Client {
         const refused = ((/** @type {api.StockadeError} */ (error)).problem?.status ?? 500) < 500
         const answer = this.#unanswered(node, error)
         if (!refused) this.#nodes.leave(node)
-        if (refused || (!began && failures + 1 >= this.#nodes.all.length)) {
+        const triesPerNode = isCertificateError(error) ? certificateTries : 1
+        if (refused || (!began && failures + 1 >= triesPerNode * this.#nodes.all.length)) {
           throw error instanceof StockadeError ? error : failure(answer)
         }
+        if (!began && triesPerNode > 1) continue
       }
       await sleep(backoff(failures))
     }
@@ -546,8 +555,8 @@ class NodeSelector {
   }
 
   /** @type {(call: Call, method: string) => string} */
-  choose({ retries, wait }, method) {
-    const mayPrefer = method === 'POST' && retries === 0 && wait === 0
+  choose({ isRead, retries, wait }, method) {
+    const mayPrefer = method === 'POST' && !isRead && retries === 0 && wait === 0
     return mayPrefer && this.#preferred ? this.#preferred : this.current
   }
 
@@ -727,12 +736,10 @@ function recoverRedirect(error) {
   return { status: 300, ok: false, headers: new Headers(), text: '' }
 }
 
-const utf8 = new TextDecoder()
-
 /** @type {Transport} */
 function sendWithFetch(url, request) {
   const controller = new AbortController()
-  /** @type {ReadableStreamDefaultReader<Uint8Array> | undefined} */
+  /** @type {ReadableStreamDefaultReader<Uint8Array<ArrayBuffer>> | undefined} */
   let reader
   const receive = async () => {
     const opened = await openWithFetch(url, request, { ...uncopiedRequest, signal: controller.signal })
@@ -750,13 +757,11 @@ function sendWithFetch(url, request) {
   return { response: receive().catch(recoverRedirect), abort }
 }
 
-/** @type {(reader: ReadableStreamDefaultReader<Uint8Array>) => Promise<string>} */
+/** @type {(reader: ReadableStreamDefaultReader<Uint8Array<ArrayBuffer>>) => Promise<string>} */
 async function readText(reader) {
   const parts = []
   for (let part = await reader.read(); !part.done; part = await reader.read()) parts.push(part.value)
-  if (parts.length === 1) return utf8.decode(parts[0]) // A decoder for several parts is slow to create.
-  const decoder = new TextDecoder()
-  return parts.map((part) => decoder.decode(part, { stream: true })).join('') + decoder.decode()
+  return parts.length === 1 ? new TextDecoder().decode(parts[0]) : new Blob(parts).text() // A Blob is slow to create.
 }
 
 /**
@@ -768,7 +773,7 @@ async function openWithFetch(url, request, options) {
   validateHeaders(request)
   const { method, headers, body } = request
   /** @type {RequestInit} */
-  const init = { redirect: 'manual', cache: 'no-store', method, headers: { ...headers }, ...options, ...http1Options() }
+  const init = { redirect: 'manual', cache: 'no-store', method, headers: new Headers(headers), ...options, ...http1Options() }
   if (body) init.body = body
   try {
     return await fetch(url, init)
@@ -946,7 +951,7 @@ class QueuePolicy {
     if (hasLostTimeOnFailover) return false
     const timeout = call.end - call.start
     const remaining = call.end - now
-    const waited = now - queuedAt
+    const waited = now - Math.max(queuedAt, call.start) // A shared read has the start of its newest call.
     if (remaining < timeout / headroomDivisor && remaining < responseTimeMargin * this.#slowestResponseAt(now)) {
       this.#longestVainWait = Math.max(this.#longestVainWait, waited)
       return true
@@ -973,21 +978,18 @@ class QueuePolicy {
  * @property {number} maxCalls The limit of the calls in those requests.
  */
 
+/** After this many milliseconds, a request without a response lets the next one start, in case only its shard or node is slow. */
+const lateResponseDelay = 100
 const maxReservationsInFlight = 512
 
 /** @type {LaneLimits} */
-const actionBatchLimits = { slots: 2, slotTime: 100, maxRequests: 16, maxCalls: Infinity }
-/** @type {LaneLimits} */
+const actionBatchLimits = { slots: 2, slotTime: lateResponseDelay, maxRequests: 16, maxCalls: Infinity }
 const reservationBatchLimits = { ...actionBatchLimits, maxCalls: maxReservationsInFlight }
 /** @type {LaneLimits} */
-const singleLimits = { slots: 8, slotTime: 1_000, isPatient: true, maxRequests: 64, maxCalls: Infinity }
-/**
- * Each request that waits for stock needs its own connection. Its response comes long after the handshake, so it keeps
- * its slot only briefly.
- *
- * @type {LaneLimits}
- */
-const waitingLimits = { slots: 8, slotTime: 100, maxRequests: Infinity, maxCalls: Infinity }
+const actionLimits = { slots: 8, slotTime: lateResponseDelay, maxRequests: 64, maxCalls: Infinity }
+const crowdLimits = { ...actionLimits, slotTime: 1_000, isPatient: true }
+/** Each request that waits for stock needs its own connection. */
+const waitingLimits = { ...actionLimits, maxRequests: Infinity }
 
 /** The time between the checks of a queue for free slots and expired calls, in milliseconds. */
 const queueCheckInterval = 20
@@ -1007,26 +1009,15 @@ const hasRequestScopedIO =
 
 /**
  * @typedef {object} Turn The permission to send one request.
- * @property {(answer: Answer | undefined) => void} release Must be called when the request has ended.
- */
-
-/**
- * @typedef {object} BatchTurn The duty of the first call in a batch to send the batch.
- * @property {() => Promise<Answer>} sendBatch Returns the result of that call.
+ * @property {number} startedAt
+ * @property {Ticket[]} others The other attempts that the request must carry, as a batch.
  */
 
 /**
  * @typedef {object} Ticket One attempt of a call in a queue.
  * @property {Call} call
  * @property {number} queuedAt
- * @property {(result: Turn | BatchTurn | Answer) => void} resolve
- */
-
-/**
- * @typedef {object} BatchSender
- * @property {() => number} maxSize
- * @property {(tickets: Omit<Ticket, 'queuedAt'>[]) => Promise<Answer | undefined>} send Resolves every ticket, and never
- *   fails. It returns the result of the first ticket.
+ * @property {(result: Turn | Answer) => void} resolve
  */
 
 /**
@@ -1051,19 +1042,19 @@ class IdleConnections {
    * @type {(answer: Answer | undefined) => void}
    */
   record(answer) {
-    if (answer?.status) this.lastResponseAt = performance.now()
-    this.count = answer?.status ? Math.min(this.count + 1, singleLimits.maxRequests) : 0
+    if (answer?.status) this.lastResponseAt = Date.now()
+    this.count = answer?.status ? Math.min(this.count + 1, crowdLimits.maxRequests) : 0
   }
 }
 
 /** Queues the attempts of one kind of call until a request slot is free. */
 class Lane {
   #limits
-  #batchSender
+  #batcher
   #idleConnections
   /** @type {Ticket[]} */
   #queue = []
-  /** @type {Set<{ started: number }>} The requests that occupy a slot, oldest first. */
+  /** @type {Set<Turn>} The requests that occupy a slot, oldest first. */
   #slots = new Set()
   #requestsInFlight = 0
   #callsInFlight = 0
@@ -1071,19 +1062,16 @@ class Lane {
   #dispatchScheduled = false
   /** @type {ReturnType<typeof setInterval> | undefined} The timer runs only while calls wait for a slot. */
   #timer
-  /** The clock that measures the age of slots, and the real time of its latest update. */
-  #clock = 0
-  #clockUpdated = performance.now()
 
   /**
    * @param {LaneLimits} limits
    * @param {IdleConnections} idleConnections The lanes of a client share the connections of the runtime.
-   * @param {BatchSender} [batchSender] Without it, each call gets its own request.
+   * @param {Batcher} [batcher] Without it, each call gets its own request.
    */
-  constructor(limits, idleConnections, batchSender) {
-    this.#idleConnections = idleConnections
+  constructor(limits, idleConnections, batcher) {
     this.#limits = limits
-    this.#batchSender = batchSender
+    this.#idleConnections = idleConnections
+    this.#batcher = batcher
   }
 
   /**
@@ -1094,24 +1082,23 @@ class Lane {
    * @type {(call: Call, sendAlone: SendAttempt) => Promise<Answer>}
    */
   async attempt(call, sendAlone) {
-    const result = await this.#enqueue(call)
-    // Without the await, this call would resume after the others in its batch, and miss their next batch.
-    if ('sendBatch' in result) return await result.sendBatch()
-    if (!('release' in result)) return result
+    const turn = await this.#enqueue(call)
+    if ('status' in turn) return turn
     /** @type {Answer | undefined} */
     let answer
     try {
-      answer = call.signal?.aborted ? abortedAnswer(call) : await sendAlone(call)
+      if (this.#batcher && turn.others.length > 0) answer = await this.#batcher.send(call, turn.others)
+      else answer = call.signal?.aborted ? abortedAnswer(call) : await sendAlone(call)
       return answer
     } finally {
-      result.release(answer)
+      this.#endTurn(turn, answer)
     }
   }
 
   /**
    * Returns a turn, or the result of the attempt if it expired or joined the batch of another call.
    *
-   * @type {(call: Call) => Promise<Turn | BatchTurn | Answer>}
+   * @type {(call: Call) => Promise<Turn | Answer>}
    */
   #enqueue(call) {
     return new Promise((resolve) => {
@@ -1132,21 +1119,11 @@ class Lane {
     this.#dispatch()
   }
 
-  /**
-   * Passes a free slot to the waiting calls. Node.js frees the connection of a request only at the end of the current
-   * turn of the event loop, and would open another one before then.
-   */
-  #dispatchAfterRequest() {
-    if (this.#requestsInFlight > 0 && globalThis.setImmediate) globalThis.setImmediate(() => this.#dispatch())
-    else this.#scheduleDispatch()
-  }
-
   #dispatch() {
-    if (!this.#timer) this.#advanceClock()
     this.#freeOldSlots()
     while (this.#queue.length > 0 && this.#hasRoom()) {
       const [first, ...others] = this.#takeTickets()
-      first?.resolve(this.#startTurn(first.call, others))
+      first?.resolve(this.#startTurn(others))
     }
     if (this.#queue.length > 0) {
       this.#timer ??= setInterval(() => this.#checkQueue(), queueCheckInterval)
@@ -1157,75 +1134,51 @@ class Lane {
     }
   }
 
-  /** @type {(call: Call, others: Ticket[]) => Turn | BatchTurn} */
-  #startTurn(call, others) {
-    const release = this.#startRequest(1 + others.length)
-    if (others.length === 0) return { release }
-    const sendBatch = () => new Promise((resolve) => this.#batchSender?.send([{ call, resolve }, ...others]).then(release))
-    return { sendBatch }
-  }
-
   #checkQueue() {
-    this.#advanceClock()
     const now = Date.now()
     this.#queue = this.#queue.filter((ticket) => !this.#expire(ticket, now))
     this.#dispatch()
   }
 
-  /**
-   * Advances the clock of the slots. A late check of the queue shows that the process is short of CPU time, so the
-   * later a check is, the less it counts. Otherwise, an overloaded process would mistake its own delay for that of a
-   * slow shard, and would open more connections than it can serve.
-   */
-  #advanceClock() {
-    const now = performance.now()
-    const elapsed = now - this.#clockUpdated
-    const lateness = Math.max(1, elapsed / queueCheckInterval)
-    this.#clock += this.#timer ? queueCheckInterval / lateness : elapsed
-    this.#clockUpdated = now
-  }
-
   #freeOldSlots() {
     const { slotTime, isPatient } = this.#limits
-    if (isPatient && performance.now() - this.#idleConnections.lastResponseAt < slotTime) return
-    for (const slot of this.#slots) {
-      if (this.#clock - slot.started < slotTime) break
-      this.#slots.delete(slot)
-    }
+    const lateSince = Date.now() - slotTime
+    if (isPatient && this.#idleConnections.lastResponseAt > lateSince) return
+    for (const turn of this.#slots) if (turn.startedAt <= lateSince) this.#slots.delete(turn)
   }
 
   #hasRoom() {
     const { slots, maxRequests, maxCalls } = this.#limits
     if (this.#requestsInFlight >= maxRequests || this.#callsInFlight >= maxCalls) return false
-    return this.#slots.size < slots || (!this.#batchSender && this.#idleConnections.count > 0)
+    return this.#slots.size < slots || (!this.#batcher && this.#idleConnections.count > 0)
   }
 
-  /**
-   * Counts a new request, and returns the function to call when the request has ended.
-   *
-   * @type {(calls: number) => Turn['release']}
-   */
-  #startRequest(calls) {
-    const slot = { started: this.#clock }
+  /** @type {(others: Ticket[]) => Turn} */
+  #startTurn(others) {
+    const turn = { startedAt: Date.now(), others }
     const hasConnection = this.#idleConnections.take()
-    if (this.#batchSender || !hasConnection) this.#slots.add(slot)
+    if (this.#batcher || !hasConnection) this.#slots.add(turn)
     this.#requestsInFlight++
-    this.#callsInFlight += calls
-    const sentAt = Date.now()
-    return (answer) => {
-      this.#idleConnections.record(answer)
-      if (answer?.unresponsive) this.#policy.recordFailover(Date.now())
-      else this.#policy.recordResponse(sentAt, Date.now())
-      this.#slots.delete(slot)
-      this.#requestsInFlight--
-      this.#callsInFlight -= calls
-      if (this.#queue.length > 0) this.#dispatchAfterRequest()
-    }
+    this.#callsInFlight += 1 + others.length
+    return turn
+  }
+
+  /** @type {(turn: Turn, answer: Answer | undefined) => void} */
+  #endTurn(turn, answer) {
+    this.#idleConnections.record(answer)
+    if (answer?.unresponsive) this.#policy.recordFailover(Date.now())
+    else this.#policy.recordResponse(turn.startedAt, Date.now())
+    this.#slots.delete(turn)
+    this.#requestsInFlight--
+    this.#callsInFlight -= 1 + turn.others.length
+    if (this.#queue.length === 0) return
+    if (this.#requestsInFlight > 0) onceConnectionIsFree(() => this.#dispatch())
+    else this.#scheduleDispatch()
   }
 
   /** Removes the tickets for the next request from the queue. The list is empty if all tickets had expired. */
   #takeTickets() {
-    const maxSize = Math.min(this.#batchSender?.maxSize() ?? 1, this.#limits.maxCalls - this.#callsInFlight)
+    const maxSize = Math.min(this.#batcher?.maxSize ?? 1, this.#limits.maxCalls - this.#callsInFlight)
     const now = Date.now()
     const taken = []
     const skipped = []
@@ -1272,6 +1225,14 @@ class Lane {
     return true
   }
 }
+
+/**
+ * Node.js frees the connection of a request only at the end of the current turn of the event loop, and would open
+ * another one before then.
+ *
+ * @type {(start: () => void) => unknown}
+ */
+const onceConnectionIsFree = (start) => (globalThis.setImmediate ? globalThis.setImmediate(start) : start())
 
 /**
  * Reports whether a call with wait_ms has queued for so long that it should continue as an ordinary reservation. It then
@@ -1414,19 +1375,12 @@ const isBatchableJSON = (json) => {
 class Batcher {
   #post
   /** The size is 1 until a response has shown whether the token has a rate limit. */
-  #maxSize = 1
+  maxSize = 1
   #blockedUntil = 0
 
-  /**
-   * @param {PostBatch} post
-   * @param {IdleConnections} idleConnections
-   */
-  constructor(post, idleConnections) {
+  /** @param {PostBatch} post */
+  constructor(post) {
     this.#post = post
-    this.lanes = {
-      reservations: new Lane(reservationBatchLimits, idleConnections, this.#senderOf('reservations')),
-      actions: new Lane(actionBatchLimits, idleConnections, this.#senderOf('actions')),
-    }
   }
 
   /**
@@ -1437,30 +1391,30 @@ class Batcher {
   observeRateLimit(response) {
     const limit = response.headers.get('RateLimit-Policy')?.match(/"requests";q=(\d+)/)?.[1]
     if (limit) {
-      this.#maxSize = Math.max(1, Math.min(Math.floor(Number(limit) * quotaShare), maxBatchSize))
+      this.maxSize = Math.max(1, Math.min(Math.floor(Number(limit) * quotaShare), maxBatchSize))
     } else if (followsRateLimitCheck(response)) {
-      this.#maxSize = maxBatchSize
+      this.maxSize = maxBatchSize
     }
   }
 
-  /** @type {(kind: QueuedItem['kind']) => BatchSender} */
-  #senderOf(kind) {
-    return { maxSize: () => this.#maxSize, send: (tickets) => this.#send(kind, tickets) }
-  }
-
-  /** @type {(kind: QueuedItem['kind'], tickets: Omit<Ticket, 'queuedAt'>[]) => Promise<Answer | undefined>} */
-  async #send(kind, tickets) {
-    const calls = tickets.map(({ call }) => call)
+  /**
+   * Sends a call in a batch with other attempts. It resolves those, and returns the result of the call.
+   *
+   * @type {(first: Call, others: Ticket[]) => Promise<Answer>}
+   */
+  async send(first, others) {
+    const calls = [first, ...others.map(({ call }) => call)]
     // A framework can throw from fetch to interrupt its caller. That must affect only the calls that it concerns.
-    const answers = await this.#attempt(kind, calls).catch(() => calls.map(() => resendAlone(false)))
-    for (const [index, answer] of answers.entries()) tickets[index]?.resolve(answer)
-    return answers[0]
+    const [own, ...answers] = await this.#attempt(calls).catch(() => calls.map(() => resendAlone(false)))
+    for (const [index, answer] of answers.entries()) others[index]?.resolve(answer)
+    return /** @type {Answer} */ (own)
   }
 
-  /** @type {(kind: QueuedItem['kind'], calls: Call[]) => Promise<Answer[]>} */
-  async #attempt(kind, calls) {
+  /** @type {(calls: Call[]) => Promise<Answer[]>} */
+  async #attempt(calls) {
     if (performance.now() < this.#blockedUntil) return calls.map(() => resendAlone(false))
     const shared = sharedCall(calls)
+    const kind = calls[0]?.item?.kind
     const items = calls.map(({ item }) => item?.json).join(',')
     const answer = await this.#post(shared, `/v1/${kind}/batch`, `{"${kind}":[${items}]}`)
     for (const call of calls) Object.assign(call, { node: shared.node, sentAt: shared.sentAt })
@@ -1525,9 +1479,8 @@ const resendAlone = (mayHaveTakenEffect) => ({ status: 0, resendAlone: true, may
 
 // Concurrent attempts of identical reads share a request. See router/client/DESIGN.md.
 
-/** A read waits for the previous request for its timeout divided by holdTimeDivisor, and at most for maxHoldTime. */
+/** A read waits for the previous request for its timeout divided by holdTimeDivisor, and at most for lateResponseDelay. */
 const holdTimeDivisor = 10
-const maxHoldTime = 100
 /** setTimeout treats a longer delay as none. */
 const maxTimerDelay = 2 ** 31 - 1
 
@@ -1602,7 +1555,7 @@ class SharedReads {
    */
   constructor(lane, timeout) {
     this.#lane = lane
-    this.#holdTime = Math.min(timeout / holdTimeDivisor, maxHoldTime)
+    this.#holdTime = Math.min(timeout / holdTimeDivisor, lateResponseDelay)
   }
 
   /** @type {(call: Call, url: string, sendAlone: SendAttempt) => Promise<Answer>} */
@@ -1626,8 +1579,7 @@ class SharedReads {
   }
 
   /**
-   * Waits until a request has ended, but at most for the hold time. It also waits for the end of that turn of the event
-   * loop, so that the callers of that request can join the next one, and so that Node.js has freed the connection.
+   * Waits until a request has ended and its callers can join the next one, but at most for the hold time.
    *
    * @type {(previous: SharedRead) => Promise<void>}
    */
@@ -1636,8 +1588,7 @@ class SharedReads {
       const timer = setTimeout(resolve, this.#holdTime)
       previous.startNext = () => {
         clearTimeout(timer)
-        if (globalThis.setImmediate) globalThis.setImmediate(resolve)
-        else resolve()
+        onceConnectionIsFree(resolve)
       }
     })
   }
@@ -2065,12 +2016,12 @@ const showsService = (url, { ok, status, text }) =>
 const isRejection = ({ status, unbuildable }) => unbuildable || (status >= 300 && status < 500 && !retryLaterStatuses.includes(status))
 
 /**
- * Reports whether the outcome of a call is unknown after a failed attempt, given whether it was unknown before.
+ * Reports whether the outcome of a write is unknown after a failed attempt, given whether it was unknown before.
  *
  * @type {(method: string, answer: Answer, unknownBefore: boolean) => boolean}
  */
 const leavesUnknown = (method, answer, unknownBefore) => {
-  if (method === 'GET' || answer.expired || unsent(answer.cause)) return unknownBefore
+  if (answer.expired || unsent(answer.cause)) return unknownBefore
   if (!problemOf(answer)) return true // A proxy may have forwarded the request despite its error.
   if (retryLaterStatuses.includes(answer.status)) return unknownBefore
   if (!isRejection(answer)) return true
@@ -2209,19 +2160,19 @@ const causeOf = (error) => Object(Object(error).cause) // The error from fetch h
 /** @type {(error: unknown) => string} */
 const why = (error) => causeOf(error).message || causeOf(error).code || String(error)
 
-/** The codes with which Node.js reports that it could not connect, or that it does not trust the certificate. */
-const connectionErrorCodes = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/
-const certificateErrorCodes = /^(CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|INVALID_(CA|PURPOSE)$|ERR_TLS_CERT_ALTNAME_)/
+/** @type {(error: unknown) => boolean} */
+const isCertificateError = (error) =>
+  /^(CERT_|UNABLE_TO_|SELF_SIGNED_|DEPTH_ZERO_|INVALID_(CA|PURPOSE)$|ERR_TLS_CERT_ALTNAME_)/.test(causeOf(error).code ?? '')
 
 /**
  * Reports whether the request could not be built, or the platform says that the connection could not be established.
  *
  * @type {(error: unknown) => boolean}
  */
-const unsent = (error) => {
-  const { code = '' } = causeOf(error)
-  return error instanceof UnbuildableError || connectionErrorCodes.test(code) || certificateErrorCodes.test(code)
-}
+const unsent = (error) =>
+  error instanceof UnbuildableError ||
+  isCertificateError(error) ||
+  /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/.test(causeOf(error).code ?? '')
 
 /** @type {(attempt: number) => number} */
 const backoff = (attempt) => Math.random() * Math.min(1000, 20 * 2 ** attempt)

@@ -127,6 +127,17 @@ test('both transports keep an idle connection for as long as the server allows',
   assert.equal(connections, clients.length)
 })
 
+test('a stream survives a bad certificate behind a load balancer, but reports one that is always bad', async (context) => {
+  const client = new Stockade(process.env.UNTRUSTED_NODE)
+  await assert.rejects(client.events().next(), { message: /certificate/ })
+  const send = fetch
+  const { mock } = context.mock.method(globalThis, 'fetch', async () => new Response('{"cursor":"c1"}\n'))
+  mock.mockImplementationOnce(send)
+  const events = client.events()
+  assert.deepEqual((await events.next()).value, { cursor: 'c1' })
+  await events.return()
+})
+
 test('a replacement of fetch can support other schemes', async (context) => {
   const { mock } = context.mock.method(globalThis, 'fetch', async () => Response.json(reservation))
   assert.equal((await new Stockade('mock://x', { timeout }).cancel('r-1')).id, 'r-1')
@@ -176,6 +187,7 @@ test('a request that cannot be built is unknown only if an earlier attempt was s
 
 test('a wrapper of fetch sees each request in the context of a buyer who has a call in it', async (context) => {
   const client = new Stockade((await serve(context)).url, { timeout })
+  await client.cancel('r-1') // The first response enables batching.
   const buyers = new AsyncLocalStorage()
   const send = fetch
   const requests = []
