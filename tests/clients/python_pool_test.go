@@ -7,7 +7,7 @@ import (
 
 // pythonPoolPrelude replaces the clock, the threads and the connections of a pool. The script runs each handshake itself.
 const pythonPoolPrelude = `
-import time, stockade
+import itertools, time, stockade
 from unittest.mock import Mock
 from stockade.pool import Claim, Pool
 
@@ -15,14 +15,13 @@ now = 0.0
 time.monotonic = lambda: now
 handshakes = []
 stockade.pool.start_job = lambda job: handshakes.append(job) or True
-stockade.timers.start_job = lambda job: True
 pool = Pool(Mock)
 stockade.pool.is_reusable = lambda socket: True
 
 def add_claims(use, count):
     claims = [Claim(use, 2.5) for _ in range(count)]
     pool._claims[use] += claims
-    pool._serve_claims()
+    pool._start_handshakes(use)
     return claims
 
 def expect_handshakes(want):
@@ -31,8 +30,8 @@ def expect_handshakes(want):
 def advance(seconds):
     global now
     now += seconds
-    stockade.timers.timers.get()._run_due()
-    handshakes.pop()()  # The timer has started this job.
+    for use in pool._claims:
+        pool._start_handshakes(use)
 `
 
 func TestPythonPool(t *testing.T) {
@@ -53,6 +52,17 @@ advance(0.9)
 pool.keep(Mock(use="action"))
 advance(0.9)
 expect_handshakes(2)`,
+		"stuck handshakes hold up actions for only a second while the address responds": `
+add_claims("action", 100)
+advance(0.9)
+pool.keep(Mock(use="wait"))
+advance(0.2)
+expect_handshakes(4)`,
+		"a waiting call notices that the handshakes have stopped counting": `
+add_claims("wait", 2)
+time.monotonic = itertools.count(step=0.3).__next__
+stockade.pool.start_job = lambda job: job() or True
+assert pool.take(Claim("wait", 60))`,
 		"an action does not wait for the handshakes of the crowd": `
 for use in "combined", "single", "wait":
     add_claims(use, 100)

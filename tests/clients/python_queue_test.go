@@ -190,3 +190,17 @@ client._canceled_call_threads.get().shutdown()
 assert not continued, "the canceled call continues in the background"
 `, http.NotFound)
 }
+
+// TestPythonReadHasNoUnknownOutcome loses the response to a read that is sent as a POST, and to a write.
+func TestPythonReadHasNoUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	runPython(t, pythonQueuePrelude+`
+client._make = lambda call: call
+for call, want in (client.create_purchase_token(sku="demo", buyer_id="ann"), False), (client.confirm("r-1"), True):
+    call.start(client._transport.failover.get(), 10)
+    attempt = call.next_attempt()
+    attempt.answer = Answer(0, cause=ConnectionResetError())
+    call.record(attempt)
+    assert call.is_unknown() == want, f"unknown is {call.is_unknown()} for {attempt.request.url}"
+`, http.NotFound)
+}

@@ -117,3 +117,21 @@ next(stockade.Stockade(os.environ["NODE"], ca=os.environ["CA"], timeout=60).even
 	f := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: env}
 	f.Run("python3 -B -", []byte(script))
 }
+
+// TestPythonStreamReportsWrongCA checks that a stream fails without a pause if no connection has a trusted certificate.
+func TestPythonStreamReportsWrongCA(t *testing.T) {
+	t.Parallel()
+	const script = `
+import ssl, time, stockade
+from unittest.mock import Mock
+connect = stockade.connection.Connection.connect = Mock(side_effect=ssl.SSLCertVerificationError())
+stockade.failover.MAX_PROBE_DELAY = 3600  # A probe would open a connection too.
+time.sleep = Mock(side_effect=AssertionError("the stream paused"))
+try:
+    next(stockade.Stockade("first.invalid", "second.invalid", timeout=36000).events())
+except stockade.StockadeError as error:
+    assert isinstance(error.__cause__, ssl.SSLCertVerificationError), error
+assert connect.call_count == 20, f"the stream tried {connect.call_count} connections, want 10 for each address"
+`
+	runPython(t, script, http.NotFound)
+}

@@ -35,7 +35,6 @@ class BatchCall(Call):
     def __init__(
         self, route: Route, items_field: str, given: Mapping[str, Any], result_field: str, value_fields: Sequence[str]
     ) -> None:
-        self._route = route
         self._items_field = items_field
         self._result_field = result_field
         self._value_fields = value_fields
@@ -56,7 +55,7 @@ class BatchCall(Call):
         self.is_over = not self._items
 
     def next_attempt(self) -> Attempt:
-        request = compose(self._route, {self._items_field: [self._items[index] for index in self._pending]})
+        request = compose(self.route, {self._items_field: [self._items[index] for index in self._pending]})
         return self._new_attempt(request._replace(wait=self.wait), None)
 
     def record(self, attempt: Attempt) -> None:
@@ -87,7 +86,7 @@ class BatchCall(Call):
             if "problem" in result:
                 failure = answer.item_failure(result["status"], result["problem"])
             earlier = self._outcomes[index].error
-            error = failure.error(failure.leaves_unknown("POST", earlier is not None and earlier.unknown), key)
+            error = failure.error(failure.leaves_unknown(self.route, earlier is not None and earlier.unknown), key)
             error.__cause__ = failure.cause
             self._outcomes[index] = BatchOutcome(error=error, key=key)
             if not failure.is_rejection():

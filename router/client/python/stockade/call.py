@@ -29,7 +29,7 @@ class Call(ABC):
     _has_excused_node = False  # Whether the call has stayed with a busy node after an error response other than overload.
 
     def __init__(self, route: Route, wait: float) -> None:
-        self.is_read = route.request_class == "read"
+        self.route = route
         self.wait = wait  # How long the call may wait for units.
 
     def start(self, failover: Failover, timeout: float) -> None:
@@ -121,7 +121,7 @@ class SingleCall(Call):
             self.is_over = True
         else:
             self._failure = answer
-            self._unknown = answer.leaves_unknown(self._request.route.method, self._unknown)
+            self._unknown = answer.leaves_unknown(self.route, self._unknown)
             if answer.is_rejection():
                 self.is_over = True
             else:
@@ -150,7 +150,7 @@ class SingleCall(Call):
         """Takes the call out of batching. The response describes the batch, so it cannot settle earlier attempts."""
         self._item = None
         self.pause = 0
-        if answer and answer.leaves_unknown(self._request.route.method, False):
+        if answer and answer.leaves_unknown(self.route, False):
             self._unknown = True
 
     def result(self) -> Any:

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from .api import Event
 
 SILENCE = 45.0  # Nodes send a checkpoint every 15 seconds, so a stream that is silent for this long is dead.
+CERTIFICATE_TRIES = 10  # Behind a load balancer, the next connection can reach a node with a trusted certificate.
 DEFAULT_POOL_THREADS = 100  # The size of each thread pool of an asyncio client.
 
 
@@ -89,7 +90,6 @@ class Client:
             raise failure.error()
         after, began, failures = given.get("after"), False, 0
         has_seen_snapshot = False
-        deadline = time.monotonic() + self._timeout
         while not stream.is_aborted:
             at = self._transport.failover.get().current
             try:
@@ -106,13 +106,14 @@ class Client:
                 refused = isinstance(error, StockadeError) and error.problem and error.problem["status"] < 500
                 if not refused:
                     self._transport.failover.get().leave(at)
-                # Behind a load balancer, the next connection can reach a node with a good certificate.
-                may_reach_other_node = isinstance(error, ssl.SSLCertVerificationError) and time.monotonic() < deadline
-                if refused or not began and not may_reach_other_node and failures + 1 >= len(self._transport.nodes):
+                is_untrusted = not began and isinstance(error, ssl.SSLCertVerificationError)
+                tries = len(self._transport.nodes) * (CERTIFICATE_TRIES if is_untrusted else 1)
+                if refused or not began and failures + 1 >= tries:
                     if isinstance(error, StockadeError):
                         raise
                     raise Answer(0, cause=error, node=self._transport.nodes[at].url).error() from error
-            time.sleep(backoff(failures))
+                if not is_untrusted:
+                    time.sleep(backoff(failures))
             failures += 1
 
     def _read_in_full(self, stream: AbortHandle, at: int, route: Route, given: Mapping[str, Any]) -> Iterator[Any]:
@@ -211,7 +212,7 @@ class AsyncClient(Client):
 
     def _abandon(self, call: Call, in_flight: Optional[Attempt]) -> None:
         """Finishes a canceled call in the background, unless the call is a read or has never left the queue."""
-        if call.is_read or not (in_flight or call.has_started):
+        if call.route.request_class == "read" or not (in_flight or call.has_started):
             return
         if call.wait > 0:  # A node withdraws the request when its connection closes. A retry would queue it again.
             call.is_over = True

@@ -6,18 +6,18 @@ import math
 import queue
 import threading
 import time
+from contextlib import suppress
 from functools import partial
 from typing import Callable, Optional
 
 from .connection import Connection, Use, is_reusable
-from .timers import timers
 from .workers import start_job
 
 MAX_IDLE_CONNECTIONS = 160  # Only calls that wait for stock can need more connections.
 CONNECT_TIMEOUT = 6.0  # A busy node delays a handshake for up to five seconds.
 MAX_HANDSHAKES = 2  # The handshakes in progress for each use.
-# A handshake stops counting when neither it nor any request has had a response for this many seconds. The address can
-# be a load balancer with one frozen node.
+# A handshake stops counting after this many seconds, because the address can be a load balancer with one frozen node.
+# Unless it is for an action, each response from the address restarts that time.
 MAX_SILENCE = 1.0
 RECHECK_INTERVAL = 0.1  # How often waiting claims notice that a handshake has stopped counting, in seconds.
 # The connections that each use can take. Borrowing lets a lone caller manage with one connection.
@@ -53,23 +53,12 @@ class Pool:
 
     def take(self, claim: Claim) -> Connection:
         """Returns an open connection, or raises the reason why there is none."""
-        while True:
-            with self._lock:
-                connection = self._pop_idle(claim.use)
-            if not connection:
-                return self._wait(claim)
+        while connection := self._pop_idle_or_queue(claim):
             if is_reusable(connection.sock):
                 return connection
             connection.discard()
-
-    def _wait(self, claim: Claim) -> Connection:
         try:
-            with self._lock:
-                self._claims[claim.use].append(claim)
-            self._serve_claims()
-            claim.wakeup.get(timeout=claim.timeout)
-        except queue.Empty:
-            pass
+            self._wait(claim)
         finally:
             with self._lock:
                 self._end(claim)
@@ -81,7 +70,8 @@ class Pool:
         """Takes back a connection whose response is complete."""
         self._responded_at = time.monotonic()
         if connection.sock and len(self._idle[connection.use]) < MAX_IDLE_CONNECTIONS:
-            self._serve_claims(connection)
+            with self._lock:
+                self._pass_on(connection)
         else:
             connection.close()
 
@@ -91,12 +81,21 @@ class Pool:
                 while idle:
                     idle.pop().close()
 
-    def _pop_idle(self, use: Use) -> Optional[Connection]:
-        """Removes the connection that was used last. The caller must hold the lock."""
-        for source in SOURCES[use]:
-            if self._idle[source]:
-                return self._idle[source].pop()
+    def _pop_idle_or_queue(self, claim: Claim) -> Optional[Connection]:
+        """Returns the idle connection that was used last. If there is none, it queues the claim."""
+        with self._lock:
+            for source in SOURCES[claim.use]:
+                if self._idle[source]:
+                    return self._idle[source].pop()
+            self._claims[claim.use].append(claim)
         return None
+
+    def _wait(self, claim: Claim) -> None:
+        deadline = time.monotonic() + claim.timeout
+        while (remaining := deadline - time.monotonic()) > 0:
+            self._start_handshakes(claim.use)
+            with suppress(queue.Empty):
+                return claim.wakeup.get(timeout=min(remaining, RECHECK_INTERVAL))
 
     def _end(self, claim: Claim, connection: Optional[Connection] = None) -> bool:
         """Wakes the request of a claim, unless the claim has already ended. The caller must hold the lock."""
@@ -107,42 +106,27 @@ class Pool:
         claim.wakeup.put(None)
         return True
 
-    def _serve_claims(self, freed: Optional[Connection] = None) -> None:
-        """Passes idle connections to claims, and starts handshakes. Only actions go before a connection's own use."""
-        admitted: list[Claim] = []
-        with self._lock:
-            if freed:
-                self._idle[freed.use].append(freed)
-            if not any(self._claims.values()):
+    def _pass_on(self, connection: Connection) -> None:
+        """Gives a connection to a claim, or makes it idle. Only actions go before its own use. The caller must hold the lock."""
+        uses: tuple[Use, ...] = ("action", connection.use, "combined", "single")
+        for use in uses:
+            if self._claims[use] and connection.use in SOURCES[use]:
+                self._end(self._claims[use][0], connection)
                 return
-            if freed:
-                self._pass_idle("action")
-                self._pass_idle(freed.use)
-            for use in SOURCES:
-                self._pass_idle(use)
-                admitted += self._admit_handshakes(use)
-        timers.get().set(self._recheck, RECHECK_INTERVAL)
+        self._idle[connection.use].append(connection)
+
+    def _start_handshakes(self, use: Use) -> None:
+        with self._lock:
+            now = time.monotonic()
+            restarted_at = -math.inf if use == "action" else self._responded_at
+            starts = [started_at for claim, started_at in self._handshakes.items() if claim.use == use]
+            counting = sum(now - max(started_at, restarted_at) < MAX_SILENCE for started_at in starts)
+            waiting = [claim for claim in self._claims[use] if claim not in self._handshakes]
+            admitted = waiting[:max(0, MAX_HANDSHAKES - counting)]
+            self._handshakes.update(dict.fromkeys(admitted, now))
         for claim in admitted:
             if not start_job(partial(self._connect, claim, CONNECT_TIMEOUT)):
                 self._connect(claim, claim.timeout)  # Without a thread, the handshake blocks the call.
-
-    def _recheck(self) -> None:
-        start_job(self._serve_claims)  # A timer must not block.
-
-    def _pass_idle(self, use: Use) -> None:
-        claims = self._claims[use]
-        while claims and (connection := self._pop_idle(use)):
-            self._end(claims[0], connection)
-
-    def _admit_handshakes(self, use: Use) -> list[Claim]:
-        """Returns the claims whose handshakes start now. The caller must hold the lock."""
-        now = time.monotonic()
-        starts = [started_at for claim, started_at in self._handshakes.items() if claim.use == use]
-        counting = sum(now - max(started_at, self._responded_at) < MAX_SILENCE for started_at in starts)
-        waiting = [claim for claim in self._claims[use] if claim not in self._handshakes]
-        admitted = waiting[:max(0, MAX_HANDSHAKES - counting)]
-        self._handshakes.update(dict.fromkeys(admitted, now))
-        return admitted
 
     def _connect(self, claim: Claim, timeout: float) -> None:
         """Runs the handshake of a claim. If the claim has ended meanwhile, the connection serves another request."""
@@ -159,5 +143,6 @@ class Pool:
             claim.error = error
         with self._lock:
             del self._handshakes[claim]
-            is_taken = self._end(claim, connection)
-        self._serve_claims(None if is_taken else connection)
+            if not self._end(claim, connection) and connection:
+                self._pass_on(connection)
+        self._start_handshakes(claim.use)

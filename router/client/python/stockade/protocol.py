@@ -174,9 +174,9 @@ class Answer(NamedTuple):
         retry_after = ITEM_RETRY_AFTER if status in (429, 503) else 0
         return Answer(status, json.dumps(problem).encode(), retry_after, request_id=self.request_id)
 
-    def leaves_unknown(self, method: str, unknown_before: bool) -> bool:
+    def leaves_unknown(self, route: Route, unknown_before: bool) -> bool:
         """Reports whether the outcome of a call is unknown after this failure, given whether it was unknown before."""
-        if method == "GET" or self.unsent:
+        if route.request_class == "read" or self.unsent:
             return unknown_before
         if self.error().problem is None:  # A proxy may have forwarded the request despite its error.
             return True
@@ -185,7 +185,7 @@ class Answer(NamedTuple):
         if not self.is_rejection():
             return True
         # A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
-        return unknown_before and (self.status in (401, 403) or method in ("PATCH", "DELETE"))
+        return unknown_before and (self.status in (401, 403) or route.method in ("PATCH", "DELETE"))
 
 
 def unbuildable(reason: str) -> Answer:
