@@ -24,7 +24,7 @@ CONFIRM = Route("POST", "/v1/reservations/r-1/confirm", "action", keyed=True)
 
 def start_call(route, **fields):
     call = SingleCall(route, fields, [])
-    call.start(client._transport.failover.get(), 10)
+    call.start(client._transport.failover, 10)
     return call
 
 def enqueue(route):
@@ -197,7 +197,7 @@ func TestPythonReadHasNoUnknownOutcome(t *testing.T) {
 	runPython(t, pythonQueuePrelude+`
 client._make = lambda call: call
 for call, want in (client.create_purchase_token(sku="demo", buyer_id="ann"), False), (client.confirm("r-1"), True):
-    call.start(client._transport.failover.get(), 10)
+    call.start(client._transport.failover, 10)
     attempt = call.next_attempt()
     attempt.answer = Answer(0, cause=ConnectionResetError())
     call.record(attempt)

@@ -11,6 +11,7 @@ from typing import Any, Mapping, Optional, Sequence
 from .attempt import Attempt
 from .combine import item_of
 from .failover import Failover, UnresponsiveError
+from .process import PerProcess
 from .protocol import Answer, Request, Route, compose, parse_document
 
 FAILOVER_GRACE = 0.4  # The part of SLACK that a call can use for retries after it has lost time on an unresponsive node.
@@ -32,7 +33,7 @@ class Call(ABC):
         self.route = route
         self.wait = wait  # How long the call may wait for units.
 
-    def start(self, failover: Failover, timeout: float) -> None:
+    def start(self, failover: PerProcess[Failover], timeout: float) -> None:
         self._failover = failover
         self._timeout = timeout + self.wait
         self._end = time.monotonic() + self._timeout
@@ -58,15 +59,16 @@ class Call(ABC):
         """Returns the generated keys of the reservations that the recorded attempts may have created, with their buyers."""
 
     def _new_attempt(self, request: Request, item: Optional[bytes]) -> Attempt:
-        attempt = Attempt(request, item, self._end, self._grace, is_retry=self._retries > 0)
+        attempt = Attempt(request, item, self._end, self._grace, self._retries > 0)
         attempt.timeout = self._timeout
         attempt.may_have_taken_effect = self.is_unknown()
         return attempt
 
     def _leave_unless_busy(self, attempt: Attempt, answer: Answer) -> None:
         """Excuses only one error response of a busy node, because it may lack just the leader of this call's shard."""
-        if not self._failover.is_busy(attempt.node, attempt.sent_at) or (answer.status and self._has_excused_node):
-            self._failover.leave(attempt.node)
+        failover = self._failover.get()
+        if not failover.is_busy(attempt.node, attempt.sent_at) or (answer.status and self._has_excused_node):
+            failover.leave(attempt.node)
         elif answer.status:
             self._has_excused_node = True
 

@@ -67,7 +67,7 @@ class Client:
         self._timeout = timeout
 
     def _make(self, call: Call) -> Any:
-        call.start(self._transport.failover.get(), self._timeout)
+        call.start(self._transport.failover, self._timeout)
         while not call.is_over:
             self._run_attempt(call)
         return call.result()
@@ -186,7 +186,7 @@ class AsyncClient(Client):
     async def _make(self, call: Call) -> Any:
         if is_uwsgi_master():  # No thread can start there, and blocking the event loop delays no web request.
             return super()._make(call)
-        call.start(self._transport.failover.get(), self._timeout)
+        call.start(self._transport.failover, self._timeout)
         while not call.is_over:
             if call.pause:
                 try:

@@ -18,6 +18,8 @@ KEYLESS_ACTIONS = ("confirm", "cancel", "extend")  # These actions are idempoten
 # These values mean the same in a header as in JSON, and need no escapes.
 PLAIN_KEY = re.compile(r"[!#-\[\]-~]{1,255}")
 PLAIN_REVISION = re.compile(r'"([1-9][0-9]{0,8})"')
+# Python encodes a lone surrogate, NaN and infinity, but a node rejects the whole batch for them.
+SUSPECT_JSON = re.compile(rb"\\ud|NaN|Infinity")
 
 # The operations that a batch can express, with their arguments. A call with another argument is sent alone, because a
 # batch might interpret it differently.
@@ -43,8 +45,7 @@ def item_of(given: Mapping[str, Any], request: Request) -> Optional[bytes]:
     key = request.headers["Idempotency-Key"]
     if len(body) > MAX_ITEM_BYTES or count_lines(given) > MAX_ITEM_LINES or not PLAIN_KEY.fullmatch(key):
         return None
-    # Python encodes a lone surrogate, NaN and infinity, but a node rejects the whole batch for them.
-    if (b"\\ud" in body or b"NaN" in body or b"Infinity" in body) and not is_strict_json(body):
+    if SUSPECT_JSON.search(body) and not is_strict_json(body):
         return None
     head = action_fields(request.route.path, given, key) if "id" in arguments else f'"idempotency_key":"{key}"'
     if head is None:

@@ -126,6 +126,7 @@ class Watch:
         self._failover = failover
         self._node = node
         self._abort = abort
+        self._timers = timers.get()
 
     def __enter__(self) -> None:
         if self._failover.node_count > 1:
@@ -133,13 +134,13 @@ class Watch:
 
     def __exit__(self, _type: object, error: Optional[BaseException], _traceback: object) -> None:
         self._is_stopped = True
-        timers.get().cancel(self._check)
+        self._timers.cancel(self._check)
         if self._has_aborted and isinstance(error, Exception):
             raise UnresponsiveError("the node is unresponsive") from None
 
     def _schedule_check(self, delay: float) -> None:
         self._since = time.monotonic()
-        timers.get().set(self._check, delay)
+        self._timers.set(self._check, delay)
 
     def _check(self) -> None:
         if self._is_stopped:
@@ -147,7 +148,7 @@ class Watch:
         # A node that has just served a call needs no probe.
         delay = self._failover.served_at[self._node] + self._failover.probe_delay - time.monotonic()
         if delay > 0:
-            timers.get().set(self._check, delay)
+            self._timers.set(self._check, delay)
         else:
             self._failover.check_since(self._node, self._since).add_done_callback(self._decide)
 

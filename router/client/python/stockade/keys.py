@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import os
 import time
-from contextlib import suppress
 from functools import lru_cache
 
 KEYS_PER_READ = 64
@@ -29,9 +28,10 @@ def random_digits(now_ms: int) -> str:
     """Returns the random hexadecimal digits for one key."""
     values = random_buffer(os.getpid(), now_ms // MAX_BUFFER_AGE_MS)
     while True:
-        with suppress(IndexError):  # No value is left.
+        try:
             return values.pop()
-        values += os.urandom(KEYS_PER_READ * RANDOM_BYTES_PER_KEY).hex(" ", RANDOM_BYTES_PER_KEY).split()
+        except IndexError:
+            values += os.urandom(KEYS_PER_READ * RANDOM_BYTES_PER_KEY).hex(" ", RANDOM_BYTES_PER_KEY).split()
 
 
 @lru_cache(maxsize=1)
