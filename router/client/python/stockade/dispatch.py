@@ -41,12 +41,14 @@ class Dispatcher:
         def limited(capacity: Capacity) -> Capacity:
             return capacity._replace(max_in_flight=min(capacity.max_in_flight, max_in_flight or math.inf))
 
-        self._reservations = Lane(limited(RESERVATION_CAPACITY), partial(self._send_batch, "reservations"), lambda: self._batch_size)
-        self._actions = Lane(limited(BATCH_CAPACITY), partial(self._send_batch, "actions"), lambda: self._batch_size)
-        self._reads = ReadLane(limited(SINGLE_CAPACITY), self._send_identical)
-        self._sheddable = Lane(limited(SINGLE_CAPACITY), self._send_identical)
-        self._urgent = Lane(limited(SINGLE_CAPACITY), self._send_identical)
-        self._waiting = Lane(limited(WAITING_CAPACITY), self._send_identical)
+        send_reservations = partial(self._send_batch, "reservations", "combined")
+        send_actions = partial(self._send_batch, "actions", "action")
+        self._reservations = Lane(limited(RESERVATION_CAPACITY), send_reservations, lambda: self._batch_size)
+        self._actions = Lane(limited(BATCH_CAPACITY), send_actions, lambda: self._batch_size)
+        self._reads = ReadLane(limited(SINGLE_CAPACITY), partial(self._send_identical, "combined"))
+        self._sheddable = Lane(limited(SINGLE_CAPACITY), partial(self._send_identical, "single"))
+        self._urgent = Lane(limited(SINGLE_CAPACITY), partial(self._send_identical, "action"))
+        self._waiting = Lane(limited(WAITING_CAPACITY), partial(self._send_identical, "wait"))
 
     def lane_for(self, attempt: Attempt) -> Lane:
         request = attempt.request
@@ -61,27 +63,27 @@ class Dispatcher:
     def _is_blocked(self) -> bool:
         return time.monotonic() < self._blocked_until
 
-    def _send_identical(self, attempts: list[Attempt], on_connected: Callable[[], None]) -> None:
+    def _send_identical(self, use: Use, attempts: list[Attempt], on_connected: Callable[[], None]) -> None:
         """Sends a single attempt in the context of its caller, or the attempts of a shared read."""
-        exchange = partial(self._exchange, attempts[0].request, attempts, on_connected)
+        exchange = partial(self._exchange, use, attempts[0].request, attempts, on_connected)
         answer = attempts[0].context.run(exchange) if len(attempts) == 1 else exchange()
         for attempt in attempts:
             attempt.answer = answer
 
-    def _send_batch(self, items_field: str, attempts: list[Attempt], on_connected: Callable[[], None]) -> None:
+    def _send_batch(self, items_field: str, use: Use, attempts: list[Attempt], on_connected: Callable[[], None]) -> None:
         if len(attempts) == 1:
-            self._send_identical(attempts, on_connected)
+            self._send_identical(use, attempts, on_connected)
             return
         if self._is_blocked():  # The attempts were queued before the block.
             for attempt in attempts:
                 attempt.must_resend_alone = True
             return
-        answer = self._exchange(batch_request(items_field, attempts), attempts, on_connected)
+        answer = self._exchange(use, batch_request(items_field, attempts), attempts, on_connected)
         if answer.status in BLOCKED_STATUSES:
             self._blocked_until = time.monotonic() + BLOCKED_TIME
         split_answer(answer, attempts)
 
-    def _exchange(self, request: Request, attempts: list[Attempt], on_connected: Callable[[], None]) -> Answer:
+    def _exchange(self, use: Use, request: Request, attempts: list[Attempt], on_connected: Callable[[], None]) -> Answer:
         """Sends a request. A shared read gets the longest time limit of its attempts, and a batch gets the shortest."""
         failover = self._transport.failover.get()
         is_post = request.route.method == "POST"
@@ -95,7 +97,7 @@ class Dispatcher:
         limit = choose(attempts, key=attrgetter("expiry")).limit(now)
         remaining = choose([attempt.end for attempt in attempts]) - now
         timeout = max(MIN_LIMIT, min(limit, remaining) + SLACK)
-        exchange = Exchange(use_of(attempts[0]), timeout, on_connected)
+        exchange = Exchange(use, timeout, on_connected)
         if attempts[0].abort_handle:
             attempts[0].abort_handle.attach(exchange.abort)
         answer = self._transport.send(node, exchange, request, limit)
@@ -109,11 +111,3 @@ class Dispatcher:
             self._batch_size = max(1, min(answer.rate_limit // RATE_LIMIT_DIVISOR, MAX_BATCH_SIZE))
         elif answer.status // 100 == 2 or (answer.request_id and answer.status in ADMITTED_ERROR_STATUSES):
             self._batch_size = MAX_BATCH_SIZE
-
-
-def use_of(attempt: Attempt) -> Use:
-    if attempt.request.wait:
-        return "wait"
-    if not attempt.request.is_sheddable:
-        return "action"
-    return "combined" if attempt.item or attempt.request.route.method == "GET" else "single"

@@ -107,8 +107,8 @@ class Pool:
         return True
 
     def _pass_on(self, connection: Connection) -> None:
-        """Gives a connection to a claim, or makes it idle. Only actions go before its own use. The caller must hold the lock."""
-        uses: tuple[Use, ...] = ("action", connection.use, "combined", "single")
+        """Gives a connection to a claim, or makes it idle. The caller must hold the lock."""
+        uses: tuple[Use, ...] = ("action", connection.use, "combined", "single")  # In the order of priority.
         for use in uses:
             if self._claims[use] and connection.use in SOURCES[use]:
                 self._end(self._claims[use][0], connection)
