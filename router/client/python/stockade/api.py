@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, Any, AsyncIterator, Iterator, Literal, cast
 
-from .batch import BatchCall, BatchOutcome
+from .batch import Batch, BatchOutcome
 from .call import SingleCall
 from .client import AsyncClient, Client
 from .protocol import Route
@@ -2524,7 +2524,7 @@ class Stockade(Client):
         Args:
             reservations: The reservations to create, from 1 to 1,000. Together, they can have up to 64,000 lines.
         """
-        return self._make(BatchCall(Route("POST", "/v1/reservations/batch", "demand"), "reservations", request, "reservation", ["id", "status"]))
+        return self._make(Batch(Route("POST", "/v1/reservations/batch", "demand"), "reservations", request, "reservation", ["id", "status"]))
 
     def actions_batch(self, **request: Unpack[ActionsBatchRequest]) -> list[BatchOutcome[Reservation | LateReturn]]:
         """Performs up to 1,000 actions on existing reservations with one request. Actions on the same reservation can
@@ -2539,7 +2539,7 @@ class Stockade(Client):
         Args:
             actions: The actions to perform, from 1 to 1,000. Together, they can have up to 64,000 lines.
         """
-        return self._make(BatchCall(Route("POST", "/v1/actions/batch", "action"), "actions", request, "reservation", ["id", "status"]))
+        return self._make(Batch(Route("POST", "/v1/actions/batch", "action"), "actions", request, "reservation", ["id", "status"]))
 
     def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
@@ -3295,7 +3295,7 @@ class Stockade(Client):
         Args:
             counts: The counts to record, from 1 to 1,000.
         """
-        return self._make(BatchCall(Route("POST", "/v1/counts/batch", "action"), "counts", request, "sku", ["sku", "version"]))
+        return self._make(Batch(Route("POST", "/v1/counts/batch", "action"), "counts", request, "sku", ["sku", "version"]))
 
     def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
         """Move units to another SKU.
@@ -3901,7 +3901,7 @@ class AsyncStockade(AsyncClient):
         Args:
             reservations: The reservations to create, from 1 to 1,000. Together, they can have up to 64,000 lines.
         """
-        return await self._make(BatchCall(Route("POST", "/v1/reservations/batch", "demand"), "reservations", request, "reservation", ["id", "status"]))
+        return await self._make(Batch(Route("POST", "/v1/reservations/batch", "demand"), "reservations", request, "reservation", ["id", "status"]))
 
     async def actions_batch(self, **request: Unpack[ActionsBatchRequest]) -> list[BatchOutcome[Reservation | LateReturn]]:
         """Performs up to 1,000 actions on existing reservations with one request. Actions on the same reservation can
@@ -3916,7 +3916,7 @@ class AsyncStockade(AsyncClient):
         Args:
             actions: The actions to perform, from 1 to 1,000. Together, they can have up to 64,000 lines.
         """
-        return await self._make(BatchCall(Route("POST", "/v1/actions/batch", "action"), "actions", request, "reservation", ["id", "status"]))
+        return await self._make(Batch(Route("POST", "/v1/actions/batch", "action"), "actions", request, "reservation", ["id", "status"]))
 
     async def list_reservations(self, sku: str, **request: Unpack[ListReservationsOptions]) -> ReservationPage:
         """List the open reservations of a SKU.
@@ -4672,7 +4672,7 @@ class AsyncStockade(AsyncClient):
         Args:
             counts: The counts to record, from 1 to 1,000.
         """
-        return await self._make(BatchCall(Route("POST", "/v1/counts/batch", "action"), "counts", request, "sku", ["sku", "version"]))
+        return await self._make(Batch(Route("POST", "/v1/counts/batch", "action"), "counts", request, "sku", ["sku", "version"]))
 
     async def move(self, sku: str, **request: Unpack[MoveOptions]) -> SKU | SKUVersion:
         """Move units to another SKU.

@@ -29,7 +29,7 @@ class BatchOutcome(Generic[Value]):
     """Whether an earlier call, or an earlier attempt of this call, had already applied the item."""
 
 
-class BatchCall(Call):
+class Batch(Call):
     """A call of a batch method, which retries only the items that need it."""
 
     def __init__(

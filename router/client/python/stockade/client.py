@@ -22,6 +22,7 @@ from .dispatch import Dispatcher
 from .failover import Watch
 from .keys import new_key
 from .legacy import Connections as Connections
+from .legacy import Stream as Stream
 from .process import PerProcess, is_uwsgi_master
 from .protocol import Answer, Request, Route, StockadeError, compose, parse_document
 from .spool import is_snapshot_event, spool_snapshot
@@ -137,7 +138,7 @@ class Client:
         stream.attach(exchange.abort)
         with ExitStack() as connection:
             with Watch(self._transport.failover.get(), at, exchange.abort):
-                answer = connection.enter_context(exchange.send(pool, self._transport.prepare(at, request)))
+                answer = connection.enter_context(exchange.round_trip(pool, self._transport.prepare(at, request)))
             if answer.status != 200:
                 raise Answer(answer.status, answer.read()).error()
             for line in answer:

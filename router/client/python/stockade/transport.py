@@ -41,7 +41,7 @@ class Exchange:
         self._lock = threading.Lock()  # It keeps a late abort from hitting the next request on the connection.
 
     @contextmanager
-    def send(self, pool: Pool, request: Request) -> Generator[HTTPResponse, None, None]:
+    def round_trip(self, pool: Pool, request: Request) -> Generator[HTTPResponse, None, None]:
         """Yields the response. The connection returns to its pool, unless the block raises an exception."""
         connection = pool.take(self._claim)
         self._on_connected()
@@ -109,7 +109,7 @@ class Transport:
         pool = self._pools.get()[at]
         sent_at = time.monotonic()
         try:
-            with Watch(failover, at, exchange.abort), exchange.send(pool, request) as response:
+            with Watch(failover, at, exchange.abort), exchange.round_trip(pool, request) as response:
                 answer = read_answer(response)
         except NETWORK_ERRORS as cause:
             was_canceled = exchange.is_aborted and not isinstance(cause, UnresponsiveError)
@@ -124,7 +124,7 @@ class Transport:
     def _probe(self, at: int, timeout: float) -> bool:
         """Reports whether a node responds. The 503 of a node that is starting does not count."""
         try:
-            with Exchange("action", timeout).send(self._pools.get()[at], self.prepare(at, PROBE)) as response:
+            with Exchange("action", timeout).round_trip(self._pools.get()[at], self.prepare(at, PROBE)) as response:
                 return response.status != 503
         except NETWORK_ERRORS:
             return False
