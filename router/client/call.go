@@ -57,7 +57,6 @@ func (k *call) timeout() time.Duration { return k.deadline.Sub(k.startedAt) }
 // runWithRetries makes attempts until one succeeds, one fails definitively, or the call runs out of time. Any error
 // is an *Error.
 func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
-	k.client.retryBudget.recordFirstAttempt()
 	for {
 		if err := k.abortReason(); err != nil {
 			return k.newError(err)
@@ -83,15 +82,11 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 				return k.newError(nil)
 			}
 		}
-		now, wait := time.Now(), k.retryDelay(result)
-		if now.Add(wait).After(k.lastRetryTime()) {
+		wait := k.retryDelay(result)
+		if time.Now().Add(wait).After(k.lastRetryTime()) {
 			return k.newError(context.DeadlineExceeded)
 		}
-		budgetWait, ok := k.client.retryBudget.reserveRetry(now, k.deadline)
-		if !ok {
-			return k.newError(context.DeadlineExceeded)
-		}
-		if !sleep(k.ctx, max(wait, budgetWait)) {
+		if !sleep(k.ctx, wait) {
 			return k.newError(k.ctx.Err())
 		}
 	}

@@ -82,7 +82,6 @@ type Client struct {
 	includeReceipts    bool
 	spoolDir           string
 	nodes              *nodeList
-	retryBudget        *retryBudget
 	disableBatching    bool
 	batchLimits        batchLimits
 	batchableCalls     atomic.Int64 // The number of calls in progress that can join a batch.
@@ -107,7 +106,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{
 		defaultCallTimeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, hasCustomHTTP: cfg.HTTP != nil,
-		nodes: nodes, retryBudget: newRetryBudget(time.Now()), truncateEvents: cfg.TruncateEvents,
+		nodes: nodes, truncateEvents: cfg.TruncateEvents,
 		reservedStream: cfg.ReservedStream, includeReceipts: cfg.IncludeReceipts, spoolDir: cfg.SpoolDir,
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 		disableBatching: cfg.DisableBatching,

@@ -43,7 +43,7 @@
 //     attempt may have taken effect.
 //
 // Reads change nothing, so they never fail with ErrUnknown. Retries use exponential backoff with jitter, and
-// a retry budget limits the extra load during an outage.
+// count toward the limits on requests in flight.
 //
 // # Batching
 //

@@ -105,8 +105,8 @@ func TestCallThatEndsInQueueIsNotSent(t *testing.T) {
 	}
 }
 
-// TestBurstSurvivesElection fails every request for the duration of a leader election. The retry budget must allow all
-// calls of a burst to be retried.
+// TestBurstSurvivesElection fails every request for the duration of a leader election. All calls of a burst must
+// still succeed.
 func TestBurstSurvivesElection(t *testing.T) {
 	var electedAt time.Time
 	f := &fakeNodes{latency: 50 * time.Millisecond, reply: func(q *fakeRequest) fakeReply {

@@ -144,35 +144,3 @@ func TestFailingNodesArePaused(t *testing.T) {
 		}
 	})
 }
-
-// TestRetryBudget checks that first attempts earn retries, and that retries beyond the budget must wait.
-func TestRetryBudget(t *testing.T) {
-	now := time.Now()
-	b := newRetryBudget(now)
-	far := now.Add(2 * time.Hour)
-	for range retryBudgetCapacity {
-		if wait, ok := b.reserveRetry(now, far); wait != 0 || !ok {
-			t.Fatalf("a retry within the budget waits for %v, want 0", wait)
-		}
-	}
-	if wait, ok := b.reserveRetry(now, far); wait != time.Second/retryRefillPerSecond || !ok {
-		t.Errorf("the first retry beyond the budget waits for %v, want 100ms", wait)
-	}
-	for range 4 {
-		b.recordFirstAttempt()
-	}
-	if wait, ok := b.reserveRetry(now, far); wait != 0 || !ok {
-		t.Errorf("an earned retry waits for %v, want 0", wait)
-	}
-	for range 10_000 { // calls that give up during an outage
-		if _, ok := b.reserveRetry(now, now); ok {
-			t.Fatal("the budget allowed a retry after its deadline, want it to be denied")
-		}
-	}
-	if wait, ok := b.reserveRetry(now, far); wait != time.Second/retryRefillPerSecond || !ok {
-		t.Errorf("after an outage a retry waits for %v, want 100ms", wait)
-	}
-	if wait, _ := b.reserveRetry(now.Add(time.Hour), far); wait != 0 || b.tokens != retryBudgetCapacity-1 {
-		t.Errorf("after an hour a retry waits for %v and leaves %v tokens, want no wait and a refilled budget", wait, b.tokens)
-	}
-}
