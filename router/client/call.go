@@ -211,7 +211,7 @@ func (k *call) pool() pool {
 // pickNode chooses the node for a request of the call. Requests that wait for units ignore the preferred node, because
 // each node limits their number.
 func (k *call) pickNode(r *request, now time.Time) *node {
-	if r.method == http.MethodPost && k.waitForUnits == 0 {
+	if r.method == http.MethodPost && k.class != classRead && k.waitForUnits == 0 {
 		return k.client.nodes.pickForWrite(now, k.lastResult.node)
 	}
 	return k.client.nodes.pick(now, k.lastResult.node)

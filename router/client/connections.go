@@ -161,7 +161,11 @@ func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn
 	defer cancel()
 	stopWatchingClose := context.AfterFunc(d.lifetime, cancel)
 	defer stopWatchingClose()
-	return d.connect(ctx, network, address)
+	conn, err := d.connect(ctx, network, address)
+	if err == nil {
+		d.nodes.recordHandshake(connectionTraceOf(ctx).node)
+	}
+	return conn, err
 }
 
 func (d *dialer) connect(ctx context.Context, network, address string) (net.Conn, error) {

@@ -294,3 +294,19 @@ func TestBurstReportsUntrustedCertificate(t *testing.T) {
 		running.Wait()
 	})
 }
+
+// TestBurstPassesOneBadCertificate opens many connections through a load balancer before the first response arrives.
+func TestBurstPassesOneBadCertificate(t *testing.T) {
+	node := &slowTLSNode{latency: time.Second}
+	node.handshakeDelay.Store(int64(10 * time.Millisecond))
+	node.run(t, func(t *testing.T, c *Client) {
+		var handshakes atomic.Int64
+		c.pools[poolReads].Transport.(*http.Transport).TLSClientConfig.VerifyConnection = func(tls.ConnectionState) error {
+			if handshakes.Add(1)%3 == 0 {
+				return &tls.CertificateVerificationError{Err: errors.New("unknown authority")}
+			}
+			return nil
+		}
+		burstOfRejections(t, 60, func() error { return crowdCalls["browse"](t.Context(), c) })
+	})
+}

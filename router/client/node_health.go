@@ -117,6 +117,13 @@ func (l *nodeList) recordResponse(n *node) {
 	n.unsendableRequests = 0
 }
 
+// recordHandshake records that the client trusts a node, whose first response may take much longer.
+func (l *nodeList) recordHandshake(n *node) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	n.unsendableRequests = 0
+}
+
 // explainFailure records why a request got no response, and returns the error to report for it. A request that has only
 // waited in vain for its turn to connect gets the error of the node, if the node is misconfigured.
 func (l *nodeList) explainFailure(n *node, err error) error {
