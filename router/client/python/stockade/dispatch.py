@@ -87,7 +87,8 @@ class Dispatcher:
         """Sends a request. A shared read gets the longest time limit of its attempts, and a batch gets the shortest."""
         failover = self._transport.failover.get()
         is_post = request.route.method == "POST"
-        uses_preferred = is_post and not request.wait and not attempts[0].is_retry
+        is_write = is_post and request.route.request_class != "read"
+        uses_preferred = is_write and not request.wait and not attempts[0].is_retry
         node = failover.preferred_or_current() if uses_preferred else failover.current
         now = time.monotonic()
         for attempt in attempts:
