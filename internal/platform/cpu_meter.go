@@ -22,7 +22,7 @@ const (
 	maxCountedCores = 2
 
 	// backlogDelay is the scheduling delay from which work piles up in a starved process. A process that only wakes up
-	// late on a busy machine has a delay of 1 to 2 ms, and one that cannot keep up has 4 to 15 ms.
+	// late on a busy machine has a delay of 1 to 2 ms, and one that cannot keep up mostly has 6 ms or more.
 	backlogDelay = 5 * time.Millisecond
 
 	// SaturatedCPUShare is the share of all its cores from which a process is saturated.

@@ -1236,7 +1236,7 @@ const onceConnectionIsFree = (start) => (globalThis.setImmediate ? globalThis.se
 
 /**
  * Reports whether a call with wait_ms has queued for so long that it should continue as an ordinary reservation. It then
- * needs no connection of its own, and still gets units or a rejection.
+ * needs no connection of its own.
  *
  * @type {(ticket: Ticket, now: number) => boolean}
  */
