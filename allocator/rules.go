@@ -14,13 +14,15 @@ const (
 	Rules7 RulesVersion = 7
 	// Rules9 is the rules version of format 9. Format 8 has the rules of format 7.
 	Rules9 RulesVersion = 9
+	// Rules10 is the rules version of format 10.
+	Rules10 RulesVersion = 10
 	// NewestRules is the highest version that this release can apply.
-	NewestRules = Rules9
+	NewestRules = Rules10
 )
 
 // RulesOfFormat returns the rules version that a cluster with the given format version uses.
 func RulesOfFormat(format uint8) RulesVersion {
-	for _, rules := range []RulesVersion{Rules9, Rules7, Rules6} {
+	for _, rules := range []RulesVersion{Rules10, Rules9, Rules7, Rules6} {
 		if format >= uint8(rules) {
 			return rules
 		}

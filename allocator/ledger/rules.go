@@ -43,6 +43,10 @@ import "stockade/allocator"
 //   - An anchor keeps the time at which a removal emptied its bucket (sku.go).
 //   - The results and events of a sale list its unshipped units (sale.go).
 
+// The rules of format 10 differ from those of format 9 as follows:
+//
+//   - The limit on extending an offer counts from the offer, and not from the join (waitlist.go).
+
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }
 
@@ -54,6 +58,9 @@ func (s *persistentState) usesRules7() bool { return s.rules >= allocator.Rules7
 
 // usesRules9 reports whether the rules of format 9 are in effect. Every rule that differs from format 7 must check it.
 func (s *persistentState) usesRules9() bool { return s.rules >= allocator.Rules9 }
+
+// usesRules10 reports whether the rules of format 10 are in effect. Every rule that differs from format 9 must check it.
+func (s *persistentState) usesRules10() bool { return s.rules >= allocator.Rules10 }
 
 // raiseRulesFor raises the rules version to the one that a command requires. Each version includes the earlier ones.
 func (s *State) raiseRulesFor(c allocator.Command) {

@@ -39,7 +39,9 @@ type Version uint8
 //	      Stock reads that include policies, for availability.
 //	      Sellouts in the unit changes of the event history, and in the sales history.
 //	      Changes of policies and missed demand in the sales history.
-const Newest Version = 9
+//	10    The ledger rules that ledger/rules.go lists for this format.
+//	      A split that leaves some shards inactive.
+const Newest Version = 10
 
 // OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it
 // does not know its cluster's format.
@@ -48,12 +50,13 @@ const OldestReleased Version = 3
 // These constants name the formats that introduced features. Code must not use such a feature until the cluster
 // uses that format. See Newest for the features.
 const (
-	Version4 Version = 4
-	Version5 Version = 5
-	Version6 Version = 6
-	Version7 Version = 7
-	Version8 Version = 8
-	Version9 Version = 9
+	Version4  Version = 4
+	Version5  Version = 5
+	Version6  Version = 6
+	Version7  Version = 7
+	Version8  Version = 8
+	Version9  Version = 9
+	Version10 Version = 10
 )
 
 // ErrUnknown means that data is intact, but that this release does not know its format.
