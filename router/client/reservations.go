@@ -316,6 +316,16 @@ func (c *Client) StrongAvailability(ctx context.Context, sku string) (*api.Avail
 	return get[api.Availability](ctx, c, "availability", availabilityPath(sku)+"?consistency=strong")
 }
 
+// AvailabilityFor is like [Client.Availability], but describes the sale for one buyer. If the SKU has a draw, OpensAt
+// is the buyer's turn, and the status is [api.SaleNotOpen] until then. An empty buyerID is not sent.
+func (c *Client) AvailabilityFor(ctx context.Context, sku, buyerID string) (*api.Availability, error) {
+	path := availabilityPath(sku)
+	if buyerID != "" {
+		path += "?buyer_id=" + url.QueryEscape(buyerID)
+	}
+	return get[api.Availability](ctx, c, "availability", path)
+}
+
 func availabilityPath(sku string) string { return skuPath(sku) + "/availability" }
 
 const opPurchaseToken = "purchase token"

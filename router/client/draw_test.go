@@ -1,0 +1,40 @@
+package client
+
+import (
+	"net/http"
+	"net/url"
+	"sync"
+	"testing"
+	"time"
+
+	"stockade/router/api"
+)
+
+// TestEachBuyerReadsTheirOwnTurn has buyer IDs that would collide if they were not escaped, and several calls for each.
+func TestEachBuyerReadsTheirOwnTurn(t *testing.T) {
+	turns := map[string]api.Time{"": 1000, "ann": 2000, "ann&x=1": 3000, "ann#1": 4000, "ann+b": 5000, "ann b": 6000}
+	f := &fakeNodes{latency: 10 * time.Millisecond, reply: func(q *fakeRequest) fakeReply {
+		target, err := url.ParseRequestURI(q.path)
+		if err != nil {
+			return fakeReply{err: err}
+		}
+		turn := turns[target.Query().Get("buyer_id")]
+		return fakeReply{status: http.StatusOK, body: api.Availability{SKU: "demo", Status: api.SaleNotOpen, OpensAt: turn}}
+	}}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		var running sync.WaitGroup
+		for range 10 {
+			for buyer, want := range turns {
+				running.Go(func() {
+					if got, err := c.AvailabilityFor(t.Context(), "demo", buyer); err != nil || got.OpensAt != want {
+						t.Errorf("buyer %q got the turn %v and %v, want %v", buyer, got.OpensAt, err, want)
+					}
+				})
+			}
+		}
+		running.Wait()
+		if got, want := len(f.requests()), 2*len(turns); got != want {
+			t.Errorf("got %d requests, want %d, because the reads of one buyer share a request", got, want)
+		}
+	})
+}
