@@ -66,7 +66,7 @@ func BenchmarkProposer(b *testing.B) {
 // newBenchFSM returns a state machine that has one SKU in stock.
 func newBenchFSM(b *testing.B) *FSM {
 	b.Helper()
-	clock := NewLogClock(SystemClock{})
+	clock := NewLogClock(NewSystemClock())
 	f, err := NewFSM(FSMConfig{
 		ClusterID: testCluster, Ledger: testConfig, Clock: clock, Format: newestFormat, NewestFormat: format.Newest,
 		Metrics: NewMetrics(nil, 0), Fatal: func(err error) { b.Fatal(err) },

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/platform"
 )
 
 // Log time is the only time that the ledger knows. The leader puts a timestamp (a stamp) on each entry, and a
@@ -71,15 +70,6 @@ type Clock interface {
 	// Wall returns the time of day, which can be set forward or backward at any moment.
 	Wall() time.Time
 }
-
-// SystemClock implements Clock with the operating system's clocks.
-type SystemClock struct{}
-
-// Monotonic implements Clock.
-func (SystemClock) Monotonic() time.Duration { return platform.Monotonic() }
-
-// Wall implements Clock.
-func (SystemClock) Wall() time.Time { return time.Now() }
 
 // LogClock generates the log timestamps of one replica, following the rules at the top of clock.go. All methods are
 // safe for concurrent use and do not block.

@@ -2,8 +2,6 @@ package raftfsm
 
 import (
 	"math/rand/v2"
-	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -362,36 +360,5 @@ func TestPPMDoesNotOverflow(t *testing.T) {
 	}
 	if got := ppm(time.Second, maxSlewPPM); got != 100*time.Microsecond {
 		t.Fatalf("100 ppm of a second is %v, want 100µs", got)
-	}
-}
-
-// TestSystemClockGoesOnWhileTheMachineSleeps compares the monotonic clock with the Linux uptime, which includes the
-// time in suspend.
-func TestSystemClockGoesOnWhileTheMachineSleeps(t *testing.T) {
-	uptime := func() time.Duration {
-		text, err := os.ReadFile("/proc/uptime")
-		if err != nil {
-			t.Skip(err)
-		}
-		seconds, err := time.ParseDuration(strings.Fields(string(text))[0] + "s")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return seconds
-	}
-	const resolution = 10 * time.Millisecond
-	before, now, after := uptime(), SystemClock{}.Monotonic(), uptime()
-	if now < before || now > after+resolution {
-		t.Errorf("Monotonic returned %v, want an uptime between %v and %v", now, before, after)
-	}
-}
-
-func TestSystemClock(t *testing.T) {
-	c := SystemClock{}
-	if a, b := c.Monotonic(), c.Monotonic(); b < a {
-		t.Fatalf("monotonic clock went from %v to %v", a, b)
-	}
-	if d := time.Since(c.Wall()); d < -time.Minute || d > time.Minute {
-		t.Fatalf("wall clock is off by %v", d)
 	}
 }

@@ -217,7 +217,7 @@ func (r *Recovery) replayReplica(from *offlineNode, shard int, until uint64) (*r
 	p.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
 		ClusterID: r.Cluster.ID, Ledger: r.Cluster.LedgerConfig(allocator.ShardID(shard)),
 		Format: func() format.Version { return r.Cluster.Format }, NewestFormat: format.Newest,
-		Clock: raftfsm.NewLogClock(raftfsm.SystemClock{}), Metrics: raftfsm.NewMetrics(nil, allocator.ShardID(shard)),
+		Clock: raftfsm.NewLogClock(raftfsm.NewSystemClock()), Metrics: raftfsm.NewMetrics(nil, allocator.ShardID(shard)),
 		Fatal: func(err error) { failed = err },
 	})
 	if err != nil {

@@ -99,7 +99,7 @@ func (pl *puller) respondNotLeaderToQueued() {
 	}
 }
 
-// executeAll carries out the actions of one step. It reads the log clock only once, because that takes a system call.
+// executeAll carries out the actions of one step.
 func (pl *puller) executeAll(actions []waitqueue.Action) {
 	if len(actions) == 0 {
 		return
