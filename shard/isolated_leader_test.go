@@ -12,14 +12,22 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// servesStock reports whether a node promptly responds to a read of shard 0 that need not be linearizable.
+// servesStock reports whether a node promptly responds to a read of shard 0 that need not be linearizable. It checks
+// that TryReadStock agrees, and that it never serves a linearizable read.
 func servesStock(t *testing.T, n *Node) bool {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
 	responses, err := n.LocalRPC().ReadBuckets(ctx, shardrpc.BucketsRequest{SKU: "sku", Shards: []allocator.ShardID{0}})
 	must(t, err)
-	return responses[0].Reason == shardrpc.ReasonNone
+	isServed := responses[0].Reason == shardrpc.ReasonNone
+	for _, strong := range []bool{false, true} {
+		_, got := rpcServer{n}.TryReadStock(shardrpc.StockRequest{SKUs: []allocator.SKU{"sku"}, Strong: strong})
+		if want := isServed && !strong; got != want {
+			t.Errorf("TryReadStock (strong: %v) served the read: %v, want %v", strong, got, want)
+		}
+	}
+	return isServed
 }
 
 // TestIsolatedLeaderServesNoStock isolates a leader whose followers have been slow. Such a leader stays in office for

@@ -30,7 +30,7 @@ type testServer struct {
 	rejectDials bool
 }
 
-func startServer(t *testing.T, node Node) *testServer {
+func startServer(t *testing.T, node LocalNode) *testServer {
 	t.Helper()
 	w := &testServer{}
 	w.start(t, node)
@@ -38,7 +38,7 @@ func startServer(t *testing.T, node Node) *testServer {
 	return w
 }
 
-func (w *testServer) start(t *testing.T, node Node) {
+func (w *testServer) start(t *testing.T, node LocalNode) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.net == nil {

@@ -18,6 +18,7 @@ type fakeNode struct {
 	propose     func(p *Proposal)
 	buckets     func(BucketsRequest) ([]BucketResponse, error)
 	stock       func(context.Context, StockRequest) (StockResponse, error)
+	tryStock    func(StockRequest) (StockResponse, bool)
 	reservation func(ReservationRequest) (ReservationResponse, error)
 	skus        func(ListSKUsRequest) (ListSKUsResponse, error)
 	statusErr   error
@@ -39,6 +40,13 @@ func (n *fakeNode) Propose(p *Proposal) {
 
 func (n *fakeNode) ReadStock(ctx context.Context, r StockRequest) (StockResponse, error) {
 	return n.stock(ctx, r)
+}
+
+func (n *fakeNode) TryReadStock(r StockRequest) (StockResponse, bool) {
+	if n.tryStock == nil {
+		return StockResponse{}, false
+	}
+	return n.tryStock(r)
 }
 
 func (n *fakeNode) ReadBuckets(_ context.Context, r BucketsRequest) ([]BucketResponse, error) {

@@ -24,7 +24,7 @@ type testPort struct {
 	done         sync.WaitGroup
 }
 
-func openPort(l net.Listener, node Node) *testPort {
+func openPort(l net.Listener, node LocalNode) *testPort {
 	self, _ := node.Status(context.Background())
 	mux := http.NewServeMux()
 	RegisterHTTPHandlers(mux, node)

@@ -223,13 +223,18 @@ func callAndWait(ctx context.Context, conn *peernet.Conn, header peernet.Header,
 	}
 }
 
-// serveStockRead handles a stock read from another node on its own goroutine, because the read can wait for a barrier.
-func serveStockRead(e *peernet.Endpoint, node Node, r peernet.Request) error {
+// serveStockRead handles a stock read from another process. Only a read that has to wait gets its own goroutine. The
+// response to any other read shares a write with the responses to the requests that arrived with it.
+func serveStockRead(e *peernet.Endpoint, node LocalNode, r peernet.Request) error {
 	request, err := decodeStockRequest(allocator.ShardID(r.Shard), r.Body)
 	if err != nil {
 		return fmt.Errorf("%w: %w", peernet.ErrCorruptFrame, err)
 	}
 	from, call := r.From, r.CallID
+	if response, ok := node.TryReadStock(request); ok {
+		from.Respond(call, peernet.Text(encodeStockResponse(response)))
+		return nil
+	}
 	return e.Go(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, stockReadTimeout)
 		defer cancel()

@@ -291,6 +291,36 @@ func TestPolicyReadsOfAClientAreLimited(t *testing.T) {
 	})
 }
 
+// TestOnlyReadsThatWaitLeaveTheConnection checks that a read that waits for a barrier does not delay a later read, which
+// the node serves without waiting.
+func TestOnlyReadsThatWaitLeaveTheConnection(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		barrier := make(chan struct{})
+		node := &fakeNode{status: leaderStatus("n1", 1, 0)}
+		node.stock = func(ctx context.Context, r StockRequest) (StockResponse, error) {
+			<-barrier
+			return respondWithStock(ctx, r)
+		}
+		node.tryStock = func(r StockRequest) (StockResponse, bool) {
+			response, _ := respondWithStock(t.Context(), r)
+			return response, !r.Strong
+		}
+		c := waitConnected(t, startServer(t, node).client(t, "n1"))
+		c.cfg.Format = func() format.Version { return format.Newest }
+		read := func(strong bool) {
+			if response, err := c.ReadStock(t.Context(), StockRequest{SKUs: stockSKUs, Strong: strong}); len(response.Packed) == 0 {
+				t.Errorf("the read (strong: %v) returned %v, want the stock", strong, err)
+			}
+		}
+		var waiting sync.WaitGroup
+		waiting.Go(func() { read(true) })
+		time.Sleep(100 * time.Millisecond)
+		read(false)
+		close(barrier)
+		waiting.Wait()
+	})
+}
+
 func TestInvalidSKUKeepsTheConnectionOpen(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		node := &fakeNode{status: leaderStatus("n1", 1, 0), stock: respondWithStock}

@@ -32,13 +32,13 @@ func (n *protocolNode) ReadBuckets(_ context.Context, r shardrpc.BucketsRequest)
 	return []shardrpc.BucketResponse{{Report: &allocator.BucketReport{SKU: r.SKU, ActiveShards: 1}}}, nil
 }
 
-func (n *protocolNode) ReadStock(context.Context, shardrpc.StockRequest) (shardrpc.StockResponse, error) {
+func (n *protocolNode) TryReadStock(shardrpc.StockRequest) (shardrpc.StockResponse, bool) {
 	n.lastProtocol.Store("binary")
-	return shardrpc.StockResponse{}, nil
+	return shardrpc.StockResponse{}, true
 }
 
 // servePeerPort serves the requests to node "a" at the address "a", until the test ends.
-func servePeerPort(t *testing.T, network peerport.Network, node shardrpc.Node) {
+func servePeerPort(t *testing.T, network peerport.Network, node shardrpc.LocalNode) {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	port, err := peerport.Open(peerport.Config{Network: network, ListenAddress: "a", Log: log})
