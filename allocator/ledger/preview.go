@@ -1,7 +1,6 @@
 package ledger
 
 import (
-	"iter"
 	"slices"
 
 	"stockade/allocator"
@@ -30,7 +29,7 @@ type Prediction struct {
 	BundleSKU allocator.SKU
 }
 
-// DecodeReserve decodes a reserve command for Predict, Lines and SKUQuantities. The caller must not modify cmd while it
+// DecodeReserve decodes a reserve command for Predict, Lines and Bundles. The caller must not modify cmd while it
 // uses those methods. DecodeReserve returns false for other commands and for invalid bytes.
 func (p *Preview) DecodeReserve(cmd []byte) bool {
 	if allocator.CommandKind(cmd) != allocator.KindReserve {
@@ -109,29 +108,9 @@ func (s *persistentState) anySaleWindowEnded(lines []linePlan, bundles []allocat
 	})
 }
 
-// Lines returns a copy of the lines of the decoded command.
-func (p *Preview) Lines() []allocator.Line { return cloneLines(p.decodedReserve.Lines) }
+// Lines returns the lines of the decoded command. The slice is valid until the next command is decoded. The names share
+// memory with the command.
+func (p *Preview) Lines() []allocator.Line { return p.decodedReserve.Lines }
 
-// Bundles returns a copy of the bundles of the decoded command, or nil if it has none.
-func (p *Preview) Bundles() []allocator.Line { return cloneLines(p.decodedReserve.Bundles) }
-
-// cloneLines returns a copy of lines that shares no memory with them.
-func cloneLines(lines []allocator.Line) []allocator.Line {
-	lines = slices.Clone(lines)
-	for i := range lines {
-		lines[i].SKU = lines[i].SKU.Clone()
-	}
-	return lines
-}
-
-// SKUQuantities iterates over the SKUs and quantities of the decoded command. The names share memory with the command,
-// so a caller that retains one must clone it.
-func (p *Preview) SKUQuantities() iter.Seq2[allocator.SKU, allocator.Quantity] {
-	return func(yield func(allocator.SKU, allocator.Quantity) bool) {
-		for _, l := range p.decodedReserve.Lines {
-			if !yield(l.SKU, l.Quantity) {
-				return
-			}
-		}
-	}
-}
+// Bundles is like Lines for the bundles of the decoded command.
+func (p *Preview) Bundles() []allocator.Line { return p.decodedReserve.Bundles }

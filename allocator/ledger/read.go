@@ -155,6 +155,9 @@ func (s *persistentState) briefReportAndBucketNo(sku allocator.SKU) (report allo
 	return report, bucketNo
 }
 
+// ActiveShards returns the number of active shards, as far as this shard's log knows.
+func (s *persistentState) ActiveShards() int { return s.numActiveShards }
+
 // HasBucket reports whether this shard has a bucket of a SKU.
 func (s *persistentState) HasBucket(sku allocator.SKU) bool {
 	_, ok := s.stock.find(sku)

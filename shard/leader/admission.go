@@ -1,7 +1,6 @@
 package leader
 
 import (
-	"strings"
 	"sync"
 
 	"stockade/allocator"
@@ -101,16 +100,16 @@ func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
 	a.Replica.Read(func(s *ledger.State) {
 		predicted.outcome = preview.Predict(s, predicted.logTime)
 		predicted.appliedCommands = s.AppliedCommands()
-		for sku, units := range preview.SKUQuantities() {
-			if s.HasBucket(sku) {
-				a.demand.recordBucket(sku, s.Available(sku)-units)
+		for _, line := range preview.Lines() {
+			if s.HasBucket(line.SKU) {
+				a.demand.recordBucket(line.SKU, s.Available(line.SKU)-line.Quantity)
 			} else if predicted.firstSKUWithoutBucket == "" {
-				predicted.firstSKUWithoutBucket = allocator.SKU(strings.Clone(string(sku)))
+				predicted.firstSKUWithoutBucket = line.SKU.Clone()
 			}
 		}
 		for _, bundle := range preview.Bundles() {
 			if predicted.firstSKUWithoutBucket == "" && !s.HasBucket(bundle.SKU) {
-				predicted.firstSKUWithoutBucket = bundle.SKU
+				predicted.firstSKUWithoutBucket = bundle.SKU.Clone()
 			}
 		}
 	})

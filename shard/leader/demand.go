@@ -49,10 +49,10 @@ func newDemandTracker() *demandTracker {
 // a bucket with plenty of units in this shard.
 func (d *demandTracker) countRequest(preview *ledger.Preview) (allWellStocked bool) {
 	allWellStocked = true
-	for sku, units := range preview.SKUQuantities() {
-		counter := d.lookup(sku)
+	for _, line := range preview.Lines() {
+		counter := d.lookup(line.SKU)
 		if counter != nil {
-			counter.requestedUnits.Add(int64(units))
+			counter.requestedUnits.Add(int64(line.Quantity))
 		}
 		allWellStocked = allWellStocked && counter != nil && !counter.lowStock.Load()
 	}

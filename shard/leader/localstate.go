@@ -16,12 +16,15 @@ type localState struct {
 	report     allocator.BucketReport
 	readUnits  func(*ledger.State)
 	units      allocator.Quantity
+	readShards func(*ledger.State)
+	shards     int
 }
 
 func newLocalState(replica Replica) *localState {
 	l := &localState{replica: replica}
 	l.readReport = func(s *ledger.State) { l.report = s.BriefBucketReport(l.sku) }
 	l.readUnits = func(s *ledger.State) { l.units = waitqueue.UsableUnitsIn(s, l.sku) }
+	l.readShards = func(s *ledger.State) { l.shards = s.ActiveShards() }
 	return l
 }
 
@@ -37,4 +40,10 @@ func (l *localState) UsableUnits(sku allocator.SKU) allocator.Quantity {
 	l.sku = sku
 	l.replica.Read(l.readUnits)
 	return l.units
+}
+
+// ActiveShards implements waitqueue.LocalState.
+func (l *localState) ActiveShards() int {
+	l.replica.Read(l.readShards)
+	return l.shards
 }

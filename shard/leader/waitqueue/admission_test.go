@@ -120,6 +120,9 @@ type fixedLocalState map[allocator.SKU]allocator.BucketReport
 
 func (l fixedLocalState) BriefBucketReport(sku allocator.SKU) allocator.BucketReport { return l[sku] }
 
+// ActiveShards implements LocalState.
+func (l fixedLocalState) ActiveShards() int { return l["a"].ActiveShards }
+
 // UsableUnits implements LocalState.
 func (l fixedLocalState) UsableUnits(sku allocator.SKU) allocator.Quantity {
 	bucket := l.BriefBucketReport(sku)

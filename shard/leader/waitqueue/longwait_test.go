@@ -16,6 +16,9 @@ func (emptyShard) BriefBucketReport(sku allocator.SKU) allocator.BucketReport {
 	return allocator.BucketReport{SKU: sku, HasBucket: true, ActiveShards: 2}
 }
 
+// ActiveShards implements waitqueue.LocalState.
+func (emptyShard) ActiveShards() int { return 2 }
+
 // UsableUnits implements waitqueue.LocalState.
 func (emptyShard) UsableUnits(allocator.SKU) allocator.Quantity { return 0 }
 

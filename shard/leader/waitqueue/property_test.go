@@ -47,6 +47,9 @@ func (w *invariantChecker) BriefBucketReport(sku allocator.SKU) allocator.Bucket
 	return *w.buckets[sku]
 }
 
+// ActiveShards implements LocalState.
+func (*invariantChecker) ActiveShards() int { return checkedShards }
+
 // UsableUnits implements LocalState.
 func (w *invariantChecker) UsableUnits(sku allocator.SKU) allocator.Quantity {
 	bucket := w.BriefBucketReport(sku)

@@ -62,6 +62,8 @@ type round struct {
 	records []*stockRecord
 	entries []*entry // the entries that wait for the round, in the order in which they began to wait
 	strong  bool     // The round has a SKU that is not only polled.
+	// The round refreshes a view that rejects requests, and therefore also the other such views.
+	refreshesViews bool
 }
 
 // shardReader is the state of the reads from one shard.
@@ -81,6 +83,8 @@ type stockRecord struct {
 	view     stockView     // the latest linearizable view that has no missing shards
 	readAt   time.Time     // the asOf of the latest view that has no missing shards, which may be from a poll
 	lastUsed time.Time
+	// refreshCredit is the number of rounds that may read the SKU although no request has asked for that.
+	refreshCredit int
 
 	inNextRound    bool
 	inCurrentRound bool
@@ -112,8 +116,8 @@ func (s *Scheduler) addToNextRound(sku allocator.SKU) {
 func (s *Scheduler) recordOf(sku allocator.SKU) *stockRecord {
 	record := s.rounds.records[sku]
 	if record == nil {
-		record = &stockRecord{sku: sku}
-		s.rounds.records[sku] = record
+		record = &stockRecord{sku: sku.Clone()} // The record must not retain a request's command.
+		s.rounds.records[record.sku] = record
 	}
 	return record
 }
@@ -142,9 +146,12 @@ func (s *Scheduler) StartReads(now time.Time) (reads []ShardRead, next time.Time
 // startRound makes the next round the current one, and adds its SKUs to the backlog of every active shard.
 func (s *Scheduler) startRound(now time.Time) {
 	r := &s.rounds
+	if r.next.refreshesViews {
+		s.addRecentlyRejectedSKUsToNextRound()
+	}
 	r.current, r.next = r.next, round{}
 	r.startedAt = now
-	activeShards := s.local.BriefBucketReport(r.current.records[0].sku).ActiveShards
+	activeShards := s.local.ActiveShards()
 	r.shards = extendTo(r.shards, activeShards)
 	r.times.byShard = extendTo(r.times.byShard, activeShards)
 	if r.current.strong {

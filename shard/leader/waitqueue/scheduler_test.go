@@ -31,6 +31,9 @@ func (c *schedulerTest) BriefBucketReport(sku allocator.SKU) allocator.BucketRep
 	return allocator.BucketReport{Shard: 0, ActiveShards: 3}
 }
 
+// ActiveShards implements LocalState.
+func (c *schedulerTest) ActiveShards() int { return c.BriefBucketReport("a").ActiveShards }
+
 // UsableUnits implements LocalState.
 func (c *schedulerTest) UsableUnits(sku allocator.SKU) allocator.Quantity {
 	bucket := c.BriefBucketReport(sku)

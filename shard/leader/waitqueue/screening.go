@@ -10,10 +10,6 @@ import (
 // lacks, and is rejected if all shards together have too few units of one of them. A hopeless cart therefore pulls none
 // of its other lines. The same code lists the short lines of a cart that a queue rejects.
 
-// viewRefreshAge is the age at which a view that rejects new requests is read again. A flood of rejections then does
-// not have to wait for a read each time the view expires.
-const viewRefreshAge = MaxViewAgeToReject / 2
-
 // assessment is what the stock records say about the needs of a request.
 type assessment struct {
 	lacking   []allocator.SKU      // the SKUs of which this shard has too few units
@@ -37,6 +33,7 @@ func (s *Scheduler) assess(a *Arrival, now time.Time) (found assessment) {
 			units = max(units, localUnits) // Units may have been freed in this shard since the view was read.
 			shortage := allocator.Shortage{SKU: need.SKU, Requested: need.Quantity, Available: units, HasBucket: true}
 			found.shortages = append(found.shortages, shortage)
+			s.rounds.creditRefresh(need.SKU)
 		}
 	}
 	s.lackingBuf = found.lacking
@@ -53,19 +50,10 @@ func (s *Scheduler) recentView(sku allocator.SKU, a *Arrival, now time.Time) *st
 	if record := r.records[sku]; record != nil && record.view.isRecentFor(a, now) {
 		return &record.view
 	}
-	if len(r.shards) == 1 && r.soleShardView.isRecentFor(a, now) && s.local.BriefBucketReport(sku).ActiveShards == 1 {
+	if len(r.shards) == 1 && r.soleShardView.isRecentFor(a, now) && s.local.ActiveShards() == 1 {
 		return &r.soleShardView
 	}
 	return nil
-}
-
-// needsRefresh reports whether the recent view of a SKU will soon expire, and no round is going to replace it.
-func (r *readRounds) needsRefresh(sku allocator.SKU, now time.Time) bool {
-	if len(r.shards) == 1 {
-		return !r.current.strong && !r.next.strong && now.Sub(r.soleShardView.asOf) >= viewRefreshAge
-	}
-	record := r.records[sku]
-	return !record.inCurrentRound && !record.inNextRound && now.Sub(record.view.asOf) >= viewRefreshAge
 }
 
 // KnownShortages returns the short lines of a new reservation if recent views are enough to reject it, and otherwise
@@ -85,10 +73,7 @@ func (s *Scheduler) KnownShortages(
 		return nil, false
 	}
 	for _, sku := range found.lacking {
-		if s.rounds.needsRefresh(sku, now) {
-			s.ReadInNextRound(sku)
-			startedRefresh = true
-		}
+		startedRefresh = s.refreshViewIfDue(sku, now) || startedRefresh
 	}
 	return found.shortages, startedRefresh
 }

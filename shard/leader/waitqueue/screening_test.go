@@ -149,7 +149,8 @@ func TestViewOfAnotherSKUHasLimits(t *testing.T) {
 		c.scheduler.ReadInNextRound("a")
 		c.scheduler.StartReads(c.now)
 		c.scheduler.OnShardRead(c.now, 0, []allocator.BucketReport{read})
-		c.buckets["b"] = &allocator.BucketReport{ActiveShards: row.activeShards, HasBucket: true}
+		c.buckets["b"] = &allocator.BucketReport{HasBucket: true}
+		c.buckets["a"].ActiveShards = row.activeShards
 		c.now = c.now.Add(row.age)
 		shortages, _ := c.scheduler.KnownShortages([]Need{{"b", 1}}, c.now, row.applied, c.now)
 		if rejected := len(shortages) > 0; rejected != row.wantRejected {

@@ -70,6 +70,9 @@ func (sh *simShard) BriefBucketReport(sku allocator.SKU) allocator.BucketReport 
 	return sh.state.BriefBucketReport(sku)
 }
 
+// ActiveShards implements LocalState.
+func (sh *simShard) ActiveShards() int { return sh.state.ActiveShards() }
+
 // UsableUnits implements LocalState.
 func (sh *simShard) UsableUnits(sku allocator.SKU) allocator.Quantity {
 	return UsableUnitsIn(sh.state, sku)
