@@ -178,13 +178,14 @@ func AppendSKUEvent(b []byte, e *Event) []byte {
 	b = appendText(b, sku.SKU)
 	b = appendText(b, e.Reference)
 	needsFormat4Part := sku.Booked != sku.OnHand || sku.Shortfall != 0 || policy.BackorderLimit|policy.LowAt != 0
-	if needsFormat4Part || policy.RequiresFormat5() {
+	needsFormat5Part := policy.RequiresFormat5() || policy.DrawLength != 0
+	if needsFormat4Part || needsFormat5Part {
 		b = binary.AppendVarint(b, int64(sku.Booked))
 		b = appendQuantity(b, sku.Shortfall)
 		b = appendQuantity(b, policy.BackorderLimit)
 		b = appendQuantity(b, policy.LowAt)
 	}
-	if policy.RequiresFormat5() {
+	if needsFormat5Part {
 		b = policy.AppendFormat5Fields(b)
 	}
 	binary.LittleEndian.PutUint32(b[start-4:], uint32(len(b)-start))

@@ -613,10 +613,14 @@ func (x *coder) policy(p *Policy) {
 	hasIncarnation := p.Incarnation != 0
 	hasBackorderOrLowAt := p.BackorderLimit|p.LowAt != 0
 	hasFormat5Fields := p.RequiresFormat5()
-	x.boolFlags(&reject, &p.IsBundle, &hasFormat5Fields, &p.Untracked)
+	hasDraw := p.DrawLength != 0
+	x.boolFlags(&reject, &p.IsBundle, &hasFormat5Fields, &p.Untracked, &hasDraw)
 	if hasFormat5Fields {
 		x.format5Policy(p)
 		x.check(p.RequiresFormat5(), "empty part")
+	}
+	if hasDraw {
+		codeNumber(x, &p.DrawLength, 1, MaxDrawLength)
 	}
 	x.boolFlags(&p.Paused, &p.HasOwnMetrics, &p.RequirePurchaseToken, &p.AnchorNeedsStock, &p.BuyerRequired, &p.Deleted,
 		&hasIncarnation, &hasBackorderOrLowAt)
@@ -638,6 +642,14 @@ func (x *coder) format5Policy(p *Policy) {
 	codeNumber(x, &p.RestockExpectedAt, 0, MaxLogTime)
 	codeNumber(x, &p.MaxReservationLifetime, 0, MaxTTL)
 	x.limitGroup(&p.LimitGroup)
+}
+
+// format5AndLaterPolicy encodes or decodes the last part of a policy in a snapshot or an event.
+func (x *coder) format5AndLaterPolicy(p *Policy) {
+	x.format5Policy(p)
+	if x.hasTrailingPart(p.DrawLength != 0) {
+		codeNumber(x, &p.DrawLength, 1, MaxDrawLength)
+	}
 }
 
 func (x *coder) limitGroup(g *LimitGroup) {

@@ -83,13 +83,12 @@ func (k MessageKind) CarriesAvailableUnits() bool {
 }
 
 // RequiredRules implements VersionedCommand.
-func (c *TransferIn) RequiredRules() RulesVersion {
+func (c *TransferIn) RequiredRules() (rules RulesVersion) {
 	for i := range c.Messages {
-		if c.Messages[i].Kind >= MessageReleasedUnits || c.Messages[i].Policy.Untracked {
-			return Rules6
-		}
+		m := &c.Messages[i]
+		rules = max(rules, rules6If(m.Kind >= MessageReleasedUnits), m.Policy.requiredRules())
 	}
-	return 0
+	return rules
 }
 
 // Message is an outbox entry in the form in which it is sent to another shard.

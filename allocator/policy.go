@@ -56,6 +56,9 @@ type Policy struct {
 	Incarnation Millis `json:"Born"`
 	// LimitGroup names the group of SKUs that share MaxPerBuyer. Since format 5.
 	LimitGroup LimitGroup `json:"Group,omitzero"`
+	// DrawLength is the time after SaleStarts over which the buyers' turns are spread, or zero if the sale has no draw.
+	// See OpensFor. Since format 10.
+	DrawLength Millis `json:"DrawLength,omitzero"`
 
 	// InternalChanges counts the versions that changed only AnchorNeedsStock. Only the anchor keeps the count.
 	// Since format 6.
@@ -169,16 +172,17 @@ func (c *byteReader) fixedPolicy(p *Policy) {
 	c.check(ok, "bad policy")
 }
 
-// AppendFormat5Fields appends the policy fields that format 5 introduced. AppendFixedFields omits those fields.
+// AppendFormat5Fields appends the policy fields that format 5 introduced, followed by those of later formats that are
+// set. AppendFixedFields omits those fields.
 func (p *Policy) AppendFormat5Fields(b []byte) []byte {
 	x := coder{encoding: true, out: b}
-	x.format5Policy(p)
+	x.format5AndLaterPolicy(p)
 	return x.out
 }
 
 // ReadFormat5Fields decodes the output of AppendFormat5Fields into p, and reports whether it is valid.
 func (p *Policy) ReadFormat5Fields(b []byte) bool {
 	x := coder{byteReader: byteReader{buf: b}}
-	x.format5Policy(p)
+	x.format5AndLaterPolicy(p)
 	return x.finalFailure() == ""
 }

@@ -73,7 +73,8 @@ const (
 	CodeBuyerRequired
 	// CodeSKUPaused means that the SKU's sale is paused, or that all sales are stopped.
 	CodeSKUPaused
-	// CodeSaleNotOpen means that the current time is outside the SKU's sale window.
+	// CodeSaleNotOpen means that the current time is outside the SKU's sale window, or before the buyer's turn in a
+	// draw. See Result.Turn.
 	CodeSaleNotOpen
 	// CodeWouldBackorder means that a line in NoBackorder would have to be backordered. The router then tries the
 	// next alternative. It is internal.
@@ -241,7 +242,7 @@ type Result struct {
 	// Stock is the SKU's stock after an InventoryCount, according to its anchor.
 	Stock SKUStock
 	// Scalar is a number whose meaning depends on the command. The meanings share one field of the stored encoding. Read
-	// it with TransferSeq, EraseParts, KeyUsedAt or RemainingEntries.
+	// it with TransferSeq, EraseParts, KeyUsedAt, RemainingEntries or Turn.
 	Scalar uint64
 }
 
@@ -256,6 +257,15 @@ func (r *Result) KeyUsedAt() Millis { return Millis(r.Scalar) }
 
 // RemainingEntries returns the number of waitlist entries that a ClearWaitlist has yet to cancel.
 func (r *Result) RemainingEntries() uint64 { return r.Scalar }
+
+// Turn returns the buyer's turn in the draw of SKU, if the command was rejected with CodeSaleNotOpen because that turn had
+// not come. Otherwise it returns zero.
+func (r *Result) Turn() Millis {
+	if r.Code != CodeSaleNotOpen {
+		return 0
+	}
+	return Millis(r.Scalar)
+}
 
 // PublicVersion returns the SKU version that clients see. See Policy.PublicVersion.
 func (r *Result) PublicVersion() uint64 { return r.PolicyVersion - r.InternalChanges }

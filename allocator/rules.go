@@ -69,11 +69,13 @@ func (c *Adjust) RequiredRules() RulesVersion { return rules6If(c.hasFormat6Fiel
 
 // RequiredRules implements VersionedCommand.
 func (c *MoveStock) RequiredRules() RulesVersion {
-	return max(rules6If(c.KeyTime != 0 || c.Policy.Untracked), rules7If(c.OnlyAllocated))
+	return max(rules6If(c.KeyTime != 0), rules7If(c.OnlyAllocated), c.Policy.requiredRules())
 }
 
 // RequiredRules implements VersionedCommand.
-func (c *PutSKU) RequiredRules() RulesVersion { return rules6If(c.OnHand < 0 || c.Policy.Untracked) }
+func (c *PutSKU) RequiredRules() RulesVersion {
+	return max(rules6If(c.OnHand < 0), c.Policy.requiredRules())
+}
 
 // RequiredRules implements VersionedCommand.
 func (c *DeleteSKU) RequiredRules() RulesVersion { return rules6If(c.IfStockStamp != 0) }
@@ -119,6 +121,14 @@ func (c *ShipSoldBefore) RequiredRules() RulesVersion { return rules7If(c.Key !=
 
 // RequiredRules implements VersionedCommand.
 func (*CancelShipment) RequiredRules() RulesVersion { return Rules6 }
+
+// requiredRules returns the lowest rules version that supports the policy, or zero if every version does.
+func (p *Policy) requiredRules() RulesVersion {
+	if p.DrawLength != 0 {
+		return Rules10
+	}
+	return rules6If(p.Untracked)
+}
 
 // isFormat6Cart reports whether format 5 cannot express a cart.
 func isFormat6Cart(lines, bundles []Line, noBackorder LineSet) bool {

@@ -127,14 +127,14 @@ func WithComponentAccessCheck(ctx context.Context, check func(sku string) error)
 
 // bundleAvailability reads the components of a bundle, and returns the bundle's availability.
 func (r *core) bundleAvailability(
-	ctx context.Context, sku allocator.SKU, bundle *stockLevel, read levelReader,
+	ctx context.Context, sku allocator.SKU, buyer allocator.BuyerHash, bundle *stockLevel, read levelReader,
 ) (api.Availability, error) {
 	levels := stockLevels{sku: bundle}
 	if err := levels.readComponents(ctx, read); err != nil {
 		return api.Availability{}, err
 	}
-	a := r.computeAvailability(sku, 1, bundle)
-	r.limitByComponents(&a, bundle.components, levels)
+	a := r.computeAvailability(sku, buyer, 1, bundle)
+	r.limitByComponents(&a, buyer, bundle.components, levels)
 	return a, nil
 }
 
@@ -149,7 +149,9 @@ func availableBundles(components []api.Component, levels stockLevels) int64 {
 
 // limitByComponents limits the availability of a bundle to what its components allow. It does nothing for a SKU without
 // components.
-func (r *core) limitByComponents(a *api.Availability, components []api.Component, levels stockLevels) {
+func (r *core) limitByComponents(
+	a *api.Availability, buyer allocator.BuyerHash, components []api.Component, levels stockLevels,
+) {
 	if len(components) == 0 {
 		return
 	}
@@ -163,7 +165,7 @@ func (r *core) limitByComponents(a *api.Availability, components []api.Component
 		sku := allocator.SKU(c.SKU)
 		part := api.Availability{Status: api.SaleSoldOut, SoldOut: true, AsOf: a.AsOf}
 		if level := levels[sku]; level != nil { // Otherwise, the component was deleted in the meantime.
-			part = r.computeAvailability(sku, allocator.Quantity(c.Quantity), level)
+			part = r.computeAvailability(sku, buyer, allocator.Quantity(c.Quantity), level)
 		}
 		limitByComponent(a, &part)
 	}

@@ -35,6 +35,7 @@ func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
 	}
 	c := p.search
 	c.supply.shardTime = max(c.supply.shardTime, res.At)
+	c.supply.buyer = p.router.buyerOf(c.command, &rejection.Reservation)
 	// A shard whose sales are stopped never gets to the checks that follow the pause.
 	c.supply.salesStopped = res.Code <= allocator.CodeSKUPaused && p.router.members.Cluster().Sales.Generation.Stopped()
 	switch {
@@ -49,6 +50,21 @@ func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
 		return false
 	}
 	return true
+}
+
+// buyerOf returns the buyer for whom a command takes units. existing is the reservation that a change or an exchange
+// concerns. The result is nil for the exchange of a sale without a buyer ID, because a receipt omits the ID.
+func (r *core) buyerOf(command allocator.Command, existing *allocator.Reservation) *allocator.BuyerHash {
+	switch command := command.(type) {
+	case *allocator.Reserve:
+		return &command.Buyer
+	case *allocator.Change:
+		return new(r.hasher.buyerHash(cmp.Or(command.NewBuyerID, existing.BuyerID)))
+	}
+	if existing.BuyerID == "" {
+		return nil
+	}
+	return new(r.hasher.buyerHash(existing.BuyerID))
 }
 
 // needsFinalAttempt reports whether the shard must store the request's rejection. See cartAttempt.isFinal.

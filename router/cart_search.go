@@ -138,7 +138,7 @@ func (c *cartSearch) recordRejection(rejection *Rejection) (replan bool) {
 		return true
 	case rejection.Code == allocator.CodeSKUHasComponents:
 		return c.recordNamedBundle(rejection.SKU)
-	case !allowsNextCandidate(rejection.Code):
+	case !allowsNextCandidate(rejection.Code), c.passesUnitsAheadOfTurn(rejection):
 		return false
 	case c.attempt.waits:
 		// The supply may have grown during the wait. Any other rejection than a lack of stock ends the wait early.
@@ -152,6 +152,14 @@ func (c *cartSearch) recordRejection(rejection *Rejection) (replan bool) {
 	}
 	c.supply.lowerByRejection(rejection)
 	return !c.attempt.isFinal && !c.confirmsUnfilledLine(&c.attempt, rejection)
+}
+
+// passesUnitsAheadOfTurn reports whether a change was rejected because its new buyer may not get the reservation's units
+// yet. The planner counts those units as available, so it would choose them again.
+func (c *cartSearch) passesUnitsAheadOfTurn(rejection *Rejection) bool {
+	change, isChange := c.command.(*allocator.Change)
+	changesBuyer := isChange && change.NewBuyerID != "" && change.NewBuyerID != rejection.Reservation.BuyerID
+	return changesBuyer && rejection.Turn != 0 && quantityOf(rejection.Reservation.Lines, rejection.SKU) > 0
 }
 
 // recordNamedBundle handles the rejection of an attempt for naming a bundle. That code has a lower precedence than all

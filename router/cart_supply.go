@@ -30,6 +30,9 @@ type cartSupply struct {
 	shardTime    allocator.Millis
 	salesStopped bool
 
+	// buyer decides which draws have admitted the request. It is nil if the router does not know the buyer.
+	buyer *allocator.BuyerHash
+
 	ignoresSaleEnd bool // The request is an exchange within a limit group, which can take units after the sale.
 }
 
@@ -156,8 +159,12 @@ func (c *cartSupply) inAnchorReport(anchor *allocator.BucketReport) cartplan.SKU
 	s := cartplan.UnlimitedSupply
 	policy := &anchor.Policy
 	hasEnded := policy.HasSaleEnded(c.shardTime) && !c.ignoresSaleEnd
+	opensAt := policy.SaleStarts // No buyer has an earlier turn.
+	if c.buyer != nil {
+		opensAt = policy.OpensFor(c.buyer)
+	}
 	switch {
-	case !anchor.HasBucket || policy.Deleted || c.shardTime < policy.SaleStarts || hasEnded:
+	case !anchor.HasBucket || policy.Deleted || c.shardTime < opensAt || hasEnded:
 		s = cartplan.NoSupply
 	case policy.Paused || c.salesStopped:
 		s = cartplan.PausedSupply

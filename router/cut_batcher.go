@@ -7,14 +7,17 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
 
 // readCuts reads the stock levels of up to shardrpc.MaxSKUsPerBucketsRequest SKUs from all active shards, in one round.
-// The cuts may be inexact, and have only the fields that shardrpc.StockRequest.WithPolicies lists.
+// The cuts may be inexact, and have only the fields that shardrpc.StockRequest.WithPolicies lists. From
+// format 10 on, they also count the waitlist entries.
 func (r *core) readCuts(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 	r.metrics.allShardReads.Inc()
-	return r.dispatcher.ReadCuts(ctx, shardrpc.StockRequest{SKUs: skus, WithPolicies: true})
+	withWaitlists := r.members.Cluster().Format >= format.Version10
+	return r.dispatcher.ReadCuts(ctx, shardrpc.StockRequest{SKUs: skus, WithPolicies: true, WithWaitlists: withWaitlists})
 }
 
 // forEachCut reads any number of SKUs with readCuts and calls visit for each. It stops with an *Unavailable if a shard

@@ -20,6 +20,8 @@ type Rejection struct {
 	Requested allocator.Quantity
 	Available allocator.Quantity
 	Limit     allocator.Quantity
+	// Turn is the buyer's turn in the draw of SKU, if the request was rejected because that turn had not come.
+	Turn allocator.Millis
 
 	// Shortages lists the SKUs of a cart that have too few units, up to allocator.MaxLines.
 	Shortages []allocator.Shortage
@@ -184,7 +186,7 @@ func decodeResponse(r shardrpc.Response) (allocator.Result, error) {
 		return res, err
 	}
 	return res, &Rejection{
-		Code: code, SKU: res.SKU, Requested: res.Requested, Available: res.Available, Limit: res.Limit,
+		Code: code, SKU: res.SKU, Requested: res.Requested, Available: res.Available, Limit: res.Limit, Turn: res.Turn(),
 		Shortages: res.Shortages, Reservation: res.Reservation, Replayed: res.Replayed,
 	}
 }

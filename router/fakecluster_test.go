@@ -140,7 +140,9 @@ func (r *Router) Confirm(ctx context.Context, id allocator.ReservationID, lines 
 }
 
 func (r *Router) Availability(ctx context.Context, sku string, strong bool) (api.Availability, error) {
-	return await(func(done func(api.Availability, error)) { r.AvailabilityAsync(ctx, sku, strong, done) })
+	return await(func(done func(api.Availability, error)) {
+		r.AvailabilityAsync(ctx, AvailabilityQuery{SKU: sku, Strong: strong}, done)
+	})
 }
 
 func (r *Router) PurchaseToken(ctx context.Context, sku, buyer string) (api.PurchaseToken, error) {

@@ -57,7 +57,7 @@ func TestReadsOfAHotSKUDoNotGrowWithViews(t *testing.T) {
 		}
 	}
 	list := func(v *viewTest) error {
-		_, _, err := v.Availabilities(v.t.Context(), []allocator.SKU{"a", "set"})
+		_, _, err := v.Availabilities(v.t.Context(), []allocator.SKU{"a", "set"}, "")
 		return err
 	}
 	for name, view := range map[string]func(*viewTest) error{"SKU": single("a"), "bundle": single("set"), "list": list} {
@@ -108,7 +108,7 @@ func TestLoneClientSeesItsWrites(t *testing.T) {
 		for i := range int64(100) {
 			mustReserve(t, v.Router, singleRequest("a", 1, fmt.Sprint(i)))
 			v.checkAvailable("after a reservation", false, 999-i)
-			if known, _, err := v.Availabilities(t.Context(), sameSKU); err != nil || known[5].Available != 999-i {
+			if known, _, err := v.Availabilities(t.Context(), sameSKU, ""); err != nil || known[5].Available != 999-i {
 				t.Fatalf("Availabilities returned %+v, %v, want %d units", known, err, 999-i)
 			}
 		}

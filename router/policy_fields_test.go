@@ -41,6 +41,7 @@ func TestPolicyFieldsRequireTheirFormat(t *testing.T) {
 	since := map[string]format.Version{
 		"buyer_required": format.Version4, "backorder_limit": format.Version4, "low_at": format.Version4,
 		"limit_group": format.Version5, "expected_at": format.Version5, "max_hold_seconds": format.Version5,
+		"draw_seconds": format.Version10,
 	}
 	for version := format.OldestReleased; version <= format.Newest; version++ {
 		r := newFakeClusterInFormat(t, 2, version).router(t)

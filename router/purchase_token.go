@@ -54,7 +54,7 @@ func (r *stockOps) PurchaseTokenAsync(
 		done(r.hasher.tokenSigner.issue(r.logTime(), req), nil)
 		return
 	}
-	r.AvailabilityAsync(ctx, req.SKU, false, func(a api.Availability, err error) {
+	r.AvailabilityAsync(ctx, AvailabilityQuery{SKU: req.SKU}, func(a api.Availability, err error) {
 		issued := r.logTime()
 		if err == nil {
 			err = checkCanSellBefore(&a, api.TimeOf(issued.Add(r.hasher.tokenSigner.ttl)), req.AllowSoldOut)

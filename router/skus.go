@@ -171,6 +171,9 @@ func canonicalPutBody(c *allocator.PutSKU) canonicalBody {
 	if p.Untracked {
 		b = b.text("untracked")
 	}
+	if p.DrawLength != 0 {
+		b = b.text("draw").number(int64(p.DrawLength))
+	}
 	return b
 }
 

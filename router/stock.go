@@ -62,7 +62,7 @@ func (r *stockOps) Stock(ctx context.Context, sku string, strong bool) (s Stock,
 	levels := stockLevels{s.Anchor.SKU: bundle}
 	err = levels.readComponents(ctx, read)
 	a := api.Availability{Status: api.SaleOn} // The bundle's own status does not count.
-	r.limitByComponents(&a, bundle.components, levels)
+	r.limitByComponents(&a, allocator.BuyerHash{}, bundle.components, levels)
 	s.bundleAvailable = a.Available
 	return s, err
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // stockLevel is the sum of a cut, with the settings that decide whether the SKU is on sale. Its size and the cost of
-// using it do not depend on the number of shards. It is immutable.
+// using it do not depend on the number of shards. It is immutable, and the views of all buyers share it.
 type stockLevel struct {
 	policy     allocator.Policy // Only the fields that shardrpc.StockRequest.WithPolicies lists may be used.
 	components []api.Component  // The components of a bundle.
@@ -20,6 +20,7 @@ type stockLevel struct {
 	inWarehouse          allocator.Quantity // The part of availableOrInTransit that needs no backorder.
 	availableOrInTransit allocator.Quantity
 	reserved             allocator.Quantity
+	waitlistEntries      int64
 
 	canProveSellout bool
 	asOf            time.Time // The log time before which all changes are included.
@@ -42,6 +43,9 @@ func stockLevelOf(cut shardrpc.SKUReadResult, asOf time.Time) *stockLevel {
 	}
 	l.inWarehouse = max(0, l.availableOrInTransit-countedTwice-anchor.NotInWarehouse)
 	l.components, _ = ComponentsAndMetadata(anchor)
+	for i := range cut.Cut {
+		l.waitlistEntries += int64(cut.Cut[i].WaitlistEntries)
+	}
 	return l
 }
 

@@ -14,7 +14,7 @@ import (
 // waiting. It reads the SKU as AvailabilityAsync does. Before it sends the visitors of a sold-out SKU away, it also
 // looks for temporary allocations, on a goroutine that ends with that read.
 func (r *stockOps) AdmitVisitorsAsync(ctx context.Context, sku string, done func(api.Admission, error)) {
-	r.AvailabilityAsync(ctx, sku, false, func(a api.Availability, err error) {
+	r.AvailabilityAsync(ctx, AvailabilityQuery{SKU: sku}, func(a api.Availability, err error) {
 		admission := toAPIAdmission(&a)
 		if err != nil || admission.MoreLater || hasSaleEnded(&a) {
 			done(admission, err)

@@ -418,7 +418,7 @@ func (s *stock) checkAndClearTouched() error {
 // estimateMemory returns the approximate number of bytes that the buckets and their tables use.
 func (s *stock) estimateMemory() int64 {
 	const (
-		bucketSize      = 600
+		bucketSize      = 608
 		flowSize        = 40
 		sliceSize       = 24
 		movementLogSize = 32

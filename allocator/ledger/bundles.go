@@ -20,12 +20,12 @@ func outranks(code, other allocator.Code) bool {
 // validateBundles returns the rejection with the highest precedence among the bundles of a command, and the first
 // bundle that has it. It returns allocator.CodeOK if all bundles are valid.
 func (s *persistentState) validateBundles(
-	cmd *allocator.Reserve, waived *waivers,
+	cmd *allocator.Reserve, waived *waivers, now allocator.Millis,
 ) (firstCode allocator.Code, rejected linePlan) {
 	for _, bundle := range cmd.Bundles {
 		line := linePlan{Line: bundle}
 		line.bucket, line.hasBucket = s.stock.find(bundle.SKU)
-		code := s.validateLine(cmd, &line, waived)
+		code := s.validateLine(cmd, &line, waived, now)
 		onlyLacksUnits := code == allocator.CodeSKUHasComponents || code == allocator.CodeInsufficientStock
 		if !onlyLacksUnits && outranks(code, firstCode) {
 			firstCode, rejected = code, line

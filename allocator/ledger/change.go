@@ -203,7 +203,7 @@ func (s *persistentState) validateChange(plan *changePlan) (firstCode allocator.
 			firstCode, rejected = code, l
 		}
 	}
-	if code, bundle := s.validateBundles(&plan.asReserve, &plan.waived); outranks(code, firstCode) {
+	if code, bundle := s.validateBundles(&plan.asReserve, &plan.waived, s.clock.now); outranks(code, firstCode) {
 		return code, &changeLine{linePlan: bundle}
 	}
 	return firstCode, rejected
@@ -215,12 +215,15 @@ func (s *persistentState) validateChange(plan *changePlan) (firstCode allocator.
 // Per-buyer limits are counted at the home shard of the buyer who reserved. If the new buyer may have another home
 // shard, a line with such a limit cannot go to that buyer, and cannot grow after the buyer has changed.
 func (s *persistentState) validateChangeLine(plan *changePlan, l *changeLine) (code allocator.Code) {
-	if l.Quantity > 0 {
+	switch {
+	case l.Quantity > 0:
 		if !s.buyerCounters.isInCurrentCounter(&plan.asReserve.Buyer, l.bucket, &l.recordLine) && !s.keepsUnitsFromBeforeReset(plan, l) {
 			l.oldUnitsNotInBuyerCounter = l.oldQuantity
 		}
-		code = s.validateLine(&plan.asReserve, &l.linePlan, &plan.waived)
-	} else if plan.requestedTTL > maxExtensionTTL(&s.stock.at(l.bucket).policy) {
+		code = s.validateLine(&plan.asReserve, &l.linePlan, &plan.waived, s.clock.now)
+	case s.passesUnitsAheadOfTurn(plan, l):
+		code = allocator.CodeSaleNotOpen
+	case plan.requestedTTL > maxExtensionTTL(&s.stock.at(l.bucket).policy):
 		code = allocator.CodeTTLLimitExceeded
 	}
 	outranksBuyerLimit := code < allocator.CodeBuyerLimitExceeded ||

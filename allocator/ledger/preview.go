@@ -1,10 +1,6 @@
 package ledger
 
-import (
-	"slices"
-
-	"stockade/allocator"
-)
+import "stockade/allocator"
 
 // Preview decodes commands and predicts the outcome of a reservation without applying it. It reuses its buffers,
 // because clearing them for each command would take longer than decoding the command. Each goroutine therefore
@@ -27,6 +23,11 @@ type Prediction struct {
 	Code allocator.Code
 	// BundleSKU names the bundle in the request if Code is allocator.CodeSKUHasComponents.
 	BundleSKU allocator.SKU
+	// ClosedSKU names the line or bundle whose sale is not open if Code is allocator.CodeSaleNotOpen. It shares memory with
+	// the command.
+	ClosedSKU allocator.SKU
+	// Turn is the value of allocator.Result.Turn.
+	Turn allocator.Millis
 }
 
 // DecodeReserve decodes a reserve command for Predict, Lines and Bundles. The caller must not modify cmd while it
@@ -54,8 +55,8 @@ func (p *Preview) DecodeJoinWaitlist(cmd []byte) bool {
 	return true
 }
 
-// Predict returns the outcome that the decoded command would have now. It uses now to detect a sale window that has
-// ended, because the state's log time is that of its last entry, which may be long ago.
+// Predict returns the outcome that the decoded command would have now. It uses now to decide whether the sale is open,
+// because the state's log time is that of its last entry, which may be long ago.
 func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction) {
 	cmd := p.decodedReserve
 	_, _, prediction.KeySeen = s.records.FindByKey(&cmd.Key)
@@ -78,34 +79,24 @@ func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction
 		l.requireInStock = cmd.NoBackorder.Has(i)
 		l.bucket, l.hasBucket = s.stock.find(l.SKU)
 	}
-	code, lineIndex := s.validateLines(cmd, lines)
-	if bundleCode, _ := s.validateBundles(cmd, &waivers{}); outranks(bundleCode, code) {
-		code = bundleCode
+	now = max(now, s.clock.now)
+	code, lineIndex := s.validateLines(cmd, lines, now)
+	rejected := &lines[lineIndex]
+	if bundleCode, bundle := s.validateBundles(cmd, &waivers{}, now); outranks(bundleCode, code) {
+		code, rejected = bundleCode, &bundle
 	}
 	if p.joinsWaitlist {
 		code = s.validateWaitlistEntry(&lines[0], code)
 	}
 	prediction.Code = code
-	if code == allocator.CodeSKUHasComponents {
-		prediction.BundleSKU = lines[lineIndex].SKU.Clone()
-	}
-	if outranks(allocator.CodeSaleNotOpen, code) && s.anySaleWindowEnded(lines, cmd.Bundles, now) {
-		prediction.Code = allocator.CodeSaleNotOpen
+	switch code {
+	case allocator.CodeSKUHasComponents:
+		prediction.BundleSKU = rejected.SKU.Clone()
+	case allocator.CodeSaleNotOpen:
+		prediction.ClosedSKU = rejected.SKU
+		prediction.Turn = awaitedTurn(&s.stock.at(rejected.bucket).policy, &cmd.Buyer, now)
 	}
 	return prediction
-}
-
-// anySaleWindowEnded reports whether the sale window of any line or bundle has ended at the given time.
-func (s *persistentState) anySaleWindowEnded(lines []linePlan, bundles []allocator.Line, now allocator.Millis) bool {
-	for i := range lines {
-		if l := &lines[i]; l.hasBucket && s.stock.at(l.bucket).policy.HasSaleEnded(now) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(bundles, func(bundle allocator.Line) bool {
-		bucketNo, known := s.stock.find(bundle.SKU)
-		return known && s.stock.at(bucketNo).policy.HasSaleEnded(now)
-	})
 }
 
 // Lines returns the lines of the decoded command. The slice is valid until the next command is decoded. The names share

@@ -55,12 +55,12 @@ func (s *State) reserve(cmd *allocator.Reserve, offerTTL allocator.Millis) error
 		line.requireInStock = cmd.NoBackorder.Has(i)
 		line.bucket, line.hasBucket = s.stock.findCached(line.SKU)
 	}
-	code, lineIndex := s.validateLines(cmd, lines)
+	code, lineIndex := s.validateLines(cmd, lines, s.clock.now)
 	if offerTTL != 0 {
 		return s.joinWaitlist(cmd, offerTTL, &probe, code)
 	}
 	if len(cmd.Bundles) > 0 {
-		if bundleCode, bundle := s.validateBundles(cmd, &waivers{}); outranks(bundleCode, code) {
+		if bundleCode, bundle := s.validateBundles(cmd, &waivers{}, s.clock.now); outranks(bundleCode, code) {
 			s.rejectReserve(bundleCode, cmd, &bundle)
 			s.addShortagesIfTransferMayHelp(bundleCode, lines, cmd.Bundles)
 			return nil
@@ -101,11 +101,11 @@ func (s *State) setNewReservationResult(cmd *allocator.Reserve, seq uint64, crea
 // validateLines returns the rejection with the highest precedence among all lines, and the index of the first line
 // that has it. It returns allocator.CodeOK if all lines are valid.
 func (s *persistentState) validateLines(
-	cmd *allocator.Reserve, lines []linePlan,
+	cmd *allocator.Reserve, lines []linePlan, now allocator.Millis,
 ) (firstCode allocator.Code, lineIndex int) {
 	s.countRequestedUnitsInLimitGroups(&cmd.Buyer, lines)
 	for i := range lines {
-		code := s.validateLine(cmd, &lines[i], &waivers{})
+		code := s.validateLine(cmd, &lines[i], &waivers{}, now)
 		if outranks(code, firstCode) {
 			firstCode, lineIndex = code, i
 		}
@@ -115,13 +115,14 @@ func (s *persistentState) validateLines(
 
 // validateLine returns the rejection for one line, or allocator.CodeOK. The cases follow the precedence of the
 // codes, with one exception. If the request has alternative SKUs, insufficient stock takes precedence over the
-// limits.
-func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan, waived *waivers) allocator.Code {
+// limits. now is the time at which the sale must be open for the buyer.
+func (s *persistentState) validateLine(
+	cmd *allocator.Reserve, line *linePlan, waived *waivers, now allocator.Millis,
+) allocator.Code {
 	if !line.hasBucket {
 		return s.codeForUnknownSKU(line.SKU)
 	}
 	b := s.stock.at(line.bucket)
-	now := s.clock.now
 	switch {
 	case b.policy.RequirePurchaseToken && lacksPurchaseToken(cmd, line, &b.policy) && !waived.waivesToken(&b.policy):
 		return allocator.CodeTokenRequired
@@ -129,7 +130,7 @@ func (s *persistentState) validateLine(cmd *allocator.Reserve, line *linePlan, w
 		return allocator.CodeBuyerRequired
 	case s.isPaused(b):
 		return allocator.CodeSKUPaused
-	case now < b.policy.SaleStarts, b.policy.HasSaleEnded(now) && !waived.waivesSaleEnd(&b.policy):
+	case now < b.policy.OpensFor(&cmd.Buyer), b.policy.HasSaleEnded(now) && !waived.waivesSaleEnd(&b.policy):
 		return allocator.CodeSaleNotOpen
 	case cmd.HasAlternatives && line.Quantity > b.reservableUnits() && !b.policy.IsBundle:
 		return allocator.CodeInsufficientStock
@@ -188,6 +189,8 @@ func (s *State) rejectReserve(code allocator.Code, cmd *allocator.Reserve, line 
 	result := &s.result
 	b := s.stock.at(line.bucket)
 	switch code {
+	case allocator.CodeSaleNotOpen:
+		result.Scalar = uint64(awaitedTurn(&b.policy, &cmd.Buyer, s.clock.now))
 	case allocator.CodeQuantityLimitExceeded:
 		result.Limit, result.Requested = b.policy.MaxPerReservation, line.oldQuantity+line.Quantity
 		if s.isExhausted(b) {

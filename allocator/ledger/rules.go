@@ -46,6 +46,7 @@ import "stockade/allocator"
 // The rules of format 10 differ from those of format 9 as follows:
 //
 //   - The limit on extending an offer counts from the offer, and not from the join (waitlist.go).
+//   - A sale can open with a draw, in which each buyer has a turn (draw.go).
 
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }

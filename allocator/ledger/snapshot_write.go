@@ -120,7 +120,7 @@ func (v *View) writeStock(w *container.SnapshotWriter) {
 			}
 		}
 		if w.Version > 3 {
-			w.EnsureRoom(bucketV4FieldBytes + 2*binary.MaxVarintLen64 + 1 + allocator.MaxLimitGroupLen)
+			w.EnsureRoom(bucketV4FieldBytes + 3*binary.MaxVarintLen64 + 1 + allocator.MaxLimitGroupLen)
 			w.Uint64s(uint64(b.lastTimedCountAt), uint64(b.issuedBackorders))
 			for _, n := range [...]uint32{b.movementLogRef, b.backorderQueuesRef, b.setAsideUnits} {
 				w.Buf = binary.LittleEndian.AppendUint32(w.Buf, n)

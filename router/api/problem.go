@@ -52,6 +52,8 @@ type Problem struct {
 	Available *int64 `json:"available,omitzero"`
 	// Limit is the limit that was exceeded, in units. For "ttl-limit-exceeded", the limit is in seconds.
 	Limit *int64 `json:"limit,omitzero"`
+	// OpensAt is the buyer's turn in the SKU's draw. It is set for "sale-not-open" if that turn has not come.
+	OpensAt Time `json:"opens_at,omitzero"`
 	// Shard is the number of the shard that was unavailable or did not respond in time.
 	Shard *int `json:"shard,omitzero"`
 	// Since is the time when the shard became unavailable.

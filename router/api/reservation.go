@@ -489,7 +489,7 @@ type SaleStatus string
 const (
 	// SalePaused means that the SKU is paused.
 	SalePaused SaleStatus = "paused"
-	// SaleNotOpen means that the sale window has not opened yet.
+	// SaleNotOpen means that the sale window has not opened yet, or that the buyer's turn in a draw has not come.
 	SaleNotOpen SaleStatus = "not_open"
 	// SaleEnded means that the sale window has closed.
 	SaleEnded SaleStatus = "ended"
@@ -514,7 +514,10 @@ type Availability struct {
 	SoldOut bool `json:"sold_out"`
 	// MayReturn reports whether the SKU is sold out but open reservations could still release units.
 	MayReturn bool `json:"may_return"`
-	// OpensAt is the time when the sale opens. It is set only while that time is in the future.
+	// Waiting is the number of entries on the SKU's waitlist. It can be zero for any waitlist before format version 10.
+	Waiting int64 `json:"waiting,omitzero"`
+	// OpensAt is the time when the sale opens. If the SKU has a draw and the read names a buyer, it is that buyer's
+	// turn. It is set only while that time is in the future.
 	OpensAt Time `json:"opens_at,omitzero"`
 	// EndsAt is the time when the sale ends or ended. It is zero if the sale has no end.
 	EndsAt Time `json:"ends_at,omitzero"`

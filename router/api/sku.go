@@ -59,6 +59,9 @@ type Policy struct {
 	LateConfirm LateConfirm `json:"late_confirm"`
 	// SaleStartsAt is the time when the sale opens. It is zero if the sale has no start time.
 	SaleStartsAt Time `json:"sale_starts_at,omitzero"`
+	// DrawSeconds is the length of the draw. The sale opens for each buyer at a random turn within this time after
+	// SaleStartsAt. It is zero if the sale opens for all buyers at once.
+	DrawSeconds int64 `json:"draw_seconds,omitzero"`
 	// SaleEndsAt is the time when the sale ends. Reservation requests at or after this time are rejected. It is
 	// zero if the sale has no end.
 	SaleEndsAt Time `json:"sale_ends_at,omitzero"`
@@ -105,6 +108,9 @@ type PolicyRequest struct {
 	// SaleStartsAt is the time when the sale opens. Earlier reservation requests are rejected. If not set, the
 	// sale is open immediately.
 	SaleStartsAt Time `json:"sale_starts_at,omitzero"`
+	// DrawSeconds makes the opening a draw of up to 86,400 seconds. The sale opens for each buyer at a random turn
+	// within this time after SaleStartsAt, which is required. The draw must end before SaleEndsAt. 0 means no draw.
+	DrawSeconds int64 `json:"draw_seconds,omitzero"`
 	// SaleEndsAt is the time when the sale ends. Reservation requests at or after this time are rejected. It
 	// must be later than SaleStartsAt. If not set, the sale never ends.
 	SaleEndsAt Time `json:"sale_ends_at,omitzero"`
@@ -116,6 +122,21 @@ type PolicyRequest struct {
 	// BuyerRequired specifies whether reservations require a BuyerID. Set this to prevent requests without a
 	// buyer from bypassing MaxPerBuyer.
 	BuyerRequired bool `json:"buyer_required,omitzero"`
+}
+
+// ValidateDraw checks that the draw lies within the sale window. It needs a complete policy, because a patch can omit
+// the window.
+func (r *PolicyRequest) ValidateDraw() []FieldError {
+	lastTurn := r.SaleStartsAt + Time(r.DrawSeconds*1000)
+	switch {
+	case r.DrawSeconds == 0:
+	case r.SaleStartsAt == 0:
+		return []FieldError{FieldAt("/draw_seconds", "requires a start of the sale: set a start time, or remove the draw")}
+	case r.SaleStartsAt < r.SaleEndsAt && r.SaleEndsAt <= lastTurn:
+		return []FieldError{FieldAtf("/draw_seconds",
+			"must end before the sale does, but the last turn would be at %s: shorten or remove the draw, or end the sale later", lastTurn)}
+	}
+	return nil
 }
 
 // PatchSKURequest changes the policy of a SKU, as a JSON merge patch. Fields with their zero value are
@@ -204,6 +225,7 @@ func (r *PutSKURequest) Validate() []FieldError {
 	if r.OnHand != nil && *r.OnHand != 0 && !IsTracked(r.Tracked) {
 		errs = append(errs, FieldAt("/on_hand", "cannot be set on an untracked SKU, which has no stock"))
 	}
+	errs = append(errs, r.ValidateDraw()...)
 	if r.LimitGroup != "" && r.MaxPerBuyer == 0 && len(r.Components) == 0 {
 		errs = append(errs, FieldAt("/limit_group", "requires a per-buyer limit: set one on every SKU in the group, or remove the group"))
 	}

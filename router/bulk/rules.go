@@ -108,7 +108,7 @@ func policyWithValues(sku *allocator.BucketReport, values api.MergePatch) (api.P
 		metadata := (*jsontext.Value)(&settings.Metadata)
 		_ = metadata.Canonicalize(jsontext.CanonicalizeRawInts(false), jsontext.CanonicalizeRawFloats(false))
 	}
-	if errs := settings.Validate(); len(errs) > 0 {
+	if errs := append(settings.Validate(), settings.ValidateDraw()...); len(errs) > 0 {
 		return settings, &router.Invalid{Errors: errs}
 	}
 	return settings, nil
@@ -129,7 +129,7 @@ func patchedPolicy(sku *allocator.BucketReport, patch api.MergePatch) (api.Patch
 	if err := ApplyRules(patch, &settings); err != nil {
 		return settings, err
 	}
-	if errs := settings.Validate(); len(errs) > 0 {
+	if errs := append(settings.Validate(), settings.ValidateDraw()...); len(errs) > 0 {
 		return settings, &router.Invalid{Errors: errs}
 	}
 	return settings, nil

@@ -90,6 +90,9 @@ func appendAvailability(b []byte, a *api.Availability) []byte {
 	b = strconv.AppendInt(append(b, `,"in_stock":`...), a.InStock, 10)
 	b = strconv.AppendBool(append(b, `,"sold_out":`...), a.SoldOut)
 	b = strconv.AppendBool(append(b, `,"may_return":`...), a.MayReturn)
+	if a.Waiting != 0 {
+		b = strconv.AppendInt(append(b, `,"waiting":`...), a.Waiting, 10)
+	}
 	b = appendOptionalTime(b, `,"opens_at":`, a.OpensAt)
 	b = appendOptionalTime(b, `,"ends_at":`, a.EndsAt)
 	b = appendOptionalTime(b, `,"expected_at":`, a.ExpectedAt)
@@ -149,6 +152,7 @@ func appendProblem(b []byte, p *api.Problem) []byte {
 	b = appendOptionalNumber(b, `,"requested":`, p.Requested)
 	b = appendOptionalNumber(b, `,"available":`, p.Available)
 	b = appendOptionalNumber(b, `,"limit":`, p.Limit)
+	b = appendOptionalTime(b, `,"opens_at":`, p.OpensAt)
 	return append(b, '}')
 }
 

@@ -199,15 +199,15 @@ var dataRoutes = []route{
 	},
 	{
 		method: "GET", path: skuPath + "/availability", op: "availability", class: classRead, role: roleRead,
-		canRunOnEventLoop: true, queryParams: []string{"consistency"}, handle: getAvailability,
+		canRunOnEventLoop: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
 	},
 	{
 		method: "POST", path: "/v1/availability", op: "availabilities", class: classRead, role: roleRead,
-		handlerChecksSKUPrefix: true, idempotent: true, handle: withBody(getAvailabilities),
+		handlerChecksSKUPrefix: true, queryParams: []string{"buyer_id"}, idempotent: true, handle: withBody(getAvailabilities),
 	},
 	{
 		method: "GET", path: "/v1/availability", op: "list_availability", class: classRead, role: roleRead,
-		handlerChecksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor"}, handle: listAvailability,
+		handlerChecksSKUPrefix: true, queryParams: []string{"prefix", "limit", "cursor", "buyer_id"}, handle: listAvailability,
 	},
 	{
 		method: "GET", path: skuPath + "/admission", op: "admission", class: classRead, role: roleRead,
@@ -306,7 +306,7 @@ var adminRoutes = []route{
 	},
 	{
 		method: "GET", path: skuPath + "/availability", op: "availability", class: classRead, role: roleRead,
-		canRunOnEventLoop: true, queryParams: []string{"consistency"}, handle: getAvailability,
+		canRunOnEventLoop: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
 	},
 	{
 		method: "GET", path: skuPath + "/buyers/{buyer}", op: "get_buyer", class: classRead, role: roleRead,

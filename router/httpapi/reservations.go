@@ -183,7 +183,8 @@ func cancelShipment(c *call, body *api.CancelShipmentRequest) error {
 
 // getAvailability handles GET /v1/skus/{sku}/availability.
 func getAvailability(c *call) error {
-	c.Router.AvailabilityAsync(c.ctx, c.pathArgs[0], c.wantsStrongConsistency(), c.onAvailability)
+	query := router.AvailabilityQuery{SKU: c.pathArgs[0], BuyerID: c.query.Get("buyer_id"), Strong: c.wantsStrongConsistency()}
+	c.Router.AvailabilityAsync(c.ctx, query, c.onAvailability)
 	return errResponsePending
 }
 
@@ -203,7 +204,7 @@ func getAvailabilities(c *call, body *api.AvailabilityRequest) error {
 	if err != nil {
 		return err
 	}
-	known, unknown, err := c.Router.Availabilities(c.ctx, names)
+	known, unknown, err := c.Router.Availabilities(c.ctx, names, c.query.Get("buyer_id"))
 	return c.writeJSONOrFail(api.AvailabilityList{Data: known, Unknown: unknown, Total: api.TotalOf(known)}, err)
 }
 
@@ -217,7 +218,7 @@ func listAvailability(c *call) error {
 	if err != nil {
 		return err
 	}
-	known, _, err := c.Router.Availabilities(c.ctx, router.SKUNames(rows))
+	known, _, err := c.Router.Availabilities(c.ctx, router.SKUNames(rows), c.query.Get("buyer_id"))
 	page := api.AvailabilityPage{Data: known, NextCursor: nextCursorOrNil(cursor)}
 	if page.NextCursor == nil && c.query.Get("cursor") == "" {
 		page.Total = new(api.TotalOf(known))

@@ -35,19 +35,25 @@ func putSKU(c *call, body *api.PutSKURequest) error {
 	}))
 }
 
-// checkSaleStartNotDropped rejects a PUT that omits a future sale_starts_at, unless the request has a precondition
-// or creates the SKU. Otherwise, a client that only wanted to change a limit would open the sale by accident.
+// checkSaleStartNotDropped rejects a PUT that omits sale_starts_at before the sale has opened for all buyers, unless the
+// request has a precondition or creates the SKU. Otherwise, a client that only wanted to change a limit would open the
+// sale by accident.
 func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
 	current, exists := c.record.stateBefore.(skuState)
 	if !exists || c.hasIfMatch() || c.ifNoneMatch || body.OnHand != nil {
 		return nil
 	}
-	if body.SaleStartsAt != 0 || current.SaleStartsAt <= api.TimeOf(c.record.startedAt) {
+	openToAllAt := current.SaleStartsAt + api.Time(current.DrawSeconds*1000)
+	if body.SaleStartsAt != 0 || openToAllAt <= api.TimeOf(c.record.startedAt) {
 		return nil
 	}
+	opening := "at " + current.SaleStartsAt.String()
+	if current.DrawSeconds != 0 {
+		opening = fmt.Sprintf("in a draw from %s to %s", current.SaleStartsAt, openToAllAt)
+	}
 	return &problems.Error{Code: problems.SaleStartWouldBeRemoved, Detail: fmt.Sprintf(
-		"the sale of SKU %s is scheduled to open at %s, but this request omits sale_starts_at and would open it immediately. Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the ETag or *",
-		c.pathArgs[0], current.SaleStartsAt)}
+		"the sale of SKU %s is scheduled to open %s, but this request omits sale_starts_at and would open it immediately. Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the ETag or *",
+		c.pathArgs[0], opening)}
 }
 
 // patchSKU handles PATCH /v1/skus/{sku}. withBody has decoded the body once, to validate it on its own. patchSKU

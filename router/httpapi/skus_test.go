@@ -114,7 +114,7 @@ func TestPatchSKU(t *testing.T) {
 		full := map[string]any{
 			"safety_stock": 5.0, "backorder_limit": 3.0, "expected_at": "2026-12-01T00:00:00.000Z", "low_at": 20.0, "max_per_reservation": 4.0, "max_per_buyer": 2.0, "default_ttl_seconds": 60.0, "max_ttl_seconds": 120.0,
 			"limit_group": "Tees", "max_hold_seconds": 900.0, "late_confirm": "reject", "sale_starts_at": "2026-11-27T18:00:00.000Z", "sale_ends_at": "2026-11-28T18:00:00.000Z", "watch": true, "require_token": true, "buyer_required": true,
-			"metadata": map[string]any{"a": 1.0, "b": map[string]any{"c": "d", "e": 2.0}},
+			"draw_seconds": 90.0, "metadata": map[string]any{"a": 1.0, "b": map[string]any{"c": "d", "e": 2.0}},
 		}
 		for name := range fieldNames(api.PutSKURequest{}) {
 			if _, ok := full[name]; !ok && name != "on_hand" && name != "components" && name != "tracked" {
@@ -142,6 +142,9 @@ func TestPatchSKU(t *testing.T) {
 			}{{"null", defaults[name]}, {string(value), was}} {
 				if name == "max_per_buyer" && patch.body == "null" { // limit_group requires a limit.
 					patch.body, patch.want = "1", 1.0
+				}
+				if name == "sale_starts_at" && patch.body == "null" { // draw_seconds requires a start.
+					patch.body, patch.want = `"2026-11-27T19:00:00Z"`, "2026-11-27T19:00:00.000Z"
 				}
 				h.do("PATCH", "/v1/skus/demo", `{"`+name+`":`+patch.body+`}`, "Content-Type: application/merge-patch+json").wantStatus(http.StatusOK)
 				want := maps.Clone(full)

@@ -47,6 +47,8 @@ type Field struct {
 	Help     string         // The description of the CLI flag.
 	Headings []string       // The normalized headings that a stock file can use besides Name and InputLabel.
 
+	MaxSeconds int64 // The highest value of the kind Seconds, or 0 if the longest TTL is the limit.
+
 	stored func(*allocator.Policy) any // It returns a pointer to the field in the state machine's policy.
 }
 
@@ -80,6 +82,10 @@ var Fields = []Field{
 		Help:     "`TIME` when the sale opens, such as 2026-11-27T09:00:00Z",
 		Headings: []string{"opens", "opensat"},
 		stored:   func(p *allocator.Policy) any { return &p.SaleStarts }},
+	{Name: "draw_seconds", Kind: Seconds, Since: format.Version10, MaxSeconds: int64(allocator.MaxDrawLength / 1000), Label: "Draw length",
+		Hint:   "Each buyer gets a random turn within this time after the start. A new start time is a new draw.",
+		Help:   "length of the draw: the sale opens for each buyer at a random turn within this time after --sale-starts-at (0: no draw)",
+		stored: func(p *allocator.Policy) any { return &p.DrawLength }},
 	{Name: "sale_ends_at", Kind: Time, Label: "Sale ends at",
 		Help:     "`TIME` when the sale ends",
 		Headings: []string{"ends", "endsat"},

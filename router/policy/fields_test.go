@@ -172,7 +172,7 @@ func TestScopes(t *testing.T) {
 			notOnUntracked = append(notOnUntracked, f.Name)
 		}
 	}
-	want := []string{"max_per_reservation", "buyer_required", "sale_starts_at", "sale_ends_at", "require_token"}
+	want := []string{"max_per_reservation", "buyer_required", "sale_starts_at", "draw_seconds", "sale_ends_at", "require_token"}
 	if !slices.Equal(onBundles, want) {
 		t.Errorf("a bundle accepts %v, want %v", onBundles, want)
 	}

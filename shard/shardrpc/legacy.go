@@ -49,7 +49,7 @@ func readStockWithJSON(ctx context.Context, node Node, r StockRequest) (StockRes
 	for skus := range slices.Chunk(r.SKUs, MaxSKUsPerBucketsRequest) {
 		request := BucketsRequest{
 			SKU: skus[0], ExtraSKUs: skus[1:], Shards: []allocator.ShardID{r.Shard}, Strong: r.Strong,
-			PackExtraSKUs: !r.WithPolicies && !r.WithAllocations, WithGrantedAllocations: r.WithAllocations,
+			PackExtraSKUs: !r.WithPolicies && !r.WithAllocations && !r.WithWaitlists, WithGrantedAllocations: r.WithAllocations,
 		}
 		response, err := readOneShard(ctx, node, request)
 		if err != nil || response.Reason != ReasonNone {

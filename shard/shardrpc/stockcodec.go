@@ -31,7 +31,7 @@ func unpackFlags(bits uint64, flags ...*bool) bool {
 // encodeStockRequest encodes a request, except for its shard, which is in the frame's header. The first byte has the
 // options. Each SKU follows after a zero byte, which no name contains.
 func encodeStockRequest(r StockRequest) []byte {
-	encoded := []byte{packFlags(r.Strong, r.WithPolicies, r.WithAllocations)}
+	encoded := []byte{packFlags(r.Strong, r.WithPolicies, r.WithAllocations, r.WithWaitlists)}
 	for _, sku := range r.SKUs {
 		encoded = append(append(encoded, 0), sku...)
 	}
@@ -41,7 +41,8 @@ func encodeStockRequest(r StockRequest) []byte {
 // decodeStockRequest decodes the output of encodeStockRequest. The request shares no memory with encoded.
 func decodeStockRequest(shard allocator.ShardID, encoded []byte) (StockRequest, error) {
 	r := StockRequest{Shard: shard}
-	if len(encoded) < 2 || encoded[1] != 0 || !unpackFlags(uint64(encoded[0]), &r.Strong, &r.WithPolicies, &r.WithAllocations) {
+	if len(encoded) < 2 || encoded[1] != 0 ||
+		!unpackFlags(uint64(encoded[0]), &r.Strong, &r.WithPolicies, &r.WithAllocations, &r.WithWaitlists) {
 		return StockRequest{}, errMalformedStockRead
 	}
 	for name := range strings.SplitSeq(string(encoded[2:]), "\x00") {
@@ -106,6 +107,9 @@ func (r StockRequest) Pack(level func(allocator.SKU) allocator.BucketReport) []b
 		if r.WithAllocations {
 			e.putAllocations(report.GrantedAllocations)
 		}
+		if r.WithWaitlists {
+			e.put(allocator.Quantity(report.WaitlistEntries))
+		}
 	}
 	return e.packed
 }
@@ -134,6 +138,9 @@ func (r StockRequest) unpack(packed []byte, reports []allocator.BucketReport, st
 		}
 		if r.WithAllocations {
 			d.readAllocations(report)
+		}
+		if r.WithWaitlists {
+			report.WaitlistEntries = int(d.next())
 		}
 	}
 	if d.failed || len(d.rest) > 0 {
@@ -174,11 +181,15 @@ func (e *stockEncoder) putPolicy(report *allocator.BucketReport) {
 		return
 	}
 	p := &report.Policy
-	e.put(allocator.Quantity(packFlags(report.IsAnchor, p.Paused, p.Deleted, p.Untracked, p.IsBundle)))
+	hasDraw := p.DrawLength != 0 // A draw exists only in a cluster whose nodes all know this flag.
+	e.put(allocator.Quantity(packFlags(report.IsAnchor, p.Paused, p.Deleted, p.Untracked, p.IsBundle, hasDraw)))
 	e.put(allocator.Quantity(p.SaleStarts), allocator.Quantity(p.SaleEnds), allocator.Quantity(p.RestockExpectedAt))
 	e.put(report.NotInWarehouse, report.Shortfall(), allocator.Quantity(report.EmptiedByRemovalAt))
 	if p.IsBundle {
 		e.putText(report.Metadata)
+	}
+	if hasDraw {
+		e.put(allocator.Quantity(p.DrawLength))
 	}
 }
 
@@ -244,7 +255,8 @@ func (d *stockDecoder) readBucket(report *allocator.BucketReport) {
 
 func (d *stockDecoder) readPolicy(report *allocator.BucketReport) {
 	p := &report.Policy
-	if !unpackFlags(uint64(d.next()), &report.IsAnchor, &p.Paused, &p.Deleted, &p.Untracked, &p.IsBundle) {
+	var hasDraw bool
+	if !unpackFlags(uint64(d.next()), &report.IsAnchor, &p.Paused, &p.Deleted, &p.Untracked, &p.IsBundle, &hasDraw) {
 		d.failed = true
 	}
 	if !report.IsAnchor {
@@ -259,6 +271,9 @@ func (d *stockDecoder) readPolicy(report *allocator.BucketReport) {
 	report.EmptiedByRemovalAt = allocator.Millis(d.next())
 	if p.IsBundle {
 		report.Metadata = d.nextText()
+	}
+	if hasDraw {
+		p.DrawLength = allocator.Millis(d.next())
 	}
 }
 

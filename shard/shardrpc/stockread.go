@@ -34,10 +34,12 @@ type StockRequest struct {
 	Strong bool
 	// WithPolicies adds the fields of an anchor's report that decide whether its SKU is on sale. They are IsAnchor,
 	// NotInWarehouse, the shortfall, EmptiedByRemovalAt, the Metadata of a bundle, and these fields of the policy: Paused,
-	// Deleted, Untracked, IsBundle, SaleStarts, SaleEnds and RestockExpectedAt. It is binary since format 9.
+	// Deleted, Untracked, IsBundle, SaleStarts, DrawLength, SaleEnds and RestockExpectedAt. It is binary since format 9.
 	WithPolicies bool
 	// WithAllocations adds GrantedAllocations. It is binary since format 9.
 	WithAllocations bool
+	// WithWaitlists adds WaitlistEntries. It is binary since format 10.
+	WithWaitlists bool
 }
 
 // ReportOf returns the report that Pack needs for one of the request's SKUs.
@@ -54,7 +56,10 @@ func (r StockRequest) ReportOf(st *ledger.State, sku allocator.SKU) allocator.Bu
 
 // binarySince returns the oldest format whose nodes accept the request in a frame. An older node closes the connection.
 func (r StockRequest) binarySince() format.Version {
-	if r.WithPolicies || r.WithAllocations {
+	switch {
+	case r.WithWaitlists:
+		return format.Version10
+	case r.WithPolicies || r.WithAllocations:
 		return format.Version9
 	}
 	return format.Version7

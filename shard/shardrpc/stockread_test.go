@@ -352,7 +352,7 @@ func TestMalformedStockReadsAreRejected(t *testing.T) {
 		}
 	}
 	tooMany := "\x01" + strings.Repeat("\x00a", MaxSKUsPerStockRead+1)
-	for _, data := range []string{"", "\x01", "\x01\x00", "\x08\x00a", "\x01ab", "\x01\x00a\x00", tooMany} {
+	for _, data := range []string{"", "\x01", "\x01\x00", "\x10\x00a", "\x01ab", "\x01\x00a\x00", tooMany} {
 		if _, err := decodeStockRequest(0, []byte(data)); err == nil {
 			t.Errorf("the request %.20q was accepted, want an error", data)
 		}

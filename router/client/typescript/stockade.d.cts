@@ -125,7 +125,15 @@ export interface Availability {
    * expire.
    */
   may_return: boolean
-  /** When the sale opens. Present only while that time is in the future. */
+  /**
+   * The number of entries on the SKU's waitlist. Absent if there are none. It can also be absent before format version
+   * 10.
+   */
+  waiting?: number
+  /**
+   * When the sale opens. If the SKU has a draw and the request has `buyer_id`, this is the buyer's turn. Present only
+   * while that time is in the future.
+   */
   opens_at?: string
   /** When the sale ends or ended. Absent if the sale has no end. */
   ends_at?: string
@@ -758,6 +766,8 @@ export interface Problem {
   available?: number
   /** The limit that was exceeded, in units. For `ttl-limit-exceeded`, the limit is in seconds. */
   limit?: number
+  /** For `sale-not-open`, the buyer's turn in the SKU's draw. Present only if that turn has not come. */
+  opens_at?: string
   /** The number of the shard that was unavailable or did not respond in time. */
   shard?: number
   /** When the shard became unavailable. */
@@ -1094,6 +1104,11 @@ export interface SKU {
   late_confirm: 'retake' | 'reject'
   /** When the sale opens. Absent if the sale has no start time. */
   sale_starts_at?: string
+  /**
+   * The length of the draw, in seconds. The sale opens for each buyer at a random turn within this time after
+   * `sale_starts_at`. Absent if the sale has no draw.
+   */
+  draw_seconds?: number
   /** When the sale ends. Absent if the sale has no end. */
   sale_ends_at?: string
   /**
@@ -1265,6 +1280,11 @@ export interface SKUSummary {
   late_confirm: 'retake' | 'reject'
   /** When the sale opens. Absent if the sale has no start time. */
   sale_starts_at?: string
+  /**
+   * The length of the draw, in seconds. The sale opens for each buyer at a random turn within this time after
+   * `sale_starts_at`. Absent if the sale has no draw.
+   */
+  draw_seconds?: number
   /** When the sale ends. Absent if the sale has no end. */
   sale_ends_at?: string
   /**
@@ -1688,6 +1708,12 @@ export interface AvailabilityRequest {
    * slightly stale.
    */
   consistency?: 'strong' | undefined
+  /**
+   * Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and `status` is `not_open`
+   * until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do not put the response into a cache
+   * that other buyers use.
+   */
+  buyer_id?: string | undefined
 }
 
 export interface ListAvailabilityRequest {
@@ -1697,11 +1723,23 @@ export interface ListAvailabilityRequest {
   limit?: number | undefined
   /** The `next_cursor` value from the previous page. Omit it for the first page. */
   cursor?: string | undefined
+  /**
+   * Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and `status` is `not_open`
+   * until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do not put the response into a cache
+   * that other buyers use.
+   */
+  buyer_id?: string | undefined
 }
 
 export interface AvailabilitiesRequest {
   /** The names of the SKUs, from 1 to 1,000. */
   skus: string[]
+  /**
+   * Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and `status` is `not_open`
+   * until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do not put the response into a cache
+   * that other buyers use.
+   */
+  buyer_id?: string | undefined
 }
 
 export interface AdmissionRequest {
@@ -1895,6 +1933,13 @@ export interface PutSkuRequest {
    * is tracked and an existing SKU keeps its value.
    */
   tracked?: boolean | undefined
+  /**
+   * Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random turn within this
+   * time after `sale_starts_at`, which is required. The draw must end before `sale_ends_at`. A request without
+   * `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new `sale_starts_at` is
+   * a new draw. 0 means no draw.
+   */
+  draw_seconds?: number | undefined
 }
 
 export interface PatchSkuRequest {
@@ -1983,6 +2028,13 @@ export interface PatchSkuRequest {
    * is accepted. `null` keeps the value.
    */
   tracked?: boolean | null | undefined
+  /**
+   * Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random turn within this
+   * time after `sale_starts_at`, which is required. The draw must end before `sale_ends_at`. A request without
+   * `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new `sale_starts_at` is
+   * a new draw. 0 means no draw.
+   */
+  draw_seconds?: number | null | undefined
 }
 
 export interface DeleteSkuRequest {

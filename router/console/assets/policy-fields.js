@@ -62,6 +62,14 @@ export const POLICY_FIELDS = [
     hint: "",
   },
   {
+    name: "draw_seconds",
+    kind: "seconds",
+    scope: "",
+    label: "Draw length",
+    inputLabel: "Draw length (seconds)",
+    hint: "Each buyer gets a random turn within this time after the start. A new start time is a new draw.",
+  },
+  {
     name: "sale_ends_at",
     kind: "time",
     scope: "",

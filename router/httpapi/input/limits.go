@@ -1,6 +1,7 @@
 package input
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -164,7 +165,7 @@ func withPolicyFields(all map[string]constraint) map[string]constraint {
 		case policy.Units, policy.Limit:
 			c.max = maxQuantity
 		case policy.Seconds:
-			c.max = maxTTLSeconds
+			c.max = cmp.Or(f.MaxSeconds, maxTTLSeconds)
 			if f.Default != nil { // The value 0 would be mistaken for an omitted field.
 				c.min = 1
 			}

@@ -251,6 +251,10 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	if len(r.DifferingFields) > 0 {
 		p.Detail = "The original request with this key differs in " + strings.ReplaceAll(strings.Join(r.DifferingFields, " and "), "/", "") + ". " + p.Detail
 	}
+	if r.Turn != 0 {
+		p.OpensAt = api.Time(r.Turn)
+		p.Detail = turnDetail(r, o.Op)
+	}
 	if len(r.AnyOf) > 0 {
 		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be reserved. " + advice
 	}
@@ -278,6 +282,15 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	addDifferingFieldsAndShortages(r, o, p)
 	p.Kind = rejectionKind(r, def)
 	return p
+}
+
+// turnDetail returns the detail for a request that came before its buyer's turn in a draw.
+func turnDetail(r *router.Rejection, op string) string {
+	advice := awaitTurnAdvice
+	if op == "change" || op == "exchange" { // The shard stores the rejection under the key.
+		advice = awaitTurnWithNewKeyAdvice
+	}
+	return "SKU " + string(r.SKU) + " is sold in a draw, and this buyer's turn is at " + api.Time(r.Turn).String() + ". " + advice
 }
 
 // rejectionKind returns the kind of a rejection, which is usually that of its code.

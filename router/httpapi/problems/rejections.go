@@ -29,6 +29,8 @@ const (
 	trackingFixedAdvice       = "Omit tracked to keep the current value. To change the value, delete the SKU and create it again."
 	earlierReturnAdvice       = "If this request is a retry, an earlier attempt may have recorded the return. Read the reservation before you return the units again."
 	rejectedRestockAdvice     = "Fix the cause, and retry with the same key and happened_at. Do not use a new key, and do not restock the units yourself."
+	awaitTurnAdvice           = "Retry at that time. Calling earlier or more often does not change the turn."
+	awaitTurnWithNewKeyAdvice = "The reservation is unchanged. Retry at that time with a new Idempotency-Key."
 	restockInsteadAdvice      = "If the returned units can be sold again, add them with /restock on the admin port."
 )
 
@@ -399,7 +401,7 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Sale not open",
-			What:   "The request is outside the SKU's sale window: the sale has not started or has already ended.",
+			What:   "The request is outside the SKU's sale window: the sale has not started or has already ended. If the SKU has a draw, the sale starts for each buyer at that buyer's turn, which the opens_at field contains. A request without buyer_id gets the last turn.",
 			Do:     "Check opens_at and ends_at in the SKU's availability. If the sale has not started, retry after it opens.",
 		},
 	},

@@ -19,7 +19,7 @@ namespace Stockade;
  * @phpstan-type Action array{op: 'confirm' | 'cancel' | 'extend' | 'change' | 'exchange' | 'return' | 'ship' | 'cancel_shipment', id: string, lines?: list<ActionLine>, instead_of?: list<Line>, buyer_id?: string, reference?: string, ttl_seconds?: int, revision?: int, idempotency_key?: string, from?: 'unshipped' | 'shipped', disposition?: 'resell' | 'write_off', happened_at?: string, within_limit_group?: bool}
  * @phpstan-type ActionLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int, restock_sku?: string}
  * @phpstan-type Admission array{sku: string, admit: int, more_later: bool, as_of: string}
- * @phpstan-type Availability array{sku: string, status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale', available: int, in_stock: int, sold_out: bool, may_return: bool, opens_at?: string, ends_at?: string, expected_at?: string, as_of: string, shards?: list<AvailabilityShard>, tracked?: bool}
+ * @phpstan-type Availability array{sku: string, status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale', available: int, in_stock: int, sold_out: bool, may_return: bool, waiting?: int, opens_at?: string, ends_at?: string, expected_at?: string, as_of: string, shards?: list<AvailabilityShard>, tracked?: bool}
  * @phpstan-type AvailabilityList array{data: list<Availability>, unknown: list<string>, total: AvailabilityTotal}
  * @phpstan-type AvailabilityPage array{data: list<Availability>, next_cursor: string | null, total?: AvailabilityTotal}
  * @phpstan-type AvailabilityShard array{shard: int, applied: int, available: int, in_transit: int, waiting: int}
@@ -54,7 +54,7 @@ namespace Stockade;
  * @phpstan-type Note array{at: string, operation: string, target: array<string, mixed>, who: string, request_id: string, before?: array<string, mixed>, after?: array<string, mixed>, detail?: array<string, mixed>, unknown?: bool, sku_uncertain?: bool}
  * @phpstan-type Notes array{data: list<Note>, next_cursor: string | null, silent: list<string>}
  * @phpstan-type Period array{since: string, until: string}
- * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid', sku?: string, requested?: int, available?: int, limit?: int, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading, hint?: Hint, recovery_cursor?: string}
+ * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid', sku?: string, requested?: int, available?: int, limit?: int, opens_at?: string, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading, hint?: Hint, recovery_cursor?: string}
  * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'sku-untracked'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-tracking-fixed'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
  * @phpstan-type PurchaseToken array{token: string, expires_at: string}
  * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, unshipped?: list<HeldLine>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', truncated?: bool}
@@ -62,11 +62,11 @@ namespace Stockade;
  * @phpstan-type ReserveBatchItem array{idempotency_key?: string, sku?: string, quantity?: int, at_least?: int, lines?: list<CartLine>, ttl_seconds?: int, buyer_id?: string, reference?: string, wait_ms?: int}
  * @phpstan-type ResetBuyers array{sku: string, limit_group?: string, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type ReturnLine array{sku: string, quantity: int, restock_sku?: string}
- * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>, tracked?: bool}
+ * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, draw_seconds?: int, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>, tracked?: bool}
  * @phpstan-type SKUList array{data: list<SKU>}
  * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null, total?: int}
  * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, returned: int, refused_gone: int, refused_other: int, missed_demand?: int, sold_out_at?: string, available?: int, tracked?: bool}
- * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, low_stock?: bool, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string, tracked?: bool}
+ * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, low_stock?: bool, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, draw_seconds?: int, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string, tracked?: bool}
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>, gaps?: list<Period>}
  * @phpstan-type ShardReadiness array{shard: int, ready: bool, missing?: string, since?: string}
@@ -784,11 +784,15 @@ class Stockade extends Client
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
      * @param 'strong'|null $consistency Set to `strong` to include every change that was acknowledged before the
      *     request. By default, the result can be slightly stale.
+     * @param string|null $buyer_id Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's
+     *     turn, and `status` is `not_open` until then. Without this parameter, the SKU is on sale from
+     *     `sale_starts_at`. Do not put the response into a cache that other buyers use.
      * @return Availability
      */
     public function availability(
         string $sku,
         ?string $consistency = null,
+        ?string $buyer_id = null,
     ): array {
         return $this->send('GET', '/v1/skus/{sku}/availability', \get_defined_vars(), responseFields: ['sku', 'status']);
     }
@@ -804,12 +808,16 @@ class Stockade extends Client
      * @param string|null $prefix Returns only SKUs whose names start with this prefix.
      * @param int|null $limit The maximum number of SKUs per page.
      * @param string|null $cursor The `next_cursor` value from the previous page. Omit it for the first page.
+     * @param string|null $buyer_id Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's
+     *     turn, and `status` is `not_open` until then. Without this parameter, the SKU is on sale from
+     *     `sale_starts_at`. Do not put the response into a cache that other buyers use.
      * @return AvailabilityPage
      */
     public function listAvailability(
         ?string $prefix = null,
         ?int $limit = null,
         ?string $cursor = null,
+        ?string $buyer_id = null,
     ): array {
         return $this->send('GET', '/v1/availability', \get_defined_vars(), responseFields: ['data', 'next_cursor']);
     }
@@ -823,10 +831,14 @@ class Stockade extends Client
      * This operation uses `POST` only to carry the list of SKUs. It changes nothing, so retries are safe.
      *
      * @param list<string> $skus The names of the SKUs, from 1 to 1,000.
+     * @param string|null $buyer_id Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's
+     *     turn, and `status` is `not_open` until then. Without this parameter, the SKU is on sale from
+     *     `sale_starts_at`. Do not put the response into a cache that other buyers use.
      * @return AvailabilityList
      */
     public function availabilities(
         array $skus,
+        ?string $buyer_id = null,
     ): array {
         return $this->send('POST', '/v1/availability', \get_defined_vars(), responseFields: ['data', 'unknown']);
     }
@@ -1056,6 +1068,10 @@ class Stockade extends Client
      *     sells out, such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have
      *     stock, `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is
      *     created. If you omit it, a new SKU is tracked and an existing SKU keeps its value.
+     * @param int|null $draw_seconds Makes the opening a draw of this length, in seconds. The sale opens for each buyer
+     *     at a random turn within this time after `sale_starts_at`, which is required. The draw must end before
+     *     `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and length share
+     *     their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
      * @return SKU | SKUVersion
      */
     public function putSku(
@@ -1083,6 +1099,7 @@ class Stockade extends Client
         ?string $limit_group = null,
         ?int $max_hold_seconds = null,
         ?bool $tracked = null,
+        ?int $draw_seconds = null,
     ): array {
         $key ??= self::newKey();
         return $this->send('PUT', '/v1/skus/{sku}', \get_defined_vars(), responseFields: ['sku', 'version']);

@@ -178,8 +178,14 @@ class Availability(TypedDict):
     """`true` if the SKU is sold out, but units could become available again when open reservations are canceled or
     expire.
     """
+    waiting: NotRequired[int]
+    """The number of entries on the SKU's waitlist. Absent if there are none. It can also be absent before format
+    version 10.
+    """
     opens_at: NotRequired[str]
-    """When the sale opens. Present only while that time is in the future."""
+    """When the sale opens. If the SKU has a draw and the request has `buyer_id`, this is the buyer's turn. Present only
+    while that time is in the future.
+    """
     ends_at: NotRequired[str]
     """When the sale ends or ended. Absent if the sale has no end."""
     expected_at: NotRequired[str]
@@ -799,6 +805,8 @@ class Problem(TypedDict):
     """The number of units that the request could have used."""
     limit: NotRequired[int]
     """The limit that was exceeded, in units. For `ttl-limit-exceeded`, the limit is in seconds."""
+    opens_at: NotRequired[str]
+    """For `sale-not-open`, the buyer's turn in the SKU's draw. Present only if that turn has not come."""
     shard: NotRequired[int]
     """The number of the shard that was unavailable or did not respond in time."""
     since: NotRequired[str]
@@ -1049,6 +1057,10 @@ class SKU(TypedDict):
     """
     sale_starts_at: NotRequired[str]
     """When the sale opens. Absent if the sale has no start time."""
+    draw_seconds: NotRequired[int]
+    """The length of the draw, in seconds. The sale opens for each buyer at a random turn within this time after
+    `sale_starts_at`. Absent if the sale has no draw.
+    """
     sale_ends_at: NotRequired[str]
     """When the sale ends. Absent if the sale has no end."""
     watch: bool
@@ -1206,6 +1218,10 @@ class SKUSummary(TypedDict):
     """
     sale_starts_at: NotRequired[str]
     """When the sale opens. Absent if the sale has no start time."""
+    draw_seconds: NotRequired[int]
+    """The length of the draw, in seconds. The sale opens for each buyer at a random turn within this time after
+    `sale_starts_at`. Absent if the sale has no draw.
+    """
     sale_ends_at: NotRequired[str]
     """When the sale ends. Absent if the sale has no end."""
     watch: bool
@@ -1637,6 +1653,11 @@ class AvailabilityOptions(TypedDict):
     """Set to `strong` to include every change that was acknowledged before the request. By default, the result can be
     slightly stale.
     """
+    buyer_id: NotRequired[str]
+    """Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and `status` is
+    `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do not put the response
+    into a cache that other buyers use.
+    """
 
 
 class AvailabilityRequest(AvailabilityOptions):
@@ -1654,11 +1675,21 @@ class ListAvailabilityRequest(TypedDict):
     """The maximum number of SKUs per page."""
     cursor: NotRequired[str]
     """The `next_cursor` value from the previous page. Omit it for the first page."""
+    buyer_id: NotRequired[str]
+    """Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and `status` is
+    `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do not put the response
+    into a cache that other buyers use.
+    """
 
 
 class AvailabilitiesRequest(TypedDict):
     skus: list[str]
     """The names of the SKUs, from 1 to 1,000."""
+    buyer_id: NotRequired[str]
+    """Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and `status` is
+    `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do not put the response
+    into a cache that other buyers use.
+    """
 
 
 class AdmissionOptions(TypedDict):
@@ -1840,6 +1871,12 @@ class PutSkuOptions(TypedDict):
     `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created. If you omit it, a new SKU
     is tracked and an existing SKU keeps its value.
     """
+    draw_seconds: NotRequired[int]
+    """Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random turn within this
+    time after `sale_starts_at`, which is required. The draw must end before `sale_ends_at`. A request without
+    `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new `sale_starts_at` is
+    a new draw. 0 means no draw.
+    """
 
 
 class PutSkuRequest(PutSkuOptions):
@@ -1916,6 +1953,12 @@ class PatchSkuOptions(TypedDict):
     tracked: NotRequired[bool | None]
     """Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only the current
     value is accepted. `null` keeps the value.
+    """
+    draw_seconds: NotRequired[int | None]
+    """Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random turn within this
+    time after `sale_starts_at`, which is required. The draw must end before `sale_ends_at`. A request without
+    `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new `sale_starts_at` is
+    a new draw. 0 means no draw.
     """
 
 
@@ -2804,6 +2847,9 @@ class Stockade(Client):
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
+            buyer_id: Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and
+                `status` is `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do
+                not put the response into a cache that other buyers use.
         """
         return self._make(SingleCall(Route("GET", "/v1/skus/{sku}/availability", "read"), {**request, "sku": sku}, ["sku", "status"]))
 
@@ -2819,6 +2865,9 @@ class Stockade(Client):
             prefix: Returns only SKUs whose names start with this prefix.
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            buyer_id: Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and
+                `status` is `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do
+                not put the response into a cache that other buyers use.
         """
         return self._make(SingleCall(Route("GET", "/v1/availability", "read"), {**request}, ["data", "next_cursor"]))
 
@@ -2832,6 +2881,9 @@ class Stockade(Client):
 
         Args:
             skus: The names of the SKUs, from 1 to 1,000.
+            buyer_id: Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and
+                `status` is `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do
+                not put the response into a cache that other buyers use.
         """
         return self._make(SingleCall(Route("POST", "/v1/availability", "read"), {**request}, ["data", "unknown"]))
 
@@ -3025,6 +3077,10 @@ class Stockade(Client):
                 such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have stock,
                 `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
                 If you omit it, a new SKU is tracked and an existing SKU keeps its value.
+            draw_seconds: Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random
+                turn within this time after `sale_starts_at`, which is required. The draw must end before
+                `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and length
+                share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
         """
         return self._make(SingleCall(Route("PUT", "/v1/skus/{sku}", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
@@ -3085,6 +3141,10 @@ class Stockade(Client):
                 all extensions. 0 means no limit.
             tracked: Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only
                 the current value is accepted. `null` keeps the value.
+            draw_seconds: Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random
+                turn within this time after `sale_starts_at`, which is required. The draw must end before
+                `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and length
+                share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
         """
         return self._make(SingleCall(Route("PATCH", "/v1/skus/{sku}", "action"), {**request, "sku": sku}, ["sku", "version"]))
 
@@ -4181,6 +4241,9 @@ class AsyncStockade(AsyncClient):
                 base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
             consistency: Set to `strong` to include every change that was acknowledged before the request. By default,
                 the result can be slightly stale.
+            buyer_id: Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and
+                `status` is `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do
+                not put the response into a cache that other buyers use.
         """
         return await self._make(SingleCall(Route("GET", "/v1/skus/{sku}/availability", "read"), {**request, "sku": sku}, ["sku", "status"]))
 
@@ -4196,6 +4259,9 @@ class AsyncStockade(AsyncClient):
             prefix: Returns only SKUs whose names start with this prefix.
             limit: The maximum number of SKUs per page.
             cursor: The `next_cursor` value from the previous page. Omit it for the first page.
+            buyer_id: Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and
+                `status` is `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do
+                not put the response into a cache that other buyers use.
         """
         return await self._make(SingleCall(Route("GET", "/v1/availability", "read"), {**request}, ["data", "next_cursor"]))
 
@@ -4209,6 +4275,9 @@ class AsyncStockade(AsyncClient):
 
         Args:
             skus: The names of the SKUs, from 1 to 1,000.
+            buyer_id: Describes the sale for this buyer. If a SKU has a draw, `opens_at` is the buyer's turn, and
+                `status` is `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do
+                not put the response into a cache that other buyers use.
         """
         return await self._make(SingleCall(Route("POST", "/v1/availability", "read"), {**request}, ["data", "unknown"]))
 
@@ -4402,6 +4471,10 @@ class AsyncStockade(AsyncClient):
                 such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have stock,
                 `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
                 If you omit it, a new SKU is tracked and an existing SKU keeps its value.
+            draw_seconds: Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random
+                turn within this time after `sale_starts_at`, which is required. The draw must end before
+                `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and length
+                share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
         """
         return await self._make(SingleCall(Route("PUT", "/v1/skus/{sku}", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
@@ -4462,6 +4535,10 @@ class AsyncStockade(AsyncClient):
                 all extensions. 0 means no limit.
             tracked: Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only
                 the current value is accepted. `null` keeps the value.
+            draw_seconds: Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random
+                turn within this time after `sale_starts_at`, which is required. The draw must end before
+                `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and length
+                share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
         """
         return await self._make(SingleCall(Route("PATCH", "/v1/skus/{sku}", "action"), {**request, "sku": sku}, ["sku", "version"]))
 
