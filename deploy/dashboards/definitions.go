@@ -107,7 +107,7 @@ func flashSaleDashboard() Dashboard {
 func serviceDashboard() Dashboard {
 	return Dashboard{
 		UID: "stockade-service", Title: "Stockade: service",
-		Description: "Request rate, errors, latency, saturation and event delivery.",
+		Description: "Request rate, errors, latency, the bottleneck, saturation and event delivery.",
 		Rows: []Row{
 			{"Current state", []Panel{healthPanel()}},
 			{"Requests", []Panel{
@@ -123,6 +123,7 @@ func serviceDashboard() Dashboard {
 				{"Errors by status and code", "Error responses per second, by HTTP status and error code. See docs/errors.md for the codes.", Graph, PerSecond,
 					countingErrors(queryOrZero(`label_join(sum by (status, code) (rate(stockade_http_requests_total{code!="ok",operation!="readyz"}[1m])), "error", " ", "status", "code")`, "error", "no errors")), nil},
 			}},
+			bottleneckRow(),
 			{"Saturation", []Panel{
 				{"Requests in flight", "HTTP requests that each node or router is currently serving.", Graph, Count, singleQuery(`stockade_http_in_flight`, "{{instance}}"), nil},
 				{"Load shedding", "Percentage of storefront requests rejected with 503 overloaded.", Graph, Ratio,
@@ -222,7 +223,7 @@ func nodesDashboard() Dashboard {
 				healthPanel(),
 				{"Processes up", "Number of nodes, routers and exporters that Prometheus can scrape.", SingleStat, Count, singleQuery(`count(stockade_build_info)`, ""), nil},
 				{"Versions", "The Stockade version that each process is running.", Table, Count, singleQuery(`max by (instance, version) (stockade_build_info)`, ""), nil},
-				{"CPU usage", "CPU usage of each process, in cores.", Graph, Count, instanceRateQuery(`rate(process_cpu_seconds_total{job="stockade"}[1m])`), nil},
+				{"CPU usage", "CPU usage of each process, in cores. A process can be fully busy long before its limit, so use the Bottleneck row of the Service dashboard to decide what to add.", Graph, Count, instanceRateQuery(`rate(process_cpu_seconds_total{job="stockade"}[1m])`), nil},
 				{"Memory usage", "Resident memory of each process.", Graph, Bytes, singleQuery(`process_resident_memory_bytes{job="stockade"}`, "{{instance}}"), nil},
 				{"Open files", "Open file descriptors of each process, as a percentage of its limit.", Graph, Ratio,
 					singleQuery(`process_open_fds{job="stockade"} / process_max_fds{job="stockade"}`, "{{instance}}"), redThreshold(0.8)},
