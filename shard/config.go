@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// DefaultShards is the default number of shards. Each of three nodes leads two, and a cluster of up to six
-	// nodes has a shard for each to lead. More shards mean smaller and more numerous log entries, and the cost of
-	// replication depends on the number of entries.
+	// DefaultShards is the default number of shards. Only one is active at first, and the others are spares for a split.
+	// More active shards mean smaller and more numerous log entries, and the cost of replication depends on the number
+	// of entries.
 	DefaultShards = 6
 )
 

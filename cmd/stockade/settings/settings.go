@@ -122,7 +122,7 @@ var All = []Setting{
 	{Name: "shards", Scope: forDevAndNode, Kind: intKind(1, maxShards), Default: strconv.Itoa(shard.DefaultShards), DevDefault: devDefaultShards,
 		Help: "total number of shards. Fixed when the cluster is created"},
 	{Name: "in-use", Scope: forDevAndNode, Kind: intKind(1, maxShards), Default: "1",
-		Help: "number of active shards in a new cluster. Ignored after the cluster is created. With stockade dev --demo, all shards are active by default"},
+		Help: "number of active shards in a new cluster. Any number other than 1 is permanent, so add routers and cores before shards. Ignored after the cluster is created. With stockade dev --demo, all shards are active by default"},
 	{Name: "retention", Scope: forDevAndNode, Kind: durationKind(minRetention, maxRetention),
 		Default: formatDuration(shard.DefaultConfig().Retention),
 		Help:    "retention period: minimum time for which the full record of a confirmed, canceled or expired reservation is kept, from 1m to 30d. Fixed when the cluster is created"},

@@ -15,10 +15,13 @@ nodeSelector: {}
 tolerations: []
 
 # Number of Stockade nodes, at least 3. Each one needs its own Kubernetes worker.
+# Three are enough for one active shard. To sell more, raise "routers" instead.
 # Before you lower this number, remove the nodes from the cluster as described in docs/operations/kubernetes.md.
 nodes: 3
 
 # Number of standalone routers. The stockade-http and stockade-ops Services send all traffic to the routers.
+# To sell more, first add routers, then give the nodes more cores, and only then activate more shards.
+# See docs/operations/scaling.md for the signs, and docs/operations/sizing.md for the numbers.
 routers: 2
 
 # Size of each node's volume.
