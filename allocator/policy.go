@@ -27,8 +27,8 @@ type Policy struct {
 	MaxPerBuyer       Quantity `json:"MaxPerBuyer"`       // Zero means no limit.
 	DefaultTTL        Millis   `json:"DefaultTTL"`
 	MaxTTL            Millis   `json:"MaxTTL"`
-	// MaxReservationLifetime limits the total lifetime of a reservation, including all extensions. Zero means no limit.
-	// Since format 5.
+	// MaxReservationLifetime limits the total lifetime of a reservation, including all extensions. It excludes the
+	// time on a waitlist. Zero means no limit. Since format 5.
 	MaxReservationLifetime Millis          `json:"MaxHold,omitzero"`
 	SaleStarts             Millis          `json:"SaleStarts"` // The start of the sale window, or zero for none.
 	SaleEnds               Millis          `json:"SaleEnds"`   // The exclusive end of the sale window, or zero for none.

@@ -393,7 +393,7 @@ func (s *State) extendExpiry(h records.Handle, ttl allocator.Millis) bool {
 	until := s.clock.now + ttl
 	for i := range int(r.LineCount) {
 		if l := p.Line(r, i); l.Units != 0 && s.stock.at(l.Bucket).policy.MaxReservationLifetime != 0 {
-			until = min(until, p.Created(r)+s.stock.at(l.Bucket).policy.MaxReservationLifetime)
+			until = min(until, p.ReservedAt(r)+s.stock.at(l.Bucket).policy.MaxReservationLifetime)
 		}
 	}
 	if until <= p.Expires(h.RecordIndex) {

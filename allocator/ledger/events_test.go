@@ -50,9 +50,31 @@ func (f *eventTables) applyEvents(t *testing.T, events []byte) {
 }
 
 // TestEventsTellEverything checks that tables built from the events alone equal the final state, and that all
-// replicas emit the same events.
+// replicas emit the same events. It generates logs until they have contained every kind of event.
 func TestEventsTellEverything(t *testing.T) {
-	log := generateLog(t, 182, replayLength())
+	const maxLogs = 50
+	testedElsewhere := []allocator.EventKind{
+		allocator.EventReservationSnapshot, allocator.EventSKUSnapshot, allocator.EventReturnedAfterPurge, allocator.EventShippedAfterPurge,
+		allocator.EventSKULow, allocator.EventSKUSoldOut, allocator.EventSKUBackInStock,
+	}
+	var missing []allocator.EventKind
+	for kind := allocator.EventReserved; kind <= allocator.EventBuyerErased; kind++ {
+		if !slices.Contains(testedElsewhere, kind) {
+			missing = append(missing, kind)
+		}
+	}
+	for seed := uint64(0); seed < maxLogs && len(missing) > 0; seed++ {
+		counts := checkEventsOfLog(t, generateLog(t, seed, replayLength()))
+		missing = slices.DeleteFunc(missing, func(kind allocator.EventKind) bool { return counts[kind] > 0 })
+	}
+	if len(missing) > 0 {
+		t.Errorf("%d logs have no events of the kinds %v, want at least one of each", maxLogs, missing)
+	}
+}
+
+// checkEventsOfLog compares the tables that the events of a log build with the final state. It returns the number of
+// events of each kind.
+func checkEventsOfLog(t *testing.T, log []logEntry) map[allocator.EventKind]int {
 	consumer, now := newEventTables(), newEventTables()
 	state, again := newReplayState(t), newReplayState(t)
 	for i, b := range log {
@@ -90,15 +112,7 @@ func TestEventsTellEverything(t *testing.T) {
 	if !reflect.DeepEqual(now.skus, consumer.skus) {
 		t.Errorf("SKUs built from events:\n got %+v\nwant %+v", consumer.skus, now.skus)
 	}
-	elsewhere := []allocator.EventKind{
-		allocator.EventReservationSnapshot, allocator.EventSKUSnapshot, allocator.EventReturnedAfterPurge, allocator.EventShippedAfterPurge,
-		allocator.EventSKULow, allocator.EventSKUSoldOut, allocator.EventSKUBackInStock,
-	}
-	for kind := allocator.EventReserved; kind <= allocator.EventBuyerErased; kind++ {
-		if consumer.kinds[kind] == 0 && !slices.Contains(elsewhere, kind) {
-			t.Errorf("the log has no event of kind %d, want at least one", kind)
-		}
-	}
+	return consumer.kinds
 }
 
 func TestDecodeEventsRejectsTruncation(t *testing.T) {

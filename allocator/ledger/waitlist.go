@@ -253,6 +253,9 @@ func (s *State) applyWaitlistOffer(bucketNo uint32, seq uint64, units allocator.
 		s.requestBackorderTicket(allocator.MessageBackorderReserved, bucketNo, seq, backordered)
 	}
 	r.Status = allocator.StatusReserved
+	if s.usesRules10() {
+		p.SetWaitForOffer(r, uint32(min(s.clock.now-p.Created(r), MaxWaitlistTime)))
+	}
 	s.records.SetExpiry(h, s.clock.now+s.offerTTL(p, r))
 }
 

@@ -99,8 +99,8 @@ type PolicyRequest struct {
 	DefaultTTLSeconds int64 `json:"default_ttl_seconds,omitzero"`
 	// MaxTTLSeconds is the highest TTLSeconds that a request can set. The default is 2,592,000 (30 days).
 	MaxTTLSeconds int64 `json:"max_ttl_seconds,omitzero"`
-	// MaxHoldSeconds is the maximum total lifetime of a reservation in seconds, from CreatedAt and including all
-	// extensions. 0 means no limit.
+	// MaxHoldSeconds is the maximum total lifetime of a reservation in seconds, including all extensions. It
+	// counts from CreatedAt, or from the offer of a waitlist. 0 means no limit.
 	MaxHoldSeconds int64 `json:"max_hold_seconds,omitzero"`
 	// LateConfirm specifies what happens when a client confirms an expired reservation. The default is
 	// [LateConfirmRetake].

@@ -118,8 +118,11 @@ type Page struct {
 	// extraLinesOffsets has the index of each record's second line in extraLines. It stays nil until an index is not
 	// zero, so a page of one-line reservations does not need it.
 	extraLinesOffsets *[RecordsPerPage]uint32
-	text              []byte
-	Progress          ProgressList
+	// waitMillis has the time from each record's creation to its waitlist offer. It stays nil until the page has an
+	// offer. Since format 10.
+	waitMillis *[RecordsPerPage]uint32
+	text       []byte
+	Progress   ProgressList
 }
 
 func newPage(number, epoch uint64, base allocator.Millis) *Page {
@@ -147,8 +150,10 @@ func (p *Page) clone(epoch uint64) *Page {
 	*fresh.expires = *p.expires
 	fresh.extraLines = append([]RecordLine(nil), p.extraLines...)
 	if p.extraLinesOffsets != nil {
-		offsets := *p.extraLinesOffsets
-		fresh.extraLinesOffsets = &offsets
+		fresh.extraLinesOffsets = new(*p.extraLinesOffsets)
+	}
+	if p.waitMillis != nil {
+		fresh.waitMillis = new(*p.waitMillis)
 	}
 	fresh.Progress = slices.Clone(p.Progress)
 	return &fresh
@@ -241,6 +246,30 @@ func (p *Page) Seq(i int) uint64 { return p.Number*RecordsPerPage + uint64(i) + 
 // Created returns the time at which a record was created.
 func (p *Page) Created(r *Record) allocator.Millis {
 	return p.BaseTime + allocator.Millis(r.createdOffsetMillis)
+}
+
+// ReservedAt returns the time at which a reservation got its units. That is the time of the offer for a waitlist entry,
+// if SetWaitForOffer was called, and otherwise the time of its creation.
+func (p *Page) ReservedAt(r *Record) allocator.Millis {
+	return p.Created(r) + allocator.Millis(p.waitForOffer(r))
+}
+
+func (p *Page) waitForOffer(r *Record) (millis uint32) {
+	if p.waitMillis == nil {
+		return 0
+	}
+	return p.waitMillis[r.index]
+}
+
+// SetWaitForOffer records how long a waitlist entry has waited for its offer.
+func (p *Page) SetWaitForOffer(r *Record, millis uint32) {
+	if p.waitMillis == nil {
+		if millis == 0 {
+			return
+		}
+		p.waitMillis = new([RecordsPerPage]uint32)
+	}
+	p.waitMillis[r.index] = millis
 }
 
 // nextExpiry returns the expiry time and the index of the open record that expires first. On a tie it chooses the

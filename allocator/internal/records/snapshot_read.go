@@ -291,12 +291,16 @@ func (r *tableReader) readRecord(p *Page, i int) {
 	}
 	lineCount, suffix := r.cutLineNumber(r.Take(r.sizeInVersion(2 + recordSuffixBytes)))
 	rec.LineCount = lineCount
-	rec.Status = allocator.Status(suffix[0])
+	rec.Status = allocator.Status(suffix[0] &^ statusHasWait)
 	rec.buyerIDLen = suffix[1]
 	rec.referenceLen = suffix[2]
 	rec.Kind = allocator.Kind(suffix[3])
 	rec.Flags = suffix[4]
 	p.expires[i] = le.Uint64(suffix[5:])
+	if suffix[0]&statusHasWait != 0 {
+		p.SetWaitForOffer(rec, r.U32())
+		r.Check(rec.Flags&FlagWaitlisted != 0 && p.waitForOffer(rec) != 0, "bad record")
+	}
 	validTimes := rec.Ended >= 0 && rec.Ended <= allocator.MaxLogTime && p.expires[i]&^endedBit <= uint64(allocator.MaxLogTime)
 	r.Check(validTimes, "bad record")
 	p.LastEnded = max(p.LastEnded, rec.Ended)

@@ -12,12 +12,16 @@ import (
 // of a record's lines.
 const largeCartsVersion = 5
 
+// statusHasWait marks the encoded status of a record that is followed by its wait for an offer. Since format 10.
+const statusHasWait = 0x80
+
 // The encoded sizes of the fixed-size items in a snapshot, from largeCartsVersion on.
 const (
 	recordLineBytes       = 4 + 4 + 4
 	recordBytes           = recordPrefixBytes + 4 + 2 + recordSuffixBytes
 	recordPrefixBytes     = 16 + 8 + 8 + 3*4 + recordLineBytes // The part before the position and count of the lines.
 	recordSuffixBytes     = 5 + 8                              // The part after them, which ends with the expiry time.
+	waitBytes             = 4
 	receiptBytes          = 16 + 4 + 2 + 1
 	receiptKeyPartBytes   = 16 + 8 + 4 + 2 + 1 // The part of a receipt that snapshot version 4 introduced.
 	operationReceiptBytes = 16 + 8 + 4 + 1 + 1
@@ -124,7 +128,7 @@ func appendLineNumber(to []byte, version uint64, n uint16) []byte {
 
 // writeRecord writes the record at an index and its expiry time.
 func (p *Page) writeRecord(w *container.SnapshotWriter, i int) {
-	w.EnsureRoom(recordBytes)
+	w.EnsureRoom(recordBytes + waitBytes)
 	r := &p.Records[i]
 	le := binary.LittleEndian
 	to := w.Buf
@@ -141,6 +145,14 @@ func (p *Page) writeRecord(w *container.SnapshotWriter, i int) {
 		to = le.AppendUint32(to, uint32(p.extraLinesOffset(r)))
 	}
 	to = appendLineNumber(to, w.Version, r.LineCount)
-	to = append(to, byte(r.Status), r.buyerIDLen, r.referenceLen, byte(r.Kind), r.Flags)
-	w.Buf = le.AppendUint64(to, p.expires[i])
+	status, wait := byte(r.Status), p.waitForOffer(r)
+	if wait != 0 {
+		status |= statusHasWait
+	}
+	to = append(to, status, r.buyerIDLen, r.referenceLen, byte(r.Kind), r.Flags)
+	to = le.AppendUint64(to, p.expires[i])
+	if wait != 0 {
+		to = le.AppendUint32(to, wait)
+	}
+	w.Buf = to
 }
