@@ -66,6 +66,7 @@ var kindClasses = [len(commandFactories)]Class{
 	KindVerifyStateHash:       ClassInternal,
 	KindEnableFormat5:         ClassInternal,
 	KindRaiseRules:            ClassInternal,
+	KindActivateShard:         ClassInternal,
 }
 
 // Class returns the class of the commands of this kind. It returns zero for an unknown kind.

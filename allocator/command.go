@@ -43,6 +43,8 @@ const (
 	// Since format 7.
 	KindResetBuyerCounts
 	KindClearWaitlist
+	// Since format 10.
+	KindActivateShard
 )
 
 // Command is an input to a shard's state machine. The process that creates a command encodes it once, and the same

@@ -37,6 +37,7 @@ var kindNames = [len(commandFactories)]string{
 	KindCancelShipment:        "CancelShipment",
 	KindResetBuyerCounts:      "ResetBuyerCounts",
 	KindClearWaitlist:         "ClearWaitlist",
+	KindActivateShard:         "ActivateShard",
 }
 
 // Name returns the name under which "stockade inspect" lists commands of this kind. It returns an empty string for an

@@ -38,14 +38,15 @@ type Cut []BucketReport
 // MaxRejectionCutAgeMillis is the maximum age, in milliseconds, of a cut that is used to reject a request.
 const MaxRejectionCutAgeMillis = 50
 
-// IsComplete reports whether the cut has exactly one report from each of the given number of shards, in order.
+// IsComplete reports whether the cut has exactly one report from each of the given number of shards, in order, and
+// whether no other shard is active. Shard 0 decides the latter, because a split takes effect in its log.
 func (c Cut) IsComplete(shards int) bool {
 	for i := range c {
-		if c[i].Shard != ShardID(i) || c[i].ActiveShards != shards {
+		if c[i].Shard != ShardID(i) {
 			return false
 		}
 	}
-	return len(c) == shards && shards > 0
+	return len(c) == shards && shards > 0 && c[0].ActiveShards == shards
 }
 
 // MissesNoUnits reports whether the cut includes every unit that was in the cluster while the reports were

@@ -42,6 +42,7 @@ var commandFactories = [...]func(old Command) Command{
 	KindCancelShipment:        zeroCommand[CancelShipment],
 	KindResetBuyerCounts:      zeroCommand[ResetBuyerCounts],
 	KindClearWaitlist:         zeroCommand[ClearWaitlist],
+	KindActivateShard:         zeroCommand[ActivateShard],
 }
 
 // zeroCommand returns a zeroed command of type T. It reuses the memory of old if old has that type.

@@ -51,9 +51,10 @@ type BackupHeader struct {
 	ProgramVersion      string            `json:"version"` // The version of the program that took the backup.
 	TakenAt             time.Time         `json:"taken"`
 	RetentionMS         int64             `json:"retention_ms"`
-	HashSecret          []byte            `json:"hash_secret"`      // Keys and reservation IDs are valid only with this secret.
-	InitialActiveShards int               `json:"in_use,omitempty"` // See AnchorShards. Zero means all shards.
-	AllShardsActivated  bool              `json:"split,omitempty"`  // The cluster was split, so all shards are active.
+	HashSecret          []byte            `json:"hash_secret"`        // Keys and reservation IDs are valid only with this secret.
+	InitialActiveShards int               `json:"in_use,omitempty"`   // See AnchorShards. Zero means all shards.
+	WasSplit            bool              `json:"split,omitempty"`    // The cluster was split.
+	SplitTo             int               `json:"split_to,omitempty"` // The number of active shards, if the split was partial.
 	Shards              []ShardBackupInfo `json:"shards"`
 	SalesStopped        bool              `json:"sales_stopped,omitempty"` // All sales were stopped. See VerifyBackup.
 }
@@ -145,7 +146,8 @@ func (h *BackupHeader) validate() error {
 		return fmt.Errorf("cannot read the backup: %w", err)
 	}
 	bad := n == 0 || n > allocator.MaxShards || h.BackupID == 0 ||
-		len(h.HashSecret) != hashSecretLen || h.InitialActiveShards < 0 || h.InitialActiveShards > n
+		len(h.HashSecret) != hashSecretLen || h.InitialActiveShards < 0 || h.InitialActiveShards > n ||
+		h.SplitTo != 0 && (!h.WasSplit || h.SplitTo < 2 || h.SplitTo >= n)
 	for _, s := range h.Shards {
 		bad = bad || len(s.Vector.LastSentSeq) != n || len(s.Vector.LastAckedSeq) != n || len(s.Vector.LastReceivedSeq) != n
 	}

@@ -87,7 +87,7 @@ func (p *Proposer) nextEntry(progress Progress) (f *inflightEntry, expired []*It
 
 // maintenanceCommands returns the commands that the proposer puts into an entry before the items. The state hash check
 // comes first, to be as close as possible to its checkpoint. The other commands bring the shard's rules version,
-// sales state and return window up to date with the cluster. The caller holds mu.
+// number of active shards, sales state and return window up to date with the cluster. The caller holds mu.
 func (p *Proposer) maintenanceCommands(progress Progress, inFlight int) (own [][]byte) {
 	if verify := p.nextVerifyHashCommand(progress); verify != nil {
 		own = append(own, verify)
@@ -95,6 +95,9 @@ func (p *Proposer) maintenanceCommands(progress Progress, inFlight int) (own [][
 	// In a new shard this is the very first command, which lets the shard accept idempotency keys of any age.
 	if raise := p.rulesUpgradeCommand(progress); raise != nil {
 		own = append(own, raise.AppendTo(nil))
+	}
+	if shards := p.unappliedPartialSplit(progress); shards != 0 {
+		own = append(own, (&allocator.ActivateShard{ActiveShards: shards}).AppendTo(nil))
 	}
 	if generation := p.unappliedSalesGeneration(progress); generation != 0 {
 		own = append(own, (&allocator.SetSalesState{Generation: generation}).AppendTo(nil))
@@ -133,6 +136,18 @@ func (p *Proposer) rulesUpgradeCommand(progress Progress) allocator.Command {
 		return &allocator.EnableFormat5{}
 	}
 	return nil
+}
+
+// unappliedPartialSplit returns the number of active shards if a partial split has activated this shard, and the
+// shard does not know that number yet. Otherwise it returns zero.
+func (p *Proposer) unappliedPartialSplit(progress Progress) int {
+	if p.fsm.cfg.PartialSplit == nil {
+		return 0
+	}
+	if shards := p.fsm.cfg.PartialSplit(); shards != progress.ActiveShards {
+		return shards
+	}
+	return 0
 }
 
 // unappliedSalesGeneration returns the cluster's sales generation if it is newer than the shard's. Otherwise it

@@ -185,6 +185,7 @@ func TestEntryFixtures(t *testing.T) {
 		(&allocator.Exchange{Key: testKey(11), ID: allocator.ReservationID{Seq: 1}, RemovedLines: cartLines(1), WithinLimitGroup: true}).AppendTo(nil),
 		(&allocator.ResetBuyerCounts{Key: testKey(12), Fingerprint: 1, KeyTime: stamp, SKU: "tee-black-m", LimitGroup: tees}).AppendTo(nil),
 		(&allocator.ClearWaitlist{Key: testKey(13), Fingerprint: 1, KeyTime: stamp, SKU: "tee-black-m", CanceledBefore: 512}).AppendTo(nil),
+		(&allocator.ActivateShard{ActiveShards: 2}).AppendTo(nil),
 	}
 	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all
@@ -195,6 +196,8 @@ func TestEntryFixtures(t *testing.T) {
 			commands = all[:5]
 		case written < format.Version7:
 			commands = all[:17]
+		case written < format.Version10:
+			commands = all[:22]
 		}
 		got, decoded := decodeAll(t, b)
 		if got != stamp || len(decoded) != len(commands) {

@@ -47,6 +47,9 @@ type FSMConfig struct {
 	// ActiveShards extracts the number of active shards from the meta record, for ledger.State.SetActiveShardCount.
 	// Optional.
 	ActiveShards func(MetaRecord) int
+	// PartialSplit returns the number of active shards if a partial split has activated this shard, and otherwise
+	// zero. The leader writes the number to the log before any client command. Optional.
+	PartialSplit func() int
 	// SalesGeneration returns the cluster's current sales generation. The leader writes a newer generation to the
 	// log before any client command. Optional.
 	SalesGeneration func() allocator.SalesGeneration
@@ -128,6 +131,7 @@ type Progress struct {
 	UsesFormat5Rules bool             // The shard applies the rules of format 5.
 	Rules            allocator.RulesVersion
 	SalesGeneration  allocator.SalesGeneration
+	ActiveShards     int
 }
 
 // NewFSM returns an FSM with an empty state.
@@ -334,6 +338,7 @@ func (f *FSM) publishProgress() {
 	p.UsesFormat5Rules = f.state.UsesFormat5()
 	p.SalesGeneration = f.state.SalesGeneration()
 	p.Rules = f.state.Rules()
+	p.ActiveShards = f.state.ActiveShardCount()
 	f.mu.RUnlock()
 
 	f.cachedProgress.mu.Lock()

@@ -150,7 +150,7 @@ func (m *clusterManager) checkChange(
 	// A node with a revision above 0 does not bootstrap its Raft groups, so every shard must have a leader before
 	// the first change. A split also needs leaders, which take over from shard 0. A restore needs no check, because
 	// it has already closed all shards through their leaders.
-	if current.Revision > 0 && change.Op != clusterconfig.ActivateAllShards || change.Op == clusterconfig.AdoptBackupSettings {
+	if current.Revision > 0 && change.Op != clusterconfig.Split || change.Op == clusterconfig.AdoptBackupSettings {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)

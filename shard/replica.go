@@ -139,6 +139,7 @@ func (r *replica) createFSM(metrics *raftfsm.Metrics) (err error) {
 		OnApplied:       r.onApplied,
 		OnMetaRecord:    func(raftfsm.MetaRecord) { r.env.onConfigApplied() },
 		ActiveShards:    activeShardsInRecord,
+		PartialSplit:    r.partialSplit,
 		Fatal:           func(err error) { r.env.groupConfig.Fatal(&stateMachineError{r.shard, err}) },
 	})
 	return err
@@ -168,6 +169,14 @@ func activeShardsInRecord(r raftfsm.MetaRecord) int {
 		return 0 // clusterManager.run reports the error.
 	}
 	return c.ActiveShards()
+}
+
+// partialSplit implements raftfsm.FSMConfig.PartialSplit.
+func (r *replica) partialSplit() int {
+	if splitTo := r.env.cluster().SplitTo; r.shard > 0 && int(r.shard) < splitTo {
+		return splitTo
+	}
+	return 0
 }
 
 // onApplied is called by the state machine after it has applied entries.

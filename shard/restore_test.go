@@ -68,7 +68,7 @@ func TestInterruptedRestore(t *testing.T) {
 				}
 			}
 		}
-		_, err = c.waitForLeader(0).changeAsLeader(t.Context(), clusterconfig.BackupSettingsChange([16]byte(reader.Header.HashSecret), reader.Header.AnchorShards(), false, 0))
+		_, err = c.waitForLeader(0).changeAsLeader(t.Context(), clusterconfig.BackupSettingsChange([16]byte(reader.Header.HashSecret), reader.Header.AnchorShards(), false, 0, 0))
 		must(t, err)
 		c.waitForLeader(1)
 		for s := range allocator.ShardID(shards) {

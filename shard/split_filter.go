@@ -71,7 +71,7 @@ func (c *splitFilterCache) run(ctx context.Context) {
 }
 
 func (c *splitFilterCache) needsNewFilter() bool {
-	if !c.cluster().AllShardsActivated {
+	if !c.cluster().WasSplit {
 		return false
 	}
 	return c.filter() == nil || time.Since(c.latest.Load().readAt) > splitFilterMaxAge

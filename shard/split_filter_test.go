@@ -32,10 +32,10 @@ func TestSplitFilterIsReplaced(t *testing.T) {
 			}
 		}
 		expectFilter("before the split", "")
-		cluster = &clusterconfig.Cluster{HashSecret: "own", AllShardsActivated: true}
+		cluster = &clusterconfig.Cluster{HashSecret: "own", WasSplit: true}
 		expectFilter("after the split", "\x01")
 		expectFilter("without a change", "\x01")
-		cluster = &clusterconfig.Cluster{HashSecret: "from the backup", AllShardsActivated: true}
+		cluster = &clusterconfig.Cluster{HashSecret: "from the backup", WasSplit: true}
 		if got := cache.filter(); got != nil {
 			t.Errorf("right after a restore, the filter is %q, want none", got)
 		}

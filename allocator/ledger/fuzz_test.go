@@ -120,6 +120,7 @@ func sampleCommands() []allocator.Command {
 		&allocator.Exchange{Key: allocator.Key{3}, ID: id, Lines: lines[:1], RemovedLines: lines[1:], WithinLimitGroup: true},
 		&allocator.ResetBuyerCounts{Key: allocator.Key{3}, SKU: "a"},
 		&allocator.ResetBuyerCounts{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, SKU: "a", LimitGroup: scope.LimitGroup},
+		&allocator.ActivateShard{ActiveShards: 2},
 		&allocator.ClearWaitlist{Key: allocator.Key{3}, SKU: "a"},
 		&allocator.ClearWaitlist{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, SKU: "a", CanceledBefore: 6},
 		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, KeyTime: 9},
@@ -210,8 +211,8 @@ func TestCommandRoundTrip(t *testing.T) {
 		}
 		checkCommand(t, append(bytes.Clone(wire), 0))
 	}
-	if len(kinds) != int(allocator.KindClearWaitlist) {
-		t.Errorf("the samples cover %d kinds of commands, want %d", len(kinds), allocator.KindClearWaitlist)
+	if len(kinds) != int(allocator.KindActivateShard) {
+		t.Errorf("the samples cover %d kinds of commands, want %d", len(kinds), allocator.KindActivateShard)
 	}
 }
 

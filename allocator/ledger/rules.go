@@ -47,6 +47,7 @@ import "stockade/allocator"
 //
 //   - The limit on extending an offer counts from the offer, and not from the join (waitlist.go).
 //   - A sale can open with a draw, in which each buyer has a turn (draw.go).
+//   - A split can leave some shards inactive (split.go).
 
 // Rules returns the version of the rules by which the shard applies commands.
 func (s *persistentState) Rules() allocator.RulesVersion { return s.rules }

@@ -73,7 +73,7 @@ func (r snapshotReader) readHeaderAndScalars() *State {
 	}
 	c := Config{Shard: allocator.ShardID(r.U64AtMost(allocator.MaxShards, "shard"))}
 	shards := r.U64()
-	inactiveShards := shards >> 32
+	inactiveShards, leftInactiveBySplit := uint64(uint16(shards>>32)), int(shards>>48)
 	c.Shards = int(uint32(shards))
 	r.Check(c.Shards <= allocator.MaxShards && inactiveShards < uint64(c.Shards), "bad number of shards")
 	c.InUse = c.Shards - int(inactiveShards)
@@ -88,6 +88,8 @@ func (r snapshotReader) readHeaderAndScalars() *State {
 		r.Fail("%v", err)
 		return nil
 	}
+	s.activateShard(c.Shards - leftInactiveBySplit)
+	r.Check(s.shardsLeftInactiveBySplit() == leftInactiveBySplit, "bad number of active shards")
 	s.clock.now = r.readTime("log time")
 	s.clock.numExpiredAtTimestamp = int(r.U64AtMost(MaxExpiriesPerTimestamp, "expiries"))
 	s.clock.numPagesPurgedAtTimestamp = int(r.U64AtMost(maxPagePurgesPerTimestamp, "releases"))

@@ -80,6 +80,7 @@ func (v *View) writeHeaderAndScalars(w *container.SnapshotWriter) {
 	w.Uint64s(snapshotMagic, w.Version)
 	inactiveShards := v.cfg.Shards - v.cfg.InUse // This is usually 0, which is the value that older releases expect.
 	shardCounts := uint64(v.cfg.Shards) | uint64(inactiveShards)<<32
+	shardCounts |= uint64((*persistentState)(v).shardsLeftInactiveBySplit()) << 48 // This is 0 before format 10.
 	w.Uint64s(uint64(v.cfg.Shard), shardCounts, uint64(v.cfg.Retention), uint64(v.cfg.ExpiryPerStamp))
 	w.Uint64s(uint64(v.clock.now), uint64(v.clock.numExpiredAtTimestamp), uint64(v.clock.numPagesPurgedAtTimestamp))
 	w.Uint64s(v.stateHash.hash, v.stateHash.numCommands, v.stateHash.hashWithPendingExpiries)

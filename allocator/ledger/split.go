@@ -11,13 +11,33 @@ import "stockade/allocator"
 // so through a SplitFilter.
 
 // SetActiveShardCount sets the number of shards that process reservations, according to the latest cluster
-// configuration in the log. The number is not part of a snapshot. Only shard 0 needs the call, because the shards
-// that a split activates know the number from the start.
+// configuration in the log. The number is not part of a snapshot. Only shard 0 gets the call, because only its log
+// contains the configuration. See activateShard for the other shards.
 func (s *State) SetActiveShardCount(shards int) {
 	s.numActiveShards = max(shards, s.cfg.InUse)
 	if s.SpareShardsActivated() && s.buyerCounters.skuCountByBuyer == nil {
 		s.buyerCounters.skuCountByBuyer = s.buyerCounters.countSKUsByBuyer()
 	}
+}
+
+// activateShard applies an allocator.ActivateShard. It ignores a number with which a split cannot have activated this
+// shard.
+func (s *State) activateShard(activeShards int) {
+	if !s.cfg.isAnchorShard() && int(s.cfg.Shard) < activeShards && activeShards <= s.cfg.Shards {
+		s.numActiveShards = activeShards
+	}
+}
+
+// ActiveShardCount returns the number of shards that process reservations, as far as this shard knows.
+func (s *persistentState) ActiveShardCount() int { return s.numActiveShards }
+
+// shardsLeftInactiveBySplit returns the number of shards that are inactive according to allocator.ActivateShard. It
+// returns zero for an anchor shard.
+func (s *persistentState) shardsLeftInactiveBySplit() int {
+	if s.cfg.isAnchorShard() {
+		return 0
+	}
+	return s.cfg.Shards - s.numActiveShards
 }
 
 // reassignedToOtherHome reports whether a split has assigned the new requests of a buyer, or of a key without a buyer,

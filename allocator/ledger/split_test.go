@@ -22,9 +22,13 @@ func TestSplit(t *testing.T) {
 			"": w.check,
 			"split": func(*rapid.T) {
 				w.shards[0].SetActiveShardCount(2)
+				if w.shards[1].Config().Shards > 2 {
+					w.do(1, &allocator.ActivateShard{ActiveShards: 2})
+				}
 				w.split = true
 			},
-			"a replica catches up": func(t *rapid.T) { w.replicas[w.drawIndex.Draw(t, "replica")] = w.cloneViaSnapshot(w.shards[0]) },
+			"the new home restarts": func(*rapid.T) { w.shards[1] = w.cloneViaSnapshot(w.shards[1]) },
+			"a replica catches up":  func(t *rapid.T) { w.replicas[w.drawIndex.Draw(t, "replica")] = w.cloneViaSnapshot(w.shards[0]) },
 			"reserve at shard 0": func(t *rapid.T) {
 				r := w.requests[w.drawRequest.Draw(t, "request")]
 				if here, _ := w.shards[0].IsHomeFor(r); !here {
@@ -94,8 +98,9 @@ func newSplitCluster(t *rapid.T) *splitCluster {
 	w := &splitCluster{t: t, now: 1000, movedRequests: map[string]bool{}, idByRequest: map[string]allocator.ReservationID{}}
 	policy := allocator.Policy{Version: 1, MaxPerBuyer: splitLimit, DefaultTTL: 100, MaxTTL: 100}
 	first := drawFormat(t)
+	shards := rapid.SampledFrom([]int{2, 6}).Draw(t, "shards") // The split activates two.
 	for i := range w.shards {
-		s := ledgertest.NewInFormat(t, ledger.Config{Shard: allocator.ShardID(i), Shards: 2, InUse: 1}, first)
+		s := ledgertest.NewInFormat(t, ledger.Config{Shard: allocator.ShardID(i), Shards: shards, InUse: 1}, first)
 		w.must(s.BeginBatch(w.now))
 		w.shards[i] = s
 	}
@@ -130,7 +135,7 @@ func (w *splitCluster) cloneViaSnapshot(s *ledger.State) *ledger.State {
 	w.must(err)
 	again, err := ledger.Restore(&b)
 	w.must(err)
-	if w.split {
+	if w.split && s.Config().Shard == 0 {
 		again.SetActiveShardCount(2)
 	}
 	return again
@@ -149,6 +154,9 @@ func (w *splitCluster) apply(shard int, cmd []byte) (r allocator.Result) {
 
 func (w *splitCluster) reserve(shard int, cmd []byte) {
 	r := w.apply(shard, cmd)
+	if shard == 1 && r.Code == allocator.CodeHomeShardChanged {
+		w.t.Fatal("the new home shard does not recognize itself as the home")
+	}
 	if r.Code != allocator.CodeOK {
 		return
 	}
@@ -200,11 +208,12 @@ func TestSplitChangesLevels(t *testing.T) {
 // keeps the full capacity, because its entries can last for weeks.
 func TestSplitWaitlistCapacity(t *testing.T) {
 	for shard, places := range []int{ledger.MaxWaitlistEntries, ledger.MaxWaitlistEntries / 2} {
-		s := newFixtureWithConfig(t, ledger.Config{Shard: allocator.ShardID(shard), Shards: 2, InUse: 1})
+		s := newFixtureWithConfig(t, ledger.Config{Shard: allocator.ShardID(shard), Shards: 6, InUse: 1})
 		if shard == 0 {
 			s.mustApply(&allocator.PutSKU{SKU: "a", HasOnHand: true, Policy: unrestrictedPolicy()})
 			s.SetActiveShardCount(2)
 		} else {
+			s.mustApply(&allocator.ActivateShard{ActiveShards: 2})
 			s.mustApply(&allocator.TransferIn{FirstSeq: 1, Messages: transferMessages("a", 1)})
 		}
 		wait := func() allocator.Command {

@@ -16,7 +16,7 @@ type Config struct {
 	// Shards is the number of shards in the cluster, from 1 to allocator.MaxShards.
 	Shards int
 	// InUse is the number of shards that anchor SKUs, starting with shard 0. Zero means all shards. Only these
-	// shards are active until a split activates the others.
+	// shards are active until a split activates others.
 	InUse int
 	// Retention is how long the record of an ended reservation is kept for retries. Zero means
 	// allocator.DefaultRetention.
@@ -90,11 +90,13 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// initialActiveShards returns the number of shards that process reservations when this shard becomes active. For an
-// anchor shard, that is InUse. Any other shard becomes active only through a split, which activates all
-// shards.
+// isAnchorShard reports whether the shard anchors SKUs. Any other shard becomes active only through a split.
+func (c Config) isAnchorShard() bool { return int(c.Shard) < c.InUse }
+
+// initialActiveShards returns the number of shards that process reservations when this shard becomes active, unless
+// an allocator.ActivateShard command gives another number.
 func (c Config) initialActiveShards() int {
-	if int(c.Shard) < c.InUse {
+	if c.isAnchorShard() {
 		return c.InUse
 	}
 	return c.Shards
@@ -151,7 +153,7 @@ type persistentState struct {
 	bulkJobs        bulkJobs
 	outboxes        []outbox // Indexed by destination shard.
 	lastReceivedSeq []uint64 // The sequence number of the last message from each source shard.
-	numActiveShards int      // The number of shards that process reservations. See SetActiveShardCount.
+	numActiveShards int      // The number of shards that process reservations. See split.go.
 
 	// keysPossiblyLostUntil is the time up to which an unknown idempotency key may nevertheless have been used. See
 	// MarkRestoredFromBackup and enableFormat5.
@@ -398,6 +400,8 @@ func (s *State) dispatch(c allocator.Command) error {
 		s.setReturnWindow(c.Window)
 	case *allocator.SetSalesState:
 		s.setSalesGeneration(c.Generation)
+	case *allocator.ActivateShard:
+		s.activateShard(c.ActiveShards)
 	case *allocator.AppendBulkEntry:
 		s.appendBulkEntry(c)
 	case *allocator.SealKey:

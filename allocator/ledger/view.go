@@ -25,6 +25,7 @@ func (s *State) Freeze() *View {
 		bulkJobs:            s.bulkJobs.freeze(),
 		outboxes:            slices.Clone(s.outboxes),
 		lastReceivedSeq:     slices.Clone(s.lastReceivedSeq),
+		numActiveShards:     s.numActiveShards,
 		rules:               s.rules,
 		format5Since:        s.format5Since,
 		hasDeferredTickets:  s.hasDeferredTickets,

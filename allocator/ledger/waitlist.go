@@ -180,7 +180,8 @@ func (s *persistentState) validateWaitlistEntry(line *linePlan, reserveCode allo
 // the code of the rejection.
 func (s *persistentState) checkWaitlistCapacity(bucketNo uint32) allocator.Code {
 	b := s.stock.at(bucketNo)
-	if int(b.numHomeWaitlistEntries) >= max(1, MaxWaitlistEntries/s.cfg.initialActiveShards()) {
+	shares := s.cfg.initialActiveShards() - s.shardsLeftInactiveBySplit()
+	if int(b.numHomeWaitlistEntries) >= max(1, MaxWaitlistEntries/shares) {
 		return allocator.CodeWaitlistFull
 	}
 	if !b.isAnchor && s.outboxToAnchor(b).isFull() {

@@ -40,7 +40,10 @@ func TestDestructiveCommandPreviews(t *testing.T) {
 	expectRun(exitOK, "Return window: 60 days", "cluster", "status")
 	expectRun(exitOK, "Return window: 90 days", "cluster", "set", "returns-for", "90d")
 	expectRun(exitOK, "", "cluster", "set", "returns-for", "30d", "--yes")
-	expectRun(exitOK, "one active shard per three nodes", "cluster", "split", "--dry-run")
+	expectRun(exitOK, "Keep one active shard", "cluster", "split", "--dry-run")
+	expectRun(exitUsage, "at least 2 active shards", "cluster", "split", "--to", "0", "--yes")
+	expectRun(exitError, "has only 2 shards", "cluster", "split", "--to", "3", "--dry-run")
+	expectRun(exitError, "choose a number from 2 to 2", "cluster", "split", "--to", "3", "--yes")
 	expectRun(exitOK, "All shards are active", "cluster", "split", "--yes")
 	expectRun(exitOK, "Return window: 30 days", "cluster", "status")
 

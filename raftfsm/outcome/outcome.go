@@ -87,7 +87,7 @@ var reasonTexts = [ReasonCount]struct{ name, phrase string }{
 	StockUnreachable: {"stock-unreachable", "it may have the remaining units but is unreachable"},
 	Restoring:        {"restoring", "a restore is in progress or was interrupted (if it was interrupted, run it again)"},
 	MemoryFull:       {"memory-full", "a node that hosts one of its replicas has reached its memory limit"},
-	HomeShardChanged: {"moved", "the cluster is activating all shards"},
+	HomeShardChanged: {"moved", "the cluster is activating more shards"},
 	Withdrawn:        {"withdrawn", "the client disconnected while the request was waiting for stock"},
 }
 

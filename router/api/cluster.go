@@ -139,6 +139,12 @@ type Fault struct {
 	DiskFull bool `json:"disk_full,omitzero"`
 }
 
+// SplitRequest activates further shards of a cluster that has one active shard.
+type SplitRequest struct {
+	// To is the number of active shards after the split, at least 2. The default is all shards.
+	To int64 `json:"to,omitzero"`
+}
+
 // ReturnsForRequest sets the return window, which is how long sold units can be returned.
 type ReturnsForRequest struct {
 	// Seconds is the new return window, in seconds.

@@ -57,9 +57,16 @@ func handOffShard(c *call, _ *struct{}) error {
 	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.SetPreferredLeader, Shard: shard, Node: shardrpc.NodeID(c.query.Get("to"))})
 }
 
-// activateAllShards handles POST /v1/cluster/split.
-func activateAllShards(c *call, _ *struct{}) error {
-	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.ActivateAllShards})
+// splitCluster handles POST /v1/cluster/split.
+func splitCluster(c *call, body *api.SplitRequest) error {
+	change := clusterconfig.Change{Op: clusterconfig.Split, SplitTo: int(body.To)}
+	// The leader of shard 0 may run a release that ignores the number, and would activate all shards.
+	if config := c.Router.ClusterConfig(); config.Format < format.Version10 {
+		if _, err := config.ApplyChange(change); err != nil {
+			return err
+		}
+	}
+	return c.changeCluster(change)
 }
 
 // finalizeUpgrade handles POST /v1/cluster/upgrade.

@@ -404,7 +404,7 @@ var adminRoutes = []route{
 	},
 	{
 		method: "POST", path: "/v1/cluster/split", op: "split_cluster", class: classInternal, role: roleAdmin,
-		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfActiveShards, handle: withBody(activateAllShards),
+		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfActiveShards, handle: withBody(splitCluster),
 	},
 	{
 		method: "POST", path: "/v1/cluster/stop-sales", op: opStopSales, class: classAction, role: roleStaff,

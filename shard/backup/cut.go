@@ -49,7 +49,8 @@ func (s *Service) Backup(ctx context.Context, w io.Writer) error {
 		RetentionMS:         cluster.RetentionMS,
 		HashSecret:          secret[:],
 		InitialActiveShards: cluster.ConfiguredAnchorShards,
-		AllShardsActivated:  cut.anySawAllShardsActivated(),
+		WasSplit:            cut.anySawSplit(),
+		SplitTo:             cut.splitTo(),
 		Shards:              cut.states(),
 		SalesStopped:        cluster.Sales.Generation.Stopped(),
 	})
@@ -82,9 +83,10 @@ type frozenCut []*frozenShard
 // frozenShard describes the frozen state of one shard. The leader keeps the state for as long as the session is
 // open.
 type frozenShard struct {
-	*session           // nil until the state is frozen.
-	state              raftfsm.ShardBackupInfo
-	allShardsActivated bool // The leader's node knows that the cluster was split.
+	*session // nil until the state is frozen.
+	state    raftfsm.ShardBackupInfo
+	wasSplit bool // The leader's node knows that the cluster was split.
+	splitTo  int  // The node's value of clusterconfig.Cluster.SplitTo.
 }
 
 // close closes all sessions, which makes the leaders release their states.
@@ -104,9 +106,17 @@ func (f frozenCut) states() []raftfsm.ShardBackupInfo {
 	return all
 }
 
-// anySawAllShardsActivated reports whether any of the states may contain reservations from after a split.
-func (f frozenCut) anySawAllShardsActivated() bool {
-	return slices.ContainsFunc(f, func(frozen *frozenShard) bool { return frozen.allShardsActivated })
+// anySawSplit reports whether any of the states may contain reservations from after a split.
+func (f frozenCut) anySawSplit() bool {
+	return slices.ContainsFunc(f, func(frozen *frozenShard) bool { return frozen.wasSplit })
+}
+
+// splitTo returns the number of active shards if any leader knows of a partial split, and otherwise zero.
+func (f frozenCut) splitTo() (activeShards int) {
+	for _, frozen := range f {
+		activeShards = max(activeShards, frozen.splitTo)
+	}
+	return activeShards
 }
 
 // freezeConsistentCut makes the leaders freeze mutually consistent states. The caller must close the result, even after
@@ -145,7 +155,7 @@ func (s *Service) freezeConsistentCut(ctx context.Context) (frozenCut, error) {
 func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, frozen *frozenShard) error {
 	if frozen.session != nil {
 		if resp, err := frozen.call(ctx, request{Op: opFreeze}); err == nil {
-			frozen.state, frozen.allShardsActivated = resp.Frozen, resp.AllShardsActivated
+			frozen.state, frozen.wasSplit, frozen.splitTo = resp.Frozen, resp.WasSplit, resp.SplitTo
 			return nil
 		}
 		_ = frozen.Close() // The leader is gone, so find the next one.
@@ -154,8 +164,7 @@ func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, froz
 	sess, resp, err := s.openLeaderSession(ctx, shard, request{Op: opFreeze})
 	if err == nil {
 		frozen.session = sess
-		frozen.state = resp.Frozen
-		frozen.allShardsActivated = resp.AllShardsActivated
+		frozen.state, frozen.wasSplit, frozen.splitTo = resp.Frozen, resp.WasSplit, resp.SplitTo
 	}
 	return err
 }

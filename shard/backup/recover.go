@@ -311,7 +311,8 @@ func (r *Recovery) WriteBackup(w io.Writer, version string) error {
 		RetentionMS:         r.Cluster.RetentionMS,
 		HashSecret:          secret[:],
 		InitialActiveShards: r.Cluster.ConfiguredAnchorShards,
-		AllShardsActivated:  r.Cluster.AllShardsActivated,
+		WasSplit:            r.Cluster.WasSplit,
+		SplitTo:             r.Cluster.SplitTo,
 		SalesStopped:        r.Cluster.Sales.Generation.Stopped(),
 	}
 	for _, s := range r.Shards {

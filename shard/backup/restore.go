@@ -320,11 +320,12 @@ func (r *restoreRun) restoreAllShards() error {
 // applyBackupSettings changes the cluster configuration to match the backup. It returns the new configuration, encoded.
 func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 	changed, err := r.callLeader(r.ctx, 0, request{
-		Op:                 opSetHashSecret,
-		Secret:             r.header.HashSecret,
-		AnchorShards:       r.header.AnchorShards(),
-		AllShardsActivated: r.header.AllShardsActivated,
-		BackupAt:           r.header.EarliestLogTime(),
+		Op:           opSetHashSecret,
+		Secret:       r.header.HashSecret,
+		AnchorShards: r.header.AnchorShards(),
+		WasSplit:     r.header.WasSplit,
+		SplitTo:      r.header.SplitTo,
+		BackupAt:     r.header.EarliestLogTime(),
 	})
 	if err != nil || !r.header.SalesStopped {
 		return changed.Cluster, err

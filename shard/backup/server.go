@@ -68,7 +68,8 @@ func (s *server) serveBackup(sess *session, shard allocator.ShardID) error {
 		header, view := r.FSM.Freeze()
 		var req request
 		frozen := raftfsm.ShardBackupInfo{LogTime: header.Stamp, Vector: view.TransferVector()}
-		if err := sess.send(response{Frozen: frozen, AllShardsActivated: s.cfg.Cluster().AllShardsActivated}); err != nil {
+		cluster := s.cfg.Cluster()
+		if err := sess.send(response{Frozen: frozen, WasSplit: cluster.WasSplit, SplitTo: cluster.SplitTo}); err != nil {
 			return err
 		}
 		if err := sess.receive(&req); err != nil {
@@ -190,7 +191,7 @@ func (s *server) setHashSecret(req request) ([]byte, error) {
 	if len(req.Secret) != len([16]byte{}) {
 		return nil, errors.New("the hash secret has the wrong length")
 	}
-	change := clusterconfig.BackupSettingsChange([16]byte(req.Secret), req.AnchorShards, req.AllShardsActivated, req.BackupAt)
+	change := clusterconfig.BackupSettingsChange([16]byte(req.Secret), req.AnchorShards, req.WasSplit, req.SplitTo, req.BackupAt)
 	c, err := s.cfg.ChangeCluster(ctx, change)
 	if err != nil {
 		return nil, err

@@ -48,11 +48,12 @@ const (
 
 // request is a message from the coordinator.
 type request struct {
-	Op                 op     `json:"Ask"`
-	RestoreID          uint64 `json:"Number,omitempty"` // Identifies the restore.
-	Secret             []byte `json:"Secret,omitempty"`
-	AnchorShards       int    `json:"InUse,omitempty"` // This field, the one before and the one after are for opSetHashSecret.
-	AllShardsActivated bool   `json:"Split,omitempty"`
+	Op           op     `json:"Ask"`
+	RestoreID    uint64 `json:"Number,omitempty"` // Identifies the restore.
+	Secret       []byte `json:"Secret,omitempty"`
+	AnchorShards int    `json:"InUse,omitempty"` // This field, the one before and the two after are for opSetHashSecret.
+	WasSplit     bool   `json:"Split,omitempty"`
+	SplitTo      int    `json:"SplitTo,omitempty"`
 	// BackupAt is the result of raftfsm.BackupHeader.EarliestLogTime, for opSetHashSecret.
 	BackupAt allocator.Millis `json:"BackupAt,omitzero"`
 	// Cluster is an encoded clusterconfig.Cluster, for opAdoptCluster.
@@ -61,13 +62,14 @@ type request struct {
 
 // response is a node's response to a request.
 type response struct {
-	UnavailableReason  shardrpc.Reason         `json:"Reason"`          // Set if the node cannot serve as the shard's leader.
-	Leader             shardrpc.NodeID         `json:"Leader"`          // The current leader, if known.
-	Error              string                  `json:"Error"`           // Set if the operation failed.
-	Frozen             raftfsm.ShardBackupInfo `json:"Frozen"`          // For opFreeze.
-	AllShardsActivated bool                    `json:"Split,omitempty"` // For opFreeze: the node knows that the cluster was split.
-	RestoreState       raftfsm.RestoreState    `json:"Restore"`         // For the operations of a restore.
-	Cluster            []byte                  `json:"Cluster"`         // For opSetHashSecret: the new configuration.
+	UnavailableReason shardrpc.Reason         `json:"Reason"`            // Set if the node cannot serve as the shard's leader.
+	Leader            shardrpc.NodeID         `json:"Leader"`            // The current leader, if known.
+	Error             string                  `json:"Error"`             // Set if the operation failed.
+	Frozen            raftfsm.ShardBackupInfo `json:"Frozen"`            // For opFreeze.
+	WasSplit          bool                    `json:"Split,omitempty"`   // For opFreeze: the node knows that the cluster was split.
+	SplitTo           int                     `json:"SplitTo,omitempty"` // For opFreeze: the number of active shards after a partial split.
+	RestoreState      raftfsm.RestoreState    `json:"Restore"`           // For the operations of a restore.
+	Cluster           []byte                  `json:"Cluster"`           // For opSetHashSecret: the new configuration.
 	// Totals describes the shard's state, for the operations of a restore. Releases before format 8 omit it.
 	Totals *raftfsm.BackupTotals `json:"Totals,omitempty"`
 }

@@ -11,15 +11,17 @@ import (
 
 // checkHomeAfterSplit checks whether this shard may decide a proposal. A cluster split activates more shards, and can
 // change a request's home. It returns ReasonNone if this shard decides, and otherwise the reason and the shard to try.
-// A proposal that shard 0 has already redirected is always accepted. term is nil if the replica does not lead.
+// A proposal that shard 0 has already redirected is not redirected again. term is nil if the replica does not lead.
 func (f *Frontend) checkHomeAfterSplit(
 	term *termState, p *shardrpc.Proposal,
 ) (reason shardrpc.Reason, home allocator.ShardID) {
 	activeShards := f.ActiveShards()
 	switch {
-	case !allocator.HomeDependsOnActiveShards(p.Command), p.RedirectedFromShard0:
-	case int(f.Shard) >= activeShards: // This node has not learned of the split yet.
+	case !allocator.HomeDependsOnActiveShards(p.Command):
+	case int(f.Shard) >= activeShards:
+		// This node has not learned of the split yet, so it cannot give the ledger the number of active shards.
 		return shardrpc.ReasonNotReady, f.Shard
+	case p.RedirectedFromShard0:
 	case term != nil && activeShards == term.anchorShards, term == nil && activeShards == f.AnchorShards():
 		// The cluster has not been split.
 	default:

@@ -19,6 +19,7 @@ import (
 type savedBackup struct {
 	backup         []byte
 	reservationIDs []string
+	activeShards   int
 }
 
 // TestBackupAndRestoreUnderFaults backs up a cluster while it sells and transfers units, reservations expire and
@@ -65,7 +66,7 @@ func (sim *simulation) takeBackup(rng *rand.Rand, killLeader bool) (s savedBacku
 		}
 		var b bytes.Buffer
 		err := n.Backup(context.Background(), &b)
-		s.backup = b.Bytes()
+		s.backup, s.activeShards = b.Bytes(), int(sim.activeShards.Load())
 		return err
 	})
 	if err := <-killErr; err != nil {
@@ -112,6 +113,9 @@ func (s *savedBackup) restoreAndVerify(t *testing.T, c *cluster, skus []string) 
 	sim.restartStoppedNodes()
 	if _, err := c.hosts[0].runningNode().Restore(context.Background(), bytes.NewReader(s.backup)); !errors.Is(err, backup.ErrClusterNotEmpty) {
 		t.Errorf("a second Restore returned %v, want ErrClusterNotEmpty", err)
+	}
+	if got := c.hosts[0].runningNode().Cluster().ActiveShards(); got != s.activeShards {
+		t.Errorf("the restored cluster has %d active shards, want %d", got, s.activeShards)
 	}
 	for _, sku := range skus {
 		if sums := sim.readReconciliation(sku); !sums.Balanced {

@@ -59,7 +59,7 @@ func openShop(t *testing.T, nodes, shards, activeShards int) *shopCluster {
 	<-time.After(electionTime)
 	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
-	if _, err := c.hosts[0].runningNode().Change(ctx, clusterconfig.BackupSettingsChange(shopSecret, activeShards, false, 0)); err != nil {
+	if _, err := c.hosts[0].runningNode().Change(ctx, clusterconfig.BackupSettingsChange(shopSecret, activeShards, false, 0, 0)); err != nil {
 		c.close()
 		t.Fatalf("set the hash secret: %v", err)
 	}

@@ -165,7 +165,7 @@ func TestDistributionAfterSplit(t *testing.T) {
 		load.Go(func() { shop.expectAll("during the split", shop.sellEach(skus, 25), http.StatusCreated) })
 		ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 		defer cancel()
-		_, err := shop.hosts[0].runningNode().Change(ctx, clusterconfig.Change{Op: clusterconfig.ActivateAllShards})
+		_, err := shop.hosts[0].runningNode().Change(ctx, clusterconfig.Change{Op: clusterconfig.Split})
 		load.Wait()
 		if err != nil {
 			shop.t.Fatal(err)

@@ -56,7 +56,7 @@ func (sim *simulation) recoverFromSurvivors(rng *rand.Rand) (s savedBackup, err 
 	if err == nil {
 		var b bytes.Buffer
 		err = found.WriteBackup(&b, "test")
-		s.backup = b.Bytes()
+		s.backup, s.activeShards = b.Bytes(), defaultShards
 		for i, shard := range found.Shards {
 			sim.logf("shard %d comes from %s, %d entries are left out", i, shard.SourceNode, shard.OmittedEntries)
 		}

@@ -10,30 +10,50 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 )
 
-// TestSplitUnderFaults starts with one active shard, and activates the others while faults are injected. A retry of
-// each earlier request must then return the original reservation. Odd seeds use five nodes, so some nodes lead a
-// shard without having a replica of shard 0.
+// TestSplitUnderFaults starts with one active shard, and activates some or all of the others while faults are
+// injected. A retry of each earlier request must then return the original reservation. Odd seeds use five nodes, so
+// some nodes lead a shard without having a replica of shard 0.
 func TestSplitUnderFaults(t *testing.T) {
 	skipIfShort(t)
 	seeds := uintFromEnv(t, seedsEnv, defaultSeeds)
 	first := seedOr(t, rand.Uint64())
 	for seed := first; seed != first+seeds && !t.Failed(); seed++ {
 		t.Logf("to repeat: %s=%d go test -count=1 -run '^TestSplitUnderFaults$' ./tests/clustersim", testseed.Env, seed)
-		simulate(t, seed, func(sim *simulation) {
-			sim.faultCount = int(uintFromEnv(t, faultsEnv, 8)) / 2
-			sim.sendsBuyerIDs = true
-			sim.baseConfig.InUse = 1
-			sim.activeShards.Store(1)
-			for i := range 2 * int(seed%2) {
-				h := newHost(sim.cluster, defaultHosts+i)
-				h.setNonMember(true)
-				sim.hosts = append(sim.hosts, h)
-			}
-		}, (*simulation).splitDuringFaults)
+		for _, activeShards := range []int{2, defaultShards} {
+			simulateSplit(t, seed, activeShards)
+		}
 	}
 }
 
-func (sim *simulation) splitDuringFaults(rng *rand.Rand) {
+// simulateSplit runs one simulation. It then restores a backup of the split cluster, which must have the same active
+// shards.
+func simulateSplit(t *testing.T, seed uint64, activeShards int) {
+	var saved savedBackup
+	finished := simulate(t, seed, func(sim *simulation) {
+		sim.faultCount = int(uintFromEnv(t, faultsEnv, 8)) / 2
+		sim.sendsBuyerIDs = true
+		sim.baseConfig.InUse = 1
+		sim.activeShards.Store(1)
+		for i := range 2 * int(seed%2) {
+			h := newHost(sim.cluster, defaultHosts+i)
+			h.setNonMember(true)
+			sim.hosts = append(sim.hosts, h)
+		}
+	}, func(sim *simulation, rng *rand.Rand) {
+		sim.splitDuringFaults(rng, activeShards)
+		sim.waitUntilHealthy()
+		saved = sim.takeBackup(rng, false)
+	})
+	if t.Failed() {
+		return
+	}
+	inVirtualTime(t, func(t *testing.T) {
+		restored := newCluster(t, seed, 1, defaultShards)
+		saved.restoreAndVerify(t, restored, finished.skus)
+	})
+}
+
+func (sim *simulation) splitDuringFaults(rng *rand.Rand, activeShards int) {
 	for _, h := range sim.hosts[defaultHosts:] {
 		h.setNonMember(false)
 		sim.restartStoppedNodes()
@@ -43,13 +63,13 @@ func (sim *simulation) splitDuringFaults(rng *rand.Rand) {
 	after := time.Duration(rng.Int64N(int64(8 * time.Second)))
 	split.Go(func() {
 		<-time.After(after)
-		sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.ActivateAllShards})
+		sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.Split, SplitTo: activeShards})
 	})
 	sim.injectFaults(rng)
 	split.Wait()
 	sim.replayAcceptedRequests()
 	sim.waitUntilHealthy()
-	sim.activeShards.Store(defaultShards)
+	sim.activeShards.Store(int32(activeShards))
 	sim.waitForProgress()
 	sim.injectFaults(rng)
 }

@@ -219,7 +219,9 @@ func (c *openAPIChecker) checkBackupAndRestore() {
 	c.expect(409, "cluster-in-use", restore, "", content)
 	shards := strconv.Itoa(shard.DefaultShards)
 	c.node = proctest.StartDev(c.t, "--nodes", "1", "--shards", shards, "--seed", "none")
-	c.expect(202, "", "POST /v1/cluster/split", "", "")
+	c.expect(400, "invalid-request", "POST /v1/cluster/split", "", `{"to":0}`)
+	c.expect(202, "", "POST /v1/cluster/split", "", `{"to":2}`)
+	c.expect(409, "cluster-change-refused", "POST /v1/cluster/split", "", "")
 	c.expect(200, "", restore, "", content)
 }
 

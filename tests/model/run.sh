@@ -100,6 +100,7 @@ echo "splits"
 holds  "one reservation a key, the buyer's limit" split.pml "SAFE"
 breaks "a new home that does not ask"             split.pml "SAFE -DNO_ASK" 'assertion violated (((taken[0]<=1)'
 breaks "one that believes a replica without the fence" split.pml "SAFE -DNO_FENCE" 'assertion violated (((taken[0]<=1)'
+breaks "one without the number of active shards"  split.pml "SAFE -DNO_NUMBER" 'assertion violated (((taken[0]<=1)'
 breaks "a fence that lets requests through"       split.pml "SAFE -DLEAK" 'assertion violated (((taken[0]<=1)'
 breaks "late confirmations of buyers who have moved" split.pml "SAFE -DRETAKE" 'assertion violated'
 breaks "buyers who move with each SKU"            split.pml "SAFE -DPER_SKU" 'assertion violated (((at[0].units[0]'

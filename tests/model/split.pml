@@ -8,6 +8,10 @@
  * asks first: any replica of shard 0 that has the fence, however old. Nothing
  * else is known of each other, and no counts are added up.
  *
+ * A split may leave shards inactive. The new home then takes requests only after
+ * an entry in its own log has given it the number of active shards. Without the
+ * number, it would compute another home, which can be an inactive shard.
+ *
  * A step is a log entry, or a look at a replica. Requests and their repetitions
  * come to either shard at any time, through routers that know of the split and
  * others; and whoever has asked may be late with the entry that follows, or
@@ -30,6 +34,10 @@ typedef shard {
 };
 shard at[2];
 shard old[2];                           /* replicas of shard 0 that are behind */
+#ifdef NO_NUMBER                        /* the new home does not wait for the number */
+shard inactive;
+#endif
+bool activated;                         /* the new home has the number of active shards */
 bool asked[KEYS];                       /* the new home may have it in its log, now or later */
 byte taken[KEYS];                       /* how many reservations a key has got */
 
@@ -80,6 +88,7 @@ active proctype World() {
 	byte k, i;
 end:	do
 	:: d_step { !at[0].fence -> at[0].fence = true }
+	:: d_step { at[0].fence && !activated -> activated = true }
 	:: atomic { select(i : 0 .. 1); copy(i); i = 0 }
 	:: atomic { select(k : 0 .. (KEYS - 1));        /* a request at shard 0 */
 		if
@@ -103,8 +112,11 @@ end:	do
 		k = 0; i = 0 }
 	:: atomic { select(k : 0 .. (KEYS - 1));
 		if
-		:: asked[k] -> reserve(at[1], k)
-		:: !asked[k]
+		:: asked[k] && activated -> reserve(at[1], k)
+#ifdef NO_NUMBER
+		:: asked[k] && !activated -> reserve(inactive, k)
+#endif
+		:: !asked[k] || !activated
 		fi;
 		k = 0 }
 	:: atomic { select(k : 0 .. (KEYS - 1)); select(i : 0 .. 1);    /* it is canceled, expires or comes back */

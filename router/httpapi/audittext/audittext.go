@@ -27,7 +27,7 @@ var operationNames = map[string]string{
 	"reset_buyers":    "Reset all buyers' limits",
 	"set_returns_for": "Set return window",
 	"ship_sku":        "Shipment",
-	"split_cluster":   "Activate all shards",
+	"split_cluster":   "Split the cluster",
 	"undo_change":     "Undo",
 }
 

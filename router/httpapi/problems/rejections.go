@@ -455,7 +455,7 @@ var rejectionDefinitions = []definition{
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Per-buyer limit tracked in another shard",
-			What:   "In a cluster with several active shards, each buyer's units are counted in that buyer's home shard. A reservation cannot move to another shard. You therefore cannot change the buyer of a reservation that contains a SKU with max_per_buyer, or add such a SKU after changing the buyer. Activating all shards can also give a buyer another home shard. You then cannot add such a SKU to that buyer's older reservations and orders.",
+			What:   "In a cluster with several active shards, each buyer's units are counted in that buyer's home shard. A reservation cannot move to another shard. You therefore cannot change the buyer of a reservation that contains a SKU with max_per_buyer, or add such a SKU after changing the buyer. A split of the cluster can also give a buyer another home shard. You then cannot add such a SKU to that buyer's older reservations and orders.",
 			Do:     "Create a separate reservation for this SKU with the current buyer_id, or have buyers log in before they reserve it.",
 		},
 	},

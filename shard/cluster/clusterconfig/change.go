@@ -29,7 +29,7 @@ const (
 	opFinishRemoval     Op = "forget"  // Deletes a removed node that has no replicas left.
 	AdoptBackupSettings Op = "secret"  // Takes the hash secret and the active shards from a backup.
 	UpgradeFormat       Op = "upgrade" // Switches to a newer format that all nodes support.
-	ActivateAllShards   Op = "split"   // Activates all shards.
+	Split               Op = "split"   // Activates further shards.
 	StopOrResumeSales   Op = "sales"   // Stops or resumes all sales.
 	SetReturnWindow     Op = "returns" // Sets the return window, overriding the nodes' settings.
 
@@ -50,11 +50,14 @@ type Change struct {
 	StopSales    bool             `json:"Stop,omitzero"`    // For StopOrResumeSales. False resumes sales.
 	Sales        SalesState       `json:"Sales,omitzero"`   // For StopOrResumeSales: the time and author of the change.
 	ReturnWindow allocator.Millis `json:"Returns,omitzero"` // For SetReturnWindow.
+	// SplitTo is the number of active shards after a Split, or 0 for all shards. Nodes before format 10 ignore it.
+	// AdoptBackupSettings uses it for the value of Cluster.SplitTo.
+	SplitTo int `json:"SplitTo,omitzero"`
 	// The unexported fields are for AdoptBackupSettings. They are never sent to other nodes.
-	hashSecret         string
-	anchorShards       int
-	allShardsActivated bool
-	backupAt           allocator.Millis
+	hashSecret   string
+	anchorShards int
+	wasSplit     bool
+	backupAt     allocator.Millis
 
 	// IdempotencyKey identifies the request across retries. It may be empty, and is ignored before format 6.
 	IdempotencyKey string `json:"Key,omitzero"`
@@ -68,12 +71,12 @@ type Change struct {
 func FinishRemovalChange(id shardrpc.NodeID) Change { return Change{Op: opFinishRemoval, Node: id} }
 
 // BackupSettingsChange returns the change that a restore uses to take over the settings of a backup: the secret for
-// hashing idempotency keys, buyers and IDs, the number of anchor shards, and whether the cluster was split. The change
-// also records backupAt, the log time from which the backup may lack changes.
-func BackupSettingsChange(secret [hashSecretBytes]byte, inUse int, split bool, backupAt allocator.Millis) Change {
+// hashing idempotency keys, buyers and IDs, the number of anchor shards, and the values of Cluster.WasSplit and
+// Cluster.SplitTo. The change also records backupAt, the log time from which the backup may lack changes.
+func BackupSettingsChange(secret [hashSecretBytes]byte, inUse int, split bool, splitTo int, backupAt allocator.Millis) Change {
 	return Change{
 		Op: AdoptBackupSettings, hashSecret: hex.EncodeToString(secret[:]),
-		anchorShards: inUse, allShardsActivated: split, backupAt: backupAt,
+		anchorShards: inUse, wasSplit: split, SplitTo: splitTo, backupAt: backupAt,
 	}
 }
 
@@ -116,8 +119,8 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 		return c.withBackupSettings(change), nil
 	case UpgradeFormat:
 		return c.withFormat(change.Format), nil
-	case ActivateAllShards:
-		return c.withAllShardsActive()
+	case Split:
+		return c.withSplit(cmp.Or(change.SplitTo, c.Shards))
 	case StopOrResumeSales:
 		return c.withSalesState(change), nil
 	case SetReturnWindow:
@@ -163,7 +166,8 @@ func (c *Cluster) nextRevision(members []Member) *Cluster {
 // secret is not sent.
 func (c *Cluster) withBackupSettings(change Change) *Cluster {
 	inUse := cmp.Or(change.anchorShards, c.Shards)
-	unchanged := change.hashSecret == c.HashSecret && inUse == c.AnchorShards() && change.allShardsActivated == c.AllShardsActivated
+	unchanged := change.hashSecret == c.HashSecret && inUse == c.AnchorShards() &&
+		change.wasSplit == c.WasSplit && change.SplitTo == c.SplitTo
 	if c.Format < format.Version7 {
 		change.backupAt = 0
 	}
@@ -171,7 +175,7 @@ func (c *Cluster) withBackupSettings(change Change) *Cluster {
 		return c
 	}
 	next := c.nextRevision(c.Members)
-	next.HashSecret, next.AllShardsActivated = change.hashSecret, change.allShardsActivated
+	next.HashSecret, next.WasSplit, next.SplitTo = change.hashSecret, change.wasSplit, change.SplitTo
 	next.RestoredBackupAt = change.backupAt
 	if inUse != c.AnchorShards() {
 		next.ConfiguredAnchorShards, next.AnchorShardsBeforeRestore = inUse, c.InitialAnchorShards()
@@ -179,18 +183,28 @@ func (c *Cluster) withBackupSettings(change Change) *Cluster {
 	return next
 }
 
-// withAllShardsActive applies an ActivateAllShards change, which cannot be undone.
-func (c *Cluster) withAllShardsActive() (*Cluster, error) {
+// withSplit applies a Split change that results in the given number of active shards. It cannot be undone or repeated
+// with another number.
+func (c *Cluster) withSplit(activeShards int) (*Cluster, error) {
 	switch {
-	case c.AllShardsActivated:
+	case c.WasSplit && activeShards == c.ActiveShards():
 		return c, nil
+	case c.WasSplit:
+		return nil, Reject("cannot change the number of active shards: this cluster was already split to %d of its %d shards, and a split is permanent", c.ActiveShards(), c.Shards)
 	case c.Shards == 1:
 		return nil, Reject("cannot activate more shards: this cluster was created with only one shard, and shards cannot be added")
 	case c.AnchorShards() > 1:
-		return nil, Reject("cannot activate more shards: this cluster was created with %d active shards, and only a cluster with one active shard can activate the rest", c.AnchorShards())
+		return nil, Reject("cannot activate more shards: this cluster was created with %d active shards, and only a cluster with one active shard can be split", c.AnchorShards())
+	case activeShards < 2 || activeShards > c.Shards:
+		return nil, Reject("cannot split to %d active shards: this cluster has %d shards, so choose a number from 2 to %[2]d", activeShards, c.Shards)
+	case activeShards < c.Shards && c.Format < format.Version10:
+		return nil, Reject(`cannot activate only some of the shards: that needs format 10, and the cluster uses format %d; upgrade all nodes, and then run "stockade cluster upgrade"`, c.Format)
 	}
 	next := c.nextRevision(c.Members)
-	next.AllShardsActivated = true
+	next.WasSplit = true
+	if activeShards < c.Shards {
+		next.SplitTo = activeShards
+	}
 	return next, nil
 }
 

@@ -91,7 +91,10 @@ type Cluster struct {
 	// ConfiguredAnchorShards is the number of anchor shards, which are the shards with the lowest IDs. 0 means all
 	// shards.
 	ConfiguredAnchorShards int  `json:"in_use,omitempty"`
-	AllShardsActivated     bool `json:"split,omitempty"` // It is true once all shards have been activated.
+	WasSplit               bool `json:"split,omitempty"` // A split has activated further shards.
+	// SplitTo is the number of active shards after a partial split, which has left some shards inactive. Otherwise it is
+	// 0. It is used from format 10 on.
+	SplitTo int `json:"split_to,omitempty"`
 	// AnchorShardsBeforeRestore is the original number of anchor shards if a restore has changed it, and otherwise 0.
 	// Replaying a log from its start needs the original number.
 	AnchorShardsBeforeRestore int `json:"founded,omitempty"`
@@ -231,11 +234,11 @@ func (c *Cluster) Retention() time.Duration { return time.Duration(c.RetentionMS
 // IDs. The other shards have no stock unless the cluster was split.
 func (c *Cluster) AnchorShards() int { return cmp.Or(c.ConfiguredAnchorShards, c.Shards) }
 
-// ActiveShards returns the number of shards that process reservations. These are the anchor shards, or all shards
-// after a split.
+// ActiveShards returns the number of shards that process reservations. They are the shards with the lowest IDs.
+// Before a split, they are the anchor shards.
 func (c *Cluster) ActiveShards() int {
-	if c.AllShardsActivated {
-		return c.Shards
+	if c.WasSplit {
+		return cmp.Or(c.SplitTo, c.Shards)
 	}
 	return c.AnchorShards()
 }
@@ -320,6 +323,8 @@ func (c *Cluster) validate(source string) error {
 	case min(c.ConfiguredAnchorShards, c.AnchorShardsBeforeRestore) < 0, max(c.ConfiguredAnchorShards, c.AnchorShardsBeforeRestore) > c.Shards:
 		return fmt.Errorf("%s is corrupt: invalid number of active shards (%d of %d); %s",
 			source, max(c.ConfiguredAnchorShards, c.AnchorShardsBeforeRestore), c.Shards, remedy)
+	case c.SplitTo != 0 && (!c.WasSplit || c.SplitTo < 2 || c.SplitTo >= c.Shards):
+		return fmt.Errorf("%s is corrupt: invalid number of active shards (%d of %d); %s", source, c.SplitTo, c.Shards, remedy)
 	case !validMembers(c.Members):
 		return fmt.Errorf("%s is corrupt: a member has an invalid ID or incarnation; %s", source, remedy)
 	case !c.validHosts():

@@ -45,7 +45,7 @@ a new --id. Pass either --join with the gossip address of any member, or the sam
 	}
 	cmd.AddCommand(newNodeAdminCommands()...)
 	cmd.AddCommand(newStopAndResumeSalesCommands()...)
-	cmd.AddCommand(newSetReturnWindowCommand(), newActivateAllShardsCommand(), newUpgradeCommand(), newGossipKeysCommand(), newRecoverCommand())
+	cmd.AddCommand(newSetReturnWindowCommand(), newSplitCommand(), newUpgradeCommand(), newGossipKeysCommand(), newRecoverCommand())
 	return cmd
 }
 

@@ -1,29 +1,36 @@
 package clustercmd
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/wording"
+	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
 
-func newActivateAllShardsCommand() *cobra.Command {
+func newSplitCommand() *cobra.Command {
 	cmd := cli.WithAPIFlags(&cobra.Command{
 		Use:   "split",
-		Short: "Activate all shards (irreversible)",
-		Long: `Activate all shards. By default, a new cluster has one active shard. Activate the
-others if the leader of that shard is CPU-bound while other nodes have spare CPU.
+		Short: "Activate more shards (irreversible)",
+		Long: `Activate more shards of a cluster that has one active shard. To sell more, first add
+routers, then give the nodes more cores, and only then split the cluster. A split
+makes every request more expensive, so it slows down a cluster that has few machines.
 
-We recommend one active shard per three nodes. Before it asks for confirmation,
-the command compares that with your cluster. --dry-run shows only the comparison.
-Keep one active shard for carts that sell out, and for SKUs with only a few units.
+A busy leader is no reason for a split, because a leader uses a whole core long
+before it reaches its limit. Split only if the panel "Leader delay" of the Service
+dashboard stays above its red line.
+
+We recommend at most one active shard per twelve machines, routers included, and
+three nodes for each. Before it asks for confirmation, the command compares that
+with your cluster. --dry-run shows only the comparison. Keep one active shard for
+carts that sell out, and for SKUs with only a few units.
 
 Sales continue during the change, and retries of earlier requests return their
 original results. No stock moves immediately. A SKU's stock is distributed about a
@@ -32,72 +39,111 @@ second after its first sale on a newly active shard.
 Set per-buyer limits before you run this command. For most buyers, a limit that you
 set later does not count units from before the activation.
 
-This cannot be undone. On a terminal, the command asks for confirmation. In a
+A cluster can be split only once. You cannot undo the split, or activate the
+remaining shards later. On a terminal, the command asks for confirmation. In a
 script, it does not ask.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if _, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodPost, Path: "/v1/cluster/split"}); err != nil {
-				return err
-			}
-			cli.RecordIrreversibleChange(cmd)
-			return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, showActiveShards)
-		},
+		Example: "  stockade cluster split --to 2 --dry-run\n  stockade cluster split --to 2",
+		Args:    cobra.NoArgs,
 	})
-	return cli.WithPreview(cmd, previewSplit)
+	to := cmd.Flags().Int("to", 0, "have `N` active shards after the split (default: all shards)")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if cmd.Flags().Changed("to") && *to < 2 {
+			return cli.UsageErrorf(cmd, "invalid value %d for --to: a split needs at least 2 active shards", *to)
+		}
+		return nil
+	}
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runSplit(cmd, *to) }
+	return cli.WithPreview(cmd, func(cmd *cobra.Command, w io.Writer, _ []string) (cli.Preview, error) {
+		return previewSplit(cmd, w, *to)
+	})
 }
 
-// previewSplit says whether a split suits the cluster.
-func previewSplit(cmd *cobra.Command, w io.Writer, _ []string) (cli.Preview, error) {
+// runSplit splits the cluster to the given number of active shards. Zero means all shards.
+func runSplit(cmd *cobra.Command, to int) error {
+	request := admin.Request{Method: http.MethodPost, Path: "/v1/cluster/split"}
+	if to != 0 {
+		request.Body = api.SplitRequest{To: int64(to)}
+	}
+	if _, err := cli.CallAPI(cmd, request); err != nil {
+		return err
+	}
+	cli.RecordIrreversibleChange(cmd)
+	return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, func(w io.Writer, c *api.Cluster) {
+		showActiveShards(w, c, cmp.Or(to, len(c.Shards)))
+	})
+}
+
+// previewSplit says whether a split is possible, and whether it suits the cluster.
+func previewSplit(cmd *cobra.Command, w io.Writer, to int) (cli.Preview, error) {
 	cluster, err := cli.FetchJSON[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
 	if err != nil {
 		return cli.Preview{}, err
 	}
-	if !slices.ContainsFunc(cluster.Shards, func(s api.Shard) bool { return s.Idle }) {
-		fmt.Fprintln(w, "All shards are already active.")
-		return cli.Preview{Document: cluster}, nil
+	total, active := len(cluster.Shards), 0
+	for i := range cluster.Shards {
+		if !cluster.Shards[i].Idle {
+			active++
+		}
 	}
-	fmt.Fprintln(w, splitAdvice(len(cluster.Nodes), len(cluster.Shards)))
-	fmt.Fprintln(w, `This cannot be undone. See "stockade cluster split --help" for how to prepare.`)
+	switch to = cmp.Or(to, total); {
+	case to == active:
+		fmt.Fprintf(w, "%s are already active.\n", describeShards(active, total))
+		return cli.Preview{Document: cluster}, nil
+	case active > 1:
+		return cli.Preview{}, fmt.Errorf("cannot split the cluster: it has %d active shards, and that number is permanent", active)
+	case to > total:
+		return cli.Preview{}, fmt.Errorf("cannot split to %d active shards: the cluster has only %s, and shards cannot be added",
+			to, wording.Count(total, "shard"))
+	case to < total && cluster.Format < int(format.Version10):
+		return cli.Preview{}, fmt.Errorf(`cannot activate only some of the shards: that needs format 10, and the cluster uses format %d; `+
+			`upgrade all nodes, and then run "stockade cluster upgrade"`, cluster.Format)
+	}
+	fmt.Fprintln(w, splitAdvice(len(cluster.Nodes), len(cluster.Routers), to))
+	fmt.Fprintln(w, `This cannot be undone or repeated. See "stockade cluster split --help" for how to prepare.`)
 	return cli.Preview{Phrase: "split", Document: cluster}, nil
 }
 
-// nodesPerActiveShard is the ratio that measured best over all workloads. Each node then has one active replica.
-const nodesPerActiveShard = 3
+// The recommended size of a cluster, for each of its active shards.
+const (
+	// machinesPerActiveShard is the number of equal machines, routers included, from which one leader limits a sale.
+	machinesPerActiveShard = 12
+	// nodesPerActiveShard lets each node have only one active replica.
+	nodesPerActiveShard = 3
+)
 
-// maxMeasuredNodes is the size of the largest cluster whose throughput was measured.
-const maxMeasuredNodes = 9
+// splitAdvice compares the number of active shards after a split with the recommended number.
+func splitAdvice(nodes, routers, activeShards int) string {
+	plan := fmt.Sprintf("A split would give %d active shards to %s and %s.\n"+
+		"We recommend at most one active shard per twelve machines, routers included, and three nodes for each.\n",
+		activeShards, wording.Count(nodes, "node"), wording.Count(routers, "router"))
+	byMachines := (nodes + routers) / machinesPerActiveShard
+	switch recommended := min(byMachines, nodes/nodesPerActiveShard); {
+	case byMachines < 2:
+		return plan + "A split will probably make this cluster slower. Keep one active shard, and add routers or cores."
+	case recommended < 2:
+		return plan + fmt.Sprintf("The cluster has too few nodes. Grow it to %d nodes first.", min(activeShards, byMachines)*nodesPerActiveShard)
+	case activeShards > recommended:
+		return plan + fmt.Sprintf("That is %d for this cluster, so use --to %[1]d. Further shards will probably make it slower.", recommended)
+	}
+	return plan + `The cluster has enough machines. Split it only if the panel "Leader delay" of the Service dashboard stays above its red line.`
+}
 
-// splitAdvice compares a cluster after a split with the recommended ratio of nodes to active shards.
-func splitAdvice(nodes, shards int) string {
-	plan := fmt.Sprintf("A split would activate %s on %s. We recommend one active shard per three nodes.",
-		wording.Count(shards, "shard"), wording.Count(nodes, "node"))
-	recommended := max(1, nodes/nodesPerActiveShard)
-	var verdict string
-	switch {
-	case shards <= recommended:
-		verdict = "The cluster has enough nodes."
-	case recommended == 1:
-		verdict = "A split will probably make this cluster slower, so keep one active shard."
-	default:
-		verdict = fmt.Sprintf("That is %d for this cluster. With %d, a hot SKU sells faster than with one, but carts can be slower.",
-			recommended, shards)
+// describeShards names some of a cluster's shards, as the subject of a sentence.
+func describeShards(some, total int) string {
+	if some == total {
+		return "All shards"
 	}
-	switch neededNodes := shards * nodesPerActiveShard; {
-	case max(nodes, neededNodes) > maxMeasuredNodes:
-		verdict += fmt.Sprintf(" Clusters of more than %d nodes have not been measured.", maxMeasuredNodes)
-	case nodes < neededNodes:
-		verdict += fmt.Sprintf(" To gain the most from a split, grow to %d nodes first.", neededNodes)
-	}
-	return plan + " " + verdict
+	return fmt.Sprintf("%d of %d shards", some, total)
 }
 
 // showActiveShards prints how many shards are active after "stockade cluster split", and how many nodes lead them.
-func showActiveShards(w io.Writer, c *api.Cluster) {
-	leads := make(map[string]int)
+func showActiveShards(w io.Writer, c *api.Cluster, active int) {
+	leaders := make(map[string]bool)
 	for _, s := range c.Shards {
-		if s.Leader != nil && !s.Idle {
-			leads[*s.Leader]++
+		if s.Leader != nil && s.Shard < active {
+			leaders[*s.Leader] = true
 		}
 	}
-	fmt.Fprintf(w, "All shards are active: %s, led by %s. The console shows how each SKU's stock is rebalanced.\n", wording.Count(len(c.Shards), "shard"), wording.Count(len(leads), "node"))
+	fmt.Fprintf(w, "%s are active, led by %s. The console shows how each SKU's stock is rebalanced.\n",
+		describeShards(active, len(c.Shards)), wording.Count(len(leaders), "node"))
 }

@@ -2421,8 +2421,9 @@ class Stockade(Client):
         Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
         does not change.
 
-        If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
-        request still succeeds, so read `expires_at` in the response.
+        If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`, or
+        after the offer if the reservation comes from a waitlist. The request still succeeds, so read `expires_at` in
+        the response.
 
         **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
 
@@ -3815,8 +3816,9 @@ class AsyncStockade(AsyncClient):
         Sets the reservation to expire `ttl_seconds` from now. If the reservation already expires later than that, it
         does not change.
 
-        If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`. The
-        request still succeeds, so read `expires_at` in the response.
+        If a SKU has `max_hold_seconds`, the new expiration time is capped at that many seconds after `created_at`, or
+        after the offer if the reservation comes from a waitlist. The request still succeeds, so read `expires_at` in
+        the response.
 
         **Idempotency.** No key is needed. A retry is safe, and counts `ttl_seconds` from the time of the retry.
 
