@@ -10,7 +10,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
-	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
 )
 
@@ -183,31 +182,6 @@ func (c *Cluster) withBackupSettings(change Change) *Cluster {
 	return next
 }
 
-// withSplit applies a Split change that results in the given number of active shards. It cannot be undone or repeated
-// with another number.
-func (c *Cluster) withSplit(activeShards int) (*Cluster, error) {
-	switch {
-	case c.WasSplit && activeShards == c.ActiveShards():
-		return c, nil
-	case c.WasSplit:
-		return nil, Reject("cannot change the number of active shards: this cluster was already split to %d of its %d shards, and a split is permanent", c.ActiveShards(), c.Shards)
-	case c.Shards == 1:
-		return nil, Reject("cannot activate more shards: this cluster was created with only one shard, and shards cannot be added")
-	case c.AnchorShards() > 1:
-		return nil, Reject("cannot activate more shards: this cluster was created with %d active shards, and only a cluster with one active shard can be split", c.AnchorShards())
-	case activeShards < 2 || activeShards > c.Shards:
-		return nil, Reject("cannot split to %d active shards: this cluster has %d shards, so choose a number from 2 to %[2]d", activeShards, c.Shards)
-	case activeShards < c.Shards && c.Format < format.Version10:
-		return nil, Reject(`cannot activate only some of the shards: that needs format 10, and the cluster uses format %d; upgrade all nodes, and then run "stockade cluster upgrade"`, c.Format)
-	}
-	next := c.nextRevision(c.Members)
-	next.WasSplit = true
-	if activeShards < c.Shards {
-		next.SplitTo = activeShards
-	}
-	return next, nil
-}
-
 // SalesState records whether all sales are stopped, and when and by whom that was last changed.
 type SalesState struct {
 	Generation allocator.SalesGeneration `json:"turn"`
@@ -327,7 +301,7 @@ func (c *Cluster) replanPlacement(next *Cluster) (*Cluster, error) {
 			next.PinnedShards = append(next.PinnedShards, shard)
 		}
 	}
-	hosts, err := placement.Plan(nodes, replicas, c.Hosts, next.PinnedShards...)
+	hosts, err := next.planHosts(nodes, replicas)
 	if err != nil {
 		return nil, &RejectedError{Reason: err.Error()}
 	}

@@ -20,10 +20,11 @@ func newMember(name string) Member {
 // TestRandomClusterChanges applies random membership changes. Each must either be rejected with a reason, or give a
 // valid configuration in which no shard has fewer replicas than before.
 func TestRandomClusterChanges(t *testing.T) {
-	ops := []Op{Join, Join, Drain, Undrain, Remove, Replace, SetPreferredLeader, opFinishRemoval}
+	ops := []Op{Join, Join, Drain, Undrain, Remove, Replace, SetPreferredLeader, opFinishRemoval, Split}
 	rapid.Check(t, func(t *rapid.T) {
 		cfg := twoNodeConfig()
 		cfg.Shards = rapid.IntRange(1, 8).Draw(t, "shards")
+		cfg.InUse = rapid.IntRange(1, min(2, cfg.Shards)).Draw(t, "active shards")
 		now := newCluster(cfg, []Member{newMember("n0")})
 		for range rapid.IntRange(1, 20).Draw(t, "changes") {
 			node := fmt.Sprint("n", rapid.IntRange(0, 6).Draw(t, "node"))
@@ -31,6 +32,9 @@ func TestRandomClusterChanges(t *testing.T) {
 			if known, ok := now.Member(change.Node); ok && change.Op == Join && rapid.Bool().Draw(t, "it moves") {
 				change.Member = known
 				change.Member.Zone = rapid.SampledFrom([]string{"", "x", "y"}).Draw(t, "zone")
+			}
+			if change.Op == Split {
+				change.SplitTo = rapid.IntRange(0, 4).Draw(t, "to")
 			}
 			next, err := now.ApplyChange(change)
 			if err != nil {
@@ -110,44 +114,6 @@ func TestRejectedChanges(t *testing.T) {
 	rejection(Change{Op: Undrain, Node: "a"}, false, "is being removed")
 	if slices.Contains(now.Hosts[0], "a") {
 		t.Errorf("the hosts are %v, want shard 0 without the removed node a", now.Hosts)
-	}
-}
-
-func TestSplitToNumber(t *testing.T) {
-	for _, row := range []struct {
-		format     format.Version
-		splits     []int // All but the last succeed.
-		wantActive int
-		wantError  string
-	}{
-		{format.Version9, []int{0}, 6, ""},
-		{format.Version9, []int{6}, 6, ""},
-		{format.Version9, []int{2}, 1, "needs format 10"},
-		{format.Version10, []int{2}, 2, ""},
-		{format.Version10, []int{2, 2}, 2, ""},
-		{format.Version10, []int{6, 0}, 6, ""},
-		{format.Version10, []int{1}, 1, "choose a number from 2 to 6"},
-		{format.Version10, []int{7}, 1, "choose a number from 2 to 6"},
-		{format.Version10, []int{2, 0}, 2, "already split to 2 of its 6 shards"},
-		{format.Version10, []int{2, 3}, 2, "already split to 2 of its 6 shards"},
-		{format.Version10, []int{0, 2}, 6, "already split to 6 of its 6 shards"},
-	} {
-		c := newCluster(Config{Shards: 6, InUse: 1, NewestFormat: row.format}, []Member{newMember("a")})
-		gotError := ""
-		for _, to := range row.splits {
-			if next, err := c.ApplyChange(Change{Op: Split, SplitTo: to}); err != nil {
-				gotError = err.Error()
-			} else {
-				c = next
-			}
-		}
-		if c.ActiveShards() != row.wantActive || (gotError == "") != (row.wantError == "") || !strings.Contains(gotError, row.wantError) {
-			t.Errorf("splits to %v in format %d gave %d active shards and the error %q, want %d and %q",
-				row.splits, row.format, c.ActiveShards(), gotError, row.wantActive, row.wantError)
-		}
-		if c.SplitTo == c.Shards {
-			t.Errorf("splits to %v stored the number of all shards, which older releases would drop", row.splits)
-		}
 	}
 }
 
