@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -29,6 +30,8 @@ type poller struct {
 	deadline        time.Time   // When wait must return. It is zero if there is no deadline.
 	deadlineExpired bool        // The file's read deadline has expired, by itself or through wake.
 	parked          atomic.Bool // The loop is in wait, so wake must interrupt it.
+	wasIdle         bool        // A poll of the current wait has found no events.
+	yielder         *yielder    // It is nil if the process has several cores, of which the loops use only half.
 }
 
 func newPoller() (*poller, error) {
@@ -46,12 +49,24 @@ func newPoller() (*poller, error) {
 	}
 	p.pollOnce = func(uintptr) bool {
 		p.readyCount, _ = unix.EpollWait(p.fd, p.events[:], 0) // An interrupted call counts as no events, and is repeated.
+		p.wasIdle = p.wasIdle || p.readyCount <= 0
 		return p.readyCount > 0
+	}
+	if runtime.GOMAXPROCS(0) == 1 {
+		p.yielder, err = newYielder()
+		if err != nil {
+			return nil, errors.Join(err, p.file.Close())
+		}
 	}
 	return p, nil
 }
 
-func (p *poller) close() { _ = p.file.Close() } // An error cannot lose any data.
+func (p *poller) close() {
+	_ = p.file.Close() // An error cannot lose any data.
+	if p.yielder != nil {
+		p.yielder.close()
+	}
+}
 
 // wake interrupts a call to wait that is in progress. It does not block.
 func (p *poller) wake() {
@@ -62,9 +77,10 @@ func (p *poller) wake() {
 
 // wait blocks until there are events, and returns them. It also returns, possibly without events, when wake is
 // called or until passes. A zero until means no deadline. It does not block if busy returns true. Code that makes
-// busy return true must call wake afterward.
+// busy return true must call wake afterward. On a single core, a call that has no need to block yields instead.
 func (p *poller) wait(until time.Time, busy func() bool) []unix.EpollEvent {
 	p.setDeadline(until)
+	p.wasIdle = false
 	p.parked.Store(true)
 	isBusy := busy()
 	if !isBusy {
@@ -72,6 +88,9 @@ func (p *poller) wait(until time.Time, busy func() bool) []unix.EpollEvent {
 		p.deadlineExpired = p.raw.Read(p.pollOnce) != nil // The read fails when the deadline expires.
 	}
 	p.parked.Store(false)
+	if p.yielder != nil && !p.wasIdle {
+		p.yielder.yield()
+	}
 	if isBusy || p.deadlineExpired {
 		p.pollOnce(0)
 	}
