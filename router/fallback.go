@@ -8,10 +8,14 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// minNonLeadersPerActiveShard is the number of other nodes that each active shard needs before its leader becomes a
-// fallback node. With four, each of the others receives at most a quarter more HTTP requests than with an even
-// distribution. With fewer, the others would become the bottleneck in place of the leader.
-const minNonLeadersPerActiveShard = 4
+const (
+	// minNonLeadersPerActiveShard is the number of other nodes and standalone routers that each active shard needs before
+	// its leader becomes a fallback node. With four, each of the others receives at most a quarter more HTTP requests
+	// than with an even distribution. With fewer, the others would become the bottleneck in place of the leader.
+	minNonLeadersPerActiveShard = 4
+	// minOtherNodesPerActiveShard is how many of these must be nodes, because some clients know only the nodes.
+	minOtherNodesPerActiveShard = 2
+)
 
 // markFallbackNodes sets Fallback on the nodes that should receive requests only if the others fail.
 func markFallbackNodes(cluster *api.Cluster) {
@@ -37,11 +41,11 @@ func markPoorLinksAsFallback(cluster *api.Cluster) {
 	}
 }
 
-// markLeadersAsFallback marks the leaders of the active shards, provided that enough other nodes can take their share
-// of the requests.
+// markLeadersAsFallback marks the leaders of the active shards, provided that enough other nodes and standalone routers
+// can take their share of the requests.
 //
 // The rule ignores the load. Sparing an idle leader costs no throughput, and load balancers follow a change too slowly
-// for a rule like that of PreferredNode.
+// for a rule like that of PreferredNode. Three nodes alone need the leader's CPU time for HTTP, even if it is busy.
 func markLeadersAsFallback(cluster *api.Cluster) {
 	activeShards := 0
 	leaders := make(map[string]bool)
@@ -55,14 +59,15 @@ func markLeadersAsFallback(cluster *api.Cluster) {
 			leaders[*shard.Leader] = true
 		}
 	}
-	others := 0
+	otherNodes := 0
 	for i := range cluster.Nodes {
 		node := &cluster.Nodes[i]
 		if isUsable(node) && !leaders[node.ID] {
-			others++
+			otherNodes++
 		}
 	}
-	if others < minNonLeadersPerActiveShard*activeShards {
+	nonLeaders := otherNodes + countLiveRouters(cluster)
+	if otherNodes < minOtherNodesPerActiveShard*activeShards || nonLeaders < minNonLeadersPerActiveShard*activeShards {
 		return
 	}
 	for i := range cluster.Nodes {
@@ -70,6 +75,15 @@ func markLeadersAsFallback(cluster *api.Cluster) {
 			cluster.Nodes[i].Fallback = true
 		}
 	}
+}
+
+func countLiveRouters(cluster *api.Cluster) (count int) {
+	for i := range cluster.Routers {
+		if cluster.Routers[i].Alive {
+			count++
+		}
+	}
+	return count
 }
 
 // IsFallback reports whether the cluster status marks a node as a fallback. It returns false if that is unavailable,

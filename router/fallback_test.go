@@ -8,9 +8,10 @@ import (
 )
 
 func TestMarkFallbackNodes(t *testing.T) {
-	// Each letter is the ID of a node. In active and inactive, it is the leader of one shard, and "-" means no leader.
+	// Each letter is the ID of a node or a router. In active and inactive, it is the leader of one shard, and "-" means
+	// no leader.
 	for _, test := range []struct {
-		name, nodes, active, inactive, down, drained, poor, want string
+		name, nodes, routers, active, inactive, down, drained, poor, want string
 	}{
 		{name: "three nodes", nodes: "abc", active: "a"},
 		{name: "four nodes", nodes: "abcd", active: "a"},
@@ -30,6 +31,13 @@ func TestMarkFallbackNodes(t *testing.T) {
 		{name: "two shards on ten nodes", nodes: "abcdefghij", active: "ab", want: "ab"},
 		{name: "one node leads two shards", nodes: "abcdefghij", active: "aa", want: "a"},
 		{name: "every node leads a shard", nodes: "abcdefghi", active: "abcdefghi"},
+		{name: "three nodes and one router", nodes: "abc", routers: "r", active: "a"},
+		{name: "three nodes and two routers", nodes: "abc", routers: "rs", active: "a", want: "a"},
+		{name: "one of two routers is down", nodes: "abc", routers: "rs", active: "a", down: "s"},
+		{name: "routers, but only one other node", nodes: "abc", routers: "rstuv", active: "a", down: "c"},
+		{name: "two shards on six nodes and three routers", nodes: "abcdef", routers: "rst", active: "ab"},
+		{name: "two shards on six nodes and four routers", nodes: "abcdef", routers: "rstu", active: "ab", want: "ab"},
+		{name: "two shards on three nodes and eight routers", nodes: "abc", routers: "rstuvwxy", active: "ab"},
 	} {
 		var cluster api.Cluster
 		for _, id := range test.nodes {
@@ -39,6 +47,9 @@ func TestMarkFallbackNodes(t *testing.T) {
 				node.State = "drained"
 			}
 			cluster.Nodes = append(cluster.Nodes, node)
+		}
+		for _, id := range test.routers {
+			cluster.Routers = append(cluster.Routers, api.Router{ID: string(id), Alive: !strings.ContainsRune(test.down, id)})
 		}
 		for i, leader := range test.active + test.inactive {
 			shard := api.Shard{Shard: i, Idle: i >= len(test.active)}
