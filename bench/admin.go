@@ -65,11 +65,23 @@ func (a *adminClient) createSKUs(ctx context.Context, skus []string, units int64
 	return nil
 }
 
-// createDropSKU creates a SKU with a sale window and a limit of one unit per buyer.
-func (a *adminClient) createDropSKU(ctx context.Context, sku string, units int64, start, end time.Time) error {
-	rows := csvBody("sku,on_hand,max_per_buyer,sale_starts_at,sale_ends_at\n")
-	startText := start.UTC().Truncate(time.Millisecond).Format(time.RFC3339Nano)
-	return a.importSKUs(ctx, fmt.Appendf(rows, "%s,%d,1,%s,%s\n", sku, units, startText, end.UTC().Format(time.RFC3339)))
+// dropPolicy describes a SKU with a sale window and a limit of one unit per buyer.
+type dropPolicy struct {
+	sku        string
+	units      int64
+	start, end time.Time
+	draw       time.Duration
+}
+
+func (a *adminClient) createDropSKU(ctx context.Context, p dropPolicy) error {
+	start := p.start.UTC().Truncate(time.Millisecond).Format(time.RFC3339Nano)
+	header := "sku,on_hand,max_per_buyer,sale_starts_at,sale_ends_at"
+	row := fmt.Sprintf("%s,%d,1,%s,%s", p.sku, p.units, start, p.end.UTC().Format(time.RFC3339))
+	if p.draw > 0 { // Older clusters do not know this column.
+		header += ",draw_seconds"
+		row += fmt.Sprint(",", int64(p.draw/time.Second))
+	}
+	return a.importSKUs(ctx, csvBody(header+"\n"+row+"\n"))
 }
 
 func (a *adminClient) importSKUs(ctx context.Context, rows csvBody) error {
@@ -170,6 +182,13 @@ func (a *adminClient) do(ctx context.Context, c adminRequest) error {
 	return nil
 }
 
+// responseError is an error response of Stockade.
+type responseError struct {
+	status, code, detail string
+}
+
+func (e *responseError) Error() string { return e.status + " " + e.code + " " + e.detail }
+
 // send sends a request and returns the response body. It returns an error unless the status is 2xx.
 func (a *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) {
 	rows, isTable := c.body.(csvBody)
@@ -210,7 +229,7 @@ func (a *adminClient) send(ctx context.Context, c adminRequest) ([]byte, error) 
 		if json.Unmarshal(responseBody, &p) != nil {
 			return nil, fmt.Errorf("%s: %.200q", res.Status, bytes.TrimSpace(responseBody))
 		}
-		return nil, fmt.Errorf("%s %s %s", res.Status, p.Code, p.Detail)
+		return nil, &responseError{status: res.Status, code: p.Code, detail: p.Detail}
 	}
 	return responseBody, nil
 }

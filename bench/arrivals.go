@@ -55,7 +55,9 @@ func newOpenLoop(r *rand.Rand, a Arrivals, rate float64, end time.Duration, p ra
 	if a == Poisson {
 		s.nextGapInRequests = r.ExpFloat64
 	}
-	s.timeOf = func(requests float64) time.Duration { return time.Duration(requests / rate * float64(time.Second)) }
+	s.timeOf = func(requests float64) time.Duration {
+		return time.Duration(min(requests/rate*float64(time.Second), float64(end+time.Second))) // A tiny rate would overflow.
+	}
 	if p != nil {
 		s.timeOf = newRateIntegral(rate, end, p).timeOf
 	}

@@ -2,9 +2,11 @@ package bench
 
 import (
 	"encoding/json"
+	"fmt"
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -183,5 +185,15 @@ func TestDriverDetectsBottleneck(t *testing.T) {
 		if (row.d.Bottleneck != "") != row.limited {
 			t.Errorf("got %+v, want a bottleneck: %v", row.d, row.limited)
 		}
+		if row.limited && !strings.Contains(row.d.Bottleneck, fmt.Sprintf("it used %.1f of 2 cores", row.d.CPU)) {
+			t.Errorf("the bottleneck is %q, want it to state the load generator's own CPU usage", row.d.Bottleneck)
+		}
+	}
+}
+
+// TestTinyRateHasNoArrivals checks that a gap that is too long for a time.Duration does not make requests due at once.
+func TestTinyRateHasNoArrivals(t *testing.T) {
+	if a, ok := newOpenLoop(nil, Constant, 1e-12, time.Minute, nil).next(0); ok {
+		t.Errorf("got the arrival %+v, want none", a)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strconv"
 	"strings"
 	"time"
 
@@ -17,6 +18,8 @@ const (
 	MaxDuration    = 24 * time.Hour
 	MaxRate        = 10_000_000 // requests per second
 	MaxBatch       = 1_000      // the API's limit on the reservations in a batch
+
+	maxCapacityDuration = time.Hour
 )
 
 // Arrivals is how the requests of a run are distributed in time.
@@ -46,6 +49,10 @@ type Config struct {
 	UseGoClient        bool    // Whether to use the Go client, which batches requests itself.
 	RetryFraction      float64 // The fraction of reservations sent twice with the same key.
 	Seed               uint64  // The seed of all random choices. If it is 0, Run chooses one.
+
+	// The following fields apply only to the crowd workload in an open loop.
+	Draw             time.Duration // The length of the draw that opens the sale, or 0 for no draw.
+	CapacityDuration time.Duration // How long to measure the capacity after the drop, or 0 to omit that.
 }
 
 // Target is the cluster that is measured.
@@ -100,14 +107,14 @@ func (c *Config) Validate() error {
 		return err
 	case c.Arrivals != Poisson && c.Arrivals != Constant && c.Arrivals != ClosedLoop:
 		return fmt.Errorf("invalid --arrivals %q: use %s, %s or %s", c.Arrivals, Poisson, Constant, ClosedLoop)
-	case c.Arrivals != ClosedLoop && (c.Rate <= 0 || c.Rate > MaxRate):
+	case c.Arrivals != ClosedLoop && !(c.Rate > 0 && c.Rate <= MaxRate):
 		return fmt.Errorf("an open loop requires a --rate greater than 0 and at most %d", MaxRate)
 	case c.Arrivals == ClosedLoop && c.Rate != 0:
 		return errors.New("--rate cannot be used with --arrivals closed, because a closed loop has no fixed rate")
 	case c.Arrivals == ClosedLoop && w.rateProfile != nil:
 		return fmt.Errorf("the %s workload varies the request rate: set its peak with --rate", w.Name)
 	case c.Arrivals == ClosedLoop && c.UseGoClient && w.Name == CrowdWorkload:
-		return errors.New("--client requires --rate in the crowd workload, because the capacity is measured without batching")
+		return errors.New("--client requires --rate in the crowd workload: set the calls per second that you expect at the peak")
 	case c.SKUs != 0 && w.Name == CrowdWorkload:
 		return errors.New("--skus cannot be used with the crowd workload, whose drop has one SKU")
 	case c.Connections < 1 || c.Connections > MaxConnections:
@@ -118,15 +125,44 @@ func (c *Config) Validate() error {
 		return errors.New("--timeout must be from 1ms to 30s")
 	case c.MaxConnectionWait < 0 || c.MaxConnectionWait > c.Timeout:
 		return errors.New("--patience must be from 0 to the value of --timeout")
-	case c.RetryFraction < 0 || c.RetryFraction > 1:
+	case !(c.RetryFraction >= 0 && c.RetryFraction <= 1):
 		return errors.New("--repeat must be from 0 to 1")
 	}
 	for _, addr := range c.Nodes {
-		if _, _, err := net.SplitHostPort(addr); err != nil || strings.Contains(addr, "/") {
+		if !isHostAndPort(addr) {
 			return fmt.Errorf("invalid --target %q: expected the address of a data port, as HOST:PORT", addr)
 		}
 	}
+	if err := c.validateRehearsal(); err != nil {
+		return err
+	}
 	return c.validateSizes(w)
+}
+
+func isHostAndPort(addr string) bool {
+	_, port, err := net.SplitHostPort(addr)
+	if err != nil || strings.Contains(addr, "/") {
+		return false
+	}
+	number, err := strconv.ParseUint(port, 10, 16)
+	return err == nil && number > 0
+}
+
+func (c *Config) validateRehearsal() error {
+	isRehearsal := c.Workload == CrowdWorkload && c.Arrivals != ClosedLoop
+	switch {
+	case c.Draw != 0 && !isRehearsal:
+		return errors.New("--draw requires the crowd workload and --rate")
+	case c.CapacityDuration != 0 && !isRehearsal:
+		return errors.New("--capacity-duration requires the crowd workload and --rate")
+	case c.Draw < 0 || c.Draw%time.Second != 0:
+		return fmt.Errorf("--draw must be a positive number of whole seconds, such as 30s, got %v", c.Draw)
+	case c.Draw > c.Duration:
+		return fmt.Errorf("--draw %v is longer than --duration %v, so most buyers would never get their turn: raise --duration", c.Draw, c.Duration)
+	case c.CapacityDuration < 0 || c.CapacityDuration > maxCapacityDuration:
+		return fmt.Errorf("--capacity-duration must be from 0 to %v", maxCapacityDuration)
+	}
+	return nil
 }
 
 // urlScheme returns "http://" or "https://". The data ports use the same scheme as the admin port.

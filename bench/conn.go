@@ -25,6 +25,7 @@ type conn struct {
 	token         string                 // The API token, which may be empty.
 	timeoutHeader []byte                 // The value of the last request's timeout header.
 	requestBody   []byte
+	responseBody  []byte    // The body of the last response, unless it was a successful batch.
 	outcomes      []Outcome // The outcomes in the last response.
 
 	preferredClientCount int // The first clients belong to preferred nodes, and the rest to fallback nodes.
@@ -103,9 +104,9 @@ type response struct {
 	reservationID string    // The reservation's ID, if the request was not a batch.
 	replayed      bool
 
-	status       int // It is 0 for a successful batch, and if there was no response.
+	status       int   // It is 0 for a successful batch, and if there was no response.
+	err          error // Why there was no response.
 	notConnected bool
-	overloaded   bool
 	retryAfter   time.Duration
 }
 
@@ -147,6 +148,7 @@ func (c *conn) send(method, path, key string, n int, timeout time.Duration) (r r
 	if err := client.DoTimeout(req, res, timeout+responseGracePeriod); err != nil {
 		c.failOver()
 		r = c.uniformResponse(n, Unknown)
+		r.err = err
 		r.notConnected = errors.Is(err, errNotConnected)
 		return r
 	}
@@ -157,10 +159,10 @@ func (c *conn) send(method, path, key string, n int, timeout time.Duration) (r r
 	}
 	r = c.uniformResponse(n, detectSoldOut(outcomeOfStatus(status), res.Body()))
 	r.status = status
+	c.responseBody = append(c.responseBody[:0], res.Body()...)
 	if r.outcomes[0] == NotExecuted {
 		seconds, _ := strconv.Atoi(string(res.Header.Peek("Retry-After"))) // It is 0 without the header.
 		r.retryAfter = time.Duration(seconds) * time.Second
-		r.overloaded = bytes.Contains(res.Body(), overloadedCode)
 	}
 	if location := res.Header.Peek("Location"); r.outcomes[0] == Accepted && len(location) > 0 {
 		r.reservationID = strings.TrimPrefix(string(location), pathReservations+"/")
@@ -173,8 +175,6 @@ const pathReservations = "/v1/reservations"
 
 // insufficientStockCode identifies the rejection that counts as sold out.
 var insufficientStockCode = []byte(`"code":"insufficient-stock"`)
-
-var overloadedCode = []byte(`"code":"overloaded"`)
 
 // detectSoldOut returns SoldOut for a rejection because of insufficient stock. It returns any other outcome
 // unchanged.

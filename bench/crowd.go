@@ -55,14 +55,16 @@ type call struct {
 	sku           string
 	buyer         string        // It is also the idempotency key of a reservation.
 	wait          time.Duration // How long a reservation waits for units.
+	ttl           time.Duration // The TTL of a reservation.
 	reservationID string        // The reservation to confirm.
 }
 
 // callResult is the result of a call after all of its attempts.
 type callResult struct {
 	outcome       Outcome
-	overloaded    bool // The last response had the code "overloaded".
+	cause         Cause // It can be empty if the outcome is Accepted or SoldOut.
 	reservationID string
+	untilTurn     time.Duration // How long a buyer who has asked for the turn must wait.
 }
 
 // sendFunc makes a call, and then frees the slot that was acquired for it.
@@ -94,9 +96,13 @@ type crowd struct {
 	stats       *crowdStats
 	crowdApp    application
 	shopperApp  application
+	turns       *turnQueue // It is nil without a draw.
 
-	buyers atomic.Int64
+	buyers *atomic.Int64 // The crowds of a run share it, so that they use different idempotency keys.
 	calls  sync.WaitGroup
+
+	ordersMu sync.Mutex
+	orders   []string // The IDs of the reservations that a buyer has tried to confirm.
 }
 
 // run generates load until the last phase or ctx ends, and then waits for all calls.
@@ -104,10 +110,11 @@ func (c *crowd) run(ctx context.Context) {
 	defer c.calls.Wait()
 	c.calls.Go(func() { c.runShoppers(ctx) })
 	if c.cfg.Arrivals == ClosedLoop {
-		for i := range c.cfg.Connections {
-			c.calls.Go(func() { c.runClosedLoop(ctx, rand.New(rand.NewPCG(c.cfg.Seed, uint64(i)))) })
-		}
+		c.startClosedLoop(ctx, c.cfg.Connections)
 		return
+	}
+	if c.turns != nil {
+		c.calls.Go(func() { c.runTurns(ctx) })
 	}
 	random := rand.New(rand.NewPCG(c.cfg.Seed, 0))
 	quietRate := c.cfg.Rate / saleOpeningRateFactor
@@ -116,11 +123,27 @@ func (c *crowd) run(ctx context.Context) {
 	c.runOpenLoop(ctx, random, quietRate, c.peakEnd, c.end)
 }
 
+// startClosedLoop starts callers that run until the last phase or ctx ends.
+func (c *crowd) startClosedLoop(ctx context.Context, callers int) {
+	for i := range callers {
+		c.calls.Go(func() { c.runClosedLoop(ctx, rand.New(rand.NewPCG(c.cfg.Seed, uint64(i)))) })
+	}
+}
+
+// pickCall returns the first call of a new visitor.
+func (c *crowd) pickCall(random *rand.Rand, due time.Time) call {
+	k := call{op: pickCrowdOperation(random), due: due}
+	if c.turns != nil {
+		return inDraw(k)
+	}
+	return k
+}
+
 // runClosedLoop makes one call after the other. Its calls never wait for units, and its winners pay in the
 // background, because an idle connection would understate the capacity.
 func (c *crowd) runClosedLoop(ctx context.Context, random *rand.Rand) {
 	for ctx.Err() == nil && time.Now().Before(c.end) {
-		c.perform(ctx, c.crowdApp.acquire(), call{op: pickCrowdOperation(random), due: time.Now()})
+		c.perform(ctx, c.crowdApp.acquire(), c.pickCall(random, time.Now()))
 	}
 }
 
@@ -133,7 +156,7 @@ func (c *crowd) runOpenLoop(ctx context.Context, random *rand.Rand, rate float64
 		if !ok || !sleepUntil(ctx, due) {
 			return
 		}
-		k := call{op: pickCrowdOperation(random), due: due}
+		k := c.pickCall(random, due)
 		if k.op == opWait {
 			k.wait = waitForUnits
 		}
@@ -148,8 +171,12 @@ func (c *crowd) startOrDrop(ctx context.Context, k call) {
 		send = c.crowdApp.tryAcquire(k.op)
 	}
 	if send == nil {
+		cause := causeNoFreeWorker
+		if lag > maxArrivalLag || c.cfg.UseGoClient {
+			cause = causeGeneratorBehind
+		}
 		c.stats.recorder.workerWakeDelay.record(lag)
-		c.stats.record(k, callResult{outcome: GaveUp}, time.Now())
+		c.stats.record(k, callResult{outcome: GaveUp, cause: cause}, time.Now())
 		return
 	}
 	c.calls.Go(func() {
@@ -168,13 +195,20 @@ func (c *crowd) runShoppers(ctx context.Context) {
 	}
 }
 
-// perform makes a call for a new buyer and records its result. A buyer who gets a unit goes on to pay.
+// perform makes a call and records its result. A call without a buyer gets a new one. A buyer who gets a unit goes on
+// to pay.
 func (c *crowd) perform(ctx context.Context, send sendFunc, k call) {
 	k.sku = c.skus[k.skuIndex]
-	k.buyer = c.buyerPrefix + strconv.FormatInt(c.buyers.Add(1), 36)
+	k.ttl = c.reservationTTL()
+	if k.buyer == "" {
+		k.buyer = c.buyerPrefix + strconv.FormatInt(c.buyers.Add(1), 36)
+	}
 	sent := time.Now()
 	result := send(k)
 	c.stats.record(k, result, time.Now())
+	if c.turns != nil {
+		c.followDraw(k, result)
+	}
 	if !k.op.reserves() {
 		return
 	}
@@ -182,6 +216,12 @@ func (c *crowd) perform(ctx context.Context, send sendFunc, k call) {
 	if result.outcome == Accepted {
 		c.calls.Go(func() { c.payAndConfirm(ctx, k.skuIndex, result.reservationID) })
 	}
+}
+
+// reservationTTL outlasts the run, so that the reservations can be counted at its end. If the cleanup fails, they expire
+// soon afterward.
+func (c *crowd) reservationTTL() time.Duration {
+	return c.cfg.Warmup + c.cfg.Duration + saleEndDelayAfterRun
 }
 
 // payAndConfirm confirms a reservation after the time that a payment takes. If the run ends before the payment, the
@@ -195,11 +235,18 @@ func (c *crowd) payAndConfirm(ctx context.Context, skuIndex int, reservationID s
 	if skuIndex == dropSKU {
 		app, op = c.crowdApp, opConfirm
 	}
+	c.recordOrder(reservationID)
 	k := call{op: op, due: paid, reservationID: reservationID}
 	send := app.acquire()
 	result := send(k)
 	c.stats.record(k, result, time.Now())
 	c.accounts.recordFollowUp(followUp{action: Confirm, skus: []int{skuIndex}}, result.outcome)
+}
+
+func (c *crowd) recordOrder(reservationID string) {
+	c.ordersMu.Lock()
+	defer c.ordersMu.Unlock()
+	c.orders = append(c.orders, reservationID)
 }
 
 // sleepUntil waits until the given time. It returns false if ctx has ended.

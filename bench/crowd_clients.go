@@ -82,10 +82,20 @@ func (p *clientPool) send(k call) callResult {
 		_, err = c.PurchaseToken(ctx, k.sku, k.buyer)
 	case opConfirm, opShopperConfirm:
 		_, err = c.Confirm(ctx, k.reservationID)
+	case opTurn:
+		return askForTurn(ctx, c, k)
 	default:
 		return reserveForBuyer(ctx, c, k)
 	}
 	return resultOfError(err)
+}
+
+func askForTurn(ctx context.Context, c *client.Client, k call) callResult {
+	availability, err := c.AvailabilityFor(ctx, k.sku, k.buyer)
+	if err != nil {
+		return resultOfError(err)
+	}
+	return callResult{outcome: Accepted, untilTurn: timeUntilTurn(availability)}
 }
 
 func reserveForBuyer(ctx context.Context, c *client.Client, k call) callResult {
@@ -94,7 +104,7 @@ func reserveForBuyer(ctx context.Context, c *client.Client, k call) callResult {
 		Quantity:   1,
 		BuyerID:    k.buyer,
 		WaitMS:     k.wait.Milliseconds(),
-		TTLSeconds: int64(keptReservationTTL / time.Second),
+		TTLSeconds: int64(k.ttl / time.Second),
 	})
 	if err != nil {
 		return resultOfError(err)
@@ -105,7 +115,10 @@ func reserveForBuyer(ctx context.Context, c *client.Client, k call) callResult {
 // resultOfError classifies the error of a Go client, which may be nil. Only a conflict counts as a rejection, because
 // errors such as an invalid API token are of no use to a buyer.
 func resultOfError(err error) callResult {
-	result := callResult{outcome: outcomeOfError(err), overloaded: errors.Is(err, client.Code("overloaded"))}
+	if err == nil {
+		return callResult{outcome: Accepted}
+	}
+	result := callResult{outcome: outcomeOfError(err), cause: causeOfError(err)}
 	if e, ok := errors.AsType[*client.Error](err); ok && e.Final && e.Problem.Status != http.StatusConflict {
 		result.outcome = NotExecuted
 	}

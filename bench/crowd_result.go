@@ -21,6 +21,46 @@ type CrowdResult struct {
 	// if the run observed no recovery.
 	RecoverySeconds *float64        `json:"recovery_seconds"`
 	ShopperSeconds  []ShopperSecond `json:"shopper_seconds"`
+
+	Capacity *Capacity `json:"capacity,omitempty"` // It is nil if the run omitted the measurement.
+	// MissedDemand is the number of calls that were rejected as sold out. The cluster's reports keep counting them.
+	MissedDemand int64   `json:"missed_demand"`
+	Cleanup      Cleanup `json:"cleanup"`
+	Verdict      Verdict `json:"verdict"`
+}
+
+// Capacity is the highest rate of useful responses through the crowd's application, over warm connections.
+type Capacity struct {
+	UsefulRate float64 `json:"useful_rate"`
+	// Limit is set if the load generator or its machine limited the rate. The cluster may then be able to serve more.
+	Limit         string `json:"limit,omitempty"`
+	FailureReason string `json:"failed,omitempty"` // Why the measurement could not finish.
+}
+
+// Cleanup describes the removal of the data that a run has created.
+type Cleanup struct {
+	SKUPrefix            string `json:"sku_prefix"` // The names of all SKUs of the run start with it.
+	CanceledReservations int64  `json:"canceled_reservations"`
+	ReturnedOrders       int64  `json:"returned_orders"`
+	FailureReason        string `json:"failed,omitempty"` // Why SKUs may be left.
+}
+
+// VerdictStatus says whether a drop would have worked.
+type VerdictStatus string
+
+// These constants are the statuses of a verdict.
+const (
+	Ready        VerdictStatus = "ready"
+	NotReady     VerdictStatus = "not_ready"
+	Inconclusive VerdictStatus = "inconclusive" // The run did not test the whole drop, or the load generator was a limit.
+)
+
+// Verdict is the conclusion of a rehearsal. Its texts are for people, and can change between releases.
+type Verdict struct {
+	Status    VerdictStatus `json:"status"`
+	Summary   string        `json:"summary"`
+	Findings  []string      `json:"findings,omitempty"`
+	NextSteps []string      `json:"next_steps"`
 }
 
 // CallGroup describes the calls of one operation that were due during the peak. The winners' confirmations also count
@@ -35,7 +75,32 @@ type CallGroup struct {
 	NotSent    int64   `json:"not_sent"`
 	P50        float64 `json:"p50_ms"`
 	P95        float64 `json:"p95_ms"`
+
+	// Failures lists the calls that were not useful, most frequent cause first. It also lists the conflicts that a
+	// working drop does not return, although they count as useful.
+	Failures []Failure `json:"failures,omitempty"`
 }
+
+// Failure counts the calls of a group that failed for the same reason.
+type Failure struct {
+	Cause
+	Calls int64 `json:"calls"`
+}
+
+var groupLabels = map[string]string{
+	"availability":    "availability reads",
+	"reserve":         "reservations",
+	"admission":       "admission polls",
+	"token":           "purchase tokens",
+	"wait":            "waits",
+	"turn":            "reads of a turn",
+	"confirm":         "winners' confirmations",
+	"shopper_reserve": "shoppers' reservations",
+	"shopper_confirm": "shoppers' confirmations",
+}
+
+// Label returns the name of the group's calls in a report.
+func (g *CallGroup) Label() string { return groupLabels[g.Operation] }
 
 // ShopperSecond describes the shoppers' calls that were due in one second.
 type ShopperSecond struct {

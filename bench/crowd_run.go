@@ -5,12 +5,9 @@ import (
 	"crypto/tls"
 	"fmt"
 	"runtime/debug"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"stockade/internal/platform"
 )
 
 // crowdBottleneckLagMillis is the p99 lag above which the generator did not keep up with a crowd. It is higher than for
@@ -21,12 +18,9 @@ const crowdBottleneckLagMillis = 100
 // arrivals.
 const crowdGCPercent = 300
 
-// runCrowd prepares and runs all phases of the crowd workload, and stores their statistics in the result.
+// runCrowd runs the crowd workload, removes what it has created, and decides the verdict.
 func (r *benchmarkRun) runCrowd(ctx context.Context) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(crowdGCPercent))
-	if err := r.createSKUs(ctx, r.skus[dropSKU+1:], unlimitedStock); err != nil {
-		return fmt.Errorf("create the benchmark SKUs: %w", err)
-	}
 	shopperApp, err := newClientPool(&r.cfg, 1)
 	if err != nil {
 		return err
@@ -35,29 +29,78 @@ func (r *benchmarkRun) runCrowd(ctx context.Context) error {
 	if err := shopperApp.checkTarget(ctx, r.namePrefix+"-absent"); err != nil {
 		return err
 	}
-	var handshakes atomic.Int64
-	crowdApp, err := r.newCrowdApplication(&handshakes)
+	orders, err := r.rehearse(ctx, shopperApp)
+	cleanup := r.cleanUp(orders)
+	if err != nil && cleanup.FailureReason != "" {
+		return fmt.Errorf("%w; %s", err, cleanup.DescribeFailure())
+	}
 	if err != nil {
 		return err
 	}
-	defer crowdApp.close()
-	phases, err := r.scheduleDrop(ctx)
-	if err != nil {
-		return fmt.Errorf("create the SKU of the drop: %w", err)
+	r.result.Crowd.Cleanup = cleanup
+	r.result.Crowd.Verdict = decideVerdict(&r.result)
+	return nil
+}
+
+// rehearse creates the SKUs, runs the drop, verifies the stock and measures the capacity. It returns the IDs of the
+// reservations that may be confirmed.
+func (r *benchmarkRun) rehearse(ctx context.Context, shopperApp application) (orders []string, err error) {
+	// An abandoned request could create its SKUs after the cleanup has looked for them.
+	creating := context.WithoutCancel(ctx)
+	r.announce("creating the SKUs %s-*", r.namePrefix)
+	if err := r.createSKUs(creating, r.skus[dropSKU+1:], unlimitedStock); err != nil {
+		return nil, fmt.Errorf("create the benchmark SKUs: %w", err)
 	}
+	var handshakes atomic.Int64
+	crowdApp, err := r.newCrowdApplication(&handshakes)
+	if err != nil {
+		return nil, err
+	}
+	defer crowdApp.close()
+	phases, err := r.scheduleDrop(creating)
+	if err != nil {
+		return nil, fmt.Errorf("create the SKU of the drop: %w", err)
+	}
+	c := r.newCrowd(phases, r.skus, crowdApp)
+	c.shopperApp = shopperApp
+	r.measureCrowd(ctx, c)
+	result := r.result.Crowd
+	result.Handshakes = handshakes.Load()
+	r.announce("verifying the stock")
+	r.verifyStock()
+	switch {
+	case r.cfg.Arrivals == ClosedLoop:
+		result.Capacity = &Capacity{UsefulRate: result.UsefulRate, Limit: r.result.Driver.describeLimit()}
+	case r.cfg.CapacityDuration > 0 && ctx.Err() == nil:
+		result.Capacity = r.measureCapacity(ctx, crowdApp)
+		r.result.Interrupted = ctx.Err() != nil
+	}
+	return c.orders, nil
+}
+
+// announce reports the start of a step.
+func (r *benchmarkRun) announce(format string, args ...any) {
+	r.onProgress(Progress{Step: fmt.Sprintf(format, args...)})
+}
+
+func (r *benchmarkRun) buyerPrefix() string { return r.namePrefix + "-buyer-" }
+
+// newCrowd returns a crowd without shoppers, which wants the first of the SKUs.
+func (r *benchmarkRun) newCrowd(phases crowdPhases, skus []string, app application) *crowd {
 	c := &crowd{
 		crowdPhases: phases,
 		cfg:         &r.cfg,
-		skus:        r.skus,
-		buyerPrefix: r.namePrefix + "-buyer-",
+		skus:        skus,
+		buyerPrefix: r.buyerPrefix(),
+		buyers:      &r.buyerCount,
 		accounts:    r.accounts,
 		stats:       newCrowdStats(phases),
-		crowdApp:    crowdApp,
-		shopperApp:  shopperApp,
+		crowdApp:    app,
 	}
-	r.measureCrowd(ctx, c)
-	r.result.Crowd.Handshakes = handshakes.Load()
-	return nil
+	if r.cfg.Draw > 0 {
+		c.turns = newTurnQueue(phases.peakStart)
+	}
+	return c
 }
 
 // newCrowdApplication returns the application that the crowd uses. It adds its TLS handshakes to the counter.
@@ -71,7 +114,7 @@ func (r *benchmarkRun) newCrowdApplication(handshakes *atomic.Int64) (applicatio
 	cfg.TLS.CurvePreferences = []tls.CurveID{tls.X25519, tls.CurveP256}
 	workers := newWorkerPool(&cfg)
 	if cfg.Arrivals == ClosedLoop {
-		workers.connect(r.skus[dropSKU+1])
+		openConnections(workers, cfg.Connections, r.skus[dropSKU+1])
 	}
 	return workers, nil
 }
@@ -102,7 +145,7 @@ func (r *benchmarkRun) scheduleDrop(ctx context.Context) (crowdPhases, error) {
 		saleStart, quietPhase = time.Now(), 0
 	}
 	saleEnd := p.peakStart.Add(r.cfg.Duration + saleEndDelayAfterRun)
-	err := r.admin.createDropSKU(ctx, r.skus[dropSKU], r.initialUnitsPerSKU, saleStart, saleEnd)
+	err := r.admin.createDropSKU(ctx, dropPolicy{sku: r.skus[dropSKU], units: r.initialUnitsPerSKU, start: saleStart, end: saleEnd, draw: r.cfg.Draw})
 	if now := time.Now(); now.After(p.peakStart) {
 		p.peakStart = now
 	}
@@ -117,17 +160,22 @@ func (r *benchmarkRun) measureCrowd(ctx context.Context, c *crowd) {
 	running.Go(func() { c.run(ctx) })
 	recorder := c.stats.recorder
 
+	r.announce("warming up for %v", r.cfg.Warmup)
 	warmUp := r.startWindowCollector(recorder, time.Now(), "warm-up", r.cfg.Warmup)
 	sleepUntil(ctx, c.peakStart)
 	warmUp.stop()
 
-	started, cpuBefore := time.Now(), platform.CPUTime()
+	if ctx.Err() == nil {
+		r.announce("sending the peak for %v", r.cfg.Duration)
+	}
+	started, cpu := time.Now(), startCPUMeasurement()
 	collector := r.startWindowCollector(recorder, started, "run", c.end.Sub(c.peakStart))
 	peak := r.cfg.Duration
 	if !sleepUntil(ctx, c.peakEnd) {
 		peak = max(time.Since(started), time.Millisecond)
 	}
-	cpu := platform.CPUTime() - cpuBefore
+	r.result.Driver = cpu.finish()
+	r.announce("waiting for the last calls and payments")
 	running.Wait()
 	collector.stop()
 
@@ -138,10 +186,25 @@ func (r *benchmarkRun) measureCrowd(ctx context.Context, c *crowd) {
 	r.result.Operations = summarizeOperations(&c.stats.peakCalls)
 	r.result.Crowd = c.stats.summarize(peak)
 	r.computeRates(recorder, &c.stats.peakCalls)
-	r.result.Driver = summarizeDriverUsage(recorder, cpu.Seconds()/peak.Seconds(), 1)
+	r.result.Driver.addDelays(recorder, 1)
 	r.result.Driver.detectBottleneck(crowdBottleneckLagMillis)
-	hasUnsentCalls := slices.ContainsFunc(r.result.Crowd.Groups, func(g CallGroup) bool { return g.NotSent > 0 })
-	if r.cfg.UseGoClient && hasUnsentCalls && r.result.Driver.Bottleneck == "" {
-		r.result.Driver.Bottleneck = "it had too many calls in progress to start more; lower --rate or run several generators"
+	if r.result.Driver.Bottleneck == "" {
+		r.result.Driver.Bottleneck = r.describeExhaustedResource()
 	}
+}
+
+// describeExhaustedResource says what the load generator lacked to send all calls. It returns an empty string if it
+// lacked nothing.
+func (r *benchmarkRun) describeExhaustedResource() string {
+	for _, g := range r.result.Crowd.Groups {
+		for _, f := range g.Failures {
+			switch {
+			case f.Cause == causeGeneratorSockets:
+				return "it could not open enough connections"
+			case f.Cause == causeGeneratorBehind && r.cfg.UseGoClient:
+				return "it had too many calls in progress to start more"
+			}
+		}
+	}
+	return ""
 }

@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -14,6 +15,8 @@ const (
 	// A latency is normal up to normalLatencyFactor times the median before the peak, plus normalLatencyMarginMillis.
 	normalLatencyFactor       = 2
 	normalLatencyMarginMillis = 20
+	// maxClockOffset is how much later than the load generator expects the cluster may open the sale.
+	maxClockOffset = time.Second
 )
 
 // crowdGroups lists the operations of the crowd workload in the order of the report.
@@ -27,6 +30,8 @@ type crowdStats struct {
 	mu               sync.Mutex
 	peakCalls        histogramSet
 	groups           [operationCount]CallGroup
+	failures         [operationCount]map[Cause]int64
+	soldOutCalls     int64 // It counts the calls of all phases.
 	usefulInPeak     int64
 	usefulInOpening  int64
 	shopperLatencies map[int][]time.Duration // The key is ShopperSecond.At.
@@ -63,6 +68,12 @@ func (s *crowdStats) record(k call, result callResult, ended time.Time) {
 	if s.isPeak(k.due) || k.op == opConfirm {
 		s.peakCalls.record(k.op, result.outcome, latency, 1)
 		s.groups[k.op].count(result, useful)
+		if !useful || s.isUnexpectedRejection(k, result) {
+			s.countFailure(k.op, result.cause)
+		}
+	}
+	if result.outcome == SoldOut {
+		s.soldOutCalls++
 	}
 	if isOffered && useful && s.isPeak(ended) {
 		s.usefulInPeak++
@@ -79,6 +90,19 @@ func (s *crowdStats) record(k call, result callResult, ended time.Time) {
 	}
 }
 
+// isUnexpectedRejection reports whether a call got a conflict that a working drop does not return, such as "sku-paused".
+func (s *crowdStats) isUnexpectedRejection(k call, result callResult) bool {
+	isEarly := result.cause == causeSaleNotOpen && k.due.Sub(s.peakStart) < maxClockOffset
+	return result.outcome == Rejected && !isEarly
+}
+
+func (s *crowdStats) countFailure(op operation, cause Cause) {
+	if s.failures[op] == nil {
+		s.failures[op] = make(map[Cause]int64)
+	}
+	s.failures[op][cause]++
+}
+
 func (g *CallGroup) count(result callResult, useful bool) {
 	g.Calls++
 	switch {
@@ -88,7 +112,7 @@ func (g *CallGroup) count(result callResult, useful bool) {
 		g.NotSent++
 	case result.outcome == Unknown:
 		g.Unknown++
-	case result.overloaded:
+	case result.cause == causeOverloaded:
 		g.Overloaded++
 	default:
 		g.Failed++
@@ -100,9 +124,12 @@ func (s *crowdStats) summarize(peak time.Duration) *CrowdResult {
 	r := &CrowdResult{
 		UsefulRate:        float64(s.usefulInPeak) / peak.Seconds(),
 		OpeningUsefulRate: float64(s.usefulInOpening) / min(peak, openingLength).Seconds(),
+		MissedDemand:      s.soldOutCalls,
 	}
 	for _, op := range crowdGroups {
-		r.Groups = append(r.Groups, s.summarizeGroup(op))
+		if op != opTurn || s.groups[op].Calls > 0 { // Only a draw has turns.
+			r.Groups = append(r.Groups, s.summarizeGroup(op))
+		}
 	}
 	var beforePeak []time.Duration
 	for _, second := range slices.Sorted(maps.Keys(s.shopperLatencies)) {
@@ -136,6 +163,12 @@ func (s *crowdStats) summarizeGroup(op operation) CallGroup {
 	g.Operation = operationNames[op]
 	g.P50 = microsToMillis(sent.ValueAtPercentile(50))
 	g.P95 = microsToMillis(sent.ValueAtPercentile(95))
+	for cause, calls := range s.failures[op] {
+		g.Failures = append(g.Failures, Failure{Cause: cause, Calls: calls})
+	}
+	slices.SortFunc(g.Failures, func(a, b Failure) int {
+		return cmp.Or(cmp.Compare(b.Calls, a.Calls), cmp.Compare(a.Status, b.Status), cmp.Compare(a.Code, b.Code))
+	})
 	return g
 }
 

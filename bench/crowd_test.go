@@ -4,20 +4,25 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 )
 
-// TestRunCrowd checks that each mode sells the drop, and counts no 404 as useful.
+// TestRunCrowd checks that each mode sells the drop, counts no 404 as useful, measures the capacity, and removes its
+// SKUs.
 func TestRunCrowd(t *testing.T) {
 	for _, mode := range []string{"capacity", "workers", "client"} {
 		t.Run(mode, func(t *testing.T) {
-			cfg := newFakeCluster(t, "").config(CrowdWorkload)
+			f := newFakeCluster(t, "")
+			cfg := f.config(CrowdWorkload)
 			cfg.Stock = 5
 			cfg.Connections = 32
 			cfg.UseGoClient = mode == "client"
 			if mode != "capacity" {
 				cfg.Arrivals, cfg.Rate = Constant, 400
+				cfg.CapacityDuration = 100 * time.Millisecond
 			}
 			r := runOnce(t, &cfg)
 			if !r.Proof.Holds() || r.Crowd.TakenUnits != 5 || r.Crowd.OrphanedUnits != 0 {
@@ -25,6 +30,18 @@ func TestRunCrowd(t *testing.T) {
 			}
 			if reads := r.Crowd.Groups[0]; reads.Failed == 0 || reads.Useful != 0 {
 				t.Errorf("got the reads %+v, want only failures, because the fake cluster returns 404", reads)
+			}
+			if r.Proof.OnHand != 5 || r.Proof.Sold != 5 {
+				t.Errorf("the proof counts %d of %d units, want only the five of the drop", r.Proof.Sold, r.Proof.OnHand)
+			}
+			if c := r.Crowd.Capacity; c == nil || c.FailureReason != "" {
+				t.Errorf("got the capacity %+v, want a finished measurement", c)
+			}
+			if v := r.Crowd.Verdict; v.Status != NotReady || !strings.Contains(strings.Join(v.Findings, " "), "HTTP 404") {
+				t.Errorf("got the verdict %+v, want not ready because of HTTP 404", v)
+			}
+			if left := f.skuNames(); len(left) > 0 {
+				t.Errorf("the run left the SKUs %v, want none: %+v", left, r.Crowd.Cleanup)
 			}
 		})
 	}
@@ -37,7 +54,7 @@ func TestCrowdStats(t *testing.T) {
 	for _, ended := range []int64{1, 6, 7, 11} {
 		s.record(call{op: opReserve, due: at(0)}, callResult{outcome: SoldOut}, at(ended))
 	}
-	s.record(call{op: opReserve, due: at(0)}, callResult{outcome: NotExecuted, overloaded: true}, at(1))
+	s.record(call{op: opReserve, due: at(0)}, callResult{outcome: NotExecuted, cause: causeOverloaded}, at(1))
 	for due, took := range map[int64]int64{-1: 0, 10: 0, 11: 1, 12: 0, 13: 0} {
 		s.record(call{op: opShopperReserve, due: at(due)}, callResult{outcome: Accepted}, at(due+took))
 	}
@@ -53,6 +70,20 @@ func TestCrowdStats(t *testing.T) {
 	}
 }
 
+// TestUnexpectedRejectionsAreFailures checks that a drop does not pass because its sale was paused or opened late.
+func TestUnexpectedRejectionsAreFailures(t *testing.T) {
+	at := func(seconds int64) time.Time { return time.Unix(seconds, 0) }
+	s := newCrowdStats(crowdPhases{peakStart: at(0), peakEnd: at(10), end: at(10)})
+	paused := Cause{Status: http.StatusConflict, Code: "sku-paused"}
+	for due, cause := range []Cause{causeSaleNotOpen, causeSaleNotOpen, paused, paused} {
+		s.record(call{op: opReserve, due: at(int64(due))}, callResult{outcome: Rejected, cause: cause}, at(5))
+	}
+	g := s.summarizeGroup(opReserve)
+	if want := []Failure{{paused, 2}, {causeSaleNotOpen, 1}}; !slices.Equal(g.Failures, want) || g.Useful != 4 {
+		t.Errorf("got the reservations %+v, want four useful calls and the failures %+v", g, want)
+	}
+}
+
 // TestWorkerRetries checks that a worker keeps its key, and that only a decision resolves an unknown outcome.
 func TestWorkerRetries(t *testing.T) {
 	for want, statuses := range map[Outcome][]int{Accepted: {504, 201}, Unknown: {504, 503, 503}, NotExecuted: {401}} {
@@ -65,6 +96,7 @@ func TestWorkerRetries(t *testing.T) {
 			if key := r.Header.Get("Idempotency-Key"); key != "ann" {
 				t.Errorf("got the key %q, want ann", key)
 			}
+			w.Header().Set("Location", "/v1/reservations/r-1")
 			w.WriteHeader(<-remaining)
 		}))
 		defer node.Close()
@@ -81,6 +113,14 @@ func TestWorkerRetries(t *testing.T) {
 			t.Errorf("%v: got %v with %d unused responses, want %v with none", statuses, got, len(remaining), want)
 		}
 		pool.close()
+	}
+}
+
+// TestWorkerNeedsNoLocationHeader checks that a winner can confirm behind a proxy that removes the header.
+func TestWorkerNeedsNoLocationHeader(t *testing.T) {
+	got := decodeSuccess(opReserve, response{status: http.StatusCreated}, []byte(`{"id":"r-1"}`))
+	if got.outcome != Accepted || got.reservationID != "r-1" {
+		t.Errorf("got %+v, want the accepted reservation r-1", got)
 	}
 }
 

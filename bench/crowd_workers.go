@@ -1,11 +1,14 @@
 package bench
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"sync"
 	"time"
+
+	"stockade/router/api"
 )
 
 const (
@@ -34,15 +37,6 @@ func newWorkerPool(cfg *Config) *workerPool {
 		p.idle = append(p.idle, newConn(cfg, i))
 	}
 	return p
-}
-
-// connect opens all connections by reading a SKU. No call may be in progress.
-func (p *workerPool) connect(sku string) {
-	var reads sync.WaitGroup
-	for _, c := range p.idle {
-		reads.Go(func() { p.sendWithRetries(c, call{op: opAvailability, sku: sku}) })
-	}
-	reads.Wait()
 }
 
 // close closes all connections. No call may be in progress.
@@ -122,18 +116,49 @@ func (p *workerPool) sendWithRetries(c *conn, k call) callResult {
 	for attempt := 1; ; attempt++ {
 		r := c.send(method, path, key, 1, p.attemptTimeout+k.wait)
 		outcome := r.outcomes[0]
-		if outcome == Accepted || r.status == http.StatusConflict {
-			return callResult{outcome: outcome, reservationID: r.reservationID}
+		if outcome == Accepted {
+			return decodeSuccess(k.op, r, c.responseBody)
+		}
+		if outcome == SoldOut {
+			return callResult{outcome: SoldOut}
+		}
+		if r.err != nil {
+			failure.cause = causeOfError(r.err)
+		} else {
+			failure.cause = causeOfResponse(r.status, c.responseBody)
+		}
+		if r.status == http.StatusConflict {
+			return callResult{outcome: outcome, cause: failure.cause}
 		}
 		isWrite := k.op.reserves() || k.op.confirms()
 		if outcome == Unknown && isWrite && !r.notConnected {
 			failure.outcome = Unknown
 		}
-		failure.overloaded = r.overloaded
 		if outcome == Rejected || attempt == workerAttempts {
 			return failure
 		}
 		time.Sleep(min(r.retryAfter, maxRetryAfter) + rand.N(maxRetryJitter))
+	}
+}
+
+// decodeSuccess returns the result of an accepted call. To save CPU time, it decodes the body only if it needs to. A body
+// that is not JSON comes from a proxy.
+func decodeSuccess(op operation, r response, body []byte) callResult {
+	switch {
+	case op == opTurn:
+		var availability api.Availability
+		if json.Unmarshal(body, &availability) != nil {
+			return callResult{outcome: NotExecuted, cause: Cause{Status: r.status}}
+		}
+		return callResult{outcome: Accepted, untilTurn: timeUntilTurn(&availability)}
+	case op.reserves() && r.reservationID == "": // A proxy has removed the Location header.
+		var reservation api.Reservation
+		if json.Unmarshal(body, &reservation) != nil {
+			return callResult{outcome: Unknown, cause: Cause{Status: r.status}}
+		}
+		return callResult{outcome: Accepted, reservationID: reservation.ID}
+	default:
+		return callResult{outcome: Accepted, reservationID: r.reservationID}
 	}
 }
 
@@ -143,6 +168,8 @@ func (c *conn) encodeCall(k call) (method, path, key string) {
 	switch k.op {
 	case opAvailability:
 		return http.MethodGet, skuPath(k.sku, "/availability"), ""
+	case opTurn:
+		return http.MethodGet, skuPath(k.sku, "/availability?buyer_id="+k.buyer), ""
 	case opAdmission:
 		return http.MethodGet, skuPath(k.sku, "/admission"), ""
 	case opToken:
@@ -152,7 +179,7 @@ func (c *conn) encodeCall(k call) (method, path, key string) {
 		return http.MethodPost, pathReservations + "/" + k.reservationID + "/confirm", ""
 	}
 	c.requestBody = fmt.Appendf(c.requestBody, `{"sku":"%s","quantity":1,"buyer_id":"%s","ttl_seconds":%d`,
-		k.sku, k.buyer, int64(keptReservationTTL/time.Second))
+		k.sku, k.buyer, int64(k.ttl/time.Second))
 	if k.wait > 0 { // A load balancer may route by the presence of this field.
 		c.requestBody = fmt.Appendf(c.requestBody, `,"wait_ms":%d`, k.wait.Milliseconds())
 	}

@@ -10,5 +10,5 @@
 // arrivals.go (when they are sent), driver.go (the load generator), recorder.go and result.go (the results), and
 // proof.go (the stock verification). Package report formats results and checks them against objectives.
 //
-// The crowd workload has its own load generator, which starts in crowd_run.go.
+// The crowd workload has its own load generator, which starts in crowd_run.go. Its verdict is in crowd_verdict.go.
 package bench

@@ -4,8 +4,10 @@ import (
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,7 +21,7 @@ import (
 // the stock verification must detect.
 type fakeCluster struct {
 	*httptest.Server
-	fault string // "oversell", "forget", "duplicate", "strand", "unbalanced" or ""
+	fault string // "oversell", "forget", "duplicate", "strand", "unbalanced", "no drop" or ""
 
 	mu               sync.Mutex
 	skus             map[string]*api.Audit
@@ -42,6 +44,10 @@ func newFakeCluster(t *testing.T, fault string) *fakeCluster {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		rows, _ := csv.NewReader(r.Body).ReadAll()
+		if fault == "no drop" && slices.Contains(rows[0], "max_per_buyer") {
+			writeJSON(w, http.StatusServiceUnavailable, api.Problem{Code: "memory-full"})
+			return
+		}
 		for i, row := range rows[1:] {
 			sku := row[0]
 			units, _ := strconv.ParseInt(row[1], 10, 64)
@@ -66,6 +72,7 @@ func newFakeCluster(t *testing.T, fault string) *fakeCluster {
 		writeJSON(w, http.StatusOK, f.skus[r.PathValue("sku")])
 	})
 	f.handleReservations(mux)
+	f.handleCleanup(mux)
 	f.Server = httptest.NewServer(mux)
 	t.Cleanup(f.Close)
 	return f
@@ -100,17 +107,96 @@ func (f *fakeCluster) handleReservations(mux *http.ServeMux) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		reservation := f.byID[r.PathValue("id")]
-		for _, l := range reservation.Lines {
-			sku := f.skus[l.SKU]
-			sku.Reserved -= l.Quantity
-			if r.PathValue("verb") == "confirm" {
-				sku.Committed += l.Quantity
-			} else {
-				sku.Available += l.Quantity
-			}
-		}
+		f.act(reservation, api.ActionOp(r.PathValue("verb")))
 		writeJSON(w, http.StatusOK, reservation)
 	})
+}
+
+// act confirms, cancels or returns a reservation. It returns false if the reservation is in the wrong state.
+func (f *fakeCluster) act(reservation *api.Reservation, op api.ActionOp) bool {
+	if reservation.Status == api.StatusCanceled || (op == api.ActionReturn) != (reservation.Status == api.StatusConfirmed) {
+		return false
+	}
+	for _, l := range reservation.Lines {
+		sku := f.skus[l.SKU]
+		switch op {
+		case api.ActionConfirm:
+			reservation.Status = api.StatusConfirmed
+			sku.Reserved -= l.Quantity
+			sku.Committed += l.Quantity
+		case api.ActionCancel:
+			reservation.Status = api.StatusCanceled
+			sku.Reserved -= l.Quantity
+			sku.Available += l.Quantity
+		default:
+			sku.Committed -= l.Quantity
+			sku.Available += l.Quantity
+		}
+	}
+	return true
+}
+
+// handleCleanup serves the requests with which a rehearsal removes its data.
+func (f *fakeCluster) handleCleanup(mux *http.ServeMux) {
+	mux.HandleFunc("GET /v1/skus/{sku}", func(w http.ResponseWriter, r *http.Request) {
+		if !slices.Contains(f.skuNames(), r.PathValue("sku")) {
+			writeJSON(w, http.StatusNotFound, api.Problem{Code: "sku-not-found"})
+		}
+	})
+	mux.HandleFunc("GET /v1/skus/{sku}/reservations", func(w http.ResponseWriter, r *http.Request) {
+		const pageSize = 3
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		var page api.ReservationPage
+		for _, id := range slices.Sorted(maps.Keys(f.byID)) {
+			reservation := f.byID[id]
+			if id <= r.FormValue("cursor") || reservation.Status != api.StatusReserved || reservation.Lines[0].SKU != r.PathValue("sku") {
+				continue
+			}
+			page.Data = append(page.Data, *reservation)
+			if len(page.Data) == pageSize {
+				page.NextCursor = &id
+				break
+			}
+		}
+		writeJSON(w, http.StatusOK, page)
+	})
+	mux.HandleFunc("POST /v1/actions/batch", func(w http.ResponseWriter, r *http.Request) {
+		var q api.ActionsRequest
+		_ = json.NewDecoder(r.Body).Decode(&q)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		var response api.BatchAnswer
+		for _, action := range q.Actions {
+			status := http.StatusConflict
+			if f.act(f.byID[action.ID], action.Op) {
+				status = http.StatusOK
+			}
+			response.Results = append(response.Results, api.BatchResult{Status: status})
+		}
+		writeJSON(w, http.StatusOK, response)
+	})
+	mux.HandleFunc("POST /v1/bulk", func(w http.ResponseWriter, r *http.Request) {
+		var q api.BulkRequest
+		_ = json.NewDecoder(r.Body).Decode(&q)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		var result api.BulkResult
+		for _, sku := range q.SKUs {
+			if q.Delete && f.skus[sku].Reserved > 0 {
+				result.Reasons = append(result.Reasons, api.BulkReason{SKU: sku, Code: "below-reserved"})
+			} else if q.Delete {
+				delete(f.skus, sku)
+			}
+		}
+		writeJSON(w, http.StatusOK, result)
+	})
+}
+
+func (f *fakeCluster) skuNames() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Sorted(maps.Keys(f.skus))
 }
 
 // recordTimeout updates minTimeout from the timeout header of a request.
@@ -165,7 +251,7 @@ func (f *fakeCluster) reserve(key string, q *api.ReserveRequest) api.BatchResult
 			sku.Reserved += l.Quantity
 		}
 	}
-	reservation := &api.Reservation{ID: fmt.Sprintf("r-%d", f.reservationCount), Status: api.StatusReserved, Lines: lines}
+	reservation := &api.Reservation{ID: fmt.Sprintf("r-%d", f.reservationCount), Status: api.StatusReserved, Lines: lines, BuyerID: q.BuyerID}
 	f.keys[key], f.byID[reservation.ID] = reservation, reservation
 	if q.TTLSeconds <= int64(abandonedReservationTTL/time.Second) {
 		time.AfterFunc(time.Duration(q.TTLSeconds)*time.Second, func() {

@@ -3,7 +3,8 @@ package bench
 import "stockade/router/api"
 
 // Proof is the result of the stock verification at the end of a run, which compares the cluster's stock
-// reconciliations with the responses that the driver received. Quantities are units, summed over all SKUs.
+// reconciliations with the responses that the driver received. Quantities are units, summed over all SKUs. For the
+// crowd workload, OnHand and Sold count only the drop.
 type Proof struct {
 	OnHand   int64 `json:"on_hand"` // Units on hand at the end.
 	Sold     int64 `json:"sold"`    // Units that are reserved or confirmed at the end.

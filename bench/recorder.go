@@ -44,18 +44,19 @@ const (
 	opWait // a reservation that waits for units
 	opShopperReserve
 	opShopperConfirm
+	opTurn // an availability read with which a buyer asks for the turn in a draw
 	operationCount
 )
 
 var operationNames = [operationCount]string{
-	"reserve", "confirm", "cancel", "repeat", "availability", "admission", "token", "wait", "shopper_reserve", "shopper_confirm",
+	"reserve", "confirm", "cancel", "repeat", "availability", "admission", "token", "wait", "shopper_reserve", "shopper_confirm", "turn",
 }
 
 // OperationNames returns the names that operations can have in a result.
 func OperationNames() []string { return operationNames[:] }
 
 // offeredOperations lists the operations that make up the rate of a run. Rates and windows count only these.
-var offeredOperations = []operation{opAvailability, opReserve, opAdmission, opToken, opWait}
+var offeredOperations = []operation{opAvailability, opReserve, opAdmission, opToken, opWait, opTurn}
 
 func (op operation) reserves() bool { return op == opReserve || op == opWait || op == opShopperReserve }
 

@@ -48,6 +48,7 @@ type Settings struct {
 	UseGoClient        bool     `json:"client"`
 	RetryFraction      float64  `json:"repeat"`
 	Seed               uint64   `json:"seed"`
+	Draw               float64  `json:"draw_seconds,omitempty"`
 }
 
 // Rates contains reservations per second over the measured phase, which ends with the last response. For the crowd
@@ -95,32 +96,6 @@ type Window struct {
 	P99      float64          `json:"p99_ms"`
 	P999     float64          `json:"p999_ms"`
 	Max      float64          `json:"max_ms"`
-}
-
-// DriverUsage describes the resource usage of the load generator. If Bottleneck is not empty, it explains why the load
-// generator, and not the cluster, was the bottleneck.
-type DriverUsage struct {
-	CPU                float64 `json:"cpu"`         // The average number of CPU cores in use.
-	CPUs               int     `json:"cpus"`        // The number of CPU cores.
-	WakeDelayP99Ms     float64 `json:"wake_p99_ms"` // How late idle workers woke up for a due request.
-	NoIdleConnFraction float64 `json:"crowded"`     // The fraction of requests that found no idle connection.
-	Bottleneck         string  `json:"limit,omitempty"`
-}
-
-// Above either of these thresholds, the load generator is considered the bottleneck.
-const (
-	bottleneckWakeDelayMillis = 5.0
-	bottleneckCPUFraction     = 0.85
-)
-
-// detectBottleneck sets Bottleneck if the load generator was the bottleneck.
-func (d *DriverUsage) detectBottleneck(maxWakeDelayMillis float64) {
-	switch {
-	case d.CPU > bottleneckCPUFraction*float64(d.CPUs):
-		d.Bottleneck = "it used nearly all CPU cores; run it on a separate machine or use fewer connections"
-	case d.WakeDelayP99Ms > maxWakeDelayMillis:
-		d.Bottleneck = "it could not send requests on schedule, because other processes kept the machine busy"
-	}
 }
 
 func microsToMillis(micros int64) float64 { return float64(micros) / 1000 }

@@ -8,12 +8,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"runtime"
 	"slices"
 	"strconv"
+	"sync"
+	"sync/atomic"
 	"time"
 
-	"stockade/internal/platform"
+	"stockade/raftfsm/format"
 	"stockade/router/client"
 )
 
@@ -25,6 +26,9 @@ const (
 
 // Progress describes a run that is in progress.
 type Progress struct {
+	// Step names the step of a rehearsal that has just begun. If it is set, the other fields are empty.
+	Step string
+
 	Phase         string        // "warm-up" or "run"
 	Elapsed       time.Duration // since the start of the phase
 	PhaseDuration time.Duration
@@ -38,16 +42,19 @@ type benchmarkRun struct {
 	admin              *adminClient
 	client             *client.Client
 	onProgress         func(Progress)
-	namePrefix         string // The prefix of the run's SKUs and idempotency keys.
+	namePrefix         string   // The prefix of the run's SKUs and idempotency keys.
+	liveNodes          []string // The data ports of the nodes that were alive at the start.
 	result             Result
 	skus               []string
 	initialUnitsPerSKU int64
 	unlimitedSKUs      []string // The SKUs that were created with unlimitedStock.
 	accounts           *stockAccounts
+	buyerCount         atomic.Int64 // The number of buyers in the crowd workload.
 }
 
-// Run measures a cluster under load. It calls onProgress once per second, unless onProgress is nil. If ctx ends
-// early, Run returns the partial result. It returns an error only if the run could not start.
+// Run measures a cluster under load. It calls onProgress once per second and at each step of a rehearsal, never
+// concurrently, unless onProgress is nil. If ctx ends early, Run returns the partial result. It returns an error only if
+// the run could not start.
 func Run(ctx context.Context, cfg Config, version string, onProgress func(Progress)) (*Result, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -63,7 +70,7 @@ func Run(ctx context.Context, cfg Config, version string, onProgress func(Progre
 		cfg:        cfg,
 		workload:   workload,
 		admin:      newAdminClient(&cfg),
-		onProgress: onProgress,
+		onProgress: serialize(onProgress),
 		namePrefix: "bench-" + strconv.FormatUint(rand.Uint64(), 36),
 	}
 	defer r.admin.close()
@@ -78,9 +85,19 @@ func Run(ctx context.Context, cfg Config, version string, onProgress func(Progre
 	if err := runWorkload(ctx); err != nil {
 		return nil, err
 	}
-	r.verifyStock()
-	r.admin.removeAvailableStock(r.unlimitedSKUs)
 	return &r.result, nil
+}
+
+// serialize returns a function that is safe for concurrent use, and calls onProgress unless that is nil.
+func serialize(onProgress func(Progress)) func(Progress) {
+	var mu sync.Mutex
+	return func(p Progress) {
+		mu.Lock()
+		defer mu.Unlock()
+		if onProgress != nil {
+			onProgress(p)
+		}
+	}
 }
 
 // prepare looks up the cluster and completes the settings.
@@ -92,17 +109,19 @@ func (r *benchmarkRun) prepare(ctx context.Context) error {
 	if cluster.SalesStopped != nil && r.workload.Name == CrowdWorkload {
 		return errors.New("cannot rehearse a drop while sales are stopped: run stockade cluster resume-sales first")
 	}
+	if r.cfg.Draw > 0 && cluster.Format < int(format.Version10) {
+		return fmt.Errorf("cannot rehearse a draw, because the cluster uses format %d: upgrade it and finalize the upgrade, or omit --draw", cluster.Format)
+	}
 	r.result.Cluster = ClusterInfo{ID: cluster.ClusterID, Nodes: len(cluster.Nodes), Shards: len(cluster.Shards)}
-	var alive []string
 	for _, n := range cluster.Nodes {
 		if n.Alive {
 			r.result.Cluster.Version = n.Version
-			alive = append(alive, n.HTTP)
+			r.liveNodes = append(r.liveNodes, n.HTTP)
 		}
 	}
 	r.cfg.hasFixedNodes = len(r.cfg.Nodes) > 0
 	if !r.cfg.hasFixedNodes {
-		r.cfg.Nodes = alive
+		r.cfg.Nodes = r.liveNodes
 	}
 	if len(r.cfg.Nodes) == 0 {
 		return errors.New("the cluster reports no live nodes: specify data ports with --target")
@@ -117,7 +136,8 @@ func (r *benchmarkRun) prepare(ctx context.Context) error {
 	return nil
 }
 
-// runReservations creates the SKUs, and runs the warm-up and the measurement of any workload except the crowd.
+// runReservations creates the SKUs, runs the warm-up and the measurement, and verifies the stock. It serves every
+// workload except the crowd.
 func (r *benchmarkRun) runReservations(ctx context.Context) error {
 	if err := r.createSKUs(ctx, r.skus, r.initialUnitsPerSKU); err != nil {
 		return fmt.Errorf("create the benchmark SKUs: %w", err)
@@ -138,6 +158,8 @@ func (r *benchmarkRun) runReservations(ctx context.Context) error {
 		}
 	}
 	r.measure(ctx)
+	r.verifyStock()
+	r.admin.removeAvailableStock(r.unlimitedSKUs)
 	return nil
 }
 
@@ -148,14 +170,18 @@ func (r *benchmarkRun) verifyCertificates(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.Timeout)
 	defer cancel()
 	for _, addr := range r.cfg.Nodes {
-		node := &adminClient{baseURL: r.cfg.urlScheme() + addr, token: r.cfg.Token, http: r.admin.http}
-		_, err := node.send(ctx, adminRequest{method: http.MethodGet, path: "/v1/nodes"})
+		_, err := r.clientOfDataPort(addr).send(ctx, adminRequest{method: http.MethodGet, path: "/v1/nodes"})
 		if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
 			return fmt.Errorf("cannot verify the certificate of the node at %s "+
 				"(add this address to the certificate, or use --target with an address that the certificate includes): %w", addr, err)
 		}
 	}
 	return nil
+}
+
+// clientOfDataPort returns a client for the few requests to a data port that are not part of the load.
+func (r *benchmarkRun) clientOfDataPort(addr string) *adminClient {
+	return &adminClient{baseURL: r.cfg.urlScheme() + addr, token: r.cfg.Token, http: r.admin.http}
 }
 
 // applyDefaults fills in the settings that the configuration omits, and records all settings in the result.
@@ -181,6 +207,7 @@ func (r *benchmarkRun) applyDefaults() {
 		Workload: w.Name, Arrivals: c.Arrivals, Rate: c.Rate, Connections: c.Connections, Duration: c.Duration.Seconds(),
 		Warmup: c.Warmup.Seconds(), Timeout: c.Timeout.Seconds(), MaxConnectionWait: c.MaxConnectionWait.Seconds(), Stock: r.initialUnitsPerSKU,
 		SKUs: c.SKUs, BatchSize: c.BatchSize, UseIdempotencyKeys: c.UseIdempotencyKeys, UseGoClient: c.UseGoClient, RetryFraction: c.RetryFraction, Seed: c.Seed,
+		Draw: c.Draw.Seconds(),
 	}
 }
 
@@ -254,7 +281,7 @@ func (r *benchmarkRun) newDriver(
 // measure runs the measured phase and stores its statistics in the result.
 func (r *benchmarkRun) measure(ctx context.Context) {
 	r.result.Started = time.Now().UTC()
-	cpu := platform.CPUTime()
+	cpu := startCPUMeasurement()
 	d := r.newDriver("run", r.skus, r.accounts, r.cfg.Duration, r.workload.rateProfile)
 	stopRestock := r.scheduleRestock(d)
 	collector := r.startWindowCollector(d.recorder, d.startedAt, "run", r.cfg.Duration)
@@ -267,17 +294,9 @@ func (r *benchmarkRun) measure(ctx context.Context) {
 	r.result.Windows = collector.windows
 	r.result.Operations = summarizeOperations(&collector.total)
 	r.computeRates(d.recorder, &collector.total)
-	r.result.Driver = summarizeDriverUsage(d.recorder, (platform.CPUTime()-cpu).Seconds()/took.Seconds(), d.batchSize)
+	r.result.Driver = cpu.finish()
+	r.result.Driver.addDelays(d.recorder, d.batchSize)
 	r.result.Driver.detectBottleneck(bottleneckWakeDelayMillis)
-}
-
-func summarizeDriverUsage(rec *recorder, usedCores float64, batchSize int) DriverUsage {
-	return DriverUsage{
-		CPU:                usedCores,
-		CPUs:               runtime.NumCPU(),
-		WakeDelayP99Ms:     microsToMillis(rec.workerWakeDelay.h.ValueAtPercentile(99)),
-		NoIdleConnFraction: float64(rec.requestsWithoutIdleConn.Load()*int64(batchSize)) / float64(max(1, rec.offeredReservations.Load())),
-	}
 }
 
 func (r *benchmarkRun) computeRates(rec *recorder, total *histogramSet) {
@@ -338,6 +357,7 @@ func (r *benchmarkRun) verifyStock() {
 	if c := r.result.Crowd; c != nil {
 		c.TakenUnits = audits[dropSKU].Reserved + audits[dropSKU].Committed
 		c.OrphanedUnits = max(0, c.TakenUnits-r.accounts.skus[dropSKU].acceptedUnits.Load())
+		p.OnHand, p.Sold = audits[dropSKU].OnHand, c.TakenUnits // The shoppers' unlimited stock would dwarf the drop.
 	}
 	p.AcceptedRetries = r.accounts.acceptedRetries.Load()
 	p.Duplicates += r.accounts.retriesWithDifferentID.Load()

@@ -57,9 +57,7 @@ func (w *windowCollector) finishWindow() {
 	window := summarizeWindow(set, w.windowStart, now-w.windowStart)
 	w.windowStart = now
 	w.windows = append(w.windows, window)
-	if w.onProgress != nil {
-		w.onProgress(Progress{w.phase, now, w.phaseDuration, window})
-	}
+	w.onProgress(Progress{Phase: w.phase, Elapsed: now, PhaseDuration: w.phaseDuration, Window: window})
 }
 
 // stop ends the last window and waits for the goroutine to exit.

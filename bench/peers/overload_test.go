@@ -162,6 +162,7 @@ func (c *dropCluster) runDrop(ctx context.Context, d dropCase, r *dropResult) {
 		}
 	})
 	flags := []string{"--rate", fmt.Sprint(d.loadFactor * r.capacity), "--duration", peakDuration.String(), "--warmup", "3s"}
+	flags = append(flags, "--capacity-duration", "0") // That load would add to the counters and the probes.
 	r.crowdResult = c.runCrowd(ctx, append(flags, d.crowd.flags()...)...)
 }
 

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -10,23 +11,11 @@ import (
 	"stockade/internal/wording"
 )
 
-// groupLabels describes the operations of the crowd workload.
-var groupLabels = map[string]string{
-	"availability":    "availability reads",
-	"reserve":         "reservations",
-	"admission":       "admission polls",
-	"token":           "purchase tokens",
-	"wait":            "waits",
-	"confirm":         "winners' confirmations",
-	"shopper_reserve": "shoppers' reservations",
-	"shopper_confirm": "shoppers' confirmations",
-}
-
 // crowdTable returns a row of headings, and a row for each group of calls.
 func crowdTable(c *bench.CrowdResult) [][]string {
 	rows := [][]string{{"group", "calls", "useful", "overloaded", "failed", "unknown", "not sent", "p50 ms", "p95 ms"}}
 	for _, g := range c.Groups {
-		row := []string{groupLabels[g.Operation]}
+		row := []string{g.Label()}
 		for _, count := range []int64{g.Calls, g.Useful, g.Overloaded, g.Failed, g.Unknown, g.NotSent} {
 			row = append(row, wording.Thousands(count))
 		}
@@ -43,23 +32,37 @@ func crowdTable(c *bench.CrowdResult) [][]string {
 func crowdSummary(r *bench.Result) []string {
 	c := r.Crowd
 	if r.Settings.Arrivals == bench.ClosedLoop {
-		return []string{fmt.Sprintf("capacity: %s useful responses per second", formatNumber(c.UsefulRate))}
+		return []string{describeCapacity(c.Capacity)}
 	}
-	verdict := "kept up"
+	pace := "kept up"
 	if r.Driver.Bottleneck != "" {
-		verdict = "did not keep up"
+		pace = "did not keep up"
 	}
 	lines := []string{
-		fmt.Sprintf("schedule: the load generator %s, with a p99 lag of %s ms", verdict, formatNumber(r.Driver.WakeDelayP99Ms)),
+		fmt.Sprintf("schedule: the load generator %s, with a p99 lag of %s ms", pace, formatNumber(r.Driver.WakeDelayP99Ms)),
 		fmt.Sprintf("useful responses per second: %s during the peak, %s in its first five seconds",
 			formatNumber(c.UsefulRate), formatNumber(c.OpeningUsefulRate)),
 		"units reserved for callers who got an error: " + describeOrphanedUnits(r),
 		"recovery: " + describeRecovery(r),
 	}
+	if c.Capacity != nil {
+		lines = append(lines, describeCapacity(c.Capacity))
+	}
 	if c.Handshakes > 0 {
 		lines = append(lines, "TLS handshakes: "+wording.Thousands(c.Handshakes))
 	}
 	return lines
+}
+
+func describeCapacity(c *bench.Capacity) string {
+	switch {
+	case c.FailureReason != "":
+		return "capacity: not measured: " + c.FailureReason
+	case c.Limit != "":
+		return fmt.Sprintf("capacity: at least %s useful responses per second (the load generator was a limit: %s)", formatNumber(c.UsefulRate), c.Limit)
+	default:
+		return fmt.Sprintf("capacity: %s useful responses per second", formatNumber(c.UsefulRate))
+	}
 }
 
 func describeOrphanedUnits(r *bench.Result) string {
@@ -86,7 +89,49 @@ func describeCrowdLoad(s *bench.Settings) string {
 	if s.UseGoClient {
 		application = wording.Count(bench.CrowdClients, "Go client")
 	}
-	return fmt.Sprintf("open loop at %s calls/s (%s) through %s", formatNumber(s.Rate), s.Arrivals, application)
+	load := fmt.Sprintf("open loop at %s calls/s (%s) through %s", formatNumber(s.Rate), s.Arrivals, application)
+	if s.Draw > 0 {
+		load += fmt.Sprintf(", with a draw of %s s", formatNumber(s.Draw))
+	}
+	return load
+}
+
+// describeCleanup returns a line for the data that the run has removed, and one for the data that cannot be removed.
+func describeCleanup(c *bench.CrowdResult) []string {
+	removed := fmt.Sprintf("cleanup: canceled %s, returned %s and deleted the SKUs %s*",
+		wording.Count(c.Cleanup.CanceledReservations, "reservation"), wording.Count(c.Cleanup.ReturnedOrders, "order"), c.Cleanup.SKUPrefix)
+	if c.Cleanup.FailureReason != "" {
+		removed = "CLEANUP FAILED: " + c.Cleanup.DescribeFailure()
+	}
+	remains := "cannot be removed: their events, audit log entries and sales history"
+	if c.MissedDemand > 0 {
+		remains += ", with a missed demand of about " + wording.Thousands(c.MissedDemand)
+	}
+	return []string{removed, remains}
+}
+
+var verdictHeadings = map[bench.VerdictStatus]string{bench.Ready: "Ready", bench.NotReady: "Not ready", bench.Inconclusive: "Inconclusive"}
+
+func verdictHeadline(v *bench.Verdict) string {
+	return verdictHeadings[v.Status] + ": " + v.Summary + "."
+}
+
+// writeCrowdReport ends with the verdict, because a terminal shows the last lines.
+func writeCrowdReport(w io.Writer, r *bench.Result) error {
+	if err := writeCrowdFigures(w, r); err != nil {
+		return err
+	}
+	v := &r.Crowd.Verdict
+	lines := slices.Concat([]string{"", FormatProof(&r.Proof)}, describeCleanup(r.Crowd), []string{"", verdictHeadline(v)})
+	for _, finding := range v.Findings {
+		lines = append(lines, "  - "+finding)
+	}
+	lines = append(lines, "What to try next:")
+	for _, step := range v.NextSteps {
+		lines = append(lines, "  - "+step)
+	}
+	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
+	return err
 }
 
 func writeCrowdFigures(w io.Writer, r *bench.Result) error {

@@ -25,6 +25,7 @@ type pageData struct {
 	RateChart, LatencyChart, PercentileChart template.HTML
 	Legend                                   []series
 	RateTitle                                string
+	VerdictHeadline                          string
 	CrowdSummary                             []string
 	CrowdTable                               [][]string
 }
@@ -41,7 +42,9 @@ func WriteHTML(w io.Writer, r *bench.Result) error {
 	d.RateTitle = "Reservations per second"
 	if r.Crowd != nil {
 		d.RateTitle = "Calls of the crowd per second"
-		d.CrowdSummary, d.CrowdTable = crowdSummary(r), crowdTable(r.Crowd)
+		d.VerdictHeadline = verdictHeadline(&r.Crowd.Verdict)
+		d.CrowdSummary = append(crowdSummary(r), describeCleanup(r.Crowd)...)
+		d.CrowdTable = crowdTable(r.Crowd)
 	}
 	if n := len(r.Windows); n > 0 {
 		d.drawTimeCharts(r.Windows)

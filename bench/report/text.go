@@ -37,15 +37,14 @@ func WriteText(w io.Writer, r *bench.Result) error {
 	fmt.Fprintf(w, "workload: %s for %.1f s, %s\n", s.Workload, r.Seconds, describeLoad(s))
 	fmt.Fprintf(w, "cluster: %s\n", describeCluster(&r.Cluster))
 	fmt.Fprintf(w, "load generator: %s\n\n", describeMachine(&r.Machine))
-	writeFigures := writeReservationFigures
 	if r.Crowd != nil {
-		writeFigures = writeCrowdFigures
+		return writeCrowdReport(w, r)
 	}
-	if err := writeFigures(w, r); err != nil {
+	if err := writeReservationFigures(w, r); err != nil {
 		return err
 	}
 	if r.Driver.Bottleneck != "" {
-		fmt.Fprintf(w, "\nThe load generator was the bottleneck: %s.\n", r.Driver.Bottleneck)
+		fmt.Fprintf(w, "\nThe load generator was the bottleneck: %s. Run it on a separate machine with more cores, or lower the load.\n", r.Driver.Bottleneck)
 	}
 	if r.Interrupted {
 		fmt.Fprintf(w, "\nThe run was interrupted, so these results are partial.\n")

@@ -1,13 +1,17 @@
 package main
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
+	"stockade/router/api"
 )
 
 // TestBenchRejectsInvalidInput checks that each invalid input gives a clear error and leaves no file behind.
@@ -23,6 +27,18 @@ func TestBenchRejectsInvalidInput(t *testing.T) {
 	runCLI(t, "bench", "--connections", "0").ExpectCodeAndStderr(t, exitUsage, "connections")
 	runCLI(t, "bench", "crowd", "--patience", "1s").ExpectCodeAndStderr(t, exitUsage, "--patience cannot be used")
 	runCLI(t, "bench", "crowd", "--client").ExpectCodeAndStderr(t, exitUsage, "--client requires --rate")
+	for flags, want := range map[string]string{
+		"crowd --rate NaN":                        "--rate greater than 0",
+		"crowd --rate 10 --target shop:http":      "invalid --target",
+		"crowd --draw 5s":                         "--draw requires",
+		"hot --rate 10 --draw 5s":                 "--draw requires",
+		"crowd --rate 10 --draw 1500ms":           "whole seconds",
+		"crowd --rate 10 --draw 1m":               "raise --duration",
+		"crowd --capacity-duration 1s":            "--capacity-duration requires",
+		"crowd --rate 10 --capacity-duration -1s": "--capacity-duration must be",
+	} {
+		runCLI(t, strings.Fields("bench "+flags)...).ExpectCodeAndStderr(t, exitUsage, want)
+	}
 	runCLI(t, "bench", "check").ExpectCodeAndStderr(t, exitUsage, "--slo is required")
 	runCLI(t, "bench", "check", "--slo", filepath.Join(dir, "none")).ExpectCodeAndStderr(t, exitUsage, "--slo", "no such file")
 	runCLI(t, "bench", "check", "--slo", testfile.Write(t, "a.yaml", "objectives: [{measure: x, at_most: 1}]")).ExpectCodeAndStderr(t, exitUsage, `unknown measure "x"`)
@@ -53,10 +69,18 @@ func TestRehearsalOfDrop(t *testing.T) {
 		t.Skip("uses real time: run make check")
 	}
 	addrs := startCLI(t, clitest.WithFreePortFlags("dev")...).addrs
-	documented := strings.Fields("stockade bench crowd --rate 20000 --duration 60s --stock 1000 --client")
-	r := runCLI(t, append(documented[1:], "--rate", "300", "--duration", "2s", "--warmup", "1s", "--ops-url", "http://"+addrs.Ops)...)
+	documented := strings.Fields("stockade bench crowd --rate 20000 --duration 60s --stock 1000 --client --draw 60s")
+	shortened := strings.Fields("--rate 300 --duration 3s --draw 2s --warmup 1s --capacity-duration 200ms --stock 300 --quiet")
+	r := runCLI(t, slices.Concat(documented[1:], shortened, []string{"--ops-url", "http://" + addrs.Ops})...)
 	r.ExpectCodeAndStderr(t, exitOK)
-	expectInOrder(t, r.Stdout, "schedule: ", "useful responses per second: [1-9]", "winners' confirmations", " 0 oversold")
+	// The verdict itself depends on the speed of the machine.
+	expectInOrder(t, r.Stdout, "schedule: ", "useful responses per second: [1-9]", "capacity: ", "reads of a turn +[1-9]", "winners' confirmations",
+		" of 300 units", " 0 oversold", "cleanup: canceled [1-9].* returned [1-9]", "What to try next")
+	var skus api.SKUPage
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, addrs.Ops, "/v1/skus?prefix=bench-", "", nil).Decode(t, &skus)
+	if len(skus.Data) > 0 {
+		t.Errorf("the rehearsal left %d SKUs, want none", len(skus.Data))
+	}
 
 	small := []string{"bench", "crowd", "--rate", "10", "--duration", "1s", "--ops-url", "http://" + addrs.Ops}
 	runCLI(t, append(small, "--target", addrs.Ops)...).ExpectCodeAndStderr(t, exitError, "check --target")

@@ -49,8 +49,8 @@ func NewCommand() *cobra.Command {
 		Long: `Run a load test against a running cluster. The command reports throughput and
 latency, and then verifies that the stock balances.
 
-The test creates its own SKUs and does not delete them. Their sale ends ten minutes
-after the run.
+The test creates its own SKUs, whose sale ends ten minutes after the run. Only the
+crowd workload deletes them.
 
 WORKLOAD is one of the following, which "stockade bench list" describes:
 ` + joinedWorkloadNames() + `.
@@ -62,11 +62,13 @@ was scheduled.
 
 ` + crowdHelp + `
 
-The exit code is 1 if the stock does not balance or the run was interrupted.`,
+The exit code is 1 if the stock does not balance or the run was interrupted. The
+verdict of a rehearsal does not affect the exit code.`,
 		Example: `  stockade dev &
   stockade bench
   stockade bench sellout --rate 5000 --duration 30s --html sellout.html
   stockade bench crowd --rate 20000 --duration 60s --client
+  stockade bench crowd --rate 20000 --duration 60s --draw 60s
   stockade bench --rate 2000 --json | stockade bench check --slo slo.yaml`,
 		Args: cobra.MaximumNArgs(1),
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -101,6 +103,9 @@ func (b *benchCommand) addFlags(cmd *cobra.Command) {
 	f.IntVar(&c.CartSize, "cart", 0, "SKUs per reservation in the carts and catalogue workloads (default: set by the workload)")
 	f.IntVar(&c.BatchSize, "batch", 0, "reservations per request (default: set by the workload)")
 	f.BoolVar(&c.UseGoClient, "client", false, "use the Go client, which batches requests automatically; --connections then sets the number of concurrent callers, except for crowd")
+	f.DurationVar(&c.Draw, "draw", 0, "for crowd, open the sale with a draw of this length, at most --duration (default: no draw)")
+	f.DurationVar(&c.CapacityDuration, "capacity-duration", 0,
+		fmt.Sprintf("for crowd with --rate, how long to measure the capacity after the drop; 0 omits the measurement (default %v)", capacityDuration))
 	f.BoolVar(&c.UseIdempotencyKeys, "keyed", c.UseIdempotencyKeys, "send an idempotency key with every request")
 	f.Float64Var(&c.RetryFraction, "repeat", c.RetryFraction, "fraction of reservations to send twice with the same key, from 0 to 1")
 	f.Uint64Var(&c.Seed, "seed", 0, "seed for the random number generator (default: random)")
@@ -147,7 +152,7 @@ func (b *benchCommand) run(cmd *cobra.Command, s settings.Values) (err error) {
 		return b.writeReports(cmd, result)
 	}
 	if cmd.Context().Err() != nil {
-		err = errors.New("the run was interrupted before measurement started")
+		err = fmt.Errorf("the run was interrupted before measurement started: %w", err)
 	}
 	return errors.Join(err, b.closeAndRemoveEmptyReportFiles())
 }
@@ -190,6 +195,9 @@ func (b *benchCommand) writeReports(cmd *cobra.Command, r *bench.Result) error {
 	show := report.WriteText
 	if cli.WantsJSON(cmd) {
 		show = writeResultJSON
+		if r.Crowd != nil && r.Crowd.Cleanup.FailureReason != "" { // The exit code does not show this failure.
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", r.Crowd.Cleanup.DescribeFailure())
+		}
 	}
 	err := show(cmd.OutOrStdout(), r)
 	for _, f := range b.reportFiles {
@@ -215,6 +223,7 @@ type benchProgress struct {
 	out           io.Writer
 	quiet         bool
 	lastPrintedAt time.Duration // The elapsed time of the current phase at the last line.
+	hasLogged     bool          // True once a line has been printed to something other than a terminal.
 	needsNewline  bool          // True once a line without a final newline is on the terminal.
 }
 
@@ -222,6 +231,10 @@ const benchProgressLogInterval = 10 * time.Second
 
 func (v *benchProgress) show(l bench.Progress) {
 	if v.quiet {
+		return
+	}
+	if l.Step != "" {
+		v.showStep(l.Step)
 		return
 	}
 	var n int64
@@ -243,7 +256,17 @@ func (v *benchProgress) show(l bench.Progress) {
 	}
 	if l.Elapsed-v.lastPrintedAt >= benchProgressLogInterval {
 		v.lastPrintedAt = l.Elapsed
+		v.hasLogged = true
 		fmt.Fprintln(v.out, line)
+	}
+}
+
+// showStep gives a step of a rehearsal its own line. Outside a terminal, the steps begin after the first progress line,
+// because standard error is empty for a short run, and has only the reason for a run that cannot start.
+func (v *benchProgress) showStep(step string) {
+	if cli.IsTerminal(v.out) || v.hasLogged {
+		v.finishLine()
+		fmt.Fprintln(v.out, step)
 	}
 }
 
@@ -261,6 +284,7 @@ func formatUnsuccessfulOutcomes(w *bench.Window) (text string) {
 func (v *benchProgress) finishLine() {
 	if v.needsNewline {
 		fmt.Fprintln(v.out)
+		v.needsNewline = false
 	}
 }
 

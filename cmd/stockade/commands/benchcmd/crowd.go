@@ -15,12 +15,20 @@ const (
 	crowdWorkers        = 3000
 	capacityConnections = 192
 	crowdWarmup         = 5 * time.Second
+	capacityDuration    = 3 * time.Second
 )
 
-var crowdHelp = fmt.Sprintf(`The crowd workload rehearses a product drop. Without --rate, it measures the
-capacity over %d warm connections. With --rate, that many calls per second arrive
-for --duration, through %d workers with cold connections (--connections) or
-through %d Go clients (--client). Its default --warmup is %v.`, capacityConnections, crowdWorkers, bench.CrowdClients, crowdWarmup)
+var crowdHelp = fmt.Sprintf(`The crowd workload rehearses a product drop, and ends with a verdict: whether the
+drop would have worked, what failed, and what to try next. Set --rate to the calls
+per second that you expect at the peak, and --stock to the units of the drop. The
+calls go through %d workers with cold connections (--connections) or through
+%d Go clients (--client). With --draw, buyers ask for their turn and reserve at it.
+The default --warmup is %v.
+
+After the drop, the rehearsal measures the capacity at full load, through the same
+workers or clients. Without --rate, it measures only the capacity, over %d warm
+connections. Each run removes its reservations, orders and SKUs, also after Ctrl-C.
+Its events and its sales history remain, so use a staging cluster.`, crowdWorkers, bench.CrowdClients, crowdWarmup, capacityConnections)
 
 // configureCrowd applies the defaults of the crowd workload, and rejects the flags that it would ignore.
 func configureCrowd(cmd *cobra.Command, cfg *bench.Config) error {
@@ -41,6 +49,9 @@ func configureCrowd(cmd *cobra.Command, cfg *bench.Config) error {
 	}
 	if !isSet("warmup") {
 		cfg.Warmup = crowdWarmup
+	}
+	if !isSet("capacity-duration") && cfg.Arrivals != bench.ClosedLoop {
+		cfg.CapacityDuration = capacityDuration
 	}
 	cfg.RetryFraction = 0
 	return nil
