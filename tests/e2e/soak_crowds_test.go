@@ -60,7 +60,7 @@ func newSoakCrowds(t *testing.T, cluster *secureCluster) *soakCrowds {
 func (c *soakCrowds) send(t *testing.T, round int) {
 	t.Helper()
 	kind := c.kinds[round%len(c.kinds)]
-	flags := []string{"--rate", fmt.Sprint(soakOverloadFactor * kind.capacity), "--duration", soakPeakDuration.String()}
+	flags := []string{"--rate", fmt.Sprint(soakOverloadFactor * kind.capacity), "--duration", soakPeakDuration.String(), "--capacity-duration", "0"}
 	c.sent++
 	result, err := c.runBench(t, append(flags, kind.flags...)...)
 	if err != nil {
@@ -99,7 +99,8 @@ func (c *soakCrowds) expectConfirmations(t *testing.T, crowd *bench.CrowdResult)
 	}
 }
 
-// runBench runs the crowd workload. It returns an error if the stock does not balance afterward.
+// runBench runs the crowd workload. It returns an error if the stock does not balance afterward. The test fails if the
+// command leaves its data behind, because the growth of that data would hide a leak.
 func (c *soakCrowds) runBench(t *testing.T, flags ...string) (result bench.Result, err error) {
 	t.Helper()
 	args := []string{
@@ -110,8 +111,13 @@ func (c *soakCrowds) runBench(t *testing.T, flags ...string) (result bench.Resul
 	if out.ExitCode != clitest.ExitOK {
 		return result, fmt.Errorf("stockade bench exited with code %d: %s", out.ExitCode, out.Stderr)
 	}
-	err = json.Unmarshal([]byte(out.Stdout), &result)
-	return result, err
+	if err := json.Unmarshal([]byte(out.Stdout), &result); err != nil {
+		return result, err
+	}
+	if cleanup := &result.Crowd.Cleanup; cleanup.FailureReason != "" {
+		t.Error(cleanup.DescribeFailure())
+	}
+	return result, nil
 }
 
 // expectOverload checks that the run has tested overload. Some crowds may be served completely, because the capacity

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
-	"net/url"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -31,8 +30,6 @@ type soakShoppers struct {
 	client   *client.Client
 	reserved atomic.Int64
 	rejected atomic.Int64
-
-	cleanedSKUs map[string]bool // The SKUs of crowds that have been cleaned up.
 }
 
 // newSoakShoppers creates the SKUs. The first one has so few units that many requests are rejected or must wait.
@@ -51,7 +48,7 @@ func newSoakShoppers(t *testing.T, cluster *secureCluster) *soakShoppers {
 		t.Fatal(err)
 	}
 	t.Cleanup(shop.Close)
-	return &soakShoppers{cluster: cluster, client: shop, cleanedSKUs: map[string]bool{}}
+	return &soakShoppers{cluster: cluster, client: shop}
 }
 
 func soakSKU(i int) string { return fmt.Sprintf("soak-%d", i) }
@@ -101,66 +98,6 @@ func (s *soakShoppers) finish(ctx context.Context, id string) (err error) {
 		}
 	}
 	return err
-}
-
-// cleanUpAfterCrowds removes data that outlasts the retention period by design, because its growth would hide a leak. An
-// open reservation keeps its whole block of records for a day, and a per-buyer limit keeps a counter for each winner.
-func (s *soakShoppers) cleanUpAfterCrowds(t *testing.T) {
-	t.Helper()
-	const firstPage = "/v1/skus?prefix=bench-"
-	for path := firstPage; ; {
-		var skus api.SKUPage
-		s.readWithRetries(t, path, &skus)
-		for _, sku := range skus.Data {
-			if !s.cleanedSKUs[sku.SKU] {
-				s.cleanedSKUs[sku.SKU] = true
-				s.cancelOpenReservations(t, sku.SKU)
-				if sku.MaxPerBuyer > 0 {
-					s.cluster.administer(t, http.MethodDelete, "/v1/skus/"+sku.SKU+"/buyers", nil)
-				}
-			}
-		}
-		if skus.NextCursor == nil {
-			return
-		}
-		path = firstPage + "&cursor=" + url.QueryEscape(*skus.NextCursor)
-	}
-}
-
-func (s *soakShoppers) cancelOpenReservations(t *testing.T, sku string) {
-	t.Helper()
-	ids := s.listOpenReservations(t, sku)
-	if len(ids) == 0 {
-		return
-	}
-	run := startLoad(atFullSpeed.limitedTo(len(ids)), func(number int) error {
-		_, err := s.client.Cancel(t.Context(), ids[number])
-		return err
-	})
-	run.wait()
-	run.expectNoFailures(t, "cancellations")
-}
-
-func (s *soakShoppers) listOpenReservations(t *testing.T, sku string) (ids []string) {
-	t.Helper()
-	firstPage := "/v1/skus/" + sku + "/reservations"
-	for path := firstPage; ; {
-		var open api.ReservationPage
-		s.readWithRetries(t, path, &open)
-		for _, reservation := range open.Data {
-			ids = append(ids, reservation.ID)
-		}
-		if open.NextCursor == nil {
-			return ids
-		}
-		path = firstPage + "?cursor=" + url.QueryEscape(*open.NextCursor)
-	}
-}
-
-// readWithRetries reads from the admin port, which can fail during an election.
-func (s *soakShoppers) readWithRetries(t *testing.T, path string, result any) {
-	t.Helper()
-	await.Eventually(t, "GET "+path+" succeeds", clitest.Timeout, func() error { return s.cluster.get(adminPort, path, result) })
 }
 
 // verify checks that every unit becomes available again after the load has stopped.

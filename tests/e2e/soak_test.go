@@ -46,7 +46,6 @@ func TestSoak(t *testing.T) {
 		for round := range rounds {
 			end := time.Now().Add(soakRound)
 			crowds.send(t, round)
-			shoppers.cleanUpAfterCrowds(t)
 			if round < soakLeaderMoves {
 				causeElections(t, cluster.nodes[round%len(cluster.nodes)])
 			}
