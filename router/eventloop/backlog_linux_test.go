@@ -149,7 +149,7 @@ func (l *saturatedLoop) awaitQueued(t *testing.T, requests int) {
 
 func serveOnOneLoop(t *testing.T, tr transport, h Handler) *testServer {
 	t.Helper()
-	server := New(newHTTPServer(h), 100, tr.secure).(*loopServer)
+	server := New(newHTTPServer(h), Config{MaxConns: 100, Secure: tr.secure}).(*loopServer)
 	server.loopCount = 1
 	return tr.start(t, server, nil)
 }

@@ -50,7 +50,7 @@ type task struct {
 }
 
 func newLoop(s *loopServer) (*loop, error) {
-	p, err := newPoller()
+	p, err := newPoller(s.mustYield)
 	return &loop{server: s, poller: p, conns: make(map[int32]*conn)}, err
 }
 

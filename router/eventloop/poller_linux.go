@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -31,10 +30,10 @@ type poller struct {
 	deadlineExpired bool        // The file's read deadline has expired, by itself or through wake.
 	parked          atomic.Bool // The loop is in wait, so wake must interrupt it.
 	wasIdle         bool        // A poll of the current wait has found no events.
-	yielder         *yielder    // It is nil if the process has several cores, of which the loops use only half.
+	yielder         *yielder    // It is nil unless the loop must yield.
 }
 
-func newPoller() (*poller, error) {
+func newPoller(mustYield bool) (*poller, error) {
 	fd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return nil, fmt.Errorf("create epoll instance: %w", err)
@@ -52,7 +51,7 @@ func newPoller() (*poller, error) {
 		p.wasIdle = p.wasIdle || p.readyCount <= 0
 		return p.readyCount > 0
 	}
-	if runtime.GOMAXPROCS(0) == 1 {
+	if mustYield {
 		p.yielder, err = newYielder()
 		if err != nil {
 			return nil, errors.Join(err, p.file.Close())
@@ -77,7 +76,7 @@ func (p *poller) wake() {
 
 // wait blocks until there are events, and returns them. It also returns, possibly without events, when wake is
 // called or until passes. A zero until means no deadline. It does not block if busy returns true. Code that makes
-// busy return true must call wake afterward. On a single core, a call that has no need to block yields instead.
+// busy return true must call wake afterward. If the loop must yield, a call that does not block yields.
 func (p *poller) wait(until time.Time, busy func() bool) []unix.EpollEvent {
 	p.setDeadline(until)
 	p.wasIdle = false

@@ -4,6 +4,7 @@ package eventloop
 
 import (
 	"io"
+	"net/http"
 	"os"
 	"runtime"
 	"sync/atomic"
@@ -19,10 +20,11 @@ func TestSaturatedLoopLetsNetworkInputThrough(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	for name, hasBacklog := range map[string]bool{"the loop has a backlog": true, "requests keep arriving": false} {
 		t.Run(name, func(t *testing.T) {
-			p, err := newPoller()
+			l, err := newLoop(New(new(http.Server), Config{MaxConns: 1, HostsReplicas: true}).(*loopServer))
 			if err != nil {
 				t.Fatal(err)
 			}
+			p := l.poller
 			defer p.close()
 			if !hasBacklog {
 				addReadyFile(t, p)

@@ -27,6 +27,15 @@ type Server interface {
 	Close() error
 }
 
+// Config has the settings that an http.Server lacks.
+type Config struct {
+	MaxConns int // The server accepts at most this many connections at a time, and further clients wait.
+	Secure   TLSWrapper
+	// HostsReplicas is true if other processes wait for this one. On a single core, their messages then go before
+	// further requests, at the cost of smaller batches.
+	HostsReplicas bool
+}
+
 // TLSWrapper adds TLS to a listener. The returned listener accepts a *tls.Conn whose handshake is complete, or a
 // connection without TLS. Each layer that it adds to a connection must expose the one below with a NetConn method,
 // as tls.Conn does. A nil TLSWrapper means that the server does not use TLS.

@@ -18,19 +18,19 @@ import (
 // fewer responses would be sent in one batch.
 const maxLoops = 4
 
-// New returns a server with the handler and the limits of server. It accepts at most maxConns connections at a
-// time, and further clients wait. The handler should implement Handler. server serves the requests that the loops
-// cannot, and must not be used otherwise.
-func New(server *http.Server, maxConns int, secure TLSWrapper) Server {
-	s := &loopServer{http: server, maxConns: maxConns, tlsWrapper: secure, closed: make(chan struct{})}
+// New returns a server with the handler and the limits of server. The handler should implement Handler. server serves
+// the requests that the loops cannot, and must not be used otherwise.
+func New(server *http.Server, cfg Config) Server {
+	s := &loopServer{http: server, maxConns: cfg.MaxConns, tlsWrapper: cfg.Secure, closed: make(chan struct{})}
 	s.handler, _ = server.Handler.(Handler)
 	s.loopCount = min(maxLoops, (runtime.GOMAXPROCS(0)+1)/2)
+	s.mustYield = cfg.HostsReplicas && runtime.GOMAXPROCS(0) == 1
 	const slack = 4 << 10 // net/http allows this much beyond MaxHeaderBytes.
 	s.maxHeadBytes = min(cmp.Or(server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)+slack, maxInputBytes-maxLoopBodyBytes)
 	server.ReadHeaderTimeout = cmp.Or(server.ReadHeaderTimeout, server.ReadTimeout) // net/http has the same defaults.
 	server.IdleTimeout = cmp.Or(server.IdleTimeout, server.ReadTimeout)
-	s.lentQueue = newConnQueue(maxConns)
-	s.http2 = newHTTP2Server(server, maxConns)
+	s.lentQueue = newConnQueue(cfg.MaxConns)
+	s.http2 = newHTTP2Server(server, cfg.MaxConns)
 	if s.handler != nil {
 		s.http2.Handler = http.HandlerFunc(s.serveHTTP2)
 	}
@@ -57,6 +57,7 @@ type loopServer struct {
 	tlsWrapper   TLSWrapper
 	maxConns     int
 	loopCount    int
+	mustYield    bool // The loop shares the only core with replicas.
 	maxHeadBytes int
 	keepAlive    string         // The value of keepAliveHeader, or empty.
 	openConns    sync.WaitGroup // It counts the connections that belong to a loop.

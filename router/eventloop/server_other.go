@@ -9,11 +9,10 @@ import (
 	"stockade/internal/connlimit"
 )
 
-// New returns a server with the handler and the limits of server. It accepts at most maxConns connections at a time,
-// and further clients wait.
-func New(server *http.Server, maxConns int, secure TLSWrapper) Server {
+// New returns a server with the handler and the limits of server.
+func New(server *http.Server, cfg Config) Server {
 	AnnounceIdleTimeout(server)
-	return &limitedServer{server, maxConns, secure}
+	return &limitedServer{server, cfg.MaxConns, cfg.Secure}
 }
 
 // limitedServer is a net/http server with a limit on its connections.

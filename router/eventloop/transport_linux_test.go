@@ -76,7 +76,7 @@ type testServer struct {
 // serve starts this package's server.
 func (tr transport) serve(t testing.TB, server *http.Server, maxConns int) *testServer {
 	t.Helper()
-	return tr.start(t, New(server, maxConns, tr.secure), nil)
+	return tr.start(t, New(server, Config{MaxConns: maxConns, Secure: tr.secure, HostsReplicas: true}), nil)
 }
 
 // serveNetHTTP starts net/http alone.

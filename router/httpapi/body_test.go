@@ -108,7 +108,7 @@ func TestRejectionReachesSendingClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server := eventloop.New(&http.Server{Handler: h.data}, 100, nil)
+	server := eventloop.New(&http.Server{Handler: h.data}, eventloop.Config{MaxConns: 100})
 	defer server.Close()
 	go server.Serve(listener) //nolint:errcheck // It ends with the test.
 	for _, body := range []string{"", padded(batchOfOne, maxBatchBodyBytes)} {

@@ -82,7 +82,7 @@ func TestOverRealConnections(t *testing.T) {
 	h := newHarness(t)
 	server := httptest.NewUnstartedServer(h.data)
 	if useEventLoops {
-		loops := eventloop.New(&http.Server{Handler: h.data}, 100, nil)
+		loops := eventloop.New(&http.Server{Handler: h.data}, eventloop.Config{MaxConns: 100})
 		defer loops.Close()
 		go loops.Serve(server.Listener) //nolint:errcheck // it ends with the test
 		server.URL = "http://" + server.Listener.Addr().String()

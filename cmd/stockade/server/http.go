@@ -60,7 +60,7 @@ type httpServer struct {
 }
 
 // newDataServer creates the server of the data port, which runs on event loops.
-func newDataServer(l net.Listener, sec *portSecurity) *httpServer {
+func newDataServer(l net.Listener, sec *portSecurity, isNode bool) *httpServer {
 	g := new(startupGate)
 	server := newHTTPServerWithTimeouts(g, dataWriteTimeout, sec.log)
 	server.HTTP2.MaxConcurrentStreams = maxDataHTTP2Streams
@@ -69,7 +69,7 @@ func newDataServer(l net.Listener, sec *portSecurity) *httpServer {
 	return &httpServer{
 		name:     name,
 		gate:     g,
-		server:   eventloop.New(server, maxDataConns, secure),
+		server:   eventloop.New(server, eventloop.Config{MaxConns: maxDataConns, Secure: secure, HostsReplicas: isNode}),
 		listener: l,
 		failed:   make(chan error, 1),
 	}

@@ -48,7 +48,8 @@ func TestHAProxyKeepsIdleConnectionsAsLongAsServer(t *testing.T) {
 // TestBothPortsAnnounceIdleTimeout checks the header without which Node.js closes an idle connection after seconds.
 // The announced time must end before the server closes the connection.
 func TestBothPortsAnnounceIdleTimeout(t *testing.T) {
-	for _, newServer := range []func(net.Listener, *portSecurity) *httpServer{newDataServer, newAdminServer} {
+	newNodeDataServer := func(l net.Listener, sec *portSecurity) *httpServer { return newDataServer(l, sec, true) }
+	for _, newServer := range []func(net.Listener, *portSecurity) *httpServer{newNodeDataServer, newAdminServer} {
 		listener, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
@@ -107,7 +108,7 @@ func startDataServerWithTLS(t *testing.T) (string, *tls.Config) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newDataServer(listener, newPortSecurity(serverCerts, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)))
+	s := newDataServer(listener, newPortSecurity(serverCerts, prometheus.NewRegistry(), slog.New(slog.DiscardHandler)), true)
 	s.start()
 	t.Cleanup(func() { _ = s.server.Close() })
 	return listener.Addr().String(), config
