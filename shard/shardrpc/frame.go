@@ -148,8 +148,8 @@ func (r wireResponse) AppendTo(b []byte) []byte {
 }
 
 // toWireResponse makes r fit the wire format. It drops a leader hint that is too long. If the result is too long,
-// or the outcome or reason is invalid, the outcome becomes Unknown.
-func toWireResponse(r Response, now time.Time) wireResponse {
+// or the outcome or reason is invalid, the outcome becomes Unknown. Few responses need the time, so now is a function.
+func toWireResponse(r Response, now func() time.Time) wireResponse {
 	if len(r.Leader) > MaxNodeIDLen {
 		r.Leader = ""
 	}
@@ -158,7 +158,7 @@ func toWireResponse(r Response, now time.Time) wireResponse {
 	}
 	item := wireResponse{Response: r}
 	if !r.UnavailableSince.IsZero() {
-		item.outageAge = min(uint64(max(now.Sub(r.UnavailableSince), 0)/time.Millisecond), maxOutageAge) + 1
+		item.outageAge = min(uint64(max(now().Sub(r.UnavailableSince), 0)/time.Millisecond), maxOutageAge) + 1
 	}
 	return item
 }

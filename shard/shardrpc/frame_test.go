@@ -70,7 +70,7 @@ func TestRequestsRoundTrip(t *testing.T) {
 func TestResponsesRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := genResponse.Draw(t, "response")
-		item := toWireResponse(want, epoch)
+		item := toWireResponse(want, atEpoch)
 		body := item.AppendTo(nil)
 		if len(body) > item.Size() {
 			t.Fatalf("encoded %d bytes, want at most the announced %d", len(body), item.Size())
@@ -96,7 +96,7 @@ func TestFrameFormat(t *testing.T) {
 	request := wireRequest{noPull: true, timeout: 2 * time.Second, command: []byte("cmd")}
 	response := toWireResponse(Response{
 		Outcome: NotApplied, Reason: ReasonNotLeader, Leader: "n2", Shard: 5, UnavailableSince: epoch.Add(-time.Second), Result: []byte{7},
-	}, epoch)
+	}, atEpoch)
 	waiting := wireRequest{timeout: time.Second, waitQueueTimeout: 700 * time.Millisecond, waitingRequests: []WaitingRequest{{300, 2}}, command: []byte("c")}
 	traced := wireRequest{timeout: time.Second, spanID: []byte("a trace's 16 and 8 bytes"), command: []byte("c")}
 	for _, c := range []struct {
@@ -155,12 +155,12 @@ func TestUnencodableResponsesBecomeUnknown(t *testing.T) {
 		"no outcome":      {},
 		"unknown reason":  {Outcome: NotApplied, Reason: Reason(outcome.ReasonCount)},
 	} {
-		if got := toWireResponse(r, epoch); got.Outcome != Unknown || got.Reason != ReasonInvalid || got.Result != nil {
+		if got := toWireResponse(r, atEpoch); got.Outcome != Unknown || got.Reason != ReasonInvalid || got.Result != nil {
 			t.Errorf("%s: got %+v, want Unknown with ReasonInvalid and no result", name, got.Response)
 		}
 	}
 	long := Response{Outcome: NotApplied, Reason: ReasonNotLeader, Leader: NodeID(strings.Repeat("n", MaxNodeIDLen+1))}
-	if got := toWireResponse(long, epoch); got.Outcome != NotApplied || got.Leader != "" {
+	if got := toWireResponse(long, atEpoch); got.Outcome != NotApplied || got.Leader != "" {
 		t.Errorf("got %+v, want NotApplied without the oversized leader hint", got.Response)
 	}
 }
@@ -174,7 +174,7 @@ const framePerByte, frameBaseBytes = 32, 32 << 10
 func FuzzProposals(f *testing.F) {
 	f.Add(wireRequest{noPull: true, timeout: time.Second, waitQueueTimeout: time.Minute, command: []byte("abc")}.appendTo(nil))
 	f.Add(wireRequest{waitingRequests: make([]WaitingRequest, MaxWaitingRequests)}.appendTo(nil))
-	f.Add(toWireResponse(Response{Outcome: Unknown, Reason: ReasonStoreError, Leader: "n1", UnavailableSince: epoch}, epoch).AppendTo(nil))
+	f.Add(toWireResponse(Response{Outcome: Unknown, Reason: ReasonStoreError, Leader: "n1", UnavailableSince: epoch}, atEpoch).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var item wireRequest
 		var r Response
@@ -195,7 +195,7 @@ func FuzzProposals(f *testing.F) {
 			if len(r.Leader) > MaxNodeIDLen || len(r.Result) > MaxResultLen {
 				t.Errorf("decoded response %+v, want one within the limits", r)
 			}
-			if got, err := decodeResponse(toWireResponse(r, epoch).AppendTo(nil), epoch); err != nil || !sameResponse(got, r) {
+			if got, err := decodeResponse(toWireResponse(r, atEpoch).AppendTo(nil), epoch); err != nil || !sameResponse(got, r) {
 				t.Errorf("response changed: %+v, then %+v (%v)", r, got, err)
 			}
 		}
@@ -223,3 +223,5 @@ func TestLongestResultFits(t *testing.T) {
 		t.Errorf("the longest result has %d bytes, want at most %d", n, MaxResultLen)
 	}
 }
+
+func atEpoch() time.Time { return epoch }
