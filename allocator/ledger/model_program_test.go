@@ -177,6 +177,7 @@ func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.R
 	previewed := preview.DecodeReserve(wire) || preview.DecodeJoinWaitlist(wire)
 	if previewed {
 		outlook = preview.Predict(s, s.LogTime())
+		outlook.ClosedSKU = outlook.ClosedSKU.Clone() // The command is overwritten after it has been applied.
 	}
 	out, err := s.Apply(wire, prefix)
 	if err != nil {
@@ -204,6 +205,9 @@ func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.R
 func predictionMatches(o ledger.Prediction, r allocator.Result) bool {
 	if o.KeySeen {
 		return r.Replayed || r.Code == allocator.CodeKeyReused
+	}
+	if o.Code == allocator.CodeSaleNotOpen && (r.SKU != o.ClosedSKU || r.Turn() != o.Turn) {
+		return false
 	}
 	return !r.Replayed && r.Code == o.Code
 }

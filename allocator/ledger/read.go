@@ -184,13 +184,15 @@ func (s *persistentState) Available(sku allocator.SKU) allocator.Quantity {
 }
 
 // AvailableAndPolicy returns the fields Available and Policy of a SKU's BriefBucketReport, without building the report.
-func (s *persistentState) AvailableAndPolicy(sku allocator.SKU) (allocator.Quantity, allocator.Policy) {
+// The policy is nil if this shard has no bucket of the SKU. It points into the state, so the caller must neither modify
+// nor retain it.
+func (s *persistentState) AvailableAndPolicy(sku allocator.SKU) (allocator.Quantity, *allocator.Policy) {
 	bucketNo, ok := s.stock.find(sku)
 	if !ok {
-		return 0, allocator.Policy{}
+		return 0, nil
 	}
 	b := s.stock.at(bucketNo)
-	return b.accounts[accountAvailable], b.policy
+	return b.accounts[accountAvailable], &b.policy
 }
 
 // LevelFingerprint summarizes a SKU's stock level in one shard. Equal fingerprints mean that the level has not

@@ -1,17 +1,11 @@
 package leader
 
 import (
-	"sync"
-
 	"stockade/allocator"
-	"stockade/allocator/ledger"
 	"stockade/internal/overload"
 	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
 )
-
-// previewPool reuses the memory that predicting the outcome of a reservation needs.
-var previewPool = sync.Pool{New: func() any { return new(ledger.Preview) }}
 
 // admission decides whether a reservation is rejected, queued or proposed, before it costs a log entry. The rules
 // are in package waitqueue.
@@ -24,27 +18,39 @@ type admission struct {
 
 // tryHandleDemand rejects, queues or proposes a command of allocator.ClassDemand that needs more than an ordinary
 // proposal. It returns false, and does nothing, if the caller must propose the command.
-func (a *admission) tryHandleDemand(p *shardrpc.Proposal) bool {
-	if allocator.CommandKind(p.Command) == allocator.KindJoinWaitlist {
-		return a.rejectWaitlistEntryIfFull(p) || a.proposeWaitlistBehindQueue(p)
-	}
-	return a.tryBypassLog(p)
-}
-
-// tryBypassLog rejects or queues a reservation without writing a log entry. It returns false if the caller must
-// propose the reservation.
-func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
-	preview := previewPool.Get().(*ledger.Preview)
-	defer previewPool.Put(preview)
-	if !preview.DecodeReserve(p.Command) {
+//
+// hasWaited is true if the command has already been here, and has then waited for a read (see closed_sale.go).
+func (a *admission) tryHandleDemand(p *shardrpc.Proposal, hasWaited bool) bool {
+	request := predictorPool.Get().(*predictor)
+	defer predictorPool.Put(request)
+	isReserve := request.DecodeReserve(p.Command)
+	if !isReserve && !request.DecodeJoinWaitlist(p.Command) {
 		return false // The proposer rejects an invalid command.
 	}
 	fullReason := a.Replica.CapacityRejection()
-	hasQueue, mayBypass := a.countDemandAndCheckStock(preview)
-	if !mayBypass && fullReason == shardrpc.ReasonNone {
+	if isReserve && !hasWaited && a.countDemandAndExpectSuccess(request) && fullReason == shardrpc.ReasonNone {
 		return false
 	}
-	predicted := a.predict(preview)
+	predicted := request.predict(a.Replica, a.demand)
+	switch {
+	case predicted.outcome.Code == allocator.CodeSaleNotOpen:
+		return a.tryRejectClosedSale(p, &predicted, hasWaited)
+	case isReserve:
+		return a.tryBypassLog(p, request, &predicted, fullReason)
+	}
+	return a.rejectWaitlistEntryIfFull(p, predicted.outcome, fullReason) || a.proposeWaitlistBehindQueue(p)
+}
+
+// countDemandAndExpectSuccess counts a reservation as demand. It reports whether the reservation will probably succeed,
+// so that predicting its outcome is not worth the time. The tracker knows nothing about the sales of bundles.
+func (a *admission) countDemandAndExpectSuccess(request *predictor) bool {
+	lines := request.Lines()
+	return a.demand.countRequest(lines) && len(request.Bundles()) == 0 && !a.queues.hasQueue(lines)
+}
+
+// tryBypassLog rejects or queues a reservation without writing a log entry. It returns false if the caller must
+// propose the reservation. fullReason is the replica's CapacityRejection.
+func (a *admission) tryBypassLog(p *shardrpc.Proposal, request *predictor, predicted *prediction, fullReason shardrpc.Reason) bool {
 	outcome := predicted.outcome
 	if outcome.Code == allocator.CodeSKUHasComponents {
 		// This result decides nothing. The router expands the bundle into its components and retries.
@@ -52,12 +58,12 @@ func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 		a.respond(p, a.responseWithoutLog(isBundle))
 		return true
 	}
-	decision := waitqueue.Decide(outcome, hasQueue)
-	needsMemory := !outcome.KeySeen && outcome.Code == allocator.CodeOK
-	if decision == waitqueue.DecisionPropose && (fullReason == shardrpc.ReasonNone || !needsMemory) {
+	wouldSucceed := !outcome.KeySeen && outcome.Code == allocator.CodeOK
+	decision := waitqueue.Decide(outcome, wouldSucceed && a.queues.hasQueue(request.Lines()))
+	if decision == waitqueue.DecisionPropose && (fullReason == shardrpc.ReasonNone || !wouldSucceed) {
 		return false
 	}
-	needs := waitqueue.NeedsOfCart(preview.Lines(), preview.Bundles())
+	needs := waitqueue.NeedsOfCart(request.Lines(), request.Bundles())
 	mayReject := decision == waitqueue.DecisionShortage && p.WaitQueueDeadline.IsZero()
 	switch {
 	case mayReject && a.rejectIfSoldOut(p, needs, predicted):
@@ -68,61 +74,18 @@ func (a *admission) tryBypassLog(p *shardrpc.Proposal) bool {
 	case fullReason != shardrpc.ReasonNone:
 		a.respond(p, a.rejectAtLimit(overload.Memory, fullReason))
 	case decision == waitqueue.DecisionAskAnchor:
-		a.enqueueIfSKUExists(p, needs, predicted)
+		a.enqueueIfSKUExists(p, needs, *predicted)
 	case decision == waitqueue.DecisionEnqueue && a.queues.tryPass(needs):
 		return false
 	default:
-		a.enqueue(p, needs, predicted)
+		a.enqueue(p, needs, *predicted)
 	}
 	return true
 }
 
-// countDemandAndCheckStock reports whether it is worth predicting the outcome of a reservation before proposing it. That is
-// the case if one of its SKUs has a wait queue (hasQueue), or may have few or no units in this shard. The call also
-// counts the reservation as demand.
-func (a *admission) countDemandAndCheckStock(preview *ledger.Preview) (hasQueue, mayBypass bool) {
-	hasQueue = a.queues.hasQueue(preview)
-	return hasQueue, !a.demand.countRequest(preview) || hasQueue
-}
-
-// prediction is the outcome that a reservation would have if it were applied now.
-type prediction struct {
-	outcome               ledger.Prediction
-	logTime               allocator.Millis
-	appliedCommands       uint64        // the number of commands that the state had applied
-	firstSKUWithoutBucket allocator.SKU // the first SKU or bundle that has no bucket in this shard
-}
-
-// predict computes the outcome of a reservation from the applied state. It also records which of the reservation's
-// SKUs have a bucket in this shard.
-func (a *admission) predict(preview *ledger.Preview) (predicted prediction) {
-	predicted.logTime = a.Replica.Now()
-	a.Replica.Read(func(s *ledger.State) {
-		predicted.outcome = preview.Predict(s, predicted.logTime)
-		predicted.appliedCommands = s.AppliedCommands()
-		for _, line := range preview.Lines() {
-			if s.HasBucket(line.SKU) {
-				a.demand.recordBucket(line.SKU, s.Available(line.SKU)-line.Quantity)
-			} else if predicted.firstSKUWithoutBucket == "" {
-				predicted.firstSKUWithoutBucket = line.SKU.Clone()
-			}
-		}
-		for _, bundle := range preview.Bundles() {
-			if predicted.firstSKUWithoutBucket == "" && !s.HasBucket(bundle.SKU) {
-				predicted.firstSKUWithoutBucket = bundle.SKU.Clone()
-			}
-		}
-	})
-	return predicted
-}
-
 // enqueue adds a reservation that has not been proposed yet to the wait queues of its SKUs, or sheds it.
 func (a *admission) enqueue(p *shardrpc.Proposal, needs []waitqueue.Need, predicted prediction) {
-	if a.queues.isPullerBehind() {
-		a.respond(p, a.rejectAtLimit(overload.WaitQueueDelay, shardrpc.ReasonOverloaded))
-		return
-	}
-	a.queues.add(&queuedRequest{Proposal: p}, waitqueue.Arrival{
+	a.addOrShed(p, waitqueue.Arrival{
 		Needs:           needs,
 		PolicyUnchecked: predicted.firstSKUWithoutBucket != "",
 		QueuedAt:        predicted.logTime,
@@ -130,9 +93,18 @@ func (a *admission) enqueue(p *shardrpc.Proposal, needs []waitqueue.Need, predic
 	})
 }
 
+// addOrShed passes a new request to the wait queues, unless requests arrive faster than the puller decides them.
+func (a *admission) addOrShed(p *shardrpc.Proposal, arrival waitqueue.Arrival) {
+	if a.queues.isPullerBehind() {
+		a.respond(p, a.rejectAtLimit(overload.WaitQueueDelay, shardrpc.ReasonOverloaded))
+		return
+	}
+	a.queues.add(&queuedRequest{Proposal: p}, arrival)
+}
+
 // rejectIfSoldOut rejects a reservation if a recent read proves that all shards together have too few units. It
 // returns false, and does nothing, if there is no such proof.
-func (a *admission) rejectIfSoldOut(p *shardrpc.Proposal, needs []waitqueue.Need, predicted prediction) bool {
+func (a *admission) rejectIfSoldOut(p *shardrpc.Proposal, needs []waitqueue.Need, predicted *prediction) bool {
 	shortages := a.queues.knownShortages(needs, p.ReceivedAt, predicted.appliedCommands)
 	if len(shortages) == 0 {
 		return false

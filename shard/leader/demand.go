@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/allocator/ledger"
 )
 
 // maxTrackedSKUs limits a demandTracker to 10 MB with the longest names. A full tracker is cleared, which costs one
@@ -31,8 +30,9 @@ type demandTracker struct {
 // is only updated when the rate is read.
 type skuDemand struct {
 	requestedUnits atomic.Int64
-	// The bucket recently had few units, so admission predicts the outcome of requests before proposing them.
-	lowStock atomic.Bool
+	// The bucket recently had few units, or the sale was not open for all buyers. Admission then predicts the outcome of
+	// requests before proposing them.
+	isRejectionLikely atomic.Bool
 
 	mu           sync.Mutex
 	meter        rateMeter
@@ -46,17 +46,17 @@ func newDemandTracker() *demandTracker {
 }
 
 // countRequest counts the units of a reservation. It returns true if every SKU of the reservation is known to have
-// a bucket with plenty of units in this shard.
-func (d *demandTracker) countRequest(preview *ledger.Preview) (allWellStocked bool) {
-	allWellStocked = true
-	for _, line := range preview.Lines() {
+// a bucket in this shard, and is unlikely to be rejected.
+func (d *demandTracker) countRequest(lines []allocator.Line) (isSuccessLikely bool) {
+	isSuccessLikely = true
+	for _, line := range lines {
 		counter := d.lookup(line.SKU)
 		if counter != nil {
 			counter.requestedUnits.Add(int64(line.Quantity))
 		}
-		allWellStocked = allWellStocked && counter != nil && !counter.lowStock.Load()
+		isSuccessLikely = isSuccessLikely && counter != nil && !counter.isRejectionLikely.Load()
 	}
-	return allWellStocked
+	return isSuccessLikely
 }
 
 func (d *demandTracker) lookup(sku allocator.SKU) *skuDemand {
@@ -65,12 +65,9 @@ func (d *demandTracker) lookup(sku allocator.SKU) *skuDemand {
 	return d.skus[sku]
 }
 
-// lowStockUnits is the level below which the next reservations may find a bucket empty.
-const lowStockUnits = 32
-
-// recordBucket records that a SKU has a bucket in this shard, and whether its stock is low. Buckets are never
-// deleted, so the SKU needs no later check.
-func (d *demandTracker) recordBucket(sku allocator.SKU, available allocator.Quantity) {
+// recordBucket records that a SKU has a bucket in this shard, and whether its next requests are likely to be rejected.
+// Buckets are never deleted, so the SKU needs no later check.
+func (d *demandTracker) recordBucket(sku allocator.SKU, isRejectionLikely bool) {
 	counter := d.lookup(sku)
 	if counter == nil {
 		d.mu.Lock()
@@ -81,17 +78,15 @@ func (d *demandTracker) recordBucket(sku allocator.SKU, available allocator.Quan
 		counter = &skuDemand{meteredAt: allocator.Millis(time.Since(d.startedAt).Milliseconds())}
 		d.skus[allocator.SKU(strings.Clone(string(sku)))] = counter // The SKU's name points into a command buffer.
 	}
-	if low := available < lowStockUnits; counter.lowStock.Load() != low {
-		counter.lowStock.Store(low)
+	if counter.isRejectionLikely.Load() != isRejectionLikely {
+		counter.isRejectionLikely.Store(isRejectionLikely)
 	}
 }
 
-// recordShortages records that the log has found too few units of some SKUs in this shard.
-func (d *demandTracker) recordShortages(shortages []allocator.Shortage) {
-	for _, shortage := range shortages {
-		if counter := d.lookup(shortage.SKU); counter != nil {
-			counter.lowStock.Store(true)
-		}
+// recordRejection records that the log has found too few units of a SKU in this shard, or that its sale is not open.
+func (d *demandTracker) recordRejection(sku allocator.SKU) {
+	if counter := d.lookup(sku); counter != nil {
+		counter.isRejectionLikely.Store(true)
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 func TestSingleOrderCountsAsRecentDemand(t *testing.T) {
 	d := newDemandTracker()
 	for sku, units := range map[allocator.SKU]int64{"book": 1, "console": 50} {
-		d.recordBucket(sku, 100)
+		d.recordBucket(sku, false)
 		d.lookup(sku).requestedUnits.Add(units)
 	}
 	if busy := d.recentlyRequestedSKUs(); len(busy) != 2 {

@@ -4,6 +4,7 @@
 //
 //   - gives concurrent attempts of one reservation the same response (frontend.go);
 //   - rejects or queues a reservation without a log entry if its outcome is already clear (admission.go);
+//   - rejects requests whose sale is not open, also without a log entry (closed_sale.go);
 //   - asks anchors whether SKUs that have no bucket in this shard exist (existence.go);
 //   - queues requests that lack units (waitqueues.go), and pulls units for them from other shards (puller.go);
 //   - reads the stock of all shards for those requests and for its background work (stockreads.go);

@@ -32,6 +32,7 @@ type puller struct {
 	*Frontend
 	queues    *waitQueues
 	existence *existenceChecker
+	admission *admission
 }
 
 // run executes actions until ctx ends, and then responds to the requests that are still queued. Each call of a
@@ -51,7 +52,9 @@ func (pl *puller) run(ctx context.Context) {
 		}
 		pl.queues.pullerBusySince.Store(new(time.Now()))
 		actions, next := pl.queues.step()
-		pl.executeAll(actions)
+		for _, a := range actions {
+			pl.execute(a)
+		}
 		pl.queues.pullerBusySince.Store(nil)
 		reads, nextRead := pl.queues.startReads()
 		for _, read := range reads {
@@ -99,19 +102,8 @@ func (pl *puller) respondNotLeaderToQueued() {
 	}
 }
 
-// executeAll carries out the actions of one step.
-func (pl *puller) executeAll(actions []waitqueue.Action) {
-	if len(actions) == 0 {
-		return
-	}
-	now := pl.Replica.Now()
-	for _, a := range actions {
-		pl.execute(a, now)
-	}
-}
-
-// execute carries out one action of the scheduler. now is a log time after the step that returned the action.
-func (pl *puller) execute(a waitqueue.Action, now allocator.Millis) {
+// execute carries out one action of the scheduler.
+func (pl *puller) execute(a waitqueue.Action) {
 	r, _ := a.Request.(*queuedRequest)
 	switch a.Kind {
 	case waitqueue.ActionPropose:
@@ -119,7 +111,10 @@ func (pl *puller) execute(a waitqueue.Action, now allocator.Millis) {
 			pl.Replica.Submit(pl.logItemFor(a.EntryID, r))
 		}
 	case waitqueue.ActionRejectOutOfStock:
-		pl.rejectOrRecheck(r, a, now)
+		pl.rejectOrRecheck(r, a)
+	case waitqueue.ActionReadmit:
+		pl.queues.recordQueueExit(r)
+		pl.admission.readmit(r.Proposal)
 	case waitqueue.ActionTimeOut:
 		if len(a.MissingShards) > 0 { // An unreachable shard prevented a decision.
 			pl.respondToDequeued(r, shardrpc.Response{

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"stockade/allocator"
-	"stockade/allocator/ledger"
 	"stockade/raftfsm"
 	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
@@ -13,16 +12,16 @@ import (
 // rejectOrRecheck handles a request for which all shards together have too few units. It rejects a reservation
 // directly if the shortage is its only problem. Any other request goes through the log once more, which may have a
 // different result, such as the replay of an earlier attempt.
-func (pl *puller) rejectOrRecheck(r *queuedRequest, a waitqueue.Action, now allocator.Millis) {
-	preview := previewPool.Get().(*ledger.Preview)
-	defer previewPool.Put(preview)
-	var outcome ledger.Prediction
-	isReserve := preview.DecodeReserve(r.Command)
+func (pl *puller) rejectOrRecheck(r *queuedRequest, a waitqueue.Action) {
+	request := predictorPool.Get().(*predictor)
+	defer predictorPool.Put(request)
+	var predicted prediction
+	isReserve := request.DecodeReserve(r.Command)
 	if isReserve {
-		pl.Replica.Read(func(s *ledger.State) { outcome = preview.Predict(s, now) })
+		predicted = request.predict(pl.Replica, pl.admission.demand)
 	}
-	if waitqueue.CanRejectWithoutLog(outcome, isReserve) {
-		result := allocator.Result{Code: allocator.CodeInsufficientStock, At: now}
+	if waitqueue.CanRejectWithoutLog(predicted.outcome, isReserve) {
+		result := allocator.Result{Code: allocator.CodeInsufficientStock, At: predicted.logTime}
 		if r.lastResult != nil {
 			result = *r.lastResult
 		}

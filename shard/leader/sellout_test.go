@@ -122,11 +122,17 @@ func TestReleasedUnitEndsRejections(t *testing.T) {
 	}
 	for name, release := range releases {
 		for _, layout := range []struct {
-			shards int
-			holder allocator.ShardID
-			delay  time.Duration
-		}{{1, 0, 0}, {2, 0, 0}, {2, 1, waitqueue.MaxViewAgeToReject}} {
-			t.Run(fmt.Sprintf("%s in shard %d of %d", name, layout.holder, layout.shards), func(t *testing.T) {
+			shards        int
+			holder        allocator.ShardID
+			delay         time.Duration
+			refreshesFail bool // during the delay
+		}{
+			{shards: 1},
+			{shards: 2},
+			{shards: 2, holder: 1, delay: waitqueue.MaxViewAgeToReject},
+			{shards: 2, holder: 1, delay: waitqueue.MaxViewAgeToReject, refreshesFail: true},
+		} {
+			t.Run(fmt.Sprintf("%s %+v", name, layout), func(t *testing.T) {
 				runCluster(t, layout.shards, 1, func(t *testing.T, c *simCluster) {
 					holder := c.shards[layout.holder]
 					sku := skuAnchoredAt(layout.holder, layout.shards, "cup")
@@ -138,7 +144,9 @@ func TestReleasedUnitEndsRejections(t *testing.T) {
 					requests.rejectFromRefreshedView(t, sku)
 
 					release(holder, sold.Reservation)
+					holder.setDown(layout.refreshesFail)
 					time.Sleep(layout.delay)
+					holder.setDown(false)
 					for _, want := range []allocator.Code{allocator.CodeOK, allocator.CodeInsufficientStock} {
 						if code := decodeApplied(t, <-requests.reserve(sku)).Code; code != want {
 							t.Errorf("a request %v after the release returned %v, want %v", layout.delay, code, want)
@@ -192,17 +200,12 @@ func TestRefreshedViewLeavesOtherResultsToTheLog(t *testing.T) {
 			home.proposeAndWait(t, newReserve(1, sku, 1), time.Second)
 			newFlood(home).rejectFromRefreshedView(t, sku)
 
-			expect := func(name string, request *allocator.Reserve, want allocator.Code) {
-				if result, _ := home.proposeAndWait(t, request, time.Second); result.Code != want {
-					t.Errorf("with %d shards, %s returned %v, want %v", shards, name, result.Code, want)
-				}
-			}
-			expect("a retry", newReserve(1, sku, 1), allocator.CodeOK)
+			home.expectCode(t, newReserve(1, sku, 1), allocator.CodeOK) // a retry
 			different := newReserve(1, sku, 1)
 			different.Fingerprint++
-			expect("a different request with a used key", different, allocator.CodeKeyReused)
+			home.expectCode(t, different, allocator.CodeKeyReused)
 			home.apply((&allocator.SetPaused{SKU: sku, Paused: true}).AppendTo(nil))
-			expect("a request after a pause", newReserve(2, sku, 1), allocator.CodeSKUPaused)
+			home.expectCode(t, newReserve(2, sku, 1), allocator.CodeSKUPaused)
 		})
 	}
 }

@@ -14,22 +14,10 @@ import (
 // rejectWaitlistEntryIfFull rejects a JoinWaitlist command that could store an entry in a shard without memory for it,
 // and reports whether it did. A retry of a stored entry and a command that the ledger would reject need no memory, and
 // get their results from the log.
-func (a *admission) rejectWaitlistEntryIfFull(p *shardrpc.Proposal) bool {
-	fullReason := a.Replica.CapacityRejection()
-	if fullReason == shardrpc.ReasonNone {
-		return false
-	}
-	preview := previewPool.Get().(*ledger.Preview)
-	defer previewPool.Put(preview)
-	if !preview.DecodeJoinWaitlist(p.Command) {
-		return false // The proposer rejects an invalid command.
-	}
-	var outcome ledger.Prediction
-	now := a.Replica.Now()
-	a.Replica.Read(func(s *ledger.State) { outcome = preview.Predict(s, now) })
+func (a *admission) rejectWaitlistEntryIfFull(p *shardrpc.Proposal, outcome ledger.Prediction, fullReason shardrpc.Reason) bool {
 	// A shard without a bucket would fetch one from the anchor, and then store the entry.
 	mayStore := outcome.Code == allocator.CodeOK || waitqueue.Decide(outcome, false) == waitqueue.DecisionAskAnchor
-	if outcome.KeySeen || !mayStore {
+	if fullReason == shardrpc.ReasonNone || outcome.KeySeen || !mayStore {
 		return false
 	}
 	a.respond(p, a.rejectAtLimit(overload.Memory, fullReason))

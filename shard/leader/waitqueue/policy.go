@@ -32,7 +32,7 @@ func UsableUnits(bucket *allocator.BucketReport) allocator.Quantity {
 // UsableUnitsIn is like UsableUnits, but reads the SKU's bucket from a state.
 func UsableUnitsIn(state *ledger.State, sku allocator.SKU) allocator.Quantity {
 	available, policy := state.AvailableAndPolicy(sku)
-	if hasNoStock(&policy) {
+	if policy != nil && hasNoStock(policy) {
 		return unlimitedUnits
 	}
 	return available

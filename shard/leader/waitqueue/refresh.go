@@ -27,11 +27,7 @@ const (
 func (s *Scheduler) refreshViewIfDue(sku allocator.SKU, now time.Time) bool {
 	r := &s.rounds
 	if len(r.shards) == 1 { // The read of any SKU refreshes the view of all.
-		if r.current.strong || r.next.strong || now.Sub(r.soleShardView.asOf) < viewRefreshAge {
-			return false
-		}
-		s.ReadInNextRound(sku)
-		return true
+		return s.refreshHomeViewIfDue(sku, now)
 	}
 	record := r.records[sku]
 	if record.inCurrentRound || record.inNextRound || now.Sub(record.view.asOf) < viewRefreshAge {
@@ -39,6 +35,16 @@ func (s *Scheduler) refreshViewIfDue(sku allocator.SKU, now time.Time) bool {
 	}
 	s.ReadInNextRound(sku)
 	r.next.refreshesViews = true
+	return true
+}
+
+// refreshHomeViewIfDue is like refreshViewIfDue for the home view, which every linearizable round replaces.
+func (s *Scheduler) refreshHomeViewIfDue(sku allocator.SKU, now time.Time) bool {
+	r := &s.rounds
+	if r.current.strong || r.next.strong || now.Sub(r.homeView.asOf) < viewRefreshAge {
+		return false
+	}
+	s.ReadInNextRound(sku)
 	return true
 }
 

@@ -52,9 +52,10 @@ type readRounds struct {
 	startedAt   time.Time     // when the last round started
 	nextPruneAt time.Time
 	times       readTimes
-	// soleShardView is the latest view that can justify a rejection, without its stock, if only this shard is active.
-	soleShardView stockView
-	cutBuf        allocator.Cut // the memory that reportsSince reuses for its result
+	// homeView has no stock. It is the time of the latest read which proved that this replica had applied everything that
+	// its shard had acknowledged.
+	homeView stockView
+	cutBuf   allocator.Cut // the memory that reportsSince reuses for its result
 }
 
 // round is one read of all shards.
@@ -228,6 +229,10 @@ func (s *Scheduler) OnShardRead(now time.Time, shard allocator.ShardID, reports 
 		s.rounds.times.record(int(shard), now.Sub(reader.sentAt), now)
 	}
 	applied := s.local.BriefBucketReport(answered[0].sku).AppliedCommands
+	if reader.inFlightIsStrong && isCaughtUp(reports[:1], s.home, applied) {
+		s.rounds.homeView = stockView{asOf: reader.sentAt, missesNoUnits: true, canJustifyRejection: true}
+		s.appliedCommandsInViews = max(s.appliedCommandsInViews, reports[0].AppliedCommands)
+	}
 	for i, record := range answered {
 		record.shards[shard].report = &reports[i]
 		record.shards[shard].asOf = reader.sentAt
@@ -240,9 +245,6 @@ func (s *Scheduler) OnShardRead(now time.Time, shard allocator.ShardID, reports 
 		cut, _ := s.rounds.reportsSince(record, asOf)
 		if !record.hasPolledReport() {
 			s.publishView(record, s.newStockView(cut, nil, asOf, isCaughtUp(cut, s.home, applied)))
-			if len(cut) == 1 && record.view.missesNoUnits && record.view.canJustifyRejection {
-				s.rounds.soleShardView = stockView{asOf: asOf, missesNoUnits: true, canJustifyRejection: true}
-			}
 		} else if q := s.queues[record.sku]; q != nil {
 			q.setView(s.newStockView(cut, nil, asOf, false))
 		}

@@ -50,8 +50,8 @@ func (s *Scheduler) recentView(sku allocator.SKU, a *Arrival, now time.Time) *st
 	if record := r.records[sku]; record != nil && record.view.isRecentFor(a, now) {
 		return &record.view
 	}
-	if len(r.shards) == 1 && r.soleShardView.isRecentFor(a, now) && s.local.ActiveShards() == 1 {
-		return &r.soleShardView
+	if len(r.shards) == 1 && r.homeView.isRecentFor(a, now) && s.local.ActiveShards() == 1 {
+		return &r.homeView
 	}
 	return nil
 }
@@ -78,6 +78,18 @@ func (s *Scheduler) KnownShortages(
 	return found.shortages, startedRefresh
 }
 
+// IsStateRecent reports whether a recent read has proved that the replica is not behind its shard. A new request whose
+// sale is not open can then be rejected from the applied state. A refresh of that proof reads the given SKU. The other
+// arguments and results are those of KnownShortages.
+func (s *Scheduler) IsStateRecent(
+	sku allocator.SKU, receivedAt time.Time, applied uint64, now time.Time,
+) (isRecent, startedRefresh bool) {
+	if applied < s.appliedCommandsInViews || !s.rounds.homeView.isRecentFor(&Arrival{LocalArrivalTime: receivedAt}, now) {
+		return false, false
+	}
+	return true, s.refreshHomeViewIfDue(sku, now)
+}
+
 // screen decides a new entry, or a queued entry that one of its queues has found hopeless. If a SKU that the entry
 // lacks has no recent view, the entry first waits for the next round.
 func (s *Scheduler) screen(e *entry, now time.Time) {
@@ -90,6 +102,11 @@ func (s *Scheduler) screen(e *entry, now time.Time) {
 	for _, sku := range found.lacking {
 		s.ReadInNextRound(sku)
 	}
+	s.awaitNextRound(e)
+}
+
+// awaitNextRound makes an entry wait until the end of the next round.
+func (s *Scheduler) awaitNextRound(e *entry) {
 	e.awaitsRead = true
 	s.rounds.next.entries = append(s.rounds.next.entries, e)
 }
@@ -97,7 +114,12 @@ func (s *Scheduler) screen(e *entry, now time.Time) {
 // screenAfterRead decides an entry whose round has ended. A rejection omits the lines that could not be read.
 func (s *Scheduler) screenAfterRead(e *entry, now time.Time) {
 	e.awaitsRead = false
-	if e.isWaiting() && !e.PolicyUnchecked {
+	switch {
+	case !e.isWaiting():
+	case e.ClosedSKU != "":
+		s.emit(Action{Kind: ActionReadmit, EntryID: e.id, Request: e.Request})
+		s.removeEntry(e)
+	case !e.PolicyUnchecked:
 		s.rejectOrQueue(e, s.assess(&e.Arrival, now).shortages, now)
 	}
 }

@@ -174,3 +174,34 @@ func TestDeposedLeaderRejectsNoOtherSKU(t *testing.T) {
 		t.Errorf("got the shortages %v, want no rejection", shortages)
 	}
 }
+
+// TestOnlyALinearizableReadProvesTheStateRecent reads one of three shards.
+func TestOnlyALinearizableReadProvesTheStateRecent(t *testing.T) {
+	const applied = 7
+	for _, test := range []struct {
+		name      string
+		shard     allocator.ShardID
+		isPoll    bool
+		age       time.Duration
+		predicted uint64 // the applied commands at the time of the prediction
+		want      bool
+	}{
+		{name: "fresh", age: MaxViewAgeToReject, predicted: applied, want: true},
+		{name: "expired", age: MaxViewAgeToReject + 1, predicted: applied},
+		{name: "another shard", shard: 1, predicted: applied},
+		{name: "a poll", isPoll: true, predicted: applied},
+		{name: "predicted from an older state", predicted: applied - 1},
+	} {
+		c := newSchedulerTest(t)
+		c.setAvailable("a", 0)
+		c.buckets["a"].AppliedCommands = applied
+		c.scheduler.addToNextRound("a")
+		c.scheduler.rounds.next.strong = !test.isPoll
+		c.scheduler.StartReads(c.now)
+		c.scheduler.OnShardRead(c.now, test.shard, []allocator.BucketReport{{Shard: test.shard, AppliedCommands: applied}})
+		now := c.now.Add(test.age)
+		if got, _ := c.scheduler.IsStateRecent("a", now, test.predicted, now); got != test.want {
+			t.Errorf("%s: IsStateRecent returned %v, want %v", test.name, got, test.want)
+		}
+	}
+}
