@@ -10,6 +10,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
 )
 
 // TestPrepareNextDrop sells out a SKU, and then resets its buyers and clears its waitlist.
@@ -49,6 +50,34 @@ func TestPrepareNextDrop(t *testing.T) {
 	for _, command := range []string{"reset-buyers", "clear-waitlist"} {
 		runCLI(t, "sku", command, "boot", "--ops-url", "http://"+dev.Ops).ExpectCodeAndStderr(t, exitError, "sku-not-found")
 	}
+}
+
+// TestScheduleDraw gives a SKU a draw in each way, and takes it away again.
+func TestScheduleDraw(t *testing.T) {
+	const start, end = "2099-01-05T20:00:00.000Z", "2099-01-05T20:10:00.000Z"
+	dev := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1")...).addrs
+	expect := func(wantCode int, command, want string) string {
+		t.Helper()
+		got := runCLI(t, append(strings.Fields("sku "+command), "--ops-url", "http://"+dev.Ops)...)
+		if got.ExitCode != wantCode || !strings.Contains(got.Stdout+got.Stderr, want) {
+			t.Fatalf("sku %s exited with %d and printed %s%s, want %d and %q", command, got.ExitCode, got.Stdout, got.Stderr, wantCode, want)
+		}
+		return got.Stdout
+	}
+	expect(exitError, "put shoe --on-hand 1 --draw-seconds 600", "--draw-seconds")
+	expect(exitOK, "put shoe --on-hand 1 --draw-seconds 600 --sale-starts-at "+start, "600 seconds, scheduled to end at "+end)
+	expect(exitOK, "list", end)
+
+	var ann api.Availability
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, dev.HTTP, "/v1/skus/shoe/availability?buyer_id=ann", "", nil).Decode(t, &ann)
+	expect(exitOK, "availability shoe --buyer ann --strong", "opens at "+ann.OpensAt.String())
+	expect(exitOK, "availability shoe", "opens at "+start)
+
+	expect(exitError, "set shoe --sale-starts-at=", "--draw-seconds")
+	result := strings.Fields(expect(exitOK, "bulk shoe --sale-starts-at= --draw-seconds 0", "1 of 1 SKUs changed"))
+	expect(exitOK, "availability shoe --buyer ann --strong", "1 available")
+	expect(exitOK, "undo "+result[len(result)-1], "1 of 1 SKUs reverted")
+	expect(exitOK, "availability shoe --buyer ann --strong", "opens at "+ann.OpensAt.String())
 }
 
 // TestNextDropCommandsReportPendingShards also checks that the commands send the user's idempotency key.

@@ -64,6 +64,7 @@ func newSKUBulkCommand() *cobra.Command {
 		Short: "Apply one change to many SKUs",
 		Long:  skuBulkHelp,
 		Example: `  stockade sku bulk --search sneaker --sale-starts-at 2026-11-27T20:00:00Z
+  stockade sku bulk --search sneaker --filter opens --draw-seconds 600
   stockade sku bulk --filter not_limited --max-per-buyer 2 --buyer-required
   stockade sku bulk --prefix TEE- --pause
   stockade sku bulk --prefix TEE- --filter paused --delete`,

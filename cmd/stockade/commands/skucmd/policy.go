@@ -106,10 +106,15 @@ current values.
 To reset a text or time setting to its default, pass an empty string, as in
 --sale-ends-at "".
 
+With --draw-seconds, the sale opens for each buyer at a random turn. A new
+--sale-starts-at is a new draw, in which every buyer has a new turn. To remove the
+start of a SKU that has a draw, also pass --draw-seconds 0.
+
 The object in --metadata is merged into the existing metadata. A null value
 removes that key.`,
-		Example: "  stockade sku set demo --max-per-buyer 2 --sale-ends-at 2026-11-28T00:00:00Z",
-		Args:    cobra.ExactArgs(1),
+		Example: `  stockade sku set demo --max-per-buyer 2 --sale-ends-at 2026-11-28T00:00:00Z
+  stockade sku set demo --sale-starts-at 2026-11-27T20:00:00Z --draw-seconds 600`,
+		Args: cobra.ExactArgs(1),
 	})
 	flags := newPolicyFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -3,8 +3,10 @@ package skucmd
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
+	"time"
 	"unicode"
 
 	"stockade/allocator"
@@ -53,6 +55,9 @@ func showSKU(w io.Writer, sku *api.SKU) {
 	}
 	showPolicy(w, sku)
 	fmt.Fprintf(w, "sale\t%s\n", formatSaleWindow(sku))
+	if sku.DrawSeconds != 0 {
+		fmt.Fprintf(w, "draw\t%s\n", formatDraw(sku))
+	}
 	fmt.Fprintf(w, "version\t%d\n", sku.Version)
 	if len(sku.Buckets) > 0 && len(sku.Components) == 0 && api.IsTracked(sku.Tracked) {
 		fmt.Fprintf(w, "\nSHARD\tAVAILABLE\tRESERVED\tCOMMITTED\n")
@@ -67,10 +72,11 @@ func showSKU(w io.Writer, sku *api.SKU) {
 
 // showPolicy prints the limits of a SKU and all other policy fields that have a value, named like their flags.
 func showPolicy(w io.Writer, sku *api.SKU) {
-	// The safety stock, the backorder limit and the sale window are left out, because showSKU has rows for them.
+	// The safety stock, the backorder limit, the sale window and the draw are left out, because showSKU has rows for them.
 	settings := api.PatchSKURequest{PolicyRequest: api.PolicyRequest(sku.Policy)}
 	settings.BackorderLimit = 0
 	settings.SaleStartsAt, settings.SaleEndsAt = 0, 0
+	settings.DrawSeconds = 0
 	for _, f := range policy.Fields {
 		name, value := strings.ReplaceAll(f.Name, "_", " "), f.In(&settings)
 		if f.Kind == policy.Limit {
@@ -140,15 +146,19 @@ func formatShardPropagation(e api.Effect) string {
 	return ""
 }
 
-// showSKUs prints a line for each SKU.
+// showSKUs prints a line for each SKU. The table has a column for draws only if a SKU has one.
 func showSKUs(w io.Writer, all []api.SKUSummary) {
-	fmt.Fprintf(w, "SKU\tAVAILABLE\tON HAND\tVERSION\tPAUSED\tOPENS\tENDS\tPER BUYER\tSHORTFALL\tNAME\n")
+	policyHeadings := []string{"OPENS", "ENDS", "PER BUYER"}
+	if slices.ContainsFunc(all, func(sku api.SKUSummary) bool { return sku.DrawSeconds != 0 }) {
+		policyHeadings = append(policyHeadings, "DRAW ENDS")
+	}
+	fmt.Fprintf(w, "SKU\tAVAILABLE\tON HAND\tVERSION\tPAUSED\t%s\tSHORTFALL\tNAME\n", strings.Join(policyHeadings, "\t"))
 	for _, sku := range all {
 		available := "?" // The SKU was deleted a moment ago.
 		if sku.Available != nil {
 			available = formatAvailable(*sku.Available, sku.OnHand, &sku.Policy, sku.Tracked)
 		}
-		policy := []string{"-", "-", "-"}
+		policy := slices.Repeat([]string{"-"}, len(policyHeadings))
 		for i, at := range []api.Time{sku.SaleStartsAt, sku.SaleEndsAt} {
 			if at != 0 {
 				policy[i] = at.String()
@@ -156,6 +166,9 @@ func showSKUs(w io.Writer, all []api.SKUSummary) {
 		}
 		if sku.MaxPerBuyer != 0 {
 			policy[2] = strconv.FormatInt(sku.MaxPerBuyer, 10)
+		}
+		if sku.DrawSeconds != 0 {
+			policy[3] = drawEnd(&sku.Policy).String()
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%t\t%s\t%d\t%s\n", sku.SKU, available, cli.FormatStock(sku.OnHand, sku.Tracked),
 			sku.Version, sku.Paused, strings.Join(policy, "\t"), sku.Short, formatProductName(sku.Name))
@@ -168,11 +181,14 @@ func showBuyerLimitUsage(w io.Writer, b *api.Buyer) {
 }
 
 func showAvailability(w io.Writer, a *api.Availability) {
-	expected := ""
-	if a.ExpectedAt != 0 {
-		expected = ", restock expected at " + a.ExpectedAt.String()
+	facts := []string{formatSaleStatus(a)}
+	if a.Waiting > 0 {
+		facts = append(facts, formatWaitlistEntries(a.Waiting)+" on the waitlist")
 	}
-	fmt.Fprintf(w, "%s: %s%s, as of %s\n", a.SKU, formatSaleStatus(a), expected, a.AsOf)
+	if a.ExpectedAt != 0 {
+		facts = append(facts, "restock expected at "+a.ExpectedAt.String())
+	}
+	fmt.Fprintf(w, "%s: %s, as of %s\n", a.SKU, strings.Join(facts, ", "), a.AsOf)
 	if !api.IsTracked(a.Tracked) {
 		return
 	}
@@ -221,6 +237,24 @@ func formatSaleWindow(sku *api.SKU) string {
 		return "open"
 	}
 	return strings.Join(words, ", ")
+}
+
+// drawEnd returns the time of the last turn in a draw.
+func drawEnd(p *api.Policy) api.Time {
+	return api.TimeOf(p.SaleStartsAt.Time().Add(time.Duration(p.DrawSeconds) * time.Second))
+}
+
+// formatDraw describes the draw of a SKU by the cluster's clock.
+func formatDraw(sku *api.SKU) string {
+	end := drawEnd(&sku.Policy)
+	state := "ended at"
+	switch {
+	case sku.AsOf < sku.SaleStartsAt:
+		state = "scheduled to end at"
+	case sku.AsOf < end:
+		state = "running until"
+	}
+	return fmt.Sprintf("%s, %s %s (a new start time is a new draw)", wording.Count(sku.DrawSeconds, "second"), state, end)
 }
 
 // isAuditOfUntrackedSKU reports whether a reconciliation has the nominal availability of an untracked SKU. The

@@ -90,3 +90,23 @@ func TestSKUShowsWhichAvailableUnitsAreOnHand(t *testing.T) {
 		}
 	}
 }
+
+func TestSKUShowsStateOfDraw(t *testing.T) {
+	const start api.Time = 1_800_000_000_000
+	const end = start + 600_000
+	for asOf, state := range map[api.Time]string{start - 1: "scheduled to end at", start: "running until", end: "ended at"} {
+		var out strings.Builder
+		showSKU(&out, &api.SKU{AsOf: asOf, Policy: api.Policy{SaleStartsAt: start, DrawSeconds: 600}})
+		if want := "draw\t600 seconds, " + state + " " + end.String(); !strings.Contains(out.String(), want) {
+			t.Errorf("as of %s, %q is missing in\n%s", asOf, want, out.String())
+		}
+	}
+}
+
+func TestAvailabilityShowsWaitlist(t *testing.T) {
+	var out strings.Builder
+	showAvailability(&out, &api.Availability{SKU: "hat", Status: api.SaleSoldOut, Waiting: 3})
+	if want := "hat: sold out, 3 entries on the waitlist, as of"; !strings.HasPrefix(out.String(), want) {
+		t.Errorf("got %q, want it to start with %q", out.String(), want)
+	}
+}

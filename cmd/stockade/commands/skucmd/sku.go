@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -80,15 +81,22 @@ func newSKUAvailabilityCommand() *cobra.Command {
 		Short: "Show how many units of a SKU are available",
 		Long: `Show whether a SKU is on sale and how many units are available.
 
+With --buyer, the command shows the sale as that buyer sees it. If the SKU has a
+draw, the sale opens at the buyer's turn.
+
 With --strong, the command reads from every shard and prints a row for each. The
 APPLIED column is the number of commands that the shard had applied when it was
 read. "Sold out" then means that no shard has available units, no units are in
 transit between shards, and no request is waiting.`,
-		Args: cobra.ExactArgs(1),
+		Example: "  stockade sku availability demo --buyer ann",
+		Args:    cobra.ExactArgs(1),
 	})
-	query := addStrongReadFlag(cmd)
+	consistency := addStrongReadFlag(cmd)
+	buyer := cmd.Flags().String("buyer", "", "`ID` of the buyer whose turn in the draw to show")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		request := admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/availability"), Query: query()}
+		query := map[string]string{"buyer_id": *buyer}
+		maps.Copy(query, consistency())
+		request := admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/availability"), Query: query}
 		return cli.FetchAndPrint(cmd, request, showAvailability)
 	}
 	return cmd
