@@ -145,13 +145,14 @@ func WriteTemplate(w io.Writer) error {
 	timeStyle := style(excelize.Style{CustomNumFmt: new("yyyy-mm-dd hh:mm")})
 	boldStyle := style(excelize.Style{Font: &excelize.Font{Bold: true}})
 	headings := []string{"SKU", "Name", "On hand"}
-	for _, name := range []string{"max_per_buyer", "max_per_reservation", "safety_stock", "sale_starts_at", "sale_ends_at"} {
-		headings = append(headings, policy.ByName[name].Label)
+	for _, name := range []string{"max_per_buyer", "max_per_reservation", "safety_stock", "sale_starts_at", "sale_ends_at", "draw_seconds"} {
+		field := policy.ByName[name]
+		headings = append(headings, field.InputLabel())
 	}
 	errs = append(errs,
 		book.SetColStyle(sheet, "A:B", textStyle),
 		book.SetColStyle(sheet, "G:H", timeStyle),
-		book.SetColWidth(sheet, "A", "H", 22),
+		book.SetColWidth(sheet, "A", "I", 22),
 		book.SetSheetRow(sheet, "A1", &headings),
 		book.SetRowStyle(sheet, 1, 1, boldStyle),
 		book.Write(w),

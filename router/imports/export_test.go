@@ -31,6 +31,7 @@ func TestExportCanBeImported(t *testing.T) {
 	sku.DefaultTTLSeconds = 60
 	sku.LateConfirm = api.LateConfirmReject
 	sku.SaleStartsAt = 1_790_000_000_000
+	sku.DrawSeconds = 300
 	sku.Watch = true
 	sku.BuyerRequired = true
 	for _, name := range []string{"demo", "00417", "=1+1", "@a", `-5" "x`, "'tis", "12/5", "MAR-1", "TEE BLACK XL", "Mütze"} {
@@ -82,14 +83,14 @@ func TestTemplate(t *testing.T) {
 	}
 	file.Reset()
 	eight := time.Date(2031, 1, 5, 20, 0, 0, 0, time.UTC)
-	if err := errors.Join(book.SetSheetRow("Sheet1", "A2", &[]any{"00417", "Lamp", 12, 2, 1, 3, eight, eight.Add(4 * time.Hour)}), book.Write(&file)); err != nil {
+	if err := errors.Join(book.SetSheetRow("Sheet1", "A2", &[]any{"00417", "Lamp", 12, 2, 1, 3, eight, eight.Add(4 * time.Hour), 600}), book.Write(&file)); err != nil {
 		t.Fatal(err)
 	}
 	f, err := stockfile.Read(&file, stockfile.Options{ExplicitParameters: map[string]string{"time_zone": "Europe/Berlin"}})
 	if err != nil || slices.ContainsFunc(f.Reading.Columns, isUnmappedColumn) {
 		t.Fatalf("reading the template returned %+v and error %v, want all columns mapped", f, err)
 	}
-	const want = `{"sku":"00417","max_per_buyer":2,"max_per_reservation":1,"safety_stock":3,"sale_ends_at":"2031-01-05T23:00:00.000Z","sale_starts_at":"2031-01-05T19:00:00.000Z","metadata":{"name":"Lamp"},"on_hand":12}`
+	const want = `{"sku":"00417","draw_seconds":600,"max_per_buyer":2,"max_per_reservation":1,"safety_stock":3,"sale_ends_at":"2031-01-05T23:00:00.000Z","sale_starts_at":"2031-01-05T19:00:00.000Z","metadata":{"name":"Lamp"},"on_hand":12}`
 	if got := strings.TrimSpace(string(f.Rows[0].AppendJSON(nil, false))); got != want {
 		t.Errorf("the row was read as %s with errors %v, want %s", got, f.Rows[0].Errors, want)
 	}

@@ -138,8 +138,8 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		if im.RestockReference != "" && s.err == nil {
 			s.err = im.planRestock(s, row, existing[row.SKU])
 		}
-		if s.err == nil && s.Outcome == api.ImportCreated {
-			s.err = im.checkFormatOfNewSKU(row, s.put)
+		if s.err == nil && s.put != nil {
+			s.err = im.checkClusterFormat(row, s.put)
 		}
 	}
 	err = router.Retry(ctx, func() error { return cmp.Or(im.previewCountsWithTime(ctx), im.checkRepeatedRestocks(ctx)) })
@@ -365,22 +365,27 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 	return nil
 }
 
-// checkFormatOfNewSKU returns an error if the cluster's format does not support a new SKU. The router would reject
-// the SKU with a transient error, which would delay the other rows.
-func (im *Import) checkFormatOfNewSKU(row *stockfile.Row, put *router.PutSKURequest) error {
+// checkClusterFormat returns an error if the cluster's format does not support a new SKU or a new policy. The router
+// would reject the row with a transient error, which would delay the other rows.
+func (im *Import) checkClusterFormat(row *stockfile.Row, put *router.PutSKURequest) error {
 	const advice = "requires a newer format version: an operator must finalize the upgrade with stockade cluster upgrade"
-	var problem api.FieldError
-	switch {
-	case im.Router.ClusterConfig().Format >= format.Version6:
-		return nil
-	case *put.OnHand < 0:
-		problem = api.FieldAtf("/on_hand", "is %d, and negative stock %s", *put.OnHand, advice)
-	case !api.IsTracked(put.Tracked):
-		problem = api.FieldAt("/tracked", "is false, which "+advice)
-	default:
+	version := im.Router.ClusterConfig().Format
+	var errs []api.FieldError
+	if version < format.Version6 && put.OnHand != nil && *put.OnHand < 0 {
+		errs = append(errs, api.FieldAtf("/on_hand", "is %d, and negative stock %s", *put.OnHand, advice))
+	}
+	if version < format.Version6 && !api.IsTracked(put.Tracked) {
+		errs = append(errs, api.FieldAt("/tracked", "is false, which "+advice))
+	}
+	for _, f := range policy.Fields {
+		if version < f.Since && f.IsSet(&put.PatchSKURequest) {
+			errs = append(errs, api.FieldAt("/"+f.Name, advice))
+		}
+	}
+	if len(errs) == 0 {
 		return nil
 	}
-	return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{problem})}
+	return &router.Invalid{Errors: row.AddColumnNames(errs)}
 }
 
 // decodeRow decodes the JSON form of a row. Its errors name the columns of the file.
