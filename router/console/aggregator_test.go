@@ -327,3 +327,29 @@ func TestDisconnectDoesNotAffectOtherViewers(t *testing.T) {
 		}
 	})
 }
+
+// TestSaleStateOfDraw follows a draw of ten minutes, whose sales would be enough for a forecast.
+func TestSaleStateOfDraw(t *testing.T) {
+	start := time.UnixMilli(1_000_000_000)
+	var seconds []api.Second
+	for i := range int64(6) {
+		seconds = append(seconds, api.Second{At: i + 1, Stock: &api.Sums{OnHand: 100, Available: 100 - 5*i, Reserved: 5 * i}})
+	}
+	for _, c := range []struct {
+		sinceStart  time.Duration
+		available   int64
+		want        string
+		hasForecast bool
+	}{
+		{-5 * time.Minute, 75, "Draw starts in about 5 min", false},
+		{0, 75, "Draw ends in about 10 min", false},
+		{time.Minute, 0, "Sold out", false},
+		{10 * time.Minute, 75, "Sells out in about 15 s", true},
+	} {
+		policy := api.Policy{SaleStartsAt: api.TimeOf(start), DrawSeconds: 600}
+		m := &api.Moment{SKU: &api.SKU{Policy: policy, Sums: api.Sums{OnHand: 100, Available: c.available}}, Seconds: seconds}
+		if got := describeSaleState(m, start.Add(c.sinceStart)); got != c.want || (m.GoneAt != 0) != c.hasForecast {
+			t.Errorf("after %v, the state is %q with the sell-out time %v, want %q", c.sinceStart, got, m.GoneAt, c.want)
+		}
+	}
+}

@@ -23,18 +23,24 @@ func describeSaleState(m *api.Moment, now time.Time) string {
 	if v == nil {
 		return ""
 	}
+	drawEnd := v.SaleStartsAt.Time().Add(time.Duration(v.DrawSeconds) * time.Second)
+	hasUnits := !api.IsTracked(v.Tracked) || v.Available+v.InTransit > 0
 	switch at := api.TimeOf(now); {
 	case m.Cluster.SalesStopped != nil:
 		return "All sales are stopped"
 	case v.Paused:
 		return "Paused"
+	case v.SaleStartsAt > at && v.DrawSeconds > 0:
+		return "Draw starts in " + formatApproximately(v.SaleStartsAt.Time().Sub(now))
 	case v.SaleStartsAt > at:
 		return "Sale starts in " + formatApproximately(v.SaleStartsAt.Time().Sub(now))
 	case v.SaleEndsAt != 0 && v.SaleEndsAt <= at:
 		return "Sale ended"
+	case hasUnits && now.Before(drawEnd): // There is no forecast, because the sales rate of a draw keeps doubling.
+		return "Draw ends in " + formatApproximately(drawEnd.Sub(now))
 	case !api.IsTracked(v.Tracked):
 		return "On sale"
-	case v.Available+v.InTransit > 0:
+	case hasUnits:
 		if left, ok := forecastTimeToSellOut(m.Seconds); ok && (v.SaleEndsAt == 0 || now.Add(left).Before(v.SaleEndsAt.Time())) {
 			m.GoneAt = at + api.Time(left.Milliseconds())
 			return "Sells out in " + formatApproximately(left)

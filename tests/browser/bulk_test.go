@@ -80,6 +80,7 @@ func TestBulkChanges(t *testing.T) {
 		step{"limit scope", b.checkLimitScope},
 		step{"orders of a SKU", b.checkSKUOrders},
 		step{"next drop", b.checkNextDrop},
+		step{"draw", b.checkDraw},
 		step{"low stock", b.checkLowStock},
 	)
 }

@@ -1,6 +1,9 @@
 package browser
 
-import "fmt"
+import (
+	"fmt"
+	"time"
+)
 
 // waitForBypassWarning waits until the element that matches a selector does or does not warn about a per-buyer limit
 // that needs no buyer ID.
@@ -173,4 +176,67 @@ func (b *browser) checkNextDrop() {
 	b.waitForText("Reset all buyers’ limits (limit group clogs)")
 	b.waitForText("Cleared the waitlist (2 entries)")
 	b.screenshotPage("light-next-drop-prepared")
+}
+
+// checkDraw schedules a draw in each way, follows a running one, and removes it.
+func (b *browser) checkDraw() {
+	const length = "dialog [name=draw_seconds]"
+	setStart := func(at, seconds string) {
+		b.t.Helper()
+		b.visit("/#/skus?search=runner-", skuListReady)
+		b.selectShownSKUs()
+		b.chooseFromMenu(".chosen", "Set start")
+		b.fill("dialog [name=at]", at)
+		b.fill(length, seconds)
+	}
+	expectPolicy := func(condition string) {
+		b.t.Helper()
+		b.waitFor(`fetch('v1/skus/runner-41?consistency=strong').then((response) => response.json()).then((sku) => ` + condition + `)`)
+	}
+
+	b.visit("/#/skus", skuListReady)
+	b.clickButton("Create SKU")
+	b.fill("dialog [name=sku]", "runner-41")
+	b.fill("dialog [name=on_hand]", "5")
+	b.fill(length, "300")
+	b.clickButton("Create")
+	b.waitFor(`document.querySelector('dialog[open] [role=alert]').textContent.includes('“Draw length')`)
+	b.screenshotViewport("light-draw-create")
+	b.fill("dialog [name=opens]", "2031-01-05T20:00")
+	b.clickButton("Create")
+	b.waitFor(`/Draw ends atSun, 5 Jan 2031, 20:05/.test(document.querySelector('.policy').textContent)`)
+
+	b.callAPI("PUT", b.adminURL+"/v1/skus/runner-42", `{"on_hand":5}`, nil)
+	setStart("2031-01-06T20:00", "")
+	b.clickButton("Save")
+	b.waitForMessage("2 SKUs scheduled to start Mon, 6 Jan 2031")
+	expectPolicy(`sku.draw_seconds === 300`)
+	setStart("2031-01-07T20:00", "600")
+	b.checkViewModes("draw-start")
+	b.clickButton("Save")
+	b.waitForMessage("with a draw of 600 seconds.")
+	b.waitFor(`document.querySelector('.names tbody').textContent.match(/Draw until 7 Jan[^:]*20:10/g)?.length === 2`)
+
+	// The policy form cannot show the milliseconds of this start, and must not start a new draw by dropping them.
+	start := time.Now().UTC().Add(-time.Minute).Format("2006-01-02T15:04:05") + ".250Z"
+	b.callAPI("PATCH", b.adminURL+"/v1/skus/runner-41", `{"sale_starts_at":"`+start+`","draw_seconds":3600}`, nil)
+	b.waitForText("Draw running")
+	b.screenshotViewport("light-draw-list")
+	b.visit("/#/wall/runner-41/runner-42", `/draw ends .*Draw starts/.test(document.querySelector('.tiles').textContent)`)
+	b.screenshotViewport("light-draw-wall")
+	b.visit("/#/sku/runner-41", `/Draw running.*Draw ends in about/.test(document.querySelector('.hero').textContent)`)
+	b.checkViewModes("draw")
+	b.clickButton("Edit policy")
+	b.fill("dialog [name=max_per_reservation]", "2")
+	b.screenshotViewport("light-draw-policy")
+	b.clickButton("Save")
+	expectPolicy(`sku.max_per_reservation === 2 && sku.sale_starts_at === '` + start + `'`)
+
+	setStart("", "")
+	b.click("dialog [name=none]")
+	b.clickButton("Save")
+	b.waitForMessage("2 SKUs updated: no start time")
+	expectPolicy(`!sku.draw_seconds && !sku.sale_starts_at`)
+	b.visit("/#/diary", `document.querySelector('.diary').textContent.includes('Draw length (seconds): 600')`)
+	b.screenshotViewport("light-draw-audit-log")
 }

@@ -5,6 +5,7 @@
 // A target of several SKUs has their summaries, if the page has loaded them all.
 import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, text, units, when} from './ui.js';
 import {buyerRequiredOption} from './buyer-required.js';
+import {drawChange, drawField} from './draw.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
@@ -145,15 +146,20 @@ function limit(target) {
 }
 
 // timed sets when a sale opens or ends. To take that away is a choice of its own: half a time must not open a sale.
+// A start can have a draw.
 const timed = (key, verb, without) => (target) => ask({
   title: `Set sale ${verb} for ${target.name}`, send: 'Save', fields: [
     field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: target.one?.[key] ? local(target.one[key]).slice(0, 16) : ''}),
+    key === 'sale_starts_at' ? drawField({seconds: target.one?.draw_seconds, forSeveralSKUs: !target.one}) : null,
     el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ` ${without}`),
   ],
-  done({at, none}) {
+  done(values) {
+    const {at, none} = values;
     if (!at && !none) throw new Error('Enter a date and a time.');
     if (!none && new Date(at) < new Date()) throw new Error(`${when(at)} is in the past. Enter a future time.`);
-    return change(target, {rules: {[key]: none ? null : new Date(at).toISOString()}}, none ? `updated: ${without.toLowerCase()}` : `scheduled to ${verb} ${when(at)}`);
+    const draw = drawChange(values, target.one);
+    const rules = {[key]: none ? null : new Date(at).toISOString(), ...draw.rules};
+    return change(target, {rules}, none ? `updated: ${without.toLowerCase()}` : `scheduled to ${verb} ${when(at)}${draw.suffix}`);
   },
 });
 
@@ -178,7 +184,7 @@ const remove = (target) => ask({
   },
 });
 
-const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'start', 'No start time (on sale immediately)'), Ends: timed('sale_ends_at', 'end', 'No end time'), Shipped: shipped, Delete: remove};
+const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'start', 'No start time (on sale immediately, without a draw)'), Ends: timed('sale_ends_at', 'end', 'No end time'), Shipped: shipped, Delete: remove};
 const BUTTON_LABELS = {Restock: 'Restock', Limit: 'Set limit', Opens: 'Set start', Ends: 'Set end', Shipped: 'Mark as shipped', Delete: 'Delete'};
 const BUTTON_CLASSES = {Shipped: 'as-stock', Delete: 'as-staff.danger'};
 

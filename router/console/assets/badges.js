@@ -1,4 +1,5 @@
 // Status badges, and the status of a SKU's sale.
+import {drawEnd} from './draw.js';
 import {fulfillmentStatus} from './fulfillment.js';
 import {live} from './live.js';
 import {el, text} from './ui.js';
@@ -28,6 +29,7 @@ export const SALE_STATUS = {
   scheduled: {label: 'Scheduled', tone: 'info'},
   ended: {label: 'Ended', tone: 'neutral'},
   soldOut: {label: 'Sold out', tone: 'critical'},
+  drawing: {label: 'Draw running', tone: 'success'},
   onSale: {label: 'On sale', tone: 'success'},
 };
 
@@ -37,7 +39,8 @@ export function saleStatus(sku) {
   if (live.moment?.cluster.sales_stopped) return SALE_STATUS.stopped;
   if (Date.parse(sku.sale_starts_at) > Date.now()) return SALE_STATUS.scheduled;
   if (Date.parse(sku.sale_ends_at) <= Date.now()) return SALE_STATUS.ended;
-  return sku.available ? SALE_STATUS.onSale : SALE_STATUS.soldOut;
+  if (!sku.available) return SALE_STATUS.soldOut;
+  return drawEnd(sku) > Date.now() ? SALE_STATUS.drawing : SALE_STATUS.onSale;
 }
 
 const LOW_STOCK = {label: 'Low stock', tone: 'warning'};

@@ -1,5 +1,6 @@
 // The display and the form of a SKU's policy, which are built from the generated list of its fields.
 import {buyerRequiredOption} from './buyer-required.js';
+import {drawEnd} from './draw.js';
 import {POLICY_FIELDS} from './policy-fields.js';
 import {NOT_TRACKED, count, duration, el, field, isTracked, local, when} from './ui.js';
 
@@ -34,7 +35,10 @@ export function rulesInWords(/** @type {Record<string, unknown>} */ patch = {}) 
 // policyRows returns the label and the text of each limit of a SKU, and of each other field that has a value.
 export function policyRows(/** @type {SKU} */ sku) {
   const shown = fieldsOf(sku).filter((f) => f.kind === 'limit' || sku[f.name]);
-  return shown.map((f) => [f.label, f.kind === 'seconds' ? duration(1000 * sku[f.name]) : formatPolicyValue(f, sku[f.name])]);
+  return shown.flatMap((f) => {
+    const row = [f.label, f.kind === 'seconds' ? duration(1000 * sku[f.name]) : formatPolicyValue(f, sku[f.name])];
+    return f.name === 'draw_seconds' ? [row, ['Draw ends at', when(drawEnd(sku))]] : [row];
+  });
 }
 
 function policyInput(/** @type {PolicyField} */ {name, kind, inputLabel, hint, choices}, /** @type {any} */ value) {
@@ -58,14 +62,21 @@ export function policyInputs(/** @type {SKU} */ sku) {
   return fieldsOf(sku).map((f) => inputs[f.name]);
 }
 
-function parseInput(/** @type {PolicyField} */ {kind}, /** @type {string} */ text) {
+// parseTime returns the stored time unless the user has edited it. An input has neither milliseconds nor a UTC offset,
+// and even a slightly different start would give every buyer in a draw a new turn.
+function parseTime(/** @type {string} */ text, /** @type {string | undefined} */ stored) {
+  const isUnedited = stored && Date.parse(text) === Date.parse(local(stored));
+  return isUnedited ? stored : new Date(text).toISOString();
+}
+
+function parseInput(/** @type {PolicyField} */ {kind}, /** @type {string} */ text, /** @type {any} */ stored) {
   if (kind === 'boolean') return text !== '';
   if (text === '') return null;
-  if (kind === 'time') return new Date(text).toISOString();
+  if (kind === 'time') return parseTime(text, stored);
   return kind === 'choice' || kind === 'group' ? text : Number(text);
 }
 
 // policyPatch converts the values of policyInputs to a merge patch. An empty input resets its field.
 export function policyPatch(/** @type {SKU} */ sku, /** @type {Record<string, string>} */ values) {
-  return Object.fromEntries(fieldsOf(sku).map((f) => [f.name, parseInput(f, values[f.name]?.trim() ?? '')]));
+  return Object.fromEntries(fieldsOf(sku).map((f) => [f.name, parseInput(f, values[f.name]?.trim() ?? '', sku[f.name])]));
 }

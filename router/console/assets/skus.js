@@ -3,6 +3,7 @@ import {REFRESH, ask, attempt, availableText, count, el, field, isTracked, json,
 import {addressParameters, saveInAddress} from './address.js';
 import {SALE_STATUS, badge, saleStatus, skuBadgeStatus} from './badges.js';
 import {buyerRequiredOption} from './buyer-required.js';
+import {drawEnd, drawField} from './draw.js';
 import {exportButton} from './export.js';
 import {importer} from './import.js';
 import {live, usesFormat6} from './live.js';
@@ -127,13 +128,15 @@ function create() {
     title: 'Create SKU', send: 'Create', fields: [
       field('SKU', {name: 'sku', required: true, maxLength: 128}), field('Product name', {name: 'name', maxLength: 200}), tracking, stock,
       limit, buyerRequiredOption(limit), field(POLICY_LABELS.sale_starts_at, {name: 'opens', type: 'datetime-local'}, 'Leave empty to put the SKU on sale immediately.'),
+      drawField(),
     ],
-    async done({sku, name, untracked, on_hand, most, buyer_required, opens}) {
+    async done({sku, name, untracked, on_hand, most, buyer_required, opens, draw_seconds}) {
       const body = untracked ? {tracked: false} : {on_hand: Number(on_hand)};
       if (name) body.metadata = {name};
       if (most) body.max_per_buyer = Number(most);
       if (buyer_required) body.buyer_required = true;
       if (opens) body.sale_starts_at = new Date(opens).toISOString();
+      if (draw_seconds) body.draw_seconds = Number(draw_seconds);
       await json('PUT', skuPath(sku), {headers: {'If-None-Match': '*', 'Idempotency-Key': newKey()}, body});
       location.hash = skuLink(sku);
     },
@@ -179,8 +182,9 @@ function row(sku, known, chosen) {
   const box = el('input', {type: 'checkbox', ariaLabel: `Select ${sku}`, onchange: () => chosen.set([now], box.checked)});
   const [name, sale, of] = [el('small.note'), el('b'), el('small.note')];
   const [status, reason] = [badge(), el('small.bad')];
-  const [opens, ends, limit, pace, gone] = COLUMNS.slice(3).map(() => el('td'));
-  return {element: el('tr', {}, el('td', {}, box), el('td', {}, el('a', {href: skuLink(sku)}, sku), name, reason), el('td', {}, sale, of), el('td', {}, status.element), opens, ends, limit, pace, gone), update(s) {
+  const [opens, draw] = [el('span'), el('small.note')];
+  const [ends, limit, pace, gone] = COLUMNS.slice(4).map(() => el('td'));
+  return {element: el('tr', {}, el('td', {}, box), el('td', {}, el('a', {href: skuLink(sku)}, sku), name, reason), el('td', {}, sale, of), el('td', {}, status.element), el('td', {}, opens, draw), ends, limit, pace, gone), update(s) {
     box.checked = chosen.has(sku);
     text(reason, chosen.reasonFor(sku));
     if (s === now) return;
@@ -194,6 +198,7 @@ function row(sku, known, chosen) {
       text(cell, at ? soon(at) : '–');
       cell.title = at ? when(at) : '';
     }
+    text(draw, s.draw_seconds ? `Draw until ${soon(drawEnd(s))}` : '');
     text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} per buyer${s.limit_group ? ` across ${s.limit_group}` : ''}`, s.max_per_reservation && `${count(s.max_per_reservation)} per reservation`].filter(Boolean).join(', ') || '–');
     text(pace, k.pace ? rate(k.pace) : '–');
     text(gone, k.gone && k.gone < Date.now() + 86_400_000 ? soon(k.gone) : '–');
