@@ -121,6 +121,7 @@ func runGoClient(t *testing.T, _ string, calls []conformanceCall) (outcomes []ca
 			failed["kind"] = string(client.KindOf(err))
 			if e.Problem != nil {
 				failed["code"] = e.Problem.Code
+				failed["opens_at"] = e.Problem.OpensAt.String()
 			}
 			o.Error = failed
 		} else if err != nil {
@@ -213,6 +214,9 @@ func callGoClient(t *testing.T, call *conformanceCall, id *string) (response any
 		header, _ := client.SignWebhook(secret, []byte(args.Reference))
 		return client.WebhookEvent(secret, header, []byte(args.Reference))
 	case "availability":
+		if args.BuyerID != "" {
+			return c.AvailabilityFor(t.Context(), args.SKU, args.BuyerID)
+		}
 		return c.StrongAvailability(t.Context(), args.SKU)
 	case "events", "watch":
 		return eventSubjects(t, c, args.After, args.SKU, call.Take)

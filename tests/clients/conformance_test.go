@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"path/filepath"
 	"reflect"
 	"slices"
@@ -295,6 +296,7 @@ func (c *conformanceRun) checkOutcomes(outcomes []callOutcome) {
 			if call.Take > 0 && call.Error == nil {
 				call.Response = expectDistinct(got.Response, call.Take)
 			}
+			c.expandTurn(&call, testCase.sku)
 			if !containsJSON(got.Response, call.Response) || !containsJSON(got.Error, call.Error) {
 				c.t.Errorf("%s: %s %v had the outcome %v, want %v", testCase.Case, call.Call, call.With, got, callOutcome{Response: call.Response, Error: call.Error})
 			}
@@ -322,6 +324,22 @@ func (c *conformanceRun) checkOutcomes(outcomes []callOutcome) {
 		if err != nil {
 			c.t.Errorf("%s: the final stock is wrong: %v", testCase.Case, err)
 		}
+	}
+}
+
+// expandTurn replaces $turn in the expected outcome of a call with the turn that a node reports for the call's buyer.
+// The turn depends on the cluster's secret, so a case cannot state it.
+func (c *conformanceRun) expandTurn(call *conformanceCall, sku string) {
+	for _, outcome := range []*any{&call.Response, &call.Error} {
+		text, _ := json.Marshal(*outcome) // The outcome was decoded from JSON.
+		if !strings.Contains(string(text), "$turn") {
+			continue
+		}
+		buyer := call.With.(map[string]any)["buyer_id"].(string)
+		path := "/v1/skus/" + sku + "/availability?consistency=strong&buyer_id=" + url.QueryEscape(buyer)
+		var availability api.Availability
+		apitest.MustCall(c.t, http.StatusOK, http.MethodGet, c.nodes[0].HTTP, path, "", nil).Decode(c.t, &availability)
+		*outcome = decodeJSON[any](c.t, []byte(strings.ReplaceAll(string(text), "$turn", availability.OpensAt.String())))
 	}
 }
 

@@ -56,11 +56,11 @@ def start_loop():
     loop = asyncio.new_event_loop()
     threading.Thread(target=loop.run_forever, daemon=True).start()
 
-def start(sku="demo"):
+def start(sku="demo", **options):
     if USES_ASYNCIO:
-        future = asyncio.run_coroutine_threadsafe(client.availability(sku), loop)
+        future = asyncio.run_coroutine_threadsafe(client.availability(sku, **options), loop)
     else:
-        future = ThreadPoolExecutor().submit(client.availability, sku)
+        future = ThreadPoolExecutor().submit(client.availability, sku, **options)
     entered.acquire()
     return future
 
@@ -100,6 +100,18 @@ assert "/other/" in request.url, request.url
 request.respond(2)
 expect_versions([other], 2)
 slow.respond(1)`,
+
+	"each buyer reads their own turn": `
+from urllib.parse import parse_qs, urlsplit
+shared_reads.MAX_HOLD = 0.1
+buyers = ["ann", "ann&x=1", "ann+b", "ann b"]
+calls = [(buyer, start(buyer_id=buyer)) for buyer in buyers * 3] + [("nobody", start())]
+def respond_with_buyer():
+    while request := requests.get():
+        request.respond(parse_qs(urlsplit(request.url).query).get("buyer_id", ["nobody"])[0])
+threading.Thread(target=respond_with_buyer, daemon=True).start()
+for buyer, call in calls:
+    expect_versions([call], buyer)`,
 
 	"a slow request delays the next one only briefly": `
 shared_reads.MAX_HOLD = 0.1

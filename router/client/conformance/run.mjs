@@ -20,7 +20,9 @@ async function make({ call, with: given, take }, client) {
   }
 }
 
-const describeError = ({ kind, code, unknown, key, message, requestId }) => ({ kind, code, unknown, key, message, has_request_id: Boolean(requestId) })
+function describeError({ kind, code, unknown, key, message, requestId, problem }) {
+  return { kind, code, unknown, key, message, has_request_id: Boolean(requestId), opens_at: problem?.opens_at }
+}
 
 const describeOutcome = ({ value, error, key, replayed }) => ({ value, error: error && describeError(error), has_key: Boolean(key), replayed })
 

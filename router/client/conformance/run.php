@@ -42,6 +42,7 @@ function describeError(StockadeError $error): array
         'key' => $error->key,
         'message' => $error->getMessage(),
         'has_request_id' => (bool) $error->requestId,
+        'opens_at' => $error->problem['opens_at'] ?? null,
     ];
 }
 

@@ -17,6 +17,7 @@ def describe_error(error: stockade.StockadeError) -> dict[str, object]:
         "key": error.key,
         "message": str(error),
         "has_request_id": bool(error.request_id),
+        "opens_at": error.problem.get("opens_at") if error.problem else None,
     }
 
 

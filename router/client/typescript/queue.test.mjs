@@ -319,6 +319,20 @@ test('reads share the next request, and never one that was sent before they bega
   assert.notEqual(results[1].nested, results[2].nested, 'two calls have the same result object')
 })
 
+test('each buyer reads their own turn', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid')
+  const buyers = ['ann', 'ann&x=1', 'ann+b', 'ann b', 'ann', 'ann b']
+  const calls = [client.availability('demo'), ...buyers.map((buyer_id) => client.availability('demo', { buyer_id }))]
+  await settle()
+  while (runtime.requests.length > 0) {
+    const requests = runtime.requests.splice(0, 1)
+    const buyer = new URL(requests[0].url).searchParams.get('buyer_id')
+    await runtime.respond(requests, { ...availability, opens_at: buyer ?? 'start' })
+  }
+  assert.deepEqual((await Promise.all(calls)).map(({ opens_at }) => opens_at), ['start', ...buyers])
+})
+
 for (const [timeout, holdTime] of [[10_000, 100], [300, 30]]) {
   test(`a read with a timeout of ${timeout} ms waits ${holdTime} ms for a slow request`, async (context) => {
     const runtime = new Runtime(context)

@@ -27,6 +27,7 @@ const probePath = '/problems/overloaded'
  * @typedef {object} Operation An operation of the API, as openapi.json declares it.
  * @property {string} method
  * @property {string} path
+ * @property {string[]} [query] The fields that go into the query of a request with a body.
  * @property {'read' | 'demand' | 'action' | 'internal'} requestClass
  * @property {string[] | null} fields The fields that identify a response or a batch's value, or null if there is no content.
  */
@@ -141,9 +142,9 @@ class Client {
    *
    * @type {<T>(operation: Operation, request: object) => Promise<T>}
    */
-  async send({ method, path, requestClass, fields }, request) {
+  async send({ method, path, query, requestClass, fields }, request) {
     const item = this.#batcher && method === 'POST' ? encodeItem(path, request) : undefined
-    let composed = item ? undefined : compose(method, path, request)
+    let composed = item ? undefined : compose(method, path, request, query)
     const call = this.#startCall(requestClass, composed?.wait ?? 0, Object(request).signal)
     call.item = item
     if (method === 'GET') call.sharedURL = composed?.url // A GET request has only the client's own headers.
@@ -1738,7 +1739,7 @@ class Stockade extends Client {
   /** @param {api.AvailabilitiesRequest} request */
   availabilities(request) {
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/availability', requestClass: 'read', fields: ['data', 'unknown'] }
+    const operation = { method: 'POST', path: '/v1/availability', query: ['buyer_id'], requestClass: 'read', fields: ['data', 'unknown'] }
     return this.send(operation, request)
   }
 
@@ -1857,14 +1858,14 @@ class Stockade extends Client {
   /** @param {api.ChangeSkusRequest} request */
   changeSkus(request) {
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/bulk', requestClass: 'action', fields: ['done', 'total'] }
+    const operation = { method: 'POST', path: '/v1/bulk', query: ['dry_run', 'list_rejected'], requestClass: 'action', fields: ['done', 'total'] }
     return this.send(operation, keyed(request))
   }
 
   /** @param {api.UndoChangeRequest} request */
   undoChange(request) {
     /** @type {Operation} */
-    const operation = { method: 'POST', path: '/v1/bulk/undo', requestClass: 'action', fields: ['done', 'total'] }
+    const operation = { method: 'POST', path: '/v1/bulk/undo', query: ['dry_run', 'list_rejected'], requestClass: 'action', fields: ['done', 'total'] }
     return this.send(operation, keyed(request))
   }
 
@@ -2037,32 +2038,53 @@ const headerFields = { key: 'Idempotency-Key', if_match: 'If-Match', if_none_mat
  * @param {string} method
  * @param {string} path
  * @param {object} request
+ * @param {Operation['query']} [query]
  */
-function compose(method, path, request) {
-  return distributeFields(method, path, JSON.parse(JSON.stringify({ ...request, signal: undefined }))) // This drops undefined fields.
+function compose(method, path, request, query) {
+  const fields = JSON.parse(JSON.stringify({ ...request, signal: undefined })) // This drops undefined fields.
+  return distributeFields(method, path, fields, query)
 }
 
 /**
- * Distributes the fields of a request over the path, the headers, and the query or body.
+ * Distributes the fields of a request over the path, the query, the headers and the body.
  *
  * @param {string} method
  * @param {string} path
  * @param {Record<string, string>} rest The fields, which this function modifies.
+ * @param {Operation['query']} [query]
  */
-function distributeFields(method, path, rest) {
+function distributeFields(method, path, rest, query) {
   /** @param {string} name */
   const take = (name) => {
     const value = rest[name] ?? ''
     delete rest[name]
     return value
   }
-  const url = path.replace(/{(\w+)}/g, (_, name) => segment(name, take(name)))
+  let url = path.replace(/{(\w+)}/g, (_, name) => segment(name, take(name)))
   /** @type {Record<string, string>} */
   const headers = {}
-  if (method === 'GET') return { url: `${url}?${new URLSearchParams(rest)}`, headers, wait: 0 }
+  if (method === 'GET') return { url: url + takeQuery(rest, Object.keys(rest)), headers, wait: 0 }
+  if (query) url += takeQuery(rest, query)
   headers['Content-Type'] = 'application/json'
   for (const [name, header] of Object.entries(headerFields)) if (name in rest) headers[header] = headerValue(take(name))
   return { url, headers, wait: Number(rest.wait_ms ?? 0), body: JSON.stringify(rest) }
+}
+
+/**
+ * Removes fields from a request, and encodes them as a query. It omits null, which a node would take for the text
+ * "null", such as a buyer of that name.
+ *
+ * @type {(rest: Record<string, string | null>, names: string[]) => string}
+ */
+function takeQuery(rest, names) {
+  const query = new URLSearchParams()
+  for (const name of names) {
+    const value = rest[name] ?? null
+    if (value !== null) query.set(name, value)
+    delete rest[name]
+  }
+  const text = query.toString()
+  return text && `?${text}`
 }
 
 /** Converts a value as fetch does, so that a key means the same with each transport. */

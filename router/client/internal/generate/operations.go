@@ -21,6 +21,8 @@ type operation struct {
 	Batch             *batch  // Batch is nil unless the operation is a batch. Response then describes one item's value.
 	Response          *schema // Response is nil if a successful response has no body.
 
+	// QueryFields names the fields that go into the query of a request with a body. It is empty for GET, which has no body.
+	QueryFields []string
 	// ResponseFields are the fields by which a client recognizes the response as one from Stockade.
 	ResponseFields []string
 }
@@ -37,6 +39,7 @@ type field struct {
 	Doc      string
 	Required bool
 	Schema   *schema
+	InQuery  bool
 	Patch    bool // Patch is true if the field is part of a merge patch, where null differs from an omitted field.
 }
 
@@ -141,6 +144,9 @@ func (api *spec) parseOperation(method, path string, text []byte) (operation, er
 		if f.Name != "" && f.Name != fullEventsParameter {
 			op.Fields = append(op.Fields, f)
 		}
+		if f.InQuery && method != http.MethodGet {
+			op.QueryFields = append(op.QueryFields, f.Name)
+		}
 		if f.Name == "key" && method != http.MethodGet {
 			op.HasIdempotencyKey = true
 		}
@@ -211,7 +217,7 @@ func (api *spec) parameterField(p *parameter) field {
 	if p.Ref != "" {
 		p = api.Components.Parameters[componentName(p.Ref)]
 	}
-	f := field{Name: p.Name, Doc: p.Description, Required: p.Required, Schema: p.Schema}
+	f := field{Name: p.Name, Doc: p.Description, Required: p.Required, Schema: p.Schema, InQuery: p.In == "query"}
 	if p.In != "header" {
 		return f
 	}

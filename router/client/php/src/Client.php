@@ -170,6 +170,7 @@ abstract class Client
      * @param array<string, mixed> $changes Additional body fields, whose null values are sent.
      * @param list<string>|null $responseFields The fields that the response must have. Null means that the response
      *     must have no content.
+     * @param list<string> $query The fields that go into the query of a request with a body.
      */
     final protected function send(
         string $method,
@@ -177,8 +178,9 @@ abstract class Client
         array $given,
         array $changes = [],
         ?array $responseFields = [],
+        array $query = [],
     ): mixed {
-        $request = $this->compose($method, $path, $given, $changes);
+        $request = $this->compose($method, $path, $given, $changes, $query);
         $call = $this->startCall("$method $path", $given['wait_ms'] ?? 0);
         $unknown = false;
         while (true) {
@@ -469,13 +471,14 @@ abstract class Client
     }
 
     /**
-     * Distributes the fields of a request over the path, the headers, and the query or body.
+     * Distributes the fields of a request over the path, the query, the headers and the body.
      *
      * @param array<string, mixed> $given
      * @param array<string, mixed> $changes
+     * @param list<string> $query
      * @return array{string, list<string>, string}
      */
-    private function compose(string $method, string $path, array $given, array $changes = []): array
+    private function compose(string $method, string $path, array $given, array $changes = [], array $query = []): array
     {
         $rest = [];
         foreach ($given as $name => $value) {
@@ -499,6 +502,11 @@ abstract class Client
         }
         if ($method === 'GET') {
             return [$path . '?' . \http_build_query($rest), $headers, ''];
+        }
+        $parameters = \array_intersect_key($rest, \array_flip($query));
+        if ($parameters) {
+            $path .= '?' . \http_build_query($parameters);
+            $rest = \array_diff_key($rest, $parameters);
         }
         foreach (\array_intersect_key(self::HEADERS, $rest) as $name => $header) {
             if (\preg_match('/[[:cntrl:]]/', $rest[$name])) {

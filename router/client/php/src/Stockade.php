@@ -841,7 +841,7 @@ class Stockade extends Client
         array $skus,
         ?string $buyer_id = null,
     ): array {
-        return $this->send('POST', '/v1/availability', \get_defined_vars(), responseFields: ['data', 'unknown']);
+        return $this->send('POST', '/v1/availability', \get_defined_vars(), responseFields: ['data', 'unknown'], query: ['buyer_id']);
     }
 
     /**
@@ -1542,7 +1542,7 @@ class Stockade extends Client
         ?bool $delete = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/bulk', \get_defined_vars(), responseFields: ['done', 'total']);
+        return $this->send('POST', '/v1/bulk', \get_defined_vars(), responseFields: ['done', 'total'], query: ['dry_run', 'list_rejected']);
     }
 
     /**
@@ -1587,7 +1587,7 @@ class Stockade extends Client
         ?string $list_rejected = null,
     ): array {
         $key ??= self::newKey();
-        return $this->send('POST', '/v1/bulk/undo', \get_defined_vars(), responseFields: ['done', 'total']);
+        return $this->send('POST', '/v1/bulk/undo', \get_defined_vars(), responseFields: ['done', 'total'], query: ['dry_run', 'list_rejected']);
     }
 
     /**

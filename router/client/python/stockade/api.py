@@ -2886,7 +2886,7 @@ class Stockade(Client):
                 `status` is `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do
                 not put the response into a cache that other buyers use.
         """
-        return self._make(SingleCall(Route("POST", "/v1/availability", "read"), {**request}, ["data", "unknown"]))
+        return self._make(SingleCall(Route("POST", "/v1/availability", "read", query=["buyer_id"]), {**request}, ["data", "unknown"]))
 
     def admission(self, sku: str, **request: Unpack[AdmissionOptions]) -> Admission:
         """Get the number of visitors to admit.
@@ -3466,7 +3466,7 @@ class Stockade(Client):
             delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
                 are deleted before their components. This action cannot be undone.
         """
-        return self._make(SingleCall(Route("POST", "/v1/bulk", "action", keyed=True), {**request}, ["done", "total"]))
+        return self._make(SingleCall(Route("POST", "/v1/bulk", "action", keyed=True, query=["dry_run", "list_rejected"]), {**request}, ["done", "total"]))
 
     def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
         """Undo a bulk change or an import.
@@ -3502,7 +3502,7 @@ class Stockade(Client):
                 changing anything.
             list_rejected: Set to `1` to get the rejected SKUs, each with its reason, in `rejected`.
         """
-        return self._make(SingleCall(Route("POST", "/v1/bulk/undo", "action", keyed=True), {**request}, ["done", "total"]))
+        return self._make(SingleCall(Route("POST", "/v1/bulk/undo", "action", keyed=True, query=["dry_run", "list_rejected"]), {**request}, ["done", "total"]))
 
     def get_buyer(self, sku: str, **request: Unpack[GetBuyerOptions]) -> Buyer:
         """Get a buyer's limit usage.
@@ -4281,7 +4281,7 @@ class AsyncStockade(AsyncClient):
                 `status` is `not_open` until then. Without this parameter, the SKU is on sale from `sale_starts_at`. Do
                 not put the response into a cache that other buyers use.
         """
-        return await self._make(SingleCall(Route("POST", "/v1/availability", "read"), {**request}, ["data", "unknown"]))
+        return await self._make(SingleCall(Route("POST", "/v1/availability", "read", query=["buyer_id"]), {**request}, ["data", "unknown"]))
 
     async def admission(self, sku: str, **request: Unpack[AdmissionOptions]) -> Admission:
         """Get the number of visitors to admit.
@@ -4861,7 +4861,7 @@ class AsyncStockade(AsyncClient):
             delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
                 are deleted before their components. This action cannot be undone.
         """
-        return await self._make(SingleCall(Route("POST", "/v1/bulk", "action", keyed=True), {**request}, ["done", "total"]))
+        return await self._make(SingleCall(Route("POST", "/v1/bulk", "action", keyed=True, query=["dry_run", "list_rejected"]), {**request}, ["done", "total"]))
 
     async def undo_change(self, **request: Unpack[UndoChangeRequest]) -> BulkResult:
         """Undo a bulk change or an import.
@@ -4897,7 +4897,7 @@ class AsyncStockade(AsyncClient):
                 changing anything.
             list_rejected: Set to `1` to get the rejected SKUs, each with its reason, in `rejected`.
         """
-        return await self._make(SingleCall(Route("POST", "/v1/bulk/undo", "action", keyed=True), {**request}, ["done", "total"]))
+        return await self._make(SingleCall(Route("POST", "/v1/bulk/undo", "action", keyed=True, query=["dry_run", "list_rejected"]), {**request}, ["done", "total"]))
 
     async def get_buyer(self, sku: str, **request: Unpack[GetBuyerOptions]) -> Buyer:
         """Get a buyer's limit usage.

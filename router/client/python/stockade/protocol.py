@@ -77,6 +77,7 @@ class Route(NamedTuple):
     path: str
     request_class: RequestClass
     keyed: bool = False  # Whether the operation takes an idempotency key.
+    query: Sequence[str] = ()  # The fields that go into the query of a request with a body.
 
 
 class Request(NamedTuple):
@@ -93,7 +94,7 @@ class Request(NamedTuple):
 
 
 def compose(route: Route, given: Mapping[str, Any]) -> Request:
-    """Distributes the fields of a request over the path, the headers, and the query or body."""
+    """Distributes the fields of a request over the path, the query, the headers and the body."""
     rest = {name.rstrip("_"): value for name, value in given.items()}
     if route.keyed:
         rest["key"] = rest.get("key") or new_key()
@@ -102,12 +103,20 @@ def compose(route: Route, given: Mapping[str, Any]) -> Request:
         for name in path_parameters(route.path):
             url = url.replace(f"{{{name}}}", segment(name, rest.pop(name, None)))
         if route.method == "GET":
-            return Request(route, f"{url}?{urlencode(rest)}", {}, None, 0)
+            return Request(route, url + query_string(rest), {}, None, 0)
+        if route.query:
+            url += query_string({name: rest.pop(name, None) for name in route.query})
     except UnicodeEncodeError as cause:
         raise unbuildable(f"{cause.object!r} is not valid Unicode; correct the argument").error(key=rest.get("key")) from cause
     headers = {header: str(rest.pop(name)) for name, header in HEADERS.items() if name in rest}
     body = json.dumps(rest).encode() if rest else b"{}"
     return Request(route, url, headers, body, rest.get("wait_ms", 0) / 1000)
+
+
+def query_string(fields: Mapping[str, Any]) -> str:
+    """Encodes a query. It omits None, which a node would take for the text "None", such as a buyer of that name."""
+    query = urlencode({name: value for name, value in fields.items() if value is not None})
+    return f"?{query}" if query else ""
 
 
 @cache
