@@ -180,6 +180,7 @@ lint-clients: deps ## Lint and type-check the client libraries, the console, the
 	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client examples/shop $(DRIVERS)/node $(CONSOLE_LINTED)
 	@cd router/client/typescript && npm install --silent --no-audit --no-fund --prefix worker && worker/node_modules/.bin/tsc
 	@bench/peers/install.sh ioredis && router/client/typescript/worker/node_modules/.bin/tsc -p $(DRIVERS)/node
+	@router/client/typescript/worker/node_modules/.bin/tsc -p examples/shop
 	@npx --yes pyright@1.1.414 -p router/client/python
 	@npx --yes pyright@1.1.414 -p $(DRIVERS)/python
 	@npx --yes pyright@1.1.414 -p examples/shop
@@ -208,11 +209,13 @@ test-state: ## Run the long tests of the state machine, and of a node's memory u
 	@$(TEST) -timeout 30m ./allocator/...
 	@$(TEST) -timeout 30m -run 'Keeps?OneState|DropsAnUnfinishedRestore' ./shard
 
-# The test files run in parallel, because one of them waits a minute for Stockade to purge a reservation.
-test-shop: build ## Run the example shop's checkout through crashes, outages and configuration mistakes (1 minute)
-	@cd examples/shop && ls tests/test_*.py | PYTHONPATH=$(CURDIR)/router/client/python xargs -n 1 -P 5 python3 -B -W ignore::ResourceWarning -m unittest
+SHOP_TEST = env PYTHONPATH=$(CURDIR)/router/client/python python3 -B -W ignore::ResourceWarning -m unittest
 
-console: deps ## Test the console in a browser during a demo sale (2 minutes); set PICTURES to a directory to save screenshots
+# The test files run in parallel, because one of them waits a minute for Stockade to purge a reservation.
+test-shop: build ## Run the example shop's checkout through crashes, outages, configuration mistakes and a small launch (1 minute)
+	@cd examples/shop && ls tests/test_*.py | xargs -n 1 -P 6 $(SHOP_TEST)
+
+console: deps ## Test the console during a demo sale, and the launch page of the example shop, in a browser (2 minutes); set PICTURES to a directory to save screenshots
 	@mkdir -p $(or $(PICTURES),.) && cd tests/browser && CONSOLE_PICTURES=$(abspath $(PICTURES)) $(TEST) -count 1 -timeout 10m .
 
 # Simulated disks never call fsync, but the simulators also write real files. They run twice as fast on an in-memory
@@ -242,17 +245,21 @@ manifests: ## Validate the Kubernetes manifests against the Kubernetes API types
 	@cd deploy/kubernetes && $(GO) test -gcflags='k8s.io/...=$(UNOPTIMIZED)' ./...
 
 ##@ Longer tests
-.PHONY: long-tests sale aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag
+.PHONY: long-tests sale launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag
 
 # The longest tests come last, so that most failures show early.
-LONG_TESTS = vulnerabilities test-nswag test-runtimes test-systemd test-kubernetes members failover sale upgrades alerts \
-	aged model test-paused mutants sim fuzz chaos soak
+LONG_TESTS = vulnerabilities test-nswag test-runtimes test-systemd test-kubernetes members failover sale launch upgrades \
+	alerts aged model test-paused mutants sim fuzz chaos soak
 
 long-tests: ## Run all long tests and print a summary (several hours); ONLY="chaos soak" runs some of them
 	@ONLY='$(ONLY)' scripts/long-tests.sh $(LONG_TESTS)
 
 sale: deps ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one and on six active shards; BUYERS per drop (default 400)
 	@SALE_BUYERS=$(or $(BUYERS),400) $(GO) test -timeout 1h -count 1 -run '^TestWholeSale$$' -v ./tests/e2e
+
+launch: deps build ## Send 3,000 visitors through a draw and two processes of the example shop: on one shard, on three, and with a failover; then test its page in a tab that stays hidden (6 minutes)
+	@cd examples/shop && $(SHOP_TEST) tests/full_launch.py
+	@cd tests/browser && LAUNCH_LONG_HIDDEN=1 $(TEST) -count 1 -run '^TestShopLaunch$$' -v .
 
 # tests/README.md describes these variables.
 AGED = AGED_ORDERS=$(or $(ORDERS),5000000) AGED_SHARDS=$(SHARDS) AGED_FSYNC_MS=$(FSYNC_MS) AGED_BINARY=$(abspath $(BINARY)) \

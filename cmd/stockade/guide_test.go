@@ -30,6 +30,7 @@ func TestGuideExamples(t *testing.T) {
 		{page: "selling/locations.md"},
 		{page: "selling/orders.md"},
 		{page: "selling/waitlists.md", check: checkWaitlistGuide},
+		{page: "selling/waiting-room.md"},
 		{page: "guides/flash-sale.md", check: checkFlashSaleGuide},
 		{page: "guides/stock.md"},
 		{page: "guides/checkout.md", errors: []string{"insufficient-stock"}, check: printsInOrder(
@@ -133,13 +134,13 @@ func checkMigrationGuide(t *testing.T, addrs addresses, _ string) {
 	}
 }
 
-// checkFlashSaleGuide checks that the next drop is restocked, and that neither Ann's purchase nor Cy's waitlist entry
+// checkFlashSaleGuide checks that the next drop is restocked, and that neither Ann's purchase nor Ben's offer
 // counts toward its limit. It then checks that a paused SKU stays paused when all sales are resumed.
 func checkFlashSaleGuide(t *testing.T, addrs addresses, out string) {
 	t.Helper()
-	expectInOrder(t, out, `"stopped":true`, `"stopped":false`, `"sku":"shoe-41","canceled":1`)
+	expectInOrder(t, out, `"stopped":true`, `"stopped":false`, `"sku":"shoe-41","canceled":0`)
 	wantStockLevels(t, addrs, "shoe-41", stockLevels{available: 20, reserved: 1})
-	for _, buyer := range []string{"ann", "cy"} {
+	for _, buyer := range []string{"ann", "ben"} {
 		var count struct{ Counted int64 }
 		apitest.MustCall(t, http.StatusOK, http.MethodGet, addrs.Ops, "/v1/skus/shoe-43/buyers/"+buyer, "", nil).Decode(t, &count)
 		if count.Counted != 0 {

@@ -8,7 +8,8 @@ from sqlite3 import Row
 
 from catalog import ITEMS
 from checkout import deadline
-from flash_sale import FlashSaleCheckouts
+from flash_sale import UNSEEN_OFFER, FlashSaleCheckouts
+from live_stock import Stock
 from messages import HEADINGS, REASONS, REASONS_FOR_STAFF
 from order_changes import changed_lines, has_partly_shipped, overpayment
 from pages import page, price, table
@@ -18,7 +19,7 @@ from stockade import Line, Reservation
 POLL_SECONDS = 2
 
 
-def render(row: Row, order: Reservation | None, parcel: list[Line], payments: list[Row], stock: dict[str, str]) -> str:
+def render(row: Row, order: Reservation | None, parcel: list[Line], payments: list[Row], stock: Stock) -> str:
     lines = json.loads(row["lines"])
     summary = {"Order number": row["order_id"], "Buyer": row["buyer_id"], "Items": describe(lines)}
     changed = changed_lines(row, order)
@@ -30,11 +31,13 @@ def render(row: Row, order: Reservation | None, parcel: list[Line], payments: li
     summary["Total" if changed is None else "Paid"] = price(row["amount"])
     details = {"State": row["state"], "Reservation": row["reservation_id"] or "none"}
     details |= {f"Payment {number}": payment["status"] for number, payment in enumerate(payments, 1)}
-    details |= {f'Stock of {line["sku"]}': stock.get(line["sku"], "unknown") for line in lines}
+    for line in lines:
+        level = stock.get(line["sku"])
+        details[f'Stock of {line["sku"]}'] = level["label"] if level else "unknown"
     return page(heading(row, order), f"""
 <form class="card order" method="post">
   <div class="order-title">
-    <img src="/shoe.svg" width="640" height="480" alt="">
+    <img src="/static/shoe.svg" width="640" height="480" alt="">
     <div><h1>{heading(row, order)}</h1>{deadline_notice(row)}</div>
   </div>
   {alert(row)}
@@ -73,7 +76,7 @@ def alert(row: Row) -> str:
     if not reason or row["state"] == "changing" or is_for_staff(row):
         return ""
     text = REASONS.get(reason, reason)
-    if row["state"] == "reserved" and reason not in ("card-declined", "cart-changed"):
+    if row["state"] == "reserved" and reason not in ("card-declined", "cart-changed", UNSEEN_OFFER):
         text = f"Your change was not possible, so you keep the cart below. {text}"
         if reason == "insufficient-stock":
             text += " To join the waitlist instead, leave this checkout first."

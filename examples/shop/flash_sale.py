@@ -1,9 +1,11 @@
 """Extends the checkout with purchase tokens, the wait queue and the waitlist. See docs/guides/flash-sale.md.
 
-A checkout on the waitlist begins with other states: joining → waiting → reserved.
+A checkout on the waitlist begins with other states: joining → waiting → reserved. An offer is short until the buyer
+has seen it, so that a buyer who has left does not keep a unit from the next one for long.
 """
 
 import json
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from sqlite3 import Row
 
@@ -12,6 +14,8 @@ from stockade import Line, Reservation, StockadeError
 
 PURCHASE_TOKEN_PREFIX = "pt_"
 STATES_WITH_TOKEN = ("reserving", "joining")
+OFFER_SECONDS = 60
+UNSEEN_OFFER = "offered"  # The reason of a reserved checkout whose offer has not been extended.
 
 
 @dataclass(kw_only=True)
@@ -25,6 +29,15 @@ class FlashSaleCheckouts(Checkouts):
         """Starts a checkout on the waitlist. If the buyer has a reserved cart, it tries to edit that cart instead."""
         return self.start(order_id, buyer_id, [line], amount, state="joining")
 
+    def extend_offer(self, row: Row) -> Row:
+        """Gives a buyer who has come for an offer the usual time to pay. It changes no other checkout."""
+        if (row["state"], row["reason"]) != ("reserved", UNSEEN_OFFER):
+            return row
+        with suppress(StockadeError):  # The buyer's next page view tries again.
+            offer = self.stockade.extend(row["reservation_id"], ttl_seconds=self.ttl_seconds)
+            self.save(row, {"expires_at": expiry(offer), "reason": None})
+        return self.get(row["id"])
+
     def work(self) -> None:
         Checkouts.work(replace(self, wait_ms=0))  # Waiting for stock would delay the other checkouts.
 
@@ -37,7 +50,7 @@ class FlashSaleCheckouts(Checkouts):
                 [line] = json.loads(row["lines"])
                 entry = self.stockade.join_waitlist(
                     sku=line["sku"], quantity=line["quantity"], buyer_id=row["buyer_id"], reference=row["order_id"],
-                    ttl_seconds=self.ttl_seconds, key=row["request_key"])
+                    ttl_seconds=min(OFFER_SECONDS, self.ttl_seconds), key=row["request_key"])
                 return {"state": "waiting", "reservation_id": entry["id"], "expires_at": expiry(entry)}
             case "waiting":
                 return self.check_waitlist(row)
@@ -55,7 +68,7 @@ class FlashSaleCheckouts(Checkouts):
             case "waiting":
                 return None
             case "reserved":
-                return {"state": "reserved", "expires_at": expiry(entry)}
+                return {"state": "reserved", "expires_at": expiry(entry), "reason": UNSEEN_OFFER}
             case _:
                 return self.give_up(row, "waitlist-ended")
 

@@ -9,8 +9,8 @@ def page(title: str, body: str, refresh_seconds: int | None = None) -> str:
 <meta name="viewport" content="width=device-width">
 {f'<meta http-equiv="refresh" content="{refresh_seconds}">' if refresh_seconds else ''}
 <title>{escape(title)} · Example shop</title>
-<link rel="stylesheet" href="/style.css">
-<link rel="icon" href="/shoe.svg">
+<link rel="stylesheet" href="/static/style.css">
+<link rel="icon" href="/static/shoe.svg">
 <header><a href="/">Example shop</a></header>
 <main>{body}</main>
 <footer>This shop is an example for Stockade. It takes no real payments.</footer>"""

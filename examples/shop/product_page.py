@@ -1,34 +1,41 @@
-"""The product page, whose form starts a checkout or edits its cart."""
+"""The product page, whose form starts a checkout or edits its cart. static/launch.js keeps it up to date."""
 
 import json
+import time
 from html import escape
 from sqlite3 import Row
 
 from catalog import ITEMS, SIZES
+from live_stock import Stock
 from pages import page, price
 
-NOT_OFFERED = "not in this sale"  # Stockade does not have the SKU.
-SOLD_OUT = "sold out"
+EDIT_CONTROLS = '<div class="actions"><button class="primary">Update the cart</button></div>'
 
 
-def render(order_id: str, stock: dict[str, str], row: Row | None = None) -> str:
+def render(order_id: str, stock: Stock | None, row: Row | None = None) -> str:
     """Returns the page, with the cart of the row's checkout in the form."""
     cart = {line["sku"]: line["quantity"] for line in json.loads(row["lines"])} if row else {}
-    if row and row["state"] == "reserved":
-        stock = stock | {sku: f"{quantity} in cart" for sku, quantity in cart.items()}
     return form_page(order_id, stock, cart, row["buyer_id"] if row else "", row)
 
 
-def form_page(order_id: str, stock: dict[str, str], cart: dict[str, int], buyer: str, row: Row | None) -> str:
+def form_page(order_id: str, stock: Stock | None, cart: dict[str, int], buyer: str, row: Row | None) -> str:
     """Returns the page with a filled-in form. If row is set, the page links to that earlier checkout."""
+    is_editing = bool(row and row["state"] == "reserved")
+
     def choice(sku: str, attributes: str, text: str) -> str:
-        level = stock.get(sku, "stock unknown")
-        if level == NOT_OFFERED:
+        if stock is None:
+            label, is_sold_out = "stock unknown", False
+        elif sku in stock:
+            label, is_sold_out = stock[sku]["label"], stock[sku]["is_sold_out"]
+        else:
+            label, is_sold_out = "not in this sale", False
             attributes += " disabled"
-        elif sku in cart:
+        if sku in cart and (stock is None or sku in stock):
             attributes += " checked"
-        style = "choice sold-out" if level == SOLD_OUT else "choice"
-        return f'<label class="{style}"><input {attributes}> <span>{text}</span> <small>{escape(level)}</small></label>'
+        if sku in cart and is_editing:
+            label, is_sold_out = f"{cart[sku]} in cart", False
+        return (f'<label class="{"choice sold-out" if is_sold_out else "choice"}" data-sku="{sku}">'
+                f'<input {attributes}> <span>{text}</span> <small>{escape(label)}</small></label>')
 
     sizes = "".join(choice(sku, f'type="radio" name="sku" value="{sku}" required', sku.removeprefix("shoe-"))
                     for sku in SIZES)
@@ -37,7 +44,7 @@ def form_page(order_id: str, stock: dict[str, str], cart: dict[str, int], buyer:
     return page("Trail shoe", f"""
 {checkout_notice(row)}
 <article class="card product">
-  <img src="/shoe.svg" width="640" height="480" alt="A green trail shoe with yellow laces and a white sole">
+  <img src="/static/shoe.svg" width="640" height="480" alt="A green trail shoe with yellow laces and a white sole">
   <form method="post" action="/checkouts">
     <div>
       <p class="eyebrow">Limited edition</p>
@@ -45,6 +52,7 @@ def form_page(order_id: str, stock: dict[str, str], cart: dict[str, int], buyer:
       <p class="price">{price(ITEMS[SIZES[0]].cents)}</p>
       <p class="note">A light shoe for wet rock and long descents.<br>A limit per buyer applies.</p>
     </div>
+    {opening_notice(stock or {})}
     <input type="hidden" name="order" value="{escape(order_id)}">
     <fieldset><legend>Size</legend><div class="sizes">{sizes}</div></fieldset>
     {socks}
@@ -52,7 +60,7 @@ def form_page(order_id: str, stock: dict[str, str], cart: dict[str, int], buyer:
       <label>Pairs <input type="number" name="quantity" value="{pairs}" min="1" max="9" required></label>
       <label>Your name <input name="buyer" value="{escape(buyer)}" maxlength="32" autocomplete="name" required></label>
     </div>
-    <div class="actions">{buttons(stock, row)}</div>
+    {EDIT_CONTROLS if is_editing else launch_controls(stock or {}, row)}
   </form>
 </article>""")
 
@@ -69,10 +77,27 @@ def checkout_notice(row: Row | None) -> str:
     return f'<p class="notice" role="status">{text} <a href="/checkouts/{row["id"]}">{link_text}</a></p>'
 
 
-def buttons(stock: dict[str, str], row: Row | None) -> str:
-    if row and row["state"] == "reserved":
-        return '<button class="primary">Update the cart</button>'
-    check_out = '<button class="primary">Check out</button>'
-    if SOLD_OUT in (stock.get(sku) for sku in SIZES) or row and row["reason"] == "insufficient-stock":
-        return check_out + '<button name="waitlist" value="1">Join the waitlist</button>'
-    return check_out
+def opening_ms(stock: Stock) -> int | None:
+    return next((level["opens_at_ms"] for level in stock.values() if level["opens_at_ms"]), None)
+
+
+def opening_notice(stock: Stock) -> str:
+    opening = opening_ms(stock)
+    when = time.strftime("%d %B %Y at %H:%M %Z", time.localtime(opening / 1000)) if opening else ""
+    return f"""<p id="opening" class="countdown" {"" if opening else "hidden"}>
+      <span>The sale opens on <time>{when}</time></span> <strong role="timer"></strong>
+    </p>"""
+
+
+def launch_controls(stock: Stock, row: Row | None) -> str:
+    """Returns the buttons of a new cart, with the script that waits for the buyer's turn."""
+    was_rejected = row and row["reason"] == "insufficient-stock"
+    offers_waitlist = was_rejected or any(stock[sku]["offers_waitlist"] for sku in SIZES if sku in stock)
+    return f"""<p id="turn" class="countdown" hidden><span>Your turn is in</span> <strong role="timer"></strong></p>
+    <p id="status" role="status"></p>
+    <div class="actions">
+      <button id="check-out" class="primary">Check out</button>
+      <button name="waitlist" value="1" {"" if offers_waitlist else "hidden"}>Join the waitlist</button>
+      <button id="stop" type="button">Stop waiting</button>
+    </div>
+    <script type="module" src="/static/launch.js"></script>"""

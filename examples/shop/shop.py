@@ -1,4 +1,4 @@
-"""Runs the web server and the worker. README.md lists the environment variables."""
+"""Runs the web server, the stock reader and the worker. README.md lists the environment variables."""
 
 import logging
 import os
@@ -12,6 +12,7 @@ from pathlib import Path
 from catalog import LIMIT_GROUP
 from checkout import SCHEMA
 from database import Database
+from live_stock import LiveStock
 from payments import Payments
 from stockade import Stockade
 from web import Server, ShopCheckouts
@@ -34,8 +35,10 @@ def open_shop() -> Server:
         ttl_seconds=int(os.environ.get("SHOP_TTL_SECONDS", 600)),
         wait_ms=int(os.environ.get("SHOP_WAIT_MS", 0)),
     )
+    live_stock = LiveStock(stockade)
+    live_stock.refresh()
     host, _, port = os.environ.get("SHOP_LISTEN", "127.0.0.1:8080").rpartition(":")
-    return Server((host or "127.0.0.1", int(port)), checkouts)
+    return Server((host or "127.0.0.1", int(port)), checkouts, live_stock)
 
 
 def main() -> None:
@@ -48,6 +51,7 @@ def main() -> None:
         sys.exit(f"Cannot open the shop's database: {error}. If another version of the shop created it,"
                  " delete the data directory (bin/shop by default), or set SHOP_DATA_DIR to a new one.")
     threading.Thread(target=server.serve_forever, daemon=True).start()
+    threading.Thread(target=server.live_stock.refresh_forever, daemon=True).start()
     print("The shop is at http://{}:{}".format(*server.server_address), flush=True)
     while True:
         server.checkouts.work()

@@ -1,6 +1,7 @@
 """The HTTP routes of the shop."""
 
 import json
+import time
 from http import HTTPStatus
 from http.cookies import SimpleCookie
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -11,16 +12,22 @@ from urllib.parse import parse_qsl, urlsplit
 import checkout_page
 import pages
 import product_page
-from catalog import ITEMS, SIZES, catalog_price
+from catalog import SIZES, catalog_price
 from checkout import OrderBusy
 from flash_sale import FlashSaleCheckouts
 from fulfillment import FulfillmentCheckouts
+from live_stock import REFRESH_SECONDS, LiveStock, Stock, read_stock
 from orders import is_order_number, new_order_number
 from payments import TEST_CARDS
 from stockade import Line, Reservation, StockadeError
+from turns import take_turn
 
 MAX_FORM_BYTES = 4096
-STATIC_FILES = {"style.css": "text/css", "shoe.svg": "image/svg+xml"}
+CONTENT_TYPES = {".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
+STATIC_FILES = {path.name: path for path in Path(__file__).with_name("static").iterdir()}
+
+# A CDN can share these responses among all visitors. No other response may be cached.
+PUBLIC = {"Cache-Control": f"public, max-age={REFRESH_SECONDS}"}
 
 
 def order_cookie(order_id: str) -> dict[str, str]:
@@ -39,6 +46,15 @@ def cart_of(form: dict[str, str]) -> dict[str, int]:
     return {form["sku"]: int(quantity)} | ({"socks": 1} if "socks" in form else {})
 
 
+def order_of(form: dict[str, str]) -> tuple[str, str, list[Line]]:
+    """Returns the order number, the buyer and the lines. The shoes are the first line."""
+    # A real shop takes the buyer from its login session. Here, anyone can enter any name, and get another turn.
+    order_id, buyer_id = form.get("order", ""), form.get("buyer", "").strip()
+    if not all(text.isprintable() and 0 < len(text.encode()) <= 128 for text in (order_id, buyer_id)):
+        raise ValueError("Your name and the order number must each have 1 to 128 bytes of text.")
+    return order_id, buyer_id, [{"sku": sku, "quantity": quantity} for sku, quantity in cart_of(form).items()]
+
+
 class ShopCheckouts(FlashSaleCheckouts, FulfillmentCheckouts):
     """The checkout with both extensions."""
 
@@ -46,9 +62,10 @@ class ShopCheckouts(FlashSaleCheckouts, FulfillmentCheckouts):
 class Server(ThreadingHTTPServer):
     request_queue_size = 1024
 
-    def __init__(self, address: tuple[str, int], checkouts: ShopCheckouts) -> None:
+    def __init__(self, address: tuple[str, int], checkouts: ShopCheckouts, live_stock: LiveStock) -> None:
         super().__init__(address, Handler)
         self.checkouts = checkouts
+        self.live_stock = live_stock
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -57,19 +74,29 @@ class Handler(BaseHTTPRequestHandler):
         assert isinstance(self.server, Server)
         return self.server.checkouts
 
+    @property
+    def stock(self) -> Stock | None:
+        assert isinstance(self.server, Server)
+        return self.server.live_stock.current
+
     def do_GET(self) -> None:
         match urlsplit(self.path).path.split("/")[1:]:
             case [""]:
                 order_id, row = self.current_order()
-                self.respond(200, product_page.render(order_id, self.stock(), row), order_cookie(order_id))
-            case [name] if name in STATIC_FILES:
-                self.respond(200, Path(__file__).with_name(name).read_text(), {"Content-Type": STATIC_FILES[name]})
+                self.respond(200, product_page.render(order_id, self.stock, row), order_cookie(order_id))
+            case ["stock.json"]:
+                self.respond_json(self.stock, PUBLIC)
+            case ["time"]:
+                self.respond_json({"now_ms": round(time.time() * 1000)})
+            case ["static", name] if name in STATIC_FILES:
+                path = STATIC_FILES[name]
+                self.respond(200, path.read_text(), PUBLIC | {"Content-Type": CONTENT_TYPES[path.suffix]})
             case ["checkouts", checkout_id] if self.exists(checkout_id):
                 self.show(self.load(checkout_id))
             case ["checkouts", checkout_id, "cart"] if self.exists(checkout_id):
                 row = self.load(checkout_id)
                 order_id = self.unused_order() if is_placed(row) else row["order_id"]
-                self.respond(200, product_page.render(order_id, self.stock(), row))
+                self.respond(200, product_page.render(order_id, self.stock, row))
             case _:
                 self.fail(404, "This page does not exist.")
 
@@ -79,6 +106,8 @@ class Handler(BaseHTTPRequestHandler):
             match self.path.split("/")[1:]:
                 case ["checkouts"]:
                     self.check_out(form)
+                case ["turn"]:
+                    self.take_turn(form)
                 case ["checkouts", checkout_id, action] if self.exists(checkout_id):
                     self.show(self.act(checkout_id, action, form))
                 case _:
@@ -87,11 +116,17 @@ class Handler(BaseHTTPRequestHandler):
             self.fail(400, str(error))
 
     def load(self, checkout_id: str) -> Row:
-        """Returns a checkout. It ends an expired cart first, because the worker may be behind."""
+        """Returns a checkout for its buyer. It ends an expired cart first, because the worker may be behind."""
         row = self.checkouts.get(checkout_id)
         if row["state"] == "reserved" and self.checkouts.is_overdue(row):
             return self.checkouts.advance(checkout_id)
-        return row
+        return self.checkouts.extend_offer(row)
+
+    def take_turn(self, form: dict[str, str]) -> None:
+        try:
+            self.respond_json(take_turn(self.checkouts, *order_of(form)))
+        except OrderBusy:
+            self.fail(409, "This order already has another cart.")
 
     def check_out(self, form: dict[str, str]) -> None:
         try:
@@ -99,7 +134,7 @@ class Handler(BaseHTTPRequestHandler):
         except OrderBusy as busy:
             row = self.checkouts.get(busy.checkout_id)
             if is_placed(row):  # The buyer has gone back to the form of an order that is already paid.
-                page = product_page.form_page(self.unused_order(), self.stock(), cart_of(form), form["buyer"], row)
+                page = product_page.form_page(self.unused_order(), self.stock, cart_of(form), form["buyer"], row)
             else:
                 text = "Your checkout is on the waitlist or in progress. Open it to finish or leave it."
                 link = f"/checkouts/{row['id']}"
@@ -107,11 +142,7 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(409, page)
 
     def start(self, form: dict[str, str]) -> Row:
-        # A real shop takes the buyer from its login session. Here, anyone can enter any name.
-        order_id, buyer_id = form.get("order", ""), form.get("buyer", "").strip()
-        if not all(text.isprintable() and 0 < len(text.encode()) <= 128 for text in (order_id, buyer_id)):
-            raise ValueError("Your name and the order number must each have 1 to 128 bytes of text.")
-        lines: list[Line] = [{"sku": sku, "quantity": quantity} for sku, quantity in cart_of(form).items()]
+        order_id, buyer_id, lines = order_of(form)
         if "socks" in form and "waitlist" in form:
             raise ValueError("The waitlist is only for shoes. Remove the socks.")
         amount = catalog_price(lines)
@@ -140,16 +171,16 @@ class Handler(BaseHTTPRequestHandler):
 
     def show(self, row: Row) -> None:
         if self.headers["Accept"] == "application/json":
-            fields = {name: row[name] for name in row.keys() if name != "request_key"}
-            self.respond(200, json.dumps(fields), {"Content-Type": "application/json"})
+            self.respond_json({name: row[name] for name in row.keys() if name != "request_key"})
         elif self.command == "POST":
             cookie = {} if is_placed(row) else order_cookie(row["order_id"])  # It may be from another device.
             self.respond(303, "", {"Location": f"/checkouts/{row['id']}"} | cookie)
         else:
             payments = self.checkouts.payments.find(row["id"])
-            stock = self.stock()
+            # The page of a waiting buyer reloads itself, and must not cause a read each time.
+            stock = self.stock if row["state"] == "waiting" else read_stock(self.checkouts.stockade)
             order = self.reservation(row) if stock else None  # During an outage, the page waits for only one timeout.
-            self.respond(200, checkout_page.render(row, order, self.checkouts.parcel(row), payments, stock))
+            self.respond(200, checkout_page.render(row, order, self.checkouts.parcel(row), payments, stock or {}))
 
     def reservation(self, row: Row) -> Reservation | None:
         """Returns the reservation of an open cart or a paid order, or None if Stockade cannot provide it."""
@@ -176,18 +207,6 @@ class Handler(BaseHTTPRequestHandler):
         found = self.checkouts.db.query("SELECT id FROM checkouts WHERE order_id = ? AND state != 'failed'", order_id)
         return self.load(found[0]["id"]) if found else None
 
-    def stock(self) -> dict[str, str]:
-        """Describes the stock of each SKU. The result is empty while Stockade is unavailable."""
-        try:
-            found = self.checkouts.stockade.availabilities(skus=list(ITEMS))["data"]
-        except StockadeError:
-            return {}
-        stock = dict.fromkeys(ITEMS, product_page.NOT_OFFERED)
-        for sku in found:
-            is_on_sale = sku["status"] == "on_sale"
-            stock[sku["sku"]] = f"{sku['available']} left" if is_on_sale else sku["status"].replace("_", " ")
-        return stock
-
     def exists(self, checkout_id: str) -> bool:
         return bool(self.checkouts.db.query("SELECT 1 FROM checkouts WHERE id = ?", checkout_id))
 
@@ -200,9 +219,16 @@ class Handler(BaseHTTPRequestHandler):
     def fail(self, status: int, message: str) -> None:
         self.respond(status, pages.message(HTTPStatus(status).phrase, message))
 
+    def respond_json(self, value: object, headers: dict[str, str] | None = None) -> None:
+        self.respond(200, json.dumps(value), {"Content-Type": "application/json"} | (headers or {}))
+
     def respond(self, status: int, body: str, headers: dict[str, str] | None = None) -> None:
         content = body.encode()
-        defaults = {"Content-Type": "text/html; charset=utf-8", "Content-Length": str(len(content))}
+        defaults = {
+            "Content-Type": "text/html; charset=utf-8",
+            "Content-Length": str(len(content)),
+            "Cache-Control": "no-store",
+        }
         self.send_response(status)
         for name, value in (defaults | (headers or {})).items():
             self.send_header(name, value)

@@ -1,5 +1,5 @@
-// Package browser tests the web console in Chromium, against a running "stockade dev" cluster. It is a separate
-// module, so that the product does not depend on the browser driver.
+// Package browser tests the web console and the example shop in Chromium, against a running "stockade dev" cluster.
+// It is a separate module, so that the product does not depend on the browser driver.
 package browser
 
 import (
@@ -589,13 +589,14 @@ type browser struct {
 
 // openBrowser starts Chromium. Any message in the JavaScript console fails the test, except for
 // expectedNetworkErrors.
-func openBrowser(t *testing.T, d devCluster) *browser {
+func openBrowser(t *testing.T, d devCluster, extra ...chromedp.ExecAllocatorOption) *browser {
 	t.Helper()
 	path, err := exec.LookPath("chromium")
 	if err != nil {
 		t.Fatal("install chromium: ", err)
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(path), chromedp.WSURLReadTimeout(waitTimeout))
+	options = append(options, extra...)
 	if os.Geteuid() == 0 { // Chromium does not start as root with its sandbox.
 		options = append(options, chromedp.NoSandbox)
 	}

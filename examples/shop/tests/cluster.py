@@ -1,5 +1,6 @@
 """Runs real Stockade nodes on the loopback interface."""
 
+import json
 import os
 import random
 import socket
@@ -45,7 +46,8 @@ def free_addresses(count: int) -> list[str]:
 class Cluster:
     """A cluster that requires API tokens. It stops when the cleanup function that it registers is called."""
 
-    def __init__(self, add_cleanup: Callable[[Callable[[], None]], None], nodes: int = 1) -> None:
+    def __init__(self, add_cleanup: Callable[[Callable[[], None]], None], nodes: int = 1, shards: int = 1) -> None:
+        self.shards = str(shards)
         self.directory = tempfile.TemporaryDirectory()
         self.path = Path(self.directory.name)
         addresses = free_addresses(3 * nodes)
@@ -68,7 +70,7 @@ class Cluster:
             self.processes[node] = subprocess.Popen([
                 BINARY, "node", "--id", f"n{node}", "--initial-cluster", members, "--data-dir", self.path / f"n{node}",
                 "--http", self.urls[node], "--ops", self.admin_urls[node], "--peer", self.peers[node],
-                "--shards", "1", "--retention", "1m", "--log-level", "error",
+                "--shards", self.shards, "--in-use", self.shards, "--retention", "1m", "--log-level", "error",
                 "--addr-file", self.path / f"n{node}.json",
             ])
         for node in nodes:
@@ -77,6 +79,10 @@ class Cluster:
     def kill(self, node: int) -> None:
         self.processes[node].kill()
         self.processes[node].wait()
+
+    def leader(self) -> int:
+        """Returns the node that leads the first shard."""
+        return int(json.loads(self.cli("cluster", "status", "--json"))["shards"][0]["leader"][1:])
 
     def close(self) -> None:
         for node in self.processes:

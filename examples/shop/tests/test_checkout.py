@@ -9,7 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from unittest import mock
 
-from checkout import Checkouts, OrderBusy, deadline
+from checkout import Checkouts, OrderBusy, deadline, expiry
+from flash_sale import OFFER_SECONDS
 from stockade import Stockade
 from tests.cluster import Cluster, error_code, wait_until
 from tests.faults import Crash, failing_proxy, intercept
@@ -264,6 +265,17 @@ class WaitlistTest(SaleTest):
         self.sale.shop().pay(checkout_id, "good", 1)
         self.sale.expect_paid()
 
+    def test_offer_is_extended_once(self) -> None:
+        self.sale.start(waitlist=True)
+        self.cluster.seller.cancel(self.rival)
+        wait_until("the offer arrives", lambda: self.sale.shop().work() or self.sale.row()["state"] == "reserved")
+        offer = self.sale.row()
+        extended = self.sale.shop().extend_offer(offer)
+        self.assertGreaterEqual(deadline(extended) - deadline(offer), self.sale.ttl_seconds - OFFER_SECONDS)
+        self.assertEqual(deadline(extended), expiry(self.cluster.seller.get_reservation(offer["reservation_id"])))
+        self.sale.ttl_seconds *= 2
+        self.assertEqual(deadline(self.sale.shop().extend_offer(extended)), deadline(extended))
+
     def test_leaving(self) -> None:
         self.sale.shop().leave(self.sale.start(waitlist=True)["id"])
         self.cluster.seller.cancel(self.rival)
@@ -364,7 +376,7 @@ class CrashTest(SaleTest):
 
         for point, sale in self.crashed_sales("join_waitlist get_reservation", join):
             with self.subTest(point):
-                sale.expect("reserved", reserved=1)
+                sale.expect("reserved", reserved=1, reason="offered")
 
     def test_worker_finishes_a_sale(self) -> None:
         calls = "extend authorize confirm capture"

@@ -1,6 +1,5 @@
 """Runs the checkout while Stockade is down, fails over or is replaced."""
 
-import json
 import unittest
 
 from tests.cluster import Cluster, wait_until
@@ -30,7 +29,7 @@ class OutageTest(unittest.TestCase):
     def test_leader_failover(self) -> None:
         cluster = Cluster(self.addCleanup, nodes=3)
         sale = Sale(cluster)
-        leader = int(json.loads(cluster.cli("cluster", "status", "--json"))["shards"][0]["leader"][1:])
+        leader = cluster.leader()
 
         def kill_leader(point: str) -> None:
             if point == "before confirm":

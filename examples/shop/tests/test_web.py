@@ -1,83 +1,20 @@
 """Uses the shop as a process, over HTTP."""
 
-import json
 import os
 import re
 import signal
-import subprocess
-import sys
 import tempfile
 import unittest
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from http.cookiejar import CookieJar
 from typing import Any
-from urllib.error import HTTPError
-from urllib.parse import urlencode
-from urllib.request import HTTPCookieProcessor, ProxyHandler, Request, build_opener
+from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
 from checkout import SCHEMA
 from database import Database
-from tests.cluster import BINARY, ROOT, Cluster, wait_until
-
-SHOP = ROOT / "examples/shop"
-
-
-def find(pattern: str, text: str) -> str:
-    match = re.search(pattern, text)
-    assert match, f"{pattern} is not in {text!r}"
-    return match[1]
-
-
-def accept_ctrl_c() -> None:
-    """Lets a child process receive SIGINT, which it would ignore if the tests run as a background job."""
-    signal.signal(signal.SIGINT, signal.SIG_DFL)
-
-
-class ShopProcess:
-    def __init__(self, test: unittest.TestCase, command: Sequence[str], **environment: str) -> None:
-        environment = {**os.environ, "SHOP_LISTEN": "127.0.0.1:0", **environment}
-        self.process = subprocess.Popen(command, cwd=ROOT, env=environment, text=True, stdout=subprocess.PIPE,
-                                        start_new_session=True, preexec_fn=accept_ctrl_c)
-        test.addCleanup(self.stop, signal.SIGKILL)
-        assert self.process.stdout
-        self.output = ""
-        for line in self.process.stdout:
-            self.output += line
-            if line.startswith("The shop is at"):
-                break
-        self.url = find(r"The shop is at (\S+)", self.output)
-        self.browser = build_opener(ProxyHandler({}), HTTPCookieProcessor(CookieJar()))
-
-    def stop(self, signal_number: int) -> None:
-        """Sends a signal to the whole process group, as a terminal does."""
-        if self.process.returncode is None:
-            os.killpg(self.process.pid, signal_number)
-            self.process.communicate(timeout=60)
-
-    def request(self, path: str, form: dict[str, str] | None = None, accept: str = "text/html") -> tuple[int, str]:
-        body = None if form is None else urlencode(form).encode()
-        try:
-            response = self.browser.open(Request(self.url + path, body, {"Accept": accept}), timeout=60)
-        except HTTPError as error:
-            response = error
-        with response:
-            return response.status or 0, response.read().decode()
-
-    def json(self, path: str, form: dict[str, str] | None = None) -> Any:
-        return json.loads(self.request(path, form, "application/json")[1])
-
-    def check_out(self, **form: str) -> str:
-        """Submits the form of the product page, and returns the next page."""
-        return self.submit(self.request("/")[1], **form)
-
-    def submit(self, product_page: str, **form: str) -> str:
-        order = find(r'name="order" value="([\w-]+)"', product_page)
-        return self.request("/checkouts", {"order": order, **form})[1]
-
-    def click(self, page: str, action: str, **form: str) -> str:
-        hidden = dict(re.findall(r'type="hidden" name="(\w+)" value="(\w+)"', page))
-        return self.request(find(f'formaction="([^"]*/{action})"', page), hidden | form)[1]
+from tests.cluster import BINARY, Cluster, wait_until
+from tests.shop_process import SHOP, ShopProcess, find, start_shop
 
 
 class RunScriptTest(unittest.TestCase):
@@ -116,9 +53,7 @@ class WebTest(unittest.TestCase):
 
     def start(self, **environment: str) -> ShopProcess:
         self.data_dir = self.cluster.path / self.id()
-        defaults = {"SHOP_DATA_DIR": str(self.data_dir), "SHOP_STOCKADE_URLS": self.cluster.urls[0],
-                    "SHOP_STOCKADE_TOKEN": self.cluster.sell_token}
-        return ShopProcess(self, [sys.executable, "-B", str(SHOP / "shop.py")], **(defaults | environment))
+        return start_shop(self, self.cluster, self.data_dir, **environment)
 
     def checkouts(self) -> list[Any]:
         return Database(self.data_dir / "shop.db", SCHEMA).query("SELECT * FROM checkouts")
@@ -218,6 +153,19 @@ class WebTest(unittest.TestCase):
         self.assertIn('value="shoe-41" required checked', form)
         self.assertIn('value="shoe-43" required disabled', form)
         self.assertIn("Your cart is reserved", shop.check_out(buyer="bo", sku="shoe-41"))
+
+    def test_size_that_was_never_on_sale_is_not_sold_out(self) -> None:
+        self.cluster.admin.put_sku("shoe-43", on_hand=0)
+        self.addCleanup(self.cluster.admin.delete_sku, "shoe-43")
+        self.addCleanup(self.cluster.admin.pause, "shoe-43")
+        self.assertIn("<span>43</span> <small>out of stock<", self.start().request("/")[1])
+
+    def test_only_the_stock_is_public(self) -> None:
+        shop = self.start()
+        for path, caching in ("/stock.json", "public, max-age=1"), ("/time", "no-store"), ("/", "no-store"):
+            with shop.browser.open(shop.url + path) as response:
+                self.assertEqual(response.headers["Cache-Control"], caching, path)
+                self.assertEqual("Set-Cookie" in response.headers, path == "/", path)
 
     def test_pages_work_without_stockade(self) -> None:
         shop = self.start(SHOP_STOCKADE_TOKEN="stk_wrong")

@@ -1,0 +1,115 @@
+// Reads and updates the elements of the product page.
+
+/**
+ * The public state of one SKU, as live_stock.py defines it.
+ * @typedef {object} Level
+ * @property {string} label
+ * @property {number | null} opens_at_ms
+ * @property {boolean} is_paused
+ * @property {boolean} is_sold_out
+ * @property {boolean} offers_waitlist
+ * @property {boolean} is_gone
+ */
+
+/** @typedef {Record<string, Level>} Stock */
+
+/**
+ * @template {Element} T
+ * @param {string} selector
+ * @param {new () => T} type
+ * @returns {T}
+ */
+function find(selector, type) {
+  const element = document.querySelector(selector)
+  if (!(element instanceof type)) throw new Error(`The page has no ${selector}`)
+  return element
+}
+
+export const form = find('.product form', HTMLFormElement)
+export const checkOutButton = find('#check-out', HTMLButtonElement)
+export const stopButton = find('#stop', HTMLButtonElement)
+const opening = find('#opening', HTMLElement)
+const status = find('#status', HTMLElement)
+const turn = find('#turn', HTMLElement)
+
+/** @returns {URLSearchParams} */
+export function readForm() {
+  return new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]))
+}
+
+/**
+ * Restores the buyer's choices. The form keeps its order number.
+ * @param {URLSearchParams} values
+ * @returns {void}
+ */
+export function fillForm(values) {
+  for (const input of form.querySelectorAll('input')) {
+    if (input.type === 'radio' || input.type === 'checkbox') {
+      input.checked = values.get(input.name) === input.value
+    } else if (input.type !== 'hidden') {
+      input.value = values.get(input.name) ?? ''
+    }
+  }
+}
+
+/**
+ * @param {Stock} stock
+ * @returns {void}
+ */
+export function showStock(stock) {
+  for (const [sku, level] of Object.entries(stock)) {
+    const choice = find(`[data-sku="${sku}"]`, HTMLElement)
+    choice.classList.toggle('sold-out', level.is_sold_out)
+    find(`[data-sku="${sku}"] input`, HTMLInputElement).disabled = false
+    find(`[data-sku="${sku}"] small`, HTMLElement).textContent = level.label
+  }
+  find('[name=waitlist]', HTMLElement).hidden = !stock[readForm().get('sku') ?? '']?.offers_waitlist
+}
+
+/**
+ * @param {number} ms
+ * @returns {string}
+ */
+function formatCountdown(ms) {
+  const seconds = Math.ceil(ms / 1000)
+  const days = Math.floor(seconds / 86400)
+  const clock = new Date(seconds * 1000).toISOString().slice(11, 19)
+  return days ? `${days} d ${clock}` : clock.replace(/^00:/, '')
+}
+
+/**
+ * Shows the time until the sale opens, or hides it once the sale is open.
+ * @param {number} openingMs
+ * @param {number} nowMs
+ * @returns {void}
+ */
+export function showOpening(openingMs, nowMs) {
+  opening.hidden = openingMs <= nowMs
+  checkOutButton.textContent = opening.hidden ? 'Check out' : 'Reserve at my turn'
+  if (opening.hidden) return
+  const date = new Date(openingMs).toLocaleString('en', { dateStyle: 'long', timeStyle: 'short' })
+  find('#opening time', HTMLElement).textContent = date
+  find('#opening strong', HTMLElement).textContent = formatCountdown(openingMs - nowMs)
+}
+
+/**
+ * Shows the time until the buyer's turn, or hides it if that time is not positive.
+ * @param {number} ms
+ * @returns {void}
+ */
+export function showTurn(ms) {
+  turn.hidden = ms <= 0
+  if (!turn.hidden) find('#turn strong', HTMLElement).textContent = formatCountdown(ms)
+}
+
+/**
+ * Shows a message, and the controls for a buyer who is or is not waiting for a turn.
+ * @param {string} text
+ * @param {boolean} isWaiting
+ * @returns {void}
+ */
+export function showStatus(text, isWaiting) {
+  if (status.textContent !== text) status.textContent = text // A screen reader announces every assignment.
+  form.classList.toggle('waiting', isWaiting)
+  find('[name=buyer]', HTMLInputElement).readOnly = isWaiting // The turn belongs to this buyer.
+}

@@ -1,0 +1,103 @@
+"""Takes a buyer's turn in each state of a size, and reads the public stock."""
+
+import threading
+import unittest
+from unittest import mock
+from urllib.request import ProxyHandler, build_opener
+
+from catalog import ITEMS, Item
+from live_stock import LiveStock, Stock
+from stockade import Line
+from tests.cluster import Cluster, wait_until
+from tests.faults import intercept
+from tests.sale import Sale
+from turns import Outcome, take_turn
+from web import Server, ShopCheckouts
+
+START = "2036-11-27T18:00:00Z"
+START_MS = 2_111_421_600_000
+
+
+class TurnTest(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls) -> None:
+        cls.cluster = Cluster(cls.addClassCleanup)
+
+    def setUp(self) -> None:
+        self.sale = Sale(self.cluster, on_hand=1)
+        self.lines: list[Line] = [{"sku": self.sale.sku, "quantity": 1}]
+        mock.patch.dict(ITEMS, {self.sale.sku: Item("Shoe", 100)}).start()
+        mock.patch("live_stock.WAITLIST_LENGTH", 1).start()
+        self.addCleanup(mock.patch.stopall)
+
+    def take_turn(self, buyer: str, shop: ShopCheckouts | None = None) -> Outcome:
+        return take_turn(shop or self.sale.shop(), "order-" + buyer, buyer, self.lines)
+
+    def wait_for_label(self, label: str) -> None:
+        """Waits until reads of the size have seen the earlier changes."""
+        live = LiveStock(self.cluster.seller)
+        wait_until(f"the size is {label}", lambda: live.refresh() or labels(live.current)[self.sale.sku] == label)
+
+    def test_early_call_writes_nothing(self) -> None:
+        self.cluster.admin.patch_sku(self.sale.sku, sale_starts_at=START, draw_seconds=60)
+        calls: list[str] = []
+        early = self.take_turn("ann", self.sale.shop(intercept(self.cluster.seller, calls.append)))
+        assert early["outcome"] == "early", early
+        self.assertIn(early["turn_ms"] - START_MS, range(60_001))
+        self.assertEqual(self.take_turn("ann"), early)
+        self.assertEqual(calls, ["before availability", "after availability"])
+        self.assertEqual(self.sale.db.query("SELECT * FROM checkouts"), [])
+
+    def test_pair_then_waitlist_then_gone(self) -> None:
+        winner = self.take_turn("ann")
+        self.sale.expect_state("reserved")
+        self.take_turn("ben")
+        self.sale.expect_state("waiting")
+        wait_until("the waitlist is long", lambda: self.cluster.seller.availability(self.sale.sku).get("waiting"))
+        self.assertEqual(self.take_turn("cy"), {"outcome": "gone"})
+        self.assertEqual(self.take_turn("ann"), winner)  # Her page may have lost the first response.
+
+    def test_size_whose_pairs_are_paid_is_gone(self) -> None:
+        self.sale.buy()
+        self.wait_for_label("out of stock")
+        self.assertEqual(self.take_turn("ben"), {"outcome": "gone"})
+
+    def test_buyer_who_just_misses_the_last_pair_waits(self) -> None:
+        def overtake(point: str) -> None:
+            if point == "after availability":
+                self.take_turn("rival")
+
+        self.take_turn("ann", self.sale.shop(intercept(self.cluster.seller, overtake)))
+        self.sale.expect("waiting", reserved=1)
+
+    def test_pause_and_outage_keep_the_buyer_trying(self) -> None:
+        broken_shop = self.sale.shop(self.sale.client(token="stk_wrong"))
+        self.assertEqual(self.take_turn("ann", broken_shop), {"outcome": "retry"})
+        self.cluster.admin.pause(self.sale.sku)
+        self.assertEqual(self.take_turn("ann"), {"outcome": "retry"})
+        self.cluster.admin.resume(self.sale.sku)
+        wait_until("the buyer is served", lambda: self.take_turn("ann")["outcome"] == "checkout")
+        self.sale.expect("reserved", reserved=1)
+
+    def test_viewers_cause_no_reads(self) -> None:
+        calls: list[str] = []
+        stockade = intercept(self.cluster.seller, calls.append)
+        live = LiveStock(stockade)
+        live.refresh()
+        with Server(("127.0.0.1", 0), self.sale.shop(stockade), live) as server:
+            threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+            for path in "/", "/stock.json", "/time":
+                build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{server.server_port}{path}").close()
+            server.shutdown()
+        self.assertEqual(calls, ["before availabilities", "after availabilities"])
+
+    def test_last_stock_outlasts_an_outage(self) -> None:
+        live = LiveStock(self.cluster.seller)
+        live.refresh()
+        live.stockade = self.sale.client(token="stk_wrong")
+        live.refresh()
+        self.assertEqual(labels(live.current), {self.sale.sku: "1 left"})
+
+
+def labels(stock: Stock | None) -> dict[str, str]:
+    return {sku: level["label"] for sku, level in (stock or {}).items()}

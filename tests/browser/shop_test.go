@@ -1,0 +1,218 @@
+package browser
+
+import (
+	"bufio"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/network"
+	cdppage "github.com/chromedp/cdproto/page"
+	"github.com/chromedp/chromedp"
+)
+
+// throttling restores the limits on hidden tabs that chromedp turns off.
+var throttling = []chromedp.ExecAllocatorOption{
+	chromedp.Flag("disable-background-timer-throttling", false),
+	chromedp.Flag("disable-backgrounding-occluded-windows", false),
+	chromedp.Flag("disable-renderer-backgrounding", false),
+}
+
+// fastClock is a script that sets a page's clock a day ahead. It also shortens the page's random delays, and counts
+// the calls that the shop has served.
+const fastClock = `{
+	const RealDate = Date, now = () => RealDate.now() + 86400000;
+	Date = class extends RealDate {
+		constructor(...values) { super(...(values.length ? values : [now()])) }
+		static now = now;
+	};
+	Math.random = () => 0.01;
+	const realFetch = fetch;
+	window.calls = 0;
+	fetch = async (path, options) => {
+		const response = await realFetch(path, options);
+		if (path === '/turn' && (await response.clone().json()).outcome !== 'retry') calls++;
+		return response;
+	};
+}`
+
+// shopPage is a tab that shows the example shop.
+type shopPage struct {
+	*browser
+	url string
+}
+
+// TestShopLaunch takes buyers through a launch of the example shop, in a browser whose clock is wrong.
+func TestShopLaunch(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t, startDevCluster(t), throttling...)
+	for sku, pairs := range map[string]int{"shoe-41": 1, "shoe-42": 1, "shoe-43": 0} {
+		b.callAPI(http.MethodPut, b.adminURL+"/v1/skus/"+sku, fmt.Sprintf(`{"on_hand":%d}`, pairs), nil)
+	}
+	s := shopPage{browser: b, url: startShop(t, b.dataURL)}
+	script := cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: fastClock}
+	if _, err := chromedp.Call(b.ctx, cdppage.AddScriptToEvaluateOnNewDocument, script); err != nil {
+		t.Fatal(err)
+	}
+	b.runSteps(
+		step{"countdown", s.checkCountdown},
+		step{"new draw in a hidden tab", s.checkHiddenTab},
+		step{"waitlist", s.checkOffer},
+		step{"gone", s.checkGoneSize},
+	)
+}
+
+// startShop runs the example shop until the test ends, and returns its URL.
+func startShop(t *testing.T, dataURL string) string {
+	t.Helper()
+	root := filepath.Join("..", "..")
+	cmd := exec.CommandContext(t.Context(), "python3", "-B", filepath.Join(root, "examples", "shop", "shop.py"))
+	cmd.Env = append(os.Environ(), "PYTHONPATH="+filepath.Join(root, "router", "client", "python"),
+		"SHOP_STOCKADE_URLS="+dataURL, "SHOP_DATA_DIR="+t.TempDir(), "SHOP_LISTEN=127.0.0.1:0")
+	cmd.Stderr = os.Stderr
+	output, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = cmd.Wait() }) // The end of the test's context kills the shop.
+	line, err := bufio.NewReader(output).ReadString('\n')
+	url, found := strings.CutPrefix(strings.TrimSpace(line), "The shop is at ")
+	if !found {
+		t.Fatalf("the shop printed %q and %v, want its address", line, err)
+	}
+	return url
+}
+
+// scheduleDraw lets a draw of two seconds start after a delay.
+func (s shopPage) scheduleDraw(delay time.Duration) {
+	s.t.Helper()
+	start := time.Now().Add(delay).UTC().Format(time.RFC3339)
+	rules := fmt.Sprintf(`{"prefix":"shoe-","rules":{"sale_starts_at":%q,"draw_seconds":2}}`, start)
+	s.callAPI(http.MethodPost, s.adminURL+"/v1/bulk", rules, nil)
+}
+
+// enter chooses a size on the product page, and submits the form.
+func (s shopPage) enter(buyer, sku string) {
+	s.t.Helper()
+	s.fill("[name=buyer]", buyer)
+	s.click(fmt.Sprintf("[value=%s]", sku))
+	s.click("#check-out")
+}
+
+// openProductPage loads the product page as a new visitor.
+func (s shopPage) openProductPage() {
+	s.t.Helper()
+	if _, err := chromedp.Call(s.ctx, network.ClearBrowserCookies, cdp.Empty{}); err != nil {
+		s.t.Fatal(err)
+	}
+	s.do(chromedp.Navigate(s.url))
+}
+
+// waitForMinutes waits until a countdown shows between 50 minutes and an hour.
+func (s shopPage) waitForMinutes(selector string) {
+	s.t.Helper()
+	s.waitFor(fmt.Sprintf(`/^5\d:\d\d$/.test(document.querySelector('%s:not([hidden]) strong').textContent)`, selector))
+}
+
+// reservationTimes are the times of a reservation in Stockade.
+type reservationTimes struct {
+	CreatedAt time.Time `json:"created_at"`
+	ExpiresAt time.Time `json:"expires_at"`
+}
+
+// shownReservation reads the reservation that the checkout page shows.
+func (s shopPage) shownReservation() (times reservationTimes) {
+	s.t.Helper()
+	s.waitForText("Behind the scenes")
+	id := eval[string](s.browser, `document.body.innerText.match(/r-[0-9a-z]{16}/)[0]`)
+	s.callAPI(http.MethodGet, s.dataURL+"/v1/reservations/"+id, "", &times)
+	return times
+}
+
+// checkCountdown checks that the page follows the shop's clock, and that the buyer keeps waiting after a reload.
+func (s shopPage) checkCountdown() {
+	s.openProductPage()
+	s.scheduleDraw(59 * time.Minute)
+	s.waitForMinutes("#opening")
+	s.waitForText("opens soon")
+	s.screenshotPage("shop-before-opening")
+	s.enter("ann", "shoe-41")
+	s.waitForMinutes("#turn")
+	s.do(chromedp.Reload())
+	s.waitForMinutes("#turn")
+	s.checkViewModes("shop-turn")
+	if calls := eval[int](s.browser, "calls"); calls != 1 {
+		s.t.Errorf("the page has asked for its turn %d times, want once", calls)
+	}
+}
+
+// checkHiddenTab moves the start forward while the tab is hidden. The page must get its new turn, and reserve.
+func (s shopPage) checkHiddenTab() {
+	other, closeOther := chromedp.NewContext(s.ctx, chromedp.WithNewWindow(false))
+	defer closeOther()
+	if _, err := chromedp.Call(other, cdppage.BringToFront, cdp.Empty{}); err != nil {
+		s.t.Fatal(err)
+	}
+	s.waitFor("document.hidden")
+	// A hidden tab runs its timers once per second. After a minute, it runs a chain of timers only once per minute.
+	throttledMs := 500
+	if os.Getenv("LAUNCH_LONG_HIDDEN") != "" {
+		throttledMs = 5000
+	}
+	eval[any](s.browser, `window.lastTick = performance.now(); setInterval(() => { lastTick = performance.now() }, 10)`)
+	s.waitFor(fmt.Sprintf("performance.now() - lastTick > %d", throttledMs))
+
+	s.scheduleDraw(5 * time.Second)
+	var sale struct {
+		Turn time.Time `json:"opens_at"`
+	}
+	s.callAPI(http.MethodGet, s.dataURL+"/v1/skus/shoe-41/availability?buyer_id=ann", "", &sale)
+	s.waitFor(`document.hidden && document.title.startsWith('Your cart is reserved')`)
+	s.t.Logf("the hidden tab reserved %v after its turn", s.shownReservation().CreatedAt.Sub(sale.Turn))
+}
+
+// checkOffer lets a late buyer join the waitlist, and get the pair that the first buyer releases.
+func (s shopPage) checkOffer() {
+	firstCheckout := eval[string](s.browser, "location.href")
+	s.openProductPage()
+	s.waitForText("all in carts")
+	s.enter("ben", "shoe-41")
+	s.waitForText("You are on the waitlist")
+	s.callAPI(http.MethodPost, firstCheckout+"/leave", "", nil)
+	s.waitForText("Your cart is reserved")
+	s.screenshotPage("shop-offer")
+
+	offer := s.shownReservation()
+	if lifetime := offer.ExpiresAt.Sub(offer.CreatedAt); lifetime < 10*time.Minute {
+		s.t.Errorf("the offer expires %v after the buyer joined, want it to be extended to ten minutes", lifetime)
+	}
+	s.clickButton("Pay $120.00")
+	s.waitForText("Thank you")
+}
+
+// checkGoneSize checks that the page learns from the public stock that a size is gone, and lets the buyer choose
+// another one.
+func (s shopPage) checkGoneSize() {
+	s.scheduleDraw(59 * time.Minute)
+	s.openProductPage()
+	s.waitForMinutes("#opening")
+	s.enter("cy", "shoe-41")
+	s.waitForMinutes("#turn")
+	s.scheduleDraw(4 * time.Second)
+	s.waitForText("Sorry, size 41 is gone.")
+	if calls := eval[int](s.browser, "calls"); calls != 2 {
+		s.t.Errorf("the page has called %d times, want once for each draw and not at its turn", calls)
+	}
+	s.screenshotPage("shop-gone")
+	s.enter("cy", "shoe-42")
+	s.waitForText("Your cart is reserved")
+}
