@@ -81,6 +81,35 @@ func TestReadsOfAHotSKUDoNotGrowWithViews(t *testing.T) {
 	}
 }
 
+// TestBuyersShareTheReadOfAHotSKU checks that a reused level gives each buyer the turn that the shards enforce.
+func TestBuyersShareTheReadOfAHotSKU(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		v := newViewTest(t, time.Millisecond)
+		mustCreateSKU(t, v.Router, "shoe", 5, func(p *api.PatchSKURequest) {
+			p.SaleStartsAt = api.TimeOf(v.logTime()) + 1
+			p.DrawSeconds = 60
+		})
+		v.crowd("shoe", 4*minOverlappingViews)
+		readsBefore := v.reads.Load()
+		turns := make(map[string]api.Time)
+		for _, buyer := range []string{"ann", "bob", "cat"} {
+			a, _ := await(func(done func(api.Availability, error)) {
+				v.AvailabilityAsync(t.Context(), AvailabilityQuery{SKU: "shoe", BuyerID: buyer}, done)
+			})
+			turns[buyer] = a.OpensAt
+		}
+		if got := v.reads.Load() - readsBefore; got != 0 {
+			t.Errorf("the views of three buyers needed %d reads, want none", got)
+		}
+		for buyer, turn := range turns {
+			res, _ := v.Reserve(t.Context(), withBuyer(buyer, singleRequest("shoe", 1, "k")))
+			if turn == 0 || api.Time(res.Turn()) != turn {
+				t.Errorf("%s saw the turn %d, but the shard enforces %d", buyer, turn, res.Turn())
+			}
+		}
+	})
+}
+
 func TestAgeOfAReusedLevelCountsFromBeforeItsRead(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		v := newViewTest(t, 10*time.Millisecond)

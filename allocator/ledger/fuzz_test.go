@@ -35,6 +35,7 @@ func sampleCommands() []allocator.Command {
 		SaleStarts: 5, SaleEnds: 6, LateConfirm: allocator.LateConfirmReject, Paused: true, HasOwnMetrics: true, RequirePurchaseToken: true, BuyerRequired: true,
 	}
 	scope := allocator.TokenScope{SKUs: []allocator.SKU{"b", "a"}, LimitGroup: allocator.NewLimitGroup("tees")}
+	longestDraw := allocator.Policy{Version: 9, SaleStarts: allocator.MaxLogTime, DrawLength: allocator.MaxDrawLength, RestockExpectedAt: 1}
 	bundle := policy
 	bundle.SafetyStock, bundle.BackorderLimit, bundle.IsBundle = 0, 0, true
 	many := make([]allocator.Message, allocator.MaxMessagesPerTransfer)
@@ -136,6 +137,9 @@ func sampleCommands() []allocator.Command {
 		&allocator.ActivateWaitlistEntry{ID: id}, &allocator.JoinWaitlist{Key: allocator.Key{3}, TTL: 1, Buyer: allocator.BuyerHash{2}, Lines: lines[:1], EligibleAt: 9999},
 		&allocator.Reserve{Key: allocator.Key{3}, Lines: lines, HasAlternatives: true, NoBackorder: allocator.NewLineSet(0, 31)}, &allocator.Change{Key: allocator.Key{3}, ID: id, Lines: lines, HasAlternatives: true, NoBackorder: allocator.NewLineSet(0)},
 		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{RestockExpectedAt: 9999}},
+		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{SaleStarts: 1, DrawLength: 1}},
+		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, Policy: longestDraw},
+		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{{Kind: allocator.MessagePolicy, SKU: "a", Policy: longestDraw}}},
 		&allocator.PutSKU{SKU: "a", Policy: allocator.Policy{MaxPerBuyer: 3, LimitGroup: allocator.NewLimitGroup("tees"), MaxReservationLifetime: 9}},
 		&allocator.Exchange{Key: allocator.Key{3}, ID: id, KeyTime: 1, Lines: lines[:1], RemovedLines: lines[1:], HasAlternatives: true, NoBackorder: allocator.NewLineSet(0)},
 		&allocator.TransferIn{From: 1, FirstSeq: 1, Messages: []allocator.Message{

@@ -5,6 +5,7 @@ package ledger_test
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
 
@@ -423,6 +424,10 @@ func (w *modelCluster) drawPut(sku allocator.SKU, create bool) *allocator.PutSKU
 	}
 	m := w.shards[w.anchor(sku)].model
 	c.Policy = w.drawPolicy(m.now)
+	if m.rules >= allocator.Rules10 && w.pick(4, "hasDraw") == 3 {
+		c.Policy.SaleStarts = cmp.Or(c.Policy.SaleStarts, max(1, m.now))
+		c.Policy.DrawLength = w.drawDuration("drawLength")
+	}
 	if create {
 		c.OnHand = allocator.Quantity(rapid.SampledFrom([]int{60, 400, 10, 1}).Draw(w.T, "onHand"))
 		c.OnHand = w.sometimesMaxQuantity(c.OnHand)

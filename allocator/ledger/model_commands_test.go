@@ -95,6 +95,7 @@ func (m *model) validatePolicy(v *rejectionSet, buyer allocator.BuyerHash, l all
 	if p.Paused {
 		v.reject(allocator.Result{Code: allocator.CodeSKUPaused, SKU: l.SKU})
 	}
+	m.validateTurn(v, buyer, l.SKU, p)
 	if m.now < p.SaleStarts || p.SaleEnds != 0 && m.now >= p.SaleEnds {
 		v.reject(allocator.Result{Code: allocator.CodeSaleNotOpen, SKU: l.SKU})
 	}
@@ -445,6 +446,9 @@ func (m *model) validateChange(
 			m.validateBuyerLimit(v, buyer, l, 0)
 		}
 		if more.Quantity <= 0 {
+			if moves {
+				m.validateTurn(v, buyer, l.SKU, b.Policy)
+			}
 			if c.TTL > b.Policy.MaxTTL {
 				m.validateTTL(v, l.SKU, ttl)
 			}

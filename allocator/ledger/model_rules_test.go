@@ -111,6 +111,14 @@ func (m *model) offerExpiry(h *modelReservation, p allocator.Policy) allocator.M
 	return m.now + h.offerTTL
 }
 
+// validateTurn rejects a line that would give units to a buyer before that buyer's turn in a draw
+// (docs/reference/skus.md). TestTurnVectors checks the turn itself.
+func (m *model) validateTurn(v *rejectionSet, buyer allocator.BuyerHash, sku allocator.SKU, p allocator.Policy) {
+	if turn := p.OpensFor(&buyer); p.DrawLength > 0 && m.now < turn {
+		v.reject(allocator.Result{Code: allocator.CodeSaleNotOpen, SKU: sku, Scalar: uint64(turn)})
+	}
+}
+
 // offerExceedsBuyerLimit reports whether an entry must be canceled when its turn comes (docs/selling/waitlists.md).
 func (m *model) offerExceedsBuyerLimit(h *modelReservation, b *modelBucket) bool {
 	units := m.bought[buyerAndSKU{h.buyer, h.modelSKU(b.SKU)}]

@@ -225,6 +225,7 @@ func (a *arguments) policy() allocator.Policy {
 	}
 	p.LimitGroup = a.limitGroup()
 	p.Untracked = a.flag("untracked")
+	p.DrawLength = allocator.Millis(a.number("draw"))
 	if a.flag("reject") {
 		p.LateConfirm = allocator.LateConfirmReject
 	}
@@ -308,7 +309,8 @@ func printResult(r *allocator.Result) string {
 	add(r.CreatedSKU, "created")
 	add(r.PolicyVersion != 0, "version=%d", r.PublicVersion())
 	add(r.UnitCount != 0, "granted=%d", r.UnitCount)
-	add(r.Scalar != 0, "through=%d", r.Scalar)
+	add(r.Scalar != 0 && r.Turn() == 0, "through=%d", r.Scalar)
+	add(r.Turn() != 0, "turn=%d", r.Turn())
 	add(r.Stock != allocator.SKUStock{}, "%s", printStock(r.Stock))
 	add(r.SKU != "", "sku=%s", r.SKU)
 	add(r.Limit != 0, "limit=%d", r.Limit)

@@ -159,6 +159,36 @@ func respondWithStock(_ context.Context, r StockRequest) (StockResponse, error) 
 // stockRequestWithOptions is a request to the anchor shard that has all options.
 var stockRequestWithOptions = StockRequest{Shard: 3, SKUs: stockSKUs, Strong: true, WithPolicies: true, WithAllocations: true}
 
+// TestStockReadOfFormat10 covers the draw, which follows a bundle's metadata, and the waitlist, which follows all other
+// parts.
+func TestStockReadOfFormat10(t *testing.T) {
+	request := stockRequestWithOptions
+	request.WithWaitlists = true
+	if got, err := decodeStockRequest(request.Shard, encodeStockRequest(request)); err != nil || !reflect.DeepEqual(got, request) {
+		t.Fatalf("decoded %+v with the error %v, want %+v", got, err, request)
+	}
+	if got := request.binarySince(); got != format.Version10 {
+		t.Errorf("the request is sent as a frame from format %d on, want format 10", got)
+	}
+	level := func(sku allocator.SKU) allocator.BucketReport {
+		report := stockLevelWithOptions(request.Shard, sku)
+		if report.HasBucket {
+			report.WaitlistEntries = 700 * len(sku)
+			report.Policy.DrawLength = allocator.MaxDrawLength
+		}
+		return report
+	}
+	reports := make([]allocator.BucketReport, len(request.SKUs))
+	if err := request.unpack(request.Pack(level), reports, 1); err != nil {
+		t.Fatal(err)
+	}
+	for i, sku := range request.SKUs {
+		if want := level(sku); !reflect.DeepEqual(reports[i], want) {
+			t.Errorf("got the report %+v, want %+v", reports[i], want)
+		}
+	}
+}
+
 func TestStockReadSurvivesEncoding(t *testing.T) {
 	want := StockRequest{Shard: 3, SKUs: append([]allocator.SKU{"größe 41"}, stockSKUs...), Strong: true}
 	request, err := decodeStockRequest(want.Shard, encodeStockRequest(want))

@@ -33,7 +33,7 @@ func TestFormat5RejectsNewerFeatures(t *testing.T) {
 			h.newestFormat = format.Version5
 		}
 		sim.waitUntilHealthy()
-		sim.restartWithFormat6(sim.hosts[:2])
+		sim.restartWithFormat(sim.hosts[:2], format.Version6)
 		sim.waitForFormat(format.Version5)
 
 		shop := apiClient{t, sim.hosts[0]}
@@ -51,7 +51,7 @@ func TestFormat5RejectsNewerFeatures(t *testing.T) {
 		}
 		sim.checkReplicasAgree()
 
-		sim.restartWithFormat6(sim.hosts[2:])
+		sim.restartWithFormat(sim.hosts[2:], format.Version6)
 		sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: format.Version6})
 		sim.waitForFormat(format.Version6)
 		for i, r := range requests {
@@ -63,10 +63,10 @@ func TestFormat5RejectsNewerFeatures(t *testing.T) {
 	})
 }
 
-func (sim *simulation) restartWithFormat6(hosts []*host) {
+func (sim *simulation) restartWithFormat(hosts []*host, newest format.Version) {
 	for _, h := range hosts {
 		h.stop(sim.t)
-		h.newestFormat = format.Version6
+		h.newestFormat = newest
 		sim.waitUntilHealthy()
 	}
 }

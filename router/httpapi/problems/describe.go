@@ -251,15 +251,15 @@ func rejectionProblem(r *router.Rejection, o Origin) *api.Problem {
 	if len(r.DifferingFields) > 0 {
 		p.Detail = "The original request with this key differs in " + strings.ReplaceAll(strings.Join(r.DifferingFields, " and "), "/", "") + ". " + p.Detail
 	}
-	if r.Turn != 0 {
-		p.OpensAt = api.Time(r.Turn)
-		p.Detail = turnDetail(r, o.Op)
-	}
 	if len(r.AnyOf) > 0 {
 		p.Detail = "None of the SKUs " + strings.Join(r.AnyOf, ", ") + " could be reserved. " + advice
 	}
 	if r.LineAllowedSplit && r.Code == allocator.CodeInsufficientStock {
 		p.Detail = "The SKUs " + strings.Join(r.AnyOf, ", ") + " do not have enough stock between them. " + advice
+	}
+	if r.Turn != 0 {
+		p.OpensAt = api.Time(r.Turn)
+		p.Detail = turnDetail(r, o.Op)
 	}
 	if r.BadTokenSignature {
 		p.Detail = badTokenSignatureDetail

@@ -1,0 +1,285 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+)
+
+// The draw in these tests starts at the harness's initial time, and lasts a minute.
+const (
+	drawStart = api.Time(fakeNow)
+	drawEnd   = drawStart + 60_000
+)
+
+// drawFields are the JSON fields of a policy with that draw.
+var drawFields = fmt.Sprintf(`"sale_starts_at":"%s","draw_seconds":60`, drawStart)
+
+// drawHarness has the SKUs shoe-41 and shoe-42 in a draw, and the bundle kit, which contains one shoe-41.
+type drawHarness struct {
+	*harness
+	early, late         string // Two buyers.
+	earlyTurn, lateTurn api.Time
+}
+
+func newDrawHarness(t *testing.T) *drawHarness {
+	h := &drawHarness{harness: newHarness(t), early: "ann", late: "bob"}
+	for _, sku := range []string{"shoe-41", "shoe-42"} {
+		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":5,`+drawFields+`}`).wantStatus(http.StatusCreated)
+	}
+	h.do("PUT", "/v1/skus/kit", `{"components":[{"sku":"shoe-41","quantity":1},{"sku":"demo","quantity":1}]}`).
+		wantStatus(http.StatusCreated)
+	h.earlyTurn = h.availabilityOf("shoe-41", "?buyer_id="+h.early).OpensAt
+	h.lateTurn = h.availabilityOf("shoe-41", "?buyer_id="+h.late).OpensAt
+	if h.lateTurn < h.earlyTurn {
+		h.early, h.late = h.late, h.early
+		h.earlyTurn, h.lateTurn = h.lateTurn, h.earlyTurn
+	}
+	if h.earlyTurn <= drawStart || h.earlyTurn == h.lateTurn || h.lateTurn >= drawEnd {
+		t.Fatalf("the turns are %s and %s, want different times between %s and %s", h.earlyTurn, h.lateTurn, drawStart, drawEnd)
+	}
+	return h
+}
+
+func (h *harness) availabilityOf(sku, query string) (a api.Availability) {
+	h.t.Helper()
+	h.do("GET", "/v1/skus/"+sku+"/availability"+query, "").wantStatus(http.StatusOK).decode(&a)
+	return a
+}
+
+func (h *harness) advanceTo(at api.Time) {
+	h.shards.AdvanceTime(allocator.Millis(at - api.TimeOf(h.shards.Now())))
+}
+
+// wantTurn checks that a request was rejected because it came before the given turn.
+func (h *drawHarness) wantTurn(response *testResponse, turn api.Time) (detail string) {
+	h.t.Helper()
+	p := response.wantProblem(http.StatusConflict, "sale-not-open")
+	if p.OpensAt != turn || p.Kind != api.KindRejected {
+		h.t.Errorf("the error has opens_at %s and the kind %q, want %s and rejected: %s", p.OpensAt, p.Kind, turn, p.Detail)
+	}
+	return p.Detail
+}
+
+// availabilityInEveryForm reads shoe-41, and the bundle that contains it, with each operation.
+func (h *drawHarness) availabilityInEveryForm(buyerParam string) []api.Availability {
+	h.t.Helper()
+	var list api.AvailabilityList
+	h.do("POST", "/v1/availability?"+buyerParam, `{"skus":["shoe-41","kit"]}`).wantStatus(http.StatusOK).decode(&list)
+	var page api.AvailabilityPage
+	h.do("GET", "/v1/availability?prefix=shoe-&"+buyerParam, "").wantStatus(http.StatusOK).decode(&page)
+	all := append(list.Data, page.Data...)
+	for _, sku := range []string{"shoe-41", "kit"} {
+		all = append(all, h.availabilityOf(sku, "?"+buyerParam), h.availabilityOf(sku, "?consistency=strong&"+buyerParam))
+	}
+	return all
+}
+
+func TestAvailabilityShowsTheTurn(t *testing.T) {
+	h := newDrawHarness(t)
+	h.advanceTo(h.earlyTurn)
+	for _, row := range []struct {
+		buyerParam string
+		status     api.SaleStatus
+		available  int64
+		opensAt    api.Time
+	}{
+		{"buyer_id=" + h.late, api.SaleNotOpen, 0, h.lateTurn},
+		{"buyer_id=" + h.early, api.SaleOn, 5, 0},
+		{"", api.SaleOn, 5, 0},
+	} {
+		for i, a := range h.availabilityInEveryForm(row.buyerParam) {
+			if a.Status != row.status || a.Available != row.available || a.OpensAt != row.opensAt {
+				t.Errorf("read %d returned %+v, want %+v", i, a, row)
+			}
+		}
+	}
+	if a := h.availabilityOf("demo", "?buyer_id="+h.late); a.Status != api.SaleOn || a.OpensAt != 0 {
+		t.Errorf("a SKU without a draw has the availability %+v, want it on sale", a)
+	}
+	for _, buyer := range []string{"", strings.Repeat("b", allocator.MaxBuyerIDLen+1), "a&buyer_id=b"} {
+		h.do("GET", "/v1/skus/shoe-41/availability?buyer_id="+buyer, "").wantProblem(http.StatusBadRequest, "invalid-request")
+	}
+}
+
+func TestAvailabilityCountsWaitlistEntriesOfAllShards(t *testing.T) {
+	const entries = 12
+	h := newHarness(t)
+	h.createSKU("gone", 0)
+	for i := range entries {
+		body := fmt.Sprintf(`{"sku":"gone","quantity":2,"buyer_id":"buyer-%d"}`, i)
+		h.do("POST", "/v1/waitlist", body, "Idempotency-Key: join").wantStatus(http.StatusCreated)
+	}
+	for _, query := range []string{"", "?consistency=strong", "?buyer_id=ann"} {
+		if a := h.availabilityOf("gone", query); a.Waiting != entries {
+			t.Errorf("the read %q reports %d entries, want %d", query, a.Waiting, entries)
+		}
+	}
+}
+
+// TestEveryRequestWaitsForTheTurn retries each request with the same key, one millisecond later.
+func TestEveryRequestWaitsForTheTurn(t *testing.T) {
+	for name, request := range map[string]struct{ path, fields string }{
+		"SKU":           {"/v1/reservations", `"sku":"shoe-41","quantity":1`},
+		"cart":          {"/v1/reservations", `"lines":` + oneOfEach("demo shoe-42")},
+		"bundle":        {"/v1/reservations", `"sku":"kit","quantity":1`},
+		"any_of":        {"/v1/reservations", `"lines":` + oneOfEach("shoe-41|shoe-42")},
+		"at_least":      {"/v1/reservations", `"sku":"shoe-41","quantity":9,"at_least":1`},
+		"wait":          {"/v1/reservations", `"sku":"shoe-41","quantity":1,"wait_ms":30000`},
+		"waiting cart":  {"/v1/reservations", `"wait_ms":30000,"lines":` + oneOfEach("shoe-41|shoe-42")},
+		"waitlist join": {"/v1/waitlist", `"sku":"shoe-41","quantity":1`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newDrawHarness(t)
+			body := fmt.Sprintf(`{"buyer_id":%q,%s}`, h.early, request.fields)
+			h.advanceTo(h.earlyTurn - 1)
+			h.wantTurn(h.do("POST", request.path, body, "Idempotency-Key: k"), h.earlyTurn)
+			h.advanceTo(h.earlyTurn)
+			h.do("POST", request.path, body, "Idempotency-Key: k").wantStatus(http.StatusCreated)
+		})
+	}
+}
+
+func TestNeitherATokenNorAnonymityAdvancesTheTurn(t *testing.T) {
+	h := newDrawHarness(t)
+	h.advanceTo(h.earlyTurn)
+	h.wantTurn(h.do("POST", "/v1/reservations", `{"sku":"shoe-41","quantity":1}`), drawEnd)
+	token := h.purchaseToken(h.late, `"sku":"shoe-41"`)
+	h.wantTurn(h.reserveWithKey(h.late, token, "shoe-41"), h.lateTurn)
+	h.advanceTo(h.lateTurn)
+	h.reserveWithKey(h.late, token, "shoe-41").wantStatus(http.StatusCreated)
+}
+
+// TestAlternativesFollowTheTurn also checks that the search skips the candidates of a draw without proposing each.
+func TestAlternativesFollowTheTurn(t *testing.T) {
+	h := newDrawHarness(t)
+	h.advanceTo(h.earlyTurn)
+	for buyer, want := range map[string]string{h.early: "shoe-41", h.late: "demo"} {
+		var r api.Reservation
+		h.reserveWithKey(buyer, "k", "unknown|shoe-41|shoe-42|demo").wantStatus(http.StatusCreated).decode(&r)
+		if r.Lines[0].SKU != want {
+			t.Errorf("%s got %v, want %s", buyer, r.Lines, want)
+		}
+		h.reserveWithKey(buyer, "warm-up", "unknown|shoe-41|shoe-42|demo").wantStatus(http.StatusCreated)
+	}
+}
+
+func TestChangesWaitForTheTurn(t *testing.T) {
+	h := newDrawHarness(t)
+	h.advanceTo(h.earlyTurn)
+	pathOfNew := func(buyer, key, sku string) string {
+		var r api.Reservation
+		h.reserveWithKey(buyer, key, sku).wantStatus(http.StatusCreated).decode(&r)
+		return "/v1/reservations/" + r.ID
+	}
+	sale := pathOfNew(h.late, "sale", "demo")
+	h.do("POST", sale+"/confirm", "").wantStatus(http.StatusOK)
+	flexible := oneOfEach("shoe-41|shoe-42")
+	requests := []struct{ path, body string }{
+		{pathOfNew(h.late, "add", "demo") + "/change", `{"lines":` + flexible + `}`},
+		{pathOfNew(h.early, "pass", "shoe-41") + "/change", fmt.Sprintf(`{"buyer_id":%q}`, h.late)},
+		{pathOfNew(h.early, "pass-flexible", "shoe-41") + "/change", fmt.Sprintf(`{"buyer_id":%q,"lines":%s}`, h.late, flexible)},
+		{sale + "/exchange", `{"lines":` + flexible + `}`},
+	}
+	for _, r := range requests {
+		detail := h.wantTurn(h.do("POST", r.path, r.body, "Idempotency-Key: early"), h.lateTurn)
+		if !strings.Contains(detail, "new Idempotency-Key") {
+			t.Errorf("the detail for %s is %q, want it to ask for a new key", r.body, detail)
+		}
+	}
+	h.advanceTo(h.lateTurn)
+	for _, r := range requests {
+		h.do("POST", r.path, r.body, "Idempotency-Key: in-turn").wantStatus(http.StatusOK)
+	}
+}
+
+func TestInvalidDrawsAreRejected(t *testing.T) {
+	h := newDrawHarness(t)
+	endsAtLastTurn := fmt.Sprintf(`"sale_ends_at":"%s"`, drawEnd)
+	for _, row := range []struct{ method, sku, fields, want string }{
+		{"PUT", "new", `"on_hand":1,"draw_seconds":60`, "requires a start"},
+		{"PUT", "new", `"on_hand":1,` + drawFields + `,` + endsAtLastTurn, "must end before"},
+		{"PATCH", "demo", `"draw_seconds":60`, "requires a start"},
+		{"PATCH", "shoe-41", `"sale_starts_at":null`, "requires a start"},
+		{"PATCH", "shoe-41", endsAtLastTurn, "must end before"},
+		{"PATCH", "shoe-41", `"draw_seconds":86401`, "0 to 86400"},
+		{"PATCH", "shoe-41", `"draw_seconds":-1`, "0 to 86400"},
+	} {
+		p := h.do(row.method, "/v1/skus/"+row.sku, "{"+row.fields+"}").wantProblem(http.StatusBadRequest, "invalid-request")
+		if !strings.HasPrefix(p.Detail, "/draw_seconds") || !strings.Contains(p.Detail, row.want) {
+			t.Errorf("%s with %s returned %q, want an error for /draw_seconds with %q", row.method, row.fields, p.Detail, row.want)
+		}
+	}
+	for _, path := range []string{"?dry_run=1", ""} {
+		for _, rules := range []string{`"sale_starts_at":null`, endsAtLastTurn} {
+			r := h.postBulk(path, `{"prefix":"shoe-","rules":{`+rules+`}}`)
+			if path == "" && (r.Refused != 2 || !strings.Contains(r.Reasons[0].Detail, "draw")) {
+				t.Errorf("the bulk change %s returned %+v, want two rejections that name the draw", rules, r)
+			}
+		}
+	}
+	h.do("PATCH", "/v1/skus/shoe-41", `{"draw_seconds":86400}`).wantStatus(http.StatusOK)
+	h.do("PATCH", "/v1/skus/shoe-41", `{"sale_starts_at":null,"draw_seconds":null}`).wantStatus(http.StatusOK)
+}
+
+func TestBulkChangeOfADraw(t *testing.T) {
+	h := newDrawHarness(t)
+	flushAuditLog := h.enableAuditLog()
+	change := h.postBulk("", `{"prefix":"shoe-","rules":{"draw_seconds":null}}`)
+	if a := h.availabilityOf("shoe-42", "?buyer_id="+h.late); change.Changed != 2 || a.Status != api.SaleOn {
+		t.Errorf("removing the draw returned %+v and left %+v, want two changed SKUs that are on sale", change, a)
+	}
+	h.undoBulk(change)
+	if a := h.availabilityOf("shoe-42", "?buyer_id="+h.late); a.OpensAt != h.lateTurn {
+		t.Errorf("the turn is %s after the undo, want %s", a.OpensAt, h.lateTurn)
+	}
+
+	// An undo must not remove the start on which a later draw depends.
+	change = h.postBulk("", `{"skus":["demo"],"rules":{"sale_starts_at":"2999-01-01T00:00:00Z"}}`)
+	h.do("PATCH", "/v1/skus/demo", `{"draw_seconds":90}`).wantStatus(http.StatusOK)
+	if got := h.undoBulk(change); got != [3]int{0, 0, 1} {
+		t.Errorf("the undo changed, kept and rejected %v SKUs, want one rejection", got)
+	}
+	flushAuditLog()
+	if log := string(h.do("GET", "/v1/diary?sku=demo", "").body); !strings.Contains(log, `"draw_seconds":90`) {
+		t.Errorf("the audit log is %s, want the new draw_seconds", log)
+	}
+}
+
+func TestPutDoesNotEndARunningDraw(t *testing.T) {
+	h := newHarness(t)
+	const policy = `{"on_hand":5,"sale_starts_at":"%s","draw_seconds":86400}`
+	h.do("PUT", "/v1/skus/shoe", fmt.Sprintf(policy, api.TimeOf(time.Now().Add(-time.Hour)))).wantStatus(http.StatusCreated)
+	h.do("PUT", "/v1/skus/shoe", `{"max_per_buyer":2}`).wantProblem(http.StatusConflict, "sale-start-dropped")
+	h.do("PUT", "/v1/skus/boot", fmt.Sprintf(policy, api.TimeOf(time.Now().Add(-25*time.Hour)))).wantStatus(http.StatusCreated)
+	h.do("PUT", "/v1/skus/boot", `{"max_per_buyer":2}`).wantStatus(http.StatusOK)
+}
+
+func TestDrawSurvivesExportAndImport(t *testing.T) {
+	h := newDrawHarness(t)
+	export := string(h.do("GET", "/v1/skus", "", "Accept: text/csv").wantStatus(http.StatusOK).body)
+	h.do("PATCH", "/v1/skus/shoe-41", `{"draw_seconds":null}`).wantStatus(http.StatusOK)
+	h.importFile("existing=policy", export)
+	h.importFile("", `[{"sku":"shoe-43","on_hand":1,`+drawFields+`}]`)
+	for _, sku := range []string{"shoe-41", "shoe-43"} {
+		if a := h.availabilityOf(sku, "?buyer_id="+h.late); a.OpensAt != h.lateTurn {
+			t.Errorf("the turn for %s is %s after the import, want %s", sku, a.OpensAt, h.lateTurn)
+		}
+	}
+}
+
+func TestBulkDrawNeedsFormat10(t *testing.T) {
+	h := newHarnessInFormat(t, format.Version9)
+	const change = `{"skus":["demo"],"rules":{"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60}}`
+	response := h.do("POST", "/v1/bulk", change)
+	t.Log(string(response.body))
+	if _, isPut := h.lastCommand().(*allocator.PutSKU); isPut && h.availabilityOf("demo", "").Status != api.SaleOn {
+		t.Errorf("the bulk change returned %s and changed the SKU, want no change", response.body)
+	}
+}
