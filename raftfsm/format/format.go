@@ -41,6 +41,7 @@ type Version uint8
 //	      Changes of policies and missed demand in the sales history.
 //	10    The ledger rules that ledger/rules.go lists for this format.
 //	      A split that leaves some shards inactive.
+//	      Draws in policies. Stock reads that include the draw and the length of the waitlist.
 const Newest Version = 10
 
 // OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it

@@ -4,12 +4,15 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/shard/shardrpc"
 )
 
 // The draw in these tests starts at the harness's initial time, and lasts a minute.
@@ -160,14 +163,42 @@ func TestNeitherATokenNorAnonymityAdvancesTheTurn(t *testing.T) {
 func TestAlternativesFollowTheTurn(t *testing.T) {
 	h := newDrawHarness(t)
 	h.advanceTo(h.earlyTurn)
+	var proposals atomic.Int64
+	h.shards.InjectFaults(func(*shardrpc.Proposal) (none fakeshards.Fault) {
+		proposals.Add(1)
+		return none
+	})
 	for buyer, want := range map[string]string{h.early: "shoe-41", h.late: "demo"} {
 		var r api.Reservation
 		h.reserveWithKey(buyer, "k", "unknown|shoe-41|shoe-42|demo").wantStatus(http.StatusCreated).decode(&r)
-		if r.Lines[0].SKU != want {
-			t.Errorf("%s got %v, want %s", buyer, r.Lines, want)
+		if got := proposals.Swap(0); r.Lines[0].SKU != want || got != 2 {
+			t.Errorf("%s got %v after %d proposals, want %s after 2", buyer, r.Lines, got, want)
 		}
-		h.reserveWithKey(buyer, "warm-up", "unknown|shoe-41|shoe-42|demo").wantStatus(http.StatusCreated)
 	}
+}
+
+// TestExchangeOfAReceiptFollowsTheTurn covers the only request whose buyer the router does not know.
+func TestExchangeOfAReceiptFollowsTheTurn(t *testing.T) {
+	h := newDrawHarness(t)
+	var sale api.Reservation
+	h.reserveWithKey("ann", "sale", "demo").wantStatus(http.StatusCreated).decode(&sale)
+	path := "/v1/reservations/" + sale.ID
+	h.do("POST", path+"/confirm", "").wantStatus(http.StatusOK)
+	for range 3 {
+		h.shards.AdvanceTime(2 * allocator.DefaultRetention)
+		h.shards.TickAll()
+	}
+	if receipt := h.do("GET", path, "").wantStatus(http.StatusOK).body; strings.Contains(string(receipt), "buyer_id") {
+		t.Fatalf("the sale is %s, want a receipt without the buyer ID", receipt)
+	}
+	for _, sku := range []string{"shoe-41", "shoe-42"} {
+		h.do("PATCH", "/v1/skus/"+sku, fmt.Sprintf(`{"sale_starts_at":"%s"}`, api.TimeOf(h.shards.Now()))).wantStatus(http.StatusOK)
+	}
+	turn := h.availabilityOf("shoe-41", "?buyer_id=ann").OpensAt
+	exchange := `{"lines":` + oneOfEach("shoe-41|shoe-42") + `}`
+	h.wantTurn(h.do("POST", path+"/exchange", exchange, "Idempotency-Key: early"), turn)
+	h.advanceTo(turn)
+	h.do("POST", path+"/exchange", exchange, "Idempotency-Key: in-turn").wantStatus(http.StatusOK)
 }
 
 func TestChangesWaitForTheTurn(t *testing.T) {
@@ -216,12 +247,10 @@ func TestInvalidDrawsAreRejected(t *testing.T) {
 			t.Errorf("%s with %s returned %q, want an error for /draw_seconds with %q", row.method, row.fields, p.Detail, row.want)
 		}
 	}
-	for _, path := range []string{"?dry_run=1", ""} {
-		for _, rules := range []string{`"sale_starts_at":null`, endsAtLastTurn} {
-			r := h.postBulk(path, `{"prefix":"shoe-","rules":{`+rules+`}}`)
-			if path == "" && (r.Refused != 2 || !strings.Contains(r.Reasons[0].Detail, "draw")) {
-				t.Errorf("the bulk change %s returned %+v, want two rejections that name the draw", rules, r)
-			}
+	for _, rules := range []string{`"sale_starts_at":null`, endsAtLastTurn} {
+		r := h.postBulk("", `{"prefix":"shoe-","rules":{`+rules+`}}`)
+		if r.Refused != 2 || !strings.Contains(r.Reasons[0].Detail, "draw") {
+			t.Errorf("the bulk change %s returned %+v, want two rejections that name the draw", rules, r)
 		}
 	}
 	h.do("PATCH", "/v1/skus/shoe-41", `{"draw_seconds":86400}`).wantStatus(http.StatusOK)
@@ -277,9 +306,11 @@ func TestDrawSurvivesExportAndImport(t *testing.T) {
 func TestBulkDrawNeedsFormat10(t *testing.T) {
 	h := newHarnessInFormat(t, format.Version9)
 	const change = `{"skus":["demo"],"rules":{"sale_starts_at":"2999-01-01T00:00:00Z","draw_seconds":60}}`
-	response := h.do("POST", "/v1/bulk", change)
-	t.Log(string(response.body))
-	if _, isPut := h.lastCommand().(*allocator.PutSKU); isPut && h.availabilityOf("demo", "").Status != api.SaleOn {
-		t.Errorf("the bulk change returned %s and changed the SKU, want no change", response.body)
+	if r := h.postBulk("", change); r.Refused != 1 || r.Reasons[0].Code != "not-ready" {
+		t.Errorf("the bulk change returned %+v, want one rejection with not-ready", r)
+	}
+	h.upgrade()
+	if r := h.postBulk("", change); r.Changed != 1 {
+		t.Errorf("the bulk change returned %+v after the upgrade, want one changed SKU", r)
 	}
 }
