@@ -39,6 +39,28 @@ func TestTurnVectors(t *testing.T) {
 	}
 }
 
+// TestEveryCarrierOfADraw uses a policy without any other optional field, which would hide a missing part.
+func TestEveryCarrierOfADraw(t *testing.T) {
+	policy := Policy{SaleStarts: launchStart, DrawLength: launchDrawLength}
+	messages := []Message{{Kind: MessageReleasedUnits}, {Kind: MessagePolicy, Policy: policy}, {Kind: MessageUnits}}
+	for _, c := range []VersionedCommand{&PutSKU{Policy: policy}, &MoveStock{Policy: policy}, &TransferIn{Messages: messages}} {
+		if got := c.RequiredRules(); got != Rules10 {
+			t.Errorf("%T with a draw requires the rules %d, want %d", c, got, Rules10)
+		}
+	}
+	want := SKUSummary{SKU: "shoe", Policy: policy}
+	var got SKUSummary
+	for event, err := range DecodeEvents(AppendSKUEvent(nil, &Event{Kind: EventSKUChanged, SKU: want})) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		got = event.SKU
+	}
+	if got != want {
+		t.Errorf("the event has the SKU %+v, want %+v", got, want)
+	}
+}
+
 func randomBuyer(rng *rand.Rand) (buyer BuyerHash) {
 	binary.LittleEndian.PutUint64(buyer[:8], rng.Uint64())
 	binary.LittleEndian.PutUint64(buyer[8:], rng.Uint64())
