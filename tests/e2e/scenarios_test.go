@@ -375,6 +375,31 @@ var scenarios = []scenario{
 			r.expect("@scarf", stockTotals{OnHand: 4, Committed: 3})
 		},
 	}},
+	{"draw and extended offer", format.Version10, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@shoe", `{"on_hand":0,"sale_starts_at":"2100-01-01T00:00:00Z","draw_seconds":60,"max_hold_seconds":3600}`)
+			r.Values["turn"] = r.mustSucceed("GET /v1/skus/@shoe/availability?buyer_id=@ann", "", "").field("opens_at")
+			r.expect("@shoe", stockTotals{})
+		},
+		func(r *scenarioRun) {
+			r.expectField("/v1/skus/@shoe/availability?buyer_id=@ann", "opens_at", r.Values["turn"])
+			r.expectRejection(`{"sku":"@shoe","quantity":1,"buyer_id":"@ann"}`, "sale-not-open")
+			r.mustSucceed("PATCH /v1/skus/@shoe", "", `{"sale_starts_at":"2020-01-01T00:00:00Z"}`)
+			r.Values["id"] = r.post("/v1/waitlist", `{"sku":"@shoe","quantity":1,"buyer_id":"@ann"}`).field("id")
+			r.expectField("/v1/skus/@shoe/availability", "waiting", "1")
+		},
+		func(r *scenarioRun) {
+			r.post("/v1/skus/@shoe/restock", `{"quantity":1}`)
+			r.expectField("/v1/reservations/$id", "status", "reserved")
+			r.expect("@shoe", stockTotals{OnHand: 1, Reserved: 1})
+		},
+		func(r *scenarioRun) {
+			r.mustSucceed("POST /v1/reservations/$id/extend", "", `{"ttl_seconds":1200}`)
+			r.confirm()
+			r.expectField("/v1/skus/@shoe", "draw_seconds", "60")
+			r.expect("@shoe", stockTotals{OnHand: 1, Committed: 1})
+		},
+	}},
 }
 
 // expectUnshipped checks how many units are left to ship in a response that contains an order with one line.

@@ -28,9 +28,10 @@ before it reaches its limit. Split only if the panel "Leader delay" of the Servi
 dashboard stays above its red line.
 
 We recommend at most one active shard per twelve machines, routers included, and
-three nodes for each. Before it asks for confirmation, the command compares that
-with your cluster. --dry-run shows only the comparison. Keep one active shard for
-carts that sell out, and for SKUs with only a few units.
+three nodes for each. A router that has several times the cores of a node counts as
+that many machines. Before it asks for confirmation, the command compares the rule
+with your cluster, for machines of equal size. --dry-run shows only the comparison.
+Keep one active shard for SKUs with only a few units.
 
 Sales continue during the change, and retries of earlier requests return their
 original results. No stock moves immediately. A SKU's stock is distributed about a
@@ -114,7 +115,7 @@ const (
 // splitAdvice compares the number of active shards after a split with the recommended number.
 func splitAdvice(nodes, routers, activeShards int) string {
 	plan := fmt.Sprintf("A split would give %d active shards to %s and %s.\n"+
-		"We recommend at most one active shard per twelve machines, routers included, and three nodes for each.\n",
+		"We recommend at most one active shard per twelve equal machines, routers included, and three nodes for each.\n",
 		activeShards, wording.Count(nodes, "node"), wording.Count(routers, "router"))
 	byMachines := (nodes + routers) / machinesPerActiveShard
 	switch recommended := min(byMachines, nodes/nodesPerActiveShard); {
