@@ -105,10 +105,10 @@ slow.respond(1)`,
 from urllib.parse import parse_qs, urlsplit
 shared_reads.MAX_HOLD = 0.1
 buyers = ["ann", "ann&x=1", "ann+b", "ann b"]
-calls = [(buyer, start(buyer_id=buyer)) for buyer in buyers * 3] + [("nobody", start())]
+calls = [(buyer, start(buyer_id=buyer)) for buyer in buyers * 3] + [("anonymous", start())]
 def respond_with_buyer():
     while request := requests.get():
-        request.respond(parse_qs(urlsplit(request.url).query).get("buyer_id", ["nobody"])[0])
+        request.respond(parse_qs(urlsplit(request.url).query).get("buyer_id", ["anonymous"])[0])
 threading.Thread(target=respond_with_buyer, daemon=True).start()
 for buyer, call in calls:
     expect_versions([call], buyer)`,
