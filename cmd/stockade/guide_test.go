@@ -134,13 +134,13 @@ func checkMigrationGuide(t *testing.T, addrs addresses, _ string) {
 	}
 }
 
-// checkFlashSaleGuide checks that the next drop is restocked, and that neither Ann's purchase nor Ben's offer
+// checkFlashSaleGuide checks that the next drop is restocked, and that neither Ann's purchase nor Cy's waitlist entry
 // counts toward its limit. It then checks that a paused SKU stays paused when all sales are resumed.
 func checkFlashSaleGuide(t *testing.T, addrs addresses, out string) {
 	t.Helper()
-	expectInOrder(t, out, `"stopped":true`, `"stopped":false`, `"sku":"shoe-41","canceled":0`)
+	expectInOrder(t, out, `"stopped":true`, `"stopped":false`, `"sku":"shoe-41","canceled":1`)
 	wantStockLevels(t, addrs, "shoe-41", stockLevels{available: 20, reserved: 1})
-	for _, buyer := range []string{"ann", "ben"} {
+	for _, buyer := range []string{"ann", "cy"} {
 		var count struct{ Counted int64 }
 		apitest.MustCall(t, http.StatusOK, http.MethodGet, addrs.Ops, "/v1/skus/shoe-43/buyers/"+buyer, "", nil).Decode(t, &count)
 		if count.Counted != 0 {

@@ -68,7 +68,7 @@ function stopWaiting(message) {
 }
 
 /**
- * Gives up for good. If pages called again when a size came back, the whole crowd would call at once.
+ * Gives up permanently. If pages called again when a size came back, the whole crowd would call at once.
  * @returns {void}
  */
 function reportGone() {

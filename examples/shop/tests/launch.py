@@ -64,7 +64,7 @@ class LaunchTest(unittest.TestCase):
         return visitors
 
     def check_orders(self, cluster: Cluster, visitors: list[Visitor], pairs: int) -> None:
-        """Checks that every pair is sold, that every paid order is confirmed, and that nobody was served early."""
+        """Checks that every pair is sold, that every paid order is confirmed, and that no winner was early."""
         winners = {visitor.name: visitor for visitor in visitors if visitor.result == "paid"}
         self.assertEqual(Counter(winner.sku for winner in winners.values()), dict.fromkeys(SIZES, pairs))
         for sku in SIZES:
