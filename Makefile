@@ -32,7 +32,8 @@ BENCH    ?= .
 BENCHPKG ?= ./allocator/...
 
 # How many times make bench, bench-tls, bench-peers and growth repeat each measurement, and how long a timed one lasts. Set
-# BEFORE to the path of another stockade binary to compare it with this build in make bench, bench-tls and growth.
+# BEFORE to the path of another stockade binary to compare it with this build in make bench and bench-tls. In make growth,
+# BEFORE is the directory of another checkout.
 ROUNDS  ?= 5
 SECONDS ?= $(if $(filter clients%,$(PART)),1,$(if $(filter hot,$(PART)),2,3))
 
@@ -142,8 +143,8 @@ GO_UNLINTED = \
 	$(patsubst %,bench/peers/%.go,certificates cloud clouddelays/loop clouddelays/main clouddelays/relay doc \
 		drivers/go/fastcgi drivers/go/main drivers/go/redis etcd internal/socket/socket peer pg redis servers \
 		stockade) \
-	$(patsubst %,bench/peers/%_test.go,buyers catalog cgroup chart checkouts client cloud driver growth hot languages \
-		latency machines memory overload requests sale stock systems table) \
+	$(patsubst %,bench/peers/%_test.go,buyers catalog cgroup checkouts client cloud driver hot languages \
+		latency memory overload requests sale stock systems table) \
 	$(patsubst %,tests/browser/%_test.go,bulk console drop export import keyboard messages report_loading reports roles \
 		selection stream warehouse) \
 	$(patsubst %,deploy/kubernetes/%_test.go,chart manifests render)
@@ -203,7 +204,7 @@ test-e2e: deps ## Run the tests with real processes, and those of the client lib
 
 test-commands: deps ## Run all tests of the command line, the load generator and the dashboards
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
-	@cd bench/peers && $(TEST) -run '^TestRemainingUnits$$' .
+	@cd bench/peers && $(TEST) -run '^Test(RemainingUnits|Simulation.*)$$' . && $(TEST) ./internal/slowclock
 
 test-state: ## Run the long tests of the state machine, and of a node's memory use
 	@$(TEST) -timeout 30m ./allocator/...
@@ -359,9 +360,10 @@ bench-aged: ## Measure snapshots, restarts and throughput of a cluster with ORDE
 bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS orders (default 5000000; requires Linux)
 	@AGED_ROUND_SECONDS=$(ROUND_SECONDS) $(AGED) -run "^TestAgedReports\$$/$(AGED_STEPS)"
 
-growth: PART = short
-growth: ROUNDS = $(if $(filter minute%,$(PART)),1,3)
-growth: ## Measure whole sales on 1, 3 and 9 active shards and redraw docs/evaluating/growth.svg (10 minutes, requires root); PART=short/views measures one of them, and PART=minute one long sale
+growth: PART = (mix|checkouts|few|before|sales)
+growth: ROUNDS = 3
+growth: SECONDS = 0.1
+growth: ## Measure a sale on 3 to 24 simulated machines and redraw docs/evaluating/growth.svg (6 minutes, requires root); PART=mix runs one part, and bench/peers/GROWTH.md lists the others
 	@export GROWTH_PICTURE=$(abspath docs/evaluating/growth.svg) && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)

@@ -96,15 +96,8 @@ type build struct {
 // newBenchmark builds the programs. PEERS_BEFORE may name another Stockade binary, which is measured too.
 func newBenchmark(t *testing.T) *benchmark {
 	b := &benchmark{T: t, resultTable: &resultTable{}, programDir: t.TempDir()}
-	for _, cmd := range []*exec.Cmd{
-		exec.Command("go", "build", "-C", "../..", "-o", b.programDir, "./cmd/stockade"),
-		exec.Command("go", "build", "-o", b.programDir, "./clouddelays"),
-	} {
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("cannot build the programs: %v: %s", err, out)
-		}
-	}
-	b.builds = []build{{program: filepath.Join(b.programDir, "stockade")}}
+	b.builds = []build{{program: b.buildProgram("../..", "./cmd/stockade")}}
+	b.buildProgram(".", "./clouddelays")
 	if before := os.Getenv("PEERS_BEFORE"); before != "" {
 		if _, err := exec.LookPath(before); err != nil {
 			t.Fatalf("BEFORE must be the path of a stockade binary: %v", err)
@@ -115,6 +108,14 @@ func newBenchmark(t *testing.T) *benchmark {
 	b.must(err)
 	b.certs = certs
 	return b
+}
+
+// buildProgram builds a command of a module into programDir, and returns its path.
+func (b *benchmark) buildProgram(moduleDir, command string) string {
+	if out, err := exec.Command("go", "build", "-C", moduleDir, "-o", b.programDir, command).CombinedOutput(); err != nil {
+		b.Fatalf("cannot build %s: %v: %s", command, err, out)
+	}
+	return filepath.Join(b.programDir, filepath.Base(command))
 }
 
 func (b *benchmark) must(err error) {

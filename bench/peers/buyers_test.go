@@ -84,7 +84,7 @@ func (s *wholeSale) decide(ctx context.Context, c *client.Client, i int, opened 
 	}
 	var d decision
 	if s.withPageViews {
-		err := d.retryTemporaryErrors(ctx, func() error {
+		err := retryTemporaryErrors(ctx, func() error {
 			_, err := c.Availability(ctx, request.Lines[0].SKU)
 			return err
 		})
@@ -93,7 +93,7 @@ func (s *wholeSale) decide(ctx context.Context, c *client.Client, i int, opened 
 		}
 	}
 	d.sent = time.Since(opened)
-	err := d.retryTemporaryErrors(ctx, func() error {
+	err := retryTemporaryErrors(ctx, func() error {
 		_, err := c.Reserve(ctx, s.stock.prefix+strconv.Itoa(i), request)
 		return err
 	})
@@ -105,15 +105,14 @@ func (s *wholeSale) decide(ctx context.Context, c *client.Client, i int, opened 
 	return d, err
 }
 
-// retryTemporaryErrors repeats a call until it has a final result or ctx ends, and counts the failed calls.
-func (d *decision) retryTemporaryErrors(ctx context.Context, call func() error) error {
+// retryTemporaryErrors repeats a call until it has a final result or ctx ends.
+func retryTemporaryErrors(ctx context.Context, call func() error) error {
 	for {
 		err := call()
 		isTemporary := errors.Is(err, client.ErrUnknown) || errors.Is(err, client.ErrNothingDone)
 		if !isTemporary || errors.Is(err, client.InsufficientStock) {
 			return err
 		}
-		d.failedCalls++
 		if !sleep(ctx, failedCallPause) {
 			return err
 		}

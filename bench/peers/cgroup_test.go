@@ -11,14 +11,9 @@ import (
 	"time"
 )
 
-// A simulated machine gets cpuQuota of CPU time in each cpuPeriod, and is throttled for the rest of the period. The
-// period is short, because each step of a reservation may have to wait for the next period.
-const (
-	cpuPeriod = 20 * time.Millisecond
-	cpuQuota  = cpuPeriod / 10
-
-	coresPerMachine = float64(cpuQuota) / float64(cpuPeriod)
-)
+// cpuPeriod is the period of a CPU quota for processes with a normal clock. It is short, because each step of a
+// reservation may have to wait for the next period.
+const cpuPeriod = 20 * time.Millisecond
 
 // cgroup is a Linux control group that simulates one machine by limiting its CPU time.
 type cgroup struct {
@@ -48,15 +43,15 @@ func (g cgroup) add(pid int) error { return g.write("cgroup.procs", strconv.Itoa
 // noQuota removes the limit of a group.
 const noQuota time.Duration = 0
 
-// setQuota sets the CPU time that the group gets in each cpuPeriod.
-func (g cgroup) setQuota(quota time.Duration) error {
+// setQuota sets the CPU time that the group gets in each period. The group is throttled for the rest of the period.
+func (g cgroup) setQuota(quota, period time.Duration) error {
 	switch {
 	case g.v1 && quota != noQuota:
-		return errors.Join(g.write("cpu.cfs_period_us", fmt.Sprint(cpuPeriod.Microseconds())), g.write("cpu.cfs_quota_us", fmt.Sprint(quota.Microseconds())))
+		return errors.Join(g.write("cpu.cfs_period_us", fmt.Sprint(period.Microseconds())), g.write("cpu.cfs_quota_us", fmt.Sprint(quota.Microseconds())))
 	case g.v1:
 		return g.write("cpu.cfs_quota_us", "-1")
 	case quota != noQuota:
-		return g.write("cpu.max", fmt.Sprint(quota.Microseconds(), cpuPeriod.Microseconds()))
+		return g.write("cpu.max", fmt.Sprint(quota.Microseconds(), period.Microseconds()))
 	}
 	return g.write("cpu.max", "max")
 }

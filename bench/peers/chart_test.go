@@ -9,19 +9,21 @@ import (
 
 // These constants define the layout of the chart, in pixels.
 const (
-	panelWidth, panelGap = 150.0, 16.0
-	barWidth             = 32.0
-	plotLeft             = 64.0
-	plotTop, plotBottom  = 92.0, 312.0
+	chartWidth, chartHeight = 820.0, 440.0
+	plotLeft, plotRight     = 84.0, 804.0
+	plotTop, plotBottom     = 108.0, 384.0
+	barWidth, barGap        = 48.0, 4.0
+	legendItemWidth         = 220.0
 )
 
-// drawChart draws the throughput of this build as SVG, with one panel per sale and the same scale for all panels.
-func (g *growthResults) drawChart() string {
+// pathColors has one color for each growth path. Readers with a color vision deficiency can distinguish them.
+var pathColors = []string{"#0072b2", "#56b4e9", "#e69f00"}
+
+// drawGrowthChart draws the throughput as SVG, with a group of bars for each number of machines and one bar for each path.
+func drawGrowthChart(results comparison, paths []growthPath) string {
 	maxRate := 0.0
-	for _, plan := range g.plans {
-		for _, l := range g.layouts {
-			maxRate = max(maxRate, slices.Max(g.rates(trial{plan, l})))
-		}
+	for _, r := range results {
+		maxRate = max(maxRate, slices.Max(r.rates()))
 	}
 	step := gridStep(maxRate)
 	top := math.Ceil(maxRate/step) * step
@@ -30,35 +32,35 @@ func (g *growthResults) drawChart() string {
 	var svg strings.Builder
 	draw := func(format string, args ...any) { fmt.Fprintf(&svg, format+"\n", args...) }
 	draw(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %.0f %.0f" font-family="sans-serif" font-size="13" fill="#222">`,
-		plotLeft+float64(len(g.plans))*(panelWidth+panelGap), plotBottom+48)
+		chartWidth, chartHeight)
 	draw(`<rect width="100%%" height="100%%" fill="#fff"/>`)
-	draw(`<text x="12" y="22" font-size="15" font-weight="bold">Requests per second over a whole sale, with %.0f%% of a core per node</text>`,
-		100*coresPerMachine)
-	draw(`<text x="12" y="42">Error bars show the slowest and fastest round. Labels show the throughput relative to one active shard.</text>`)
+	draw(`<text x="12" y="22" font-size="15" font-weight="bold">Requests per second in a sale, on simulated machines with one core each</text>`)
+	draw(`<text x="12" y="42">Labels show the throughput relative to three machines. Error bars show the slowest and fastest round.</text>`)
+	for i, path := range paths {
+		left := 12 + float64(i)*legendItemWidth
+		draw(`<rect x="%.0f" y="58" width="14" height="14" fill="%s"/><text x="%.0f" y="70">%s</text>`, left, pathColors[i], left+20, path.name)
+	}
 	for rate := 0.0; rate <= top; rate += step {
 		draw(`<text x="%.0f" y="%.1f" text-anchor="end">%s</text>`, plotLeft-8, y(rate)+4, formatRate(rate))
+		draw(`<path d="M%.0f %.1fH%.0f" stroke="#ddd"/>`, plotLeft, y(rate), plotRight)
 	}
-	for i, plan := range g.plans {
-		left := plotLeft + float64(i)*(panelWidth+panelGap)
-		draw(`<g text-anchor="middle">`)
-		draw(`<text x="%.0f" y="%.0f" font-weight="bold">%s</text>`, left+panelWidth/2, plotTop-24, plan.name)
-		draw(`<text x="%.0f" y="%.0f">active shards/nodes</text>`, left+panelWidth/2, plotBottom+36)
-		for rate := 0.0; rate <= top; rate += step {
-			draw(`<path d="M%.0f %.1fh%.0f" stroke="#ddd"/>`, left, y(rate), panelWidth)
-		}
-		for j, l := range g.layouts {
-			x := left + (float64(j)+0.5)*panelWidth/float64(len(g.layouts))
-			rates := g.rates(trial{plan, l})
-			median, slowest, fastest := y(rates.median()), y(slices.Min(rates)), y(slices.Max(rates))
-			draw(`<rect x="%.0f" y="%.1f" width="%.0f" height="%.1f" fill="#56b4e9"/>`, x-barWidth/2, median, barWidth, plotBottom-median)
+
+	draw(`<g text-anchor="middle">`)
+	sizes := paths[0].layouts
+	for size := range sizes {
+		center := plotLeft + (float64(size)+0.5)*(plotRight-plotLeft)/float64(len(sizes))
+		draw(`<text x="%.0f" y="%.0f" font-weight="bold">%d machines</text>`, center, plotBottom+40, sizes[size].machines)
+		for i, path := range paths {
+			r := results.of(path.layouts[size])
+			x := center + (float64(i)-float64(len(paths)-1)/2)*(barWidth+barGap)
+			median, slowest, fastest := y(r.rates().median()), y(slices.Min(r.rates())), y(slices.Max(r.rates()))
+			draw(`<rect x="%.0f" y="%.1f" width="%.0f" height="%.1f" fill="%s"/>`, x-barWidth/2, median, barWidth, plotBottom-median, pathColors[i])
 			draw(`<path d="M%.0f %.1fh-5h10h-5V%.1fh-5h10" stroke="#222" fill="none"/>`, x, slowest, fastest)
-			draw(`<text x="%.0f" y="%.0f">%d/%d</text>`, x, plotBottom+18, l.activeShards, l.nodes)
-			if j > 0 {
-				draw(`<text x="%.0f" y="%.1f">%.2f×</text>`, x, fastest-6, g.speedups(trial{plan, l}, g.layouts[0]).median())
-			}
+			draw(`<text x="%.0f" y="%.1f">%.1f×</text>`, x, fastest-6, r.relativeTo(results.of(sizes[0])).median())
+			draw(`<text x="%.0f" y="%.0f" font-size="11">%s</text>`, x, plotBottom+16, formatShards(r.shards))
 		}
-		draw(`</g>`)
 	}
+	draw(`</g>`)
 	draw(`</svg>`)
 	return svg.String()
 }

@@ -41,7 +41,7 @@ func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) 
 	}
 	c.must(c.startNodes(ctx, binary.program, 3))
 	c.createGroups(c.processes)
-	c.setQuota(overloadQuota)
+	c.setQuota(overloadQuota, cpuPeriod)
 
 	// Later commands get only the CA certificate, because the nodes would accept a client certificate instead of a token.
 	token, err := c.command(ctx, "token", "create", "bench", "--role", "admin", "--certs", certs.nodeDir(0))

@@ -130,7 +130,7 @@ func (b *benchmark) measureDrop(ctx context.Context, binary build, d dropCase) *
 
 	c.runDrop(ctx, d, r)
 
-	c.setQuota(noQuota)
+	c.setQuota(noQuota, cpuPeriod)
 	r.elections = elections()
 	r.activeShardElections = activeShardElections()
 	r.overloadedResponses = overloaded()

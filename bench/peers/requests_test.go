@@ -3,6 +3,7 @@ package peers
 import (
 	"bytes"
 	"fmt"
+	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -75,12 +76,22 @@ func reserveRequestTemplate(body string) requestTemplate {
 	text := fmt.Sprintf("POST /v1/reservations HTTP/1.1\r\nHost: bench\r\nContent-Type: application/json\r\n"+
 		"Content-Length: %d\r\nIdempotency-Key: %s\r\n\r\n%s", len(body), keyPlaceholder, body)
 	return newRequestTemplate(text, func(response []byte) (done, accepted bool) {
-		head, body, _ := bytes.Cut(response, []byte("\r\n\r\n"))
-		_, length, _ := bytes.Cut(head, []byte("\r\nContent-Length: "))
-		length, _, _ = bytes.Cut(length, []byte("\r\n"))
-		n, err := strconv.Atoi(string(length))
-		return err == nil && len(body) >= n, bytes.HasPrefix(head, []byte("HTTP/1.1 201"))
+		status, _, done := parseHTTPResponse(response)
+		return done, status == http.StatusCreated
 	})
+}
+
+// parseHTTPResponse parses the received part of a response that has a Content-Length. The status is 0 if it is invalid.
+func parseHTTPResponse(response []byte) (status int, body []byte, isComplete bool) {
+	head, body, hasHead := bytes.Cut(response, []byte("\r\n\r\n"))
+	_, length, _ := bytes.Cut(head, []byte("\r\nContent-Length: "))
+	length, _, _ = bytes.Cut(length, []byte("\r\n"))
+	if n, err := strconv.Atoi(string(length)); !hasHead || err != nil || len(body) < n {
+		return 0, nil, false
+	}
+	code, _, _ := bytes.Cut(bytes.TrimPrefix(head, []byte("HTTP/1.1 ")), []byte(" "))
+	status, _ = strconv.Atoi(string(code))
+	return status, body, true
 }
 
 // redisScriptTemplate returns a Redis pipeline that calls reserveScript, and then waits until a replica has

@@ -11,7 +11,7 @@ import (
 
 // salePlan describes a whole sale.
 type salePlan struct {
-	id       string // It selects the sale in PART, and starts the names of its SKUs.
+	id       string // It starts the names of the sale's SKUs.
 	name     string
 	requests int
 	skus     int
@@ -70,7 +70,6 @@ func (p salePlan) generate() *wholeSale {
 type decision struct {
 	accepted       bool          // If false, the request was rejected for lack of stock.
 	sent, received time.Duration // Both are measured from the opening of the sale.
-	failedCalls    int           // The calls that returned a temporary error after the client's own retries.
 }
 
 var (

@@ -46,6 +46,7 @@ type Servers struct {
 	withGossip  bool     // if set before they start, the Stockade nodes gossip even without a router
 	routers     int      // if set before they start, the Stockade nodes get this many standalone routers
 	routerAddrs []string // the data ports of those routers
+	env         []string // if set before they start, the Stockade nodes and routers get these further environment variables
 
 	PostgresURL string
 	RedisAddr   string
@@ -112,7 +113,7 @@ func (s *Servers) Close() {
 }
 
 // The servers use ports below Linux's ephemeral range, because a load leaves thousands of ephemeral ports in use.
-const firstPort, portPairs = 24000, 500
+const firstPort, portPairs = 24000, 2000
 
 var portPairsTried atomic.Int32
 

@@ -59,6 +59,7 @@ func (s *Servers) startNodes(ctx context.Context, program string, nodes int, arg
 			flags = append(flags, "--join", gossipSeed) // On loopback, gossip is off by default.
 		}
 		cmd := exec.Command(program, append(flags, args...)...)
+		cmd.Env = append(cmd.Environ(), s.env...)
 		if err := s.startServer(name, cmd, peer[i], data[i]); err != nil {
 			return err
 		}
@@ -88,6 +89,7 @@ func (s *Servers) startRouter(ctx context.Context, program, gossipSeed string) e
 	s.routerAddrs = append(s.routerAddrs, data)
 	s.StockadeAdminURLs = append(s.StockadeAdminURLs, s.urlScheme()+admin)
 	cmd := exec.Command(program, "router", "--id", name, "--http", data, "--ops", admin, "--gossip", gossip, "--join", gossipSeed)
+	cmd.Env = append(cmd.Environ(), s.env...)
 	if s.certs != nil {
 		cmd.Args = append(cmd.Args, "--certs", filepath.Join(s.certs.dir, "router"))
 	}

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 )
@@ -56,11 +57,22 @@ func formatValue(v float64) string {
 	return fmt.Sprintf("%.3g", v)
 }
 
-// formatRate formats a rate below one million. From 1,000 on, it rounds the rate to hundreds.
+// formatRate formats a rate with commas. From 1,000 on, it rounds the rate to hundreds.
 func formatRate(rate float64) string {
-	if rate < 1000 {
-		return fmt.Sprintf("%.0f", rate)
+	if rate >= 1000 {
+		rate = 100 * math.Round(rate/100)
 	}
-	hundreds := int(rate/100 + 0.5)
-	return fmt.Sprintf("%d,%d00", hundreds/10, hundreds%10)
+	text := fmt.Sprintf("%.0f", rate)
+	for at := len(text) - 3; at > 0; at -= 3 {
+		text = text[:at] + "," + text[at:]
+	}
+	return text
+}
+
+// formatRatios formats the median, and the range if there was more than one round.
+func formatRatios(ratios samples) string {
+	if len(ratios) == 1 {
+		return fmt.Sprintf("%.2f", ratios[0])
+	}
+	return fmt.Sprintf("%.2f (%.2f–%.2f)", ratios.median(), slices.Min(ratios), slices.Max(ratios))
 }

@@ -1,0 +1,214 @@
+package peers
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"testing"
+)
+
+// requestKind is one step of a buyer.
+type requestKind int
+
+const (
+	viewHotSKU requestKind = iota // Half of these views are of sold-out SKUs.
+	viewCatalog
+	reserveSoldOut
+	requestToken
+	reserveInStock // Half of these reservations are of hot SKUs, and half of the catalog.
+	confirmReservation
+	reserveFewUnits
+)
+
+// traffic describes the requests that the simulated machines get.
+type traffic struct {
+	percents map[requestKind]int
+	stock    []*catalog
+}
+
+// trafficByName contains the traffic of each part of make growth.
+var trafficByName = map[string]traffic{
+	"mix": {
+		percents: map[requestKind]int{
+			viewHotSKU: 40, viewCatalog: 25, reserveSoldOut: 20, requestToken: 5, reserveInStock: 6, confirmReservation: 4,
+		},
+		stock: []*catalog{hotSKUs, soldOutSKUs, shopCatalog},
+	},
+	"checkouts": {
+		percents: map[requestKind]int{reserveInStock: 50, confirmReservation: 50},
+		stock:    []*catalog{hotSKUs, shopCatalog},
+	},
+	"few": {
+		percents: map[requestKind]int{reserveFewUnits: 100},
+		stock:    []*catalog{fewUnitSKUs},
+	},
+}
+
+var (
+	hotSKUs     = uniformCatalog("hot-", 10, 100_000_000)
+	soldOutSKUs = uniformCatalog("out-", 10, 32) // The benchmark sells these units before the load starts.
+	shopCatalog = uniformCatalog("shop-", 5000, 10_000_000)
+	fewUnitSKUs = uniformCatalog("few-", 40_000, 5)
+)
+
+// The demand for fewUnitSKUs is twice their stock. It goes to a range of SKUs that moves through the catalog, so that SKUs
+// sell out at a steady rate.
+const (
+	fewUnitSKUsInDemand   = 500
+	requestsPerFewUnitSKU = 10
+)
+
+// requestSource generates the requests of one part, and classifies their responses.
+type requestSource struct {
+	kinds         []requestKind // Each kind appears once per percent.
+	pickByRank    func() int
+	reserveCount  int
+	unconfirmed   []string // The IDs of reservations, oldest first.
+	fewUnitsAsked int
+}
+
+func newRequestSource(w traffic) *requestSource {
+	s := &requestSource{pickByRank: zipfPicker(shopCatalog.skus, rand.Float64)}
+	for kind, percent := range w.percents {
+		for range percent {
+			s.kinds = append(s.kinds, kind)
+		}
+	}
+	return s
+}
+
+var errCatalogSoldOut = errors.New("all SKUs with few units have sold out. Use fewer or shorter rounds")
+
+// next appends a random request to buf.
+func (s *requestSource) next(buf []byte) (request []byte, kind requestKind, err error) {
+	kind = s.kinds[rand.IntN(len(s.kinds))]
+	if kind == confirmReservation && len(s.unconfirmed) == 0 {
+		kind = reserveInStock
+	}
+	switch kind {
+	case viewHotSKU:
+		request = appendView(buf, either(randomSKU(hotSKUs), randomSKU(soldOutSKUs)))
+	case viewCatalog:
+		request = appendView(buf, shopCatalog.skuName(s.pickByRank()))
+	case reserveSoldOut:
+		request = s.appendReserve(buf, randomSKU(soldOutSKUs))
+	case requestToken:
+		request = appendPost(buf, "/v1/tokens", "", `{"sku":"`+randomSKU(hotSKUs)+`"}`)
+	case reserveInStock:
+		request = s.appendReserve(buf, either(randomSKU(hotSKUs), shopCatalog.skuName(s.pickByRank())))
+	case confirmReservation:
+		request = appendPost(buf, "/v1/reservations/"+s.unconfirmed[0]+"/confirm", "", "")
+		s.unconfirmed = s.unconfirmed[1:]
+	case reserveFewUnits:
+		sku := s.fewUnitsAsked/requestsPerFewUnitSKU + rand.IntN(fewUnitSKUsInDemand)
+		if sku >= fewUnitSKUs.skus {
+			return nil, kind, errCatalogSoldOut
+		}
+		s.fewUnitsAsked++
+		request = s.appendReserve(buf, fewUnitSKUs.skuName(sku))
+	}
+	return request, kind, nil
+}
+
+func randomSKU(c *catalog) string { return c.skuName(rand.IntN(c.skus)) }
+
+func either(a, b string) string {
+	if rand.IntN(2) == 0 {
+		return a
+	}
+	return b
+}
+
+func appendView(buf []byte, sku string) []byte {
+	return fmt.Appendf(buf, "GET /v1/skus/%s/availability HTTP/1.1\r\nHost: bench\r\n\r\n", sku)
+}
+
+func (s *requestSource) appendReserve(buf []byte, sku string) []byte {
+	s.reserveCount++
+	header := "Idempotency-Key: order-" + strconv.Itoa(s.reserveCount) + "\r\n"
+	return appendPost(buf, "/v1/reservations", header, reserveOneUnitBody(sku))
+}
+
+func reserveOneUnitBody(sku string) string {
+	return `{"sku":"` + sku + `","quantity":1,"ttl_seconds":3600}`
+}
+
+func appendPost(buf []byte, path, headers, body string) []byte {
+	const format = "POST %s HTTP/1.1\r\nHost: bench\r\n%sContent-Type: application/json\r\nContent-Length: %d\r\n\r\n%s"
+	return fmt.Appendf(buf, format, path, headers, len(body), body)
+}
+
+// responseClass says how a response counts.
+type responseClass int
+
+const (
+	usefulResponse responseClass = iota // The response that the stock calls for, which can be a sold-out rejection.
+	shedResponse                        // The cluster was too busy for the request.
+	wrongResponse
+)
+
+// receive classifies a response, and keeps the ID of a new reservation for a later confirmation.
+func (s *requestSource) receive(kind requestKind, status int, body []byte) responseClass {
+	if status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable || status == http.StatusGatewayTimeout {
+		return shedResponse
+	}
+	isSoldOut := status == http.StatusConflict && bytes.Contains(body, []byte(`"insufficient-stock"`))
+	isExpected := false
+	switch kind {
+	case viewHotSKU, viewCatalog, confirmReservation:
+		isExpected = status == http.StatusOK
+	case reserveSoldOut:
+		isExpected = isSoldOut
+	case requestToken:
+		isExpected = status == http.StatusCreated
+	case reserveInStock:
+		_, rest, hasID := bytes.Cut(body, []byte(`"id":"`))
+		isExpected = status == http.StatusCreated && hasID
+		if isExpected {
+			id, _, _ := bytes.Cut(rest, []byte(`"`))
+			s.unconfirmed = append(s.unconfirmed, string(id))
+		}
+	case reserveFewUnits:
+		isExpected = status == http.StatusCreated || isSoldOut
+	}
+	if !isExpected {
+		return wrongResponse
+	}
+	return usefulResponse
+}
+
+func TestSimulationClassifiesResponses(t *testing.T) {
+	const soldOut = `{"code":"insufficient-stock"}`
+	for _, tt := range []struct {
+		name   string
+		kind   requestKind
+		status int
+		body   string
+		want   responseClass
+	}{
+		{"rejection of a sold-out SKU", reserveSoldOut, 409, soldOut, usefulResponse},
+		{"sale of a sold-out SKU", reserveSoldOut, 201, `{"id":"r1"}`, wrongResponse},
+		{"another conflict", reserveSoldOut, 409, `{"code":"sale-paused"}`, wrongResponse},
+		{"rejection of a SKU in stock", reserveInStock, 409, soldOut, wrongResponse},
+		{"rejection of a SKU with few units", reserveFewUnits, 409, soldOut, usefulResponse},
+		{"view of a missing SKU", viewCatalog, 404, "", wrongResponse},
+		{"overload", confirmReservation, 503, "", shedResponse},
+	} {
+		if got := new(requestSource).receive(tt.kind, tt.status, []byte(tt.body)); got != tt.want {
+			t.Errorf("%s: the class is %d, want %d", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestSimulationConfirmsEachReservationOnce(t *testing.T) {
+	s := newRequestSource(traffic{percents: map[requestKind]int{confirmReservation: 100}})
+	s.receive(reserveInStock, 201, []byte(`{"id":"r1","status":"held"}`))
+	for _, want := range []string{"POST /v1/reservations/r1/confirm ", "POST /v1/reservations "} {
+		if request, _, err := s.next(nil); err != nil || !bytes.HasPrefix(request, []byte(want)) {
+			t.Errorf("next returned %q and error %v, want a request that starts with %q", request, err, want)
+		}
+	}
+}
