@@ -124,21 +124,19 @@ func (c *LogClock) JumpForwardOnColdStart(wall time.Time) bool {
 
 // Reading returns a lower bound of log time, and whether the clock is warm, which means that a cold start is ruled
 // out. A replica that is about to cold-start may pass the reading of a warm replica to Observe as live.
+//
+// A leader's reading is the stamp that an entry would get, however long ago the last entry was proposed.
 func (c *LogClock) Reading() (now allocator.Millis, warm bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return toMillis(c.readAt(c.clock.Monotonic())), c.coldStartRuledOut
+	return c.slewAndRead(), c.coldStartRuledOut
 }
 
 // Stamp returns the timestamp for an entry that is proposed now. Only the leader may call it, after BecomeLeader.
 func (c *LogClock) Stamp() allocator.Millis {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	at := c.clock.Monotonic()
-	if c.leading && at-c.baseMonotonic >= minSlewInterval {
-		c.baseLogTime, c.baseMonotonic = c.slewedReadingAt(at), at
-	}
-	c.lastStamp = max(c.lastStamp, toMillis(c.readAt(at)))
+	c.lastStamp = max(c.lastStamp, c.slewAndRead())
 	return c.lastStamp
 }
 
@@ -200,6 +198,15 @@ func (c *LogClock) readAt(at time.Duration) time.Duration {
 		passed -= ppm(passed, followerSlowdownPPM)
 	}
 	return c.baseLogTime + passed
+}
+
+// slewAndRead returns the current log time. On a leader, it first applies the slew that is due by rule 4.
+func (c *LogClock) slewAndRead() allocator.Millis {
+	at := c.clock.Monotonic()
+	if c.leading && at-c.baseMonotonic >= minSlewInterval {
+		c.baseLogTime, c.baseMonotonic = c.slewedReadingAt(at), at
+	}
+	return toMillis(c.readAt(at))
 }
 
 // slewedReadingAt returns the leader's log time at the monotonic time at, including the slew of rule 4.

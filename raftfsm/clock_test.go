@@ -134,6 +134,22 @@ func TestClockSlewsWithFrequentStamps(t *testing.T) {
 	}
 }
 
+// TestClockOfAnIdleLeaderSlews checks the reading of a leader that proposes nothing. The leader compares that reading
+// with the start of a sale, so it must not be behind the stamp that an entry would get.
+func TestClockOfAnIdleLeaderSlews(t *testing.T) {
+	c, machine := newLeaderClock(t)
+	machine.shiftWall(time.Minute)
+	machine.advance(10 * time.Hour)
+	want := millis(testEpoch.Add(10*time.Hour)) + 3600
+	if got, _ := c.Reading(); got != want {
+		t.Errorf("the reading is %d ms behind the slewed log time, want 0", want-got)
+	}
+	machine.shiftWall(-time.Hour)
+	if got := c.Stamp(); got != want {
+		t.Errorf("after the wall clock was set back, the stamp is %d ms behind the slewed log time, want 0", want-got)
+	}
+}
+
 func TestClockColdStart(t *testing.T) {
 	night := 8 * time.Hour
 	old := millis(testEpoch.Add(-night))
