@@ -182,6 +182,24 @@ func TestSaleOpensWhileAnEarlyCallWaits(t *testing.T) {
 	})
 }
 
+// TestEarlyCallIsNotALongWait sends an early call with a wait while the shard has no room for another long wait.
+func TestEarlyCallIsNotALongWait(t *testing.T) {
+	runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
+		home := c.shards[0]
+		c.createSKU(t, "gone", 0)
+		c.createSKU(t, "cup", 10)
+		c.setPolicy(t, "cup", home.opensInAnHour())
+		for n := range waitqueue.MaxLongWaitEntries {
+			home.propose(newReserve(n+1, "gone", 1), time.Minute, 30*time.Second)
+		}
+		time.Sleep(3 * waitqueue.MaxViewAgeToReject)
+		response := <-home.propose(newReserve(0, "cup", 1), time.Minute, 30*time.Second)
+		if response.Outcome != shardrpc.Applied || allocator.ResultCode(response.Result) != allocator.CodeSaleNotOpen {
+			t.Errorf("the early call returned %+v, want sale-not-open", response)
+		}
+	})
+}
+
 // TestEarlyCallNeedsOnlyItsOwnShard checks that a slow read of the home shard, or of another one, delays a rejection by
 // less than a second. The log must decide only if the read of the home shard is overdue.
 func TestEarlyCallNeedsOnlyItsOwnShard(t *testing.T) {
