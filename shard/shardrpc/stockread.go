@@ -23,6 +23,8 @@ const (
 	stockReadTimeout = 5 * time.Second
 	// leaderCheckInterval is how often an unanswered call checks whether the shard has a new leader.
 	leaderCheckInterval = 100 * time.Millisecond
+	// maxSKUsPerCheapRead is the size up to which a read may delay the proposals that follow it on its connection.
+	maxSKUsPerCheapRead = 128
 )
 
 // StockRequest asks a shard's leader for the quantities and transfer totals of several SKUs.
@@ -64,6 +66,10 @@ func (r StockRequest) binarySince() format.Version {
 	}
 	return format.Version7
 }
+
+// isCheap reports whether serving the request takes little CPU time. Finding the allocations of one SKU takes a scan of
+// all the shard's allocations.
+func (r StockRequest) isCheap() bool { return len(r.SKUs) <= maxSKUsPerCheapRead && !r.WithAllocations }
 
 // StockResponse is the response to a StockRequest.
 type StockResponse struct {
@@ -228,17 +234,20 @@ func callAndWait(ctx context.Context, conn *peernet.Conn, header peernet.Header,
 	}
 }
 
-// serveStockRead handles a stock read from another process. Only a read that has to wait gets its own goroutine. The
-// response to any other read shares a write with the responses to the requests that arrived with it.
+// serveStockRead handles a stock read from another process. A read that is costly or has to wait gets its own goroutine,
+// because confirmations share the connection. The response to any other read shares a write with the responses to the
+// requests that arrived with it.
 func serveStockRead(e *peernet.Endpoint, node LocalNode, r peernet.Request) error {
 	request, err := decodeStockRequest(allocator.ShardID(r.Shard), r.Body)
 	if err != nil {
 		return fmt.Errorf("%w: %w", peernet.ErrCorruptFrame, err)
 	}
 	from, call := r.From, r.CallID
-	if response, ok := node.TryReadStock(request); ok {
-		from.Respond(call, peernet.Text(encodeStockResponse(response)))
-		return nil
+	if request.isCheap() {
+		if response, ok := node.TryReadStock(request); ok {
+			from.Respond(call, peernet.Text(encodeStockResponse(response)))
+			return nil
+		}
 	}
 	return e.Go(func(ctx context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, stockReadTimeout)

@@ -321,9 +321,9 @@ func TestPolicyReadsOfAClientAreLimited(t *testing.T) {
 	})
 }
 
-// TestOnlyReadsThatWaitLeaveTheConnection checks that a read that waits for a barrier does not delay a later read, which
+// TestReadsThatWaitLeaveTheConnection checks that a read that waits for a barrier does not delay a later read, which
 // the node serves without waiting.
-func TestOnlyReadsThatWaitLeaveTheConnection(t *testing.T) {
+func TestReadsThatWaitLeaveTheConnection(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		barrier := make(chan struct{})
 		node := &fakeNode{status: leaderStatus("n1", 1, 0)}
@@ -349,6 +349,34 @@ func TestOnlyReadsThatWaitLeaveTheConnection(t *testing.T) {
 		close(barrier)
 		waiting.Wait()
 	})
+}
+
+// TestCostlyReadsLeaveTheConnection checks which reads may delay the proposals that follow them on a connection.
+func TestCostlyReadsLeaveTheConnection(t *testing.T) {
+	for _, test := range []struct {
+		name       string
+		request    StockRequest
+		wantInline bool
+	}{
+		{"a few SKUs", StockRequest{SKUs: stockSKUs, WithPolicies: true}, true},
+		{"many SKUs", StockRequest{SKUs: slices.Repeat(stockSKUs[:1], MaxSKUsPerStockRead)}, false},
+		{"allocations", StockRequest{SKUs: stockSKUs, WithPolicies: true, WithAllocations: true}, false},
+	} {
+		simtime.Test(t, func(t *testing.T) {
+			var wasInline atomic.Bool
+			node := &fakeNode{status: leaderStatus("n1", 1, 0), stock: respondWithStock}
+			node.tryStock = func(r StockRequest) (StockResponse, bool) {
+				wasInline.Store(true)
+				response, _ := respondWithStock(t.Context(), r)
+				return response, true
+			}
+			c := waitConnected(t, startServer(t, node).client(t, "n1"))
+			c.cfg.Format = func() format.Version { return format.Newest }
+			if _, err := c.ReadStock(t.Context(), test.request); err != nil || wasInline.Load() != test.wantInline {
+				t.Errorf("the read of %s returned %v (inline: %v), want success (inline: %v)", test.name, err, wasInline.Load(), test.wantInline)
+			}
+		})
+	}
 }
 
 func TestInvalidSKUKeepsTheConnectionOpen(t *testing.T) {
