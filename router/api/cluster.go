@@ -216,8 +216,9 @@ type NodeAddress struct {
 	// Alive reports whether the node responded within the last two seconds.
 	Alive bool `json:"alive"`
 	// Fallback reports whether the node should receive requests only if the other nodes fail. It is true if the
-	// node leads an active shard, and the cluster has at least four other usable nodes per active shard. It is
-	// also true if the node has a poor link (see [Node.PoorLink]), and most nodes are usable.
+	// node leads an active shard, and the cluster has at least four other usable nodes or standalone routers per
+	// active shard, of which at least two are nodes. It is also true if the node has a poor link (see
+	// [Node.PoorLink]), and most nodes are usable.
 	Fallback bool `json:"fallback,omitzero"`
 }
 
