@@ -170,6 +170,9 @@ func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source 
 	}
 	res, err := c.pools[source.pool].Do(req)
 	if err != nil {
+		if urlErr, ok := errors.AsType[*url.Error](err); ok { // Callers log errors, and the query can contain a buyer ID.
+			urlErr.URL, _, _ = strings.Cut(urlErr.URL, "?")
+		}
 		return rawResponse{err: err, certainlyNotSent: dial.neverConnected(err)}
 	}
 	defer func() { _ = res.Body.Close() }()

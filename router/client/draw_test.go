@@ -1,8 +1,10 @@
 package client
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -35,6 +37,17 @@ func TestEachBuyerReadsTheirOwnTurn(t *testing.T) {
 		running.Wait()
 		if got, want := len(f.requests()), 2*len(turns); got != want {
 			t.Errorf("got %d requests, want %d, because the reads of one buyer share a request", got, want)
+		}
+	})
+}
+
+// TestErrorOfReadOmitsBuyer checks the text that a shop logs, because a buyer ID can be personal data.
+func TestErrorOfReadOmitsBuyer(t *testing.T) {
+	f := &fakeNodes{reply: func(*fakeRequest) fakeReply { return fakeReply{err: errBrokenConnection} }}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		_, err := c.AvailabilityFor(t.Context(), "demo", "ann@example.com")
+		if !errors.Is(err, errBrokenConnection) || strings.Contains(err.Error(), "example.com") {
+			t.Errorf("got the error %q, want the broken connection without the buyer ID", err)
 		}
 	})
 }
