@@ -145,16 +145,22 @@ function limit(target) {
   });
 }
 
+// inputTime formats a time, which may be absent, for an input that has no seconds.
+const inputTime = (/** @type {string | undefined} */ at) => (at ? local(at).slice(0, 16) : '');
+
 // timed sets when a sale opens or ends. To take that away is a choice of its own: half a time must not open a sale.
 // A start can have a draw.
 const timed = (key, verb, without) => (target) => ask({
   title: `Set sale ${verb} for ${target.name}`, send: 'Save', fields: [
-    field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: target.one?.[key] ? local(target.one[key]).slice(0, 16) : ''}),
+    field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: inputTime(target.one?.[key])}),
     key === 'sale_starts_at' ? drawField({seconds: target.one?.draw_seconds, forSeveralSKUs: !target.one}) : null,
     el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ` ${without}`),
   ],
   done(values) {
-    const {at, none} = values;
+    const {none} = values;
+    // An unedited time keeps its seconds, because even a slightly different start would be a new draw.
+    const stored = target.one?.[key];
+    const at = values.at === inputTime(stored) ? stored : values.at;
     if (!at && !none) throw new Error('Enter a date and a time.');
     if (!none && new Date(at) < new Date()) throw new Error(`${when(at)} is in the past. Enter a future time.`);
     const draw = drawChange(values, target.one);
