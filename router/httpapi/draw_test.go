@@ -290,6 +290,25 @@ func TestPutDoesNotEndARunningDraw(t *testing.T) {
 	h.do("PUT", "/v1/skus/boot", `{"max_per_buyer":2}`).wantStatus(http.StatusOK)
 }
 
+// TestPutDoesNotDropADraw sends the policy of a program that knows the start of the sale, but not its draw.
+func TestPutDoesNotDropADraw(t *testing.T) {
+	h := newHarness(t)
+	for sku, untilStart := range map[string]time.Duration{"scheduled": time.Hour, "running": -time.Hour, "ended": -25 * time.Hour} {
+		path := "/v1/skus/" + sku
+		start := fmt.Sprintf(`"sale_starts_at":"%s"`, api.TimeOf(time.Now().Add(untilStart)))
+		h.do("PUT", path, `{"on_hand":5,"draw_seconds":86400,`+start+`}`).wantStatus(http.StatusCreated)
+		h.do("PUT", path, `{"max_per_buyer":2,"draw_seconds":86400,`+start+`}`).wantStatus(http.StatusOK)
+		if sku == "ended" {
+			h.do("PUT", path, `{`+start+`}`).wantStatus(http.StatusOK)
+			continue
+		}
+		if p := h.do("PUT", path, `{`+start+`}`).wantProblem(http.StatusConflict, "sale-start-dropped"); !strings.Contains(p.Detail, "draw_seconds") {
+			t.Errorf("the detail for the %s draw is %q, want it to name draw_seconds", sku, p.Detail)
+		}
+		h.do("PUT", path, `{`+start+`}`, "If-Match: *").wantStatus(http.StatusOK)
+	}
+}
+
 func TestDrawSurvivesExportAndImport(t *testing.T) {
 	h := newDrawHarness(t)
 	export := string(h.do("GET", "/v1/skus", "", "Accept: text/csv").wantStatus(http.StatusOK).body)

@@ -35,16 +35,25 @@ func putSKU(c *call, body *api.PutSKURequest) error {
 	}))
 }
 
-// checkSaleStartNotDropped rejects a PUT that omits sale_starts_at before the sale has opened for all buyers, unless the
-// request has a precondition or creates the SKU. Otherwise, a client that only wanted to change a limit would open the
-// sale by accident.
+// checkSaleStartNotDropped rejects a PUT that drops sale_starts_at or draw_seconds before the sale has opened for all
+// buyers, unless the request has a precondition or creates the SKU. Otherwise, a client that only wanted to change a
+// limit would open the sale by accident.
 func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
 	current, exists := c.record.stateBefore.(skuState)
 	if !exists || c.hasIfMatch() || c.ifNoneMatch || body.OnHand != nil {
 		return nil
 	}
 	openToAllAt := current.SaleStartsAt + api.Time(current.DrawSeconds*1000)
-	if body.SaleStartsAt != 0 || openToAllAt <= api.TimeOf(c.record.startedAt) {
+	if openToAllAt <= api.TimeOf(c.record.startedAt) {
+		return nil
+	}
+	var mistake string
+	switch {
+	case body.SaleStartsAt == 0:
+		mistake = "omits sale_starts_at and would open it immediately"
+	case body.DrawSeconds == 0 && current.DrawSeconds != 0:
+		mistake = "has no draw_seconds and would open it for all buyers at once"
+	default:
 		return nil
 	}
 	opening := "at " + current.SaleStartsAt.String()
@@ -52,8 +61,8 @@ func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
 		opening = fmt.Sprintf("in a draw from %s to %s", current.SaleStartsAt, openToAllAt)
 	}
 	return &problems.Error{Code: problems.SaleStartWouldBeRemoved, Detail: fmt.Sprintf(
-		"the sale of SKU %s is scheduled to open %s, but this request omits sale_starts_at and would open it immediately. Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the ETag or *",
-		c.pathArgs[0], opening)}
+		"the sale of SKU %s is scheduled to open %s, but this request %s. Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the ETag or *",
+		c.pathArgs[0], opening, mistake)}
 }
 
 // patchSKU handles PATCH /v1/skus/{sku}. withBody has decoded the body once, to validate it on its own. patchSKU

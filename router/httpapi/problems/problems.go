@@ -177,7 +177,7 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: SaleStartWouldBeRemoved, Status: http.StatusConflict,
 		Title: "Sale start time would be removed",
-		What:  "PUT replaces the whole policy and resets omitted fields to their defaults. The request omits sale_starts_at, although that time is in the future or the SKU's draw is still running, so the sale would open immediately.",
+		What:  "PUT replaces the whole policy and resets omitted fields to their defaults. The request would remove a sale_starts_at that is in the future, or a draw that has not ended, so the sale would open for all buyers too early.",
 		Do:    "Use PATCH to update individual fields. To replace the whole policy anyway, send If-Match with the SKU's ETag or *.",
 	}},
 	{kind: api.KindInvalid, Explanation: api.Explanation{

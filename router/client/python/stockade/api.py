@@ -3015,7 +3015,8 @@ class Stockade(Client):
 
         If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
         To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the
-        same request with `If-Match: *` or with the SKU's ETag in `If-Match`.
+        same request with `If-Match: *` or with the SKU's ETag in `If-Match`. The same rule protects `draw_seconds`
+        until the draw has ended.
 
         Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
         the change is in effect on every shard. If some shards do not respond before the timeout, the request still
@@ -4410,7 +4411,8 @@ class AsyncStockade(AsyncClient):
 
         If the SKU's sale is scheduled to start later, a `PUT` without `sale_starts_at` would open the sale immediately.
         To prevent accidents, Stockade rejects such a request with `sale-start-dropped`. To open the sale now, send the
-        same request with `If-Match: *` or with the SKU's ETag in `If-Match`.
+        same request with `If-Match: *` or with the SKU's ETag in `If-Match`. The same rule protects `draw_seconds`
+        until the draw has ended.
 
         Stockade waits for all shards to apply a policy change. The response field `effective_at` is the time from which
         the change is in effect on every shard. If some shards do not respond before the timeout, the request still
