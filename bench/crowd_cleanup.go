@@ -29,10 +29,11 @@ type cleaner struct {
 	dataPorts  []*adminClient
 	retryDelay time.Duration
 
-	skus        []string // The SKUs that may exist.
-	buyerPrefix string
-	orders      []string // The IDs of the reservations that may be confirmed, and have not been returned yet.
-	result      Cleanup
+	skus          []string // The SKUs that may exist.
+	unlimitedSKUs []string // Those of them that were created with unlimitedStock.
+	buyerPrefix   string
+	orders        []string // The IDs of the reservations that may be confirmed, and have not been returned yet.
+	result        Cleanup
 }
 
 // cleanUp removes the SKUs of a rehearsal with their reservations and the given orders. It also runs after an
@@ -40,12 +41,13 @@ type cleaner struct {
 func (r *benchmarkRun) cleanUp(orders []string) Cleanup {
 	r.announce("removing the SKUs %s-*", r.namePrefix)
 	c := &cleaner{
-		admin:       r.admin,
-		retryDelay:  cleanupRetryDelay,
-		skus:        append(slices.Clone(r.skus), r.capacitySKU()),
-		buyerPrefix: r.buyerPrefix(),
-		orders:      orders,
-		result:      Cleanup{SKUPrefix: r.namePrefix + "-"},
+		admin:         r.admin,
+		retryDelay:    cleanupRetryDelay,
+		skus:          append(slices.Clone(r.skus), r.capacitySKU()),
+		unlimitedSKUs: r.unlimitedSKUs,
+		buyerPrefix:   r.buyerPrefix(),
+		orders:        orders,
+		result:        Cleanup{SKUPrefix: r.namePrefix + "-"},
 	}
 	// The targets alternate with the nodes, because a load balancer may be broken, and the nodes may be unreachable.
 	for i := range cleanupAttempts {
@@ -58,20 +60,38 @@ func (r *benchmarkRun) cleanUp(orders []string) Cleanup {
 	return c.run(context.Background())
 }
 
-// run repeats the removal until it succeeds or has no attempts left. Every request has a timeout of its own.
+// run repeats the attempts while they make progress, because a token's rate limit can interrupt a large cleanup many
+// times. If the SKUs remain, it removes at least their unlimited stock.
 func (c *cleaner) run(ctx context.Context) Cleanup {
+	for {
+		removedBefore := c.countRemoved()
+		err := c.tryEachDataPort(ctx)
+		if err == nil {
+			return c.result
+		}
+		if c.countRemoved() == removedBefore {
+			c.result.FailureReason = err.Error()
+			c.admin.removeAvailableStock(c.unlimitedSKUs)
+			return c.result
+		}
+	}
+}
+
+func (c *cleaner) countRemoved() int64 {
+	return c.result.CanceledReservations + c.result.ReturnedOrders
+}
+
+// tryEachDataPort repeats the removal until it succeeds or has no attempts left. Every request has a timeout of its own.
+func (c *cleaner) tryEachDataPort(ctx context.Context) (err error) {
 	for attempt, dataPort := range c.dataPorts {
 		if attempt > 0 {
 			time.Sleep(c.retryDelay)
 		}
-		err := c.removeAll(ctx, dataPort)
-		if err == nil {
-			c.result.FailureReason = ""
-			break
+		if err = c.removeAll(ctx, dataPort); err == nil {
+			return nil
 		}
-		c.result.FailureReason = err.Error()
 	}
-	return c.result
+	return err
 }
 
 // removeAll is idempotent. The pause comes first, so that a delayed request cannot create another reservation.

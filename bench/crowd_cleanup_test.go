@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -54,6 +55,56 @@ func TestCleanupRemovesOnlyItsOwnData(t *testing.T) {
 	}
 	if !strings.Contains(got.FailureReason, "run-1: below-reserved") {
 		t.Errorf("the failure is %q, want it to name the SKU that Ann has reserved", got.FailureReason)
+	}
+}
+
+// TestCleanupOutlastsARateLimit rejects every second batch, so that the cleanup needs more attempts than it has data ports.
+func TestCleanupOutlastsARateLimit(t *testing.T) {
+	f := newFakeCluster(t, "")
+	f.addSKU("run-0")
+	for _, buyer := range strings.Fields("a b c d e f g") {
+		f.reserveFor("run-buyer-"+buyer, "run-0")
+	}
+	var batches atomic.Int64
+	limited := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if batches.Add(1)%2 == 0 {
+			writeJSON(w, http.StatusTooManyRequests, api.Problem{Code: "rate-limited"})
+			return
+		}
+		f.Config.Handler.ServeHTTP(w, r)
+	}))
+	defer limited.Close()
+
+	c := &cleaner{
+		admin:       &adminClient{baseURL: f.URL, http: f.Client()},
+		dataPorts:   []*adminClient{{baseURL: limited.URL, http: limited.Client()}},
+		skus:        []string{"run-0"},
+		buyerPrefix: "run-buyer-",
+	}
+	if got := c.run(t.Context()); got.FailureReason != "" || len(f.skuNames()) > 0 {
+		t.Errorf("got %+v and the SKUs %v, want no failure and no SKU", got, f.skuNames())
+	}
+}
+
+func TestFailedCleanupRemovesTheUnlimitedStock(t *testing.T) {
+	f := newFakeCluster(t, "")
+	shopperSKU := f.addSKU("run-1")
+	f.reserveFor("run-buyer-a", "run-1")
+	broken := httptest.NewServer(http.NotFoundHandler())
+	defer broken.Close()
+
+	c := &cleaner{
+		admin:         &adminClient{baseURL: f.URL, http: f.Client()},
+		dataPorts:     []*adminClient{{baseURL: broken.URL, http: broken.Client()}},
+		skus:          []string{"run-1"},
+		unlimitedSKUs: []string{"run-1"},
+		buyerPrefix:   "run-buyer-",
+	}
+	got := c.run(t.Context())
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if got.FailureReason == "" || shopperSKU.Available != 0 {
+		t.Errorf("got %+v and %d available units, want a failure and no units", got, shopperSKU.Available)
 	}
 }
 

@@ -139,9 +139,23 @@ func (f *fakeCluster) act(reservation *api.Reservation, op api.ActionOp) bool {
 // handleCleanup serves the requests with which a rehearsal removes its data.
 func (f *fakeCluster) handleCleanup(mux *http.ServeMux) {
 	mux.HandleFunc("GET /v1/skus/{sku}", func(w http.ResponseWriter, r *http.Request) {
-		if !slices.Contains(f.skuNames(), r.PathValue("sku")) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		sku := f.skus[r.PathValue("sku")]
+		if sku == nil {
 			writeJSON(w, http.StatusNotFound, api.Problem{Code: "sku-not-found"})
+			return
 		}
+		writeJSON(w, http.StatusOK, sku.Sums)
+	})
+	mux.HandleFunc("POST /v1/skus/{sku}/adjust", func(_ http.ResponseWriter, r *http.Request) {
+		var q api.AdjustRequest
+		_ = json.NewDecoder(r.Body).Decode(&q)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		sku := f.skus[r.PathValue("sku")]
+		sku.OnHand += q.Delta
+		sku.Available += q.Delta
 	})
 	mux.HandleFunc("GET /v1/skus/{sku}/reservations", func(w http.ResponseWriter, r *http.Request) {
 		const pageSize = 3
