@@ -9,7 +9,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -165,7 +164,7 @@ func (c *conn) send(method, path, key string, n int, timeout time.Duration) (r r
 		r.retryAfter = time.Duration(seconds) * time.Second
 	}
 	if location := res.Header.Peek("Location"); r.outcomes[0] == Accepted && len(location) > 0 {
-		r.reservationID = strings.TrimPrefix(string(location), pathReservations+"/")
+		r.reservationID = string(location[bytes.LastIndexByte(location, '/')+1:]) // A proxy may have rewritten the rest.
 		r.replayed = string(res.Header.Peek("Idempotent-Replayed")) == "true"
 	}
 	return r

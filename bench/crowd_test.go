@@ -124,6 +124,24 @@ func TestWorkerNeedsNoLocationHeader(t *testing.T) {
 	}
 }
 
+// TestWorkerAcceptsARewrittenLocation checks that a winner can confirm behind a proxy that makes the header absolute.
+func TestWorkerAcceptsARewrittenLocation(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Location", "http://"+r.Host+"/v1/reservations/r-1")
+		w.WriteHeader(http.StatusCreated)
+	}))
+	defer proxy.Close()
+	cfg := DefaultConfig()
+	cfg.Nodes = []string{proxy.Listener.Addr().String()}
+	cfg.Connections = 1
+	cfg.Timeout = time.Minute
+	pool := newWorkerPool(&cfg)
+	defer pool.close()
+	if got := pool.acquire()(call{op: opReserve, sku: "x", buyer: "ann"}).reservationID; got != "r-1" {
+		t.Errorf("got the reservation ID %q, want r-1", got)
+	}
+}
+
 // TestWaitsLeaveWorkersFree checks that waits for units cannot occupy all workers.
 func TestWaitsLeaveWorkersFree(t *testing.T) {
 	node := httptest.NewServer(http.NotFoundHandler())
