@@ -42,6 +42,7 @@ func (r *benchmarkRun) measureCapacity(ctx context.Context, app application) *Ca
 	usage := cpu.finish()
 	c.calls.Wait()
 	r.result.Crowd.MissedDemand += c.stats.soldOutCalls
+	r.result.Proof.Oversold += c.accounts.skus[dropSKU].acceptedUnits.Load() // The SKU has no stock.
 	if !isComplete {
 		return &Capacity{FailureReason: "the run was interrupted"}
 	}

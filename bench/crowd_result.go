@@ -27,6 +27,8 @@ type CrowdResult struct {
 	MissedDemand int64   `json:"missed_demand"`
 	Cleanup      Cleanup `json:"cleanup"`
 	Verdict      Verdict `json:"verdict"`
+
+	hasOpenedEarly bool // The crowd reserved a unit more than maxClockOffset before the peak.
 }
 
 // Capacity is the highest rate of useful responses through the crowd's application, over warm connections.

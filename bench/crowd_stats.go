@@ -15,7 +15,7 @@ const (
 	// A latency is normal up to normalLatencyFactor times the median before the peak, plus normalLatencyMarginMillis.
 	normalLatencyFactor       = 2
 	normalLatencyMarginMillis = 20
-	// maxClockOffset is how much later than the load generator expects the cluster may open the sale.
+	// maxClockOffset is how much earlier or later than the load generator expects the cluster may open the sale.
 	maxClockOffset = time.Second
 )
 
@@ -32,6 +32,7 @@ type crowdStats struct {
 	groups           [operationCount]CallGroup
 	failures         [operationCount]map[Cause]int64
 	soldOutCalls     int64 // It counts the calls of all phases.
+	hasOpenedEarly   bool
 	usefulInPeak     int64
 	usefulInOpening  int64
 	shopperLatencies map[int][]time.Duration // The key is ShopperSecond.At.
@@ -74,6 +75,9 @@ func (s *crowdStats) record(k call, result callResult, ended time.Time) {
 	}
 	if result.outcome == SoldOut {
 		s.soldOutCalls++
+	}
+	if isOffered && k.op.reserves() && result.outcome == Accepted && s.peakStart.Sub(ended) > maxClockOffset {
+		s.hasOpenedEarly = true
 	}
 	if isOffered && useful && s.isPeak(ended) {
 		s.usefulInPeak++
@@ -125,6 +129,7 @@ func (s *crowdStats) summarize(peak time.Duration) *CrowdResult {
 		UsefulRate:        float64(s.usefulInPeak) / peak.Seconds(),
 		OpeningUsefulRate: float64(s.usefulInOpening) / min(peak, openingLength).Seconds(),
 		MissedDemand:      s.soldOutCalls,
+		hasOpenedEarly:    s.hasOpenedEarly,
 	}
 	for _, op := range crowdGroups {
 		if op != opTurn || s.groups[op].Calls > 0 { // Only a draw has turns.

@@ -207,6 +207,9 @@ func (a *assessment) checkCoverage() {
 		a.advise("Let the rehearsal run to its end.")
 	case a.Settings.Arrivals == ClosedLoop:
 		a.advise("To rehearse a drop, set --rate to the calls per second that you expect at the peak.")
+	case a.Crowd.hasOpenedEarly:
+		a.note("The sale opened during the warm-up, so the peak did not test the opening.")
+		a.advise("Synchronize this machine's clock with the cluster's.")
 	case a.confirmations().Calls > 0:
 		return
 	case a.hasProblem:
@@ -266,7 +269,8 @@ func (a *assessment) describeSuccess() {
 		a.advise("The drop did not sell out. To rehearse a sellout, raise --rate or --duration, or lower --stock.")
 		return
 	}
-	a.advise("To find your margin, repeat the rehearsal with a higher --rate, or stop a node during the peak.")
+	a.advise("To find your margin, repeat the rehearsal with a higher --rate, or stop a node during the peak. " +
+		"Keep the node in --ops-url running.")
 }
 
 func formatRate(perSecond float64) string {

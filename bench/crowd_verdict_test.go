@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 // successfulRehearsal returns the result of a drop that sold out without a problem.
@@ -86,6 +87,26 @@ func TestVerdict(t *testing.T) {
 		isMissing := func(want string) bool { return !strings.Contains(text, want) }
 		if v.Status != row.status || slices.ContainsFunc(row.want, isMissing) || !isMissing(row.omits) {
 			t.Errorf("%s: got %s:\n%s\nwant %s with %q and without %q", name, v.Status, text, row.status, row.want, row.omits)
+		}
+	}
+}
+
+// TestEarlyOpeningIsInconclusive covers a cluster whose clock is ahead, so that it sells the drop during the warm-up.
+func TestEarlyOpeningIsInconclusive(t *testing.T) {
+	peakStart := time.Unix(100, 0)
+	for lead, want := range map[time.Duration]VerdictStatus{maxClockOffset / 2: Ready, 2 * maxClockOffset: Inconclusive} {
+		s := newCrowdStats(crowdPhases{peakStart: peakStart, peakEnd: peakStart.Add(time.Second)})
+		for op, at := range map[operation]time.Time{
+			opShopperReserve: peakStart.Add(-time.Minute),
+			opReserve:        peakStart.Add(-lead),
+			opConfirm:        peakStart,
+		} {
+			s.record(call{op: op, due: at}, callResult{outcome: Accepted}, at)
+		}
+		r := successfulRehearsal()
+		r.Crowd = s.summarize(time.Second)
+		if v := decideVerdict(r); v.Status != want {
+			t.Errorf("a unit that was reserved %v before the peak gives the verdict %+v, want %s", lead, v, want)
 		}
 	}
 }
