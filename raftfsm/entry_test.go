@@ -151,6 +151,7 @@ func TestEntryFormat(t *testing.T) {
 func TestEntryFixtures(t *testing.T) {
 	const stamp = 1_767_225_600_123
 	tees := allocator.NewLimitGroup("tees")
+	draw := allocator.Policy{Version: 1, SaleStarts: stamp, DrawLength: 60_000, MaxPerBuyer: 1, LimitGroup: tees}
 	all := [][]byte{
 		(&allocator.VerifyStateHash{AppliedCommands: 3, Hash: 4}).AppendTo(nil),
 		(&allocator.SetPaused{SKU: "tee-black-m", Paused: true}).AppendTo(nil),
@@ -186,6 +187,11 @@ func TestEntryFixtures(t *testing.T) {
 		(&allocator.ResetBuyerCounts{Key: testKey(12), Fingerprint: 1, KeyTime: stamp, SKU: "tee-black-m", LimitGroup: tees}).AppendTo(nil),
 		(&allocator.ClearWaitlist{Key: testKey(13), Fingerprint: 1, KeyTime: stamp, SKU: "tee-black-m", CanceledBefore: 512}).AppendTo(nil),
 		(&allocator.ActivateShard{ActiveShards: 2}).AppendTo(nil),
+		(&allocator.PutSKU{SKU: "tee-red-m", Policy: allocator.Policy{SaleStarts: stamp, DrawLength: 60_000}}).AppendTo(nil),
+		(&allocator.MoveStock{Key: testKey(14), SKU: "tee-black-m", To: "tee-blue-m", Policy: draw, Quantity: 1}).AppendTo(nil),
+		(&allocator.TransferIn{From: 1, FirstSeq: 3, Messages: []allocator.Message{
+			{Kind: allocator.MessageUnits, SKU: "tee-blue-m", Quantity: 1, Policy: draw},
+		}}).AppendTo(nil),
 	}
 	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
@@ -39,9 +40,20 @@ func backupOf(t *testing.T, m *testFSM) []byte {
 }
 
 func TestBackupFixtures(t *testing.T) {
-	formattest.ForEachVersionFixture(t, "backup", func() []byte { return backupOf(t, fsmWithReservations(t, 3)) }, func(t *testing.T, _ format.Version, b []byte) {
-		h, totals, err := VerifyBackup(bytes.NewReader(b), nil)
-		if want := (BackupTotals{SKUs: 1, OnHandUnits: testStock, OpenReservations: 3}); err != nil || totals != want || h.BackupID != 7 {
+	write := func() []byte {
+		m := fsmWithReservations(t, 3)
+		addDrawAndOffer(t, m)
+		return backupOf(t, m)
+	}
+	formattest.ForEachVersionFixture(t, "backup", write, func(t *testing.T, written format.Version, b []byte) {
+		want := BackupTotals{SKUs: 1, OnHandUnits: testStock, OpenReservations: 3}
+		var checkShard func(*ledger.State)
+		if written >= format.Version10 {
+			want.Add(BackupTotals{SKUs: 1, OnHandUnits: 1, OpenReservations: 1})
+			checkShard = func(state *ledger.State) { checkDrawAndOffer(t, state) }
+		}
+		h, totals, err := VerifyBackup(bytes.NewReader(b), checkShard)
+		if err != nil || totals != want || h.BackupID != 7 {
 			t.Errorf("got totals %+v, backup ID %d and error %v, want %+v and ID 7", totals, h.BackupID, err, want)
 		}
 	})

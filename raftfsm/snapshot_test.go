@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -196,10 +197,12 @@ func TestSnapshotTrailingDataAfterState(t *testing.T) {
 }
 
 // TestSnapshotFixtures reads a snapshot of each format, taken after 8 commands. Format 1 has no meta record, and
-// format 2 has no restore time.
+// format 2 has no restore time. Since format 10, the commands of addDrawAndOffer follow.
 func TestSnapshotFixtures(t *testing.T) {
 	const commands = 8
 	m := fsmWithReservations(t, commands-1)
+	termsBeforeDraw := slices.Clone(m.Terms())
+	addDrawAndOffer(t, m)
 	m.metaRecord = MetaRecord{1, "a record"}
 	m.state.MarkRestoredFromBackup(millis(testEpoch))
 	formattest.ForEachVersionFixture(t, "snapshot", func() []byte { return snapshotOf(t, m) }, func(t *testing.T, written format.Version, b []byte) {
@@ -215,12 +218,17 @@ func TestSnapshotFixtures(t *testing.T) {
 			want.MetaRecord = m.metaRecord
 		}
 		if written >= firstFormatWithTerms {
+			want.Terms = termsBeforeDraw
+		}
+		if written >= format.Version10 {
 			want.Terms = m.Terms()
+			want.Index += commandsForDraw
+			want.Stamp += drawLength + waitForOffer
 		}
 		if !reflect.DeepEqual(header, want) {
 			t.Errorf("header is %+v, want %+v", header, want)
 		}
-		wantApplied := uint64(commands)
+		wantApplied := want.Index
 		if state.UsesFormat5() { // Older fixtures were written without the commands that set the format.
 			wantApplied += uint64(len(formattest.UpgradeCommands(written)))
 		}
@@ -229,6 +237,9 @@ func TestSnapshotFixtures(t *testing.T) {
 		}
 		if got := state.FullBucketReport(testSKU); got.Reserved != commands-1 || got.Available != testStock-(commands-1) {
 			t.Errorf("reserved %d, available %d, want %d reserved and the rest available", got.Reserved, got.Available, commands-1)
+		}
+		if written >= format.Version10 {
+			checkDrawAndOffer(t, state)
 		}
 	})
 }

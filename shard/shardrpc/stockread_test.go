@@ -16,6 +16,7 @@ import (
 	"stockade/internal/testutil/fuzzing"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
+	"stockade/raftfsm/format/formattest"
 )
 
 var stockSKUs = []allocator.SKU{"a", "absent", "bb", "ccc"}
@@ -159,14 +160,11 @@ func respondWithStock(_ context.Context, r StockRequest) (StockResponse, error) 
 // stockRequestWithOptions is a request to the anchor shard that has all options.
 var stockRequestWithOptions = StockRequest{Shard: 3, SKUs: stockSKUs, Strong: true, WithPolicies: true, WithAllocations: true}
 
-// TestStockReadOfFormat10 covers the draw, which follows a bundle's metadata, and the waitlist, which follows all other
-// parts.
-func TestStockReadOfFormat10(t *testing.T) {
+// TestStockReadFixtures decodes a request with every option, and its response. They exist since format 10, and cover the
+// draw, which follows a bundle's metadata, and the waitlist, which follows all other parts.
+func TestStockReadFixtures(t *testing.T) {
 	request := stockRequestWithOptions
 	request.WithWaitlists = true
-	if got, err := decodeStockRequest(request.Shard, encodeStockRequest(request)); err != nil || !reflect.DeepEqual(got, request) {
-		t.Fatalf("decoded %+v with the error %v, want %+v", got, err, request)
-	}
 	if got := request.binarySince(); got != format.Version10 {
 		t.Errorf("the request is sent as a frame from format %d on, want format 10", got)
 	}
@@ -178,15 +176,27 @@ func TestStockReadOfFormat10(t *testing.T) {
 		}
 		return report
 	}
-	reports := make([]allocator.BucketReport, len(request.SKUs))
-	if err := request.unpack(request.Pack(level), reports, 1); err != nil {
-		t.Fatal(err)
-	}
-	for i, sku := range request.SKUs {
-		if want := level(sku); !reflect.DeepEqual(reports[i], want) {
-			t.Errorf("got the report %+v, want %+v", reports[i], want)
+	checkRequest := func(t *testing.T, _ format.Version, encoded []byte) {
+		if got, err := decodeStockRequest(request.Shard, encoded); err != nil || !reflect.DeepEqual(got, request) {
+			t.Errorf("decoded %+v with the error %v, want %+v", got, err, request)
 		}
 	}
+	checkPacked := func(t *testing.T, _ format.Version, packed []byte) {
+		reports := make([]allocator.BucketReport, len(request.SKUs))
+		if err := request.unpack(packed, reports, 1); err != nil {
+			t.Fatal(err)
+		}
+		for i, sku := range request.SKUs {
+			if want := level(sku); !reflect.DeepEqual(reports[i], want) {
+				t.Errorf("got the report %+v, want %+v", reports[i], want)
+			}
+		}
+	}
+	encoded, packed := encodeStockRequest(request), request.Pack(level)
+	checkRequest(t, format.Newest, encoded)
+	checkPacked(t, format.Newest, packed)
+	formattest.ForEachVersionFixture(t, "stock-request", func() []byte { return encoded }, checkRequest)
+	formattest.ForEachVersionFixture(t, "stock", func() []byte { return packed }, checkPacked)
 }
 
 func TestStockReadSurvivesEncoding(t *testing.T) {
