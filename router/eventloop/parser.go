@@ -101,9 +101,10 @@ func (h *requestHead) parseRequestLine(line string, r *Request) error {
 		return errRequestLine
 	}
 	r.Method = method
-	if consistsOf(target, plainPathChar) && target[0] == '/' {
-		r.Path = target
-		r.RawQuery = ""
+	path, query, _ := strings.Cut(target, "?")
+	if consistsOf(path, plainPathChar) && path[0] == '/' && (query == "" || consistsOf(query, requestTargetChar)) {
+		r.Path = path
+		r.RawQuery = query
 		r.Host = ""
 		return nil
 	}

@@ -119,6 +119,22 @@ func TestParseIncompleteHead(t *testing.T) {
 	}
 }
 
+// TestQueryCostsNoAllocation matters in a draw, in which each buyer's availability read has a query.
+func TestQueryCostsNoAllocation(t *testing.T) {
+	allocations := func(target string) float64 {
+		var r Request
+		head := []byte("GET " + target + " HTTP/1.1\r\nHost: a\r\n\r\n")
+		return testing.AllocsPerRun(10, func() {
+			if _, err := parseHead(head, &r, testMaxHeadBytes); err != nil {
+				t.Fatal(err)
+			}
+		})
+	}
+	if got, want := allocations("/a?buyer_id=ann%40example.com"), allocations("/a"); got != want {
+		t.Errorf("a request with a query needs %v allocations, want %v as without it", got, want)
+	}
+}
+
 // TestParseDropsEarlierHeads checks that a reused header has no references to an earlier, longer request.
 func TestParseDropsEarlierHeads(t *testing.T) {
 	r, _, _ := parseNewRequest([]byte("GET / HTTP/1.1\r\nHost: a\r\nA: b\r\n\r\n"))
@@ -145,6 +161,8 @@ func FuzzParse(f *testing.F) {
 		chunkedHead + "1\nx\n0\n\n",
 		chunkedHead + strings.Repeat("1\r\nx\r\n", fuzzChunkedBytes/6) + "0\r\n\r\n", // slightly too long for a loop
 		"GET http://b:80/a%2Fb?c=d HTTP/1.1\r\nHost: a\r\n\r\n",
+		"GET /a?b=%zz?c/ HTTP/1.1\r\nHost: a\r\n\r\n",
+		"GET //a? HTTP/1.1\r\nHost: a\r\n\r\n",
 		"OPTIONS HTTPS://[::1] HTTP/1.0\r\n\r\n",
 		"OPTIONS * HTTP/1.0\r\nConnection: keep-alive\r\n\r\n",
 		"GET /(a)!//b:c/./../*'? HTTP/1.1\r\nhost: a\r\nCookie: a; b\r\nX_y: \xff\r\nPragma: no-cache\r\n\r\n",
