@@ -35,7 +35,7 @@ func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
 	}
 	c := p.search
 	c.supply.shardTime = max(c.supply.shardTime, res.At)
-	c.supply.buyer = p.router.buyerOf(c.command, &rejection.Reservation)
+	c.supply.buyer = cmp.Or(p.router.buyerOf(c.command, &rejection.Reservation), c.supply.buyer)
 	// A shard whose sales are stopped never gets to the checks that follow the pause.
 	c.supply.salesStopped = res.Code <= allocator.CodeSKUPaused && p.router.members.Cluster().Sales.Generation.Stopped()
 	switch {
@@ -52,17 +52,23 @@ func (p *proposal) tryNextCartPlan(resp shardrpc.Response) bool {
 	return true
 }
 
-// buyerOf returns the buyer for whom a command takes units. existing is the reservation that a change or an exchange
-// concerns. The result is nil for the exchange of a sale without a buyer ID, because a receipt omits the ID.
+// buyerOf returns the buyer for whom a command takes units, or nil if the buyer is unknown. existing is the reservation
+// in the rejection of a change or an exchange. Some rejections omit the reservation, and a receipt omits its buyer ID.
 func (r *core) buyerOf(command allocator.Command, existing *allocator.Reservation) *allocator.BuyerHash {
 	switch command := command.(type) {
 	case *allocator.Reserve:
 		return &command.Buyer
 	case *allocator.Change:
-		return new(r.hasher.buyerHash(cmp.Or(command.NewBuyerID, existing.BuyerID)))
-	}
-	if existing.BuyerID == "" {
-		return nil
+		if command.NewBuyerID != "" {
+			return &command.NewBuyer
+		}
+		if len(existing.Lines) == 0 {
+			return nil
+		}
+	case *allocator.Exchange:
+		if existing.BuyerID == "" {
+			return nil
+		}
 	}
 	return new(r.hasher.buyerHash(existing.BuyerID))
 }

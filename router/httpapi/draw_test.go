@@ -152,7 +152,10 @@ func TestEveryRequestWaitsForTheTurn(t *testing.T) {
 func TestNeitherATokenNorAnonymityAdvancesTheTurn(t *testing.T) {
 	h := newDrawHarness(t)
 	h.advanceTo(h.earlyTurn)
-	h.wantTurn(h.do("POST", "/v1/reservations", `{"sku":"shoe-41","quantity":1}`), drawEnd)
+	detail := h.wantTurn(h.do("POST", "/v1/reservations", `{"sku":"shoe-41","quantity":1}`), drawEnd)
+	if !strings.Contains(detail, "without buyer_id") {
+		t.Errorf("the detail is %q, want it to explain the last turn", detail)
+	}
 	token := h.purchaseToken(h.late, `"sku":"shoe-41"`)
 	h.wantTurn(h.reserveWithKey(h.late, token, "shoe-41"), h.lateTurn)
 	h.advanceTo(h.lateTurn)
@@ -177,7 +180,7 @@ func TestAlternativesFollowTheTurn(t *testing.T) {
 	}
 }
 
-// TestExchangeOfAReceiptFollowsTheTurn covers the only request whose buyer the router does not know.
+// TestExchangeOfAReceiptFollowsTheTurn covers a request whose buyer the router does not know.
 func TestExchangeOfAReceiptFollowsTheTurn(t *testing.T) {
 	h := newDrawHarness(t)
 	var sale api.Reservation
@@ -228,6 +231,38 @@ func TestChangesWaitForTheTurn(t *testing.T) {
 	for _, r := range requests {
 		h.do("POST", r.path, r.body, "Idempotency-Key: in-turn").wantStatus(http.StatusOK)
 	}
+}
+
+// TestTurnComesDuringAChange lets the turn come after the first attempt of a change. The shard then responds that the
+// closest cart would succeed, and that response does not name the reservation's buyer.
+func TestTurnComesDuringAChange(t *testing.T) {
+	h := newDrawHarness(t)
+	var r api.Reservation
+	h.reserveWithKey(h.early, "k", "demo").wantStatus(http.StatusCreated).decode(&r)
+	var proposals atomic.Int64
+	h.shards.InjectFaults(func(*shardrpc.Proposal) (none fakeshards.Fault) {
+		switch proposals.Add(1) {
+		case 2:
+			h.shards.LogTime = allocator.Millis(h.earlyTurn)
+		case 10: // This ends a search that is waiting for the last turn.
+			h.shards.LogTime = allocator.Millis(drawEnd)
+		}
+		return none
+	})
+	change := `{"lines":` + oneOfEach("shoe-41|shoe-42") + `}`
+	h.do("POST", "/v1/reservations/"+r.ID+"/change", change, "Idempotency-Key: change").wantStatus(http.StatusOK).decode(&r)
+	if got := proposals.Load(); r.Lines[len(r.Lines)-1].SKU != "shoe-41" || got != 3 {
+		t.Errorf("the change got %v after %d proposals, want shoe-41 after 3", r.Lines, got)
+	}
+}
+
+func TestChangeWithoutABuyerGetsTheLastTurn(t *testing.T) {
+	h := newDrawHarness(t)
+	h.advanceTo(h.lateTurn)
+	var r api.Reservation
+	h.do("POST", "/v1/reservations", `{"sku":"demo","quantity":1}`).wantStatus(http.StatusCreated).decode(&r)
+	change := `{"lines":` + oneOfEach("shoe-41|shoe-42") + `}`
+	h.wantTurn(h.do("POST", "/v1/reservations/"+r.ID+"/change", change, "Idempotency-Key: change"), drawEnd)
 }
 
 func TestInvalidDrawsAreRejected(t *testing.T) {
