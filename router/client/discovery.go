@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -13,7 +14,7 @@ import (
 	"stockade/router/api"
 )
 
-// This file keeps the list of nodes in step with the cluster.
+// This file keeps the list of nodes in step with the cluster. The client treats a standalone router like any other node.
 
 const (
 	discoveryInterval = 10 * time.Second
@@ -56,7 +57,7 @@ func (c *Client) discoverNodes(ctx context.Context) {
 		return
 	}
 	var found, regular []*node
-	for _, n := range list.Nodes {
+	for _, n := range slices.Concat(list.Nodes, list.Routers) {
 		base, err := discoveredBaseURL(from.baseURL, n)
 		if err != nil {
 			continue
