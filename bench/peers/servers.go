@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"os"
@@ -216,9 +217,13 @@ func (s *Servers) healthCheck(urls ...string) func(context.Context) error {
 			if err != nil {
 				return err
 			}
+			body, err := io.ReadAll(res.Body)
 			res.Body.Close()
+			if err != nil {
+				return err
+			}
 			if res.StatusCode/100 != 2 {
-				return fmt.Errorf("%s: %s", url, res.Status)
+				return fmt.Errorf("%s: %s: %s", url, res.Status, body)
 			}
 		}
 		return nil
