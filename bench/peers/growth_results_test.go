@@ -71,7 +71,8 @@ func (r layoutResult) relativeTo(baseline layoutResult) samples {
 // The busiest machine of a cluster must use about all of its core, and not more.
 const minBusiestShare, maxBusiestShare = 0.9, 1.1
 
-// checkSaturation returns an error unless a machine's core limited the cluster in every round.
+// checkSaturation returns an error unless the busiest machine used about one core in every round. That does not prove that
+// the core was the limit, because a leader is fully busy with small batches long before its limit.
 func (r layoutResult) checkSaturation() error {
 	busiest := r.column(func(round roundResult) float64 { return round.busiest })
 	if slices.Min(busiest) < minBusiestShare {

@@ -52,7 +52,7 @@ const (
 	machineQuota = time.Millisecond
 	// timerSlack is the default of --timer-slack.
 	timerSlack = time.Millisecond
-	// warmUpTime fills the caches and buffers of all machines, and lets the nodes' CPU meters notice the load.
+	// warmUpTime fills the caches and buffers of all machines.
 	warmUpTime = 500 * time.Millisecond
 )
 
@@ -158,11 +158,19 @@ func (c *simulatedCluster) warmUp(ctx context.Context, part string, generatorCor
 	c.liftCPULimit()
 }
 
-// findLeaders reports for each machine whether it leads a shard.
+// findLeaders reports for each machine whether it leads a shard. It fails the test unless each shard's leader has a machine
+// of its own.
 func (c *simulatedCluster) findLeaders() []bool {
 	isLeader := make([]bool, c.machines)
+	leaders := 0
 	for i := range c.nodes() {
 		isLeader[i] = c.sumSeries(c.StockadeAdminURLs[i:i+1], "stockade_shard_leader", "") > 0
+		if isLeader[i] {
+			leaders++
+		}
+	}
+	if leaders != c.shards {
+		c.Errorf("the results are not valid, because the leaders of the %v were on %d machines", c.layout, leaders)
 	}
 	return isLeader
 }

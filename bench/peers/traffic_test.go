@@ -14,7 +14,8 @@ import (
 type requestKind int
 
 const (
-	viewHotSKU requestKind = iota // Half of these views are of sold-out SKUs.
+	viewHotSKU requestKind = iota
+	viewSoldOut
 	viewCatalog
 	reserveSoldOut
 	requestToken
@@ -33,7 +34,8 @@ type traffic struct {
 var trafficByName = map[string]traffic{
 	"mix": {
 		percents: map[requestKind]int{
-			viewHotSKU: 40, viewCatalog: 25, reserveSoldOut: 20, requestToken: 5, reserveInStock: 6, confirmReservation: 4,
+			viewHotSKU: 20, viewSoldOut: 20, viewCatalog: 25,
+			reserveSoldOut: 20, requestToken: 5, reserveInStock: 6, confirmReservation: 4,
 		},
 		stock: []*catalog{hotSKUs, soldOutSKUs, shopCatalog},
 	},
@@ -90,7 +92,9 @@ func (s *requestSource) next(buf []byte) (request []byte, kind requestKind, err 
 	}
 	switch kind {
 	case viewHotSKU:
-		request = appendView(buf, either(randomSKU(hotSKUs), randomSKU(soldOutSKUs)))
+		request = appendView(buf, randomSKU(hotSKUs))
+	case viewSoldOut:
+		request = appendView(buf, randomSKU(soldOutSKUs))
 	case viewCatalog:
 		request = appendView(buf, shopCatalog.skuName(s.pickByRank()))
 	case reserveSoldOut:
@@ -158,7 +162,11 @@ func (s *requestSource) receive(kind requestKind, status int, body []byte) respo
 	isSoldOut := status == http.StatusConflict && bytes.Contains(body, []byte(`"insufficient-stock"`))
 	isExpected := false
 	switch kind {
-	case viewHotSKU, viewCatalog, confirmReservation:
+	case viewHotSKU, viewCatalog:
+		isExpected = status == http.StatusOK && bytes.Contains(body, []byte(`"sold_out":false`))
+	case viewSoldOut:
+		isExpected = status == http.StatusOK && bytes.Contains(body, []byte(`"available":0,`))
+	case confirmReservation:
 		isExpected = status == http.StatusOK
 	case reserveSoldOut:
 		isExpected = isSoldOut
@@ -194,6 +202,10 @@ func TestSimulationClassifiesResponses(t *testing.T) {
 		{"another conflict", reserveSoldOut, 409, `{"code":"sale-paused"}`, wrongResponse},
 		{"rejection of a SKU in stock", reserveInStock, 409, soldOut, wrongResponse},
 		{"rejection of a SKU with few units", reserveFewUnits, 409, soldOut, usefulResponse},
+		{"view of a SKU in stock", viewHotSKU, 200, `{"available":7,"sold_out":false}`, usefulResponse},
+		{"view that hides the stock", viewCatalog, 200, `{"available":0,"sold_out":true}`, wrongResponse},
+		{"view of a sold-out SKU", viewSoldOut, 200, `{"available":0,"sold_out":true}`, usefulResponse},
+		{"view that shows sold units", viewSoldOut, 200, `{"available":7,"sold_out":false}`, wrongResponse},
 		{"view of a missing SKU", viewCatalog, 404, "", wrongResponse},
 		{"overload", confirmReservation, 503, "", shedResponse},
 	} {
