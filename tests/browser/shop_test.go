@@ -24,8 +24,9 @@ var throttling = []chromedp.ExecAllocatorOption{
 	chromedp.Flag("disable-renderer-backgrounding", false),
 }
 
-// fastClock is a script that sets a page's clock a day ahead. It also shortens the page's random delays, and counts
-// the calls that the shop has served.
+// fastClock is a script that sets a page's clock a day ahead. It also shortens the page's random delays, fails its
+// first read of the shop's clock as a gateway would, and counts its reads of the stock and the calls that the shop has
+// served.
 const fastClock = `{
 	const RealDate = Date, now = () => RealDate.now() + 86400000;
 	Date = class extends RealDate {
@@ -34,11 +35,31 @@ const fastClock = `{
 	};
 	Math.random = () => 0.01;
 	const realFetch = fetch;
+	let clockReads = 0;
+	window.stockReads = 0;
 	window.calls = 0;
 	fetch = async (path, options) => {
+		if (path === '/time' && ++clockReads === 1) return Response.json({ message: 'Busy' }, { status: 503 });
+		if (path === '/stock.json') stockReads++;
 		const response = await realFetch(path, options);
 		if (path === '/turn' && (await response.clone().json()).outcome !== 'retry') calls++;
 		return response;
+	};
+}`
+
+// loseCheckouts is a script that drops every response with a checkout. After the fourth, random delays are at
+// their longest.
+const loseCheckouts = `{
+	const countingFetch = fetch;
+	window.losses = 0;
+	Math.random = () => (losses < 4 ? 0 : 0.99);
+	fetch = async (path, options) => {
+		const response = await countingFetch(path, options);
+		if (path !== '/turn' || (await response.clone().json()).outcome !== 'checkout') return response;
+		losses++;
+		window.lostAt ??= losses === 4 ? performance.now() : undefined;
+		window.retriedAt ??= losses === 5 ? performance.now() : undefined;
+		throw new TypeError('The connection was reset');
 	};
 }`
 
@@ -52,7 +73,7 @@ type shopPage struct {
 func TestShopLaunch(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, startDevCluster(t), throttling...)
-	for sku, pairs := range map[string]int{"shoe-41": 1, "shoe-42": 1, "shoe-43": 0} {
+	for sku, pairs := range map[string]int{"shoe-41": 1, "shoe-42": 3, "shoe-43": 0} {
 		b.callAPI(http.MethodPut, b.adminURL+"/v1/skus/"+sku, fmt.Sprintf(`{"on_hand":%d}`, pairs), nil)
 	}
 	s := shopPage{browser: b, url: startShop(t, b.dataURL)}
@@ -65,6 +86,8 @@ func TestShopLaunch(t *testing.T) {
 		step{"new draw in a hidden tab", s.checkHiddenTab},
 		step{"waitlist", s.checkOffer},
 		step{"gone", s.checkGoneSize},
+		step{"gone after a pause", s.checkGoneAfterPause},
+		step{"lost responses", s.checkLostResponses},
 	)
 }
 
@@ -215,4 +238,44 @@ func (s shopPage) checkGoneSize() {
 	s.screenshotPage("shop-gone")
 	s.enter("cy", "shoe-42")
 	s.waitForText("Your cart is reserved")
+}
+
+// checkGoneAfterPause checks that a page whose turn has passed during a pause does not call for a size that is gone.
+func (s shopPage) checkGoneAfterPause() {
+	s.scheduleDraw(59 * time.Minute)
+	s.callAPI(http.MethodPost, s.adminURL+"/v1/skus/shoe-41/pause", "", nil)
+	s.openProductPage()
+	s.waitForMinutes("#opening")
+	s.enter("di", "shoe-41")
+	s.waitForMinutes("#turn")
+	s.scheduleDraw(5 * time.Second)
+	s.waitForText("Sales are paused.")
+	s.callAPI(http.MethodPost, s.adminURL+"/v1/skus/shoe-41/resume", "", nil)
+	s.waitForText("Sorry, size 41 is gone.")
+	if calls := eval[int](s.browser, "calls"); calls != 2 {
+		s.t.Errorf("the page has called %d times, want once for each draw and not after the pause", calls)
+	}
+}
+
+// checkLostResponses checks that the page backs off while its calls fail. The buyer then finds the reservation with a
+// reload and pays, after which the page must not reserve again.
+func (s shopPage) checkLostResponses() {
+	s.openProductPage()
+	s.waitFor("stockReads > 0")
+	eval[any](s.browser, loseCheckouts+"; null")
+	s.enter("ed", "shoe-42")
+	s.waitFor("performance.now() - window.lostAt > 4000")
+	if eval[bool](s.browser, "window.retriedAt - lostAt < 4000") {
+		s.t.Error("the page has retried its fourth failed call as soon as its first, want it to back off")
+	}
+
+	s.do(chromedp.Reload())
+	s.click(".notice a")
+	s.clickButton("Pay $120.00")
+	s.waitForText("Thank you")
+	s.click(".order a.primary")
+	s.waitFor("stockReads > 2 || document.title.startsWith('Your cart is reserved')")
+	if eval[bool](s.browser, "location.pathname !== '/' || !!document.querySelector('form.waiting')") {
+		s.t.Error("the page has called for a second pair, want it to wait for a click")
+	}
 }

@@ -26,6 +26,7 @@ export function shopTime() {
 export async function synchronizeClock(signal) {
   if (shopTime() !== undefined) return
   const response = await fetch('/time', { signal })
+  if (!response.ok) throw new Error(`The shop's clock returned ${response.status}`)
   /** @type {{ now_ms: number }} */
   const { now_ms } = await response.json()
   reading = { shopMs: now_ms, wallMs: Date.now(), monotonicMs: performance.now() }

@@ -9,10 +9,8 @@ const TIMEOUT_MS = 15_000
 const RETRY_MS = 1000
 
 // After a pause or a change of the start time, all pages have to call. They spread their calls over this time.
+// It also limits the backoff after failed calls.
 const SPREAD_MS = 30_000
-
-// The tab stores the form under this name, so that the buyer keeps waiting after a reload.
-const SAVED_FORM = 'waiting-form'
 
 /**
  * The response of POST /turn, as turns.py defines it.
@@ -27,7 +25,8 @@ const SAVED_FORM = 'waiting-form'
  * @property {number} callAtMs
  * @property {number} openingMs The start of the sale on which the plan is based, or 0.
  * @property {boolean} isTurn Whether callAtMs is the buyer's turn.
- * @property {boolean} mayHaveCheckout Whether an earlier call may have reserved a pair.
+ * @property {boolean} mustCall Whether the turn is unknown, or an earlier call may have reserved a pair.
+ * @property {number} backoffMs The time over which the retry of the next failed call is spread.
  */
 
 /** @type {import('./view.js').Stock} */
@@ -48,10 +47,19 @@ function openingMs() {
   return level?.opens_at_ms ?? 0
 }
 
+/**
+ * Saves the form in this page's history entry, so that the buyer keeps waiting after a reload. A later visit to the
+ * product page has another entry, and must not reserve without a click.
+ * @returns {void}
+ */
+function saveForm() {
+  history.replaceState(view.readForm().toString(), '')
+}
+
 /** @returns {void} */
 function startWaiting() {
-  sessionStorage.setItem(SAVED_FORM, view.readForm().toString())
-  plan = { callAtMs: 0, openingMs: openingMs(), isTurn: false, mayHaveCheckout: true }
+  saveForm()
+  plan = { callAtMs: 0, openingMs: openingMs(), isTurn: false, mustCall: true, backoffMs: RETRY_MS }
   view.showStatus('One moment, please.', true)
   update()
 }
@@ -61,7 +69,7 @@ function startWaiting() {
  * @returns {void}
  */
 function stopWaiting(message) {
-  sessionStorage.removeItem(SAVED_FORM)
+  history.replaceState(null, '')
   plan = undefined
   view.showStatus(message, false)
   view.showTurn(0)
@@ -100,6 +108,7 @@ function followNewDraw(current, nowMs) {
   const hasOpenedAsPlanned = newOpeningMs === 0 && current.openingMs < nowMs + TIMEOUT_MS
   if (newOpeningMs === current.openingMs || hasOpenedAsPlanned) return
   current.openingMs = newOpeningMs
+  current.mustCall = true
   const timeLeftMs = newOpeningMs ? Math.max(0, newOpeningMs - nowMs) : Number.POSITIVE_INFINITY
   postpone(current, nowMs, Math.min(SPREAD_MS, timeLeftMs / 2))
   view.showStatus('The start has changed. You will get a new turn in a moment.', true)
@@ -140,14 +149,16 @@ async function callShop(current) {
   } else if (result.outcome === 'early') {
     // If the shop's clock is ahead of Stockade's, the turn seems to have passed. The page must not call in a loop.
     const callAtMs = Math.max(result.turn_ms, (shopTime() ?? 0) + COUNTDOWN_MS)
-    plan = { ...current, callAtMs, isTurn: true, mayHaveCheckout: false }
+    plan = { ...current, callAtMs, isTurn: true, mustCall: false, backoffMs: RETRY_MS }
     view.showStatus('Keep this page open. It reserves your size at your turn, without a click.', true)
     update()
   } else if (result.outcome === 'gone') {
     reportGone()
   } else {
-    current.mayHaveCheckout = true
-    postpone(current, shopTime() ?? 0, RETRY_MS)
+    // More turns pass in every second of an outage, so the pages that already wait have to call less often.
+    postpone(current, shopTime() ?? 0, current.backoffMs)
+    current.backoffMs = Math.min(2 * current.backoffMs, SPREAD_MS)
+    current.mustCall = true
     view.showStatus('The shop is busy. This page keeps trying.', true)
     update()
   }
@@ -177,10 +188,10 @@ function followPlan(current, nowMs) {
   const level = chosenLevel()
   if (nowMs < current.callAtMs) {
     followNewDraw(current, nowMs)
-  } else if (level?.is_paused && !level.opens_at_ms) {
+  } else if (level?.is_paused && openingMs() <= nowMs) {
     postpone(current, nowMs, SPREAD_MS)
     view.showStatus('Sales are paused. Keep this page open.', true)
-  } else if (level?.is_gone && current.isTurn && !current.mayHaveCheckout) {
+  } else if (level?.is_gone && !current.mustCall) {
     reportGone() // Most of a large crowd ends here, without a call.
   } else {
     void callShop(current)
@@ -213,13 +224,14 @@ view.form.addEventListener('submit', (event) => {
 })
 view.form.addEventListener('change', () => {
   view.showStock(stock)
-  if (plan) sessionStorage.setItem(SAVED_FORM, view.readForm().toString())
+  if (plan) saveForm()
 })
 view.stopButton.addEventListener('click', () => stopWaiting(''))
 
 await poll()
-const savedForm = sessionStorage.getItem(SAVED_FORM)
-if (savedForm && !plan) {
-  view.fillForm(new URLSearchParams(savedForm))
+const savedForm = new URLSearchParams(history.state ?? '')
+// The page has a new order number if the buyer has paid in the meantime.
+if (!plan && savedForm.get('order') === view.readForm().get('order')) {
+  view.fillForm(savedForm)
   startWaiting()
 }

@@ -18,6 +18,7 @@ CANCEL_SHARE = 0.2
 
 PROGRAM_PAUSE_SECONDS = 0.5
 CHECKOUT_POLL_SECONDS = 2
+MAX_BACKOFF_SECONDS = 30
 
 Kind = Literal["person", "program", "absent"]
 
@@ -92,8 +93,10 @@ class Crowd:
         await sleep_until(turn + self.chance.uniform(0.05, 1))  # A hidden tab is up to a second late.
         if self.cached_stock[visitor.sku]["is_gone"]:
             return {"outcome": "gone"}
+        backoff = 1
         while (response := await self.call(visitor))["outcome"] in ("early", "retry"):
-            await asyncio.sleep(self.chance.uniform(1, 2))
+            await asyncio.sleep(1 + self.chance.uniform(0, backoff))
+            backoff = min(2 * backoff, MAX_BACKOFF_SECONDS)
         return response
 
     async def wait_as_program(self, visitor: Visitor, turn: float) -> Any:
