@@ -31,8 +31,9 @@ Outcome = Early | Served | NotServed
 def take_turn(checkouts: FlashSaleCheckouts, order_id: str, buyer_id: str, lines: list[Line]) -> Outcome:
     """Reserves the cart, or joins the waitlist of its first line. A call before the buyer's turn writes nothing."""
     shoes = lines[0]
-    is_sold_out = False
-    if not checkouts.find(order_id, buyer_id):  # Otherwise, the buyer may already have the last pair.
+    if existing := checkouts.find(order_id, buyer_id):  # The buyer may already have the last pair, or an entry.
+        is_sold_out = existing["state"] in ("joining", "waiting")
+    else:
         try:
             availability = checkouts.stockade.availability(shoes["sku"], buyer_id=buyer_id)
         except StockadeError as error:

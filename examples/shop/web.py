@@ -146,9 +146,13 @@ class Handler(BaseHTTPRequestHandler):
         if "socks" in form and "waitlist" in form:
             raise ValueError("The waitlist is only for shoes. Remove the socks.")
         amount = catalog_price(lines)
-        if "waitlist" in form:
-            return self.checkouts.join_waitlist(order_id, buyer_id, lines[0], amount)
-        return self.checkouts.start(order_id, buyer_id, lines, amount)
+        if "waitlist" not in form:
+            return self.checkouts.start(order_id, buyer_id, lines, amount)
+        level = (self.stock or {}).get(lines[0]["sku"])
+        is_full = level and level["is_sold_out"] and not level["offers_waitlist"]
+        if is_full and not self.checkouts.find(order_id, buyer_id):  # A program can send the form without the button.
+            raise ValueError("The waitlist is full. Choose another size.")
+        return self.checkouts.join_waitlist(order_id, buyer_id, lines[0], amount)
 
     def act(self, checkout_id: str, action: str, form: dict[str, str]) -> Row:
         revision = form.get("revision", "1")

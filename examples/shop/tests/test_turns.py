@@ -6,6 +6,8 @@ from unittest import mock
 from urllib.request import ProxyHandler, build_opener
 
 from catalog import ITEMS, Item
+from checkout import SCHEMA
+from database import Database
 from live_stock import LiveStock, Stock
 from stockade import Line
 from tests.cluster import Cluster, wait_until
@@ -69,6 +71,22 @@ class TurnTest(unittest.TestCase):
 
         self.take_turn("ann", self.sale.shop(intercept(self.cluster.seller, overtake)))
         self.sale.expect("waiting", reserved=1)
+
+    def test_retry_of_a_cart_with_an_extra_finds_the_waitlist_entry(self) -> None:
+        self.take_turn("rival")
+        extra = self.sale.add_size("extra", on_hand=1)
+        ITEMS[extra] = Item("Socks", 10)
+        self.lines.append({"sku": extra, "quantity": 1})
+        entry = self.take_turn("ann")
+        self.sale.expect_state("waiting")
+        self.assertEqual(self.take_turn("ann"), entry)
+
+    def test_write_outlasts_the_lock_of_a_stalled_process(self) -> None:
+        other_process = Database(self.cluster.path / f"{self.sale.group}-shop.db", SCHEMA)
+        other_process.query("BEGIN IMMEDIATE")
+        threading.Timer(6, other_process.query, ["COMMIT"]).start()  # By default, Python waits for five seconds.
+        self.take_turn("ann")
+        self.sale.expect_state("reserved")
 
     def test_pause_and_outage_keep_the_buyer_trying(self) -> None:
         broken_shop = self.sale.shop(self.sale.client(token="stk_wrong"))

@@ -13,6 +13,7 @@ from urllib.request import HTTPCookieProcessor, ProxyHandler, build_opener
 
 from checkout import SCHEMA
 from database import Database
+from live_stock import WAITLIST_LENGTH
 from tests.cluster import BINARY, Cluster, wait_until
 from tests.shop_process import SHOP, ShopProcess, find, start_shop
 
@@ -159,6 +160,17 @@ class WebTest(unittest.TestCase):
         self.addCleanup(self.cluster.admin.delete_sku, "shoe-43")
         self.addCleanup(self.cluster.admin.pause, "shoe-43")
         self.assertIn("<span>43</span> <small>out of stock<", self.start().request("/")[1])
+
+    def test_form_cannot_join_a_waitlist_that_the_page_no_longer_offers(self) -> None:
+        seller = self.cluster.seller
+        self.addCleanup(self.cluster.admin.clear_waitlist, "shoe-42")
+        for buyer in map(str, range(WAITLIST_LENGTH)):
+            token = seller.create_purchase_token(limit_group="shoe", buyer_id=buyer)["token"]
+            seller.join_waitlist(sku="shoe-42", quantity=1, buyer_id=buyer, key=token)
+        shop = self.start()
+        wait_until("the shop has read the stock", lambda: shop.json("/stock.json"))
+        self.assertIn("The waitlist is full.", shop.check_out(buyer="jo", sku="shoe-42", waitlist="1"))
+        self.assertEqual(self.checkouts(), [])
 
     def test_only_the_stock_is_public(self) -> None:
         shop = self.start()
