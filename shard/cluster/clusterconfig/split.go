@@ -56,7 +56,8 @@ func (c *Cluster) planHosts(nodes []placement.Node, replicas int) (placement.Tab
 	if active == 1 || active == c.Shards {
 		return placement.Plan(nodes, replicas, c.Hosts, c.PinnedShards...)
 	}
-	activeHosts, err := placement.Plan(nodes, replicas, c.Hosts[:active], c.PinnedShards...)
+	// Shard 0 anchors every SKU, so a change of its leader would interrupt the other shards too.
+	activeHosts, err := placement.Plan(nodes, replicas, c.Hosts[:active], append([]int{0}, c.PinnedShards...)...)
 	if err != nil {
 		return nil, err
 	}

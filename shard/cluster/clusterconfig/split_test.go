@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"stockade/raftfsm/format"
+	"stockade/shard/shardrpc"
 )
 
 func TestSplitToNumber(t *testing.T) {
@@ -50,7 +51,7 @@ func TestSplitToNumber(t *testing.T) {
 // TestActiveShardsGetTheirOwnNodes grows a cluster from three nodes, and splits it before or after that. Each active
 // shard must have its own leader, and its own replicas if there are enough nodes.
 func TestActiveShardsGetTheirOwnNodes(t *testing.T) {
-	for _, size := range []struct{ nodes, active int }{{3, 3}, {6, 2}, {7, 2}, {9, 3}, {12, 4}} {
+	for _, size := range []struct{ nodes, active int }{{3, 2}, {3, 3}, {4, 2}, {6, 2}, {6, 3}, {7, 2}, {9, 3}, {12, 4}} {
 		for _, splitAt := range []int{3, size.nodes} {
 			for _, zones := range []int{1, 3} {
 				member := func(i int) Member {
@@ -71,11 +72,8 @@ func TestActiveShardsGetTheirOwnNodes(t *testing.T) {
 					if nodes != splitAt {
 						continue
 					}
-					before := slices.Sorted(slices.Values(c.Hosts[0]))
+					checkSplitKeepsShard0(t, c, size.active)
 					apply(Change{Op: Split, SplitTo: size.active})
-					if after := slices.Sorted(slices.Values(c.Hosts[0])); !slices.Equal(before, after) {
-						t.Errorf("%+v: the split moved shard 0 from %v to %v", size, before, after)
-					}
 				}
 				hosts, leaders := map[string]bool{}, map[string]bool{}
 				for _, shardHosts := range c.Hosts[:size.active] {
@@ -88,6 +86,22 @@ func TestActiveShardsGetTheirOwnNodes(t *testing.T) {
 					t.Errorf("%+v, split at %d nodes in %d zones: the active shards are on %v", size, splitAt, zones, c.Hosts[:size.active])
 				}
 			}
+		}
+	}
+}
+
+// checkSplitKeepsShard0 checks that a split moves neither a replica nor the leader of shard 0, whichever host leads it.
+func checkSplitKeepsShard0(t *testing.T, c *Cluster, activeShards int) {
+	t.Helper()
+	for _, leader := range c.Hosts[0] {
+		before, err := c.ApplyChange(Change{Op: SetPreferredLeader, Node: shardrpc.NodeID(leader)})
+		check(t, err)
+		before.PinnedShards = nil
+		after, err := before.ApplyChange(Change{Op: Split, SplitTo: activeShards})
+		check(t, err)
+		if !slices.Equal(before.Hosts[0], after.Hosts[0]) || len(after.PinnedShards) != 0 {
+			t.Errorf("a split to %d shards on %d nodes moved shard 0 from %v to %v, and pinned the shards %v",
+				activeShards, len(c.Members), before.Hosts[0], after.Hosts[0], after.PinnedShards)
 		}
 	}
 }
