@@ -255,7 +255,7 @@ func (s *State) applyWaitlistOffer(bucketNo uint32, seq uint64, units allocator.
 	}
 	r.Status = allocator.StatusReserved
 	if s.usesRules10() {
-		p.SetWaitForOffer(r, uint32(min(s.clock.now-p.Created(r), MaxWaitlistTime)))
+		s.records.SetWaitForOffer(p, r, uint32(min(s.clock.now-p.Created(r), MaxWaitlistTime)))
 	}
 	s.records.SetExpiry(h, s.clock.now+s.offerTTL(p, r))
 }

@@ -249,7 +249,7 @@ func (p *Page) Created(r *Record) allocator.Millis {
 }
 
 // ReservedAt returns the time at which a reservation got its units. That is the time of the offer for a waitlist entry,
-// if SetWaitForOffer was called, and otherwise the time of its creation.
+// if Table.SetWaitForOffer was called, and otherwise the time of its creation.
 func (p *Page) ReservedAt(r *Record) allocator.Millis {
 	return p.Created(r) + allocator.Millis(p.waitForOffer(r))
 }
@@ -261,8 +261,15 @@ func (p *Page) waitForOffer(r *Record) (millis uint32) {
 	return p.waitMillis[r.index]
 }
 
-// SetWaitForOffer records how long a waitlist entry has waited for its offer.
-func (p *Page) SetWaitForOffer(r *Record, millis uint32) {
+// waitsBytes returns the memory that the page uses for waitMillis.
+func (p *Page) waitsBytes() int64 {
+	if p.waitMillis == nil {
+		return 0
+	}
+	return RecordsPerPage * waitBytes
+}
+
+func (p *Page) setWaitForOffer(r *Record, millis uint32) {
 	if p.waitMillis == nil {
 		if millis == 0 {
 			return

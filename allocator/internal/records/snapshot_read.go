@@ -230,6 +230,7 @@ func (r *tableReader) installPage(t *Table, p *Page) {
 	t.count += p.Count
 	t.openCount += p.OpenCount
 	t.textBytes += int64(len(p.text))
+	t.waitsBytes += p.waitsBytes()
 	t.lineCount += int64(len(p.extraLines))
 	if p.OpenCount > 0 {
 		expires, at := p.nextExpiry()
@@ -298,7 +299,7 @@ func (r *tableReader) readRecord(p *Page, i int) {
 	rec.Flags = suffix[4]
 	p.expires[i] = le.Uint64(suffix[5:])
 	if suffix[0]&statusHasWait != 0 {
-		p.SetWaitForOffer(rec, r.U32())
+		p.setWaitForOffer(rec, r.U32())
 		r.Check(rec.Flags&FlagWaitlisted != 0 && p.waitForOffer(rec) != 0, "bad record")
 	}
 	validTimes := rec.Ended >= 0 && rec.Ended <= allocator.MaxLogTime && p.expires[i]&^endedBit <= uint64(allocator.MaxLogTime)

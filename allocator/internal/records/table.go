@@ -37,6 +37,7 @@ type Table struct {
 	EndedByStatus            [allocator.StatusExpired + 1]uint64
 	LateConfirms             uint64 // The total of expired reservations that were confirmed.
 	textBytes                int64
+	waitsBytes               int64 // The sum of Page.waitsBytes.
 	lineCount                int64
 
 	Receipts ReceiptTable
@@ -339,6 +340,13 @@ func (t *Table) WriteTexts(p *Page, r *Record, buyer *allocator.BuyerHash, buyer
 	t.appendText(p, reference)
 }
 
+// SetWaitForOffer records how long a waitlist entry has waited for its offer.
+func (t *Table) SetWaitForOffer(p *Page, r *Record, millis uint32) {
+	t.waitsBytes -= p.waitsBytes()
+	p.setWaitForOffer(r, millis)
+	t.waitsBytes += p.waitsBytes()
+}
+
 // AddExtraLine appends an additional line of the newest record to its page.
 func (t *Table) AddExtraLine(p *Page, l RecordLine) {
 	p.extraLines = append(p.extraLines, l)
@@ -554,6 +562,7 @@ func (t *Table) PurgePage(slot uint32, contents ReceiptContents, shippedBefore f
 	}
 	t.count -= p.Count
 	t.textBytes -= int64(len(p.text))
+	t.waitsBytes -= p.waitsBytes()
 	t.lineCount -= int64(len(p.extraLines))
 	if p.epoch == t.epoch && len(t.sparePages) < maxSparePages {
 		t.sparePages = append(t.sparePages, p) // No frozen copy shares the page.
@@ -574,7 +583,7 @@ func (t *Table) MemoryBytes() int64 {
 		lineBytes      = 12
 		heapEntryBytes = 24 + 4
 	)
-	pages := int64(t.byNumber.Len())*(pageBytes+heapEntryBytes) + t.lineCount*lineBytes + t.textBytes
+	pages := int64(t.byNumber.Len())*(pageBytes+heapEntryBytes) + t.lineCount*lineBytes + t.textBytes + t.waitsBytes
 	pages += min(int64(t.byNumber.Len()), t.lineCount) * offsetsBytes // Only pages with extra lines have offsets.
 	return pages + t.byKey.MemoryBytes() + t.byNumber.MemoryBytes() + t.Receipts.memoryBytes() + t.sales.memoryBytes()
 }

@@ -64,6 +64,34 @@ func restore(t *testing.T, table *Table, version uint64) *Table {
 	return restored
 }
 
+// TestMemoryOfOffers checks that the estimate includes the times of a page's offers once, until the page is purged.
+func TestMemoryOfOffers(t *testing.T) {
+	const waitsBytes = RecordsPerPage * waitBytes
+	offered, ordinary := newTestTable(), newTestTable()
+	for range RecordsPerPage {
+		h := addReservation(offered, 1)
+		p, r := offered.At(h)
+		r.Flags |= FlagWaitlisted
+		offered.SetWaitForOffer(p, r, 5)
+		offered.EndReservation(h, allocator.StatusCanceled, 10)
+		ordinary.EndReservation(addReservation(ordinary, 1), allocator.StatusCanceled, 10)
+	}
+	expectExtraBytes := func(when string, want int64) {
+		t.Helper()
+		if got := offered.MemoryBytes() - ordinary.MemoryBytes(); got != want {
+			t.Errorf("%s, the offers take %d bytes, want %d", when, got, want)
+		}
+	}
+	expectExtraBytes("at first", waitsBytes)
+	offered, ordinary = restore(t, offered, largeCartsVersion), restore(t, ordinary, largeCartsVersion)
+	expectExtraBytes("after a restart", waitsBytes)
+	for _, table := range []*Table{offered, ordinary} {
+		slot, _, _ := table.NextPurge()
+		table.PurgePage(slot, KeepUnits, nil)
+	}
+	expectExtraBytes("after the purge", 0)
+}
+
 // expectLines checks the lines and the weight of a record or receipt.
 func expectLines(t *testing.T, table *Table, seq uint64, n int) {
 	t.Helper()
