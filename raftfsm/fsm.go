@@ -338,7 +338,7 @@ func (f *FSM) publishProgress() {
 	p.UsesFormat5Rules = f.state.UsesFormat5()
 	p.SalesGeneration = f.state.SalesGeneration()
 	p.Rules = f.state.Rules()
-	p.ActiveShards = f.state.ActiveShardCount()
+	p.ActiveShards = f.state.ActiveShards()
 	f.mu.RUnlock()
 
 	f.cachedProgress.mu.Lock()

@@ -28,9 +28,6 @@ func (s *State) activateShard(activeShards int) {
 	}
 }
 
-// ActiveShardCount returns the number of shards that process reservations, as far as this shard knows.
-func (s *persistentState) ActiveShardCount() int { return s.numActiveShards }
-
 // shardsLeftInactiveBySplit returns the number of shards that are inactive according to allocator.ActivateShard. It
 // returns zero for an anchor shard.
 func (s *persistentState) shardsLeftInactiveBySplit() int {
