@@ -264,6 +264,7 @@ func checkSKUCommandErrors(t *testing.T) {
 func TestDevReusesStoredSettings(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	r := startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir, "--nodes", "1", "--shards", "3", "--retention", "5m")...)
+	apitest.MustCall(t, http.StatusAccepted, http.MethodPost, r.addrs.Ops, "/v1/cluster/split", "", api.SplitRequest{To: 2})
 	r.stop(t, exitOK)
 	// Settings that are not given keep their values.
 	r = startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir)...)
@@ -275,6 +276,9 @@ func TestDevReusesStoredSettings(t *testing.T) {
 	}
 	if cluster.RetentionSeconds != 300 {
 		t.Errorf("a retention of %v s, want 300", cluster.RetentionSeconds)
+	}
+	if banner := r.stdout.String(); !strings.Contains(banner, "2 active shards") {
+		t.Errorf("after a split, the banner does not show 2 active shards: %s", banner)
 	}
 	// Settings that are given must match.
 	runCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir, "--nodes", "3")...).ExpectCodeAndStderr(t, exitError, dir, "--nodes 1")

@@ -289,7 +289,7 @@ these commands into %s:
 
 %s%s%s
 Press Ctrl-C to stop.
-`, version, wording.Count(len(c.nodes), "node"), wording.Count(found.Cluster.AnchorShards(), "active shard"), where,
+`, version, wording.Count(len(c.nodes), "node"), wording.Count(found.Cluster.ActiveShards(), "active shard"), where,
 		first.Ops, first.HTTP, first.Ops, demo, shell, create, exampleCurlCommands(first.HTTP, sku), advice)
 	return err
 }
