@@ -43,7 +43,7 @@ func TestDestructiveCommandPreviews(t *testing.T) {
 	expectRun(exitOK, "Keep one active shard", "cluster", "split", "--dry-run")
 	expectRun(exitUsage, "at least 2 active shards", "cluster", "split", "--to", "0", "--yes")
 	expectRun(exitError, "has only 2 shards", "cluster", "split", "--to", "3", "--dry-run")
-	expectRun(exitError, "choose a number from 2 to 2", "cluster", "split", "--to", "3", "--yes")
+	expectRun(exitError, "has only 2 shards", "cluster", "split", "--to", "3", "--yes")
 	expectRun(exitOK, "All shards are active", "cluster", "split", "--yes")
 	expectRun(exitOK, "Return window: 30 days", "cluster", "status")
 

@@ -63,6 +63,10 @@ script, it does not ask.`,
 func runSplit(cmd *cobra.Command, to int) error {
 	request := admin.Request{Method: http.MethodPost, Path: "/v1/cluster/split"}
 	if to != 0 {
+		// The preview explains why a number is not possible. An earlier release would report only an unknown field.
+		if _, err := previewSplit(cmd, io.Discard, to); err != nil {
+			return err
+		}
 		request.Body = api.SplitRequest{To: int64(to)}
 	}
 	if _, err := cli.CallAPI(cmd, request); err != nil {
@@ -70,7 +74,8 @@ func runSplit(cmd *cobra.Command, to int) error {
 	}
 	cli.RecordIrreversibleChange(cmd)
 	return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, func(w io.Writer, c *api.Cluster) {
-		showActiveShards(w, c, cmp.Or(to, len(c.Shards)))
+		active := describeShards(cmp.Or(to, len(c.Shards)), len(c.Shards))
+		fmt.Fprintf(w, "%s are active. The console shows how each SKU's stock is rebalanced.\n", active)
 	})
 }
 
@@ -135,16 +140,4 @@ func describeShards(some, total int) string {
 		return "All shards"
 	}
 	return fmt.Sprintf("%d of %d shards", some, total)
-}
-
-// showActiveShards prints how many shards are active after "stockade cluster split", and how many nodes lead them.
-func showActiveShards(w io.Writer, c *api.Cluster, active int) {
-	leaders := make(map[string]bool)
-	for _, s := range c.Shards {
-		if s.Leader != nil && s.Shard < active {
-			leaders[*s.Leader] = true
-		}
-	}
-	fmt.Fprintf(w, "%s are active, led by %s. The console shows how each SKU's stock is rebalanced.\n",
-		describeShards(active, len(c.Shards)), wording.Count(len(leaders), "node"))
 }
