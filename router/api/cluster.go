@@ -201,8 +201,6 @@ type NodeList struct {
 	ClusterID string `json:"cluster_id"`
 	// Nodes lists the nodes of the cluster.
 	Nodes []NodeAddress `json:"nodes"`
-	// Routers lists the standalone routers that are responding. They serve the same requests as nodes.
-	Routers []NodeAddress `json:"routers,omitempty"`
 	// ReturnsForSeconds is the same as [Cluster.ReturnsForSeconds].
 	ReturnsForSeconds int64 `json:"returns_for_seconds,omitzero"`
 	// RestoredBackupAt is the same as [Cluster.RestoredBackupAt].

@@ -6,7 +6,6 @@ import (
 	"net"
 	"net/http"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/go-json-experiment/json"
@@ -14,7 +13,7 @@ import (
 	"stockade/router/api"
 )
 
-// This file keeps the list of nodes in step with the cluster. The client treats a standalone router like any other node.
+// This file keeps the list of nodes in step with the cluster.
 
 const (
 	discoveryInterval = 10 * time.Second
@@ -57,7 +56,7 @@ func (c *Client) discoverNodes(ctx context.Context) {
 		return
 	}
 	var found, regular []*node
-	for _, n := range slices.Concat(list.Nodes, list.Routers) {
+	for _, n := range list.Nodes {
 		base, err := discoveredBaseURL(from.baseURL, n)
 		if err != nil {
 			continue

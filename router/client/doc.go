@@ -61,9 +61,9 @@
 // # Node discovery
 //
 // A Client starts with the addresses in [Config.Nodes]. It asks those nodes for the rest of the cluster, and
-// spreads requests over all nodes and standalone routers that it can reach. In a large cluster, it uses the leader of
-// an active shard only for retries, or if the other nodes fail (see [api.NodeAddress.Fallback]). Set
-// [Config.FixedNodes] to disable discovery.
+// spreads requests over all nodes that it can reach. In a large cluster, it uses the leader of an active shard only
+// for retries, or if the other nodes fail (see [api.NodeAddress.Fallback]). Set [Config.FixedNodes] to disable
+// discovery.
 package client
 
 //go:generate go run ./internal/generate ../httpapi/openapi.json .

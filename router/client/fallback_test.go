@@ -61,34 +61,6 @@ func TestClientSparesFallbackNode(t *testing.T) {
 	})
 }
 
-// TestClientUsesRouters checks that standalone routers take their share of the calls, so that adding routers relieves
-// the nodes.
-func TestClientUsesRouters(t *testing.T) {
-	const calls = 60
-	list := newNodeListResponse("c", fiveNodes...)
-	list.Nodes, list.Routers = list.Nodes[:3], list.Nodes[3:]
-	list.Nodes[0].Fallback = true
-	f := &fakeNodes{reply: replyReservedOrAvailable, nodeLists: make(map[string]api.NodeList)}
-	for _, host := range fiveNodes {
-		f.nodeLists[host] = list
-	}
-	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		sleep(t.Context(), time.Second)
-		for i := range calls {
-			if err := callOfKind(t, c, i%3); err != nil {
-				t.Fatal(err)
-			}
-		}
-		got := make(map[string]int)
-		for _, request := range f.requests() {
-			got[request.host]++
-		}
-		if want := (map[string]int{"n2:1": calls / 4, "n3:1": calls / 4, "n4:1": calls / 4, "n5:1": calls / 4}); !maps.Equal(got, want) {
-			t.Errorf("got the requests %v, want %v", got, want)
-		}
-	})
-}
-
 // TestClientUsesFallbackNode checks that every call succeeds while only the fallback node works, even though the
 // cluster still reports the other nodes as alive.
 func TestClientUsesFallbackNode(t *testing.T) {

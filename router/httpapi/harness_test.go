@@ -43,7 +43,6 @@ type harness struct {
 	shards  *fakeshards.Cluster
 	router  *router.Router
 	members *fakeMembers
-	routers []api.Router // The standalone routers of the cluster.
 	health  *fakeHealth
 	data    http.Handler
 	admin   http.Handler
@@ -157,7 +156,6 @@ func (h *harness) newRouter(dispatcher *shardrpc.Dispatcher, registry *prometheu
 	return router.New(router.Config{
 		Members: h.members, Dispatcher: dispatcher, Metrics: router.NewMetrics(registry),
 		DefaultTimeout: simtime.Timeout(shardrpc.DefaultTimeout), LogTime: h.shards.Now,
-		ListRouters: func() []api.Router { return h.routers },
 	})
 }
 

@@ -260,10 +260,5 @@ func listNodes(c *call) error {
 	for i, n := range v.Nodes {
 		list.Nodes[i] = api.NodeAddress{ID: n.ID, HTTP: n.HTTP, Alive: n.Alive, Fallback: n.Fallback}
 	}
-	for _, r := range v.Routers {
-		if r.Alive && r.HTTP != "" {
-			list.Routers = append(list.Routers, api.NodeAddress{ID: r.ID, HTTP: r.HTTP, Alive: true})
-		}
-	}
 	return c.writeJSONOrFail(list, err)
 }

@@ -381,14 +381,10 @@ func TestCluster(t *testing.T) {
 // TestNodes checks the node list that clients of the data port use for discovery.
 func TestNodes(t *testing.T) {
 	h := newHarness(t)
-	h.routers = []api.Router{{ID: "down", HTTP: "http-down"}, {ID: "r1", HTTP: "http-r1", Alive: true}, {ID: "old", Alive: true}}
 	var l api.NodeList
 	h.do("GET", "/v1/nodes", "").wantStatus(http.StatusOK).decode(&l)
 	if want := (api.NodeAddress{ID: "n1", HTTP: "http-n1", Alive: true}); l.ClusterID != "c-1" || len(l.Nodes) != 3 || l.Nodes[0] != want {
 		t.Errorf("got %+v, want cluster c-1 with 3 nodes, the first being %+v", l, want)
-	}
-	if want := (api.NodeAddress{ID: "r1", HTTP: "http-r1", Alive: true}); len(l.Routers) != 1 || l.Routers[0] != want {
-		t.Errorf("got the routers %+v, want only %+v", l.Routers, want)
 	}
 }
 
