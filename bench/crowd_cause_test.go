@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -41,6 +42,19 @@ func TestWorkerReportsTheCause(t *testing.T) {
 			t.Errorf("the response %d %s has the cause %q, want %q", row.status, row.body, got, row.want)
 		}
 		pool.close()
+	}
+}
+
+// TestBrokenTargetIsExplained uses a status that the Go client does not retry, so that the check ends immediately.
+func TestBrokenTargetIsExplained(t *testing.T) {
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	defer proxy.Close()
+	cfg := newFakeCluster(t, "").config(CrowdWorkload)
+	cfg.Nodes = []string{proxy.Listener.Addr().String()}
+	if _, err := Run(t.Context(), cfg, "test", nil); err == nil || !strings.Contains(err.Error(), "the target returned HTTP 403") {
+		t.Errorf("got the error %v, want it to name the status of the target", err)
 	}
 }
 

@@ -52,6 +52,10 @@ func (p *clientPool) checkTarget(ctx context.Context, absentSKU string) error {
 	if err == nil || errors.Is(err, client.SKUNotFound) {
 		return nil
 	}
+	if cause := causeOfError(err); cause.isFromProxy() {
+		return fmt.Errorf("cannot make reservations: the target returned %v, which is not a response of Stockade: "+
+			"check that --target is a data port, or a load balancer that can reach the data ports", cause)
+	}
 	return fmt.Errorf("cannot make reservations (check --target and --token): %w", err)
 }
 

@@ -64,8 +64,16 @@ func TestBuyersCallAtTheirTurns(t *testing.T) {
 		c.shopperApp = app
 		c.run(t.Context())
 
-		if got := c.stats.groups[opConfirm].Useful; got != units {
+		if got := c.stats.peak.groups[opConfirm].Useful; got != units {
 			t.Errorf("%d winners confirmed, want %d", got, units)
+		}
+		r.result = *successfulRehearsal()
+		r.result.Settings.Draw = r.cfg.Draw.Seconds()
+		r.result.Crowd = c.stats.summarize(r.cfg.Draw)
+		r.result.Settings.Stock, r.result.Crowd.TakenUnits = units, units
+		const sellout = "sold out 3.1 s after the start of its draw of 10 s" // The 20th turn is at 1 s + 20 × 103 ms.
+		if v := decideVerdict(&r.result); !strings.Contains(strings.Join(v.Findings, " "), sellout) {
+			t.Errorf("got the verdict %+v, want it to say %q", v, sellout)
 		}
 		if delay := app.lastReserve.Sub(app.soldOutAt); delay <= 0 || delay > pageDelay {
 			t.Errorf("the last buyer called %v after the sellout, want more than 0 and at most %v", delay, pageDelay)

@@ -28,7 +28,8 @@ type CrowdResult struct {
 	Cleanup      Cleanup `json:"cleanup"`
 	Verdict      Verdict `json:"verdict"`
 
-	hasOpenedEarly bool // The crowd reserved a unit more than maxClockOffset before the peak.
+	hasOpenedEarly  bool    // The crowd reserved a unit more than maxClockOffset before the peak.
+	lastUnitSeconds float64 // The time from the start of the peak until the crowd reserved its last unit.
 }
 
 // Capacity is the highest rate of useful responses through the crowd's application, over warm connections.
@@ -81,6 +82,8 @@ type CallGroup struct {
 	// Failures lists the calls that were not useful, most frequent cause first. It also lists the conflicts that a
 	// working drop does not return, although they count as useful.
 	Failures []Failure `json:"failures,omitempty"`
+
+	opening *CallGroup // The calls that were due in the first five seconds of the peak.
 }
 
 // Failure counts the calls of a group that failed for the same reason.

@@ -183,9 +183,9 @@ func (r *benchmarkRun) measureCrowd(ctx context.Context, c *crowd) {
 	r.result.Seconds = peak.Seconds()
 	r.result.Interrupted = ctx.Err() != nil
 	r.result.Windows = collector.windows
-	r.result.Operations = summarizeOperations(&c.stats.peakCalls)
+	r.result.Operations = summarizeOperations(&c.stats.peak.latencies)
 	r.result.Crowd = c.stats.summarize(peak)
-	r.computeRates(recorder, &c.stats.peakCalls)
+	r.computeRates(recorder, &c.stats.peak.latencies)
 	r.result.Driver.addDelays(recorder, 1)
 	r.result.Driver.detectBottleneck(crowdBottleneckLagMillis)
 	if r.result.Driver.Bottleneck == "" {

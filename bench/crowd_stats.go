@@ -22,16 +22,22 @@ const (
 // crowdGroups lists the operations of the crowd workload in the order of the report.
 var crowdGroups = slices.Concat(offeredOperations, []operation{opConfirm, opShopperReserve, opShopperConfirm})
 
+// periodStats collects the results of the calls that were due in one period of a run.
+type periodStats struct {
+	latencies histogramSet
+	groups    [operationCount]CallGroup
+	failures  [operationCount]map[Cause]int64
+}
+
 // crowdStats collects the results of a crowd's calls. Only record is safe for concurrent use.
 type crowdStats struct {
 	crowdPhases
 	recorder *recorder // It receives the calls of all phases, for the windows.
 
 	mu               sync.Mutex
-	peakCalls        histogramSet
-	groups           [operationCount]CallGroup
-	failures         [operationCount]map[Cause]int64
-	soldOutCalls     int64 // It counts the calls of all phases.
+	peak, opening    periodStats
+	lastUnitAt       time.Time // When the crowd reserved its last unit.
+	soldOutCalls     int64     // It counts the calls of all phases.
 	hasOpenedEarly   bool
 	usefulInPeak     int64
 	usefulInOpening  int64
@@ -66,18 +72,19 @@ func (s *crowdStats) record(k call, result callResult, ended time.Time) {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	hasFailed := !useful || s.isUnexpectedRejection(k, result)
 	if s.isPeak(k.due) || k.op == opConfirm {
-		s.peakCalls.record(k.op, result.outcome, latency, 1)
-		s.groups[k.op].count(result, useful)
-		if !useful || s.isUnexpectedRejection(k, result) {
-			s.countFailure(k.op, result.cause)
-		}
+		s.peak.record(k.op, result, latency, hasFailed)
+	}
+	if s.isPeak(k.due) && k.due.Sub(s.peakStart) < openingLength {
+		s.opening.record(k.op, result, latency, hasFailed)
 	}
 	if result.outcome == SoldOut {
 		s.soldOutCalls++
 	}
-	if isOffered && k.op.reserves() && result.outcome == Accepted && s.peakStart.Sub(ended) > maxClockOffset {
-		s.hasOpenedEarly = true
+	if isOffered && k.op.reserves() && result.outcome == Accepted {
+		s.lastUnitAt = ended
+		s.hasOpenedEarly = s.hasOpenedEarly || s.peakStart.Sub(ended) > maxClockOffset
 	}
 	if isOffered && useful && s.isPeak(ended) {
 		s.usefulInPeak++
@@ -100,11 +107,16 @@ func (s *crowdStats) isUnexpectedRejection(k call, result callResult) bool {
 	return result.outcome == Rejected && !isEarly
 }
 
-func (s *crowdStats) countFailure(op operation, cause Cause) {
+func (s *periodStats) record(op operation, result callResult, latency time.Duration, hasFailed bool) {
+	s.latencies.record(op, result.outcome, latency, 1)
+	s.groups[op].count(result, isUseful(op, result.outcome))
+	if !hasFailed {
+		return
+	}
 	if s.failures[op] == nil {
 		s.failures[op] = make(map[Cause]int64)
 	}
-	s.failures[op][cause]++
+	s.failures[op][result.cause]++
 }
 
 func (g *CallGroup) count(result callResult, useful bool) {
@@ -130,10 +142,13 @@ func (s *crowdStats) summarize(peak time.Duration) *CrowdResult {
 		OpeningUsefulRate: float64(s.usefulInOpening) / min(peak, openingLength).Seconds(),
 		MissedDemand:      s.soldOutCalls,
 		hasOpenedEarly:    s.hasOpenedEarly,
+		lastUnitSeconds:   max(0, s.lastUnitAt.Sub(s.peakStart).Seconds()),
 	}
 	for _, op := range crowdGroups {
-		if op != opTurn || s.groups[op].Calls > 0 { // Only a draw has turns.
-			r.Groups = append(r.Groups, s.summarizeGroup(op))
+		if op != opTurn || s.peak.groups[op].Calls > 0 { // Only a draw has turns.
+			g := s.peak.summarizeGroup(op)
+			g.opening = new(s.opening.summarizeGroup(op))
+			r.Groups = append(r.Groups, g)
 		}
 	}
 	var beforePeak []time.Duration
@@ -157,9 +172,9 @@ func (s *crowdStats) summarize(peak time.Duration) *CrowdResult {
 	return r
 }
 
-func (s *crowdStats) summarizeGroup(op operation) CallGroup {
+func (s *periodStats) summarizeGroup(op operation) CallGroup {
 	sent := newHistogram()
-	for o, h := range s.peakCalls[op] {
+	for o, h := range s.latencies[op] {
 		if h != nil && Outcome(o) != GaveUp {
 			sent.Merge(h)
 		}

@@ -28,6 +28,9 @@ func TestRunCrowd(t *testing.T) {
 			if !r.Proof.Holds() || r.Crowd.TakenUnits != 5 || r.Crowd.OrphanedUnits != 0 {
 				t.Errorf("got %+v and %+v, want a passing proof, five taken units and no orphaned unit", r.Proof, r.Crowd)
 			}
+			if r.Cluster.Shards != 2 || r.Cluster.ActiveShards != 1 {
+				t.Errorf("got the cluster %+v, want one of two shards to be active", r.Cluster)
+			}
 			if reads := r.Crowd.Groups[0]; reads.Failed == 0 || reads.Useful != 0 {
 				t.Errorf("got the reads %+v, want only failures, because the fake cluster returns 404", reads)
 			}
@@ -78,7 +81,7 @@ func TestUnexpectedRejectionsAreFailures(t *testing.T) {
 	for due, cause := range []Cause{causeSaleNotOpen, causeSaleNotOpen, paused, paused} {
 		s.record(call{op: opReserve, due: at(int64(due))}, callResult{outcome: Rejected, cause: cause}, at(5))
 	}
-	g := s.summarizeGroup(opReserve)
+	g := s.peak.summarizeGroup(opReserve)
 	if want := []Failure{{paused, 2}, {causeSaleNotOpen, 1}}; !slices.Equal(g.Failures, want) || g.Useful != 4 {
 		t.Errorf("got the reservations %+v, want four useful calls and the failures %+v", g, want)
 	}

@@ -39,7 +39,12 @@ func decideVerdict(r *Result) Verdict {
 	a := &assessment{Result: r}
 	a.checkProof()
 	for _, g := range groupsByUrgency(r.Crowd.Groups) {
-		a.checkGroup(g)
+		// A long peak can hide a bad opening in its averages.
+		if g.isAcceptable() && g.opening != nil && !g.opening.isAcceptable() {
+			a.checkGroup(*g.opening, " in the first five seconds")
+		} else {
+			a.checkGroup(g, "")
+		}
 	}
 	a.checkAftermath()
 	a.checkCoverage()
@@ -116,12 +121,25 @@ func (g *CallGroup) tolerates(failed int64) bool {
 	return failed == 0 || !g.isOfConfirmations() && float64(failed) <= toleratedFailureShare*float64(g.Calls)
 }
 
-// checkGroup reports the failures of a group. It reports the latency only if the failures do not explain it.
-func (a *assessment) checkGroup(g CallGroup) {
-	failures := g.Failures
-	if g.is(opWait) { // The simulation itself limits the number of workers that wait.
-		failures = slices.DeleteFunc(slices.Clone(failures), func(f Failure) bool { return f.Cause == causeNoFreeWorker })
+// relevantFailures omits the waits that found no free worker, because the simulation itself limits their number.
+func (g *CallGroup) relevantFailures() []Failure {
+	return slices.DeleteFunc(slices.Clone(g.Failures), func(f Failure) bool { return g.is(opWait) && f.Cause == causeNoFreeWorker })
+}
+
+func (g *CallGroup) isSlow() bool { return g.P95 > slowMillis && !g.is(opWait) }
+
+func (g *CallGroup) isAcceptable() bool {
+	var failed int64
+	for _, f := range g.relevantFailures() {
+		failed += f.Calls
 	}
+	return g.tolerates(failed) && !g.isSlow()
+}
+
+// checkGroup reports the failures of a group. It reports the latency only if the failures do not explain it. period is
+// empty for the whole peak.
+func (a *assessment) checkGroup(g CallGroup, period string) {
+	failures := g.relevantFailures()
 	var failed, underLoad int64
 	for _, f := range failures {
 		failed += f.Calls
@@ -134,7 +152,7 @@ func (a *assessment) checkGroup(g CallGroup) {
 		if g.is(opConfirm) {
 			what = "winners could not confirm"
 		}
-		a.note("%s of %s %s: %s.", wording.Thousands(failed), wording.Thousands(g.Calls), what, describeCauses(failures))
+		a.note("%s of %s %s%s: %s.", wording.Thousands(failed), wording.Thousands(g.Calls), what, period, describeCauses(failures))
 	}
 	switch {
 	case !g.tolerates(failed):
@@ -144,9 +162,9 @@ func (a *assessment) checkGroup(g CallGroup) {
 		for _, f := range failures {
 			a.advise(adviceForCause(f.Cause))
 		}
-	case g.P95 > slowMillis && !g.is(opWait):
+	case g.isSlow():
 		a.hasProblem, a.hasOverload = true, true
-		a.note("The %s were slow, with a p95 latency of %.1f s.", g.Label(), g.P95/1000)
+		a.note("The %s were slow%s, with a p95 latency of %.1f s.", g.Label(), period, g.P95/1000)
 	}
 }
 
@@ -268,6 +286,9 @@ func (a *assessment) describeSuccess() {
 	if a.Crowd.TakenUnits < a.Settings.Stock {
 		a.advise("The drop did not sell out. To rehearse a sellout, raise --rate or --duration, or lower --stock.")
 		return
+	}
+	if a.Settings.Draw > 0 {
+		a.note("The drop sold out %.1f s after the start of its draw of %g s.", a.Crowd.lastUnitSeconds, a.Settings.Draw)
 	}
 	a.advise("To find your margin, repeat the rehearsal with a higher --rate, or stop a node during the peak. " +
 		"Keep the node in --ops-url running.")

@@ -110,3 +110,32 @@ func TestEarlyOpeningIsInconclusive(t *testing.T) {
 		}
 	}
 }
+
+// TestBadOpeningIsNotReady covers problems that are too rare to show in the figures of a long peak.
+func TestBadOpeningIsNotReady(t *testing.T) {
+	const peak, interval, badCalls = time.Minute, 100 * time.Millisecond, 5
+	start := time.Unix(100, 0)
+	for want, bad := range map[string]struct {
+		result  callResult
+		latency time.Duration
+	}{
+		"reservations were slow in the first five seconds":      {callResult{outcome: SoldOut}, 2 * time.Second},
+		"5 of 50 reservations failed in the first five seconds": {callResult{outcome: NotExecuted, cause: causeOverloaded}, 0},
+	} {
+		s := newCrowdStats(crowdPhases{peakStart: start, peakEnd: start.Add(peak)})
+		s.record(call{op: opConfirm, due: start}, callResult{outcome: Accepted}, start)
+		for i := range int(peak / interval) {
+			due := start.Add(time.Duration(i) * interval)
+			if i < badCalls {
+				s.record(call{op: opReserve, due: due}, bad.result, due.Add(bad.latency))
+			} else {
+				s.record(call{op: opReserve, due: due}, callResult{outcome: SoldOut}, due)
+			}
+		}
+		r := successfulRehearsal()
+		r.Crowd = s.summarize(peak)
+		if v := decideVerdict(r); v.Status != NotReady || !strings.Contains(strings.Join(v.Findings, " "), want) {
+			t.Errorf("got the verdict %+v, want not ready with %q", v, want)
+		}
+	}
+}

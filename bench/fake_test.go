@@ -38,7 +38,7 @@ func newFakeCluster(t *testing.T, fault string) *fakeCluster {
 	mux.HandleFunc("GET /v1/cluster", func(w http.ResponseWriter, _ *http.Request) {
 		writeJSON(w, http.StatusOK, api.Cluster{ClusterID: "fake", Nodes: []api.Node{
 			{ID: "n1", HTTP: strings.TrimPrefix(f.URL, "http://"), Alive: true, Version: "test"}, {ID: "n2", HTTP: "127.0.0.1:1"},
-		}, Shards: make([]api.Shard, 2)})
+		}, Shards: []api.Shard{{Shard: 0}, {Shard: 1, Idle: true}}})
 	})
 	mux.HandleFunc("POST /v1/skus/import", func(w http.ResponseWriter, r *http.Request) {
 		f.mu.Lock()

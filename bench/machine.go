@@ -21,10 +21,11 @@ type Machine struct {
 
 // ClusterInfo describes the measured cluster.
 type ClusterInfo struct {
-	ID      string `json:"id"`
-	Nodes   int    `json:"nodes"`
-	Shards  int    `json:"shards"`
-	Version string `json:"version"`
+	ID           string `json:"id"`
+	Nodes        int    `json:"nodes"`
+	Shards       int    `json:"shards"`
+	ActiveShards int    `json:"active_shards"`
+	Version      string `json:"version"`
 }
 
 // describeMachine describes the local machine. It leaves out any details that it cannot determine.

@@ -113,6 +113,11 @@ func (r *benchmarkRun) prepare(ctx context.Context) error {
 		return fmt.Errorf("cannot rehearse a draw, because the cluster uses format %d: upgrade it and finalize the upgrade, or omit --draw", cluster.Format)
 	}
 	r.result.Cluster = ClusterInfo{ID: cluster.ClusterID, Nodes: len(cluster.Nodes), Shards: len(cluster.Shards)}
+	for _, s := range cluster.Shards {
+		if !s.Idle {
+			r.result.Cluster.ActiveShards++
+		}
+	}
 	for _, n := range cluster.Nodes {
 		if n.Alive {
 			r.result.Cluster.Version = n.Version

@@ -21,7 +21,7 @@ func sampleResult() *bench.Result {
 		Format: bench.ResultFormatVersion, Started: time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC), Seconds: 3.2,
 		Settings: bench.Settings{Workload: "sellout", Arrivals: bench.Poisson, Rate: 5000, Connections: 64, SKUs: 1, Stock: 100, BatchSize: 1},
 		Machine:  bench.Machine{CPUs: 2, CPU: "a <processor>", Kernel: "6.1", Go: "go1"},
-		Cluster:  bench.ClusterInfo{Nodes: 3, Shards: 2, Version: "1.0"},
+		Cluster:  bench.ClusterInfo{Nodes: 3, Shards: 2, ActiveShards: 1, Version: "1.0"},
 		Rates:    bench.Rates{Offered: 5000, Completed: 4990, Accepted: 1234.5},
 		Operations: []bench.Operation{{Name: "reserve", Outcomes: []bench.OutcomeLatency{
 			{Outcome: "accepted", Count: 100, Mean: 3, Min: 0.5, P50: 2, P90: 4, P99: 12, P999: 30, Max: 31,
@@ -52,7 +52,7 @@ func TestText(t *testing.T) {
 	}
 	got := text()
 	for _, want := range []string{
-		"5,000 reservations/s (poisson)", "3 nodes, 2 shards", "1,235 accepted, 4,990 completed", "sold out    300",
+		"5,000 reservations/s (poisson)", "3 nodes, 1 active shard", "1,235 accepted, 4,990 completed", "sold out    300",
 		"proof: 100 of 100 units reserved or confirmed; 0 oversold, 0 lost, 0 duplicated, 0 stranded",
 	} {
 		if !strings.Contains(got, want) {

@@ -109,7 +109,7 @@ func describeMachine(m *bench.Machine) string {
 }
 
 func describeCluster(c *bench.ClusterInfo) string {
-	return fmt.Sprintf("%s, %s, version %s", wording.Count(c.Nodes, "node"), wording.Count(c.Shards, "shard"), c.Version)
+	return fmt.Sprintf("%s, %s, version %s", wording.Count(c.Nodes, "node"), wording.Count(c.ActiveShards, "active shard"), c.Version)
 }
 
 func underscoresToSpaces(name string) string { return strings.ReplaceAll(name, "_", " ") }
