@@ -70,14 +70,15 @@ func TestScheduleDraw(t *testing.T) {
 
 	var ann api.Availability
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, dev.HTTP, "/v1/skus/shoe/availability?buyer_id=ann", "", nil).Decode(t, &ann)
-	expect(exitOK, "availability shoe --buyer ann --strong", "opens at "+ann.OpensAt.String())
+	expect(exitOK, "availability shoe --buyer ann --strong", "the turn of buyer ann is at "+ann.OpensAt.String())
 	expect(exitOK, "availability shoe", "opens at "+start)
 
+	expect(exitError, "set shoe --sale-ends-at 2099-01-05T20:05:00Z", "--sale-ends-at must be later than "+end)
 	expect(exitError, "set shoe --sale-starts-at=", "--draw-seconds")
 	result := strings.Fields(expect(exitOK, "bulk shoe --sale-starts-at= --draw-seconds 0", "1 of 1 SKUs changed"))
 	expect(exitOK, "availability shoe --buyer ann --strong", "1 available")
 	expect(exitOK, "undo "+result[len(result)-1], "1 of 1 SKUs reverted")
-	expect(exitOK, "availability shoe --buyer ann --strong", "opens at "+ann.OpensAt.String())
+	expect(exitOK, "availability shoe --buyer ann --strong", "the turn of buyer ann is at "+ann.OpensAt.String())
 }
 
 // TestNextDropCommandsReportPendingShards also checks that the commands send the user's idempotency key.

@@ -131,10 +131,10 @@ func (r *PolicyRequest) ValidateDraw() []FieldError {
 	switch {
 	case r.DrawSeconds == 0:
 	case r.SaleStartsAt == 0:
-		return []FieldError{FieldAt("/draw_seconds", "requires a start of the sale: set a start time, or remove the draw")}
+		return []FieldError{FieldAt("/draw_seconds", "is set, but the sale has no start time: set a start time, or remove the draw by setting its length to 0")}
 	case r.SaleStartsAt < r.SaleEndsAt && r.SaleEndsAt <= lastTurn:
-		return []FieldError{FieldAtf("/draw_seconds",
-			"must end before the sale does, but the last turn would be at %s: shorten or remove the draw, or end the sale later", lastTurn)}
+		return []FieldError{FieldAtf("/sale_ends_at", "must be later than %s, because a sale cannot end before its draw: "+
+			"end the sale later, shorten the draw, or remove the draw by setting its length to 0", lastTurn)}
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -77,7 +78,7 @@ func (h *drawHarness) availabilityInEveryForm(buyerParam string) []api.Availabil
 	h.do("POST", "/v1/availability?"+buyerParam, `{"skus":["shoe-41","kit"]}`).wantStatus(http.StatusOK).decode(&list)
 	var page api.AvailabilityPage
 	h.do("GET", "/v1/availability?prefix=shoe-&"+buyerParam, "").wantStatus(http.StatusOK).decode(&page)
-	all := append(list.Data, page.Data...)
+	all := slices.Concat(list.Data, page.Data)
 	for _, sku := range []string{"shoe-41", "kit"} {
 		all = append(all, h.availabilityOf(sku, "?"+buyerParam), h.availabilityOf(sku, "?consistency=strong&"+buyerParam))
 	}
@@ -267,19 +268,24 @@ func TestChangeWithoutABuyerGetsTheLastTurn(t *testing.T) {
 
 func TestInvalidDrawsAreRejected(t *testing.T) {
 	h := newDrawHarness(t)
+	const (
+		noStart    = "/draw_seconds is set, but the sale has no start time"
+		outOfRange = "/draw_seconds must be 0 to 86400"
+	)
+	endsEarly := "/sale_ends_at must be later than " + drawEnd.String()
 	endsAtLastTurn := fmt.Sprintf(`"sale_ends_at":"%s"`, drawEnd)
 	for _, row := range []struct{ method, sku, fields, want string }{
-		{"PUT", "new", `"on_hand":1,"draw_seconds":60`, "requires a start"},
-		{"PUT", "new", `"on_hand":1,` + drawFields + `,` + endsAtLastTurn, "must end before"},
-		{"PATCH", "demo", `"draw_seconds":60`, "requires a start"},
-		{"PATCH", "shoe-41", `"sale_starts_at":null`, "requires a start"},
-		{"PATCH", "shoe-41", endsAtLastTurn, "must end before"},
-		{"PATCH", "shoe-41", `"draw_seconds":86401`, "0 to 86400"},
-		{"PATCH", "shoe-41", `"draw_seconds":-1`, "0 to 86400"},
+		{"PUT", "new", `"on_hand":1,"draw_seconds":60`, noStart},
+		{"PUT", "new", `"on_hand":1,` + drawFields + `,` + endsAtLastTurn, endsEarly},
+		{"PATCH", "demo", `"draw_seconds":60`, noStart},
+		{"PATCH", "shoe-41", `"sale_starts_at":null`, noStart},
+		{"PATCH", "shoe-41", endsAtLastTurn, endsEarly},
+		{"PATCH", "shoe-41", `"draw_seconds":86401`, outOfRange},
+		{"PATCH", "shoe-41", `"draw_seconds":-1`, outOfRange},
 	} {
 		p := h.do(row.method, "/v1/skus/"+row.sku, "{"+row.fields+"}").wantProblem(http.StatusBadRequest, "invalid-request")
-		if !strings.HasPrefix(p.Detail, "/draw_seconds") || !strings.Contains(p.Detail, row.want) {
-			t.Errorf("%s with %s returned %q, want an error for /draw_seconds with %q", row.method, row.fields, p.Detail, row.want)
+		if !strings.HasPrefix(p.Detail, row.want) {
+			t.Errorf("%s with %s returned %q, want it to start with %q", row.method, row.fields, p.Detail, row.want)
 		}
 	}
 	for _, rules := range []string{`"sale_starts_at":null`, endsAtLastTurn} {

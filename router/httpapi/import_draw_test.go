@@ -25,7 +25,7 @@ func TestImportOfDraw(t *testing.T) {
 	h := newHarness(t)
 	h.importFile("", "sku,qty,Sale starts at,Draw length (seconds)\nboot,5,"+start+",600\n")
 	h.expectDrawSeconds("boot", 600)
-	h.importFile("opens_at="+start, "sku,qty,draw_seconds\nclog,5,300\n")
+	h.importFile("opens_at="+start, "sku,qty,Draw\nclog,5,300\n")
 	h.expectDrawSeconds("clog", 300)
 
 	change := h.importForUndo("existing=policy", "sku,draw_seconds\nboot,900\nclog,0\n")

@@ -2,6 +2,7 @@ package skucmd
 
 import (
 	"bytes"
+	"io"
 	"strings"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/testutil/fuzzing"
+	"stockade/router/api"
 )
 
 // These constants limit the bytes that printing a response may allocate, per input byte and in addition. An empty
@@ -30,9 +32,11 @@ func FuzzServerDocument(f *testing.F) {
 		cmd := new(cobra.Command)
 		cmd.SetOut(&out)
 		for name, show := range map[string]func() error{
-			"SKU":          func() error { return cli.PrintResponse(cmd, body, showSKU) },
-			"availability": func() error { return cli.PrintResponse(cmd, body, showAvailability) },
-			"audit":        func() error { return cli.PrintResponse(cmd, body, showReconciliation) },
+			"SKU": func() error { return cli.PrintResponse(cmd, body, showSKU) },
+			"availability": func() error {
+				return cli.PrintResponse(cmd, body, func(w io.Writer, a *api.Availability) { showAvailability(w, a, "ann") })
+			},
+			"audit": func() error { return cli.PrintResponse(cmd, body, showReconciliation) },
 		} {
 			out.Reset()
 			var err error

@@ -180,8 +180,9 @@ func showBuyerLimitUsage(w io.Writer, b *api.Buyer) {
 	fmt.Fprintf(w, "%s: buyer %s has %s counted toward the per-buyer limit (max per buyer: %s)\n", b.SKU, b.BuyerID, wording.Count(b.Counted, "unit"), cli.FormatLimit(b.MaxPerBuyer))
 }
 
-func showAvailability(w io.Writer, a *api.Availability) {
-	facts := []string{formatSaleStatus(a)}
+// showAvailability prints the availability of a SKU. buyer is empty unless the read named a buyer.
+func showAvailability(w io.Writer, a *api.Availability, buyer string) {
+	facts := []string{formatSaleStatus(a, buyer)}
 	if a.Waiting > 0 {
 		facts = append(facts, formatWaitlistEntries(a.Waiting)+" on the waitlist")
 	}
@@ -201,10 +202,12 @@ func showAvailability(w io.Writer, a *api.Availability) {
 }
 
 // formatSaleStatus describes how many units of a SKU are available, or why the SKU cannot be bought.
-func formatSaleStatus(a *api.Availability) string {
+func formatSaleStatus(a *api.Availability, buyer string) string {
 	switch {
 	case a.Status == api.SalePaused:
 		return "the sale is paused"
+	case a.Status == api.SaleNotOpen && buyer != "":
+		return "the turn of buyer " + buyer + " is at " + a.OpensAt.String()
 	case a.Status == api.SaleNotOpen:
 		return "the sale opens at " + a.OpensAt.String()
 	case a.Status == api.SaleEnded:

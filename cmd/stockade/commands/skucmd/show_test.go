@@ -105,7 +105,7 @@ func TestSKUShowsStateOfDraw(t *testing.T) {
 
 func TestAvailabilityShowsWaitlist(t *testing.T) {
 	var out strings.Builder
-	showAvailability(&out, &api.Availability{SKU: "hat", Status: api.SaleSoldOut, Waiting: 3})
+	showAvailability(&out, &api.Availability{SKU: "hat", Status: api.SaleSoldOut, Waiting: 3}, "")
 	if want := "hat: sold out, 3 entries on the waitlist, as of"; !strings.HasPrefix(out.String(), want) {
 		t.Errorf("got %q, want it to start with %q", out.String(), want)
 	}

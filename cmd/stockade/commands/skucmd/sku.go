@@ -97,7 +97,7 @@ transit between shards, and no request is waiting.`,
 		query := map[string]string{"buyer_id": *buyer}
 		maps.Copy(query, consistency())
 		request := admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/availability"), Query: query}
-		return cli.FetchAndPrint(cmd, request, showAvailability)
+		return cli.FetchAndPrint(cmd, request, func(w io.Writer, a *api.Availability) { showAvailability(w, a, *buyer) })
 	}
 	return cmd
 }
