@@ -3,7 +3,7 @@
 import random
 import unittest
 
-from tests.cluster import Cluster
+from tests.cluster import Cluster, wait_until
 from waiting_room import PLACE_SECONDS, SizeQueue
 
 PAIRS = 100
@@ -17,7 +17,8 @@ class WaitingRoomTest(unittest.TestCase):
         queues = [SizeQueue(sku) for sku in VISITORS]
         for queue in queues:
             cluster.admin.put_sku(queue.sku, on_hand=PAIRS, limit_group="shoe", max_per_buyer=1, require_token=True)
-            queue.waiting.extend(f"{queue.sku}-{number}" for number in range(VISITORS[queue.sku]))
+            for number in range(VISITORS[queue.sku]):
+                queue.join(f"{queue.sku}-{number}")
         chance = random.Random(1)
         for now in range(seconds):
             for queue in queues:
@@ -35,3 +36,19 @@ class WaitingRoomTest(unittest.TestCase):
 
     def test_visitors_who_have_left_lose_their_places(self) -> None:
         self.sell(share_that_has_left=0.3, seconds=8 * PLACE_SECONDS)
+
+    def test_place_ends_and_size_is_gone(self) -> None:
+        cluster = Cluster(self.addCleanup)
+        cluster.admin.put_sku("shoe-41", on_hand=1)
+        queue = SizeQueue("shoe-41")
+        queue.join("ann")
+        queue.join("ben")
+        self.assertEqual(queue.admit(cluster.seller, 0), ["ann"])
+        self.assertTrue(queue.has_place("ann", PLACE_SECONDS - 1))
+        self.assertFalse(queue.has_place("ann", PLACE_SECONDS))
+        self.assertFalse(queue.has_place("ben", 0))
+        self.assertFalse(queue.is_gone)
+
+        reservation = cluster.seller.reserve(sku="shoe-41", quantity=1, buyer_id="ann", key="order-ann")
+        cluster.seller.confirm(reservation["id"])
+        wait_until("the size is gone", lambda: not queue.admit(cluster.seller, 1) and queue.is_gone)
