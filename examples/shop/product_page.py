@@ -94,6 +94,7 @@ def launch_controls(stock: Stock, row: Row | None) -> str:
     was_rejected = row and row["reason"] == "insufficient-stock"
     offers_waitlist = was_rejected or any(stock[sku]["offers_waitlist"] for sku in SIZES if sku in stock)
     return f"""<p id="turn" class="countdown" hidden><span>Your turn is in</span> <strong role="timer"></strong></p>
+    <p id="fairness" class="note">Turns in a draw are random, so arriving earlier gives no advantage.</p>
     <p id="status" role="status"></p>
     <div class="actions">
       <button id="check-out" class="primary">Check out</button>

@@ -31,7 +31,7 @@ create_sku() {
     "$stockade" sku put "$@" --ops-url "$admin_url" >/dev/null
 }
 for size in 41 42 43; do
-  create_sku shoe-$size --on-hand "${SHOP_PAIRS:-3}" --limit-group shoe --max-per-buyer 2 --buyer-required --require-token
+  create_sku shoe-$size --on-hand "${SHOP_PAIRS:-2}" --limit-group shoe --max-per-buyer 2 --buyer-required --require-token
 done
 create_sku socks --on-hand 100
 

@@ -167,6 +167,7 @@ func (s shopPage) checkCountdown() {
 	s.scheduleDraw(59 * time.Minute)
 	s.waitForMinutes("#opening")
 	s.waitForText("opens soon")
+	s.waitForText("arriving earlier gives no advantage")
 	s.screenshotPage("shop-before-opening")
 	s.enter("ann", "shoe-41")
 	s.waitForMinutes("#turn")

@@ -41,7 +41,7 @@ class RunScriptTest(unittest.TestCase):
         shop = self.start("make shop".split(), directory.name)
         self.assertIn("Thank you", shop.click(page, "approve"))
         self.assertIn("limit per buyer", shop.check_out(buyer="ann", sku="shoe-43"))
-        self.assertEqual(re.findall(r"(\d+) left", shop.request("/")[1]), ["3", "1", "3", "99"])
+        self.assertEqual(re.findall(r"(\d+) left", shop.request("/")[1]), ["2", "2", "99"])
         shop.stop(signal.SIGINT)
 
 
