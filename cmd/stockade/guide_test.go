@@ -135,7 +135,7 @@ func checkMigrationGuide(t *testing.T, addrs addresses, _ string) {
 }
 
 // checkFlashSaleGuide checks that the next drop is restocked, and that neither Ann's purchase nor Cy's waitlist entry
-// counts toward its limit. It then checks that a paused SKU stays paused when all sales are resumed.
+// counts toward its limit. It then postpones the draw, and checks that a paused SKU stays paused when all sales are resumed.
 func checkFlashSaleGuide(t *testing.T, addrs addresses, out string) {
 	t.Helper()
 	expectInOrder(t, out, `"stopped":true`, `"stopped":false`, `"sku":"shoe-41","canceled":1`)
@@ -148,6 +148,10 @@ func checkFlashSaleGuide(t *testing.T, addrs addresses, out string) {
 		}
 	}
 	t.Setenv("STOCKADE_OPS_URL", "http://"+addrs.Ops)
+	postpone := regexp.MustCompile("stockade sku bulk --prefix [^`]*").FindString(testfile.Read(t, docsDir+"/guides/flash-sale.md"))
+	if r := runCLI(t, strings.Fields(postpone)[1:]...); !strings.Contains(r.Stdout, "3 of 3 SKUs changed") {
+		t.Errorf("%s returned %+v, want three changed SKUs", postpone, r)
+	}
 	pause := strings.ReplaceAll("stockade sku pause NAME", "NAME", "postage")
 	runCLI(t, strings.Fields(pause)[1:]...).ExpectCodeAndStderr(t, exitOK)
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, addrs.Ops, "/v1/cluster/resume-sales", "", nil)
