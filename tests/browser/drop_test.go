@@ -227,6 +227,16 @@ func (b *browser) checkDraw() {
 	b.clickButton("Save")
 	expectPolicy(`sku.draw_seconds === 900 && sku.sale_starts_at === '2031-01-08T20:00:30.250Z'`)
 
+	// A start that has passed is kept too, so that changing the length of a running draw does not repeat the draw.
+	b.callAPI("PATCH", b.adminURL+"/v1/skus/runner-41", `{"sale_starts_at":"2020-01-08T20:00:30.250Z"}`, nil)
+	b.visit("/#/skus?search=runner-41", `!/Draw until/.test(document.querySelector('.names tbody')?.textContent) &&
+		document.querySelectorAll('.names tbody tr').length === 1`)
+	b.selectShownSKUs()
+	b.chooseFromMenu(".chosen", "Set start")
+	b.fill(length, "800")
+	b.clickButton("Save")
+	expectPolicy(`sku.draw_seconds === 800 && sku.sale_starts_at === '2020-01-08T20:00:30.250Z'`)
+
 	// The policy form cannot show the milliseconds of this start, and must not start a new draw by dropping them.
 	start := time.Now().UTC().Add(-time.Minute).Format("2006-01-02T15:04:05") + ".250Z"
 	b.callAPI("PATCH", b.adminURL+"/v1/skus/runner-41", `{"sale_starts_at":"`+start+`","draw_seconds":3600}`, nil)

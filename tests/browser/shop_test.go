@@ -26,7 +26,7 @@ var throttling = []chromedp.ExecAllocatorOption{
 
 // fastClock is a script that sets a page's clock a day ahead. It also shortens the page's random delays, fails its
 // first read of the shop's clock as a gateway would, and counts its reads of the stock and the calls that the shop has
-// served.
+// served. It fails all calls while the session has the item isOffline.
 const fastClock = `{
 	const RealDate = Date, now = () => RealDate.now() + 86400000;
 	Date = class extends RealDate {
@@ -40,6 +40,7 @@ const fastClock = `{
 	window.calls = 0;
 	fetch = async (path, options) => {
 		if (path === '/time' && ++clockReads === 1) return Response.json({ message: 'Busy' }, { status: 503 });
+		if (path === '/turn' && sessionStorage.isOffline) throw new TypeError('The network is down');
 		if (path === '/stock.json') stockReads++;
 		const response = await realFetch(path, options);
 		if (path === '/turn' && (await response.clone().json()).outcome !== 'retry') calls++;
@@ -270,10 +271,13 @@ func (s shopPage) checkLostResponses() {
 		s.t.Error("the page has retried its fourth failed call as soon as its first, want it to back off")
 	}
 
+	// The reloaded page would otherwise find the reservation by itself, and leave before the click.
+	eval[any](s.browser, "sessionStorage.isOffline = true; null")
 	s.do(chromedp.Reload())
 	s.click(".notice a")
 	s.clickButton("Pay $120.00")
 	s.waitForText("Thank you")
+	eval[any](s.browser, "delete sessionStorage.isOffline; null")
 	s.click(".order a.primary")
 	s.waitFor("stockReads > 2 || document.title.startsWith('Your cart is reserved')")
 	if eval[bool](s.browser, "location.pathname !== '/' || !!document.querySelector('form.waiting')") {
