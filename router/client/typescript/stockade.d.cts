@@ -1922,8 +1922,8 @@ export interface PutSkuRequest {
    */
   limit_group?: string | undefined
   /**
-   * The maximum total lifetime of a reservation in seconds, from `created_at` and including all extensions. 0 means no
-   * limit.
+   * The maximum total lifetime of a reservation in seconds, including all extensions. It counts from `created_at`, or
+   * from the offer of a waitlist. 0 means no limit.
    */
   max_hold_seconds?: number | undefined
   /**
@@ -2019,8 +2019,8 @@ export interface PatchSkuRequest {
    */
   limit_group?: string | null | undefined
   /**
-   * The maximum total lifetime of a reservation in seconds, from `created_at` and including all extensions. 0 means no
-   * limit.
+   * The maximum total lifetime of a reservation in seconds, including all extensions. It counts from `created_at`, or
+   * from the offer of a waitlist. 0 means no limit.
    */
   max_hold_seconds?: number | null | undefined
   /**

@@ -1064,8 +1064,8 @@ class Stockade extends Client
      *     availability.
      * @param string|null $limit_group The name of a group of SKUs that share one per-buyer limit, such as the sizes of
      *     a product. Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
-     * @param int|null $max_hold_seconds The maximum total lifetime of a reservation in seconds, from `created_at` and
-     *     including all extensions. 0 means no limit.
+     * @param int|null $max_hold_seconds The maximum total lifetime of a reservation in seconds, including all
+     *     extensions. It counts from `created_at`, or from the offer of a waitlist. 0 means no limit.
      * @param bool|null $tracked Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never
      *     sells out, such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have
      *     stock, `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is

@@ -1862,8 +1862,8 @@ class PutSkuOptions(TypedDict):
     group must have `max_per_buyer`. Up to 48 bytes.
     """
     max_hold_seconds: NotRequired[int]
-    """The maximum total lifetime of a reservation in seconds, from `created_at` and including all extensions. 0 means
-    no limit.
+    """The maximum total lifetime of a reservation in seconds, including all extensions. It counts from `created_at`, or
+    from the offer of a waitlist. 0 means no limit.
     """
     tracked: NotRequired[bool]
     """Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never sells out, such as postage
@@ -1947,8 +1947,8 @@ class PatchSkuOptions(TypedDict):
     group must have `max_per_buyer`. Up to 48 bytes.
     """
     max_hold_seconds: NotRequired[int | None]
-    """The maximum total lifetime of a reservation in seconds, from `created_at` and including all extensions. 0 means
-    no limit.
+    """The maximum total lifetime of a reservation in seconds, including all extensions. It counts from `created_at`, or
+    from the offer of a waitlist. 0 means no limit.
     """
     tracked: NotRequired[bool | None]
     """Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only the current
@@ -3073,8 +3073,8 @@ class Stockade(Client):
             expected_at: When more stock is expected. The time is informational and appears in the SKU's availability.
             limit_group: The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
                 Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
-            max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
-                all extensions. 0 means no limit.
+            max_hold_seconds: The maximum total lifetime of a reservation in seconds, including all extensions. It
+                counts from `created_at`, or from the offer of a waitlist. 0 means no limit.
             tracked: Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never sells out,
                 such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have stock,
                 `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
@@ -3139,8 +3139,8 @@ class Stockade(Client):
             expected_at: When more stock is expected. The time is informational and appears in the SKU's availability.
             limit_group: The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
                 Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
-            max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
-                all extensions. 0 means no limit.
+            max_hold_seconds: The maximum total lifetime of a reservation in seconds, including all extensions. It
+                counts from `created_at`, or from the offer of a waitlist. 0 means no limit.
             tracked: Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only
                 the current value is accepted. `null` keeps the value.
             draw_seconds: Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random
@@ -4469,8 +4469,8 @@ class AsyncStockade(AsyncClient):
             expected_at: When more stock is expected. The time is informational and appears in the SKU's availability.
             limit_group: The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
                 Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
-            max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
-                all extensions. 0 means no limit.
+            max_hold_seconds: The maximum total lifetime of a reservation in seconds, including all extensions. It
+                counts from `created_at`, or from the offer of a waitlist. 0 means no limit.
             tracked: Whether Stockade tracks the stock of the SKU. Set it to `false` for a SKU that never sells out,
                 such as postage or a download. Limits and sale windows still apply. An untracked SKU cannot have stock,
                 `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
@@ -4535,8 +4535,8 @@ class AsyncStockade(AsyncClient):
             expected_at: When more stock is expected. The time is informational and appears in the SKU's availability.
             limit_group: The name of a group of SKUs that share one per-buyer limit, such as the sizes of a product.
                 Every SKU in the group must have `max_per_buyer`. Up to 48 bytes.
-            max_hold_seconds: The maximum total lifetime of a reservation in seconds, from `created_at` and including
-                all extensions. 0 means no limit.
+            max_hold_seconds: The maximum total lifetime of a reservation in seconds, including all extensions. It
+                counts from `created_at`, or from the offer of a waitlist. 0 means no limit.
             tracked: Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only
                 the current value is accepted. `null` keeps the value.
             draw_seconds: Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random
