@@ -72,8 +72,8 @@ func TestSlowShardDoesNotDelayOthers(t *testing.T) {
 						t.Error(err)
 					}
 				}()
+				synctest.Wait() // The first request must leave the queue before the others fill it.
 			}
-			synctest.Wait()
 			if _, err := appendEntries(other, 1); err != nil {
 				t.Error(err)
 			}
