@@ -48,6 +48,16 @@ func (h *warehouse) collectEvents(shard int) {
 			h.readyEvents[e.Reservation.ID]++
 		}
 	}
+	h.recordOffers(shard)
+}
+
+// recordOffers records the times of the waitlist offers in a shard's current batch. It is idempotent.
+func (h *warehouse) recordOffers(shard int) {
+	for e, err := range allocator.DecodeEvents(h.shards[shard].EncodedEventsOfBatch()) {
+		if err == nil && e.Kind == allocator.EventWaitlistOffered {
+			h.offeredAt[e.Reservation.ID] = e.At
+		}
+	}
 }
 
 // checkWaitlistNotBypassed checks that an order that has just received units did not bypass an earlier waitlist

@@ -45,7 +45,8 @@ func (h *warehouse) extendOrder(o *simOrder) allocator.Millis {
 	}
 	want := h.now + day
 	if o.cart["shirt"] > 0 {
-		want = min(want, before.Created+shirtMaxHold)
+		h.recordOffers(o.shard)
+		want = min(want, max(before.Created, h.offeredAt[o.id()])+shirtMaxHold)
 	}
 	want = max(want, before.Expires)
 	if r.Reservation.Expires != want {

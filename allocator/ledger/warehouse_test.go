@@ -109,12 +109,14 @@ type warehouse struct {
 	sharesLimit     bool // The outlet and shirt SKUs share one limit.
 	backorderLimits unitsBySKU
 	readyEvents     map[allocator.ReservationID]int // The number of ready events of each reservation.
-	sales           []*simOrder                     // The confirmed orders, in the order of confirmation.
-	bought          map[buyerAndSKU]allocator.Quantity
-	events          []*physicalEvent
-	orders          []*simOrder
-	accepted        []simCommand // The accepted commands, except for reservations.
-	trace           []string
+
+	offeredAt map[allocator.ReservationID]allocator.Millis // The time of each waitlist offer.
+	sales     []*simOrder                                  // The confirmed orders, in the order of confirmation.
+	bought    map[buyerAndSKU]allocator.Quantity
+	events    []*physicalEvent
+	orders    []*simOrder
+	accepted  []simCommand // The accepted commands, except for reservations.
+	trace     []string
 }
 
 // TestDays runs the warehouse simulation with many seeds, or only with the seed that testseed.Env sets.
@@ -144,7 +146,8 @@ func TestDays(t *testing.T) {
 func newWarehouse(t testing.TB, seed uint64, shards int) *warehouse {
 	h := &warehouse{
 		TB: t, seed: seed, rnd: rand.New(rand.NewPCG(seed, uint64(shards))), now: 1_800_000_000_000,
-		shelf: unitsBySKU{}, committed: unitsBySKU{}, buyerLimits: unitsBySKU{}, backorderLimits: unitsBySKU{}, readyEvents: map[allocator.ReservationID]int{}, bought: map[buyerAndSKU]allocator.Quantity{},
+		offeredAt: map[allocator.ReservationID]allocator.Millis{},
+		shelf:     unitsBySKU{}, committed: unitsBySKU{}, buyerLimits: unitsBySKU{}, backorderLimits: unitsBySKU{}, readyEvents: map[allocator.ReservationID]int{}, bought: map[buyerAndSKU]allocator.Quantity{},
 	}
 	for i := range shards {
 		s := ledgertest.New(t, ledger.Config{Shard: allocator.ShardID(i), Shards: shards})
