@@ -162,9 +162,12 @@ const timed = (key, verb, without) => (target) => ask({
     const stored = target.one?.[key];
     const at = values.at === inputTime(stored) ? stored : values.at;
     if (!at && !none) throw new Error('Enter a date and a time.');
-    if (!none && at !== stored && new Date(at) < new Date()) throw new Error(`${when(at)} is in the past. Enter a future time.`);
     const draw = drawChange(values, target.one);
-    const rules = {[key]: none ? null : new Date(at).toISOString(), ...draw.rules};
+    const hasPassed = !none && new Date(at) < new Date();
+    const changesOnlyDraw = at === stored && 'draw_seconds' in draw.rules;
+    if (hasPassed && !changesOnlyDraw) throw new Error(`${when(at)} is in the past. Enter a future time.`);
+    // A bulk change rejects a start in the past, even if it is the stored one.
+    const rules = hasPassed ? draw.rules : {[key]: none ? null : new Date(at).toISOString(), ...draw.rules};
     return change(target, {rules}, none ? `updated: ${without.toLowerCase()}` : `scheduled to ${verb} ${when(at)}${draw.suffix}`);
   },
 });
