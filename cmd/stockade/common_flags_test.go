@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -16,10 +17,11 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
+	"stockade/router/api"
 )
 
-// TestCommonFlags checks that --dry-run, --json and --yes mean the same in every command that has them, and that every
-// irreversible command warns. Standard input is not a terminal.
+// TestCommonFlags checks that --dry-run, --json and --yes mean the same in every command that has them. On a terminal,
+// every prompt must name the cluster. Without a terminal, every irreversible command must warn.
 func TestCommonFlags(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(acceptEveryRequest))
 	defer node.Close()
@@ -33,13 +35,14 @@ func TestCommonFlags(t *testing.T) {
 	cases := map[string]struct {
 		args       []string
 		setUp      func(*testing.T) []string // Returns the arguments for one run, instead of args.
+		promptArgs []string                  // The arguments that cause a prompt, if args do not.
 		reversible bool
 	}{
 		"buyer erase":            {args: []string{"ann"}},
 		"certs remove-authority": {args: []string{certsDir}},
 		"cluster keys remove":    {setUp: createRemovableGossipKey},
 		"cluster remove":         {args: []string{"a"}},
-		"cluster set":            {args: []string{"returns-for", "90d"}, reversible: true},
+		"cluster set":            {args: []string{"returns-for", "90d"}, promptArgs: []string{"returns-for", "1d"}, reversible: true},
 		"cluster split":          {},
 		"cluster upgrade":        {},
 		"reservation return":     {args: []string{"r-1", "--all", "--target", node.Listener.Addr().String()}},
@@ -86,6 +89,16 @@ func TestCommonFlags(t *testing.T) {
 					t.Errorf("--dry-run --json printed %q, want a JSON object", got.Stdout)
 				}
 			}
+			if has("yes") && strings.Contains(c.Flag("yes").Usage, "prompt") {
+				args := test.args
+				if test.promptArgs != nil {
+					args = test.promptArgs
+				}
+				got := declinePrompt(t, slices.Concat(strings.Fields(name), args, []string{"--ops-url", node.URL})...)
+				if want := "This command changes cluster c-17 at " + node.URL + ".\nType "; !strings.Contains(got, want) {
+					t.Errorf("on a terminal, the command printed %q, want it to contain %q", got, want)
+				}
+			}
 			if has("yes") {
 				confirmed := []string{"--yes"}
 				if has("json") {
@@ -100,6 +113,42 @@ func TestCommonFlags(t *testing.T) {
 			}
 		})
 	})
+}
+
+// TestPromptNamesAddressWithoutClusterStatus uses a token that may not read the cluster's status.
+func TestPromptNamesAddressWithoutClusterStatus(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/cluster" {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		acceptEveryRequest(w, r)
+	}))
+	defer node.Close()
+	got := declinePrompt(t, "sku", "delete", "mug", "--ops-url", node.URL)
+	if want := "This command changes the cluster at " + node.URL + ".\nType "; !strings.Contains(got, want) {
+		t.Errorf("the command printed %q, want it to contain %q", got, want)
+	}
+}
+
+// typedInput is standard input that a user types on a terminal.
+type typedInput struct{ io.Reader }
+
+func (typedInput) IsTerminal() bool { return true }
+
+// declinePrompt runs a command on a terminal, declines its prompt, and returns its output.
+func declinePrompt(t *testing.T, args ...string) string {
+	t.Helper()
+	var output strings.Builder
+	root := newRootCommand()
+	root.SetArgs(args)
+	root.SetIn(typedInput{strings.NewReader("no\n")})
+	root.SetOut(&output)
+	root.SetErr(&output)
+	if err := root.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "canceled") {
+		t.Errorf("%v returned %v, want it to be canceled", args, err)
+	}
+	return output.String()
 }
 
 // createRemovableGossipKey creates a file with two keys, and returns the arguments that select the second key.
@@ -173,12 +222,18 @@ func TestPartialBulkDeletionWarns(t *testing.T) {
 func acceptEveryRequest(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if r.URL.Path == "/v1/cluster" {
-		fmt.Fprintln(w, `{"format":7,"nodes":[{"id":"a","alive":true,"format":8}],"shards":[{},{"idle":true}]}`)
+		fmt.Fprintln(w, `{"cluster_id":"c-17","format":7,"nodes":[{"id":"a","alive":true,"format":8}],"shards":[{},{"idle":true}]}`)
 		return
 	}
 	if r.URL.Path == "/v1/bulk" {
 		fmt.Fprintln(w, `{"total":1,"changed":1,"done":true}`)
 		return
 	}
-	fmt.Fprintln(w, `{"sku":"mug","outcome":"same","done":true,"tokens":[{"name":"shop"}]}`)
+	if r.URL.Path == "/v1/cluster/returns-for" {
+		var request api.ReturnsForRequest
+		_ = json.NewDecoder(r.Body).Decode(&request) // The command sends valid JSON.
+		fmt.Fprintf(w, `{"was_seconds":5184000,"seconds":%d}`, request.Seconds)
+		return
+	}
+	fmt.Fprintln(w, `{"sku":"mug","paused":true,"outcome":"same","done":true,"tokens":[{"name":"shop"}]}`)
 }

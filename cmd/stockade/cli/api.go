@@ -129,5 +129,18 @@ func FetchDataPortAddrs(cmd *cobra.Command) (addrs []string, err error) {
 	return addrs, err
 }
 
+// clusterSettingsTimeoutMs limits how long FetchClusterSettings waits for the status of each node.
+const clusterSettingsTimeoutMs = "250"
+
+// FetchClusterSettings returns the cluster's status for a caller that needs only its settings, such as its ID and
+// whether sales are stopped. It does not wait for unresponsive nodes, so their status may be missing.
+func FetchClusterSettings(cmd *cobra.Command) (*api.Cluster, error) {
+	return FetchJSON[api.Cluster](cmd, admin.Request{
+		Method: http.MethodGet,
+		Path:   "/v1/cluster",
+		Header: map[string]string{"X-Timeout-Ms": clusterSettingsTimeoutMs},
+	})
+}
+
 // SKUPath returns the API path of a SKU, followed by suffix.
 func SKUPath(sku string, suffix string) string { return "/v1/skus/" + api.SKUSegment(sku) + suffix }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"strings"
@@ -68,4 +69,31 @@ func printPreview(cmd *cobra.Command, preview PreviewFunc, args []string) error 
 		return err
 	}
 	return PrintDocument(cmd, p.Document, func(w io.Writer, _ any) { fmt.Fprint(w, text.String()) })
+}
+
+// PromptForPhrase asks the user to type phrase, and reports whether the next line of input matches it. The prompt
+// is written to w. If the command calls the admin API, the prompt names the cluster, because the address often comes
+// from an environment variable that the user does not see.
+func PromptForPhrase(cmd *cobra.Command, w io.Writer, phrase string) bool {
+	fmt.Fprintln(w)
+	if cmd.Flags().Lookup("ops-url") != nil {
+		fmt.Fprintf(w, "This command changes %s.\n", describeCluster(cmd))
+	}
+	fmt.Fprintf(w, "Type %q to continue: ", phrase)
+	line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
+	return strings.TrimSpace(line) == phrase
+}
+
+// describeCluster names the cluster that a command calls, by its ID and address. It omits the ID if the cluster's
+// status cannot be read, for example with a token that is restricted to a SKU prefix.
+func describeCluster(cmd *cobra.Command) string {
+	client, err := NewAdminClient(cmd)
+	if err != nil {
+		return "an unknown cluster (" + err.Error() + ")"
+	}
+	cluster, err := FetchClusterSettings(cmd)
+	if err != nil {
+		return "the cluster at " + client.String()
+	}
+	return "cluster " + cluster.ClusterID + " at " + client.String()
 }

@@ -1,11 +1,9 @@
 package cli
 
 import (
-	"bufio"
 	"encoding/json"
 	"fmt"
 	"io"
-	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
@@ -26,14 +24,6 @@ func PrintDocument[T any](cmd *cobra.Command, document T, show func(io.Writer, T
 	aligned := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
 	show(aligned, document)
 	return aligned.Flush() // Flush returns the first write error.
-}
-
-// PromptForPhrase asks the user to type phrase, and reports whether the next line of input matches it. The prompt
-// is written to w.
-func PromptForPhrase(cmd *cobra.Command, w io.Writer, phrase string) bool {
-	fmt.Fprintf(w, "\nType %q to continue: ", phrase)
-	line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
-	return strings.TrimSpace(line) == phrase
 }
 
 // ShowTable prints a header line and one row for each item. It prints nothing if there are no items.

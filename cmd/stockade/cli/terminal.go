@@ -29,6 +29,9 @@ func ProtectIfTerminal(file *os.File) io.Writer {
 	return &terminalWriter{terminal: file}
 }
 
+// IsTerminal returns true.
+func (*terminalWriter) IsTerminal() bool { return true }
+
 // Write implements io.Writer.
 func (w *terminalWriter) Write(p []byte) (int, error) {
 	w.mu.Lock()
@@ -78,10 +81,11 @@ func Unprotected(w io.Writer) io.Writer {
 	return w
 }
 
-// IsTerminal reports whether an input or output stream is a terminal.
+// IsTerminal reports whether an input or output stream is a terminal. A stream that is not a file can declare that with
+// a method of the same name.
 func IsTerminal(stream any) bool {
-	if _, ok := stream.(*terminalWriter); ok {
-		return true
+	if wrapper, ok := stream.(interface{ IsTerminal() bool }); ok {
+		return wrapper.IsTerminal()
 	}
 	file, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
