@@ -18,6 +18,9 @@ var blockTests = map[string][]string{
 	"examples/shop/tests/test_guide.py": {"sql", "python"},
 }
 
+// guideSequels lists the pages outside docs/guides that continue a guide, and are tested like one.
+var guideSequels = []string{"docs/selling/crash-safe-checkout.md", "docs/operations/restore.md"}
+
 // diagrams lists the beginnings of the code blocks that cannot be run.
 var diagrams = []string{"on hand = available", "reserving → reserved"}
 
@@ -27,12 +30,12 @@ var (
 	apiPath   = regexp.MustCompile(`^(?:[A-Z]+ )?(/v1/\S+)$`)
 )
 
-// renderedGuides returns the HTML of every guide, by its path under docs.
+// renderedGuides returns the HTML of every guide and sequel, by its path under docs.
 func renderedGuides(t *testing.T) map[string]string {
 	t.Helper()
 	guides := make(map[string]string)
 	for name, page := range renderedPages(t) {
-		if path.Dir(name) == "docs/guides" {
+		if path.Dir(name) == "docs/guides" || slices.Contains(guideSequels, name) {
 			guides[strings.TrimPrefix(name, "docs/")] = page
 		}
 	}

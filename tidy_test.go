@@ -97,6 +97,7 @@ func TestLinksOfReleases(t *testing.T) {
 	pages := renderedPages(t)
 	for _, link := range []string{
 		"README.md", "api.md", "client-failover.md", "configuration.md", "errors.md", "operations.md", "reference/README.md",
+		"guides/operate.md#restore-a-backup",
 		"operations/backups.md", "operations/deployment.md", "operations/kubernetes.md", "operations/monitoring.md",
 		"operations/recovery.md#stale-disks", "operations/scaling.md", "operations/sizing.md", "operations/upgrades.md",
 		"runbooks/StockadeFollowerStuck.md", "selling/events.md#webhooks",

@@ -27,7 +27,8 @@ var operationsPages = []string{
 	"operations/data-retention.md",
 	"operations/recovery.md",
 	"operations/troubleshooting.md",
-	"guides/operate.md",     // replaces the cluster with a restored one
+	"guides/operate.md",
+	"operations/restore.md", // replaces the cluster with a restored one
 	"operations/backups.md", // reads the old cluster's data directory
 	"operations/security.md",
 }

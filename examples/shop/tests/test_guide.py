@@ -9,11 +9,13 @@ from tests.cluster import ROOT
 
 class GuideTest(unittest.TestCase):
     def test_code_blocks_are_excerpts_of_the_shop(self) -> None:
-        checkout = (ROOT / "docs/guides/checkout.md").read_text() + (ROOT / "docs/selling/carts.md").read_text()
+        checkout = (ROOT / "docs/selling/crash-safe-checkout.md").read_text()
+        carts = (ROOT / "docs/selling/carts.md").read_text()
         waiting_room = (ROOT / "docs/selling/waiting-room.md").read_text()
         for guide, language, file, indent in [
             (checkout, "sql", "schema.sql", ""),
             (checkout, "python", "checkout.py", "    "),
+            (carts, "python", "checkout.py", "    "),
             (waiting_room, "python", "waiting_room.py", ""),
         ]:
             source = (ROOT / "examples/shop" / file).read_text()
