@@ -79,6 +79,7 @@ linters:
     forbidigo:
       forbid:
         - {pattern: '^(fmt\.Print(f|ln)?|print|println)$', msg: "log it, or write to the given writer"}
+        - {pattern: '^format\.Version\d+$', msg: "name the feature, from raftfsm/format/features.go"}
     funlen:
       lines: 150  # The limit is high, so that it gives no reason to write dense code.
       statements: -1

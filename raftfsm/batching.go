@@ -114,7 +114,7 @@ func (p *Proposer) maintenanceCommands(progress Progress, inFlight int) (own [][
 // itself.
 func (p *Proposer) wantedReturnWindow(current allocator.Millis) allocator.Millis {
 	const placeholder = allocator.MaxReturnWindow
-	if p.fsm.cfg.Format() < format.Version4 {
+	if p.fsm.cfg.Format() < format.Receipts {
 		return current
 	}
 	minimum := p.minReturnWindow
@@ -132,7 +132,7 @@ func (p *Proposer) rulesUpgradeCommand(progress Progress) allocator.Command {
 	switch {
 	case progress.Rules < rules:
 		return &allocator.RaiseRules{To: rules}
-	case clusterFormat >= format.Version5 && !progress.UsesFormat5Rules:
+	case clusterFormat >= format.LedgerFormat5 && !progress.UsesFormat5Rules:
 		return &allocator.EnableFormat5{}
 	}
 	return nil

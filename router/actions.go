@@ -59,7 +59,7 @@ func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
 	case api.ActionConfirm:
 		cmd = &allocator.Confirm{ID: id, Lines: lines, IfMatch: uint64(a.Revision)}
 		if a.Revision != 0 {
-			err = r.requireFormat(format.Version5)
+			err = r.requireFormat(format.ConditionalConfirm)
 		}
 	case api.ActionCancel:
 		cmd = &allocator.Cancel{ID: id}
@@ -72,9 +72,9 @@ func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
 	case api.ActionReturn:
 		cmd, err = r.returnCommand(a, id, lines, restocks)
 	case api.ActionShip:
-		cmd, err = r.shipCommand(a, id, lines), r.requireFormat4()
+		cmd, err = r.shipCommand(a, id, lines), r.requireFormat(format.Shipments)
 	case api.ActionCancelShipment:
-		cmd, err = r.cancelShipmentCommand(a, id, lines), r.requireFormat(format.Version6)
+		cmd, err = r.cancelShipmentCommand(a, id, lines), r.requireFormat(format.CanceledShipments)
 	}
 	if err == nil {
 		err = r.checkMovementTime("/happened_at", a.HappenedAt)
@@ -92,7 +92,7 @@ func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
 func (r *reservationOps) changeCommand(
 	a *api.Action, id allocator.ReservationID, lines []allocator.Line, search *cartSearch,
 ) (*allocator.Change, error) {
-	if err := r.requireFormat4(); err != nil {
+	if err := r.requireFormat(format.CartChanges); err != nil {
 		return nil, err
 	}
 	cmd := &allocator.Change{
@@ -138,10 +138,10 @@ func (r *reservationOps) exchangeCommand(
 		return nil, err
 	}
 	body := newCanonicalBody(domainExchange).number(int64(len(returned))).lines(returned).lines(lines).flexibleLines(search)
-	requiredFormat := format.Version5
+	requiredFormat := format.Exchanges
 	if a.WithinLimitGroup {
 		body = body.flags(true)
-		requiredFormat = format.Version7
+		requiredFormat = format.GroupExchanges
 	}
 	cmd := &allocator.Exchange{
 		Key:              r.hasher.commandKey(domainExchange, id.String(), a.IdempotencyKey),
@@ -199,13 +199,13 @@ func (r *reservationOps) returnCommand(
 ) (*allocator.Return, error) {
 	body := newCanonicalBody(domainReturn).lines(lines)
 	if a.BuyerID != "" {
-		if r.hasher.homeShard(a.BuyerID, r.anchorShardCount) != id.Shard && r.requireFormat4() != nil {
+		if r.hasher.homeShard(a.BuyerID, r.anchorShardCount) != id.Shard && r.requireFormat(format.Receipts) != nil {
 			return nil, invalidField(api.FieldAt("/buyer_id", "does not match the buyer of this reservation"))
 		}
 		body = body.text(a.BuyerID)
 	}
 	if a.From != "" || a.Disposition != "" {
-		if err := r.requireFormat4(); err != nil {
+		if err := r.requireFormat(format.Shipments); err != nil {
 			return nil, err
 		}
 		body = newCanonicalBody(domainReturn).lines(lines).text(a.BuyerID).text(string(a.From)).text(string(a.Disposition))
@@ -216,7 +216,7 @@ func (r *reservationOps) returnCommand(
 		ID:          id,
 		Lines:       lines,
 	}
-	if a.IdempotencyKey != "" && len(lines) > 0 || r.members.Cluster().Format >= format.Version4 {
+	if a.IdempotencyKey != "" && len(lines) > 0 || r.members.Cluster().Format >= format.Receipts {
 		cmd.AllowPurged = true
 		cmd.KeyTime = keyTimeIfPartial(a, lines)
 		cmd.Buyer = r.hasher.buyerHash(a.BuyerID)

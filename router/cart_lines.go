@@ -25,7 +25,7 @@ func (r *core) parseCart(lines []api.Line) ([]allocator.Line, *cartSearch, error
 		return merged, nil, cmp.Or(err, r.checkCartSize("/lines", len(merged)))
 	}
 	cartLines, err := mergeAnyOfLines(lines)
-	if err := cmp.Or(err, r.requireFormat4()); err != nil {
+	if err := cmp.Or(err, r.requireFormat(format.FlexibleCarts)); err != nil {
 		return nil, nil, err
 	}
 	search := r.newCartSearch(cartLines)
@@ -40,7 +40,7 @@ func (r *core) checkCartSize(field string, lines int) error {
 	case lines <= allocator.MaxLinesFormat5:
 		return nil
 	case lines <= allocator.MaxLines:
-		return r.requireFormat(format.Version6)
+		return r.requireFormat(format.LargeCarts)
 	}
 	return invalidField(api.FieldAt(field, fmt.Sprintf(
 		"must have at most %d different SKUs, including bundle components and every SKU that a split line uses",

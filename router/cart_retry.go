@@ -169,7 +169,7 @@ func (p *proposal) attemptFor(plan cartplan.Plan) (cartAttempt, error) {
 	switch cmd := p.search.command.(type) {
 	case *allocator.Reserve:
 		if cmd.HasPurchaseToken && !attempt.usesAlternative && len(attempt.lines) > 1 {
-			err = cmp.Or(err, p.router.requireFormat(format.Version5))
+			err = cmp.Or(err, p.router.requireFormat(format.TokensForCarts))
 		}
 	case *allocator.Exchange:
 		err = cmp.Or(err, checkExchangeSKUsDiffer(attempt.lines, cmd.RemovedLines))

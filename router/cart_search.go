@@ -90,7 +90,7 @@ func (c *cartSearch) attemptFor(plan cartplan.Plan) (attempt cartAttempt, err er
 	if err != nil {
 		return attempt, err
 	}
-	if c.clusterFormat < format.Version6 {
+	if c.clusterFormat < format.BundlesInCommands {
 		attempt.namesBundles = slices.ContainsFunc(attempt.bundles, c.mustBeProposedByName)
 		attempt.bundles = nil
 	}
@@ -102,7 +102,7 @@ func (c *cartSearch) attemptFor(plan cartplan.Plan) (attempt cartAttempt, err er
 	// If a line was chosen for being in stock, a race must not backorder it while another candidate has stock.
 	for i, l := range attempt.lines {
 		mayBeInStock := int64(l.Quantity) <= c.supply.MaxUnits(string(l.SKU), false)
-		if hasAlternatives[string(l.SKU)] && mayBeInStock && c.clusterFormat >= format.Version5 {
+		if hasAlternatives[string(l.SKU)] && mayBeInStock && c.clusterFormat >= format.Preorders {
 			attempt.noBackorder.Add(i)
 		}
 	}

@@ -28,7 +28,7 @@ type SetSalesRequest struct {
 // The end of ctx abandons the request only until the change is recorded. A client that has disconnected may have
 // sent the opposite request since then.
 func (r *clusterOps) SetSales(ctx context.Context, req SetSalesRequest) (s api.Sales, err error) {
-	if err := r.requireFormat(format.Version5); err != nil {
+	if err := r.requireFormat(format.StoppingSales); err != nil {
 		return s, err
 	}
 	change := clusterconfig.Change{
@@ -66,7 +66,7 @@ func (r *clusterOps) SetSales(ctx context.Context, req SetSalesRequest) (s api.S
 // SalesState returns whether all sales are stopped in a cluster configuration, since when and by whom.
 func SalesState(c *clusterconfig.Cluster) api.Sales {
 	sales := api.Sales{Stopped: c.Sales.Generation.Stopped(), Since: api.TimeOf(c.Sales.Since), By: c.Sales.ChangedBy}
-	if c.Format >= format.Version6 {
+	if c.Format >= format.ConfigRequestKeys {
 		sales.Version = c.Sales.Version()
 	}
 	return sales
@@ -77,7 +77,7 @@ func SalesState(c *clusterconfig.Cluster) api.Sales {
 func (r *clusterOps) SetReturnWindow(
 	ctx context.Context, window time.Duration, key string, dryRun bool,
 ) (s api.ReturnsFor, err error) {
-	if err := r.requireFormat(format.Version5); err != nil {
+	if err := r.requireFormat(format.ReturnWindowSetting); err != nil {
 		return s, err
 	}
 	bounded, release, err := r.admitSyncOperation(ctx, allocator.ClassAction)

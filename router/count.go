@@ -39,7 +39,7 @@ type CountOutcome struct {
 // An item can fail with NoShipmentsReported, or be rejected with CodeKeyReused, CodeKeyExpired, CodeSKUNotFound,
 // CodeSKUUntracked, CodeQuantityLimitExceeded, CodeBookedTooHigh or CodeCountTooOld.
 func (r *skuOps) RecordCounts(ctx context.Context, items []CountItem) ([]CountOutcome, error) {
-	if err := r.requireFormat4(); err != nil {
+	if err := r.requireFormat(format.InventoryCounts); err != nil {
 		return nil, err
 	}
 	unknown, err := r.findSoldWithoutShipments(ctx, items)
@@ -90,7 +90,7 @@ type anchorGroup struct {
 func (r *skuOps) queryAnchors(
 	ctx context.Context, n int, skuAt func(int) allocator.SKU, query func(context.Context, anchorGroup) error,
 ) error {
-	if err := r.requireFormat(format.Version5); err != nil {
+	if err := r.requireFormat(format.AnchorQueries); err != nil {
 		return err
 	}
 	if err := r.acquirePermits(ctx, allocator.ClassAction, onePermit); err != nil {

@@ -16,7 +16,7 @@ import (
 // format 10 on, they also count the waitlist entries.
 func (r *core) readCuts(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 	r.metrics.allShardReads.Inc()
-	withWaitlists := r.members.Cluster().Format >= format.Version10
+	withWaitlists := r.members.Cluster().Format >= format.WaitlistsInStockReads
 	return r.dispatcher.ReadCuts(ctx, shardrpc.StockRequest{SKUs: skus, WithPolicies: true, WithWaitlists: withWaitlists})
 }
 

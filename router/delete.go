@@ -29,7 +29,7 @@ func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) erro
 // check returns nil for the stock that all shards have just reported. check must call Stock.CheckDeletable, and must
 // reject a component of a bundle. It is called again if the stock changes before the delete, which requires format 6.
 func (r *skuOps) DeleteSKUIf(ctx context.Context, sku string, check func(*Stock) error) error {
-	if err := r.requireFormat(format.Version6); err != nil {
+	if err := r.requireFormat(format.BulkJobs); err != nil {
 		return err
 	}
 	return r.deleteSKU(ctx, sku, deleteConditions{
@@ -47,7 +47,7 @@ type deleteConditions struct {
 
 // deleteSKU waits for several commits in a row. If ctx has no deadline, each of those steps has its own timeout.
 func (r *skuOps) deleteSKU(ctx context.Context, sku string, conditions deleteConditions) error {
-	if err := r.requireFormat4(); err != nil {
+	if err := r.requireFormat(format.SKUDeletion); err != nil {
 		return err
 	}
 	anchor, err := r.ReadAtAnchor(ctx, sku)

@@ -34,7 +34,7 @@ func (d Delivery) UndoKey() string { return "undo\n" + d.Key() }
 // WasDeliveryUndone reports whether the undo of an import has reverted the restock of a SKU that had the given
 // idempotency key.
 func (r *skuOps) WasDeliveryUndone(ctx context.Context, sku, key string) (undone bool, err error) {
-	if r.members.Cluster().Format < format.Version6 { // Imports cannot be undone yet.
+	if r.members.Cluster().Format < format.BulkJobs { // Imports cannot be undone yet.
 		return false, nil
 	}
 	skuAt := func(int) allocator.SKU { return allocator.SKU(sku) }

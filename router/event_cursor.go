@@ -117,7 +117,7 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 	case SnapshotCursor:
 		return f.newCursor(shardCursor{}), nil
 	case OldestCursor:
-		return f.newCursor(shardCursor{position: firstEventPosition, tasks: skipGap}), f.requireFormat(format.Version7)
+		return f.newCursor(shardCursor{position: firstEventPosition, tasks: skipGap}), f.requireFormat(format.EventHistory)
 	}
 	invalid := invalidField(api.FieldError{
 		Parameter: "after", Detail: "must be the cursor of an earlier event, " + SnapshotCursor + " or " + OldestCursor,
@@ -134,7 +134,7 @@ func (f *eventFeed) parseCursor(text string) (*EventCursor, error) {
 		return nil, invalid
 	}
 	if c.AwaitsReceipts() {
-		return c, f.requireFormat(format.Version8)
+		return c, f.requireFormat(format.ReceiptsInEventSnapshots)
 	}
 	return c, nil
 }
@@ -201,7 +201,7 @@ func (*EventGap) Error() string { return events.ErrNotRetained.Error() }
 // gapAt returns the error for a cursor that has expired in at least one shard. The recovery cursor keeps all positions,
 // so the other shards neither lose nor repeat an event.
 func (f *eventFeed) gapAt(c *EventCursor) *EventGap {
-	if f.requireFormat(format.Version7) != nil {
+	if f.requireFormat(format.EventHistory) != nil {
 		return &EventGap{}
 	}
 	recovery := EventCursor{ClusterChecksum: c.ClusterChecksum}

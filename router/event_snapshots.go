@@ -74,7 +74,7 @@ func (r *eventReader) deliverSnapshot(shard allocator.ShardID) error {
 		at.position = next
 	}
 	at.tasks = 0
-	if r.includesReceipts && r.requireFormat(format.Version8) == nil {
+	if r.includesReceipts && r.requireFormat(format.ReceiptsInEventSnapshots) == nil {
 		at.tasks = sendReceipts
 	}
 	return r.send(EventBatch{NeedsCheckpoint: true})

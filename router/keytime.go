@@ -43,7 +43,7 @@ func keyTime(key string) allocator.Millis {
 // movementKeyTime is keyTime for a restock, an adjustment or a move. It returns 0 before format 6, where these commands
 // cannot carry the time.
 func (r *core) movementKeyTime(key string) allocator.Millis {
-	if r.requireFormat(format.Version6) != nil {
+	if r.requireFormat(format.MovementKeyTimes) != nil {
 		return 0
 	}
 	return keyTime(key)

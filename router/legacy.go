@@ -5,9 +5,6 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// requireFormat4 is requireFormat for the commands and fields that format 4 introduced.
-func (r *core) requireFormat4() error { return r.requireFormat(format.Version4) }
-
 // RequireFormat returns an *Unavailable if the cluster uses a format older than the given one. It lets a request that
 // consists of many operations fail before the first of them.
 func (r *Router) RequireFormat(since format.Version) error { return r.requireFormat(since) }

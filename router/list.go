@@ -48,7 +48,7 @@ func (r *stockOps) listSKUs(
 ) (rows []allocator.SKUSummary, next string, err error) {
 	after, err := decodeSKUCursor(cursor)
 	if err == nil && s.usesFlag(shardrpc.FlagLowStock) {
-		err = r.requireFormat(format.Version7)
+		err = r.requireFormat(format.LowStockLists)
 	}
 	if err != nil {
 		return nil, "", err
@@ -129,9 +129,9 @@ func (r *stockOps) ForEachSKUPage(ctx context.Context, s SKUSelection, visit fun
 // pages through the list.
 func (r *stockOps) CountSKUs(ctx context.Context, s SKUSelection) (int, error) {
 	var total atomic.Int64
-	since := format.Version5
+	since := format.AnchorQueries
 	if s.usesFlag(shardrpc.FlagLowStock) {
-		since = format.Version7
+		since = format.LowStockLists
 	}
 	if r.requireFormat(since) != nil || s.usesFlag(shardrpc.FlagSoldOut) {
 		err := r.ForEachSKUPage(ctx, s, func(rows []allocator.SKUSummary) error {

@@ -20,7 +20,7 @@ func (r *skuOps) Move(ctx context.Context, sku, key string, req *api.MoveRequest
 	case roundUpToSecond(req.BackAt) > allocator.MaxBackAt:
 		return SKUChangeResult{}, invalidField(api.FieldAt("/back_at", "must be before 2106"))
 	}
-	if err := r.requireFormat4(); err != nil {
+	if err := r.requireFormat(format.StockMoves); err != nil {
 		return SKUChangeResult{}, err
 	}
 	target, targetErr := r.readFullReportAtAnchor(ctx, allocator.SKU(req.ToSKU))
@@ -89,7 +89,7 @@ func (r *skuOps) returnAllocations(ctx context.Context, stock *Stock) error {
 			Policy:   source.Policy,
 			Quantity: units,
 			// Another delete, or the end of the allocation, may move the units back first.
-			OnlyAllocated: r.members.Cluster().Format >= format.Version7,
+			OnlyAllocated: r.members.Cluster().Format >= format.AllocationOnlyMoves,
 		}
 		if _, rejected := errors.AsType[*Rejection](err); rejected || source.Policy.IsBundle || source.Policy.Untracked {
 			// The source SKU was deleted, so the units have nowhere to return to.

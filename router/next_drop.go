@@ -22,7 +22,7 @@ import (
 func (r *skuOps) ResetBuyers(
 	ctx context.Context, anchor *allocator.BucketReport, key string,
 ) (reset api.ResetBuyers, replayed bool, err error) {
-	if err := r.requireFormat(format.Version7); err != nil {
+	if err := r.requireFormat(format.BuyerResets); err != nil {
 		return reset, false, err
 	}
 	sku := string(anchor.SKU)
@@ -66,7 +66,7 @@ func errorAfterPartialChange(err error, othersMayBeApplied bool) error {
 // home shards of the entries have canceled them, and lists those that have not yet. It can be rejected with
 // CodeSKUNotFound or CodeKeyExpired.
 func (r *skuOps) ClearWaitlist(ctx context.Context, sku, key string) (cleared api.ClearedWaitlist, replayed bool, err error) {
-	if err := r.requireFormat(format.Version7); err != nil {
+	if err := r.requireFormat(format.ClearingWaitlists); err != nil {
 		return cleared, false, err
 	}
 	ctx, cancel := r.withDeadlineTimer(ctx)

@@ -47,7 +47,7 @@ func (r *stockOps) PurchaseTokenAsync(
 	ctx context.Context, req *api.PurchaseTokenRequest, done func(api.PurchaseToken, error),
 ) {
 	if req.LimitGroup != "" {
-		if err := r.requireFormat(format.Version7); err != nil {
+		if err := r.requireFormat(format.TokenScopes); err != nil {
 			done(api.PurchaseToken{}, err)
 			return
 		}
@@ -108,7 +108,7 @@ func (r *core) applyPurchaseToken(p *proposal, cmd *allocator.Reserve, key strin
 	}
 	// HasPurchaseToken covers every line of a command, and is all that older formats have. A scope is more precise for a
 	// flexible line, which may take units from the token's SKU and from others.
-	if len(cmd.Lines) == 1 && cmd.Lines[0].SKU == token.sku && (p.search == nil || r.members.Cluster().Format < format.Version7) {
+	if len(cmd.Lines) == 1 && cmd.Lines[0].SKU == token.sku && (p.search == nil || r.members.Cluster().Format < format.TokenScopes) {
 		cmd.HasPurchaseToken = true
 		return nil
 	}
@@ -118,7 +118,7 @@ func (r *core) applyPurchaseToken(p *proposal, cmd *allocator.Reserve, key strin
 	} else {
 		cmd.TokenScope.SKUs = []allocator.SKU{token.sku}
 	}
-	return r.requireFormat(format.Version7)
+	return r.requireFormat(format.TokenScopes)
 }
 
 // tokenScopeOf returns the scope of a purchase token for an attempt, given the scope of the first attempt. A token for a

@@ -60,7 +60,7 @@ func (r *reservationOps) returnRestocks(a *api.Action, id allocator.ReservationI
 	if err := cmp.Or(err, r.checkCartSize("/lines", len(merged))); err != nil {
 		return nil, err
 	}
-	usesFormat7 := r.members.Cluster().Format >= format.Version7
+	keysSurviveDeletion := r.members.Cluster().Format >= format.ReturnRestockKeys
 	restocks := make([]returnRestock, len(merged))
 	for i, l := range merged {
 		sku := string(l.SKU)
@@ -74,7 +74,7 @@ func (r *reservationOps) returnRestocks(a *api.Action, id allocator.ReservationI
 			Reference:   r.idSalt.Format(id),
 			At:          allocator.Millis(a.HappenedAt),
 		}
-		if usesFormat7 {
+		if keysSurviveDeletion {
 			restocks[i].FollowsReturn = true
 			restocks[i].MayDiscard = !isNamed[sku] // A plain return discards such units too.
 		}

@@ -86,7 +86,7 @@ func (r *stockOps) SearchReservations(ctx context.Context, query ReservationQuer
 	if err != nil {
 		return SearchResult{}, asUnavailable(err)
 	}
-	if filter.NeedsTextHashes() && r.requireFormat(format.Version6) != nil { // Older nodes do not report the time.
+	if filter.NeedsTextHashes() && r.requireFormat(format.ReceiptTextHashes) != nil { // Older nodes do not report the time.
 		result.IncompleteUntil = allocator.Millis(r.logTime().UnixMilli()) - allocator.Millis(r.members.Cluster().RetentionMS)
 	}
 	found := result.Reservations
@@ -104,13 +104,13 @@ func (r *stockOps) SearchReservations(ctx context.Context, query ReservationQuer
 func (r *stockOps) requireFormatForSearch(query *ReservationQuery) error {
 	switch {
 	case query.Preorders != 0:
-		return r.requireFormat(format.Version5)
+		return r.requireFormat(format.Preorders)
 	case !query.IncludeSold && !query.IncludeEnded:
 		return nil
 	case query.BuyerID == "" && query.Key == "" && query.Reference == "":
-		return r.requireFormat(format.Version8)
+		return r.requireFormat(format.ReceiptsInSKUSearches)
 	}
-	return r.requireFormat4()
+	return r.requireFormat(format.Receipts)
 }
 
 // maxPageLines is the number of lines above which a page of reservations ends early. A shard ends its results by the

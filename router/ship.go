@@ -22,7 +22,7 @@ const maxShipSoldInFlight = 64
 // means now, so its retry is idempotent only with a key. The key may be empty. ShipSold can be rejected with
 // CodeSKUNotFound.
 func (r *skuOps) ShipSold(ctx context.Context, sku, key string, req *api.ShipSKURequest) (SKUChangeResult, error) {
-	if err := cmp.Or(r.requireFormat4(), r.checkMovementTime("/happened_at", req.HappenedAt)); err != nil {
+	if err := cmp.Or(r.requireFormat(format.Shipments), r.checkMovementTime("/happened_at", req.HappenedAt)); err != nil {
 		return SKUChangeResult{}, err
 	}
 	anchor, err := r.ReadAtAnchor(ctx, sku)
@@ -32,7 +32,7 @@ func (r *skuOps) ShipSold(ctx context.Context, sku, key string, req *api.ShipSKU
 	cmd := &allocator.ShipSoldBefore{
 		SKU: anchor.SKU, Before: allocator.Millis(req.SoldBefore), At: allocator.Millis(req.HappenedAt),
 	}
-	if key != "" && r.members.Cluster().Format >= format.Version7 {
+	if key != "" && r.members.Cluster().Format >= format.KeyedShipmentsByTime {
 		// Earlier releases ignored the key, so clients may send the same key with every cutoff.
 		cmd.Key = r.hasher.sum(domainShipSold, sku, key, strconv.FormatInt(int64(cmd.Before), 10))
 	}

@@ -113,12 +113,14 @@ func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (
 func (r *skuOps) RequireFormatOfPut(req *PutSKURequest) error {
 	var since format.Version
 	switch {
-	case !api.IsTracked(req.Tracked) || req.OnHand != nil && *req.OnHand < 0:
-		since = format.Version6
+	case !api.IsTracked(req.Tracked):
+		since = format.UntrackedSKUs
+	case req.OnHand != nil && *req.OnHand < 0:
+		since = format.NegativeStock
 	case req.Paused:
-		since = format.Version5
+		since = format.CreatingPaused
 	case len(req.Components) > 0:
-		since = format.Version4
+		since = format.FlexibleCarts
 	}
 	for _, f := range policy.Fields {
 		if f.IsSet(&req.PatchSKURequest) {
@@ -132,7 +134,7 @@ func (r *skuOps) RequireFormatOfPut(req *PutSKURequest) error {
 // returns an *Invalid if the request sets a field that such a SKU cannot have.
 func (r *skuOps) keepTracking(ctx context.Context, req *PutSKURequest, p *allocator.Policy) error {
 	onlyCreates := req.OnHand != nil || req.IfNoneMatch
-	supportsUntracked := r.members.Cluster().Format >= format.Version6
+	supportsUntracked := r.members.Cluster().Format >= format.UntrackedSKUs
 	if req.Tracked != nil || onlyCreates || p.IsBundle || !supportsUntracked {
 		return nil
 	}
@@ -247,7 +249,7 @@ func (r *core) checkMovementTime(field string, at api.Time) error {
 	case at.Time().After(r.logTime().Add(maxClientClockSkew)):
 		return invalidField(api.FieldAt(field, "must not be in the future: the server time is "+api.TimeOf(r.logTime()).String()))
 	}
-	return r.requireFormat(format.Version5)
+	return r.requireFormat(format.MovementTimes)
 }
 
 // waitForReusedReadsToExpire sleeps until no read from before a change can be reused. Leaders reuse reads for
@@ -269,7 +271,7 @@ func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustReq
 	}
 	cmd := r.adjustCommand(sku, key, req)
 	if cmd.AllowNegative {
-		if err := r.requireFormat(format.Version6); err != nil {
+		if err := r.requireFormat(format.NegativeStock); err != nil {
 			return SKUChangeResult{}, err
 		}
 	}

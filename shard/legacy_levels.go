@@ -68,7 +68,7 @@ func (s *levelsServer) handlePoll(r peernet.Request) error {
 }
 
 func (s *levelsServer) poll(ctx context.Context, from *peernet.Conn, body []byte) ([]byte, error) {
-	if s.node.Cluster().Format >= format.Version6 {
+	if s.node.Cluster().Format >= format.NoLevelPolling {
 		return nil, errors.ErrUnsupported
 	}
 	var request shardrpc.LevelsRequest

@@ -90,7 +90,7 @@ func NewID() string { return strings.ToLower(rand.Text()[:16]) }
 
 // New returns the change for an ID that has never been used.
 func New(r *router.Router, audit *history.Recorder, id string, memory *Memory) Change {
-	if r.ClusterConfig().Format < format.Version6 {
+	if r.ClusterConfig().Format < format.BulkJobs {
 		return &legacyChange{router: r, audit: audit, id: id}
 	}
 	return newJob(r, id, memory)
@@ -98,7 +98,7 @@ func New(r *router.Router, audit *history.Recorder, id string, memory *Memory) C
 
 // Load returns the change with the given ID, including the progress of earlier attempts.
 func Load(ctx context.Context, r *router.Router, audit *history.Recorder, id string, memory *Memory) (Change, error) {
-	if r.ClusterConfig().Format < format.Version6 {
+	if r.ClusterConfig().Format < format.BulkJobs {
 		return loadLegacy(ctx, r, audit, id, memory)
 	}
 	stored := newJob(r, id, memory)

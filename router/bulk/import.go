@@ -125,7 +125,7 @@ func (im *ImportJob) CannotUndo() string {
 	switch {
 	case size > maxUndoableImportBytes:
 		return "This import cannot be undone, because it changes too much data. To be able to undo it, split the file."
-	case size > 0 && im.router.ClusterConfig().Format < format.Version6:
+	case size > 0 && im.router.ClusterConfig().Format < format.BulkJobs:
 		return "This import cannot be undone, because the upgrade of the cluster has not been finalized."
 	}
 	return ""

@@ -236,7 +236,7 @@ func (c *legacyChange) forecastRevert(f *forecast, p *undoChunk) error {
 
 // mayLeaveShortfall reports whether the cluster's format supports oppositeMovement.
 func (c *legacyChange) mayLeaveShortfall() bool {
-	return c.router.ClusterConfig().Format >= format.Version6
+	return c.router.ClusterConfig().Format >= format.NegativeStock
 }
 
 // unitsUnavailableError returns the error for added units that an undo cannot remove before format 6.
@@ -292,7 +292,7 @@ func (c *legacyChange) revert(ctx context.Context, sku string, p *undoChunk, o *
 		return err
 	}
 	opposite := api.AdjustRequest{Delta: -p.Delta, Reason: "undone"}
-	if c.router.ClusterConfig().Format >= format.Version5 {
+	if c.router.ClusterConfig().Format >= format.MovementTimes {
 		opposite.HappenedAt = p.At // A later count with counted_at then includes the adjustment.
 	}
 	result, err := c.router.Adjust(ctx, sku, "undo "+c.id, &opposite)

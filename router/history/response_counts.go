@@ -39,7 +39,7 @@ func (r *Recorder) CountOtherMissedDemand(sku string, at time.Time) {
 // takeResponseSeries removes and returns the counts that were collected since the last call.
 func (r *Recorder) takeResponseSeries() []Series {
 	// An earlier release would drop the number from its copy, and reports would then depend on the choice of a copy.
-	storesOtherMissedDemand := r.cfg.Cluster().Format >= format.Version9
+	storesOtherMissedDemand := r.cfg.Cluster().Format >= format.OtherMissedDemand
 	counters := r.responses.takeAll()
 	series := make([]Series, 0, len(counters))
 	for key, counter := range counters {

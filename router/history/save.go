@@ -44,7 +44,7 @@ func (r *Recorder) saveUnitRows(now time.Time) {
 	}
 	clear(r.unsavedUnitRows)
 	r.publishFlush(now)
-	if r.cfg.Cluster().Format >= format.Version8 {
+	if r.cfg.Cluster().Format >= format.SalesHistoryTotals {
 		err = errors.Join(err, store.enableFormat8())
 	}
 	store.setSizeLimit(now, r.cfg.MaxBytes, r.cfg.SpareDiskBytes())

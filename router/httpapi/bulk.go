@@ -58,10 +58,15 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		c.addHeaderError(headerIdempotencyKey, "is required with delta, so that a retry does not apply the change twice")
 		return nil, c.validationError()
 	}
-	if body.Delete || body.AllowNegative && body.Delta < 0 {
-		if err := c.Router.RequireFormat(format.Version6); err != nil {
-			return nil, err
-		}
+	var since format.Version
+	switch {
+	case body.Delete:
+		since = format.BulkJobs
+	case body.AllowNegative && body.Delta < 0:
+		since = format.NegativeStock
+	}
+	if err := c.Router.RequireFormat(since); err != nil {
+		return nil, err
 	}
 	var rules api.PatchSKURequest
 	if body.Rules != nil {

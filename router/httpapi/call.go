@@ -43,7 +43,7 @@ func newCall(a *portHandler) *call {
 	}
 	c.portHandler = a
 	c.record = requestRecord{startedAt: time.Now()}
-	c.decoder.RequireFormat3SKUNames = a.Router != nil && a.Router.ClusterConfig().Format < format.Version4
+	c.decoder.RequireFormat3SKUNames = a.Router != nil && a.Router.ClusterConfig().Format < format.FreeSKUNames
 	return c
 }
 

@@ -61,7 +61,7 @@ func handOffShard(c *call, _ *struct{}) error {
 func splitCluster(c *call, body *api.SplitRequest) error {
 	change := clusterconfig.Change{Op: clusterconfig.Split, SplitTo: int(body.To)}
 	// The leader of shard 0 may run a release that ignores the number, and would activate all shards.
-	if config := c.Router.ClusterConfig(); config.Format < format.Version10 {
+	if config := c.Router.ClusterConfig(); config.Format < format.PartialSplits {
 		if _, err := config.ApplyChange(change); err != nil {
 			return err
 		}

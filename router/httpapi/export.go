@@ -108,7 +108,7 @@ func exportSKUsAsWorkbook(c *call, s router.SKUSelection) error {
 func (c *call) forEachExportedSKU(s router.SKUSelection, write func(sku *api.SKU, exportedAt api.Time) error) error {
 	// Older formats may not record the times of stock movements, and a shard rejects a timed count from before it
 	// did.
-	withExportTime := c.Router.ClusterConfig().Format >= format.Version6
+	withExportTime := c.Router.ClusterConfig().Format >= format.ExactMovementTimes
 	return c.Router.ForEachSKUPage(c.ctx, s, func(rows []allocator.SKUSummary) error {
 		var writeErr error
 		err := c.Router.ForEachStock(c.ctx, router.SKUNames(rows), func(s *router.Stock) {

@@ -14,7 +14,7 @@ import (
 // stopOrResumeHandler returns the handler of POST /v1/cluster/stop-sales or, if stop is false, of /resume-sales.
 func stopOrResumeHandler(stop bool) func(*call, *struct{}) error {
 	return func(c *call, _ *struct{}) error {
-		if c.Router.ClusterConfig().Format >= format.Version5 {
+		if c.Router.ClusterConfig().Format >= format.StoppingSales {
 			return c.setSalesStopped(stop)
 		}
 		return c.stopSalesByPausingSKUs(stop)

@@ -117,7 +117,7 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 			s.count = nil
 			s.applied.Counted = true
 			s.After = outcomes[i].OnHand
-			shortfallRaisedVersion := outcomes[i].Short > 0 && im.Router.ClusterConfig().Format < format.Version6
+			shortfallRaisedVersion := outcomes[i].Short > 0 && im.Router.ClusterConfig().Format < format.StablePolicyETags
 			if s.put != nil && shortfallRaisedVersion {
 				s.put.IfMatch = outcomes[i].Version
 			}

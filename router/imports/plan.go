@@ -116,7 +116,7 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		return err
 	}
 	im.undo.optional = err != nil
-	if im.Router.ClusterConfig().Format < format.Version6 {
+	if im.Router.ClusterConfig().Format < format.UntrackedSKUs {
 		im.File.KeepAllTracked()
 	}
 	im.steps = make([]step, len(im.File.Rows))
@@ -371,10 +371,10 @@ func (im *Import) checkClusterFormat(row *stockfile.Row, put *router.PutSKUReque
 	const advice = "requires a newer format version: an operator must finalize the upgrade with stockade cluster upgrade"
 	version := im.Router.ClusterConfig().Format
 	var errs []api.FieldError
-	if version < format.Version6 && put.OnHand != nil && *put.OnHand < 0 {
+	if version < format.NegativeStock && put.OnHand != nil && *put.OnHand < 0 {
 		errs = append(errs, api.FieldAtf("/on_hand", "is %d, and negative stock %s", *put.OnHand, advice))
 	}
-	if version < format.Version6 && !api.IsTracked(put.Tracked) {
+	if version < format.UntrackedSKUs && !api.IsTracked(put.Tracked) {
 		errs = append(errs, api.FieldAt("/tracked", "is false, which "+advice))
 	}
 	for _, f := range policy.Fields {
@@ -495,7 +495,7 @@ func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.Count
 	if at == 0 && im.countsAtExportTime(row, current) {
 		at = row.ExportedAt
 	}
-	if at == 0 && row.Booked == nil && im.Router.ClusterConfig().Format >= format.Version5 {
+	if at == 0 && row.Booked == nil && im.Router.ClusterConfig().Format >= format.MovementTimes {
 		at = current.asOf
 	}
 	if at != 0 {
@@ -522,7 +522,7 @@ const maxExportAgeForCountTime = api.Time(allocator.MaxInventoryCountAge) - api.
 // recorded with the exported book inventory, which does not expire.
 func (im *Import) countsAtExportTime(row *stockfile.Row, current *currentSKU) bool {
 	exported := row.Booked != nil && row.ExportedAt != 0
-	return exported && current.asOf-row.ExportedAt <= maxExportAgeForCountTime && im.Router.ClusterConfig().Format >= format.Version6
+	return exported && current.asOf-row.ExportedAt <= maxExportAgeForCountTime && im.Router.ClusterConfig().Format >= format.ExactMovementTimes
 }
 
 // validateCount returns an error if a count is negative or too old, or if the SKU has sales but no reported

@@ -60,11 +60,11 @@ func (r StockRequest) ReportOf(st *ledger.State, sku allocator.SKU) allocator.Bu
 func (r StockRequest) binarySince() format.Version {
 	switch {
 	case r.WithWaitlists:
-		return format.Version10
+		return format.WaitlistsInStockReads
 	case r.WithPolicies || r.WithAllocations:
-		return format.Version9
+		return format.PoliciesInStockReads
 	}
-	return format.Version7
+	return format.BinaryStockReads
 }
 
 // isCheap reports whether serving the request takes little CPU time. Finding the allocations of one SKU takes a scan of

@@ -16,12 +16,12 @@ const ReturnWindow allocator.Millis = 60 * 24 * 60 * 60 * 1000
 func UpgradeCommands(to format.Version) []allocator.Command {
 	var commands []allocator.Command
 	switch {
-	case to >= format.Version6:
+	case to >= format.LedgerRules:
 		commands = append(commands, &allocator.RaiseRules{To: allocator.RulesOfFormat(uint8(to))})
-	case to == format.Version5:
+	case to == format.LedgerFormat5:
 		commands = append(commands, &allocator.EnableFormat5{})
 	}
-	if to >= format.Version4 {
+	if to >= format.Receipts {
 		commands = append(commands, &allocator.SetReturnWindow{Window: ReturnWindow})
 	}
 	return commands

@@ -101,7 +101,7 @@ func Reject(format string, args ...any) error {
 // nothing changes. Any error is a RejectedError.
 func (c *Cluster) ApplyChange(change Change) (*Cluster, error) {
 	next, err := c.apply(change)
-	if err != nil || c.Format < format.Version6 {
+	if err != nil || c.Format < format.ConfigRequestKeys {
 		return next, err
 	}
 	return c.checkAndRecordRequest(change, next)
@@ -167,7 +167,7 @@ func (c *Cluster) withBackupSettings(change Change) *Cluster {
 	inUse := cmp.Or(change.anchorShards, c.Shards)
 	unchanged := change.hashSecret == c.HashSecret && inUse == c.AnchorShards() &&
 		change.wasSplit == c.WasSplit && change.SplitTo == c.SplitTo
-	if c.Format < format.Version7 {
+	if c.Format < format.RestoredBackupTime {
 		change.backupAt = 0
 	}
 	if change.hashSecret == "" || unchanged && change.backupAt == c.RestoredBackupAt {
@@ -205,7 +205,7 @@ func (c *Cluster) withSalesState(change Change) *Cluster {
 
 func (c *Cluster) withReturnWindow(window allocator.Millis) (*Cluster, error) {
 	switch {
-	case c.Format < format.Version5 || window < 1 || window > allocator.MaxReturnWindow:
+	case c.Format < format.ReturnWindowSetting || window < 1 || window > allocator.MaxReturnWindow:
 		return nil, Reject("cannot set a return window of %d ms: the value is out of range or is not supported in format %d", window, c.Format)
 	case c.ReturnWindowMS == int64(window):
 		return c, nil
@@ -340,7 +340,7 @@ func (c *Cluster) withPreferredLeader(shard int, to shardrpc.NodeID) (*Cluster, 
 		return m.State == Serving && (m.ID == to || to == "" && h != hosts[0])
 	})
 	wasPinned := c.PinnedLeader(shard) != ""
-	pins := to != "" && c.Format >= format.Version6 // An older leader of shard 0 would drop the pin.
+	pins := to != "" && c.Format >= format.PinnedLeaders // An older leader of shard 0 would drop the pin.
 	if i < 0 && to == "" && wasPinned {
 		i = 0 // No other node can lead, so only the pin is removed.
 	}

@@ -21,7 +21,7 @@ func (c *Cluster) withSplit(activeShards int) (*Cluster, error) {
 		return nil, Reject("cannot activate more shards: this cluster was created with %d active shards, and only a cluster with one active shard can be split", c.AnchorShards())
 	case activeShards < 2 || activeShards > c.Shards:
 		return nil, Reject("cannot split to %d active shards: this cluster has %d shards, so choose a number from 2 to %[2]d", activeShards, c.Shards)
-	case activeShards < c.Shards && c.Format < format.Version10:
+	case activeShards < c.Shards && c.Format < format.PartialSplits:
 		return nil, Reject(`cannot activate only some of the shards: that needs format 10, and the cluster uses format %d; upgrade all nodes, and then run "stockade cluster upgrade"`, c.Format)
 	}
 	next := c.nextRevision(c.Members)

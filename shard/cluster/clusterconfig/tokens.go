@@ -39,9 +39,9 @@ func (r Role) Includes(other Role) bool { return slices.Index(Roles, r) >= slice
 func (r Role) firstFormat() format.Version {
 	switch r {
 	case RoleStock:
-		return format.Version4
+		return format.StockRole
 	case RoleStaff:
-		return format.Version6
+		return format.StaffRole
 	}
 	return 0
 }
@@ -100,7 +100,7 @@ func (c *Cluster) withTokenChange(op Op, t Token) (*Cluster, error) {
 		tokens = slices.Delete(tokens, i, i+1)
 	case c.Format < t.Role.firstFormat():
 		return nil, Reject("the role %s is not available until the cluster upgrade is finalized: run stockade cluster upgrade", t.Role)
-	case t.ExpiresAtMS != 0 && c.Format < format.Version5:
+	case t.ExpiresAtMS != 0 && c.Format < format.TokenExpiry:
 		return nil, Reject("token expiry is not available until the cluster upgrade is finalized: run stockade cluster upgrade")
 	case !t.valid():
 		return nil, Reject("API token %q is incomplete: a role and a secret are required", t.Name)

@@ -40,7 +40,7 @@ func appendBlock(b []byte, r events.Range, unixMillis int64, entries []byte) []b
 	}
 	start := len(b)
 	b = append(b, blockMagic...)
-	b = append(b, byte(format.Version7))
+	b = append(b, byte(format.EventHistory))
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(payload)))
 	b = binary.LittleEndian.AppendUint64(b, r.First)
 	b = binary.LittleEndian.AppendUint64(b, r.Next)
@@ -53,7 +53,7 @@ func appendBlock(b []byte, r events.Range, unixMillis int64, entries []byte) []b
 // parseBlock parses the block at an offset. It returns false if the header is invalid or the payload is incomplete.
 func parseBlock(data []byte, offset int) (block, bool) {
 	data = data[offset:]
-	if len(data) < blockHeaderLen || format.Version(data[3]) != format.Version7 ||
+	if len(data) < blockHeaderLen || format.Version(data[3]) != format.EventHistory ||
 		crc32.Checksum(data[:36], castagnoli) != binary.LittleEndian.Uint32(data[36:]) {
 		return block{}, false
 	}

@@ -100,7 +100,7 @@ func previewSplit(cmd *cobra.Command, w io.Writer, to int) (cli.Preview, error) 
 	case to > total:
 		return cli.Preview{}, fmt.Errorf("cannot split to %d active shards: the cluster has only %s, and shards cannot be added",
 			to, wording.Count(total, "shard"))
-	case to < total && cluster.Format < int(format.Version10):
+	case to < total && cluster.Format < int(format.PartialSplits):
 		return cli.Preview{}, fmt.Errorf(`cannot activate only some of the shards: that needs format 10, and the cluster uses format %d; `+
 			`upgrade all nodes, and then run "stockade cluster upgrade"`, cluster.Format)
 	}

@@ -215,7 +215,7 @@ func (im *importer) importFile(name string, file io.Reader) (*api.ImportSummary,
 // nodesReadCurrentFiles reports whether the nodes are known to read every stock file that this command can read.
 func (im *importer) nodesReadCurrentFiles() bool {
 	cluster, err := cli.FetchJSON[api.Cluster](im.cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
-	return err == nil && cluster.Format >= int(format.Version7)
+	return err == nil && cluster.Format >= int(format.CurrentStockFiles)
 }
 
 // maxBytesWithoutUndoCheck is a size at which a file has too few rows for batches to make its undo data smaller.

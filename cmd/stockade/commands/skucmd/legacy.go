@@ -22,7 +22,7 @@ func (im *importer) dropUnsupportedFields() error {
 		return nil
 	}
 	cluster, err := cli.FetchJSON[api.Cluster](im.cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
-	if err != nil || cluster.Format >= int(format.Version6) {
+	if err != nil || cluster.Format >= int(format.UntrackedSKUs) {
 		return err
 	}
 	im.File.KeepAllTracked()

@@ -241,7 +241,7 @@ a shortfall. Incoming stock covers the shortfall first.`,
 			if err != nil {
 				return err
 			}
-			if cluster.Format >= int(format.Version5) {
+			if cluster.Format >= int(format.MovementTimes) {
 				// Date the count by the cluster's clock, not by this machine's clock.
 				body.Booked = 0
 				body.CountedAt = current.AsOf
