@@ -57,6 +57,9 @@ type BackupHeader struct {
 	SplitTo             int               `json:"split_to,omitempty"` // The number of active shards, if the split was partial.
 	Shards              []ShardBackupInfo `json:"shards"`
 	SalesStopped        bool              `json:"sales_stopped,omitempty"` // All sales were stopped. See VerifyBackup.
+	// MayBeIncomplete is true if a shard had no leader, and too few of its replicas responded to prove that its state
+	// has every acknowledged write. TakenAt is then the time from which writes may be missing.
+	MayBeIncomplete bool `json:"may_be_incomplete,omitempty"`
 }
 
 // AnchorShards returns the number of shards that anchor SKUs. They are the shards with the lowest IDs.

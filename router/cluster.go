@@ -138,6 +138,7 @@ func copyMeasurements(node *api.Node, report *shardrpc.Status, nodeCount int) {
 	node.DiskTotalBytes = report.DiskTotalBytes
 	node.FsyncMS = inMilliseconds(report.FsyncLatency)
 	node.SlowDisk = report.SlowDisk
+	node.LostFiles = report.LostFiles
 	node.RoundTripMS = inMilliseconds(roundTripToMajority(report.RoundTrips, nodeCount))
 	node.StartedAt = api.TimeOf(report.StartedAt)
 }

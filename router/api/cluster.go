@@ -88,11 +88,19 @@ type Node struct {
 	DiskFreeBytes uint64 `json:"disk_free_bytes,omitzero"`
 	// DiskTotalBytes is the size of that file system.
 	DiskTotalBytes uint64 `json:"disk_total_bytes,omitzero"`
+	// DiskError is the reason why the node failed to measure that file system. It is empty unless the measurement failed.
+	DiskError string `json:"disk_error,omitempty"`
 	// FsyncMS is the typical duration of the node's most recent fsyncs, in milliseconds.
 	FsyncMS float64 `json:"fsync_ms,omitzero"`
 	// SlowDisk reports whether the node may not lead shards because its disk is much slower than those of the
 	// other nodes.
 	SlowDisk bool `json:"slow_disk,omitzero"`
+	// LostFiles says which data file was removed or replaced while the node ran, or is empty. Such a node counts
+	// toward no quorum, and keeps its data in memory for a backup.
+	LostFiles string `json:"lost_files,omitzero"`
+	// CannotConnect reports whether the node accepts connections from the other nodes, but cannot open any to them.
+	// Such a node receives no leadership.
+	CannotConnect bool `json:"cannot_connect,omitzero"`
 	// RoundTripMS is the network round trip within which the node reaches a majority of the nodes, in
 	// milliseconds.
 	RoundTripMS float64 `json:"round_trip_ms,omitzero"`
@@ -160,6 +168,33 @@ type ReturnsFor struct {
 	// Forgets is an upper bound on the number of sales that fall outside the new window and can no longer be
 	// returned.
 	Forgets int `json:"forgets"`
+}
+
+// TimeAdvance describes how far shard time moves to catch up with the nodes' clocks, and what happens early as a result.
+type TimeAdvance struct {
+	// To is the time on which the clocks of a majority of the nodes agree.
+	To Time `json:"to"`
+	// Seconds is how far the shard with the largest lag moves. It is zero if no shard lags by a second or more.
+	Seconds float64 `json:"seconds"`
+	// ExpiringReservations is the number of reservations that expire early, without waitlist offers.
+	ExpiringReservations int `json:"expiring_reservations"`
+	// ExpiringOffers is the number of waitlist offers that expire early.
+	ExpiringOffers int `json:"expiring_offers"`
+	// ExpiringWaitlistEntries is the number of waitlist entries that expire early, before they get an offer.
+	ExpiringWaitlistEntries int `json:"expiring_waitlist_entries"`
+	// OpeningSales is the number of SKUs whose sale opens.
+	OpeningSales int `json:"opening_sales"`
+	// EndingSales is the number of SKUs whose sale ends.
+	EndingSales int `json:"ending_sales"`
+	// ShortenedDraws is the number of SKUs whose draw is skipped in whole or in part. The buyers whose turns are skipped
+	// can all reserve at once.
+	ShortenedDraws int `json:"shortened_draws"`
+}
+
+// UpgradeDeadline is the time at which the cluster finalizes an upgrade automatically.
+type UpgradeDeadline struct {
+	// WayBackUntil has the same meaning as [Cluster.WayBackUntil].
+	WayBackUntil Time `json:"way_back_until"`
 }
 
 // Operations lists the pending cluster operations.
@@ -245,6 +280,9 @@ type Shard struct {
 	AppliedIndex uint64 `json:"applied_index"`
 	// Lag is the number of committed log entries that the slowest reachable replica has not applied yet.
 	Lag uint64 `json:"lag"`
+	// TimeLagSeconds is how far shard time is behind the time on which the clocks of a majority of the nodes agree. It
+	// is negative if shard time is ahead. It is nil if the shard has no ready leader, or if no majority agrees.
+	TimeLagSeconds *float64 `json:"time_lag_seconds,omitzero"`
 	// Replicas lists the replicas on reachable nodes.
 	Replicas []Replica `json:"replicas"`
 }
