@@ -63,15 +63,24 @@ func (s *Sink) Close() error {
 	if s.durable {
 		return nil
 	}
-	err := s.SnapshotSink.Close()
-	if err == nil {
-		err = writeMetaChecksum(s.store.path(s.ID()))
-	}
-	if err != nil {
+	if err := s.complete(); err != nil {
 		return s.store.stopNodeAfterWriteError(err)
 	}
 	s.durable = true
 	s.store.incompleteBytes.Add(-s.size)
 	s.store.recordWrittenAndCheckLog(s.last, s.size)
 	return nil
+}
+
+// complete makes the snapshot durable, and deletes the snapshots that are no longer needed.
+func (s *Sink) complete() error {
+	s.store.completionMu.Lock()
+	defer s.store.completionMu.Unlock()
+	if err := s.SnapshotSink.Close(); err != nil {
+		return err
+	}
+	if err := writeMetaChecksum(s.store.path(s.ID())); err != nil {
+		return err
+	}
+	return s.store.watchNewest()
 }

@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 
 	"stockade/internal/atomicfile"
 	"stockade/internal/platform"
+	"stockade/shard/storage/filewatch"
 	"stockade/shard/storage/wal"
 )
 
@@ -43,6 +45,8 @@ const StateFile = "state.bin"
 type Config struct {
 	Dir string        // the replica's directory
 	Log raft.LogStore // the replica's log, which Open may empty
+	// Watcher notices if the directory or the newest snapshot is removed or replaced. It may be nil.
+	Watcher *filewatch.Watcher
 	// Fatal stops the node. It returns to its caller.
 	Fatal func(error)
 	// OnWritten is called with the size of each snapshot once it is durable, whether it was taken locally or
@@ -62,6 +66,10 @@ type Store struct {
 	// lastCreationTime holds the time at which the last snapshot was created. It is empty during a creation, and so
 	// also acts as a lock.
 	lastCreationTime chan time.Time
+
+	// completionMu is held while a snapshot is completed, which deletes old ones. It guards watchedID.
+	completionMu sync.Mutex
+	watchedID    string // The snapshot that Config.Watcher watches, or "" if there is none.
 }
 
 // LastEntry identifies the last log entry that a snapshot covers. The zero value means that there is no snapshot.
@@ -100,7 +108,30 @@ func Open(cfg Config) (*Store, error) {
 			return nil, fmt.Errorf("remove incomplete snapshot: %w", err)
 		}
 	}
+	if err := errors.Join(cfg.Watcher.Watch(cfg.Dir), s.watchNewest()); err != nil {
+		return nil, fmt.Errorf("watch snapshots: %w", err)
+	}
 	return s, nil
+}
+
+// watchNewest watches the newest snapshot instead of the one that was watched before. Raft deletes a snapshot only when
+// two newer ones exist, so it never deletes the watched one.
+func (s *Store) watchNewest() error {
+	all, err := s.List()
+	if err != nil || len(all) == 0 || all[0].ID == s.watchedID {
+		return err
+	}
+	if all[0].Index < s.LastEntry().Index {
+		return nil // The newest snapshot is gone, and the watcher must report that.
+	}
+	if s.watchedID != "" {
+		s.cfg.Watcher.Forget(s.path(s.watchedID))
+	}
+	s.watchedID = all[0].ID
+	return errors.Join(
+		s.cfg.Watcher.WatchContent(s.path(s.watchedID, metaFile)),
+		s.cfg.Watcher.WatchContent(s.path(s.watchedID, StateFile)),
+	)
 }
 
 // path returns the directory that holds all snapshots, or the directory of the named snapshot.

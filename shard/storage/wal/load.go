@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"bytes"
 	"encoding/binary"
 	"maps"
 	"slices"
@@ -190,12 +191,16 @@ func (l *loader) loadSegment(s *segment) error {
 			return wal.damageError(s.path, s.usedBytes, "a frame contains invalid records")
 		}
 		l.lastFrame = frame
-		s.usedBytes += int64(len(frame))
+		s.addFrame(frame)
 		w.position += uint64(len(frame))
 	}
 	if s != w.active && w.position != s.end {
 		return wal.damageError(s.path, s.usedBytes, "a frame is unreadable")
 	}
+	if s == w.active && bytes.HasPrefix(content[s.usedBytes:], endMark(w.position)) {
+		return wal.damageError(s.path, -1, "the segment that follows this one is missing or unreadable")
+	}
+	w.expectLastFrame(s)
 	return nil
 }
 

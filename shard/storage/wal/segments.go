@@ -1,6 +1,7 @@
 package wal
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -64,6 +65,9 @@ func (w *writer) openSegment(file uint32, create bool) (*segment, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := wal.cfg.Watcher.Watch(path); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
 	return &segment{segmentRange: segmentRange{fileNumber: file}, File: f, path: path}, nil
 }
 
@@ -74,14 +78,21 @@ func (w *writer) rotate() error {
 	if err != nil {
 		return err
 	}
-	w.active.end = w.position
+	previous := w.active
+	previous.end = w.position
+	w.expectLastFrame(previous)
+	w.wal.cfg.Watcher.ForgetContent(next.path)
 	frame, free := w.buildFirstFrameAndFreeSegments(next)
 	next.begin = w.position
 	next.end = 0
 	next.usedBytes = 0
-	w.sealed = append(w.sealed, w.active)
+	w.sealed = append(w.sealed, previous)
 	w.active = next
 	if err := w.writeFrame(frame); err != nil {
+		return err
+	}
+	// The mark needs no fsync, because only a later loss of the new segment makes it matter.
+	if _, err := previous.WriteAt(endMark(previous.end), previous.usedBytes); err != nil {
 		return err
 	}
 	w.recycleSegments(free)
@@ -89,6 +100,12 @@ func (w *writer) rotate() error {
 		w.createSegmentAsync()
 	}
 	return w.compactSparsestSegment()
+}
+
+// endMark returns the bytes that follow the last frame of a sealed segment, which ends at the given position. Without
+// them, a WAL that has lost its active segment would look like a complete older one. They are not a valid frame.
+func endMark(position uint64) []byte {
+	return binary.LittleEndian.AppendUint64([]byte("end mark"), position)
 }
 
 // recycleSegments keeps the freed segments as spares, up to maxSpareSegments, and deletes the rest. A snapshot can free
@@ -102,6 +119,7 @@ func (w *writer) recycleSegments(free []*segment) {
 	}
 	wal.done.Go(func() {
 		for _, s := range free[kept:] {
+			wal.cfg.Watcher.Forget(s.path)
 			if err := errors.Join(s.Close(), wal.cfg.Files.Remove(s.path)); err != nil {
 				wal.fail(fmt.Errorf("cannot delete a segment of the write-ahead log: %w. %s", err, failedWriteAdvice))
 			}

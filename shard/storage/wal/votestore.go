@@ -16,6 +16,7 @@ import (
 
 	"stockade/internal/atomicfile"
 	"stockade/internal/platform"
+	"stockade/shard/storage/filewatch"
 )
 
 const (
@@ -45,8 +46,9 @@ const (
 // that fails to start must not modify any file. The values that were read at startup count as not durable until
 // then, because the previous process may have been killed before its fsync.
 type voteStore struct {
-	dir   string
-	walID []byte
+	dir     string
+	walID   []byte
+	watcher *filewatch.Watcher
 
 	writeTurn chan struct{} // a semaphore that admits one write at a time, and guards db
 	db        *bbolt.DB     // nil until the first write
@@ -58,14 +60,17 @@ type voteStore struct {
 	durableVersion uint64
 }
 
-func newVoteStore(dir string) *voteStore {
+func newVoteStore(dir string, watcher *filewatch.Watcher) *voteStore {
 	return &voteStore{
 		dir:       dir,
+		watcher:   watcher,
 		writeTurn: make(chan struct{}, 1),
 		values:    make(map[string][]byte),
 		changedIn: make(map[string]uint64),
 	}
 }
+
+func (s *voteStore) path() string { return filepath.Join(s.dir, votesFile) }
 
 // stage sets a value in memory. Setting the current value again causes no write.
 func (s *voteStore) stage(key string, value []byte) {
@@ -135,7 +140,7 @@ func (wal *WAL) writeStagedVotes() error {
 // update writes all values in one transaction. It uses bolt directly, because raft-boltdb would need a transaction
 // for each value.
 func (s *voteStore) update(values map[string][]byte) error {
-	return s.db.Update(func(tx *bbolt.Tx) error {
+	put := func(tx *bbolt.Tx) error {
 		bucket := tx.Bucket([]byte(stableStoreBucket))
 		for key, value := range values {
 			if err := bucket.Put([]byte(key), value); err != nil {
@@ -143,15 +148,16 @@ func (s *voteStore) update(values map[string][]byte) error {
 			}
 		}
 		return nil
-	})
+	}
+	return s.watcher.Update(s.path(), func() error { return s.db.Update(put) })
 }
 
 // replaceAndOpen writes all values to a fresh file, and opens that file for update.
 func (s *voteStore) replaceAndOpen(values map[string][]byte) (err error) {
-	if err := replaceVotesFile(s.dir, values); err != nil {
+	if err := s.watcher.Replace(s.path(), func() error { return replaceVotesFile(s.dir, values) }); err != nil {
 		return err
 	}
-	s.db, err = bbolt.Open(filepath.Join(s.dir, votesFile), atomicfile.FileMode, boltOptions())
+	s.db, err = bbolt.Open(s.path(), atomicfile.FileMode, boltOptions())
 	return err
 }
 
@@ -209,7 +215,7 @@ func createVotesFileWithNewID(cfg Config) (id []byte, err error) {
 
 // loadVotes reads the WAL's ID and the votes of all replicas.
 func (wal *WAL) loadVotes() error {
-	path := filepath.Join(wal.cfg.Dir, votesFile)
+	path := wal.votes.path()
 	err := callAndRecover(func() error {
 		options := boltOptions()
 		options.ReadOnly = true

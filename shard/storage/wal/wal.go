@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/platform"
+	"stockade/shard/storage/filewatch"
 )
 
 // Config configures a WAL.
@@ -27,7 +28,9 @@ type Config struct {
 	CachedEntries          int           // number of each log's newest entries to keep in memory
 	WriteTimeout           time.Duration // The node stops if one write takes longer per fsync.
 	Files                  Files         // defaults to OS
-	// Fatal is called once, when a write fails or times out, or when a read finds damage. It must end the process,
+	// Watcher notices if the WAL's files are removed or replaced. It may be nil.
+	Watcher *filewatch.Watcher
+	// Fatal is called once, when a write fails or times out, or when a read finds damage. It must stop all replicas,
 	// and must not block.
 	Fatal func(error)
 	// OnWrite is called after each write with its total duration and the duration of its fsync. A write of votes counts
@@ -67,6 +70,7 @@ type writer struct {
 	spare          []*segment         // unused segments that can be reused
 	pendingSegment chan segmentResult // delivers the segment that is being created; nil if there is none
 	lastFileNumber uint32             // highest file number so far
+	lastSampleAt   time.Time          // when the watcher last learned about a frame
 }
 
 // segment is an open segment file.
@@ -76,6 +80,16 @@ type segment struct {
 	path      string
 	usedBytes int64 // total size of the frames written
 	liveBytes int64 // total size of the live entries; guarded by WAL.mu
+
+	lastFrameOffset int64
+	lastFrameHeader [frameHeaderLen]byte
+}
+
+// addFrame records that a frame follows the segment's earlier frames.
+func (s *segment) addFrame(frame []byte) {
+	s.lastFrameOffset = s.usedBytes
+	copy(s.lastFrameHeader[:], frame)
+	s.usedBytes += int64(len(frame))
 }
 
 // batch collects the content of the next frame. WAL.mu guards its fields until the writer takes the batch.
@@ -145,11 +159,7 @@ func Open(cfg Config) (*WAL, error) {
 		}
 	}
 	wal := newWAL(cfg)
-	last, err := wal.writer.load()
-	if err == nil {
-		err = wal.writer.rewriteLastFrame(last)
-	}
-	if err != nil {
+	if err := wal.loadForWriting(); err != nil {
 		return nil, errors.Join(fmt.Errorf("open write-ahead log %s: %w", cfg.Dir, err), wal.writer.closeFiles())
 	}
 	wal.done.Go(wal.writer.run)
@@ -157,9 +167,24 @@ func Open(cfg Config) (*WAL, error) {
 	return wal, nil
 }
 
+// loadForWriting loads a WAL that can be trusted, and makes its last frame durable.
+func (wal *WAL) loadForWriting() error {
+	if err := wal.checkNotMarked(); err != nil {
+		return err
+	}
+	last, err := wal.writer.load()
+	if err != nil {
+		return err
+	}
+	if err := wal.watchFiles(); err != nil {
+		return err
+	}
+	return wal.writer.rewriteLastFrame(last)
+}
+
 func newWAL(cfg Config) *WAL {
 	wal := &WAL{
-		writeMonitor: writeMonitor{cfg: cfg, failed: make(chan struct{})}, votes: newVoteStore(cfg.Dir),
+		writeMonitor: writeMonitor{cfg: cfg, failed: make(chan struct{})}, votes: newVoteStore(cfg.Dir, cfg.Watcher),
 		closed: make(chan struct{}), nextBatch: newBatch(),
 	}
 	wal.writer = &writer{wal: wal, wake: make(chan struct{}, 1), ended: make(chan struct{})}
@@ -336,8 +361,12 @@ func (w *writer) writeFrame(frame []byte) error {
 	}
 	ended := time.Now()
 	wal.recordWrite(ended.Sub(began), ended.Sub(written))
-	w.active.usedBytes += int64(len(frame))
+	w.active.addFrame(frame)
 	w.position += uint64(len(frame))
+	if ended.Sub(w.lastSampleAt) >= sampleInterval {
+		w.lastSampleAt = ended
+		w.expectLastFrame(w.active)
+	}
 	return nil
 }
 

@@ -1,0 +1,318 @@
+// Package filewatch notices when a file that a running node depends on is removed or replaced.
+//
+// Writes and fsyncs of an open file succeed even if the file no longer has a name, so a node would otherwise keep
+// acknowledging data that no restart can find. The owner of each file registers it with a Watcher, and announces its
+// own changes. Watcher.Check compares the paths with the registered files.
+//
+// The Watcher keeps each file open, so that the file system cannot give its inode number to a replacement. A copy that
+// overwrites a file keeps the inode, so the Watcher also compares samples of the content.
+package filewatch
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+)
+
+// headBytes is the size of the sample of a file's start. Each file has a checksum, an index or a transaction number
+// there.
+const headBytes = 8 << 10
+
+// LossError reports that a file or directory was removed or replaced.
+type LossError struct {
+	Path   string
+	Change string // "removed", "replaced" or "overwritten"
+}
+
+// Error implements error.
+func (e *LossError) Error() string { return e.Path + " was " + e.Change }
+
+// Watcher is a set of watched files and directories. Its methods are safe for concurrent use, but only one caller at a
+// time may announce changes to a path. For callers that only announce changes, a nil Watcher is valid and does nothing.
+type Watcher struct {
+	lost chan struct{} // Closed once firstLoss is set.
+
+	mu        sync.Mutex       // Guards the following fields and file.samples. It is never held during a system call.
+	files     map[string]*file // By clean path. It is nil after Close.
+	firstLoss error
+}
+
+// file is one version of a watched file. An announced change replaces the value, which invalidates a concurrent check.
+type file struct {
+	handle     *os.File
+	isChanging bool // The owner is writing the file, so nothing is known about it.
+	minSize    int64
+	samples    []sample // Oldest first.
+}
+
+// sample is content that a file must have at an offset.
+type sample struct {
+	offset  int64
+	content []byte
+}
+
+// New returns a Watcher without files.
+func New() *Watcher { return &Watcher{lost: make(chan struct{}), files: make(map[string]*file)} }
+
+// Watch starts to watch which file or directory is at path.
+func (w *Watcher) Watch(path string) error {
+	if w == nil {
+		return nil
+	}
+	handle, err := os.Open(path)
+	if err == nil {
+		w.set(path, &file{handle: handle})
+	}
+	return err
+}
+
+// WatchContent is like Watch, and also watches the content of the file. Only Update and Replace may change the file
+// afterward.
+func (w *Watcher) WatchContent(path string) error {
+	if w == nil {
+		return nil
+	}
+	handle, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	f, err := sampleHead(handle)
+	if err != nil {
+		return errors.Join(err, handle.Close())
+	}
+	w.set(path, f)
+	return nil
+}
+
+// sampleHead returns a file that expects the current size and first bytes of handle.
+func sampleHead(handle *os.File) (*file, error) {
+	info, err := handle.Stat()
+	if err != nil {
+		return nil, err
+	}
+	head := make([]byte, min(info.Size(), headBytes))
+	if _, err := handle.ReadAt(head, 0); err != nil {
+		return nil, err
+	}
+	return &file{handle: handle, minSize: info.Size(), samples: []sample{{0, head}}}, nil
+}
+
+// Replace calls write, which creates a new file at path, and then watches the content of that file. If the previous
+// file is lost, Replace returns a *LossError instead, so that the write does not hide the loss.
+func (w *Watcher) Replace(path string, write func() error) error {
+	if _, err := w.change(path, write); err != nil {
+		return err
+	}
+	return w.WatchContent(path)
+}
+
+// Update is like Replace, for a write that changes the file in place.
+func (w *Watcher) Update(path string, write func() error) error {
+	previous, err := w.change(path, write)
+	if err != nil || previous == nil {
+		return err
+	}
+	f, err := sampleHead(previous.handle)
+	if err == nil {
+		w.set(path, f)
+	}
+	return err
+}
+
+// change checks a file, suspends its checks, and calls write. It returns the previous version, or nil if the file is
+// not watched. After a successful write, the caller must set the next version.
+func (w *Watcher) change(path string, write func() error) (previous *file, err error) {
+	if previous = w.get(path); previous == nil {
+		return nil, write()
+	}
+	if err := w.checkFile(path); err != nil {
+		return nil, err
+	}
+	w.set(path, &file{handle: previous.handle, isChanging: true})
+	if err := write(); err != nil {
+		w.set(path, &file{handle: previous.handle}) // The content is unknown.
+		return nil, err
+	}
+	return previous, nil
+}
+
+// Expect records that a watched file has content at an offset. It makes no system call. A file that grows needs a new
+// sample about once per check, because each sample but the newest is checked only once.
+func (w *Watcher) Expect(path string, offset int64, content []byte) {
+	if f := w.get(path); f != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		f.samples = append(f.samples, sample{offset, bytes.Clone(content)})
+	}
+}
+
+// ForgetContent drops the samples of a file that its owner is about to overwrite.
+func (w *Watcher) ForgetContent(path string) {
+	if f := w.get(path); f != nil {
+		w.set(path, &file{handle: f.handle})
+	}
+}
+
+// Forget stops watching path and everything below it. Call it before you remove or rename the path.
+func (w *Watcher) Forget(path string) {
+	if w == nil {
+		return
+	}
+	path = filepath.Clean(path)
+	for _, watched := range w.paths() {
+		if watched == path || strings.HasPrefix(watched, path+string(filepath.Separator)) {
+			w.set(watched, nil)
+		}
+	}
+}
+
+// Close stops watching all files.
+func (w *Watcher) Close() {
+	w.mu.Lock()
+	files := w.files
+	w.files = nil
+	w.mu.Unlock()
+	for _, f := range files {
+		_ = f.handle.Close() // The file was only read.
+	}
+}
+
+// paths returns the watched paths, with each directory before its content.
+func (w *Watcher) paths() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Sorted(maps.Keys(w.files))
+}
+
+// get returns the current version of a file, or nil if it is not watched.
+func (w *Watcher) get(path string) *file {
+	if w == nil {
+		return nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.files[filepath.Clean(path)]
+}
+
+// set makes f the current version of a file, or removes the file if f is nil. It closes a handle that is no longer needed.
+func (w *Watcher) set(path string, f *file) {
+	if unused := w.swap(filepath.Clean(path), f); unused != nil {
+		_ = unused.Close() // The file was only read.
+	}
+}
+
+func (w *Watcher) swap(path string, f *file) (unused *os.File) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	previous := w.files[path]
+	switch {
+	case f == nil:
+		delete(w.files, path)
+	case w.files == nil: // The Watcher is closed.
+		return f.handle
+	default:
+		w.files[path] = f
+	}
+	if previous == nil || f != nil && f.handle == previous.handle {
+		return nil
+	}
+	return previous.handle
+}
+
+// Check returns a *LossError for the outermost path that is not in place now, or nil if there is none.
+func (w *Watcher) Check() error {
+	for _, path := range w.paths() {
+		if err := w.checkFile(path); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkFile checks one file, and reports a loss.
+func (w *Watcher) checkFile(path string) error {
+	f := w.get(path)
+	if f == nil || f.isChanging {
+		return nil
+	}
+	w.mu.Lock()
+	samples := f.samples
+	w.mu.Unlock()
+	change := f.findChange(path, samples)
+	if change == "" {
+		w.dropSamplesBeforeLast(f, samples)
+		return nil
+	}
+	if w.get(path) != f {
+		return nil // The owner has announced the change in the meantime.
+	}
+	loss := &LossError{path, change}
+	w.ReportLoss(loss)
+	return loss
+}
+
+// dropSamplesBeforeLast drops all but the last of the samples that have passed a check.
+func (w *Watcher) dropSamplesBeforeLast(f *file, checked []sample) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(checked) > 1 {
+		last := checked[len(checked)-1].offset
+		f.samples = slices.DeleteFunc(slices.Clone(f.samples), func(s sample) bool { return s.offset < last })
+	}
+}
+
+// findChange returns the value for LossError.Change, or "" if it finds no change. An error such as a denied permission
+// is no evidence of a change, and a disk that fails also fails the node's writes.
+func (f *file) findChange(path string, samples []sample) string {
+	atPath, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return "removed"
+	}
+	opened, openedErr := f.handle.Stat()
+	switch {
+	case errors.Is(err, syscall.ESTALE) || errors.Is(openedErr, syscall.ESTALE): // Another client of an NFS server did it.
+		return "removed"
+	case err != nil || openedErr != nil:
+		return ""
+	case !os.SameFile(atPath, opened):
+		return "replaced"
+	case opened.Size() < f.minSize:
+		return "overwritten"
+	}
+	for _, s := range samples {
+		found := make([]byte, len(s.content))
+		_, err := f.handle.ReadAt(found, s.offset)
+		if errors.Is(err, io.EOF) || err == nil && !bytes.Equal(found, s.content) {
+			return "overwritten"
+		}
+	}
+	return ""
+}
+
+// ReportLoss records a loss. Only the first call has an effect.
+func (w *Watcher) ReportLoss(loss error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.firstLoss == nil {
+		w.firstLoss = loss
+		close(w.lost)
+	}
+}
+
+// Lost returns a channel that is closed at the first loss.
+func (w *Watcher) Lost() <-chan struct{} { return w.lost }
+
+// FirstLoss returns the first loss, even if the file is back in place. It returns nil if there was none.
+func (w *Watcher) FirstLoss() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.firstLoss
+}

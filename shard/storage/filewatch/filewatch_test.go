@@ -1,0 +1,72 @@
+package filewatch
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func writer(path, content string) func() error {
+	return func() error { return os.WriteFile(path, []byte(content), 0o600) }
+}
+
+// watchedFile returns a Watcher for a new directory and the content of a file in it.
+func watchedFile(t *testing.T) (w *Watcher, path string) {
+	path = filepath.Join(t.TempDir(), "data", "file")
+	must(t, os.Mkdir(filepath.Dir(path), 0o700))
+	must(t, writer(path, "version 2")())
+	w = New()
+	t.Cleanup(w.Close)
+	must(t, errors.Join(w.Watch(filepath.Dir(path)), w.WatchContent(path)))
+	return w, path
+}
+
+func TestChangeIsNotHiddenByTheOwnersWrite(t *testing.T) {
+	w, path := watchedFile(t)
+	must(t, os.Remove(path))
+	if _, isLoss := errors.AsType[*LossError](w.Replace(path, writer(path, "version 3"))); !isLoss || w.FirstLoss() == nil {
+		t.Errorf("Replace of a removed file returned no LossError, or FirstLoss is %v, want both to report the loss", w.FirstLoss())
+	}
+	if _, err := os.Stat(path); err == nil {
+		t.Error("Replace wrote the file, want no write after a loss")
+	}
+}
+
+func TestAnnouncedChangesAreNoLoss(t *testing.T) {
+	w, path := watchedFile(t)
+	must(t, w.Replace(path, func() error {
+		return errors.Join(os.Remove(path), w.Check(), writer(path, "version 3")())
+	}))
+	must(t, w.Check())
+	must(t, w.Update(path, func() error { return errors.Join(writer(path, "4")(), w.Check()) }))
+	must(t, w.Check())
+	w.ForgetContent(path)
+	must(t, writer(path, "5")())
+	must(t, w.Check())
+	w.Forget(filepath.Dir(path))
+	must(t, os.RemoveAll(filepath.Dir(path)))
+	must(t, errors.Join(w.Check(), w.FirstLoss()))
+}
+
+// TestAppendDoesNotHideAnOlderCopy overwrites a growing file with an older copy, to which its owner then appends.
+func TestAppendDoesNotHideAnOlderCopy(t *testing.T) {
+	w, path := watchedFile(t)
+	w.ForgetContent(path)
+	must(t, writer(path, "ab.")())
+	w.Expect(path, 0, []byte("a"))
+	w.Expect(path, 1, []byte("b"))
+	must(t, w.Check())
+	must(t, writer(path, "a.c")())
+	w.Expect(path, 2, []byte("c"))
+	if err, want := w.Check(), path+" was overwritten"; err == nil || err.Error() != want {
+		t.Errorf("Check returned %v, want %q", err, want)
+	}
+}
