@@ -123,7 +123,7 @@ func (d *Dashboard) Encode() ([]byte, error) {
 	b, err := json.MarshalIndent(jsonObject{
 		"uid": d.UID, "title": d.Title, "description": d.Description, "tags": []string{"stockade"},
 		"schemaVersion": 39, "version": 1, "editable": true, "graphTooltip": 1, "refresh": "5s", "timezone": "browser",
-		"time": jsonObject{"from": "now-15m", "to": "now"},
+		"time": jsonObject{"from": "now-15m", "to": "now"}, "annotations": jsonObject{"list": []jsonObject{}},
 		"templating": jsonObject{"list": []jsonObject{
 			{"name": "datasource", "label": "Prometheus", "type": "datasource", "query": "prometheus"},
 			{
@@ -263,16 +263,21 @@ func seriesOverrides(p Panel) []jsonObject {
 	return []jsonObject{override("/^ok$/", green), override("/insufficient-stock$/", blue), override("/^no /", neutral)}
 }
 
+// panelOptions returns the options of a kind of panel. Grafana's schema requires several that have their default values.
 func panelOptions(k Kind) jsonObject {
 	switch k {
 	case Graph:
 		return jsonObject{
-			"legend":  jsonObject{"showLegend": true, "displayMode": "list", "placement": "bottom"},
+			"legend":  jsonObject{"showLegend": true, "displayMode": "list", "placement": "bottom", "calcs": []string{}},
 			"tooltip": jsonObject{"mode": "multi", "sort": "desc"},
 		}
 	case Table:
-		return jsonObject{"showHeader": true, "sortBy": []jsonObject{{"displayName": "instance"}}}
+		return jsonObject{"frameIndex": 0, "showHeader": true, "sortBy": []jsonObject{{"displayName": "instance"}}}
 	default:
-		return jsonObject{"reduceOptions": jsonObject{"calcs": []string{"lastNotNull"}}}
+		return jsonObject{
+			"reduceOptions": jsonObject{"calcs": []string{"lastNotNull"}},
+			"colorMode":     "value", "graphMode": "area", "justifyMode": "auto", "textMode": "auto", "orientation": "auto",
+			"wideLayout": true, "showPercentChange": false, "percentChangeColorMode": "standard",
+		}
 	}
 }
