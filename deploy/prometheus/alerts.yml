@@ -287,6 +287,20 @@ groups:
           summary: Node clocks are out of sync
           description: "The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}."
           runbook: docs/runbooks/StockadeClockSkew.md
+      - alert: StockadeMeasurementFailed
+        # A gauge is NaN while its measurement fails, and only NaN differs from itself. Go reports a missing memory limit
+        # as the largest integer.
+        expr: |-
+          label_replace(stockade_data_size_bytes != stockade_data_size_bytes, "measurement", "disk space", "", "")
+          or label_replace(stockade_failure_tolerance != stockade_failure_tolerance, "measurement", "cluster status", "", "")
+          or label_replace(stockade_sink_refused_file_bytes != stockade_sink_refused_file_bytes, "measurement", "abandoned events", "", "")
+          or label_replace(go_gc_gomemlimit_bytes > 9e18 and stockade_memory_used_ratio, "measurement", "memory limit", "", "")
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A measurement that other alerts need is failing
+          description: "{{ $labels.instance }} has been unable to determine the {{ $labels.measurement }} for 2 minutes. The alerts that depend on this measurement cannot fire."
+          runbook: docs/runbooks/StockadeMeasurementFailed.md
       - alert: StockadeDown
         expr: up{job="stockade"} == 0
         for: 1m

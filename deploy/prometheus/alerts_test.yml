@@ -860,3 +860,27 @@ tests:
     promql_expr_test:
       - {expr: "stockade:request_error_ratio:rate5m", eval_time: 8m, exp_samples: [{labels: "stockade:request_error_ratio:rate5m{cluster=\"prod\"}", value: 0}]}
       - {expr: "stockade:request_shed_ratio:rate1m", eval_time: 8m, exp_samples: [{labels: "stockade:request_shed_ratio:rate1m{cluster=\"prod\"}", value: 0}]}
+  - name: StockadeMeasurementFailed names each failed measurement, and ignores a router without a memory limit
+    interval: 1m
+    input_series:
+      - {series: 'stockade_data_size_bytes{instance="n1"}', values: "100 100 100 NaN NaN NaN"}
+      - {series: 'stockade_data_size_bytes{instance="n2"}', values: "100x5"}
+      - {series: 'stockade_failure_tolerance{instance="n1"}', values: "1 1 1 NaN NaN NaN"}
+      - {series: 'stockade_failure_tolerance{instance="n2"}', values: "1 NaN 1 1 1 1"}
+      - {series: 'stockade_sink_refused_file_bytes{instance="e1"}', values: "0 0 0 NaN NaN NaN"}
+      - {series: 'stockade_memory_used_ratio{instance="n2"}', values: "0x5"}
+      - {series: 'go_gc_gomemlimit_bytes{instance="n2"}', values: "4e9x2 9.2e18x2"}
+      - {series: 'go_gc_gomemlimit_bytes{instance="r1"}', values: "9.2e18x5"}
+    alert_rule_test:
+      - {alertname: StockadeMeasurementFailed, eval_time: 3m, exp_alerts: []}
+      - alertname: StockadeMeasurementFailed
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {instance: n1, measurement: disk space, severity: warning}
+            exp_annotations: {"summary": "A measurement that other alerts need is failing", "description": "n1 has been unable to determine the disk space for 2 minutes. The alerts that depend on this measurement cannot fire.", "runbook": "docs/runbooks/StockadeMeasurementFailed.md"}
+          - exp_labels: {instance: n1, measurement: cluster status, severity: warning}
+            exp_annotations: {"summary": "A measurement that other alerts need is failing", "description": "n1 has been unable to determine the cluster status for 2 minutes. The alerts that depend on this measurement cannot fire.", "runbook": "docs/runbooks/StockadeMeasurementFailed.md"}
+          - exp_labels: {instance: e1, measurement: abandoned events, severity: warning}
+            exp_annotations: {"summary": "A measurement that other alerts need is failing", "description": "e1 has been unable to determine the abandoned events for 2 minutes. The alerts that depend on this measurement cannot fire.", "runbook": "docs/runbooks/StockadeMeasurementFailed.md"}
+          - exp_labels: {instance: n2, measurement: memory limit, severity: warning}
+            exp_annotations: {"summary": "A measurement that other alerts need is failing", "description": "n2 has been unable to determine the memory limit for 2 minutes. The alerts that depend on this measurement cannot fire.", "runbook": "docs/runbooks/StockadeMeasurementFailed.md"}

@@ -9,7 +9,7 @@ import (
 	"stockade/router/api"
 )
 
-// diskSpaceFindings reports a node whose disk is full or almost full.
+// diskSpaceFindings reports a node whose disk is full or almost full, or that has failed to measure its disk.
 func diskSpaceFindings(n *api.Node) []api.Trouble {
 	finding := api.Trouble{Check: checkNameDisks, Nodes: []string{n.ID}, Command: "df -h", Runbook: "StockadeDiskFull"}
 	const freeUpSpace = "Free up space or enlarge the disk, but do not delete anything in the data directory."
@@ -20,6 +20,10 @@ func diskSpaceFindings(n *api.Node) []api.Trouble {
 		finding.Since = n.Fault.At
 		finding.What = fmt.Sprintf("Node %s exited because its disk is full. Its data is intact.", n.ID)
 		finding.Do = freeUpSpace + " Then start the node, unless it restarts automatically."
+	case n.Alive && n.DiskError != "":
+		finding.Command, finding.Runbook = "df -h /var/lib/stockade", "StockadeMeasurementFailed"
+		finding.What = fmt.Sprintf("Sales continue, but node %s cannot measure the disk of its data directory: %s.", n.ID, n.DiskError)
+		finding.Do = "Check that the directory exists and that its volume is mounted. Do not restart the node before you know the cause."
 	case !n.Alive || !IsDiskAlmostFull(n.DiskFreeBytes, n.DiskTotalBytes):
 		return nil
 	case n.DiskFreeBytes < FullDiskFreeBytes:

@@ -47,47 +47,49 @@ func (f Finding) withRemedy(runbook, command string, nodes ...string) Finding {
 	return f
 }
 
-// check examines one aspect of the cluster or the machine. Its findings come from run, and from the problems that
-// package diagnose reports under the same name.
+// check examines one aspect of the cluster or the machine. Its findings come from run, from the problems that package
+// diagnose reports under the same name, and from measurements that failed.
 type check struct {
-	name      string
-	okMessage string                        // Reported if the check has no findings, unless it is empty.
-	run       func(*observations) []Finding // Finds what package diagnose cannot see. It may be nil.
+	name string
+	run  func(*observations) []Finding // Finds what package diagnose cannot see. It may be nil.
+	// okMessage is reported if the check has no findings and measure has succeeded for at least one process.
+	okMessage string
+	// measure is applied to every node, and also to every router if includesRouters is set. It may be nil.
+	measure         measurement
+	includesRouters bool
 }
 
-// clusterChecks returns the checks that examine the status of the whole cluster. To add a check, write its function
-// and add a line to this list or to one of the lists below.
+// clusterChecks returns the checks that examine the cluster. To add a check, write its function and add it to this list
+// or to machineChecks.
 func (o *observations) clusterChecks() []check {
 	return []check{
-		{"nodes", "all nodes are running and can reach each other", checkNodes},
-		{"sales", "", checkSalesStopped},
-		{"routers", "", checkRouters},
-		{"versions", "all nodes and routers run the same version", nil},
-		{"shards", "", checkShards},
-		{"replicas", "all reachable replicas are caught up", checkReplicas},
-		{"zones", "", nil},
-		{"memory", "all nodes have memory available for new reservations", nil},
-		{"disks", o.summarizeDisks(), nil},
-		{"network", o.summarizeRoundTrips(), nil},
+		{name: "nodes", run: checkNodes, okMessage: "all nodes are running and can reach each other", measure: measureResponse},
+		{name: "sales", run: checkSalesStopped},
+		{name: "routers", run: checkRouters},
+		{name: "versions", okMessage: "all nodes and routers run the same version", measure: measureStatus},
+		{name: "shards", run: checkShards},
+		{name: "replicas", run: checkReplicas, okMessage: "the replicas are caught up", measure: measureReplicas},
+		{name: "zones"},
+		{name: "memory", okMessage: "the nodes have memory available for new reservations", measure: measureMemory},
+		{name: "disks", okMessage: o.summarizeDisks(), measure: measureDisk},
+		{name: "network", okMessage: o.summarizeRoundTrips(), measure: measureRoundTrip},
+		{name: "invariants", run: checkInvariants, okMessage: "no invariant violations", measure: measureResponse},
+		{name: "clocks", run: checkClockSkew, okMessage: "node clocks are in sync", measure: measureClockOffsets},
+		{name: "files", run: checkOpenFiles, okMessage: "open file limits are sufficient", measure: measureOpenFiles, includesRouters: true},
+		{
+			name: "certs", run: checkCertificates, okMessage: "no certificate expires soon",
+			measure: requireMetrics("stockade_certificate_end_timestamp_seconds"), includesRouters: true,
+		},
+		{name: "tokens", run: checkTokens},
+		{name: "backups", run: checkBackups},
 	}
 }
 
-var (
-	// nodeMetricChecks examine the metrics and the readiness that each node or router reports about itself.
-	nodeMetricChecks = []check{
-		{"invariants", "no invariant violations", checkInvariants},
-		{"clocks", "node clocks are in sync", checkClockSkew},
-		{"files", "open file limits are sufficient", checkOpenFiles},
-		{"certs", "no certificate expires soon", checkCertificates},
-		{"tokens", "", checkTokens},
-		{"backups", "", checkBackups},
-	}
-	// machineChecks examine the machine that the command runs on.
-	machineChecks = []check{
-		{"memory", "", checkMachineMemory},
-		{"data-dir", "", checkDataDir},
-	}
-)
+// machineChecks examine the machine that the command runs on.
+var machineChecks = []check{
+	{name: "machine", run: checkMachineMemory},
+	{name: "data-dir", run: checkDataDir},
+}
 
 // These thresholds apply only to doctor. The thresholds that alerts share are in package diagnose.
 const (
@@ -106,34 +108,31 @@ func (o *observations) runChecks() (all []Finding) {
 	}
 	o.fillDiskSpaceFromMetrics()
 	reported := diagnose.Findings(&o.cluster)
-	run := func(checks []check, suffix string) {
-		for _, c := range checks {
-			found := o.convertTroublesForCheck(reported, c.name)
-			if c.run != nil {
-				found = append(found, c.run(o)...)
-			}
-			if len(found) == 0 && c.okMessage != "" {
-				found = []Finding{newFinding(levelOK, "", "%s%s", c.okMessage, suffix)}
-			}
-			for _, f := range found {
-				f.Check = c.name
-				all = append(all, f)
-			}
-		}
-	}
+	checks := machineChecks
 	if len(o.nodes) > 0 {
-		run(o.clusterChecks(), "")
+		checks = append(o.clusterChecks(), machineChecks...)
 	}
-	switch responding := o.countRespondingNodes(); responding {
-	case 0:
-		run([]check{{name: "invariants"}}, "")
-	case len(o.nodes):
-		run(nodeMetricChecks, "")
-	default:
-		run(nodeMetricChecks, fmt.Sprintf(" (%d of %d nodes responded)", responding, len(o.nodes)))
+	for i := range checks {
+		all = append(all, o.runCheck(&checks[i], reported)...)
 	}
-	run(machineChecks, "")
 	return all
+}
+
+// runCheck returns the findings of one check. A check never passes for a process that it has no measurement of.
+func (o *observations) runCheck(c *check, reported []api.Trouble) []Finding {
+	found := o.convertTroublesForCheck(reported, c.name)
+	if c.run != nil {
+		found = append(found, c.run(o)...)
+	}
+	covered := o.coverageOf(c)
+	found = append(found, covered.failures...)
+	if len(found) == 0 && covered.measured > 0 {
+		found = []Finding{{Level: levelOK, Message: covered.qualify(c.okMessage)}}
+	}
+	for i := range found {
+		found[i].Check = c.name
+	}
+	return found
 }
 
 // convertTroublesForCheck converts the problems that package diagnose reported for one check to findings. If a problem
@@ -167,16 +166,6 @@ func (o *observations) convertTroublesForCheck(reported []api.Trouble, check str
 		found = append(found, f.withRemedy(t.Runbook, t.Command, t.Nodes...))
 	}
 	return found
-}
-
-// countRespondingNodes returns the number of nodes whose admin port responded.
-func (o *observations) countRespondingNodes() (nodes int) {
-	for i := range o.nodes {
-		if o.nodes[i].adminPortErr == nil {
-			nodes++
-		}
-	}
-	return nodes
 }
 
 // checkNodes reports nodes that are still starting, or that are unreachable from this machine or from other nodes.
@@ -348,72 +337,27 @@ func checkSalesStopped(o *observations) []Finding {
 	return []Finding{f.withRemedy("StockadeSalesStopped", "stockade cluster resume-sales")}
 }
 
-// summarizeDisks describes disks without problems. It claims nothing about a node that has not reported its disk.
+// summarizeDisks describes disks without problems. It mentions fsyncs only if all measured disks report them.
 func (o *observations) summarizeDisks() string {
+	const hasSpace = "the disks have enough free space"
 	var slowest time.Duration
-	withSpace, withLatency := 0, 0
 	for i := range o.cluster.Nodes {
 		n := &o.cluster.Nodes[i]
-		if n.DiskTotalBytes > 0 {
-			withSpace++
+		if n.DiskTotalBytes > 0 && diagnose.FsyncLatency(n) == 0 {
+			return hasSpace
 		}
-		if latency := diagnose.FsyncLatency(n); latency > 0 {
-			slowest = max(slowest, latency)
-			withLatency++
-		}
+		slowest = max(slowest, diagnose.FsyncLatency(n))
 	}
-	switch {
-	case withSpace == 0:
-		return ""
-	case withLatency == 0:
-		return "the disks have enough free space" + o.describeCoverage(withSpace)
-	}
-	return "the disks have enough free space, and an fsync takes at most " + diagnose.FormatLatency(slowest) +
-		o.describeCoverage(min(withSpace, withLatency))
+	return hasSpace + ", and an fsync takes at most " + diagnose.FormatLatency(slowest)
 }
 
-// summarizeRoundTrips describes round trips that are within the limit. It returns "" if no node has reported any.
+// summarizeRoundTrips describes round trips that are within the limit.
 func (o *observations) summarizeRoundTrips() string {
 	var longest time.Duration
-	measured := 0
 	for i := range o.cluster.Nodes {
-		if roundTrip := diagnose.RoundTrip(&o.cluster.Nodes[i]); roundTrip > 0 {
-			longest = max(longest, roundTrip)
-			measured++
-		}
+		longest = max(longest, diagnose.RoundTrip(&o.cluster.Nodes[i]))
 	}
-	if measured == 0 {
-		return ""
-	}
-	return "each node reaches a majority of the nodes within " + diagnose.FormatLatency(longest) + o.describeCoverage(measured)
-}
-
-// describeCoverage returns a suffix for a statement that is known to be true only for the given number of nodes.
-func (o *observations) describeCoverage(nodes int) string {
-	if nodes == len(o.nodes) {
-		return ""
-	}
-	return fmt.Sprintf(" (%d of %d nodes reported)", nodes, len(o.nodes))
-}
-
-// processReport holds what nodes and routers both report about themselves.
-type processReport struct {
-	role, id  string // role is "node" or "router".
-	readiness *api.Readiness
-	metrics   metrics
-}
-
-// processes returns the reports of all nodes and routers.
-func (o *observations) processes() (all []processReport) {
-	for i := range o.nodes {
-		n := &o.nodes[i]
-		all = append(all, processReport{"node", n.ID, &n.readiness, n.metrics})
-	}
-	for i := range o.routers {
-		r := &o.routers[i]
-		all = append(all, processReport{"router", r.ID, &r.readiness, r.metrics})
-	}
-	return all
+	return "each node reaches a majority of the nodes within " + diagnose.FormatLatency(longest)
 }
 
 // checkOpenFiles reports nodes and routers whose open file limit is low or almost reached.
@@ -477,6 +421,9 @@ func checkTokens(o *observations) (found []Finding) {
 // checkBackups reports the age of the last backup. Each node knows only the backups that it served, so the check
 // uses the latest time from all nodes.
 func checkBackups(o *observations) []Finding {
+	if !slices.ContainsFunc(o.nodes, func(n nodeReport) bool { return n.metrics != nil }) {
+		return nil
+	}
 	var last float64
 	earliestStart := math.Inf(1) // A Unix time, like last.
 	for i := range o.nodes {

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"strings"
@@ -21,6 +22,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
 	"stockade/router/diagnose"
+	"stockade/router/httpapi/problems"
 )
 
 // examinationStepTimeout limits each step of the examination: finding the cluster, querying its nodes, and testing the
@@ -53,7 +55,8 @@ type nodeReport struct {
 // metrics holds the metric families from a node's /metrics endpoint, by name.
 type metrics map[string]*dto.MetricFamily
 
-// sum returns the sum of all series of a gauge or counter. It returns 0 if the metric does not exist.
+// sum returns the sum of all series of a gauge or counter. It returns 0 if the metric does not exist, so a check
+// that draws a conclusion from 0 needs a measurement.
 func (m metrics) sum(name string) (sum float64) {
 	for _, s := range m[name].GetMetric() {
 		sum += s.GetGauge().GetValue() + s.GetCounter().GetValue()
@@ -101,6 +104,9 @@ func (o *observations) fetchClusterStatus(ctx context.Context, urls []string) {
 	}
 	wg.Wait()
 	for i, base := range urls {
+		if errs[i] == nil && len(clusters[i].Nodes) == 0 {
+			errs[i] = errors.New("the response lists no nodes")
+		}
 		if errs[i] != nil {
 			o.adminURLErrs = append(o.adminURLErrs, fmt.Errorf("%s: %w", base, errs[i]))
 		} else if len(o.cluster.Nodes) == 0 {
@@ -162,12 +168,18 @@ func (o *observations) mergeNodeViews() {
 	}
 }
 
-// fillDiskSpaceFromMetrics completes the status of nodes whose release reports its disk space only as metrics.
+// fillDiskSpaceFromMetrics completes the status of nodes whose release reports its disk space, or a failure to measure
+// it, only as metrics.
 func (o *observations) fillDiskSpaceFromMetrics() {
 	for i := range o.nodes {
-		if n := &o.cluster.Nodes[i]; n.DiskTotalBytes == 0 {
-			n.DiskFreeBytes = uint64(o.nodes[i].metrics.sum("stockade_data_free_bytes"))
-			n.DiskTotalBytes = uint64(o.nodes[i].metrics.sum("stockade_data_size_bytes"))
+		n := &o.cluster.Nodes[i]
+		free, size := o.nodes[i].metrics.sum("stockade_data_free_bytes"), o.nodes[i].metrics.sum("stockade_data_size_bytes")
+		switch {
+		case n.DiskTotalBytes > 0 || n.DiskError != "":
+		case math.IsNaN(free) || math.IsNaN(size):
+			n.DiskError = "its disk metrics are NaN"
+		default:
+			n.DiskFreeBytes, n.DiskTotalBytes = uint64(free), uint64(size)
 		}
 	}
 }
@@ -197,7 +209,7 @@ func fetch(ctx context.Context, client *http.Client, base, path string, target a
 	}
 	body, err := admin.New(base, client).Do(ctx, r)
 	var p *admin.Problem
-	if errors.As(err, &p) && path == "/readyz" {
+	if errors.As(err, &p) && path == "/readyz" && p.Code == problems.NotReady {
 		body, err = p.RawBody, nil // A "not ready" response also lists the shards.
 	}
 	if err != nil {

@@ -45,6 +45,8 @@ process_start_time_seconds 1e+09
 stockade_certificate_end_timestamp_seconds 4e+09
 # TYPE stockade_backup_timestamp_seconds gauge
 stockade_backup_timestamp_seconds 4e+09
+# TYPE go_gc_gomemlimit_bytes gauge
+go_gc_gomemlimit_bytes 4e+09
 # TYPE stockade_memory_used_ratio gauge
 stockade_memory_used_ratio 0.5
 # TYPE stockade_data_free_bytes gauge
@@ -223,7 +225,24 @@ func TestChecks(t *testing.T) {
 		}, []string{"warning backups no backup has been taken"}},
 		"many files": {metric(0, "open_fds 60", "open_fds 60000"), []string{"warning files node a has 60000 open files"}},
 		"little memory": {func(o *observations) { o.machine = machineInfo{memoryBytes: 16e9, freeMemoryBytes: 1e9} },
-			[]string{"warning memory this machine has 1.0 GB of 16.0 GB available"}},
+			[]string{"warning machine this machine has 1.0 GB of 16.0 GB of memory available"}},
+		"memory of the machine not measured": {func(o *observations) { o.machine.memoryErr = os.ErrPermission },
+			[]string{"warning machine cannot measure the memory of this machine: permission denied"}},
+		"disk not measured": {func(o *observations) { o.cluster.Nodes[1].DiskError = "input/output error" },
+			[]string{"warning disks Sales continue, but node b cannot measure the disk of its data directory: input/output error"}},
+		"disk not measured by an older release": {metric(0, "size_bytes 1e+11", "size_bytes NaN"),
+			[]string{"warning disks Sales continue, but node a cannot measure the disk of its data directory"}},
+		"open files not measured": {metric(0, "process_open_fds 60", ""), []string{"warning files a measurement failed on node a"}},
+		"no memory limit": {metric(0, "gomemlimit_bytes 4e+09", "gomemlimit_bytes 9.223372036854776e+18"),
+			[]string{"warning memory a measurement failed on node a: its memory limit is unknown"}},
+		"clocks not measured": {func(o *observations) { delete(o.nodes[1].metrics, "stockade_peer_clock_offset_seconds") },
+			[]string{"warning clocks a measurement failed on node b"}},
+		"round trip not measured": {func(o *observations) { o.cluster.Nodes[1].StartedAt = api.TimeOf(time.Now().Add(-time.Hour)) },
+			[]string{"warning network a measurement failed on node b"}},
+		"peers not measured yet": {func(o *observations) {
+			delete(o.nodes[1].metrics, "stockade_peer_clock_offset_seconds")
+			o.cluster.Nodes[1].StartedAt = api.TimeOf(time.Now())
+		}, nil},
 		"data directory": {func(o *observations) { o.machine = machineInfo{dataDir: "/data", dataDirErr: os.ErrPermission} },
 			[]string{"problem data-dir cannot write to /data: permission denied"}},
 		"data directory of a node that had to end": {func(o *observations) {
@@ -256,25 +275,14 @@ func TestChecks(t *testing.T) {
 	}
 }
 
-// TestNodeChecksRequireResponses checks that a node check does not pass if no node responded. If only some nodes
-// responded, the finding must say how many.
-func TestNodeChecksRequireResponses(t *testing.T) {
-	o := healthyObservations(t)
-	claims := func() (all string) {
-		for _, f := range o.runChecks() {
-			all += f.Message + "\n"
+// TestChecksHaveDistinctNames checks that the name in a row of the output identifies its check.
+func TestChecksHaveDistinctNames(t *testing.T) {
+	seen := make(map[string]bool)
+	for _, c := range append(healthyObservations(t).clusterChecks(), machineChecks...) {
+		if seen[c.name] {
+			t.Errorf("two checks are named %q", c.name)
 		}
-		return all
-	}
-	o.nodes[0] = nodeReport{Node: o.nodes[0].Node, adminPortErr: os.ErrDeadlineExceeded}
-	if all := claims(); !strings.Contains(all, "clocks are in sync (2 of 3 nodes responded)") {
-		t.Errorf("with two responses the findings are %s, want the number of responding nodes", all)
-	}
-	for i := range o.nodes {
-		o.nodes[i] = nodeReport{Node: o.nodes[i].Node, adminPortErr: os.ErrDeadlineExceeded}
-	}
-	if all := claims(); strings.Contains(all, "clocks") {
-		t.Errorf("without responses the findings are %s, want nothing about clocks", all)
+		seen[c.name] = true
 	}
 }
 

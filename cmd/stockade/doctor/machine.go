@@ -1,10 +1,14 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +29,7 @@ import (
 // machineInfo describes the machine that doctor runs on. A zero value in a field means that it is unknown.
 type machineInfo struct {
 	memoryBytes, freeMemoryBytes uint64
+	memoryErr                    error  // Why the memory could not be measured, or nil.
 	dataDir                      string // Empty without --data-dir.
 	diskBytes, freeDiskBytes     uint64 // These describe the file system of dataDir.
 	fsyncLatency                 time.Duration
@@ -38,7 +43,7 @@ var errFsyncTimeout = fmt.Errorf("a test write with fsync did not complete withi
 // fsync latency of that directory's disk.
 func examineMachine(ctx context.Context, dataDir string) machineInfo {
 	m := machineInfo{dataDir: dataDir}
-	m.memoryBytes, m.freeMemoryBytes = readTotalAndFreeMemory()
+	m.memoryBytes, m.freeMemoryBytes, m.memoryErr = readTotalAndFreeMemory(cgroupDir)
 	if dataDir == "" {
 		return m
 	}
@@ -108,25 +113,43 @@ func measureFsyncLatency(dir string) (took time.Duration, err error) {
 	return times[len(times)/2], nil
 }
 
-// readTotalAndFreeMemory returns the total and the available memory of the machine in bytes. If a cgroup has a lower
-// limit, it returns the values of the cgroup. It returns zeros if the system does not report them.
-func readTotalAndFreeMemory() (total, free uint64) {
-	if machine, err := mem.VirtualMemory(); err == nil {
-		total, free = machine.Total, machine.Available
+// cgroupDir contains the limits of this process's container. It does not exist on every system.
+const cgroupDir = "/sys/fs/cgroup"
+
+// readTotalAndFreeMemory returns the total and the available memory of the machine in bytes. If the cgroup in the given
+// directory has a lower limit, it returns the values of the cgroup.
+func readTotalAndFreeMemory(cgroup string) (total, free uint64, err error) {
+	machine, err := mem.VirtualMemory()
+	if err != nil {
+		return 0, 0, err
 	}
-	const container = "/sys/fs/cgroup/memory."
-	if limit := readNumber(container + "max"); limit > 0 && limit < total {
-		used := readNumber(container+"current") - readNamedNumbers(container + "stat")["inactive_file"]
-		total, free = limit, min(free, limit-min(used, limit))
+	limit, err := readCgroupNumber(filepath.Join(cgroup, "memory.max"))
+	if errors.Is(err, fs.ErrNotExist) || limit >= machine.Total {
+		return machine.Total, machine.Available, nil
 	}
-	return total, free
+	used, usedErr := readCgroupNumber(filepath.Join(cgroup, "memory.current"))
+	if err := cmp.Or(err, usedErr); err != nil {
+		return 0, 0, err
+	}
+	used -= min(used, readNamedNumbers(filepath.Join(cgroup, "memory.stat"))["inactive_file"])
+	return limit, min(machine.Available, limit-min(used, limit)), nil
 }
 
-// readNumber returns the number in a file. It returns 0 if the file is missing or does not contain a number.
-func readNumber(path string) uint64 {
-	text, _ := os.ReadFile(path)
-	n, _ := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
-	return n
+// readCgroupNumber returns the number in a file of a cgroup, in which "max" stands for the largest number.
+func readCgroupNumber(path string) (uint64, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return 0, err
+	}
+	word := strings.TrimSpace(string(text))
+	if word == "max" {
+		return math.MaxUint64, nil
+	}
+	n, err := strconv.ParseUint(word, 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%s: %w", path, err)
+	}
+	return n, nil
 }
 
 // readNamedNumbers parses a file that has a name and a number on each line, such as a cgroup's memory.stat.
@@ -143,10 +166,14 @@ func readNamedNumbers(path string) map[string]uint64 {
 
 func checkMachineMemory(o *observations) []Finding {
 	m := &o.machine
+	if m.memoryErr != nil {
+		return []Finding{newFinding(levelWarning, "Check the available memory with another tool",
+			"cannot measure the memory of this machine: %v", m.memoryErr).withRemedy("", "free -h")}
+	}
 	if m.memoryBytes == 0 {
 		return nil
 	}
-	f := newFinding(levelOK, "", "this machine has %s of %s available", wording.Size(m.freeMemoryBytes), wording.Size(m.memoryBytes))
+	f := newFinding(levelOK, "", "this machine has %s of %s of memory available", wording.Size(m.freeMemoryBytes), wording.Size(m.memoryBytes))
 	if float64(m.freeMemoryBytes) < minFreeMemoryRatio*float64(m.memoryBytes) {
 		f.Level, f.Action = levelWarning, "The kernel kills a process when memory runs out. Stop other processes on this machine, or add memory"
 	}
@@ -188,7 +215,11 @@ func examineDataDisk(m *machineInfo) Finding {
 		return newFinding(levelWarning, freeUpSpace, "the disk for %s is almost full: %s of %s free", m.dataDir, free, size).
 			withRemedy("StockadeDiskFilling", "df -h")
 	}
-	f := newFinding(levelOK, "", "%s has %s free, and a write with fsync takes %s", m.dataDir, free, diagnose.FormatLatency(m.fsyncLatency))
+	space := "has " + free + " free"
+	if m.diskBytes == 0 {
+		space = "is on a file system that does not report its size"
+	}
+	f := newFinding(levelOK, "", "%s %s, and a write with fsync takes %s", m.dataDir, space, diagnose.FormatLatency(m.fsyncLatency))
 	if m.fsyncLatency > diagnose.SlowFsync {
 		f.Level, f.Action = levelWarning, findLoad
 		return f.withRemedy("StockadeSlowSync", "iostat -x 1")

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"log/slog"
+	"math"
 	"net/http"
 	"regexp"
 	"runtime"
@@ -94,7 +95,7 @@ func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, 
 	return &clusterCollector{
 		reachableShards: h.reachableShards, readCluster: cluster, self: string(h.self),
 		shardReachableDesc:   prometheus.NewDesc("stockade_shard_reachable", "1 if this process can reach the shard's leader and can therefore serve requests for the shard, otherwise 0.", []string{"shard"}, nil),
-		failureToleranceDesc: prometheus.NewDesc("stockade_failure_tolerance", "Number of additional node failures that every shard can tolerate, as seen by this process. A node whose fsyncs take longer than 500 ms counts as failed. Not exported for clusters of one or two nodes, which tolerate no failures.", nil, nil),
+		failureToleranceDesc: prometheus.NewDesc("stockade_failure_tolerance", "Number of additional node failures that every shard can tolerate, as seen by this process. A node whose fsyncs take longer than 500 ms counts as failed. Not exported for clusters of one or two nodes, which tolerate no failures. NaN if this process cannot read the status of the cluster.", nil, nil),
 		shardInactiveDesc:    prometheus.NewDesc("stockade_shard_idle", "1 if the shard is inactive and serves no sales, otherwise 0.", []string{"shard"}, nil),
 		nodeFaultDesc:        prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. Values of `kind`: `data` (corrupt or diverged data; clears when the node starts successfully), `disk_full` (no space left; clears when the node starts successfully) and `invariant` (failed consistency check; clears when you delete the node's fault.json).", []string{"node", "kind"}, nil),
 		poorLinkDesc:         prometheus.NewDesc("stockade_node_poor_link", "1 if the network link of the named node has recently lost packets or gone down repeatedly, otherwise 0. Such a node avoids leading shards. Every process exports this metric, because the named node may be hard to reach.", []string{"node"}, nil),
@@ -129,7 +130,11 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 	for shard, reached := range c.reachableShards(ctx) {
 		flag(c.shardReachableDesc, reached, strconv.Itoa(shard))
 	}
-	cluster, _ := c.readCluster(ctx) // After an error, the cluster is empty and yields no series.
+	cluster, err := c.readCluster(ctx)
+	if err != nil { // Without any series, the alerts that depend on the status would resolve unnoticed.
+		ch <- prometheus.MustNewConstMetric(c.failureToleranceDesc, prometheus.GaugeValue, math.NaN())
+		return
+	}
 	for i := range cluster.Shards {
 		flag(c.shardInactiveDesc, cluster.Shards[i].Idle, strconv.Itoa(i))
 	}

@@ -28,8 +28,8 @@ down. Also pass the URL of each router that was started without --join.
 
 Each line of output is one finding, with one of these levels:
 
-  - ok: the check passed.
-  - warning: the cluster works, but may not keep working.
+  - ok: the check passed. The line names any process that was not checked.
+  - warning: the cluster works, but may not keep working, or a measurement failed.
   - problem: something needs to be fixed. The exit code is then 1.
 
 With --data-dir, the command also checks the disk of that directory. It writes a
