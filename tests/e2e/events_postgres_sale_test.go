@@ -1,14 +1,10 @@
 package e2e
 
 import (
-	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
-
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
@@ -70,32 +66,6 @@ func checkCostOfSale(t *testing.T, db *postgres) {
 		t.Errorf("the sale of %d orders scanned %d lines, want index lookups once the table has grown", orders, n)
 	}
 	w.expect("after the sale", `SELECT id FROM stockade_reservations WHERE updated_at IS NULL`, "")
-}
-
-// checkUpgradeDuringReport checks that the sink stops waiting to add a column, because all other queries wait behind it.
-// The sink must have committed its changes to other tables by then, because their locks could deadlock the report.
-func checkUpgradeDuringReport(t *testing.T, db *postgres) {
-	const codeLockNotAvailable = "55P03"
-	db.exec(t, "postgres", `CREATE DATABASE report`)
-	w := openTables(t, db.urlFor("postgres", "report"), new(fakeCluster))
-	db.exec(t, "report", `ALTER TABLE stockade_skus DROP deleted_at; ALTER TABLE stockade_reservations DROP lost_at`)
-	report, err := pgx.Connect(t.Context(), w.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer report.Close(t.Context())
-	if _, err := report.Exec(t.Context(), `BEGIN; SELECT FROM stockade_skus`); err != nil {
-		t.Fatal(err)
-	}
-	await.Eventually(t, "Open returns a lock timeout", clitest.Timeout, func() error {
-		w.Close()
-		_, err := w.Open(t.Context())
-		if pgErr, ok := errors.AsType[*pgconn.PgError](err); !ok || pgErr.Code != codeLockNotAvailable {
-			return fmt.Errorf("it returned %w", err)
-		}
-		return nil
-	})
-	w.expect("during the report", `SELECT count(lost_at)::text FROM stockade_reservations`, "0")
 }
 
 // checkPartialUpgrade checks the log of a role that can create the missing tables, but cannot add a column.

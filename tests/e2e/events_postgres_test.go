@@ -83,7 +83,6 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	t.Run("a replayed sale", func(t *testing.T) { checkReplayedSale(t, db) })
 	t.Run("a return without totals", func(t *testing.T) { checkReturnWithoutTotals(t, db) })
 	t.Run("the cost of a sale", func(t *testing.T) { checkCostOfSale(t, db) })
-	t.Run("an upgrade during a report", func(t *testing.T) { checkUpgradeDuringReport(t, db) })
 	t.Run("a partial upgrade", func(t *testing.T) { checkPartialUpgrade(t, db) })
 	t.Run("deleted SKUs", func(t *testing.T) { checkDeletedSKUs(t, db) })
 	t.Run("tables of an earlier release", func(t *testing.T) { checkTablesOfEarlierRelease(t, db) })

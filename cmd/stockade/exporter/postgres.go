@@ -41,8 +41,11 @@ type Postgres struct {
 	cancelRenewals context.CancelFunc
 
 	optional optionalSchema
-	charset  *charmap.Charmap // The database's encoding, or nil if it is not in charsets.
-	cursor   string           // The cursor in stockade_position.
+	pending  pendingSchema
+	delays   map[string]*schemaDelay // By table. The delays outlive the connections.
+
+	charset *charmap.Charmap // The database's encoding, or nil if it is not in charsets.
+	cursor  string           // The cursor in stockade_position.
 	// snapshotSKUs contains the SKUs that this process has seen in the current snapshot. It is nil between snapshots.
 	snapshotSKUs map[string]bool
 	// returnsWithoutSale contains the returned units in stockade_movements whose sale the tables lack. The receipt that
@@ -109,7 +112,11 @@ func (p *Postgres) takeOver(ctx context.Context) error {
 	if err := p.checkTablesBelongToCluster(ctx, id); err != nil {
 		return err
 	}
-	return p.ensureSchema(ctx)
+	if err := p.ensureSchema(ctx); err != nil {
+		return err
+	}
+	p.warnOfSkippedParts()
+	return nil
 }
 
 // readSampleID returns the ID of one stored reservation, or an empty string if there is none.
@@ -199,6 +206,12 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 			p.escapeSKUs(&events[i].Data)
 		}
 	}
+	if err := p.retryDelayedColumns(ctx); err != nil {
+		return Result{}, err
+	}
+	if err := p.fillDelayedColumns(ctx); err != nil {
+		return Result{}, err
+	}
 	if isOfAnotherCluster(p.cursor, after) {
 		if err := p.correctAfterRestore(ctx); err != nil {
 			return Result{}, err
@@ -236,7 +249,7 @@ func (p *Postgres) commit(ctx context.Context, batch *pgx.Batch, events []api.Ev
 		}
 		for i := range events {
 			orders.apply(&events[i])
-			if p.optional.unshipped {
+			if p.optional.unshipped || p.pending.lines {
 				orders.applyUnshipped(&events[i])
 			}
 		}
@@ -283,10 +296,12 @@ func (p *Postgres) queueReservationUpdates(batch *pgx.Batch, events []api.Event)
 	}
 	updatedAt := lastEventTimes(events)
 	p.queueReservations(batch, latest, updatedAt)
-	for id := range latest {
-		delete(updatedAt, id)
+	if p.optional.restoreColumns { // Only the orders whose events have just a receipt still need their time.
+		for id := range latest {
+			delete(updatedAt, id)
+		}
 	}
-	p.queueUpdateTimes(batch, updatedAt) // The events of the remaining orders have only a receipt.
+	p.queueUpdateTimes(batch, updatedAt)
 }
 
 // queueReservations adds statements to the batch that write all given reservations.

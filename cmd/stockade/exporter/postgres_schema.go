@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
 )
 
 // createRequiredTablesSQL creates the required tables in the first schema of the search_path. Reservations stay in
@@ -37,8 +37,13 @@ type optionalSchema struct {
 	preorders      bool
 }
 
-// codeInsufficientPrivilege is PostgreSQL's error code for a missing permission.
-const codeInsufficientPrivilege = "42501"
+// optionalPart describes a field of optionalSchema.
+type optionalPart struct {
+	table    string
+	columns  []string // Empty if the whole table is optional.
+	create   string
+	isUsable *bool
+}
 
 const (
 	// canInsertSQL returns whether a table exists and the role may insert into it.
@@ -48,10 +53,8 @@ const (
 SELECT count(*) = cardinality($2::text[]) FROM pg_attribute
 WHERE attrelid = to_regclass($1) AND attname = ANY($2::text[]) AND has_column_privilege(attrelid, attnum, 'SELECT')
   AND has_column_privilege(attrelid, attnum, 'INSERT') AND has_column_privilege(attrelid, attnum, 'UPDATE')`
-
-	// limitLockWaitSQL precedes a change of the schema. While that change waits for a long query, all other queries of
-	// the table wait too.
-	limitLockWaitSQL = `SET LOCAL lock_timeout = '1s';`
+	// ownsTableSQL returns whether a table exists and the role may alter it.
+	ownsTableSQL = `SELECT EXISTS (SELECT FROM pg_class WHERE oid = to_regclass($1) AND pg_has_role(relowner, 'USAGE'))`
 
 	addLineTotalsSQL = `
 ALTER TABLE stockade_lines ADD COLUMN IF NOT EXISTS shipped bigint NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS returned bigint NOT NULL DEFAULT 0`
@@ -82,11 +85,14 @@ func hasTables(ctx context.Context, conn *pgx.Conn, names ...string) (exist bool
 }
 
 // ensureSchema creates the missing tables and columns. It checks first, so that a role without the CREATE privilege can
-// use existing tables.
+// use existing tables. Columns that have to wait for a lock are recorded in p.delays.
 //
 // Each change to an existing schema has its own transaction. A transaction that locks two tables could deadlock a query
 // that joins them.
 func (p *Postgres) ensureSchema(ctx context.Context) error {
+	if p.delays == nil {
+		p.delays = make(map[string]*schemaDelay)
+	}
 	for isComplete := false; !isComplete; {
 		err := p.transact(ctx, "", func(tx pgx.Tx) (err error) {
 			isComplete, err = p.extendSchema(ctx, tx)
@@ -111,12 +117,24 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 			return false, fmt.Errorf("create tables: %w", err)
 		}
 	}
-	parts := []struct {
-		table    string
-		columns  []string // Empty if the whole table is optional.
-		create   string
-		isUsable *bool
-	}{
+	isDelayed := make(map[string]bool) // By table.
+	for _, part := range p.optionalParts() {
+		becameUsable, err := p.ensureOptionalPart(ctx, tx, part)
+		switch {
+		case errors.Is(err, errTableInUse):
+			isDelayed[part.table] = true
+		case err != nil:
+			return false, fmt.Errorf("check or extend table %s: %w", part.table, err)
+		case becameUsable && existed:
+			return false, nil
+		}
+	}
+	maps.DeleteFunc(p.delays, func(table string, _ *schemaDelay) bool { return !isDelayed[table] })
+	return true, p.ensurePendingTables(ctx, tx)
+}
+
+func (p *Postgres) optionalParts() []optionalPart {
+	return []optionalPart{
 		{"stockade_lines", []string{"shipped", "returned"}, addLineTotalsSQL, &p.optional.lineTotals},
 		{"stockade_lines", []string{"shipped", "returned", "unshipped"}, addUnshippedSQL, &p.optional.unshipped},
 		{"stockade_reservations", []string{"updated_at", "lost_at"}, addRestoreColumnsSQL, &p.optional.restoreColumns},
@@ -124,46 +142,47 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 		{"stockade_movements", nil, createMovementTableSQL, &p.optional.movements},
 		{"stockade_preorders", nil, createPreorderTableSQL, &p.optional.preorders},
 	}
-	for _, part := range parts {
-		isUsable, becameUsable, err := ensureOptionalPart(ctx, tx, part.table, part.columns, part.create)
-		if err != nil {
-			return false, fmt.Errorf("check or extend table %s: %w", part.table, err)
-		}
-		if becameUsable && existed {
-			return false, nil
-		}
-		*part.isUsable = isUsable
+}
+
+// ensureOptionalPart creates a table or columns if they are missing, and records whether the role may use them. It reports
+// whether this call made them usable. A missing permission is not an error.
+func (p *Postgres) ensureOptionalPart(ctx context.Context, tx pgx.Tx, part optionalPart) (becameUsable bool, err error) {
+	if err := part.checkIsUsable(ctx, tx); err != nil || *part.isUsable {
+		return false, err
 	}
-	for _, part := range parts { // Only the last transaction gets here, so no warning is repeated.
-		if !*part.isUsable {
+	var ownsTable bool
+	if err := tx.QueryRow(ctx, ownsTableSQL, part.table).Scan(&ownsTable); err != nil {
+		return false, err
+	}
+	switch {
+	case len(part.columns) == 0: // No dump or vacuum can delay a new table.
+		err = execInSavepoint(ctx, tx, limitLockWaitSQL+part.create)
+	case ownsTable: // Another role would interrupt a vacuum in vain.
+		err = p.addColumns(ctx, tx, part)
+	}
+	if hasErrorCode(err, codeInsufficientPrivilege) {
+		return false, nil
+	}
+	if err == nil { // The table may have existed already, with another owner.
+		err = part.checkIsUsable(ctx, tx)
+	}
+	return *part.isUsable, err
+}
+
+// checkIsUsable records whether the part exists and the role may use it.
+func (part optionalPart) checkIsUsable(ctx context.Context, tx pgx.Tx) error {
+	if len(part.columns) == 0 {
+		return tx.QueryRow(ctx, canInsertSQL, part.table).Scan(part.isUsable)
+	}
+	return tx.QueryRow(ctx, canUseColumnsSQL, part.table, part.columns).Scan(part.isUsable)
+}
+
+// warnOfSkippedParts logs the optional parts for which the role lacks a permission.
+func (p *Postgres) warnOfSkippedParts() {
+	for _, part := range p.optionalParts() {
+		if !*part.isUsable && p.delays[part.table] == nil {
 			p.Log.Warn("skipping an optional table or columns, because the database role cannot create or use them; "+
 				"run the command once with the role that owns the tables, and grant access", "table", part.table, "columns", part.columns)
 		}
 	}
-	return true, nil
-}
-
-// ensureOptionalPart creates a table or columns if they are missing, and reports whether the role may use them.
-// becameUsable is true if this call made them usable. A missing permission is not an error.
-func ensureOptionalPart(ctx context.Context, tx pgx.Tx, table string, columns []string, create string) (isUsable, becameUsable bool, err error) {
-	check := func() error {
-		if len(columns) == 0 {
-			return tx.QueryRow(ctx, canInsertSQL, table).Scan(&isUsable)
-		}
-		return tx.QueryRow(ctx, canUseColumnsSQL, table, columns).Scan(&isUsable)
-	}
-	if err := check(); err != nil || isUsable {
-		return isUsable, false, err
-	}
-	err = pgx.BeginFunc(ctx, tx, func(savepoint pgx.Tx) error {
-		_, err := savepoint.Exec(ctx, limitLockWaitSQL+create)
-		return err
-	})
-	if pgErr, ok := errors.AsType[*pgconn.PgError](err); ok && pgErr.Code == codeInsufficientPrivilege {
-		return false, false, nil
-	}
-	if err == nil { // The table may have existed already, with another owner.
-		err = check()
-	}
-	return isUsable, isUsable, err
 }

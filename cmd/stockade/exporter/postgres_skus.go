@@ -57,9 +57,6 @@ func (p *Postgres) queueSKUs(batch *pgx.Batch, events []api.Event) error {
 // queueDeletedAt adds a statement to the batch that sets deleted_at for deleted SKUs, and clears it for SKUs that exist
 // again.
 func (p *Postgres) queueDeletedAt(batch *pgx.Batch, events []api.Event) {
-	if !p.optional.deletedAt {
-		return
-	}
 	deletedAt := make(map[string]api.Time)
 	for i := range events {
 		if e := &events[i]; e.Type == api.EventSKUDeleted {
@@ -68,7 +65,12 @@ func (p *Postgres) queueDeletedAt(batch *pgx.Batch, events []api.Event) {
 			deletedAt[e.Data.SKU.SKU] = 0
 		}
 	}
-	queueTimes(batch, setDeletedAtSQL, deletedAt)
+	switch {
+	case p.optional.deletedAt:
+		queueTimes(batch, setDeletedAtSQL, deletedAt)
+	case p.pending.skus:
+		queueTimes(batch, setPendingDeletedAtSQL, deletedAt)
+	}
 }
 
 // queueSKUDeletions adds statements to the batch that apply the result of findOmittedSKUs.
