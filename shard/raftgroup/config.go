@@ -9,6 +9,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/shard/shardrpc"
+	"stockade/shard/storage/filewatch"
 	"stockade/shard/storage/wal"
 	"stockade/shard/transport/raftnet"
 )
@@ -22,6 +23,7 @@ type Config struct {
 	// from the other replicas.
 	Bootstrapped bool
 	WAL          *wal.WAL
+	Watcher      *filewatch.Watcher // Watches Dir and the newest snapshot. It may be nil.
 	Net          *raftnet.Net
 	Raft         raft.Config // The group sets LocalID, Logger, NotifyCh and the snapshot settings itself.
 	Snapshots    SnapshotPolicy

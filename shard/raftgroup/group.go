@@ -71,6 +71,7 @@ func (g *Group) open() (err error) {
 	g.snapshots, err = snapshots.Open(snapshots.Config{
 		Dir:       g.cfg.Dir,
 		Log:       g.logStore,
+		Watcher:   g.cfg.Watcher,
 		Logger:    g.cfg.Log,
 		Fatal:     g.cfg.Fatal,
 		OnWritten: g.cfg.Metrics.snapshotObserver(g.cfg.Shard),
