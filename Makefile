@@ -155,6 +155,7 @@ lint-go: ## Lint the Go code (the first run takes 2 minutes to build the linter)
 	@$(call lint_module,bench/peers)
 	@$(call lint_module,tests/browser)
 	@$(call lint_module,deploy/kubernetes)
+	@$(call lint_module,deploy/grafana/schema)
 	@cd bench/peers && $(GO) vet ./...
 	@cd tests/browser && $(GO) vet ./...
 
@@ -241,9 +242,10 @@ systems: ## Compile and vet for macOS and Windows
 	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v -e '/cmd/stockade$$' -e '/tests/e2e$$' -e '/tests/clients$$')
 	@GOOS=windows GOARCH=amd64 $(GO) build $(OTHER) -o /dev/null ./cmd/stockade
 
-# The Kubernetes packages are large and hardly run, so they are compiled without optimization.
-manifests: ## Validate the Kubernetes manifests against the Kubernetes API types
+# The packages of Kubernetes and Grafana are large and hardly run, so they are compiled without optimization.
+manifests: ## Validate the Kubernetes manifests and the Grafana dashboards against their schemas
 	@cd deploy/kubernetes && $(GO) test -gcflags='k8s.io/...=$(UNOPTIMIZED)' ./...
+	@cd deploy/grafana/schema && $(GO) test -count 1 -gcflags='github.com/grafana/...=$(UNOPTIMIZED)' ./...
 
 ##@ Longer tests
 .PHONY: long-tests sale launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag
@@ -363,7 +365,7 @@ bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS
 growth: PART = (mix|checkouts|few|before|sales)
 growth: ROUNDS = 3
 growth: SECONDS = 0.1
-growth: ## Measure a sale on 3 to 24 simulated machines and redraw docs/evaluating/growth.svg (6 minutes, requires root); PART=mix runs one part, and bench/peers/GROWTH.md lists the others
+growth: ## Measure a sale on 3 to 24 simulated machines and redraw docs/evaluating/growth.svg (6 minutes, requires root); PART=mix runs one part, and bench/GROWTH.md lists the others
 	@export GROWTH_PICTURE=$(abspath docs/evaluating/growth.svg) && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)

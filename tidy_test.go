@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"stockade/docs"
+	"stockade/internal/testutil/linktest"
 )
 
 // These tests enforce the rules of the repository for which .golangci.yml has no linter.
@@ -44,11 +45,6 @@ func readRepositoryFiles(t *testing.T) map[string]string {
 	return files
 }
 
-var (
-	linkTarget = regexp.MustCompile(`<(?:a href|img src)="([^"]*)"`)
-	headingID  = regexp.MustCompile(`<h\d id="([^"]*)"`)
-)
-
 // renderedPages returns the HTML of every Markdown file, by path from the root.
 func renderedPages(t *testing.T) map[string]string {
 	t.Helper()
@@ -68,28 +64,10 @@ func renderedPages(t *testing.T) map[string]string {
 
 // TestDocumentLinks finds links in Markdown files to files and sections that do not exist.
 func TestDocumentLinks(t *testing.T) {
-	pages := renderedPages(t)
-	for name, html := range pages {
-		for _, match := range linkTarget.FindAllStringSubmatch(html, -1) {
-			if strings.Contains(match[1], ":") {
-				continue // an external link
-			}
-			file, anchor, _ := strings.Cut(match[1], "#")
-			target := name
-			if file != "" {
-				target = path.Join(path.Dir(name), file)
-			}
-			if _, err := os.Stat(target); err != nil {
-				t.Errorf("%s has a broken link: %v", name, err)
-			} else if anchor != "" && !hasSection(pages[target], anchor) {
-				t.Errorf("%s: %s has no section #%s", name, target, anchor)
-			}
-		}
-	}
-}
-
-func hasSection(html, anchor string) bool {
-	return slices.ContainsFunc(headingID.FindAllStringSubmatch(html, -1), func(m []string) bool { return m[1] == anchor })
+	linktest.Check(t, renderedPages(t), func(name string) error {
+		_, err := os.Stat(name)
+		return err
+	})
 }
 
 // TestLinksOfReleases checks the pages that released versions name in errors, alerts, dashboards and service files.
@@ -103,7 +81,7 @@ func TestLinksOfReleases(t *testing.T) {
 		"runbooks/StockadeFollowerStuck.md", "selling/events.md#webhooks",
 	} {
 		name, anchor, _ := strings.Cut(link, "#")
-		if html, exists := pages["docs/"+name]; !exists || anchor != "" && !hasSection(html, anchor) {
+		if html, exists := pages["docs/"+name]; !exists || anchor != "" && !linktest.HasSection(html, anchor) {
 			t.Errorf("docs/%s is missing, but released versions link to it", link)
 		}
 	}
@@ -121,18 +99,6 @@ func TestManualContents(t *testing.T) {
 		needsEntry := inManual && path.Ext(page) == ".md" && !hasOwnIndex && !slices.Contains(unlistedPages, page)
 		if needsEntry && !strings.Contains(files["docs/README.md"], "]("+page+")") {
 			t.Errorf("docs/README.md does not list %s", page)
-		}
-	}
-}
-
-// TestPackagesContainTheManual finds pages that the Linux packages omit.
-func TestPackagesContainTheManual(t *testing.T) {
-	const definition = "deploy/release/nfpm.yaml"
-	files := readRepositoryFiles(t)
-	for name := range files {
-		dir := path.Dir(name)
-		if path.Dir(dir) == "docs" && path.Ext(name) == ".md" && !strings.Contains(files[definition], "src: ../../"+dir+"/,") {
-			t.Errorf("%s does not list the directory of %s", definition, name)
 		}
 	}
 }

@@ -38,7 +38,7 @@ func pathWithShards(shards ...int) (layouts []layout) {
 // shardLayouts contains the ways to divide 24 machines that are compared for every kind of traffic.
 var shardLayouts = []layout{{machines: 24, shards: 1}, {machines: 24, shards: 2}, {machines: 24, shards: 4}}
 
-// TestGrowth runs the parts of make growth, which GROWTH.md describes.
+// TestGrowth runs the parts of make growth, which bench/GROWTH.md describes.
 func TestGrowth(t *testing.T) {
 	picture := os.Getenv("GROWTH_PICTURE")
 	if picture == "" {
@@ -73,7 +73,7 @@ func TestGrowth(t *testing.T) {
 	part("sales", func(b *benchmark) { b.checkWholeSales(ctx, shortSales...) })
 	part("long", func(b *benchmark) { b.checkWholeSales(ctx, longSale) })
 	if ranParts == 0 {
-		t.Error("PART selects no part. bench/peers/GROWTH.md lists their names.")
+		t.Error("PART selects no part. bench/GROWTH.md lists their names.")
 	}
 }
 

@@ -20,16 +20,7 @@ contents:
   - {src: "${FILES}/zsh", dst: /usr/share/zsh/site-functions/_stockade, expand: true, packager: rpm}
   - {src: node.yaml, dst: /etc/stockade/node.yaml, type: config|noreplace}
   - {src: needrestart.conf, dst: /etc/needrestart/conf.d/stockade.conf, type: config|noreplace}
-  - {src: "../../docs/*.md", dst: /usr/share/doc/stockade/}
-  - {src: ../../docs/guides/, dst: /usr/share/doc/stockade/guides/}
-  - {src: ../../docs/selling/, dst: /usr/share/doc/stockade/selling/}
-  - {src: ../../docs/staff/, dst: /usr/share/doc/stockade/staff/}
-  - {src: ../../docs/evaluating/, dst: /usr/share/doc/stockade/evaluating/}
-  - {src: ../../docs/operations/, dst: /usr/share/doc/stockade/operations/}
-  - {src: ../../docs/reference/, dst: /usr/share/doc/stockade/reference/}
-  - {src: ../../docs/runbooks/, dst: /usr/share/doc/stockade/runbooks/}
-  - {src: ../../docs/upgrades/, dst: /usr/share/doc/stockade/upgrades/}
-  - {src: ../../CHANGELOG.md, dst: /usr/share/doc/stockade/CHANGELOG.md}
+  - {src: "${FILES}/manual/", dst: /usr/share/doc/stockade/, expand: true}
   - {src: "${FILES}/man/man1/", dst: /usr/share/man/man1/, expand: true}
   - {src: "${FILES}/licenses/", dst: /usr/share/licenses/stockade/, expand: true, packager: rpm}
   - {src: "${FILES}/licenses/THIRD-PARTY-NOTICES.txt", dst: /usr/share/doc/stockade/, expand: true, packager: deb}

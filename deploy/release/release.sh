@@ -37,6 +37,8 @@ for folder in $folders; do
   pack "$folder.tar.gz" "$folder"
 done
 
+go -C ../.. run ./docs/install "$work/manual"
+
 # Packages have the program in /usr/bin.
 mkdir -p "$work/systemd"
 for unit in ../systemd/*.service ../systemd/*.timer; do

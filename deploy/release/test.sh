@@ -32,7 +32,8 @@ installed() {
   "install_$1" >/said 2>&1 || fail "$(cat /said)"
   grep -q 'systemctl enable --now stockade@node' /said || fail "the first install does not say how to start"
   for file in lib/systemd/system/stockade@.service lib/systemd/system/stockade-events@.service \
-    share/man/man1/stockade-sku-put.1.gz share/$notices/stockade/THIRD-PARTY-NOTICES.txt; do
+    share/man/man1/stockade-sku-put.1.gz share/$notices/stockade/THIRD-PARTY-NOTICES.txt \
+    share/doc/stockade/guides/deploy.md share/doc/stockade/router/client/python/README.md; do
     [ -s "/usr/$file" ] || fail "/usr/$file is missing"
   done
   # shellcheck disable=SC2016 # it is Perl, as needrestart reads it

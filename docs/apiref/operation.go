@@ -6,6 +6,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"stockade/internal/clientnames"
 )
 
 // commonParameters names the parameter components that the index page describes once.
@@ -35,10 +37,29 @@ func (op operation) minimumRole() string {
 	return "`" + op.Security[0].Token[0] + "`"
 }
 
+// describeClientMethods names the operation's methods in the client libraries. It returns "" if no client has one.
+func (op operation) describeClientMethods() string {
+	methods := clientnames.MethodsOf(op.path, op.OperationID)
+	var clients []string
+	add := func(language string, names []string) {
+		if len(names) > 0 {
+			clients = append(clients, "`"+strings.Join(names, "` or `")+"` in "+language)
+		}
+	}
+	add("Go", methods.Go)
+	add("Python", methods.Python)
+	add("TypeScript and PHP", methods.TypeScriptAndPHP)
+	if len(clients) == 0 {
+		return ""
+	}
+	return "[Client](../clients.md) methods: " + strings.Join(clients, "; ") + "."
+}
+
 func (r *renderer) addOperation(p *page, op operation) {
 	p.addf("## %s", op.heading())
 	p.addf("**%s**", op.Summary)
 	p.addf("Port: %s. Minimum [role](../operations/security.md#roles): %s.", op.describePorts(), op.minimumRole())
+	p.add(op.describeClientMethods())
 	p.add(r.linkReplacer.Replace(op.Description))
 	r.addParameters(p, op)
 	r.addRequestBody(p, op)

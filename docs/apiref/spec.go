@@ -39,6 +39,7 @@ type pathItem struct {
 }
 
 type operation struct {
+	OperationID          string
 	Summary, Description string
 	Tags                 []string
 	Servers              []server

@@ -36,27 +36,35 @@ func serveFrontPage(c *call) error {
 	return nil
 }
 
-// serveConsoleFile handles GET /console/*. It serves the console's assets, the import template, each page of the
-// manual as an HTML fragment, and the runbooks as Markdown too.
+// serveConsoleFile handles GET /console/*. It serves the console's assets, the import template and the manual.
 func serveConsoleFile(c *call) {
 	if c.r.URL.Path == "/console/template.xlsx" {
 		c.w.Header().Set("Content-Type", "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")
 		_ = imports.WriteTemplate(c.w) // A write error means that the client has disconnected.
 		return
 	}
-	files := console.Assets()
-	if name, isPage := strings.CutSuffix(strings.TrimPrefix(c.r.URL.Path, "/console/"), ".html"); isPage {
-		if html, err := docs.RenderPage(name + ".md"); err == nil {
-			c.setHeader(headerContentType, htmlUTF8Type)
-			c.w.Write(html)
-			return
-		}
+	name := strings.TrimPrefix(c.r.URL.Path, "/console/")
+	if content, contentType, err := readManualFile(name); err == nil {
+		c.w.Header().Set("X-Content-Type-Options", "nosniff")
+		c.setHeader(headerContentType, contentType)
+		c.w.Write(content)
+		return
 	}
-	if strings.HasPrefix(c.r.URL.Path, "/console/runbooks/") {
-		files = docs.Pages
-		c.w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	http.StripPrefix("/console/", http.FileServerFS(console.Assets())).ServeHTTP(c.w, c.r)
+}
+
+// readManualFile returns a file of the manual with its content type. NAME.html is the page NAME.md as an HTML fragment.
+// Every other file except an image is plain text, so that a browser shows it and never runs it.
+func readManualFile(name string) (content []byte, contentType string, err error) {
+	if page, isPage := strings.CutSuffix(name, ".html"); isPage {
+		content, err = docs.RenderPage(page + ".md")
+		return content, htmlUTF8Type, err
 	}
-	http.StripPrefix("/console/", http.FileServerFS(files)).ServeHTTP(c.w, c.r)
+	content, err = docs.ReadFile(name)
+	if strings.HasSuffix(name, ".svg") {
+		return content, "image/svg+xml", err
+	}
+	return content, "text/plain; charset=utf-8", err
 }
 
 // serveConsoleStream handles GET /console/stream. It sends one server-sent event with the console's live data per

@@ -52,7 +52,7 @@ var documentedDifferences = []documentedDifference{
 
 // TestDifferencesAreDocumented checks that the rules of the differential test and the table in the manual agree.
 func TestDifferencesAreDocumented(t *testing.T) {
-	page, err := docs.Pages.ReadFile(differencesPage)
+	page, err := docs.ReadFile(differencesPage)
 	if err != nil {
 		t.Fatal(err)
 	}

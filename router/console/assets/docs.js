@@ -2,7 +2,7 @@
 import {el, request, text} from './ui.js';
 import {live} from './live.js';
 
-const SHOWN = /^([a-z]+\/)?[\w-]+$/;
+const SHOWN = /^([a-z]+\/)*[\w-]+$/;
 // ANCHOR_PREFIX keeps a heading such as "Token" from taking the ID of one of the console's own elements.
 const ANCHOR_PREFIX = 'docs-';
 
@@ -29,12 +29,13 @@ export function docs(/** @type {string} */ name, /** @type {string} */ section =
     if (!SHOWN.test(name)) throw new Error('Page not found');
     const template = el('template'); // A template does not request its images.
     template.innerHTML = await (await request('GET', `console/${name}.html`)).text(); // the program's own text
-    for (const image of template.content.querySelectorAll('img')) image.remove(); // not served, and the text has the same content
+    const resolve = (link) => new URL(link, `https://manual/${name}.md`);
+    for (const image of template.content.querySelectorAll('img')) image.src = `console${resolve(image.getAttribute('src')).pathname}`;
     page.replaceChildren(template.content);
     for (const a of page.querySelectorAll('a:not([href^=http])')) {
-      const to = new URL(a.getAttribute('href'), `https://repository/docs/${name}.md`);
-      const other = /^\/docs\/(.+)\.md$/.exec(to.pathname)?.[1] ?? ''; // other files of the repository are not served
-      if (SHOWN.test(other)) a.href = `#/docs/${other}${to.hash.replace('#', '?')}`; else a.replaceWith(...a.childNodes);
+      const {pathname, hash} = resolve(a.getAttribute('href'));
+      const isPage = pathname.endsWith('.md');
+      a.href = isPage ? `#/docs${pathname.replace(/\.md$/, '')}${hash.replace('#', '?')}` : `console${pathname}`;
     }
     for (const diagram of page.querySelectorAll('.language-mermaid')) diagram.parentElement.remove();
     for (const heading of page.querySelectorAll('[id]')) heading.id = ANCHOR_PREFIX + heading.id;

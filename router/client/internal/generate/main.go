@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"text/template"
+
+	"stockade/internal/clientnames"
 )
 
 // syntaxByGeneratedFile maps the path of each generated file, relative to the clients' directory, to the type syntax of
@@ -73,9 +75,9 @@ func templateFuncs(api *spec, syntax typeSyntax) template.FuncMap {
 	return template.FuncMap{
 		"type":             func(s *schema) string { return api.formatType(syntax, s) },
 		"phpType":          api.phpNativeType,
-		"camel":            camelCase,
-		"pascal":           pascalCase,
-		"pythonName":       pythonName,
+		"camel":            clientnames.CamelCase,
+		"pascal":           clientnames.PascalCase,
+		"pythonName":       clientnames.Python,
 		"hasPythonKeyword": hasPythonKeyword,
 		"list":             formatStringList,
 		"wrap":             wrapIndented,

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"stockade/internal/clientnames"
 )
 
 // operation is an API operation, which becomes a method of each client.
@@ -74,28 +76,26 @@ func (op operation) AllowsNoArguments() bool {
 // CanWait reports whether a request of the operation can wait for units.
 func (op operation) CanWait() bool { return op.ID == "reserve" || op.ID == "reserve_batch" }
 
-// excludedOperations lists operations that the generated clients omit: the import of whole files, node discovery, the
-// console's sales summary, and the stock reconciliation, which is a troubleshooting tool.
-var excludedOperations = []string{"import_skus", "nodes", "audit", "get_sales_summary"}
-
-// Operations returns the operations that the generated clients offer. It omits cluster administration.
+// Operations returns the operations that the generated clients offer.
 func (api *spec) Operations() ([]operation, error) {
 	var operations []operation
 	for path, methods := range api.Paths.all {
-		if !strings.HasPrefix(path, "/v1/") || strings.HasPrefix(path, "/v1/cluster") {
-			continue
-		}
 		for method, text := range methods.all {
 			if method == "servers" {
 				continue
 			}
-			op, err := api.parseOperation(strings.ToUpper(method), path, text)
+			var object operationObject
+			if err := json.Unmarshal(text, &object); err != nil {
+				return nil, fmt.Errorf("%s %s: %w", method, path, err)
+			}
+			if !clientnames.IsGenerated(path, object.OperationID) {
+				continue
+			}
+			op, err := api.parseOperation(strings.ToUpper(method), path, &object)
 			if err != nil {
 				return nil, fmt.Errorf("%s %s: %w", method, path, err)
 			}
-			if !slices.Contains(excludedOperations, op.ID) {
-				operations = append(operations, op)
-			}
+			operations = append(operations, op)
 		}
 	}
 	return operations, nil
@@ -123,12 +123,8 @@ type requestOrResponseBody struct {
 // fullEventsParameter is not an argument, because the clients always ask for events with all of their lines.
 const fullEventsParameter = "full"
 
-// parseOperation builds an operation from the JSON text of an OpenAPI operation object.
-func (api *spec) parseOperation(method, path string, text []byte) (operation, error) {
-	var object operationObject
-	if err := json.Unmarshal(text, &object); err != nil {
-		return operation{}, err
-	}
+// parseOperation builds an operation from an OpenAPI operation object.
+func (api *spec) parseOperation(method, path string, object *operationObject) (operation, error) {
 	if !slices.Contains(classes, object.Class) {
 		return operation{}, fmt.Errorf("x-stockade-class is %q, but must be one of %q", object.Class, classes)
 	}

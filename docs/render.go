@@ -1,11 +1,7 @@
-// Package docs embeds the manual, so that the admin port can serve it.
 package docs
-
-//go:generate go run ./apiref ../router/httpapi/openapi.json reference
 
 import (
 	"bytes"
-	"embed"
 	"strconv"
 	"strings"
 	"unicode"
@@ -14,29 +10,41 @@ import (
 	"github.com/yuin/goldmark/ast"
 	"github.com/yuin/goldmark/extension"
 	"github.com/yuin/goldmark/parser"
+	"github.com/yuin/goldmark/text"
 )
-
-// Pages holds the Markdown source of the manual, the API reference and the runbooks.
-//
-//go:embed *.md */*.md
-var Pages embed.FS
 
 // RenderPage renders a page, such as runbooks/StockadeDown.md, as an HTML fragment.
 func RenderPage(name string) ([]byte, error) {
-	text, err := Pages.ReadFile(name)
+	markdown, err := ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
-	return Render(text)
+	return Render(markdown)
+}
+
+func newConverter() goldmark.Markdown {
+	return goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
+}
+
+// linkDestinations returns the set of the destinations of all links on a page.
+func linkDestinations(markdown []byte) map[string]bool {
+	destinations := make(map[string]bool)
+	page := newConverter().Parser().Parse(text.NewReader(markdown))
+	_ = ast.Walk(page, func(node ast.Node, _ bool) (ast.WalkStatus, error) { // The visitor returns no error.
+		if link, isLink := node.(*ast.Link); isLink {
+			destinations[string(link.Destination)] = true
+		}
+		return ast.WalkContinue, nil
+	})
+	return destinations
 }
 
 // Render converts Markdown to an HTML fragment. Headings get the same anchors as on GitHub,
 // so that a link to a section works both in the repository and in the console.
 func Render(markdown []byte) ([]byte, error) {
-	converter := goldmark.New(goldmark.WithExtensions(extension.Table), goldmark.WithParserOptions(parser.WithAutoHeadingID()))
 	context := parser.NewContext(parser.WithIDs(anchorCounts{}))
 	var html bytes.Buffer
-	err := converter.Convert(markdown, &html, parser.WithContext(context))
+	err := newConverter().Convert(markdown, &html, parser.WithContext(context))
 	return html.Bytes(), err
 }
 

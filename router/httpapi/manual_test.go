@@ -1,0 +1,44 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"stockade/docs"
+	"stockade/internal/testutil/linktest"
+)
+
+// TestServedManualHasNoBrokenLinks requests every page of the manual, and every file and image that a page links to.
+func TestServedManualHasNoBrokenLinks(t *testing.T) {
+	h := newHarness(t)
+	pages := make(map[string]string)
+	for _, name := range docs.Names() {
+		if page, isPage := strings.CutSuffix(name, ".md"); isPage {
+			pages[name] = string(h.do("GET", "/console/"+page+".html", "").wantStatus(http.StatusOK).body)
+		}
+	}
+	linktest.Check(t, pages, func(name string) error {
+		if pages[name] != "" {
+			return nil
+		}
+		if a := h.do("GET", "/console/"+name, ""); a.status != http.StatusOK {
+			return fmt.Errorf("status %d", a.status)
+		}
+		return nil
+	})
+}
+
+func TestManualFilesAreTextOrImages(t *testing.T) {
+	h := newHarness(t)
+	for name, want := range map[string]string{
+		"runbooks/StockadeDown.md":       "text/plain; charset=utf-8",
+		"examples/shop/static/launch.js": "text/plain; charset=utf-8",
+		"guides/cluster.svg":             "image/svg+xml",
+	} {
+		if got := h.do("GET", "/console/"+name, "").wantStatus(http.StatusOK).header.Get("Content-Type"); got != want {
+			t.Errorf("%s has the content type %q, want %q", name, got, want)
+		}
+	}
+}
