@@ -81,8 +81,8 @@ const (
 	ImportWarningPossibleDeduction = "possible-deduction"
 	// ImportWarningPossiblyUntracked means that an ignored yes/no column may mark items that never sell out.
 	ImportWarningPossiblyUntracked = "possibly-untracked"
-	// ImportWarningPossiblyNotStock means that a quantity may not be stock, because of text above its heading or because
-	// its row may be a subtotal.
+	// ImportWarningPossiblyNotStock means that a quantity may not be stock, because of text above its heading, because
+	// a unit of measure stands beside it, or because its row may be a subtotal.
 	ImportWarningPossiblyNotStock = "possibly-not-stock"
 	// ImportWarningPossiblyNotForSale means that units go on sale although the file marks their rows, for example as
 	// drafts or as expired.
@@ -99,6 +99,9 @@ const (
 	ImportWarningQuantityNotApplied = "quantity-not-applied"
 	// ImportWarningSimilarSKU means that a new SKU differs from an existing SKU only in case.
 	ImportWarningSimilarSKU = "similar-sku"
+	// ImportWarningPossiblyAlteredSKU means that the program that wrote the file may have changed a new SKU, by storing
+	// it as a number or by escaping it for HTML.
+	ImportWarningPossiblyAlteredSKU = "possibly-altered-sku"
 	// ImportWarningBuyerNotRequired means that a row sets a per-buyer limit that reservations without a buyer ID bypass.
 	ImportWarningBuyerNotRequired = "buyer-not-required"
 )

@@ -490,13 +490,15 @@ var rejectionDefinitions = []definition{
 			"exchange": "Not enough stock of SKU {sku} for the exchange: {requested} needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 			"change":   "Not enough stock of SKU {sku} for the change: {requested} more needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 		},
-		adviceIfNoneLeftByOp: map[string]string{anyOp: "Retry later in case other reservations are released."},
+		// A shard rejects without counting the open reservations, so the advice cannot promise that units will return.
+		adviceByOp:           map[string]string{anyOp: "Request fewer units."},
+		adviceIfNoneLeftByOp: map[string]string{anyOp: "Check may_return in the SKU's availability."},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Insufficient stock",
 			What:   "The SKU is sold out, or has fewer available units than requested across all shards.",
-			Retry:  "Not immediately. A later retry may succeed, because units are released when reservations expire or are canceled.",
-			Do:     "Request fewer units, or retry later in case other reservations are released.",
+			Retry:  "Not immediately. A later retry can succeed only if an open reservation expires or is canceled, or if stock is added.",
+			Do:     "Request fewer units if some are available. Otherwise, check may_return in the SKU's availability, which shows whether open reservations can still release units.",
 		},
 	},
 	{
