@@ -106,6 +106,6 @@ type PreorderFilter uint8
 const (
 	// PreordersWaiting selects pre-orders that still have backordered units.
 	PreordersWaiting PreorderFilter = iota + 1
-	// PreordersReady selects pre-orders whose units have all arrived and that have not shipped completely.
+	// PreordersReady selects pre-orders whose units have all arrived and that have goods left to ship.
 	PreordersReady
 )

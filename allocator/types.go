@@ -186,6 +186,9 @@ type Reservation struct {
 	// format 9, or in a read from an older release.
 	Unshipped      []Line `json:"Unshipped"`
 	UnshippedKnown bool   `json:"UnshippedKnown"`
+	// Untracked lists the SKUs of the lines that are not goods. Only a read of a confirmed reservation has the list.
+	// Results and events do not encode it.
+	Untracked []SKU `json:"Untracked,omitempty"`
 	// Backordered lists the units that have not arrived yet.
 	Backordered []Line `json:"Backordered"`
 	// PreorderFilledAt is the time at which the last backordered unit of a pre-order arrived. It is zero for other

@@ -67,6 +67,9 @@ func (s *stock) appendLineWithProgress(
 	s.appendShipmentsOfLine(r, len(r.Lines)-1, bucketNo, soldAt, progress)
 	r.Returned = appendNonZeroLine(r.Returned, sku, progress.Returned)
 	r.Backordered = appendNonZeroLine(r.Backordered, sku, progress.Backordered)
+	if r.Status == allocator.StatusConfirmed && !s.hasGoods(bucketNo) {
+		r.Untracked = append(r.Untracked, sku)
+	}
 }
 
 // ReservationCreatedByCommand returns the reservation that was created with the idempotency key of an encoded reserve

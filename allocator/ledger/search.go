@@ -110,17 +110,18 @@ func (s *stock) appendReceiptIfMatches(
 }
 
 // lineFilterMatches collects whether any line of a reservation has the filter's SKU, and whether any line has unshipped
-// units.
+// goods.
 type lineFilterMatches struct{ hasSKU, hasUnshipped bool }
 
 func (lm *lineFilterMatches) addLine(
 	f *allocator.ReservationFilter, s *stock, l records.ReceiptLine, soldAt allocator.Millis, progress records.LineProgress,
 ) {
 	lm.hasSKU = lm.hasSKU || f.SKU == "" || l.Units != 0 && s.at(l.Bucket).sku() == f.SKU
-	lm.hasUnshipped = lm.hasUnshipped || allocator.Quantity(l.Units) > s.netShippedUnits(l.Bucket, l.Units, soldAt, progress)
+	lm.hasUnshipped = lm.hasUnshipped ||
+		s.hasGoods(l.Bucket) && allocator.Quantity(l.Units) > s.netShippedUnits(l.Bucket, l.Units, soldAt, progress)
 }
 
-// satisfy reports whether the collected lines match the filter. A pre-order filter requires unshipped units.
+// satisfy reports whether the collected lines match the filter. A pre-order filter requires unshipped goods.
 func (lm *lineFilterMatches) satisfy(f *allocator.ReservationFilter) bool {
 	return lm.hasSKU && (lm.hasUnshipped || f.Preorders == 0)
 }

@@ -17,6 +17,10 @@ func (b *bucket) reservableUnits() allocator.Quantity {
 	return b.accounts[accountAvailable]
 }
 
+// hasGoods reports whether the units of a bucket must be packed and shipped. The result for an order's line never changes,
+// because a deleted SKU keeps its bucket, and a new SKU of the same name gets another one.
+func (s *stock) hasGoods(bucketNo uint32) bool { return !s.at(bucketNo).policy.Untracked }
+
 // createUnitsIfUntracked makes q units of an untracked SKU available. The caller must take them at once.
 func (s *stock) createUnitsIfUntracked(bucketNo uint32, q allocator.Quantity) {
 	if s.at(bucketNo).policy.Untracked {

@@ -91,6 +91,8 @@ type BusySKU struct {
 	Oversold int64 `json:"oversold"`
 	// GoneAt is the estimated sell-out time at the current rate. It is zero if there is no estimate.
 	GoneAt Time `json:"gone_at,omitzero"`
+	// Drawing reports whether the SKU's draw is running.
+	Drawing bool `json:"drawing,omitzero"`
 	// Stranded is the number of units that have been in transit between shards for several seconds.
 	Stranded int64 `json:"stranded"`
 	// Tracked points to false for an untracked SKU, which never sells out. It is nil for all other SKUs.

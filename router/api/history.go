@@ -17,6 +17,8 @@ type History struct {
 	SoldOutAt Time `json:"sold_out_at,omitzero"`
 	// Tracked points to false for an untracked SKU, which never sells out. It is nil for all other SKUs.
 	Tracked *bool `json:"tracked,omitzero"`
+	// Deleted reports whether the SKU has been deleted. Its stock levels are then unknown, and are zero in all rows.
+	Deleted bool `json:"deleted,omitzero"`
 	// Data contains one row for each interval that had activity.
 	Data []HistoryRow `json:"data"`
 	// StockChanges contains one row for each interval in which only the stock levels changed.

@@ -147,6 +147,9 @@ type Reservation struct {
 	// empty but not nil if no units are left to ship. It is nil if the reservation is not confirmed, or if the units
 	// are unknown.
 	Unshipped []Line `json:"unshipped,omitzero"`
+	// Untracked lists the SKUs of a confirmed reservation that are not goods, such as postage. It is set only when you
+	// get or search for reservations.
+	Untracked []string `json:"untracked,omitempty"`
 	// Backordered lists the units that are not in stock yet. It is empty if no units are backordered.
 	Backordered []Line `json:"backordered,omitempty"`
 	// ReadyAt is the time when the last backordered unit arrived and the order became ready to ship. It is set

@@ -37,7 +37,13 @@ func serveFrontPage(c *call) error {
 }
 
 // serveConsoleFile handles GET /console/*. It serves the console's assets, the import template and the manual.
+// /console/time is the shard time, as a JSON string.
 func serveConsoleFile(c *call) {
+	if c.r.URL.Path == "/console/time" {
+		c.out = appendJSON(c.out[:0], api.TimeOf(c.Router.LogTime()))
+		c.write(http.StatusOK, jsonType)
+		return
+	}
 	if c.r.URL.Path == "/console/template.xlsx" {
 		c.w.Header().Set("Content-Type", "application/vnd.openxmlformats-officedocument.spreadsheetml.sheet")
 		_ = imports.WriteTemplate(c.w) // A write error means that the client has disconnected.

@@ -52,6 +52,9 @@ func appendReservation(b []byte, ids allocator.IDSalt, r *allocator.Reservation)
 	if r.UnshippedKnown {
 		b = appendLines(append(b, `,"unshipped":`...), r.Unshipped)
 	}
+	if len(r.Untracked) > 0 {
+		b = appendSKUs(append(b, `,"untracked":`...), r.Untracked)
+	}
 	if len(r.Backordered) > 0 {
 		b = appendLines(append(b, `,"backordered":`...), r.Backordered)
 	}
@@ -62,6 +65,17 @@ func appendReservation(b []byte, ids allocator.IDSalt, r *allocator.Reservation)
 		b = appendString(append(b, `,"status_now":`...), r.CurrentStatus.String())
 	}
 	return append(b, '}')
+}
+
+func appendSKUs(b []byte, skus []allocator.SKU) []byte {
+	b = append(b, '[')
+	for i, sku := range skus {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = appendString(b, string(sku))
+	}
+	return append(b, ']')
 }
 
 func appendLines(b []byte, lines []allocator.Line) []byte {

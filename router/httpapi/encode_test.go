@@ -82,6 +82,7 @@ func TestAPIReservationHasAllFields(t *testing.T) {
 	full.Shipped = full.Lines
 	full.Returned = full.Lines
 	full.Unshipped, full.UnshippedKnown = full.Lines, true
+	full.Untracked = []allocator.SKU{"demo"}
 	full.Backordered = full.Lines
 	full.PreorderFilledAt = fakeNow
 	converted := router.ReservationDocument(testIDCodec, &full)

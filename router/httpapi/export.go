@@ -205,8 +205,12 @@ func exportSalesHistory(c *call, h *api.History, missing history.Completeness) e
 	c.setWarningHeader(missing)
 	return c.streamWorkbook("Sales history", columns, func(table *xlsx.Writer) error {
 		for _, r := range h.Data {
+			levels := [...]any{stockCell(r.Available, h.Tracked), r.Reserved, r.Committed, stockCell(r.OnHand, h.Tracked)}
+			if h.Deleted {
+				clear(levels[:])
+			}
 			err := table.WriteRow(timeCell(r.At, zone), r.Held, r.Sold, r.Freed, r.Returned,
-				stockCell(r.Available, h.Tracked), r.Reserved, r.Committed, stockCell(r.OnHand, h.Tracked),
+				levels[0], levels[1], levels[2], levels[3],
 				r.Answers[codeOK], r.Answers[history.CodeInsufficientStock], countOtherRejections(r.Answers), r.MissedDemand)
 			if err != nil {
 				return err

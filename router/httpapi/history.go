@@ -76,11 +76,15 @@ func getSalesHistory(c *call) error {
 		c.addParamError("step", "is too small for this time range: the response would exceed "+strconv.Itoa(maxHistoryRows)+" rows")
 		return c.validationError()
 	}
-	stock, err := c.Router.Stock(c.ctx, c.pathArgs[0], false)
-	if err != nil {
-		return err
+	stock, stockErr := c.Router.Stock(c.ctx, c.pathArgs[0], false)
+	rejection, _ := errors.AsType[*router.Rejection](stockErr)
+	isDeleted := rejection != nil && rejection.Code == allocator.CodeSKUNotFound
+	current := api.SKU{SKU: c.pathArgs[0]}
+	if stockErr == nil {
+		current = stock.Document()
+	} else if !isDeleted {
+		return stockErr
 	}
-	current := stock.Document()
 	rowQuery := history.RowQuery{SKU: current.SKU, From: timeRange.From, To: timeRange.To, Step: step}
 	if seconds <= maxHistoryRows {
 		rowQuery.Step = time.Second // This saves the search for a sellout from before format 9.
@@ -105,16 +109,36 @@ func getSalesHistory(c *call) error {
 		Until:       api.Time(timeRange.To * 1000),
 		StepSeconds: int64(step / time.Second),
 		Tracked:     current.Tracked,
+		Deleted:     isDeleted,
 		SoldOutAt:   api.Time(timeline.SoldOutAt * 1000),
 		Notes:       toAPIAuditEntries(entries, current.SKU),
 		Silent:      append([]string{}, timeline.Unreachable...),
 		Gaps:        toAPIPeriods(timeline.Gaps),
 	}
 	h.Data, h.StockChanges = history.SumByInterval(timeline.Rows, step)
+	if isDeleted {
+		if len(h.Data) == 0 {
+			return stockErr // A misspelled SKU must not look like one without sales.
+		}
+		omitStockLevels(&h)
+	}
 	if c.accepts(xlsx.MediaType) {
 		return exportSalesHistory(c, &h, timeline.Completeness)
 	}
 	return c.writeJSONOrFail(&h, nil)
+}
+
+// omitStockLevels removes the stock levels from the history of a deleted SKU. They are derived from the SKU's current stock
+// and policy, which no longer exist.
+func omitStockLevels(h *api.History) {
+	h.StockChanges = nil
+	for i := range h.Data {
+		row := &h.Data[i]
+		row.OnHand = 0
+		row.Available = 0
+		row.Reserved = 0
+		row.Committed = 0
+	}
 }
 
 func toAPIPeriods(periods []history.Period) []api.Period {

@@ -57,3 +57,20 @@ func TestHistoryClaimsTheMemoryOfItsRows(t *testing.T) {
 	h.do("GET", target, "").wantProblem(http.StatusServiceUnavailable, problems.Overloaded)
 	h.do("GET", target+"?since="+time.Now().Add(-time.Minute).UTC().Format(time.RFC3339), "").wantStatus(http.StatusOK)
 }
+
+// TestHistoryOfDeletedSKU checks that a deleted SKU keeps its history, and that a SKU without any is not found.
+func TestHistoryOfDeletedSKU(t *testing.T) {
+	h := newHarness(t)
+	flush := h.enableAuditLog()
+	h.admin.(*portHandler).History.CountResponse("mug", codeOK, time.Now())
+	h.do("POST", "/v1/skus/mug/pause", "").wantStatus(http.StatusOK)
+	h.do("DELETE", "/v1/skus/mug", "").wantStatus(http.StatusNoContent)
+	flush()
+
+	var got api.History
+	h.do("GET", "/v1/skus/mug/history", "").wantStatus(http.StatusOK).decode(&got)
+	if !got.Deleted || len(got.Data) != 1 || got.Data[0].Answers[codeOK] != 1 {
+		t.Errorf("the history is %+v, want that of a deleted SKU with one accepted request", got)
+	}
+	h.do("GET", "/v1/skus/mgu/history", "").wantProblem(http.StatusNotFound, "sku-not-found")
+}

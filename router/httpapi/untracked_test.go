@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -121,5 +122,38 @@ func TestImportOfUntrackedAndNegativeStock(t *testing.T) {
 	got := h.importFile("existing=policy&dry_run=1", strings.Replace(file, "false", "true", 1))
 	if got.Refused != 1 || got.Reasons[0].Code != "sku-tracking-fixed" {
 		t.Errorf("changing tracked returned %+v, want one row with sku-tracking-fixed", got)
+	}
+}
+
+// TestUntrackedLinesAreNotGoods follows a pre-order with postage. Its lines must stay what they were when they were sold.
+func TestUntrackedLinesAreNotGoods(t *testing.T) {
+	h := newHarnessWithPostage(t)
+	h.do("PUT", "/v1/skus/game", `{"on_hand":0,"backorder_limit":1}`).wantStatus(http.StatusCreated)
+	const cart = `{"lines":[{"sku":"game","quantity":1},{"sku":"postage","quantity":1}]}`
+	order := "/v1/reservations/" + h.do("POST", "/v1/reservations", cart).wantReservation(http.StatusCreated).ID
+	h.do("POST", order+"/confirm", "").wantStatus(http.StatusOK)
+	h.do("POST", "/v1/skus/game/restock", `{"quantity":1}`, "Idempotency-Key: 1").wantStatus(http.StatusOK)
+	want := []string{"postage"}
+
+	var ready api.ReservationPage
+	h.do("GET", "/v1/reservations?preorders=ready", "").wantStatus(http.StatusOK).decode(&ready)
+	if len(ready.Data) != 1 || !slices.Equal(ready.Data[0].Untracked, want) {
+		t.Errorf("the ready pre-orders are %+v, want one whose untracked SKUs are %v", ready.Data, want)
+	}
+
+	h.do("POST", order+"/ship", `{"lines":[{"sku":"game","quantity":1}]}`, "Idempotency-Key: 2").wantStatus(http.StatusOK)
+	h.do("GET", "/v1/reservations?preorders=ready", "").wantStatus(http.StatusOK).decode(&ready)
+	if len(ready.Data) != 0 {
+		t.Errorf("the ready pre-orders are %+v, want none, because only postage is unshipped", ready.Data)
+	}
+
+	for sku, opposite := range map[string]string{"game": `{"tracked":false}`, "postage": `{"on_hand":1}`} {
+		h.do("POST", "/v1/skus/"+sku+"/pause", "").wantStatus(http.StatusOK)
+		h.do("DELETE", "/v1/skus/"+sku, "").wantStatus(http.StatusNoContent)
+		h.do("PUT", "/v1/skus/"+sku, opposite).wantStatus(http.StatusCreated)
+	}
+	got := h.do("GET", order, "").wantReservation(http.StatusOK)
+	if !slices.Equal(got.Untracked, want) || !slices.Equal(got.Unshipped, []api.Line{{SKU: "postage", Quantity: 1}}) {
+		t.Errorf("after its SKUs were replaced, the order is %+v, want only postage to be untracked and unshipped", got)
 	}
 }

@@ -556,6 +556,11 @@ export interface History {
    * sell out.
    */
   sold_out_at?: string
+  /**
+   * `true` if the SKU has been deleted. Its stock levels are then unknown, and are 0 in all rows. Absent for all other
+   * SKUs.
+   */
+  deleted?: boolean
   /** One row for each interval that had activity. */
   data: HistoryRow[]
   /**
@@ -919,12 +924,17 @@ export interface Reservation {
   /** The units that have been returned so far, including units that an exchange replaced. */
   returned?: HeldLine[]
   /**
-   * The units of a confirmed reservation that are left to ship. They include the `backordered` units, so subtract those
-   * for a packing list. An empty list means that no units are left to ship. Absent if the reservation is not confirmed,
-   * or if the units are unknown, as in events and replays from before format 9. Never treat an absent list as empty.
-   * The replay of a reserve request also has the list once the reservation is confirmed.
+   * The units of a confirmed reservation that are left to ship. For a packing list, subtract the `backordered` units
+   * and omit the `untracked` SKUs. An empty list means that no units are left to ship. Absent if the reservation is not
+   * confirmed, or if the units are unknown, as in events and replays from before format 9. Never treat an absent list
+   * as empty. The replay of a reserve request also has the list once the reservation is confirmed.
    */
   unshipped?: HeldLine[]
+  /**
+   * The SKUs of a confirmed reservation that were untracked when they were reserved, such as postage. These lines are
+   * not goods. Present only when you get or search for reservations, and only if the reservation has such lines.
+   */
+  untracked?: string[]
   /** The units that are not in stock yet. Absent if no units are backordered. */
   backordered?: HeldLine[]
   /**
@@ -1430,7 +1440,8 @@ export interface FindReservationsRequest {
   key?: string | undefined
   /**
    * Returns only orders that were confirmed with backordered units. `waiting` selects orders that still lack units.
-   * `ready` selects orders that have received all units and have not shipped.
+   * `ready` selects orders that have received all units. Both select only orders that have units of a tracked SKU left
+   * to ship.
    */
   preorders?: 'ready' | 'waiting' | undefined
   /**

@@ -43,7 +43,7 @@ namespace Stockade;
  * @phpstan-type HeldLine array{sku: string, quantity: int}
  * @phpstan-type Hint array{options: list<HintOption>}
  * @phpstan-type HintOption array{name: string, value: string}
- * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, sold_out_at?: string, data: list<HistoryRow>, stock_changes?: list<HistoryRow>, notes: list<Note>, silent: list<string>, tracked?: bool, gaps?: list<Period>}
+ * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, sold_out_at?: string, deleted?: bool, data: list<HistoryRow>, stock_changes?: list<HistoryRow>, notes: list<Note>, silent: list<string>, tracked?: bool, gaps?: list<Period>}
  * @phpstan-type HistoryRow array{at: string, held: int, sold: int, freed: int, returned: int, answers: array<string, mixed>, missed_demand?: int, on_hand: int, available: int, reserved: int, committed: int}
  * @phpstan-type ImportColumn array{heading: string, field?: string, example?: string}
  * @phpstan-type ImportOption array{value: string, result?: string}
@@ -57,7 +57,7 @@ namespace Stockade;
  * @phpstan-type Problem array{type: string, title: string, status: int, detail: string, code: ProblemCode, retryable: bool, kind?: 'rejected' | 'temporary' | 'unknown' | 'invalid', sku?: string, requested?: int, available?: int, limit?: int, opens_at?: string, shard?: int, since?: string, reservation?: Reservation, errors?: list<FieldError>, shortages?: list<Shortage>, shards?: list<ShardReadiness>, reading?: ImportReading, hint?: Hint, recovery_cursor?: string}
  * @phpstan-type ProblemCode 'idempotency-key-reused'|'idempotency-key-expired'|'reservation-not-found'|'reservation-canceled'|'reservation-confirmed'|'reservation-waiting'|'reservation-not-confirmed'|'return-period-over'|'lines-exceed-reservation'|'from-required'|'reservation-backordered'|'reservation-shipped'|'reservation-full'|'reservation-expired'|'sku-not-found'|'precondition-failed'|'sku-untracked'|'booked-too-high'|'count-too-old'|'sku-exists'|'sku-tracking-fixed'|'sku-on-sale'|'purchase-token-required'|'buyer-required'|'sku-paused'|'sale-not-open'|'quantity-limit-exceeded'|'ttl-limit-exceeded'|'buyer-limit-exceeded'|'buyer-counted-elsewhere'|'waitlist-full'|'sku-has-components'|'insufficient-stock'|'below-reserved'|'buyer-has-reservations'|'invalid-request'|'path-not-found'|'shipping-unknown'|'sku-is-component'|'sale-start-dropped'|'events-compacted'|'method-not-allowed'|'cross-origin-refused'|'unauthorized'|'forbidden'|'rate-limited'|'token-not-found'|'node-not-found'|'cluster-change-refused'|'backup-damaged'|'backup-does-not-fit'|'cluster-in-use'|'backup-incomplete'|'overloaded'|'memory-full'|'deadline-exceeded'|'shard-unavailable'|'stock-unreachable'|'not-ready'|'not-live'|'outcome-unknown'|'internal-error'
  * @phpstan-type PurchaseToken array{token: string, expires_at: string}
- * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, unshipped?: list<HeldLine>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', truncated?: bool}
+ * @phpstan-type Reservation array{id: string, status: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', lines: list<HeldLine>, buyer_id?: string, reference?: string, created_at: string, expires_at: string, ended_at?: string, place?: int, revision?: int, shipped?: list<HeldLine>, returned?: list<HeldLine>, unshipped?: list<HeldLine>, untracked?: list<string>, backordered?: list<HeldLine>, ready_at?: string, status_now?: 'reserved' | 'confirmed' | 'canceled' | 'expired' | 'waiting', truncated?: bool}
  * @phpstan-type ReservationPage array{data: list<Reservation>, next_cursor: string | null, incomplete_until?: string}
  * @phpstan-type ReserveBatchItem array{idempotency_key?: string, sku?: string, quantity?: int, at_least?: int, lines?: list<CartLine>, ttl_seconds?: int, buyer_id?: string, reference?: string, wait_ms?: int}
  * @phpstan-type ResetBuyers array{sku: string, limit_group?: string, effective_at?: string, pending_shards?: list<int>}
@@ -177,8 +177,8 @@ class Stockade extends Client
      * @param string|null $key Returns only the reservation that was created with this idempotency key. If that request
      *     had a `buyer_id`, also set `buyer`.
      * @param 'ready' | 'waiting'|null $preorders Returns only orders that were confirmed with backordered units.
-     *     `waiting` selects orders that still lack units. `ready` selects orders that have received all units and have
-     *     not shipped.
+     *     `waiting` selects orders that still lack units. `ready` selects orders that have received all units. Both
+     *     select only orders that have units of a tracked SKU left to ship.
      * @param string|null $sku Returns only reservations that contain units of this SKU. Returned and exchanged units do
      *     not count. Use `sku` alone to list all orders of a SKU.
      * @param '' | '0' | '1' | 'false' | 'true'|null $ended Set to `1` to include reservations that expired or were

@@ -597,6 +597,10 @@ class History(TypedDict):
     """The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not
     sell out.
     """
+    deleted: NotRequired[bool]
+    """`true` if the SKU has been deleted. Its stock levels are then unknown, and are 0 in all rows. Absent for all
+    other SKUs.
+    """
     data: list[HistoryRow]
     """One row for each interval that had activity."""
     stock_changes: NotRequired[list[HistoryRow]]
@@ -885,10 +889,14 @@ class Reservation(TypedDict):
     returned: NotRequired[list[HeldLine]]
     """The units that have been returned so far, including units that an exchange replaced."""
     unshipped: NotRequired[list[HeldLine]]
-    """The units of a confirmed reservation that are left to ship. They include the `backordered` units, so subtract
-    those for a packing list. An empty list means that no units are left to ship. Absent if the reservation is not
+    """The units of a confirmed reservation that are left to ship. For a packing list, subtract the `backordered` units
+    and omit the `untracked` SKUs. An empty list means that no units are left to ship. Absent if the reservation is not
     confirmed, or if the units are unknown, as in events and replays from before format 9. Never treat an absent list as
     empty. The replay of a reserve request also has the list once the reservation is confirmed.
+    """
+    untracked: NotRequired[list[str]]
+    """The SKUs of a confirmed reservation that were untracked when they were reserved, such as postage. These lines are
+    not goods. Present only when you get or search for reservations, and only if the reservation has such lines.
     """
     backordered: NotRequired[list[HeldLine]]
     """The units that are not in stock yet. Absent if no units are backordered."""
@@ -1373,7 +1381,8 @@ class FindReservationsRequest(TypedDict):
     """
     preorders: NotRequired[Literal["ready", "waiting"]]
     """Returns only orders that were confirmed with backordered units. `waiting` selects orders that still lack units.
-    `ready` selects orders that have received all units and have not shipped.
+    `ready` selects orders that have received all units. Both select only orders that have units of a tracked SKU left
+    to ship.
     """
     sku: NotRequired[str]
     """Returns only reservations that contain units of this SKU. Returned and exchanged units do not count. Use `sku`
@@ -2380,7 +2389,8 @@ class Stockade(Client):
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
             preorders: Returns only orders that were confirmed with backordered units. `waiting` selects orders that
-                still lack units. `ready` selects orders that have received all units and have not shipped.
+                still lack units. `ready` selects orders that have received all units. Both select only orders that have
+                units of a tracked SKU left to ship.
             sku: Returns only reservations that contain units of this SKU. Returned and exchanged units do not count.
                 Use `sku` alone to list all orders of a SKU.
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
@@ -3776,7 +3786,8 @@ class AsyncStockade(AsyncClient):
             key: Returns only the reservation that was created with this idempotency key. If that request had a
                 `buyer_id`, also set `buyer`.
             preorders: Returns only orders that were confirmed with backordered units. `waiting` selects orders that
-                still lack units. `ready` selects orders that have received all units and have not shipped.
+                still lack units. `ready` selects orders that have received all units. Both select only orders that have
+                units of a tracked SKU left to ship.
             sku: Returns only reservations that contain units of this SKU. Returned and exchanged units do not count.
                 Use `sku` alone to list all orders of a SKU.
             ended: Set to `1` to include reservations that expired or were canceled within the retention period.
