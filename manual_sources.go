@@ -9,11 +9,12 @@ import "embed"
 // ManualSources holds the directory docs, and the files that its pages link to, by their paths in the repository.
 // Directories with a go.mod of their own, such as deploy/kubernetes, cannot be embedded.
 //
-//go:embed docs/*.md docs/*/*.md docs/*/*.svg CHANGELOG.md SECURITY.md
+//go:embed docs/*.md docs/*/*.md docs/*/*.svg docs/console-light.png CHANGELOG.md SECURITY.md
 //go:embed bench/*.md tests/README.md tests/model/README.md router/OVERLOAD.md router/httpapi/openapi.json
 //go:embed router/client/README.md router/client/php/README.md router/client/python/README.md router/client/typescript/README.md
 //go:embed deploy/container/compose.yml deploy/haproxy/haproxy.cfg deploy/systemd/*.service deploy/systemd/*.timer
-//go:embed deploy/grafana/dashboards/*.json deploy/prometheus/alerts.yml deploy/prometheus/prometheus.yml deploy/prometheus/rules.yml
+//go:embed deploy/prometheus/alerts.yml deploy/prometheus/prometheus.yml deploy/prometheus/rules.yml deploy/prometheus/targets
+//go:embed deploy/grafana/dashboards deploy/grafana/provisioning
 //go:embed examples/drop/compare.go examples/drop/handover.go examples/drop/schema.sql
 //go:embed examples/shop/README.md examples/shop/*.py examples/shop/*.sql examples/shop/static/*.js
 var ManualSources embed.FS

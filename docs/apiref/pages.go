@@ -120,9 +120,12 @@ func (op operation) link() string {
 	return fmt.Sprintf("[`%s`](%s#%s)", op.heading(), resourcePageName(op.Tags[0]), docs.Anchor(op.heading()))
 }
 
-// newLinkReplacer returns a replacer that turns mentions of operations, and of the upgrade guide, into links.
+// newLinkReplacer returns a replacer that turns mentions of operations, and of pages of the manual, into links.
 func newLinkReplacer(operations []operation) *strings.Replacer {
-	pairs := []string{"`docs/operations/upgrades.md`", "[Upgrades](../operations/upgrades.md)"}
+	pairs := []string{
+		"`docs/operations/upgrades.md`", "[Upgrades](../operations/upgrades.md)",
+		"`docs/operations/deployment.md`", "[Deployment](../operations/deployment.md#keep-requests-away-from-the-leader)",
+	}
 	for _, op := range operations {
 		pairs = append(pairs, "`"+op.heading()+"`", op.link())
 	}

@@ -1,4 +1,7 @@
-"""A checkout that charges a buyer once, and only for units that the buyer gets. docs/guides/checkout.md explains it."""
+"""A checkout that charges a buyer once, and only for units that the buyer gets.
+
+docs/selling/crash-safe-checkout.md explains it.
+"""
 
 import json
 import logging

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"errors"
 	"net/http"
+	"path"
 	"strings"
 	"time"
 
@@ -67,8 +68,11 @@ func readManualFile(name string) (content []byte, contentType string, err error)
 		return content, htmlUTF8Type, err
 	}
 	content, err = docs.ReadFile(name)
-	if strings.HasSuffix(name, ".svg") {
+	switch path.Ext(name) {
+	case ".svg":
 		return content, "image/svg+xml", err
+	case ".png":
+		return content, "image/png", err
 	}
 	return content, "text/plain; charset=utf-8", err
 }

@@ -23,8 +23,8 @@ func TestServedManualHasNoBrokenLinks(t *testing.T) {
 		if pages[name] != "" {
 			return nil
 		}
-		if a := h.do("GET", "/console/"+name, ""); a.status != http.StatusOK {
-			return fmt.Errorf("status %d", a.status)
+		if a := h.do("GET", "/console/"+name, ""); a.StatusCode != http.StatusOK {
+			return fmt.Errorf("status %d", a.StatusCode)
 		}
 		return nil
 	})
@@ -36,8 +36,9 @@ func TestManualFilesAreTextOrImages(t *testing.T) {
 		"runbooks/StockadeDown.md":       "text/plain; charset=utf-8",
 		"examples/shop/static/launch.js": "text/plain; charset=utf-8",
 		"guides/cluster.svg":             "image/svg+xml",
+		"console-light.png":              "image/png",
 	} {
-		if got := h.do("GET", "/console/"+name, "").wantStatus(http.StatusOK).header.Get("Content-Type"); got != want {
+		if got := h.do("GET", "/console/"+name, "").wantStatus(http.StatusOK).Header.Get("Content-Type"); got != want {
 			t.Errorf("%s has the content type %q, want %q", name, got, want)
 		}
 	}

@@ -41,13 +41,13 @@ func TestOpenAPIClientComments(t *testing.T) {
 
 func TestOperationNeedsClass(t *testing.T) {
 	api := new(spec)
-	op, err := api.parseOperation("POST", "/v1/waitlist", []byte(`{"x-stockade-class": "demand"}`))
+	op, err := api.parseOperation("POST", "/v1/waitlist", &operationObject{Class: "demand"})
 	if err != nil || op.Class != "demand" {
 		t.Errorf("parseOperation returned the class %q and %v, want demand", op.Class, err)
 	}
-	for _, text := range []string{`{}`, `{"x-stockade-class": "urgent"}`} {
-		if _, err := api.parseOperation("POST", "/v1/waitlist", []byte(text)); err == nil {
-			t.Errorf("parseOperation accepted %s, want an error", text)
+	for _, class := range []string{"", "urgent"} {
+		if _, err := api.parseOperation("POST", "/v1/waitlist", &operationObject{Class: class}); err == nil {
+			t.Errorf("parseOperation accepted the class %q, want an error", class)
 		}
 	}
 }
