@@ -230,7 +230,7 @@ func (b *browser) checkSaleReview() {
 	b.visit("/#/after/demo", `document.querySelector('.facts dd').textContent === '3' &&
 		document.querySelector('.funnel b').textContent === '2'`)
 	// The default period ends with the minute of the last request, which can be before the pause.
-	since := time.Now().Add(-10 * time.Minute).UTC().Format(time.RFC3339)
+	since := b.shardTime("demo").Add(-10 * time.Minute).Format(time.RFC3339)
 	b.visit("/#/after/demo?since="+since, `['Paused', 'Resumed'].every((what) => [...document.querySelectorAll('.diary td')].some((e) => e.textContent === what))`)
 	b.waitFor(`[...document.querySelectorAll('.after p')].some((e) => e.textContent.startsWith('Every unit is accounted for'))`)
 }

@@ -238,7 +238,7 @@ func (b *browser) checkDraw() {
 	expectPolicy(`sku.draw_seconds === 800 && sku.sale_starts_at === '2020-01-08T20:00:30.250Z'`)
 
 	// The policy form cannot show the milliseconds of this start, and must not start a new draw by dropping them.
-	start := time.Now().UTC().Add(-time.Minute).Format("2006-01-02T15:04:05") + ".250Z"
+	start := b.shardTime("runner-41").Add(-time.Minute).Format("2006-01-02T15:04:05") + ".250Z"
 	b.callAPI("PATCH", b.adminURL+"/v1/skus/runner-41", `{"sale_starts_at":"`+start+`","draw_seconds":3600}`, nil)
 	b.waitForText("Draw running")
 	b.screenshotViewport("light-draw-list")

@@ -11,6 +11,7 @@ import (
 func TestStockInSaleReport(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, startDevCluster(t, "--nodes", "1"))
+	b.visit("/#/find", `document.querySelector('#live.connected')`) // The steps send requests from the page.
 	b.runSteps(
 		step{"shortfall", b.checkReportOfShortfall},
 		step{"backorders", b.checkReportOfBackorders},
@@ -26,7 +27,14 @@ func (b *browser) createAndSell(sku, definition string, quantity int) {
 	b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, definition, nil)
 	id := b.mustReserve(fmt.Sprintf(`{"sku":%q,"quantity":%d}`, sku, quantity))
 	b.callAPI("POST", b.dataURL+"/v1/reservations/"+id+"/confirm", "", nil)
-	b.waitFor(fmt.Sprintf(`Date.now() >= %d`, 1000*(time.Now().Unix()+2)))
+	// The history counts the units by shard time and the request by the node's clock, so either can have the last row.
+	b.waitFor(fmt.Sprintf(`%s.then(({data}) => data.some((row) => row.sold) && data.some((row) => row.answers.ok))`, historyBySecond(sku)))
+	b.waitForSecondAfter(sku, eval[time.Time](b, historyBySecond(sku)+`.then(({data}) => data.at(-1).at)`))
+}
+
+// historyBySecond returns a JavaScript promise of a SKU's history, with a row for each second.
+func historyBySecond(sku string) string {
+	return fmt.Sprintf(`fetch('v1/skus/%s/history?step=1').then((response) => response.json())`, sku)
 }
 
 func (b *browser) checkReportOfShortfall() {
@@ -47,12 +55,13 @@ func (b *browser) checkReportOfBackorders() {
 // checkReportOfRemoval takes back the unsold units after the last sale.
 func (b *browser) checkReportOfRemoval() {
 	b.createAndSell("sock", `{"on_hand":10}`, 2)
-	beforeRemoval := time.Now().UTC().Format(time.RFC3339)
 	b.callAPI("POST", b.adminURL+"/v1/skus/sock/adjust", `{"delta":-8,"reason":"taken back"}`, nil)
-	b.waitFor(`fetch('v1/skus/sock/history?step=1').then((response) => response.json()).then((h) => h.stock_changes?.at(-1).available === 0)`)
+	b.waitFor(historyBySecond("sock") + `.then((h) => h.stock_changes?.at(-1).available === 0)`)
+	removedAt := eval[time.Time](b, historyBySecond("sock")+`.then((h) => h.stock_changes.at(-1).at)`)
+	b.waitForSecondAfter("sock", removedAt) // The legend names the end of a period only if that is in the past.
 	for _, c := range []struct{ name, query, legend string }{
 		{"with-removal", "range=1h", "2 committed0 reserved0 available"},
-		{"before-removal", "until=" + beforeRemoval, "2 committed0 reserved8 availableat "},
+		{"before-removal", "until=" + removedAt.Format(time.RFC3339), "2 committed0 reserved8 availableat "},
 	} {
 		b.visit("/#/after/sock?"+c.query, `document.querySelector('.facts')?.textContent.includes('Available now0')`)
 		b.screenshotPage("light-report-" + c.name)

@@ -5,7 +5,6 @@ import (
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/chromedp/chromedp"
 )
@@ -170,10 +169,10 @@ func TestSalesReport(t *testing.T) {
 		}
 	}
 	lead := fmt.Sprintf("%d units sold, %d of %d SKUs sold out. Missed demand: %d.", sold, soldOut, len(want), rejected)
-	lastSale := time.Now()
+	lastSale := b.shardTime("demo")
 	b.visit("/#/totals", fmt.Sprintf(`document.querySelector('.lead').textContent === %q`, lead))
 	// The sales history has a resolution of one second, so the restock must fall into a later second than the sales.
-	b.waitFor(fmt.Sprintf(`Date.now() >= %d`, 1000*(lastSale.Unix()+1)))
+	b.waitForSecondAfter("demo", lastSale)
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=1", everyTenthSKUFile(skus, 4), nil)
 	for i := 0; i < skus; i += 10 {
 		b.callAPI("POST", fmt.Sprintf("%s/v1/skus/E-%03d/adjust", b.adminURL, i), `{"delta":-1,"reason":"broken"}`, nil)

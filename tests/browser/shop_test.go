@@ -119,7 +119,7 @@ func startShop(t *testing.T, dataURL string) string {
 // scheduleDraw lets a draw of two seconds start after a delay.
 func (s shopPage) scheduleDraw(delay time.Duration) {
 	s.t.Helper()
-	start := time.Now().Add(delay).UTC().Format(time.RFC3339)
+	start := s.shardTime("shoe-41").Add(delay).Format(time.RFC3339)
 	rules := fmt.Sprintf(`{"prefix":"shoe-","rules":{"sale_starts_at":%q,"draw_seconds":2}}`, start)
 	s.callAPI(http.MethodPost, s.adminURL+"/v1/bulk", rules, nil)
 }
