@@ -1,10 +1,10 @@
 """The fixture of the checkout tests: one product, with a shop and a payment provider of its own."""
 
 import logging
-import time
 import uuid
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
+from datetime import datetime
 from sqlite3 import Row
 from typing import TypeVar
 
@@ -42,7 +42,10 @@ class Sale:
         for db in self.db, self.payments.db:
             db.query("PRAGMA synchronous = OFF")
         self.ttl_seconds = 600
-        self.now = time.time()  # The shop's clock stands still, so a slow machine misses no deadline.
+        # The shop's clock stands still, so a slow machine misses no deadline. It starts from shard time, which falls
+        # behind the machine's clock if that clock is set forward.
+        as_of = cluster.seller.availability(self.sku)["as_of"]
+        self.now = datetime.fromisoformat(as_of.replace("Z", "+00:00")).timestamp()
 
     def add_size(self, size: str, on_hand: int) -> str:
         sku = f"{self.group}-{size}"
