@@ -225,6 +225,13 @@ class Checkouts:
             f"UPDATE checkouts SET {columns}, version = version + 1, updated_at = CURRENT_TIMESTAMP"
             " WHERE id = ? AND version = ? RETURNING id", *changes.values(), row["id"], row["version"]))
 
+    def end_if_released(self, row: Row, reservation: Reservation) -> Row:
+        """Ends a checkout whose cart staff have released. Otherwise, the buyer would learn of it only after paying."""
+        if row["state"] != "reserved" or reservation["status"] != "canceled":
+            return row
+        self.save(row, self.give_up(row, "reservation-canceled"))
+        return self.advance(row["id"])
+
     def is_overdue(self, row: Row) -> bool:
         return self.now() >= deadline(row)
 

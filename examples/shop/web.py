@@ -184,6 +184,8 @@ class Handler(BaseHTTPRequestHandler):
             # The page of a waiting buyer reloads itself, and must not cause a read each time.
             stock = self.stock if row["state"] == "waiting" else read_stock(self.checkouts.stockade)
             order = self.reservation(row) if stock else None  # During an outage, the page waits for only one timeout.
+            if order:
+                row = self.checkouts.end_if_released(row, order)
             self.respond(200, checkout_page.render(row, order, self.checkouts.parcel(row), payments, stock or {}))
 
     def reservation(self, row: Row) -> Reservation | None:

@@ -155,6 +155,15 @@ class WebTest(unittest.TestCase):
         self.assertIn('value="shoe-43" required disabled', form)
         self.assertIn("Your cart is reserved", shop.check_out(buyer="bo", sku="shoe-41"))
 
+    def test_page_shows_a_release_by_staff(self) -> None:
+        shop = self.start()
+        checkout = shop.json("/checkouts", {"order": "W-18", "buyer": "di", "sku": "shoe-41"})
+        self.cluster.admin.release("shoe-41", id=checkout["reservation_id"], reason="bot")
+        page = shop.request("/checkouts/" + checkout["id"])[1]
+        self.assertIn("The shop has canceled your reservation.", page)
+        self.assertNotIn("Your cart is reserved", page)
+        self.assertIn("Your cart is reserved", shop.check_out(buyer="di", sku="shoe-41"))
+
     def test_size_that_was_never_on_sale_is_not_sold_out(self) -> None:
         self.cluster.admin.put_sku("shoe-43", on_hand=0)
         self.addCleanup(self.cluster.admin.delete_sku, "shoe-43")
