@@ -278,8 +278,8 @@ upgrades: ## Upgrade a cluster under load from every release; check covers only 
 	@ALL_UPGRADES=1 $(GO) test -timeout 1h -count 1 -v ./tests/e2e \
 	  -run '^(TestUpgradeFromRelease|TestSaleSellsOutDuringUpgrade|TestDistributionWithFormat5Nodes|TestExportsOfReleasesContinue|TestPostgresBesideReleasedExporters)$$'
 
-alerts: deps ## Check with Prometheus that each fault triggers its alert, and that a rolling restart triggers none (6 minutes)
-	@ALERTS=1 $(GO) test -count 1 -run '^(TestPrometheus|TestRareAlerts)$$' -v ./tests/e2e
+alerts: deps ## Check with Prometheus that each fault triggers its alert, and that a rolling restart triggers none (9 minutes)
+	@ALERTS=1 $(GO) test -timeout 30m -count 1 -run '^(TestPrometheus|TestRareAlerts|TestUnsafeStates)$$' -v ./tests/e2e
 
 # TestMachineFaults runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It
 # cannot download modules there, so the build target runs first.
