@@ -20,6 +20,13 @@ groups:
           summary: A node has corrupt or diverged data
           description: "Node {{ $labels.node }} exited because its data is corrupt or differs from the other nodes' data. The node cannot start until you repair it."
           runbook: docs/runbooks/StockadeNodeDamaged.md
+      - alert: StockadeDataFilesLost
+        expr: max by (cluster, node) (stockade_node_data_files_lost) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: Data files of a node were removed or replaced
+          description: "Data files of node {{ $labels.node }} were removed or replaced, and its memory may hold the last copy of some orders. Take a backup before you stop or restart any node."
+          runbook: docs/runbooks/StockadeDataFilesLost.md
       - alert: StockadeDiskFull
         # The other processes report a node that has exited. A node that still runs reports its own free space.
         expr: max by (cluster, node) (stockade_node_fault{kind="disk_full"}) > 0 or max by (cluster, instance) (stockade_data_free_bytes) < 1000000

@@ -884,3 +884,16 @@ tests:
             exp_annotations: {"summary": "A measurement that other alerts need is failing", "description": "e1 has been unable to determine the abandoned events for 2 minutes. The alerts that depend on this measurement cannot fire.", "runbook": "docs/runbooks/StockadeMeasurementFailed.md"}
           - exp_labels: {instance: n2, measurement: memory limit, severity: warning}
             exp_annotations: {"summary": "A measurement that other alerts need is failing", "description": "n2 has been unable to determine the memory limit for 2 minutes. The alerts that depend on this measurement cannot fire.", "runbook": "docs/runbooks/StockadeMeasurementFailed.md"}
+  - name: StockadeDataFilesLost fires at once, and once for each node
+    interval: 1m
+    input_series:
+      - {series: 'stockade_node_data_files_lost{instance="a",node="n1"}', values: "0 0 1"}
+      - {series: 'stockade_node_data_files_lost{instance="b",node="n1"}', values: "0 0 1"}
+      - {series: 'stockade_node_data_files_lost{instance="b",node="n2"}', values: "0 0 0"}
+    alert_rule_test:
+      - {alertname: StockadeDataFilesLost, eval_time: 1m, exp_alerts: []}
+      - alertname: StockadeDataFilesLost
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {node: n1, severity: critical}
+            exp_annotations: {"summary": "Data files of a node were removed or replaced", "description": "Data files of node n1 were removed or replaced, and its memory may hold the last copy of some orders. Take a backup before you stop or restart any node.", "runbook": "docs/runbooks/StockadeDataFilesLost.md"}

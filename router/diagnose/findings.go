@@ -60,11 +60,14 @@ const (
 	checkNameDisks      = "disks"
 	checkNameNetwork    = "network"
 	checkNameRouters    = "routers"
+	checkNameDataFiles  = "data-files"
 )
 
 // Findings returns the problems of a cluster, the most severe first and informational notes last. Most descriptions
 // begin with the effect on buyers.
 func Findings(cluster *api.Cluster) (findings []api.Trouble) {
+	// Lost files come first, because a restart, which other findings may suggest, would then lose data.
+	findings = lostFilesFindings(cluster)
 	if out := OutageFinding(cluster); out != nil {
 		findings = append(findings, *out)
 	} else {

@@ -120,6 +120,14 @@ func TestFindings(t *testing.T) {
 		"a router is down":                           {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1"}} }, []string{"warning routers Router r1 is down."}},
 		"a router was not upgraded": {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1", Alive: true}} },
 			[]string{"warning versions Sales continue during an upgrade: 1.0 runs on a, b, c; an older version runs on router r1."}},
+		"a node has lost its files": {func(cluster *api.Cluster) {
+			cluster.Nodes[2].LostFiles, cluster.Nodes[2].DiskError = "x was removed", "no such directory"
+			cluster.FailureTolerance = 0
+		}, []string{"severe data-files Sales continue, but node c has lost data files (x was removed)."}},
+		"a majority has lost its files": {func(cluster *api.Cluster) {
+			cluster.Nodes[0].LostFiles, cluster.Nodes[1].LostFiles = "x was removed", "y was replaced"
+			leaderless(cluster, 0, 1)
+		}, []string{"severe data-files The last copy of some orders may be in memory: node a ", "severe shards All sales are unavailable"}},
 		"the worst first": {func(cluster *api.Cluster) { cluster.Nodes[0].MemoryUsed, cluster.Nodes[1].MemoryUsed = 0.9, 1 },
 			[]string{"severe memory New reservations are rejected", "warning memory"}},
 	} {
@@ -159,6 +167,7 @@ func TestFailureTolerance(t *testing.T) {
 	}{
 		"a disk that is slow but supported": {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS = 500 }, 1},
 		"a disk that is too slow":           {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS = 501 }, 0},
+		"a node that has lost its files":    {func(cluster *api.Cluster) { cluster.Nodes[2].LostFiles = "x was removed" }, 0},
 		"a voter that is being rebuilt":     {func(cluster *api.Cluster) { cluster.Shards[1].Replicas[2].Rebuilding = true }, 0},
 		"one replica lacks the event history": {func(cluster *api.Cluster) {
 			cluster.Shards[1].Replicas[2].EventHistoryPercent = new(40)

@@ -16,7 +16,7 @@ const startNodeCommand = "systemctl start stockade@node"
 func TolerableVoterFailures(cluster *api.Cluster, s *api.Shard) int {
 	spare := -quorumSize(s)
 	for i := range cluster.Nodes {
-		if cluster.Nodes[i].Alive && slices.Contains(s.Voters, cluster.Nodes[i].ID) {
+		if hasDurableData(&cluster.Nodes[i]) && slices.Contains(s.Voters, cluster.Nodes[i].ID) {
 			spare++
 		}
 	}
@@ -41,7 +41,7 @@ func FailureTolerance(cluster *api.Cluster) int {
 func workingVoters(cluster *api.Cluster, s *api.Shard) (count int) {
 	for i := range cluster.Nodes {
 		n := &cluster.Nodes[i]
-		if n.Alive && slices.Contains(s.Voters, n.ID) && isUpToDate(s, n.ID) && FsyncLatency(n) <= MaxFsync {
+		if hasDurableData(n) && slices.Contains(s.Voters, n.ID) && isUpToDate(s, n.ID) && FsyncLatency(n) <= MaxFsync {
 			count++
 		}
 	}
@@ -63,7 +63,7 @@ func completeHistories(cluster *api.Cluster, s *api.Shard) (count int) {
 		lacksEvents := slices.ContainsFunc(s.Replicas, func(r api.Replica) bool {
 			return r.Node == n.ID && (r.EventHistoryPercent != nil || r.EventHistoryShortened)
 		})
-		if n.Alive && slices.Contains(s.Voters, n.ID) && !lacksEvents {
+		if hasDurableData(n) && slices.Contains(s.Voters, n.ID) && !lacksEvents {
 			count++
 		}
 	}
@@ -122,6 +122,13 @@ func OutageFinding(cluster *api.Cluster) *api.Trouble {
 
 // addOutageAdvice fills in the check, the affected nodes, the command and the advice of an outage finding.
 func addOutageAdvice(finding *api.Trouble, cluster *api.Cluster, down []string, leaderless []*api.Shard) {
+	if len(leaderless) > 0 && len(nodesWithLostFiles(cluster)) > 0 {
+		finding.Check = checkNameShards
+		finding.Command = rescueCommand
+		finding.Runbook = "StockadeDataFilesLost"
+		finding.Do = "Nodes that have lost data files count toward no quorum. Take a backup before you stop or restart any node."
+		return
+	}
 	if empty := nodesBlockingElection(leaderless); empty != nil {
 		finding.Check = checkNameShards
 		finding.Nodes = empty

@@ -9,10 +9,11 @@ import (
 )
 
 // failureToleranceFindings reports that one node failure would interrupt sales or lose events although all nodes are
-// up. It ignores clusters of one or two nodes, which can never tolerate a failure. If the cause is a slow disk,
-// slowDiskFindings reports it instead.
+// up. It ignores clusters of one or two nodes, which can never tolerate a failure. If the cause is a slow disk or
+// lost data files, another finding reports it instead.
 func failureToleranceFindings(cluster *api.Cluster) []api.Trouble {
-	if cluster.FailureTolerance > 0 || len(cluster.Nodes) < 3 || len(nodesWithFsyncAbove(cluster, MaxFsync)) > 0 {
+	hasKnownCause := len(nodesWithFsyncAbove(cluster, MaxFsync)) > 0 || len(nodesWithLostFiles(cluster)) > 0
+	if cluster.FailureTolerance > 0 || len(cluster.Nodes) < 3 || hasKnownCause {
 		return nil
 	}
 	finding := api.Trouble{

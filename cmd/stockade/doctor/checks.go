@@ -63,6 +63,8 @@ type check struct {
 // or to machineChecks.
 func (o *observations) clusterChecks() []check {
 	return []check{
+		// Lost files come first, because a restart, which other checks may suggest, would then lose data.
+		{name: "data-files", okMessage: "the data files are in place", measure: measureDataFiles},
 		{name: "nodes", run: checkNodes, okMessage: "all nodes are running and can reach each other", measure: measureResponse},
 		{name: "sales", run: checkSalesStopped},
 		{name: "routers", run: checkRouters},

@@ -47,6 +47,8 @@ stockade_certificate_end_timestamp_seconds 4e+09
 stockade_backup_timestamp_seconds 4e+09
 # TYPE go_gc_gomemlimit_bytes gauge
 go_gc_gomemlimit_bytes 4e+09
+# TYPE stockade_node_data_files_lost gauge
+stockade_node_data_files_lost{node="a"} 0
 # TYPE stockade_memory_used_ratio gauge
 stockade_memory_used_ratio 0.5
 # TYPE stockade_data_free_bytes gauge

@@ -132,6 +132,9 @@ func measureReplicas(o *observations, p *processReport) error {
 	return measureResponse(o, p)
 }
 
+// measureDataFiles recognizes a release that watches its data files by the metric that came with that ability.
+var measureDataFiles = requireMetrics("stockade_node_data_files_lost")
+
 // measureMemory fails for a node without a memory limit, which reports a usage near 0 until the kernel kills it.
 func measureMemory(o *observations, p *processReport) error {
 	if p.metrics.sum("go_gc_gomemlimit_bytes") >= math.MaxInt64 {
