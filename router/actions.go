@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"stockade/allocator"
+	"stockade/internal/wording"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 )
@@ -184,7 +185,8 @@ func sameSKUExchangeError(sku allocator.SKU) error {
 func notWithinLimitGroupError(res *allocator.Result) error {
 	detail := fmt.Sprintf("requires one limit_group for all SKUs, but SKU %s does not share a group with all others", res.SKU)
 	if res.SKU == "" {
-		detail = fmt.Sprintf("cannot increase the order, but lines has %d units and instead_of has %d", res.Requested, res.Available)
+		detail = fmt.Sprintf("cannot increase the order, but lines has %s and instead_of has %d",
+			wording.Count(int64(res.Requested), "unit"), res.Available)
 	}
 	return invalidField(api.FieldAt("/within_limit_group", detail))
 }

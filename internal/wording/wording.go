@@ -8,10 +8,15 @@ import (
 
 // Count formats a number with the singular or plural of a regular noun, such as "1 unit" or "2 units".
 func Count[N ~int | ~int64 | ~uint64](n N, noun string) string {
-	if n != 1 {
-		noun += "s"
+	return fmt.Sprintf("%d %s", n, ByCount(n, noun, noun+"s"))
+}
+
+// ByCount returns the form of a word that agrees with a number, such as "was" or "were".
+func ByCount[N ~int | ~int64 | ~uint64](n N, singular, plural string) string {
+	if n == 1 {
+		return singular
 	}
-	return fmt.Sprintf("%d %s", n, noun)
+	return plural
 }
 
 // Thousands formats a number with commas as thousands separators.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"stockade/internal/wording"
 	"stockade/router/api"
 )
 
@@ -157,8 +158,8 @@ func (t *table) doubtWithdrawnRows() {
 		{Value: strings.Join(toKeep, ","), Result: "Import these rows: " + example + " can be sold"},
 		{Value: strings.Join(toSkip, ","), Result: "Skip these rows: " + example + " is not imported"},
 	}
-	reason := fmt.Sprintf("Rows that are marked as %s may not be for sale (%d of %d rows).",
-		strings.Join(names, ", "), len(affected), len(t.Rows))
+	reason := fmt.Sprintf("Rows that are marked as %s may not be for sale (%d of %s).",
+		strings.Join(names, ", "), len(affected), wording.Count(len(t.Rows), "row"))
 	advice := " The import treats them like other rows. Choose whether to import or skip them."
 	warning := newWarning(api.ImportWarningPossiblyNotForSale, firstColumn, reason+advice)
 	warning.Hint = t.skipHint(options)

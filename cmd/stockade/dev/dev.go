@@ -207,7 +207,8 @@ func (c *cluster) nodeCount() (int, error) {
 		}
 	}
 	if found != 0 && found != wanted && c.settings.IsSet("nodes") {
-		return 0, fmt.Errorf("the data directory %s contains a cluster of %d nodes, but --nodes is %d: use --nodes %d or a different directory", c.dir.path, found, wanted, found)
+		return 0, fmt.Errorf("the data directory %s contains a cluster of %s, but --nodes is %d: use --nodes %d or a different directory",
+			c.dir.path, wording.Count(found, "node"), wanted, found)
 	}
 	return cmp.Or(found, wanted), nil
 }

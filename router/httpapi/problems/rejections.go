@@ -422,9 +422,9 @@ var rejectionDefinitions = []definition{
 	{
 		resultCode:     allocator.CodeTTLLimitExceeded,
 		fieldPointer:   "/ttl_seconds",
-		detailTemplate: "SKU {sku} allows a TTL of at most {limit} seconds, but the request is for {requested}.",
+		detailTemplate: "SKU {sku} limits ttl_seconds to {limit}, but the request is for {requested}.",
 		detailTemplateByOp: map[string]string{
-			"change": "SKU {sku} allows a TTL of at most {limit} seconds, but the reservation would last another {requested} seconds. Request a shorter TTL, or create a separate reservation for this SKU.",
+			"change": "SKU {sku} limits ttl_seconds to {limit}, but the reservation would last another {requested} seconds. Request a shorter TTL, or create a separate reservation for this SKU.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusBadRequest,
