@@ -41,6 +41,19 @@ func TestImportWarnsAboutDoubts(t *testing.T) {
 	}
 }
 
+// TestImportWarnsAboutAlteredSKUsAndPackSizes checks that a warning about a SKU ends once the SKU exists.
+func TestImportWarnsAboutAlteredSKUsAndPackSizes(t *testing.T) {
+	const file = "SKU,Quantity,Unit\nG&amp;T,330,ml\n"
+	h := newHarness(t)
+	s := h.importFile("", file)
+	if warningCodes(s) != "possibly-not-stock:Quantity possibly-altered-sku: ?" || !strings.HasPrefix(s.Warnings[1].Detail, `1 SKU ("G&amp;T")`) {
+		t.Errorf("the import returned %+v, want a doubt about the quantity, and a warning that names the SKU", s)
+	}
+	if s := h.importFile("existing=policy", file); warningCodes(s) != "" || s.Same != 1 {
+		t.Errorf("the second import returned %+v, want an unchanged row without a warning", s)
+	}
+}
+
 // TestNightlyCountBelowPlaceName checks that unknown text above the quantity heading does not stop a count, and that
 // it causes a warning only if the quantity is used.
 func TestNightlyCountBelowPlaceName(t *testing.T) {

@@ -159,7 +159,7 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, results []api.ImportRe
 // codesThatListSKUs are the codes of the warnings that a summary introduces with the affected SKUs.
 var codesThatListSKUs = []string{
 	api.ImportWarningUntracked, api.ImportWarningStillTracked, api.ImportWarningQuantityNotApplied,
-	api.ImportWarningBuyerNotRequired,
+	api.ImportWarningBuyerNotRequired, api.ImportWarningPossiblyAlteredSKU,
 }
 
 // formatAffectedSKUs returns the number of SKUs and the first names, such as `2 SKUs ("cap", "mug")`.

@@ -87,10 +87,20 @@ func (t *table) describesStock(text string) bool {
 
 // captionedColumns returns the quantity columns that are in use and have a caption.
 func (t *table) captionedColumns() []*column {
-	return filter(t.columns, func(c *column) bool {
-		isUnused := c.Field == "stock" && t.columnFor("available") != nil
-		return c.caption != "" && c.isQuantity() && !isUnused
-	})
+	return filter(t.columns, func(c *column) bool { return c.caption != "" && c.isQuantity() && !t.isUnusedQuantity(c) })
+}
+
+// isUnusedQuantity reports whether an "available" column takes precedence over a quantity column.
+func (t *table) isUnusedQuantity(c *column) bool {
+	return c.Field == "stock" && t.columnFor("available") != nil
+}
+
+// stockOption returns the option that maps a column to a quantity field.
+func (t *table) stockOption(field string, c *column) api.ImportOption {
+	return api.ImportOption{
+		Value:  t.mappingFor(field, []*column{c}),
+		Result: "Import " + quoteCell(c.displayName()) + " as units in stock",
+	}
 }
 
 // isRuledOutByCaption reports whether a column has a conclusive caption, and the caller has not mapped it explicitly.
@@ -107,10 +117,7 @@ func (c *column) describeCaption() string {
 // is the same before and after the confirmation, so that a client can recognize a question that it has already asked.
 func (t *table) questionCaption(c *column) api.ImportPart {
 	name := quoteCell(c.displayName())
-	confirmation := api.ImportOption{
-		Value:  t.mappingFor(c.Field, []*column{c}),
-		Result: "Import " + name + " as units in stock",
-	}
+	confirmation := t.stockOption(c.Field, c)
 	return api.ImportPart{
 		Parameter: "columns",
 		Value:     confirmation.Value,

@@ -29,6 +29,7 @@ type column struct {
 
 	identifiesItem bool          // Rows with different cells in this column describe different items.
 	watched        *columnValues // The values of an unknown column, or nil if they cannot matter.
+	units          *unitCells    // The units of measure in an unknown column, or nil if they cannot matter.
 
 	// cancelsUntrackedMark reports whether a cell overrides the tracking column. It is nil for most columns.
 	cancelsUntrackedMark func(cell string) bool

@@ -119,6 +119,7 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		switch {
 		case c.Field == "sku":
 			r.SKU = norm.NFC.String(removeInvisible(cell))
+			r.warnIfEscaped()
 			if !r.skuIsExportedText || !scientificNumber.MatchString(cell) {
 				problem = cmp.Or(problem, t.checkSKUCell(cell, r.skuIsMarkedAsText))
 			}

@@ -12,7 +12,7 @@
 //   - Nothing that could change a quantity is guessed. If the file shows that the plain reading is wrong, the rows are
 //     rejected (holdback.go, captions.go, totals.go). If it only suggests so, the rows stay valid, and the file gets a
 //     Doubt, which becomes a question for a person and a warning for a script (unknown_columns.go, withdrawn.go,
-//     doubts.go).
+//     pack_sizes.go, doubts.go).
 //   - A question is asked only if its answers give different results.
 //
 // The heuristics are frozen. Add or widen a rule only for a real file that Read misreads without an error, a question
@@ -25,7 +25,7 @@
 //  2. Find the heading row (heading_row.go), and map each heading to a field (headings.go, column_mapping.go).
 //  3. Keep the cells of the mapped columns (table.go), and check the mapping against them (column_checks.go).
 //  4. Fill in the cells that variants inherit (variants.go). Detect how numbers and dates are written (notation.go),
-//     and convert the cells (convert.go, numbers.go, dates.go, sku_cells.go).
+//     and convert the cells (convert.go, numbers.go, dates.go, sku_cells.go, altered_skus.go).
 //  5. Skip the rows that are not sellable stock (skip.go, totals.go), and apply the rules above.
 //  6. Merge the rows of each SKU (merge.go), and find the items that never sell out (tracking.go).
 //

@@ -33,10 +33,11 @@ func newDoubt(parameter, reason string, options []api.ImportOption, warning *api
 	return Doubt{Question: question, Warning: warning}
 }
 
-// findDoubts checks the captions, the statuses and the empty available cells, and compares the unknown columns with the
-// quantities. It must run while the table still has all rows.
+// findDoubts checks the captions, the units of measure, the statuses and the empty available cells, and compares the
+// unknown columns with the quantities. It must run while the table still has all rows.
 func (t *table) findDoubts() {
 	t.doubtCaptionedQuantities()
+	t.doubtPackSizes()
 	t.doubtWithdrawnRows()
 	var rows []int // The indexes of the valid rows that have a quantity.
 	for i, r := range t.Rows {

@@ -51,6 +51,9 @@ func (b *workbook) sheetRows(sheet string, layout *sheetLayout, t *table) rowSou
 					r.Errors = append(r.Errors, t.problemError(t.columns[i], displayed, &cellProblem{text: problemConvertedToDate}))
 				default:
 					cells[i] = b.cellText(displayed, stored, fieldKinds[t.columns[i].Field])
+					if t.columns[i].Field == "sku" && mayBeAlteredNumber(cells[i], displayed, stored, cursor.marksAt(line, i)) {
+						r.NewSKUWarnings = append(r.NewSKUWarnings, numericSKUWarning)
+					}
 				}
 			}
 			cursor.applyMarks(r, cells)
@@ -87,6 +90,19 @@ func (l *layoutCursor) storedColumn(index int) *column {
 		return nil
 	}
 	return l.table.columns[index]
+}
+
+// marksAt returns the marks of a cell in the row that applyMarks receives next.
+func (l *layoutCursor) marksAt(line, index int) (marks cellMarks) {
+	for _, cell := range l.markedCells {
+		if int(cell.line) > line {
+			break
+		}
+		if int(cell.index) == index {
+			marks |= cell.marks
+		}
+	}
+	return marks
 }
 
 // applyMarks replaces the formulas of a row that have no value, and the numbers that would be ambiguous as text. It

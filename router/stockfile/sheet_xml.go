@@ -53,6 +53,7 @@ const (
 	markStruck                              // The font of the cell is struck through.
 	markPartlyStruck                        // A part of the cell's text is struck through.
 	markThreeDecimals                       // The cell stores a number such as 1.234, which would be ambiguous as text.
+	markInexactAsText                       // The cell stores a number for which isInexactAsText is true.
 	markSpansColumns                        // The cell is merged with the cell to its right.
 )
 
@@ -275,8 +276,12 @@ func (b *workbook) readCellMarks(w *xmlWalker, cell xml.StartElement, rowMemory 
 	if value != "" && b.struckStyles[integerAttribute(cell, "s")] {
 		marks |= markStruck
 	}
-	if _, decimals, _ := strings.Cut(value, "."); len(decimals) == 3 && (cellType == "" || cellType == "n") {
+	isNumeric := cellType == "" || cellType == "n"
+	if _, decimals, _ := strings.Cut(value, "."); len(decimals) == 3 && isNumeric {
 		marks |= markThreeDecimals
+	}
+	if isNumeric && isInexactAsText(value) {
+		marks |= markInexactAsText
 	}
 	isEmptyString := hasValue && cellType == "str"
 	// Some libraries store 0 for every formula, and request a recalculation when the file is opened.

@@ -68,6 +68,7 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 		return err
 	}
 	t.watchUnknownColumns()
+	t.watchUnitColumns()
 	t.findTrackingContext()
 	t.findStatusColumns()
 	t.findVariantColumns()
@@ -118,6 +119,9 @@ func (t *table) storeRow(r *Row, cells []string, stored []*column) error {
 			continue
 		}
 		t.watchCell(c, cell)
+		if c.units != nil {
+			c.units.add(len(t.Rows), cell)
+		}
 		if len(cell) < 20 && !strings.ContainsAny(c.sampleNumber, ".,") && isNumber(cell) {
 			c.sampleNumber = strings.Clone(cell)
 		}
@@ -171,6 +175,7 @@ func (t *table) checkRowWidths() {
 }
 
 func rowWidthError(cells, headings int) api.FieldError {
-	return api.FieldAtf("", "has %s, but there are %d headings: put quotes around text that contains the separator, "+
-		"and do not omit cells", wording.Count(cells, "cell"), headings)
+	return api.FieldAtf("", "has %s, but there %s %s: put quotes around text that contains the separator, "+
+		"and do not omit cells",
+		wording.Count(cells, "cell"), wording.ByCount(headings, "is", "are"), wording.Count(headings, "heading"))
 }
