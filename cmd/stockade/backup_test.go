@@ -206,7 +206,7 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 	}
 	old := dev("--nodes", "1", "--in-use", "2")
 	t.Setenv("STOCKADE_OPS_URL", "http://"+old.Ops)
-	wantOutput("available          10\n", "sku", "put", "shirt", "--on-hand", "10")
+	wantOutput("with 10 units on hand", "sku", "put", "shirt", "--on-hand", "10")
 	reservation := apitest.ReserveOne(t, old.HTTP, "shirt", "order-1")
 	wantOutput("to "+file+"\n", "backup", file)
 	wantOutput("open reservations  1\n", "backup", "verify", file)

@@ -59,10 +59,13 @@ func TestCommonFlags(t *testing.T) {
 		"token revoke":           {args: []string{"shop"}},
 	}
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
-		has := func(flag string) bool { return c.Flags().Lookup(flag) != nil }
+		has := func(flag string) bool { return c.Flags().Lookup(flag) != nil && !c.Flag(flag).Hidden }
 		name := strings.TrimPrefix(c.CommandPath(), "stockade ")
 		if c.Annotations[cli.DestructiveAnnotation] != "" && !has("yes") && !slices.Contains(exempt, name) {
 			t.Errorf("%s is destructive: wrap it in cli.WithWarning, or exempt it if it can be undone", name)
+		}
+		if has("ops-url") && has("json") && c.Flag("yes") == nil {
+			t.Errorf("%s rejects --yes, which other commands that call the API accept", name)
 		}
 		if !has("dry-run") && !has("yes") {
 			return

@@ -26,19 +26,22 @@ func TestWarehouseCommands(t *testing.T) {
 		return got.Stdout
 	}
 
-	expect(exitOK, "sku put postage --tracked=false", "stock not tracked")
-	expect(exitOK, "sku put postage --replace --max-per-reservation 1", "stock not tracked")
+	expect(exitOK, "sku put postage --tracked=false", "Created SKU postage without stock tracking")
+	expect(exitOK, "sku put postage --replace --max-per-reservation 1", "Saved SKU postage without stock tracking")
+	expect(exitOK, "sku get postage", "stock not tracked")
 	expect(exitOK, "sku list --prefix post", "postage not tracked not tracked")
 	expect(exitOK, "sku availability postage --strong", "on sale (not tracked)")
-	expect(exitOK, "sku put express --components postage=2", "available not tracked")
+	expect(exitOK, "sku put express --components postage=2", "as a bundle of 2 × postage")
+	expect(exitOK, "sku get express", "available not tracked")
 	expect(exitError, "sku restock postage 1", "sku-untracked")
 
-	expect(exitOK, "sku put owed --on-hand -3", "shortfall 3")
-	expect(exitOK, "sku put vase --on-hand 1", "on hand 1")
+	expect(exitOK, "sku put owed --on-hand -3", "a shortfall of 3 units")
+	expect(exitOK, "sku get owed", "shortfall 3")
+	expect(exitOK, "sku put vase --on-hand 1", "1 unit on hand")
 	expect(exitError, "sku adjust vase --delta -2 --reason broken", "related flags: --allow-negative")
 	expect(exitOK, "sku adjust vase --delta -2 --reason broken --allow-negative", "shortfall 1")
 	expect(exitError, "sku bulk vase --delta -1", "pass --allow-negative")
-	expect(exitOK, "sku bulk vase --delta -1 --allow-negative", "1 of 1 SKUs changed")
+	expect(exitOK, "sku bulk vase --delta -1 --allow-negative", "1 of 1 SKU changed")
 
 	oversold := testfile.Write(t, "oversold.csv", "SKU,Available,On hand\nhat:york,-2,0\nhat:leeds,8,8\n")
 	expect(exitOK, "sku import "+oversold, "2 created, with 8 units")
@@ -50,7 +53,7 @@ func TestWarehouseCommands(t *testing.T) {
 	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "k", cart).Decode(t, &order)
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
 	expect(exitOK, "sku audit postage", "balanced: stock not tracked, 0 reserved, 1 committed")
-	expect(exitOK, "sku put ebook --on-hand 0 --backorder-limit 1000000000", "on hand 0")
+	expect(exitOK, "sku put ebook --on-hand 0 --backorder-limit 1000000000", "0 units on hand")
 	expect(exitOK, "sku audit ebook", "balanced: 0 on hand")
 	expect(exitOK, "reservation ship "+order.ID+" --all", "hat:leeds 3 3 0 0 0")
 	expect(exitOK, "reservation cancel-shipment "+order.ID+" hat:leeds=1 --happened-at now", "hat:leeds 3 2 0 0 1")
@@ -70,7 +73,7 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "sku import "+testfile.Write(t, "copy.csv", strings.Replace(export, "postage", "voucher", 1)), "1 created")
 	expect(exitOK, "sku get voucher --strong", "stock not tracked")
 
-	expect(exitOK, "sku put fan --on-hand 100", "on hand 100")
+	expect(exitOK, "sku put fan --on-hand 100", "100 units on hand")
 	export = expect(exitOK, "sku export --prefix fan", "fan,100,100,")
 	unedited := testfile.Write(t, "fan.csv", export)
 	typo := testfile.Write(t, "typo.csv", strings.Replace(export, "fan,100,100,", "fan,100,1000,", 1))
@@ -82,7 +85,7 @@ func TestWarehouseCommands(t *testing.T) {
 	delivery := expect(exitOK, "sku import --delivery D-2 "+testfile.Write(t, "note.csv", "sku,qty\nrug,10\n"), "1 created")
 	expect(exitOK, "sku restock rug 1", "on hand 11")
 	_, importID, _ := strings.Cut(delivery, "stockade sku undo ")
-	expect(exitError, "sku undo "+importID, "0 of 1 SKUs reverted, 0 already up to date, 1 not fully reverted")
+	expect(exitError, "sku undo "+importID, "0 of 1 SKU reverted, 0 already up to date, 1 not fully reverted")
 
 	// A token with a SKU prefix may not read the cluster's status, which has the addresses of the data ports.
 	cart.Lines = cart.Lines[:1]

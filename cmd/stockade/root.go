@@ -35,9 +35,10 @@ func newRootCommand() *cobra.Command {
 		Short: "Inventory reservation service that never oversells",
 		Long:  rootHelp,
 		// run prints errors itself, in one line and without the whole help.
-		SilenceErrors: true,
-		SilenceUsage:  true,
-		Version:       build.Version,
+		SilenceErrors:     true,
+		SilenceUsage:      true,
+		Version:           build.Version,
+		PersistentPreRunE: cli.ResolveNow,
 	}
 	root.CompletionOptions.SetDefaultShellCompDirective(cobra.ShellCompDirectiveNoFileComp)
 	root.SetHelpFunc(cli.PrintHelp)
@@ -78,6 +79,7 @@ func newRootCommand() *cobra.Command {
 	if help, _, err := root.Find([]string{"help"}); err == nil {
 		help.Args = cli.ValidateHelpTopic
 	}
+	cli.AcceptYesFlag(root)
 	cli.InstallUsageErrors(root)
 	return root
 }

@@ -75,9 +75,9 @@ func TestScheduleDraw(t *testing.T) {
 
 	expect(exitError, "set shoe --sale-ends-at 2099-01-05T20:05:00Z", "--sale-ends-at must be later than "+end)
 	expect(exitError, "set shoe --sale-starts-at=", "--draw-seconds")
-	result := strings.Fields(expect(exitOK, "bulk shoe --sale-starts-at= --draw-seconds 0", "1 of 1 SKUs changed"))
+	result := strings.Fields(expect(exitOK, "bulk shoe --sale-starts-at= --draw-seconds 0", "1 of 1 SKU changed"))
 	expect(exitOK, "availability shoe --buyer ann --strong", "1 available")
-	expect(exitOK, "undo "+result[len(result)-1], "1 of 1 SKUs reverted")
+	expect(exitOK, "undo "+result[len(result)-1], "1 of 1 SKU reverted")
 	expect(exitOK, "availability shoe --buyer ann --strong", "the turn of buyer ann is at "+ann.OpensAt.String())
 }
 

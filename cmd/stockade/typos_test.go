@@ -122,7 +122,8 @@ func TestDestructiveCommandsAreMarked(t *testing.T) {
 	overrides := []string{"yes", "force", "give-up", "insecure"}
 	looksDestructive := func(name string) bool { return slices.Contains(verbs, strings.Split(name, "-")[0]) }
 	eachCommand(newRootCommand(), func(c *cobra.Command) {
-		if (looksDestructive(c.Name()) || c.Flags().Lookup("yes") != nil) && c.Annotations[cli.DestructiveAnnotation] == "" {
+		usesYes := c.Flag("yes") != nil && !c.Flag("yes").Hidden // Other commands only accept the flag.
+		if (looksDestructive(c.Name()) || usesYes) && c.Annotations[cli.DestructiveAnnotation] == "" {
 			t.Errorf("%s is not marked as destructive", c.CommandPath())
 		}
 		if !c.DisableSuggestions {

@@ -168,7 +168,7 @@ func (c *Client) send(req *http.Request, base string, r Request) (io.ReadCloser,
 		return nil, fmt.Errorf("the outcome is unknown, because the connection to the admin API at %s broke", base)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot reach the admin API at %s (%s): %w", base, cmp.Or(TLSAdvice(err), "check that the node is running and that --ops-url is correct"), err)
+		return nil, unreachableError(base, err)
 	}
 	if r.OnSuccess != nil && response.StatusCode/100 == 2 {
 		r.OnSuccess(response.Header)
@@ -182,6 +182,12 @@ func (c *Client) send(req *http.Request, base string, r Request) (io.ReadCloser,
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxResponseBytes))
 	return nil, cmp.Or(err, ParseErrorResponse(response.Status, body))
+}
+
+// unreachableError explains a request that got no response from base.
+func unreachableError(base string, err error) error {
+	advice := cmp.Or(TLSAdvice(err), "check that the node is running and that --ops-url is correct")
+	return fmt.Errorf("cannot reach the admin API at %s (%s): %w", base, advice, err)
 }
 
 // TLSAdvice returns advice for an error that expired certificates or wrong TLS settings caused. It returns "" for

@@ -76,6 +76,15 @@ func CallAPI(cmd *cobra.Command, r admin.Request) ([]byte, error) {
 // CallDataPort is like CallAPI, but sends the request to one of the data ports at addrs. If addrs is empty, it uses
 // the data port of a live node.
 func CallDataPort(cmd *cobra.Command, addrs []string, r admin.Request) ([]byte, error) {
+	client, err := newDataPortClient(cmd, addrs)
+	if err != nil {
+		return nil, err
+	}
+	return sendAndTranslateError(cmd, client, r)
+}
+
+// newDataPortClient creates the client for CallDataPort.
+func newDataPortClient(cmd *cobra.Command, addrs []string) (*admin.Client, error) {
 	loaded, err := settings.Load(cmd.Flags(), settings.ForClientCommands)
 	if err != nil {
 		return nil, err
@@ -86,11 +95,7 @@ func CallDataPort(cmd *cobra.Command, addrs []string, r admin.Request) ([]byte, 
 			return nil, err
 		}
 	}
-	client, err := admin.NewForDataPorts(loaded, addrs)
-	if err != nil {
-		return nil, err
-	}
-	return sendAndTranslateError(cmd, client, r)
+	return admin.NewForDataPorts(loaded, addrs)
 }
 
 func sendAndTranslateError(cmd *cobra.Command, client *admin.Client, r admin.Request) ([]byte, error) {

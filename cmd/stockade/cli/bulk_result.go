@@ -17,9 +17,9 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	case r.Total == 0:
 		fmt.Fprintln(w, "No SKUs match the selection, so nothing was changed")
 	case req.Delete:
-		fmt.Fprintf(w, "%d of %d SKUs deleted, %d rejected\n", r.Changed, r.Total, r.Refused)
+		fmt.Fprintf(w, "%d of %s deleted, %d rejected\n", r.Changed, wording.Count(r.Total, "SKU"), r.Refused)
 	default:
-		fmt.Fprintf(w, "%d of %d SKUs changed, %d already up to date, %d rejected\n", r.Changed, r.Total, r.Same, r.Refused)
+		fmt.Fprintf(w, "%d of %s changed, %d already up to date, %d rejected\n", r.Changed, wording.Count(r.Total, "SKU"), r.Same, r.Refused)
 	}
 	ShowBulkProblems(w, r)
 	tooFewUnits := func(reason api.BulkReason) bool { return reason.Code == allocator.CodeTooFewAvailableToRemove.String() }

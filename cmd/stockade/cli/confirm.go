@@ -25,10 +25,28 @@ func AddYesFlag(cmd *cobra.Command) *bool {
 	return yes
 }
 
+// AcceptYesFlag adds a hidden --yes to all commands below root that call the API and lack the flag. A script can then
+// pass --yes without knowing which commands ask or warn.
+func AcceptYesFlag(root *cobra.Command) {
+	for _, cmd := range root.Commands() {
+		AcceptYesFlag(cmd)
+		if cmd.Flags().Lookup("ops-url") != nil && cmd.Flags().Lookup("yes") == nil {
+			cmd.Flags().Bool("yes", false, "do not ask questions")
+			_ = cmd.Flags().MarkHidden("yes") // The flag exists.
+			MarkFlagsDestructive(cmd, "yes")
+		}
+	}
+}
+
+// HasYesFlag reports whether the user passed --yes.
+func HasYesFlag(cmd *cobra.Command) bool {
+	yes, _ := cmd.Flags().GetBool("yes") // The error means that the command has no such flag.
+	return yes
+}
+
 // IsUnconfirmed reports whether a command can get no confirmation, because it has neither a terminal nor --yes.
 func IsUnconfirmed(cmd *cobra.Command) bool {
-	yes, _ := cmd.Flags().GetBool("yes") // The error means that the command has no such flag.
-	return !yes && !IsTerminal(cmd.InOrStdin())
+	return !HasYesFlag(cmd) && !IsTerminal(cmd.InOrStdin())
 }
 
 // WithConfirmation is like WithPreview, and also warns if the command ran without confirmation.

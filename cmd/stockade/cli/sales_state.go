@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/spf13/cobra"
+
 	"stockade/router/api"
 )
 
@@ -22,5 +24,14 @@ func ShowSalesState(w io.Writer, s *api.Sales) {
 	}
 	if s.PendingShards != nil {
 		fmt.Fprintf(w, "No response from %s. Run the command again to check.\n", api.ShardList(s.PendingShards))
+	}
+}
+
+// ShowIfSalesStopped prints a notice if all sales are stopped. It follows output that would otherwise suggest that SKUs
+// are on sale. It prints nothing if the cluster's status cannot be read.
+func ShowIfSalesStopped(cmd *cobra.Command, w io.Writer) {
+	if cluster, err := FetchClusterSettings(cmd); err == nil && cluster.SalesStopped != nil {
+		fmt.Fprintln(w)
+		ShowSalesState(w, cluster.SalesStopped)
 	}
 }

@@ -7,22 +7,28 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"stockade/cmd/stockade/settings"
 	"stockade/router/api"
 	"stockade/router/httpapi/input"
 )
 
 // AddTimeFlag adds a flag that parses a timestamp into at.
 func AddTimeFlag(cmd *cobra.Command, at *api.Time, name, usage string) {
-	cmd.Flags().Var(&timeFlag{at}, name, usage)
+	cmd.Flags().Var(&timeFlag{at: at}, name, usage)
+	MarkTimeFlag(cmd.Flags(), name)
 }
 
 // timeFlag is a pflag.Value for a timestamp.
-type timeFlag struct{ at *api.Time }
+type timeFlag struct {
+	at    *api.Time
+	isNow bool // The value is the word now, which ResolveNow has yet to replace.
+}
 
 func (f *timeFlag) Type() string { return "TIME" }
 
 func (f *timeFlag) String() string {
+	if f.isNow {
+		return nowKeyword
+	}
 	if f.at == nil || *f.at == 0 {
 		return ""
 	}
@@ -31,8 +37,8 @@ func (f *timeFlag) String() string {
 
 // Set parses an RFC 3339 time, or the word now.
 func (f *timeFlag) Set(text string) error {
-	if text == "now" {
-		*f.at = api.TimeOf(time.Now())
+	f.isNow = text == nowKeyword
+	if f.isNow {
 		return nil
 	}
 	at, err := time.Parse(time.RFC3339, text)
@@ -45,8 +51,9 @@ func (f *timeFlag) Set(text string) error {
 
 // AddMovementTimeFlag adds a flag for the time of an inventory count or stock movement.
 func AddMovementTimeFlag(cmd *cobra.Command, at *api.Time, name, usage string) *MovementTimeFlag {
-	flag := &MovementTimeFlag{timeFlag: timeFlag{at}}
+	flag := &MovementTimeFlag{timeFlag: timeFlag{at: at}}
 	cmd.Flags().Var(flag, name, usage)
+	MarkTimeFlag(cmd.Flags(), name)
 	return flag
 }
 
@@ -62,7 +69,7 @@ func (f *MovementTimeFlag) Set(text string) error {
 		return err
 	}
 	parsed := *f.at
-	if text != "now" {
+	if !f.isNow {
 		*f.at = input.RoundUpMovementTime(parsed, strings.Replace(text, ",", ".", 1)) // Go also accepts a decimal comma.
 	}
 	f.wholeSecond = *f.at != parsed
@@ -75,17 +82,4 @@ func (f *MovementTimeFlag) String() string {
 		return f.at.Time().Format(time.RFC3339)
 	}
 	return f.timeFlag.String()
-}
-
-// ResolveRelativeTime converts a duration such as "2h" to the timestamp that far in the past. It returns a
-// timestamp or an empty string unchanged.
-func ResolveRelativeTime(text string) (string, error) {
-	var duration settings.DurationFlag
-	if text == "" {
-		return "", nil
-	}
-	if duration.Set(text) != nil {
-		return text, new(api.Time).UnmarshalText([]byte(text))
-	}
-	return api.TimeOf(time.Now().Add(-time.Duration(duration))).String(), nil
 }

@@ -60,10 +60,8 @@ func newAuditLogReportCommand() *cobra.Command {
 // withReportFlags adds the flags for a report's period and time zone. When the command runs, it passes their query
 // parameters to newRequest, and saves the response as a workbook.
 func withReportFlags(cmd *cobra.Command, defaultSince string, newRequest func(map[string]string) admin.Request) *cobra.Command {
-	const timeForms = "a `TIME` in RFC 3339 format, or a duration before now"
 	settings.AddFlags(cmd, settings.ForClientCommands)
-	since := cmd.Flags().String("since", defaultSince, "start of the period: "+timeForms)
-	until := cmd.Flags().String("until", "", "end of the period: "+timeForms+" (default: now)")
+	period := cli.AddPeriodFlags(cmd, defaultSince)
 	zone := cli.AddTimeZoneFlag(cmd)
 	cmd.Args = cobra.ExactArgs(1)
 	cmd.ValidArgsFunction = cli.CompleteFiles
@@ -71,15 +69,11 @@ func withReportFlags(cmd *cobra.Command, defaultSince string, newRequest func(ma
 		if !cli.IsWorkbookName(args[0]) {
 			return cli.UsageErrorf(cmd, "cannot export to %s: use a file name that ends in .xlsx", args[0])
 		}
-		query := map[string]string{"time_zone": *zone}
-		for name, text := range map[string]string{"since": *since, "until": *until} {
-			at, err := cli.ResolveRelativeTime(text)
-			if err != nil {
-				return cli.UsageErrorf(cmd, "invalid value %q for --%s: must be a time such as "+
-					"2026-11-27T20:00:00+01:00, or a duration such as 2h", text, name)
-			}
-			query[name] = at
+		query, err := period()
+		if err != nil {
+			return err
 		}
+		query["time_zone"] = *zone
 		return cli.Download(cmd, newRequest(query), xlsx.MediaType, args[0], cli.CheckWorkbookEnd)
 	}
 	return cmd

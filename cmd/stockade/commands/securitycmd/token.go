@@ -83,7 +83,11 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 		}
 		want.ExpiresAt = 0
 		if span > 0 {
-			want.ExpiresAt = api.TimeOf(time.Now().Add(span).Round(time.Second))
+			now, err := cli.ServerTime(cmd)
+			if err != nil {
+				return err
+			}
+			want.ExpiresAt = api.TimeOf(now.Add(span).Round(time.Second))
 		}
 	}
 	secret := ""

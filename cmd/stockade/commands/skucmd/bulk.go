@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -119,9 +118,14 @@ func newSKUBulkCommand() *cobra.Command {
 				return err
 			}
 		}
-		hasPastCutoff := body.SoldBefore != 0 && !body.SoldBefore.Time().After(time.Now())
-		if hasPastCutoff && !cmd.Flags().Changed("idempotency-key") {
-			key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
+		if body.SoldBefore != 0 && !cmd.Flags().Changed("idempotency-key") {
+			now, err := cli.ServerTime(cmd)
+			if err != nil {
+				return err
+			}
+			if body.SoldBefore <= api.TimeOf(now) {
+				key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
+			}
 		}
 		return runBulkChange(cmd, &body, key)
 	}
@@ -130,7 +134,12 @@ func newSKUBulkCommand() *cobra.Command {
 
 // runBulkChange applies a bulk change. It warns if even a part of an irreversible change ran without confirmation.
 func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string) error {
-	show := func(w io.Writer, r *api.BulkResult) { cli.ShowBulkResult(w, r, body) }
+	show := func(w io.Writer, r *api.BulkResult) {
+		cli.ShowBulkResult(w, r, body)
+		if body.Paused != nil && !*body.Paused {
+			cli.ShowIfSalesStopped(cmd, w)
+		}
+	}
 	mayHaveChanged, err := runBulkJob(cmd, "/v1/bulk", body, key, show)
 	isIrreversible := body.Delete || body.SoldBefore != 0
 	if isIrreversible && mayHaveChanged {
@@ -220,11 +229,12 @@ func runBulkJob(
 	if err := cli.PrintDocument(cmd, &r, show); err != nil || r.Refused == 0 {
 		return mayHaveChanged, err
 	}
+	total := wording.Count(r.Total, "SKU")
 	if r.Retryable > 0 {
-		return mayHaveChanged, fmt.Errorf("%d of %d SKUs failed with a temporary error; to continue, %s", r.Retryable, r.Total, retry)
+		return mayHaveChanged, fmt.Errorf("%d of %s failed with a temporary error; to continue, %s", r.Retryable, total, retry)
 	}
 	if path == undoPath {
-		return mayHaveChanged, fmt.Errorf("%d of %d SKUs were not fully reverted", r.Refused, r.Total)
+		return mayHaveChanged, fmt.Errorf("%d of %s %s not fully reverted", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
 	}
-	return mayHaveChanged, fmt.Errorf("%d of %d SKUs were rejected", r.Refused, r.Total)
+	return mayHaveChanged, fmt.Errorf("%d of %s %s rejected", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
 }

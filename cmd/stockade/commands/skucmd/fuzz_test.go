@@ -32,7 +32,9 @@ func FuzzServerDocument(f *testing.F) {
 		cmd := new(cobra.Command)
 		cmd.SetOut(&out)
 		for name, show := range map[string]func() error{
-			"SKU": func() error { return cli.PrintResponse(cmd, body, showSKU) },
+			"SKU": func() error {
+				return cli.PrintResponse(cmd, body, func(w io.Writer, sku *api.SKU) { showSKU(w, sku, clusterSales{}) })
+			},
 			"availability": func() error {
 				return cli.PrintResponse(cmd, body, func(w io.Writer, a *api.Availability) { showAvailability(w, a, "ann") })
 			},

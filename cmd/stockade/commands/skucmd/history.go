@@ -33,34 +33,51 @@ last ten seconds are lost.`,
   stockade sku history sneaker --since 2026-11-27T20:00:00+01:00 --step 1s`,
 		Args: cobra.ExactArgs(1),
 	})
-	since := cmd.Flags().String("since", "24h", "start of the period: a `TIME` in RFC 3339 format, or a duration before now, such as 2h")
-	until := cmd.Flags().String("until", "", "end of the period: a `TIME` in RFC 3339 format, or a duration before now (default: now)")
+	period := cli.AddPeriodFlags(cmd, "24h")
 	var step settings.DurationFlag
 	cmd.Flags().Var(&step, "step", "interval that each row covers, such as 1m (default: chosen to fit the period)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		query := make(map[string]string)
-		for name, text := range map[string]string{"since": *since, "until": *until} {
-			at, err := cli.ResolveRelativeTime(text)
-			if err != nil {
-				return cli.UsageErrorf(cmd, "invalid value %q for --%s: must be a time such as 2026-11-27T20:00:00+01:00, or a duration such as 2h", text, name)
-			}
-			query[name] = at
+		query, err := period()
+		if err != nil {
+			return err
 		}
 		if step != 0 {
 			query["step"] = fmt.Sprint(int64(time.Duration(step) / time.Second))
 		}
-		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/history"), Query: query}, showHistory)
+		request := admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/history"), Query: query}
+		return cli.FetchAndPrint(cmd, request, func(w io.Writer, h *api.History) {
+			showHistory(w, h, fetchComponentNames(cmd, args[0]))
+		})
 	}
 	return cmd
 }
 
-// showHistory prints a SKU's sales history with local times.
-func showHistory(w io.Writer, h *api.History) {
-	if len(h.Data) > 0 {
+// fetchComponentNames returns the components of a bundle. It returns nil for any other SKU, and for a SKU that cannot
+// be read, because a deleted SKU still has a history.
+func fetchComponentNames(cmd *cobra.Command, name string) (names []string) {
+	sku, err := cli.FetchJSON[api.SKU](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(name, "")})
+	if err != nil {
+		return nil
+	}
+	for _, component := range sku.Components {
+		names = append(names, component.SKU)
+	}
+	return names
+}
+
+// showHistory prints a SKU's sales history with local times. components is empty unless the SKU is a bundle.
+func showHistory(w io.Writer, h *api.History, components []string) {
+	if len(components) > 0 {
+		fmt.Fprintf(w, "The SKU is a bundle, so its reservations and sales are in the history of its components: %s\n",
+			strings.Join(components, ", "))
+	}
+	switch {
+	case len(h.Data) > 0:
 		showHistoryRows(w, h)
-	} else if len(h.Gaps) > 0 {
+	case len(components) > 0:
+	case len(h.Gaps) > 0:
 		fmt.Fprintln(w, "No reservations, sales or rejections are recorded for this period.")
-	} else {
+	default:
 		fmt.Fprintln(w, "No reservations, sales or rejections in this period. The last ten seconds are not available yet. To see the full history, use --since 60d.")
 	}
 	if warning := history.Warning(h.Gaps, h.Silent, time.Local); warning != "" {
@@ -82,6 +99,9 @@ func showHistoryRows(w io.Writer, h *api.History) {
 		}
 		at := r.At.Time().Local().Format(time.DateTime)
 		available := cli.FormatStock(r.Available, h.Tracked)
+		if h.Deleted {
+			available = cli.NoValue
+		}
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%s\t%d\t%d\t%d\n", at, r.Held, r.Sold, r.Freed, available, rejected, r.Returned, r.MissedDemand)
 	}
 	if h.SoldOutAt != 0 {

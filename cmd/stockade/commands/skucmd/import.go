@@ -9,12 +9,12 @@ import (
 	"net/http"
 	"os"
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
+	"stockade/internal/wording"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/input"
@@ -87,15 +87,22 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 		if err != nil {
 			return err
 		}
-		mayAsk := !*noPrompt && !im.dryRun && isInteractive(cmd)
+		mayAsk := !*noPrompt && !cli.HasYesFlag(cmd) && !im.dryRun && isInteractive(cmd)
 		s, err := im.importPath(args[0], mayAsk)
 		if err != nil {
 			return err
 		}
-		if err := cli.PrintDocument(cmd, s, showImportSummary); err != nil || s.Refused == 0 {
+		show := func(w io.Writer, s *api.ImportSummary) {
+			showImportSummary(w, s)
+			if s.OnSale > 0 {
+				cli.ShowIfSalesStopped(cmd, w)
+			}
+		}
+		if err := cli.PrintDocument(cmd, s, show); err != nil || s.Refused == 0 {
 			return err
 		}
-		return fmt.Errorf("%d of %d rows in %s were rejected", s.Refused, s.Created+s.Changed+s.Same+s.Refused, args[0])
+		rows := wording.Count(s.Created+s.Changed+s.Same+s.Refused, "row")
+		return fmt.Errorf("%d of %s in %s %s rejected", s.Refused, rows, args[0], wording.ByCount(s.Refused, "was", "were"))
 	}
 	return cmd
 }
@@ -196,7 +203,7 @@ func (im *importer) importFile(name string, file io.Reader) (*api.ImportSummary,
 		return nil, err
 	}
 	if len(content) <= stockfile.MaxBytes && im.nodesReadCurrentFiles() && im.canUndoUpload(content) {
-		sentAt := api.TimeOf(time.Now())
+		sentAt := im.timeOfAttempt()
 		summary, err := im.upload(content)
 		if err == nil {
 			if slices.ContainsFunc(summary.Reasons, isRetryable) {

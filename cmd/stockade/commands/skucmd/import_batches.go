@@ -155,10 +155,23 @@ const (
 	importRetryInterval = time.Second
 )
 
+// timeOfAttempt returns the current time. It asks the cluster if a retry would date an inventory count with the result.
+func (im *importer) timeOfAttempt() api.Time {
+	if im.NoMovementsSinceCount && im.DefaultCountedAt == 0 {
+		if now, err := im.client.ServerTime(im.cmd.Context()); err == nil { // The attempt reports an unreachable node.
+			return api.TimeOf(now)
+		}
+	}
+	return api.TimeOf(time.Now())
+}
+
 // sendWithRetries sends a batch, and retries its rows until each has a final result or maxImportAttempts is
 // reached.
 func (im *importer) sendWithRetries(rows []int) error {
-	firstAttemptAt := cmp.Or(im.unknownOutcomeAt, api.TimeOf(time.Now()))
+	firstAttemptAt := im.unknownOutcomeAt
+	if firstAttemptAt == 0 {
+		firstAttemptAt = im.timeOfAttempt()
+	}
 	for attempt := 1; ; attempt++ {
 		isRetry := attempt > 1 || im.unknownOutcomeAt != 0
 		// Date the count at the first attempt. Otherwise, a retry would add back units that have shipped since then.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"strings"
@@ -35,7 +36,9 @@ download. Its limits and sale window still apply. You cannot change this later.
 If the SKU already exists, the command changes nothing and lists the settings that
 --replace would reset. With --replace, it replaces the whole policy, and every
 setting that you omit returns to its default. To change individual settings, use
-"stockade sku set".`,
+"stockade sku set".
+
+To see all stock levels and settings of the SKU, use "stockade sku get".`,
 		Example: `  stockade sku put demo --on-hand 1000 --max-per-buyer 2 --buyer-required
   stockade sku put postage --tracked=false`,
 		Args: func(cmd *cobra.Command, args []string) error {
@@ -85,7 +88,12 @@ setting that you omit returns to its default. To change individual settings, use
 			header["If-Match"] = "*"
 		}
 		request := admin.Request{Method: http.MethodPut, Path: cli.SKUPath(args[0], ""), Header: header, Body: body}
-		err = cli.FetchAndPrint(cmd, request, showSKUWithWarnings)
+		verb := "Created"
+		if replace {
+			verb = "Saved" // The SKU may or may not have existed.
+		}
+		show := func(w io.Writer, sku *api.SKU, sales clusterSales) { showSavedSKU(w, verb, sku, sales) }
+		err = cli.FetchAndPrint(cmd, request, withClusterSales(cmd, show))
 		var p *admin.Problem
 		if !replace && errors.As(err, &p) && p.Status == http.StatusPreconditionFailed {
 			return cli.WithMessage(err, flags.alreadyExistsMessage(cmd, args[0]))
@@ -104,7 +112,7 @@ func newSKUSetCommand() *cobra.Command {
 current values.
 
 To reset a text or time setting to its default, pass an empty string, as in
---sale-ends-at "".
+--sale-ends-at "". A time can also be "now", which is the cluster's current time.
 
 With --draw-seconds, the sale opens for each buyer at a random turn. A new
 --sale-starts-at is a new draw, in which every buyer has a new turn. To remove the
@@ -126,7 +134,7 @@ removes that key.`,
 			return cli.UsageErrorf(cmd, "nothing to change: pass at least one policy flag")
 		}
 		request := admin.Request{Method: http.MethodPatch, Path: cli.SKUPath(args[0], ""), Header: header, Body: body}
-		return cli.FetchAndPrint(cmd, request, showSKUWithWarnings)
+		return cli.FetchAndPrint(cmd, request, withClusterSales(cmd, showSKUWithWarnings))
 	}
 	return cmd
 }
@@ -148,6 +156,9 @@ func newPolicyFlags(cmd *cobra.Command) policyFlags {
 			cmd.Flags().AddFlag(f.Lookup(name))
 			complete := cobra.FixedCompletions(field.ChoiceValues(), cobra.ShellCompDirectiveNoFileComp)
 			_ = cmd.RegisterFlagCompletionFunc(name, complete) // The flag exists.
+		case field.Kind == policy.Time:
+			f.String(name, "", field.Help)
+			cli.MarkTimeFlag(f, name)
 		default:
 			f.String(name, "", field.Help)
 		}
@@ -209,7 +220,7 @@ func encodeFlagValue(cmd *cobra.Command, f *pflag.Flag) (json.RawMessage, error)
 		}
 		return json.RawMessage(text), nil
 	case policy.ByName[apiFieldName(f.Name)].Kind == policy.Time && new(api.Time).UnmarshalText([]byte(text)) != nil:
-		return nil, cli.UsageErrorf(cmd, "invalid value %q for --%s: must be a time such as %s", text, f.Name, time.DateOnly+"T09:00:00Z")
+		return nil, cli.UsageErrorf(cmd, "invalid value %q for --%s: must be a time such as %s, or \"now\"", text, f.Name, time.DateOnly+"T09:00:00Z")
 	}
 	return json.Marshal(text)
 }

@@ -9,6 +9,8 @@ import (
 	"time"
 	"unicode"
 
+	"github.com/spf13/cobra"
+
 	"stockade/allocator"
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/wording"
@@ -30,8 +32,28 @@ func formatProductName(name string) string {
 	return strings.Join(strings.FieldsFunc(name, unicode.IsControl), " ")
 }
 
+// clusterSales says whether all sales are stopped, which the document of a SKU does not show.
+type clusterSales struct {
+	stop      *api.Sales // It is nil unless sales are known to be stopped.
+	isUnknown bool       // The cluster's status could not be read, for example with a token that has a SKU prefix.
+}
+
+// withClusterSales returns a function for cli.FetchAndPrint that prints a SKU with show, followed by a notice if all
+// sales are stopped.
+func withClusterSales(cmd *cobra.Command, show func(io.Writer, *api.SKU, clusterSales)) func(io.Writer, *api.SKU) {
+	return func(w io.Writer, sku *api.SKU) {
+		cluster, err := cli.FetchClusterSettings(cmd)
+		sales := clusterSales{stop: cluster.SalesStopped, isUnknown: err != nil}
+		show(w, sku, sales)
+		if sales.stop != nil {
+			fmt.Fprintln(w)
+			cli.ShowSalesState(w, sales.stop)
+		}
+	}
+}
+
 // showSKU prints a SKU's stock levels and policy.
-func showSKU(w io.Writer, sku *api.SKU) {
+func showSKU(w io.Writer, sku *api.SKU, sales clusterSales) {
 	if sku.AsOf == 0 { // The change was applied, but reading the SKU back failed.
 		fmt.Fprintf(w, "The change was applied, and SKU %s is at version %d. Its stock levels are temporarily unavailable.\n%s", sku.SKU, sku.Version, formatShardPropagation(sku.Effect))
 		return
@@ -54,7 +76,7 @@ func showSKU(w io.Writer, sku *api.SKU) {
 		showStockLevels(w, sku)
 	}
 	showPolicy(w, sku)
-	fmt.Fprintf(w, "sale\t%s\n", formatSaleWindow(sku))
+	fmt.Fprintf(w, "sale\t%s\n", formatSaleWindow(sku, sales))
 	if sku.DrawSeconds != 0 {
 		fmt.Fprintf(w, "draw\t%s\n", formatDraw(sku))
 	}
@@ -88,8 +110,46 @@ func showPolicy(w io.Writer, sku *api.SKU) {
 }
 
 // showSKUWithWarnings is like showSKU, but also warns if the per-buyer limit can be bypassed.
-func showSKUWithWarnings(w io.Writer, sku *api.SKU) {
-	showSKU(w, sku)
+func showSKUWithWarnings(w io.Writer, sku *api.SKU, sales clusterSales) {
+	showSKU(w, sku, sales)
+	showBuyerLimitWarning(w, sku)
+}
+
+// showSavedSKU prints the short result of "stockade sku put". verb starts its first sentence.
+func showSavedSKU(w io.Writer, verb string, sku *api.SKU, sales clusterSales) {
+	if sku.AsOf == 0 {
+		showSKU(w, sku, sales)
+		return
+	}
+	fmt.Fprintf(w, "%s SKU %s %s.\nSale: %s\n", verb, sku.SKU, formatStockInBrief(sku), formatSaleWindow(sku, sales))
+	if sku.DrawSeconds != 0 {
+		fmt.Fprintf(w, "Draw: %s\n", formatDraw(sku))
+	}
+	if len(sku.PendingShards) > 0 {
+		fmt.Fprintf(w, "\n%s", formatShardPropagation(sku.Effect))
+	}
+	showBuyerLimitWarning(w, sku)
+}
+
+// formatStockInBrief continues a sentence that names a SKU.
+func formatStockInBrief(sku *api.SKU) string {
+	switch {
+	case len(sku.Components) > 0:
+		lines := make([]api.Line, len(sku.Components))
+		for i, component := range sku.Components {
+			lines[i] = api.Line{SKU: component.SKU, Quantity: component.Quantity}
+		}
+		return "as a bundle of " + cli.FormatCartLines(lines)
+	case !api.IsTracked(sku.Tracked):
+		return "without stock tracking, so it never sells out"
+	case sku.Short > 0:
+		return "with " + wording.Count(sku.OnHand, "unit") + " on hand and a shortfall of " + wording.Count(sku.Short, "unit")
+	}
+	return "with " + wording.Count(sku.OnHand, "unit") + " on hand"
+}
+
+// showBuyerLimitWarning prints a warning if the per-buyer limit of a SKU can be bypassed.
+func showBuyerLimitWarning(w io.Writer, sku *api.SKU) {
 	if sku.MaxPerBuyer > 0 && !sku.BuyerRequired {
 		fmt.Fprintln(w, "\nWarning: Reservations without a buyer ID bypass the per-buyer limit. "+
 			`To reject them, use "stockade sku set" with --buyer-required.`)
@@ -224,9 +284,12 @@ func formatSaleStatus(a *api.Availability, buyer string) string {
 	return fmt.Sprintf("%d available", a.Available)
 }
 
-// formatSaleWindow describes a SKU's sale window and whether the SKU is paused.
-func formatSaleWindow(sku *api.SKU) string {
+// formatSaleWindow describes a SKU's sale window and whether its sale is stopped or paused.
+func formatSaleWindow(sku *api.SKU, sales clusterSales) string {
 	var words []string
+	if sales.stop != nil {
+		words = append(words, "stopped")
+	}
 	if sku.Paused {
 		words = append(words, "paused")
 	}
@@ -237,7 +300,10 @@ func formatSaleWindow(sku *api.SKU) string {
 		words = append(words, "until "+sku.SaleEndsAt.String())
 	}
 	if len(words) == 0 {
-		return "open"
+		words = append(words, "open")
+	}
+	if sales.isUnknown && !sku.Paused {
+		words = append(words, "unless all sales are stopped")
 	}
 	return strings.Join(words, ", ")
 }

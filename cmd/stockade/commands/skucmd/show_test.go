@@ -27,7 +27,7 @@ func TestAuditLabelsUnsoldUnits(t *testing.T) {
 
 func TestHistoryOfUntrackedSKU(t *testing.T) {
 	var out strings.Builder
-	showHistory(&out, &api.History{Tracked: new(false), Data: []api.HistoryRow{{Available: 1e9}}})
+	showHistory(&out, &api.History{Tracked: new(false), Data: []api.HistoryRow{{Available: 1e9}}}, nil)
 	if !strings.Contains(out.String(), cli.NotTracked) {
 		t.Errorf("the history shows available units, want %q:\n%s", cli.NotTracked, out.String())
 	}
@@ -49,7 +49,7 @@ func TestSKUShowsEveryPolicyField(t *testing.T) {
 	show := func(settings *api.PatchSKURequest) string {
 		sku := api.SKU{AsOf: 1, Policy: api.Policy(settings.PolicyRequest), Sums: api.Sums{SafetyStock: settings.SafetyStock}}
 		var out strings.Builder
-		showSKU(&out, &sku)
+		showSKU(&out, &sku, clusterSales{})
 		return out.String()
 	}
 	plain := show(new(api.PatchSKURequest))
@@ -71,7 +71,7 @@ func TestSKUShowsEveryPolicyField(t *testing.T) {
 
 func TestSKUShowsProductName(t *testing.T) {
 	var out strings.Builder
-	showSKU(&out, &api.SKU{SKU: "hat", AsOf: 1, Metadata: []byte(`{"name":"Red\nhat"}`)})
+	showSKU(&out, &api.SKU{SKU: "hat", AsOf: 1, Metadata: []byte(`{"name":"Red\nhat"}`)}, clusterSales{})
 	if want := "sku\that\nname\tRed hat\n"; !strings.HasPrefix(out.String(), want) {
 		t.Errorf("got\n%s\nwant it to start with %q", out.String(), want)
 	}
@@ -84,7 +84,7 @@ func TestSKUShowsWhichAvailableUnitsAreOnHand(t *testing.T) {
 		"0": {OnHand: 18, Committed: 21, Backordered: 3},
 	} {
 		var out strings.Builder
-		showSKU(&out, &api.SKU{AsOf: 1, Sums: sums, Policy: api.Policy{BackorderLimit: 3}})
+		showSKU(&out, &api.SKU{AsOf: 1, Sums: sums, Policy: api.Policy{BackorderLimit: 3}}, clusterSales{})
 		if !strings.Contains(out.String(), "available\t"+want+"\n") {
 			t.Errorf("got\n%s\nwant available to be %q", out.String(), want)
 		}
@@ -96,7 +96,7 @@ func TestSKUShowsStateOfDraw(t *testing.T) {
 	const end = start + 600_000
 	for asOf, state := range map[api.Time]string{start - 1: "scheduled to end at", start: "running until", end: "ended at"} {
 		var out strings.Builder
-		showSKU(&out, &api.SKU{AsOf: asOf, Policy: api.Policy{SaleStartsAt: start, DrawSeconds: 600}})
+		showSKU(&out, &api.SKU{AsOf: asOf, Policy: api.Policy{SaleStartsAt: start, DrawSeconds: 600}}, clusterSales{})
 		if want := "draw\t600 seconds, " + state + " " + end.String(); !strings.Contains(out.String(), want) {
 			t.Errorf("as of %s, %q is missing in\n%s", asOf, want, out.String())
 		}

@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -70,7 +69,8 @@ func newSKUGetCommand() *cobra.Command {
 	})
 	query := addStrongReadFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], ""), Query: query()}, showSKUWithWarnings)
+		request := admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], ""), Query: query()}
+		return cli.FetchAndPrint(cmd, request, withClusterSales(cmd, showSKUWithWarnings))
 	}
 	return cmd
 }
@@ -97,7 +97,12 @@ transit between shards, and no request is waiting.`,
 		query := map[string]string{"buyer_id": *buyer}
 		maps.Copy(query, consistency())
 		request := admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/availability"), Query: query}
-		return cli.FetchAndPrint(cmd, request, func(w io.Writer, a *api.Availability) { showAvailability(w, a, *buyer) })
+		return cli.FetchAndPrint(cmd, request, func(w io.Writer, a *api.Availability) {
+			showAvailability(w, a, *buyer)
+			if a.Status == api.SalePaused { // A stop of all sales has the same status.
+				cli.ShowIfSalesStopped(cmd, w)
+			}
+		})
 	}
 	return cmd
 }
@@ -132,7 +137,7 @@ func newSKURestockCommand() *cobra.Command {
 		return cli.FetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/restock"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
-		}, showSKU)
+		}, withClusterSales(cmd, showSKU))
 	}
 	return cmd
 }
@@ -167,7 +172,7 @@ stops, and the excess becomes a shortfall, which incoming stock covers first.`,
 		return cli.FetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/adjust"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
-		}, showSKU)
+		}, withClusterSales(cmd, showSKU))
 	}
 	return cmd
 }
@@ -199,7 +204,7 @@ are still unsold return to the source SKU.`,
 		return cli.FetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/move"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
-		}, showSKU)
+		}, withClusterSales(cmd, showSKU))
 	}
 	return cmd
 }
@@ -257,7 +262,7 @@ a shortfall. Incoming stock covers the shortfall first.`,
 		return cli.FetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/count"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: request,
-		}, showSKU)
+		}, withClusterSales(cmd, showSKU))
 	}
 	return cmd
 }
@@ -284,7 +289,7 @@ shipments. It cannot be undone.`,
 		return cli.FetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/ship"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: body,
-		}, showSKU)
+		}, withClusterSales(cmd, showSKU))
 	}
 	return cli.WithWarning(cmd)
 }
@@ -300,7 +305,7 @@ stored, and the shard applies it as soon as it is reachable. Run the command aga
 to check.`,
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: cli.SKUPath(args[0], "/"+verb)}, showSKU)
+		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: cli.SKUPath(args[0], "/"+verb)}, withClusterSales(cmd, showSKU))
 	}
 	return cmd
 }
@@ -346,12 +351,12 @@ func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (cli.Pre
 	}
 	name := strings.TrimSpace(s.SKU + " " + api.NameIn(s.Metadata))
 	if api.IsTracked(s.Tracked) {
-		fmt.Fprintf(w, "SKU %s has %s units on hand, of which %s are committed. "+
-			"Its stock and policy will be deleted permanently.\n", name, wording.Thousands(s.OnHand), wording.Thousands(s.Committed))
+		fmt.Fprintf(w, "SKU %s has %s on hand, including %d committed. "+
+			"Its stock and policy will be deleted permanently.\n", name, wording.Count(s.OnHand, "unit"), s.Committed)
 	} else {
 		fmt.Fprintf(w, "SKU %s is not tracked. Its policy will be deleted permanently.\n", name)
 	}
-	query := map[string]string{"since": api.TimeOf(time.Now().AddDate(0, 0, -60)).String(), "step": "60"}
+	query := map[string]string{"since": api.TimeOf(s.AsOf.Time().AddDate(0, 0, -60)).String(), "step": "60"}
 	h, err := cli.FetchJSON[api.History](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/history"), Query: query})
 	if err == nil && len(h.Data) > 0 {
 		fmt.Fprintf(w, "The SKU was last requested about %s.\n", cli.FormatTimeAgo(h.Data[len(h.Data)-1].At))
@@ -359,7 +364,7 @@ func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (cli.Pre
 		fmt.Fprintln(w, "No requests for the SKU are on record.")
 	}
 	if !s.Paused && (s.SaleEndsAt == 0 || s.SaleEndsAt > s.AsOf) {
-		fmt.Fprintln(w, "The SKU is on sale, so the deletion will be rejected. Pause the SKU first.")
+		fmt.Fprintln(w, "The deletion will be rejected, because the SKU is not paused and its sale has not ended. Pause the SKU first.")
 		return cli.Preview{Document: s}, nil
 	}
 	return cli.Preview{Phrase: "delete " + args[0], Document: s}, nil
@@ -441,7 +446,10 @@ per SKU.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		query := selection()
 		query["limit"], query["with"] = strconv.Itoa(cli.ListPageSize), "available"
-		return printAllPages(cmd, "/v1/skus", query, showSKUs)
+		return printAllPages(cmd, "/v1/skus", query, func(w io.Writer, all []api.SKUSummary) {
+			showSKUs(w, all)
+			cli.ShowIfSalesStopped(cmd, w)
+		})
 	}
 	return cmd
 }

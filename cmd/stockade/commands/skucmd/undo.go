@@ -122,8 +122,8 @@ func previewUndo(cmd *cobra.Command, id string) (*api.BulkResult, error) {
 
 // showUndoPreview prints what an undo would do.
 func showUndoPreview(w io.Writer, r *api.BulkResult) {
-	fmt.Fprintf(w, "The undo would revert %d of %d SKUs, leave %d as they are, and not fully revert %d.\n",
-		r.Changed, r.Total, r.Same, r.Refused)
+	fmt.Fprintf(w, "The undo would revert %d of %s, leave %d unchanged, and not fully revert %d.\n",
+		r.Changed, wording.Count(r.Total, "SKU"), r.Same, r.Refused)
 	if r.Deleted > 0 {
 		fmt.Fprintf(w, "It would delete %s that the import created.\n", wording.Count(r.Deleted, "SKU"))
 	}
@@ -154,8 +154,8 @@ func showUndoResult(w io.Writer, r *api.BulkResult) {
 		return
 	}
 	// The undo may have paused a rejected SKU, or removed its units.
-	fmt.Fprintf(w, "%d of %d SKUs reverted, %d already up to date, %d not fully reverted\n",
-		r.Changed, r.Total, r.Same, r.Refused)
+	fmt.Fprintf(w, "%d of %s reverted, %d already up to date, %d not fully reverted\n",
+		r.Changed, wording.Count(r.Total, "SKU"), r.Same, r.Refused)
 	if r.Deleted > 0 {
 		fmt.Fprintf(w, "Deleted %s that the import had created.\n", wording.Count(r.Deleted, "SKU"))
 	}

@@ -1,0 +1,69 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"stockade/internal/sleep"
+	"stockade/router/api"
+)
+
+// maxTimeBytes limits how much of a response is read as a time.
+const maxTimeBytes = 64
+
+// clockReading is what one response says about the clocks of a node. A time is zero if the response does not have it.
+type clockReading struct {
+	shardTime time.Time // Only the admin port reports it, and earlier releases do not.
+	date      time.Time // The node's wall clock in whole seconds, from the Date header.
+}
+
+// ServerTime returns the current shard time. If the port does not report that time, the result is by the node's wall
+// clock, and the call takes a second longer unless the local clock agrees with the node's.
+func (c *Client) ServerTime(ctx context.Context) (time.Time, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	base := c.urlsFromFirstResponsive(ctx)[0]
+	sentAt := time.Now()
+	reading, err := c.readClock(ctx, base)
+	if err != nil || !reading.shardTime.IsZero() {
+		return reading.shardTime, err
+	}
+	now := time.Now()
+	clocksAgree := !now.Before(reading.date) && sentAt.Before(reading.date.Add(time.Second))
+	if reading.date.IsZero() || clocksAgree {
+		return now, nil
+	}
+	// The date may be before the user's last action. The date of a second later is neither before this call nor in the
+	// future.
+	if !sleep.For(ctx, time.Second) {
+		return time.Time{}, context.Cause(ctx)
+	}
+	later, err := c.readClock(ctx, base)
+	if later.date.IsZero() {
+		return reading.date, err
+	}
+	return later.date, nil
+}
+
+// readClock asks a node for its time. The request needs no permission, and even an error response has a date.
+func (c *Client) readClock(ctx context.Context, base string) (reading clockReading, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, base+"/console/time", http.NoBody)
+	if err != nil {
+		return reading, fmt.Errorf("cannot read the time of the node at %s: %w", base, err)
+	}
+	response, err := c.http.Do(request)
+	if err != nil {
+		return reading, unreachableError(base, err)
+	}
+	defer func() { _ = response.Body.Close() }()
+	reading.date, _ = http.ParseTime(response.Header.Get("Date")) // A proxy may have removed the header.
+	var shardTime api.Time
+	if json.NewDecoder(io.LimitReader(response.Body, maxTimeBytes)).Decode(&shardTime) == nil && shardTime != 0 {
+		reading.shardTime = shardTime.Time()
+	}
+	return reading, nil
+}
