@@ -119,7 +119,7 @@ func (m *clusterManager) announceConfigToPeers(ctx context.Context) {
 			connected = append(connected, p.Peer)
 		}
 	}
-	m.clusterConfig.AnnounceRevision(ctx, connected)
+	m.announceConfig(ctx, connected...)
 }
 
 // committedConfig returns the configuration in the state of r, a replica of shard 0. The log contains no
@@ -190,16 +190,40 @@ func (m *clusterManager) SetPeerAddress(id shardrpc.NodeID, addr string) {
 	}
 }
 
-// fetchConfigByID calls fetchConfig for the peer with the given ID. It ignores unknown IDs.
-func (m *clusterManager) fetchConfigByID(ctx context.Context, from shardrpc.NodeID) {
-	for _, p := range m.peers.list() {
-		if p.ID == from {
-			m.fetchConfig(ctx, p.Peer)
-		}
+// syncConfig brings this node and a peer to the newer of their configurations. A peer that was down while the members
+// changed may not know this node, and would then never ask it.
+func (m *clusterManager) syncConfig(ctx context.Context, with clusterconfig.Peer, status *shardrpc.Status) {
+	switch own := m.Cluster(); {
+	case status.ConfigRevision > own.Revision:
+		m.fetchConfig(ctx, with)
+	case status.ConfigRevision < own.Revision && status.ClusterID == own.ID: // A node that is still joining has no ID.
+		m.announceConfig(ctx, with)
 	}
 }
 
-// fetchConfig fetches and adopts the configuration of a node that has announced a newer revision.
+// announceConfig makes the given nodes fetch the configuration from this node.
+func (m *clusterManager) announceConfig(ctx context.Context, to ...clusterconfig.Peer) {
+	self, _ := m.localStatus(ctx) // The local call never fails.
+	m.clusterConfig.AnnounceRevision(ctx, self.PeerAddress, to)
+}
+
+// fetchAnnouncedConfig fetches the configuration of a node that has announced a newer revision. It uses the known
+// address of a member, and the announced address of any other node.
+func (m *clusterManager) fetchAnnouncedConfig(ctx context.Context, from clusterconfig.Member) {
+	source := clusterconfig.Peer{ID: from.ID, Addr: from.Address}
+	before := m.Cluster()
+	if known, _ := before.Member(from.ID); known.Incarnation == from.Incarnation {
+		source.Addr, _ = m.peers.addr(from.ID)
+		m.fetchConfig(ctx, source)
+		return
+	}
+	m.fetchConfig(ctx, source)
+	if revision := m.Cluster().Revision; revision > before.Revision {
+		m.log.Info("learned the current members from another node", "from", string(from.ID), "revision", revision)
+	}
+}
+
+// fetchConfig fetches and adopts the configuration of a node that has a newer revision.
 func (m *clusterManager) fetchConfig(ctx context.Context, from clusterconfig.Peer) {
 	c, err := clusterconfig.FetchCluster(ctx, m.network, []clusterconfig.Peer{from}, 0)
 	if err == nil {
@@ -308,7 +332,7 @@ func (m *clusterManager) reconcileReplicas(ctx context.Context) error {
 }
 
 // closeUnusedConnections disconnects from servers that are neither cluster members nor in the Raft group of a local
-// replica.
+// replica. A replica that receives a snapshot may follow a leader that neither list has yet.
 func (m *clusterManager) closeUnusedConnections() {
 	m.adoptMu.Lock() // No member can be added meanwhile.
 	defer m.adoptMu.Unlock()
@@ -317,6 +341,8 @@ func (m *clusterManager) closeUnusedConnections() {
 		wanted[member.ServerID()] = true
 	}
 	for _, r := range m.replicas.all() {
+		_, leader := r.group.Raft.LeaderWithID()
+		wanted[string(leader)] = true
 		for _, s := range r.group.Servers() {
 			wanted[s.Name] = true
 		}

@@ -27,8 +27,8 @@ const (
 type peerMonitor struct {
 	peers   *Peers
 	cluster func() *clusterconfig.Cluster
-	// fetchConfig is called when a peer has a newer revision of the cluster configuration.
-	fetchConfig  func(ctx context.Context, from clusterconfig.Peer)
+	// syncConfig is called with each status, so that the node with the older cluster configuration gets the newer one.
+	syncConfig   func(ctx context.Context, with clusterconfig.Peer, status *shardrpc.Status)
 	clock        raftfsm.Clock
 	metrics      *metrics
 	memory       *memoryPressure
@@ -95,9 +95,7 @@ func (w *peerMonitor) pollPeer(ctx context.Context, p peer) shardrpc.Status {
 	w.roundTrips.record(p.ID, roundTrip)
 	w.metrics.roundTrip.WithLabelValues(string(p.ID)).Set(roundTrip.Seconds())
 	w.metrics.clockOffset.WithLabelValues(string(p.ID)).Set(ahead.Seconds())
-	if s.ConfigRevision > w.cluster().Revision {
-		w.fetchConfig(ctx, p.Peer)
-	}
+	w.syncConfig(ctx, p.Peer, &s)
 	return s
 }
 

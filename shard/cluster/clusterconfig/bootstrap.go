@@ -34,7 +34,7 @@ type clusterFormation struct {
 	err                error                      // Set if the cluster cannot form.
 	done               chan struct{}              // Closed when cluster or err is set.
 	changeHandler      func(context.Context, Change) (*Cluster, error)
-	fetchConfig        func(context.Context, shardrpc.NodeID) // nil until the node has started its replicas.
+	fetchConfig        func(context.Context, Member) // nil until the node has started its replicas.
 }
 
 // newClusterFormation returns the formation state of a node. cluster is the stored configuration, or nil on the first
@@ -87,24 +87,31 @@ func (f *clusterFormation) handleHello(ctx context.Context, hello helloMessage) 
 	if from, ok := ctx.Value(peerConnKey{}).(PeerConn); ok && from.CheckNode(string(hello.ID)) != nil {
 		return r, Reject("the process claims to be node %q, but its certificate has a different name: each node requires its own certificate", hello.ID)
 	}
+	f.fetchIfNewer(ctx, &hello)
 	if err := f.recordHello(&hello); errors.Is(err, errOwnConfigOutdated) {
 		return r, err
 	} else if err != nil {
 		return r, &RejectedError{Reason: err.Error()}
 	}
-	f.fetchIfNewer(ctx, &hello)
 	return f.ownResponse(), nil
 }
 
-// fetchIfNewer fetches the configuration of a member whose hello announces a newer revision. It contacts the member
-// at its known address, because anyone could have sent the hello.
+// fetchIfNewer fetches the configuration of a node of the same cluster whose hello announces a newer revision.
+//
+// An unknown node must be contacted at the address in its hello. While a cluster is migrating to TLS, a process without a
+// certificate must not supply that address, because the configuration contains the API tokens.
 func (f *clusterFormation) fetchIfNewer(ctx context.Context, hello *helloMessage) {
 	f.mu.Lock()
-	fetch := f.fetchConfig
-	newer := f.cluster != nil && hello.ClusterID == f.cluster.ID && hello.Revision > f.cluster.Revision
+	fetch, own := f.fetchConfig, f.cluster
 	f.mu.Unlock()
-	if fetch != nil && newer {
-		fetch(ctx, hello.ID)
+	if fetch == nil || own == nil || hello.ClusterID != own.ID || hello.Revision <= own.Revision {
+		return
+	}
+	from, ok := ctx.Value(peerConnKey{}).(PeerConn)
+	isUnauthenticated := ok && from.IsUnauthenticated()
+	isWellFormed := validNodeID(hello.ID) && validIncarnation(hello.Incarnation)
+	if own.hasMember(hello.Member) || isWellFormed && !isUnauthenticated {
+		fetch(ctx, hello.Member)
 	}
 }
 

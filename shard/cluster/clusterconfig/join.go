@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"sync"
 	"time"
-
-	"stockade/shard/shardrpc"
 )
 
 // This file lets a node join an existing cluster, and forwards configuration changes to the leader of shard 0.
@@ -22,20 +20,23 @@ func (m *Manager) SetChangeHandler(change func(context.Context, Change) (*Cluste
 }
 
 // OnNewerRevision sets the function to call when another node announces a newer revision. The function should fetch
-// the configuration from that node.
-func (m *Manager) OnNewerRevision(fetch func(context.Context, shardrpc.NodeID)) {
+// the configuration from that node, which may be a member that this node does not know yet.
+func (m *Manager) OnNewerRevision(fetch func(context.Context, Member)) {
 	m.formation.mu.Lock()
 	defer m.formation.mu.Unlock()
 	m.formation.fetchConfig = fetch
 }
 
 // AnnounceRevision announces this node's revision to the given nodes in parallel. It returns when they have adopted the
-// revision or ctx ends. A node that misses the announcement catches up later.
-func (m *Manager) AnnounceRevision(ctx context.Context, nodes []Peer) {
+// revision or ctx ends. A node that misses the announcement catches up later. A node that does not know this one
+// fetches the configuration from ownAddress.
+func (m *Manager) AnnounceRevision(ctx context.Context, ownAddress string, nodes []Peer) {
+	hello := m.formation.ownHello()
+	hello.Address = ownAddress
 	var requests sync.WaitGroup
 	for _, node := range nodes {
 		requests.Go(func() {
-			if _, err := m.sendHello(ctx, node); err != nil {
+			if _, err := callPeer(ctx, m.dialer, node, pathHello, hello); err != nil {
 				m.log.Info("cannot notify node of the cluster change; it will catch up later",
 					"peer", string(node.ID), "error", err)
 			}
