@@ -138,6 +138,7 @@ func copyMeasurements(node *api.Node, report *shardrpc.Status, nodeCount int) {
 	node.DiskTotalBytes = report.DiskTotalBytes
 	node.FsyncMS = inMilliseconds(report.FsyncLatency)
 	node.SlowDisk = report.SlowDisk
+	node.CannotConnect = report.CannotConnect()
 	node.LostFiles = report.LostFiles
 	node.RoundTripMS = inMilliseconds(roundTripToMajority(report.RoundTrips, nodeCount))
 	node.StartedAt = api.TimeOf(report.StartedAt)
@@ -209,18 +210,19 @@ func unreachableSince(statuses []shardrpc.MemberStatus, id shardrpc.NodeID) (sin
 
 // shardReport is one node's report on one shard.
 type shardReport struct {
-	node shardrpc.NodeID
+	node           shardrpc.NodeID
+	configRevision uint64
 	*shardrpc.ShardStatus
 }
 
 // shardReports returns the live nodes' reports on a shard, the most reliable first. Reports that name a leader come
-// first, because an isolated replica may be alone in a higher term. They are then ordered by the highest term and
-// the highest applied index.
+// first, because an isolated replica may be alone in a higher term. They are then ordered by the highest term, the
+// newest cluster configuration and the highest applied index. A node cannot name the voters that its configuration lacks.
 func shardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus) (list []shardReport) {
 	for i := range statuses {
 		for j := range statuses[i].Status.Shards {
 			if s := &statuses[i].Status.Shards[j]; s.Shard == shard && statuses[i].Err == nil {
-				list = append(list, shardReport{statuses[i].Node, s})
+				list = append(list, shardReport{statuses[i].Node, statuses[i].Status.ConfigRevision, s})
 			}
 		}
 	}
@@ -228,7 +230,11 @@ func shardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus) (li
 		if (a.Leader == "") != (b.Leader == "") {
 			return cmp.Compare(b.Leader, a.Leader)
 		}
-		return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.AppliedIndex, a.AppliedIndex))
+		return cmp.Or(
+			cmp.Compare(b.Term, a.Term),
+			cmp.Compare(b.configRevision, a.configRevision),
+			cmp.Compare(b.AppliedIndex, a.AppliedIndex),
+		)
 	})
 	return list
 }

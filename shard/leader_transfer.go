@@ -16,10 +16,8 @@ import (
 
 const (
 	// leaderTransferDelay is how long another replica must be the preferred leader before it receives leadership.
-	// It is longer than a restarted node needs to catch up. A transfer pauses sales, so each failed attempt doubles
-	// the delay for that replica, at most maxLeaderTransferDelayDoublings times.
-	leaderTransferDelay             = 5 * time.Second
-	maxLeaderTransferDelayDoublings = 4
+	// It is longer than a restarted node needs to catch up. leaderBackoff can add to it.
+	leaderTransferDelay = 5 * time.Second
 	// slowDiskFlushTimeout is how long a leader with a slow disk waits for the proposals in flight before it gives up
 	// leadership. takeoverTimeout is how long it then waits for its term to end.
 	slowDiskFlushTimeout = 500 * time.Millisecond
@@ -31,8 +29,8 @@ const (
 
 // isBottleneck reports whether a quorum without the given server has much faster disks than that server. The argument
 // others lists the ready voters other than the leader.
-func (p *placer) isBottleneck(server string, others []readyServer, voters int) bool {
-	self := readyServer{p.self, peerDisk{latency: p.replica.env.disks.latency()}}
+func (p *placer) isBottleneck(server string, others []probedServer, voters int) bool {
+	self := probedServer{name: p.self, disk: peerDisk{latency: p.replica.env.disks.latency()}}
 	var sample placement.DiskSample
 	var latencies []time.Duration
 	for _, s := range append(slices.Clone(others), self) {
@@ -58,41 +56,70 @@ func (p *placer) successorOfSlowLeader(ctx context.Context, want []string) strin
 	if !p.isBottleneck(p.self, others, voters) {
 		return ""
 	}
-	for _, server := range want {
-		if server == p.self {
-			break
-		}
-		if slices.ContainsFunc(others, func(s readyServer) bool { return s.name == server && !s.disk.slow }) {
+	for _, server := range want[:positionIn(want, p.self)] {
+		isSuitable := func(s probedServer) bool { return s.name == server && s.canLead() && !s.disk.slow }
+		if slices.ContainsFunc(others, isSuitable) && !p.replica.backoff.isWaiting(server) {
 			return server
 		}
 	}
 	return ""
 }
 
-// maybeTransferLeadership transfers leadership to a server once the transfer delay has passed and the server is
-// ready.
-func (p *placer) maybeTransferLeadership(ctx context.Context, to string) {
+// maybeTransferLeadership transfers leadership to the first of the candidates that can lead, once the transfer delay has
+// passed.
+func (p *placer) maybeTransferLeadership(ctx context.Context, candidates []string) {
 	if p.leaderTransferWantedSince.IsZero() {
 		p.leaderTransferWantedSince = time.Now()
 	}
-	delay := leaderTransferDelay << min(p.failedLeaderTransfers[to], maxLeaderTransferDelayDoublings)
-	if time.Since(p.leaderTransferWantedSince) < delay || p.postponesBalancing(ctx, to) || !p.isReadyToLead(ctx, to) {
+	if time.Since(p.leaderTransferWantedSince) < leaderTransferDelay {
 		return
 	}
-	p.replica.log.Info("transferring leadership", "replica", to)
-	p.transferLeadership(ctx, to, p.transferAfterFlush)
+	others, voters := p.readyVoters(ctx)
+	for _, to := range candidates {
+		if p.replica.backoff.isWaiting(to) {
+			if p.mayKeepLeading(to) {
+				return // A transfer to the next candidate would only add an election.
+			}
+			continue
+		}
+		i := slices.IndexFunc(others, func(s probedServer) bool { return s.name == to && s.canLead() })
+		if i < 0 {
+			continue
+		}
+		if p.hasSuitableDisk(others[i], others, voters) && !p.postponesBalancing(ctx, to) {
+			p.replica.log.Info("transferring leadership", "replica", to)
+			p.transferLeadership(ctx, to, p.transferAfterFlush)
+		}
+		return
+	}
+}
+
+// updateBackoffs restarts the backoff of the voters that cannot lead now. A flapping node therefore receives leadership
+// only after a whole backoff without an outage.
+func (p *placer) updateBackoffs(ctx context.Context) {
+	r := p.replica
+	for _, server := range r.otherVoters() {
+		switch {
+		case r.env.disks.isSlow(clusterconfig.NodeOf(server)):
+			r.backoff.clear(server) // The server gave up leadership on purpose, and the disk monitor delays its return.
+		case r.backoff.isWaiting(server) && !slices.ContainsFunc(r.probeServers(ctx, server), probedServer.canLead):
+			r.backoff.restart(server)
+		}
+	}
+}
+
+// mayKeepLeading reports whether this replica is assigned to the shard, and is as suitable a leader as another server.
+func (p *placer) mayKeepLeading(other string) bool {
+	r, c := p.replica, p.replica.env.cluster()
+	return slices.Contains(c.ServerIDs(r.shard), p.self) && r.leaderPenalty(c, p.self) <= r.leaderPenalty(c, other)
 }
 
 // postponesBalancing reports whether a transfer would only balance the leaders, from a saturated node to a busy one. Such a
 // transfer gains little, and tends to time out and to cause further elections.
 func (p *placer) postponesBalancing(ctx context.Context, to string) bool {
 	env := p.replica.env
-	if !env.cfg.cpuLoad().IsSaturated {
-		return false
-	}
-	c := env.cluster()
-	mayKeepLeading := slices.Contains(c.ServerIDs(p.replica.shard), p.self) && c.PinnedLeader(int(p.replica.shard)) == ""
-	if !mayKeepLeading || p.penalty(c, p.self) > p.penalty(c, to) {
+	isPinned := env.cluster().PinnedLeader(int(p.replica.shard)) != ""
+	if !env.cfg.cpuLoad().IsSaturated || isPinned || !p.mayKeepLeading(to) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -101,16 +128,12 @@ func (p *placer) postponesBalancing(ctx context.Context, to string) bool {
 	return !slices.ContainsFunc(statuses, func(s shardrpc.Status) bool { return s.HasSpareCPU })
 }
 
-// isReadyToLead reports whether a voter can take over. A disk is known to be slow only after some seconds, so
-// isReadyToLead checks the current latency too. A server that was chosen despite its slow disk is the best there is.
-func (p *placer) isReadyToLead(ctx context.Context, server string) bool {
-	others, voters := p.readyVoters(ctx)
-	i := slices.IndexFunc(others, func(s readyServer) bool { return s.name == server })
-	if i < 0 {
-		return false
-	}
-	isChosenDespiteDisk := p.replica.env.disks.isSlow(clusterconfig.NodeOf(server))
-	return isChosenDespiteDisk || !others[i].disk.slow && !p.isBottleneck(server, others, voters)
+// hasSuitableDisk reports whether the disk of a voter allows it to take over. A disk is known to be slow only after some
+// seconds, so hasSuitableDisk checks the current latency too. A server that was chosen despite its slow disk is the best
+// there is.
+func (p *placer) hasSuitableDisk(server probedServer, others []probedServer, voters int) bool {
+	isChosenDespiteDisk := p.replica.env.disks.isSlow(clusterconfig.NodeOf(server.name))
+	return isChosenDespiteDisk || !server.disk.slow && !p.isBottleneck(server.name, others, voters)
 }
 
 // transferLeadership stops the proposer and calls transfer. If this replica remains the leader, it resumes proposing.
@@ -121,7 +144,7 @@ func (p *placer) transferLeadership(ctx context.Context, to string, transfer fun
 	if err == nil || ctx.Err() != nil || !p.group.IsLeader() {
 		return
 	}
-	p.failedLeaderTransfers[to]++
+	p.replica.backoff.recordFailure(to)
 	if restartErr := p.replica.proposer.StartLeading(p.term); restartErr != nil {
 		err = fmt.Errorf("%w; %w", err, restartErr)
 	}

@@ -160,7 +160,7 @@ func (r *replica) prepareToLead(ctx context.Context, term uint64) bool {
 			r.log.Warn("elected leader but not ready; the shard is unavailable", "term", term, "why", err)
 			nextWarning = now.Add(10 * notReadyWarnAfter)
 			if errors.Is(err, errLogTimeUnknown) {
-				_ = r.group.TransferLeadership(ctx, "") // Another replica may be able to reach more nodes.
+				_ = r.handOverLeadership(ctx, func() {}) // Another replica may be able to reach more nodes.
 			}
 		}
 		timer := time.NewTimer(readyRetryInterval)

@@ -337,7 +337,7 @@ func TestFailedLeadershipTransfersBackOff(t *testing.T) {
 			t.Errorf("%d leadership transfers failed in 5 minutes, want 1 to 8", n)
 		}
 		slow.Store(false)
-		<-time.After(leaderTransferDelay << maxLeaderTransferDelayDoublings)
+		<-time.After(maxLeaderBackoff)
 		eventually(t, "n1 leads once its disk is fast again", func() bool { return c.waitForLeader(0).ID() == "n1" })
 	})
 }

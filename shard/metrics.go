@@ -15,6 +15,7 @@ type metrics struct {
 	walFsync    prometheus.Histogram
 	roundTrip   *prometheus.GaugeVec // Labeled by peer.
 	clockOffset *prometheus.GaugeVec // Labeled by peer.
+	undialable  *prometheus.GaugeVec // Labeled by peer.
 }
 
 // newMetrics creates the metrics and registers them with r, which may be nil.
@@ -44,9 +45,13 @@ func newMetrics(r prometheus.Registerer) *metrics {
 			Name: "stockade_peer_clock_offset_seconds",
 			Help: "How far the peer's wall clock is ahead of this node's, accurate to half a round trip. This measurement is used only for monitoring.",
 		}, []string{"peer"}),
+		undialable: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "stockade_peer_undialable",
+			Help: "1 if the peer is connected, but this node cannot open connections to it, otherwise 0. Measured every 5 s.",
+		}, []string{"peer"}),
 	}
 	if r != nil {
-		r.MustRegister(m.walWrite, m.walFsync, m.roundTrip, m.clockOffset)
+		r.MustRegister(m.walWrite, m.walFsync, m.roundTrip, m.clockOffset, m.undialable)
 	}
 	return m
 }

@@ -50,6 +50,7 @@ func (w *peerMonitor) run(ctx context.Context) {
 		for _, p := range previous {
 			if !slices.ContainsFunc(others, func(o peer) bool { return o.ID == p.ID }) {
 				w.deletePeerMetrics(p.ID)
+				w.metrics.undialable.DeleteLabelValues(string(p.ID))
 			}
 		}
 		var fullNodes []string
@@ -57,6 +58,7 @@ func (w *peerMonitor) run(ctx context.Context) {
 		connected := map[shardrpc.NodeID][]shardrpc.NodeID{w.peers.self: w.peers.connectedIDs()}
 		for _, p := range others {
 			s := w.pollPeer(ctx, p)
+			w.metrics.undialable.WithLabelValues(string(p.ID)).Set(float64(oneIf(p.client.IsUndialable())))
 			if s.Node != "" {
 				statuses = append(statuses, s)
 			}

@@ -111,6 +111,19 @@ func (p *Peers) connectedIDs() []shardrpc.NodeID {
 	return all
 }
 
+// undialableIDs returns the IDs of the connected peers to which this process cannot open connections. p may be nil.
+func (p *Peers) undialableIDs() (ids []shardrpc.NodeID) {
+	if p == nil {
+		return nil
+	}
+	for _, peer := range p.list() {
+		if peer.client.IsUndialable() {
+			ids = append(ids, peer.ID)
+		}
+	}
+	return ids
+}
+
 // disconnectedSince returns, for each disconnected peer, the time when the connection was lost. p may be nil.
 func (p *Peers) disconnectedSince() map[shardrpc.NodeID]time.Time {
 	if p == nil {

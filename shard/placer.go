@@ -2,7 +2,6 @@ package shard
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -26,17 +25,10 @@ type placer struct {
 	// leaderTransferWantedSince is when another replica became the preferred leader, or the time of the last transfer
 	// attempt. It is zero while this replica should lead.
 	leaderTransferWantedSince time.Time
-	failedLeaderTransfers     map[string]int // The number of failed leadership transfers, by server ID.
 }
 
 func newPlacer(r *replica, term uint64) *placer {
-	return &placer{
-		replica:               r,
-		group:                 r.group,
-		self:                  string(r.env.groupConfig.Self),
-		term:                  term,
-		failedLeaderTransfers: make(map[string]int),
-	}
+	return &placer{replica: r, group: r.group, self: string(r.env.groupConfig.Self), term: term}
 }
 
 // run adjusts the group until the term ends.
@@ -60,7 +52,8 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 	if !p.group.IsLeader() { // On a slow disk, the context of a term ends late, because Raft first writes the next term.
 		return false
 	}
-	want := p.wantedServers(p.replica.env.cluster())
+	want := p.replica.wantedServers(p.replica.env.cluster())
+	p.updateBackoffs(ctx)
 	if successor := p.successorOfSlowLeader(ctx, want); successor != "" {
 		p.replica.lastTakeoverRequest = time.Now()
 		p.replica.log.Info("giving up leadership because the disk is slow", "replica", successor)
@@ -69,16 +62,17 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 	}
 	have := p.group.Servers()
 	for i, s := range have {
-		have[i].CaughtUp = !s.Voter && slices.Contains(want, s.Name) && len(p.readyServers(ctx, s.Name)) > 0
+		have[i].CaughtUp = !s.Voter && slices.Contains(want, s.Name) && p.isReadyToVote(ctx, s.Name)
 	}
+	betterLeaders := want[:positionIn(want, p.self)]
 	action, server := placement.NextAction(have, want, p.self)
 	switch action {
 	case placement.TransferLeadership:
-		p.maybeTransferLeadership(ctx, server)
+		p.maybeTransferLeadership(ctx, betterLeaders)
 		return false
 	case placement.Wait:
 		if server == "" && want[0] != p.self {
-			p.maybeTransferLeadership(ctx, want[0])
+			p.maybeTransferLeadership(ctx, betterLeaders)
 		} else {
 			p.leaderTransferWantedSince = time.Time{}
 		}
@@ -128,67 +122,63 @@ var membershipChangeLogMessages = map[placement.Action]string{
 	placement.Remove:      "removing replica",
 }
 
-// wantedServers returns the server IDs that c assigns to the shard, with the best candidate for leadership first.
-func (p *placer) wantedServers(c *clusterconfig.Cluster) []string {
-	servers := c.ServerIDs(p.replica.shard)
-	slices.SortStableFunc(servers, func(a, b string) int { return p.penalty(c, a) - p.penalty(c, b) })
+// wantedServers returns the server IDs that c assigns to the shard, with the best candidate for leadership first. The
+// result is meaningful only on the leader.
+func (r *replica) wantedServers(c *clusterconfig.Cluster) []string {
+	return r.rankServers(c, r.leaderPenalty)
+}
+
+// rankServers returns the server IDs that c assigns to the shard, by ascending penalty and then in their assigned order.
+func (r *replica) rankServers(c *clusterconfig.Cluster, penalty func(*clusterconfig.Cluster, string) int) []string {
+	servers := c.ServerIDs(r.shard)
+	slices.SortStableFunc(servers, func(a, b string) int { return penalty(c, a) - penalty(c, b) })
 	return servers
 }
 
-// penalty returns how unsuitable a server is as the leader. It is 0 for a healthy server.
-func (p *placer) penalty(c *clusterconfig.Cluster, server string) int {
+// positionIn returns the position of a server in a ranking. A server that the ranking lacks comes last.
+func positionIn(ranking []string, server string) int {
+	if i := slices.Index(ranking, server); i >= 0 {
+		return i
+	}
+	return len(ranking)
+}
+
+// leaderPenalty returns how unsuitable a server is as the leader. It is 0 for a healthy server. The result is meaningful
+// only on the leader.
+func (r *replica) leaderPenalty(c *clusterconfig.Cluster, server string) int {
+	if !r.group.IsServerCaughtUp(server) {
+		return 6
+	}
+	return r.nodePenalty(c, server)
+}
+
+// nodePenalty returns the part of leaderPenalty that every replica knows.
+func (r *replica) nodePenalty(c *clusterconfig.Cluster, server string) int {
 	node := clusterconfig.NodeOf(server)
 	switch m, _ := c.Member(node); {
-	case !p.group.IsServerCaughtUp(server):
-		return 6
 	case m.State != clusterconfig.Serving:
 		return 5
-	case p.replica.env.reachability.isPartitioned(node):
+	case r.env.reachability.isPartitioned(node):
 		return 4
 	}
 	total := 0 // The disks still decide if all links are poor.
-	if p.replica.env.links.isPoor(node) {
+	if r.env.links.isPoor(node) {
 		total += 2
 	}
-	if p.replica.env.disks.isSlow(node) {
+	if r.env.disks.isSlow(node) {
 		total++
 	}
 	return total
 }
 
-// readyServer is a replica that has caught up and would vote, with the current state of its disk.
-type readyServer struct {
-	name string
-	disk peerDisk
-}
-
-// readyServers returns those of the given other servers that have caught up and would vote. A replica that is being
-// rebuilt does not vote.
-func (p *placer) readyServers(ctx context.Context, servers ...string) (ready []readyServer) {
-	names := make(map[shardrpc.NodeID]string)
-	for _, server := range servers {
-		if p.group.IsServerCaughtUp(server) {
-			names[clusterconfig.NodeOf(server)] = server
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	isReady := func(s shardrpc.ShardStatus) bool { return s.Shard == p.replica.shard && !s.Rebuilding && !s.CatchingUp }
-	for _, status := range p.replica.env.fetchStatuses(ctx, slices.Collect(maps.Keys(names))) {
-		if slices.ContainsFunc(status.Shards, isReady) {
-			ready = append(ready, readyServer{names[status.Node], diskOf(&status)})
-		}
-	}
-	return ready
-}
-
 // readyVoters returns the other voters that have caught up and would vote, and the number of all voters.
-func (p *placer) readyVoters(ctx context.Context) (ready []readyServer, voters int) {
-	var others []string
-	for _, s := range p.group.Servers() {
-		if s.Voter && s.Name != p.self {
-			others = append(others, s.Name)
-		}
-	}
-	return p.readyServers(ctx, others...), len(others) + 1
+func (p *placer) readyVoters(ctx context.Context) (ready []probedServer, voters int) {
+	others := p.replica.otherVoters()
+	ready = slices.DeleteFunc(p.replica.probeServers(ctx, others...), func(s probedServer) bool { return !s.wouldVote })
+	return ready, len(others) + 1
+}
+
+// isReadyToVote reports whether a non-voter has caught up and would vote.
+func (p *placer) isReadyToVote(ctx context.Context, server string) bool {
+	return slices.ContainsFunc(p.replica.probeServers(ctx, server), func(s probedServer) bool { return s.wouldVote })
 }

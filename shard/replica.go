@@ -39,6 +39,7 @@ type replica struct {
 	logTime    *logTimeSync
 	proposer   *raftfsm.Proposer
 	leadership *leadership
+	backoff    *leaderBackoff
 	frontend   *leader.Frontend
 	// appliedSignal fires after a batch is applied or a snapshot is restored. To miss no change, call nextSignal
 	// before reading the state.
@@ -97,6 +98,7 @@ func openReplica(env *replicaEnv, shard allocator.ShardID, metrics *raftfsm.Metr
 		log:        env.cfg.Logger.With("shard", int(shard)),
 		events:     events.NewLog(shardEventBufferBytes(env.cluster(), shard)),
 		leadership: newLeadership(),
+		backoff:    newLeaderBackoff(func() uint64 { return env.cluster().Revision }),
 		tasks:      newTaskGroup(),
 		stopped:    make(chan struct{}),
 	}
@@ -210,6 +212,7 @@ func (r *replica) start() (err error) {
 	cfg.Log = r.log
 	r.frontend = leader.New(cfg)
 	r.tasks.run(func(ctx context.Context) { r.leadership.forEachTerm(ctx, r.leadTerm) })
+	r.tasks.run(r.countLostLeaderships)
 	r.tasks.run(r.group.Run)
 	r.tasks.run(r.maintainHistory)
 	r.tasks.run(r.logTime.learnFromLeader)

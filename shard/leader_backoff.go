@@ -1,0 +1,118 @@
+package shard
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+const (
+	// minLeaderBackoff is how long a server must be fit to lead after its second failure, before it receives leadership
+	// again. maxLeaderBackoff applies after further failures. The first failure causes no backoff, because it is
+	// usually a restart.
+	minLeaderBackoff = 20 * time.Second
+	maxLeaderBackoff = 80 * time.Second
+	// leaderFailureRetention is how long failures count. It exceeds maxLeaderBackoff, so that a lasting fault keeps the
+	// longest backoff.
+	leaderFailureRetention = 3 * time.Minute
+)
+
+// leaderBackoff delays the transfer of leadership to servers that have repeatedly failed to take it or to keep it,
+// because every attempt pauses sales. Each replica counts the failures, so the backoff outlasts a change of leader.
+//
+// A new revision of the cluster configuration clears the failures, so that an operator's command takes effect promptly.
+// The methods are safe for concurrent use.
+type leaderBackoff struct {
+	revision func() uint64 // Returns the revision of the cluster configuration.
+
+	mu       sync.Mutex
+	byServer map[string]leaderFailures
+}
+
+// leaderFailures counts the recent failures of one server.
+type leaderFailures struct {
+	count    int
+	revision uint64
+	fitSince time.Time // The last failure, or the last time at which the server was unfit during its backoff.
+}
+
+func newLeaderBackoff(revision func() uint64) *leaderBackoff {
+	return &leaderBackoff{revision: revision, byServer: make(map[string]leaderFailures)}
+}
+
+// recordFailure records that a server has lost leadership, or has not taken it over.
+func (b *leaderBackoff) recordFailure(server string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	count := b.recentFailures(server).count + 1
+	b.byServer[server] = leaderFailures{count: count, revision: b.revision(), fitSince: time.Now()}
+}
+
+// restart makes the backoff of a server start over, because the server is unfit to lead.
+func (b *leaderBackoff) restart(server string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	failures := b.recentFailures(server)
+	failures.fitSince = time.Now()
+	b.byServer[server] = failures
+}
+
+// clear forgets the failures of a server.
+func (b *leaderBackoff) clear(server string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	delete(b.byServer, server)
+}
+
+// isWaiting reports whether a server must still wait before it receives leadership.
+func (b *leaderBackoff) isWaiting(server string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch failures := b.recentFailures(server); failures.count {
+	case 0, 1:
+		return false
+	case 2:
+		return time.Since(failures.fitSince) < minLeaderBackoff
+	default:
+		return time.Since(failures.fitSince) < maxLeaderBackoff
+	}
+}
+
+// recentFailures returns the failures of a server that still count. The caller must hold b.mu.
+func (b *leaderBackoff) recentFailures(server string) leaderFailures {
+	failures := b.byServer[server]
+	if failures.revision != b.revision() || time.Since(failures.fitSince) > leaderFailureRetention {
+		return leaderFailures{}
+	}
+	return failures
+}
+
+// countLostLeaderships records a failure whenever a server loses leadership to a less suitable one, until ctx ends. A
+// change to a more suitable leader is an ordinary transfer.
+func (r *replica) countLostLeaderships(ctx context.Context) {
+	// Dropped observations are harmless, because the loop reads the current leader after each one that arrives.
+	changes := make(chan raft.Observation, 1)
+	observer := raft.NewObserver(changes, false, func(o *raft.Observation) bool {
+		_, ok := o.Data.(raft.LeaderObservation)
+		return ok
+	})
+	r.group.Raft.RegisterObserver(observer)
+	defer r.group.Raft.DeregisterObserver(observer)
+	var previous string
+	for {
+		if _, id := r.group.Raft.LeaderWithID(); id != "" && string(id) != previous {
+			ranking := r.rankServers(r.env.cluster(), r.nodePenalty)
+			if positionIn(ranking, previous) < positionIn(ranking, string(id)) {
+				r.backoff.recordFailure(previous)
+			}
+			previous = string(id)
+		}
+		select {
+		case <-changes:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,58 @@
+package shard
+
+import (
+	"testing"
+	"time"
+)
+
+// promptRebalancing is how long a node that does not back off may need to receive its leadership.
+const promptRebalancing = 10 * time.Second
+
+func TestFlappingNodeBacksOff(t *testing.T) {
+	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, log *logBuffer) {
+		for range 5 {
+			c.net.Links().Pause(hosts[0], true)
+			<-time.After(3 * time.Second)
+			c.net.Links().Pause(hosts[0], false)
+			<-time.After(9 * time.Second)
+		}
+		// The first outage looks like a restart, so leadership returns once.
+		elections := countElections(log)
+		t.Logf("%d elections in five outages", elections)
+		if elections > 3 {
+			t.Errorf("five outages caused %d elections, want at most 3", elections)
+		}
+		eventually(t, "the recovered node leads", func() bool { return c.shardsLedBy(hosts[0]) == 1 })
+	})
+}
+
+// TestTransferThatComesBackBacksOff makes the preferred leader return leadership whenever it has received it.
+func TestTransferThatComesBackBacksOff(t *testing.T) {
+	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
+		preferred, other := c.nodes[hosts[0]].replica(0), c.nodes[hosts[1]].replica(0)
+		returns := 0
+		for range 120 {
+			<-time.After(time.Second)
+			if preferred.isReadyLeader() {
+				must(t, preferred.group.TransferLeadership(t.Context(), string(other.server())))
+				returns++
+			}
+		}
+		if returns < 3 || returns > 4 {
+			t.Errorf("leadership came back %d times in two minutes, want 3 or 4", returns)
+		}
+	})
+}
+
+func TestRollingRestartRebalancesPromptly(t *testing.T) {
+	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
+		for _, name := range hosts {
+			c.stop(name)
+			c.start(name)
+			<-time.After(promptRebalancing)
+			if c.shardsLedBy(hosts[0]) != 1 {
+				t.Errorf("%v after the restart of %s, the first host does not lead", promptRebalancing, name)
+			}
+		}
+	})
+}

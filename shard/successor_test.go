@@ -1,0 +1,127 @@
+package shard
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/transport/peerport"
+)
+
+// firewalledNetwork drops the new outgoing connections of a node while isBlocked is true.
+type firewalledNetwork struct {
+	peerport.Network
+	isBlocked *atomic.Bool
+}
+
+// Dial implements peerport.Network.
+func (f firewalledNetwork) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
+	if f.isBlocked.Load() {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return f.Network.Dial(ctx, node, addr)
+}
+
+// installFirewall returns a switch that blocks the outgoing connections of a node, from its next start on.
+func (c *testCluster) installFirewall(name string) (isBlocked *atomic.Bool) {
+	isBlocked = new(atomic.Bool)
+	c.configureNode = func(cfg *Config) {
+		if string(cfg.NodeID) == name {
+			cfg.Network = firewalledNetwork{cfg.Network, isBlocked}
+		}
+	}
+	return isBlocked
+}
+
+// restartBehindFirewall restarts a node so that it accepts connections but cannot open any.
+func (c *testCluster) restartBehindFirewall(name string) (isBlocked *atomic.Bool) {
+	isBlocked = c.installFirewall(name)
+	isBlocked.Store(true)
+	c.stop(name)
+	c.waitForLeader(0)
+	c.start(name)
+	return isBlocked
+}
+
+// withSettledShard runs a test against three nodes with one shard. hosts lists the nodes in their order of preference.
+func withSettledShard(t *testing.T, test func(t *testing.T, c *testCluster, hosts []string, log *logBuffer)) {
+	simtime.Test(t, func(t *testing.T) {
+		log := new(logBuffer)
+		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(log, nil)) })
+		c.net = slowNetwork(0)
+		c.startAll()
+		defer c.stopAll()
+		c.waitForPlacement()
+		<-time.After(2 * time.Second)
+		log.take()
+		test(t, c, c.nodes["n1"].Cluster().Hosts[0], log)
+	})
+}
+
+// countElections returns the number of elections that were won since the previous read of the log.
+func countElections(log *logBuffer) int { return strings.Count(log.take(), "won the election") }
+
+func TestBalancingSkipsNodeThatCannotDial(t *testing.T) {
+	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, log *logBuffer) {
+		isBlocked := c.restartBehindFirewall(hosts[0])
+		log.take()
+		<-time.After(time.Minute)
+		if elections := countElections(log); elections > 0 {
+			t.Errorf("there were %d elections in a minute, want none", elections)
+		}
+		for name, n := range c.nodes {
+			if status := n.status(); status.CannotConnect() != (name == hosts[0]) {
+				t.Errorf("%s reports the undialable peers %q, want only %s to report any", name, status.UndialablePeers, hosts[0])
+			}
+		}
+		isBlocked.Store(false)
+		eventually(t, "the repaired node leads", func() bool { return c.shardsLedBy(hosts[0]) == 1 })
+	})
+}
+
+// TestLeaderThatMustLeaveSkipsNodeThatCannotDial blocks the second host, which would otherwise be the successor.
+func TestLeaderThatMustLeaveSkipsNodeThatCannotDial(t *testing.T) {
+	for name, leave := range map[string]func(c *testCluster, leader string){
+		"shutdown": func(c *testCluster, leader string) { c.stop(leader) },
+		"drain": func(c *testCluster, leader string) {
+			_, err := c.nodes[leader].Change(c.t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: c.nodes[leader].ID()})
+			must(c.t, err)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, log *logBuffer) {
+				c.restartBehindFirewall(hosts[1])
+				<-time.After(5 * time.Second)
+				log.take()
+				leave(c, hosts[0])
+				eventually(t, "the third host leads", func() bool { return c.shardsLedBy(hosts[2]) == 1 })
+				<-time.After(30 * time.Second)
+				if elections := countElections(log); elections != 1 {
+					t.Errorf("there were %d elections, want 1", elections)
+				}
+			})
+		})
+	}
+}
+
+// TestElectedNodeThatCannotDialHandsOver checks that a leader finds a successor without any status of the other nodes.
+func TestElectedNodeThatCannotDialHandsOver(t *testing.T) {
+	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, log *logBuffer) {
+		c.restartBehindFirewall(hosts[1])
+		<-time.After(5 * time.Second)
+		log.take()
+		blocked := c.nodes[hosts[1]].replica(0)
+		must(t, c.waitForLeader(0).replica(0).group.TransferLeadership(t.Context(), string(blocked.server())))
+		<-time.After(5 * time.Second)
+		if elections, led := countElections(log), c.shardsLedBy(hosts[0]); elections != 2 || led != 1 {
+			t.Errorf("after %d elections, the first host leads %d shards, want 2 elections and 1 shard", elections, led)
+		}
+	})
+}
