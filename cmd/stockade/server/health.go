@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -49,58 +50,103 @@ func (h *health) RecordLoadBalancerProbe() { h.behindLoadBalancer.Store(true) }
 
 // Ready implements httpapi.Health. It has two modes:
 //   - Without strict, it reports whether this process should receive requests. That is the case once the local
-//     replicas have caught up after the start, and as long as any shard is usable. A shard without a leader is
-//     unusable from every process. If that made all processes unready, load balancers could not reach the other
-//     shards either.
+//     replicas have caught up after the start, and as long as the process can sell or is no worse off than the others.
 //   - With strict, it reports whether a rolling restart may continue with the next process. Every shard must have a
 //     reachable leader, and the local replicas must be caught-up voters.
 func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
-	local := h.localReplicaStatuses(ctx)
+	node := h.localStatus(ctx)
+	if node.LostFiles != "" {
+		return h.readinessWithLostFiles(node.LostFiles)
+	}
 	var hasLeader map[allocator.ShardID]bool
-	if strict && len(local) < h.shardCount {
+	if strict && len(node.Shards) < h.shardCount {
 		hasLeader = h.shardsWithLeader(ctx)
 	}
+	connections := h.checkConnections()
 	r := api.Readiness{AcceptsPlain: h.acceptsPlaintext}
-	anyUsable := false
+	var canSell, anyUsable, isElecting bool
 	allReady := true
 	caughtUp := true
 	for i := range h.shardCount {
 		id := allocator.ShardID(i)
-		reason, since := h.outageReason(id, local[id], hasLeader)
-		unusable := reason != ""
-		if !unusable {
-			reason = replicaNotCaughtUpReason(local[id])
+		local := replicaOf(&node, id)
+		state := h.checkShard(id, &node, hasLeader)
+		if !state.isUsable {
+			state.reason += h.isolationAdvice(connections)
 		}
-		s := h.shardReadiness(id, reason, since)
-		anyUsable = anyUsable || !unusable
+		s := h.shardReadiness(id, state.reason, state.since)
+		longOutage := !state.isUsable && time.Since(s.Since.Time()) > maxElectionTime
+		canSell = canSell || state.isUsable && i < h.directory.ActiveShards()
+		anyUsable = anyUsable || state.isUsable
+		isElecting = isElecting || !state.isUsable && !longOutage && (local == nil || !local.Restoring)
 		allReady = allReady && s.Ready
 		// A shard without a quorum may stay down indefinitely, so startup does not wait for it.
-		longOutage := unusable && time.Since(s.Since.Time()) > maxElectionTime
-		caughtUp = caughtUp && (s.Ready || local[id] == nil || longOutage)
+		caughtUp = caughtUp && (s.Ready || local == nil || longOutage)
 		r.Shards = append(r.Shards, s)
 	}
-	if caughtUp {
+	if caughtUp && anyUsable {
 		h.caughtUpSinceStart.Store(true)
 	}
-	r.Ready = !h.stopping.Load() && anyUsable && h.caughtUpSinceStart.Load() && (allReady || !strict)
+	// A process in the majority sees the same outage as the others. If they all became unready, a load balancer would
+	// have no target for the requests that wait for an election, or that need only the other shards.
+	isInMajority := connections.isMajority() && !node.CannotConnect()
+	mayReceiveRequests := canSell || isInMajority && (anyUsable || isElecting)
+	r.Ready = !h.stopping.Load() && mayReceiveRequests && h.caughtUpSinceStart.Load() && (allReady || !strict)
 	return r
 }
 
-// localReplicaStatuses returns the status of this node's replicas by shard. It returns nil for a standalone router, or
-// if the status is unavailable.
-func (h *health) localReplicaStatuses(ctx context.Context) map[allocator.ShardID]*shardrpc.ShardStatus {
+// localStatus returns the status of this node. It returns an empty status for a standalone router, or if the status
+// is unavailable.
+func (h *health) localStatus(ctx context.Context) shardrpc.Status {
 	if h.localNode == nil {
-		return nil
+		return shardrpc.Status{}
 	}
 	status, err := h.localNode.Status(ctx)
 	if err != nil {
-		return nil
+		return shardrpc.Status{}
 	}
-	local := make(map[allocator.ShardID]*shardrpc.ShardStatus, len(status.Shards))
-	for i := range status.Shards {
-		local[status.Shards[i].Shard] = &status.Shards[i]
+	return status
+}
+
+// replicaOf returns the status of a node's replica of a shard, or nil if the node has none.
+func replicaOf(node *shardrpc.Status, id allocator.ShardID) *shardrpc.ShardStatus {
+	for i := range node.Shards {
+		if node.Shards[i].Shard == id {
+			return &node.Shards[i]
+		}
 	}
-	return local
+	return nil
+}
+
+// readinessWithLostFiles returns the readiness of a node that has lost data files for the given cause.
+func (h *health) readinessWithLostFiles(cause string) api.Readiness {
+	reason := "this node has stopped its replicas because " + cause +
+		"; do not restart it before you have followed docs/runbooks/StockadeDataFilesLost.md"
+	r := api.Readiness{AcceptsPlain: h.acceptsPlaintext}
+	for i := range h.shardCount {
+		r.Shards = append(r.Shards, h.shardReadiness(allocator.ShardID(i), reason, time.Time{}))
+	}
+	return r
+}
+
+// shardState says whether this process can use a shard. A usable shard can still have a reason not to be ready.
+type shardState struct {
+	isUsable bool
+	reason   string    // It is "" if the shard is ready.
+	since    time.Time // It is zero if the start of the problem is unknown.
+}
+
+// checkShard returns the state of a shard. node is the status of this node. For hasLeader, see outageReason.
+func (h *health) checkShard(id allocator.ShardID, node *shardrpc.Status, hasLeader map[allocator.ShardID]bool) shardState {
+	local := replicaOf(node, id)
+	if node.CannotConnect() {
+		// A leader needs no connections of its own for the requests to its shard.
+		return shardState{isUsable: local != nil && local.IsReadyLeader, reason: cannotDialReason(node.UndialablePeers...)}
+	}
+	if reason, since := h.outageReason(id, local, hasLeader); reason != "" {
+		return shardState{reason: reason, since: since}
+	}
+	return shardState{isUsable: true, reason: cmp.Or(replicaNotCaughtUpReason(local), h.leaderDialReason(id, local))}
 }
 
 // shardsWithLeader queries all nodes, and returns the set of shards for which a node reports that it is the ready
@@ -164,7 +210,8 @@ func (h *health) outageReason(
 		if reason, since := h.leaderUnreachableReason(id, leader, node); reason != "" || hasLeader == nil || hasLeader[id] {
 			return reason, since
 		}
-		return fmt.Sprintf("the last known leader, node %s, is no longer the leader", leader), time.Time{}
+		formerLeader := fmt.Sprintf("the last known leader, node %s, is no longer the leader", leader)
+		return cmp.Or(h.leaderDialReason(id, nil), formerLeader), time.Time{}
 	case local.Leader == "":
 		// The directory may have noticed the outage earlier, because a connection breaks before an election times
 		// out. Use the earlier time, which rejected requests report too.
@@ -176,7 +223,11 @@ func (h *health) outageReason(
 	case local.Restoring:
 		return "a restore is in progress or was interrupted (if it was interrupted, run it again)", time.Time{}
 	case local.Leader != h.self:
-		node, _ := h.directory.Member(local.Leader)
+		node, isKnown := h.directory.Member(local.Leader)
+		if !isKnown {
+			return fmt.Sprintf("the leader, node %s, is missing from this node's outdated list of members; "+
+				"if that lasts, check that the two nodes can reach each other's peer ports", local.Leader), time.Time{}
+		}
 		return h.leaderUnreachableReason(id, local.Leader, node)
 	case !local.IsReadyLeader:
 		return "the local replica is the leader but is still applying earlier log entries", local.LeaderSince
@@ -188,7 +239,7 @@ func (h *health) outageReason(
 // otherwise. If the connection is down, it also starts a search for a new leader, because an idle process would not
 // notice a failover otherwise.
 func (h *health) leaderUnreachableReason(id allocator.ShardID, leader shardrpc.NodeID, node shardrpc.Node) (string, time.Time) {
-	if c, remote := node.(interface{ DisconnectedSince() time.Time }); remote {
+	if c, remote := node.(remoteNode); remote {
 		if since := c.DisconnectedSince(); !since.IsZero() {
 			h.directory.SearchLeader(id)
 			return fmt.Sprintf("the last known leader, node %s, is unreachable", leader), since
@@ -214,4 +265,14 @@ func replicaNotCaughtUpReason(local *shardrpc.ShardStatus) string {
 		return "the local replica is still catching up with the leader"
 	}
 	return ""
+}
+
+// localReplicaStatuses returns the status of this node's replicas by shard.
+func (h *health) localReplicaStatuses(ctx context.Context) map[allocator.ShardID]*shardrpc.ShardStatus {
+	node := h.localStatus(ctx)
+	local := make(map[allocator.ShardID]*shardrpc.ShardStatus, len(node.Shards))
+	for i := range node.Shards {
+		local[node.Shards[i].Shard] = &node.Shards[i]
+	}
+	return local
 }

@@ -41,11 +41,13 @@ func TestReady(t *testing.T) {
 		{"far behind", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 899 - diagnose.MaxReplicaLag}, "not yet applied 513 of 900 log entries", -1},
 		{"has just heard of its leader", shardrpc.ShardStatus{Leader: "b"}, "not received the commit index", -1},
 		{"outdated commit index", shardrpc.ShardStatus{Leader: "b", CommitIndex: 900, AppliedIndex: 900, CatchingUp: true}, "still catching up", -1},
+		{"unknown leader", shardrpc.ShardStatus{Leader: "c", CommitIndex: 900, AppliedIndex: 900}, "outdated list of members", -1},
 		{"being rebuilt", shardrpc.ShardStatus{Leader: "b", Rebuilding: true}, "cannot vote yet", -1},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 			defer directory.Close()
+			directory.SetMember("b", statusNode{})
 			h := &health{shardCount: 1, self: "a", directory: directory, localNode: statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{tc.status}}}}
 			got := h.Ready(t.Context(), true)
 			if got.Ready != (tc.missing == "") || got.Shards[0].Ready != got.Ready || !strings.Contains(got.Shards[0].Missing, tc.missing) {
@@ -75,13 +77,15 @@ func TestReadyForRequests(t *testing.T) {
 	}
 	for name, steps := range map[string][]step{
 		"starts":                    {{both(fine, lags), false, false}, {both(fine, fine), true, true}, {both(fine, lags), true, false}},
-		"loses a leader":            {{both(fine, fine), true, true}, {both(lost, fine), true, false}, {both(lost, lost), false, false}},
+		"loses a leader":            {{both(fine, fine), true, true}, {both(lost, fine), true, false}, {both(gone, gone), false, false}},
+		"elects all leaders":        {{both(fine, fine), true, true}, {both(lost, lost), true, false}},
 		"starts during an election": {{both(lost, fine), false, false}, {both(fine, fine), true, true}},
 		"starts during an outage":   {{both(gone, fine), true, false}, {both(gone, gone), false, false}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 2})
 			defer directory.Close()
+			directory.SetMember("b", statusNode{})
 			h := &health{shardCount: 2, self: "a", directory: directory}
 			for i, s := range steps {
 				h.localNode = statusNode{status: shardrpc.Status{Shards: s.shards[:]}}
@@ -98,6 +102,7 @@ func TestOutageStartIsStable(t *testing.T) {
 	node := &statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", CommitIndex: 9000}}}}
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 	defer directory.Close()
+	directory.SetMember("b", statusNode{})
 	h := &health{shardCount: 1, self: "a", localNode: node, directory: directory}
 	first := h.Ready(t.Context(), true).Shards[0].Since
 	h.notReadySince[0] = h.notReadySince[0].Add(-time.Minute)
@@ -175,6 +180,8 @@ type downNode struct {
 }
 
 func (n downNode) DisconnectedSince() time.Time { return n.since }
+func (downNode) IsUndialable() bool             { return false }
+func (downNode) HasResponded() bool             { return true }
 
 // TestReadyRequiresReachableLeader checks that the probe notices a broken connection to the leader by itself. An
 // idle router has no failed request to learn from, and a replica notices only when its election timer expires.

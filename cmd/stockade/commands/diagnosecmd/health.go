@@ -32,8 +32,9 @@ func NewHealthCommand() *cobra.Command {
 		Short:   "Check the health of a node or router",
 		GroupID: "use",
 		Long: `Check the health of the node or router at --ops-url. The exit code is 0 if every
-shard has a leader and the replicas on that node are caught up. Otherwise, or if
-the process does not respond, the exit code is 1.
+shard has a leader to which the process can open connections, and the replicas on
+that node are caught up. Otherwise, or if the process does not respond, the exit
+code is 1.
 
 During a rolling restart, check each restarted process before you restart the next
 one. Use --wait to give the process time to catch up.
