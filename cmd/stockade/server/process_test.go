@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/settings"
+	"stockade/shard/shardrpc"
 )
 
 // newServiceWithoutBackend opens a service that has HTTP servers but no node or router.
@@ -25,7 +26,8 @@ func newServiceWithoutBackend(t *testing.T, p *Process) *Service {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.health = &health{}
+	s.health = &health{directory: shardrpc.NewDirectory(shardrpc.DirectoryConfig{})}
+	t.Cleanup(s.health.directory.Close)
 	return s
 }
 
