@@ -114,7 +114,12 @@ func (r *testReplica) stop(t *testing.T) {
 // startReplicas starts the replicas of a new group, and stops them when the test ends.
 func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 	t.Helper()
-	n := memnet.New()
+	return startReplicasOn(t, memnet.New(), testConfig(), names...)
+}
+
+// startReplicasOn is like startReplicas, with the given network and Raft settings.
+func startReplicasOn(t *testing.T, n *memnet.Network, conf raft.Config, names ...string) (all []*testReplica) {
+	t.Helper()
 	for _, name := range names {
 		s := &testReplica{disk: simdisk.New(1, func() time.Duration { return 0 }), fatal: make(chan error, 1), network: n}
 		fail := func(err error) {
@@ -152,7 +157,7 @@ func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 			Dir:                   filepath.Join(dir, "replica"),
 			WAL:                   log,
 			Net:                   openNet(t, n, name),
-			Raft:                  testConfig(),
+			Raft:                  conf,
 			PeerStatusesAtStartup: func(context.Context) []shardrpc.Status { return nil },
 			WallClock:             time.Now,
 			Metrics:               NewMetrics(nil),

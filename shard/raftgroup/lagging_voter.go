@@ -11,6 +11,8 @@ import (
 // When the leader of three replicas is lost, a replica that lags cannot win the election, but its vote is needed. In two
 // cases, hashicorp/raft would withhold that vote until the old leader returns: the replica has an outdated leader, or an
 // outdated list of members.
+//
+// The corrections rely on behavior that the library does not document. library_test.go checks that behavior.
 
 // prepareVote corrects both cases before Raft receives a request for a vote or a pre-vote. lastIndex and lastTerm
 // identify the candidate's last entry. It must not be called while Raft handles another request.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 
@@ -22,12 +23,49 @@ func TestCandidateForgetsLostLeader(t *testing.T) {
 		eventually(t, "the isolated replica is a candidate", func() bool { return lagging.Raft.State() == raft.Candidate })
 
 		sendTruncatedSnapshot(t, leader, lagging)
-		if _, id := lagging.Raft.LeaderWithID(); id != leader.cfg.Self || lagging.Raft.State() != raft.Candidate {
-			t.Fatal("the replica is not a candidate with a leader; the library may have fixed the hazard")
-		}
+		expectCandidateWithLeader(t, lagging.Raft, leader.cfg.Self)
 		leader.stop(t)
 		lagging.isolate(false)
 		expectLeaderWithRevision(t, all, revision)
+	})
+}
+
+// TestTransferTargetForgetsLostLeader covers the target of a leadership transfer that hears from a leader of its own term.
+// The leader is then lost, and the third replica needs the target's vote.
+func TestTransferTargetForgetsLostLeader(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		all := startReplicas(t, "a", "b", "c")
+		leader, target := waitForLeader(t, all)
+		target.isolate(true)
+		revision := commitNextRecord(t, leader)
+
+		header := headerOf(leader.cfg.Self)
+		passToRaft(target, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}})
+		synctest.Wait()
+		passToRaft(target, raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: header, Term: target.Raft.CurrentTerm()}})
+		expectCandidateWithLeader(t, target.Raft, leader.cfg.Self)
+		leader.stop(t)
+		target.isolate(false)
+		expectLeaderWithRevision(t, all, revision)
+	})
+}
+
+// TestSubstituteHeartbeatKeepsTermAndLeader checks the state in which followKnownLeader leaves a candidate. The replica must
+// still know its leader, because the read lease of that leader relies on it.
+func TestSubstituteHeartbeatKeepsTermAndLeader(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		leader, lagging := waitForLeader(t, startReplicas(t, "a", "b", "c"))
+		lagging.isolate(true)
+		eventually(t, "the isolated replica is a candidate", func() bool { return lagging.Raft.State() == raft.Candidate })
+		sendTruncatedSnapshot(t, leader, lagging)
+		want := observeReplica(lagging.Raft)
+		want.state = raft.Follower
+
+		lagging.followKnownLeader()
+		synctest.Wait()
+		if got := observeReplica(lagging.Raft); got != want {
+			t.Errorf("after the heartbeat, the replica is %+v, want %+v", got, want)
+		}
 	})
 }
 
@@ -107,22 +145,58 @@ func expectLeaderWithRevision(t *testing.T, all []*testReplica, want uint64) {
 	}
 }
 
-// sendTruncatedSnapshot passes a snapshot without data directly to a replica's Raft, and waits until it has failed.
+func expectCandidateWithLeader(t *testing.T, r *raft.Raft, leader raft.ServerID) {
+	t.Helper()
+	if got := observeReplica(r); got.state != raft.Candidate || got.leaderID != leader {
+		t.Fatalf("the replica is %+v, want a candidate with the leader %s; the library may have fixed the hazard", got, leader)
+	}
+}
+
+// replicaState is the part of Raft's state that a heartbeat could change.
+type replicaState struct {
+	state                        raft.RaftState
+	leaderID                     raft.ServerID
+	leaderAddress                raft.ServerAddress
+	term, lastIndex, commitIndex uint64
+}
+
+func observeReplica(r *raft.Raft) replicaState {
+	s := replicaState{state: r.State(), term: r.CurrentTerm(), lastIndex: r.LastIndex(), commitIndex: r.CommitIndex()}
+	s.leaderAddress, s.leaderID = r.LeaderWithID()
+	return s
+}
+
+// headerOf returns the header of a request from a server whose address is its ID.
+func headerOf(id raft.ServerID) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(id), Addr: []byte(id)}
+}
+
+// passToRaft passes a request directly to a replica's Raft, even if the replica is isolated, and returns the response.
+func passToRaft(to *testReplica, rpc raft.RPC) raft.RPCResponse {
+	responses := make(chan raft.RPCResponse, 1)
+	rpc.RespChan = responses
+	to.transport.filter.toRaft <- rpc
+	return <-responses
+}
+
+// sendTruncatedSnapshot passes a snapshot without data to a replica's Raft, and waits until it has failed.
 func sendTruncatedSnapshot(t *testing.T, from, to *testReplica) {
 	t.Helper()
-	sender, term := []byte(from.cfg.Self), from.Raft.CurrentTerm()
-	request := &raft.InstallSnapshotRequest{
-		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: sender, Addr: sender},
-		SnapshotVersion: raft.SnapshotVersionMax,
-		Term:            term,
-		LastLogIndex:    from.Raft.LastIndex(),
-		LastLogTerm:     term,
-		Configuration:   raft.EncodeConfiguration(from.Raft.GetConfiguration().Configuration()),
-		Size:            1,
-	}
-	responses := make(chan raft.RPCResponse, 1)
-	to.transport.filter.toRaft <- raft.RPC{Command: request, Reader: strings.NewReader(""), RespChan: responses}
-	if response := <-responses; response.Error == nil {
+	request := snapshotRequest(from.cfg.Self, from.Raft)
+	if response := passToRaft(to, raft.RPC{Command: request, Reader: strings.NewReader("")}); response.Error == nil {
 		t.Fatalf("the replica responded with %+v, want an error", response.Response)
+	}
+}
+
+// snapshotRequest announces a snapshot of one byte, with the term, the last index and the members of r.
+func snapshotRequest(sender raft.ServerID, r *raft.Raft) *raft.InstallSnapshotRequest {
+	return &raft.InstallSnapshotRequest{
+		RPCHeader:       headerOf(sender),
+		SnapshotVersion: raft.SnapshotVersionMax,
+		Term:            r.CurrentTerm(),
+		LastLogIndex:    r.LastIndex(),
+		LastLogTerm:     r.CurrentTerm(),
+		Configuration:   raft.EncodeConfiguration(r.GetConfiguration().Configuration()),
+		Size:            1,
 	}
 }
