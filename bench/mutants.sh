@@ -1,7 +1,9 @@
 #!/usr/bin/env bash
 # Injects known bugs into a copy of HEAD, one at a time, and runs the test that must catch each.
-# An argument selects the bugs whose description contains that text. The script fails if a bug
-# survives, if the text to replace does not occur exactly once, or if the test also fails without the bug.
+# An argument selects the bugs whose description contains that text.
+#
+# A bug counts as caught only if its test fails with the bug, and passes without it under the same settings. Any other
+# result fails the script, including a timeout, a build error and a killed process.
 #
 # A bug in the ledger takes effect only under the newest rules. A test that runs only older formats therefore misses it.
 set -euo pipefail
@@ -13,7 +15,8 @@ trap 'git -C "$root" worktree remove --force "$copy"; rm -f "$copy.log"' EXIT
 git -C "$root" worktree add --quiet --detach "$copy" HEAD
 cd "$copy"
 bad=0
-declare -A passes # tests that pass without a bug
+selected=0
+passing_tests= # The tests that have passed without a bug, each in brackets.
 
 cat >allocator/ledger/mutants.go <<'EOF'
 package ledger
@@ -39,39 +42,59 @@ func bugIf[T any](active bool, wrong, right T) T {
 }
 EOF
 
-# runs PACKAGE TEST
-runs() {
-	RAPID_NOFAILFILE=true RAPID_SHRINKTIME=0s "$GO" test -count=1 -failfast -timeout 5m -run "^$2" "$1" >"$copy.log" 2>&1
+logged() { grep -aEq "$1" "$copy.log"; }
+
+# run_test PACKAGE TEST prints "passed", "failed", or the reason why the test has no result.
+run_test() {
+	# Some bugs show in only one of several hundred random runs.
+	if STOCKADE_SIM_SEEDS=3000 POWERLOSS_MOMENTS=200 RAFT_FAULT_SEEDS=200 RAPID_NOFAILFILE=true RAPID_SHRINKTIME=0s \
+		"$GO" test -count=1 -failfast -timeout 20m -run "^$2" "$1" >"$copy.log" 2>&1; then
+		echo passed
+	elif logged '^panic: test timed out|^\*\*\* Test killed'; then
+		echo "TIMED OUT"
+	elif logged '\[(build|setup) failed\]'; then
+		echo "DOES NOT BUILD"
+	elif logged '^signal: |^fatal error: .*(out of|cannot allocate) memory'; then
+		echo KILLED
+	elif logged '^ *--- FAIL|^panic: '; then
+		echo failed
+	else
+		echo "ENDED WITHOUT A RESULT"
+	fi
 }
 
 # plant WHAT FILE OLD NEW PACKAGE TEST: OLD is text that FILE has once.
 plant() {
 	[[ $1 == *"$only"* ]] || return 0
-	local text verdict=caught
+	selected=$((selected + 1))
+	local text verdict control
 	text=$(<"$2")
 	local without=${text/"$3"/}
+	: >"$copy.log"
 	if [[ $text == "$without" || $without == *"$3"* ]]; then
 		verdict="NOT APPLIED: $2 does not contain this text exactly once: $3"
 	elif [[ $2 == allocator/ledger/* && $4 != *"s.newest()"* ]]; then
 		verdict="NOT APPLIED: a bug in the ledger must depend on s.newest()"
 	else
 		printf '%s\n' "${text/"$3"/"$4"}" >"$2"
-		if ! "$GO" vet "$5" >"$copy.log" 2>&1; then
-			verdict="DOES NOT BUILD"
-		elif STOCKADE_SIM_SEEDS=3000 POWERLOSS_MOMENTS=200 runs "$5" "$6"; then # some need hundreds
-			verdict=SURVIVED
-		fi
+		verdict=$(run_test "$5" "$6")
 		git checkout --quiet .
-		if [[ $verdict == caught && -z ${passes["$5 $6"]:-} ]]; then
-			if runs "$5" "$6"; then
-				passes["$5 $6"]=yes
-			else
-				verdict="TEST ALSO FAILS WITHOUT THE BUG"
-			fi
+	fi
+	case $verdict in
+		passed) verdict=SURVIVED ;;
+		failed) verdict=caught ;;
+	esac
+	if [[ $verdict == caught && $passing_tests != *"[$5 $6]"* ]]; then
+		control=$(run_test "$5" "$6")
+		if [[ $control == passed ]]; then
+			passing_tests+="[$5 $6]"
+		else
+			verdict="DOES NOT PASS WITHOUT THE BUG: $control"
 		fi
 	fi
 	printf '%-80s %s %s: %s\n' "$1" "$5" "$6" "$verdict"
 	if [[ $verdict != caught ]]; then
+		tail -n 20 "$copy.log"
 		bad=1
 	fi
 }
@@ -134,6 +157,26 @@ plant "log time follows any jump of the wall clock" raftfsm/clock.go \
 plant "new directory entries are not fsynced" internal/atomicfile/atomicfile.go \
 	'return platform.SyncDir(parent)' 'return nil' ./shard 'TestPowerLoss$'
 
+# Votes of replicas that lag.
+voter=shard/raftgroup/lagging_voter.go
+random_faults=(./shard/raftgroup 'TestAnyQuorumElectsAfterRandomFaults$')
+plant "election: a lagging replica rejects a new member" $voter \
+	'g.skipMembershipCheck(candidate)' '_ = candidate' ./shard/raftgroup 'TestLaggingReplicaVotesForNewMember$'
+plant "election: a removed member without a newer log gets a vote" $voter \
+	'if g.logTracker.endsBefore(lastIndex, lastTerm) {' 'if true {' ./shard/raftgroup 'TestVotesForUnknownCandidates$'
+plant "election: two candidates get a vote under one substitute address" $voter \
+	'candidate.ID = []byte(servers[i].Name)' 'candidate.ID = []byte(servers[i].Name); candidate.Addr = candidate.ID' \
+	./shard/raftgroup 'TestVotesForUnknownCandidates$'
+keeps_leader=("election: a candidate never forgets a lost leader" $voter 'g.followKnownLeader()' '')
+plant "${keeps_leader[@]}" ./shard/raftgroup 'TestCandidateForgetsLostLeader$'
+plant "${keeps_leader[@]}" ./shard/raftgroup 'TestTransferTargetForgetsLostLeader$'
+plant "election: the substitute heartbeat starts a new term" $voter \
+	'term := g.Raft.CurrentTerm()' 'term := g.Raft.CurrentTerm() + 1' ./shard/raftgroup 'TestSubstituteHeartbeatKeepsTermAndLeader$'
+plant "election: substitute heartbeats keep a follower with a lost leader" $voter \
+	'g.Raft.State() != raft.Candidate' 'g.Raft.State() == raft.Leader' "${random_faults[@]}"
+plant "election: a replaced leader keeps its read lease" shard/raftgroup/read_lease.go \
+	'return supporters > voters/2' 'return supporters > 0' "${random_faults[@]}"
+
 # Pre-orders and products.
 plant "a SKU-wide shipment includes pre-orders whose units have not arrived" allocator/ledger/ship.go \
 	'max(soldAt, progress.CountsAsSoldAt) < s.at' 'bugIf(s.newest(), soldAt, max(soldAt, progress.CountsAsSoldAt)) < s.at' ./allocator/ledger 'TestDays$'
@@ -148,4 +191,8 @@ plant "the write queue is not fair across SKUs" raftfsm/queue.go \
 plant "reads can use up a router's entire request capacity" router/admission.go \
 	'r.inFlightLimit - r.inFlightLimit/2' 'r.inFlightLimit' ./router 'TestReadsAreRejectedFirst$'
 
+if [[ $selected == 0 ]]; then
+	echo "No bug's description contains \"$only\"." >&2
+	exit 2
+fi
 exit $bad
