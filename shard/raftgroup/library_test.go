@@ -187,7 +187,7 @@ func TestLibraryHeartbeatEndsCandidacy(t *testing.T) {
 		successor := ballot{"voter", "voter", want.term + 1, 5}
 		time.Sleep(timeout - time.Millisecond)
 		r.expectVote("a successor within the heartbeat timeout", successor, false, false)
-		time.Sleep(2 * timeout) // The library randomizes the timeout.
+		time.Sleep(3 * timeout) // The library checks the timeout at random intervals of up to twice its length.
 		r.expectVote("a successor after the heartbeat timeout", successor, true, true)
 	})
 }
