@@ -84,4 +84,12 @@ func checkUnshippedUnits(t *testing.T, db *postgres) {
 	inStock.Unshipped = linesOf(3)
 	w.write("c", orderEvent(api.EventConfirmed, inStock), orderEvent(api.EventCanceled, orderOf("unpaid", api.StatusCanceled, 1000)))
 	w.expect("after an ordinary sale and a cancellation", packingList, "in-stock 3, old 1")
+
+	postage := skuEvent(api.EventSKUCreated, "postage", 0)
+	postage.Data.SKU.Tracked = new(false)
+	withPostage := orderOf("with-postage", api.StatusConfirmed, 1000)
+	withPostage.Lines = append(withPostage.Lines, api.Line{SKU: "postage", Quantity: 1})
+	withPostage.Unshipped = withPostage.Lines
+	w.write("c", postage, orderEvent(api.EventConfirmed, withPostage))
+	w.expect("after a sale with postage", packingList, "in-stock 3, old 1, with-postage 3")
 }
