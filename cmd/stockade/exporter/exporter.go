@@ -47,8 +47,8 @@ type backgroundSink interface {
 
 // deliveryStatus describes the work of a backgroundSink.
 type deliveryStatus struct {
-	delivered, abandoned int64 // The events since the process started.
-	abandonedFileBytes   int64
+	delivered, abandoned int64     // The events since the process started.
+	abandonedFileBytes   float64   // NaN if the size is unknown.
 	oldestQueued         time.Time // The timestamp of the oldest undelivered event, or zero.
 }
 

@@ -47,8 +47,8 @@ func (w *Exporter) RegisterMetrics(r prometheus.Registerer) {
 		}, func() float64 { return float64(w.backgroundStatus().abandoned) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "stockade_sink_refused_file_bytes",
-			Help: "Size of the .refused file, which contains the abandoned webhook events that have not been resent. 0 if there are none.",
-		}, func() float64 { return float64(w.backgroundStatus().abandonedFileBytes) }),
+			Help: "Size of the .refused file, which contains the abandoned webhook events that have not been resent. 0 if there are none. NaN if the file cannot be examined.",
+		}, func() float64 { return w.backgroundStatus().abandonedFileBytes }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
 			Name: "stockade_sink_gaps_total",
 			Help: "Total number of times that `stockade events` skipped events because the cluster no longer retained them.",

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 
@@ -75,13 +76,17 @@ func (f abandonedFile) isResendRequested() bool {
 
 func (f abandonedFile) removeRequest() error { return os.Remove(f.requestPath) }
 
-// size returns the size of the file in bytes, or 0 if there is no file.
-func (f abandonedFile) size() int64 {
+// size returns the size of the file in bytes, or 0 if there is no file. It returns NaN if the file cannot be examined, so
+// that such a file never counts as empty.
+func (f abandonedFile) size() float64 {
 	info, err := os.Stat(f.path)
-	if err != nil {
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return 0
+	case err != nil:
+		return math.NaN()
 	}
-	return info.Size()
+	return float64(info.Size())
 }
 
 // add appends events durably. It removes a line that a crash has cut off, whose event stayed in the state file.

@@ -1,8 +1,10 @@
 package exporter
 
 import (
+	"math"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -65,6 +67,18 @@ func TestEventStaysQueuedIfAbandoningFails(t *testing.T) {
 		exportFor(t, time.Second, s, r.newWebhook())
 		r.expectReceived("0-0-0")
 	})
+}
+
+func TestUnreadableAbandonedFileIsNotEmpty(t *testing.T) {
+	h := &Webhook{StateFile: filepath.Join(t.TempDir(), "state")}
+	file := abandonedFileOf(h.StateFile)
+	noError(t, os.Symlink(file.path, file.path)) // Unlike a missing permission, a loop also stops root.
+	if got := h.status().abandonedFileBytes; !math.IsNaN(got) {
+		t.Errorf("the size of the file is %v, want NaN", got)
+	}
+	if err := file.eraseBuyers(buyerSet{"ann": true}); err == nil {
+		t.Error("an erasure skipped the file, want an error")
+	}
 }
 
 // TestResendInPortions requests the resend while the exporter is stopped. The file also has a damaged line.
