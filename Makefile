@@ -10,9 +10,10 @@ LINT = $(GO) tool -modfile=tools.mod golangci-lint
 # How long each fuzz target runs.
 FUZZTIME ?= 30s
 
-# For make sim: the number of protocol runs, whole-cluster runs, faults in each of those and power failures, and the
-# timeout of each simulator.
+# For make sim: the number of protocol runs, runs of a Raft group, whole-cluster runs, faults in each of those and power
+# failures, and the timeout of each simulator.
 SEEDS    ?= 10000
+ELECTIONS ?= 2000
 CLUSTERS ?= 50
 FAULTS   ?= 60
 BULK_SKUS ?= 20000
@@ -178,7 +179,7 @@ SHELL_UNLINTED = .ci/run .ci/time-step bench/mutants.sh bench/peers/install.sh e
 	tests/model/run.sh $(patsubst %,deploy/%.sh,container/test kubernetes/cluster kubernetes/test systemd/test) \
 	$(patsubst %,deploy/release/%.sh,clients list notices postinstall postremove preremove release test)
 
-lint-clients: deps ## Lint and type-check the client libraries, the console, the example shop and the scripts
+lint-clients: deps ## Lint and type-check the client libraries, the console, the example shop, the scripts and the workflows
 	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client examples/shop $(DRIVERS)/node $(CONSOLE_LINTED)
 	@cd router/client/typescript && npm install --silent --no-audit --no-fund --prefix worker && worker/node_modules/.bin/tsc
 	@bench/peers/install.sh ioredis && router/client/typescript/worker/node_modules/.bin/tsc -p $(DRIVERS)/node
@@ -189,6 +190,7 @@ lint-clients: deps ## Lint and type-check the client libraries, the console, the
 	@flake8 $(filter-out $(PYTHON_UNLINTED),$(call source_files,*.py))
 	@phpcs --standard=PSR12 -n router/client/php $(DRIVERS)/php
 	@shellcheck $(filter-out $(SHELL_UNLINTED),$(call source_files,*.sh .ci/*))
+	@$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
 # These packages start no goroutines, so they need no race detector. Other packages do read a ledger while it changes,
 # and run several ledgers at once, so the ledger's tests of those two cases get the detector.
@@ -222,9 +224,10 @@ console: deps ## Test the console during a demo sale, and the launch page of the
 
 # Simulated disks never call fsync, but the simulators also write real files. They run twice as fast on an in-memory
 # file system.
-sim: ## Run the simulators: SEEDS protocol runs (default 10000), MOMENTS power failures (default 500), CLUSTERS whole clusters (default 50) with FAULTS faults each (default 60), bulk jobs of BULK_SKUS SKUs (default 20000) and fixed scenarios (several minutes)
+sim: ## Run the simulators: SEEDS protocol runs (default 10000), ELECTIONS runs of a Raft group (default 2000), MOMENTS power failures (default 500), CLUSTERS whole clusters (default 50) with FAULTS faults each (default 60), bulk jobs of BULK_SKUS SKUs (default 20000) and fixed scenarios (several minutes)
 	@STOCKADE_SIM_SEEDS=$(SEEDS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./shard/leader/waitqueue
 	@[ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
+	  RAFT_FAULT_SEEDS=$(ELECTIONS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestAnyQuorumElectsAfterRandomFaults$$' ./shard/raftgroup && \
 	  POWERLOSS_MOMENTS=$(MOMENTS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestPowerLoss$$' -v ./shard && \
 	  $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestPowerFailureAtEveryWrite$$' -v ./shard/storage/eventstore && \
 	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=$(FAULTS) CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./tests/clustersim
@@ -302,7 +305,7 @@ fuzz: ## Run every fuzz target for FUZZTIME (default 30s)
 	done; \
 	[ -z "$$failed" ] || { echo "These fuzz targets failed:$$failed"; exit 1; }
 
-mutants: ## Inject known bugs one at a time and check that a test catches each (several minutes)
+mutants: ## Inject known bugs one at a time and check that a test catches each
 	@scripts/require.sh committed
 	@bench/mutants.sh
 
