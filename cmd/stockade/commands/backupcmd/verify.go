@@ -10,6 +10,7 @@ import (
 
 	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/inspect"
+	"stockade/internal/wording"
 	"stockade/raftfsm"
 )
 
@@ -81,7 +82,7 @@ func ShowSummary(w io.Writer, backup *inspect.Backup) {
 	fmt.Fprintf(w, "status\tintact and balanced\n")
 	fmt.Fprintf(w, "taken at\t%s\n", backup.TakenAt.Format(time.RFC3339))
 	fmt.Fprintf(w, "cluster\t%s, version %s\n", backup.ClusterID, backup.StockadeVersion)
-	fmt.Fprintf(w, "SKUs\t%d, with %d units\n", backup.SKUs, backup.OnHandUnits)
+	fmt.Fprintf(w, "SKUs\t%d, with %s\n", backup.SKUs, wording.Count(backup.OnHandUnits, "unit"))
 	fmt.Fprintf(w, "open reservations\t%d\n", backup.OpenReservations)
 	fmt.Fprintf(w, "restore requires\t--shards %d --retention %s\n", backup.Shards, backup.Retention)
 }
