@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"time"
 )
 
 // BackupStream passes a backup through unchanged, and verifies its checksums and its end on the way. Unlike
@@ -11,6 +12,9 @@ import (
 // which must keep the layout of the frames.
 type BackupStream struct {
 	ClusterID string // The ID of the cluster that was backed up.
+	// CompleteUntil is the time from which acknowledged writes may be missing. It is zero unless
+	// BackupHeader.MayBeIncomplete is set.
+	CompleteUntil time.Time
 
 	frames   *frameReader
 	received bytes.Buffer // The bytes that frames has consumed, and that Read has not returned yet.
@@ -24,6 +28,9 @@ func NewBackupStream(r io.Reader) (*BackupStream, error) {
 		return nil, err
 	}
 	s.ClusterID = backup.Header.ClusterID
+	if backup.Header.MayBeIncomplete {
+		s.CompleteUntil = backup.Header.TakenAt
+	}
 	s.frames = backup.frames
 	return s, nil
 }

@@ -169,9 +169,13 @@ func leadershipPenalty(n *api.Node) (penalty int) {
 	return penalty
 }
 
-// CheckQuorums returns an *Unavailable if any shard lacks a quorum because nodes are unreachable.
+// CheckQuorums returns an *Unavailable if any shard lacks a quorum because nodes are unreachable. It returns nil if
+// a node has lost data files, because a backup can read that node's memory without a quorum.
 func (r *clusterOps) CheckQuorums(ctx context.Context) error {
 	status, err := r.Cluster(ctx)
+	if slices.ContainsFunc(status.Nodes, func(n api.Node) bool { return n.LostFiles != "" }) {
+		return nil
+	}
 	for i := 0; err == nil && i < len(status.Shards); i++ {
 		err = r.checkQuorum(&status, allocator.ShardID(i))
 	}

@@ -26,7 +26,7 @@ type diskMonitor struct {
 	replicas *replicaSet
 	cpuLoad  func() platform.CPULoad
 	log      *slog.Logger
-	wal      atomic.Pointer[wal.WAL] // nil until the WAL is open. Set before run is called.
+	wal      atomic.Pointer[wal.WAL] // nil until the WAL is open, and after data files were lost.
 
 	mu     sync.Mutex // Guards the following fields.
 	state  placement.DiskState
@@ -60,7 +60,9 @@ func (m *diskMonitor) run(ctx context.Context, peers *Peers) {
 		case <-ctx.Done():
 			return
 		}
-		m.wal.Load().ProbeIfIdle()
+		if log := m.wal.Load(); log != nil {
+			log.ProbeIfIdle()
+		}
 	}
 }
 

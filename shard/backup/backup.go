@@ -4,7 +4,8 @@
 // mutually consistent states (cut.go). For a restore, it has them load the states from the file (restore.go). The
 // coordinator talks to each node in a session (session.go), and server.go implements the other end.
 //
-// recover.go builds a backup offline, from the data directories of a cluster that has lost its quorum.
+// Two files cover a cluster that has lost its quorum. copies.go reads the memory of nodes that have lost their data files, and
+// recover.go builds a backup offline, from the data directories.
 package backup
 
 import (

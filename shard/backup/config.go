@@ -30,6 +30,7 @@ type Config struct {
 	RequestChange func(context.Context, clusterconfig.Change) (*clusterconfig.Cluster, error)
 	AdoptCluster  func(*clusterconfig.Cluster) error
 	Replica       func(allocator.ShardID) *Replica // Returns nil if the shard has no local replica.
+	Copy          func(allocator.ShardID) *Copy    // Returns nil if the node has no usable state of the shard.
 
 	Metrics prometheus.Registerer // May be nil.
 	Log     *slog.Logger

@@ -13,12 +13,14 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/shardrpc"
 )
 
 // A backup is a consistent cut of the whole cluster, taken without stopping sales. The leader of each shard freezes
 // its state, which takes microseconds, and reports its transfer vector. States that lag behind the others
 // (allocator.StaleShards) are frozen again until all vectors are consistent. The leaders then send their states one
-// at a time. Each state includes every write that its shard acknowledged before the backup started.
+// at a time. Each state includes every write that its shard acknowledged before the backup started. copies.go
+// handles a shard that has no leader because nodes have lost their data files.
 
 // consistentCutTimeout limits the search for a consistent cut. A transfer and a round of freezing both take
 // milliseconds, so a few rounds normally suffice.
@@ -38,6 +40,10 @@ func (s *Service) Backup(ctx context.Context, w io.Writer) error {
 	}
 	stop := context.AfterFunc(ctx, cut.close)
 	defer stop()
+	completeUntil, mayBeIncomplete := cut.completeUntil()
+	if mayBeIncomplete {
+		taken = completeUntil
+	}
 	cluster := s.cfg.Cluster()
 	secret := cluster.HashSecretKey()
 	file, err := raftfsm.NewBackupWriter(w, raftfsm.BackupHeader{
@@ -53,6 +59,7 @@ func (s *Service) Backup(ctx context.Context, w io.Writer) error {
 		SplitTo:             cut.splitTo(),
 		Shards:              cut.states(),
 		SalesStopped:        cluster.Sales.Generation.Stopped(),
+		MayBeIncomplete:     mayBeIncomplete,
 	})
 	if err != nil {
 		return fmt.Errorf("start backup: %w", err)
@@ -69,6 +76,9 @@ func (s *Service) Backup(ctx context.Context, w io.Writer) error {
 	}
 	if err := file.Close(); err != nil {
 		return fmt.Errorf("finish backup: %w", err)
+	}
+	if mayBeIncomplete {
+		return nil // Monitoring must not count this as a backup.
 	}
 	s.lastBackupTime.Set(float64(taken.Unix()))
 	if err := clusterconfig.SaveBackupTime(s.cfg.DataDir, taken); err != nil {
@@ -87,6 +97,14 @@ type frozenShard struct {
 	state    raftfsm.ShardBackupInfo
 	wasSplit bool // The leader's node knows that the cluster was split.
 	splitTo  int  // The node's value of clusterconfig.Cluster.SplitTo.
+
+	copyOf          shardrpc.NodeID // The node whose Copy is frozen. It is empty if the state is a leader's.
+	mayBeIncomplete bool            // The Copy may lack acknowledged writes.
+}
+
+// set records a session and the response to its latest request to freeze.
+func (f *frozenShard) set(sess *session, resp response) {
+	*f = frozenShard{session: sess, state: resp.Frozen, wasSplit: resp.WasSplit, splitTo: resp.SplitTo}
 }
 
 // close closes all sessions, which makes the leaders release their states.
@@ -136,7 +154,7 @@ func (s *Service) freezeConsistentCut(ctx context.Context) (frozenCut, error) {
 			requests.Go(func() { errs[i] = s.freezeShard(ctx, shard, all[shard]) })
 		}
 		requests.Wait()
-		if err := errors.Join(errs...); err != nil {
+		if err := errors.Join(slices.Compact(errs)...); err != nil {
 			return all, err
 		}
 		if ctx.Err() != nil {
@@ -153,9 +171,12 @@ func (s *Service) freezeConsistentCut(ctx context.Context) (frozenCut, error) {
 
 // freezeShard makes the leader of a shard freeze its current state, replacing the state in frozen, if any.
 func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, frozen *frozenShard) error {
+	if frozen.copyOf != "" { // A copy does not advance.
+		return errInconsistentCopies
+	}
 	if frozen.session != nil {
 		if resp, err := frozen.call(ctx, request{Op: opFreeze}); err == nil {
-			frozen.state, frozen.wasSplit, frozen.splitTo = resp.Frozen, resp.WasSplit, resp.SplitTo
+			frozen.set(frozen.session, resp)
 			return nil
 		}
 		_ = frozen.Close() // The leader is gone, so find the next one.
@@ -163,8 +184,11 @@ func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, froz
 	}
 	sess, resp, err := s.openLeaderSession(ctx, shard, request{Op: opFreeze})
 	if err == nil {
-		frozen.session = sess
-		frozen.state, frozen.wasSplit, frozen.splitTo = resp.Frozen, resp.WasSplit, resp.SplitTo
+		frozen.set(sess, resp)
+		return nil
+	}
+	if s.freezeNewestCopy(ctx, shard, frozen) {
+		return nil
 	}
 	return err
 }

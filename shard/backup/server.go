@@ -38,6 +38,8 @@ func (s *server) serve(c net.Conn, _ string, shard uint16) {
 	case err != nil:
 	case req.Op == opFreeze:
 		err = s.serveBackup(sess, allocator.ShardID(shard))
+	case req.Op == opFreezeCopy:
+		err = s.serveCopy(sess, allocator.ShardID(shard))
 	case req.Op == opAdoptCluster:
 		err = s.serveAdoptCluster(sess, req)
 	default:
@@ -48,8 +50,7 @@ func (s *server) serve(c net.Conn, _ string, shard uint16) {
 	}
 }
 
-// serveBackup freezes the state of a shard that this node leads, again for each further opFreeze request. It then
-// sends the last frozen state.
+// serveBackup freezes and sends the state of a shard that this node leads.
 func (s *server) serveBackup(sess *session, shard allocator.ShardID) error {
 	ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderWaitTimeout)
 	defer cancel()
@@ -62,14 +63,31 @@ func (s *server) serveBackup(sess *session, shard allocator.ShardID) error {
 	}
 	viewCtx, release := r.ViewContext(s.cfg.Streams.Context())
 	defer release()
+	return s.freezeAndSend(viewCtx, sess, r.FSM, nil)
+}
+
+// serveCopy freezes and sends the state of a shard that this node has in memory.
+func (s *server) serveCopy(sess *session, shard allocator.ShardID) error {
+	c := s.cfg.Copy(shard)
+	if c == nil {
+		return sess.send(response{UnavailableReason: shardrpc.ReasonNoReplica})
+	}
+	viewCtx, release := c.ViewContext(s.cfg.Streams.Context())
+	defer release()
+	return s.freezeAndSend(viewCtx, sess, c.FSM, &c.CopyInfo)
+}
+
+// freezeAndSend freezes a state, again for each further opFreeze request, and then sends the last frozen state. It closes
+// the session when viewCtx ends. info is nil on a leader.
+func (s *server) freezeAndSend(viewCtx context.Context, sess *session, fsm *raftfsm.FSM, info *CopyInfo) error {
 	stop := context.AfterFunc(viewCtx, func() { _ = sess.Close() })
 	defer stop()
 	for {
-		header, view := r.FSM.Freeze()
+		header, view := fsm.Freeze()
 		var req request
 		frozen := raftfsm.ShardBackupInfo{LogTime: header.Stamp, Vector: view.TransferVector()}
 		cluster := s.cfg.Cluster()
-		if err := sess.send(response{Frozen: frozen, WasSplit: cluster.WasSplit, SplitTo: cluster.SplitTo}); err != nil {
+		if err := sess.send(response{Frozen: frozen, WasSplit: cluster.WasSplit, SplitTo: cluster.SplitTo, Copy: info}); err != nil {
 			return err
 		}
 		if err := sess.receive(&req); err != nil {

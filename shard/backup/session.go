@@ -44,6 +44,7 @@ const (
 	opOpenShard
 	opSetHashSecret // Set the hash secret and active shards. Sent to the leader of shard 0.
 	opAdoptCluster  // Adopt the cluster configuration in the request.
+	opFreezeCopy    // Like opFreeze, but for any replica that has a state in memory.
 )
 
 // request is a message from the coordinator.
@@ -72,6 +73,8 @@ type response struct {
 	Cluster           []byte                  `json:"Cluster"`           // For opSetHashSecret: the new configuration.
 	// Totals describes the shard's state, for the operations of a restore. Releases before format 8 omit it.
 	Totals *raftfsm.BackupTotals `json:"Totals,omitempty"`
+	// Copy describes the frozen state, for opFreezeCopy.
+	Copy *CopyInfo `json:"Copy,omitempty"`
 }
 
 // callOrResponseError returns err if it is not nil, and otherwise the error in the response, if any.

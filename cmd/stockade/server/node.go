@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/platform"
@@ -26,13 +27,20 @@ func RunNode(ctx context.Context, load SettingsLoader, version string, log io.Wr
 	p := NewProcess(s, version, log)
 	stop := p.reloadOnSIGHUP(load)
 	defer stop()
+	var started atomic.Pointer[shard.Node]
+	ctx, release := p.postponeStop(ctx, &started)
+	defer release()
 	var id string // Set once the node is ready.
 	err = p.Run(ctx, func(ctx context.Context) error {
-		node, err := p.OpenNode(ctx, s)
+		service, err := p.OpenNode(ctx, s)
 		if err != nil {
 			return err
 		}
-		return node.StartNode(ctx)
+		if err := service.StartNode(ctx); err != nil {
+			return err
+		}
+		started.Store(service.node)
+		return nil
 	}, func(context.Context) error {
 		node := p.services[0]
 		id = string(node.nodeConfig.NodeID)

@@ -12,6 +12,7 @@ import (
 
 	"stockade/internal/atomicfile"
 	"stockade/shard/shardrpc"
+	"stockade/shard/storage/filewatch"
 )
 
 // These are the names of the entries in a data directory.
@@ -63,9 +64,10 @@ type identity struct {
 
 // dataDir is a data directory that this process has locked.
 type dataDir struct {
-	path string
-	lock *os.File
-	id   identity
+	path    string
+	lock    *os.File
+	id      identity
+	watcher *filewatch.Watcher // nil until Manager.WatchFiles is called.
 }
 
 // openDataDir locks a data directory and reads its identity, or creates the identity on the first start. If it
@@ -195,9 +197,12 @@ func (d *dataDir) checkEmpty() error {
 	return nil
 }
 
-// saveCluster writes cluster.json durably.
+// saveCluster writes cluster.json durably. If the file was removed or replaced, saveCluster writes nothing and succeeds.
+// The node then stops its replicas, but still needs new revisions in memory, for example to reject a revoked token.
 func (d *dataDir) saveCluster(c clusterJSON) error {
-	if err := writeJSON(d.filePath(clusterFile), c); err != nil {
+	path := d.filePath(clusterFile)
+	err := d.watcher.Replace(path, func() error { return writeJSON(path, c) })
+	if _, isLost := errors.AsType[*filewatch.LossError](err); err != nil && !isLost {
 		return fmt.Errorf("write the cluster configuration file: %w", err)
 	}
 	return nil

@@ -25,6 +25,7 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
+	"stockade/shard/storage/filewatch"
 	"stockade/shard/transport/peerhttp"
 )
 
@@ -317,6 +318,18 @@ func (m *Manager) saveClusterID(c *Cluster) error {
 	}
 	m.dir.id.ClusterID = c.ID
 	return m.dir.saveIdentity()
+}
+
+// WatchFiles registers the data directory, node.json and cluster.json with a watcher. Call it after FormOrJoin.
+func (m *Manager) WatchFiles(w *filewatch.Watcher) error {
+	m.clusterFileMu.Lock()
+	defer m.clusterFileMu.Unlock()
+	m.dir.watcher = w
+	return errors.Join(
+		w.Watch(m.dir.path),
+		w.WatchContent(m.dir.filePath(nodeFile)),
+		w.WatchContent(m.dir.filePath(clusterFile)),
+	)
 }
 
 // Cluster returns the newest configuration that this node knows, or nil if the cluster has not formed yet.

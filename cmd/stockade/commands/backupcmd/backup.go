@@ -50,6 +50,11 @@ Any node can serve a backup, but a standalone router cannot. If you list several
 nodes in --ops-url, the command tries them in order until one sends a complete
 backup.
 
+If a shard has no leader because the data files of running nodes were removed or
+replaced, the command saves the data that the nodes have in memory. It fails if too
+few of those nodes remain to prove that no acknowledged write is missing. Pass
+--allow-incomplete to save the remaining data anyway.
+
 A backup contains the secret that is used to hash idempotency keys. Protect backups
 as you protect the data directories.`,
 		Example: `  stockade backup /var/backups/stockade.backup
@@ -63,6 +68,7 @@ as you protect the data directories.`,
 	cmd.Flags().StringVar(&b.destination, "to", ".", "`PLACE` to write the backup to: a file, a directory, or - for standard output")
 	cmd.Flags().Var((*settings.DurationFlag)(&b.interval), "every", "take a backup at this `INTERVAL`, such as 5m")
 	cmd.Flags().IntVar(&b.keepCount, "keep", 0, "`NUMBER` of backups to keep in the directory (default: all)")
+	cmd.Flags().BoolVar(&b.allowsIncomplete, "allow-incomplete", false, "save a backup that may lack acknowledged writes")
 	cmd.Flags().Bool("json", false, "print the result as JSON")
 	cli.MarkFlagsDestructive(cmd, "keep")
 	settings.AddFlags(cmd, settings.ForClientCommands)
@@ -76,6 +82,7 @@ type backupCommand struct {
 	destination      string
 	interval         time.Duration
 	keepCount        int
+	allowsIncomplete bool
 	destinationIsDir bool
 }
 
@@ -95,6 +102,8 @@ func (b *backupCommand) run(cmd *cobra.Command, args []string) error {
 		return cli.UsageErrorf(cmd, "invalid value %d for --keep: must be a positive number", b.keepCount)
 	case !b.destinationIsDir && (b.interval != 0 || b.keepCount != 0):
 		return cli.UsageErrorf(cmd, "--every and --keep require an existing directory as the destination, and %s is not one", b.destination)
+	case b.allowsIncomplete && (b.interval != 0 || b.keepCount != 0):
+		return cli.UsageErrorf(cmd, "--allow-incomplete cannot be used with --every or --keep, because incomplete backups would replace complete ones")
 	case b.destination == "-" && cli.WantsJSON(cmd):
 		return cli.UsageErrorf(cmd, "--json cannot be used when the backup is written to standard output")
 	}
@@ -197,6 +206,9 @@ func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (sa
 		return savedBackup{}, err
 	}
 	defer download.close()
+	if err := b.checkComplete(cmd, node, download.backup.CompleteUntil); err != nil {
+		return savedBackup{}, err
+	}
 	progressBar := cli.NewProgressReader(cmd, download)
 	defer progressBar.Clear()
 	if b.destination == "-" {
@@ -214,4 +226,19 @@ func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (sa
 		return savedBackup{}, fmt.Errorf("the backup was not saved: %w", err)
 	}
 	return savedBackup{path, progressBar.BytesRead, download.backup.ClusterID}, nil
+}
+
+// checkComplete returns a *downloadError for a backup that may lack the writes after completeUntil, or only warns about it with
+// --allow-incomplete. completeUntil is zero for a complete backup.
+func (b *backupCommand) checkComplete(cmd *cobra.Command, node *admin.Client, completeUntil time.Time) error {
+	if completeUntil.IsZero() {
+		return nil
+	}
+	problem := fmt.Sprintf("the backup from %s may lack writes since %s, because a shard has no leader and too few nodes have its data in memory",
+		node, completeUntil.Format(time.RFC3339))
+	if b.allowsIncomplete {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s.\n", problem)
+		return nil
+	}
+	return &downloadError{fmt.Errorf("%s: start the nodes whose disks are intact, or pass --allow-incomplete to save the remaining data", problem)}
 }
