@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"stockade/allocator"
 	"stockade/cmd/stockade/inspect"
@@ -25,12 +26,19 @@ import (
 // emptyBackup returns a backup of a cluster that has no data.
 func emptyBackup(t *testing.T, clusterID string) []byte {
 	t.Helper()
+	return emptyBackupWithHeader(t, raftfsm.BackupHeader{ClusterID: clusterID})
+}
+
+// emptyBackupWithHeader is like emptyBackup, and adds the required fields to header.
+func emptyBackupWithHeader(t *testing.T, header raftfsm.BackupHeader) []byte {
+	t.Helper()
 	var b bytes.Buffer
 	one := []uint64{0}
-	w, err := raftfsm.NewBackupWriter(&b, raftfsm.BackupHeader{
-		Format: format.Newest, BackupID: 1, ClusterID: clusterID, HashSecret: make([]byte, 16),
-		Shards: []raftfsm.ShardBackupInfo{{Vector: allocator.TransferVector{LastSentSeq: one, LastAckedSeq: one, LastReceivedSeq: one}}},
-	})
+	header.Format = format.Newest
+	header.BackupID = 1
+	header.HashSecret = make([]byte, 16)
+	header.Shards = []raftfsm.ShardBackupInfo{{Vector: allocator.TransferVector{LastSentSeq: one, LastAckedSeq: one, LastReceivedSeq: one}}}
+	w, err := raftfsm.NewBackupWriter(&b, header)
 	if err == nil {
 		err = w.Close()
 	}
@@ -98,6 +106,24 @@ func TestBackupWarnsIfKeptBackupsCannotFit(t *testing.T) {
 			t.Errorf("--keep %s exited with %d and printed %q, want success (with a warning: %v)", keep, r.ExitCode, r.Stderr, wantWarning)
 		}
 	}
+}
+
+// TestIncompleteBackupNeedsConsent checks that the memory of an isolated node does not pass for a backup of the cluster.
+func TestIncompleteBackupNeedsConsent(t *testing.T) {
+	header := raftfsm.BackupHeader{ClusterID: "0123456789abcdef", MayBeIncomplete: true, TakenAt: time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)}
+	isolated := serveBackup(t, emptyBackupWithHeader(t, header), false)
+	const problem = "may lack writes since 2020-01-02T03:04:05Z"
+	dir := t.TempDir()
+	runCLI(t, "backup", dir, "--ops-url", isolated).ExpectCodeAndStderr(t, exitError, problem, "--allow-incomplete")
+	if saved := fileNamesIn(t, dir); len(saved) != 0 {
+		t.Errorf("the failed command saved %q, want no file", saved)
+	}
+	healthy := serveBackup(t, emptyBackup(t, header.ClusterID), false)
+	runCLI(t, "backup", dir, "--ops-url", isolated+","+healthy).ExpectCodeAndStderr(t, exitOK)
+	if r := runCLI(t, "backup", dir, "--allow-incomplete", "--ops-url", isolated); r.ExitCode != exitOK || !strings.Contains(r.Stderr, problem) {
+		t.Errorf("--allow-incomplete exited with %d and printed %q, want success and a warning", r.ExitCode, r.Stderr)
+	}
+	runCLI(t, "backup", dir, "--allow-incomplete", "--keep", "1", "--ops-url", isolated).ExpectCodeAndStderr(t, exitUsage, "--keep")
 }
 
 // TestDamagedBackupDoesNotCount checks responses that end normally although the backup is damaged, as they do behind an
@@ -227,10 +253,10 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 	wantOutput("open reservations  1\n", "backup", "verify", many)
 	runCLI(t, "backup", "verify", t.TempDir()).ExpectCodeAndStderr(t, exitError, "no backup found in ")
 	runCLI(t, "backup", "--to", file, "--keep", "1").ExpectCodeAndStderr(t, exitUsage, "an existing directory")
-	runCLI(t, "restore", file).ExpectCodeAndStderr(t, exitError, "into a new, empty cluster. (stockade explain cluster-in-use")
+	runCLI(t, "restore", "--yes", file).ExpectCodeAndStderr(t, exitError, "into a new, empty cluster. (stockade explain cluster-in-use")
 
 	t.Setenv("STOCKADE_OPS_URL", "http://"+dev("--nodes", "1", "--shards", "1").Ops)
-	runCLI(t, "restore", file).ExpectCodeAndStderr(t, exitError, "--shards 2 --retention 15m0s")
+	runCLI(t, "restore", "--yes", file).ExpectCodeAndStderr(t, exitError, "--shards 2 --retention 15m0s")
 	whole, err := os.ReadFile(file)
 	if err == nil {
 		err = os.WriteFile(file+".cut", whole[:len(whole)-1], 0o600)
@@ -238,7 +264,7 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	runCLI(t, "restore", file+".cut").ExpectCodeAndStderr(t, exitError, "corrupt")
+	runCLI(t, "restore", "--yes", file+".cut").ExpectCodeAndStderr(t, exitError, "corrupt")
 	runCLI(t, "backup", "verify", file+".cut").ExpectCodeAndStderr(t, exitError, "corrupt")
 	if x := runInspect(t, exitError, file+".cut"); len(x.Damage) != 1 || !strings.Contains(x.Damage[0], "Use another copy") {
 		t.Errorf("inspecting a truncated backup returned %+v, want one damage report with advice", x)
@@ -284,8 +310,8 @@ func TestRecoverCommand(t *testing.T) {
 	}
 }
 
-// TestRestoreReportsSales checks that restore says whether the cluster sells. It must not resume sales that were
-// stopped in the new cluster.
+// TestRestoreReportsSales checks that restore warns if the cluster will sell, and says afterward whether it does. It must
+// not resume sales that were stopped in the new cluster.
 func TestRestoreReportsSales(t *testing.T) {
 	run := func(args ...string) string {
 		t.Helper()
@@ -305,7 +331,18 @@ func TestRestoreReportsSales(t *testing.T) {
 		if stopped {
 			run("cluster", "stop-sales")
 		}
-		out := run("restore", "--yes", file)
+		if !stopped {
+			if got := declinePrompt(t, "restore", file); !strings.Contains(got, "first run: stockade cluster stop-sales") {
+				t.Errorf("on a terminal, restore prints %q, want advice to stop sales", got)
+			}
+		}
+		restored := runCLI(t, "restore", file)
+		warnsOfOld := strings.Contains(restored.Stderr, "was selling when this backup was taken")
+		warnsOfNew := strings.Contains(restored.Stderr, "sales are not stopped")
+		if restored.ExitCode != exitOK || !warnsOfOld || warnsOfNew == stopped {
+			t.Errorf("stopped is %t, but restore exits with %d and warns:\n%s", stopped, restored.ExitCode, restored.Stderr)
+		}
+		out := restored.Stdout
 		if strings.Contains(out, "ALL SALES ARE STOPPED") != stopped || strings.Contains(out, "Sales resumed") == stopped {
 			t.Errorf("stopped is %t, but restore prints:\n%s", stopped, out)
 		}

@@ -34,7 +34,9 @@ not contain API tokens, so you must create those again.
 
 Sales stay stopped if they were stopped when the backup was taken, or if you first
 run "stockade cluster stop-sales" on the new cluster. Otherwise, the cluster sells
-as soon as the restore completes.
+as soon as the restore completes, and can sell units a second time. The command
+warns about that before it starts, and asks for confirmation on a terminal. --yes
+skips both.
 
 The command has no time limit. It prints its progress, unless you pass --json.
 
@@ -44,34 +46,43 @@ successfully.`,
 		Args:    cobra.ExactArgs(1),
 	})
 	cmd.ValidArgsFunction = cli.CompleteFiles
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		file, err := os.Open(args[0])
-		if err != nil {
-			return err
-		}
-		defer func() { _ = file.Close() }()
-		client, err := cli.NewAdminClient(cmd)
-		if err != nil {
-			return err
-		}
-		progressBar := cli.NewProgressReader(cmd, file)
-		defer progressBar.Clear()
-		stopProgress := func() {}
-		if !cli.WantsJSON(cmd) {
-			stopProgress = showRestoreProgress(cmd.Context(), cmd.OutOrStdout(), client)
-		}
-		body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodPost, Path: "/v1/cluster/restore", Body: progressBar})
-		stopProgress()
-		if err != nil {
-			return cli.TranslateError(cmd, "", err)
-		}
-		progressBar.Clear()
-		return cli.PrintResponse(cmd, body, func(w io.Writer, r *api.Restored) {
-			showRestoreResult(w, r)
-			showSalesAfterRestore(cmd, w, r)
-		})
+	cmd.RunE = runRestore
+	cli.AddYesFlag(cli.MarkDestructive(cmd))
+	return cmd
+}
+
+func runRestore(cmd *cobra.Command, args []string) error {
+	file, err := os.Open(args[0])
+	if err != nil {
+		return err
 	}
-	return cli.WithWarning(cmd)
+	defer func() { _ = file.Close() }()
+	client, err := cli.NewAdminClient(cmd)
+	if err != nil {
+		return err
+	}
+	progressBar := cli.NewProgressReader(cmd, file)
+	defer progressBar.Clear()
+	header, content := peekHeader(progressBar)
+	progressBar.Clear()
+	if err := confirmIfSalesRun(cmd, header); err != nil {
+		return err
+	}
+	stopProgress := func() {}
+	if !cli.WantsJSON(cmd) {
+		stopProgress = showRestoreProgress(cmd.Context(), cmd.OutOrStdout(), client)
+	}
+	body, err := client.Do(cmd.Context(), admin.Request{Method: http.MethodPost, Path: "/v1/cluster/restore", Body: content})
+	stopProgress()
+	if err != nil {
+		return cli.TranslateError(cmd, "", err)
+	}
+	cli.RecordIrreversibleChange(cmd)
+	progressBar.Clear()
+	return cli.PrintResponse(cmd, body, func(w io.Writer, r *api.Restored) {
+		showRestoreResult(w, r)
+		showSalesAfterRestore(cmd, w, r)
+	})
 }
 
 func showRestoreResult(w io.Writer, r *api.Restored) {
