@@ -11,6 +11,8 @@ import (
 
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/shardrpc"
+	"stockade/shard/storage/simdisk"
 	"stockade/shard/transport/peerport"
 )
 
@@ -29,20 +31,14 @@ func (f firewalledNetwork) Dial(ctx context.Context, node, addr string) (net.Con
 	return f.Network.Dial(ctx, node, addr)
 }
 
-// installFirewall returns a switch that blocks the outgoing connections of a node, from its next start on.
-func (c *testCluster) installFirewall(name string) (isBlocked *atomic.Bool) {
+// restartBehindFirewall restarts a node so that it accepts connections, but cannot open any while isBlocked is true.
+func (c *testCluster) restartBehindFirewall(name string) (isBlocked *atomic.Bool) {
 	isBlocked = new(atomic.Bool)
 	c.configureNode = func(cfg *Config) {
 		if string(cfg.NodeID) == name {
 			cfg.Network = firewalledNetwork{cfg.Network, isBlocked}
 		}
 	}
-	return isBlocked
-}
-
-// restartBehindFirewall restarts a node so that it accepts connections but cannot open any.
-func (c *testCluster) restartBehindFirewall(name string) (isBlocked *atomic.Bool) {
-	isBlocked = c.installFirewall(name)
 	isBlocked.Store(true)
 	c.stop(name)
 	c.waitForLeader(0)
@@ -122,6 +118,57 @@ func TestElectedNodeThatCannotDialHandsOver(t *testing.T) {
 		<-time.After(5 * time.Second)
 		if elections, led := countElections(log), c.shardsLedBy(hosts[0]); elections != 2 || led != 1 {
 			t.Errorf("after %d elections, the first host leads %d shards, want 2 elections and 1 shard", elections, led)
+		}
+	})
+}
+
+func TestSlowLeaderSkipsNodeThatCannotDial(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		var slowNode atomic.Value
+		var log logBuffer
+		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		for name := range c.disks {
+			c.disks[name] = simdisk.New(1, func() time.Duration {
+				if slowNode.Load() == name {
+					return 200 * time.Millisecond
+				}
+				return time.Millisecond
+			})
+		}
+		c.startAll()
+		defer c.stopAll()
+		c.waitForPlacement()
+		hosts := c.nodes["n1"].Cluster().Hosts[0]
+		c.restartBehindFirewall(hosts[1])
+		<-time.After(15 * time.Second)
+		log.take()
+		slowNode.Store(hosts[0])
+		<-time.After(time.Minute)
+		if elections, led := countElections(&log), c.shardsLedBy(hosts[2]); elections != 1 || led != 1 {
+			t.Errorf("after %d elections, the third host leads %d shards, want 1 election and 1 shard", elections, led)
+		}
+	})
+}
+
+func TestFitnessToLead(t *testing.T) {
+	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
+		must(t, c.changeCluster(clusterconfig.Drain, hosts[2])) // The revision becomes 1.
+		for name, tc := range map[string]struct {
+			change func(*shardrpc.Status)
+			want   leaderFitness
+		}{
+			"healthy":             {func(*shardrpc.Status) {}, fitToLead},
+			"one peer undialable": {func(s *shardrpc.Status) { s.UndialablePeers = s.ConnectedPeers[:1] }, fitToLead},
+			"cannot connect":      {func(s *shardrpc.Status) { s.UndialablePeers = s.ConnectedPeers }, unfitToLead},
+			"outdated members":    {func(s *shardrpc.Status) { s.ConfigRevision-- }, unfitToLead},
+			"no replicas":         {func(s *shardrpc.Status) { s.Shards = nil }, unfitToLead},
+			"no log time":         {func(s *shardrpc.Status) { s.Shards[0].LogTime = 0 }, fitnessUnknown},
+		} {
+			status := c.nodes[hosts[1]].status()
+			tc.change(&status)
+			if got := c.nodes[hosts[0]].replica(0).fitnessOf(&status); got != tc.want {
+				t.Errorf("%s: the fitness is %d, want %d", name, got, tc.want)
+			}
 		}
 	})
 }

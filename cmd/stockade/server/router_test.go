@@ -37,8 +37,9 @@ func (n *protocolNode) TryReadStock(shardrpc.StockRequest) (shardrpc.StockRespon
 	return shardrpc.StockResponse{}, true
 }
 
-// servePeerPort serves the requests to node "a" at the address "a", until the test ends.
-func servePeerPort(t *testing.T, network peerport.Network, node shardrpc.LocalNode) {
+// servePeerPort serves the requests to node "a" at the address "a", until the test ends. It returns the mux, to
+// which a test can add handlers.
+func servePeerPort(t *testing.T, network peerport.Network, node shardrpc.LocalNode) *http.ServeMux {
 	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	port, err := peerport.Open(peerport.Config{Network: network, ListenAddress: "a", Log: log})
@@ -56,6 +57,7 @@ func servePeerPort(t *testing.T, network peerport.Network, node shardrpc.LocalNo
 		_ = server.Close()
 		port.Close()
 	})
+	return mux
 }
 
 // TestStandaloneRouterFollowsTheFormat finalizes an upgrade while a router is connected. Before that, a binary
@@ -83,6 +85,44 @@ func TestStandaloneRouterFollowsTheFormat(t *testing.T) {
 			if got := node.lastProtocol.Load(); err != nil || got != step.protocol {
 				t.Errorf("format %d: the read used %v and returned %v, want %s and success", step.format, got, err, step.protocol)
 			}
+		}
+	})
+}
+
+// TestStandaloneRouterFindsUnknownMembers gives a router a configuration whose only member has left.
+func TestStandaloneRouterFindsUnknownMembers(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		network, log := memnet.New(), slog.New(slog.DiscardHandler)
+		nodes := []clusterconfig.Peer{{ID: "a", Addr: "a"}}
+		manager, err := clusterconfig.Open(clusterconfig.Config{
+			NodeID: "a", DataDir: t.TempDir(), InitialPeers: nodes, Shards: 1, Retention: time.Minute, NewestFormat: format.Newest,
+		}, network.Host("a"), log)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer manager.Close()
+		formed, err := manager.FormOrJoin(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		outdated, current := *formed, *formed
+		outdated.Members = []clusterconfig.Member{{ID: "gone", Incarnation: "0123456789abcdef", Address: "gone"}}
+		current.Revision++
+		if _, err := manager.Adopt(&current); err != nil {
+			t.Fatal(err)
+		}
+		manager.RegisterHandlers(servePeerPort(t, network.Host("a"), new(protocolNode)))
+
+		directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
+		defer directory.Close()
+		members := newPolledClusterConfig(network.Host("router"), directory, nil, nil)
+		defer members.peers.Close()
+		members.adoptIfNewer(&outdated, nil)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		members.pollCluster(ctx, func() []clusterconfig.Peer { return nodes }, log)
+		if got := directory.Members(); len(got) != 1 || got[0] != "a" {
+			t.Errorf("the router knows the nodes %q, want only a", got)
 		}
 	})
 }
