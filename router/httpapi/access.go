@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"stockade/allocator"
+	"stockade/internal/wording"
 	"stockade/router"
 	"stockade/router/access"
 	"stockade/router/api"
@@ -132,8 +133,9 @@ func (c *call) applyRateLimit(t *access.Token) error {
 	}
 	c.retryAfterSeconds = int(math.Ceil(quota.RetryAfter.Seconds()))
 	return &problems.Error{
-		Code:   problems.RateLimited,
-		Detail: "token " + t.Name + " is limited to " + strconv.Itoa(t.RateLimit) + " requests per second on each node. Each batch item and each imported row counts as one request",
+		Code: problems.RateLimited,
+		Detail: "token " + t.Name + " is limited to " + wording.Count(t.RateLimit, "request") +
+			" per second on each node. Each batch item and each imported row counts as one request",
 	}
 }
 

@@ -54,8 +54,8 @@ you must pass --yes to shorten the window.`,
 		if err != nil {
 			return cli.Preview{}, err
 		}
-		fmt.Fprintf(w, "The return window would change from %s to %s. Up to %s sales would be purged permanently.\n",
-			cli.FormatSecondsInLargestUnit(planned.WasSeconds), cli.FormatSecondsInLargestUnit(planned.Seconds), wording.Thousands(int64(planned.Forgets)))
+		fmt.Fprintf(w, "The return window would change from %s to %s. Up to %s would be purged permanently.\n",
+			cli.FormatSecondsInLargestUnit(planned.WasSeconds), cli.FormatSecondsInLargestUnit(planned.Seconds), wording.Count(planned.Forgets, "sale"))
 		if planned.Seconds >= planned.WasSeconds && planned.Forgets == 0 {
 			return cli.Preview{Document: planned}, nil
 		}

@@ -9,7 +9,6 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
-	"stockade/router/api"
 )
 
 func newStopAndResumeSalesCommands() []*cobra.Command {
@@ -37,10 +36,6 @@ stay paused.`,
 	return all
 }
 
-// salesVersionTimeoutMs keeps an unresponsive node from delaying a stop. The cluster status includes the sales version
-// even if some nodes do not respond in time.
-const salesVersionTimeoutMs = "250"
-
 // salesChangeTimeoutMs is longer than the default timeout, because sales are often stopped while the cluster is overloaded.
 const salesChangeTimeoutMs = "10000"
 
@@ -66,11 +61,7 @@ func runStopOrResumeSales(cmd *cobra.Command) error {
 
 // fetchSalesStateVersion returns the version of the sales state. It returns 0 if the version is not known.
 func fetchSalesStateVersion(cmd *cobra.Command) (uint64, error) {
-	cluster, err := cli.FetchJSON[api.Cluster](cmd, admin.Request{
-		Method: http.MethodGet,
-		Path:   "/v1/cluster",
-		Header: map[string]string{"X-Timeout-Ms": salesVersionTimeoutMs},
-	})
+	cluster, err := cli.FetchClusterSettings(cmd)
 	if err != nil {
 		return 0, err
 	}
