@@ -247,6 +247,9 @@ func (p *Proposer) isTickDue(progress Progress, now time.Time, inFlight int) boo
 	if windowGrew || p.rulesUpgradeCommand(progress) != nil || p.unappliedSalesGeneration(progress) != 0 {
 		return true
 	}
+	if progress.LogTime < p.minLogTime {
+		return true
+	}
 	return progress.HasScheduledWork && p.clock.Until(nextTickTime(progress)) == 0
 }
 
@@ -261,12 +264,13 @@ func nextTickTime(progress Progress) allocator.Millis {
 func (p *Proposer) armTick(progress Progress, now time.Time, inFlight int) {
 	p.tickTimer.Stop()
 	needsPolling := progress.Rules != allocator.NewestRules || progress.SalesGeneration.Stopped()
-	needsTick := progress.HasScheduledWork || needsPolling || p.term.needsFirstEntry
+	isTickOverdue := p.term.needsFirstEntry || progress.LogTime < p.minLogTime
+	needsTick := progress.HasScheduledWork || needsPolling || isTickOverdue
 	if p.draining || inFlight > 0 || !needsTick {
 		return
 	}
 	wait := p.term.noTickBefore.Sub(now)
-	if !p.term.needsFirstEntry {
+	if !isTickOverdue {
 		next := tickPollInterval
 		if progress.HasScheduledWork {
 			next = min(next, p.clock.Until(nextTickTime(progress)))

@@ -38,6 +38,9 @@ import (
 //     of a quorum have reached, so that a minority of fast clocks cannot expire reservations early. Without the jump, a
 //     shard that was down for a night would keep its reservations for another night.
 //
+// Log time can still fall far behind, for example if a hypervisor pauses all replicas. An operator can then make it jump
+// to the AgreedWallTime (Proposer.AdvanceClock). That is the only case in which reservations are shortened on purpose.
+//
 // Stamps never decrease within one process. A new leader's stamp may be lower than the last one in the log, in which
 // case the ledger keeps the higher one.
 const (

@@ -156,6 +156,8 @@ type Proposer struct {
 	draining  bool        // Drain or Close was called, so no more items are accepted.
 	closed    bool        // Close was called.
 	tickTimer *time.Timer // Wakes run when the state has scheduled work.
+
+	minLogTime allocator.Millis // The latest argument of AdvanceClock.
 }
 
 // termState is the state that a Proposer resets for each term.
@@ -227,6 +229,20 @@ func (p *Proposer) StartLeading(term uint64) error {
 	p.pending.startAccepting()
 	p.wakeUp()
 	return nil
+}
+
+// AdvanceClock makes the replica's clock jump forward to a log time, unless it has reached that time. A leader then
+// proposes an entry at once, which expires what has become due and records the jump in the log. AdvanceClock may be
+// called in any state. It ignores an implausible time, such as zero.
+func (p *Proposer) AdvanceClock(to allocator.Millis) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if to <= p.minLogTime || !IsPlausibleWallTime(time.UnixMilli(int64(to))) {
+		return
+	}
+	p.minLogTime = to
+	p.clock.Observe(to, false) // The time may be months old, so it must not rule out a cold start.
+	p.wakeUp()
 }
 
 // StopLeading stops proposing. Queued items, and items that are submitted before the next term, are completed as

@@ -258,3 +258,26 @@ func (r *proposerHarness) expectStateHashChecks(want int) {
 		r.t.Errorf("%d state hash checks were proposed, want %d", got, want)
 	}
 }
+
+// TestTickAfterAdvanceClock checks that a jump reaches the log although nothing is due, and that repeating it adds nothing.
+func TestTickAfterAdvanceClock(t *testing.T) {
+	withProposer(t, nil, func(r *proposerHarness) {
+		r.autoCommitFor(2 * time.Hour)
+		r.raft.set(func(f *fakeRaft) { f.entries = nil })
+		now, _ := r.clock.Reading()
+		to := now + 600_000
+
+		r.AdvanceClock(to)
+		r.expectEntries(0)
+		r.failEntries(1, raft.ErrEnqueueTimeout)
+		r.autoCommitFor(tickRetryDelay)
+		if got := r.machine.Progress().LogTime; got < to || got > to+1000 {
+			t.Errorf("the log time is %d ms past the target, want 0 to 1000", got-to)
+		}
+
+		r.raft.set(func(f *fakeRaft) { f.entries = nil })
+		r.AdvanceClock(to)
+		r.AdvanceClock(allocator.MaxLogTime)
+		r.expectEntries()
+	})
+}

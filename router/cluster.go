@@ -66,17 +66,22 @@ func (r *clusterOps) RestoredBackupAt() api.Time {
 	return api.Time(r.members.Cluster().RestoredBackupAt)
 }
 
+// fetchStatuses requests the status of all nodes, and waits for at most nodeStatusTimeout.
+func (r *clusterOps) fetchStatuses(ctx context.Context) []shardrpc.MemberStatus {
+	ctx, cancel := context.WithTimeout(ctx, nodeStatusTimeout)
+	defer cancel()
+	return r.dispatcher.Directory().FetchStatuses(ctx)
+}
+
 // readStatus requests the status of all nodes and merges the responses. The data of a node that is down comes from
 // its last report.
 func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
-	ctx, cancel := context.WithTimeout(ctx, nodeStatusTimeout)
-	defer cancel()
-	statuses, config := r.dispatcher.Directory().FetchStatuses(ctx), r.members.Cluster()
+	statuses, config := r.fetchStatuses(ctx), r.members.Cluster()
 	status := api.Cluster{
 		ClusterID: config.ID, RetentionSeconds: int64(config.Retention() / time.Second), Format: int(config.Format),
 		Nodes: make([]api.Node, len(statuses)), Shards: make([]api.Shard, r.shardCount),
 	}
-	status.WayBackUntil = api.TimeOf(rollbackWindowEnd(statuses, r.logTime()))
+	status.WayBackUntil = upgradeDeadline(config, statuses, r.logTime())
 	status.RestoredBackupAt = r.RestoredBackupAt()
 	status.SalesVersion = SalesState(config).Version
 	if config.Sales.Generation.Stopped() {
@@ -118,6 +123,7 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 		status.Shards[i].Idle = i >= r.activeShardCount()
 		status.Shards[i].PinnedLeader = string(config.PinnedLeader(i))
 	}
+	setTimeLags(status.Shards, statuses)
 	markFallbackNodes(&status)
 	status.FailureTolerance = diagnose.FailureTolerance(&status)
 	status.ReturnsForSeconds = config.ReturnWindowMS / 1000
@@ -136,6 +142,7 @@ func copyMeasurements(node *api.Node, report *shardrpc.Status, nodeCount int) {
 	node.MemoryBytes = report.MemoryBytes
 	node.DiskFreeBytes = report.DiskFreeBytes
 	node.DiskTotalBytes = report.DiskTotalBytes
+	node.DiskError = report.DiskError
 	node.FsyncMS = inMilliseconds(report.FsyncLatency)
 	node.SlowDisk = report.SlowDisk
 	node.CannotConnect = report.CannotConnect()
@@ -179,18 +186,6 @@ func faultOf(statuses []shardrpc.MemberStatus, m *shardrpc.MemberStatus) *shardr
 	return m.Status.Fault
 }
 
-// rollbackWindowEnd returns when the cluster will switch automatically to a newer format that all nodes support,
-// rounded to the minute. It returns the zero time if no switch is scheduled.
-func rollbackWindowEnd(statuses []shardrpc.MemberStatus, now time.Time) (until time.Time) {
-	for i := range statuses {
-		left := time.Duration(statuses[i].Status.RollbackWindowLeft) * time.Millisecond
-		if at := now.Add(left); statuses[i].Err == nil && left > 0 && (until.IsZero() || at.Before(until)) {
-			until = at
-		}
-	}
-	return until.Round(time.Minute)
-}
-
 // unreachableSince returns the earliest time at which a live node lost contact with the given node, so that all
 // routers report the same time. If no node has noticed, it returns the time of the node's last report, or the zero
 // time without one.
@@ -212,6 +207,7 @@ func unreachableSince(statuses []shardrpc.MemberStatus, id shardrpc.NodeID) (sin
 type shardReport struct {
 	node           shardrpc.NodeID
 	configRevision uint64
+	receivedAt     time.Time
 	*shardrpc.ShardStatus
 }
 
@@ -222,7 +218,7 @@ func shardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus) (li
 	for i := range statuses {
 		for j := range statuses[i].Status.Shards {
 			if s := &statuses[i].Status.Shards[j]; s.Shard == shard && statuses[i].Err == nil {
-				list = append(list, shardReport{statuses[i].Node, statuses[i].Status.ConfigRevision, s})
+				list = append(list, shardReport{statuses[i].Node, statuses[i].Status.ConfigRevision, statuses[i].ReceivedAt, s})
 			}
 		}
 	}

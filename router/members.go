@@ -39,17 +39,23 @@ const (
 // change is not possible. Shard 0 stores the configuration. The change is sent only while that shard has a leader,
 // so an *Unavailable guarantees that nothing was applied.
 func (r *clusterOps) ChangeCluster(ctx context.Context, change clusterconfig.Change) error {
+	if change.Op == clusterconfig.SetPreferredLeader && change.Node == "" && change.IdempotencyKey == "" {
+		change.IdempotencyKey = rand.Text() // Without a key, every retry would move the leader again.
+	}
+	return r.changeCluster(ctx, func() clusterconfig.Change { return change })
+}
+
+// changeCluster is like ChangeCluster for a change that depends on the time. It calls newChange just before each attempt.
+func (r *clusterOps) changeCluster(ctx context.Context, newChange func() clusterconfig.Change) error {
 	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassInternal)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if change.Op == clusterconfig.SetPreferredLeader && change.Node == "" && change.IdempotencyKey == "" {
-		change.IdempotencyKey = rand.Text() // Without a key, every retry would move the leader again.
-	}
 	for sent := false; ; {
 		status := r.readStatus(ctx)
 		if status.Shards[0].Leader != nil {
+			change := newChange()
 			// Once the change has been sent, it may be in progress, and the check no longer applies.
 			if err := checkChangeIsSafe(r.members.Cluster(), &status, change); err != nil && !sent {
 				return err

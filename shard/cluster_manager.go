@@ -242,6 +242,7 @@ func (m *clusterManager) adoptConfig(c *clusterconfig.Cluster) error {
 	oldFormat := m.Cluster().Format
 	adopted, err := m.clusterConfig.Adopt(c)
 	if err == nil && adopted {
+		m.applyMinLogTime()
 		m.peers.SyncMembers(c, nil)
 	}
 	if err == nil && c.Format > oldFormat {
@@ -276,6 +277,7 @@ func (m *clusterManager) run(ctx context.Context) {
 				_ = m.adoptConfig(c) // adoptConfig reports its error as fatal.
 			}
 		}
+		m.applyMinLogTime() // A replica may have been opened after the configuration was adopted.
 		if err := m.clusterConfig.Save(); err != nil {
 			m.fatal(err)
 			return

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/sleep"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 )
@@ -15,8 +16,10 @@ import (
 const (
 	// statusTimeout limits one round of status requests to other nodes.
 	statusTimeout = time.Second
-	// logTimePollInterval is how often a replica that does not know log time asks the leader for it.
-	logTimePollInterval = time.Second
+	// A replica that does not know log time asks the leader for it. The first pause is short, because the node is not
+	// ready until then. Each request doubles the pause.
+	minLogTimePollInterval = 50 * time.Millisecond
+	maxLogTimePollInterval = time.Second
 )
 
 // logTimeSync obtains a shard's log time after a restart. The log entries give only a lower bound, because the last
@@ -41,17 +44,24 @@ func (t *logTimeSync) logTimeOrZero() allocator.Millis {
 
 // learnFromLeader polls the leader until log time is known or ctx ends.
 func (t *logTimeSync) learnFromLeader(ctx context.Context) {
-	ticker := time.NewTicker(logTimePollInterval)
-	defer ticker.Stop()
+	pause := minLogTimePollInterval
 	for t.logTimeOrZero() == 0 {
 		if leader, _ := t.leader(); leader != "" && leader != t.self {
 			t.observeStatuses(t.queryNodes(ctx, []shardrpc.NodeID{leader}))
+			pause = min(2*pause, maxLogTimePollInterval)
 		}
-		select {
-		case <-ticker.C:
-		case <-ctx.Done():
+		if !sleep.For(ctx, pause) {
 			return
 		}
+	}
+}
+
+// followLeader advances the clock to the log time in a node's report, if that node leads the shard. A follower's clock
+// runs slow on purpose, and an idle shard has no entries that correct it. Without these reports, a failover would lose 17
+// seconds for each idle day.
+func (t *logTimeSync) followLeader(from shardrpc.NodeID, report *shardrpc.ShardStatus) {
+	if leader, _ := t.leader(); leader == from && report.IsReadyLeader {
+		t.clock.Observe(report.LogTime, true)
 	}
 }
 

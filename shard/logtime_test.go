@@ -119,3 +119,18 @@ func TestLeaderWithoutLogTimeTransfersLeadership(t *testing.T) {
 		}
 	})
 }
+
+// TestIdleFollowerKeepsUpWithLeader checks that the slow rate of a follower's clock does not add up on a shard without
+// entries. In this test, the follower would fall behind by 60 ms.
+func TestIdleFollowerKeepsUpWithLeader(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 3, 1, nil)
+		c.startAll()
+		defer c.stopAll()
+		<-time.After(5 * time.Minute)
+		leader := c.waitForLeader(0)
+		if behind := leader.replica(0).Now() - c.otherNode(leader).replica(0).Now(); behind < 0 || behind > 10 {
+			t.Errorf("the follower's log time is %d ms behind the leader's, want 0 to 10", behind)
+		}
+	})
+}

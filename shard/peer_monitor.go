@@ -34,6 +34,8 @@ type peerMonitor struct {
 	memory       *memoryPressure
 	reachability *reachability
 	roundTrips   *roundTrips
+	// onStatus receives each response as soon as it arrives, while its clock readings are current.
+	onStatus func(*shardrpc.Status)
 	// onStatuses receives the responses of each poll. someMissing is true if a peer did not respond.
 	onStatuses func(others []shardrpc.Status, someMissing bool)
 	log        *slog.Logger
@@ -94,6 +96,7 @@ func (w *peerMonitor) pollPeer(ctx context.Context, p peer) shardrpc.Status {
 		return shardrpc.Status{}
 	}
 	ahead := s.WallClock.Add(roundTrip / 2).Sub(w.clock.Wall())
+	w.onStatus(&s)
 	w.roundTrips.record(p.ID, roundTrip)
 	w.metrics.roundTrip.WithLabelValues(string(p.ID)).Set(roundTrip.Seconds())
 	w.metrics.clockOffset.WithLabelValues(string(p.ID)).Set(ahead.Seconds())

@@ -45,6 +45,7 @@ func (p *Peers) SyncMembers(c *clusterconfig.Cluster, known []clusterconfig.Peer
 	defer p.mu.Unlock()
 	p.shardDirectory.SetActiveShards(c.ActiveShards())
 	p.shardDirectory.SetHosts(c.Hosts)
+	p.shardDirectory.AdvanceLogTime(c.MinLogTime)
 	for id, old := range p.byID {
 		if m, ok := c.Member(id); !ok || m.ServerID() != old.serverID {
 			delete(p.byID, id)

@@ -15,13 +15,14 @@ import (
 // Nodes of two versions can work together because all of them write the cluster's current format (package format).
 // The cluster switches to a newer format on request (clusterconfig.UpgradeFormat), or automatically once all nodes have
 // supported it for a day. The time until the switch is the rollback window, in which any node can be downgraded.
+// An operator can extend the window (clusterconfig.PostponeUpgrade).
 
 // autoUpgradeDelay is the length of the rollback window, unless an operator upgrades the format earlier.
 const autoUpgradeDelay = 24 * time.Hour
 
-// rollbackWindow tracks when the cluster switches to the newest format automatically. The deadline is kept only in
-// memory, and a restarted node copies it from the other nodes. The window therefore starts again only if all nodes
-// are down at the same time.
+// rollbackWindow tracks when the cluster switches to the newest format automatically, unless that is postponed. The
+// deadline is kept only in memory, and a restarted node copies it from the other nodes. The window therefore starts again
+// only if all nodes are down at the same time.
 type rollbackWindow struct {
 	newestFormat format.Version // The newest format that this node supports.
 
@@ -70,17 +71,19 @@ func (m *clusterManager) rollbackTimeLeft() allocator.Millis {
 	return max(allocator.Millis(time.Until(ends).Milliseconds()), timeLeftWhenRollbackExpired)
 }
 
-// upgradeFormatIfDue switches the cluster to the newest format once the rollback window has ended. It acts only on the
-// leader of shard 0.
+// upgradeFormatIfDue switches the cluster to the newest format once the rollback window and any postponement have
+// ended. It acts only on the leader of shard 0.
 func (m *clusterManager) upgradeFormatIfDue(ctx context.Context) {
 	r := m.replicas.get(0)
 	if m.rollbackTimeLeft() != timeLeftWhenRollbackExpired || r == nil || !r.isReadyLeader() {
 		return
 	}
-	if m.newestCommonFormat(ctx, m.Cluster()) < m.newestFormat {
+	// The node's own copy of the configuration lacks the postponement if an older release has saved it.
+	config, err := m.committedConfig(r)
+	if err != nil || r.Now() < config.UpgradePostponedUntil || m.newestCommonFormat(ctx, config) < m.newestFormat {
 		return
 	}
-	if _, err := m.changeAsLeader(ctx, clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: m.newestFormat}); err != nil {
+	if _, err := m.changeAsLeader(ctx, clusterconfig.AutomaticUpgradeChange(m.newestFormat, r.Now())); err != nil {
 		m.log.Info("cannot upgrade the cluster format yet", "format", m.newestFormat, "error", err)
 	}
 }

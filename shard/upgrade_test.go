@@ -35,6 +35,40 @@ func TestAutomaticUpgrade(t *testing.T) {
 	})
 }
 
+// TestPostponedUpgrade postpones an upgrade beyond the end of the rollback window. Neither a restart nor a wall clock that
+// is far ahead may end the postponement early.
+func TestPostponedUpgrade(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		wall := &shiftedClock{Clock: simtime.Clock{}}
+		c := newTestCluster(t, 1, 1, func(cfg *Config) { cfg.Clock = wall })
+		c.startAll()
+		defer c.stopAll()
+		c.waitForLeader(0)
+		c.stop("n1")
+		c.base.NewestFormat = newFormat
+		c.start("n1")
+		const delay = 3 * time.Minute
+		postponement := clusterconfig.Postponement{From: oldFormat, Until: allocator.Millis(time.Now().Add(delay).UnixMilli())}
+		_, err := c.waitForLeader(0).Change(t.Context(), clusterconfig.Change{Op: clusterconfig.PostponeUpgrade, Postponement: postponement})
+		must(t, err)
+		c.stop("n1")
+		c.start("n1")
+		n := c.waitForLeader(0)
+		n.rollbackWindow.mu.Lock()
+		n.rollbackWindow.endsAt = time.Now() // Waiting for a day is slow, even in virtual time.
+		n.rollbackWindow.mu.Unlock()
+		wall.offset.Store(int64(time.Hour))
+		<-time.After(delay - time.Minute)
+		if now := n.Cluster().Format; now != oldFormat {
+			t.Errorf("the cluster uses format %d during the postponement, want %d", now, oldFormat)
+		}
+		<-time.After(2 * time.Minute)
+		if now := n.Cluster().Format; now != newFormat {
+			t.Errorf("the cluster uses format %d after the postponement, want %d", now, newFormat)
+		}
+	})
+}
+
 // TestUpgradeByCommand checks that a requested upgrade succeeds once all nodes support the format, and fails before
 // then.
 func TestUpgradeByCommand(t *testing.T) {

@@ -40,6 +40,7 @@ func TestCommonFlags(t *testing.T) {
 	}{
 		"buyer erase":            {args: []string{"ann"}},
 		"certs remove-authority": {args: []string{certsDir}},
+		"cluster advance-time":   {},
 		"cluster keys remove":    {setUp: createRemovableGossipKey},
 		"cluster remove":         {args: []string{"a"}},
 		"cluster set":            {args: []string{"returns-for", "90d"}, promptArgs: []string{"returns-for", "1d"}, reversible: true},
@@ -226,6 +227,10 @@ func acceptEveryRequest(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/json")
 	if r.URL.Path == "/v1/cluster" {
 		fmt.Fprintln(w, `{"cluster_id":"c-17","format":7,"nodes":[{"id":"a","alive":true,"format":8}],"shards":[{},{"idle":true}]}`)
+		return
+	}
+	if r.URL.Path == "/v1/cluster/advance-time" {
+		fmt.Fprintln(w, `{"to":"2027-01-01T12:00:00.000Z","seconds":600}`)
 		return
 	}
 	if r.URL.Path == "/v1/bulk" {

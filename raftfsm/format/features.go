@@ -109,3 +109,9 @@ const (
 	PartialSplits         = Version10 // A split can leave some shards inactive.
 	WaitlistsInStockReads = Version10 // A binary stock read can include the length of the waitlist.
 )
+
+// These features need nodes that support format 10, but work before the cluster uses it. Older releases ignore their data.
+const (
+	TimeAdvances         = Version10 // The cluster configuration can move log time forward.
+	UpgradePostponements = Version10 // The cluster configuration can postpone the automatic switch to a newer format.
+)

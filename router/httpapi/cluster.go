@@ -78,6 +78,20 @@ func finalizeUpgrade(c *call, _ *struct{}) error {
 	return c.changeCluster(clusterconfig.Change{Op: clusterconfig.UpgradeFormat, Format: format.Version(diagnose.NewestFormat(&v))})
 }
 
+// postponeUpgrade handles PUT /v1/cluster/upgrade/deadline.
+func postponeUpgrade(c *call, body *api.UpgradeDeadline) error {
+	deadline, err := c.Router.PostponeUpgrade(c.ctx, body.WayBackUntil, c.idempotencyKey)
+	c.record.auditDetail = deadline
+	return c.writeJSONOrFail(deadline, err)
+}
+
+// advanceTime handles POST /v1/cluster/advance-time.
+func advanceTime(c *call, _ *struct{}) error {
+	advance, err := c.Router.AdvanceTime(c.ctx, c.boolParam("dry_run"))
+	c.record.auditDetail = advance
+	return c.writeJSONOrFail(advance, err)
+}
+
 // setReturnWindow handles PUT /v1/cluster/returns-for.
 func setReturnWindow(c *call, body *api.ReturnsForRequest) error {
 	result, err := c.Router.SetReturnWindow(c.ctx, time.Duration(body.Seconds)*time.Second, c.idempotencyKey, c.boolParam("dry_run"))

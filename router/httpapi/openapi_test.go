@@ -557,6 +557,8 @@ var validRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/cluster/split", ""},
 	{"PUT", "/v1/cluster/returns-for", `{"seconds":86400}`},
 	{"POST", "/v1/cluster/upgrade", ""},
+	{"PUT", "/v1/cluster/upgrade/deadline", `{"way_back_until":"2026-01-01T00:00:00Z"}`},
+	{"POST", "/v1/cluster/advance-time", ""},
 	{"POST", "/v1/cluster/stop-sales", ""},
 	{"POST", "/v1/cluster/resume-sales", ""},
 	{"POST", "/v1/bulk", `{"all":true,"sold_before":"2026-01-01T00:00:00Z"}`},

@@ -419,6 +419,14 @@ var adminRoutes = []route{
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfFormat, handle: withBody(finalizeUpgrade),
 	},
 	{
+		method: "PUT", path: "/v1/cluster/upgrade/deadline", op: "postpone_upgrade", class: classInternal, role: roleAdmin,
+		idempotent: true, handle: withBody(postponeUpgrade),
+	},
+	{
+		method: "POST", path: "/v1/cluster/advance-time", op: "advance_time", class: classInternal, role: roleAdmin,
+		queryParams: []string{"dry_run"}, idempotent: true, body: bodyOptionalJSON, handle: withBody(advanceTime),
+	},
+	{
 		method: "PUT", path: "/v1/cluster/returns-for", op: "set_returns_for", class: classAction, role: roleAdmin,
 		queryParams: []string{"dry_run"}, idempotent: true, handle: withBody(setReturnWindow),
 	},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"stockade/allocator"
 	"stockade/internal/sleep"
 )
 
@@ -18,6 +19,9 @@ type logTimeSample struct {
 	refreshAge time.Duration
 }
 
+// extrapolate returns the current log time according to the sample.
+func (s *logTimeSample) extrapolate() time.Time { return s.logTime.Add(time.Since(s.receivedAt)) }
+
 // needsRefresh reports whether the sample is missing or too old.
 func (s *logTimeSample) needsRefresh() bool {
 	return s == nil || time.Since(s.receivedAt) > s.refreshAge
@@ -31,7 +35,19 @@ func (d *Directory) EstimatedLogTime() time.Time {
 	if r == nil {
 		return d.wallClock()
 	}
-	return r.logTime.Add(time.Since(r.receivedAt))
+	return r.extrapolate()
+}
+
+// AdvanceLogTime reports that the shards' log time has jumped to at least the given time. The estimate follows at once,
+// because a process that has been idle would otherwise serve its next request with the time from before the jump.
+func (d *Directory) AdvanceLogTime(to allocator.Millis) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.minLogTime = max(d.minLogTime, to)
+	at := time.UnixMilli(int64(to))
+	if sample := d.logTime.Load(); sample != nil && sample.extrapolate().Before(at) {
+		d.logTime.Store(&logTimeSample{logTime: at, receivedAt: time.Now()}) // The next use requests a new sample.
+	}
 }
 
 // pollLogTime returns the latest sample, which may be nil. If that needs a refresh, it schedules a request for the
@@ -66,9 +82,10 @@ func (d *Directory) refreshLogTime(ctx context.Context) {
 	}
 }
 
-// learnLogTime stores the log time from s if s is the status of the leader of shard 0.
+// learnLogTime stores the log time from s if s is the status of the leader of shard 0. It ignores a status from before
+// a jump. The caller must hold d.mu.
 func (d *Directory) learnLogTime(s *ShardStatus, hasSpareCPU bool) {
-	if s.Shard != 0 || !s.IsReadyLeader || s.LogTime <= 0 {
+	if s.Shard != 0 || !s.IsReadyLeader || s.LogTime <= 0 || s.LogTime < d.minLogTime {
 		return
 	}
 	refreshAge := logTimeRefreshAge

@@ -46,6 +46,8 @@ type Directory struct {
 	mu      sync.RWMutex
 	members map[NodeID]*member
 	routes  []shardRoute // by shard
+
+	minLogTime allocator.Millis // the latest argument of AdvanceLogTime
 }
 
 // member is a node with its last status. Directory.mu guards it.
@@ -54,6 +56,7 @@ type member struct {
 	isNew         bool // No refresh has requested the node's status yet.
 	statusPending bool // A background status request is in progress.
 	status        Status
+	statusAt      time.Time // when status arrived
 }
 
 // shardRoute holds the presumed leader of one shard and its current outage, if any. Directory.mu guards it.
@@ -282,6 +285,8 @@ type MemberStatus struct {
 	Node   NodeID
 	Status Status // the last status received, which may be stale
 	Err    error  // nil if Status is current
+
+	ReceivedAt time.Time // when Status arrived, on this process's monotonic clock
 }
 
 // FetchStatuses requests the status of all nodes concurrently, and waits for all responses or until ctx ends. The
@@ -299,7 +304,7 @@ func (d *Directory) FetchStatuses(ctx context.Context) []MemberStatus {
 	var all []MemberStatus
 	for i, id := range ids {
 		if m, ok := d.members[id]; ok {
-			all = append(all, MemberStatus{Node: id, Status: m.status, Err: errs[i]})
+			all = append(all, MemberStatus{Node: id, Status: m.status, Err: errs[i], ReceivedAt: m.statusAt})
 		}
 	}
 	return all
@@ -331,7 +336,7 @@ func (d *Directory) fetchStatus(ctx context.Context, id NodeID) error {
 	if err != nil || d.members[id] != m { // The request failed, or the member was replaced meanwhile.
 		return err
 	}
-	m.status = status
+	m.status, m.statusAt = status, time.Now()
 	for i := range status.Shards {
 		d.learnLeaderAndLogTime(id, &status.Shards[i])
 	}

@@ -69,6 +69,24 @@ func TestDirectoryTracksLogTime(t *testing.T) {
 	})
 }
 
+// TestEstimateFollowsJump checks that the estimate jumps without a new status, and that a status from before the jump does
+// not move it back.
+func TestEstimateFollowsJump(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		status := leaderStatus("n1", 1, 0)
+		status.Shards[0].LogTime = allocator.Millis(time.Now().Add(-time.Hour).UnixMilli())
+		d := newTestDirectory(t, 1, map[NodeID]Node{"n1": &fakeNode{status: status}})
+		defer d.Close()
+		synctest.Wait()
+		to := time.Now().Add(time.Minute)
+		d.AdvanceLogTime(allocator.Millis(to.UnixMilli()))
+		d.FetchStatuses(t.Context())
+		if now := d.EstimatedLogTime(); now.Sub(to).Abs() > time.Millisecond {
+			t.Errorf("EstimatedLogTime returned %v, want %v", now, to)
+		}
+	})
+}
+
 func TestDirectoryLimitsRefreshRate(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		d := newTestDirectory(t, 1, nil)

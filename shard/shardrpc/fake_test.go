@@ -82,6 +82,10 @@ func (n *fakeNode) ReadBulkJob(context.Context, BulkJobRequest) (BulkJobResponse
 	return BulkJobResponse{}, nil
 }
 
+func (n *fakeNode) PreviewTimeAdvance(context.Context, TimeAdvanceRequest) (TimeAdvanceResponse, error) {
+	return TimeAdvanceResponse{}, nil
+}
+
 func (n *fakeNode) ReadSplitFilter(context.Context) (SplitFilterResponse, error) {
 	return SplitFilterResponse{Filter: n.splitFilter, Len: len(n.splitFilter)}, nil
 }

@@ -20,6 +20,7 @@ func RegisterHTTPHandlers(mux *http.ServeMux, node Node) {
 	handleValidated(mux, "/open", node.SearchReservations)
 	handleValidated(mux, "/bulk-job", node.ReadBulkJob)
 	peerhttp.Handle(mux, "/reservation", node.ReadReservation)
+	peerhttp.Handle(mux, "/time-advance", node.PreviewTimeAdvance)
 	peerhttp.Handle(mux, "/samples", node.ReadConsoleSamples)
 	peerhttp.Handle(mux, "/history", node.CallSalesHistory)
 	peerhttp.Handle(mux, "/status", func(ctx context.Context, r statusRequest) (Status, error) {

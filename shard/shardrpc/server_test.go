@@ -54,6 +54,8 @@ func TestDocumentFixtures(t *testing.T) {
 		BulkJob          BulkJobRequest
 		BulkJobAnswer    BulkJobResponse
 		SplitFilter      SplitFilterResponse
+		TimeAdvance      TimeAdvanceRequest
+		TimeAdvanceReply TimeAdvanceResponse
 	}
 	formattest.CheckJSONCompatibility[documents](t, "documents")
 	// Format 5 gained fields after its fixture was written. This fixture has all fields of the release.

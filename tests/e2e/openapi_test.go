@@ -182,6 +182,8 @@ func (c *openAPIChecker) checkCoverage() {
 		"DELETE /v1/cluster/nodes/{node}":       202,
 		"GET /v1/cluster/nodes/{node}/removal":  200,
 		"POST /v1/cluster/upgrade":              409, // This needs another version: see TestUpgradeFromRelease.
+		"PUT /v1/cluster/upgrade/deadline":      200, // See TestPostponeUpgrade.
+		"POST /v1/cluster/advance-time":         409, // See TestAdvanceTimeNeedsAgreeingClocks.
 		"POST /v1/reservations/{id}/exchange":   410,
 		// The tests in allocator cover the end of the return window.
 		"POST /v1/reservations/{id}/return": 410, "POST /v1/reservations/{id}/ship": 410,
@@ -666,6 +668,11 @@ func (c *openAPIChecker) checkMembershipChanges() {
 	c.expect(400, "invalid-request", "PUT /v1/cluster/returns-for", "", `{"seconds":1}`)
 	c.expect(202, "", "POST /v1/cluster/upgrade", "", "") // The cluster already uses the newest format.
 	c.expect(400, "invalid-request", "POST /v1/cluster/upgrade?x=1", "", "")
+	nextWeek := fmt.Sprintf(`{"way_back_until":%q}`, time.Now().AddDate(0, 0, 7).Format(time.RFC3339))
+	c.expect(409, "cluster-change-refused", "PUT /v1/cluster/upgrade/deadline", "", nextWeek)
+	c.expect(400, "invalid-request", "PUT /v1/cluster/upgrade/deadline", "", `{"way_back_until":"2020-01-01T00:00:00Z"}`)
+	c.expect(200, "", "POST /v1/cluster/advance-time?dry_run=1", "", "")
+	c.expect(400, "invalid-request", "POST /v1/cluster/advance-time?x=1", "", "")
 	for _, change := range []string{"POST " + node + "/replace", "DELETE " + node, "GET " + node + "/removal"} {
 		c.expect(409, "cluster-change-refused", change, "n1", "")
 		c.expect(404, "node-not-found", change, "n9", "")

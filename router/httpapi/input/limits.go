@@ -119,6 +119,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"reference":                 {min: 0, max: allocator.MaxReferenceLen},
 	"SplitRequest.to":           {min: 2, max: allocator.MaxShards},
 	"ReturnsForRequest.seconds": {min: 60, max: int64(allocator.MaxReturnWindow / 1000)},
+	"way_back_until":            {},
 	"without":                   {max: maxBulkSKUs},
 	"requests_per_second":       {min: 0, max: maxQuantity},
 	"reservations":              {min: 1, max: MaxBatchItems, isBatch: true},

@@ -32,6 +32,9 @@ const (
 	StopOrResumeSales   Op = "sales"   // Stops or resumes all sales.
 	SetReturnWindow     Op = "returns" // Sets the return window, overriding the nodes' settings.
 
+	PostponeUpgrade Op = "postpone-upgrade" // Sets the earliest time of the automatic UpgradeFormat.
+	AdvanceLogTime  Op = "advance-time"     // Raises the lower bound of every shard's log time.
+
 	CreateToken Op = "new-token"    // Creates an API token. The name must be unused.
 	SetToken    Op = "set-token"    // Creates or updates a token. An empty hash keeps the secret.
 	RevokeToken Op = "revoke-token" // Deletes a token.
@@ -52,11 +55,18 @@ type Change struct {
 	// SplitTo is the number of active shards after a Split, or 0 for all shards. Nodes before format 10 ignore it.
 	// AdoptBackupSettings uses it for the value of Cluster.SplitTo.
 	SplitTo int `json:"SplitTo,omitzero"`
-	// The unexported fields are for AdoptBackupSettings. They are never sent to other nodes.
+
+	Postponement Postponement     `json:"Postponement,omitzero"` // For PostponeUpgrade.
+	MinLogTime   allocator.Millis `json:"MinLogTime,omitzero"`   // For AdvanceLogTime.
+
+	// The unexported fields are never sent to other nodes. The following ones are for AdoptBackupSettings.
 	hashSecret   string
 	anchorShards int
 	wasSplit     bool
 	backupAt     allocator.Millis
+	// See AutomaticUpgradeChange for the following ones.
+	isAutomatic bool
+	now         allocator.Millis
 
 	// IdempotencyKey identifies the request across retries. It may be empty, and is ignored before format 6.
 	IdempotencyKey string `json:"Key,omitzero"`
@@ -117,7 +127,11 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 	case AdoptBackupSettings:
 		return c.withBackupSettings(change), nil
 	case UpgradeFormat:
-		return c.withFormat(change.Format), nil
+		return c.withFormat(change)
+	case PostponeUpgrade:
+		return c.withPostponement(change.Postponement)
+	case AdvanceLogTime:
+		return c.withMinLogTime(change.MinLogTime), nil
 	case Split:
 		return c.withSplit(cmp.Or(change.SplitTo, c.Shards))
 	case StopOrResumeSales:
@@ -215,14 +229,13 @@ func (c *Cluster) withReturnWindow(window allocator.Millis) (*Cluster, error) {
 	return next, nil
 }
 
-// withFormat applies an UpgradeFormat change. It never lowers the format, because data in the current format already
-// exists.
-func (c *Cluster) withFormat(to format.Version) *Cluster {
-	if to <= c.Format {
+// withMinLogTime applies an AdvanceLogTime change. It never lowers the bound, so a delayed request has no effect.
+func (c *Cluster) withMinLogTime(logTime allocator.Millis) *Cluster {
+	if logTime <= c.MinLogTime {
 		return c
 	}
 	next := c.nextRevision(c.Members)
-	next.Format = to
+	next.MinLogTime = logTime
 	return next
 }
 

@@ -161,3 +161,12 @@ func TestPinnedLeader(t *testing.T) {
 		t.Errorf("in format 5, the hosts are %v and the pinned shards %v, want %s first and no pin", c.Hosts[0], c.PinnedShards, second)
 	}
 }
+
+func TestMinLogTimeNeverDecreases(t *testing.T) {
+	c, err := sampleCluster().ApplyChange(Change{Op: AdvanceLogTime, MinLogTime: 900})
+	check(t, err)
+	next, err := c.ApplyChange(Change{Op: AdvanceLogTime, MinLogTime: 500})
+	if err != nil || next != c || c.MinLogTime != 900 {
+		t.Errorf("a delayed request returned %+v, %v, want the unchanged configuration with the time 900", next, err)
+	}
+}

@@ -119,6 +119,14 @@ type Cluster struct {
 	// RestoredBackupAt is the log time from which the restored backup may lack changes, or 0 if no backup was restored.
 	// It is used from format 7 on.
 	RestoredBackupAt allocator.Millis `json:"restored_backup_at,omitzero"`
+
+	// The following fields are used in every format. Releases before format 10 ignore them, and drop them when they change
+	// the configuration.
+
+	// MinLogTime is a time that the nodes' wall clocks have reached. Each replica whose log time is earlier jumps to it.
+	MinLogTime allocator.Millis `json:"min_log_time,omitzero"`
+	// UpgradePostponedUntil is the log time before which the cluster does not switch to a newer format automatically.
+	UpgradePostponedUntil allocator.Millis `json:"upgrade_postponed_until,omitzero"`
 }
 
 // newCluster returns the first configuration of a cluster with the given members. Every node that knows the same

@@ -25,6 +25,9 @@ func (change *Change) requestID() string {
 	fmt.Fprintf(hash, "%q %q %q %d %d %t %d ", change.IdempotencyKey, change.Op, change.Node, change.Shard, change.Format, change.StopSales, change.ReturnWindow)
 	token := &change.Token
 	fmt.Fprintf(hash, "%q %q %q %d %d %x", token.Name, token.Role, token.SKUPrefix, token.RateLimit, token.ExpiresAtMS, token.Hash)
+	if change.Op == PostponeUpgrade {
+		fmt.Fprintf(hash, " %d", change.Postponement.Until)
+	}
 	return hex.EncodeToString(hash.Sum(nil)[:requestIDBytes])
 }
 

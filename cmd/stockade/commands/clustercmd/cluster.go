@@ -45,7 +45,8 @@ a new --id. Pass either --join with the gossip address of any member, or the sam
 	}
 	cmd.AddCommand(newNodeAdminCommands()...)
 	cmd.AddCommand(newStopAndResumeSalesCommands()...)
-	cmd.AddCommand(newSetReturnWindowCommand(), newSplitCommand(), newUpgradeCommand(), newGossipKeysCommand(), newRecoverCommand())
+	cmd.AddCommand(newSetReturnWindowCommand(), newSplitCommand(), newUpgradeCommand(), newPostponeUpgradeCommand())
+	cmd.AddCommand(newAdvanceTimeCommand(), newGossipKeysCommand(), newRecoverCommand())
 	return cmd
 }
 
@@ -302,6 +303,7 @@ func showCluster(w io.Writer, c *api.Cluster) {
 	showRouterTable(w, c.Routers)
 	showShardTable(w, c)
 	fmt.Fprintf(w, "\nNode failures that the cluster can tolerate: %d\n", c.FailureTolerance)
+	fmt.Fprintf(w, "Cluster ID: %s\n", c.ClusterID)
 	fmt.Fprintf(w, "Format version: %d\n", c.Format)
 	if c.ReturnsForSeconds > 0 {
 		fmt.Fprintf(w, "Return window: %s\n", cli.FormatSecondsInLargestUnit(c.ReturnsForSeconds))
@@ -362,6 +364,8 @@ func formatDiskUsage(n *api.Node) string {
 	switch {
 	case n.Fault != nil && n.Fault.DiskFull:
 		return "FULL"
+	case n.DiskError != "":
+		return "FAILED"
 	case n.DiskTotalBytes == 0:
 		return "-"
 	}

@@ -27,7 +27,8 @@ Afterward, the previous release no longer starts. The only way to roll back is t
 to restore an earlier backup into a new cluster.
 
 If you do not run this command, the cluster finalizes the upgrade automatically 24
-hours after the last node started with the new release.
+hours after the last node started with the new release. To choose a later time, run
+"stockade cluster postpone-upgrade".
 
 On a terminal, the command shows what will change and asks for confirmation.`,
 		Args: cobra.NoArgs,

@@ -1,0 +1,100 @@
+package clustercmd
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/internal/wording"
+	"stockade/router/api"
+)
+
+// deadNodeTimeoutMs is the timeout of a request that reads the status of all nodes several times. Each read waits a
+// second for an unresponsive node.
+const deadNodeTimeoutMs = "10000"
+
+func newAdvanceTimeCommand() *cobra.Command {
+	cmd := cli.WithAPIFlags(&cobra.Command{
+		Use:   "advance-time",
+		Short: "Remove a lag of shard time (irreversible)",
+		Long: `Move the time of all shards forward to the time on which the clocks of a majority
+of the nodes agree. Use this command if "stockade doctor" reports that shard time
+lags, which makes sales open and end late. Sales continue during the change.
+
+Everything that is due in the skipped time happens at once. Reservations expire,
+sales open or end, and the turns of a draw arrive together. Shard time never moves
+back, so check the nodes' clocks first.
+
+On a terminal, the command shows these effects and asks for confirmation. It is
+safe to run again, and does nothing if no shard lags by a second or more.`,
+		Example: "  stockade cluster advance-time --dry-run\n  stockade cluster advance-time",
+		Args:    cobra.NoArgs,
+	})
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		advance, err := cli.FetchJSON[api.TimeAdvance](cmd, advanceTimeRequest(""))
+		if err != nil {
+			return err
+		}
+		if advance.Seconds > 0 {
+			cli.RecordIrreversibleChange(cmd)
+		}
+		return cli.PrintDocument(cmd, advance, func(w io.Writer, advance *api.TimeAdvance) { showTimeAdvance(w, advance, "moved") })
+	}
+	return cli.WithPreview(cmd, previewTimeAdvance)
+}
+
+func advanceTimeRequest(dryRun string) admin.Request {
+	return admin.Request{
+		Method: http.MethodPost,
+		Path:   "/v1/cluster/advance-time",
+		Query:  map[string]string{"dry_run": dryRun},
+		Header: map[string]string{"X-Timeout-Ms": deadNodeTimeoutMs},
+	}
+}
+
+// previewTimeAdvance is the cli.PreviewFunc of "stockade cluster advance-time".
+func previewTimeAdvance(cmd *cobra.Command, w io.Writer, _ []string) (cli.Preview, error) {
+	advance, err := cli.FetchJSON[api.TimeAdvance](cmd, advanceTimeRequest("1"))
+	if err != nil {
+		return cli.Preview{}, err
+	}
+	showTimeAdvance(w, advance, "would move")
+	if advance.Seconds == 0 {
+		return cli.Preview{Document: advance}, nil
+	}
+	fmt.Fprintln(w, "Shard time never moves back. Continue only if the nodes' clocks are correct.")
+	return cli.Preview{Phrase: "advance", Document: advance}, nil
+}
+
+// showTimeAdvance prints how far shard time moves, and the effects. The verb says whether that has happened.
+func showTimeAdvance(w io.Writer, advance *api.TimeAdvance, verb string) {
+	clocks := formatTime(advance.To)
+	if advance.Seconds == 0 {
+		fmt.Fprintf(w, "Shard time does not lag behind the nodes' clocks, which show %s.\n", clocks)
+		return
+	}
+	skipped := time.Duration(advance.Seconds * float64(time.Second)).Round(time.Second)
+	fmt.Fprintf(w, "Shard time %s forward by %v, to the time of the nodes' clocks: %s.\n", verb, skipped, clocks)
+	for _, effect := range []struct {
+		label string
+		count int
+	}{
+		{"Reservations that expire early", advance.ExpiringReservations},
+		{"Waitlist offers that expire early", advance.ExpiringOffers},
+		{"Waitlist entries that expire early", advance.ExpiringWaitlistEntries},
+		{"SKUs whose sale opens", advance.OpeningSales},
+		{"SKUs whose sale ends", advance.EndingSales},
+		{"SKUs whose draw gives the skipped turns all at once", advance.ShortenedDraws},
+	} {
+		fmt.Fprintf(w, "- %s: %s\n", effect.label, wording.Thousands(int64(effect.count)))
+	}
+	fmt.Fprintf(w, "All other reservations, purchase tokens, retention periods and return windows end up to %v sooner.\n", skipped)
+}
+
+// formatTime formats a time in UTC, so that operators in different time zones see the same text.
+func formatTime(t api.Time) string { return t.Time().UTC().Format("2 January 2006, 15:04:05 UTC") }
