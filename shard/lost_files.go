@@ -24,7 +24,7 @@ import (
 // fileCheckInterval is how often a node checks that its data files are in place.
 const fileCheckInterval = time.Second
 
-// LostFilesAdvice tells the operator of a node that has lost data files how to save the data.
+// LostFilesAdvice explains how to save the data of a node that has lost data files.
 const LostFilesAdvice = "Do not stop or restart any node, because memory may hold the last copy of acknowledged orders. " +
 	"First save the data outside the data directory, which also works without a quorum: stockade backup FILE --ops-url URL_OF_THIS_NODE. " +
 	"Then follow docs/runbooks/StockadeDataFilesLost.md"

@@ -262,7 +262,7 @@ func backUp(t *testing.T, via *Node) (raftfsm.BackupHeader, raftfsm.BackupTotals
 	return header, totals
 }
 
-// TestBackupFromMemory removes the data directories one after the other, so that the first node's copy is outdated. Units are
+// TestBackupFromMemory removes the data directories sequentially, so that the first node's copy is outdated. Units are
 // transferred between the shards meanwhile.
 func TestBackupFromMemory(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {

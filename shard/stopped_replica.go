@@ -13,8 +13,8 @@ import (
 // memory for a backup, and never runs again.
 //
 // A follower acknowledges an entry before it learns that the entry is committed. Its applied state can therefore lack
-// acknowledged writes, so a stopped replica applies its whole log, as "stockade cluster recover" does. No client was told
-// that an entry in a log has failed, so including an uncommitted one breaks no guarantee.
+// acknowledged writes, so a stopped replica applies its whole log, as "stockade cluster recover" does. The outcome of an
+// uncommitted entry is unknown to its clients, so including the entry breaks no guarantee.
 type stoppedReplica struct {
 	*replica
 	lastEntry atomic.Pointer[raft.Log] // The end of the log. It is nil until the whole log is applied.
