@@ -41,8 +41,6 @@ const (
 	entryCountOffset       = 14
 	entryCommandsOffset    = 18
 	commandLengthPrefixLen = 4 // The length prefix of one command.
-
-	firstFormatWithTermStart format.Version = 4
 )
 
 // ErrEntryDamaged means that a log entry is corrupt. A replica cannot continue after this error or after
@@ -69,7 +67,7 @@ func (e *EntryEncoder) Begin(f format.Version, stamp allocator.Millis) {
 
 // markTermStart marks the entry as the first one of a term, if the entry's format supports that.
 func (e *EntryEncoder) markTermStart() {
-	if format.Version(e.buf[1]) >= firstFormatWithTermStart {
+	if format.Version(e.buf[1]) >= format.TermStartEntries {
 		e.buf[0] = kindTermStart
 	}
 }

@@ -301,7 +301,7 @@ func TestProposerCountsEntriesOfEarlierTerms(t *testing.T) {
 // reservation.
 func TestIDsAreNotReusedAfterLogLoss(t *testing.T) {
 	newest := func(c *FSMConfig) {
-		c.Format, c.NewestFormat = func() format.Version { return firstFormatWithTermStart }, firstFormatWithTermStart
+		c.Format, c.NewestFormat = func() format.Version { return format.TermStartEntries }, format.TermStartEntries
 	}
 	given := make(map[allocator.ReservationID]bool)
 	for term := range uint64(2) {

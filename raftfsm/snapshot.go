@@ -106,7 +106,7 @@ func WriteSnapshot(w io.Writer, h SnapshotHeader, view *ledger.View) (int64, err
 			return 0, fmt.Errorf("write snapshot: %w", err)
 		}
 	}
-	if len(h.Terms) > 0 && h.Format >= firstFormatWithTerms {
+	if len(h.Terms) > 0 && h.Format >= format.TermsInSnapshots {
 		if err := fw.writeTerms(h.Terms); err != nil {
 			return 0, fmt.Errorf("write snapshot: %w", err)
 		}

@@ -217,7 +217,7 @@ func TestSnapshotFixtures(t *testing.T) {
 		if written > 1 {
 			want.MetaRecord = m.metaRecord
 		}
-		if written >= firstFormatWithTerms {
+		if written >= format.TermsInSnapshots {
 			want.Terms = termsBeforeDraw
 		}
 		if written >= format.Version10 {

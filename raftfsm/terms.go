@@ -3,15 +3,10 @@ package raftfsm
 import (
 	"encoding/binary"
 	"slices"
-
-	"stockade/raftfsm/format"
 )
 
 // maxRetainedTerms is the number of terms that LogTerms retains. Each election adds one.
 const maxRetainedTerms = 4096
-
-// firstFormatWithTerms is the first format whose snapshots contain the log terms.
-const firstFormatWithTerms format.Version = 4
 
 // termSpanLen is the encoded length of a TermSpan: its three fields in order, with 8 bytes each.
 const termSpanLen = 24

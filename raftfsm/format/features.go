@@ -18,22 +18,27 @@ const (
 	Version10 Version = 10
 )
 
-// Format 4 also introduced a separate entry kind for the start of a term, outcome.MemoryFull, inactive shards and splits.
+// These are the features of format 4.
 const (
-	Backorders      = Version4 // A SKU can sell units before they are in stock.
-	BuyerErasure    = Version4 // A buyer's ID can be erased.
-	BuyerRequired   = Version4 // A policy can require a buyer ID.
-	CartChanges     = Version4 // The lines of a reservation can be changed.
-	FlexibleCarts   = Version4 // A cart can have bundles and lines with alternatives.
-	FreeSKUNames    = Version4 // A SKU's name can have any visible characters.
-	InventoryCounts = Version4 // A count can correct the stock.
-	LowStockEvents  = Version4 // A policy can have a low-stock threshold.
-	Receipts        = Version4 // A receipt outlives the record of a sale, until the return window ends.
-	Shipments       = Version4 // Units can be shipped, and a return says where its units come from and go to.
-	SKUDeletion     = Version4 // A SKU can be deleted.
-	StockMoves      = Version4 // Units can move from one SKU to another.
-	StockRole       = Version4 // An API token can have the role "stock".
-	Waitlists       = Version4 // Buyers can wait for a SKU that is sold out.
+	Backorders           = Version4 // A SKU can sell units before they are in stock.
+	BuyerErasure         = Version4 // A buyer's ID can be erased.
+	BuyerRequired        = Version4 // A policy can require a buyer ID.
+	CartChanges          = Version4 // The lines of a reservation can be changed.
+	FlexibleCarts        = Version4 // A cart can have bundles and lines with alternatives.
+	FreeSKUNames         = Version4 // A SKU's name can have any visible characters.
+	InactiveShards       = Version4 // A cluster can have inactive shards, and a split can activate them.
+	InventoryCounts      = Version4 // A count can correct the stock.
+	LowStockEvents       = Version4 // A policy can have a low-stock threshold.
+	MemoryFullRejections = Version4 // A proposal can end with outcome.MemoryFull.
+	Receipts             = Version4 // A receipt outlives the record of a sale, until the return window ends.
+	SalesHistory         = Version4 // Every node stores the sales history.
+	Shipments            = Version4 // Units can be shipped, and a return says where its units come from and go to.
+	SKUDeletion          = Version4 // A SKU can be deleted.
+	StockMoves           = Version4 // Units can move from one SKU to another.
+	StockRole            = Version4 // An API token can have the role "stock".
+	TermsInSnapshots     = Version4 // A snapshot contains the terms of the log.
+	TermStartEntries     = Version4 // The start of a term has its own kind of log entry.
+	Waitlists            = Version4 // Buyers can wait for a SKU that is sold out.
 )
 
 // Format 5 also retains idempotency keys for the return window, and sets units aside for the first waitlist entry.

@@ -100,12 +100,9 @@ func (c Config) validateInitialPeers() error {
 // replicas returns the target number of replicas per shard for a new cluster.
 func (c Config) replicas() int { return cmp.Or(c.Replicas, DefaultReplicas) }
 
-// firstFormatWithInactiveShards is the first format that supports inactive shards.
-const firstFormatWithInactiveShards format.Version = 4
-
 // initialActiveShards returns the number of active shards for a new cluster. 0 means all shards.
 func (c Config) initialActiveShards() int {
-	if c.NewestFormat < firstFormatWithInactiveShards {
+	if c.NewestFormat < format.InactiveShards {
 		return 0
 	}
 	return c.InUse
