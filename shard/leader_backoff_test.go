@@ -44,6 +44,21 @@ func TestTransferThatComesBackBacksOff(t *testing.T) {
 	})
 }
 
+// TestBackoffOfUnfitNodeDoesNotBlockBalancing covers a backoff that lasts as long as the fault.
+func TestBackoffOfUnfitNodeDoesNotBlockBalancing(t *testing.T) {
+	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
+		c.restartBehindFirewall(hosts[0])
+		<-time.After(15 * time.Second)
+		last := c.nodes[hosts[2]].replica(0)
+		for range 2 {
+			last.backoff.recordFailure(string(c.nodes[hosts[0]].replica(0).server()))
+		}
+		must(t, c.waitForLeader(0).replica(0).group.TransferLeadership(t.Context(), string(last.server())))
+		eventually(t, "the third host leads", last.isReadyLeader)
+		eventually(t, "the second host leads", func() bool { return c.shardsLedBy(hosts[1]) == 1 })
+	})
+}
+
 func TestRollingRestartRebalancesPromptly(t *testing.T) {
 	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
 		for _, name := range hosts {

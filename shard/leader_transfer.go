@@ -76,14 +76,13 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, candidates []strin
 	}
 	others, voters := p.readyVoters(ctx)
 	for _, to := range candidates {
-		if p.replica.backoff.isWaiting(to) {
-			if p.mayKeepLeading(to) {
-				return // A transfer to the next candidate would only add an election.
-			}
-			continue
+		i := slices.IndexFunc(others, func(s probedServer) bool { return s.name == to })
+		isUnfit := i >= 0 && others[i].fitness == unfitToLead
+		isWaiting := p.replica.backoff.isWaiting(to)
+		if isWaiting && !isUnfit && p.mayKeepLeading(to) {
+			return // The backoff will end, so a transfer to the next candidate would only add an election.
 		}
-		i := slices.IndexFunc(others, func(s probedServer) bool { return s.name == to && s.canLead() })
-		if i < 0 {
+		if i < 0 || isWaiting || !others[i].canLead() {
 			continue
 		}
 		if p.hasSuitableDisk(others[i], others, voters) && !p.postponesBalancing(ctx, to) {
