@@ -10,7 +10,8 @@ import (
 // NoValue fills a table cell that does not apply to its row.
 const NoValue = "-"
 
-// FormatFulfillment says how much of an order has shipped. It returns NoValue for a reservation that is not confirmed.
+// FormatFulfillment says how much of an order's goods has shipped. It returns NoValue for a reservation that is not
+// confirmed.
 func FormatFulfillment(r *api.Reservation) string {
 	hasUnits := slices.ContainsFunc(r.Lines, func(l api.Line) bool { return l.Quantity > 0 })
 	switch {
@@ -20,25 +21,37 @@ func FormatFulfillment(r *api.Reservation) string {
 		return "no remaining units"
 	case r.Unshipped == nil:
 		return "unknown"
-	case len(r.Unshipped) == 0:
+	case len(GoodsIn(r, r.Lines)) == 0:
+		return "nothing to ship"
+	case len(GoodsIn(r, r.Unshipped)) == 0:
 		return "shipped"
-	case len(r.Shipped) > 0:
+	case len(GoodsIn(r, r.Shipped)) > 0:
 		return "partly shipped"
 	}
 	return "unshipped"
 }
 
-// FormatUnitsToPack summarizes the unshipped units of an order that are not backordered.
+// FormatUnitsToPack summarizes the unshipped goods of an order that are not backordered.
 func FormatUnitsToPack(r *api.Reservation) string {
 	if r.Status == api.StatusConfirmed && r.Unshipped == nil {
 		return "unknown"
 	}
 	backordered := UnitsBySKU(r.Backordered)
-	inStock := slices.Clone(r.Unshipped)
+	inStock := GoodsIn(r, r.Unshipped)
 	for i, l := range inStock {
 		inStock[i].Quantity = max(0, l.Quantity-backordered[l.SKU])
 	}
 	return cmp.Or(FormatCartLines(inStock), NoValue)
+}
+
+// GoodsIn returns a copy of those of an order's lines that have units and are goods. Untracked lines, such as postage, are
+// not goods.
+func GoodsIn(r *api.Reservation, lines []api.Line) []api.Line {
+	isUntracked := make(map[string]bool, len(r.Untracked))
+	for _, sku := range r.Untracked {
+		isUntracked[sku] = true
+	}
+	return slices.DeleteFunc(slices.Clone(lines), func(l api.Line) bool { return l.Quantity == 0 || isUntracked[l.SKU] })
 }
 
 // UnitsBySKU indexes the quantities of lines by SKU.

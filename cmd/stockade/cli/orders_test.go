@@ -12,6 +12,10 @@ func TestFormatFulfillmentAndUnitsToPack(t *testing.T) {
 		zero = `[{"sku":"lamp","quantity":0}]`
 		one  = `[{"sku":"lamp","quantity":1}]`
 		two  = `[{"sku":"lamp","quantity":2}]`
+
+		postage     = `[{"sku":"postage","quantity":1}]`
+		both        = `[{"sku":"lamp","quantity":1},{"sku":"postage","quantity":1}]`
+		withPostage = `"untracked":["postage"],"lines":`
 	)
 	for _, tc := range []struct{ fields, fulfillment, toPack string }{
 		{`"lines":` + two + `,"unshipped":` + two, "unshipped", "2 × lamp"},
@@ -21,6 +25,10 @@ func TestFormatFulfillmentAndUnitsToPack(t *testing.T) {
 		{`"lines":` + one + `,"shipped":` + one + `,"unshipped":[]`, "shipped", "-"},
 		{`"lines":` + one + `,"shipped":` + one, "unknown", "unknown"},
 		{`"lines":` + zero + `,"unshipped":[]`, "no remaining units", "-"},
+		{withPostage + both + `,"unshipped":` + both, "unshipped", "1 × lamp"},
+		{withPostage + both + `,"shipped":` + postage + `,"unshipped":` + one, "unshipped", "1 × lamp"},
+		{withPostage + both + `,"shipped":` + one + `,"unshipped":` + postage, "shipped", "-"},
+		{withPostage + postage + `,"unshipped":` + postage, "nothing to ship", "-"},
 		{`"lines":[]`, "unknown", "unknown"},
 		{`"lines":` + one + `,"status":"reserved"`, "-", "-"},
 	} {

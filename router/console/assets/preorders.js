@@ -1,4 +1,5 @@
 // Orders that were sold ahead: which can go out, and which still wait.
+import {goodsIn} from './fulfillment.js';
 import {pageReader} from './page-reads.js';
 import {attempt, count, el, skuLink, stamp, text, units} from './ui.js';
 
@@ -20,7 +21,7 @@ export function lines(all) {
   return [shortened];
 }
 
-const unshippedLines = (order) => (order.unshipped ? lines(order.unshipped) : ['Unknown, of ', ...lines(order.lines)]);
+const unshippedLines = (order) => (order.unshipped ? lines(goodsIn(order, order.unshipped)) : ['Unknown, of ', ...lines(order.lines)]);
 
 const kinds = {
   ready: {button: 'Ready to ship', column: 'Ready since', cell: (r) => [stamp(r.ready_at)], some: 'ready to ship', none: 'No pre-orders are ready to ship.'},

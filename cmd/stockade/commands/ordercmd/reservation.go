@@ -171,9 +171,27 @@ func withOrderAction(cmd *cobra.Command, allUsage string, buildBody func([]api.L
 		if err != nil {
 			return err
 		}
-		return cli.PrintResponse(cmd, response, showReservation)
+		return cli.PrintResponse(cmd, response, func(w io.Writer, r *api.Reservation) {
+			// Only a read says which lines are goods. The action has succeeded even if that read fails.
+			if err := readUntrackedSKUs(cmd, *targets, r); err != nil {
+				r.Unshipped = nil
+			}
+			showReservation(w, r)
+		})
 	}
 	return cmd
+}
+
+// readUntrackedSKUs reads an order from a data port, and copies its untracked SKUs to r.
+func readUntrackedSKUs(cmd *cobra.Command, targets []string, r *api.Reservation) error {
+	body, err := cli.CallDataPort(cmd, targets, admin.Request{Method: http.MethodGet, Path: reservationPath(r.ID)})
+	if err != nil {
+		return err
+	}
+	var current api.Reservation
+	err = cli.DecodeResponse(body, &current)
+	r.Untracked = current.Untracked
+	return err
 }
 
 // parseLineArguments converts arguments such as "lamp=2" to lines.

@@ -25,8 +25,9 @@ letter case, surrounding spaces and a leading #.
 
 Confirmed orders are found for the whole return window. Expired and canceled
 reservations are found only within the retention period, and only then does an
-order show its reference. TO PACK lists the unshipped units that are not
-backordered. With --json, the command prints one line of JSON per reservation.`,
+order show its reference. TO PACK lists the unshipped units that are neither
+backordered nor untracked. With --json, the command prints one line of JSON per
+reservation.`,
 		Example: `  stockade reservation find --reference W-10023
   stockade reservation find --buyer ann@example.com
   stockade reservation find --sku sneaker-42 --json > orders.jsonl`,

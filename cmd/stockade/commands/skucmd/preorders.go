@@ -20,7 +20,7 @@ func newSKUPreordersCommand() *cobra.Command {
 		Short:      "List pre-orders that are ready to ship",
 		Long: `List pre-orders that are ready to ship, oldest first. A pre-order is a confirmed
 reservation that included backordered units. It is ready when all of its units
-have arrived. The list shows the units that are left to ship.
+have arrived. The list shows the goods that are left to ship.
 
 Without a SKU, the command lists the pre-orders of all SKUs. With --json, it
 prints one line of JSON per order.`,
@@ -60,7 +60,7 @@ func showPreorders(w io.Writer, all []api.Reservation, waiting bool) {
 		if waiting {
 			last = cli.FormatCartLines(r.Backordered)
 		}
-		unshipped := cli.FormatCartLines(r.Unshipped)
+		unshipped := cli.FormatCartLines(cli.GoodsIn(&r, r.Unshipped))
 		if r.Unshipped == nil {
 			unshipped = "unknown, of " + cli.FormatCartLines(r.Lines)
 		}
