@@ -120,7 +120,7 @@ func (agg *Aggregator) NextUpdate(ctx context.Context, r Router, sku string, vie
 	m.Seconds = secondsWithStock(m.Name, seconds)
 	m.Busy = listBusySKUs(seconds)
 	for i := range m.Busy {
-		if api.IsTracked(m.Busy[i].Tracked) {
+		if api.IsTracked(m.Busy[i].Tracked) && !m.Busy[i].Drawing {
 			m.Busy[i].GoneAt = forecastSellOutTime(secondsWithStock(m.Busy[i].SKU, seconds), m.At)
 		}
 	}
@@ -131,7 +131,7 @@ func (agg *Aggregator) NextUpdate(ctx context.Context, r Router, sku string, vie
 	viewer.fillStockGaps(m)
 	m.Uncounted = explainUncountedSales(m, err)
 	m.Problems = findProblems(m)
-	m.State = describeSaleState(m, time.Now())
+	m.State = describeSaleState(m)
 	m.Health = summarizeHealth(m)
 	if m.SKU != nil { // This comes last, because the forecast must use only measured levels.
 		carryStockForward(m.Seconds)

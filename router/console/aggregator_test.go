@@ -241,7 +241,8 @@ func TestDescribeSaleState(t *testing.T) {
 		"Sold out. 3 reserved units may be released": {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 3}}, sale(98, 60, 0)},
 		"Sold out": {api.SKU{Sums: api.Sums{OnHand: 100, Committed: 100}}, sale(50, 0)},
 	} {
-		if got := describeSaleState(&api.Moment{SKU: &c.sku, Seconds: c.seconds}, now); got != want {
+		c.sku.AsOf = api.TimeOf(now)
+		if got := describeSaleState(&api.Moment{SKU: &c.sku, Seconds: c.seconds}); got != want {
 			t.Errorf("describeSaleState returned %q, want %q", got, want)
 		}
 	}
@@ -348,8 +349,36 @@ func TestSaleStateOfDraw(t *testing.T) {
 	} {
 		policy := api.Policy{SaleStartsAt: api.TimeOf(start), DrawSeconds: 600}
 		m := &api.Moment{SKU: &api.SKU{Policy: policy, Sums: api.Sums{OnHand: 100, Available: c.available}}, Seconds: seconds}
-		if got := describeSaleState(m, start.Add(c.sinceStart)); got != c.want || (m.GoneAt != 0) != c.hasForecast {
+		m.SKU.AsOf = api.TimeOf(start.Add(c.sinceStart))
+		if got := describeSaleState(m); got != c.want || (m.GoneAt != 0) != c.hasForecast {
 			t.Errorf("after %v, the state is %q with the sell-out time %v, want %q", c.sinceStart, got, m.GoneAt, c.want)
 		}
 	}
+}
+
+// TestBusySKUsHaveNoForecastDuringDraw samples a SKU that sells steadily, during its draw and afterwards.
+func TestBusySKUsHaveNoForecastDuringDraw(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		start := time.Now()
+		for sinceStart, wantForecast := range map[time.Duration]bool{time.Minute: false, time.Hour: true} {
+			r := new(fakeRouter)
+			stock, _ := r.Stock(t.Context(), "shoes", false) // The fake never fails.
+			stock.Anchor.Policy.SaleStarts = allocator.Millis(start.UnixMilli())
+			stock.Anchor.Policy.DrawLength = 600_000
+			stock.AsOf = start.Add(sinceStart)
+			agg := &Aggregator{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nil }}
+			for second := range int64(10) {
+				sku := summarizeStock(&stock)
+				sku.Sums = api.Sums{OnHand: 1000, Available: 1000 - 10*second, Reserved: 10 * second}
+				agg.addSample(&Sample{At: start.Unix() - 10 + second, SKUs: []api.BusySKU{sku}})
+			}
+			m, err := agg.NextUpdate(t.Context(), r, "", new(ViewerState))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if len(m.Busy) != 1 || (m.Busy[0].GoneAt != 0) != wantForecast {
+				t.Errorf("after %v, the busy SKUs are %+v, want one, with a forecast: %t", sinceStart, m.Busy, wantForecast)
+			}
+		}
+	})
 }

@@ -70,3 +70,14 @@ func forecastSellOutTime(seconds []api.Second, now api.Time) api.Time {
 	}
 	return 0
 }
+
+// isDrawing reports whether a SKU's draw was running when the SKU was read. A draw has no forecast, because its sales rate
+// keeps doubling.
+func isDrawing(sku *api.SKU) bool {
+	return sku.DrawSeconds > 0 && sku.SaleStartsAt <= sku.AsOf && sku.AsOf.Time().Before(drawEnd(sku))
+}
+
+// drawEnd returns the time of the last turn in a SKU's draw.
+func drawEnd(sku *api.SKU) time.Time {
+	return sku.SaleStartsAt.Time().Add(time.Duration(sku.DrawSeconds) * time.Second)
+}

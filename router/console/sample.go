@@ -70,7 +70,8 @@ func (d LatencyHistogram) since(before LatencyHistogram) LatencyHistogram {
 
 // summarizeStock sums the stock levels and the demand of a SKU over all shards, and calculates any oversold units.
 func summarizeStock(s *router.Stock) api.BusySKU {
-	b := api.BusySKU{SKU: string(s.Anchor.SKU), Sums: s.TotalLevels()}
+	document := s.Document()
+	b := api.BusySKU{SKU: document.SKU, Sums: s.TotalLevels(), Drawing: isDrawing(&document)}
 	b.Oversold = b.OnHand + int64(s.Anchor.NotInWarehouse)
 	for i := range s.Cut {
 		b.Rate += s.Cut[i].DemandRate
@@ -80,7 +81,7 @@ func summarizeStock(s *router.Stock) api.BusySKU {
 	b.Oversold = max(0, b.Oversold)
 	if s.Anchor.Policy.Untracked {
 		b.Tracked = new(false)
-		b.Sums = s.Document().Sums
+		b.Sums = document.Sums
 		b.Oversold = 0 // An untracked SKU has no stock that its sales could exceed.
 	}
 	return b

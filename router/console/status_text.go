@@ -17,15 +17,16 @@ import (
 const demandWindowSeconds = 10
 
 // describeSaleState returns the status line for the selected SKU, such as "On sale". If there is a forecast, it
-// also sets the expected sell-out time in m.
-func describeSaleState(m *api.Moment, now time.Time) string {
+// also sets the expected sell-out time in m. It compares the sale window with the shard time of the read, which decides
+// for buyers too.
+func describeSaleState(m *api.Moment) string {
 	v := m.SKU
 	if v == nil {
 		return ""
 	}
-	drawEnd := v.SaleStartsAt.Time().Add(time.Duration(v.DrawSeconds) * time.Second)
+	now := v.AsOf.Time()
 	hasUnits := !api.IsTracked(v.Tracked) || v.Available+v.InTransit > 0
-	switch at := api.TimeOf(now); {
+	switch at := v.AsOf; {
 	case m.Cluster.SalesStopped != nil:
 		return "All sales are stopped"
 	case v.Paused:
@@ -36,13 +37,13 @@ func describeSaleState(m *api.Moment, now time.Time) string {
 		return "Sale starts in " + formatApproximately(v.SaleStartsAt.Time().Sub(now))
 	case v.SaleEndsAt != 0 && v.SaleEndsAt <= at:
 		return "Sale ended"
-	case hasUnits && now.Before(drawEnd): // There is no forecast, because the sales rate of a draw keeps doubling.
-		return "Draw ends in " + formatApproximately(drawEnd.Sub(now))
+	case hasUnits && isDrawing(v):
+		return "Draw ends in " + formatApproximately(drawEnd(v).Sub(now))
 	case !api.IsTracked(v.Tracked):
 		return "On sale"
 	case hasUnits:
 		if left, ok := forecastTimeToSellOut(m.Seconds); ok && (v.SaleEndsAt == 0 || now.Add(left).Before(v.SaleEndsAt.Time())) {
-			m.GoneAt = at + api.Time(left.Milliseconds())
+			m.GoneAt = m.At + api.Time(left.Milliseconds())
 			return "Sells out in " + formatApproximately(left)
 		}
 		return "On sale"
