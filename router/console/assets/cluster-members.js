@@ -20,7 +20,8 @@ const percent = (ratio) => `${count(100 * ratio)}%`;
 // A column's "of" function returns {value, note, isBad} for a member, or null if the figure is unknown.
 const DISK = {
   heading: 'Disk space',
-  of({disk_free_bytes: free = 0, disk_total_bytes: total}) {
+  of({disk_free_bytes: free = 0, disk_total_bytes: total, disk_error: error}) {
+    if (error) return {value: 'Measurement failed', note: error, isBad: true};
     if (!total) return null;
     const note = `${percent(1 - free / total)} of ${bytes(total)} used`;
     return {value: `${bytes(free)} free`, note, isBad: free / total < MIN_DISK_FREE_RATIO};
@@ -56,6 +57,8 @@ function memberStatus(member) {
   if (member.fault?.disk_full) return {label: 'Disk full', tone: 'critical'};
   if (member.state === 'lost') return {label: 'Lost', tone: 'critical'};
   if (!member.alive) return {label: 'Unreachable', tone: 'critical'};
+  if (member.lost_files) return {label: 'Files lost', tone: 'critical'};
+  if (member.cannot_connect) return {label: 'Cannot connect', tone: 'warning'};
   if (member.slow_disk) return {label: 'Slow disk', tone: 'warning'};
   if (member.state === 'drained') return {label: 'Drained', tone: 'neutral'};
   if (member.state === 'leaving') return {label: 'Leaving', tone: 'info'};

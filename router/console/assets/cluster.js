@@ -88,12 +88,12 @@ function cell(node, number) {
     const replica = shard.replicas.find((r) => r.node === node);
     const behind = replica ? shard.commit_index - replica.applied_index : 0;
     const leads = shard.leader === node;
-    const kind = !shard.voters.includes(node) ? 'none' : !n.alive ? 'gone' : leads ? 'leads' : behind > 512 ? 'behind' : 'follows';
+    const kind = !shard.voters.includes(node) ? 'none' : !n.alive || n.lost_files ? 'gone' : leads ? 'leads' : behind > 512 ? 'behind' : 'follows';
     mark.className = kind;
     mark.hidden = kind === 'none';
-    mark.disabled = leads || !n.alive || !hasRole('admin');
+    mark.disabled = leads || kind === 'gone' || !hasRole('admin');
     text(mark, kind === 'behind' ? count(behind) : '');
-    mark.title = {leads: `${node} leads shard ${number}`, follows: hasRole('admin') ? `Make ${node} the leader of shard ${number}` : `${node} follows shard ${number}`, behind: `${count(behind)} log entries behind`, gone: `${node} is unreachable`, none: ''}[kind];
+    mark.title = {leads: `${node} leads shard ${number}`, follows: hasRole('admin') ? `Make ${node} the leader of shard ${number}` : `${node} follows shard ${number}`, behind: `${count(behind)} log entries behind`, gone: n.alive ? `${node} has lost data files` : `${node} is unreachable`, none: ''}[kind];
     if (mark.getAttribute('aria-label') !== mark.title) mark.setAttribute('aria-label', mark.title);
   }};
 }
