@@ -93,9 +93,9 @@ func (b *browser) checkReportOfSeveralPages(lead string) {
 func (b *browser) checkSlowSKUCount() {
 	b.visit("/#/find", `document.querySelector('#live.connected')`)
 	eval[any](b, `{
-		const [send, realNow] = [fetch, Date.now];
+		const [send, realNow] = [fetch, performance.now.bind(performance)];
 		Object.assign(window, {skippedMs: 0, counts: 0, listReads: 0});
-		Date.now = () => realNow() + skippedMs;
+		performance.now = () => realNow() + skippedMs;
 		window.fetch = (path, how) => {
 			if (path.includes('with=available')) listReads++;
 			if (path.includes('with=total')) {

@@ -25,8 +25,7 @@ func TestStockInSaleReport(t *testing.T) {
 func (b *browser) createAndSell(sku, definition string, quantity int) {
 	b.t.Helper()
 	b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, definition, nil)
-	id := b.mustReserve(fmt.Sprintf(`{"sku":%q,"quantity":%d}`, sku, quantity))
-	b.callAPI("POST", b.dataURL+"/v1/reservations/"+id+"/confirm", "", nil)
+	b.mustBuy(fmt.Sprintf(`{"sku":%q,"quantity":%d}`, sku, quantity))
 	// The history counts the units by shard time and the request by the node's clock, so either can have the last row.
 	b.waitFor(fmt.Sprintf(`%s.then(({data}) => data.some((row) => row.sold) && data.some((row) => row.answers.ok))`, historyBySecond(sku)))
 	b.waitForSecondAfter(sku, eval[time.Time](b, historyBySecond(sku)+`.then(({data}) => data.at(-1).at)`))

@@ -204,7 +204,7 @@ func TestSalesReport(t *testing.T) {
 	)
 
 	// The wall turns its page every 10 seconds, so the test controls the page's clock.
-	eval[any](b, fmt.Sprintf(`window.now = Date.now(); Date.now = () => window.now; location.hash = %q`, "#/wall"+wall))
+	eval[any](b, fmt.Sprintf(`window.now = Math.ceil(performance.now()); performance.now = () => window.now; location.hash = %q`, "#/wall"+wall))
 	b.waitFor(`document.body.innerText.match(/Updated .* page 1 of 7/)`)
 	b.screenshotViewport("light-wall-forty")
 	if more := eval[int](b, `document.documentElement.scrollHeight - innerHeight`); more > 0 {

@@ -3,13 +3,14 @@
 // A target is what an act is about: {name, select, one}. name is how buttons and dialogs call it, select has the fields of the request that
 // say the same, and one is the SKU if there is only that. If the target has a function onDone, it is called when a change has ended.
 // A target of several SKUs has their summaries, if the page has loaded them all.
-import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, text, units, when} from './ui.js';
+import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, stamp, text, units, when} from './ui.js';
 import {buyerRequiredOption} from './buyer-required.js';
 import {drawChange, drawField} from './draw.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
 import {POLICY_LABELS} from './policy-fields.js';
+import {readServerTime, serverNow} from './server-clock.js';
 import {confirmUndo, describeShortfall} from './undo.js';
 import {ALLOW_SHORTFALL} from './wording.js';
 
@@ -163,7 +164,7 @@ const timed = (key, verb, without) => (target) => ask({
     const at = values.at === inputTime(stored) ? stored : values.at;
     if (!at && !none) throw new Error('Enter a date and a time.');
     const draw = drawChange(values, target.one);
-    const hasPassed = !none && new Date(at) < new Date();
+    const hasPassed = !none && new Date(at) < serverNow();
     const changesOnlyDraw = at === stored && 'draw_seconds' in draw.rules;
     if (hasPassed && !changesOnlyDraw) throw new Error(`${when(at)} is in the past. Enter a future time.`);
     // A bulk change rejects a start in the past, even if it is the stored one.
@@ -172,14 +173,26 @@ const timed = (key, verb, without) => (target) => ask({
   },
 });
 
-// shipped tells that what was sold has left the house: before that nobody can say what a count has counted.
-const shipped = (target) => ask({
-  title: `Mark ${target.name} as shipped?`, send: 'Mark as shipped',
-  text: 'All units sold so far are marked as shipped and no longer count as on hand. This can’t be undone.',
-  fields: [el('p.note', {}, 'Your other systems are not notified of each order, so a packing list from PostgreSQL will still show these orders as unshipped. ',
-    'If you use such a list, ship each order with the CLI or the API instead.')],
-  done: () => change(target, {sold_before: new Date().toISOString()}, 'marked as shipped'),
-});
+// shipped marks the units as shipped that were sold until the dialog opened. Nobody has packed an order that arrives while the
+// dialog is open. The cutoff is the end of the second that the dialog names.
+function shipped(target) {
+  const openedAt = readServerTime();
+  const scope = el('p', {}, 'Reading the server’s time…');
+  const unknownTime = 'Nothing was changed because the server’s time could not be read. Close this dialog, and try again.';
+  openedAt.then(
+    (at) => text(scope, `All units sold up to ${stamp(at)} are marked as shipped and no longer count as on hand. Pre-orders that are awaiting stock are skipped. This can’t be undone.`),
+    () => text(scope, unknownTime));
+  ask({
+    title: `Mark ${target.name} as shipped?`, send: 'Mark as shipped',
+    fields: [scope, el('p.note', {}, 'Your other systems are not notified of each order, so a packing list from PostgreSQL will still show these orders as unshipped. ',
+      'If you use such a list, ship each order with the CLI or the API instead.')],
+    async done() {
+      const at = await openedAt.catch(() => { throw new Error(unknownTime); });
+      const cutoff = new Date(at - at % 1000 + 1000);
+      await change(target, {sold_before: cutoff.toISOString()}, `marked as shipped: units sold up to ${stamp(at)}`);
+    },
+  });
+}
 
 // remove deletes SKUs. Pausing them first is not offered for a filter whose results the pause would change.
 const remove = (target) => ask({
@@ -203,7 +216,7 @@ const SETTLE = 2000; // milliseconds for which buttons do nothing after the page
 // inMenu lists further dialogs, or the page's own buttons, for a menu.
 export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit'], inMenu = []) {
   let [target, paused, waits] = [null, false, 0];
-  const guarded = (act) => () => (Date.now() < waits ? say(`Nothing was changed because the page just switched to ${target.name}. Check the SKU and try again.`, true) : act());
+  const guarded = (act) => () => (performance.now() < waits ? say(`Nothing was changed because the page just switched to ${target.name}. Check the SKU and try again.`, true) : act());
   const pausing = (wanted) => {
     const b = el('button.as-staff', {onclick: guarded(() => attempt(b, async () => (await change(target, {paused: wanted()}, wanted() ? 'paused' : 'resumed')).ended))});
     return b;
@@ -214,7 +227,7 @@ export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit'], 
   const more = inMenu.length ? menu('More actions', ...inMenu.map((item) => (typeof item === 'string' ? opener(item) : item))) : null;
   const element = el('p.actions.no-print', {}, toggle, resume, ...openers.values(), more);
   return {element, update(now, turned = false) {
-    if (turned) waits = Date.now() + SETTLE;
+    if (turned) waits = performance.now() + SETTLE;
     [target, paused, resume.hidden] = [now, Boolean(now.one?.paused), Boolean(now.one)];
     openers.get('Restock')?.toggleAttribute('hidden', !isTracked(now.one));
     text(toggle, `${paused ? 'Resume' : 'Pause'} ${now.name}`);

@@ -1,5 +1,5 @@
 // After the sale: what was sold and who got nothing, on one page to print and to pass on.
-import {NOT_TRACKED, attempt, brief, count, duration, el, isTracked, keyed, say, skuLink, skuPath, stamp, text, units} from './ui.js';
+import {NOT_TRACKED, attempt, brief, count, duration, el, isTracked, joinWithAnd, keyed, say, skuLink, skuPath, stamp, text, units} from './ui.js';
 import {withParameters} from './address.js';
 import {chart, legend} from './charts.js';
 import {concernsSales, notes} from './diary.js';
@@ -8,6 +8,7 @@ import {combineCoverage, incompleteNotice, isIncomplete} from './incomplete.js';
 import {menu} from './menu.js';
 import {missedDemand} from './missed-demand.js';
 import {LONG_TIMEOUT, pageReader} from './page-reads.js';
+import {serverNow} from './server-clock.js';
 import {parts} from './stock.js';
 import {describeRange, timeRange} from './time-range.js';
 
@@ -84,14 +85,21 @@ export function after(name) {
   let long; // The history of all days is read at most once.
   const incomplete = incompleteNotice();
   const readPath = pageReader();
-  const read = (since, until) => readPath(skuPath(name, '/history'), {since, until}, LONG_TIMEOUT);
+  const read = (since, until) => readPath(skuPath(name, '/history'), {since, until}, LONG_TIMEOUT).catch((error) => {
+    if (error.code !== 'sku-not-found') throw error;
+    return {data: [], notFound: true}; // A deleted SKU is found only in a period in which it had requests.
+  });
   const load = async () => {
     const asked = range.times();
     let h = await read(asked.since, asked.until);
     if (!h.data.length && range.isDefault) { // the last sale was before this day
-      long ??= await read(new Date(Date.now() - KEPT * DAY).toISOString());
+      long ??= await read(new Date(serverNow() - KEPT * DAY).toISOString());
       const end = long.data.length && Date.parse(long.data.at(-1).at) + 1000 * long.step_seconds;
       if (end) h = await read(new Date(end - DAY).toISOString(), new Date(end).toISOString());
+    }
+    if (h.notFound) {
+      text(lead, 'This SKU does not exist, and has no reservation requests on record for this period.');
+      return;
     }
     if (!h.data.length) {
       incomplete.update(h);
@@ -108,6 +116,11 @@ export function after(name) {
     shown = h;
     incomplete.update(combineCoverage([searched, h]));
     show(h);
+    if (h.deleted) {
+      title.replaceChildren(name);
+      lead.append(' This SKU has been deleted, so its stock levels are not shown.');
+      return;
+    }
     const stock = await readPath(skuPath(name, isTracked(h) ? '/audit' : ''));
     text(reservedNow, count(stock.reserved));
     text(availableNow, isTracked(h) ? count(stock.available) : NOT_TRACKED);
@@ -125,7 +138,7 @@ export function after(name) {
     const answers = {};
     for (const r of h.data) for (const [code, n] of Object.entries(r.answers)) answers[code] = (answers[code] ?? 0) + n;
     there.hidden = false;
-    for (const section of [stockLevels, reconciliation]) section.hidden = !isTracked(h);
+    for (const section of [stockLevels, reconciliation]) section.hidden = !isTracked(h) || Boolean(h.deleted);
     range.suggest(h);
     text(when, describeRange(h));
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
@@ -147,10 +160,10 @@ export function after(name) {
       return {element: el('li', {}, el('span', {}, el('b', {}, count(g.n)), ` ${g.name}`), el('span.track', {}, bar))};
     });
     const down = [...new Set(h.notes.filter((n) => n.operation === 'node_down').map((n) => n.target.node))];
-    text(lost, down.length ? `${down.join(' and ')} went down during this period. Request counts may be missing for the 10 seconds before a node went down.${h.gaps?.length ? '' : ' Unit counts are complete.'}` : '');
+    text(lost, down.length ? `${joinWithAnd(down)} went down during this period. Request counts may be missing for the 10 seconds before a node went down.${h.gaps?.length ? '' : ' Unit counts are complete.'}` : '');
     curve.update(lead.textContent);
     pace.update(`${count(sum((r) => r.sold))} sold`);
-    left.update(last, Date.parse(h.until) < Date.now() ? `at ${stamp(h.until)}` : '');
+    left.update(last, Date.parse(h.until) < serverNow() ? `at ${stamp(h.until)}` : '');
     right.update(h.data.reduce((a, r) => ({sold: a.sold + r.sold, answers: {no: a.answers.no + refused(r)}}), {sold: 0, answers: {no: 0}}), 'in total');
     list.update(h.notes.filter(concernsSales));
   };

@@ -4,6 +4,7 @@ import {keepFocusInPage} from './focus.js';
 import {age, live, onNews, stale, watch} from './live.js';
 import {abortPageReads} from './page-reads.js';
 import {sale} from './sale.js';
+import {startServerClock} from './server-clock.js';
 import {sku} from './sku.js';
 import {skus} from './skus.js';
 import {cluster} from './cluster.js';
@@ -98,10 +99,10 @@ function news() {
   const isHealthy = !m.problems.some((p) => !p.note);
   health.hidden = !old && (page.title === 'Cluster' ? !isHealthy : isHealthy); // the Cluster page lists all problems itself
   if (old) {
-    text(state, `Last updated ${clock(live.heard)}`);
+    text(state, `Last updated ${clock(m.at)}`);
     const other = m.cluster.nodes.find((n) => n.id !== m.node && n.alive);
     health.href = other ? `${location.protocol}//${other.ops}/` : '#/cluster';
-    sentence('severe', {what: `${m.node || 'This router'} is not responding. Showing data from ${clock(live.heard)}.`, do: other ? `Open the console on ${other.id} instead.` : ''});
+    sentence('severe', {what: `${m.node || 'This router'} is not responding. Showing data from ${clock(m.at)}.`, do: other ? `Open the console on ${other.id} instead.` : ''});
     return;
   }
   text(state, m.node ? `Live from ${m.node}` : 'Live');
@@ -119,6 +120,7 @@ function sentence(kind, p) {
   health.replaceChildren(...trouble({...p, plain: true})); // it is a link itself
 }
 
+await startServerClock();
 addEventListener('signed', () => watch());
 addEventListener('hashchange', show);
 onNews(news);

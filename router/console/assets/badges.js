@@ -2,6 +2,7 @@
 import {drawEnd} from './draw.js';
 import {fulfillmentStatus} from './fulfillment.js';
 import {live} from './live.js';
+import {serverNow} from './server-clock.js';
 import {el, text} from './ui.js';
 
 // badge returns a status badge. Its update method takes a label and a tone: success, info, warning, critical or neutral.
@@ -37,10 +38,10 @@ export const SALE_STATUS = {
 export function saleStatus(sku) {
   if (sku.paused) return SALE_STATUS.paused;
   if (live.moment?.cluster.sales_stopped) return SALE_STATUS.stopped;
-  if (Date.parse(sku.sale_starts_at) > Date.now()) return SALE_STATUS.scheduled;
-  if (Date.parse(sku.sale_ends_at) <= Date.now()) return SALE_STATUS.ended;
+  if (Date.parse(sku.sale_starts_at) > serverNow()) return SALE_STATUS.scheduled;
+  if (Date.parse(sku.sale_ends_at) <= serverNow()) return SALE_STATUS.ended;
   if (!sku.available) return SALE_STATUS.soldOut;
-  return drawEnd(sku) > Date.now() ? SALE_STATUS.drawing : SALE_STATUS.onSale;
+  return drawEnd(sku) > serverNow() ? SALE_STATUS.drawing : SALE_STATUS.onSale;
 }
 
 const LOW_STOCK = {label: 'Low stock', tone: 'warning'};

@@ -2,6 +2,7 @@
 import {clock, day, el, minute, text} from './ui.js';
 import {live} from './live.js';
 import {marks as marksOf} from './diary.js';
+import {serverNow} from './server-clock.js';
 
 const charts = new Set();
 const SHORTEST = 60; // seconds that a chart shows at the least: at first it fills up
@@ -79,7 +80,7 @@ function columnsOf(layers, source) {
 
 // span is the time that all charts show: since the SKU's figures begin.
 function span() {
-  const to = live.seconds.at(-1)?.at ?? Date.now() / 1000;
+  const to = live.seconds.at(-1)?.at ?? serverNow() / 1000;
   const from = live.seconds.find((s) => s.stock)?.at ?? to;
   return {from, to: Math.max(to, from + SHORTEST)};
 }

@@ -7,6 +7,7 @@ import {live} from './live.js';
 import {pageReader} from './page-reads.js';
 import {lines, preorders} from './preorders.js';
 import {retryOn} from './retry.js';
+import {serverNow} from './server-clock.js';
 
 const MOST = 200; // reservations of one question
 const ELECTION_LIMIT_MS = 10_000; // for how long a search waits for a shard to get a leader
@@ -112,7 +113,7 @@ function story(r, again) {
     toPack?.length && [null, el('b', {}, 'Left to pack: '), ...lines(toPack)],
     !toPack && hasUnits && [null, 'The units that are left to pack are unknown.'],
   ].filter(Boolean);
-  const free = r.status === 'reserved' && expires > Date.now() ? el('button.as-staff', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
+  const free = r.status === 'reserved' && expires > serverNow() ? el('button.as-staff', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
   const buyer = hasUnknownSpelling(r) ? 'Buyer ID spelled differently' : r.buyer_id;
   const identifiers = [buyer, r.reference && r.id].filter(Boolean).join(' · ');
   return el('section.story.card', {}, el('div.title', {}, el('h2', {}, r.reference ?? r.id), orderBadge(r), free),

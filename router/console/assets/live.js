@@ -1,4 +1,5 @@
 // The live data: one stream, and five minutes of seconds.
+import {serverNow} from './server-clock.js';
 import {Refusal, json, lines, request} from './ui.js';
 
 const KEEP = 300; // seconds
@@ -11,7 +12,7 @@ export const live = {
   notes: [], // what was changed, and what happened to nodes
   name: '', // the SKU that is shown
   moment: null, // the newest
-  heard: 0, // when it came
+  heard: 0, // when it came, by performance.now()
   sku: '', // the one asked for; '': the one that sells most
   refused: '', // why there is no stream, if the node says so
   needsToken: false, // the stream was rejected with 401
@@ -24,7 +25,7 @@ let changed = () => {};
 // onNews has f called after every moment, and whenever the data turn old.
 export function onNews(f) { changed = f; }
 
-export const stale = () => live.heard > 0 && Date.now() - live.heard > STALE;
+export const stale = () => live.heard > 0 && performance.now() - live.heard > STALE;
 
 // usesFormat6 reports whether the cluster accepts untracked SKUs and negative stock.
 export const usesFormat6 = () => live.moment?.cluster.format >= 6;
@@ -92,7 +93,7 @@ function take(moment) {
   live.needsToken = false;
   live.isRestricted = false;
   live.name = moment.name;
-  live.heard = Date.now();
+  live.heard = performance.now();
   changed();
 }
 
@@ -100,7 +101,7 @@ function take(moment) {
 async function remember() {
   if (document.hidden || !live.moment || stale()) return;
   try {
-    const {data} = await json('GET', `v1/diary?${new URLSearchParams({limit: 1000, since: new Date(Date.now() - 1000 * KEEP).toISOString()})}`);
+    const {data} = await json('GET', `v1/diary?${new URLSearchParams({limit: 1000, since: new Date(serverNow() - 1000 * KEEP).toISOString()})}`);
     live.notes = data;
   } catch { /* what is known stays */ }
 }

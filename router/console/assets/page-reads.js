@@ -27,7 +27,7 @@ export function pageReader() {
 
 // pauseAfter returns how many milliseconds to wait before repeating a read that began at startedAt and has just ended.
 export const pauseAfter = (/** @type {number} */ startedAt, /** @type {number} */ minimumMs) =>
-  Math.max(minimumMs, Math.min(MAX_PAUSE_MS, PAUSE_PER_READ_TIME * (Date.now() - startedAt)));
+  Math.max(minimumMs, Math.min(MAX_PAUSE_MS, PAUSE_PER_READ_TIME * (performance.now() - startedAt)));
 
 // repeatWhileVisible calls refresh until the current page closes, except while the tab is hidden. refresh must not throw.
 export async function repeatWhileVisible(/** @type {number} */ minimumPauseMs, /** @type {() => unknown} */ refresh) {
@@ -37,7 +37,7 @@ export async function repeatWhileVisible(/** @type {number} */ minimumPauseMs, /
       await new Promise((resolve) => document.addEventListener('visibilitychange', resolve, {once: true}));
       continue;
     }
-    const startedAt = Date.now();
+    const startedAt = performance.now();
     await refresh();
     await new Promise((resolve) => setTimeout(resolve, pauseAfter(startedAt, minimumPauseMs)));
   }

@@ -57,11 +57,11 @@ export function sale() {
     el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element)),
     el('div.halves', {}, requests.element, times.element), also);
   let [shown, until, touched] = ['', 0, 0]; // the SKU, till when it stays, and when somebody last moved to it
-  for (const event of ['pointermove', 'pointerdown', 'focusin', 'keydown']) top.element.addEventListener(event, () => { touched = Date.now(); });
+  for (const event of ['pointermove', 'pointerdown', 'focusin', 'keydown']) top.element.addEventListener(event, () => { touched = performance.now(); });
 
   // keeps asks for the SKU that is shown by its name, until it may give way to what sells most. False: the moment is of another one, and comes too early.
   const keeps = (m) => {
-    const stays = shown && (Date.now() < Math.max(until, touched + STAY) || act.element.matches(':hover') || act.element.querySelector(':focus-visible') || document.querySelector('dialog[open]'));
+    const stays = shown && (performance.now() < Math.max(until, touched + STAY) || act.element.matches(':hover') || act.element.querySelector(':focus-visible') || document.querySelector('dialog[open]'));
     const wanted = stays ? shown : m.busy[0]?.sku === shown ? live.sku : '';
     if (live.sku !== wanted) watch(wanted);
     return !stays || m.name === shown;
@@ -71,7 +71,7 @@ export function sale() {
     update(m) {
       if (!shown && m.asked || !keeps(m)) return; // the first may be that of the page before
       const turned = Boolean(shown) && m.name !== shown;
-      if (m.name !== shown) [shown, until] = [m.name, Date.now() + STAY];
+      if (m.name !== shown) [shown, until] = [m.name, performance.now() + STAY];
       selling.hidden = !m.sku;
       calm.element.hidden = !!m.sku;
       if (!m.sku) return calm.update(m);

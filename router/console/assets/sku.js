@@ -8,6 +8,7 @@ import {live} from './live.js';
 import {entryCount, nextDropButtons} from './next-drop.js';
 import {policyInputs, policyPatch, policyRows} from './policy.js';
 import {preorders} from './preorders.js';
+import {serverNow} from './server-clock.js';
 import {skuChanges} from './sku-changes.js';
 import {skuOrders} from './sku-orders.js';
 import {curve, hero, parts} from './stock.js';
@@ -179,7 +180,7 @@ function held(name) {
 
 function row(name, r) {
   const free = el('button.as-staff', {onclick: () => release(r, name, () => free.replaceWith('Released'))}, 'Release');
-  const left = Date.parse(r.expires_at) - Date.now();
+  const left = Date.parse(r.expires_at) - serverNow();
   const here = r.lines.filter((l) => l.sku === name).reduce((n, l) => n + l.quantity, 0);
   return el('tr', {}, el('td', {}, stamp(r.created_at)), el('td', {}, left > 1000 ? duration(1000 * Math.round(left / 1000)) : 'now'),
     el('td', {}, r.buyer_id ?? '–'), el('td', {}, count(here)), el('td', {}, r.reference ?? '–'), el('td', {}, free));

@@ -12,6 +12,7 @@ import {LONG_TIMEOUT, pageReader, pauseAfter} from './page-reads.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {stopButton} from './sales.js';
 import {skuSelection} from './selection.js';
+import {serverNow} from './server-clock.js';
 import {hasRole} from './who.js';
 
 const PAGE = 100; // rows, until more are asked for
@@ -30,7 +31,7 @@ export function skus() {
   const known = new Map(); // by name: {seen: [[when, units for sale]], pace, gone}
   const read = pageReader();
   const saved = addressParameters();
-  let list = {rows: [], asked: null, total: null, counted: 0, more: false}; // what is shown, and for which search and filter
+  let list = {rows: [], asked: null, total: null, counted: -Infinity, more: false}; // what is shown, and for which search and filter
   let [most, latest, nextRead, typing] = [PAGE, 0, 0, 0];
   let lastCountMs = 0;
 
@@ -62,7 +63,7 @@ export function skus() {
   };
   const refresh = async () => {
     const [turn, asked] = [++latest, selection()];
-    const startedAt = Date.now();
+    const startedAt = performance.now();
     let pause = REFRESH;
     nextRead = Infinity; // the next look waits for this one
     try {
@@ -72,23 +73,23 @@ export function skus() {
       for (const s of page.rows) measure(known, s);
       const same = JSON.stringify(asked) === JSON.stringify(list.asked);
       if (asked.top) page.rows = byEnd(page.rows, known, same && rows.matches(':hover, :focus-within') && list.rows);
-      list = {...(same ? list : {total: null, counted: 0}), ...page, asked};
+      list = {...(same ? list : {total: null, counted: -Infinity}), ...page, asked};
       show();
       const slowCountPause = every.checked ? 0 : PAUSE_PER_COUNT_TIME * lastCountMs; // "Select all" needs a recent total.
-      if (!list.more || Date.now() - list.counted < Math.max(RECOUNT, slowCountPause)) return;
-      const countStartedAt = Date.now();
+      if (!list.more || performance.now() - list.counted < Math.max(RECOUNT, slowCountPause)) return;
+      const countStartedAt = performance.now();
       const {total} = await read('v1/skus', {...asked, limit: 1, with: 'total'}, LONG_TIMEOUT);
-      lastCountMs = Date.now() - countStartedAt;
-      if (turn === latest) { list = {...list, total, counted: Date.now()}; show(); }
+      lastCountMs = performance.now() - countStartedAt;
+      if (turn === latest) { list = {...list, total, counted: performance.now()}; show(); }
     } catch (e) {
       pause = pauseAfter(startedAt, REFRESH);
       if (turn === latest) text(found, e.message);
-    } finally { if (turn === latest) nextRead = Date.now() + pause; }
+    } finally { if (turn === latest) nextRead = performance.now() + pause; }
   };
   const changed = (event) => {
     if (event?.detail?.rejected) { chosen.selectRejected(event.detail.rejected); event.preventDefault(); }
     else if (event?.detail) chosen.dropRejected();
-    list.counted = 0;
+    list.counted = -Infinity;
     refresh();
   };
   addEventListener('changed', changed);
@@ -109,7 +110,7 @@ export function skus() {
   refresh();
   return {
     title: 'SKUs', sku: live.sku, element, close() { latest++; clearTimeout(typing); removeEventListener('changed', changed); removeEventListener('undone', imported.undone); },
-    update(m) { if (!m.uncounted && Date.now() > nextRead) refresh(); },
+    update(m) { if (!m.uncounted && performance.now() > nextRead) refresh(); },
   };
 }
 
@@ -159,7 +160,7 @@ async function pages(read, asked, most) {
 // Times in which units came in, left or were corrected don't count.
 function measure(known, s) {
   const k = known.get(s.sku) ?? {seen: []};
-  const now = Date.now();
+  const now = serverNow();
   k.seen.push({at: now, left: s.available ?? 0, of: s.on_hand - s.safety_stock});
   while (k.seen[0].at < now - PACE) k.seen.shift();
   const steps = k.seen.slice(1).map((b, i) => [k.seen[i], b]).filter(([a, b]) => a.of === b.of && a.left);
@@ -201,6 +202,6 @@ function row(sku, known, chosen) {
     text(draw, s.draw_seconds ? `Draw until ${soon(drawEnd(s))}` : '');
     text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} per buyer${s.limit_group ? ` across ${s.limit_group}` : ''}`, s.max_per_reservation && `${count(s.max_per_reservation)} per reservation`].filter(Boolean).join(', ') || '–');
     text(pace, k.pace ? rate(k.pace) : '–');
-    text(gone, k.gone && k.gone < Date.now() + 86_400_000 ? soon(k.gone) : '–');
+    text(gone, k.gone && k.gone < serverNow() + 86_400_000 ? soon(k.gone) : '–');
   }};
 }

@@ -1,16 +1,17 @@
 // The time range of a report: a preset such as "Last 7 days", or two custom times.
 import {addressParameters, addressWith} from './address.js';
+import {serverNow} from './server-clock.js';
 import {el, field, local} from './ui.js';
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
 const CUSTOM = 'custom';
 
-const ago = (milliseconds) => new Date(Date.now() - milliseconds);
+const ago = (milliseconds) => new Date(serverNow() - milliseconds);
 
 // midnight returns the start of a day in the browser's time zone.
 function midnight(daysAgo) {
-  const now = new Date();
+  const now = new Date(serverNow());
   return new Date(now.getFullYear(), now.getMonth(), now.getDate() - daysAgo);
 }
 

@@ -1,4 +1,5 @@
 // What all pages share: elements, numbers and times as text, and requests.
+import {serverNow} from './server-clock.js';
 import {fieldLabel, withAdvice} from './wording.js';
 
 // el makes an element: el('p.note', {title: 'x', onclick: f}, 'text', child).
@@ -51,6 +52,9 @@ export const brief = (n) => short.format(n); // 24K
 export const rate = (n) => (n > 0 && n < 9.95 ? tenth.format(n) : count(n));
 export const units = (n, one = 'unit') => `${count(n)} ${one}${n === 1 ? '' : 's'}`;
 
+// joinWithAnd lists names in a sentence, such as "n1, n2 and n3".
+export const joinWithAnd = (/** @type {string[]} */ names) => new Intl.ListFormat('en-GB').format(names);
+
 const UNTRACKED_AVAILABLE = 1e9; // what the API reports as the available units of an untracked SKU
 export const NOT_TRACKED = 'Not tracked';
 
@@ -87,14 +91,14 @@ export function local(at) {
   return new Date(t - 60_000 * t.getTimezoneOffset()).toISOString().slice(0, 19);
 }
 
-export const day = (at) => days.format(new Date(at)) + (new Date(at).getFullYear() === new Date().getFullYear() ? '' : ` ${new Date(at).getFullYear()}`);
+export const day = (at) => days.format(new Date(at)) + (new Date(at).getFullYear() === new Date(serverNow()).getFullYear() ? '' : ` ${new Date(at).getFullYear()}`);
 
 // when is a time that nobody can misread: with the month in letters, and the zone.
 export const when = (at) => moments[Math.sign(new Date(at).getSeconds())].format(new Date(at));
 const moments = [undefined, '2-digit'].map((second) => new Intl.DateTimeFormat(undefined, {weekday: 'short', day: 'numeric', month: 'short', year: 'numeric', hour: '2-digit', minute: '2-digit', second, timeZoneName: 'short'}));
 
 // stamp is a time with its day, unless that is today.
-export const stamp = (at, time = clock) => (new Date(at).toDateString() === new Date().toDateString() ? '' : `${day(at)}, `) + time(at);
+export const stamp = (at, time = clock) => (new Date(at).toDateString() === new Date(serverNow()).toDateString() ? '' : `${day(at)}, `) + time(at);
 
 // soon is stamp to the minute.
 export const soon = (/** @type {number | string} */ at) => stamp(at, minute);
@@ -108,7 +112,7 @@ export function download(name, content) {
 
 // trouble is what is wrong, since when, and what ends it.
 export function trouble(p) {
-  const command = p.command && !p.demo ? [p.nodes ? ` On ${p.nodes.join(' and ')}: ` : ' ', el('code', {}, p.command)] : [];
+  const command = p.command && !p.demo ? [p.nodes ? ` On ${joinWithAnd(p.nodes)}: ` : ' ', el('code', {}, p.command)] : [];
   const more = p.runbook && !p.plain ? [' ', el('a', {href: `#/docs/runbooks/${p.runbook}`}, 'Open runbook')] : [];
   return [el('b', {}, p.what), p.since ? ` Since ${stamp(p.since)}.` : '', ` ${p.do}`, ...command, ...more];
 }

@@ -2,6 +2,7 @@
 import {attempt, availableText, clock, count, el, isTracked, json, keyed, newKey, say, soon, text} from './ui.js';
 import {SALE_STATUS, saleStatus} from './badges.js';
 import {drawEnd} from './draw.js';
+import {serverNow} from './server-clock.js';
 import {bar} from './stock.js';
 import {live} from './live.js';
 
@@ -14,16 +15,16 @@ export function wall(names) {
   const tiles = el('div.tiles');
   const status = el('span.note', {}, 'Loading…');
   const full = el('button', {onclick: () => document.documentElement.requestFullscreen()}, 'Full screen');
-  const began = Date.now();
+  const began = performance.now();
   let [known, read, timer] = [new Map(), 0, 0];
   const show = () => {
     if (!read) return;
     const columns = Math.max(1, Math.floor(tiles.clientWidth / 380));
     const fit = columns * Math.max(1, Math.floor((innerHeight - 100) / 280));
     const pages = Math.ceil(skus.length / fit);
-    const page = Math.floor((Date.now() - began) / TURN) % pages;
+    const page = Math.floor((performance.now() - began) / TURN) % pages;
     const some = skus.slice(page * fit, (page + 1) * fit).map((sku) => known.get(sku) ?? {sku, missing: true});
-    const old = Date.now() - read > OLD;
+    const old = serverNow() - read > OLD;
     tiles.classList.toggle('dim', old);
     status.className = old ? 'bad' : 'note';
     text(status, `${old ? 'Out of date. Last updated' : 'Updated'} ${clock(read)}${pages > 1 ? ` · page ${page + 1} of ${pages}` : ''}`);
@@ -47,7 +48,7 @@ export function wall(names) {
   const refresh = async () => {
     try {
       const {data} = await json('POST', 'v1/stock', {body: {skus}, signal: AbortSignal.timeout(TURN)});
-      [known, read] = [new Map(data.map((s) => [s.sku, s])), Date.now()];
+      [known, read] = [new Map(data.map((s) => [s.sku, s])), serverNow()];
     } catch (error) { if (!read) text(status, error.message); } // else the age tells
     show();
     if (timer !== null) timer = setTimeout(refresh, EVERY);
