@@ -173,7 +173,7 @@ const timed = (key, verb, without) => (target) => ask({
   },
 });
 
-// shipped marks the units as shipped that were sold until the dialog opened. Nobody has packed an order that arrives while the
+// shipped marks the units as shipped that were sold until the dialog opened. Staff have not packed an order that arrives while the
 // dialog is open. The cutoff is the end of the second that the dialog names.
 function shipped(target) {
   const openedAt = readServerTime();

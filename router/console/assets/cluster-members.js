@@ -117,7 +117,8 @@ function drainCell(id) {
     element: el('td.row-action', {}, button),
     update(node) {
       isDrained = node.state === 'drained';
-      button.hidden = !node.alive;
+      // The dialog advises a restart, which would discard the data of a node that has lost its files.
+      button.hidden = !node.alive || Boolean(node.lost_files);
       text(button, isDrained ? 'Undrain' : 'Drain');
       button.ariaLabel = `${button.textContent} ${id}`;
     },
