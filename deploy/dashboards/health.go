@@ -11,7 +11,10 @@ const (
 	// shardsCutOffFromRouters selects the shards that no standalone router can reach.
 	shardsCutOffFromRouters = `max by (shard) (stockade_shard_reachable unless on (instance) stockade_shard_ready) == 0`
 	// degradations selects problems that do not stop sales.
-	degradations = `stockade_failure_tolerance == 0 or stockade_shard_reachable == 0 or stockade_node_fault == 1 or ` + stoppedProcesses
+	degradations = `stockade_failure_tolerance == 0 or stockade_shard_reachable == 0 or stockade_node_fault == 1` +
+		` or stockade_node_data_files_lost == 1 or stockade_peer_undialable == 1 or ` + failedMeasurements + ` or ` + stoppedProcesses
+	// failedMeasurements selects the gauges that are NaN, which is the only value that differs from itself.
+	failedMeasurements = `stockade_failure_tolerance != stockade_failure_tolerance or stockade_data_size_bytes != stockade_data_size_bytes`
 	// stoppedProcesses selects the nodes and routers that Prometheus cannot scrape, as long as it can scrape another.
 	stoppedProcesses = `(up{job="stockade"} == 0 and on () ` + anyProcess + `)`
 )
@@ -49,7 +52,7 @@ func healthPanel() Panel {
 	return Panel{
 		Title: "Health",
 		Description: "Unreachable: Prometheus cannot scrape any node or router. Outage: an active shard has no reachable leader. " +
-			"Degraded: sales continue, but a process has failed or is cut off, or the cluster cannot tolerate another node failure. " +
+			"Degraded: sales continue, but a process has failed, is cut off or has lost data files, a measurement is failing, or the cluster cannot tolerate another node failure. " +
 			"For details, run stockade doctor.",
 		Kind: SingleStat,
 		Unit: Exact,

@@ -145,6 +145,7 @@ func TestAlertThresholdsMatchDiagnose(t *testing.T) {
 		"StockadeCertificateEnds": {fmt.Sprint("< ", diagnose.CertExpiryWarning.Hours()/24, " * 86400")},
 		"StockadeTokenExpires":    {fmt.Sprint("< ", diagnose.TokenExpiryWarning.Hours()/24, " * 86400")},
 		"StockadeExpiryLag":       {fmt.Sprint("> ", diagnose.MaxExpiryLag.Seconds())},
+		"StockadeShardTimeLags":   {fmt.Sprint("> ", diagnose.MaxShardTimeLag.Seconds())},
 		"StockadeSlowSync": {
 			fmt.Sprint("> ", diagnose.SlowFsync.Seconds()),
 			fmt.Sprint("> ", diagnose.SlowWriteSeconds),

@@ -102,6 +102,30 @@ func TestHealthShowsStoppedProcesses(t *testing.T) {
 	})
 }
 
+// TestHealthShowsRunningNodesWithProblems covers nodes that Prometheus can still scrape, in a cluster with leaders.
+func TestHealthShowsRunningNodesWithProblems(t *testing.T) {
+	const degraded, healthy = 2, 3
+	input, want := make(map[string]string), make(map[string]samples)
+	for _, c := range []struct {
+		metric, values string
+		want           float64
+	}{
+		{"stockade_node_data_files_lost", alwaysOne, degraded},
+		{"stockade_peer_undialable", alwaysOne, degraded},
+		{"stockade_failure_tolerance", "1 NaN", degraded},
+		{"stockade_data_size_bytes", "1 NaN", degraded},
+		{"stockade_data_size_bytes", alwaysOne, healthy},
+	} {
+		cluster := fmt.Sprint("cluster-", len(want))
+		labels := fmt.Sprintf(`{cluster=%q,instance="a",shard="0"}`, cluster)
+		input["stockade_shard_ready"+labels] = alwaysOne
+		input["stockade_shard_reachable"+labels] = alwaysOne
+		input[c.metric+labels] = c.values
+		want[strings.ReplaceAll(restrictToCluster(queryOf(t, "Health")), "$cluster", cluster)] = samples{"{}": c.want}
+	}
+	checkQueries(t, input, want)
+}
+
 // stoppedProcessSeries returns a series for every metric that a panel uses, from an instance that has just died.
 func stoppedProcessSeries(instance string) map[string]string {
 	input := make(map[string]string)

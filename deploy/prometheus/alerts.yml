@@ -294,12 +294,21 @@ groups:
           summary: Node clocks are out of sync
           description: "The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ by {{ $value | humanizeDuration }}."
           runbook: docs/runbooks/StockadeClockSkew.md
+      - alert: StockadeShardTimeLags
+        expr: max by (cluster, shard) (stockade_shard_time_lag_seconds) > 10
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Shard time is behind the clocks
+          description: "The time of shard {{ $labels.shard }} is {{ $value | humanizeDuration }} behind the nodes' clocks, so sales open and end late. Preview the remedy with stockade cluster advance-time --dry-run."
+          runbook: docs/runbooks/StockadeShardTimeLags.md
       - alert: StockadeMeasurementFailed
         # A gauge is NaN while its measurement fails, and only NaN differs from itself. Go reports a missing memory limit
         # as the largest integer.
         expr: |-
           label_replace(stockade_data_size_bytes != stockade_data_size_bytes, "measurement", "disk space", "", "")
           or label_replace(stockade_failure_tolerance != stockade_failure_tolerance, "measurement", "cluster status", "", "")
+          or label_replace(max without (shard) (stockade_shard_time_lag_seconds != stockade_shard_time_lag_seconds), "measurement", "lag of shard time", "", "")
           or label_replace(stockade_sink_refused_file_bytes != stockade_sink_refused_file_bytes, "measurement", "abandoned events", "", "")
           or label_replace(go_gc_gomemlimit_bytes > 9e18 and stockade_memory_used_ratio, "measurement", "memory limit", "", "")
         for: 2m
@@ -335,6 +344,14 @@ groups:
           summary: A node or router cannot reach a shard leader
           description: "{{ $labels.instance }} is running but cannot reach the leader of {{ $value }} of the active shards."
           runbook: docs/runbooks/StockadeCutOff.md
+      - alert: StockadeCannotConnect
+        expr: stockade_peer_undialable == 1
+        for: 30s
+        labels: {severity: warning}
+        annotations:
+          summary: A node cannot open connections to another node
+          description: "{{ $labels.instance }} accepts connections from node {{ $labels.peer }}, but cannot open any to it. Check the firewall, DNS and the certificates."
+          runbook: docs/runbooks/StockadeCannotConnect.md
       - alert: StockadeNoneMayFail
         # Fires if all processes report a failure tolerance of 0, or if one that can reach every active shard does.
         # The second condition detects a partition between two nodes, which only those two nodes can see.

@@ -868,6 +868,8 @@ tests:
       - {series: 'stockade_failure_tolerance{instance="n1"}', values: "1 1 1 NaN NaN NaN"}
       - {series: 'stockade_failure_tolerance{instance="n2"}', values: "1 NaN 1 1 1 1"}
       - {series: 'stockade_sink_refused_file_bytes{instance="e1"}', values: "0 0 0 NaN NaN NaN"}
+      - {series: 'stockade_shard_time_lag_seconds{instance="n1",shard="0"}', values: "0 0 0 NaN NaN NaN"}
+      - {series: 'stockade_shard_time_lag_seconds{instance="n1",shard="1"}', values: "0 0 0 NaN NaN NaN"}
       - {series: 'stockade_memory_used_ratio{instance="n2"}', values: "0x5"}
       - {series: 'go_gc_gomemlimit_bytes{instance="n2"}', values: "4e9x2 9.2e18x2"}
       - {series: 'go_gc_gomemlimit_bytes{instance="r1"}', values: "9.2e18x5"}
@@ -884,6 +886,8 @@ tests:
             exp_annotations: {"summary": "A measurement that other alerts need is failing", "description": "e1 has been unable to determine the abandoned events for 2 minutes. The alerts that depend on this measurement cannot fire.", "runbook": "docs/runbooks/StockadeMeasurementFailed.md"}
           - exp_labels: {instance: n2, measurement: memory limit, severity: warning}
             exp_annotations: {"summary": "A measurement that other alerts need is failing", "description": "n2 has been unable to determine the memory limit for 2 minutes. The alerts that depend on this measurement cannot fire.", "runbook": "docs/runbooks/StockadeMeasurementFailed.md"}
+          - exp_labels: {instance: n1, measurement: lag of shard time, severity: warning}
+            exp_annotations: {"summary": "A measurement that other alerts need is failing", "description": "n1 has been unable to determine the lag of shard time for 2 minutes. The alerts that depend on this measurement cannot fire.", "runbook": "docs/runbooks/StockadeMeasurementFailed.md"}
   - name: StockadeDataFilesLost fires at once, and once for each node
     interval: 1m
     input_series:
@@ -897,3 +901,29 @@ tests:
         exp_alerts:
           - exp_labels: {node: n1, severity: critical}
             exp_annotations: {"summary": "Data files of a node were removed or replaced", "description": "Data files of node n1 were removed or replaced, and its memory may hold the last copy of some orders. Take a backup before you stop or restart any node.", "runbook": "docs/runbooks/StockadeDataFilesLost.md"}
+  - name: StockadeShardTimeLags continues through a change of leader, and ignores a small lag
+    interval: 1m
+    input_series:
+      - {series: 'stockade_shard_time_lag_seconds{instance="a",shard="0"}', values: "90 90 90 stale"}
+      - {series: 'stockade_shard_time_lag_seconds{instance="b",shard="0"}', values: "_ _ _ 90 90 90 0"}
+      - {series: 'stockade_shard_time_lag_seconds{instance="b",shard="1"}', values: "10x6"}
+    alert_rule_test:
+      - {alertname: StockadeShardTimeLags, eval_time: 4m, exp_alerts: []}
+      - alertname: StockadeShardTimeLags
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {shard: "0", severity: warning}
+            exp_annotations: {"summary": "Shard time is behind the clocks", "description": "The time of shard 0 is 1m 30s behind the nodes' clocks, so sales open and end late. Preview the remedy with stockade cluster advance-time --dry-run.", "runbook": "docs/runbooks/StockadeShardTimeLags.md"}
+      - {alertname: StockadeShardTimeLags, eval_time: 6m, exp_alerts: []}
+  - name: StockadeCannotConnect names both nodes, and ignores a brief failure
+    interval: 1m
+    input_series:
+      - {series: 'stockade_peer_undialable{instance="a",peer="n2"}', values: "0 1 1"}
+      - {series: 'stockade_peer_undialable{instance="a",peer="n3"}', values: "0 1 0"}
+    alert_rule_test:
+      - {alertname: StockadeCannotConnect, eval_time: 1m, exp_alerts: []}
+      - alertname: StockadeCannotConnect
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {instance: a, peer: n2, severity: warning}
+            exp_annotations: {"summary": "A node cannot open connections to another node", "description": "a accepts connections from node n2, but cannot open any to it. Check the firewall, DNS and the certificates.", "runbook": "docs/runbooks/StockadeCannotConnect.md"}

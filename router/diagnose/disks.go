@@ -20,7 +20,7 @@ func diskSpaceFindings(n *api.Node) []api.Trouble {
 		finding.Since = n.Fault.At
 		finding.What = fmt.Sprintf("Node %s exited because its disk is full. Its data is intact.", n.ID)
 		finding.Do = freeUpSpace + " Then start the node, unless it restarts automatically."
-	case hasDurableData(n) && n.DiskError != "": // The finding about lost files explains the error of other nodes.
+	case n.Alive && n.DiskError != "":
 		finding.Command, finding.Runbook = "df -h /var/lib/stockade", "StockadeMeasurementFailed"
 		finding.What = fmt.Sprintf("Sales continue, but node %s cannot measure the disk of its data directory: %s.", n.ID, n.DiskError)
 		finding.Do = "Check that the directory exists and that its volume is mounted. Do not restart the node before you know the cause."

@@ -46,6 +46,8 @@ const (
 	TokenExpiryWarning = 14 * 24 * time.Hour
 	MaxBackupAge       = 3 * time.Hour   // The age at which the latest backup counts as outdated.
 	MaxExpiryLag       = 5 * time.Second // How late reservations may be expired.
+	// MaxShardTimeLag is the largest acceptable difference between shard time and the nodes' clocks.
+	MaxShardTimeLag = 10 * time.Second
 )
 
 // These constants are the names of the checks under which `stockade doctor` lists the findings.
@@ -61,6 +63,7 @@ const (
 	checkNameNetwork    = "network"
 	checkNameRouters    = "routers"
 	checkNameDataFiles  = "data-files"
+	checkNameShardTime  = "shard-time"
 )
 
 // Findings returns the problems of a cluster, the most severe first and informational notes last. Most descriptions
@@ -74,6 +77,7 @@ func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 		findings = append(findings, failureToleranceFindings(cluster)...)
 	}
 	findings = append(findings, divergenceFindings(cluster)...)
+	findings = append(findings, shardTimeFindings(cluster)...)
 	findings = append(findings, slowDiskFindings(cluster)...)
 	findings = append(findings, poorLinkFindings(cluster)...)
 	findings = append(findings, roundTripFindings(cluster)...)

@@ -121,13 +121,22 @@ func TestFindings(t *testing.T) {
 		"a router was not upgraded": {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1", Alive: true}} },
 			[]string{"warning versions Sales continue during an upgrade: 1.0 runs on a, b, c; an older version runs on router r1."}},
 		"a node has lost its files": {func(cluster *api.Cluster) {
-			cluster.Nodes[2].LostFiles, cluster.Nodes[2].DiskError = "x was removed", "no such directory"
+			cluster.Nodes[2].LostFiles = "x was removed"
 			cluster.FailureTolerance = 0
 		}, []string{"severe data-files Sales continue, but node c has lost data files (x was removed)."}},
 		"a majority has lost its files": {func(cluster *api.Cluster) {
 			cluster.Nodes[0].LostFiles, cluster.Nodes[1].LostFiles = "x was removed", "y was replaced"
 			leaderless(cluster, 0, 1)
-		}, []string{"severe data-files The last copy of some orders may be in memory: node a ", "severe shards All sales are unavailable"}},
+		}, []string{"severe data-files The last copy of some orders may be in memory: nodes a and b have lost", "severe shards All sales are unavailable"}},
+		"a node cannot connect": {func(cluster *api.Cluster) { cluster.Nodes[1].CannotConnect = true },
+			[]string{"warning nodes Sales continue, but node b cannot open connections"}},
+		"shard time lags a little": {func(cluster *api.Cluster) { cluster.Shards[0].TimeLagSeconds = new(10.0) }, nil},
+		"shard time is wrong": {func(cluster *api.Cluster) {
+			cluster.Shards[0].TimeLagSeconds, cluster.Shards[1].TimeLagSeconds = new(11.0), new(-3600.0)
+		}, []string{
+			"warning shard-time Sales open and end late: the time of shard 0 is up to 11s behind",
+			"warning shard-time Sales may open and end early: the time of shard 1 is up to 1h0m0s ahead",
+		}},
 		"the worst first": {func(cluster *api.Cluster) { cluster.Nodes[0].MemoryUsed, cluster.Nodes[1].MemoryUsed = 0.9, 1 },
 			[]string{"severe memory New reservations are rejected", "warning memory"}},
 	} {

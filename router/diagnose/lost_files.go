@@ -1,8 +1,8 @@
 package diagnose
 
 import (
+	"fmt"
 	"slices"
-	"strings"
 
 	"stockade/router/api"
 )
@@ -28,22 +28,22 @@ func nodesWithLostFiles(cluster *api.Cluster) (nodes []string) {
 
 // lostFilesFindings returns one finding that names all nodes whose data files were removed or replaced.
 func lostFilesFindings(cluster *api.Cluster) []api.Trouble {
-	var losses []string
-	for i := range cluster.Nodes {
-		if n := &cluster.Nodes[i]; hasLostFiles(n) {
-			losses = append(losses, "node "+n.ID+" has lost data files ("+n.LostFiles+")")
-		}
-	}
-	if len(losses) == 0 {
+	first := slices.IndexFunc(cluster.Nodes, func(n api.Node) bool { return hasLostFiles(&n) })
+	if first < 0 {
 		return nil
+	}
+	nodes, cause := nodesWithLostFiles(cluster), cluster.Nodes[first].LostFiles
+	loss := fmt.Sprintf("node %s has lost data files (%s).", nodes[0], cause)
+	if len(nodes) > 1 {
+		loss = fmt.Sprintf("nodes %s have lost data files (on %s, %s).", JoinWithAnd(nodes), nodes[0], cause)
 	}
 	finding := api.Trouble{
 		Check: checkNameDataFiles, Severe: true, Command: rescueCommand, Runbook: "StockadeDataFilesLost",
-		What: "Sales continue, but " + strings.Join(losses, ", and ") + ".",
+		What: "Sales continue, but " + loss,
 		Do:   "Such a node counts toward no quorum. Take a backup before you stop any node, and then replace the node.",
 	}
 	if slices.ContainsFunc(cluster.Shards, func(s api.Shard) bool { return s.Leader == nil }) {
-		finding.What = "The last copy of some orders may be in memory: " + strings.Join(losses, ", and ") + "."
+		finding.What = "The last copy of some orders may be in memory: " + loss
 		finding.Do = "Do not stop or restart any node. Take a backup now, which saves the data in memory, and then follow the runbook."
 	}
 	return []api.Trouble{finding}

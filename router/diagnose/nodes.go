@@ -10,7 +10,8 @@ import (
 	"stockade/router/api"
 )
 
-// nodeFindings returns the problems in a node's own status: a fault, memory pressure, or being drained.
+// nodeFindings returns the problems in a node's own status: a fault, memory pressure, failing
+// connections, or being drained.
 func nodeFindings(n *api.Node) (findings []api.Trouble) {
 	affected := []string{n.ID}
 	switch {
@@ -43,6 +44,13 @@ func nodeFindings(n *api.Node) (findings []api.Trouble) {
 			Check: checkNameMemory, Nodes: affected, Command: "free -h", Runbook: "StockadeMemoryFilling",
 			What: fmt.Sprintf("Sales continue, but node %s is using %.0f%% of the memory that is available for its data.", n.ID, 100*n.MemoryUsed),
 			Do:   "New reservations are rejected at 100%. Give the node more memory, or use shorter reservation TTLs.",
+		})
+	}
+	if n.CannotConnect {
+		findings = append(findings, api.Trouble{
+			Check: checkNameNodes, Nodes: affected, Command: "journalctl -u stockade@node -n 100", Runbook: "StockadeCannotConnect",
+			What: fmt.Sprintf("Sales continue, but node %s cannot open connections to the other nodes, so it receives no leadership.", n.ID),
+			Do:   "Allow outgoing connections from its machine to the peer ports, and check its DNS and certificates. The node does not need a restart.",
 		})
 	}
 	if n.State == "drained" {
@@ -99,7 +107,8 @@ func rollbackWindowFindings(cluster *api.Cluster) []api.Trouble {
 	return []api.Trouble{{
 		Check: checkNameVersions, Note: true, Command: "stockade cluster upgrade",
 		What: "Sales continue, and the upgrade is ready to finalize: all nodes run the new version, and rollback is still possible.",
-		Do:   "Finalize the upgrade when you are satisfied with the new version. You cannot roll back afterward. The upgrade is finalized automatically " + when + ".",
+		Do: "Finalize the upgrade when you are satisfied with the new version. You cannot roll back afterward. The upgrade is finalized automatically " + when + ". " +
+			`To keep the rollback possible for longer, run "stockade cluster postpone-upgrade".`,
 	}}
 }
 

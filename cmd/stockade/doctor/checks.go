@@ -77,6 +77,7 @@ func (o *observations) clusterChecks() []check {
 		{name: "network", okMessage: o.summarizeRoundTrips(), measure: measureRoundTrip},
 		{name: "invariants", run: checkInvariants, okMessage: "no invariant violations", measure: measureResponse},
 		{name: "clocks", run: checkClockSkew, okMessage: "node clocks are in sync", measure: measureClockOffsets},
+		{name: "shard-time", okMessage: "shard time matches the node clocks", measure: measureShardTime},
 		{name: "files", run: checkOpenFiles, okMessage: "open file limits are sufficient", measure: measureOpenFiles, includesRouters: true},
 		{
 			name: "certs", run: checkCertificates, okMessage: "no certificate expires soon",
@@ -244,7 +245,7 @@ func checkLeaderBalance(o *observations) []Finding {
 	var words []string
 	least, most := math.MaxInt, 0
 	for _, n := range o.cluster.Nodes {
-		if n.Alive && n.State != "drained" && !n.SlowDisk && !n.PoorLink {
+		if n.Alive && n.State != "drained" && !n.SlowDisk && !n.PoorLink && !n.CannotConnect && n.LostFiles == "" {
 			least = min(least, leads[n.ID])
 			if leadsUnpinned[n.ID] {
 				most = max(most, leads[n.ID])

@@ -4,6 +4,7 @@ package doctor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -143,20 +144,28 @@ func (o *observations) queryNodes(ctx context.Context) {
 }
 
 // mergeNodeViews corrects the cluster status with the views of all nodes. The node that supplied the status may be
-// the one that is cut off from the others.
+// the one that is cut off from the others, or its release may omit newer fields.
 func (o *observations) mergeNodeViews() {
 	for j := range o.nodes {
 		n := &o.nodes[j]
 		// All views list the nodes in the same order, unless a node is joining or leaving.
 		for i := range min(len(n.clusterView.Nodes), len(o.nodes)) {
-			if seen := n.clusterView.Nodes[i]; o.nodes[i].ID == seen.ID && seen.Alive && !o.nodes[i].Alive {
-				o.nodes[i].Node, o.cluster.Nodes[i] = seen, seen
+			seen, merged := n.clusterView.Nodes[i], &o.cluster.Nodes[i]
+			if merged.ID != seen.ID || !seen.Alive {
+				continue
 			}
+			if !merged.Alive {
+				*merged = seen
+			}
+			merged.LostFiles = cmp.Or(merged.LostFiles, seen.LostFiles)
+			merged.CannotConnect = merged.CannotConnect || seen.CannotConnect
+			o.nodes[i].Node = *merged
 		}
 		for i := range min(len(n.clusterView.Shards), len(o.cluster.Shards)) {
 			if o.cluster.Shards[i].Leader == nil {
 				o.cluster.Shards[i] = n.clusterView.Shards[i]
 			}
+			o.cluster.Shards[i].TimeLagSeconds = cmp.Or(o.cluster.Shards[i].TimeLagSeconds, n.clusterView.Shards[i].TimeLagSeconds)
 		}
 	}
 	o.cluster.FailureTolerance = diagnose.FailureTolerance(&o.cluster)

@@ -28,10 +28,10 @@ const healthyClusterJSON = `{"cluster_id": "c", "failure_tolerance": 1, "nodes":
 	{"id": "b", "http": "10.0.0.2:8400", "ops": "10.0.0.2:8401", "peer": "10.0.0.2:8402", "alive": true, "version": "1.0.0"},
 	{"id": "c", "http": "10.0.0.3:8400", "ops": "10.0.0.3:8401", "peer": "10.0.0.3:8402", "alive": true, "version": "1.0.0"}],
 	"shards": [
-	{"shard": 0, "leader": "a", "voters": ["a", "b", "c"], "commit_index": 9000, "replicas": [
+	{"shard": 0, "leader": "a", "voters": ["a", "b", "c"], "commit_index": 9000, "time_lag_seconds": 0.1, "replicas": [
 		{"node": "a", "applied_index": 9000, "applied": 8000, "hash": "01"}, {"node": "b", "applied_index": 9000, "applied": 8000, "hash": "01"},
 		{"node": "c", "applied_index": 8999, "applied": 7999, "hash": "02"}]},
-	{"shard": 1, "leader": "b", "voters": ["a", "b", "c"], "commit_index": 7, "replicas": [{"node": "a"}, {"node": "b"}, {"node": "c"}]}]}`
+	{"shard": 1, "leader": "b", "voters": ["a", "b", "c"], "commit_index": 7, "time_lag_seconds": 0, "replicas": [{"node": "a"}, {"node": "b"}, {"node": "c"}]}]}`
 
 // healthyMetrics is an excerpt from the /metrics of a healthy node.
 const healthyMetrics = `
@@ -49,6 +49,8 @@ stockade_backup_timestamp_seconds 4e+09
 go_gc_gomemlimit_bytes 4e+09
 # TYPE stockade_node_data_files_lost gauge
 stockade_node_data_files_lost{node="a"} 0
+# TYPE stockade_shard_time_lag_seconds gauge
+stockade_shard_time_lag_seconds{shard="0"} 0.1
 # TYPE stockade_memory_used_ratio gauge
 stockade_memory_used_ratio 0.5
 # TYPE stockade_data_free_bytes gauge
@@ -237,6 +239,18 @@ func TestChecks(t *testing.T) {
 		"open files not measured": {metric(0, "process_open_fds 60", ""), []string{"warning files a measurement failed on node a"}},
 		"no memory limit": {metric(0, "gomemlimit_bytes 4e+09", "gomemlimit_bytes 9.223372036854776e+18"),
 			[]string{"warning memory a measurement failed on node a: its memory limit is unknown"}},
+		"lost files that the first node's release omits": {func(o *observations) {
+			o.nodes[2].clusterView.Nodes[2].LostFiles = "the log was removed"
+			o.mergeNodeViews()
+		}, []string{"problem data-files Sales continue, but node c has lost data files (the log was removed)"}},
+		"directory removed": {func(o *observations) {
+			o.cluster.Nodes[2].LostFiles, o.cluster.Nodes[2].DiskError = "it was removed", "no such directory"
+			leadShards(o, "a", "a", "b", "b") // The node cannot lead, so leadership is not unbalanced.
+		}, []string{"problem data-files Sales continue, but node c", "warning disks Sales continue, but node c cannot measure"}},
+		"shard time lags": {func(o *observations) { o.cluster.Shards[1].TimeLagSeconds = new(90.0) },
+			[]string{"warning shard-time Sales open and end late: the time of shard 1 is up to 1m30s behind"}},
+		"shard time not measured": {metric(0, `lag_seconds{shard="0"} 0.1`, `lag_seconds{shard="0"} NaN`),
+			[]string{"warning shard-time a measurement failed on node a"}},
 		"clocks not measured": {func(o *observations) { delete(o.nodes[1].metrics, "stockade_peer_clock_offset_seconds") },
 			[]string{"warning clocks a measurement failed on node b"}},
 		"round trip not measured": {func(o *observations) { o.cluster.Nodes[1].StartedAt = api.TimeOf(time.Now().Add(-time.Hour)) },

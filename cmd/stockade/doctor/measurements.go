@@ -124,6 +124,9 @@ func measureStatus(_ *observations, p *processReport) error {
 
 // measureReplicas requires leaders, because the lag of a replica is its distance from the leader.
 func measureReplicas(o *observations, p *processReport) error {
+	if p.node.LostFiles != "" {
+		return unavailableError("lost data files")
+	}
 	for _, s := range o.cluster.Shards {
 		if s.Leader == nil && slices.Contains(s.Voters, p.id) {
 			return unavailableError(fmt.Sprintf("shard %d has no leader", s.Shard))
@@ -134,6 +137,17 @@ func measureReplicas(o *observations, p *processReport) error {
 
 // measureDataFiles recognizes a release that watches its data files by the metric that came with that ability.
 var measureDataFiles = requireMetrics("stockade_node_data_files_lost")
+
+// measureShardTime requires the lag of every shard, which only the shard's leader measures.
+func measureShardTime(o *observations, p *processReport) error {
+	if math.IsNaN(p.metrics.sum("stockade_shard_time_lag_seconds")) {
+		return o.explainUnmeasuredPeers("it finds no majority of the nodes whose clocks agree")
+	}
+	if slices.ContainsFunc(o.cluster.Shards, func(s api.Shard) bool { return s.TimeLagSeconds == nil }) {
+		return errNotReported
+	}
+	return measureStatus(o, p)
+}
 
 // measureMemory fails for a node without a memory limit, which reports a usage near 0 until the kernel kills it.
 func measureMemory(o *observations, p *processReport) error {
@@ -154,8 +168,8 @@ func measureDisk(o *observations, p *processReport) error {
 	return nil
 }
 
-// measureOpenFiles tells a failure from an unsupported platform by the other process metrics. Prometheus's collector
-// omits a metric in both cases.
+// measureOpenFiles distinguishes a failure from an unsupported platform by the other process metrics. Prometheus's
+// collector omits a metric in both cases.
 func measureOpenFiles(o *observations, p *processReport) error {
 	err := requireMetrics("process_open_fds", "process_max_fds")(o, p)
 	if errors.Is(err, errNotReported) && p.metrics["process_start_time_seconds"] != nil {

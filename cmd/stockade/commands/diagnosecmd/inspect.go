@@ -13,6 +13,7 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/commands/backupcmd"
 	"stockade/cmd/stockade/inspect"
+	"stockade/internal/wording"
 )
 
 // NewInspectCommand returns the "stockade inspect" command.
@@ -114,7 +115,7 @@ func showInspectedNode(w io.Writer, n *inspect.Node) {
 	if c := n.Cluster; c != nil {
 		fmt.Fprintf(w, "cluster\t%s, formed %s\n", c.ID, c.FormedAt)
 		fmt.Fprintf(w, "format version\t%d\n", c.Format)
-		fmt.Fprintf(w, "shards\t%d with %d replicas each\n", c.Shards, c.ReplicasPerShard)
+		fmt.Fprintf(w, "shards\t%d with %s each\n", c.Shards, wording.Count(c.ReplicasPerShard, "replica"))
 		fmt.Fprintf(w, "retention period\t%v\n", time.Duration(c.RetentionSeconds)*time.Second)
 		fmt.Fprintf(w, "members\t%s\n", strings.Join(c.Members, ", "))
 	} else {
