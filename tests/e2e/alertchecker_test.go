@@ -27,6 +27,9 @@ const (
 
 	faultUnreliableLink = "its link loses packets"
 	faultReportedLink   = "doctor reports its link"
+
+	faultCannotConnect         = "cannot open connections"
+	faultReportedCannotConnect = "doctor reports that it cannot connect"
 )
 
 // faultPeriod is a period during which some processes had a fault.
@@ -71,7 +74,10 @@ var alertModels = map[string]alertModel{
 	"StockadeDown": {time.Minute, firesDuring(faultDown)},
 	"StockadeCutOff": {30 * time.Second, func(p *alertChecker, at time.Time, instance string) alertExpectation {
 		// It fires if the other node leads.
-		return max(firesDuring(faultPartitioned)(p, at, instance), expectIf(p.hasFault(at, instance, faultLinkCut), mayFire))
+		return max(firesDuring(faultPartitioned)(p, at, instance), expectIf(p.hasFault(at, instance, faultLinkCut, faultCannotConnect), mayFire))
+	}},
+	"StockadeCannotConnect": {30 * time.Second, func(p *alertChecker, at time.Time, instance string) alertExpectation {
+		return max(firesDuring(faultReportedCannotConnect)(p, at, instance), expectIf(p.hasFault(at, instance, faultCannotConnect), mayFire))
 	}},
 	"StockadeDiskFilling": {time.Minute, func(p *alertChecker, at time.Time, instance string) alertExpectation {
 		// It fires until the node exits.
@@ -319,7 +325,7 @@ func (c *alertChecker) check(t *testing.T) {
 // perInstanceAlerts contains the alerts that have an instance label.
 var perInstanceAlerts = map[string]bool{
 	"StockadeDown": true, "StockadeCutOff": true, "StockadeDiskFilling": true, "StockadeMemoryFilling": true, "StockadeRestarts": true,
-	"StockadeEventHistoryShortened": true, "StockadeEventHistoryIncomplete": true,
+	"StockadeEventHistoryShortened": true, "StockadeEventHistoryIncomplete": true, "StockadeCannotConnect": true,
 }
 
 // checkAlert compares one alert of one instance with its expectation, at every scrape between from and to.

@@ -200,6 +200,7 @@ func (l *machineFaultRun) selectedFaults() []machineFault {
 		{"a node is cut off from the others", l.partitionNode},
 		{"a link is cut", l.cutOneLink},
 		{"a machine is silent", l.dropAllPackets},
+		{"a leader restarts and cannot open connections", l.blockNewConnectionsOfLeader},
 		{"a follower reaches only the clients", l.cutOffFollower},
 		{"a leader's link loses 5% of its packets", l.losePacketsOfLeader(5)},
 		{"a leader's link loses 20% of its packets", l.losePacketsOfLeader(20)},

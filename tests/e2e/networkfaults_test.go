@@ -98,6 +98,60 @@ func (l *machineFaultRun) cutOffFollower() {
 	l.expectNodeAvoided(measured, follower)
 }
 
+// blockNewConnectionsOfLeader restarts the leader of shard 0 behind a firewall that drops the connections that it opens.
+// The node must be named and not be ready, and it must receive no leadership until the fault is over.
+func (l *machineFaultRun) blockNewConnectionsOfLeader() {
+	blocked := l.leaderOf(0)
+	others := l.otherNodes(blocked)
+	var named time.Time
+	all := l.runCheckouts(others[0], func() {
+		l.alerts.recordFault(faultCannotConnect, []*proctest.Process{blocked}, func() {
+			began := time.Now()
+			blocked.Kill(l.t)
+			l.firewall(blocked, "-A OUTPUT -o eth0 -p tcp --syn -j DROP")
+			blocked.Start(l.t)
+			l.awaitOutcome("doctor names "+blocked.ID, began, func() error {
+				return l.checkDoctorPrints(others[0], "node "+blocked.ID+" cannot open connections")
+			})
+			named = time.Now()
+			before := l.readTerms(others[0])
+			time.Sleep(alertModels["StockadeCannotConnect"].pendingFor + alertTolerance + 2*scrapeInterval)
+			if after := l.readTerms(others[0]); !slices.Equal(before, after) {
+				l.recordProblem("the terms of the shards changed from %v to %v, want no election", before, after)
+			}
+			if r, err := apitest.Call(http.MethodGet, blocked.Ops, "/readyz", "", nil); err != nil || r.Status != http.StatusServiceUnavailable {
+				l.recordProblem("/readyz of %s returned %d (error %v), want 503", blocked.ID, r.Status, err)
+			}
+			l.alerts.recordFaultSince(named, faultReportedCannotConnect, []*proctest.Process{blocked})
+			l.restoreTraffic(blocked)
+			blocked.WaitUntilReady(l.t)
+		})
+	})
+	l.t.Logf("while %s could not connect: %v", blocked.ID, all.after(named))
+	l.expectNoFailures(all)
+	l.awaitOutcome(blocked.ID+" leads again", time.Now(), func() error { return l.checkLeadsAShard(blocked) })
+}
+
+// readTerms returns the Raft term of each shard, as a node sees it.
+func (l *machineFaultRun) readTerms(p *proctest.Process) (terms []uint64) {
+	var status api.Cluster
+	if err := getJSON(p.Ops, "/v1/cluster", &status); err != nil {
+		l.recordProblem("the cluster status cannot be read: %v", err)
+	}
+	for _, s := range status.Shards {
+		terms = append(terms, s.Term)
+	}
+	return terms
+}
+
+// checkLeadsAShard returns an error unless a node leads a shard.
+func (l *machineFaultRun) checkLeadsAShard(p *proctest.Process) error {
+	if leaders := l.readLeaders(); !slices.Contains(leaders, p.ID) {
+		return fmt.Errorf("the leaders are %q", leaders)
+	}
+	return nil
+}
+
 // losePacketsOfLeader returns a fault in which the link of a leader loses a percentage of its packets in each direction.
 func (l *machineFaultRun) losePacketsOfLeader(percent int) func() {
 	return func() {
@@ -161,20 +215,19 @@ func (l *machineFaultRun) degradeLinkOfLeader(degrade func(context.Context, *pro
 	ended := time.Now()
 	l.awaitOutcome("all links are good", ended, l.checkLinksAreGood)
 	l.alerts.recordFaultSince(named, faultReportedLink, []*proctest.Process{poor})
-	l.awaitOutcome(poor.ID+" leads again", ended, func() error {
-		if leaders := l.readLeaders(); !slices.Contains(leaders, poor.ID) {
-			return fmt.Errorf("the leaders are %q", leaders)
-		}
-		return nil
-	})
+	l.awaitOutcome(poor.ID+" leads again", ended, func() error { return l.checkLeadsAShard(poor) })
 }
 
 // checkDoctorNames returns an error unless the doctor command reports a poor link for exactly the given node.
 func (l *machineFaultRun) checkDoctorNames(poor *proctest.Process) error {
-	asked := l.otherNodes(poor)[0]
+	return l.checkDoctorPrints(l.otherNodes(poor)[0], "network link of node "+poor.ID+" ")
+}
+
+// checkDoctorPrints returns an error unless the doctor command prints a text when it starts from the given node.
+func (l *machineFaultRun) checkDoctorPrints(asked *proctest.Process, want string) error {
 	r := proctest.RunCommand(l.t, "doctor", "--ops-url", "https://"+asked.Ops, "--certs", filepath.Join(l.certsDir, asked.ID))
-	if !strings.Contains(strings.Join(strings.Fields(r.Stdout), " "), "network link of node "+poor.ID+" ") {
-		return fmt.Errorf("doctor does not name %s:\n%s%s", poor.ID, r.Stdout, r.Stderr)
+	if !strings.Contains(strings.Join(strings.Fields(r.Stdout), " "), want) {
+		return fmt.Errorf("doctor does not print %q:\n%s%s", want, r.Stdout, r.Stderr)
 	}
 	return nil
 }
