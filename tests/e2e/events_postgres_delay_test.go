@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -25,8 +24,7 @@ const (
 	// beginVacuumSQL takes the lock of a vacuum that the server does not cancel.
 	beginVacuumSQL = `BEGIN; LOCK stockade_lines IN SHARE UPDATE EXCLUSIVE MODE`
 
-	unshippedQuery     = `SELECT reservation || ' ' || coalesce(unshipped::text, 'null') FROM stockade_lines`
-	pendingTablesQuery = `SELECT tablename::text FROM pg_tables WHERE tablename LIKE 'stockade_pending%'`
+	unshippedQuery = `SELECT reservation || ' ' || coalesce(unshipped::text, 'null') FROM stockade_lines`
 )
 
 // TestPostgresDelayedColumns upgrades the tables while other sessions keep the exporter from adding columns.
@@ -40,11 +38,11 @@ func TestPostgresDelayedColumns(t *testing.T) {
 	db.exec(t, "postgres", `ALTER SYSTEM SET autovacuum_naptime = 1`)
 	db.exec(t, "postgres", `SELECT pg_reload_conf()`)
 	for name, check := range map[string]func(t *testing.T, db *postgres, database string){
-		"dump":           checkUpgradeDuringDump,
-		"report":         checkUpgradeDuringReport,
-		"vacuum":         checkUpgradeDuringVacuum,
-		"autovacuum":     checkUpgradeDuringAutovacuum,
-		"older_exporter": checkOlderExporterDuringDelay,
+		"dump":          checkUpgradeDuringDump,
+		"report":        checkUpgradeDuringReport,
+		"vacuum":        checkUpgradeDuringVacuum,
+		"autovacuum":    checkUpgradeDuringAutovacuum,
+		"short_timeout": checkUpgradeWithStatementTimeout,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -76,15 +74,15 @@ func holdLocks(t *testing.T, url, beginSQL string) (release func()) {
 	}
 }
 
-// writeUntilFilled writes checkpoints until the sink has added the delayed columns and dropped its pending tables.
-func (w *tableWriter) writeUntilFilled(cursor string) {
+// writeUntilUpgraded writes checkpoints until the tables have all optional columns.
+func (w *tableWriter) writeUntilUpgraded(cursor string) {
 	w.t.Helper()
-	await.Eventually(w.t, "the delayed columns are filled", clitest.Timeout, func() error {
+	const query = `SELECT count(*) = 6 FROM information_schema.columns WHERE table_name || '.' || column_name IN (
+		'stockade_lines.shipped', 'stockade_lines.returned', 'stockade_lines.unshipped',
+		'stockade_reservations.updated_at', 'stockade_reservations.lost_at', 'stockade_skus.deleted_at')`
+	await.Until(w.t, "the delayed columns exist", func() bool {
 		w.write(cursor)
-		if n := queryValue[int](w.t, w.URL, `SELECT count(*) FROM (`+pendingTablesQuery+`) AS pending`); n > 0 {
-			return fmt.Errorf("%d pending tables remain", n)
-		}
-		return nil
+		return queryValue[bool](w.t, w.URL, query)
 	})
 }
 
@@ -95,7 +93,7 @@ func unshippedSaleEvent(id string, at api.Time) api.Event {
 	return e
 }
 
-// checkUpgradeDuringDump delays every optional column. Afterward, the tables must equal those of an export without a delay.
+// checkUpgradeDuringDump delays every optional column. The other columns must equal those of an export without a delay.
 func checkUpgradeDuringDump(t *testing.T, db *postgres, database string) {
 	db.exec(t, "postgres", `CREATE DATABASE undelayed`)
 	undelayed := openTables(t, db.urlFor("postgres", "undelayed"), &fakeCluster{backupAt: 2000})
@@ -107,18 +105,19 @@ func checkUpgradeDuringDump(t *testing.T, db *postgres, database string) {
 	w.expect("during the dump", `SELECT id || ' ' || status FROM stockade_reservations`,
 		"cart confirmed, lost canceled, old confirmed, returned confirmed")
 	endDump()
-	w.writeUntilFilled(cursorAt(2, 3))
+	w.writeUntilUpgraded(cursorAt(2, 3))
 
 	for _, query := range []string{
-		`SELECT row(reservation, sku, quantity, shipped, returned, unshipped)::text FROM stockade_lines`,
-		`SELECT row(id, status, updated_at)::text FROM stockade_reservations WHERE lost_at IS NULL`,
-		`SELECT id FROM stockade_reservations WHERE lost_at = updated_at`,
-		`SELECT row(sku, deleted_at)::text FROM stockade_skus`,
+		`SELECT row(reservation, sku, quantity)::text FROM stockade_lines`,
+		`SELECT row(id, status)::text FROM stockade_reservations`,
+		`SELECT row(sku, on_hand)::text FROM stockade_skus`,
 		`SELECT row(type, sku, quantity, reservation)::text FROM stockade_movements`,
 	} {
 		want := queryValue[string](t, undelayed.URL, `SELECT string_agg(line, ', ' ORDER BY line COLLATE "C") FROM (`+query+`) AS q (line)`)
 		w.expect("after the dump", query, want)
 	}
+	w.write(cursorAt(2, 4), unshippedSaleEvent("new", 5000))
+	w.expect("after the dump", unshippedQuery+` WHERE reservation IN ('new', 'returned')`, "new 3, returned null")
 	if warnings := strings.Count(log.String(), "level=WARN"); warnings != 3 {
 		t.Errorf("got %d warnings, want one for each of the three tables:\n%s", warnings, log)
 	}
@@ -168,23 +167,20 @@ func checkUpgradeDuringReport(t *testing.T, db *postgres, database string) {
 	w.expect("during the report", `SELECT last_value || ' attempt' FROM attempts WHERE is_called`, "1 attempt")
 }
 
-// checkUpgradeDuringVacuum delays more rows than the sink fills in one transaction. Another process then adds the column.
+// checkUpgradeDuringVacuum checks that an order from the time of the delay can be packed, and that its next event fills the
+// new column.
 func checkUpgradeDuringVacuum(t *testing.T, db *postgres, database string) {
-	const orders = 10_500
 	w, _ := openOldTables(t, db.urlFor("postgres", database), dropUnshippedSQL)
 	endVacuum := holdLocks(t, w.URL, beginVacuumSQL)
 	w.restart()
-	var sales []api.Event
-	for i := range orders {
-		sales = append(sales, unshippedSaleEvent(fmt.Sprint(i), 1000))
-	}
-	w.write(cursorAt(1, 1), sales...)
-	w.Close()
+	w.write(cursorAt(1, 1), unshippedSaleEvent("open", 1000), unshippedSaleEvent("shipped", 1000))
 	endVacuum()
+	w.writeUntilUpgraded(cursorAt(1, 1))
 
-	successor := openTables(t, w.URL, new(fakeCluster))
-	successor.writeUntilFilled(cursorAt(1, 1))
-	successor.expect("after the vacuum", `SELECT count(*)::text FROM stockade_lines WHERE unshipped = 3`, fmt.Sprint(orders))
+	shipment := api.Receipt{ID: "shipped", Lines: linesOf(3), Shipped: linesOf(1), Unshipped: linesOf(2)}
+	w.write(cursorAt(1, 2), api.Event{Type: api.EventShippedLate, Timestamp: 1500, Data: api.EventData{Receipt: &shipment}})
+	w.expect("after the vacuum", unshippedQuery, "open null, shipped 2")
+	w.expect("after the vacuum", packingQueryOfManual(t), "open 3, shipped 2")
 }
 
 // checkUpgradeDuringAutovacuum checks that the sink waits until the server cancels an autovacuum. The table's settings slow
@@ -199,20 +195,19 @@ func checkUpgradeDuringAutovacuum(t *testing.T, db *postgres, database string) {
 			WHERE datname = current_database() AND relation = 'stockade_lines'::regclass AND backend_type = 'autovacuum worker')`)
 	})
 	w.restart()
-	w.write(cursorAt(1, 1), unshippedSaleEvent("new", 1000))
-	w.writeUntilFilled(cursorAt(1, 1))
+	w.writeUntilUpgraded(cursorAt(1, 1))
+	w.write(cursorAt(1, 2), unshippedSaleEvent("new", 1000))
 	w.expect("after the upgrade", unshippedQuery+` WHERE reservation = 'new'`, "new 3")
 }
 
-// checkOlderExporterDuringDelay checks that a pending value is discarded if an older release has updated its row since.
-func checkOlderExporterDuringDelay(t *testing.T, db *postgres, database string) {
+// checkUpgradeWithStatementTimeout checks that the export starts even if the server cancels the wait for a vacuum.
+func checkUpgradeWithStatementTimeout(t *testing.T, db *postgres, database string) {
 	w, _ := openOldTables(t, db.urlFor("postgres", database), dropUnshippedSQL)
-	endDump := holdLocks(t, w.URL, beginDumpSQL)
-	w.restart()
-	w.write(cursorAt(1, 1), unshippedSaleEvent("open", 1000), unshippedSaleEvent("shipped", 1000))
-	db.exec(t, database, `UPDATE stockade_lines SET shipped = 3 WHERE reservation = 'shipped'`)
-	endDump()
-	w.writeUntilFilled(cursorAt(1, 1))
-	w.expect("after the dump", unshippedQuery, "open 3, shipped null")
-	w.expect("after the dump", packingQueryOfManual(t), "open 3")
+	holdLocks(t, w.URL, beginVacuumSQL)
+	db.exec(t, "postgres", `ALTER DATABASE `+database+` SET statement_timeout = '1s'`)
+	await.Eventually(t, "the sink opens", clitest.Timeout, func() error {
+		w.Close()
+		_, err := w.Open(t.Context())
+		return err
+	})
 }

@@ -103,15 +103,6 @@ func (p *Postgres) loadOrders(ctx context.Context, tx pgx.Tx, events []api.Event
 	case p.optional.lineTotals:
 		sql = selectLinesWithTotalsSQL
 	}
-	err := b.loadLines(ctx, tx, sql, ids)
-	if err == nil && p.pending.lines {
-		err = b.loadLines(ctx, tx, selectPendingLinesSQL, ids)
-	}
-	return b, err
-}
-
-// loadLines stores the lines that a query selects for the given orders. It replaces the lines that were loaded before.
-func (b *orderBatch) loadLines(ctx context.Context, tx pgx.Tx, sql string, ids []string) error {
 	var key reservationLineKey
 	var isConfirmed bool
 	var units lineUnits
@@ -124,7 +115,7 @@ func (b *orderBatch) loadLines(ctx context.Context, tx pgx.Tx, sql string, ids [
 		b.storedLines[key] = units
 		return nil
 	})
-	return err
+	return b, err
 }
 
 func (b *orderBatch) findOrAdd(id string) *order {
@@ -323,13 +314,8 @@ func (p *Postgres) queueLines(batch *pgx.Batch, b *orderBatch) {
 			unshipped = append(unshipped, units.unshipped)
 		}
 	}
-	if len(ids) == 0 {
-		return
-	}
-	if p.pending.lines {
-		batch.Queue(upsertPendingLinesSQL, ids, skus, shipped, returned, unshipped)
-	}
 	switch {
+	case len(ids) == 0:
 	case p.optional.unshipped:
 		batch.Queue(keepUnshippedSQL)
 		batch.Queue(upsertLinesWithUnshippedSQL, ids, skus, quantities, shipped, returned, unshipped)

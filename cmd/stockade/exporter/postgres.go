@@ -41,7 +41,6 @@ type Postgres struct {
 	cancelRenewals context.CancelFunc
 
 	optional optionalSchema
-	pending  pendingSchema
 	delays   map[string]*schemaDelay // By table. The delays outlive the connections.
 
 	charset *charmap.Charmap // The database's encoding, or nil if it is not in charsets.
@@ -209,9 +208,6 @@ func (p *Postgres) Write(ctx context.Context, events []api.Event, after string) 
 	if err := p.retryDelayedColumns(ctx); err != nil {
 		return Result{}, err
 	}
-	if err := p.fillDelayedColumns(ctx); err != nil {
-		return Result{}, err
-	}
 	if isOfAnotherCluster(p.cursor, after) {
 		if err := p.correctAfterRestore(ctx); err != nil {
 			return Result{}, err
@@ -249,7 +245,7 @@ func (p *Postgres) commit(ctx context.Context, batch *pgx.Batch, events []api.Ev
 		}
 		for i := range events {
 			orders.apply(&events[i])
-			if p.optional.unshipped || p.pending.lines {
+			if p.optional.unshipped {
 				orders.applyUnshipped(&events[i])
 			}
 		}
@@ -296,12 +292,10 @@ func (p *Postgres) queueReservationUpdates(batch *pgx.Batch, events []api.Event)
 	}
 	updatedAt := lastEventTimes(events)
 	p.queueReservations(batch, latest, updatedAt)
-	if p.optional.restoreColumns { // Only the orders whose events have just a receipt still need their time.
-		for id := range latest {
-			delete(updatedAt, id)
-		}
+	for id := range latest {
+		delete(updatedAt, id)
 	}
-	p.queueUpdateTimes(batch, updatedAt)
+	p.queueUpdateTimes(batch, updatedAt) // The events of the remaining orders have only a receipt.
 }
 
 // queueReservations adds statements to the batch that write all given reservations.

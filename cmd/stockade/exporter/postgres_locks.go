@@ -14,6 +14,8 @@ import (
 // A change to a table needs an exclusive lock, and all other queries of the table wait behind the request for that lock.
 // A dump or a vacuum can hold a conflicting lock for hours. The sink therefore waits only briefly, and does not request the
 // lock again while a transaction that has delayed it is still running.
+//
+// Meanwhile, the sink writes the same columns as an exporter of an older release. It does not fill in those rows later.
 
 const (
 	// minSchemaBackoff and maxSchemaBackoff bound the delay between two attempts to change a table.
@@ -25,6 +27,7 @@ const (
 const (
 	codeInsufficientPrivilege = "42501"
 	codeLockNotAvailable      = "55P03"
+	codeQueryCanceled         = "57014"
 )
 
 const (
@@ -70,7 +73,8 @@ func execInSavepoint(ctx context.Context, tx pgx.Tx, sql string) error {
 // available soon.
 func changeTable(ctx context.Context, tx pgx.Tx, table, sql string) error {
 	err := execInSavepoint(ctx, tx, fmt.Sprintf(waitForVacuumSQL, table)+limitLockWaitSQL+sql)
-	if hasErrorCode(err, codeLockNotAvailable) {
+	// The role's statement_timeout can end the wait before lock_timeout does.
+	if hasErrorCode(err, codeLockNotAvailable) || hasErrorCode(err, codeQueryCanceled) {
 		return errTableInUse
 	}
 	return err
@@ -137,5 +141,12 @@ func (p *Postgres) retryDelayedColumns(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
-	return p.ensureSchema(ctx)
+	if err := p.ensureSchema(ctx); err != nil {
+		return err
+	}
+	if len(p.delays) == 0 {
+		p.Log.Info("no column is waiting for a lock any longer")
+		p.warnOfSkippedParts() // Some missing permissions show only once the lock is available.
+	}
+	return nil
 }

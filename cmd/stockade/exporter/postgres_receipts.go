@@ -94,9 +94,6 @@ func (p *Postgres) queueReceipts(batch *pgx.Batch, b *orderBatch) {
 		batch.Queue(upsertReceiptsWithUpdateTimeSQL, ids, created, sold, updated)
 	default:
 		batch.Queue(upsertReceiptsSQL, ids, created, sold)
-		if p.pending.reservations {
-			batch.Queue(markPendingUpdatedSQL, ids, updated)
-		}
 	}
 }
 

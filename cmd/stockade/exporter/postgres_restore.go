@@ -152,11 +152,8 @@ func (p *Postgres) correctOrders(ctx context.Context, orders []changedOrder, ret
 	batch := new(pgx.Batch)
 	batch.Queue(correctStatusSQL, ids, statuses, ended)
 	p.queueUpdateTimes(batch, lastEventTimes(events[:len(found)]))
-	switch {
-	case p.optional.restoreColumns:
+	if p.optional.restoreColumns {
 		batch.Queue(markLostSQL, lostIDs, now.Time())
-	case p.pending.reservations:
-		batch.Queue(markPendingLostSQL, lostIDs, now.Time())
 	}
 	return p.commit(ctx, batch, events, "")
 }
@@ -230,11 +227,8 @@ func (p *Postgres) loadAsCanceled(ctx context.Context, ids []string, at api.Time
 
 // queueUpdateTimes adds a statement to the batch that sets updated_at and clears lost_at.
 func (p *Postgres) queueUpdateTimes(batch *pgx.Batch, updatedAt map[string]api.Time) {
-	switch {
-	case p.optional.restoreColumns:
+	if p.optional.restoreColumns {
 		queueTimes(batch, markUpdatedSQL, updatedAt)
-	case p.pending.reservations:
-		queueTimes(batch, markPendingUpdatedSQL, updatedAt)
 	}
 }
 

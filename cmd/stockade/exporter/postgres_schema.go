@@ -130,7 +130,7 @@ func (p *Postgres) extendSchema(ctx context.Context, tx pgx.Tx) (isComplete bool
 		}
 	}
 	maps.DeleteFunc(p.delays, func(table string, _ *schemaDelay) bool { return !isDelayed[table] })
-	return true, p.ensurePendingTables(ctx, tx)
+	return true, nil
 }
 
 func (p *Postgres) optionalParts() []optionalPart {

@@ -57,6 +57,9 @@ func (p *Postgres) queueSKUs(batch *pgx.Batch, events []api.Event) error {
 // queueDeletedAt adds a statement to the batch that sets deleted_at for deleted SKUs, and clears it for SKUs that exist
 // again.
 func (p *Postgres) queueDeletedAt(batch *pgx.Batch, events []api.Event) {
+	if !p.optional.deletedAt {
+		return
+	}
 	deletedAt := make(map[string]api.Time)
 	for i := range events {
 		if e := &events[i]; e.Type == api.EventSKUDeleted {
@@ -65,12 +68,7 @@ func (p *Postgres) queueDeletedAt(batch *pgx.Batch, events []api.Event) {
 			deletedAt[e.Data.SKU.SKU] = 0
 		}
 	}
-	switch {
-	case p.optional.deletedAt:
-		queueTimes(batch, setDeletedAtSQL, deletedAt)
-	case p.pending.skus:
-		queueTimes(batch, setPendingDeletedAtSQL, deletedAt)
-	}
+	queueTimes(batch, setDeletedAtSQL, deletedAt)
 }
 
 // queueSKUDeletions adds statements to the batch that apply the result of findOmittedSKUs.
