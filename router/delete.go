@@ -29,7 +29,7 @@ func (r *skuOps) DeleteSKU(ctx context.Context, sku string, ifMatch uint64) erro
 // check returns nil for the stock that all shards have just reported. check must call Stock.CheckDeletable, and must
 // reject a component of a bundle. It is called again if the stock changes before the delete, which requires format 6.
 func (r *skuOps) DeleteSKUIf(ctx context.Context, sku string, check func(*Stock) error) error {
-	if err := r.requireFormat(format.BulkJobs); err != nil {
+	if err := r.requireFormat(format.ConditionalDeletion); err != nil {
 		return err
 	}
 	return r.deleteSKU(ctx, sku, deleteConditions{

@@ -60,21 +60,22 @@ const (
 
 // These are the features of format 6.
 const (
-	BulkJobs           = Version6 // Shard 0 stores bulk changes and imports, so that they can be continued and undone.
-	BundlesInCommands  = Version6 // A command names the bundles that its lines came from.
-	CanceledShipments  = Version6 // A shipment can be canceled.
-	ConfigRequestKeys  = Version6 // The cluster configuration has idempotency keys, and a version of the sales state.
-	ExactMovementTimes = Version6 // Every shard has recorded the times of movements since its upgrade, in milliseconds.
-	LargeCarts         = Version6 // A cart can have allocator.MaxLines lines.
-	LedgerRules        = Version6 // The ledger has a rules version, which allocator.RaiseRules raises.
-	MovementKeyTimes   = Version6 // A restock, an adjustment and a move have the time of their idempotency key.
-	NegativeStock      = Version6 // An adjustment and the initial stock can create a shortfall.
-	NoLevelPolling     = Version6 // No node polls the others for stock levels.
-	PinnedLeaders      = Version6 // The cluster configuration can pin the leader of a shard.
-	ReceiptTextHashes  = Version6 // A receipt can be found by its reference and its buyer ID.
-	StablePolicyETags  = Version6 // Internal changes of a policy, such as a shortfall, keep its public version.
-	StaffRole          = Version6 // An API token can have the role "staff".
-	UntrackedSKUs      = Version6 // A SKU can be sold without counting its stock.
+	BulkJobs            = Version6 // Shard 0 stores bulk changes and imports, so that they can be continued and undone.
+	BundlesInCommands   = Version6 // A command names the bundles that its lines came from.
+	CanceledShipments   = Version6 // A shipment can be canceled.
+	ConditionalDeletion = Version6 // The deletion of a SKU can require that its stock is unchanged.
+	ConfigRequestKeys   = Version6 // The cluster configuration has idempotency keys, and a version of the sales state.
+	ExactMovementTimes  = Version6 // Every shard has recorded the times of movements since its upgrade, in milliseconds.
+	LargeCarts          = Version6 // A cart can have allocator.MaxLines lines.
+	LedgerRules         = Version6 // The ledger has a rules version, which allocator.RaiseRules raises.
+	MovementKeyTimes    = Version6 // A restock, an adjustment and a move have the time of their idempotency key.
+	NegativeStock       = Version6 // An adjustment and the initial stock can create a shortfall.
+	NoLevelPolling      = Version6 // No node polls the others for stock levels.
+	PinnedLeaders       = Version6 // The cluster configuration can pin the leader of a shard.
+	ReceiptTextHashes   = Version6 // A receipt can be found by its reference and its buyer ID.
+	StablePolicyETags   = Version6 // Internal changes of a policy, such as a shortfall, keep its public version.
+	StaffRole           = Version6 // An API token can have the role "staff".
+	UntrackedSKUs       = Version6 // A SKU can be sold without counting its stock.
 )
 
 // These are the features of format 7.

@@ -61,7 +61,7 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	var since format.Version
 	switch {
 	case body.Delete:
-		since = format.BulkJobs
+		since = format.ConditionalDeletion
 	case body.AllowNegative && body.Delta < 0:
 		since = format.NegativeStock
 	}
