@@ -266,13 +266,3 @@ func replicaNotCaughtUpReason(local *shardrpc.ShardStatus) string {
 	}
 	return ""
 }
-
-// localReplicaStatuses returns the status of this node's replicas by shard.
-func (h *health) localReplicaStatuses(ctx context.Context) map[allocator.ShardID]*shardrpc.ShardStatus {
-	node := h.localStatus(ctx)
-	local := make(map[allocator.ShardID]*shardrpc.ShardStatus, len(node.Shards))
-	for i := range node.Shards {
-		local[node.Shards[i].Shard] = &node.Shards[i]
-	}
-	return local
-}

@@ -159,10 +159,10 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 
 // reachableShards reports for each shard whether it is usable from this process.
 func (h *health) reachableShards(ctx context.Context) []bool {
-	local, all := h.localReplicaStatuses(ctx), make([]bool, h.shardCount)
+	node, all := h.localStatus(ctx), make([]bool, h.shardCount)
 	for i := range all {
 		id := allocator.ShardID(i)
-		outage, _ := h.outageReason(id, local[id], nil)
+		outage, _ := h.outageReason(id, replicaOf(&node, id), nil)
 		all[i] = outage == ""
 	}
 	return all
