@@ -120,7 +120,7 @@ func TestStandaloneRouterFindsUnknownMembers(t *testing.T) {
 		members.adoptIfNewer(&outdated, nil)
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
-		members.pollCluster(ctx, func() []clusterconfig.Peer { return nodes }, log)
+		members.pollCluster(ctx, outdated.HashSecret, func() []clusterconfig.Peer { return nodes }, log)
 		if got := directory.Members(); len(got) != 1 || got[0] != "a" {
 			t.Errorf("the router knows the nodes %q, want only a", got)
 		}
