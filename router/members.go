@@ -104,7 +104,8 @@ func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, chang
 		}
 		hasNoSuccessor := func(s *api.Shard) bool { return isVoter(s) && preferredLeader(next, &withoutNode, s) == "" }
 		if lost := shardsWhere(status, hasNoSuccessor); lost != nil {
-			return clusterconfig.Reject("no other node can lead %s: the other replicas are on nodes that are drained, are unreachable or cannot open connections", api.ShardList(lost))
+			return clusterconfig.Reject("no other node can lead %s: the other replicas are on nodes that are drained, are unreachable, "+
+				"cannot open connections or have lost data files", api.ShardList(lost))
 		}
 	case clusterconfig.Remove, clusterconfig.Replace:
 		lacksQuorum := func(s *api.Shard) bool {
@@ -147,13 +148,12 @@ func unreachableNodes(status *api.Cluster) (unreachable []string) {
 	return unreachable
 }
 
-// preferredLeader returns the node that should lead a shard, which is its first host that is alive, serving and able
-// to open connections. A host with a slow disk comes later, and one with a poor link comes last. It returns "" if there
-// is none.
+// preferredLeader returns the node that should lead a shard, which is its first serving host that can lead. A host
+// with a slow disk comes later, and one with a poor link comes last. It returns "" if there is none.
 func preferredLeader(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) string {
 	best, lowestPenalty := "", 0
 	for _, h := range config.Hosts[s.Shard] {
-		i := slices.IndexFunc(status.Nodes, func(n api.Node) bool { return n.ID == h && n.Alive && !n.CannotConnect })
+		i := slices.IndexFunc(status.Nodes, func(n api.Node) bool { return n.ID == h && canLead(&n) })
 		if m, _ := config.Member(shardrpc.NodeID(h)); m.State != clusterconfig.Serving || i < 0 {
 			continue
 		}
@@ -163,6 +163,9 @@ func preferredLeader(config *clusterconfig.Cluster, status *api.Cluster, s *api.
 	}
 	return best
 }
+
+// canLead reports whether the leader of a shard would transfer its leadership to a node.
+func canLead(n *api.Node) bool { return n.Alive && !n.CannotConnect && n.LostFiles == "" }
 
 // leadershipPenalty ranks a node as the leaders of shards do. The node with the lowest penalty leads.
 func leadershipPenalty(n *api.Node) (penalty int) {

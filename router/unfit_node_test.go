@@ -24,11 +24,16 @@ func TestShardStatusPrefersCurrentMembers(t *testing.T) {
 	}
 }
 
-// TestPreferredLeaderCanConnect checks that no operation waits for a transfer that the leader would never make.
-func TestPreferredLeaderCanConnect(t *testing.T) {
+// TestPreferredLeaderIsFit checks that no operation waits for a transfer that the leader would never make.
+func TestPreferredLeaderIsFit(t *testing.T) {
 	config := &clusterconfig.Cluster{Members: []clusterconfig.Member{{ID: "n1"}, {ID: "n2"}}, Hosts: [][]string{{"n1", "n2"}}}
-	status := &api.Cluster{Nodes: []api.Node{{ID: "n1", Alive: true, CannotConnect: true}, {ID: "n2", Alive: true}}}
-	if got := preferredLeader(config, status, &api.Shard{}); got != "n2" {
-		t.Errorf("the preferred leader is %q, want n2", got)
+	for fault, unfit := range map[string]api.Node{
+		"cannot connect":     {ID: "n1", Alive: true, CannotConnect: true},
+		"has lost its files": {ID: "n1", Alive: true, LostFiles: "wal was removed"},
+	} {
+		status := &api.Cluster{Nodes: []api.Node{unfit, {ID: "n2", Alive: true}}}
+		if got := preferredLeader(config, status, &api.Shard{}); got != "n2" {
+			t.Errorf("the preferred leader is %q although n1 %s, want n2", got, fault)
+		}
 	}
 }
