@@ -2,6 +2,7 @@ package browser
 
 import (
 	"fmt"
+	"net/http"
 	"testing"
 	"time"
 
@@ -35,7 +36,9 @@ func TestWrongBrowserClock(t *testing.T) {
 	b.runSteps(
 		step{"status", b.checkStatusWithWrongClock},
 		step{"mark as shipped", b.checkShipmentCutoff},
+		step{"mark as shipped without a time", b.checkShipmentWithoutServerTime},
 		step{"time range", b.checkTimeRangeWithWrongClock},
+		step{"no time at first", b.checkClockWithoutShardTime},
 		step{"sleep", b.checkClockAfterSleep},
 	)
 }
@@ -69,6 +72,41 @@ func (b *browser) checkShipmentCutoff() {
 	b.waitForMessage("lamp marked as shipped: units sold up to")
 	b.expectOrderBadge(packed, "Shipped")
 	b.expectOrderBadge(late, "Unshipped")
+}
+
+// checkShipmentWithoutServerTime confirms the dialog before it names its cutoff, and after the read has failed.
+func (b *browser) checkShipmentWithoutServerTime() {
+	order := b.mustBuy(`{"sku":"lamp","quantity":1}`)
+	b.visit("/#/skus?search=lamp", skuListReady+` && document.querySelector('.names tbody tr')`)
+	b.selectShownSKUs()
+	eval[any](b, `{
+		const send = fetch, failure = new Promise((_, reject) => { window.failTimeRead = reject });
+		window.fetch = (path, how) => (path === 'console/time' ? failure : send(path, how));
+	} 0`)
+	b.chooseFromMenu(".chosen", "Mark as shipped")
+	b.clickButton("Mark as shipped")
+	b.waitForText("Nothing was changed because the server’s time is not known")
+	eval[any](b, `failTimeRead(new Error('the connection was lost')); 0`)
+	b.waitForText("The server’s time could not be read")
+	b.clickButton("Mark as shipped")
+	b.expectOrderBadge(order, "Unshipped")
+}
+
+// checkClockWithoutShardTime starts a second copy of the clock. Its first request reaches a node of an earlier release,
+// which responds with 404.
+func (b *browser) checkClockWithoutShardTime() {
+	date := time.Date(2031, time.March, 4, 12, 0, 0, 0, time.UTC)
+	got := eval[time.Time](b, fmt.Sprintf(`import('./console/server-clock.js?copy').then(async ({readServerTime, serverNow}) => {
+		const send = fetch;
+		window.fetch = async () => new Response('', {status: 404, headers: {Date: %q}});
+		const read = readServerTime();
+		window.fetch = send;
+		await read.catch(() => {});
+		return new Date(serverNow()).toISOString();
+	})`, date.Format(http.TimeFormat)))
+	if !got.Round(time.Hour).Equal(date) {
+		b.t.Errorf("the console's time is %v, want about %v, which is the date of the response", got, date)
+	}
 }
 
 func (b *browser) checkTimeRangeWithWrongClock() {

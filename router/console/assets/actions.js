@@ -176,18 +176,19 @@ const timed = (key, verb, without) => (target) => ask({
 // shipped marks the units as shipped that were sold until the dialog opened. Staff have not packed an order that arrives while the
 // dialog is open. The cutoff is the end of the second that the dialog names.
 function shipped(target) {
-  const openedAt = readServerTime();
-  const scope = el('p', {}, 'Reading the server’s time…');
-  const unknownTime = 'Nothing was changed because the server’s time could not be read. Close this dialog, and try again.';
-  openedAt.then(
-    (at) => text(scope, `All units sold up to ${stamp(at)} are marked as shipped and no longer count as on hand. Pre-orders that are awaiting stock are skipped. This can’t be undone.`),
-    () => text(scope, unknownTime));
+  let at; // the time that the dialog names
+  const scope = el('p', {role: 'status'}, 'Reading the server’s time…');
+  readServerTime().then((openedAt) => {
+    at = openedAt;
+    text(scope, `All units sold up to ${stamp(at)} are marked as shipped and no longer count as on hand. Pre-orders that are awaiting stock are skipped. This can’t be undone.`);
+  }, () => text(scope, 'The server’s time could not be read. Close this dialog, and try again.'));
   ask({
     title: `Mark ${target.name} as shipped?`, send: 'Mark as shipped',
     fields: [scope, el('p.note', {}, 'Your other systems are not notified of each order, so a packing list from PostgreSQL will still show these orders as unshipped. ',
       'If you use such a list, ship each order with the CLI or the API instead.')],
     async done() {
-      const at = await openedAt.catch(() => { throw new Error(unknownTime); });
+      // Waiting for the time would confirm a cutoff that the user has not seen, even if the user cancels meanwhile.
+      if (!at) throw new Error('Nothing was changed because the server’s time is not known yet.');
       const cutoff = new Date(at - at % 1000 + 1000);
       await change(target, {sold_before: cutoff.toISOString()}, `marked as shipped: units sold up to ${stamp(at)}`);
     },

@@ -16,13 +16,21 @@ export function serverNow() {
   return reading.serverMs + Math.floor(performance.now() - reading.monotonicMs);
 }
 
+// readingOf returns the reading for a time that has just arrived. It returns undefined if the text is not a time.
+function readingOf(/** @type {string | null} */ time) {
+  const serverMs = Date.parse(time ?? '');
+  return Number.isNaN(serverMs) ? undefined : {serverMs, browserMs: Date.now(), monotonicMs: performance.now()};
+}
+
 // readServerTime asks the server for its time. Unlike serverNow, it throws instead of estimating.
 export async function readServerTime() {
   const response = await fetch('console/time', {cache: 'no-store', signal: AbortSignal.timeout(TIMEOUT_MS)});
-  if (!response.ok) throw new Error(`The request for the server’s time failed with HTTP status ${response.status}.`);
-  const serverMs = Date.parse(await response.json());
-  reading = {serverMs, browserMs: Date.now(), monotonicMs: performance.now()};
-  return serverMs;
+  // Even an error has a date, which is a better first estimate than the browser's. An earlier release responds with 404.
+  reading ??= readingOf(response.headers.get('Date'));
+  const shardTime = response.ok && readingOf(await response.json());
+  if (!shardTime) throw new Error(`The response with HTTP status ${response.status} does not contain the server’s time.`);
+  reading = shardTime;
+  return shardTime.serverMs;
 }
 
 // isReadingRecent checks both clocks, because the monotonic one can stop while the computer sleeps.

@@ -160,14 +160,14 @@ async function pages(read, asked, most) {
 // Times in which units came in, left or were corrected don't count.
 function measure(known, s) {
   const k = known.get(s.sku) ?? {seen: []};
-  const now = serverNow();
+  const now = performance.now();
   k.seen.push({at: now, left: s.available ?? 0, of: s.on_hand - s.safety_stock});
   while (k.seen[0].at < now - PACE) k.seen.shift();
   const steps = k.seen.slice(1).map((b, i) => [k.seen[i], b]).filter(([a, b]) => a.of === b.of && a.left);
   const [went, span] = [steps.reduce((n, [a, b]) => n + a.left - b.left, 0), steps.reduce((n, [a, b]) => n + b.at - a.at, 0)];
   k.pace = span > 1000 && went > 0 ? 60_000 * went / span : null;
   const told = live.moment?.busy.find((b) => b.sku === s.sku)?.gone_at;
-  k.gone = saleStatus(s) !== SALE_STATUS.onSale ? null : told ? Date.parse(told) : went >= LEAST && k.pace ? now + 60_000 * s.available / k.pace : null;
+  k.gone = saleStatus(s) !== SALE_STATUS.onSale ? null : told ? Date.parse(told) : went >= LEAST && k.pace ? serverNow() + 60_000 * s.available / k.pace : null;
   known.set(s.sku, k);
 }
 
