@@ -74,3 +74,15 @@ func TestHistoryOfDeletedSKU(t *testing.T) {
 	}
 	h.do("GET", "/v1/skus/mgu/history", "").wantProblem(http.StatusNotFound, "sku-not-found")
 }
+
+func TestRestrictedTokenReadsOnlyItsOwnDeletedSKUs(t *testing.T) {
+	h, headers := newHarnessWithTokens(t)
+	flush := h.enableAuditLog()
+	h.admin.(*portHandler).History.CountResponse("demo", codeOK, time.Now())
+	h.do("POST", "/v1/skus/demo/pause", "", headers["boss"]).wantStatus(http.StatusOK)
+	h.do("DELETE", "/v1/skus/demo", "", headers["boss"]).wantStatus(http.StatusNoContent)
+	flush()
+
+	h.do("GET", "/v1/skus/demo/history", "", headers["own"]).wantStatus(http.StatusOK)
+	h.do("GET", "/v1/skus/demo/history", "", headers["other"]).wantProblem(http.StatusForbidden, problems.Forbidden)
+}
