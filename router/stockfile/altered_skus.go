@@ -11,8 +11,12 @@ import (
 // This file finds the SKUs that the program which wrote the file may have changed. Stockade cannot know the real SKU,
 // so it imports such a row with a warning.
 
-// maxExactDigits is the number of digits that a spreadsheet keeps of a number.
-const maxExactDigits = 15
+const (
+	// maxExactDigits is the number of digits that a spreadsheet keeps of a number.
+	maxExactDigits = 15
+	// minBarcodeDigits is the length from which a spreadsheet displays a number in scientific notation by default.
+	minBarcodeDigits = 12
+)
 
 var (
 	numericSKUWarning = &api.ImportWarning{
@@ -33,9 +37,10 @@ var (
 // mayBeAlteredNumber reports whether the SKU that was read from a workbook's cell may differ from the one that was
 // meant. marks are the marks of that cell.
 func mayBeAlteredNumber(sku, displayed, stored string, marks cellMarks) bool {
-	// A spreadsheet displays a long number, such as a barcode, in scientific notation without changing it.
+	// People give a barcode any number format that shows its digits, so its separators and decimals mean nothing.
+	isBarcode := len(sku) >= minBarcodeDigits && sku == digitsOf(sku)
 	showsAllDigits := displayed != "" && !scientificNumber.MatchString(displayed)
-	if showsAllDigits && isNumber(stored) && trimSpace(sku) != trimSpace(displayed) {
+	if !isBarcode && showsAllDigits && isNumber(stored) && trimSpace(sku) != trimSpace(displayed) {
 		return true
 	}
 	if marks&markInexactAsText == 0 {

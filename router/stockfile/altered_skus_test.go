@@ -44,6 +44,8 @@ func TestNumericSKUs(t *testing.T) {
 		"a whole number with a point": {storedNumber("417.0"), "417", false},
 		"a barcode":                   {4006381333931, "4006381333931", false},
 		"a barcode with an exponent":  {formattedNumber{4006381333931, "0.00E+00"}, "4006381333931", false},
+		"a barcode with decimals":     {formattedNumber{4006381333931, "0.00"}, "4006381333931", false},
+		"a barcode in groups":         {formattedNumber{4006381333931, "#,##0"}, "4006381333931", false},
 		"a format with decimals":      {formattedNumber{7.2, "0.00"}, "7.20", false},
 		"a format with leading zeros": {formattedNumber{417, "00000"}, "00417", false},
 		"a format with a prefix":      {formattedNumber{12, `"ART-"0000`}, "ART-0012", false},

@@ -15,7 +15,7 @@ var (
 	// unitOfMeasure matches a cell with a unit of volume or weight, in the form that normalizeForMatching returns.
 	unitOfMeasure = regexp.MustCompile(`^([mcd]?l|ltr?|(milli)?lit(er|re|ro)s?|[mk]?g|gr|(kilo)?gram(m|me|o)?s?|(fl)?oz|lbs?)$`)
 	// unitHeading matches the heading of a column of units, in the form that headingWords returns.
-	unitHeading = regexp.MustCompile(`^$|\b(units?|uom|measure|unite|unidad|unita|eenheid)\b|einheit`)
+	unitHeading = regexp.MustCompile(`^$|\b(units?|uom|measure(ment)?|unite|unidad|unita|eenheid)\b|einheit`)
 )
 
 // maxUnitBytes is the length above which a cell is not compared with unitOfMeasure.

@@ -16,6 +16,7 @@ func TestPackSizes(t *testing.T) {
 		{"the other column is chosen", drinks, "columns=stock=In stock", "cola=12; water=40; eggs=3"},
 		{"a restock", "SKU,Qty,UoM\nA,330,ML\n", "delivery=1", "A=330; doubt stock=Qty"},
 		{"a unit to the left", "Artikelnummer;Einheit;Menge\nA;g;500\n", "", "A=500; doubt stock=Menge"},
+		{"grams", "SKU,Quantity,Measurement\nA,500,g\n", "", "A=500; doubt stock=Quantity"},
 		{"JSON", `[{"sku":"A","quantity":12,"unit":"fl. oz."}]`, "", "A=12; doubt stock=quantity"},
 		{"a workbook", buildWorkbook(t, []any{"SKU", "Qty", nil, "Name"}, []any{"A", 330, "ml", "Cola"}), "", "A=330; doubt stock=Qty"},
 		{"pieces", "SKU,Qty,Unit\nA,5,pcs\nB,7,each\nC,9,kg\n", "", "A=5; B=7; C=9"},
