@@ -57,8 +57,8 @@ change. The command detects the format and the columns, and you can override eac
 choice with a flag. If the file is ambiguous, the command names the flag to set.
 
 On a terminal, the command asks about a column that could change the quantities,
-or a row that could be a subtotal. With --no-prompt, --json, or redirected input
-or output, it only warns.
+or a row that could be a subtotal. With --no-prompt, --yes, --json, or redirected
+input or output, it only warns.
 
 A negative quantity creates the SKU with a shortfall. A column such as "tracked"
 or "Never out of stock" marks the SKUs that never sell out.
