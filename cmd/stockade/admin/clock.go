@@ -15,22 +15,35 @@ import (
 // maxTimeBytes limits how much of a response is read as a time.
 const maxTimeBytes = 64
 
+// Clock selects one of the clocks of a cluster. They differ while shard time lags.
+type Clock int
+
+const (
+	// ShardClock dates sales and stock movements.
+	ShardClock Clock = iota
+	// WallClock is the clock of a node's machine. It dates the audit log, and the use and the expiration of API tokens.
+	WallClock
+)
+
 // clockReading is what one response says about the clocks of a node. A time is zero if the response does not have it.
 type clockReading struct {
 	shardTime time.Time // Only the admin port reports it, and earlier releases do not.
 	date      time.Time // The node's wall clock in whole seconds, from the Date header.
 }
 
-// ServerTime returns the current shard time. If the port does not report that time, the result is by the node's wall
-// clock, and the call takes a second longer unless the local clock agrees with the node's.
-func (c *Client) ServerTime(ctx context.Context) (time.Time, error) {
+// ServerTime returns the current time by one of the cluster's clocks. It uses the wall clock if the port does not report
+// the shard time. Reading the wall clock takes a second longer unless the local clock agrees with the node's.
+func (c *Client) ServerTime(ctx context.Context, clock Clock) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	base := c.urlsFromFirstResponsive(ctx)[0]
 	sentAt := time.Now()
 	reading, err := c.readClock(ctx, base)
-	if err != nil || !reading.shardTime.IsZero() {
-		return reading.shardTime, err
+	if err != nil {
+		return time.Time{}, err
+	}
+	if clock == ShardClock && !reading.shardTime.IsZero() {
+		return reading.shardTime, nil
 	}
 	now := time.Now()
 	clocksAgree := !now.Before(reading.date) && sentAt.Before(reading.date.Add(time.Second))

@@ -22,7 +22,7 @@ func TestServerTimeIsDuringTheCall(t *testing.T) {
 		simtime.Test(t, func(t *testing.T) {
 			time.Sleep(700 * time.Millisecond) // The call starts in the middle of a second.
 			start := time.Now().Add(skew)
-			got, err := New("http://node", &http.Client{Transport: skewedNode(skew)}).ServerTime(t.Context())
+			got, err := New("http://node", &http.Client{Transport: skewedNode(skew)}).ServerTime(t.Context(), ShardClock)
 			end := time.Now().Add(skew)
 			if err != nil || got.Before(start) || got.After(end) {
 				t.Errorf("with a skew of %v, ServerTime returned %v, %v; want a time from %v to %v", skew, got, err, start, end)

@@ -97,9 +97,9 @@ func FormatLimit(n int64) string {
 	return strconv.FormatInt(n, 10)
 }
 
-// FormatTimeAgo formats the time since at in whole units, such as "3 hours ago".
-func FormatTimeAgo(at api.Time) string {
-	since := max(time.Second, time.Since(at.Time()))
+// FormatTimeAgo formats the time from at until now in whole units, such as "3 hours ago".
+func FormatTimeAgo(at api.Time, now time.Time) string {
+	since := max(time.Second, now.Sub(at.Time()))
 	for _, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
 		if since >= 2*unit || unit == time.Second {
 			since = since.Truncate(unit)

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/settings"
 	"stockade/router/api"
 )
@@ -16,10 +17,30 @@ const (
 	nowKeyword = "now"
 	// timeAnnotation marks the flags in which ResolveNow replaces nowKeyword.
 	timeAnnotation = "stockade_time"
+	// wallClockAnnotation marks the commands for which ServerTime reads the wall clock.
+	wallClockAnnotation = "stockade_wall_clock"
 )
 
 // serverTimeKey is the key of the result of ServerTime in the context of a command.
 type serverTimeKey struct{}
+
+// UseWallClock marks a command, or a group of commands, whose times the nodes compare with admin.WallClock.
+func UseWallClock(cmd *cobra.Command) {
+	if cmd.Annotations == nil {
+		cmd.Annotations = make(map[string]string)
+	}
+	cmd.Annotations[wallClockAnnotation] = "true"
+}
+
+// clockOf returns the clock that the times of a command refer to.
+func clockOf(cmd *cobra.Command) admin.Clock {
+	for ; cmd != nil; cmd = cmd.Parent() {
+		if cmd.Annotations[wallClockAnnotation] != "" {
+			return admin.WallClock
+		}
+	}
+	return admin.ShardClock
+}
 
 // ServerTime returns the time by the cluster's clock, because the clock of the user's machine may be wrong. All calls
 // for one command return the same time.
@@ -34,7 +55,7 @@ func ServerTime(cmd *cobra.Command) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	now, err := client.ServerTime(cmd.Context())
+	now, err := client.ServerTime(cmd.Context(), clockOf(cmd))
 	if err == nil {
 		cmd.SetContext(context.WithValue(cmd.Context(), serverTimeKey{}, now))
 	}

@@ -67,10 +67,14 @@ func previewBuyerErasure(cmd *cobra.Command, w io.Writer, args []string) (cli.Pr
 	if err != nil {
 		return cli.Preview{}, err
 	}
+	now, err := cli.ServerTime(cmd)
+	if err != nil {
+		return cli.Preview{}, err
+	}
 	fmt.Fprintf(w, "Buyer %q appears in %s (reservations and receipts). After erasure, you can no longer find them by this ID.\n", args[0], wording.Count(len(all), "record"))
 	for _, r := range all[max(0, len(all)-maxListed):] {
 		contents := strings.TrimSpace(cli.FormatCartLines(r.Lines) + " " + r.Reference)
-		fmt.Fprintf(w, "- %s, %s: %s\n", cli.FormatTimeAgo(r.CreatedAt), r.Status, contents)
+		fmt.Fprintf(w, "- %s, %s: %s\n", cli.FormatTimeAgo(r.CreatedAt, now), r.Status, contents)
 	}
 	return cli.Preview{Phrase: "erase " + args[0], Document: api.ReservationPage{Data: all}}, nil
 }

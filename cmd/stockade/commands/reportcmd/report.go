@@ -50,6 +50,7 @@ func newAuditLogReportCommand() *cobra.Command {
 		Short: "Export the audit log",
 		Long:  "Export the audit log, newest entry first. The name of FILE must end in .xlsx.",
 	}
+	cli.UseWallClock(cmd)
 	sku := cmd.Flags().String("sku", "", "export only the changes to this `SKU`")
 	return withReportFlags(cmd, "60d", func(query map[string]string) admin.Request {
 		query["sku"] = *sku

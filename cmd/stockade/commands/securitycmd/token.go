@@ -53,7 +53,9 @@ A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
   stockade token change shop --new-secret
   stockade token revoke shop`,
 	}
+	cli.UseWallClock(group)
 	group.AddCommand(newCreateCommandWithMakeAlias(newTokenCreateCommand)...)
+	cli.UseWallClock(group)
 	group.AddCommand(newTokenListCommand(), newTokenChangeCommand(), newTokenRevokeCommand())
 	return group
 }
@@ -104,7 +106,7 @@ func putToken(cmd *cobra.Command, name string, want api.PutTokenRequest, newSecr
 	if !newSecret {
 		return cli.PrintResponse(cmd, body, func(w io.Writer, k *api.Token) {
 			listed, _ := findToken(cmd, name) // Only the list of tokens includes the last use.
-			showTokens(w, &api.Tokens{Tokens: []api.Token{*cmp.Or(listed, k)}})
+			showTokens(cmd, w, &api.Tokens{Tokens: []api.Token{*cmp.Or(listed, k)}})
 		})
 	}
 	if cmd.Flags().Changed("new-secret") { // The old secret is lost.
@@ -202,7 +204,8 @@ func findToken(cmd *cobra.Command, name string) (*api.Token, error) {
 func newTokenListCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "list", Short: "List API tokens without their secrets"}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: tokensPath}, showTokens)
+		request := admin.Request{Method: http.MethodGet, Path: tokensPath}
+		return cli.FetchAndPrint(cmd, request, func(w io.Writer, all *api.Tokens) { showTokens(cmd, w, all) })
 	}
 	return cli.WithAPIFlags(cmd)
 }
@@ -220,27 +223,32 @@ confirmation.`
 	return cli.WithConfirmation(cli.WithAPIFlags(cmd), func(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 		k, err := findToken(cmd, args[0])
 		if err == nil {
-			fmt.Fprintf(w, "Token %s has the role %s. Last used: %s.\nRequests with this token will be rejected immediately. Clients that use it will need a new token.\n", k.Name, k.Role, formatLastUse(k))
+			fmt.Fprintf(w, "Token %s has the role %s. Last used: %s.\nRequests with this token will be rejected immediately. Clients that use it will need a new token.\n", k.Name, k.Role, formatLastUse(cmd, k))
 		}
 		return cli.Preview{Phrase: "revoke " + args[0], Document: k}, err
 	})
 }
 
-func formatLastUse(k *api.Token) string {
+// formatLastUse says when and from where a token was last used.
+func formatLastUse(cmd *cobra.Command, k *api.Token) string {
 	if k.LastUsedAt == 0 {
 		return "no use on record"
 	}
-	return fmt.Sprintf("%s, from %s", cli.FormatTimeAgo(k.LastUsedAt), k.LastUsedFrom)
+	when := k.LastUsedAt.String()
+	if now, err := cli.ServerTime(cmd); err == nil {
+		when = cli.FormatTimeAgo(k.LastUsedAt, now)
+	}
+	return when + ", from " + k.LastUsedFrom
 }
 
 // showTokens prints a table of API tokens.
-func showTokens(w io.Writer, all *api.Tokens) {
+func showTokens(cmd *cobra.Command, w io.Writer, all *api.Tokens) {
 	fmt.Fprintln(w, "NAME\tROLE\tSKUS\tREQUESTS/S\tEXPIRES\tLAST USED")
 	for _, k := range all.Tokens {
 		ends := "never"
 		if k.ExpiresAt != 0 {
 			ends = k.ExpiresAt.String()
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s*\t%s\t%s\t%s\n", k.Name, k.Role, k.SKUPrefix, cli.FormatLimit(k.RequestsPerSecond), ends, formatLastUse(&k))
+		fmt.Fprintf(w, "%s\t%s\t%s*\t%s\t%s\t%s\n", k.Name, k.Role, k.SKUPrefix, cli.FormatLimit(k.RequestsPerSecond), ends, formatLastUse(cmd, &k))
 	}
 }

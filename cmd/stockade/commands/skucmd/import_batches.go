@@ -158,7 +158,8 @@ const (
 // timeOfAttempt returns the current time. It asks the cluster if a retry would date an inventory count with the result.
 func (im *importer) timeOfAttempt() api.Time {
 	if im.NoMovementsSinceCount && im.DefaultCountedAt == 0 {
-		if now, err := im.client.ServerTime(im.cmd.Context()); err == nil { // The attempt reports an unreachable node.
+		now, err := im.client.ServerTime(im.cmd.Context(), admin.ShardClock)
+		if err == nil { // The attempt reports an unreachable node.
 			return api.TimeOf(now)
 		}
 	}

@@ -359,7 +359,7 @@ func previewSKUDeletion(cmd *cobra.Command, w io.Writer, args []string) (cli.Pre
 	query := map[string]string{"since": api.TimeOf(s.AsOf.Time().AddDate(0, 0, -60)).String(), "step": "60"}
 	h, err := cli.FetchJSON[api.History](cmd, admin.Request{Method: http.MethodGet, Path: cli.SKUPath(args[0], "/history"), Query: query})
 	if err == nil && len(h.Data) > 0 {
-		fmt.Fprintf(w, "The SKU was last requested about %s.\n", cli.FormatTimeAgo(h.Data[len(h.Data)-1].At))
+		fmt.Fprintf(w, "The SKU was last requested about %s.\n", cli.FormatTimeAgo(h.Data[len(h.Data)-1].At, s.AsOf.Time()))
 	} else {
 		fmt.Fprintln(w, "No requests for the SKU are on record.")
 	}
