@@ -12,7 +12,7 @@ func (v *View) PreviewTimeAdvance(now, to allocator.Millis) (effects allocator.T
 		return effects
 	}
 	isSkipped := func(t allocator.Millis) bool { return now < t && t <= to }
-	for _, p := range v.records.SortedPages() {
+	for _, p := range v.records.AllPages() {
 		for i := range p.Count {
 			r := &p.Records[i]
 			switch {
