@@ -224,6 +224,7 @@ func (p *Proposer) StartLeading(term uint64) error {
 	if !p.clock.BecomeLeader() {
 		return ErrClockNotSet
 	}
+	p.clock.Observe(p.minLogTime, false)
 	p.leading = true
 	p.term = termState{number: term, needsFirstEntry: true}
 	p.pending.startAccepting()
@@ -231,9 +232,12 @@ func (p *Proposer) StartLeading(term uint64) error {
 	return nil
 }
 
-// AdvanceClock makes the replica's clock jump forward to a log time, unless it has reached that time. A leader then
+// AdvanceClock makes a leader's clock jump forward to a log time, unless it has reached that time. The leader then
 // proposes an entry at once, which expires what has become due and records the jump in the log. AdvanceClock may be
 // called in any state. It ignores an implausible time, such as zero.
+//
+// A follower only keeps the time for its next term. If it jumped before its leader, its clock would stay ahead of the
+// leader's, and a failover would shorten the reservations that were created after the jump.
 func (p *Proposer) AdvanceClock(to allocator.Millis) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -241,8 +245,10 @@ func (p *Proposer) AdvanceClock(to allocator.Millis) {
 		return
 	}
 	p.minLogTime = to
-	p.clock.Observe(to, false) // The time may be months old, so it must not rule out a cold start.
-	p.wakeUp()
+	if p.leading {
+		p.clock.Observe(to, false)
+		p.wakeUp()
+	}
 }
 
 // StopLeading stops proposing. Queued items, and items that are submitted before the next term, are completed as

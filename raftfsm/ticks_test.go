@@ -281,3 +281,25 @@ func TestTickAfterAdvanceClock(t *testing.T) {
 		r.expectEntries()
 	})
 }
+
+// TestOnlyLeaderAdvancesClock checks that a follower does not jump before its leader, whose reservations it would
+// shorten after a failover. The follower makes up for the jump if it is elected first.
+func TestOnlyLeaderAdvancesClock(t *testing.T) {
+	withProposer(t, nil, func(r *proposerHarness) {
+		r.autoCommitFor(time.Second)
+		r.StopLeading(outcome.NotLeader)
+		before, _ := r.clock.Reading()
+		to := before + 600_000
+
+		r.AdvanceClock(to)
+		if now, _ := r.clock.Reading(); now >= to {
+			t.Errorf("the follower's clock jumped by %d ms, want no jump", now-before)
+		}
+		if err := r.StartLeading(r.term.number + 1); err != nil {
+			t.Fatal(err)
+		}
+		if now, _ := r.clock.Reading(); now < to {
+			t.Errorf("the new leader's clock is %d ms before the target, want it to have jumped", to-now)
+		}
+	})
+}

@@ -73,7 +73,7 @@ func (n *Node) agreedWallTime() (agreed time.Time, ok bool) {
 	return raftfsm.AgreedWallTime(walls, len(members))
 }
 
-// applyMinLogTime moves the clock of each replica forward to the lower bound in the cluster configuration.
+// applyMinLogTime passes the lower bound in the cluster configuration to each replica.
 func (m *clusterManager) applyMinLogTime() {
 	minLogTime := m.Cluster().MinLogTime
 	for _, r := range m.replicas.all() {

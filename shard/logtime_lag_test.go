@@ -62,9 +62,10 @@ func TestTimeLagMetric(t *testing.T) {
 		agreed := allocator.Millis(clocks[leader.ID()].Wall().UnixMilli())
 		_, err := follower.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.AdvanceLogTime, MinLogTime: agreed})
 		must(t, err)
+		<-time.After(peerPollInterval / 5) // Followers learn of the jump from the log.
 		for name, n := range c.nodes {
 			if now := n.replica(0).Now(); now < agreed {
-				t.Errorf("after the change, the clock of %s is %d ms behind, want it to follow at once", name, agreed-now)
+				t.Errorf("after the change, the clock of %s is %d ms behind, want it to have followed", name, agreed-now)
 			}
 		}
 		wantLag("after the change", 0)

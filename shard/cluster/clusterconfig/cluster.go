@@ -123,7 +123,7 @@ type Cluster struct {
 	// The following fields are used in every format. Releases before format 10 ignore them, and drop them when they change
 	// the configuration.
 
-	// MinLogTime is a time that the nodes' wall clocks have reached. Each replica whose log time is earlier jumps to it.
+	// MinLogTime is a time that the nodes' wall clocks have reached. Each leader whose log time is earlier jumps to it.
 	MinLogTime allocator.Millis `json:"min_log_time,omitzero"`
 	// UpgradePostponedUntil is the log time before which the cluster does not switch to a newer format automatically.
 	UpgradePostponedUntil allocator.Millis `json:"upgrade_postponed_until,omitzero"`
