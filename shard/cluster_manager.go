@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"stockade/allocator"
@@ -46,6 +47,8 @@ type clusterManager struct {
 	running         sync.WaitGroup // Tracks the goroutine of run.
 	changeSemaphore chan struct{}  // A semaphore that admits one change at a time.
 	adoptMu         sync.Mutex     // Held while a configuration is being adopted.
+
+	droppedPostponement atomic.Pointer[clusterconfig.Postponement] // See noteDroppedPostponement.
 }
 
 // Cluster returns the newest cluster configuration that the node knows.
@@ -239,13 +242,14 @@ func (m *clusterManager) fetchConfig(ctx context.Context, from clusterconfig.Pee
 func (m *clusterManager) adoptConfig(c *clusterconfig.Cluster) error {
 	m.adoptMu.Lock()
 	defer m.adoptMu.Unlock()
-	oldFormat := m.Cluster().Format
+	old := m.Cluster()
 	adopted, err := m.clusterConfig.Adopt(c)
 	if err == nil && adopted {
 		m.applyMinLogTime()
+		m.noteDroppedPostponement(old, c)
 		m.peers.SyncMembers(c, nil)
 	}
-	if err == nil && c.Format > oldFormat {
+	if err == nil && c.Format > old.Format {
 		m.log.Info("cluster format upgraded; rollback to older versions is no longer possible", "format", c.Format)
 	}
 	if err != nil {
@@ -287,6 +291,7 @@ func (m *clusterManager) run(ctx context.Context) {
 			return
 		}
 		m.finishNextNodeRemoval(ctx)
+		m.restoreDroppedPostponement(ctx)
 		m.upgradeFormatIfDue(ctx)
 		m.reportZoneChange(ctx)
 		select {
