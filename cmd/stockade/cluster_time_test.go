@@ -5,7 +5,10 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"stockade/internal/testutil/clitest"
 )
 
 // TestAdvanceTimePrompt checks that the command shows every effect, and changes nothing without confirmation.
@@ -30,6 +33,66 @@ func TestAdvanceTimePrompt(t *testing.T) {
 		if !strings.Contains(got, want) {
 			t.Errorf("the command printed %q, want it to contain %q", got, want)
 		}
+	}
+}
+
+// TestAdvanceTimeActsOnlyOnWhatWasShown uses a cluster in which the first dry run may differ from all later responses.
+func TestAdvanceTimeActsOnlyOnWhatWasShown(t *testing.T) {
+	const (
+		noLag     = `{"to":"2027-01-01T12:00:00.000Z"}`
+		lag       = `{"to":"2027-01-01T12:00:00.000Z","seconds":600,"expiring_reservations":12}`
+		lagLater  = `{"to":"2027-01-01T12:00:20.000Z","seconds":600,"expiring_reservations":13}`
+		clocksSet = `{"to":"2028-01-01T12:00:00.000Z","seconds":31536600,"expiring_reservations":5000}`
+		count     = "Reservations that expire early: 12"
+	)
+	for _, test := range []struct {
+		name         string
+		typed        string // The input on a terminal, or "" without a terminal.
+		yes          bool
+		first, later string
+		wantMove     bool
+		wantShown    string // The output before the move, or the error.
+	}{
+		{name: "confirmed", typed: "advance\n", first: lag, later: lagLater, wantMove: true, wantShown: count},
+		{name: "clocks set at the prompt", typed: "advance\n", first: lag, later: clocksSet, wantShown: "preview is out of date"},
+		{name: "clocks set without a prompt", typed: "\n", first: noLag, later: clocksSet, wantShown: "does not lag"},
+		{name: "script", first: lag, later: lag, wantShown: "12 reservations would expire early"},
+		{name: "script with --yes", yes: true, first: lag, later: lag, wantMove: true, wantShown: count},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			var output clitest.SyncBuffer
+			var responded, moved atomic.Bool
+			node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == http.MethodGet {
+					acceptEveryRequest(w, r)
+					return
+				}
+				if r.URL.Query().Get("dry_run") != "1" {
+					moved.Store(true)
+					if shown := output.String(); !strings.Contains(shown, test.wantShown) {
+						t.Errorf("before the move, the command printed %q, want it to contain %q", shown, test.wantShown)
+					}
+				}
+				if responded.Swap(true) {
+					fmt.Fprintln(w, test.later)
+				} else {
+					fmt.Fprintln(w, test.first)
+				}
+			}))
+			defer node.Close()
+			root := newRootCommand()
+			root.SetArgs([]string{"cluster", "advance-time", "--ops-url", node.URL, fmt.Sprint("--yes=", test.yes)})
+			root.SetIn(strings.NewReader(""))
+			if test.typed != "" {
+				root.SetIn(typedInput{strings.NewReader(test.typed)})
+			}
+			root.SetOut(&output)
+			root.SetErr(&output)
+			err := root.ExecuteContext(t.Context())
+			if got := fmt.Sprint(output.String(), err); moved.Load() != test.wantMove || !strings.Contains(got, test.wantShown) {
+				t.Errorf("moved: %v, with the output %q; want %v, with %q", moved.Load(), got, test.wantMove, test.wantShown)
+			}
+		})
 	}
 }
 

@@ -37,10 +37,11 @@ func TestCommonFlags(t *testing.T) {
 		setUp      func(*testing.T) []string // Returns the arguments for one run, instead of args.
 		promptArgs []string                  // The arguments that cause a prompt, if args do not.
 		reversible bool
+		needsYes   bool // The command fails without a terminal and without --yes.
 	}{
 		"buyer erase":            {args: []string{"ann"}},
 		"certs remove-authority": {args: []string{certsDir}},
-		"cluster advance-time":   {},
+		"cluster advance-time":   {needsYes: true},
 		"cluster keys remove":    {setUp: createRemovableGossipKey},
 		"cluster remove":         {args: []string{"a"}},
 		"cluster set":            {args: []string{"returns-for", "90d"}, promptArgs: []string{"returns-for", "1d"}, reversible: true},
@@ -110,6 +111,10 @@ func TestCommonFlags(t *testing.T) {
 				}
 				runWith(confirmed...).ExpectCodeAndStderr(t, exitOK)
 				got := runWith()
+				if test.needsYes {
+					got.ExpectCodeAndStderr(t, exitError, "pass --yes")
+					return
+				}
 				if warned := strings.Contains(got.Stderr, "cannot be undone"); got.ExitCode != exitOK || warned == test.reversible {
 					t.Errorf("without --yes, got exit code %d and %q, want success and a warning: %v",
 						got.ExitCode, got.Stderr, !test.reversible)

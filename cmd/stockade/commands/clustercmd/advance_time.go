@@ -18,6 +18,10 @@ import (
 // second for an unresponsive node.
 const deadNodeTimeoutMs = "10000"
 
+// maxTimePreviewAge is how far the nodes' clocks may move between a preview and its confirmation. After that, a sale may
+// have started, or the clocks may have been set to a time that the user has not seen.
+const maxTimePreviewAge = time.Minute
+
 func newAdvanceTimeCommand() *cobra.Command {
 	cmd := cli.WithAPIFlags(&cobra.Command{
 		Use:   "advance-time",
@@ -30,22 +34,63 @@ Everything that is due in the skipped time happens at once. Reservations expire,
 sales open or end, and the turns of a draw arrive together. Shard time never moves
 back, so check the nodes' clocks first.
 
-On a terminal, the command shows these effects and asks for confirmation. It is
-safe to run again, and does nothing if no shard lags by a second or more.`,
+The command shows these effects and asks for confirmation, which you must give
+within a minute. Without a terminal, you must pass --yes. The command is safe to
+run again, and does nothing if no shard lags by a second or more.`,
 		Example: "  stockade cluster advance-time --dry-run\n  stockade cluster advance-time",
 		Args:    cobra.NoArgs,
 	})
-	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		advance, err := cli.FetchJSON[api.TimeAdvance](cmd, advanceTimeRequest(""))
-		if err != nil {
-			return err
+	var prompted *api.TimeAdvance // The preview that the user saw on a terminal.
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runAdvanceTime(cmd, prompted) }
+	return cli.WithPreview(cmd, func(cmd *cobra.Command, w io.Writer, _ []string) (preview cli.Preview, err error) {
+		if prompted, err = cli.FetchJSON[api.TimeAdvance](cmd, advanceTimeRequest("1")); err != nil {
+			return preview, err
 		}
-		if advance.Seconds > 0 {
-			cli.RecordIrreversibleChange(cmd)
+		preview.Document = prompted
+		showTimeAdvance(w, prompted, "would move")
+		if prompted.Seconds > 0 {
+			fmt.Fprintln(w, "Shard time never moves back. Continue only if the nodes' clocks are correct.")
+			preview.Phrase = "advance"
 		}
-		return cli.PrintDocument(cmd, advance, func(w io.Writer, advance *api.TimeAdvance) { showTimeAdvance(w, advance, "moved") })
+		return preview, nil
+	})
+}
+
+// runAdvanceTime moves shard time if the user has agreed to the current effects. The argument prompted is nil if there
+// was no prompt.
+func runAdvanceTime(cmd *cobra.Command, prompted *api.TimeAdvance) error {
+	if prompted != nil && prompted.Seconds == 0 {
+		return printTimeAdvance(cmd, prompted)
 	}
-	return cli.WithPreview(cmd, previewTimeAdvance)
+	planned, err := cli.FetchJSON[api.TimeAdvance](cmd, advanceTimeRequest("1"))
+	if err != nil {
+		return err
+	}
+	if planned.Seconds == 0 {
+		return printTimeAdvance(cmd, planned)
+	}
+	if cli.IsUnconfirmed(cmd) {
+		return fmt.Errorf("shard time was not moved: %s would expire early, and there is no terminal to confirm that; "+
+			"use --dry-run to see all effects, and pass --yes to continue", wording.Count(planned.ExpiringReservations, "reservation"))
+	}
+	if prompted != nil && planned.To.Time().Sub(prompted.To.Time()) > maxTimePreviewAge {
+		return fmt.Errorf("shard time was not moved: the preview is out of date, because the nodes' clocks now show %s; run the command again",
+			formatTime(planned.To))
+	}
+	if prompted == nil && !cli.WantsJSON(cmd) { // The output of --json is a single document.
+		showTimeAdvance(cmd.OutOrStdout(), planned, "will move")
+		fmt.Fprintln(cmd.OutOrStdout())
+	}
+	advance, err := cli.FetchJSON[api.TimeAdvance](cmd, advanceTimeRequest(""))
+	if err != nil {
+		return err
+	}
+	return printTimeAdvance(cmd, advance)
+}
+
+// printTimeAdvance prints the result of the command.
+func printTimeAdvance(cmd *cobra.Command, advance *api.TimeAdvance) error {
+	return cli.PrintDocument(cmd, advance, func(w io.Writer, advance *api.TimeAdvance) { showTimeAdvance(w, advance, "moved") })
 }
 
 func advanceTimeRequest(dryRun string) admin.Request {
@@ -55,20 +100,6 @@ func advanceTimeRequest(dryRun string) admin.Request {
 		Query:  map[string]string{"dry_run": dryRun},
 		Header: map[string]string{"X-Timeout-Ms": deadNodeTimeoutMs},
 	}
-}
-
-// previewTimeAdvance is the cli.PreviewFunc of "stockade cluster advance-time".
-func previewTimeAdvance(cmd *cobra.Command, w io.Writer, _ []string) (cli.Preview, error) {
-	advance, err := cli.FetchJSON[api.TimeAdvance](cmd, advanceTimeRequest("1"))
-	if err != nil {
-		return cli.Preview{}, err
-	}
-	showTimeAdvance(w, advance, "would move")
-	if advance.Seconds == 0 {
-		return cli.Preview{Document: advance}, nil
-	}
-	fmt.Fprintln(w, "Shard time never moves back. Continue only if the nodes' clocks are correct.")
-	return cli.Preview{Phrase: "advance", Document: advance}, nil
 }
 
 // showTimeAdvance prints how far shard time moves, and the effects. The verb says whether that has happened.
