@@ -75,14 +75,19 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, candidates []strin
 		return
 	}
 	others, voters := p.readyVoters(ctx)
+	if len(others) == 0 {
+		p.maybeTransferWithoutStatuses(ctx, candidates)
+		return
+	}
 	for _, to := range candidates {
-		i := slices.IndexFunc(others, func(s probedServer) bool { return s.name == to })
-		isUnfit := i >= 0 && others[i].fitness == unfitToLead
-		isWaiting := p.replica.backoff.isWaiting(to)
-		if isWaiting && !isUnfit && p.mayKeepLeading(to) {
-			return // The backoff will end, so a transfer to the next candidate would only add an election.
+		i := slices.IndexFunc(others, func(s probedServer) bool { return s.name == to && s.canLead() })
+		if i < 0 {
+			continue
 		}
-		if i < 0 || isWaiting || !others[i].canLead() {
+		if p.replica.backoff.isWaiting(to) {
+			if p.mayKeepLeading(to) {
+				return // The backoff will end, so a transfer to the next candidate would only add an election.
+			}
 			continue
 		}
 		if p.hasSuitableDisk(others[i], others, voters) && !p.postponesBalancing(ctx, to) {
@@ -90,6 +95,19 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, candidates []strin
 			p.transferLeadership(ctx, to, p.transferAfterFlush)
 		}
 		return
+	}
+}
+
+// maybeTransferWithoutStatuses lets a drained leader hand over although no other voter has reported that it is ready.
+// Otherwise, a node that cannot open connections could never be drained.
+func (p *placer) maybeTransferWithoutStatuses(ctx context.Context, candidates []string) {
+	r := p.replica
+	if self, _ := r.env.cluster().Member(clusterconfig.NodeOf(p.self)); self.State == clusterconfig.Serving {
+		return
+	}
+	if to := r.chooseSuccessor(ctx); slices.Contains(candidates, to) && !r.backoff.isWaiting(to) {
+		r.log.Info("transferring leadership", "replica", to)
+		p.transferLeadership(ctx, to, p.transferAfterFlush)
 	}
 }
 

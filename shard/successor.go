@@ -2,7 +2,6 @@ package shard
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"stockade/shard/cluster/clusterconfig"
@@ -120,25 +119,20 @@ func (r *replica) chooseSuccessor(ctx context.Context) string {
 	return ""
 }
 
-var errNoSuccessor = errors.New("no other replica can lead")
-
 // handOverLeadership transfers leadership away from a replica that is stopping or cannot serve. It calls beforeTransfer
 // once it has chosen the successor, so that the choice does not prolong a pause of sales. A replica that does not lead, or
 // is the only voter, only calls beforeTransfer.
+//
+// If there is no successor, for example because all followers lag under load, Raft chooses the most up-to-date voter. An
+// election would choose no better, and would pause sales for longer.
 func (r *replica) handOverLeadership(ctx context.Context, beforeTransfer func()) error {
 	var successor string
 	if r.group.IsLeader() {
 		successor = r.chooseSuccessor(ctx)
 	}
 	beforeTransfer()
-	if !r.group.IsLeader() || len(r.otherVoters()) == 0 {
-		return nil
-	}
-	if successor == "" {
-		return errNoSuccessor
-	}
 	err := r.group.TransferLeadership(ctx, successor)
-	if err != nil {
+	if err != nil && successor != "" {
 		r.backoff.recordFailure(successor)
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -20,23 +21,25 @@ import (
 type firewalledNetwork struct {
 	peerport.Network
 	isBlocked *atomic.Bool
+	allowed   []string // The nodes that are never blocked.
 }
 
 // Dial implements peerport.Network.
 func (f firewalledNetwork) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
-	if f.isBlocked.Load() {
+	if f.isBlocked.Load() && !slices.Contains(f.allowed, node) {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
 	return f.Network.Dial(ctx, node, addr)
 }
 
-// restartBehindFirewall restarts a node so that it accepts connections, but cannot open any while isBlocked is true.
-func (c *testCluster) restartBehindFirewall(name string) (isBlocked *atomic.Bool) {
+// restartBehindFirewall restarts a node so that it accepts connections, but can open them only to the allowed nodes while
+// isBlocked is true.
+func (c *testCluster) restartBehindFirewall(name string, allowed ...string) (isBlocked *atomic.Bool) {
 	isBlocked = new(atomic.Bool)
 	c.configureNode = func(cfg *Config) {
 		if string(cfg.NodeID) == name {
-			cfg.Network = firewalledNetwork{cfg.Network, isBlocked}
+			cfg.Network = firewalledNetwork{cfg.Network, isBlocked, allowed}
 		}
 	}
 	isBlocked.Store(true)
@@ -118,6 +121,45 @@ func TestElectedNodeThatCannotDialHandsOver(t *testing.T) {
 		<-time.After(5 * time.Second)
 		if elections, led := countElections(log), c.shardsLedBy(hosts[0]); elections != 2 || led != 1 {
 			t.Errorf("after %d elections, the first host leads %d shards, want 2 elections and 1 shard", elections, led)
+		}
+	})
+}
+
+// TestLeaderThatCannotDialIsDrained drains a leader that receives no status from the other nodes.
+func TestLeaderThatCannotDialIsDrained(t *testing.T) {
+	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
+		isBlocked := c.restartBehindFirewall(hosts[0])
+		isBlocked.Store(false)
+		eventually(t, "the first host leads", func() bool { return c.shardsLedBy(hosts[0]) == 1 })
+		leader := c.nodes[hosts[0]]
+		isBlocked.Store(true)
+		eventually(t, "the leader cannot connect", func() bool {
+			for _, p := range leader.peers.list() {
+				p.client.Close() // On a node, this closes only the idle HTTP connections.
+			}
+			status := leader.status()
+			return status.CannotConnect()
+		})
+		_, err := leader.Change(t.Context(), clusterconfig.Change{Op: clusterconfig.Drain, Node: leader.ID()})
+		must(t, err)
+		eventually(t, "the second host leads", func() bool { return c.shardsLedBy(hosts[1]) == 1 })
+	})
+}
+
+// TestBusyLeaderHandsOver starts a handover while both followers lag behind the entries in flight.
+func TestBusyLeaderHandsOver(t *testing.T) {
+	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
+		leader := c.nodes[hosts[0]].replica(0)
+		c.net.Links().Pause(hosts[0], true)
+		for slices.ContainsFunc(leader.otherVoters(), leader.group.IsServerCaughtUp) {
+			leader.group.Raft.Barrier(0) // Each barrier is a log entry.
+		}
+		must(t, leader.handOverLeadership(t.Context(), func() {
+			c.net.Links().Pause(hosts[0], false)
+			must(t, leader.group.Barrier(t.Context()))
+		}))
+		if leader.group.IsLeader() {
+			t.Error("the replica still leads after the handover")
 		}
 	})
 }
