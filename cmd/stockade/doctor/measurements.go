@@ -23,6 +23,7 @@ func (e unavailableError) Error() string { return string(e) }
 
 const (
 	errDown        unavailableError = "down"
+	errStarting    unavailableError = "starting"
 	errNoResponse  unavailableError = "no response"
 	errNotReported unavailableError = "not reported by its release or platform"
 )
@@ -71,21 +72,22 @@ func (c *coverage) qualify(statement string) string {
 
 // processReport holds what nodes and routers both report about themselves.
 type processReport struct {
-	role, id  string    // role is "node" or "router".
-	node      *api.Node // The entry in the cluster status. It is nil for a router.
-	readiness *api.Readiness
-	metrics   metrics // It is nil unless the admin port responded.
+	role, id   string    // role is "node" or "router".
+	node       *api.Node // The entry in the cluster status. It is nil for a router.
+	readiness  *api.Readiness
+	metrics    metrics // It is nil unless the admin port responded.
+	isStarting bool
 }
 
 // processes returns the reports of all nodes and routers.
 func (o *observations) processes() (all []processReport) {
 	for i := range o.nodes {
 		n := &o.nodes[i]
-		all = append(all, processReport{"node", n.ID, &o.cluster.Nodes[i], &n.readiness, n.metrics})
+		all = append(all, processReport{"node", n.ID, &o.cluster.Nodes[i], &n.readiness, n.metrics, n.isStarting()})
 	}
 	for i := range o.routers {
 		r := &o.routers[i]
-		all = append(all, processReport{"router", r.ID, nil, &r.readiness, r.metrics})
+		all = append(all, processReport{"router", r.ID, nil, &r.readiness, r.metrics, isStartingError(r.adminPortErr)})
 	}
 	return all
 }
@@ -93,6 +95,9 @@ func (o *observations) processes() (all []processReport) {
 // requireMetrics returns a measurement that consists of the named metrics. A metric is NaN if its measurement failed.
 func requireMetrics(names ...string) measurement {
 	return func(_ *observations, p *processReport) error {
+		if p.isStarting {
+			return errStarting
+		}
 		if p.metrics == nil {
 			return errNoResponse
 		}
@@ -116,8 +121,8 @@ func measureStatus(_ *observations, p *processReport) error {
 	if !p.node.Alive {
 		return errDown
 	}
-	if p.node.Version == "" { // The node is starting, and has never reported its status.
-		return errNoResponse
+	if p.isStarting { // The entry is empty, or dates from before the restart.
+		return errStarting
 	}
 	return nil
 }

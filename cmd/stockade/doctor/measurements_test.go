@@ -10,7 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 )
 
 // passedChecks returns the message of each finding that is ok, by the name of its check.
@@ -65,6 +67,21 @@ func TestUnsupportedMeasurementIsNoFailure(t *testing.T) {
 	const want = "open file limits are sufficient; not checked: node a (not reported by its release or platform)"
 	if got := passedChecks(o)["files"]; got != want {
 		t.Errorf("the check reports %q, want %q", got, want)
+	}
+}
+
+// TestStartingNodeIsNotMeasured uses a node whose entry in the cluster status dates from before its restart.
+func TestStartingNodeIsNotMeasured(t *testing.T) {
+	o := healthyObservations(t)
+	o.cluster.Nodes[2].Alive = false
+	starting := &admin.Problem{Problem: api.Problem{Code: problems.NotReady}}
+	o.nodes[2] = nodeReport{Node: o.cluster.Nodes[2], adminPortErr: starting}
+	o.mergeNodeViews()
+	passed := passedChecks(o)
+	for _, name := range []string{"versions", "memory"} {
+		if !strings.HasSuffix(passed[name], "; not checked: node c (starting)") {
+			t.Errorf("the check %s reports %q, want it to exclude node c", name, passed[name])
+		}
 	}
 }
 
