@@ -13,6 +13,7 @@ import (
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/router/diagnose"
 )
 
 // These constants are the kinds of faults, grouped by the alerts that they should trigger.
@@ -113,6 +114,10 @@ var alertModels = map[string]alertModel{
 		afterOutages := mayFireAfter(3*time.Minute, faultUnreliableLink, faultPartitioned, faultLinkCut)
 		return max(firesDuring(faultReportedLink)(p, at, ""), afterOutages(p, at, ""))
 	}},
+	"StockadeShardTimeLags": {5 * time.Minute, func(p *alertChecker, _ time.Time, _ string) alertExpectation {
+		// No fault causes a lag, but the test's machine does if its wall clock steps forward.
+		return expectIf(wallClockGainSince(p.began) > diagnose.MaxShardTimeLag/2, mayFire)
+	}},
 	"StockadeBalancerFails": {30 * time.Second, func(p *alertChecker, at time.Time, _ string) alertExpectation {
 		for back := time.Duration(0); back < time.Minute; back += scrapeInterval {
 			if p.unavailableNodes(at.Add(-back)) > 0 || p.hasFault(at.Add(-back), "", faultBriefRestart, faultUnreliableLink) {
@@ -124,6 +129,12 @@ var alertModels = map[string]alertModel{
 		}
 		return mustNotFire
 	}},
+}
+
+// wallClockGainSince returns how much further the wall clock has advanced than the monotonic clock.
+func wallClockGainSince(began time.Time) time.Duration {
+	now := time.Now()
+	return now.Round(0).Sub(began.Round(0)) - now.Sub(began)
 }
 
 // firesDuring returns the expectation of an alert that fires while its process has one of the given faults.

@@ -221,6 +221,7 @@ func (l *machineFaultRun) selectedFaults() []machineFault {
 // injectFaults injects the selected faults in random order for the given duration, each equally often.
 func (l *machineFaultRun) injectFaults(duration time.Duration) {
 	all := l.selectedFaults()
+	l.waitForPreferredLeaders()
 	for end := time.Now().Add(duration); ; {
 		for _, i := range l.rand.Perm(len(all)) {
 			if time.Now().After(end) || l.t.Failed() {
@@ -238,7 +239,7 @@ func (l *machineFaultRun) injectFaults(duration time.Duration) {
 			l.t.Logf("%s the fault took %v, and all shards made progress after %v",
 				time.Now().Format(time.TimeOnly), time.Since(began).Round(time.Second), l.waitForProgress())
 			time.Sleep(pauseBetweenFaults)
-			l.waitForGoodLinks()
+			l.waitForPreferredLeaders()
 		}
 	}
 }

@@ -37,6 +37,8 @@ const (
 	// clientAdaptationTime and linkAdaptationTime are the times from the start of a fault to its measuredPeriod.
 	clientAdaptationTime = 10 * time.Second
 	linkAdaptationTime   = time.Minute
+	// leaderSettlingTime is how long the other nodes may still balance their shards after a node is known to be unfit.
+	leaderSettlingTime = 20 * time.Second
 	// networkFaultTimeout ends the wait for an outcome. It is several times longer than any of them takes.
 	networkFaultTimeout = 8 * time.Minute
 )
@@ -114,6 +116,7 @@ func (l *machineFaultRun) blockNewConnectionsOfLeader() {
 				return l.checkDoctorPrints(others[0], "node "+blocked.ID+" cannot open connections")
 			})
 			named = time.Now()
+			time.Sleep(leaderSettlingTime)
 			before := l.readTerms(others[0])
 			time.Sleep(alertModels["StockadeCannotConnect"].pendingFor + alertTolerance + 2*scrapeInterval)
 			if after := l.readTerms(others[0]); !slices.Equal(before, after) {
@@ -244,13 +247,21 @@ func (l *machineFaultRun) checkLinksAreGood() error {
 	return nil
 }
 
-// waitForGoodLinks waits until no node avoids leading because of its link. Two consecutive faults that cut the same
-// link are a flapping link, which would disturb the next fault.
-func (l *machineFaultRun) waitForGoodLinks() {
-	if l.checkLinksAreGood() != nil {
-		l.awaitOutcome("all links are good", time.Now(), l.checkLinksAreGood)
-		time.Sleep(2 * pauseBetweenFaults) // Leadership returns within half a minute.
-	}
+// waitForPreferredLeaders waits until leadership has stopped moving, so that one fault does not disturb the next. After
+// consecutive faults, a node avoids leading because its link seems to flap, or waits for the end of a backoff.
+func (l *machineFaultRun) waitForPreferredLeaders() {
+	began := time.Now()
+	l.awaitOutcome("all links are good", began, l.checkLinksAreGood)
+	l.awaitOutcome("all shards have their preferred leaders", began, func() error {
+		var pending api.Operations
+		if err := getJSON(l.nodes[0].Ops, "/v1/cluster/operations", &pending); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(pending.Operations, func(op api.Operation) bool { return op.Kind == "leads" }) {
+			return fmt.Errorf("the pending operations are %+v", pending.Operations)
+		}
+		return nil
+	})
 }
 
 // forgetWebhookConnection silently drops the HTTP/2 connection of a webhook exporter, as a firewall does that has lost
