@@ -47,7 +47,7 @@ logged() { grep -aEq "$1" "$copy.log"; }
 # run_test PACKAGE TEST prints "passed", "failed", or the reason why the test has no result.
 run_test() {
 	# Some bugs show in only one of several hundred random runs.
-	if STOCKADE_SIM_SEEDS=3000 POWERLOSS_MOMENTS=200 RAFT_FAULT_SEEDS=200 RAPID_NOFAILFILE=true RAPID_SHRINKTIME=0s \
+	if STOCKADE_SIM_SEEDS=3000 POWERLOSS_MOMENTS=200 RAPID_NOFAILFILE=true RAPID_SHRINKTIME=0s \
 		"$GO" test -count=1 -failfast -timeout 20m -run "^$2" "$1" >"$copy.log" 2>&1; then
 		echo passed
 	elif logged '^panic: test timed out|^\*\*\* Test killed'; then
@@ -159,7 +159,6 @@ plant "new directory entries are not fsynced" internal/atomicfile/atomicfile.go 
 
 # Votes of replicas that lag.
 voter=shard/raftgroup/lagging_voter.go
-random_faults=(./shard/raftgroup 'TestAnyQuorumElectsAfterRandomFaults$')
 plant "election: a lagging replica rejects a new member" $voter \
 	'g.skipMembershipCheck(candidate)' '_ = candidate' ./shard/raftgroup 'TestLaggingReplicaVotesForNewMember$'
 plant "election: a removed member without a newer log gets a vote" $voter \
@@ -173,9 +172,9 @@ plant "${keeps_leader[@]}" ./shard/raftgroup 'TestTransferTargetForgetsLostLeade
 plant "election: the substitute heartbeat starts a new term" $voter \
 	'term := g.Raft.CurrentTerm()' 'term := g.Raft.CurrentTerm() + 1' ./shard/raftgroup 'TestSubstituteHeartbeatKeepsTermAndLeader$'
 plant "election: substitute heartbeats keep a follower with a lost leader" $voter \
-	'g.Raft.State() != raft.Candidate' 'g.Raft.State() == raft.Leader' "${random_faults[@]}"
+	'g.Raft.State() != raft.Candidate' 'g.Raft.State() == raft.Leader' ./shard/raftgroup 'TestFollowerGetsNoSubstituteHeartbeat$'
 plant "election: a replaced leader keeps its read lease" shard/raftgroup/read_lease.go \
-	'return supporters > voters/2' 'return supporters > 0' "${random_faults[@]}"
+	'return supporters > voters/2' 'return supporters > 0' ./shard/raftgroup 'TestReadLease$'
 
 # Pre-orders and products.
 plant "a SKU-wide shipment includes pre-orders whose units have not arrived" allocator/ledger/ship.go \

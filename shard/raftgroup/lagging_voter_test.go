@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -65,6 +66,25 @@ func TestSubstituteHeartbeatKeepsTermAndLeader(t *testing.T) {
 		synctest.Wait()
 		if got := observeReplica(lagging.Raft); got != want {
 			t.Errorf("after the heartbeat, the replica is %+v, want %+v", got, want)
+		}
+	})
+}
+
+// TestFollowerGetsNoSubstituteHeartbeat checks that the requests of candidates cannot keep a follower from noticing that its
+// leader is lost.
+func TestFollowerGetsNoSubstituteHeartbeat(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		leader, follower := waitForLeader(t, startReplicas(t, "a", "b", "c"))
+		eventually(t, "the follower knows its leader", func() bool { return observeReplica(follower.Raft).leaderID == leader.cfg.Self })
+		follower.isolate(true)
+		time.Sleep(testConfig().HeartbeatTimeout / 4)
+		synctest.Wait()
+		want := follower.Raft.LastContact()
+
+		follower.followKnownLeader()
+		synctest.Wait()
+		if got := follower.Raft.LastContact(); !got.Equal(want) {
+			t.Errorf("the follower's last contact with its leader is at %v, want %v", got, want)
 		}
 	})
 }
