@@ -47,10 +47,9 @@ type Watcher struct {
 
 // file is one version of a watched file. An announced change replaces the value, which invalidates a concurrent check.
 type file struct {
-	handle     *os.File
-	isChanging bool // The owner is writing the file, so nothing is known about it.
-	minSize    int64
-	samples    []sample // Oldest first.
+	handle  *os.File
+	minSize int64
+	samples []sample // Oldest first.
 }
 
 // sample is content that a file must have at an offset.
@@ -106,42 +105,37 @@ func sampleHead(handle *os.File) (*file, error) {
 }
 
 // Replace calls write, which creates a new file at path, and then watches the content of that file. If the previous
-// file is lost, Replace returns a *LossError instead, so that the write does not hide the loss.
+// file is lost, Replace returns a *LossError instead, so that the write does not hide the loss. After any other error,
+// the path is not watched, because it may have either file.
 func (w *Watcher) Replace(path string, write func() error) error {
-	if _, err := w.change(path, write); err != nil {
+	if err := w.checkFile(path); err != nil {
+		return err
+	}
+	w.Forget(path) // Windows cannot replace a file that is open.
+	if err := write(); err != nil {
 		return err
 	}
 	return w.WatchContent(path)
 }
 
-// Update is like Replace, for a write that changes the file in place.
+// Update is like Replace, for a write that changes the file in place. After an error of the write, the content is not watched.
 func (w *Watcher) Update(path string, write func() error) error {
-	previous, err := w.change(path, write)
-	if err != nil || previous == nil {
+	if err := w.checkFile(path); err != nil {
 		return err
+	}
+	w.ForgetContent(path)
+	if err := write(); err != nil {
+		return err
+	}
+	previous := w.get(path)
+	if previous == nil {
+		return nil
 	}
 	f, err := sampleHead(previous.handle)
 	if err == nil {
 		w.set(path, f)
 	}
 	return err
-}
-
-// change checks a file, suspends its checks, and calls write. It returns the previous version, or nil if the file is
-// not watched. After a successful write, the caller must set the next version.
-func (w *Watcher) change(path string, write func() error) (previous *file, err error) {
-	if previous = w.get(path); previous == nil {
-		return nil, write()
-	}
-	if err := w.checkFile(path); err != nil {
-		return nil, err
-	}
-	w.set(path, &file{handle: previous.handle, isChanging: true})
-	if err := write(); err != nil {
-		w.set(path, &file{handle: previous.handle}) // The content is unknown.
-		return nil, err
-	}
-	return previous, nil
 }
 
 // Expect records that a watched file has content at an offset. It makes no system call. A file that grows needs a new
@@ -240,7 +234,7 @@ func (w *Watcher) Check() error {
 // checkFile checks one file, and reports a loss.
 func (w *Watcher) checkFile(path string) error {
 	f := w.get(path)
-	if f == nil || f.isChanging {
+	if f == nil {
 		return nil
 	}
 	w.mu.Lock()

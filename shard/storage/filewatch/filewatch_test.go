@@ -4,7 +4,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
+	"time"
 )
 
 func must(t *testing.T, err error) {
@@ -69,4 +71,26 @@ func TestAppendDoesNotHideAnOlderCopy(t *testing.T) {
 	if err, want := w.Check(), path+" was overwritten"; err == nil || err.Error() != want {
 		t.Errorf("Check returned %v, want %q", err, want)
 	}
+}
+
+// TestFailedReplaceIsNoLoss fails a write after its rename, as a full table of open files does before the directory's fsync.
+func TestFailedReplaceIsNoLoss(t *testing.T) {
+	w, path := watchedFile(t)
+	err := w.Replace(path, func() error {
+		must(t, errors.Join(writer(path+".tmp", "version 3")(), os.Rename(path+".tmp", path)))
+		return syscall.EMFILE
+	})
+	if !errors.Is(err, syscall.EMFILE) {
+		t.Errorf("Replace returned %v, want the error of the write", err)
+	}
+	must(t, w.Check())
+}
+
+// TestMetadataChangesAreNoLoss does to a file what backup tools and Kubernetes do.
+func TestMetadataChangesAreNoLoss(t *testing.T) {
+	w, path := watchedFile(t)
+	must(t, os.Link(path, path+".link"))
+	must(t, os.Chmod(path, 0o660))
+	must(t, os.Chtimes(path, time.Unix(1, 0), time.Unix(1, 0)))
+	must(t, w.Check())
 }
