@@ -22,6 +22,9 @@ const (
 
 	// maxSpareSegments is the number of unused segments that are kept for reuse. Further ones are deleted.
 	maxSpareSegments = 2
+
+	// endMarkLen is the space that a segment keeps for its end mark. A segment that grew would fail on a full disk.
+	endMarkLen = 16
 )
 
 func segmentPath(dir string, file uint32) string {

@@ -333,7 +333,7 @@ func (w *writer) write(b *batch) error {
 	wal := w.wal
 	end := wal.beginWrite(&wal.frameWrite)
 	defer end()
-	if size := int64(len(b.frame)); w.active.usedBytes > 0 && w.active.usedBytes+size > int64(wal.cfg.SegmentSize) {
+	if size := int64(len(b.frame)) + endMarkLen; w.active.usedBytes > 0 && w.active.usedBytes+size > int64(wal.cfg.SegmentSize) {
 		if err := w.rotate(); err != nil {
 			return err
 		}
