@@ -59,7 +59,7 @@ func (s *Service) freezeNewestCopy(ctx context.Context, shard allocator.ShardID,
 		newest = slices.MaxFunc(copies, compareCopies)
 		frozen.set(newest.session, newest.response)
 		frozen.copyOf = newest.node
-		frozen.mayBeIncomplete = !intersectsEveryQuorum(copies, newest.response.Copy.Voters)
+		frozen.mayBeIncomplete = !haveAllAcknowledged(copies)
 		s.cfg.Log.Warn("backing up a shard without a leader from the memory of a node",
 			"shard", int(shard), "from", string(newest.node), "complete", !frozen.mayBeIncomplete)
 	}
@@ -75,15 +75,27 @@ func compareCopies(a, b *frozenCopy) int {
 	return cmp.Or(cmp.Compare(a.response.Copy.Term, b.response.Copy.Term), cmp.Compare(a.response.Copy.Index, b.response.Copy.Index))
 }
 
-// intersectsEveryQuorum reports whether every quorum of the voters contains a copy with all that its replica acknowledged.
-func intersectsEveryQuorum(copies []*frozenCopy, voters []shardrpc.NodeID) bool {
-	count := 0
+// haveAllAcknowledged reports whether the newest of the copies certainly has every acknowledged write.
+//
+// The voters are those of the newest copy that includes its whole log. Exactly half of them intersect every quorum, but
+// the other half can remove a voter and then continue alone. One more voter must therefore report the same voters.
+func haveAllAcknowledged(copies []*frozenCopy) bool {
+	whole := slices.DeleteFunc(slices.Clone(copies), func(c *frozenCopy) bool { return !c.response.Copy.HasAllAcknowledged })
+	if len(whole) == 0 {
+		return false
+	}
+	voters := slices.MaxFunc(whole, compareCopies).response.Copy.Voters
+	var stopped, agreeing int
 	for _, c := range copies {
-		if c.response.Copy.HasAllAcknowledged && slices.Contains(voters, c.node) {
-			count++
+		switch info := c.response.Copy; {
+		case !slices.Contains(voters, c.node):
+		case info.HasAllAcknowledged:
+			stopped++
+		case slices.Equal(info.Voters, voters):
+			agreeing++
 		}
 	}
-	return count > 0 && 2*count >= len(voters)
+	return 2*stopped >= len(voters) && 2*(stopped+agreeing) > len(voters)
 }
 
 // freezeCopies makes all nodes freeze their copies of a shard. It omits the nodes that have none or do not respond.
