@@ -96,14 +96,15 @@ func (r *replica) emitReceipts(afterSeq uint64, emit func(entries []byte) error)
 	return resp, err
 }
 
-// awaitPosition reports whether the replica applies all entries before a position within eventCatchUpTimeout.
+// awaitPosition reports whether the replica applies all entries before a position within eventCatchUpTimeout. It
+// returns false once the replica is closing, because a stoppedReplica also applies uncommitted entries.
 func (r *replica) awaitPosition(ctx context.Context, position events.Position) bool {
 	for waited := time.Duration(0); !r.events.HasReached(position); waited += eventCatchUpPollInterval {
 		if waited >= eventCatchUpTimeout || !sleep.For(ctx, eventCatchUpPollInterval) {
 			return false
 		}
 	}
-	return true
+	return !r.shutdownStarted.Load()
 }
 
 // emitStateAsEvents emits events that describe the whole current state of the shard, for a reader without a

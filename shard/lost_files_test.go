@@ -14,6 +14,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
+	"stockade/raftfsm/events"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/wal"
@@ -362,6 +363,30 @@ func TestActiveSegmentRemovedWhileStopped(t *testing.T) {
 		}
 		if _, isDamage := errors.AsType[*wal.DamageError](err); !isDamage {
 			t.Errorf("Open returned %v, want a DamageError", err)
+		}
+	})
+}
+
+// TestStoppedReplicaServesNoEvents checks the last step of a read of events that began before the loss. The entries that a
+// stopped replica applies may be uncommitted, so no consumer may receive their events.
+func TestStoppedReplicaServesNoEvents(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newClusterOnRealFiles(t, 1)
+		defer c.stopAll()
+		leader := c.waitForLeader(0)
+		c.createSKU(leader, 0, "sold")
+		r := leader.replica(0)
+		uncommitted := events.Position{Index: r.AppliedIndex() + 2}
+		c.net.Isolate(string(leader.ID()), true)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		leader.Dispatcher().ProposeAndWait(ctx, 0, putSKU("uncommitted", 1).AppendTo(nil))
+		c.removeDataDirs(string(leader.ID()))
+		if !r.events.HasReached(uncommitted) {
+			t.Fatal("the replica has not applied the uncommitted entry, so the test shows nothing")
+		}
+		if r.awaitPosition(t.Context(), uncommitted) {
+			t.Error("a read of events may continue with an uncommitted entry")
 		}
 	})
 }
