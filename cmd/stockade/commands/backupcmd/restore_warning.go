@@ -30,8 +30,7 @@ func peekHeader(file io.Reader) (*raftfsm.BackupHeader, io.Reader) {
 // confirmIfSalesRun warns if a restore could lead to units being sold twice. It asks for confirmation on a terminal, unless
 // sales stay stopped in the new cluster. header may be nil.
 func confirmIfSalesRun(cmd *cobra.Command, header *raftfsm.BackupHeader) error {
-	yes, _ := cmd.Flags().GetBool("yes") // The command has this flag.
-	if yes || header != nil && header.SalesStopped {
+	if cli.HasYesFlag(cmd) || header != nil && header.SalesStopped {
 		return nil
 	}
 	asks := !cli.IsUnconfirmed(cmd)
