@@ -132,6 +132,9 @@ func (w *Watcher) Update(path string, write func() error) error {
 		return nil
 	}
 	f, err := sampleHead(previous.handle)
+	if errors.Is(err, fs.ErrClosed) { // The Watcher was closed in the meantime.
+		return nil
+	}
 	if err == nil {
 		w.set(path, f)
 	}

@@ -94,3 +94,12 @@ func TestMetadataChangesAreNoLoss(t *testing.T) {
 	must(t, os.Chtimes(path, time.Unix(1, 0), time.Unix(1, 0)))
 	must(t, w.Check())
 }
+
+// TestCloseDuringUpdate closes the Watcher while a vote is written, as a node that stops can do.
+func TestCloseDuringUpdate(t *testing.T) {
+	w, path := watchedFile(t)
+	must(t, w.Update(path, func() error {
+		w.Close()
+		return writer(path, "version 3")()
+	}))
+}
