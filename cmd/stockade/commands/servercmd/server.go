@@ -64,7 +64,8 @@ The node handles these signals:
 
   - SIGTERM or SIGINT: finish the requests in flight, transfer leadership to
     other nodes, and exit. A second signal exits immediately. No acknowledged
-    write is lost in either case.
+    write is lost in either case, unless the node has lost data files. Such a
+    node waits for the second signal while its memory may hold the last copy.
   - SIGHUP: reload the settings and apply the new log level.
 ` + cli.SettingsHelp,
 		Example: `  stockade node --id a --data-dir /var/lib/stockade \
