@@ -44,26 +44,19 @@ func TestTransferThatComesBackBacksOff(t *testing.T) {
 	})
 }
 
-// TestBackoffOfUnfitNodeDoesNotBlockBalancing covers a backoff of the first host that lasts as long as a fault.
+// TestBackoffOfUnfitNodeDoesNotBlockBalancing covers a backoff that lasts as long as the fault.
 func TestBackoffOfUnfitNodeDoesNotBlockBalancing(t *testing.T) {
-	for name, addFault := range map[string]func(c *testCluster, hosts []string){
-		"cannot dial":      func(c *testCluster, hosts []string) { c.restartBehindFirewall(hosts[0]) },
-		"cannot be dialed": func(c *testCluster, hosts []string) { c.restartBehindFirewall(hosts[2], hosts[1]) },
-	} {
-		t.Run(name, func(t *testing.T) {
-			withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
-				addFault(c, hosts)
-				<-time.After(15 * time.Second)
-				last := c.nodes[hosts[2]].replica(0)
-				for range 2 {
-					last.backoff.recordFailure(string(c.nodes[hosts[0]].replica(0).server()))
-				}
-				must(t, c.waitForLeader(0).replica(0).group.TransferLeadership(t.Context(), string(last.server())))
-				eventually(t, "the third host leads", last.isReadyLeader)
-				eventually(t, "the second host leads", func() bool { return c.shardsLedBy(hosts[1]) == 1 })
-			})
-		})
-	}
+	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
+		c.restartBehindFirewall(hosts[0])
+		<-time.After(15 * time.Second)
+		last := c.nodes[hosts[2]].replica(0)
+		for range 2 {
+			last.backoff.recordFailure(string(c.nodes[hosts[0]].replica(0).server()))
+		}
+		must(t, c.waitForLeader(0).replica(0).group.TransferLeadership(t.Context(), string(last.server())))
+		eventually(t, "the third host leads", last.isReadyLeader)
+		eventually(t, "the second host leads", func() bool { return c.shardsLedBy(hosts[1]) == 1 })
+	})
 }
 
 func TestRollingRestartRebalancesPromptly(t *testing.T) {

@@ -80,14 +80,14 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, candidates []strin
 		return
 	}
 	for _, to := range candidates {
-		i := slices.IndexFunc(others, func(s probedServer) bool { return s.name == to && s.canLead() })
-		if i < 0 {
-			continue
+		i := slices.IndexFunc(others, func(s probedServer) bool { return s.name == to })
+		isUnfit := i >= 0 && others[i].fitness == unfitToLead
+		isWaiting := p.replica.backoff.isWaiting(to)
+		if isWaiting && !isUnfit && p.mayKeepLeading(to) {
+			// The server is fit, or in one of its short outages. A transfer to the next candidate would only add an election.
+			return
 		}
-		if p.replica.backoff.isWaiting(to) {
-			if p.mayKeepLeading(to) {
-				return // The backoff will end, so a transfer to the next candidate would only add an election.
-			}
+		if i < 0 || isWaiting || !others[i].canLead() {
 			continue
 		}
 		if p.hasSuitableDisk(others[i], others, voters) && !p.postponesBalancing(ctx, to) {

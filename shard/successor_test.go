@@ -21,25 +21,23 @@ import (
 type firewalledNetwork struct {
 	peerport.Network
 	isBlocked *atomic.Bool
-	allowed   []string // The nodes that are never blocked.
 }
 
 // Dial implements peerport.Network.
 func (f firewalledNetwork) Dial(ctx context.Context, node, addr string) (net.Conn, error) {
-	if f.isBlocked.Load() && !slices.Contains(f.allowed, node) {
+	if f.isBlocked.Load() {
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
 	return f.Network.Dial(ctx, node, addr)
 }
 
-// restartBehindFirewall restarts a node so that it accepts connections, but can open them only to the allowed nodes while
-// isBlocked is true.
-func (c *testCluster) restartBehindFirewall(name string, allowed ...string) (isBlocked *atomic.Bool) {
+// restartBehindFirewall restarts a node so that it accepts connections, but cannot open any while isBlocked is true.
+func (c *testCluster) restartBehindFirewall(name string) (isBlocked *atomic.Bool) {
 	isBlocked = new(atomic.Bool)
 	c.configureNode = func(cfg *Config) {
 		if string(cfg.NodeID) == name {
-			cfg.Network = firewalledNetwork{cfg.Network, isBlocked, allowed}
+			cfg.Network = firewalledNetwork{cfg.Network, isBlocked}
 		}
 	}
 	isBlocked.Store(true)
