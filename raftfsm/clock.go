@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/walltime"
 )
 
 // Log time is the only time that the ledger knows. The leader puts a timestamp (a stamp) on each entry, and a
@@ -39,7 +40,7 @@ import (
 //     shard that was down for a night would keep its reservations for another night.
 //
 // Log time can still fall far behind, for example if a hypervisor pauses all replicas. An operator can then make it jump
-// to the AgreedWallTime (Proposer.AdvanceClock). That is the only case in which reservations are shortened on purpose.
+// to the walltime.Agreed (Proposer.AdvanceClock). That is the only case in which reservations are shortened on purpose.
 //
 // Stamps never decrease within one process. A new leader's stamp may be lower than the last one in the log, in which
 // case the ledger keeps the higher one.
@@ -55,13 +56,6 @@ const (
 	minSlewInterval = time.Millisecond
 
 	million = 1_000_000
-)
-
-// Wall clocks outside this range of years are ignored. A machine without a clock battery starts in 1970, and a jump
-// to a wrong future time would be permanent, because log time never goes back.
-const (
-	minPlausibleYear     = 2000
-	firstImplausibleYear = 2200
 )
 
 // Clock reads the clocks of a machine. Implementations are safe for concurrent
@@ -118,7 +112,7 @@ func (c *LogClock) Observe(stamp allocator.Millis, live bool) {
 func (c *LogClock) JumpForwardOnColdStart(wall time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.coldStartRuledOut || !IsPlausibleWallTime(wall) {
+	if c.coldStartRuledOut || !walltime.IsPlausible(wall) {
 		return false
 	}
 	c.coldStartRuledOut = true
@@ -216,18 +210,11 @@ func (c *LogClock) slewAndRead() allocator.Millis {
 func (c *LogClock) slewedReadingAt(at time.Duration) time.Duration {
 	now := c.readAt(at)
 	wall := c.clock.Wall()
-	if !IsPlausibleWallTime(wall) {
+	if !walltime.IsPlausible(wall) {
 		return now
 	}
 	ahead := time.Duration(wall.UnixNano()) - now
 	return now + max(0, min(ahead, ppm(at-c.baseMonotonic, maxSlewPPM)))
-}
-
-// IsPlausibleWallTime reports whether a wall clock seems to have been set, because its year is in the accepted
-// range.
-func IsPlausibleWallTime(wall time.Time) bool {
-	year := wall.UTC().Year()
-	return year >= minPlausibleYear && year < firstImplausibleYear
 }
 
 // ppm returns the given number of millionths of d. It does not overflow for durations of years, and its rounding

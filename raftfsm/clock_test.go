@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/walltime"
 )
 
 var testEpoch = time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -180,7 +181,7 @@ func TestClockColdStart(t *testing.T) {
 			if got := c.Stamp(); got != test.want {
 				t.Errorf("stamp is %d, want %d", got, test.want)
 			}
-			if _, warm := c.Reading(); warm != IsPlausibleWallTime(test.wall) {
+			if _, warm := c.Reading(); warm != walltime.IsPlausible(test.wall) {
 				t.Errorf("Reading reports warm as %v, want %v", warm, !warm)
 			}
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
+	"stockade/internal/walltime"
 	"stockade/raftfsm/outcome"
 )
 
@@ -241,7 +242,7 @@ func (p *Proposer) StartLeading(term uint64) error {
 func (p *Proposer) AdvanceClock(to allocator.Millis) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if to <= p.minLogTime || !IsPlausibleWallTime(time.UnixMilli(int64(to))) {
+	if to <= p.minLogTime || !walltime.IsPlausible(time.UnixMilli(int64(to))) {
 		return
 	}
 	p.minLogTime = to

@@ -7,7 +7,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/sleep"
-	"stockade/raftfsm"
+	"stockade/internal/walltime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
@@ -38,7 +38,7 @@ func agreedClockOf(statuses []shardrpc.MemberStatus) (clock agreedClock, ok bool
 			walls = append(walls, m.Status.WallClock.Add(clock.measuredAt.Sub(m.ReceivedAt)))
 		}
 	}
-	clock.agreed, ok = raftfsm.AgreedWallTime(walls, len(statuses))
+	clock.agreed, ok = walltime.Agreed(walls, len(statuses))
 	return clock, ok
 }
 
@@ -105,7 +105,7 @@ func (r *clusterOps) previewTimeAdvance(ctx context.Context) (advance api.TimeAd
 	clock, ok := agreedClockOf(statuses)
 	if !ok {
 		return advance, clock, clusterconfig.Reject("cannot advance shard time: no majority of the nodes reported clocks that agree "+
-			"within %v; synchronize the clocks, and start the nodes that are down", raftfsm.MaxClockDisagreement)
+			"within %v; synchronize the clocks, and start the nodes that are down", walltime.MaxDisagreement)
 	}
 	previews := make([]shardrpc.TimeAdvanceResponse, r.shardCount)
 	err = InParallel(maxParallelTimePreviews, r.shardCount, func(shard int) (err error) {

@@ -9,6 +9,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/sleep"
+	"stockade/internal/walltime"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 )
@@ -131,7 +132,7 @@ func quorumWallTime(walls []time.Time, voters int) (agreed time.Time, err error)
 	}
 	var plausible []time.Time
 	for _, w := range walls {
-		if raftfsm.IsPlausibleWallTime(w) {
+		if walltime.IsPlausible(w) {
 			plausible = append(plausible, w)
 		}
 	}

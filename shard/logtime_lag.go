@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/allocator"
-	"stockade/raftfsm"
+	"stockade/internal/walltime"
 	"stockade/shard/shardrpc"
 )
 
@@ -70,7 +70,7 @@ func (n *Node) agreedWallTime() (agreed time.Time, ok bool) {
 			walls = append(walls, wall)
 		}
 	}
-	return raftfsm.AgreedWallTime(walls, len(members))
+	return walltime.Agreed(walls, len(members))
 }
 
 // applyMinLogTime passes the lower bound in the cluster configuration to each replica.

@@ -16,7 +16,7 @@ func (v *View) PreviewTimeAdvance(now, to allocator.Millis) (effects allocator.T
 		for i := range p.Count {
 			r := &p.Records[i]
 			switch {
-			case !r.Status.IsOpen() || !isSkipped(p.Expires(int(i))):
+			case !r.Status.IsOpen() || !isSkipped(p.Expires(i)):
 			case r.Status == allocator.StatusWaiting:
 				effects.ExpiringWaitlistEntries++
 			case r.Flags&records.FlagWaitlisted != 0:

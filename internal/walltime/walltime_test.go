@@ -1,11 +1,11 @@
-package raftfsm
+package walltime
 
 import (
 	"testing"
 	"time"
 )
 
-func TestAgreedWallTime(t *testing.T) {
+func TestAgreed(t *testing.T) {
 	const second, hour, century = time.Second, time.Hour, 100 * 365 * 24 * time.Hour
 	correct := time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 	for name, test := range map[string]struct {
@@ -30,7 +30,7 @@ func TestAgreedWallTime(t *testing.T) {
 		for _, offset := range test.offsets {
 			walls = append(walls, correct.Add(offset))
 		}
-		got, ok := AgreedWallTime(walls, test.nodes)
+		got, ok := Agreed(walls, test.nodes)
 		if ok == test.unknown || ok && got.Sub(correct) != test.want {
 			t.Errorf("%s: got the offset %v (known: %v), want %v (known: %v)", name, got.Sub(correct), ok, test.want, !test.unknown)
 		}
