@@ -295,7 +295,13 @@ func TestBackupFromMemory(t *testing.T) {
 		}
 		c.stop("n2")
 		began := c.base.Clock.Wall()
-		header, totals := backUp(t, outdated)
+		var saved bytes.Buffer
+		if err := outdated.Backup(t.Context(), &saved); err == nil || saved.Len() > 0 {
+			t.Fatalf("Backup wrote %d bytes and returned %v, want only an error", saved.Len(), err)
+		}
+		must(t, outdated.BackupEvenIfIncomplete(t.Context(), &saved))
+		header, totals, err := raftfsm.VerifyBackup(&saved, nil)
+		must(t, err)
 		if !header.MayBeIncomplete || totals.OnHandUnits != shards*100 || !header.TakenAt.Before(began) {
 			t.Errorf("the outdated node's backup has %d units and the header %+v, want %d, MayBeIncomplete and the time of its data",
 				totals.OnHandUnits, header, shards*100)

@@ -108,22 +108,25 @@ func TestBackupWarnsIfKeptBackupsCannotFit(t *testing.T) {
 	}
 }
 
-// TestIncompleteBackupNeedsConsent checks that the memory of an isolated node does not pass for a backup of the cluster.
+// TestIncompleteBackupNeedsConsent checks that only --allow-incomplete asks a node for a backup that may lack writes.
 func TestIncompleteBackupNeedsConsent(t *testing.T) {
 	header := raftfsm.BackupHeader{ClusterID: "0123456789abcdef", MayBeIncomplete: true, TakenAt: time.Date(2020, 1, 2, 3, 4, 5, 0, time.UTC)}
-	isolated := serveBackup(t, emptyBackupWithHeader(t, header), false)
-	const problem = "may lack writes since 2020-01-02T03:04:05Z"
+	incomplete := emptyBackupWithHeader(t, header)
+	isolated := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("allow_incomplete") != "1" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		_, _ = w.Write(incomplete)
+	}))
+	defer isolated.Close()
 	dir := t.TempDir()
-	runCLI(t, "backup", dir, "--ops-url", isolated).ExpectCodeAndStderr(t, exitError, problem, "--allow-incomplete")
-	if saved := fileNamesIn(t, dir); len(saved) != 0 {
-		t.Errorf("the failed command saved %q, want no file", saved)
-	}
-	healthy := serveBackup(t, emptyBackup(t, header.ClusterID), false)
-	runCLI(t, "backup", dir, "--ops-url", isolated+","+healthy).ExpectCodeAndStderr(t, exitOK)
-	if r := runCLI(t, "backup", dir, "--allow-incomplete", "--ops-url", isolated); r.ExitCode != exitOK || !strings.Contains(r.Stderr, problem) {
+	runCLI(t, "backup", dir, "--ops-url", isolated.URL).ExpectCodeAndStderr(t, exitError, "503")
+	const warning = "may lack writes since 2020-01-02T03:04:05Z"
+	if r := runCLI(t, "backup", dir, "--allow-incomplete", "--ops-url", isolated.URL); r.ExitCode != exitOK || !strings.Contains(r.Stderr, warning) {
 		t.Errorf("--allow-incomplete exited with %d and printed %q, want success and a warning", r.ExitCode, r.Stderr)
 	}
-	runCLI(t, "backup", dir, "--allow-incomplete", "--keep", "1", "--ops-url", isolated).ExpectCodeAndStderr(t, exitUsage, "--keep")
+	runCLI(t, "backup", dir, "--allow-incomplete", "--keep", "1", "--ops-url", isolated.URL).ExpectCodeAndStderr(t, exitUsage, "--keep")
 }
 
 // TestDamagedBackupDoesNotCount checks responses that end normally although the backup is damaged, as they do behind an

@@ -19,7 +19,8 @@ const streamIdleTimeout = time.Minute
 // Backups creates and restores backups of the whole cluster. Its methods return the errors of package router, or a
 // *problems.Error.
 type Backups interface {
-	Backup(ctx context.Context, w io.Writer) error
+	// Backup fails if the backup may lack acknowledged writes, unless allowIncomplete is true.
+	Backup(ctx context.Context, w io.Writer, allowIncomplete bool) error
 	Restore(ctx context.Context, r io.Reader) (api.Restored, error)
 	// RestoreProgress returns nil unless a call of Restore is working on a backup.
 	RestoreProgress() *api.RestoreProgress
@@ -28,13 +29,14 @@ type Backups interface {
 // createBackup handles GET /v1/cluster/backup. If the backup fails after the response has begun, createBackup
 // aborts the connection, so that the client cannot mistake a partial backup for a complete one.
 func createBackup(c *call) error {
+	allowIncomplete := c.boolParam("allow_incomplete")
 	if err := c.validationError(); err != nil {
 		return err
 	}
 	if err := c.Router.CheckQuorums(c.ctx); err != nil {
 		return err
 	}
-	err := c.Backups.Backup(c.ctx, c.newDownloadWriter(backupMediaType, "stockade.backup"))
+	err := c.Backups.Backup(c.ctx, c.newDownloadWriter(backupMediaType, "stockade.backup"), allowIncomplete)
 	if err != nil && c.status != 0 {
 		c.Log.Warn("backup aborted", "request_id", c.requestID(), "error", err)
 		panic(http.ErrAbortHandler)

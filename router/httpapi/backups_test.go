@@ -83,3 +83,12 @@ func TestRestoreOutlastsTheServersTimeouts(t *testing.T) {
 		})
 	}
 }
+
+func TestIncompleteBackupOnlyOnRequest(t *testing.T) {
+	h := newHarness(t)
+	for query, want := range map[string]string{"": "a backup\n", "?allow_incomplete=1": "an incomplete backup\n"} {
+		if got := string(h.do("GET", "/v1/cluster/backup"+query, "").body); got != want {
+			t.Errorf("the query %q returned %q, want %q", query, got, want)
+		}
+	}
+}

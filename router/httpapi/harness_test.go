@@ -258,8 +258,12 @@ func (h *fakeHealth) Ready(context.Context, bool) api.Readiness { return h.ready
 func (h *fakeHealth) RecordLoadBalancerProbe()                  {}
 
 // Backup implements Backups.
-func (h *harness) Backup(_ context.Context, w io.Writer) error {
-	_, err := io.WriteString(w, "a backup\n")
+func (h *harness) Backup(_ context.Context, w io.Writer, allowIncomplete bool) error {
+	content := "a backup\n"
+	if allowIncomplete {
+		content = "an incomplete backup\n"
+	}
+	_, err := io.WriteString(w, content)
 	return err
 }
 

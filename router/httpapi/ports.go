@@ -501,7 +501,7 @@ var adminRoutes = []route{
 var backupRoutes = []route{
 	{
 		method: "GET", path: "/v1/cluster/backup", op: opBackup, class: classInternal, role: roleAdmin,
-		noDefaultTimeout: true, handle: createBackup,
+		queryParams: []string{"allow_incomplete"}, noDefaultTimeout: true, handle: createBackup,
 	},
 	{
 		method: "POST", path: "/v1/cluster/restore", op: "restore", class: classInternal, role: roleAdmin,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -18,13 +19,21 @@ import (
 //
 // A stopped replica has applied its whole log, and acknowledges nothing more. If every quorum contains one, the chosen copy
 // therefore has all acknowledged writes. It also fits the states of the other shards, because a shard learns only of
-// transfers that are committed. Otherwise, the backup is marked with raftfsm.BackupHeader.MayBeIncomplete.
+// transfers that are committed. Otherwise, the backup fails, or is marked with raftfsm.BackupHeader.MayBeIncomplete if
+// the caller accepts that.
 
 // copyTimeout limits how long the coordinator waits for the nodes to freeze their copies of a shard.
 const copyTimeout = 5 * time.Second
 
 var errInconsistentCopies = errors.New("cannot capture a consistent state, because the shards that remain in memory are from different " +
 	"points in time: make every node that still runs reachable and try again, or else restore the latest backup")
+
+// incompleteCopiesError returns the error for a backup that may lack the writes since a time.
+func incompleteCopiesError(since time.Time) error {
+	return fmt.Errorf("the backup may lack writes since %s, because a shard has no leader and too few nodes have its data in memory: "+
+		"start the nodes whose disks are intact, or save the remaining data with: stockade backup FILE --allow-incomplete",
+		since.Format(time.RFC3339))
+}
 
 // Copy is the state that a replica has in memory, regardless of whether its shard has a leader.
 type Copy struct {

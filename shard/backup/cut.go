@@ -32,6 +32,15 @@ var errConsistentCutTimeout = errors.New("cannot capture a consistent state beca
 // Backup writes a backup of the cluster to w. After an error, the output is incomplete and a restore rejects it. A
 // *shardrpc.UnavailableError means that a shard was unavailable, and is returned before anything is written.
 func (s *Service) Backup(ctx context.Context, w io.Writer) error {
+	return s.writeBackup(ctx, w, false)
+}
+
+// BackupEvenIfIncomplete is like Backup, but also accepts copies from memory that may lack acknowledged writes.
+func (s *Service) BackupEvenIfIncomplete(ctx context.Context, w io.Writer) error {
+	return s.writeBackup(ctx, w, true)
+}
+
+func (s *Service) writeBackup(ctx context.Context, w io.Writer, allowIncomplete bool) error {
 	taken := s.cfg.Clock.Wall().UTC()
 	cut, err := s.freezeConsistentCut(ctx)
 	defer cut.close()
@@ -42,6 +51,9 @@ func (s *Service) Backup(ctx context.Context, w io.Writer) error {
 	defer stop()
 	completeUntil, mayBeIncomplete := cut.completeUntil()
 	if mayBeIncomplete {
+		if !allowIncomplete {
+			return incompleteCopiesError(completeUntil)
+		}
 		taken = completeUntil
 	}
 	cluster := s.cfg.Cluster()

@@ -18,7 +18,10 @@ import (
 type nodeBackups struct{ node *shard.Node }
 
 // Backup implements httpapi.Backups.
-func (b nodeBackups) Backup(ctx context.Context, w io.Writer) error {
+func (b nodeBackups) Backup(ctx context.Context, w io.Writer, allowIncomplete bool) error {
+	if allowIncomplete {
+		return toBackupProblem(b.node.BackupEvenIfIncomplete(ctx, w))
+	}
 	return toBackupProblem(b.node.Backup(ctx, w))
 }
 

@@ -201,13 +201,13 @@ func (b *backupCommand) saveFromAnyNode(cmd *cobra.Command, nodes []*admin.Clien
 // saveFromNode downloads one backup from a node and writes it to the destination. It returns a *downloadError if
 // the node was at fault, so that the caller can try another node.
 func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (savedBackup, error) {
-	download, err := startBackupDownload(cmd.Context(), node)
+	download, err := startBackupDownload(cmd.Context(), node, b.allowsIncomplete)
 	if err != nil {
 		return savedBackup{}, err
 	}
 	defer download.close()
-	if err := b.checkComplete(cmd, node, download.backup.CompleteUntil); err != nil {
-		return savedBackup{}, err
+	if since := download.backup.CompleteUntil; !since.IsZero() {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: the backup from %s may lack writes since %s.\n", node, since.Format(time.RFC3339))
 	}
 	progressBar := cli.NewProgressReader(cmd, download)
 	defer progressBar.Clear()
@@ -226,19 +226,4 @@ func (b *backupCommand) saveFromNode(cmd *cobra.Command, node *admin.Client) (sa
 		return savedBackup{}, fmt.Errorf("the backup was not saved: %w", err)
 	}
 	return savedBackup{path, progressBar.BytesRead, download.backup.ClusterID}, nil
-}
-
-// checkComplete returns a *downloadError for a backup that may lack the writes after completeUntil, or only warns about it with
-// --allow-incomplete. completeUntil is zero for a complete backup.
-func (b *backupCommand) checkComplete(cmd *cobra.Command, node *admin.Client, completeUntil time.Time) error {
-	if completeUntil.IsZero() {
-		return nil
-	}
-	problem := fmt.Sprintf("the backup from %s may lack writes since %s, because a shard has no leader and too few nodes have its data in memory",
-		node, completeUntil.Format(time.RFC3339))
-	if b.allowsIncomplete {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Warning: %s.\n", problem)
-		return nil
-	}
-	return &downloadError{fmt.Errorf("%s: start the nodes whose disks are intact, or pass --allow-incomplete to save the remaining data", problem)}
 }

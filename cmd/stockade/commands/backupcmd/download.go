@@ -31,8 +31,11 @@ func (e *downloadError) Unwrap() error { return e.cause }
 
 // startBackupDownload requests a backup from a node and returns as soon as the backup's header has arrived. All of
 // its errors are of type *downloadError.
-func startBackupDownload(ctx context.Context, node *admin.Client) (*backupDownload, error) {
+func startBackupDownload(ctx context.Context, node *admin.Client, allowIncomplete bool) (*backupDownload, error) {
 	request := admin.Request{Method: http.MethodGet, Path: "/v1/cluster/backup"}
+	if allowIncomplete {
+		request.Query = map[string]string{"allow_incomplete": "1"}
+	}
 	body, err := node.StreamUntilSilent(ctx, request, admin.MaxDownloadSilence)
 	if err != nil {
 		return nil, &downloadError{err}
