@@ -20,7 +20,7 @@ contents:
   - {src: "${FILES}/zsh", dst: /usr/share/zsh/site-functions/_stockade, expand: true, packager: rpm}
   - {src: node.yaml, dst: /etc/stockade/node.yaml, type: config|noreplace}
   - {src: needrestart.conf, dst: /etc/needrestart/conf.d/stockade.conf, type: config|noreplace}
-  - {src: "${FILES}/manual/", dst: /usr/share/doc/stockade/, expand: true}
+  - {src: "${FILES}/manual", dst: /usr/share/doc/stockade, type: tree, expand: true}
   - {src: "${FILES}/man/man1/", dst: /usr/share/man/man1/, expand: true}
   - {src: "${FILES}/licenses/", dst: /usr/share/licenses/stockade/, expand: true, packager: rpm}
   - {src: "${FILES}/licenses/THIRD-PARTY-NOTICES.txt", dst: /usr/share/doc/stockade/, expand: true, packager: deb}
