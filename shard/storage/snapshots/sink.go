@@ -82,5 +82,5 @@ func (s *Sink) complete() error {
 	if err := writeMetaChecksum(s.store.path(s.ID())); err != nil {
 		return err
 	}
-	return s.store.watchNewest()
+	return s.store.watchIfNewest(s.ID(), s.last)
 }

@@ -10,6 +10,7 @@
 package snapshots
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -67,9 +68,10 @@ type Store struct {
 	// also acts as a lock.
 	lastCreationTime chan time.Time
 
-	// completionMu is held while a snapshot is completed, which deletes old ones. It guards watchedID.
+	// completionMu is held while a snapshot is completed, which deletes old ones. It guards the next two fields.
 	completionMu sync.Mutex
-	watchedID    string // The snapshot that Config.Watcher watches, or "" if there is none.
+	watchedID    string    // The snapshot that Config.Watcher watches, or "" if there is none.
+	watchedLast  LastEntry // The last entry of that snapshot.
 }
 
 // LastEntry identifies the last log entry that a snapshot covers. The zero value means that there is no snapshot.
@@ -108,26 +110,25 @@ func Open(cfg Config) (*Store, error) {
 			return nil, fmt.Errorf("remove incomplete snapshot: %w", err)
 		}
 	}
-	if err := errors.Join(cfg.Watcher.Watch(cfg.Dir), s.watchNewest()); err != nil {
+	if err := errors.Join(cfg.Watcher.Watch(cfg.Dir), s.watchIfNewest(newest.ID, last)); err != nil {
 		return nil, fmt.Errorf("watch snapshots: %w", err)
 	}
 	return s, nil
 }
 
-// watchNewest watches the newest snapshot instead of the one that was watched before. Raft deletes a snapshot only when
-// two newer ones exist, so it never deletes the watched one.
-func (s *Store) watchNewest() error {
-	all, err := s.List()
-	if err != nil || len(all) == 0 || all[0].ID == s.watchedID {
-		return err
-	}
-	if all[0].Index < s.LastEntry().Index {
-		return nil // The newest snapshot is gone, and the watcher must report that.
+// watchIfNewest watches a snapshot instead of the one that was watched before, if it is newer in Raft's order. Raft
+// deletes a snapshot only when two newer ones exist, so it never deletes the watched one.
+//
+// List cannot be used here, because it silently omits a snapshot that it fails to read.
+func (s *Store) watchIfNewest(id string, last LastEntry) error {
+	order := cmp.Or(cmp.Compare(last.Term, s.watchedLast.Term), cmp.Compare(last.Index, s.watchedLast.Index), cmp.Compare(id, s.watchedID))
+	if order <= 0 {
+		return nil
 	}
 	if s.watchedID != "" {
 		s.cfg.Watcher.Forget(s.path(s.watchedID))
 	}
-	s.watchedID = all[0].ID
+	s.watchedID, s.watchedLast = id, last
 	return errors.Join(
 		s.cfg.Watcher.WatchContent(s.path(s.watchedID, metaFile)),
 		s.cfg.Watcher.WatchContent(s.path(s.watchedID, StateFile)),

@@ -14,6 +14,7 @@ import (
 
 	"stockade/internal/atomicfile"
 	"stockade/internal/testutil/simtime"
+	"stockade/shard/storage/filewatch"
 	"stockade/shard/storage/wal"
 )
 
@@ -226,5 +227,41 @@ func TestContentIsVerifiedWhileItIsRead(t *testing.T) {
 			t.Errorf("copying the content %q returned %v, want a complete copy: %v", stored, err, wantComplete)
 		}
 		check(t, content.Close())
+	}
+}
+
+// unreadableSink is a snapshot whose metadata cannot be read directly after its completion.
+type unreadableSink struct {
+	raft.SnapshotSink
+	metaPath string
+}
+
+func (s unreadableSink) Close() error {
+	return errors.Join(s.SnapshotSink.Close(), os.WriteFile(s.metaPath, []byte("unreadable"), 0o600))
+}
+
+// TestOlderSnapshotIsNotWatched checks that Raft can delete an older snapshot without a false alarm, even if Raft's list
+// of snapshots has once omitted the newer one.
+func TestOlderSnapshotIsNotWatched(t *testing.T) {
+	cfg := testConfig(t.TempDir())
+	cfg.Watcher = filewatch.New()
+	defer cfg.Watcher.Close()
+	s, err := Open(cfg)
+	check(t, err)
+	older := writeSnapshot(t, s, LastEntry{Index: 1, Term: 1})
+	_, transport := raft.NewInmemTransport("")
+	created, err := s.Create(raft.SnapshotVersionMax, 2, 1, raft.Configuration{}, 1, transport)
+	check(t, err)
+	newer := created.(*Sink)
+	newer.SnapshotSink = unreadableSink{newer.SnapshotSink, s.path(newer.ID(), metaFile)}
+	check(t, newer.Close())
+
+	check(t, os.RemoveAll(s.path(older)))
+	if err := cfg.Watcher.Check(); err != nil {
+		t.Errorf("after the removal of the older snapshot, Check returned %v, want nil", err)
+	}
+	check(t, os.RemoveAll(s.path(newer.ID())))
+	if cfg.Watcher.Check() == nil {
+		t.Error("after the removal of the newer snapshot, Check returned nil, want a loss")
 	}
 }
