@@ -8,8 +8,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// This file decides which replicas may receive leadership. Every transfer chooses its target from the result of
-// probeServers.
+// This file decides which replicas may receive leadership. A transfer chooses its target from the result of
+// probeServers, except for the last resort of handOverLeadership.
 
 // leaderFitness says whether a replica could serve as the leader.
 type leaderFitness int
@@ -123,14 +123,17 @@ func (r *replica) chooseSuccessor(ctx context.Context) string {
 // once it has chosen the successor, so that the choice does not prolong a pause of sales. A replica that does not lead, or
 // is the only voter, only calls beforeTransfer.
 //
-// If there is no successor, for example because all followers lag under load, Raft chooses the most up-to-date voter. An
-// election would choose no better, and would pause sales for longer.
+// If there is no successor at all, Raft chooses the most up-to-date voter. An election would choose no better, and would
+// pause sales for longer.
 func (r *replica) handOverLeadership(ctx context.Context, beforeTransfer func()) error {
 	var successor string
 	if r.group.IsLeader() {
 		successor = r.chooseSuccessor(ctx)
 	}
 	beforeTransfer()
+	if successor == "" && r.group.IsLeader() {
+		successor = r.chooseSuccessor(ctx) // Followers that lagged under load may have caught up by now.
+	}
 	err := r.group.TransferLeadership(ctx, successor)
 	if err != nil && successor != "" {
 		r.backoff.recordFailure(successor)

@@ -146,20 +146,26 @@ func TestLeaderThatCannotDialIsDrained(t *testing.T) {
 
 // TestBusyLeaderHandsOver starts a handover while both followers lag behind the entries in flight.
 func TestBusyLeaderHandsOver(t *testing.T) {
-	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
-		leader := c.nodes[hosts[0]].replica(0)
-		c.net.Links().Pause(hosts[0], true)
-		for slices.ContainsFunc(leader.otherVoters(), leader.group.IsServerCaughtUp) {
-			leader.group.Raft.Barrier(0) // Each barrier is a log entry.
-		}
-		must(t, leader.handOverLeadership(t.Context(), func() {
-			c.net.Links().Pause(hosts[0], false)
-			must(t, leader.group.Barrier(t.Context()))
-		}))
-		if leader.group.IsLeader() {
-			t.Error("the replica still leads after the handover")
-		}
-	})
+	for _, c := range []struct{ cannotDial, healthy int }{{1, 2}, {2, 1}} {
+		withSettledShard(t, func(t *testing.T, cluster *testCluster, hosts []string, _ *logBuffer) {
+			cluster.restartBehindFirewall(hosts[c.cannotDial])
+			<-time.After(15 * time.Second)
+			leader := cluster.nodes[hosts[0]].replica(0)
+			cluster.net.Links().Pause(hosts[0], true)
+			for slices.ContainsFunc(leader.otherVoters(), leader.group.IsServerCaughtUp) {
+				leader.group.Raft.Barrier(0) // Each barrier is a log entry.
+			}
+			must(t, leader.handOverLeadership(t.Context(), func() {
+				cluster.net.Links().Pause(hosts[0], false)
+				must(t, leader.group.Barrier(t.Context()))
+				<-time.After(100 * time.Millisecond) // The second follower catches up too.
+			}))
+			<-time.After(100 * time.Millisecond)
+			if !cluster.nodes[hosts[c.healthy]].replica(0).group.IsLeader() {
+				t.Errorf("host %d does not lead after the handover, although it is the only follower that can", c.healthy)
+			}
+		})
+	}
 }
 
 func TestSlowLeaderSkipsNodeThatCannotDial(t *testing.T) {
