@@ -85,6 +85,7 @@ func (p *placer) maybeTransferLeadership(ctx context.Context, candidates []strin
 		isWaiting := p.replica.backoff.isWaiting(to)
 		if isWaiting && !isUnfit && p.mayKeepLeading(to) {
 			// The server is fit, or in one of its short outages. A transfer to the next candidate would only add an election.
+			// If the outage lasts, the leaders stay unbalanced, which costs less.
 			return
 		}
 		if i < 0 || isWaiting || !others[i].canLead() {

@@ -96,7 +96,7 @@ func (m *clusterManager) noteDroppedPostponement(old, next *clusterconfig.Cluste
 		m.droppedPostponement.Store(nil)
 	case old.UpgradePostponedUntil != 0:
 		m.droppedPostponement.Store(&clusterconfig.Postponement{From: old.Format, Until: old.UpgradePostponedUntil, IfUnset: true})
-		m.log.Warn("a node with an older release has discarded the postponement of the upgrade; "+
+		m.log.Warn("a node with an older release may have discarded the postponement of the upgrade; "+
 			"when all nodes run the new release, check the deadline with stockade cluster status",
 			"until", time.UnixMilli(int64(old.UpgradePostponedUntil)).UTC())
 	}

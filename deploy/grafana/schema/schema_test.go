@@ -18,6 +18,9 @@ import (
 	"github.com/grafana/grafana-foundation-sdk/go/timeseries"
 )
 
+// classicDashboard is the schema of the dashboard files, which every supported version of Grafana imports.
+type classicDashboard = dashboard.Dashboard //nolint:staticcheck // Only the newest versions import its successor.
+
 // TestMain registers only the plugins that the dashboards use, because compiling all of them is slow.
 func TestMain(m *testing.M) {
 	plugins := cog.NewRuntime()
@@ -31,10 +34,10 @@ func TestMain(m *testing.M) {
 // validateDashboard returns an error if a dashboard has an unknown field, lacks a required field, or has a value of the
 // wrong type or outside its range. The SDK does not check the values of enumerations.
 func validateDashboard(text []byte) error {
-	if err := decodeStrictly(text, new(dashboard.Dashboard)); err != nil {
+	if err := decodeStrictly(text, new(classicDashboard)); err != nil {
 		return err
 	}
-	var decoded dashboard.Dashboard // The strict decoder discards the panels, so Validate needs the ordinary one.
+	var decoded classicDashboard // The strict decoder discards the panels, so Validate needs the ordinary one.
 	var file struct{ Panels []rawPanel }
 	if err := errors.Join(json.Unmarshal(text, &decoded), json.Unmarshal(text, &file)); err != nil {
 		return err

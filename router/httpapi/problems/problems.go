@@ -256,7 +256,7 @@ var nonRejectionDefinitions = []definition{
 	{Explanation: api.Explanation{
 		Code: BackupOrRestoreIncomplete, Status: http.StatusServiceUnavailable,
 		Title: "Backup or restore incomplete",
-		What:  "A node failed or was unreachable. The detail field names the node. A restore requires all nodes.",
+		What:  "A node failed or was unreachable. The detail field names the node. A restore requires all nodes. A backup from the memory of nodes that have lost their data files also fails if it may lack acknowledged writes, unless the request has allow_incomplete=1.",
 		Done:  "A failed backup changes nothing. For a failed restore, the detail field says whether the restore had begun. If it had, sales stay blocked until you complete the restore.",
 		Retry: "Yes, once the nodes are back. A restore resumes where it stopped.",
 		Do:    "Find the missing nodes with /readyz?verbose=1 and GET /v1/cluster on the admin port. Bring them back, and then retry.",

@@ -55,7 +55,6 @@ A token with a SKU prefix is valid only for SKUs that start with that prefix.`,
 	}
 	cli.UseWallClock(group)
 	group.AddCommand(newCreateCommandWithMakeAlias(newTokenCreateCommand)...)
-	cli.UseWallClock(group)
 	group.AddCommand(newTokenListCommand(), newTokenChangeCommand(), newTokenRevokeCommand())
 	return group
 }
