@@ -71,6 +71,10 @@ const (
 func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 	// Lost files come first, because a restart, which other findings may suggest, would then lose data.
 	findings = lostFilesFindings(cluster)
+	if unknown := UnknownStateFinding(cluster); unknown != nil {
+		return append(findings, *unknown)
+	}
+	findings = append(findings, cannotConnectFindings(cluster)...)
 	if out := OutageFinding(cluster); out != nil {
 		findings = append(findings, *out)
 	} else {

@@ -129,7 +129,12 @@ func TestFindings(t *testing.T) {
 			leaderless(cluster, 0, 1)
 		}, []string{"severe data-files The last copy of some orders may be in memory: nodes a and b have lost", "severe shards All sales are unavailable"}},
 		"a node cannot connect": {func(cluster *api.Cluster) { cluster.Nodes[1].CannotConnect = true },
-			[]string{"warning nodes Sales continue, but node b cannot open connections"}},
+			[]string{"severe nodes Sales continue, but node b cannot open connections"}},
+		"the status of a node that cannot connect": {func(cluster *api.Cluster) {
+			cluster.Nodes[1].CannotConnect = true
+			down(cluster, "ac")
+			leaderless(cluster, 0, 1)
+		}, []string{"severe nodes The state of the cluster is unknown: node b, which reported this status, cannot open connections"}},
 		"shard time lags a little": {func(cluster *api.Cluster) { cluster.Shards[0].TimeLagSeconds = new(10.0) }, nil},
 		"shard time is wrong": {func(cluster *api.Cluster) {
 			cluster.Shards[0].TimeLagSeconds, cluster.Shards[1].TimeLagSeconds = new(11.0), new(-3600.0)

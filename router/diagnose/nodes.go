@@ -10,8 +10,7 @@ import (
 	"stockade/router/api"
 )
 
-// nodeFindings returns the problems in a node's own status: a fault, memory pressure, failing
-// connections, or being drained.
+// nodeFindings returns the problems in a node's own status: a fault, memory pressure, or being drained.
 func nodeFindings(n *api.Node) (findings []api.Trouble) {
 	affected := []string{n.ID}
 	switch {
@@ -44,13 +43,6 @@ func nodeFindings(n *api.Node) (findings []api.Trouble) {
 			Check: checkNameMemory, Nodes: affected, Command: "free -h", Runbook: "StockadeMemoryFilling",
 			What: fmt.Sprintf("Sales continue, but node %s is using %.0f%% of the memory that is available for its data.", n.ID, 100*n.MemoryUsed),
 			Do:   "New reservations are rejected at 100%. Give the node more memory, or use shorter reservation TTLs.",
-		})
-	}
-	if n.CannotConnect {
-		findings = append(findings, api.Trouble{
-			Check: checkNameNodes, Nodes: affected, Command: "journalctl -u stockade@node -n 100", Runbook: "StockadeCannotConnect",
-			What: fmt.Sprintf("Sales continue, but node %s cannot open connections to the other nodes, so it receives no leadership.", n.ID),
-			Do:   "Allow outgoing connections from its machine to the peer ports, and check its DNS and certificates. The node does not need a restart.",
 		})
 	}
 	if n.State == "drained" {

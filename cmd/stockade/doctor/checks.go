@@ -112,7 +112,10 @@ func (o *observations) runChecks() (all []Finding) {
 	o.fillDiskSpaceFromMetrics()
 	reported := diagnose.Findings(&o.cluster)
 	checks := machineChecks
-	if len(o.nodes) > 0 {
+	if diagnose.UnknownStateFinding(&o.cluster) != nil {
+		// These checks only list what package diagnose has reported.
+		checks = append([]check{{name: "data-files"}, {name: "nodes"}}, machineChecks...)
+	} else if len(o.nodes) > 0 {
 		checks = append(o.clusterChecks(), machineChecks...)
 	}
 	for i := range checks {
@@ -209,11 +212,12 @@ func isStartingError(err error) bool {
 	return errors.As(err, &p) && p.Code == problems.NotReady
 }
 
-// nodesThatCannotReach returns the IDs of the responding nodes that consider the node id to be down.
+// nodesThatCannotReach returns the IDs of the responding nodes that consider the node id to be down. It omits
+// nodes that cannot open any connection, because package diagnose reports those.
 func (o *observations) nodesThatCannotReach(id string) (nodes []string) {
 	for i := range o.nodes {
 		for _, n := range o.nodes[i].clusterView.Nodes {
-			if n.ID == id && !n.Alive {
+			if n.ID == id && !n.Alive && !o.nodes[i].CannotConnect {
 				nodes = append(nodes, o.nodes[i].ID)
 			}
 		}
@@ -279,11 +283,12 @@ func checkReplicas(o *observations) (found []Finding) {
 }
 
 // replicaNotReadyReason returns why a node's replica of a shard is not ready, and since when. The reason is "" if
-// the replica is ready or the node did not respond.
+// the replica is ready, or if the node did not respond. It is also "" if the node cannot open connections, which is
+// then the reason for all of its replicas.
 func (o *observations) replicaNotReadyReason(node string, shard int) (reason string, since api.Time) {
 	for i := range o.nodes {
 		for _, s := range o.nodes[i].readiness.Shards {
-			if o.nodes[i].ID == node && s.Shard == shard {
+			if o.nodes[i].ID == node && s.Shard == shard && !o.nodes[i].CannotConnect {
 				return s.Missing, s.Since
 			}
 		}

@@ -94,7 +94,7 @@ func Examine(ctx context.Context, client *http.Client, urls []string, dataDir st
 }
 
 // fetchClusterStatus requests the cluster status from all URLs concurrently, and keeps that of the first URL that
-// succeeds.
+// succeeds. It prefers any status to that of a node that cannot open connections.
 func (o *observations) fetchClusterStatus(ctx context.Context, urls []string) {
 	ctx, cancel := context.WithTimeout(ctx, examinationStepTimeout)
 	defer cancel()
@@ -113,6 +113,10 @@ func (o *observations) fetchClusterStatus(ctx context.Context, urls []string) {
 		} else if len(o.cluster.Nodes) == 0 {
 			o.cluster = clusters[i]
 			o.scheme, _, _ = strings.Cut(base, "//")
+		} else if diagnose.UnknownStateFinding(&o.cluster) != nil && clusters[i].ClusterID == o.cluster.ClusterID {
+			first := o.cluster
+			o.cluster = clusters[i]
+			o.mergeRouters(&first)
 		} else {
 			o.mergeRouters(&clusters[i])
 		}

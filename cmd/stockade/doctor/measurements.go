@@ -22,10 +22,11 @@ type unavailableError string
 func (e unavailableError) Error() string { return string(e) }
 
 const (
-	errDown        unavailableError = "down"
-	errStarting    unavailableError = "starting"
-	errNoResponse  unavailableError = "no response"
-	errNotReported unavailableError = "not reported by its release or platform"
+	errDown          unavailableError = "down"
+	errStarting      unavailableError = "starting"
+	errNoResponse    unavailableError = "no response"
+	errCannotConnect unavailableError = "cannot open connections"
+	errNotReported   unavailableError = "not reported by its release or platform"
 )
 
 // firstPeerPollTime is how long after a node's start the nodes have measured each other. They poll every five seconds.
@@ -132,6 +133,9 @@ func measureReplicas(o *observations, p *processReport) error {
 	if p.node.LostFiles != "" {
 		return unavailableError("lost data files")
 	}
+	if p.node.CannotConnect {
+		return errCannotConnect
+	}
 	for _, s := range o.cluster.Shards {
 		if s.Leader == nil && slices.Contains(s.Voters, p.id) {
 			return unavailableError(fmt.Sprintf("shard %d has no leader", s.Shard))
@@ -146,7 +150,7 @@ var measureDataFiles = requireMetrics("stockade_node_data_files_lost")
 // measureShardTime requires the lag of every shard, which only the shard's leader measures.
 func measureShardTime(o *observations, p *processReport) error {
 	if math.IsNaN(p.metrics.sum("stockade_shard_time_lag_seconds")) {
-		return o.explainUnmeasuredPeers("it finds no majority of the nodes whose clocks agree")
+		return o.explainUnmeasuredPeers(p, "it finds no majority of the nodes whose clocks agree")
 	}
 	if slices.ContainsFunc(o.cluster.Shards, func(s api.Shard) bool { return s.TimeLagSeconds == nil }) {
 		return errNotReported
@@ -192,20 +196,23 @@ func measureRoundTrip(o *observations, p *processReport) error {
 	case p.node.StartedAt == 0: // Nodes have reported both values since the same release.
 		return errNotReported
 	}
-	return o.explainUnmeasuredPeers("it has no round trip to a majority of the nodes")
+	return o.explainUnmeasuredPeers(p, "it has no round trip to a majority of the nodes")
 }
 
 func measureClockOffsets(o *observations, p *processReport) error {
 	err := requireMetrics("stockade_peer_clock_offset_seconds")(o, p)
 	if errors.Is(err, errNotReported) {
-		return o.explainUnmeasuredPeers("it cannot read the clock of any other node")
+		return o.explainUnmeasuredPeers(p, "it cannot read the clock of any other node")
 	}
 	return err
 }
 
 // explainUnmeasuredPeers returns why a node has no measurements of its peers. If the state of the cluster does not
 // explain that, it returns an error with the given text.
-func (o *observations) explainUnmeasuredPeers(failure string) error {
+func (o *observations) explainUnmeasuredPeers(p *processReport, failure string) error {
+	if p.node.CannotConnect {
+		return errCannotConnect
+	}
 	running := 0
 	for i := range o.cluster.Nodes {
 		n := &o.cluster.Nodes[i]

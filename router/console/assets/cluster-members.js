@@ -58,7 +58,7 @@ function memberStatus(member) {
   if (member.state === 'lost') return {label: 'Lost', tone: 'critical'};
   if (!member.alive) return {label: 'Unreachable', tone: 'critical'};
   if (member.lost_files) return {label: 'Files lost', tone: 'critical'};
-  if (member.cannot_connect) return {label: 'Cannot connect', tone: 'warning'};
+  if (member.cannot_connect) return {label: 'Cannot connect', tone: 'critical'};
   if (member.slow_disk) return {label: 'Slow disk', tone: 'warning'};
   if (member.state === 'drained') return {label: 'Drained', tone: 'neutral'};
   if (member.state === 'leaving') return {label: 'Leaving', tone: 'info'};

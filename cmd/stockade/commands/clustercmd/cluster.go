@@ -293,8 +293,13 @@ means that the value is unknown, for example because the node is down.`,
 }
 
 // showCluster prints the output of "stockade cluster status": nodes, routers, shards, pending operations and
-// problems.
+// problems. If the node that responded cannot see the other nodes, it prints only the cluster's ID and the problems.
 func showCluster(w io.Writer, c *api.Cluster) {
+	if diagnose.UnknownStateFinding(c) != nil {
+		fmt.Fprintf(w, "Cluster ID: %s\n", c.ClusterID)
+		showProblems(w, c)
+		return
+	}
 	if c.SalesStopped != nil {
 		cli.ShowSalesState(w, c.SalesStopped)
 		fmt.Fprintln(w)
@@ -311,6 +316,10 @@ func showCluster(w io.Writer, c *api.Cluster) {
 	if len(c.Operations) > 0 || diagnose.OutageFinding(c) == nil {
 		showOperations(w, &api.Operations{Operations: c.Operations})
 	}
+	showProblems(w, c)
+}
+
+func showProblems(w io.Writer, c *api.Cluster) {
 	for _, t := range diagnose.Findings(c) {
 		fmt.Fprintf(w, "\n%s%s\n  %s%s\n", t.What, cli.FormatSinceSentence(t.Since), t.Do, cli.FormatRemedy(t.Command, t.Nodes, t.Runbook))
 	}
