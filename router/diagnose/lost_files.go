@@ -40,11 +40,13 @@ func lostFilesFindings(cluster *api.Cluster) []api.Trouble {
 	finding := api.Trouble{
 		Check: checkNameDataFiles, Severe: true, Command: rescueCommand, Runbook: "StockadeDataFilesLost",
 		What: "Sales continue, but " + loss,
-		Do:   "Such a node counts toward no quorum. Take a backup before you stop any node, and then replace the node.",
+		Do:   "A node with lost files counts toward no quorum. Take a backup before you stop any node, and then replace the node.",
 	}
 	if slices.ContainsFunc(cluster.Shards, func(s api.Shard) bool { return s.Leader == nil }) {
 		finding.What = "The last copy of some orders may be in memory: " + loss
 		finding.Do = "Do not stop or restart any node. Take a backup now, which saves the data in memory, and then follow the runbook."
+	} else if HasLostFailureTolerance(cluster) {
+		finding.Do = "One more node failure will interrupt sales. " + finding.Do
 	}
 	return []api.Trouble{finding}
 }

@@ -8,12 +8,17 @@ import (
 	"stockade/router/api"
 )
 
+// HasLostFailureTolerance reports whether no node may fail. It returns false for clusters of one or two nodes, which can
+// never tolerate a failure.
+func HasLostFailureTolerance(cluster *api.Cluster) bool {
+	return cluster.FailureTolerance == 0 && len(cluster.Nodes) >= 3
+}
+
 // failureToleranceFindings reports that one node failure would interrupt sales or lose events although all nodes are
-// up. It ignores clusters of one or two nodes, which can never tolerate a failure. If the cause is a slow disk or
-// lost data files, another finding reports it instead.
+// up. If the cause is a slow disk or lost data files, another finding reports it instead.
 func failureToleranceFindings(cluster *api.Cluster) []api.Trouble {
 	hasKnownCause := len(nodesWithFsyncAbove(cluster, MaxFsync)) > 0 || len(nodesWithLostFiles(cluster)) > 0
-	if cluster.FailureTolerance > 0 || len(cluster.Nodes) < 3 || hasKnownCause {
+	if !HasLostFailureTolerance(cluster) || hasKnownCause {
 		return nil
 	}
 	finding := api.Trouble{

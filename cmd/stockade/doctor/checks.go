@@ -231,6 +231,9 @@ func checkShards(o *observations) []Finding {
 	if diagnose.OutageFinding(&o.cluster) != nil {
 		return nil
 	}
+	if diagnose.HasLostFailureTolerance(&o.cluster) { // Package diagnose reports the cause.
+		return checkLeaderBalance(o)
+	}
 	return append(checkLeaderBalance(o),
 		newFinding(levelOK, "", "every shard has a leader; node failures that can be tolerated: %d", o.cluster.FailureTolerance))
 }

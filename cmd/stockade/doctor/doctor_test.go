@@ -313,3 +313,15 @@ func TestDoctorWhileNodesHang(t *testing.T) {
 		t.Errorf("Examine returned %+v, want a problem for each URL, starting with the timeout", found)
 	}
 }
+
+func TestShardsDoNotPassWithLostFiles(t *testing.T) {
+	o := healthyObservations(t)
+	o.nodes[2].clusterView.Nodes[2].LostFiles = "the log was removed"
+	o.mergeNodeViews()
+	if message, passed := passedChecks(o)["shards"]; passed {
+		t.Errorf("the check passes with %q, although no node may fail", message)
+	}
+	if first := o.runChecks()[0]; !strings.Contains(first.Action, "One more node failure will interrupt sales") {
+		t.Errorf("the first finding is %+v, want it to say that no node may fail", first)
+	}
+}

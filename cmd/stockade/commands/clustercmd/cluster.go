@@ -337,7 +337,11 @@ func showNodeTable(w io.Writer, c *api.Cluster) {
 	}
 	fmt.Fprintln(w, "NODE\tSTATE\tREACHABLE\tREPLICAS\tACTIVE SHARDS LED\tMEMORY\tDISK USED\tFSYNC\tZONE\tVERSION\tADMIN ADDRESS")
 	for _, n := range c.Nodes {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, n.State, formatReachable(n.Alive), votes[n.ID], leads[n.ID],
+		state, replicas := n.State, votes[n.ID]
+		if n.LostFiles != "" { // The node is still a voter, but has stopped its replicas.
+			state, replicas = "FILES LOST", 0
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n", n.ID, state, formatReachable(n.Alive), replicas, leads[n.ID],
 			formatMemoryUsage(&n), formatDiskUsage(&n), formatFsyncLatency(&n), n.Zone, n.Version, n.Ops)
 	}
 }

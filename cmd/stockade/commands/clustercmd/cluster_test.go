@@ -48,3 +48,14 @@ func TestNodeTable(t *testing.T) {
 		}
 	}
 }
+
+func TestNodeTableShowsLostFiles(t *testing.T) {
+	var out strings.Builder
+	showNodeTable(&out, &api.Cluster{
+		Nodes:  []api.Node{{ID: "a", State: "serving", Alive: true, LostFiles: "the log was removed"}},
+		Shards: []api.Shard{{Voters: []string{"a"}}},
+	})
+	if want := "a\tFILES LOST\tyes\t0\t"; !strings.Contains(out.String(), want) {
+		t.Errorf("the table is %q, want %q in it", &out, want)
+	}
+}
