@@ -154,6 +154,23 @@ func testLostFile(t *testing.T, damage func(t *testing.T, dir, old string), want
 	}
 }
 
+// TestRemovedDirectoryStaysRemoved checks that an operator can move the original directory back. The move would put it
+// inside a directory that the node had created in its place.
+func TestRemovedDirectoryStaysRemoved(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newClusterOnRealFiles(t, 1)
+		defer c.stopAll()
+		leader := c.waitForLeader(0)
+		name := string(c.otherNode(leader).ID())
+		c.createSKU(leader, 0, "before")
+		c.removeDataDirs(name)
+		c.stop(name)
+		if entries, err := os.ReadDir(c.config(name).DataDir); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("the data directory contains %v (error %v), want it not to exist", entries, err)
+		}
+	})
+}
+
 // TestOwnDeletionsAreNoLoss lets nodes reuse and delete segments, delete snapshots and remove a replica.
 func TestOwnDeletionsAreNoLoss(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {

@@ -187,7 +187,9 @@ func (d *dataDir) checkEmpty() error {
 				return err
 			}
 		case clusterFile, ShardsDir, WALDir:
-			return fmt.Errorf("data directory %s contains %s but no %s, so the node's identity is lost: restore %s from a copy, or move the directory away and start as a new node with an empty one",
+			return fmt.Errorf("data directory %s contains %s but no %s, so the node's identity is lost: "+
+				`put the original %s back, or move the directory away, run "stockade cluster replace" for this node, `+
+				"and start it with an empty directory (docs/operations/recovery.md#replace-a-node)",
 				d.path, e.Name(), nodeFile, nodeFile)
 		default:
 			return fmt.Errorf("data directory %s is not empty and is not a Stockade data directory (it contains %q but no %s): set --data-dir to an empty or new directory",

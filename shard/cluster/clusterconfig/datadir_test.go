@@ -145,7 +145,7 @@ func TestLockFileAfterAPowerFailure(t *testing.T) {
 func TestDataDirWithForeignFiles(t *testing.T) {
 	tests := map[string]string{
 		"notes.txt":  "is not empty and is not a Stockade data directory",
-		clusterFile:  "the node's identity is lost",
+		clusterFile:  "stockade cluster replace",
 		lockFile:     "is not a Stockade lock file", // The content is not a process ID.
 		"lost+found": "",                            // A new file system has this.
 	}

@@ -3,6 +3,8 @@ package eventstore
 import (
 	"errors"
 	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"stockade/internal/atomicfile"
@@ -12,10 +14,14 @@ import (
 // maxFileBytes limits how much of a file is read. No intact segment is larger.
 const maxFileBytes = maxSegmentBytes + 2*maxBlockEntriesBytes
 
-// createFile creates an empty file, and the directory if it is missing.
+// createFile creates an empty file, and the directory if it is missing. It never creates the replica's directory. That
+// directory is missing only if it was removed or moved away, and the operator may want to move it back.
 func (h *History) createFile(name string) error {
 	err := h.store.cfg.Files.Create(h.path(name), 0)
 	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if _, err := os.Stat(filepath.Dir(h.cfg.Dir)); err != nil {
 		return err
 	}
 	if err := atomicfile.MakeDir(h.cfg.Dir); err != nil {

@@ -19,7 +19,7 @@ var ErrNotWriting = errors.New("the event history is not being written")
 
 // HistoryConfig configures a History.
 type HistoryConfig struct {
-	Dir    string      // The directory of the files. The first write creates it.
+	Dir    string      // The directory of the files. The first write creates it, but not its parent.
 	Buffer *events.Log // The source of new events.
 	// Enabled reports whether the shard's format allows a history. It must not wait for the state machine.
 	Enabled func() bool
