@@ -117,7 +117,8 @@ func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, chang
 		for shard, hosts := range next.Hosts {
 			for _, h := range hosts {
 				if h != node && !slices.Contains(config.Hosts[shard], h) && !isNodeAlive(status, h) {
-					return clusterconfig.Reject("node %s must receive a replica of shard %d: %s", h, shard, advice)
+					return clusterconfig.Reject("node %s must receive a replica of shard %d: %s. If node %s will not return, "+
+						"first remove or replace it (docs/operations/recovery.md#replace-a-node)", h, shard, advice, h)
 				}
 			}
 		}

@@ -84,7 +84,7 @@ func TestCheckChangeIsSafe(t *testing.T) {
 		"the drained node is down":     {"a", "", change(clusterconfig.Drain), "", 0},
 		"another one is down":          {"b", "", change(clusterconfig.Drain), "without node a, shards 0-1 would lose quorum: start the unreachable nodes first (b)", 0},
 		"no other node can lead":       {"", "bc", change(clusterconfig.Drain), "no other node can lead shards 0-1", 0},
-		"the replacement host is down": {"d", "", change(clusterconfig.Remove), "node d must receive a replica of shard 0: start the unreachable nodes first (d)", 0},
+		"the replacement host is down": {"d", "", change(clusterconfig.Remove), "node d must receive a replica of shard 0: start the unreachable nodes first (d). If node d will not return, first remove or replace it", 0},
 		"one of two is down, remove":   {"b", "", change(clusterconfig.Remove), "", 0},
 		"no quorum, remove":            {"bc", "", change(clusterconfig.Remove), "cannot change the replicas of shards 0-1 without a quorum: start the unreachable nodes first (b, c)", 4},
 		"no quorum, replace":           {"ab", "", change(clusterconfig.Replace), "unreachable nodes first (b)", 4},
