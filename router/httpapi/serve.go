@@ -224,7 +224,8 @@ func noRouteError(c *call) error {
 	}
 	if c.allowedMethods == "" {
 		if strings.HasPrefix(c.r.URL.Path+"/", "/docs/") {
-			advice = ". To read the manual, open /#/docs/README on the admin port in a browser"
+			advice = ". To read the manual, open /#/docs/README on the admin port in a browser. " +
+				"For the text of a runbook, request /console/runbooks/NAME.md from that port"
 		}
 		advice = cmp.Or(advice, ". /openapi.json on the admin port describes every endpoint")
 		return &problems.Error{Code: problems.PathNotFound, Detail: "there is no endpoint at " + strconv.Quote(c.r.URL.Path) + " on the " + c.portName + advice}

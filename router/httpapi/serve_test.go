@@ -164,6 +164,10 @@ func TestNoRoute(t *testing.T) {
 			t.Errorf("%s returned the detail %q, want it to refer to the manual", path, p.Detail)
 		}
 	}
+	runbook := h.do("GET", "/docs/runbooks/StockadeDown.md", "").wantProblem(http.StatusNotFound, problems.PathNotFound)
+	if !strings.Contains(runbook.Detail, "/console/runbooks/NAME.md") {
+		t.Errorf("the path of a runbook returned the detail %q, want it to name the path that returns the text", runbook.Detail)
+	}
 	for path, allow := range map[string]string{
 		"/v1/reservations": "POST", "/v1/reservations/" + unknownReservationID: "GET, HEAD", "/v1/skus": "GET, HEAD",
 	} {
