@@ -50,7 +50,8 @@ type nodeReport struct {
 	clusterView  api.Cluster // The cluster status as this node sees it.
 	readiness    api.Readiness
 	metrics      metrics
-	dataPortErr  error // Why the data port did not respond, or nil.
+	dataPortErr  error         // Why the data port did not respond, or nil.
+	clockOffset  time.Duration // How far the node's clock is ahead of this machine's. It is zero if that is unknown.
 }
 
 // metrics holds the metric families from a node's /metrics endpoint, by name.
@@ -197,7 +198,7 @@ func (o *observations) fillDiskSpaceFromMetrics() {
 	}
 }
 
-// queryNode requests a node's cluster status, readiness and metrics, and probes its data port, all concurrently.
+// queryNode requests a node's cluster status, readiness, metrics and time, and probes its data port, all concurrently.
 func (o *observations) queryNode(ctx context.Context, n *nodeReport) {
 	base := o.scheme + "//" + n.Ops
 	var wg sync.WaitGroup
@@ -206,6 +207,11 @@ func (o *observations) queryNode(ctx context.Context, n *nodeReport) {
 	wg.Go(func() { errs[1] = fetch(ctx, o.http, base, "/readyz", &n.readiness) })
 	wg.Go(func() { errs[2] = fetch(ctx, o.http, base, "/metrics", &n.metrics) })
 	wg.Go(func() { n.dataPortErr = fetch(ctx, o.http, o.scheme+"//"+n.HTTP, "/v1/nodes", new(api.NodeList)) })
+	wg.Go(func() {
+		if now, err := admin.New(base, o.http).ServerTime(ctx, admin.WallClock); err == nil {
+			n.clockOffset = time.Until(now)
+		}
+	})
 	wg.Wait()
 	for _, err := range errs {
 		if err != nil {

@@ -213,18 +213,32 @@ func (o *observations) explainUnmeasuredPeers(p *processReport, failure string) 
 	if p.node.CannotConnect {
 		return errCannotConnect
 	}
-	running := 0
+	running, isPeerStarting := 0, false
 	for i := range o.cluster.Nodes {
-		n := &o.cluster.Nodes[i]
-		if o.nodes[i].isStarting() || time.Since(n.StartedAt.Time()).Abs() < firstPeerPollTime {
-			return unavailableError("a node has just started")
+		if o.hasJustStarted(i) {
+			if o.nodes[i].ID == p.id {
+				return errStarting
+			}
+			isPeerStarting = true
 		}
-		if n.Alive {
+		if o.cluster.Nodes[i].Alive {
 			running++
 		}
+	}
+	if isPeerStarting {
+		return unavailableError("another node is starting")
 	}
 	if running == 1 || running <= len(o.nodes)/2 {
 		return unavailableError("too few nodes are running")
 	}
 	return errors.New(failure)
+}
+
+// hasJustStarted reports whether the node at index i started less than firstPeerPollTime ago, by its own clock. It also
+// uses the start time of the process, which stays correct if the clock is set after the start.
+func (o *observations) hasJustStarted(i int) bool {
+	n := &o.nodes[i]
+	isRecent := func(t time.Time) bool { return (time.Since(t) + n.clockOffset).Abs() < firstPeerPollTime }
+	processStart := time.Unix(int64(n.metrics.sum("process_start_time_seconds")), 0)
+	return n.isStarting() || isRecent(o.cluster.Nodes[i].StartedAt.Time()) || isRecent(processStart)
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/router/api"
@@ -131,6 +132,32 @@ func TestMemoryOfContainer(t *testing.T) {
 		}
 		if total, free, err := readTotalAndFreeMemory(dir); (err != nil) != tc.wantError {
 			t.Errorf("%s: got %d of %d bytes and the error %v, want an error: %t", name, free, total, err, tc.wantError)
+		}
+	}
+}
+
+// TestFirstMeasurementIsAwaitedOnAnotherClock uses a node that has just started, and whose clock is an hour behind that
+// of the machine that runs doctor.
+func TestFirstMeasurementIsAwaitedOnAnotherClock(t *testing.T) {
+	startedAt := time.Now().Add(-time.Hour)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Date", startedAt.UTC().Format(http.TimeFormat))
+		if r.URL.Path != "/metrics" {
+			fmt.Fprint(w, "{}")
+		}
+	}))
+	defer server.Close()
+	o := healthyObservations(t)
+	o.http, o.scheme = server.Client(), "http:"
+	o.cluster.Nodes[0].RoundTripMS, o.cluster.Nodes[2].RoundTripMS = 1, 1
+	node := &o.cluster.Nodes[1]
+	node.StartedAt, node.Ops, node.HTTP = api.TimeOf(startedAt), server.Listener.Addr().String(), server.Listener.Addr().String()
+	o.nodes[1] = nodeReport{Node: *node}
+	o.queryNode(t.Context(), &o.nodes[1])
+	passed := passedChecks(o)
+	for _, name := range []string{"clocks", "network"} {
+		if !strings.HasSuffix(passed[name], "; not checked: node b (starting)") {
+			t.Errorf("the check %s passes with %q, want it to exclude node b as starting", name, passed[name])
 		}
 	}
 }
