@@ -26,7 +26,7 @@ func TestNode(t *testing.T) {
 	apitest.MustCall(t, http.StatusNotFound, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "", map[string]any{"sku": "none", "quantity": 1})
 	runCLI(t, first...).ExpectCodeAndStderr(t, exitError, dir, "in use")
 	r.stop(t, exitOK)
-	for _, msg := range []string{"msg=ready", "msg=stopping", "msg=stopped"} {
+	for _, msg := range []string{"msg=ready", "msg=stopping", "msg=stopped", "unless you have already removed"} {
 		if !strings.Contains(r.stderr.String(), msg) {
 			t.Errorf("the log has no %s: %s", msg, r.stderr)
 		}

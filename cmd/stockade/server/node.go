@@ -51,7 +51,8 @@ func RunNode(ctx context.Context, load SettingsLoader, version string, log io.Wr
 	})
 	// An operator who decommissions the machine may not know that stopping the node is not enough.
 	if err == nil && id != "" {
-		p.Log.Info("this node is still a cluster member; before you decommission it, run: stockade cluster remove " + id)
+		p.Log.Info("stopping a node does not remove it from the cluster; unless you have already removed this node, " +
+			"run this command before you decommission it: stockade cluster remove " + id)
 	}
 	return err
 }
