@@ -95,11 +95,16 @@ func printPreview(cmd *cobra.Command, preview PreviewFunc, args []string) error 
 func PromptForPhrase(cmd *cobra.Command, w io.Writer, phrase string) bool {
 	fmt.Fprintln(w)
 	if cmd.Flags().Lookup("ops-url") != nil {
-		fmt.Fprintf(w, "This command changes %s.\n", describeCluster(cmd))
+		ShowTargetCluster(cmd, w)
 	}
 	fmt.Fprintf(w, "Type %q to continue: ", phrase)
 	line, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 	return strings.TrimSpace(line) == phrase
+}
+
+// ShowTargetCluster prints which cluster a command changes.
+func ShowTargetCluster(cmd *cobra.Command, w io.Writer) {
+	fmt.Fprintf(w, "This command changes %s.\n", describeCluster(cmd))
 }
 
 // describeCluster names the cluster that a command calls, by its ID and address. It omits the ID if the cluster's

@@ -67,15 +67,27 @@ has lost its disk, use "stockade cluster replace" instead.
 
 This cannot be undone. On a terminal, the command shows which replicas will move
 and asks for confirmation.`, http.MethodDelete, ""), previewNodeRemoval),
-		cli.MarkDestructive(newNodeOperationCommand("replace", "Replace a node that has lost its data", `Allow an empty node to take the place of a node that has lost its data.
-
-After you run this command, start the replacement with the same --id and settings
-as the old node, and with an empty data directory.`, http.MethodPost, "/replace")),
+		newReplaceCommand(),
 		newHandoffCommand(),
 		{Use: "add", Short: "Explain how to add a node", Hidden: true, Args: cobra.ArbitraryArgs, RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.UsageErrorf(cmd.Parent(), `there is no command for adding a node: start the new node with "stockade node --id NEW --join ADDR", where ADDR is the gossip address of any member`)
 		}},
 	}
+}
+
+// newReplaceCommand returns "stockade cluster replace". It names the cluster but does not prompt, because scripts that run
+// it on a terminal pass no --yes.
+func newReplaceCommand() *cobra.Command {
+	cmd := newNodeOperationCommand("replace", "Replace a node that has lost its data", `Allow an empty node to take the place of a node that has lost its data.
+
+After you run this command, start the replacement with the same --id and settings
+as the old node, and with an empty data directory.`, http.MethodPost, "/replace")
+	cmd.PreRun = func(cmd *cobra.Command, _ []string) {
+		if !cli.WantsJSON(cmd) {
+			cli.ShowTargetCluster(cmd, cmd.OutOrStdout())
+		}
+	}
+	return cli.MarkDestructive(cmd)
 }
 
 // newNodeOperationCommand returns a command that sends a request about the node that its argument names.
