@@ -82,6 +82,7 @@ func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
 		Nodes: make([]api.Node, len(statuses)), Shards: make([]api.Shard, r.shardCount),
 	}
 	status.WayBackUntil = upgradeDeadline(config, statuses, r.logTime())
+	status.UpgradePostponed = status.WayBackUntil != 0 && status.WayBackUntil == api.Time(config.UpgradePostponedUntil)
 	status.RestoredBackupAt = r.RestoredBackupAt()
 	status.SalesVersion = SalesState(config).Version
 	if config.Sales.Generation.Stopped() {

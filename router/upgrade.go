@@ -22,7 +22,10 @@ const maxPostponementDays = 90
 func (r *clusterOps) PostponeUpgrade(ctx context.Context, until api.Time, key string) (deadline api.UpgradeDeadline, err error) {
 	statuses, current := r.fetchStatuses(ctx), r.members.Cluster().Format
 	now := r.logTime()
-	if !until.Time().After(now) || until.Time().After(now.AddDate(0, 0, maxPostponementDays)) {
+	if !until.Time().After(now) {
+		return deadline, invalidField(api.FieldAt("/way_back_until", fmt.Sprintf("is in the past: the server time is %s", api.TimeOf(now))))
+	}
+	if until.Time().After(now.AddDate(0, 0, maxPostponementDays)) {
 		detail := fmt.Sprintf("must be within the next %d days: the server time is %s", maxPostponementDays, api.TimeOf(now))
 		return deadline, invalidField(api.FieldAt("/way_back_until", detail))
 	}

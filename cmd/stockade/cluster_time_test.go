@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -101,5 +102,31 @@ func TestPostponeUpgradeRejectsInvalidDeadline(t *testing.T) {
 	defer node.Close()
 	for _, deadline := range []string{"tomorrow", "2026-11-30", "2026-11-30T09:00:00", "7", ""} {
 		runCLI(t, "cluster", "postpone-upgrade", deadline, "--ops-url", node.URL).ExpectCodeAndStderr(t, exitUsage, "invalid deadline")
+	}
+}
+
+// rejectEveryRequest returns the URL of a server that responds to every request with the given problem.
+func rejectEveryRequest(t *testing.T, status int, problem string) string {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(status)
+		fmt.Fprint(w, problem)
+	}))
+	t.Cleanup(node.Close)
+	return node.URL
+}
+
+func TestPostponeUpgradeNamesNoField(t *testing.T) {
+	url := rejectEveryRequest(t, http.StatusBadRequest,
+		`{"status": 400, "code": "invalid-request", "errors": [{"pointer": "/way_back_until", "detail": "is in the past"}]}`)
+	result := runCLI(t, "cluster", "postpone-upgrade", "2020-01-01T00:00:00Z", "--ops-url", url)
+	result.ExpectCodeAndStderr(t, exitError, "the deadline is in the past")
+}
+
+func TestNewClusterCommandsOnOlderNode(t *testing.T) {
+	url := rejectEveryRequest(t, http.StatusNotFound, `{"status": 404, "code": "path-not-found", "detail": "There is no endpoint."}`)
+	for _, args := range [][]string{{"postpone-upgrade", "7d"}, {"advance-time", "--yes"}, {"advance-time", "--dry-run"}} {
+		result := runCLI(t, slices.Concat([]string{"cluster"}, args, []string{"--ops-url", url})...)
+		result.ExpectCodeAndStderr(t, exitError, "runs an older release", "upgrade that node first")
 	}
 }

@@ -33,6 +33,8 @@ type Cluster struct {
 	// you can roll nodes back to the previous release. It is zero unless all nodes support a newer format
 	// version.
 	WayBackUntil Time `json:"way_back_until,omitzero"`
+	// UpgradePostponed reports whether an operator has moved WayBackUntil beyond its default.
+	UpgradePostponed bool `json:"upgrade_postponed,omitzero"`
 
 	// RestoredBackupAt is the time from which changes may be missing, because the cluster was restored from a backup.
 	// It is zero if the cluster was not restored.

@@ -92,9 +92,17 @@ func rollbackWindowFindings(cluster *api.Cluster) []api.Trouble {
 	if NewestFormat(cluster) == cluster.Format {
 		return nil
 	}
+	deadline := cluster.WayBackUntil.Time().Format("15:04 UTC on 2 January")
+	if cluster.UpgradePostponed {
+		return []api.Trouble{{
+			Check: checkNameVersions, Note: true,
+			What: "Sales continue, and finalizing the upgrade is postponed until " + deadline + ".",
+			Do:   `You can roll back until then. To change that time, run "stockade cluster postpone-upgrade" again.`,
+		}}
+	}
 	when := "one day after the last node was upgraded"
 	if cluster.WayBackUntil != 0 {
-		when = "at " + cluster.WayBackUntil.Time().Format("15:04 UTC on 2 January")
+		when = "at " + deadline
 	}
 	return []api.Trouble{{
 		Check: checkNameVersions, Note: true, Command: "stockade cluster upgrade",

@@ -2,12 +2,14 @@ package clustersim
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/router/diagnose"
 )
 
 // TestPostponeUpgrade follows the deadline through an upgrade from the last released format.
@@ -50,7 +52,8 @@ func TestPostponeUpgrade(t *testing.T) {
 		admin.mustAdminister(t, http.StatusConflict, advanceTimeRequest, nil, new(api.Problem))
 		restartWith(format.Newest, c.hosts[2])
 		wantDeadline(in(day), 2*time.Minute)
-		wantRejection(http.StatusBadRequest, in(-time.Minute), "within the next 90 days")
+		wantAdvice(t, admin.clusterStatus(t), "ready to finalize", "stockade cluster upgrade")
+		wantRejection(http.StatusBadRequest, in(-time.Minute), "is in the past")
 		wantRejection(http.StatusBadRequest, in(91*day), "within the next 90 days")
 		wantRejection(http.StatusBadRequest, jsonObject{}, "is missing")
 
@@ -64,12 +67,23 @@ func TestPostponeUpgrade(t *testing.T) {
 		wantDeadline(nextWeek, 0)
 		restartWith(format.Newest, c.hosts...)
 		wantDeadline(nextWeek, 0)
+		wantAdvice(t, admin.clusterStatus(t), "is postponed until", "")
 
 		admin.mustAdminister(t, http.StatusOK, request, in(time.Hour), &got)
 		wantDeadline(in(day), 2*time.Minute)
 		wantDeadline(got, time.Minute)
+		wantAdvice(t, admin.clusterStatus(t), "ready to finalize", "stockade cluster upgrade")
 
 		admin.mustAdminister(t, http.StatusAccepted, "POST /v1/cluster/upgrade", nil, new(api.Operations))
 		wantRejection(http.StatusConflict, nextWeek, "no upgrade is waiting")
 	})
+}
+
+// wantAdvice checks that a status has a finding with the given text and command.
+func wantAdvice(t *testing.T, status api.Cluster, text, command string) {
+	t.Helper()
+	findings := diagnose.Findings(&status)
+	if !slices.ContainsFunc(findings, func(f api.Trouble) bool { return strings.Contains(f.What, text) && f.Command == command }) {
+		t.Errorf("the findings are %+v, want one with %q and the command %q", findings, text, command)
+	}
 }

@@ -43,7 +43,7 @@ run again, and does nothing if no shard lags by a second or more.`,
 	var prompted *api.TimeAdvance // The preview that the user saw on a terminal.
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runAdvanceTime(cmd, prompted) }
 	return cli.WithPreview(cmd, func(cmd *cobra.Command, w io.Writer, _ []string) (preview cli.Preview, err error) {
-		if prompted, err = cli.FetchJSON[api.TimeAdvance](cmd, advanceTimeRequest("1")); err != nil {
+		if prompted, err = requestTimeAdvance(cmd, "1"); err != nil {
 			return preview, err
 		}
 		preview.Document = prompted
@@ -62,7 +62,7 @@ func runAdvanceTime(cmd *cobra.Command, prompted *api.TimeAdvance) error {
 	if prompted != nil && prompted.Seconds == 0 {
 		return printTimeAdvance(cmd, prompted)
 	}
-	planned, err := cli.FetchJSON[api.TimeAdvance](cmd, advanceTimeRequest("1"))
+	planned, err := requestTimeAdvance(cmd, "1")
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func runAdvanceTime(cmd *cobra.Command, prompted *api.TimeAdvance) error {
 		showTimeAdvance(cmd.OutOrStdout(), planned, "will move")
 		fmt.Fprintln(cmd.OutOrStdout())
 	}
-	advance, err := cli.FetchJSON[api.TimeAdvance](cmd, advanceTimeRequest(""))
+	advance, err := requestTimeAdvance(cmd, "")
 	if err != nil {
 		return err
 	}
@@ -93,13 +93,14 @@ func printTimeAdvance(cmd *cobra.Command, advance *api.TimeAdvance) error {
 	return cli.PrintDocument(cmd, advance, func(w io.Writer, advance *api.TimeAdvance) { showTimeAdvance(w, advance, "moved") })
 }
 
-func advanceTimeRequest(dryRun string) admin.Request {
-	return admin.Request{
+func requestTimeAdvance(cmd *cobra.Command, dryRun string) (*api.TimeAdvance, error) {
+	advance, err := cli.FetchJSON[api.TimeAdvance](cmd, admin.Request{
 		Method: http.MethodPost,
 		Path:   "/v1/cluster/advance-time",
 		Query:  map[string]string{"dry_run": dryRun},
 		Header: map[string]string{"X-Timeout-Ms": deadNodeTimeoutMs},
-	}
+	})
+	return advance, explainOlderNode(err, "advance shard time")
 }
 
 // showTimeAdvance prints how far shard time moves, and the effects. The verb says whether that has happened.

@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/settings"
 	"stockade/router/api"
+	"stockade/router/httpapi/problems"
 )
 
 func newPostponeUpgradeCommand() *cobra.Command {
@@ -19,8 +21,9 @@ func newPostponeUpgradeCommand() *cobra.Command {
 		Use:   "postpone-upgrade TIME|SPAN",
 		Short: "Postpone the automatic finalizing of an upgrade",
 		Long: `Set the time at which the cluster finalizes an upgrade automatically, for example to
-keep a rollback possible until after a sale. Give a time, or a span from now, of at
-most 90 days. Run this command after all nodes have started with the new release.
+keep a rollback possible until after a sale. Give a span from now, or a time in
+RFC 3339 format, at most 90 days ahead. Run this command after all nodes have started
+with the new release.
 
 Run the command again to choose a later or an earlier time. The deadline is never
 earlier than the default, which is 24 hours after the last node was upgraded. To
@@ -28,7 +31,7 @@ finalize the upgrade now, run "stockade cluster upgrade".
 
 Features that need the new format version are unavailable until the upgrade is
 finalized.`,
-		Example: "  stockade cluster postpone-upgrade 7d\n  stockade cluster postpone-upgrade 2026-11-30T09:00:00+01:00",
+		Example: "  stockade cluster postpone-upgrade 7d\n  stockade cluster postpone-upgrade 36h",
 		Args:    cobra.ExactArgs(1),
 		RunE:    runPostponeUpgrade,
 	})
@@ -45,12 +48,16 @@ func runPostponeUpgrade(cmd *cobra.Command, args []string) error {
 		Header: map[string]string{"X-Timeout-Ms": deadNodeTimeoutMs},
 		Body:   api.UpgradeDeadline{WayBackUntil: api.TimeOf(until)},
 	}
-	return cli.FetchAndPrint(cmd, request, func(w io.Writer, deadline *api.UpgradeDeadline) {
+	err = cli.FetchAndPrint(cmd, request, func(w io.Writer, deadline *api.UpgradeDeadline) {
 		fmt.Fprintf(w, "The cluster will finalize the upgrade on %s. You can roll back until then.\n", formatTime(deadline.WayBackUntil))
 		if deadline.WayBackUntil > api.TimeOf(until) {
 			fmt.Fprintln(w, `That is the default deadline, which is later than the requested time. To finalize sooner, run "stockade cluster upgrade".`)
 		}
 	})
+	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.InvalidRequest {
+		return cli.WithMessage(err, "cannot postpone the upgrade: "+problem.OneLine(func(api.FieldError) string { return "the deadline" }))
+	}
+	return explainOlderNode(err, "postpone the upgrade")
 }
 
 // parseDeadline parses a time, or a span that starts at the cluster's current time.
