@@ -8,8 +8,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// This file decides which replicas may receive leadership. A transfer chooses its target from the result of
-// probeServers, except for the last resort of handOverLeadership.
+// This file decides which replicas may receive leadership. A transfer chooses among the servers that it has
+// probed, except for the last resort of handOverLeadership.
 
 // leaderFitness says whether a replica could serve as the leader.
 type leaderFitness int
@@ -20,7 +20,7 @@ const (
 	unfitToLead
 )
 
-// probedServer is another server of the group that has nearly all entries, with the state that its node has reported.
+// probedServer is another server of the group, with the state that its node has reported.
 // The state is zero if the node has not responded.
 type probedServer struct {
 	name      string
@@ -33,8 +33,13 @@ func (s probedServer) canLead() bool { return s.fitness == fitToLead }
 
 // probeServers requests the status of the given other servers. It keeps their order, and omits those that lag or do
 // not respond to Raft.
-func (r *replica) probeServers(ctx context.Context, servers ...string) (probed []probedServer) {
-	servers = slices.DeleteFunc(slices.Clone(servers), func(s string) bool { return !r.group.IsServerCaughtUp(s) })
+func (r *replica) probeServers(ctx context.Context, servers ...string) []probedServer {
+	caughtUp := slices.DeleteFunc(slices.Clone(servers), func(s string) bool { return !r.group.IsServerCaughtUp(s) })
+	return r.probeRegardlessOfLag(ctx, caughtUp)
+}
+
+// probeRegardlessOfLag is like probeServers, but omits no server.
+func (r *replica) probeRegardlessOfLag(ctx context.Context, servers []string) (probed []probedServer) {
 	var nodes []shardrpc.NodeID
 	for _, server := range servers {
 		nodes = append(nodes, clusterconfig.NodeOf(server))
@@ -119,6 +124,19 @@ func (r *replica) chooseSuccessor(ctx context.Context) string {
 	return ""
 }
 
+// chooseLaggingSuccessor returns a voter that can lead although it lags, as all followers may under load. It does so only
+// if another voter is unfit. Otherwise it returns "", because Raft knows best which voter is the most up to date.
+func (r *replica) chooseLaggingSuccessor(ctx context.Context) string {
+	connected := r.env.connectedPeers()
+	voters := slices.DeleteFunc(r.otherVoters(), func(s string) bool { return !slices.Contains(connected, clusterconfig.NodeOf(s)) })
+	probed := r.probeRegardlessOfLag(ctx, voters)
+	fit := slices.IndexFunc(probed, probedServer.canLead)
+	if fit < 0 || !slices.ContainsFunc(probed, func(s probedServer) bool { return s.fitness == unfitToLead }) {
+		return ""
+	}
+	return probed[fit].name
+}
+
 // handOverLeadership transfers leadership away from a replica that is stopping or cannot serve. It calls beforeTransfer
 // once it has chosen the successor, so that the choice does not prolong a pause of sales. A replica that does not lead, or
 // is the only voter, only calls beforeTransfer.
@@ -128,12 +146,11 @@ func (r *replica) chooseSuccessor(ctx context.Context) string {
 func (r *replica) handOverLeadership(ctx context.Context, beforeTransfer func()) error {
 	var successor string
 	if r.group.IsLeader() {
-		successor = r.chooseSuccessor(ctx)
+		if successor = r.chooseSuccessor(ctx); successor == "" {
+			successor = r.chooseLaggingSuccessor(ctx)
+		}
 	}
 	beforeTransfer()
-	if successor == "" && r.group.IsLeader() {
-		successor = r.chooseSuccessor(ctx) // Followers that lagged under load may have caught up by now.
-	}
 	err := r.group.TransferLeadership(ctx, successor)
 	if err != nil && successor != "" {
 		r.backoff.recordFailure(successor)

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -144,25 +145,46 @@ func TestLeaderThatCannotDialIsDrained(t *testing.T) {
 	})
 }
 
-// TestBusyLeaderHandsOver starts a handover while both followers lag behind the entries in flight.
+// TestBusyLeaderHandsOver stops a leader while both followers lag. The follower that catches up first must not receive
+// leadership if it cannot open connections.
 func TestBusyLeaderHandsOver(t *testing.T) {
-	for _, c := range []struct{ cannotDial, healthy int }{{1, 2}, {2, 1}} {
-		withSettledShard(t, func(t *testing.T, cluster *testCluster, hosts []string, _ *logBuffer) {
-			cluster.restartBehindFirewall(hosts[c.cannotDial])
+	for _, aheadCannotDial := range []bool{false, true} {
+		simtime.Test(t, func(t *testing.T) {
+			var latencies sync.Map // By node. The default is a millisecond.
+			c := newTestCluster(t, 3, 1, func(*Config) {})
+			for name := range c.disks {
+				c.disks[name] = simdisk.New(1, func() time.Duration {
+					latency, _ := latencies.LoadOrStore(name, time.Millisecond)
+					return latency.(time.Duration)
+				})
+			}
+			c.startAll()
+			defer c.stopAll()
+			c.waitForPlacement()
+			hosts := c.nodes["n1"].Cluster().Hosts[0]
+			behind, ahead := hosts[1], hosts[2]
+			if aheadCannotDial {
+				c.restartBehindFirewall(ahead)
+			}
 			<-time.After(15 * time.Second)
-			leader := cluster.nodes[hosts[0]].replica(0)
-			cluster.net.Links().Pause(hosts[0], true)
+
+			leader := c.nodes[hosts[0]].replica(0)
+			latencies.Store(ahead, 50*time.Millisecond)
+			latencies.Store(behind, 200*time.Millisecond)
 			for slices.ContainsFunc(leader.otherVoters(), leader.group.IsServerCaughtUp) {
 				leader.group.Raft.Barrier(0) // Each barrier is a log entry.
 			}
 			must(t, leader.handOverLeadership(t.Context(), func() {
-				cluster.net.Links().Pause(hosts[0], false)
+				latencies.Delete(ahead)
 				must(t, leader.group.Barrier(t.Context()))
-				<-time.After(100 * time.Millisecond) // The second follower catches up too.
+				latencies.Delete(behind)
 			}))
-			<-time.After(100 * time.Millisecond)
-			if !cluster.nodes[hosts[c.healthy]].replica(0).group.IsLeader() {
-				t.Errorf("host %d does not lead after the handover, although it is the only follower that can", c.healthy)
+			if leader.group.IsLeader() {
+				t.Error("the replica still leads after the handover")
+			}
+			<-time.After(300 * time.Millisecond)
+			if aheadCannotDial && !c.nodes[behind].replica(0).group.IsLeader() {
+				t.Errorf("%s does not lead after the handover, although it is the only follower that can", behind)
 			}
 		})
 	}
