@@ -172,6 +172,10 @@ func NewDamageError(replicaDir, path string, err error) error {
 func (s *Store) Create(
 	version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport,
 ) (raft.SnapshotSink, error) {
+	// Raft would recreate a directory that was moved away, and moving the original back would then put it inside the new one.
+	if _, err := os.Stat(s.path()); err != nil {
+		return nil, s.stopNodeAfterWriteError(err)
+	}
 	// Raft distinguishes snapshots of the same entry by the millisecond in their names, so wait for a new
 	// millisecond.
 	time.Sleep(time.Until((<-s.lastCreationTime).Add(time.Millisecond)))

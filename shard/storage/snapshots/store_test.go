@@ -265,3 +265,19 @@ func TestOlderSnapshotIsNotWatched(t *testing.T) {
 		t.Error("after the removal of the newer snapshot, Check returned nil, want a loss")
 	}
 }
+
+func TestSnapshotDoesNotRecreateARemovedDirectory(t *testing.T) {
+	cfg := testConfig(filepath.Join(t.TempDir(), "replica"))
+	var fatal error
+	cfg.Fatal = func(err error) { fatal = err }
+	s, err := Open(cfg)
+	check(t, err)
+	check(t, os.RemoveAll(cfg.Dir))
+	_, transport := raft.NewInmemTransport("")
+	if _, err := s.Create(raft.SnapshotVersionMax, 1, 1, raft.Configuration{}, 1, transport); err == nil || !errors.Is(fatal, os.ErrNotExist) {
+		t.Errorf("Create returned %v and reported %v, want an error for the missing directory", err, fatal)
+	}
+	if _, err := os.Stat(cfg.Dir); err == nil {
+		t.Error("the removed directory exists again")
+	}
+}
