@@ -74,7 +74,6 @@ func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 	if unknown := UnknownStateFinding(cluster); unknown != nil {
 		return append(findings, *unknown)
 	}
-	findings = append(findings, cannotConnectFindings(cluster)...)
 	if out := OutageFinding(cluster); out != nil {
 		findings = append(findings, *out)
 	} else {
@@ -91,6 +90,7 @@ func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 		findings = append(findings, recoveringDiskFindings(&cluster.Nodes[i])...)
 		findings = append(findings, lagFindings(cluster, cluster.Nodes[i].ID)...)
 	}
+	findings = append(findings, cannotConnectFindings(cluster)...) // Sales continue, so other severe findings come first.
 	findings = append(findings, failedRouterFindings(cluster)...)
 	findings = append(findings, upgradeFindings(cluster)...)
 	findings = append(findings, zoneFindings(cluster)...)

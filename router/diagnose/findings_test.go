@@ -135,6 +135,9 @@ func TestFindings(t *testing.T) {
 			down(cluster, "ac")
 			leaderless(cluster, 0, 1)
 		}, []string{"severe nodes The state of the cluster is unknown: node b, which reported this status, cannot open connections"}},
+		"a node cannot connect, and memory is full": {func(cluster *api.Cluster) {
+			cluster.Nodes[1].CannotConnect, cluster.Nodes[2].MemoryUsed = true, 1
+		}, []string{"severe memory New reservations are rejected", "severe nodes"}},
 		"shard time lags a little": {func(cluster *api.Cluster) { cluster.Shards[0].TimeLagSeconds = new(10.0) }, nil},
 		"shard time is wrong": {func(cluster *api.Cluster) {
 			cluster.Shards[0].TimeLagSeconds, cluster.Shards[1].TimeLagSeconds = new(11.0), new(-3600.0)

@@ -71,3 +71,15 @@ func TestCannotConnectHidesItsSymptoms(t *testing.T) {
 	o.mergeNodeViews()
 	wantOnlyProblem(t, o.runChecks(), "Sales continue, but node b cannot open connections")
 }
+
+// TestBlockedPeerPortWithoutAThirdNode checks the case in which only a and b respond. If b cannot connect to a, the
+// fault can be on either side.
+func TestBlockedPeerPortWithoutAThirdNode(t *testing.T) {
+	o := healthyObservations(t)
+	o.nodes[1].clusterView = viewOfNodeB()
+	o.nodes[2].clusterView = api.Cluster{}
+	o.mergeNodeViews()
+	if got := o.nodesThatCannotReach("a"); len(got) != 1 || got[0] != "b" {
+		t.Errorf("a is unreachable from %q, want b", got)
+	}
+}

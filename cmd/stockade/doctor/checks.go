@@ -212,15 +212,27 @@ func isStartingError(err error) bool {
 	return errors.As(err, &p) && p.Code == problems.NotReady
 }
 
-// nodesThatCannotReach returns the IDs of the responding nodes that consider the node id to be down. It omits
-// nodes that cannot open any connection, because package diagnose reports those.
+// nodesThatCannotReach returns the IDs of the responding nodes that consider the node id to be down. If another node does
+// reach id, it omits nodes that cannot open any connection. The fault is then theirs, and package diagnose reports it.
 func (o *observations) nodesThatCannotReach(id string) (nodes []string) {
+	var cannotConnect []string
+	isReached := false
 	for i := range o.nodes {
-		for _, n := range o.nodes[i].clusterView.Nodes {
-			if n.ID == id && !n.Alive && !o.nodes[i].CannotConnect {
-				nodes = append(nodes, o.nodes[i].ID)
+		observer := &o.nodes[i]
+		for _, n := range observer.clusterView.Nodes {
+			switch {
+			case n.ID != id || observer.ID == id:
+			case n.Alive:
+				isReached = true
+			case observer.CannotConnect:
+				cannotConnect = append(cannotConnect, observer.ID)
+			default:
+				nodes = append(nodes, observer.ID)
 			}
 		}
+	}
+	if !isReached {
+		nodes = append(nodes, cannotConnect...)
 	}
 	return nodes
 }
