@@ -66,6 +66,14 @@ type faultRun struct {
 	all      []*testReplica
 	workload *workload
 	steps    []string // The steps so far, for the report of a failure.
+
+	transfers []attemptedTransfer
+}
+
+// attemptedTransfer is a leadership transfer that a run has started.
+type attemptedTransfer struct {
+	term   uint64
+	target string
 }
 
 func runRandomFaults(t *testing.T, seed uint64) {
@@ -163,12 +171,23 @@ func (r *faultRun) changeRoleOf(target string, leader *testReplica) {
 	case !slices.Contains(voters, target):
 		r.record("%s adds %s: %v", leader.name(), target, leader.ChangeMembership(ctx, placement.Promote, target))
 	case choice == 0:
-		r.record("%s transfers leadership to %s: %v", leader.name(), target, leader.TransferLeadership(ctx, target))
+		r.transferLeadership(ctx, leader, target)
 	case choice == 1:
 		r.record("%s asks %s to take over: %v", leader.name(), target, leader.RequestTakeover(ctx, target))
 	case len(voters) > minVoters:
 		r.record("%s removes %s: %v", leader.name(), target, leader.ChangeMembership(ctx, placement.Remove, target))
 	}
+}
+
+// transferLeadership tries each target only once per term. A second attempt can block a goroutine of the library forever,
+// which virtual time treats as a deadlock. TestStuckLeadershipTransfer in package shard covers that hazard.
+func (r *faultRun) transferLeadership(ctx context.Context, leader *testReplica, target string) {
+	transfer := attemptedTransfer{leader.Raft.CurrentTerm(), target}
+	if slices.Contains(r.transfers, transfer) {
+		return
+	}
+	r.transfers = append(r.transfers, transfer)
+	r.record("%s transfers leadership to %s: %v", leader.name(), target, leader.TransferLeadership(ctx, target))
 }
 
 // isolateAllButQuorum leaves only a random quorum of the voters connected, and returns their names. In half of the runs, the
