@@ -39,7 +39,10 @@ func inVirtualTime(t *testing.T, f func(t *testing.T)) {
 		defer report.Stop()
 	}
 	simtime.Test(t, func(t *testing.T) {
-		hangs := time.AfterFunc(maxVirtualTime, func() { panic(fmt.Sprintf("the simulation is still running after %v of virtual time", maxVirtualTime)) })
+		hangs := time.AfterFunc(maxVirtualTime, func() {
+			stacks := strings.Join(bubbleStacks(), "\n\n")
+			panic(fmt.Sprintf("the simulation is still running after %v of virtual time:\n\n%s", maxVirtualTime, stacks))
+		})
 		defer hangs.Stop()
 		f(t)
 	})
