@@ -14,6 +14,8 @@ const raftEnqueueTimeout = time.Second
 // barrierBatcher lets concurrent callers share one Raft barrier, and therefore one log entry.
 type barrierBatcher struct {
 	raft *raft.Raft
+	// stopping is closed when the group begins to shut down. The round in flight may then never complete.
+	stopping <-chan struct{}
 
 	mu      sync.Mutex
 	next    *barrierRound // The round that starts next, or nil if no caller waits for one.
@@ -27,7 +29,9 @@ type barrierRound struct {
 	err  error // Set before done is closed.
 }
 
-func newBarrierBatcher(r *raft.Raft) *barrierBatcher { return &barrierBatcher{raft: r} }
+func newBarrierBatcher(r *raft.Raft, stopping <-chan struct{}) *barrierBatcher {
+	return &barrierBatcher{raft: r, stopping: stopping}
+}
 
 // wait implements Group.Barrier. Only one barrier is in flight at a time. Callers that arrive meanwhile share the
 // next one.
@@ -39,6 +43,8 @@ func (b *barrierBatcher) wait(ctx context.Context) error {
 	select {
 	case <-round.done:
 		return round.err
+	case <-b.stopping:
+		return raft.ErrRaftShutdown
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}

@@ -52,6 +52,33 @@ func TestBarrierEndsWithItsContext(t *testing.T) {
 	})
 }
 
+// TestBarrierEndsWithTheGroup covers a shutdown that does not wait for the barrier in flight, which Raft may then never
+// complete. Both the caller of that barrier and the caller of the next one must return.
+func TestBarrierEndsWithTheGroup(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		leader, _ := waitForLeader(t, startReplicas(t, "a", "b"))
+		release := stallDisk(leader)
+		defer release()
+		results := make(chan error, 2)
+		for range cap(results) {
+			go func() { results <- leader.Barrier(context.Background()) }()
+			synctest.Wait()
+		}
+		canceled, cancel := context.WithCancel(context.Background())
+		cancel()
+		leader.PrepareShutdown(canceled)
+		synctest.Wait()
+		if len(results) < cap(results) {
+			t.Fatalf("%d callers of Barrier have returned, want %d", len(results), cap(results))
+		}
+		for range cap(results) {
+			if err := <-results; !errors.Is(err, raft.ErrRaftShutdown) {
+				t.Errorf("Barrier returned %v, want ErrRaftShutdown", err)
+			}
+		}
+	})
+}
+
 // TestBarrierOfAFollower checks that Barrier fails on a follower.
 func TestBarrierOfAFollower(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {

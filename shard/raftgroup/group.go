@@ -170,7 +170,7 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 			g.raftConfig(notifications), stateMachine{fsm, g}, g.logStore, votes, g.snapshots, g.transport)
 		if err == nil {
 			g.logTracker.raft.Store(g.Raft)
-			g.barriers = newBarrierBatcher(g.Raft)
+			g.barriers = newBarrierBatcher(g.Raft, g.ctx.Done())
 		}
 		return err
 	})

@@ -56,7 +56,7 @@ func (g *Group) PeerAcks() map[string]shardrpc.AckedPosition {
 }
 
 // Barrier waits until all entries that were committed before the call are applied locally. It returns nil only if
-// this replica was the leader at some time during the call.
+// this replica was the leader at some time during the call. It stops waiting when ctx ends or the group shuts down.
 func (g *Group) Barrier(ctx context.Context) error { return g.barriers.wait(ctx) }
 
 // Servers returns the members of the group according to the latest configuration, which may not be committed.
