@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -74,10 +75,12 @@ type RestoreState struct {
 }
 
 // CloseShard stops the shard from applying commands. It returns ErrShardNotEmpty if a restore would destroy data.
-func (r ShardRestore) CloseShard() error { return r.runStep(restoreStepCloseShard) }
+func (r ShardRestore) CloseShard(ctx context.Context) error {
+	return r.runStep(ctx, restoreStepCloseShard)
+}
 
 // Load replaces the shard's state with a snapshot in the format of WriteCompressedSnapshot.
-func (r ShardRestore) Load(snapshot io.Reader) error {
+func (r ShardRestore) Load(ctx context.Context, snapshot io.Reader) error {
 	var inFlight []raft.ApplyFuture
 	for part := uint32(0); ; part++ {
 		b := make([]byte, restorePartSize)
@@ -87,13 +90,13 @@ func (r ShardRestore) Load(snapshot io.Reader) error {
 		}
 		ended := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 		for len(inFlight) > 0 && (err != nil || len(inFlight) == maxRestorePartsInFlight) {
-			if err := awaitRestoreStep(inFlight[0]); err != nil {
+			if err := awaitRestoreStep(ctx, inFlight[0]); err != nil {
 				return err
 			}
 			inFlight = inFlight[1:]
 		}
 		if ended {
-			return awaitRestoreStep(r.proposeStep(restoreStepLoadSnapshot, 0, binary.LittleEndian.AppendUint64(nil, uint64(r.Now))))
+			return awaitRestoreStep(ctx, r.proposeStep(restoreStepLoadSnapshot, 0, binary.LittleEndian.AppendUint64(nil, uint64(r.Now))))
 		}
 		if err != nil {
 			return fmt.Errorf("read the snapshot: %w", err)
@@ -102,9 +105,13 @@ func (r ShardRestore) Load(snapshot io.Reader) error {
 }
 
 // OpenShard makes the shard apply commands again.
-func (r ShardRestore) OpenShard() error { return r.runStep(restoreStepOpenShard) }
+func (r ShardRestore) OpenShard(ctx context.Context) error {
+	return r.runStep(ctx, restoreStepOpenShard)
+}
 
-func (r ShardRestore) runStep(step byte) error { return awaitRestoreStep(r.proposeStep(step, 0, nil)) }
+func (r ShardRestore) runStep(ctx context.Context, step byte) error {
+	return awaitRestoreStep(ctx, r.proposeStep(step, 0, nil))
+}
 
 func (r ShardRestore) proposeStep(step byte, part uint32, content []byte) raft.ApplyFuture {
 	b := appendEntryHeader(make([]byte, 0, restoreHeaderLen+len(content)), kindRestore, r.Format)
@@ -115,11 +122,19 @@ func (r ShardRestore) proposeStep(step byte, part uint32, content []byte) raft.A
 	return r.Leader.Apply(fillEntryChecksum(b), DefaultLimits().EnqueueTimeout)
 }
 
-// awaitRestoreStep waits until a restore entry has been applied, and returns the step's error. After a Raft error, the
-// outcome may be unknown.
-func awaitRestoreStep(f raft.ApplyFuture) error {
-	if err := f.Error(); err != nil {
-		return err
+// awaitRestoreStep waits until a restore entry has been applied, and returns the step's error. It stops waiting when
+// ctx ends, because an entry that is in flight when Raft shuts down may never complete. In that case and after a Raft
+// error, the outcome may be unknown.
+func awaitRestoreStep(ctx context.Context, f raft.ApplyFuture) error {
+	completed := make(chan error, 1)
+	go func() { completed <- f.Error() }()
+	select {
+	case err := <-completed:
+		if err != nil {
+			return err
+		}
+	case <-ctx.Done():
+		return context.Cause(ctx)
 	}
 	result, ok := f.Response().(restoreStepResult)
 	if !ok {

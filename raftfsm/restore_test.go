@@ -2,9 +2,11 @@ package raftfsm
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -104,20 +106,22 @@ func TestRestore(t *testing.T) {
 	now := millis(time.Now())
 	abandoned, restore := ShardRestore{log, format.Newest, 1, now}, ShardRestore{log, format.Newest, 2, now}
 	for i, step := range []struct {
-		do   func() error
+		do   func(context.Context) error
 		want error
 	}{
 		{restore.OpenShard, nil}, // The shard is already open.
 		{abandoned.CloseShard, nil},
-		{func() error { return abandoned.Load(bytes.NewReader(snapshot.Bytes())) }, nil},
+		{func(ctx context.Context) error { return abandoned.Load(ctx, bytes.NewReader(snapshot.Bytes())) }, nil},
 		{restore.CloseShard, nil},
 		{abandoned.OpenShard, ErrRestoreSuperseded},
-		{func() error { return restore.Load(bytes.NewReader(snapshot.Bytes()[:snapshot.Len()/2])) }, ErrSnapshotDamaged},
+		{func(ctx context.Context) error {
+			return restore.Load(ctx, bytes.NewReader(snapshot.Bytes()[:snapshot.Len()/2]))
+		}, ErrSnapshotDamaged},
 		{restore.CloseShard, nil},
-		{func() error { return restore.Load(bytes.NewReader(snapshot.Bytes())) }, nil},
+		{func(ctx context.Context) error { return restore.Load(ctx, bytes.NewReader(snapshot.Bytes())) }, nil},
 		{restore.CloseShard, nil}, // The loaded state is kept.
 	} {
-		if err := step.do(); !errors.Is(err, step.want) {
+		if err := step.do(t.Context()); !errors.Is(err, step.want) {
 			t.Fatalf("step %d returned %v, want %v", i, err, step.want)
 		}
 		if c := propose(reserveCommand(1)); i > 0 && (c.Outcome != outcome.NotApplied || c.Reason != outcome.Restoring) {
@@ -131,7 +135,7 @@ func TestRestore(t *testing.T) {
 	if h, a := m.hash(); h != hash || a != applied {
 		t.Errorf("the restored state has %d commands with hash %x, want %d with %x", a, h, applied, hash)
 	}
-	if err := restore.OpenShard(); err != nil {
+	if err := restore.OpenShard(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if r := decodeResult(t, propose(reserveCommand(1)).Result); !r.Replayed {
@@ -153,17 +157,39 @@ func TestRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := abandoned.CloseShard(); !errors.Is(err, ErrShardNotEmpty) {
+	if err := abandoned.CloseShard(t.Context()); !errors.Is(err, ErrShardNotEmpty) {
 		t.Errorf("closing the restored shard returned %v, want ErrShardNotEmpty", err)
 	}
 	m.requireHealthy(t)
+}
+
+// TestRestoreStepsEndWithTheirContext covers entries that Raft never completes, as can happen when it shuts down.
+func TestRestoreStepsEndWithTheirContext(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := &fakeRaft{term: 1}
+		restore := ShardRestore{Leader: log, Format: format.Newest, BackupID: 1}
+		for name, step := range map[string]func(context.Context) error{
+			"CloseShard": restore.CloseShard,
+			"Load":       func(ctx context.Context) error { return restore.Load(ctx, bytes.NewReader([]byte{1})) },
+			"OpenShard":  restore.OpenShard,
+		} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			if err := step(ctx); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("%s returned %v, want DeadlineExceeded", name, err)
+			}
+			cancel()
+		}
+		for _, future := range log.waiting {
+			future.complete(raft.ErrRaftShutdown)
+		}
+	})
 }
 
 // TestRestoreEntryDamageIsFound checks that a corrupt restore entry stops the replica.
 func TestRestoreEntryDamageIsFound(t *testing.T) {
 	m := newTestFSM(t, nil)
 	log := &fakeRaft{fsm: m.FSM, term: 1, autoCommit: true}
-	if err := (ShardRestore{Leader: log, Format: format.Newest, BackupID: 1}).CloseShard(); err != nil {
+	if err := (ShardRestore{Leader: log, Format: format.Newest, BackupID: 1}).CloseShard(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	good := log.entries[0]
@@ -202,14 +228,14 @@ func TestOnlyLoadedBackupDiscardsEvents(t *testing.T) {
 	buffer := events.NewLog(1 << 20)
 	m := newTestFSM(t, func(cfg *FSMConfig) { cfg.Events = buffer })
 	restore := ShardRestore{&fakeRaft{fsm: m.FSM, term: 3, autoCommit: true}, format.Newest, 1, millis(time.Now())}
-	if err := errors.Join(restore.CloseShard(), restore.Load(&snapshot)); err != nil {
+	if err := errors.Join(restore.CloseShard(t.Context()), restore.Load(t.Context(), &snapshot)); err != nil {
 		t.Fatal(err)
 	}
 	want := m.Progress().Index + 1
-	if err := restore.OpenShard(); err != nil {
+	if err := restore.OpenShard(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := restore.CloseShard(); !errors.Is(err, ErrShardNotEmpty) {
+	if err := restore.CloseShard(t.Context()); !errors.Is(err, ErrShardNotEmpty) {
 		t.Fatalf("the second restore returned %v, want ErrShardNotEmpty", err)
 	}
 	if start, first := buffer.StartIndex(), buffer.Retained().First; start != want || first != want {

@@ -78,8 +78,8 @@ func (p *restoreProbe) interruptRestore(idOffset uint64) {
 	reader, err := raftfsm.NewBackupReader(bytes.NewReader(p.backup))
 	must(p.t, err)
 	restore := raftfsm.ShardRestore{Leader: p.node.replica(0).group.Raft, Format: reader.Header.Format, BackupID: reader.Header.BackupID + idOffset}
-	must(p.t, restore.CloseShard())
-	must(p.t, restore.Load(reader.NextShard()))
+	must(p.t, restore.CloseShard(p.t.Context()))
+	must(p.t, restore.Load(p.t.Context(), reader.NextShard()))
 }
 
 func (p *restoreProbe) wantAtMost(what string, size, percentOfState int64) {

@@ -93,7 +93,7 @@ func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfi
 	}
 	record := raftfsm.MetaRecord{Revision: next.Revision, Content: string(next.Encode())}
 	changed := make(chan error, 1)
-	// The goroutine exits at the latest when the term ends or Raft shuts down.
+	// The goroutine exits at the latest when the term ends. It may remain blocked if Raft shuts down first.
 	go func() { changed <- raftfsm.SetMetaRecord(r.group.Raft, current.Format, record) }()
 	select {
 	case err = <-changed:

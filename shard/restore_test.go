@@ -72,9 +72,9 @@ func TestInterruptedRestore(t *testing.T) {
 		must(t, err)
 		c.waitForLeader(1)
 		for s := range allocator.ShardID(shards) {
-			must(t, restore(s).CloseShard())
+			must(t, restore(s).CloseShard(t.Context()))
 			refused("closed", s)
-			must(t, restore(s).Load(reader.NextShard()))
+			must(t, restore(s).Load(t.Context(), reader.NextShard()))
 			refused("loaded", s)
 		}
 		c.stop("n1")
@@ -86,7 +86,7 @@ func TestInterruptedRestore(t *testing.T) {
 			t.Errorf("Restore with a stopped node returned %v, want ErrNodeUnreachable for n1", err)
 		}
 		c.start("n1")
-		must(t, restore(0).OpenShard()) // Simulate a restore that fails after opening one shard.
+		must(t, restore(0).OpenShard(t.Context())) // Simulate a restore that fails after opening one shard.
 		c.waitForLeader(0)
 		_, err = c.nodes["n1"].Restore(context.Background(), bytes.NewReader(saved.Bytes()))
 		must(t, err)

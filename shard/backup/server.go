@@ -158,23 +158,24 @@ func (s *server) declineRestoreStep(r *Replica, sess *session, req request) erro
 // runRestoreStep executes one restore request on the local leader of a shard.
 func (s *server) runRestoreStep(r *Replica, sess *session, req request) error {
 	restore := raftfsm.ShardRestore{Leader: r.Group.Raft, Format: s.cfg.Cluster().Format, BackupID: req.RestoreID, Now: r.LogTime()}
+	ctx := s.cfg.Streams.Context()
 	switch req.Op {
 	case opGetRestoreState:
-		ctx, cancel := context.WithTimeout(s.cfg.Streams.Context(), leaderWaitTimeout)
+		ctx, cancel := context.WithTimeout(ctx, leaderWaitTimeout)
 		defer cancel()
 		return r.Group.Barrier(ctx)
 	case opCloseShard:
-		return restore.CloseShard()
+		return restore.CloseShard(ctx)
 	case opLoadShard:
 		snapshot := raftfsm.NewBlockReader(sess.in)
 		var err error
 		if state := r.FSM.RestoreState(); state.BackupID != req.RestoreID || !state.SnapshotLoaded {
-			err = restore.Load(snapshot)
+			err = restore.Load(ctx, snapshot)
 		}
 		_, drainErr := io.Copy(io.Discard, snapshot)
 		return errors.Join(err, drainErr)
 	case opOpenShard:
-		if err := restore.OpenShard(); err != nil {
+		if err := restore.OpenShard(ctx); err != nil {
 			return err
 		}
 		return s.waitUntilServing(r)
