@@ -74,7 +74,10 @@ func describeStock(text *strings.Builder, name string, node *shard.Node, sku all
 		q.Shards = append(q.Shards, allocator.ShardID(i))
 	}
 	fmt.Fprintf(text, "\n    %s, %s:", name, sku)
-	responses, _ := node.LocalRPC().ReadBuckets(context.Background(), q) // The node may be stopping.
+	// A node whose disk has failed never completes a barrier, and nothing may close it before the sampling ends.
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	responses, _ := node.LocalRPC().ReadBuckets(ctx, q) // The node may be stopping.
 	for _, a := range responses {
 		if a.Report != nil {
 			fmt.Fprintf(text, " [%s, %d waiting]", bucketText(a.Report), a.WaitQueueLength)
