@@ -25,6 +25,13 @@ const readyPollInterval = 100 * time.Millisecond
 // deploy/haproxy, and Kubernetes needs about two seconds to update all machines.
 const loadBalancerDrainDelay = 5 * time.Second
 
+// abortTimeout is how long a shutdown step may take to abort its work once --stop-timeout has passed. The process then
+// exits without it, which is as safe as a crash. Otherwise, one blocked goroutine could keep a failed node from restarting.
+const abortTimeout = 3 * time.Second
+
+// errShutdownStuck reports a shutdown step that has exceeded abortTimeout.
+var errShutdownStuck = errors.New("a component did not stop within --stop-timeout; exiting without it, which loses no acknowledged write")
+
 // ErrAlreadyLogged marks an error that has already been logged, so that the caller does not print it again.
 var ErrAlreadyLogged = errors.New("logged")
 
@@ -190,14 +197,28 @@ func (p *Process) stop() error {
 	return errors.Join(p.runOnAllServices(ctx, (*Service).drainDataPort), p.runOnAllServices(ctx, (*Service).close))
 }
 
-// runOnAllServices runs one shutdown step on all services concurrently, and joins the errors.
+// runOnAllServices runs one shutdown step on all services concurrently, and joins the errors. It stops waiting
+// abortTimeout after ctx has ended.
 func (p *Process) runOnAllServices(ctx context.Context, step func(*Service, context.Context) error) error {
 	var running sync.WaitGroup
 	errs := make([]error, len(p.services))
 	for i, s := range p.services {
 		running.Go(func() { errs[i] = step(s, ctx) })
 	}
-	running.Wait()
+	finished := make(chan struct{})
+	go func() {
+		running.Wait()
+		close(finished)
+	}()
+	select {
+	case <-finished:
+	case <-ctx.Done():
+		select {
+		case <-finished:
+		case <-time.After(abortTimeout):
+			return errShutdownStuck
+		}
+	}
 	return errors.Join(errs...)
 }
 

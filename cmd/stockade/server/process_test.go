@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -84,6 +85,29 @@ func TestServiceFailureStopsProcess(t *testing.T) {
 			}
 			if n := strings.Count(log.String(), "level=ERROR"); n != 1 || !strings.Contains(log.String(), io.ErrShortWrite.Error()) {
 				t.Errorf("the log has %d errors, want one with the cause: %s", n, log.String())
+			}
+		})
+	}
+}
+
+// TestStopDoesNotWaitForStuckService checks that a shutdown step gets time to abort its work after the stop timeout, and
+// that it cannot keep the process from exiting.
+func TestStopDoesNotWaitForStuckService(t *testing.T) {
+	for abortTime, want := range map[time.Duration]error{abortTimeout / 2: context.DeadlineExceeded, time.Hour: errShutdownStuck} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &Process{services: []*Service{{}}}
+			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+			defer cancel()
+			err := p.runOnAllServices(ctx, func(_ *Service, ctx context.Context) error {
+				<-ctx.Done()
+				select {
+				case <-time.After(abortTime):
+				case <-t.Context().Done():
+				}
+				return ctx.Err()
+			})
+			if !errors.Is(err, want) {
+				t.Errorf("a step that needs %v to abort returned %v, want %v", abortTime, err, want)
 			}
 		})
 	}
