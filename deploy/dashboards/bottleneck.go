@@ -1,9 +1,9 @@
 package dashboards
 
 // These constants are the delays, in seconds, from which more capacity helps. Both delays stay near 0 until a process
-// approaches its limit, so the thresholds hardly depend on the speed of the machine. CPU usage cannot serve as the sign,
-// because a process works in smaller batches at a lower load, and is fully busy at a third of its capacity.
-// docs/operations/scaling.md has the measurements.
+// approaches its limit, and rise steeply beyond it. A slower machine reaches the thresholds somewhat earlier. CPU usage
+// cannot serve as the sign, because a process works in smaller batches at a lower load, and is fully busy at a third of
+// its capacity. docs/operations/scaling.md has the measurements.
 const (
 	httpDelayThreshold   = 0.0005
 	leaderDelayThreshold = 0.003
