@@ -6,13 +6,13 @@ import (
 	"errors"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
@@ -165,7 +165,7 @@ func TestRestore(t *testing.T) {
 
 // TestRestoreStepsEndWithTheirContext covers entries that Raft never completes, as can happen when it shuts down.
 func TestRestoreStepsEndWithTheirContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
 		log := &fakeRaft{term: 1}
 		restore := ShardRestore{Leader: log, Format: format.Newest, BackupID: 1}
 		for name, step := range map[string]func(context.Context) error{
