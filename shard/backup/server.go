@@ -158,7 +158,7 @@ func (s *server) declineRestoreStep(r *Replica, sess *session, req request) erro
 // runRestoreStep executes one restore request on the local leader of a shard.
 func (s *server) runRestoreStep(r *Replica, sess *session, req request) error {
 	restore := raftfsm.ShardRestore{Leader: r.Group.Raft, Format: s.cfg.Cluster().Format, BackupID: req.RestoreID, Now: r.LogTime()}
-	ctx := s.cfg.Streams.Context()
+	ctx := r.Group.Context()
 	switch req.Op {
 	case opGetRestoreState:
 		ctx, cancel := context.WithTimeout(ctx, leaderWaitTimeout)

@@ -195,6 +195,10 @@ func (g *Group) Run(ctx context.Context) {
 	g.leader.watch(ctx, g.Raft)
 }
 
+// Context returns a context that ends when the group begins to shut down. Raft may then never complete the entries in
+// flight, so whoever waits for one must also watch this context.
+func (g *Group) Context() context.Context { return g.ctx }
+
 // PrepareShutdown cancels a snapshot that is being written, closes the transport, and waits for pending barriers and
 // membership changes until ctx ends. The snapshot and the transport could block Shutdown, and a pending operation might
 // never complete.
