@@ -30,7 +30,8 @@ const loadBalancerDrainDelay = 5 * time.Second
 const abortTimeout = 3 * time.Second
 
 // errShutdownStuck reports a shutdown step that has exceeded abortTimeout.
-var errShutdownStuck = errors.New("a component did not stop within --stop-timeout; exiting without it, which loses no acknowledged write")
+var errShutdownStuck = errors.New("still blocked after --stop-timeout; exiting anyway, which loses no acknowledged write. " +
+	"Check the disk, and report a bug if it is healthy")
 
 // ErrAlreadyLogged marks an error that has already been logged, so that the caller does not print it again.
 var ErrAlreadyLogged = errors.New("logged")
@@ -73,7 +74,10 @@ func (p *Process) Run(ctx context.Context, start, whenReady func(context.Context
 	go p.memory.run(ctx, bodyBudget())
 	err := p.startAndRunUntilDone(ctx, start, whenReady)
 	if ctx.Err() == nil || !errors.Is(err, ctx.Err()) {
-		_ = p.stop() // The first error matters more.
+		// The first error matters more than those of the shutdown, but it does not explain a late exit.
+		if stopErr := p.stop(); errors.Is(stopErr, errShutdownStuck) {
+			p.Log.Error(stopErr.Error())
+		}
 		return err
 	}
 	// ctx was canceled, possibly while the services were still starting.
@@ -183,7 +187,7 @@ func (p *Process) markAllStopping() (behindLoadBalancer bool) {
 	return behindLoadBalancer && !dev
 }
 
-// stop drains all services and then closes them, within --stop-timeout.
+// stop drains all services and then closes them. Both steps are graceful until --stop-timeout has passed.
 func (p *Process) stop() error {
 	ctx, cancel := context.WithTimeout(context.Background(), p.settings.Duration("stop-timeout"))
 	defer cancel()
@@ -194,12 +198,15 @@ func (p *Process) stop() error {
 		// Otherwise, the nodes of "stockade dev" would warn that their peers are gone.
 		p.logLevel.Set(slog.LevelError)
 	}
-	return errors.Join(p.runOnAllServices(ctx, (*Service).drainDataPort), p.runOnAllServices(ctx, (*Service).close))
+	return errors.Join(
+		p.runOnAllServices(ctx, "drain the data port", (*Service).drainDataPort),
+		p.runOnAllServices(ctx, "close the node or router", (*Service).close),
+	)
 }
 
 // runOnAllServices runs one shutdown step on all services concurrently, and joins the errors. It stops waiting
 // abortTimeout after ctx has ended.
-func (p *Process) runOnAllServices(ctx context.Context, step func(*Service, context.Context) error) error {
+func (p *Process) runOnAllServices(ctx context.Context, stepName string, step func(*Service, context.Context) error) error {
 	var running sync.WaitGroup
 	errs := make([]error, len(p.services))
 	for i, s := range p.services {
@@ -216,7 +223,7 @@ func (p *Process) runOnAllServices(ctx context.Context, step func(*Service, cont
 		select {
 		case <-finished:
 		case <-time.After(abortTimeout):
-			return errShutdownStuck
+			return fmt.Errorf("%s: %w", stepName, errShutdownStuck)
 		}
 	}
 	return errors.Join(errs...)

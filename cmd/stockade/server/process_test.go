@@ -98,7 +98,7 @@ func TestStopDoesNotWaitForStuckService(t *testing.T) {
 			p := &Process{services: []*Service{{}}}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			err := p.runOnAllServices(ctx, func(_ *Service, ctx context.Context) error {
+			err := p.runOnAllServices(ctx, "close", func(_ *Service, ctx context.Context) error {
 				<-ctx.Done()
 				select {
 				case <-time.After(abortTime):
