@@ -134,7 +134,7 @@ func awaitRestoreStep(ctx context.Context, f raft.ApplyFuture) error {
 			return err
 		}
 	case <-ctx.Done():
-		return fmt.Errorf("the replica stopped before it applied the step: %w", context.Cause(ctx))
+		return fmt.Errorf("the replica stopped during the step: %w", context.Cause(ctx))
 	}
 	result, ok := f.Response().(restoreStepResult)
 	if !ok {
