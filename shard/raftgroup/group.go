@@ -196,7 +196,7 @@ func (g *Group) Run(ctx context.Context) {
 }
 
 // Context returns a context that ends when the group begins to shut down. Raft may then never complete the entries in
-// flight, so whoever waits for one must also watch this context.
+// flight, so a caller that waits for one must also watch this context.
 func (g *Group) Context() context.Context { return g.ctx }
 
 // PrepareShutdown cancels a snapshot that is being written, closes the transport, and waits for pending barriers and
