@@ -78,6 +78,18 @@ class BuyerTest(SaleTest):
         self.assertEqual(concurrently(2, click), ["paid", "paid"])
         self.sale.expect_paid()
 
+    def test_second_click_is_overtaken(self) -> None:
+        checkout_id = self.sale.start()["id"]
+
+        def finish_elsewhere(point: str) -> None:
+            if point == "before authorize":
+                self.sale.shop().advance(checkout_id)
+
+        shop = self.sale.shop()
+        shop.payments = intercept(shop.payments, finish_elsewhere)
+        self.assertEqual(shop.pay(checkout_id, "good", 1)["state"], "paid")
+        self.sale.expect_paid()
+
     def test_sold_out(self) -> None:
         self.sale.sell_out()
         self.sale.buy()
