@@ -110,7 +110,7 @@ class Checkouts:
                 return {"state": "authorizing"}
             case "authorizing":
                 payment_id, status = self.payments.authorize(row["card"], row["amount"], row["id"], row["payment_key"])
-                if status in ("authorized", "captured"):  # Another process may have continued.
+                if status in ("authorized", "captured"):  # Another process may have captured it.
                     return {"state": "confirming", "payment_id": payment_id}
                 if status == "declined":
                     return {"state": "reserved", "payment_key": None, "reason": "card-declined"}

@@ -74,7 +74,7 @@ func describeStock(text *strings.Builder, name string, node *shard.Node, sku all
 		q.Shards = append(q.Shards, allocator.ShardID(i))
 	}
 	fmt.Fprintf(text, "\n    %s, %s:", name, sku)
-	// A node whose disk has failed never completes a barrier, and nothing may close it before the sampling ends.
+	// A read on a node whose disk has failed waits until the node closes, which can be after the last sample.
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	responses, _ := node.LocalRPC().ReadBuckets(ctx, q) // The node may be stopping.
