@@ -291,6 +291,7 @@ func (m *clusterManager) run(ctx context.Context) {
 			return
 		}
 		m.finishNextNodeRemoval(ctx)
+		m.improvePlacement(ctx)
 		m.restoreDroppedPostponement(ctx)
 		m.upgradeFormatIfDue(ctx)
 		m.reportZoneChange(ctx)
@@ -420,22 +421,26 @@ func (m *clusterManager) finishNextNodeRemoval(ctx context.Context) {
 // isAbsentFromAllGroups reports whether the statuses include a leader for every shard, and none of the latest
 // leaders has server in its Raft group.
 func isAbsentFromAllGroups(all []shardrpc.Status, shards int, server string) bool {
-	type leaderReport struct {
-		term uint64
-		has  bool
-	}
-	newest := make(map[allocator.ShardID]leaderReport)
-	for _, status := range all {
-		for _, s := range status.Shards {
-			if len(s.RaftServerIDs) > 0 && s.Term >= newest[s.Shard].term {
-				newest[s.Shard] = leaderReport{s.Term, slices.Contains(s.RaftServerIDs, server)}
-			}
-		}
-	}
-	for _, s := range newest {
-		if s.has {
+	groups := raftGroupsOf(all)
+	for _, servers := range groups {
+		if slices.Contains(servers, server) {
 			return false
 		}
 	}
-	return len(newest) == shards
+	return len(groups) == shards
+}
+
+// raftGroupsOf returns the servers of each Raft group, as its latest leader reports them. It omits a shard that has no
+// leader, or whose members are just changing.
+func raftGroupsOf(all []shardrpc.Status) map[allocator.ShardID][]string {
+	groups := make(map[allocator.ShardID][]string)
+	terms := make(map[allocator.ShardID]uint64)
+	for _, status := range all {
+		for _, s := range status.Shards {
+			if len(s.RaftServerIDs) > 0 && s.Term >= terms[s.Shard] {
+				groups[s.Shard], terms[s.Shard] = s.RaftServerIDs, s.Term
+			}
+		}
+	}
+	return groups
 }

@@ -115,10 +115,10 @@ func (sim *simulation) rollingRestart() {
 	}
 }
 
-// leaderCounts returns the number of shards that each node leads.
+// leaderCounts returns the number of active shards that each node leads.
 func (sim *simulation) leaderCounts() map[string]int {
 	led := make(map[string]int)
-	for shard := range defaultShards {
+	for shard := range sim.waitForLeader(0).runningNode().Cluster().ActiveShards() {
 		led[sim.waitForLeader(shard).name]++
 	}
 	return led
@@ -180,7 +180,7 @@ func (sim *simulation) changeWithFault(rng *rand.Rand, change func()) {
 }
 
 // waitForPlacement waits until each shard has the voters that the cluster configuration assigns to it, all removed
-// members are gone, and each node leads its share of the shards.
+// members are gone, and each node leads its share of the active shards.
 func (sim *simulation) waitForPlacement() {
 	sim.eventually("all replicas are in place", 2*time.Minute, func() error {
 		members := sim.members()
@@ -210,8 +210,9 @@ func (sim *simulation) waitForPlacement() {
 			}
 		}
 		led := sim.leaderCounts()
+		share := members[0].runningNode().Cluster().ActiveShards() / len(members)
 		for _, h := range members {
-			if led[h.name] < defaultShards/len(members) {
+			if led[h.name] < share {
 				return fmt.Errorf("the leader counts are %v, want an even spread", led)
 			}
 		}

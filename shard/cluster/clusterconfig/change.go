@@ -28,12 +28,15 @@ const (
 	opFinishRemoval     Op = "forget"  // Deletes a removed node that has no replicas left.
 	AdoptBackupSettings Op = "secret"  // Takes the hash secret and the active shards from a backup.
 	UpgradeFormat       Op = "upgrade" // Switches to a newer format that all nodes support.
-	Split               Op = "split"   // Activates further shards.
+	Split               Op = "split"   // Activates further shards, and spreads the active shards.
 	StopOrResumeSales   Op = "sales"   // Stops or resumes all sales.
 	SetReturnWindow     Op = "returns" // Sets the return window, overriding the nodes' settings.
 
 	PostponeUpgrade Op = "postpone-upgrade" // Sets the earliest time of the automatic UpgradeFormat.
 	AdvanceLogTime  Op = "advance-time"     // Raises the lower bound of every shard's log time.
+
+	opReplan       Op = "replan"         // See ReplanChange.
+	opFollowShard0 Op = "follow-shard-0" // See FollowShard0Change.
 
 	CreateToken Op = "new-token"    // Creates an API token. The name must be unused.
 	SetToken    Op = "set-token"    // Creates or updates a token. An empty hash keeps the secret.
@@ -125,7 +128,12 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 	case SetPreferredLeader:
 		return c.withPreferredLeader(change.Shard, change.Node)
 	case AdoptBackupSettings:
-		return c.withBackupSettings(change), nil
+		// A shard that is closed for a restore has no placer, so no replica moves before it is loaded.
+		return c.replanIfEnoughNodes(c.withBackupSettings(change))
+	case opReplan:
+		return c.replanned()
+	case opFollowShard0:
+		return c.withHosts(c.appendInactiveHosts(c.activeHosts())), nil
 	case UpgradeFormat:
 		return c.withFormat(change)
 	case PostponeUpgrade:
@@ -133,7 +141,7 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 	case AdvanceLogTime:
 		return c.withMinLogTime(change.MinLogTime), nil
 	case Split:
-		return c.withSplit(cmp.Or(change.SplitTo, c.Shards))
+		return c.withSplit(change.SplitTo)
 	case StopOrResumeSales:
 		return c.withSalesState(change), nil
 	case SetReturnWindow:
@@ -283,43 +291,6 @@ func (c *Cluster) withMemberZone(m Member) (*Cluster, error) {
 	}
 	known.Zone = m.Zone
 	return c.replanIfEnoughNodes(c.withMember(known))
-}
-
-// replanIfEnoughNodes calls replanPlacement if there are enough nodes for the configured number of replicas. Until
-// then, the replicas stay where they are, because spreading them over more nodes without adding replicas only adds
-// points of failure.
-func (c *Cluster) replanIfEnoughNodes(next *Cluster) (*Cluster, error) {
-	if len(placementNodes(next.Members)) < c.Replicas {
-		return next, nil
-	}
-	return c.replanPlacement(next)
-}
-
-// replanPlacement recomputes the replica placement of next, which is a successor of c. It does nothing if next is c
-// itself.
-func (c *Cluster) replanPlacement(next *Cluster) (*Cluster, error) {
-	if next == c {
-		return c, nil
-	}
-	nodes, replicas := placementNodes(next.Members), len(c.Hosts[0])
-	if len(nodes) >= c.Replicas {
-		replicas = c.Replicas
-	}
-	if len(nodes) < replicas {
-		return nil, Reject("each shard requires %d replicas, but only %d nodes would remain: add a node first, or use stockade cluster replace if the node has lost its disk", replicas, len(nodes))
-	}
-	next.PinnedShards = nil
-	for shard := range c.Shards {
-		if leader, isPinned := next.Member(c.PinnedLeader(shard)); isPinned && leader.State != Leaving {
-			next.PinnedShards = append(next.PinnedShards, shard)
-		}
-	}
-	hosts, err := next.planHosts(nodes, replicas)
-	if err != nil {
-		return nil, &RejectedError{Reason: err.Error()}
-	}
-	next.Hosts = hosts
-	return next, nil
 }
 
 func (c *Cluster) withDrainedMember(m Member) (*Cluster, error) {

@@ -130,7 +130,8 @@ type Cluster struct {
 }
 
 // newCluster returns the first configuration of a cluster with the given members. Every node that knows the same
-// members computes the same ID, secret and placement.
+// members computes the same ID, secret and placement. That includes nodes of earlier releases, so the placement must not
+// change. The leader of shard 0 improves it afterward with a ReplanChange.
 func newCluster(cfg Config, members []Member) *Cluster {
 	members = slices.Clone(members)
 	slices.SortFunc(members, func(a, b Member) int { return strings.Compare(string(a.ID), string(b.ID)) })

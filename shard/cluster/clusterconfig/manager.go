@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"stockade/allocator"
@@ -141,6 +142,8 @@ type Manager struct {
 	dir              *dataDir
 	formation        *clusterFormation
 	wasFormedAtStart bool // The cluster had formed before this start.
+
+	hasFirstPlacement atomic.Bool // See HasFirstPlacement.
 
 	adoptMu sync.Mutex // Held from reading the current configuration until the next one is published.
 
@@ -302,6 +305,7 @@ func (m *Manager) FormOrJoin(ctx context.Context) (*Cluster, error) {
 		return nil, err
 	}
 	m.saved = cluster
+	m.hasFirstPlacement.Store(cluster.Revision == 0)
 	m.log.Info("cluster membership confirmed",
 		"cluster", cluster.ID, "nodes", joinMemberNames(cluster.Members), "shards", cluster.Shards)
 	return cluster, m.saveClusterID(cluster)
@@ -356,6 +360,9 @@ func (m *Manager) Adopt(c *Cluster) (adopted bool, err error) {
 			return false, err
 		}
 	}
+	if !c.Hosts.Equal(current.Hosts) {
+		m.hasFirstPlacement.Store(false)
+	}
 	m.formation.setCluster(c)
 	if !c.hasMember(m.Self()) {
 		return true, c.removedOrReplacedError(m.cfg.NodeID)
@@ -381,6 +388,10 @@ func (m *Manager) saveIfNewer(c *Cluster) error {
 
 // WasFormedAtStart reports whether the data directory already contained a cluster configuration when it was opened.
 func (m *Manager) WasFormedAtStart() bool { return m.wasFormedAtStart }
+
+// HasFirstPlacement reports whether this process helped to form the cluster, and the placement has not changed since. The
+// revision cannot show that, because a cluster can sell for years at revision 0.
+func (m *Manager) HasFirstPlacement() bool { return m.hasFirstPlacement.Load() }
 
 // RaftGroupsBootstrapped reports whether the node's Raft groups have been initialized. If so, an empty replica must get
 // its data from the other nodes, and must not write a first log entry of its own.

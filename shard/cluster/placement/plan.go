@@ -21,12 +21,16 @@ type Node struct {
 // preferred leader.
 type Table [][]string
 
+// Equal reports whether both tables have the same hosts in the same order.
+func (t Table) Equal(other Table) bool { return slices.EqualFunc(t, other, slices.Equal) }
+
 // Plan returns a table that gives each shard the requested number of replicas on the given nodes, with few changes
 // to the current table. Replicas on nodes that are not listed are moved. The goals are, in order of priority:
 //   - The pinned shards keep their first host.
 //   - The replicas of a shard are in different zones where possible.
 //   - The numbers of replicas on any two nodes differ by at most one.
 //   - The preferred leaders are spread as evenly as the hosts allow.
+//   - If shard 0 is pinned, the replicas of other shards move rather than its own.
 //
 // The result is deterministic, and does not depend on the order of nodes.
 func Plan(nodes []Node, replicas int, current Table, pinned ...int) (Table, error) {
@@ -167,7 +171,8 @@ func (p *planner) moveReplica(from, to string) bool {
 	chosen, position := -1, 0
 	for s, hosts := range p.table {
 		i := slices.Index(hosts, from)
-		if i <= position && chosen >= 0 || i < 0 || slices.Contains(hosts, to) || p.isPinned(s, i) {
+		isPreferred := chosen < 0 || i > position || chosen == 0 && p.isPinned(0, 0)
+		if !isPreferred || i < 0 || slices.Contains(hosts, to) || p.isPinned(s, i) {
 			continue
 		}
 		moved := slices.Clone(hosts)
