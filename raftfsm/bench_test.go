@@ -68,7 +68,8 @@ func newBenchFSM(b *testing.B) *FSM {
 	b.Helper()
 	clock := NewLogClock(NewSystemClock())
 	f, err := NewFSM(FSMConfig{
-		ClusterID: testCluster, Ledger: testConfig, Clock: clock, Format: newestFormat, NewestFormat: format.Newest,
+		ActiveShards: oneActiveShard,
+		ClusterID:    testCluster, Ledger: testConfig, Clock: clock, Format: newestFormat, NewestFormat: format.Newest,
 		Metrics: NewMetrics(nil, 0), Fatal: func(err error) { b.Fatal(err) },
 	})
 	if err != nil {

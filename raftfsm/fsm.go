@@ -28,7 +28,8 @@ var (
 // errLogDiverged means that a log entry's term contradicts the entries that the state has already applied.
 var errLogDiverged = errors.New("log does not follow on from the state")
 
-// FSMConfig configures an FSM. It must not change afterwards.
+// FSMConfig configures an FSM. It must not change afterwards. A field that affects the result of applying a log must
+// never be optional, and package shardfsm must set it.
 type FSMConfig struct {
 	ClusterID    string                // Stored in snapshots. Snapshots of other clusters are rejected.
 	Ledger       ledger.Config         // The shard's settings. A snapshot's settings must be compatible.
@@ -36,6 +37,9 @@ type FSMConfig struct {
 	NewestFormat format.Version        // The newest format that this node can read.
 	Clock        *LogClock             // Observes the stamp of each applied entry.
 	Metrics      *Metrics
+	// ActiveShards extracts the number of active shards from the meta record, for ledger.State.SetActiveShardCount.
+	ActiveShards func(MetaRecord) int
+
 	// Events receives the events of each applied entry. Optional.
 	Events *events.Log
 	// SyncEvents makes the events of all applied entries durable. It is called before a snapshot is completed, because
@@ -44,9 +48,6 @@ type FSMConfig struct {
 	// OnApplied is called with the last applied index after each applied batch and each restored snapshot. It runs
 	// on Raft's goroutine and must not block. Optional.
 	OnApplied func(index uint64)
-	// ActiveShards extracts the number of active shards from the meta record, for ledger.State.SetActiveShardCount.
-	// Optional.
-	ActiveShards func(MetaRecord) int
 	// PartialSplit returns the number of active shards if a partial split has activated this shard, and otherwise
 	// zero. The leader writes the number to the log before any client command. Optional.
 	PartialSplit func() int
@@ -136,8 +137,8 @@ type Progress struct {
 
 // NewFSM returns an FSM with an empty state.
 func NewFSM(cfg FSMConfig) (*FSM, error) {
-	if cfg.Clock == nil || cfg.Metrics == nil || cfg.Fatal == nil || cfg.Format == nil {
-		return nil, errors.New("new state machine: Format, Clock, Metrics and Fatal are required")
+	if cfg.Clock == nil || cfg.Metrics == nil || cfg.Fatal == nil || cfg.Format == nil || cfg.ActiveShards == nil {
+		return nil, errors.New("new state machine: Format, ActiveShards, Clock, Metrics and Fatal are required")
 	}
 	if cfg.ClusterID == "" || len(cfg.ClusterID) > MaxClusterIDLen {
 		return nil, fmt.Errorf("new state machine: cluster ID has %d bytes, must have 1 to %d",

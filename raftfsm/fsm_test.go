@@ -381,17 +381,19 @@ func randomLog(n int) []*raft.Log {
 
 func TestNewFSMChecksItsConfiguration(t *testing.T) {
 	good := FSMConfig{
-		ClusterID: testCluster, Ledger: testConfig, Clock: NewLogClock(simtime.Clock{}),
+		ActiveShards: oneActiveShard,
+		ClusterID:    testCluster, Ledger: testConfig, Clock: NewLogClock(simtime.Clock{}),
 		Format: newestFormat, NewestFormat: format.Newest, Metrics: NewMetrics(nil, 0), Fatal: func(error) {},
 	}
 	for name, change := range map[string]func(*FSMConfig){
-		"no format":     func(c *FSMConfig) { c.Format = nil },
-		"no clock":      func(c *FSMConfig) { c.Clock = nil },
-		"no metrics":    func(c *FSMConfig) { c.Metrics = nil },
-		"no fatal":      func(c *FSMConfig) { c.Fatal = nil },
-		"no cluster":    func(c *FSMConfig) { c.ClusterID = "" },
-		"a long id":     func(c *FSMConfig) { c.ClusterID = strings.Repeat("x", MaxClusterIDLen+1) },
-		"no such shard": func(c *FSMConfig) { c.Ledger.Shard = 1 },
+		"no format":        func(c *FSMConfig) { c.Format = nil },
+		"no active shards": func(c *FSMConfig) { c.ActiveShards = nil },
+		"no clock":         func(c *FSMConfig) { c.Clock = nil },
+		"no metrics":       func(c *FSMConfig) { c.Metrics = nil },
+		"no fatal":         func(c *FSMConfig) { c.Fatal = nil },
+		"no cluster":       func(c *FSMConfig) { c.ClusterID = "" },
+		"a long id":        func(c *FSMConfig) { c.ClusterID = strings.Repeat("x", MaxClusterIDLen+1) },
+		"no such shard":    func(c *FSMConfig) { c.Ledger.Shard = 1 },
 	} {
 		cfg := good
 		change(&cfg)

@@ -93,6 +93,7 @@ func newUnusedFSM(t *testing.T, change func(*FSMConfig)) *testFSM {
 	cfg := FSMConfig{
 		ClusterID:    testCluster,
 		Ledger:       testConfig,
+		ActiveShards: oneActiveShard,
 		Format:       newestFormat,
 		NewestFormat: format.Newest,
 		Clock:        NewLogClock(simtime.Clock{}),
@@ -299,3 +300,5 @@ func (r *fakeRaft) commandCounts(t *testing.T) (counts []int) {
 	}
 	return counts
 }
+
+func oneActiveShard(MetaRecord) int { return 1 }

@@ -81,7 +81,7 @@ func (f *FSM) applyMetaRecord(entry []byte) (MetaRecord, error) {
 
 // syncActiveShards passes the number of active shards in the meta record to the ledger. The caller holds mu.
 func (f *FSM) syncActiveShards() {
-	if f.cfg.ActiveShards != nil && f.metaRecord.Revision > 0 {
+	if f.metaRecord.Revision > 0 {
 		f.state.SetActiveShardCount(f.cfg.ActiveShards(f.metaRecord))
 	}
 }

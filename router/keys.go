@@ -87,6 +87,9 @@ func (h hasher) commandKey(d hashDomain, scope, key string) allocator.Key {
 	return allocator.Key(h.sum(d, scope, key))
 }
 
+// IDSaltOf returns the salt of the reservation IDs in the cluster with a hash secret.
+func IDSaltOf(secret [16]byte) allocator.IDSalt { return newHasher(secret).idSalt() }
+
 // idSalt returns the value that distinguishes this cluster's reservation IDs from those of other clusters.
 func (h hasher) idSalt() allocator.IDSalt {
 	sum := h.sum(domainIDSalt)

@@ -10,10 +10,10 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm"
 	"stockade/raftfsm/events"
-	"stockade/raftfsm/format"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/leader"
 	"stockade/shard/raftgroup"
+	"stockade/shard/shardfsm"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/eventstore"
 	"stockade/shard/storage/wal"
@@ -126,23 +126,15 @@ func openReplica(env *replicaEnv, shard allocator.ShardID, metrics *raftfsm.Metr
 
 // createFSM creates the replica's empty state machine.
 func (r *replica) createFSM(metrics *raftfsm.Metrics) (err error) {
-	cluster := r.env.cluster()
-	r.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
-		ClusterID:       cluster.ID,
-		Ledger:          cluster.LedgerConfig(r.shard),
-		Format:          func() format.Version { return r.env.cluster().Format },
-		ReturnWindow:    func() allocator.Millis { return allocator.Millis(r.env.cluster().ReturnWindowMS) },
-		SalesGeneration: func() allocator.SalesGeneration { return r.env.cluster().Sales.Generation },
-		NewestFormat:    r.env.cfg.NewestFormat,
-		Clock:           r.logTime.clock,
-		Metrics:         metrics,
-		Events:          r.events,
-		SyncEvents:      func() { _ = r.history.Sync() }, // A failure leaves a hole, which must not prevent snapshots.
-		OnApplied:       r.onApplied,
-		OnMetaRecord:    func(raftfsm.MetaRecord) { r.env.onConfigApplied() },
-		ActiveShards:    activeShardsInRecord,
-		PartialSplit:    r.partialSplit,
-		Fatal:           func(err error) { r.env.groupConfig.Fatal(&stateMachineError{r.shard, err}) },
+	r.fsm, err = shardfsm.New(r.env.cluster, r.shard, raftfsm.FSMConfig{
+		NewestFormat: r.env.cfg.NewestFormat,
+		Clock:        r.logTime.clock,
+		Metrics:      metrics,
+		Events:       r.events,
+		SyncEvents:   func() { _ = r.history.Sync() }, // A failure leaves a hole, which must not prevent snapshots.
+		OnApplied:    r.onApplied,
+		OnMetaRecord: func(raftfsm.MetaRecord) { r.env.onConfigApplied() },
+		Fatal:        func(err error) { r.env.groupConfig.Fatal(&stateMachineError{r.shard, err}) },
 	})
 	return err
 }
@@ -161,24 +153,6 @@ func (r *replica) createHistory() error {
 	r.eraser = newHistoryEraser(r)
 	r.backfill = &historyBackfill{replica: r}
 	return err
-}
-
-// activeShardsInRecord returns the number of active shards in an encoded cluster configuration, or 0 if the
-// configuration is invalid.
-func activeShardsInRecord(r raftfsm.MetaRecord) int {
-	c, err := clusterconfig.Parse([]byte(r.Content), "the cluster configuration in shard 0")
-	if err != nil {
-		return 0 // clusterManager.run reports the error.
-	}
-	return c.ActiveShards()
-}
-
-// partialSplit implements raftfsm.FSMConfig.PartialSplit.
-func (r *replica) partialSplit() int {
-	if splitTo := r.env.cluster().SplitTo; r.shard > 0 && int(r.shard) < splitTo {
-		return splitTo
-	}
-	return 0
 }
 
 // onApplied is called by the state machine after it has applied entries.

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"iter"
 	"slices"
 
 	"stockade/allocator"
@@ -29,6 +30,28 @@ func (s *persistentState) ReservationOrReceipt(id allocator.ReservationID) (allo
 		return r, false
 	}
 	return s.stock.reservationFromReceipt(s.records.Receipts.Pages[page], id.Shard, at), true
+}
+
+// ConfirmedReservations iterates over all sales that have a receipt or a record. It takes too long for a state that
+// applies commands.
+func (s *persistentState) ConfirmedReservations() iter.Seq[allocator.Reservation] {
+	return func(yield func(allocator.Reservation) bool) {
+		for _, p := range s.records.Receipts.Pages {
+			for i := range p.Receipts {
+				if !yield(s.stock.reservationFromReceipt(p, s.cfg.Shard, i)) {
+					return
+				}
+			}
+		}
+		for _, p := range s.records.SortedPages() {
+			for i := range p.Count {
+				r, ok := s.ReservationFromRecord(allocator.ReservationID{Shard: s.cfg.Shard, Seq: p.Seq(i)})
+				if ok && r.Status == allocator.StatusConfirmed && !yield(r) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // reservationFromReceipt converts the receipt at an index of a page to a reservation that shares no memory with the

@@ -4,8 +4,8 @@
 // mutually consistent states (cut.go). For a restore, it has them load the states from the file (restore.go). The
 // coordinator talks to each node in a session (session.go), and server.go implements the other end.
 //
-// Two files cover a cluster that has lost its quorum. copies.go reads the memory of nodes that have lost their data files, and
-// recover.go builds a backup offline, from the data directories.
+// If a shard has lost its quorum, copies.go reads the memory of nodes that have lost their data files. Package recovery
+// builds a backup offline, from the data directories.
 package backup
 
 import (

@@ -141,6 +141,7 @@ func startReplicasOn(t *testing.T, n *memnet.Network, conf raft.Config, names ..
 		must(t, err)
 		t.Cleanup(func() { _ = log.Close() })
 		s.fsm, err = raftfsm.NewFSM(raftfsm.FSMConfig{
+			ActiveShards: func(raftfsm.MetaRecord) int { return 1 },
 			ClusterID:    testClusterID,
 			Ledger:       ledger.Config{Shards: 1, Retention: allocator.DefaultRetention, ExpiryPerStamp: 1024},
 			Format:       newestFormat,

@@ -20,16 +20,17 @@ type savedBackup struct {
 	backup         []byte
 	reservationIDs []string
 	activeShards   int
+	checkRestored  func(*simulation) // makes further checks of the restored cluster; optional
 }
 
-// TestBackupAndRestoreUnderFaults backs up a cluster while it sells and transfers units, reservations expire and
+// TestBackupAndRestoreUnderFaults backs up a grown cluster while it sells and transfers units, reservations expire and
 // leaders are killed. It restores each backup into a new cluster, of a different size each time, and kills a node
 // during the restore if a quorum remains. All units must be accounted for, and every reservation that was
 // acknowledged before the backup must exist.
 func TestBackupAndRestoreUnderFaults(t *testing.T) {
 	seed := chooseSeed(t)
 	var all []savedBackup
-	sim := simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
+	sim := simulate(t, seed, func(sim *simulation) { sim.useLayout(grown) }, func(sim *simulation, rng *rand.Rand) {
 		for i := range 4 {
 			sim.waitUntilHealthy()
 			<-time.After(time.Duration(rng.Int64N(int64(2 * time.Second))))
@@ -60,7 +61,7 @@ func (sim *simulation) takeBackup(rng *rand.Rand, killLeader bool) (s savedBacku
 		close(killErr)
 	}()
 	sim.eventually("a backup is taken", startTimeout, func() error {
-		n := sim.hosts[rand.IntN(defaultHosts)].runningNode()
+		n := sim.hosts[rand.IntN(len(sim.hosts))].runningNode()
 		if n == nil {
 			return errConnectionRefused
 		}
@@ -130,6 +131,9 @@ func (s *savedBackup) restoreAndVerify(t *testing.T, c *cluster, skus []string) 
 			}
 			return err
 		})
+	}
+	if s.checkRestored != nil {
+		s.checkRestored(sim)
 	}
 	t.Logf("restored %d reservations in %d attempts", len(s.reservationIDs), attempts)
 }

@@ -136,7 +136,7 @@ func (c *client) sendWithRetries(req request) (checker.Response, error) {
 	deadline, outcomeUnknown := time.Now().Add(retryTimeout), false
 	var attemptLog []string
 	for {
-		h := c.sim.hosts[c.rand.IntN(len(c.sim.hosts))]
+		h := c.sim.randomEntryPoint(c.rand)
 		req.Client, req.Server = c.number, h.name
 		attempt, endTargetCall := c.sim.recorder.Begin(req.Call), func(checker.Response) {}
 		if req.moveTargetCall != nil {

@@ -36,6 +36,7 @@ type cluster struct {
 	baseConfig  shard.Config
 	net         *memnet.Network
 	hosts       []*host
+	routers     []*host      // the hosts of standalone routers
 	lostSectors atomic.Int64 // disk sectors lost in power failures
 
 	mu              sync.Mutex // guards the following fields
@@ -115,12 +116,23 @@ func (c *cluster) openAll() error {
 // lastSyncTime is enough virtual time for the fsyncs of killed nodes to fail, even on a slow disk.
 const lastSyncTime = 10 * time.Second
 
-// close stops all nodes, and waits until the network and the disks are idle.
+// close checks an offline recovery of the cluster. It then stops all processes, and waits until the network and the
+// disks are idle.
 func (c *cluster) close() {
 	c.net.Links().UnblockAll()
 	setSyncTime(0, c.hosts...)
 	for _, h := range c.hosts {
 		h.disk.StallSyncs(false)
+	}
+	if !c.t.Failed() {
+		c.checkOfflineReplay()
+	}
+	for _, h := range c.routers {
+		if h.router != nil {
+			h.router.Close()
+		}
+	}
+	for _, h := range c.hosts {
 		h.stop(c.t)
 		h.closingNodes.Wait()
 	}

@@ -65,7 +65,7 @@ func openShop(t *testing.T, nodes, shards, activeShards int) *shopCluster {
 	}
 	<-time.After(time.Second) // All nodes learn the secret.
 	for _, h := range c.hosts {
-		h.dataHandler, h.adminHandler = newHandlers(h.runningNode(), c.baseConfig.Logger)
+		h.dataHandler, h.adminHandler = newHandlers(h.runningNode(), h.runningNode().Dispatcher(), c.baseConfig.Logger)
 	}
 	return &shopCluster{cluster: c, ids: map[int]string{}}
 }

@@ -66,10 +66,11 @@ func isolateHost(sim *simulation, rng *rand.Rand) (func() error, error) {
 	return func() error { sim.net.Isolate(h.name, false); return nil }, nil
 }
 
-// randomLink returns the names of two different random hosts.
+// randomLink returns the names of two different random hosts, which can run nodes or routers.
 func (sim *simulation) randomLink(rng *rand.Rand) (a, b string) {
-	two := rng.Perm(len(sim.hosts))[:2]
-	return sim.hosts[two[0]].name, sim.hosts[two[1]].name
+	all := slices.Concat(sim.hosts, sim.routers)
+	two := rng.Perm(len(all))[:2]
+	return all[two[0]].name, all[two[1]].name
 }
 
 func cutLinkOneWay(sim *simulation, rng *rand.Rand) (func() error, error) {

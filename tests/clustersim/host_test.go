@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"stockade/cmd/stockade/server"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
@@ -36,8 +37,9 @@ type host struct {
 	cluster      *cluster
 	name         string
 	clock        *hostClock
-	newestFormat format.Version // the newest format that the host's version supports
-	slowSync     atomic.Int64   // the duration of each fsync while the disk is slow, and otherwise 0
+	newestFormat format.Version            // the newest format that the host's version supports
+	slowSync     atomic.Int64              // the duration of each fsync while the disk is slow, and otherwise 0
+	router       *server.ClusterConnection // set if the host runs a standalone router instead of a node
 
 	mu            sync.Mutex // guards the following fields
 	dirGeneration int        // number of the current data directory
@@ -111,23 +113,23 @@ func (h *host) open() error {
 	node.OnHashSecretChange(func(context.Context) error {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.dataHandler, h.adminHandler = newHandlers(node, h.cluster.baseConfig.Logger)
+		h.dataHandler, h.adminHandler = newHandlers(node, node.Dispatcher(), h.cluster.baseConfig.Logger)
 		return nil
 	})
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.dataHandler, h.adminHandler = newHandlers(node, h.cluster.baseConfig.Logger)
+	h.dataHandler, h.adminHandler = newHandlers(node, node.Dispatcher(), h.cluster.baseConfig.Logger)
 	h.node, h.down = node, make(chan struct{})
 	return nil
 }
 
-// newHandlers puts a router and the HTTP API in front of a node, as the stockade binary does.
-func newHandlers(node *shard.Node, log *slog.Logger) (data, ops http.Handler) {
+// newHandlers puts a router and the HTTP API in front of a dispatcher, as the stockade binary does.
+func newHandlers(members router.Members, dispatcher *shardrpc.Dispatcher, log *slog.Logger) (data, ops http.Handler) {
 	registry := prometheus.NewRegistry()
 	return httpapi.New(httpapi.Config{
 		Router: router.New(router.Config{
-			Members:    node,
-			Dispatcher: node.Dispatcher(),
+			Members:    members,
+			Dispatcher: dispatcher,
 			Metrics:    router.NewMetrics(registry),
 		}),
 		Metrics: httpapi.NewMetrics(registry), Log: log,

@@ -79,6 +79,7 @@ func TestRandomFaults(t *testing.T) {
 			t.Logf("to repeat: %s=%d %s=%d go test -count=1 -run '^TestRandomFaults$' ./tests/clustersim",
 				testseed.Env, seed, faultsEnv, faultsPerRun)
 			configure := func(sim *simulation) {
+				sim.useLayout(layoutOfSeed(seed))
 				sim.faultCount = int(faultsPerRun)
 				sim.baseConfig.Storage.Snapshots.Adaptive = seed%2 == 0
 			}
@@ -168,6 +169,7 @@ func uintFromEnv(t *testing.T, env string, fallback uint64) uint64 {
 type simulation struct {
 	*cluster
 	seed           uint64
+	layout         layout
 	faultCount     int
 	scarce         bool
 	initialStock   int // of each SKU
@@ -226,15 +228,16 @@ func (sim *simulation) run(injectFaults func(rng *rand.Rand)) {
 			sim.t.Logf("timeline:\n%s", strings.Join(sim.timeline, "\n"))
 		}
 	}()
-	if err := sim.openAll(); err != nil {
-		sim.t.Fatal(err)
-	}
+	sim.start()
 	sim.createSKUs()
 	for i := range clientCount {
 		sim.clientsRunning.Go(sim.newClient(i).runOrders)
 	}
 	sim.clientsRunning.Go(sim.newClient(clientCount).runStockChanges)
 	sim.clientsRunning.Go(func() { sim.stockLog.sampleUntilStopped(sim) })
+	if sim.layout == grown {
+		sim.growAndSplit()
+	}
 	injectFaults(rand.New(rand.NewPCG(sim.seed, 1)))
 	sim.stopping.Store(true)
 	sim.clientsRunning.Wait()
@@ -242,6 +245,16 @@ func (sim *simulation) run(injectFaults func(rng *rand.Rand)) {
 	if !sim.t.Failed() {
 		sim.powerCycleAll()
 		sim.readFinalState()
+	}
+}
+
+// start starts the nodes of the members, and the standalone routers.
+func (sim *simulation) start() {
+	if err := sim.openAll(); err != nil {
+		sim.t.Fatal(err)
+	}
+	for _, h := range sim.routers {
+		h.startRouter()
 	}
 }
 

@@ -3,94 +3,185 @@ package clustercmd
 import (
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/cli"
 	"stockade/cmd/stockade/commands/backupcmd"
-	"stockade/shard/backup"
+	"stockade/cmd/stockade/inspect"
+	"stockade/internal/wording"
+	"stockade/raftfsm"
+	"stockade/shard/recovery"
 )
 
 // dataLossConfirmationPhrase is what the user must type to accept the data loss, unless --give-up is passed.
 const dataLossConfirmationPhrase = "give up"
 
+type recoverOptions struct {
+	to           string
+	lastBackup   string
+	lossAccepted bool
+}
+
 func newRecoverCommand() *cobra.Command {
-	var to string
-	var lossAccepted bool
+	var options recoverOptions
 	cmd := &cobra.Command{
 		Use:   "recover DATA_DIR...",
 		Short: "Create a backup from surviving disks after quorum is lost",
-		Long: `Create a backup from the surviving data directories. Use this command when a
-majority of the nodes have permanently lost their disks, so that shards can no
-longer elect a leader. If you can still start a quorum of nodes for every shard,
-start them instead, and no data is lost.
+		Long: `Create a backup from the surviving data directories. Use this command when an
+active shard has permanently lost a quorum of its disks. If you can still start a
+quorum of nodes for every active shard, start them instead, and no data is lost.
 
-  1. Stop all surviving nodes.
-  2. Copy their data directories to one machine.
-  3. Run this command with all of the directories, because each may contain data
-     that the others lack. The command does not modify them.
-  4. Restore the backup into a new cluster with "stockade restore".
+  1. Turn off checkout, because the other shards keep selling.
+  2. Stop all surviving nodes, including those of healthy shards.
+  3. Copy their data directories to one machine.
+  4. Run this command with all of the directories, and with your newest backup.
+     The command does not modify them.
+  5. Restore the new backup into a new cluster with "stockade restore".
+  6. Re-enter the stock changes and orders that the backup lacks.
 
-Writes that were stored only on the lost disks cannot be recovered. The newest log
-entries of other shards are also discarded if they depend on those writes. The
-command shows the time from which data is missing and asks for confirmation.`,
-		Example: "  stockade cluster recover /var/lib/stockade /mnt/b --to recovered.backup",
+The backup has the newest state on which all shards agree. If there is no such
+state, or if it is older than --last-backup, the backup is a copy of that file.
+The command writes two lists beside the backup, with one JSON object per line:
+
+  FILE.orders.jsonl         the surviving orders that the backup lacks
+  FILE.stock-changes.jsonl  recent stock changes, and whether the backup has each
+
+Writes that were stored only on the lost disks cannot be recovered. The command
+shows the time from which data may be missing, and asks for confirmation.`,
+		Example: "  stockade cluster recover /mnt/a /mnt/b --last-backup hourly.backup --to recovered.backup",
 		Args:    cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, dirs []string) error {
-			recovery, err := backup.Recover(dirs)
-			if err != nil {
-				return err
-			}
-			if err := cli.PrintDocument(cmd, recovery, showRecovery); err != nil {
-				return err
-			}
-			if !lossAccepted && !cli.PromptForPhrase(cmd, cmd.OutOrStdout(), dataLossConfirmationPhrase) {
-				return fmt.Errorf("canceled: no backup was written; to accept the data loss, type %q or pass --give-up", dataLossConfirmationPhrase)
-			}
-			return saveRecovery(cmd, recovery, to)
-		},
+		RunE:    options.run,
 	}
-	cmd.Flags().StringVar(&to, "to", "", "`FILE` to write the backup to")
-	cmd.Flags().BoolVar(&lossAccepted, "give-up", false, "accept the data loss without a confirmation prompt")
+	cmd.Flags().StringVar(&options.to, "to", "", "`FILE` to write the backup to")
+	cmd.Flags().StringVar(&options.lastBackup, "last-backup", "", "the cluster's newest backup `FILE`, which is used if the directories provide no newer one")
+	cmd.Flags().BoolVar(&options.lossAccepted, "give-up", false, "accept the data loss without a confirmation prompt")
 	cli.MarkFlagsDestructive(cli.MarkDestructive(cmd), "give-up")
 	_ = cmd.MarkFlagRequired("to")
 	cmd.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 	return cmd
 }
 
-// showRecovery prints the surviving data of each shard, and which writes a recovery would lose.
-func showRecovery(w io.Writer, r *backup.Recovery) {
-	fmt.Fprintln(w, "SHARD\tREPLICAS\tSOURCE NODE\tLAST ENTRY\tENTRY TIME\tDISCARDED ENTRIES")
-	for i, s := range r.Shards {
-		fmt.Fprintf(w, "%d\t%d of %d\t%s\t%d\t%s\t%d\n", i, s.ReplicasFound, len(r.Cluster.Hosts[i]), s.SourceNode, s.LastIncludedIndex, s.LastEntryTime.Format(time.RFC3339), s.OmittedEntries)
+func (o *recoverOptions) run(cmd *cobra.Command, dirs []string) error {
+	if info, err := os.Stat(o.to); err == nil && !info.Mode().IsRegular() {
+		return fmt.Errorf("%s is not a regular file", o.to)
 	}
-	if r.HasQuorum() {
-		fmt.Fprintln(w, "\nRECOVERY IS NOT NEEDED if the nodes of these directories can still start. They\nform a quorum for every shard. Start them instead, and no data is lost.")
+	if isSameFile(o.to, o.lastBackup) {
+		return cli.UsageErrorf(cmd, "--to would replace the last backup: choose a new file")
 	}
-	fmt.Fprintf(w, `
-DATA LOSS: reservations, confirmations and stock changes that were stored only
-on the lost nodes cannot be recovered. All writes since %s
-are missing, and some from just before that time may be missing too.
-Never start a node of cluster %s again.
-It could sell the same units a second time.
-`, r.CompleteUntil.Format(time.RFC3339), r.Cluster.ID)
+	stopProgress := cli.ShowElapsed(cmd, "Replaying the logs")
+	found, err := recovery.Recover(dirs, o.lastBackup)
+	if err != nil {
+		stopProgress()
+		return err
+	}
+	lists := newRecoveryLists(found, o.to)
+	stopProgress()
+	if err := cli.PrintDocument(cmd, found, showSurvivingData); err != nil {
+		return err
+	}
+	if found.Header == nil {
+		if err := lists.saveOrders(); err != nil {
+			return err
+		}
+		return fmt.Errorf("no backup was written, because %w. %s lists all surviving orders (%d). "+
+			"Add the data directories of more nodes, or pass your newest backup with --last-backup to list only the orders that it lacks",
+			found.CutProblem, lists.ordersPath, len(lists.orders))
+	}
+	showDataLoss(cmd.OutOrStdout(), found, lists)
+	if !o.lossAccepted && !cli.PromptForPhrase(cmd, cmd.OutOrStdout(), dataLossConfirmationPhrase) {
+		return fmt.Errorf("canceled: no backup was written; to accept the data loss, type %q or pass --give-up", dataLossConfirmationPhrase)
+	}
+	return saveRecovery(cmd, found, lists, o.to)
 }
 
-// saveRecovery writes the recovered data to a backup file, and verifies the file as a restore would.
-func saveRecovery(cmd *cobra.Command, recovery *backup.Recovery, path string) error {
-	reader, writer := io.Pipe()
-	// Closing the reader ends this goroutine if the save fails early.
-	go func() { _ = writer.CloseWithError(recovery.WriteBackup(writer, cmd.Root().Version)) }()
-	err := cli.SaveFileAtomically(path, reader, func(file string) error {
-		if err := backupcmd.Verify(cmd, file, path); err != nil {
-			return fmt.Errorf("the data in these directories is inconsistent (add the directories of more nodes, or restore the latest backup): %w", err)
+func isSameFile(a, b string) bool {
+	first, firstErr := os.Stat(a)
+	second, secondErr := os.Stat(b)
+	return firstErr == nil && secondErr == nil && os.SameFile(first, second)
+}
+
+// showSurvivingData prints the newest surviving state of each active shard.
+func showSurvivingData(w io.Writer, r *recovery.Recovery) {
+	fmt.Fprintln(w, "SHARD\tREPLICAS\tSOURCE NODE\tLAST ENTRY\tENTRY TIME\tDISCARDED ENTRIES")
+	for i, s := range r.ActiveShards() {
+		fmt.Fprintf(w, "%d\t%d of %d\t", i, s.ReplicasFound, len(r.Cluster.Hosts[i]))
+		if s.SourceNode == "" {
+			fmt.Fprintln(w, "none\t-\t-\t-")
+			continue
+		}
+		entryTime := time.UnixMilli(int64(s.Newest.LogTime)).UTC().Format(time.RFC3339)
+		fmt.Fprintf(w, "%s\t%d\t%s\t%d\n", s.SourceNode, s.Newest.Index, entryTime, s.OmittedEntries())
+	}
+	for _, damage := range r.Damage {
+		fmt.Fprintf(w, "\nWarning: skipped a replica that may have newer data: %v\n", damage)
+	}
+	if r.HasQuorum() {
+		fmt.Fprintln(w, "\nRECOVERY IS NOT NEEDED if the nodes of these directories can still start. They\nform a quorum for every active shard. Start them instead, and no data is lost.")
+	}
+}
+
+// showDataLoss prints which writes the backup lacks.
+func showDataLoss(w io.Writer, r *recovery.Recovery, lists *recoveryLists) {
+	if r.CutProblem != nil {
+		fmt.Fprintf(w, "\nThe backup will be a copy of the last backup, because %v.\n", r.CutProblem)
+	}
+	fmt.Fprintf(w, `
+DATA LOSS: writes that were stored only on the lost nodes cannot be recovered.
+%s
+Of the data on these disks, the backup lacks %s and %s.
+Never start a node of cluster %s again.
+It could sell the same units a second time.
+`, backupcmd.DescribeMissingChanges(r.Header), wording.Count(len(lists.orders), "order"),
+		wording.Count(lists.countMissingStockChanges(), "stock change"), r.Cluster.ID)
+}
+
+// saveRecovery writes the lists and then the backup, which it verifies as a restore would.
+func saveRecovery(cmd *cobra.Command, r *recovery.Recovery, lists *recoveryLists, path string) error {
+	if err := lists.saveOrders(); err != nil {
+		return err
+	}
+	if err := lists.saveStockChanges(); err != nil {
+		return err
+	}
+	var summary *inspect.Backup
+	stopProgress := cli.ShowElapsed(cmd, "Writing the backup")
+	err := saveOutput(path, func(w io.Writer) error { return r.WriteBackup(w, cmd.Root().Version) }, func(file string) (err error) {
+		if summary, err = verifyBackupFile(file); err != nil {
+			return fmt.Errorf("the recovered data is inconsistent (add the directories of more nodes, or restore the latest backup): %w", err)
 		}
 		return nil
 	})
-	_ = reader.Close() // Closing a pipe cannot fail.
+	stopProgress()
 	if err != nil {
 		return fmt.Errorf("the backup was not saved: %w", err)
 	}
-	return nil
+	return cli.PrintDocument(cmd, summary, func(w io.Writer, summary *inspect.Backup) {
+		fmt.Fprintf(w, "\nfile\t%s\n", path)
+		backupcmd.ShowSummary(w, summary)
+		fmt.Fprintf(w, "orders\t%d to re-enter, listed in %s\n", len(lists.orders), lists.ordersPath)
+		fmt.Fprintf(w, "stock changes\t%d to repeat, marked in %s\n", lists.countMissingStockChanges(), lists.stockChangesPath)
+		fmt.Fprintln(w, "\nNext, restore the backup as docs/operations/restore.md describes.")
+	})
+}
+
+func verifyBackupFile(path string) (*inspect.Backup, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }()
+	header, totals, err := raftfsm.VerifyBackup(file, nil)
+	return inspect.SummarizeBackup(&header, totals), err
+}
+
+// saveOutput saves the output of write with cli.SaveFileAtomically.
+func saveOutput(path string, write func(io.Writer) error, check func(file string) error) error {
+	reader, writer := io.Pipe()
+	// Closing the reader ends this goroutine if the save fails early.
+	go func() { _ = writer.CloseWithError(write(writer)) }()
+	defer func() { _ = reader.Close() }()
+	return cli.SaveFileAtomically(path, reader, check)
 }

@@ -1,0 +1,33 @@
+package backupcmd
+
+import (
+	"fmt"
+	"time"
+
+	"stockade/raftfsm"
+	"stockade/router/api"
+)
+
+// DescribeMissingChanges says from which time a backup lacks changes. It gives stock changes their own time if the shards
+// end at different times, because a repeated restock would count twice.
+func DescribeMissingChanges(h *raftfsm.BackupHeader) string {
+	backupTime := api.TimeOf(h.TakenAt)
+	stockTime := latestLogTime(h.Shards[:h.AnchorShards()], backupTime) // Only anchor shards apply stock changes.
+	spread := time.Duration(latestLogTime(h.Shards, backupTime)-backupTime) * time.Millisecond
+	switch {
+	case spread < time.Second:
+		return fmt.Sprintf("MISSING: all changes since %s.", stockTime)
+	case h.AnchorShards() == 1:
+		return fmt.Sprintf("MISSING: some orders since %s, and all stock changes since %s.", backupTime, stockTime)
+	}
+	return fmt.Sprintf("MISSING: some orders and stock changes since %s, and all of them since %s.", backupTime, stockTime)
+}
+
+// latestLogTime returns the latest log time of the shards, but no time before earliest.
+func latestLogTime(shards []raftfsm.ShardBackupInfo, earliest api.Time) api.Time {
+	latest := earliest
+	for _, s := range shards {
+		latest = max(latest, api.Time(s.LogTime))
+	}
+	return latest
+}

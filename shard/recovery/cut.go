@@ -1,0 +1,112 @@
+package recovery
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"stockade/allocator"
+	"stockade/allocator/ledger"
+	"stockade/raftfsm"
+	"stockade/shard/storage/snapshots"
+)
+
+var errNoCut = errors.New("the shards end at different times, and their logs do not reach back to a state on which they agree")
+
+// cutPoint is a state to which a shard can be rewound.
+type cutPoint struct {
+	replica *replica // It is nil for an inactive shard without a usable replica.
+	base    snapshots.Info
+	index   uint64 // The index of the last included entry.
+	vector  allocator.TransferVector
+}
+
+// rewindToCut makes the newest consistent cut the backup. It changes nothing if it returns an error.
+func (r *Recovery) rewindToCut() error {
+	states := make([]shardState, len(r.Shards))
+	points := make([][]cutPoint, len(r.Shards))
+	for i, s := range r.Shards {
+		switch {
+		case s.newest != nil:
+			states[i], points[i] = s.newest.state(), s.newest.points
+		case i < r.Cluster.ActiveShards():
+			return fmt.Errorf("none of these directories contains a usable replica of shard %d", i)
+		default:
+			empty, err := r.emptyState(allocator.ShardID(i))
+			if err != nil {
+				return err
+			}
+			states[i], points[i] = empty, []cutPoint{{vector: empty.ledger.TransferVector()}}
+		}
+	}
+	cut, ok := newestCut(points)
+	if !ok { // Loading the older snapshots takes long, and is rarely needed.
+		for i := range r.Shards {
+			points[i] = slices.Concat(r.olderPoints(&r.Shards[i]), points[i])
+		}
+		cut, ok = newestCut(points)
+	}
+	if !ok {
+		return errNoCut
+	}
+	for i, point := range cut {
+		if point.index == points[i][len(points[i])-1].index {
+			continue
+		}
+		rewound, err := point.replica.replay(r.Cluster, point.base, point.index)
+		if err != nil {
+			return err
+		}
+		states[i] = rewound.state()
+	}
+	for i, state := range states {
+		r.Shards[i].inBackup = state
+	}
+	r.Header = r.describeCut()
+	return nil
+}
+
+// emptyState returns the state that replaces a lost inactive shard, which has no stock and no reservations.
+func (r *Recovery) emptyState(shard allocator.ShardID) (shardState, error) {
+	settings := r.Cluster.LedgerConfig(shard)
+	settings.InUse = r.Cluster.AnchorShards() // A restore may have changed the number since the log began.
+	state, err := ledger.New(settings)
+	return shardState{raftfsm.SnapshotHeader{ClusterID: r.Cluster.ID, Shard: shard}, state}, err
+}
+
+// newestCut chooses one of the points of each shard, which are ordered by age. It returns false if no choice is consistent.
+func newestCut(points [][]cutPoint) (cut []cutPoint, ok bool) {
+	vectors := make([][]allocator.TransferVector, len(points))
+	for shard := range points {
+		for _, point := range points[shard] {
+			vectors[shard] = append(vectors[shard], point.vector)
+		}
+	}
+	chosen, ok := allocator.NewestConsistentStates(vectors)
+	for shard, i := range chosen {
+		cut = append(cut, points[shard][i])
+	}
+	return cut, ok
+}
+
+// olderPoints returns the points that any replica has before the base of the shard's newest state, oldest first. It
+// replays each replica only up to its own newest snapshot, because the later entries of a lagging replica may never have
+// been committed.
+func (r *Recovery) olderPoints(s *Shard) (points []cutPoint) {
+	for _, stored := range s.replicas {
+		lastIndex := min(stored.bases[0].Index, s.newest.base.Index)
+		for _, base := range stored.bases {
+			isUseful := base.Index > 0 || stored.logContinues(base) && lastIndex > 0 // The empty state alone is no backup.
+			if !isUseful || base.Index >= s.newest.base.Index {
+				continue
+			}
+			// An older base that is corrupt only offers no points.
+			if older, err := stored.replay(r.Cluster, base, lastIndex); err == nil {
+				points = append(points, older.points...)
+			}
+		}
+	}
+	slices.SortStableFunc(points, func(a, b cutPoint) int { return cmp.Compare(a.index, b.index) })
+	return points
+}

@@ -1,0 +1,96 @@
+package clustersim
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"stockade/cmd/stockade/server"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/shardrpc"
+)
+
+// layout is the shape of a simulated cluster.
+type layout string
+
+const (
+	// threeNodes has three nodes, on which all shards are active from the start. Clients call the nodes.
+	threeNodes layout = "three nodes"
+	// grown starts with three nodes and one active shard. Under load, it grows to six nodes and splits into two shards.
+	// Clients call two standalone routers.
+	grown layout = "grown"
+)
+
+const (
+	grownHosts        = 6
+	grownActiveShards = 2
+	grownRouters      = 2
+)
+
+// layoutOfSeed returns grown for every third seed. The other choices that depend on a seed have even periods, so each of
+// them occurs in both layouts.
+func layoutOfSeed(seed uint64) layout {
+	if seed%3 == 0 {
+		return grown
+	}
+	return threeNodes
+}
+
+// useLayout selects the layout of a simulation that has not started.
+func (sim *simulation) useLayout(l layout) {
+	sim.t.Logf("layout: %s", l)
+	sim.layout = l
+	if l != grown {
+		return
+	}
+	sim.baseConfig.InUse = 1
+	sim.activeShards.Store(1)
+	sim.sendsBuyerIDs = true
+	for number := defaultHosts; number < grownHosts; number++ {
+		h := newHost(sim.cluster, number)
+		h.setNonMember(true)
+		sim.hosts = append(sim.hosts, h)
+	}
+	for number := range grownRouters {
+		sim.routers = append(sim.routers, &host{cluster: sim.cluster, name: fmt.Sprintf("r%d", number+1)})
+	}
+}
+
+// growAndSplit adds the remaining hosts of the grown layout, and splits the cluster.
+func (sim *simulation) growAndSplit() {
+	for _, h := range sim.hosts {
+		h.setNonMember(false)
+	}
+	sim.restartStoppedNodes()
+	sim.waitForPlacement()
+	sim.commitConfigChange(clusterconfig.Change{Op: clusterconfig.Split, SplitTo: grownActiveShards})
+	sim.waitForPlacement()
+	sim.activeShards.Store(grownActiveShards)
+	sim.logf("the cluster has grown and split: %v", sim.hosts[0].runningNode().Cluster().Hosts)
+}
+
+// startRouter runs a standalone router on the host, instead of a node.
+func (h *host) startRouter() {
+	c, registry := h.cluster, prometheus.NewRegistry()
+	config := c.hosts[0].runningNode().Cluster()
+	h.router = server.ConnectToCluster(c.net.Host(h.name), config, nil, shardrpc.NewMetrics(registry), c.baseConfig.Logger)
+	replaceHandlers := func(context.Context) error {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.dataHandler, h.adminHandler = newHandlers(h.router, h.router.Dispatcher, c.baseConfig.Logger)
+		return nil
+	}
+	_ = replaceHandlers(context.Background())
+	h.router.OnHashSecretChange(replaceHandlers)
+	h.router.FollowConfig(func() []clusterconfig.Peer { return nil })
+}
+
+// randomEntryPoint returns a host that clients may call. Clients of a cluster with routers call no node.
+func (c *cluster) randomEntryPoint(rng *rand.Rand) *host {
+	if len(c.routers) > 0 {
+		return c.routers[rng.IntN(len(c.routers))]
+	}
+	return c.hosts[rng.IntN(len(c.hosts))]
+}
