@@ -23,7 +23,7 @@ var releasedHeadings = strings.Fields(`
 	sku available on_hand booked safety_stock backorder_limit low_at max_per_reservation max_per_buyer
 	default_ttl_seconds max_ttl_seconds late_confirm sale_starts_at sale_ends_at watch require_token buyer_required
 	components metadata expected_at limit_group max_hold_seconds name exported_at tracked exported_available
-	exported_on_hand`)
+	exported_on_hand draw_seconds`)
 
 // ExportColumns lists the columns of an export: the released ones, and then any newer policy fields. An import can
 // read all of them.

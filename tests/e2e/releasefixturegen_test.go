@@ -12,6 +12,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -28,9 +29,9 @@ import (
 var update = flag.Bool("update", false, "rewrite the release fixtures in testdata/releases")
 
 const (
-	fixtureShards    = 2
-	fixtureRetention = 2 * time.Minute // longer than the wait for a snapshot
-	fillerSKU        = "filler"
+	fixtureActiveShards = 2
+	fixtureRetention    = 2 * time.Minute // longer than the wait for a snapshot
+	fillerSKU           = "filler"
 
 	// checkpointCommands is the number of commands after which a leader writes its state hash to the log.
 	checkpointCommands = 4096
@@ -52,7 +53,11 @@ func TestWriteReleaseFixtures(t *testing.T) {
 func writeReleaseFixture(t *testing.T, r *release) {
 	host := clitest.RandomLoopbackPrefix() + "1"
 	node := &proctest.Process{ID: "n1", Dir: t.TempDir(), Program: r.binaryPath(t)}
-	args := append(r.activeShardFlags(fixtureShards), "--id", node.ID, "--initial-cluster", node.ID+"="+host+":8402",
+	args := r.activeShardFlags(fixtureActiveShards)
+	if r.canSplitPartially() {
+		args = []string{"--shards", strconv.Itoa(r.fixtureShards())}
+	}
+	args = append(args, "--id", node.ID, "--initial-cluster", node.ID+"="+host+":8402",
 		"--http", host+":8400", "--ops", host+":8401", "--data-dir", node.DataDir(), "--retention", fixtureRetention.String())
 	node.Args = slices.Concat([]string{"node", "--snapshot-entries", "100"}, args)
 	node.StartWithCleanup(t)
@@ -87,13 +92,17 @@ func writeReleaseFixture(t *testing.T, r *release) {
 		})
 	}
 
-	// The snapshots contain a run of each scenario at each step.
-	for range longestScenario() {
+	// The snapshots contain a run of each scenario at each step. Some of those runs span the split.
+	for step := range longestScenario() {
+		if r.canSplitPartially() && step == longestScenario()/2 {
+			split := api.SplitRequest{To: fixtureActiveShards}
+			apitest.MustCall(t, http.StatusAccepted, http.MethodPost, node.Ops, "/v1/cluster/split", "", split)
+		}
 		driver.advance(r.format)
 	}
 	since := time.Now()
 	filler = reserveFiller(t, node)
-	waitForSnapshots(t, node, since, fixtureShards)
+	waitForSnapshots(t, node, since, fixtureActiveShards)
 	node.Stop(t)
 	node.Args = slices.Concat([]string{"node", "--snapshot-entries", "1000000"}, args)
 	node.StartVersion(t, node.Program)
@@ -114,7 +123,7 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	}
 	node.Stop(t)
 	manifest.StoppedAt = time.Now().UTC()
-	expectLogTails(t, node.DataDir())
+	expectLogTails(t, r, node.DataDir())
 
 	text, err := json.Marshal(manifest)
 	noError(t, err)
@@ -167,7 +176,7 @@ func overflowLineTotals(driver *scenarioDriver) (reads []recordedCall) {
 func reserveFiller(t *testing.T, node *proctest.Process) (ids []string) {
 	t.Helper()
 	body := map[string]any{"sku": fillerSKU, "quantity": 1, "ttl_seconds": 1, "wait_ms": 5000}
-	for range 320 * fixtureShards {
+	for range 320 * fixtureActiveShards {
 		var reservation api.Reservation
 		apitest.MustCall(t, http.StatusCreated, http.MethodPost, node.HTTP, "/v1/reservations", "", body).Decode(t, &reservation)
 		ids = append(ids, reservation.ID)
@@ -188,7 +197,7 @@ func passCheckpoint(t *testing.T, node *proctest.Process, ids []string) {
 		passed := getCluster(t, node)
 		// The leader writes the hash with the first entry after the checkpoint.
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, node.HTTP, "/v1/actions/batch", "", batch)
-		for i, shard := range passed.Shards {
+		for i, shard := range passed.Shards[:fixtureActiveShards] {
 			applied := shard.Replicas[0].Applied
 			if applied/checkpointCommands == before.Shards[i].Replicas[0].Applied/checkpointCommands {
 				return fmt.Errorf("shard %d has applied only %d commands", i, applied)
@@ -222,15 +231,15 @@ func recordResponses(driver *scenarioDriver) (calls []recordedCall) {
 	return slices.DeleteFunc(calls, func(c recordedCall) bool { return c.Status == http.StatusNotFound })
 }
 
-// expectLogTails checks that each shard in a data directory has a snapshot, and log entries after that snapshot.
-func expectLogTails(t *testing.T, dataDir string) {
+// expectLogTails checks that each active shard in a data directory has a snapshot, and log entries after that snapshot.
+func expectLogTails(t *testing.T, r *release, dataDir string) {
 	t.Helper()
 	contents, err := inspect.Read(dataDir, false, false)
 	noError(t, err)
-	if len(contents.Damage) > 0 || len(contents.Shards) != fixtureShards {
-		t.Fatalf("want %d undamaged shards, got %+v", fixtureShards, contents)
+	if len(contents.Damage) > 0 || len(contents.Shards) != r.fixtureShards() {
+		t.Fatalf("want %d undamaged shards, got %+v", r.fixtureShards(), contents)
 	}
-	for _, shard := range contents.Shards {
+	for _, shard := range contents.Shards[:fixtureActiveShards] {
 		var newest uint64
 		for _, snapshot := range contents.Snapshots {
 			if snapshot.Shard == shard.Shard {

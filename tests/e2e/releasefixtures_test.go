@@ -49,6 +49,15 @@ type releaseManifest struct {
 
 func (r *release) fixturePath() string { return filepath.Join("testdata", "releases", r.commit+".zip") }
 
+// fixtureShards returns the number of shards in the release's fixture. If the release can, it activates the second shard
+// with a split, and leaves a third one inactive.
+func (r *release) fixtureShards() int {
+	if r.canSplitPartially() {
+		return fixtureActiveShards + 1
+	}
+	return fixtureActiveShards
+}
+
 // TestReleaseFixtures opens a data directory and restores a backup that the binary of each release wrote. The current
 // version must return the same responses as the release did, and complete the scenarios that the release began.
 // The test runs in virtual time, from the moment when the release stopped, so the fixtures never expire.
@@ -59,8 +68,8 @@ func TestReleaseFixtures(t *testing.T) {
 	for _, r := range releases {
 		t.Run(r.commit+"/data directory", func(t *testing.T) {
 			withFixture(t, r, func(t *testing.T, dir string, manifest *releaseManifest) {
-				expectLogTails(t, filepath.Join(dir, fixtureDataDir))
-				node := openVirtualNode(t, filepath.Join(dir, fixtureDataDir))
+				expectLogTails(t, r, filepath.Join(dir, fixtureDataDir))
+				node := openVirtualNode(t, r, filepath.Join(dir, fixtureDataDir))
 				driver := node.serve(t, manifest.Runs)
 				if got := node.Cluster().Format; got != r.format {
 					t.Errorf("the cluster uses format %d before the upgrade is finalized, want %d", got, r.format)
@@ -76,7 +85,7 @@ func TestReleaseFixtures(t *testing.T) {
 		})
 		t.Run(r.commit+"/backup", func(t *testing.T) {
 			withFixture(t, r, func(t *testing.T, dir string, manifest *releaseManifest) {
-				node := openVirtualNode(t, filepath.Join(dir, "restored"))
+				node := openVirtualNode(t, r, filepath.Join(dir, "restored"))
 				backup, err := os.Open(filepath.Join(dir, fixtureBackup))
 				noError(t, err)
 				defer backup.Close()
@@ -122,7 +131,7 @@ func withFixture(t *testing.T, r *release, f func(t *testing.T, dir string, mani
 }
 
 // openVirtualNode opens the only node of a cluster, on a simulated network. It creates the cluster if dataDir is new.
-func openVirtualNode(t *testing.T, dataDir string) *virtualNode {
+func openVirtualNode(t *testing.T, r *release, dataDir string) *virtualNode {
 	t.Helper()
 	found, exists, err := clusterconfig.Inspect(dataDir)
 	noError(t, err)
@@ -134,8 +143,10 @@ func openVirtualNode(t *testing.T, dataDir string) *virtualNode {
 	}
 	cfg.InitialPeers = []clusterconfig.Peer{{ID: cfg.NodeID, Addr: cfg.Listen}}
 	cfg.DataDir = dataDir
-	cfg.Shards = fixtureShards
-	cfg.InUse = fixtureShards
+	cfg.Shards = r.fixtureShards()
+	if !r.canSplitPartially() {
+		cfg.InUse = fixtureActiveShards
+	}
 	cfg.Retention = fixtureRetention
 	cfg.Network = memnet.New().Host(cfg.Listen)
 	cfg.Clock = simtime.Clock{}
@@ -168,7 +179,7 @@ type virtualNode struct {
 func (n *virtualNode) serve(t *testing.T, runs []*scenarioRun) *scenarioDriver {
 	t.Helper()
 	recorder := history.NewRecorder(history.Config{
-		ProcessName: string(n.ID()), ShardCount: fixtureShards, LocalNode: n.LocalRPC(), Store: n.store, Log: n.log,
+		ProcessName: string(n.ID()), ShardCount: n.Cluster().Shards, LocalNode: n.LocalRPC(), Store: n.store, Log: n.log,
 		Nodes: func() map[shardrpc.NodeID]shardrpc.Node {
 			return map[shardrpc.NodeID]shardrpc.Node{n.ID(): n.LocalRPC()}
 		},

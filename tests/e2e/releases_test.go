@@ -32,6 +32,7 @@ var releases = []*release{
 	{commit: "8f88d4b7", format: 7},
 	{commit: "8600ce54", format: 8},
 	{commit: "2c161c35", format: 9},
+	{commit: "66caeb21", format: 10},
 }
 
 var (
@@ -64,6 +65,9 @@ func (r *release) binaryPath(t *testing.T) string {
 	}
 	return r.path
 }
+
+// canSplitPartially reports whether a split by the release can leave some shards inactive.
+func (r *release) canSplitPartially() bool { return r.format >= format.PartialSplits }
 
 // activeShardFlags returns the flags for a cluster with the given number of shards, all of which are active.
 func (r *release) activeShardFlags(shards int) []string {
