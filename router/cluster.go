@@ -148,6 +148,7 @@ func copyMeasurements(node *api.Node, report *shardrpc.Status, nodeCount int) {
 	node.SlowDisk = report.SlowDisk
 	node.CannotConnect = report.CannotConnect()
 	node.LostFiles = report.LostFiles
+	node.LostFilesAreBack = report.LostFilesAreBack
 	node.RoundTripMS = inMilliseconds(roundTripToMajority(report.RoundTrips, nodeCount))
 	node.StartedAt = api.TimeOf(report.StartedAt)
 }

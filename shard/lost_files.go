@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"stockade/allocator"
 	"stockade/internal/sleep"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -21,13 +22,19 @@ import (
 // after other disk faults, the node does not exit, because its memory may hold the last copy of the data. A backup can
 // read that copy (stopped_replica.go).
 
-// fileCheckInterval is how often a node checks that its data files are in place.
-const fileCheckInterval = time.Second
+const (
+	// fileCheckInterval is how often a node checks that its data files are in place.
+	fileCheckInterval = time.Second
+	// lossConfirmationDelay is how long a periodic check waits before it confirms a loss. A tool that rewrites a file can
+	// leave it missing or empty for a moment.
+	lossConfirmationDelay = 100 * time.Millisecond
+)
 
 // LostFilesAdvice explains how to save the data of a node that has lost data files.
 const LostFilesAdvice = "Do not stop or restart any node, because memory may hold the last copy of acknowledged orders. " +
 	"First save the data outside the data directory, which also works without a quorum: stockade backup FILE --ops-url URL_OF_THIS_NODE. " +
-	"Then follow docs/runbooks/StockadeDataFilesLost.md"
+	"Shards that have a leader keep selling, so a restore needs a backup that you took after disconnecting your applications. " +
+	"Follow docs/runbooks/StockadeDataFilesLost.md"
 
 // fileMonitor checks the node's data files, and reacts to their loss.
 type fileMonitor struct {
@@ -35,8 +42,9 @@ type fileMonitor struct {
 	walDir  string
 	log     *slog.Logger
 
-	isRunning atomic.Bool   // Before start, a loss fails the node's start like any other error.
-	finished  chan struct{} // Closed when the goroutine of start has exited.
+	isRunning    atomic.Bool   // Before start, a loss fails the node's start like any other error.
+	filesAreBack atomic.Bool   // All files are in place again after a loss, and the log is not marked.
+	finished     chan struct{} // Closed when the goroutine of start has exited.
 }
 
 func newFileMonitor(dataDir string, log *slog.Logger) *fileMonitor {
@@ -59,7 +67,7 @@ func (m *fileMonitor) start(ctx context.Context, stopReplicas func()) {
 			stopReplicas()
 			m.log.Error("data files were removed or replaced, so this node has stopped its replicas and counts toward no quorum. "+
 				LostFilesAdvice, "error", m.describeLoss())
-			m.keepWALMarked(ctx)
+			m.watchAfterLoss(ctx)
 		}
 	}()
 }
@@ -69,7 +77,10 @@ func (m *fileMonitor) start(ctx context.Context, stopReplicas func()) {
 func (m *fileMonitor) waitForLoss(ctx context.Context) bool {
 	tick := time.NewTicker(fileCheckInterval)
 	defer tick.Stop()
-	for !m.checkForLoss() {
+	for m.watcher.FirstLoss() == nil {
+		if filewatch.IsLoss(m.watcher.Verify()) && sleep.For(ctx, lossConfirmationDelay) && m.checkForLoss() {
+			return true
+		}
 		select {
 		case <-tick.C:
 		case <-m.watcher.Lost():
@@ -85,29 +96,57 @@ func (m *fileMonitor) checkForLoss() bool {
 	return m.watcher.FirstLoss() != nil || m.watcher.Check() != nil
 }
 
-// keepWALMarked calls updateMark until ctx ends, because a copy may be put in place long after the original was removed.
-func (m *fileMonitor) keepWALMarked(ctx context.Context) {
-	hasWarned := false
+// watchAfterLoss updates the mark and filesAreBack until ctx ends, because a copy or the original may be put in place long
+// after the loss.
+func (m *fileMonitor) watchAfterLoss(ctx context.Context) {
+	var hasWarned, wasIntact bool
 	for {
 		isLast := ctx.Err() != nil
-		if err := m.updateMark(); err != nil && !hasWarned {
+		isUnmarked, err := m.updateMark()
+		if err != nil && !hasWarned {
 			hasWarned = true
-			m.log.Error("cannot mark the write-ahead log as incomplete; never start a node from this data directory", "error", err)
+			m.log.Error("cannot record whether the write-ahead log is complete; "+
+				"do not start a node from this data directory unless stockade doctor reports that its files are back", "error", err)
 		}
 		if isLast {
 			return
 		}
+		// One check is not enough, because a recursive deletion may not have reached a watched file yet.
+		isIntact := isUnmarked && m.watcher.Verify() == nil
+		m.setFilesAreBack(wasIntact && isIntact)
+		wasIntact = isIntact
 		sleep.For(ctx, fileCheckInterval)
 	}
 }
 
-// updateMark keeps the next start from trusting the write-ahead log that is now in the data directory. If all original
-// files are back in place, they have everything that the node acknowledged, and updateMark removes the mark.
-func (m *fileMonitor) updateMark() error {
-	if loss := m.watcher.Check(); loss != nil {
-		return wal.MarkIncomplete(m.walDir, loss.Error())
+// setFilesAreBack sets filesAreBack, and logs a change.
+func (m *fileMonitor) setFilesAreBack(areBack bool) {
+	switch wereBack := m.filesAreBack.Swap(areBack); {
+	case areBack && !wereBack:
+		m.log.Warn("all data files are back and intact, so a restart repairs this node. " +
+			"Run stockade doctor first, because other nodes may still lack files")
+	case wereBack && !areBack:
+		m.log.Error("data files are lost again, or cannot be checked. " + LostFilesAdvice)
 	}
-	return wal.UnmarkIncomplete(m.walDir)
+}
+
+// updateMark keeps the next start from trusting the write-ahead log that is now in the data directory. If all original
+// files are back in place, they have everything that the node acknowledged, and updateMark removes the mark. In doubt, it
+// changes nothing. It ignores node.json and cluster.json, which contain no acknowledged write.
+func (m *fileMonitor) updateMark() (isUnmarked bool, err error) {
+	switch problem := m.watcher.VerifyExceptDocuments(); {
+	case filewatch.IsLoss(problem):
+		return false, wal.MarkIncomplete(m.walDir, problem.Error())
+	case problem != nil:
+		return false, problem
+	}
+	err = wal.UnmarkIncomplete(m.walDir)
+	return err == nil, err
+}
+
+// verifyFilesAreBack reports whether filesAreBack is set, and is still true now.
+func (m *fileMonitor) verifyFilesAreBack() bool {
+	return m.filesAreBack.Load() && m.watcher.Verify() == nil
 }
 
 // preventsExit reports whether the node must keep running despite a fatal error, because it has lost files. A write can
@@ -160,33 +199,46 @@ func (n *Node) stopReplicasAfterLoss() {
 }
 
 // WaitUntilSafeToStop returns once stopping the node destroys no data, or when ctx ends. It returns at once unless the node
-// has lost data files. Otherwise, it waits until each shard that the node keeps in memory has a leader on another node, and
-// calls whileWaiting about once per second.
+// has lost data files. Otherwise, it waits until the files are back, or until each active shard that the node keeps in memory has a
+// leader on another node. It calls whileWaiting about once per second.
 func (n *Node) WaitUntilSafeToStop(ctx context.Context, whileWaiting func()) {
-	if !n.files.checkForLoss() {
+	if !n.files.checkForLoss() || n.files.verifyFilesAreBack() {
 		return
 	}
 	// The other nodes may have lost their files at the same time, and lead until they notice.
 	pause := 2 * fileCheckInterval
-	for sleep.For(ctx, pause) && !n.stoppedShardsHaveLeaders(ctx) {
+	for sleep.For(ctx, pause) && !n.files.verifyFilesAreBack() && !n.stoppedShardsHaveLeaders(ctx) {
 		whileWaiting()
 		pause = fileCheckInterval
 	}
 }
 
-// stoppedShardsHaveLeaders reports whether other nodes lead all shards of which this node has a stopped replica.
+// stoppedShardsHaveLeaders reports whether other nodes lead all active shards of which this node has a stopped replica.
 func (n *Node) stoppedShardsHaveLeaders(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	var reports []shardrpc.ShardStatus
-	for _, status := range n.peers.fetchStatuses(ctx, n.peers.connectedIDs()) {
-		reports = append(reports, status.Shards...)
-	}
+	var needed []allocator.ShardID
 	for _, r := range n.replicas.allStopped() {
-		leadsShard := func(s shardrpc.ShardStatus) bool { return s.Shard == r.shard && s.IsReadyLeader }
-		if !slices.ContainsFunc(reports, leadsShard) {
-			return false
+		needed = append(needed, r.shard)
+	}
+	statuses := n.peers.fetchStatuses(ctx, n.peers.connectedIDs())
+	return activeShardsHaveLeaders(needed, n.Cluster(), statuses)
+}
+
+// activeShardsHaveLeaders reports whether each of the shards has a leader among the statuses, or is inactive. A shard counts
+// as inactive only if shard 0's leader has no newer configuration, because this node may have missed a split.
+func activeShardsHaveLeaders(shards []allocator.ShardID, cluster *clusterconfig.Cluster, statuses []shardrpc.Status) bool {
+	leaders := make(map[allocator.ShardID]*shardrpc.Status)
+	for i := range statuses {
+		for _, s := range statuses[i].Shards {
+			if s.IsReadyLeader {
+				leaders[s.Shard] = &statuses[i]
+			}
 		}
 	}
-	return true
+	isConfigCurrent := leaders[0] != nil && leaders[0].ConfigRevision <= cluster.Revision
+	return !slices.ContainsFunc(shards, func(shard allocator.ShardID) bool {
+		isInactive := isConfigCurrent && int(shard) >= cluster.ActiveShards()
+		return leaders[shard] == nil && !isInactive
+	})
 }

@@ -108,7 +108,12 @@ func TestLostFileStopsReplicas(t *testing.T) {
 		"replica removed":        {remove("shards/0000"), "0000 was removed"},
 		"snapshot removed":       {remove("shards/0000/snapshots/*/state.bin"), "state.bin was removed"},
 		"identity removed":       {remove("node.json"), "node.json was removed"},
-		"configuration replaced": {overwrite("cluster.json"), "cluster.json was overwritten"},
+		"configuration removed":  {remove("cluster.json"), "cluster.json was removed"},
+		"configuration and votes overwritten": {func(t *testing.T, dir, old string) {
+			overwriteFrom(t, old, dir, "cluster.json")
+			<-time.After(2 * fileCheckInterval)
+			overwriteFrom(t, old, dir, "journal/votes.db")
+		}, "cluster.json was overwritten"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) { testLostFile(t, tt.damage, tt.want) })
@@ -234,11 +239,7 @@ func TestRestartAfterFilesAreBack(t *testing.T) {
 			c.waitForLoss(name)
 			must(t, os.Rename(path+".moved", path))
 		}
-		c.stopAll()
-		c.startAll()
-		if !hasSKU(c.waitForLeader(0), 0, "sold") {
-			t.Error("an acknowledged write is missing after the restart")
-		}
+		c.expectSKUAfterRestart("sold")
 	})
 }
 
@@ -348,26 +349,43 @@ func TestBackupIncludesUnappliedEntries(t *testing.T) {
 	})
 }
 
+// postponesStop reports whether a node would keep running after the first signal.
+func (c *testCluster) postponesStop(name string) bool {
+	ctx, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+	defer cancel()
+	c.nodes[name].WaitUntilSafeToStop(ctx, func() {})
+	return ctx.Err() != nil
+}
+
 func TestStopWaitsForTheLastCopy(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		c := newClusterOnRealFiles(t, 1)
 		defer c.stopAll()
 		c.waitForLeader(0)
-		waits := func() bool {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			c.nodes["n1"].WaitUntilSafeToStop(ctx, func() {})
-			return ctx.Err() != nil
-		}
 		c.removeDataDirs("n1")
-		if waits() {
+		if c.postponesStop("n1") {
 			t.Error("the node waits although the other nodes have a quorum")
 		}
 		removeAtOnce(t, c.config("n2").DataDir) // n2 has not noticed yet.
-		if !waits() {
+		if !c.postponesStop("n1") {
 			t.Error("the node stops although the shard is losing its quorum")
 		}
 	})
+}
+
+func TestStopDoesNotWaitForAnInactiveShard(t *testing.T) {
+	for _, tt := range []struct {
+		activeShards     int
+		revisionOfLeader uint64
+		want             bool
+	}{{1, 0, true}, {2, 0, false}, {1, 1, false}} {
+		cluster := new(clusterconfig.Cluster)
+		cluster.Shards, cluster.ConfiguredAnchorShards = 2, tt.activeShards
+		leader := shardrpc.Status{ConfigRevision: tt.revisionOfLeader, Shards: []shardrpc.ShardStatus{{Shard: 0, IsReadyLeader: true}}}
+		if got := activeShardsHaveLeaders([]allocator.ShardID{0, 1}, cluster, []shardrpc.Status{leader}); got != tt.want {
+			t.Errorf("activeShardsHaveLeaders returned %t without a leader of shard 1 for %+v", got, tt)
+		}
+	}
 }
 
 // TestActiveSegmentRemovedWhileStopped checks that the remaining segments are not mistaken for a complete log.

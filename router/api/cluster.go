@@ -100,6 +100,9 @@ type Node struct {
 	// LostFiles says which data file was removed or replaced while the node ran, or is empty. Such a node counts
 	// toward no quorum, and keeps its data in memory for a backup.
 	LostFiles string `json:"lost_files,omitzero"`
+	// LostFilesAreBack reports whether all data files are in place again, so that a restart repairs the node. LostFiles
+	// stays set until that restart.
+	LostFilesAreBack bool `json:"lost_files_are_back,omitzero"`
 	// CannotConnect reports whether the node accepts connections from the other nodes, but cannot open any to them.
 	// Such a node receives no leadership.
 	CannotConnect bool `json:"cannot_connect,omitzero"`

@@ -123,10 +123,7 @@ func OutageFinding(cluster *api.Cluster) *api.Trouble {
 // addOutageAdvice fills in the check, the affected nodes, the command and the advice of an outage finding.
 func addOutageAdvice(finding *api.Trouble, cluster *api.Cluster, down []string, leaderless []*api.Shard) {
 	if len(leaderless) > 0 && len(nodesWithLostFiles(cluster)) > 0 {
-		finding.Check = checkNameShards
-		finding.Command = rescueCommand
-		finding.Runbook = "StockadeDataFilesLost"
-		finding.Do = "Nodes that have lost data files count toward no quorum. Take a backup before you stop or restart any node."
+		addLostFilesOutageAdvice(finding, cluster)
 		return
 	}
 	if empty := nodesBlockingElection(leaderless); empty != nil {

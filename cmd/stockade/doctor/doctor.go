@@ -163,6 +163,7 @@ func (o *observations) mergeNodeViews() {
 				*merged = seen
 			}
 			merged.LostFiles = cmp.Or(merged.LostFiles, seen.LostFiles)
+			merged.LostFilesAreBack = merged.LostFilesAreBack || seen.LostFilesAreBack
 			merged.CannotConnect = merged.CannotConnect || seen.CannotConnect
 			o.nodes[i].Node = *merged
 		}

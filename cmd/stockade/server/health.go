@@ -56,7 +56,7 @@ func (h *health) RecordLoadBalancerProbe() { h.behindLoadBalancer.Store(true) }
 func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 	node := h.localStatus(ctx)
 	if node.LostFiles != "" {
-		return h.readinessWithLostFiles(node.LostFiles)
+		return h.readinessWithLostFiles(node.LostFiles, node.LostFilesAreBack)
 	}
 	var hasLeader map[allocator.ShardID]bool
 	if strict && len(node.Shards) < h.shardCount {
@@ -119,9 +119,12 @@ func replicaOf(node *shardrpc.Status, id allocator.ShardID) *shardrpc.ShardStatu
 }
 
 // readinessWithLostFiles returns the readiness of a node that has lost data files for the given cause.
-func (h *health) readinessWithLostFiles(cause string) api.Readiness {
-	reason := "this node has stopped its replicas because " + cause +
-		"; do not restart it before you have followed docs/runbooks/StockadeDataFilesLost.md"
+func (h *health) readinessWithLostFiles(cause string, filesAreBack bool) api.Readiness {
+	advice := "do not restart it before you have followed docs/runbooks/StockadeDataFilesLost.md"
+	if filesAreBack {
+		advice = "its files are back, so a restart repairs it (see docs/runbooks/StockadeDataFilesLost.md)"
+	}
+	reason := "this node has stopped its replicas because " + cause + "; " + advice
 	r := api.Readiness{AcceptsPlain: h.acceptsPlaintext}
 	for i := range h.shardCount {
 		r.Shards = append(r.Shards, h.shardReadiness(allocator.ShardID(i), reason, time.Time{}))

@@ -52,6 +52,7 @@ func TestReadyWithFaultyConnections(t *testing.T) {
 			{"router in an election", nil, down, fine, false, true, "node b, is unreachable"},
 			{"router starts in an election", nil, down, fine, true, false, "node b, is unreachable"},
 			{"lost files", &shardrpc.Status{LostFiles: "x was removed"}, fine, fine, false, false, "x was removed; do not restart"},
+			{"files are back", &shardrpc.Status{LostFiles: "x was removed", LostFilesAreBack: true}, fine, fine, false, false, "a restart repairs"},
 		} {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 2})
 			directory.SetActiveShards(1)

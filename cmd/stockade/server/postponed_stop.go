@@ -36,7 +36,7 @@ func (p *Process) waitUntilSafeToStop(ctx context.Context, node *shard.Node) {
 		if !hasLogged {
 			hasLogged = true
 			p.Log.Error("postponing the stop, because this node has lost data files and some shards have no leader. " +
-				shard.LostFilesAdvice + ". Once the data is saved, send the signal again to stop the node")
+				shard.LostFilesAdvice + ". When the runbook says to stop the node, send the signal again")
 		}
 		p.notifySystemd(fmt.Sprintf("EXTEND_TIMEOUT_USEC=%d", stopTimeoutExtension.Microseconds()))
 	})

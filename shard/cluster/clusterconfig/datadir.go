@@ -204,7 +204,7 @@ func (d *dataDir) checkEmpty() error {
 func (d *dataDir) saveCluster(c clusterJSON) error {
 	path := d.filePath(clusterFile)
 	err := d.watcher.Replace(path, func() error { return writeJSON(path, c) })
-	if _, isLost := errors.AsType[*filewatch.LossError](err); err != nil && !isLost {
+	if err != nil && !filewatch.IsLoss(err) {
 		return fmt.Errorf("write the cluster configuration file: %w", err)
 	}
 	return nil

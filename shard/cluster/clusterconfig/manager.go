@@ -328,8 +328,8 @@ func (m *Manager) WatchFiles(w *filewatch.Watcher) error {
 	m.dir.watcher = w
 	return errors.Join(
 		w.Watch(m.dir.path),
-		w.WatchContent(m.dir.filePath(nodeFile)),
-		w.WatchContent(m.dir.filePath(clusterFile)),
+		w.WatchDocument(m.dir.filePath(nodeFile)),
+		w.WatchDocument(m.dir.filePath(clusterFile)),
 	)
 }
 

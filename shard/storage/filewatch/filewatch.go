@@ -5,13 +5,13 @@
 // own changes. Watcher.Check compares the paths with the registered files.
 //
 // The Watcher keeps each file open, so that the file system cannot give its inode number to a replacement. A copy that
-// overwrites a file keeps the inode, so the Watcher also compares samples of the content.
+// overwrites a file keeps the inode, so the Watcher also compares samples of the content. Only a document may be
+// replaced with an identical copy (see WatchDocument).
 package filewatch
 
 import (
 	"bytes"
 	"errors"
-	"io"
 	"io/fs"
 	"maps"
 	"os"
@@ -19,7 +19,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"syscall"
+	"sync/atomic"
 )
 
 // headBytes is the size of the sample of a file's start. Each file has a checksum, an index or a transaction number
@@ -29,7 +29,20 @@ const headBytes = 8 << 10
 // LossError reports that a file or directory was removed or replaced.
 type LossError struct {
 	Path   string
-	Change string // "removed", "replaced" or "overwritten"
+	Change string
+}
+
+// These are the values of LossError.Change.
+const (
+	removed     = "removed"
+	replaced    = "replaced"
+	overwritten = "overwritten"
+)
+
+// IsLoss reports whether err is or wraps a *LossError.
+func IsLoss(err error) bool {
+	_, isLoss := errors.AsType[*LossError](err)
+	return isLoss
 }
 
 // Error implements error.
@@ -38,7 +51,8 @@ func (e *LossError) Error() string { return e.Path + " was " + e.Change }
 // Watcher is a set of watched files and directories. Its methods are safe for concurrent use, but only one caller at a
 // time may announce changes to a path. For callers that only announce changes, a nil Watcher is valid and does nothing.
 type Watcher struct {
-	lost chan struct{} // Closed once firstLoss is set.
+	lost chan struct{}                          // Closed once firstLoss is set.
+	stat func(path string) (fs.FileInfo, error) // It is os.Stat, except in tests.
 
 	mu        sync.Mutex       // Guards the following fields and file.samples. It is never held during a system call.
 	files     map[string]*file // By clean path. It is nil after Close.
@@ -47,9 +61,12 @@ type Watcher struct {
 
 // file is one version of a watched file. An announced change replaces the value, which invalidates a concurrent check.
 type file struct {
-	handle  *os.File
-	minSize int64
-	samples []sample // Oldest first.
+	handle   *os.File  // If it is nil, any file may be at the path.
+	document *document // It is nil unless WatchDocument has registered the file.
+	minSize  int64
+	samples  []sample // Oldest first.
+	// wasOverwritten is never reset, because a copy can have all samples and still lack the last writes.
+	wasOverwritten atomic.Bool
 }
 
 // sample is content that a file must have at an offset.
@@ -59,7 +76,9 @@ type sample struct {
 }
 
 // New returns a Watcher without files.
-func New() *Watcher { return &Watcher{lost: make(chan struct{}), files: make(map[string]*file)} }
+func New() *Watcher {
+	return &Watcher{lost: make(chan struct{}), stat: os.Stat, files: make(map[string]*file)}
+}
 
 // Watch starts to watch which file or directory is at path.
 func (w *Watcher) Watch(path string) error {
@@ -104,18 +123,30 @@ func sampleHead(handle *os.File) (*file, error) {
 	return &file{handle: handle, minSize: info.Size(), samples: []sample{{0, head}}}, nil
 }
 
-// Replace calls write, which creates a new file at path, and then watches the content of that file. If the previous
-// file is lost, Replace returns a *LossError instead, so that the write does not hide the loss. After any other error,
-// the path is not watched, because it may have either file.
+// Replace calls write, which creates a new file at path, and then watches that file instead of the previous one. If the
+// previous file is lost, Replace returns a *LossError instead, so that the write does not hide the loss. After any other
+// error, the path only has to exist, because it may have either file.
 func (w *Watcher) Replace(path string, write func() error) error {
 	if err := w.checkFile(path); err != nil {
 		return err
 	}
-	w.Forget(path) // Windows cannot replace a file that is open.
-	if err := write(); err != nil {
-		return err
+	previous := w.get(path)
+	if previous == nil {
+		return write()
 	}
-	return w.WatchContent(path)
+	watch := w.WatchContent
+	if previous.document != nil {
+		watch = w.WatchDocument
+	}
+	w.Forget(path) // Windows cannot replace a file that is open.
+	err := write()
+	if err == nil {
+		err = watch(path)
+	}
+	if err != nil {
+		w.set(path, &file{document: previous.document})
+	}
+	return err
 }
 
 // Update is like Replace, for a write that changes the file in place. After an error of the write, the content is not watched.
@@ -222,76 +253,6 @@ func (w *Watcher) swap(path string, f *file) (unused *os.File) {
 		return nil
 	}
 	return previous.handle
-}
-
-// Check returns a *LossError for the outermost path that is not in place now, or nil if there is none.
-func (w *Watcher) Check() error {
-	for _, path := range w.paths() {
-		if err := w.checkFile(path); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// checkFile checks one file, and reports a loss.
-func (w *Watcher) checkFile(path string) error {
-	f := w.get(path)
-	if f == nil {
-		return nil
-	}
-	w.mu.Lock()
-	samples := f.samples
-	w.mu.Unlock()
-	change := f.findChange(path, samples)
-	if change == "" {
-		w.dropSamplesBeforeLast(f, samples)
-		return nil
-	}
-	if w.get(path) != f {
-		return nil // The owner has announced the change in the meantime.
-	}
-	loss := &LossError{path, change}
-	w.ReportLoss(loss)
-	return loss
-}
-
-// dropSamplesBeforeLast drops all but the last of the samples that have passed a check.
-func (w *Watcher) dropSamplesBeforeLast(f *file, checked []sample) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(checked) > 1 {
-		last := checked[len(checked)-1].offset
-		f.samples = slices.DeleteFunc(slices.Clone(f.samples), func(s sample) bool { return s.offset < last })
-	}
-}
-
-// findChange returns the value for LossError.Change, or "" if it finds no change. An error such as a denied permission
-// is no evidence of a change, and a disk that fails also fails the node's writes.
-func (f *file) findChange(path string, samples []sample) string {
-	atPath, err := os.Stat(path)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
-		return "removed"
-	}
-	opened, openedErr := f.handle.Stat()
-	switch {
-	case errors.Is(err, syscall.ESTALE) || errors.Is(openedErr, syscall.ESTALE): // Another client of an NFS server did it.
-		return "removed"
-	case err != nil || openedErr != nil:
-		return ""
-	case !os.SameFile(atPath, opened):
-		return "replaced"
-	case opened.Size() < f.minSize:
-		return "overwritten"
-	}
-	for _, s := range samples {
-		found := make([]byte, len(s.content))
-		_, err := f.handle.ReadAt(found, s.offset)
-		if errors.Is(err, io.EOF) || err == nil && !bytes.Equal(found, s.content) {
-			return "overwritten"
-		}
-	}
-	return ""
 }
 
 // ReportLoss records a loss. Only the first call has an effect.

@@ -2,6 +2,7 @@ package filewatch
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -84,6 +85,10 @@ func TestFailedReplaceIsNoLoss(t *testing.T) {
 		t.Errorf("Replace returned %v, want the error of the write", err)
 	}
 	must(t, w.Check())
+	must(t, os.Remove(path))
+	if err := w.Verify(); !IsLoss(err) {
+		t.Errorf("Verify returned %v after the file was removed, want a loss", err)
+	}
 }
 
 // TestMetadataChangesAreNoLoss does to a file what backup tools and Kubernetes do.
@@ -102,4 +107,46 @@ func TestCloseDuringUpdate(t *testing.T) {
 		w.Close()
 		return writer(path, "version 3")()
 	}))
+}
+
+func TestFailedStat(t *testing.T) {
+	const always = 1000
+	for _, tt := range []struct {
+		err                error
+		failures           int
+		isLoss, isVerified bool
+	}{
+		{syscall.ESTALE, 1, false, true},
+		{syscall.ENOENT, 1, false, true},
+		{syscall.ESTALE, always, true, false},
+		{syscall.EIO, always, false, false},
+		{syscall.EACCES, always, false, false},
+	} {
+		w, _ := watchedFile(t)
+		calls := 0
+		w.stat = func(path string) (fs.FileInfo, error) {
+			calls++
+			if calls <= tt.failures {
+				return nil, tt.err
+			}
+			return os.Stat(path)
+		}
+		if err := w.Check(); IsLoss(err) != tt.isLoss {
+			t.Errorf("%d times %q: Check returned %v, want a loss: %t", tt.failures, tt.err, err, tt.isLoss)
+		}
+		if err := w.Verify(); (err == nil) != tt.isVerified {
+			t.Errorf("%d times %q: Verify returned %v, want success: %t", tt.failures, tt.err, err, tt.isVerified)
+		}
+	}
+}
+
+// TestOverwrittenFileNeverComesBack checks a file while a copy overwrites it. The finished copy has all samples.
+func TestOverwrittenFileNeverComesBack(t *testing.T) {
+	w, path := watchedFile(t)
+	for _, content := range []string{"", "version 2"} {
+		must(t, writer(path, content)())
+		if err := w.Verify(); !IsLoss(err) {
+			t.Errorf("Verify returned %v for the content %q, want a loss", err, content)
+		}
+	}
 }

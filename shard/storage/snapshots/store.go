@@ -110,6 +110,10 @@ func Open(cfg Config) (*Store, error) {
 			return nil, fmt.Errorf("remove incomplete snapshot: %w", err)
 		}
 	}
+	// A replica whose directory is missing loses its log, so the directory must never be empty.
+	if err := atomicfile.KeepDir(s.path()); err != nil {
+		return nil, fmt.Errorf("write to the snapshot directory: %w", err)
+	}
 	if err := errors.Join(cfg.Watcher.Watch(cfg.Dir), s.watchIfNewest(newest.ID, last)); err != nil {
 		return nil, fmt.Errorf("watch snapshots: %w", err)
 	}
@@ -125,14 +129,18 @@ func (s *Store) watchIfNewest(id string, last LastEntry) error {
 	if order <= 0 {
 		return nil
 	}
+	err := errors.Join(
+		s.cfg.Watcher.WatchContent(s.path(id, metaFile)),
+		s.cfg.Watcher.WatchContent(s.path(id, StateFile)),
+	)
+	if err != nil {
+		return err // The log is not trimmed, so it still depends on the previous snapshot.
+	}
 	if s.watchedID != "" {
 		s.cfg.Watcher.Forget(s.path(s.watchedID))
 	}
 	s.watchedID, s.watchedLast = id, last
-	return errors.Join(
-		s.cfg.Watcher.WatchContent(s.path(s.watchedID, metaFile)),
-		s.cfg.Watcher.WatchContent(s.path(s.watchedID, StateFile)),
-	)
+	return nil
 }
 
 // path returns the directory that holds all snapshots, or the directory of the named snapshot.
@@ -172,14 +180,20 @@ func NewDamageError(replicaDir, path string, err error) error {
 func (s *Store) Create(
 	version raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport,
 ) (raft.SnapshotSink, error) {
-	// Raft would recreate a directory that was moved away, and moving the original back would then put it inside the new one.
-	if _, err := os.Stat(s.path()); err != nil {
-		return nil, s.stopNodeAfterWriteError(err)
+	create := func() (raft.SnapshotSink, error) {
+		// Raft would recreate a directory that was moved away, and moving the original back would then put it inside the new one.
+		if _, err := os.Stat(s.path()); filewatch.IsMissing(err) {
+			return nil, err
+		}
+		return s.FileSnapshotStore.Create(version, index, term, c, cIndex, t)
 	}
 	// Raft distinguishes snapshots of the same entry by the millisecond in their names, so wait for a new
 	// millisecond.
 	time.Sleep(time.Until((<-s.lastCreationTime).Add(time.Millisecond)))
-	k, err := s.FileSnapshotStore.Create(version, index, term, c, cIndex, t)
+	k, err := create()
+	if filewatch.IsMissing(err) { // One stat can fail, and a cleanup can delete the new directory before it has a file.
+		k, err = create()
+	}
 	s.lastCreationTime <- time.Now()
 	if err != nil {
 		return nil, s.stopNodeAfterWriteError(err)

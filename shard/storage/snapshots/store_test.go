@@ -158,7 +158,7 @@ func TestIncompleteSnapshotsAreRemoved(t *testing.T) {
 		check(t, os.WriteFile(filepath.Join(left, "state.bin"), []byte("some"), atomicfile.FileMode))
 	}
 	openStore(t, dir)
-	if all, err := os.ReadDir(filepath.Join(dir, snapshotsDir)); err != nil || len(all) != 2 {
+	if all, err := filepath.Glob(filepath.Join(dir, snapshotsDir, "*-*")); err != nil || len(all) != 2 {
 		t.Errorf("the directory has %v (%v), want the 2 complete snapshots", all, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"stockade/internal/atomicfile"
+	"stockade/internal/platform"
 )
 
 // This file registers the WAL's files with Config.Watcher, and keeps a WAL that has lost a file from being opened again.
@@ -41,9 +42,12 @@ func MarkIncomplete(dir, reason string) error {
 	return ignoreNotExist(atomicfile.WriteFile(path, []byte(reason)))
 }
 
-// UnmarkIncomplete undoes MarkIncomplete.
+// UnmarkIncomplete durably undoes MarkIncomplete.
 func UnmarkIncomplete(dir string) error {
-	return ignoreNotExist(os.Remove(filepath.Join(dir, incompleteFile)))
+	if err := os.Remove(filepath.Join(dir, incompleteFile)); err != nil {
+		return ignoreNotExist(err)
+	}
+	return platform.SyncDir(dir)
 }
 
 // checkNotMarked returns a *DamageError if MarkIncomplete has marked the WAL.
