@@ -76,7 +76,12 @@ func (r *clusterOps) fetchStatuses(ctx context.Context) []shardrpc.MemberStatus 
 // readStatus requests the status of all nodes and merges the responses. The data of a node that is down comes from
 // its last report.
 func (r *clusterOps) readStatus(ctx context.Context) api.Cluster {
-	statuses, config := r.fetchStatuses(ctx), r.members.Cluster()
+	return r.mergeStatuses(r.fetchStatuses(ctx))
+}
+
+// mergeStatuses combines the statuses of the nodes into that of the cluster.
+func (r *clusterOps) mergeStatuses(statuses []shardrpc.MemberStatus) api.Cluster {
+	config := r.members.Cluster()
 	status := api.Cluster{
 		ClusterID: config.ID, RetentionSeconds: int64(config.Retention() / time.Second), Format: int(config.Format),
 		Nodes: make([]api.Node, len(statuses)), Shards: make([]api.Shard, r.shardCount),

@@ -212,11 +212,36 @@ func (r *clusterOps) ClusterConfig() *clusterconfig.Cluster { return r.members.C
 // PreviewRemoval returns the operations that removing a node would cause, and the failure tolerance afterward. If
 // the removal is not possible, it returns the error that the change would get.
 func (r *clusterOps) PreviewRemoval(ctx context.Context, node shardrpc.NodeID) (ops api.Operations, err error) {
-	status, err := r.Cluster(ctx)
+	status, warnings, err := r.readStatusWithWarnings(ctx, node)
 	if err != nil {
 		return ops, err
 	}
-	return previewRemoval(r.members.Cluster(), status, node)
+	ops, err = previewRemoval(r.members.Cluster(), status, node)
+	ops.Warnings = warnings
+	return ops, err
+}
+
+// ReadOperations returns the pending operations, with the warnings about removals. newlyRemoved is the node whose
+// removal the caller has just started, or "".
+func (r *clusterOps) ReadOperations(ctx context.Context, newlyRemoved shardrpc.NodeID) (ops api.Operations, err error) {
+	status, warnings, err := r.readStatusWithWarnings(ctx, newlyRemoved)
+	if err != nil {
+		return ops, err
+	}
+	ops = r.PendingOperations(&status)
+	ops.Warnings = warnings
+	return ops, nil
+}
+
+// readStatusWithWarnings is like Cluster, but also returns the result of removalWarnings.
+func (r *clusterOps) readStatusWithWarnings(ctx context.Context, newlyRemoved shardrpc.NodeID) (api.Cluster, []string, error) {
+	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassInternal)
+	if err != nil {
+		return api.Cluster{}, nil, err
+	}
+	defer release()
+	statuses := r.fetchStatuses(ctx)
+	return r.mergeStatuses(statuses), removalWarnings(r.members.Cluster(), statuses, newlyRemoved), nil
 }
 
 func previewRemoval(

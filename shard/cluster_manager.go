@@ -48,6 +48,7 @@ type clusterManager struct {
 	changeSemaphore chan struct{}  // A semaphore that admits one change at a time.
 	adoptMu         sync.Mutex     // Held while a configuration is being adopted.
 
+	handoverWait        handoverWait
 	droppedPostponement atomic.Pointer[clusterconfig.Postponement] // See noteDroppedPostponement.
 }
 
@@ -397,8 +398,8 @@ func (m *clusterManager) reportZoneChange(ctx context.Context) {
 	}
 }
 
-// finishNextNodeRemoval deletes a leaving node from the configuration once no Raft group contains it. It acts only on
-// the leader of shard 0, and handles one node per call.
+// finishNextNodeRemoval deletes a leaving node from the configuration once no Raft group contains it and its
+// handover is over. It acts only on the leader of shard 0, and handles one node per call.
 func (m *clusterManager) finishNextNodeRemoval(ctx context.Context) {
 	if r := m.replicas.get(0); r == nil || !r.isReadyLeader() {
 		return
@@ -411,7 +412,9 @@ func (m *clusterManager) finishNextNodeRemoval(ctx context.Context) {
 	statusCtx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	leaving := cluster.Members[i]
-	if isAbsentFromAllGroups(m.collectStatuses(statusCtx), cluster.Shards, leaving.ServerID()) {
+	statuses := m.collectStatuses(statusCtx)
+	hasLeftGroups := isAbsentFromAllGroups(statuses, cluster.Shards, leaving.ServerID())
+	if hasLeftGroups && m.handoverWait.isOver(leaving, statuses, m.isReachable(leaving.ID), m.log) {
 		if _, err := m.changeAsLeader(ctx, clusterconfig.FinishRemovalChange(leaving.ID)); err != nil {
 			m.log.Info("cannot complete node removal yet", "of", string(leaving.ID), "error", err)
 		}

@@ -18,6 +18,7 @@ import (
 	"stockade/raftfsm/format"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/raftgroup"
+	"stockade/shard/shardrpc"
 	"stockade/shard/storage/eventstore"
 	"stockade/shard/storage/wal"
 	"stockade/shard/transport/peerport"
@@ -51,6 +52,9 @@ type Config struct {
 	// HandleSalesHistoryRequest handles an encoded request for this node's part of the sales history. See
 	// shardrpc.Node. It is nil if the node stores no sales history.
 	HandleSalesHistoryRequest func(ctx context.Context, request []byte) ([]byte, error)
+
+	// HistoryHandoverState returns shardrpc.Status.HistoryHandover. If it is nil, the node has nothing to hand over.
+	HistoryHandoverState func() shardrpc.HandoverState
 
 	// MemoryUsedRatio returns the size of the live data as a fraction of its limit. At 1 or above, the shards with a
 	// replica on this node reject new reservations. See also CatalogFullRatio. If MemoryUsedRatio is nil, there is no

@@ -67,7 +67,8 @@ func (r *replica) emitPage(req shardrpc.EventsRequest, emit func(entries []byte)
 	erasedThrough := r.eraser.erasedThrough.Load()
 	page, err := read(req.From)
 	if missing, ok := errors.AsType[*eventstore.MissingError](err); ok {
-		return shardrpc.EventsResponse{NotRetained: true, Expired: missing.Expired, Next: missing.Next}, nil
+		isBackfilling := !missing.Expired && r.backfill.percent() != nil
+		return shardrpc.EventsResponse{NotRetained: true, Expired: missing.Expired, IsBackfilling: isBackfilling, Next: missing.Next}, nil
 	}
 	if err != nil {
 		return shardrpc.EventsResponse{}, err

@@ -211,6 +211,8 @@ type Operations struct {
 	// FailureTolerance is the number of nodes that could fail after the removal without any shard losing its
 	// quorum. It is set only in the preview of a removal.
 	FailureTolerance *int `json:"failure_tolerance,omitzero"`
+	// Warnings has a text for each removal whose node may not hand over its sales history and audit records.
+	Warnings []string `json:"warnings,omitzero"`
 }
 
 // Operation describes a pending change to a node or to one of its replicas.

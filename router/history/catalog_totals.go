@@ -11,7 +11,11 @@ import (
 // catalogTotals contains sums over all SKUs, with one row for each source and minute. The SKU in their keys is empty.
 type catalogTotals map[rowKey]*Row
 
-func (t catalogTotals) add(source string, rows []Row) {
+func (t catalogTotals) add(source string, rows []Row) { t.addWithSign(source, rows, 1) }
+
+func (t catalogTotals) subtract(source string, rows []Row) { t.addWithSign(source, rows, -1) }
+
+func (t catalogTotals) addWithSign(source string, rows []Row, sign int64) {
 	for i := range rows {
 		r := &rows[i]
 		sum := getOrCreateRow(t, rowKey{Key{Source: source}, roundDown(r.At, secondsPerMinute)})
@@ -19,9 +23,13 @@ func (t catalogTotals) add(source string, rows []Row) {
 			sum.Responses = make(ResponseCounts)
 		}
 		for code, n := range r.Responses { // Row.add would copy the map for each row.
-			sum.Responses[code] += n
+			sum.Responses[code] += sign * n
 		}
-		sum.add(&Row{Reserved: r.Reserved, Sold: r.Sold, Released: r.Released, Returned: r.Returned, OtherMissedDemand: r.OtherMissedDemand})
+		sum.Reserved += sign * r.Reserved
+		sum.Sold += sign * r.Sold
+		sum.Released += sign * r.Released
+		sum.Returned += sign * r.Returned
+		sum.OtherMissedDemand += sign * r.OtherMissedDemand
 	}
 }
 

@@ -33,7 +33,8 @@ func readStatus(tx *bbolt.Tx, flush *flushState) *nodeStatus {
 	status := &nodeStatus{Covered: make(map[string][]Period), IsBusy: flush.isBusy}
 	deletedBefore := int64(getStateNumber(tx, deletedBeforeKey))
 	for shard, progress := range flush.progress {
-		status.Covered[shard] = clipBefore(progress.coveredAt(time.Now()), deletedBefore)
+		covered := append(progress.coveredAt(time.Now()), readInheritedPeriods(tx, shard)...)
+		status.Covered[shard] = clipBefore(unite(covered), deletedBefore)
 	}
 	return status
 }

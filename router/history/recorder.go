@@ -98,6 +98,9 @@ type Cluster struct {
 	ActiveShards     int
 	AnchorShards     int   // The number of shards for allocator.AnchorShard.
 	RestoredBackupAt int64 // The Unix time of the backup that was restored, or 0.
+
+	ActiveShardHosts [][]string        // The nodes that should have the replicas of each active shard.
+	LeavingNodes     []shardrpc.NodeID // The nodes that are being removed.
 }
 
 func (cfg Config) withDefaults() Config {
@@ -138,6 +141,7 @@ type Recorder struct {
 	maxUnitRows         int                         // At this size of unsavedUnitRows, no more events are read until a flush.
 	progress            map[string]*shardProgress   // By source. It includes unsavedUnitRows.
 	hasUnsavedProgress  bool                        // A position has advanced since the last flush, even if no units changed.
+	hasReplicas         bool                        // The node had a replica at the last poll.
 	isBuildingTotals    bool                        // The store may lack totals.
 	reservedUnits       int64                       // The units that were reserved since the last tick.
 	isBusy              bool                        // See busyUnitsPerSecond.
@@ -207,9 +211,14 @@ func (r *Recorder) AddAuditRecord(record AuditRecord, changes ...SKUChange) {
 }
 
 // Run polls the local shards every second and flushes the counts periodically. When stop is closed, it polls and
-// flushes once more, and returns.
+// flushes once more, and returns. If the node is being removed, Run hands over the store.
 func (r *Recorder) Run(stop <-chan struct{}) {
 	defer close(r.done)
+	var handover sync.WaitGroup
+	defer handover.Wait()
+	handoverCtx, stopHandover := context.WithCancel(context.Background())
+	defer stopHandover()
+	hasStartedHandover := false
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	lastFlush := time.Now()
@@ -235,12 +244,17 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 		interval := flushInterval * time.Duration(min(6, 1+len(r.unsavedUnitRows)/largeCatalogSeriesThreshold))
 		now := time.Now()
 		isDue := now.Sub(lastFlush) >= interval || len(r.unsavedUnitRows) >= r.maxUnitRows
-		if !running || flushed != nil || isDue || r.hasAuditRecords() {
+		isHandoverDue := r.isHandoverDue() // The node can then lose its connections at any time.
+		if !running || flushed != nil || isDue || isHandoverDue || r.hasAuditRecords() {
 			lastFlush = now
 			r.saveUnitRows(now)
 			r.isSendingBatch.Store(true)
 			r.sendBatch(r.takeBatch())
 			r.isSendingBatch.Store(false)
+		}
+		if isHandoverDue && !hasStartedHandover {
+			hasStartedHandover = true
+			handover.Go(func() { r.handOver(handoverCtx) })
 		}
 		if flushed != nil {
 			close(flushed)
@@ -279,6 +293,9 @@ func (r *Recorder) flushThrough(ctx context.Context, to int64) {
 
 // Wait blocks until Run has returned.
 func (r *Recorder) Wait() { <-r.done }
+
+// SendRemaining sends what was recorded after the last flush of Run.
+func (r *Recorder) SendRemaining() { r.sendBatch(r.takeBatch()) }
 
 // hasAuditRecords reports whether audit records are queued. They must not be lost, so they trigger a flush.
 func (r *Recorder) hasAuditRecords() bool {
@@ -326,6 +343,7 @@ func (r *Recorder) countShardEvents() {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	hasOneShard := r.cfg.Cluster().ActiveShards == 1
+	r.hasReplicas = false
 	for shard := range r.cfg.ShardCount {
 		source := strconv.Itoa(shard)
 		progress := r.progress[source]
@@ -343,6 +361,8 @@ func (r *Recorder) countShardEvents() {
 			last = to
 			sum = Row{}
 		}
+		hasReplica := true
+		isCaughtUp := false
 		for len(r.unsavedUnitRows) < r.maxUnitRows {
 			query := shardrpc.EventsRequest{Shard: allocator.ShardID(shard), From: progress.Next}
 			page, err := r.cfg.LocalNode.ReadEvents(ctx, query, func(entries []byte) error {
@@ -362,10 +382,16 @@ func (r *Recorder) countShardEvents() {
 				return nil
 			})
 			if err != nil || page.Reason != shardrpc.ReasonNone {
-				progress.noteUnreadable(page.Reason != shardrpc.ReasonNoReplica)
+				hasReplica = page.Reason != shardrpc.ReasonNoReplica
+				progress.noteUnreadable(hasReplica)
+				break
+			}
+			if page.IsBackfilling { // Skipping the events would leave each replica of a moved shard with a part of a minute.
+				progress.noteBehind()
 				break
 			}
 			if page.Next == progress.Next {
+				isCaughtUp = true
 				progress.noteCaughtUp(time.Now())
 				break
 			}
@@ -380,7 +406,10 @@ func (r *Recorder) countShardEvents() {
 			progress.noteBehind()
 		}
 		startRow(rowKey{})
-		r.addStockLevelsToRows(ctx, allocator.ShardID(shard), touched)
+		r.hasReplicas = r.hasReplicas || hasReplica
+		if isCaughtUp { // The current levels would be wrong for older rows.
+			r.addStockLevelsToRows(ctx, allocator.ShardID(shard), touched)
+		}
 	}
 	r.confirmSellOutsIfDue()
 }

@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -26,6 +27,8 @@ type request struct {
 	EraseBuyer string        `json:"erase,omitempty"` // Erases this buyer ID from all audit records.
 
 	CatalogTotals *Period `json:"catalog,omitempty"` // Releases before format 8 ignore it.
+
+	Handover *handoverPage `json:"handover,omitempty"` // A release that ignores it returns no receipt.
 }
 
 // RowQuery selects the rows of one SKU in a time range.
@@ -71,6 +74,7 @@ type response struct {
 	RowsBySKU    map[string]encodedRows `json:"totals,omitempty"`
 	Status       *nodeStatus            `json:"status,omitempty"` // It accompanies Rows and RowsBySKU.
 	TokenUses    map[string]TokenUse    `json:"uses,omitempty"`
+	Receipt      *handoverReceipt       `json:"receipt,omitempty"`
 }
 
 // encodeMessage returns a request or a response as JSON. It compresses the JSON, because nodes limit the size of
@@ -101,6 +105,8 @@ func (s *Store) HandleRequest(ctx context.Context, encoded []byte) ([]byte, erro
 	case err != nil:
 	case q.Write != nil:
 		err = s.receiveBatch(q.Write)
+	case q.Handover != nil:
+		result.Receipt, err = s.receivePage(ctx, q.Handover)
 	case q.Rows != nil:
 		if !q.Rows.SkipFlush {
 			s.recorder.Load().flushThrough(ctx, q.Rows.To)
@@ -183,6 +189,13 @@ func (r *Recorder) QueryAuditLog(ctx context.Context, query AuditQuery) (records
 // queryAuditPage sends a query to all nodes once, and merges their records.
 func (r *Recorder) queryAuditPage(ctx context.Context, query AuditQuery) (records []AuditRecord, unreachable []string) {
 	all, unreachable := r.queryAllNodes(ctx, request{AuditLog: &query})
+	return mergeAuditRecords(all, &query), unreachable
+}
+
+// mergeAuditRecords returns one copy of the newest records in the responses to a query. A node that was down during an
+// erasure still has the buyer ID, so an erased copy wins.
+func mergeAuditRecords(all []response, query *AuditQuery) []AuditRecord {
+	var records []AuditRecord
 	for i := range all {
 		records = append(records, all[i].AuditRecords...)
 	}
@@ -194,11 +207,15 @@ func (r *Recorder) queryAuditPage(ctx context.Context, query AuditQuery) (record
 		last := len(merged) - 1
 		if last < 0 || merged[last].ID != record.ID || merged[last].At != record.At {
 			merged = append(merged, record)
-		} else if merged[last].SKULookup == nil {
-			merged[last].SKULookup = record.SKULookup
+			continue
 		}
+		lookup := cmp.Or(merged[last].SKULookup, record.SKULookup)
+		if record.isErasedCopyOf(&merged[last]) {
+			merged[last] = record
+		}
+		merged[last].SKULookup = lookup
 	}
-	return merged[:min(len(merged), query.Limit)], unreachable
+	return merged[:min(len(merged), query.Limit)]
 }
 
 // EraseBuyer removes a buyer ID from the audit records on all nodes. It returns the nodes that did not respond.
@@ -229,10 +246,14 @@ func (r *Recorder) callAllNodes(ctx context.Context, q request) []encodedRespons
 	if r == nil {
 		return nil
 	}
+	return callNodes(ctx, r.cfg.Nodes(), q)
+}
+
+// callNodes sends a request to the given nodes in parallel, and returns the responses in the order of the node IDs.
+func callNodes(ctx context.Context, nodes map[shardrpc.NodeID]shardrpc.Node, q request) []encodedResponse {
 	ctx, cancel := context.WithTimeout(ctx, 5*requestTimeout)
 	defer cancel()
 	encoded := encodeMessage(q)
-	nodes := r.cfg.Nodes()
 	responses := make([]encodedResponse, len(nodes))
 	var requests sync.WaitGroup
 	for i, id := range slices.Sorted(maps.Keys(nodes)) {

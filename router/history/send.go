@@ -17,11 +17,7 @@ func (r *Recorder) sendBatch(batch *Batch) {
 		return
 	}
 	nodes := r.cfg.Nodes()
-	var zones map[shardrpc.NodeID]string
-	if r.cfg.Zones != nil {
-		zones = r.cfg.Zones()
-	}
-	chosen := placeResponseCounts(r.cfg.ProcessName, nodes, zones)
+	chosen := r.placeOnRemainingNodes(nodes)
 	for i := range batch.Series {
 		batch.Series[i].Source = chosen.source
 	}
@@ -35,6 +31,19 @@ func (r *Recorder) sendBatch(batch *Batch) {
 	})
 	sendInParts(&Batch{Series: batch.Series}, nodes, chosen.targets, chosen.spares)
 	sending.Wait()
+}
+
+// placeOnRemainingNodes calls placeResponseCounts without the nodes that are being removed.
+func (r *Recorder) placeOnRemainingNodes(nodes map[shardrpc.NodeID]shardrpc.Node) placement {
+	remaining := maps.Clone(nodes)
+	for _, id := range r.cfg.Cluster().LeavingNodes {
+		delete(remaining, id)
+	}
+	var zones map[shardrpc.NodeID]string
+	if r.cfg.Zones != nil {
+		zones = r.cfg.Zones()
+	}
+	return placeResponseCounts(r.cfg.ProcessName, remaining, zones)
 }
 
 // sendInParts sends a batch to the targets, and splits it if it is too long for one request. For each target that

@@ -46,7 +46,7 @@ const (
 // sortedFillPercent fills the pages of a bucket whose keys arrive in order. By default, bbolt leaves them half empty.
 const sortedFillPercent = 1.0
 
-// stateBucket stores the progress of each shard (see progressKey), and the following numbers.
+// stateBucket stores the progress of each shard (see progressKey and inheritedPeriodsKey), and the following numbers.
 var (
 	stateBucket      = []byte("places")
 	deletedBeforeKey = []byte("deleted before") // The Unix time before which rows may have been deleted.
@@ -72,6 +72,9 @@ type Store struct {
 
 	recorder atomic.Pointer[Recorder] // The local Recorder, if any. Queries flush it first.
 	buffer   writeBuffer
+
+	handover       atomic.Pointer[handoverProgress] // It is nil until the node starts to hand over the store.
+	recentErasures recentErasures
 
 	writeMu  sync.Mutex
 	reopenMu sync.RWMutex             // Readers hold it, so that they never find db closed or a page released. It is acquired after writeMu.
@@ -209,18 +212,25 @@ func (s *Store) WriteBatch(batch *Batch, progress map[string]*shardProgress) err
 		if err := putRows(tx, batch.Series); err != nil {
 			return err
 		}
-		for _, n := range batch.AuditRecords {
-			b, err := tx.CreateBucketIfNotExists(hourBucketName(kindAuditRecords, n.At/1000))
-			if err != nil {
-				return err
-			}
-			text, _ := json.Marshal(n) // The record contains only valid JSON.
-			if err := b.Put(n.Cursor(), text); err != nil {
-				return err
-			}
+		if err := putAuditRecords(tx, batch.AuditRecords); err != nil {
+			return err
 		}
 		return errors.Join(putSKUListParts(tx, batch.SKUListParts), putTokenUses(tx, batch.TokenUses), putProgress(tx, progress))
 	})
+}
+
+func putAuditRecords(tx *bbolt.Tx, records []AuditRecord) error {
+	for _, n := range records {
+		b, err := tx.CreateBucketIfNotExists(hourBucketName(kindAuditRecords, n.At/1000))
+		if err != nil {
+			return err
+		}
+		text, _ := json.Marshal(n) // The record contains only valid JSON.
+		if err := b.Put(n.Cursor(), text); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // putRows adds rows to the buckets of rows per second, and keeps the totals consistent with them. It sorts the rows of

@@ -26,8 +26,11 @@ type writeBuffer struct {
 }
 
 // receiveBatch stores a batch from a Recorder. It buffers the rows if the batch has many series, and writes
-// everything else immediately.
+// everything else immediately. During a handover, it rejects the rows, so that the sender passes them to a spare node.
 func (s *Store) receiveBatch(batch *Batch) error {
+	if len(batch.Series) > 0 && s.hasStartedHandover() {
+		return errors.Join(errNodeIsLeaving, s.WriteBatch(batch.withoutSeries(), nil))
+	}
 	if len(batch.Series) <= largeCatalogSeriesThreshold {
 		return s.WriteBatch(batch, nil)
 	}

@@ -28,11 +28,10 @@ func getCluster(c *call) error {
 
 // listClusterOperations handles GET /v1/cluster/operations.
 func listClusterOperations(c *call) error {
-	v, err := c.Router.Cluster(c.ctx)
+	pending, err := c.Router.ReadOperations(c.ctx, "")
 	if err != nil {
 		return err
 	}
-	pending := c.Router.PendingOperations(&v)
 	if c.Backups != nil {
 		pending.Restore = c.Backups.RestoreProgress()
 	}
@@ -102,15 +101,19 @@ func setReturnWindow(c *call, body *api.ReturnsForRequest) error {
 // changeCluster applies a change to the cluster configuration, and responds with the cluster's pending operations.
 func (c *call) changeCluster(change clusterconfig.Change) error {
 	change.IdempotencyKey = c.idempotencyKey
+	var newlyRemoved shardrpc.NodeID
+	if m, ok := c.Router.ClusterConfig().Member(change.Node); ok && change.Op == clusterconfig.Remove && m.State != clusterconfig.Leaving {
+		newlyRemoved = change.Node
+	}
 	err := c.Router.ChangeCluster(c.ctx, change)
 	if err != nil {
 		return err
 	}
-	v, err := c.Router.Cluster(c.ctx)
+	pending, err := c.Router.ReadOperations(c.ctx, newlyRemoved)
 	if err != nil {
 		return err
 	}
-	c.writeJSON(http.StatusAccepted, c.Router.PendingOperations(&v))
+	c.writeJSON(http.StatusAccepted, pending)
 	return nil
 }
 

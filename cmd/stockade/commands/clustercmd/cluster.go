@@ -59,8 +59,12 @@ func newNodeAdminCommands() []*cobra.Command {
 
 This command also cancels "stockade cluster replace" if the replacement node has
 not joined yet.`, http.MethodPost, "/undrain"),
-		cli.WithPreview(newNodeOperationCommand("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes, and
-then the node exits. You can also remove a node that is not running.
+		cli.WithPreview(newNodeOperationCommand("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes. The
+node then hands over its sales history and audit records, and exits. Delete its
+data directory afterward, because it still contains buyer IDs.
+
+You can also remove a node that is not running. Reports and the audit log then lose
+the data that no other node has.
 
 The remaining nodes must be able to hold all replicas. If they cannot, and the node
 has lost its disk, use "stockade cluster replace" instead.
@@ -128,6 +132,16 @@ func showNodeRemoval(w io.Writer, node string, pending *api.Operations) {
 	if pending.FailureTolerance != nil {
 		fmt.Fprintf(w, "- node failures that the cluster can tolerate afterward: %d\n", *pending.FailureTolerance)
 	}
+	showNewWarnings(w, pending.Warnings, nil)
+}
+
+// showNewWarnings prints the warnings that are not among the previous ones.
+func showNewWarnings(w io.Writer, warnings, previous []string) {
+	for _, warning := range warnings {
+		if !slices.Contains(previous, warning) {
+			fmt.Fprintln(w, "Warning: "+warning)
+		}
+	}
 }
 
 // asClusterOperation makes cmd send the request that is built from its single argument, and print the cluster's
@@ -161,6 +175,7 @@ func waitForOperations(cmd *cobra.Command, body []byte) error {
 	tick := time.NewTicker(operationsPollInterval)
 	defer tick.Stop()
 	var lastShown []byte
+	var lastWarnings []string
 	var progress operationsProgress
 	for {
 		var pending api.Operations
@@ -171,11 +186,15 @@ func waitForOperations(cmd *cobra.Command, body []byte) error {
 			return cli.PrintResponse(cmd, body, showOperations)
 		}
 		if !bytes.Equal(lastShown, body) {
-			showProgress := func(w io.Writer, pending *api.Operations) { progress.show(w, pending.Operations, time.Now()) }
+			showProgress := func(w io.Writer, pending *api.Operations) {
+				showNewWarnings(w, pending.Warnings, lastWarnings)
+				progress.show(w, pending.Operations, time.Now())
+			}
 			if err := cli.PrintResponse(cmd, body, showProgress); err != nil {
 				return err
 			}
 			lastShown = body
+			lastWarnings = pending.Warnings
 		}
 		select {
 		case <-tick.C:
@@ -196,6 +215,7 @@ func waitForOperations(cmd *cobra.Command, body []byte) error {
 
 // showOperations prints the cluster's pending operations.
 func showOperations(w io.Writer, pending *api.Operations) {
+	showNewWarnings(w, pending.Warnings, nil)
 	if len(pending.Operations) == 0 {
 		fmt.Fprintln(w, "No pending operations")
 		return

@@ -1,0 +1,55 @@
+package router
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/shardrpc"
+)
+
+// removalWarnings says which data the removals in progress will lose. newlyRemoved is a node whose removal is being
+// previewed or was just requested, or "". The removal of such a node may be complete already.
+func removalWarnings(config *clusterconfig.Cluster, statuses []shardrpc.MemberStatus, newlyRemoved shardrpc.NodeID) (warnings []string) {
+	var leaving []shardrpc.NodeID
+	// In an outdated configuration, a node that has finished its handover and exited looks like one that has failed.
+	hasNewerConfig := func(m shardrpc.MemberStatus) bool { return m.Status.ConfigRevision > config.Revision }
+	if !slices.ContainsFunc(statuses, hasNewerConfig) {
+		leaving = config.LeavingNodes()
+	}
+	if newlyRemoved != "" && !slices.Contains(leaving, newlyRemoved) {
+		leaving = append(leaving, newlyRemoved)
+	}
+	for _, node := range leaving {
+		if reason, advice := findHandoverObstacle(statuses, node); reason != "" {
+			warnings = append(warnings, fmt.Sprintf("Node %s may not hand over its sales history and audit records, because %s. "+
+				"Reports and the audit log then lose the data that no other node has. Orders and stock are not affected. %s", node, reason, advice))
+		}
+	}
+	return warnings
+}
+
+// findHandoverObstacle returns why a node cannot hand over its history, and what to do. The reason is "" if it can.
+func findHandoverObstacle(statuses []shardrpc.MemberStatus, node shardrpc.NodeID) (reason, advice string) {
+	var leaving *shardrpc.MemberStatus
+	var older []string
+	for i := range statuses {
+		m := &statuses[i]
+		if m.Node == node {
+			leaving = m
+		}
+		if m.Err == nil && m.Status.HistoryHandover == shardrpc.HandoverUnsupported {
+			older = append(older, string(m.Node))
+		}
+	}
+	switch {
+	case leaving == nil || leaving.Err != nil:
+		return "it does not respond", "To keep all copies, start a node before you remove it."
+	case len(older) > 0:
+		return "an older version runs on " + strings.Join(older, ", "), "To keep all copies, upgrade all nodes before you remove one."
+	case leaving.Status.HistoryHandover == shardrpc.HandoverStalled:
+		return "the handover makes no progress", "The node's log has the cause. The removal waits for up to a minute."
+	}
+	return "", ""
+}
