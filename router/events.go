@@ -57,7 +57,7 @@ type EventBatch struct {
 	Pages  []*EventPage
 	// BehindSince is the time from which events remain to be sent. It is zero if the stream is up to date.
 	BehindSince time.Time
-	IsStalled   bool // A shard is unreadable.
+	IsStalled   bool // An active shard is unreadable.
 	IsCutOff    bool // No shard is known to be readable, so the batch has nothing to send.
 	// NeedsCheckpoint is true if the client must receive the cursor now, although no event carries it.
 	NeedsCheckpoint bool
@@ -68,7 +68,7 @@ type EventBatch struct {
 // It calls deliver several times per second, with no pages if there are no new events. deliver must advance the
 // cursor past each event, and can end the stream by returning an error.
 //
-// It returns an *EventGap if events after the cursor are no longer retained. It returns an *Unavailable once a shard
+// It returns an *EventGap if events after the cursor are no longer retained. It returns an *Unavailable once an active shard
 // has been unreadable for eventStallTimeout. Until then, it delivers the events of the other shards.
 func (f *eventFeed) StreamEvents(ctx context.Context, request EventStreamRequest, deliver func(*EventBatch) error) error {
 	cursor, err := f.parseCursor(request.After)
@@ -167,9 +167,12 @@ func (r *eventReader) resolveStartPositions() error {
 	for shard := range r.cursor.shards {
 		for r.cursor.shards[shard].position == events.EndOfLog {
 			next, err := r.readEndOfLog(ctx, allocator.ShardID(shard))
-			if err == nil {
+			switch {
+			case err == nil:
 				r.cursor.shards[shard].position = next
-			} else if !sleep.For(ctx, eventPollInterval) {
+			case shard >= r.activeShardCount():
+				r.cursor.shards[shard] = r.startOfInactiveShard()
+			case !sleep.For(ctx, eventPollInterval):
 				return asUnavailable(err)
 			}
 		}
@@ -188,6 +191,9 @@ func (r *eventReader) run() error {
 		due, err := r.deliverNewEvents()
 		if err == nil {
 			err = r.deliverDueSnapshots()
+		}
+		if err == nil {
+			err = r.skipEmptySnapshots()
 		}
 		hasSentReceipts := false
 		if err == nil {
@@ -216,9 +222,9 @@ func (r *eventReader) run() error {
 	}
 }
 
-// stallError returns an *Unavailable if a shard has been unreadable for at least the given time.
+// stallError returns an *Unavailable if an active shard has been unreadable for at least the given time.
 func (r *eventReader) stallError(limit time.Duration) error {
-	for shard, s := range r.shards {
+	for shard, s := range r.activeShards() {
 		if s.failure == nil || time.Since(s.failingSince) < limit {
 			continue
 		}
@@ -237,7 +243,7 @@ func (r *eventReader) send(batch EventBatch) error {
 	}
 	batch.Cursor = r.cursor
 	batch.BehindSince = r.behindSince()
-	batch.IsStalled = slices.ContainsFunc(r.shards, func(s shardProgress) bool { return s.failure != nil })
+	batch.IsStalled = slices.ContainsFunc(r.activeShards(), func(s shardProgress) bool { return s.failure != nil })
 	batch.IsCutOff = !slices.ContainsFunc(r.shards, func(s shardProgress) bool { return s.isReadable })
 	r.hasBegun = r.hasBegun || !batch.IsCutOff
 	r.deliverErr = r.deliver(&batch)
@@ -253,6 +259,9 @@ func (r *eventReader) behindSince() time.Time {
 		}
 		if s.isBehind() {
 			times = append(times, s.unsentSince)
+		}
+		if shard >= r.activeShardCount() {
+			continue
 		}
 		if s.failure != nil {
 			times = append(times, s.failingSince)

@@ -79,7 +79,8 @@ func (r *clusterOps) changeCluster(ctx context.Context, newChange func() cluster
 }
 
 // checkChangeIsSafe rejects draining, removing or replacing a node if the reachable nodes cannot take over its
-// work. It also rejects an upgrade while any node does not support the new format.
+// work. It also rejects an upgrade while any node does not support the new format, and a split to a shard that
+// has lost its quorum. Otherwise, inactive shards do not count.
 func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, change clusterconfig.Change) error {
 	if blockers := diagnose.DescribeUpgradeBlockers(status); change.Op == clusterconfig.UpgradeFormat && blockers != "" {
 		return clusterconfig.Reject("%s", blockers)
@@ -96,14 +97,21 @@ func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, chang
 		advice = "start the unreachable nodes first (" + strings.Join(unreachable, ", ") + ")"
 	}
 	switch change.Op {
+	case clusterconfig.Split:
+		for shard := range next.ActiveShards() {
+			if diagnose.IsInactiveWithoutQuorum(status, &status.Shards[shard]) {
+				return clusterconfig.Reject("cannot activate shard %d, because it has no quorum: start its nodes, or, if "+
+					"they are lost, take a backup and restore it into a new cluster", shard)
+			}
+		}
 	case clusterconfig.Drain: // A drained node is about to be stopped.
 		isVoter := func(s *api.Shard) bool { return slices.Contains(s.Voters, node) }
 		losesQuorum := func(s *api.Shard) bool { return isVoter(s) && diagnose.TolerableVoterFailures(&withoutNode, s) < 0 }
-		if lost := shardsWhere(status, losesQuorum); lost != nil {
+		if lost := activeShardsWhere(status, losesQuorum); lost != nil {
 			return clusterconfig.Reject("without node %s, %s would lose quorum: %s", node, api.ShardList(lost), advice)
 		}
 		hasNoSuccessor := func(s *api.Shard) bool { return isVoter(s) && preferredLeader(next, &withoutNode, s) == "" }
-		if lost := shardsWhere(status, hasNoSuccessor); lost != nil {
+		if lost := activeShardsWhere(status, hasNoSuccessor); lost != nil {
 			return clusterconfig.Reject("no other node can lead %s: the other replicas are on nodes that are drained, are unreachable, "+
 				"cannot open connections or have lost data files", api.ShardList(lost))
 		}
@@ -111,10 +119,10 @@ func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, chang
 		lacksQuorum := func(s *api.Shard) bool {
 			return slices.Contains(config.Hosts[s.Shard], node) && diagnose.TolerableVoterFailures(status, s) < 0
 		}
-		if lost := shardsWhere(status, lacksQuorum); lost != nil {
+		if lost := activeShardsWhere(status, lacksQuorum); lost != nil {
 			return clusterconfig.Reject("cannot change the replicas of %s without a quorum: %s", api.ShardList(lost), advice)
 		}
-		for shard, hosts := range next.Hosts {
+		for shard, hosts := range next.Hosts[:next.ActiveShards()] {
 			for _, h := range hosts {
 				if h != node && !slices.Contains(config.Hosts[shard], h) && !isNodeAlive(status, h) {
 					return clusterconfig.Reject("node %s must receive a replica of shard %d: %s. If node %s will not return, "+
@@ -126,9 +134,9 @@ func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, chang
 	return nil
 }
 
-// shardsWhere returns the numbers of the shards that match a predicate.
-func shardsWhere(status *api.Cluster, matches func(*api.Shard) bool) (shards []int) {
-	for i := range status.Shards {
+// activeShardsWhere returns the numbers of the active shards that match a predicate.
+func activeShardsWhere(status *api.Cluster, matches func(*api.Shard) bool) (shards []int) {
+	for i := range diagnose.ActiveShards(status) {
 		if matches(&status.Shards[i]) {
 			shards = append(shards, status.Shards[i].Shard)
 		}
@@ -179,14 +187,14 @@ func leadershipPenalty(n *api.Node) (penalty int) {
 	return penalty
 }
 
-// CheckQuorums returns an *Unavailable if any shard lacks a quorum because nodes are unreachable. It returns nil if
+// CheckQuorums returns an *Unavailable if an active shard lacks a quorum because nodes are unreachable. It returns nil if
 // a node has lost data files, because a backup can read that node's memory without a quorum.
 func (r *clusterOps) CheckQuorums(ctx context.Context) error {
 	status, err := r.Cluster(ctx)
 	if slices.ContainsFunc(status.Nodes, func(n api.Node) bool { return n.LostFiles != "" }) {
 		return nil
 	}
-	for i := 0; err == nil && i < len(status.Shards); i++ {
+	for i := 0; err == nil && i < len(diagnose.ActiveShards(&status)); i++ {
 		err = r.checkQuorum(&status, allocator.ShardID(i))
 	}
 	return err
@@ -298,6 +306,10 @@ func pendingOperations(config *clusterconfig.Cluster, status *api.Cluster) api.O
 // configuration specifies.
 func pendingShardOperations(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) (ops []api.Operation) {
 	hosts := config.Hosts[s.Shard]
+	cannotReceive := func(host string) bool { return !slices.Contains(s.Voters, host) && !isNodeAlive(status, host) }
+	if diagnose.IsInactiveWithoutQuorum(status, s) || s.Idle && slices.ContainsFunc(hosts, cannotReceive) {
+		return nil // Nobody should wait for an inactive shard that is stuck.
+	}
 	if diagnose.TolerableVoterFailures(status, s) < 0 {
 		for _, h := range hosts {
 			if !isNodeAlive(status, h) {

@@ -43,7 +43,8 @@ func isSettled(c *clusterconfig.Cluster, statuses []shardrpc.Status) bool {
 	groups := raftGroupsOf(statuses)
 	for i, hosts := range c.Hosts {
 		shard := allocator.ShardID(i)
-		if slices.ContainsFunc(hosts, func(host string) bool { return !runsReplica(statuses, host, shard) }) {
+		lacksReplica := func(host string) bool { return replicaStatus(statuses, shardrpc.NodeID(host), shard) == nil }
+		if slices.ContainsFunc(hosts, lacksReplica) {
 			return false
 		}
 		have := slices.Sorted(slices.Values(groups[shard]))
@@ -53,12 +54,4 @@ func isSettled(c *clusterconfig.Cluster, statuses []shardrpc.Status) bool {
 		}
 	}
 	return true
-}
-
-// runsReplica reports whether a node's status lists a replica of a shard.
-func runsReplica(statuses []shardrpc.Status, node string, shard allocator.ShardID) bool {
-	isOfShard := func(s shardrpc.ShardStatus) bool { return s.Shard == shard }
-	return slices.ContainsFunc(statuses, func(s shardrpc.Status) bool {
-		return string(s.Node) == node && slices.ContainsFunc(s.Shards, isOfShard)
-	})
 }

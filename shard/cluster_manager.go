@@ -1,6 +1,7 @@
 package shard
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -151,22 +152,32 @@ func (m *clusterManager) checkChange(
 			return err
 		}
 	}
-	// A node with a revision above 0 does not bootstrap its Raft groups, so every shard must have a leader before
-	// the first change. A split also needs leaders, which take over from shard 0. A restore needs no check, because
-	// it has already closed all shards through their leaders.
+	return m.checkShardsAllow(ctx, current, change)
+}
+
+// checkShardsAllow returns an error if a change must wait for a shard.
+func (m *clusterManager) checkShardsAllow(ctx context.Context, current *clusterconfig.Cluster, change clusterconfig.Change) error {
+	// A restore needs no check, because it has already closed all shards through their leaders.
 	if current.Revision > 0 && change.Op != clusterconfig.Split || change.Op == clusterconfig.AdoptBackupSettings {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	hasLeader := make(map[allocator.ShardID]bool)
-	for _, s := range m.collectStatuses(ctx) {
-		for _, shard := range s.Shards {
-			hasLeader[shard.Shard] = hasLeader[shard.Shard] || shard.IsReadyLeader
+	hasLeader := make(map[int]bool)
+	hasHeldElection := make(map[int]bool)
+	for _, status := range m.collectStatuses(ctx) {
+		for _, s := range status.Shards {
+			shard := int(s.Shard)
+			hasLeader[shard] = hasLeader[shard] || s.IsReadyLeader
+			hasHeldElection[shard] = hasHeldElection[shard] || s.Term > 1
 		}
 	}
 	for shard := range current.Shards {
-		if !hasLeader[allocator.ShardID(shard)] {
+		// A node with a revision above 0 does not bootstrap its Raft groups, so a quorum must have done that before the
+		// first change. An election proves it, because a term begins only after a quorum has granted a pre-vote.
+		awaitsBootstrap := current.Revision == 0 && !hasHeldElection[shard]
+		sellsAfterSplit := change.Op == clusterconfig.Split && shard < cmp.Or(change.SplitTo, current.Shards)
+		if awaitsBootstrap || sellsAfterSplit && !hasLeader[shard] {
 			return fmt.Errorf("shard %d has no leader yet", shard)
 		}
 	}
@@ -413,7 +424,7 @@ func (m *clusterManager) finishNextNodeRemoval(ctx context.Context) {
 	defer cancel()
 	leaving := cluster.Members[i]
 	statuses := m.collectStatuses(statusCtx)
-	hasLeftGroups := isAbsentFromAllGroups(statuses, cluster.Shards, leaving.ServerID())
+	hasLeftGroups := isAbsentFromAllGroups(statuses, cluster, leaving)
 	if hasLeftGroups && m.handoverWait.isOver(leaving, statuses, m.isReachable(leaving.ID), m.log) {
 		if _, err := m.changeAsLeader(ctx, clusterconfig.FinishRemovalChange(leaving.ID)); err != nil {
 			m.log.Info("cannot complete node removal yet", "of", string(leaving.ID), "error", err)
@@ -421,16 +432,46 @@ func (m *clusterManager) finishNextNodeRemoval(ctx context.Context) {
 	}
 }
 
-// isAbsentFromAllGroups reports whether the statuses include a leader for every shard, and none of the latest
-// leaders has server in its Raft group.
-func isAbsentFromAllGroups(all []shardrpc.Status, shards int, server string) bool {
+// isAbsentFromAllGroups reports whether the latest leader of each shard confirms that its Raft group lacks a member. An
+// inactive shard counts only while the member is part of its running quorum, which the member's exit could destroy.
+func isAbsentFromAllGroups(all []shardrpc.Status, c *clusterconfig.Cluster, member clusterconfig.Member) bool {
 	groups := raftGroupsOf(all)
-	for _, servers := range groups {
-		if slices.Contains(servers, server) {
+	for i := range c.Shards {
+		shard := allocator.ShardID(i)
+		servers, isKnown := groups[shard]
+		isAbsent := isKnown && !slices.Contains(servers, member.ServerID())
+		if !isAbsent && (i < c.ActiveShards() || isInRunningQuorum(all, member.ID, shard)) {
 			return false
 		}
 	}
-	return len(groups) == shards
+	return true
+}
+
+// isInRunningQuorum reports whether a node runs a replica of a shard, and most of the voters that it knows can vote.
+func isInRunningQuorum(all []shardrpc.Status, node shardrpc.NodeID, shard allocator.ShardID) bool {
+	own := replicaStatus(all, node, shard)
+	if own == nil {
+		return false
+	}
+	running := 0
+	for _, voter := range own.Voters {
+		if s := replicaStatus(all, voter, shard); s != nil && !s.Rebuilding {
+			running++
+		}
+	}
+	return 2*running > len(own.Voters)
+}
+
+// replicaStatus returns the status of a node's replica of a shard, or nil if the statuses do not list it.
+func replicaStatus(all []shardrpc.Status, node shardrpc.NodeID, shard allocator.ShardID) *shardrpc.ShardStatus {
+	for _, status := range all {
+		for i := range status.Shards {
+			if status.Node == node && status.Shards[i].Shard == shard {
+				return &status.Shards[i]
+			}
+		}
+	}
+	return nil
 }
 
 // raftGroupsOf returns the servers of each Raft group, as its latest leader reports them. It omits a shard that has no

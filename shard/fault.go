@@ -7,6 +7,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -160,10 +161,13 @@ func (p *peerFaults) all() (all map[shardrpc.NodeID]*shardrpc.Fault) {
 	return all
 }
 
-// clearRecovered removes the faults of nodes that run replicas again and report no corruption.
-func (p *peerFaults) clearRecovered(others []shardrpc.Status) {
+// clearRecovered removes the faults of nodes that run their replicas again, if they have any, and report no corruption.
+func (p *peerFaults) clearRecovered(c *clusterconfig.Cluster, others []shardrpc.Status) {
+	hosts := slices.Concat(c.Hosts...)
 	for i := range others {
-		if s := &others[i]; len(s.Shards) > 0 && (s.Fault == nil || !s.Fault.IsStorageFault) {
+		s := &others[i]
+		hasStarted := len(s.Shards) > 0 || !slices.Contains(hosts, string(s.Node))
+		if hasStarted && (s.Fault == nil || !s.Fault.IsStorageFault) {
 			p.Delete(s.Node)
 		}
 	}

@@ -159,20 +159,21 @@ func (w *peerMonitor) logUnreachableNodes(lastLogged string) string {
 		return names
 	}
 	message := names + " cannot be reached"
-	shards := w.cluster().Shards
+	shards := w.cluster().ActiveShards()
 	if stuck := w.countShardsWithoutQuorum(disconnected); stuck == shards {
 		message = "no quorum: " + message + ", so all sales are unavailable"
 	} else if stuck > 0 {
-		message = fmt.Sprintf("no quorum for %d of %d shards: %s", stuck, shards, message)
+		message = fmt.Sprintf("no quorum for %d of %d active shards: %s", stuck, shards, message)
 	}
 	w.log.Warn(message+"; start the nodes that are down, or, if addresses have changed, restart every node with an updated --initial-cluster",
 		"since", since, "looked_for_at", strings.Join(addrs, ","))
 	return names
 }
 
-// countShardsWithoutQuorum returns how many shards have no quorum while the given nodes are down.
+// countShardsWithoutQuorum returns how many active shards have no quorum while the given nodes are down.
 func (w *peerMonitor) countShardsWithoutQuorum(down []string) (shards int) {
-	for _, hosts := range w.cluster().Hosts {
+	cluster := w.cluster()
+	for _, hosts := range cluster.Hosts[:cluster.ActiveShards()] {
 		missing := 0
 		for _, h := range hosts {
 			if slices.Contains(down, h) {

@@ -41,6 +41,7 @@ func TestDestructiveCommandPreviews(t *testing.T) {
 	expectRun(exitOK, "Return window: 90 days", "cluster", "set", "returns-for", "90d")
 	expectRun(exitOK, "", "cluster", "set", "returns-for", "30d", "--yes")
 	expectRun(exitOK, "Keep one active shard", "cluster", "split", "--dry-run")
+	expectRun(exitOK, "can usually no longer log in", "cluster", "split", "--dry-run")
 	expectRun(exitUsage, "at least 2 active shards", "cluster", "split", "--to", "0", "--yes")
 	expectRun(exitError, "has only 2 shards", "cluster", "split", "--to", "3", "--dry-run")
 	expectRun(exitError, "has only 2 shards", "cluster", "split", "--to", "3", "--yes")

@@ -78,6 +78,7 @@ func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 		findings = append(findings, *out)
 	} else {
 		findings = append(findings, failureToleranceFindings(cluster)...)
+		findings = append(findings, inactiveShardFindings(cluster)...)
 	}
 	findings = append(findings, divergenceFindings(cluster)...)
 	findings = append(findings, shardTimeFindings(cluster)...)

@@ -31,6 +31,9 @@ func FailureTolerance(cluster *api.Cluster) int {
 	least := len(cluster.Nodes)
 	for i := range cluster.Shards {
 		s := &cluster.Shards[i]
+		if IsInactiveWithoutQuorum(cluster, s) {
+			continue
+		}
 		least = min(least, workingVoters(cluster, s)-quorumSize(s), completeHistories(cluster, s)-1)
 	}
 	return max(least, 0)
@@ -207,10 +210,11 @@ func downNodesAndNewFinding(cluster *api.Cluster) (down []string, finding *api.T
 	return down, finding
 }
 
+// leaderlessShards returns the shards without a leader. It omits inactive shards without a quorum, which are no outage.
 func leaderlessShards(cluster *api.Cluster) (leaderless []*api.Shard) {
 	for i := range cluster.Shards {
-		if cluster.Shards[i].Leader == nil {
-			leaderless = append(leaderless, &cluster.Shards[i])
+		if s := &cluster.Shards[i]; s.Leader == nil && !IsInactiveWithoutQuorum(cluster, s) {
+			leaderless = append(leaderless, s)
 		}
 	}
 	return leaderless
@@ -235,7 +239,8 @@ func describeOutage(cluster *api.Cluster, down []string, leaderless []*api.Shard
 	} else if len(names) > 1 {
 		clauses = append(clauses, "nodes "+JoinWithAnd(names)+" are down")
 	}
-	if n := len(leaderless); n > 0 && (len(down) == 0 || n < len(cluster.Shards)) {
+	anyHasLeader := slices.ContainsFunc(cluster.Shards, func(s api.Shard) bool { return s.Leader != nil })
+	if n := len(leaderless); n > 0 && (len(down) == 0 || anyHasLeader) {
 		ids := make([]int, n)
 		for i, s := range leaderless {
 			ids[i] = s.Shard

@@ -8,6 +8,30 @@ import (
 	"stockade/router/api"
 )
 
+// IsInactiveWithoutQuorum reports whether a shard is inactive, and cannot elect a leader. That can be permanent, because
+// earlier releases placed inactive shards apart from shard 0. Only a split needs such a shard.
+func IsInactiveWithoutQuorum(cluster *api.Cluster, s *api.Shard) bool {
+	return s.Idle && (TolerableVoterFailures(cluster, s) < 0 || s.Leader == nil && nodesBlockingElection([]*api.Shard{s}) != nil)
+}
+
+// inactiveShardFindings reports inactive shards that lack a quorum although all nodes are up and have their files.
+func inactiveShardFindings(cluster *api.Cluster) []api.Trouble {
+	var shards []int
+	for i := range cluster.Shards {
+		if IsInactiveWithoutQuorum(cluster, &cluster.Shards[i]) {
+			shards = append(shards, i)
+		}
+	}
+	if len(shards) == 0 || len(nodesWithLostFiles(cluster)) > 0 {
+		return nil
+	}
+	return []api.Trouble{{
+		Check: checkNameShards, Note: true, Command: "stockade cluster status",
+		What: fmt.Sprintf("Sales continue, but too many replicas of the inactive %s are lost to elect a leader.", api.ShardList(shards)),
+		Do:   "Only a split needs inactive shards. Before a split, take a backup and restore it into a new cluster.",
+	}}
+}
+
 // HasLostFailureTolerance reports whether no node may fail. It returns false for clusters of one or two nodes, which can
 // never tolerate a failure.
 func HasLostFailureTolerance(cluster *api.Cluster) bool {

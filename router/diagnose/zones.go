@@ -32,7 +32,7 @@ func zoneFindings(cluster *api.Cluster) []api.Trouble {
 		}}
 	}
 	dependentShards := make(map[string][]int) // For each zone, the shards that have no quorum without it.
-	for _, s := range cluster.Shards {
+	for _, s := range ActiveShards(cluster) {
 		voters := make(map[string]int)
 		for _, node := range s.Voters {
 			if zone := zoneByNode[node]; zone != "" {

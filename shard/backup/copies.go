@@ -72,12 +72,17 @@ func (s *Service) freezeNewestCopy(ctx context.Context, shard allocator.ShardID,
 		s.cfg.Log.Warn("backing up a shard without a leader from the memory of a node",
 			"shard", int(shard), "from", string(newest.node), "complete", !frozen.mayBeIncomplete)
 	}
+	closeOtherCopies(copies, newest)
+	return newest != nil
+}
+
+// closeOtherCopies makes the nodes release all frozen copies but the chosen one, which may be nil.
+func closeOtherCopies(copies []*frozenCopy, chosen *frozenCopy) {
 	for _, c := range copies {
-		if c != newest {
-			_ = c.Close() // This makes the node release its frozen state.
+		if c != chosen {
+			_ = c.Close()
 		}
 	}
-	return newest != nil
 }
 
 func compareCopies(a, b *frozenCopy) int {
@@ -138,6 +143,7 @@ func (s *Service) freezeCopy(ctx context.Context, node shardrpc.NodeID, shard al
 
 // completeUntil returns the time from which the cut may lack acknowledged writes. It returns false if the cut is complete.
 // The log time of an idle shard stands still, so each node counts as up to date until the latest time among its copies.
+// Inactive shards do not count, because they have no copyOf.
 func (f frozenCut) completeUntil() (time.Time, bool) {
 	latestByNode := make(map[shardrpc.NodeID]allocator.Millis)
 	for _, frozen := range f {

@@ -20,7 +20,7 @@ import (
 // its state, which takes microseconds, and reports its transfer vector. States that lag behind the others
 // (allocator.StaleShards) are frozen again until all vectors are consistent. The leaders then send their states one
 // at a time. Each state includes every write that its shard acknowledged before the backup started. copies.go
-// handles a shard that has no leader because nodes have lost their data files.
+// handles a shard that has no leader because nodes have lost their data files, and inactive.go an inactive one.
 
 // consistentCutTimeout limits the search for a consistent cut. A transfer and a round of freezing both take
 // milliseconds, so a few rounds normally suffice.
@@ -77,14 +77,9 @@ func (s *Service) writeBackup(ctx context.Context, w io.Writer, allowIncomplete 
 		return fmt.Errorf("start backup: %w", err)
 	}
 	for i, frozen := range cut {
-		err := frozen.send(request{Op: opSendSnapshot})
-		if err == nil {
-			err = file.WriteShard(raftfsm.NewBlockReader(frozen.in))
-		}
-		if err != nil {
+		if err := frozen.writeTo(file); err != nil {
 			return fmt.Errorf("back up shard %d: %w", i, errors.Join(context.Cause(ctx), err))
 		}
-		_ = frozen.Close() // This makes the leader release its frozen state.
 	}
 	if err := file.Close(); err != nil {
 		return fmt.Errorf("finish backup: %w", err)
@@ -110,8 +105,23 @@ type frozenShard struct {
 	wasSplit bool // The leader's node knows that the cluster was split.
 	splitTo  int  // The node's value of clusterconfig.Cluster.SplitTo.
 
-	copyOf          shardrpc.NodeID // The node whose Copy is frozen. It is empty if the state is a leader's.
+	copyOf          shardrpc.NodeID // The node whose Copy of an active shard is frozen, or empty.
 	mayBeIncomplete bool            // The Copy may lack acknowledged writes.
+
+	requiresInactive bool      // The state is not a leader's, and is valid only if the shard is inactive.
+	emptySnapshot    io.Reader // It takes the place of the session if no node has a state of an inactive shard.
+}
+
+// writeTo adds the state to a backup, and releases the state.
+func (f *frozenShard) writeTo(file *raftfsm.BackupWriter) error {
+	if f.emptySnapshot != nil {
+		return file.WriteShard(f.emptySnapshot)
+	}
+	defer func() { _ = f.Close() }()
+	if err := f.send(request{Op: opSendSnapshot}); err != nil {
+		return err
+	}
+	return file.WriteShard(raftfsm.NewBlockReader(f.in))
 }
 
 // set records a session and the response to its latest request to freeze.
@@ -172,6 +182,9 @@ func (s *Service) freezeConsistentCut(ctx context.Context) (frozenCut, error) {
 		if ctx.Err() != nil {
 			return all, context.Cause(ctx)
 		}
+		if err := all.checkStillInactive(); err != nil {
+			return all, err
+		}
 		vectors := make([]allocator.TransferVector, len(all))
 		for i, frozen := range all {
 			vectors[i] = frozen.state.Vector
@@ -183,7 +196,7 @@ func (s *Service) freezeConsistentCut(ctx context.Context) (frozenCut, error) {
 
 // freezeShard makes the leader of a shard freeze its current state, replacing the state in frozen, if any.
 func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, frozen *frozenShard) error {
-	if frozen.copyOf != "" { // A copy does not advance.
+	if frozen.copyOf != "" || frozen.requiresInactive { // A copy does not advance.
 		return errInconsistentCopies
 	}
 	if frozen.session != nil {
@@ -193,6 +206,9 @@ func (s *Service) freezeShard(ctx context.Context, shard allocator.ShardID, froz
 		}
 		_ = frozen.Close() // The leader is gone, so find the next one.
 		frozen.session = nil
+	}
+	if int(shard) >= s.cfg.Cluster().ActiveShards() {
+		return s.freezeInactiveShard(ctx, shard, frozen)
 	}
 	sess, resp, err := s.openLeaderSession(ctx, shard, request{Op: opFreeze})
 	if err == nil {

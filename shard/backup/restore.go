@@ -21,7 +21,7 @@ import (
 //   - The coordinator verifies the backup's checksums, and checks that the cluster can take the backup.
 //   - The coordinator verifies the backup's contents, and closes all shards.
 //   - The cluster configuration takes over the backup's active shards and hash secret. Without the secret,
-//     idempotency keys and IDs would no longer match.
+//     idempotency keys and IDs would no longer match. The active shards get their nodes, and move there once they are open.
 //   - If sales were stopped in the backup, the configuration stops them too. A restore never resumes sales.
 //   - Each shard loads its state through its own Raft log (raftfsm.ShardRestore).
 //   - All nodes adopt the new configuration, and only then are the shards opened.

@@ -237,46 +237,17 @@ func (o *observations) nodesThatCannotReach(id string) (nodes []string) {
 	return nodes
 }
 
-// checkShards reports how many node failures the cluster can tolerate, and whether shard leadership is unbalanced.
+// checkShards reports how many node failures the cluster can tolerate, and whether the active shards are badly placed.
 // It reports nothing during an outage.
 func checkShards(o *observations) []Finding {
 	if diagnose.OutageFinding(&o.cluster) != nil {
 		return nil
 	}
 	if diagnose.HasLostFailureTolerance(&o.cluster) { // Package diagnose reports the cause.
-		return checkLeaderBalance(o)
+		return checkPlacement(o)
 	}
-	return append(checkLeaderBalance(o),
+	return append(checkPlacement(o),
 		newFinding(levelOK, "", "every shard has a leader; node failures that can be tolerated: %d", o.cluster.FailureTolerance))
-}
-
-// checkLeaderBalance reports a node that leads far more shards than another, unless all of them are pinned to it. It
-// ignores nodes that must not lead.
-func checkLeaderBalance(o *observations) []Finding {
-	leads := make(map[string]int)
-	leadsUnpinned := make(map[string]bool)
-	for _, s := range diagnose.ActiveShards(&o.cluster) {
-		leads[*s.Leader]++
-		if s.PinnedLeader != *s.Leader {
-			leadsUnpinned[*s.Leader] = true
-		}
-	}
-	var words []string
-	least, most := math.MaxInt, 0
-	for _, n := range o.cluster.Nodes {
-		if n.Alive && n.State != "drained" && !n.SlowDisk && !n.PoorLink && !n.CannotConnect && n.LostFiles == "" {
-			least = min(least, leads[n.ID])
-			if leadsUnpinned[n.ID] {
-				most = max(most, leads[n.ID])
-			}
-			words = append(words, fmt.Sprintf("%s leads %d", n.ID, leads[n.ID]))
-		}
-	}
-	if most-least <= 1 {
-		return nil
-	}
-	return []Finding{newFinding(levelWarning, "This reduces throughput under high load. Transfer the leadership of some shards to other nodes. Restarting a node also moves leadership away from it",
-		"shard leadership is unbalanced: %s", strings.Join(words, ", ")).withRemedy("", "stockade cluster handoff SHARD")}
 }
 
 // checkReplicas reports replicas that are not ready. It skips replicas that lag far behind or have no leader,

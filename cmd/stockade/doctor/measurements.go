@@ -136,7 +136,7 @@ func measureReplicas(o *observations, p *processReport) error {
 	if p.node.CannotConnect {
 		return errCannotConnect
 	}
-	for _, s := range o.cluster.Shards {
+	for _, s := range diagnose.ActiveShards(&o.cluster) {
 		if s.Leader == nil && slices.Contains(s.Voters, p.id) {
 			return unavailableError(fmt.Sprintf("shard %d has no leader", s.Shard))
 		}
@@ -147,12 +147,12 @@ func measureReplicas(o *observations, p *processReport) error {
 // measureDataFiles recognizes a release that watches its data files by the metric that came with that ability.
 var measureDataFiles = requireMetrics("stockade_node_data_files_lost")
 
-// measureShardTime requires the lag of every shard, which only the shard's leader measures.
+// measureShardTime requires the lag of every active shard, which only the shard's leader measures.
 func measureShardTime(o *observations, p *processReport) error {
 	if math.IsNaN(p.metrics.sum("stockade_shard_time_lag_seconds")) {
 		return o.explainUnmeasuredPeers(p, "it finds no majority of the nodes whose clocks agree")
 	}
-	if slices.ContainsFunc(o.cluster.Shards, func(s api.Shard) bool { return s.TimeLagSeconds == nil }) {
+	if slices.ContainsFunc(diagnose.ActiveShards(&o.cluster), func(s api.Shard) bool { return s.TimeLagSeconds == nil }) {
 		return errNotReported
 	}
 	return measureStatus(o, p)

@@ -144,13 +144,13 @@ func (p *Process) startUntilReady(ctx context.Context, start, whenReady func(con
 	return nil
 }
 
-// checkReady returns nil if every shard is ready on every service. Otherwise, the error describes the first shard
+// checkReady returns nil if every service is strictly ready. Otherwise, the error describes the first shard
 // that is not ready.
 func (p *Process) checkReady(ctx context.Context) error {
 	for _, s := range p.services {
 		state := s.health.Ready(ctx, true)
 		for _, shard := range state.Shards {
-			if !shard.Ready {
+			if !state.Ready && !shard.Ready {
 				return fmt.Errorf("shard %d: %s", shard.Shard, shard.Missing)
 			}
 		}

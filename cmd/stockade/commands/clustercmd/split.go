@@ -15,6 +15,16 @@ import (
 	"stockade/router/api"
 )
 
+// permanentLosses lists the main things that a cluster loses with a split.
+const permanentLosses = `These effects are permanent, even if you remove nodes or restore a later backup:
+- A guest whose cart has a SKU with a per-buyer limit can usually no longer log in
+  with that cart. Changing its buyer fails with buyer-counted-elsewhere.
+- For most buyers, a limit that you set later ignores purchases before the split.
+- Three nodes sell less than they do with one active shard.
+- Events and waiting requests are in order only within each shard. Shipments,
+  returns and policy changes take effect a moment later.
+docs/operations/shards.md lists all differences.`
+
 func newSplitCommand() *cobra.Command {
 	cmd := cli.WithAPIFlags(&cobra.Command{
 		Use:   "split",
@@ -34,15 +44,20 @@ with your cluster, for machines of equal size. --dry-run shows only the comparis
 Keep one active shard for SKUs with only a few units.
 
 Sales continue during the change, and retries of earlier requests return their
-original results. No stock moves immediately. A SKU's stock is distributed about a
-second after its first sale on a newly active shard.
+original results. The replicas of the new shards move to their own nodes after the
+command has returned. A SKU's stock is distributed about a second after its first
+sale on a newly active shard.
 
-Set per-buyer limits before you run this command. For most buyers, a limit that you
-set later does not count units from before the activation.
+` + permanentLosses + `
+
+Set per-buyer limits before you run this command.
 
 A cluster can be split only once. You cannot undo the split, or activate the
 remaining shards later. On a terminal, the command asks for confirmation. In a
-script, it does not ask.`,
+script, it does not ask.
+
+With --to and the current number of active shards, the command only spreads these
+shards over the nodes again. "stockade doctor" says when that is useful.`,
 		Example: "  stockade cluster split --to 2 --dry-run\n  stockade cluster split --to 2",
 		Args:    cobra.NoArgs,
 	})
@@ -69,13 +84,17 @@ func runSplit(cmd *cobra.Command, to int) error {
 		}
 		request.Body = api.SplitRequest{To: int64(to)}
 	}
-	if _, err := cli.CallAPI(cmd, request); err != nil {
+	pending, err := cli.FetchJSON[api.Operations](cmd, request)
+	if err != nil {
 		return err
 	}
 	cli.RecordIrreversibleChange(cmd)
 	return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, func(w io.Writer, c *api.Cluster) {
 		active := describeShards(cmp.Or(to, len(c.Shards)), len(c.Shards))
 		fmt.Fprintf(w, "%s are active. The console shows how each SKU's stock is rebalanced.\n", active)
+		if len(pending.Operations) > 0 {
+			fmt.Fprintln(w, `Replicas or leaders are still moving. Before the sale, wait until "stockade cluster status" lists no pending operations.`)
+		}
 	})
 }
 
@@ -94,6 +113,9 @@ func previewSplit(cmd *cobra.Command, w io.Writer, to int) (cli.Preview, error) 
 	switch to = cmp.Or(to, total); {
 	case to == active:
 		fmt.Fprintf(w, "%s are already active.\n", describeShards(active, total))
+		if active > 1 {
+			fmt.Fprintf(w, "With --to %d, the command only moves replicas and leaders that share a node without need.\n", active)
+		}
 		return cli.Preview{Document: cluster}, nil
 	case active > 1:
 		return cli.Preview{}, fmt.Errorf("cannot split the cluster: it has %d active shards, and that number is permanent", active)
@@ -105,7 +127,9 @@ func previewSplit(cmd *cobra.Command, w io.Writer, to int) (cli.Preview, error) 
 			`upgrade all nodes, and then run "stockade cluster upgrade"`, cluster.Format)
 	}
 	fmt.Fprintln(w, splitAdvice(len(cluster.Nodes), len(cluster.Routers), to))
-	fmt.Fprintln(w, `This cannot be undone or repeated. See "stockade cluster split --help" for how to prepare.`)
+	fmt.Fprintln(w, permanentLosses)
+	fmt.Fprintln(w, `This cannot be undone, and the number of active shards cannot change again.`)
+	fmt.Fprintln(w, `See "stockade cluster split --help" for how to prepare.`)
 	return cli.Preview{Phrase: "split", Document: cluster}, nil
 }
 

@@ -1,0 +1,43 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+
+	"stockade/router/api"
+)
+
+func TestCheckPlacement(t *testing.T) {
+	for name, row := range map[string]struct {
+		zones     string   // The zone of each of the nodes a, b and so on.
+		shards    []string // The voters of each active shard, starting with its leader.
+		receiving string   // A node that is receiving a replica of shard 1.
+		warns     bool
+	}{
+		"own nodes":        {"xxxxxx", []string{"abc", "def"}, "", false},
+		"too few nodes":    {"xxxx", []string{"abc", "dbc"}, "", false},
+		"zones require it": {"xyzxxx", []string{"abc", "dbc"}, "", false},
+		"still moving":     {"xxxxxx", []string{"abc", "dbc"}, "e", false},
+		"shared nodes":     {"xxxxxx", []string{"cef", "def"}, "", true},
+		"shared leader":    {"xxx", []string{"abc", "abc"}, "", true},
+	} {
+		o := new(observations)
+		for i, zone := range row.zones {
+			o.cluster.Nodes = append(o.cluster.Nodes, api.Node{ID: string(rune('a' + i)), Zone: string(zone), Alive: true})
+		}
+		for i, hosts := range row.shards {
+			s := api.Shard{Shard: i, Leader: new(hosts[:1]), Voters: strings.Split(hosts, "")}
+			if i == 1 {
+				hosts += row.receiving
+			}
+			for node := range strings.SplitSeq(hosts, "") {
+				s.Replicas = append(s.Replicas, api.Replica{Node: node})
+			}
+			o.cluster.Shards = append(o.cluster.Shards, s)
+		}
+		found := checkPlacement(o)
+		if (found != nil) != row.warns || row.warns && found[0].Command != "stockade cluster split --to 2" {
+			t.Errorf("%s: checkPlacement returned %+v, want the advice to repeat the split: %t", name, found, row.warns)
+		}
+	}
+}

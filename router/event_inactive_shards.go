@@ -1,0 +1,34 @@
+package router
+
+import "stockade/raftfsm/format"
+
+// A stream also reads the inactive shards, so that it misses nothing after a split. They have no events until then, so an
+// unreadable one neither stalls nor ends the stream.
+
+// activeShards returns the progress of the active shards.
+func (r *eventReader) activeShards() []shardProgress { return r.shards[:r.activeShardCount()] }
+
+// startOfInactiveShard returns a cursor that precedes all future events of an inactive shard whose position is unknown.
+func (r *eventReader) startOfInactiveShard() shardCursor {
+	start := shardCursor{position: firstEventPosition}
+	if r.requireFormat(format.EventHistory) == nil {
+		start.tasks = skipGap // The shard's history may start later, for example after a restore.
+	}
+	return start
+}
+
+// skipEmptySnapshots completes the snapshots that the cursor awaits from unreadable inactive shards.
+func (r *eventReader) skipEmptySnapshots() error {
+	hasSkipped := false
+	for shard := r.activeShardCount(); shard < r.shardCount; shard++ {
+		at := &r.cursor.shards[shard]
+		if r.shards[shard].failure != nil && (at.awaitsSnapshot() || at.awaitsReceipts()) {
+			*at = r.startOfInactiveShard()
+			hasSkipped = true
+		}
+	}
+	if !hasSkipped {
+		return nil
+	}
+	return r.send(EventBatch{NeedsCheckpoint: true})
+}
