@@ -79,7 +79,9 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 		canSell = canSell || state.isUsable && i < h.directory.ActiveShards()
 		anyUsable = anyUsable || state.isUsable
 		isElecting = isElecting || !state.isUsable && !longOutage && (local == nil || !local.Restoring)
-		allReady = allReady && s.Ready
+		// An inactive shard may have lost its quorum permanently, which must not block a start or a rolling restart.
+		isDispensable := i >= h.directory.ActiveShards() && longOutage && (local == nil || !local.Restoring)
+		allReady = allReady && (s.Ready || isDispensable)
 		// A shard without a quorum may stay down indefinitely, so startup does not wait for it.
 		caughtUp = caughtUp && (s.Ready || local == nil || longOutage)
 		r.Shards = append(r.Shards, s)

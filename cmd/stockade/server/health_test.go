@@ -97,6 +97,21 @@ func TestReadyForRequests(t *testing.T) {
 	}
 }
 
+func TestLostInactiveShardDoesNotBlockRollingRestart(t *testing.T) {
+	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 2})
+	defer directory.Close()
+	directory.SetMember("b", statusNode{})
+	directory.SetActiveShards(1)
+	node := statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{
+		{Leader: "b", CommitIndex: 900, AppliedIndex: 900},
+		{Shard: 1, LeaderSince: time.Now().Add(-2 * maxElectionTime)},
+	}}}
+	h := &health{shardCount: 2, self: "a", directory: directory, localNode: node}
+	if got := h.Ready(t.Context(), true); !got.Ready {
+		t.Errorf("Ready returned %+v, want a ready node", got)
+	}
+}
+
 // TestOutageStartIsStable checks that the reported start of an outage does not change while the outage lasts.
 func TestOutageStartIsStable(t *testing.T) {
 	node := &statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{{Leader: "b", CommitIndex: 9000}}}}
