@@ -306,9 +306,8 @@ func pendingOperations(config *clusterconfig.Cluster, status *api.Cluster) api.O
 // configuration specifies.
 func pendingShardOperations(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) (ops []api.Operation) {
 	hosts := config.Hosts[s.Shard]
-	cannotReceive := func(host string) bool { return !slices.Contains(s.Voters, host) && !isNodeAlive(status, host) }
-	if diagnose.IsInactiveWithoutQuorum(status, s) || s.Idle && slices.ContainsFunc(hosts, cannotReceive) {
-		return nil // Nobody should wait for an inactive shard that is stuck.
+	if diagnose.IsInactiveWithoutQuorum(status, s) {
+		return nodesAwaitedByRemoval(config, status, s)
 	}
 	if diagnose.TolerableVoterFailures(status, s) < 0 {
 		for _, h := range hosts {
@@ -341,6 +340,20 @@ func pendingShardOperations(config *clusterconfig.Cluster, status *api.Cluster, 
 	first := preferredLeader(config, status, s)
 	if len(ops) == 0 && first != "" && (s.Leader == nil || *s.Leader != first) {
 		ops = append(ops, api.Operation{Kind: opTransferLeadership, Node: first, Shard: &s.Shard})
+	}
+	return ops
+}
+
+// nodesAwaitedByRemoval returns the operations of an inactive shard without a quorum. Only the end of a removal waits for
+// such a shard, and only until each node that is down has returned or is given up.
+func nodesAwaitedByRemoval(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) (ops []api.Operation) {
+	if !slices.ContainsFunc(config.Members, func(m clusterconfig.Member) bool { return m.State == clusterconfig.Leaving }) {
+		return nil
+	}
+	for _, m := range config.Members {
+		if !m.IsGivenUp() && !isNodeAlive(status, string(m.ID)) {
+			ops = append(ops, api.Operation{Kind: opAwaitUnreachableNode, Node: string(m.ID), Shard: &s.Shard})
+		}
 	}
 	return ops
 }

@@ -99,7 +99,12 @@ func TestInactiveShardWithoutQuorumBlocksNothing(t *testing.T) {
 		must(t, c.waitForLeader(0).Backup(t.Context(), &withoutCopy))
 		c.start("n4")
 		must(t, c.waitForLeader(0).Backup(t.Context(), &withCopy))
-		for _, name := range []string{"n6", "n5", "n4"} {
+		must(t, c.changeCluster(clusterconfig.Remove, "n6"))
+		<-time.After(time.Minute)
+		if _, isMember := c.nodes["n1"].Cluster().Member("n6"); !isMember {
+			t.Error("n6 is no member, want it to stay while n5 could return and give its Raft group a quorum")
+		}
+		for _, name := range []string{"n5", "n4"} {
 			must(t, c.changeCluster(clusterconfig.Remove, name))
 		}
 		eventually(t, "the removals finish", func() bool { return len(c.nodes["n1"].Cluster().Members) == 3 })

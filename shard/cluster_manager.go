@@ -433,33 +433,40 @@ func (m *clusterManager) finishNextNodeRemoval(ctx context.Context) {
 }
 
 // isAbsentFromAllGroups reports whether the latest leader of each shard confirms that its Raft group lacks a member. An
-// inactive shard counts only while the member is part of its running quorum, which the member's exit could destroy.
+// inactive shard that will never have a leader again does not count. Any other shard must confirm it, because the group may
+// need the member's vote, and because a leader of an earlier release crashes if a voter is not a member.
 func isAbsentFromAllGroups(all []shardrpc.Status, c *clusterconfig.Cluster, member clusterconfig.Member) bool {
 	groups := raftGroupsOf(all)
 	for i := range c.Shards {
 		shard := allocator.ShardID(i)
 		servers, isKnown := groups[shard]
 		isAbsent := isKnown && !slices.Contains(servers, member.ServerID())
-		if !isAbsent && (i < c.ActiveShards() || isInRunningQuorum(all, member.ID, shard)) {
+		if !isAbsent && (i < c.ActiveShards() || mayElectLeader(all, c, shard)) {
 			return false
 		}
 	}
 	return true
 }
 
-// isInRunningQuorum reports whether a node runs a replica of a shard, and most of the voters that it knows can vote.
-func isInRunningQuorum(all []shardrpc.Status, node shardrpc.NodeID, shard allocator.ShardID) bool {
-	own := replicaStatus(all, node, shard)
-	if own == nil {
-		return false
+// mayElectLeader reports whether a shard has a quorum, or could regain one when a node that is down returns.
+func mayElectLeader(all []shardrpc.Status, c *clusterconfig.Cluster, shard allocator.ShardID) bool {
+	cannotVote := func(voter shardrpc.NodeID) bool {
+		s := replicaStatus(all, voter, shard)
+		return s == nil || s.Rebuilding
 	}
-	running := 0
-	for _, voter := range own.Voters {
-		if s := replicaStatus(all, voter, shard); s != nil && !s.Rebuilding {
-			running++
+	for _, m := range c.Members {
+		responds := slices.ContainsFunc(all, func(s shardrpc.Status) bool { return s.Node == m.ID })
+		if !responds && !m.IsGivenUp() {
+			return true
+		}
+		if s := replicaStatus(all, m.ID, shard); s != nil {
+			running := slices.DeleteFunc(slices.Clone(s.Voters), cannotVote)
+			if s.IsReadyLeader || 2*len(running) > len(s.Voters) {
+				return true
+			}
 		}
 	}
-	return 2*running > len(own.Voters)
+	return false
 }
 
 // replicaStatus returns the status of a node's replica of a shard, or nil if the statuses do not list it.

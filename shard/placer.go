@@ -98,10 +98,10 @@ func (p *placer) awaitsBackfill(ctx context.Context, have []placement.Server, wa
 	var wantedPeers []shardrpc.NodeID
 	for _, s := range have {
 		node := clusterconfig.NodeOf(s.Name)
-		member, _ := env.cluster().Member(node)
+		member, isMember := env.cluster().Member(node)
 		switch {
 		case s.Name == p.self:
-		case !s.Voter || member.ServerID() != s.Name || !slices.Contains(connected, node):
+		case !s.Voter || !isMember || member.ServerID() != s.Name || !slices.Contains(connected, node):
 			return false
 		case slices.Contains(want, s.Name):
 			wantedPeers = append(wantedPeers, node)

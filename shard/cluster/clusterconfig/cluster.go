@@ -63,6 +63,9 @@ const (
 	DataLost State = "lost"    // The node's data is gone, and a new node may take over its ID.
 )
 
+// IsGivenUp reports whether an operator has started to remove or replace the member.
+func (m Member) IsGivenUp() bool { return m.State == Leaving || m.State == DataLost }
+
 // ShortIncarnation returns the public prefix of the incarnation. It distinguishes a node from an earlier node with
 // the same ID that lost its data directory.
 func (m Member) ShortIncarnation() string { return m.Incarnation[:shortIncarnationLen] }
