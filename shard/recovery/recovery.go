@@ -21,6 +21,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/raftfsm"
+	"stockade/raftfsm/format"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardfsm"
 	"stockade/shard/shardrpc"
@@ -71,6 +72,9 @@ func Recover(dirs []string, lastBackupPath string) (*Recovery, error) {
 		return nil, err
 	}
 	r := &Recovery{Cluster: newestConfig(nodes)}
+	if err := r.Cluster.Format.CheckReadable(format.Newest); err != nil {
+		return nil, err
+	}
 	for shard := range allocator.ShardID(r.Cluster.Shards) {
 		if err := r.addShard(nodes, shard); err != nil {
 			return nil, err

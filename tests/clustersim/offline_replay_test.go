@@ -2,6 +2,7 @@ package clustersim
 
 import (
 	"bytes"
+	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/raftfsm"
+	"stockade/raftfsm/format"
 	"stockade/shard/recovery"
 )
 
@@ -27,6 +29,9 @@ func (c *cluster) checkOfflineReplay() {
 		return
 	}
 	found, err := recovery.Recover(dirs, "")
+	if errors.Is(err, format.ErrUnknown) && c.hosts[0].newestFormat > format.Newest {
+		return // The test has upgraded the cluster to an invented format.
+	}
 	if err != nil {
 		c.t.Errorf("the offline recovery failed: %v", err)
 		return
