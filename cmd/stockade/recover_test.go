@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
 )
@@ -67,6 +70,30 @@ func TestRecoverWritesLists(t *testing.T) {
 	for _, want := range []string{`"units":5,"reference":"early","in_backup":true}`, `"units":5,"reference":"late","in_backup":false}`} {
 		if strings.Count(changes, want) != 1 {
 			t.Errorf("the list of stock changes is %s, want one line with %s", changes, want)
+		}
+	}
+	if !testing.Short() { // The script needs curl and jq.
+		checkReentryScript(t, file)
+	}
+}
+
+// checkReentryScript restores a recovered backup that lacks one confirmation, and runs the manual's script twice.
+func checkReentryScript(t *testing.T, backup string) {
+	restored := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1", "--seed", "none")...).addrs
+	t.Setenv("STOCKADE_OPS_URL", "http://"+restored.Ops)
+	runCLI(t, "restore", "--yes", backup).ExpectCodeAndStderr(t, exitOK)
+	script := regexp.MustCompile("(?s)```bash\n(.*?)```").FindStringSubmatch(testfile.Read(t, "../../docs/operations/backups.md"))[1]
+	script = regexp.MustCompile(`--cacert .*`).ReplaceAllString(script, "")
+	script = strings.NewReplacer("https://10.0.0.1:8400", "http://"+restored.HTTP, "/var/backups/recovered.backup", backup).Replace(script)
+	if !strings.Contains(script, restored.HTTP) {
+		t.Fatalf("the script does not call the expected address: %s", script)
+	}
+	for range 2 {
+		if out, err := exec.Command("bash", "-c", script).CombinedOutput(); err != nil {
+			t.Fatalf("the script failed: %v: %s", err, out)
+		}
+		if audit := runCLI(t, "sku", "audit", "demo").Stdout; !strings.Contains(audit, "0 reserved + 1 committed") {
+			t.Errorf("the stock after the script is %s, want one committed unit and none reserved", audit)
 		}
 	}
 }
