@@ -102,11 +102,7 @@ func (r *clusterOps) SetReturnWindow(
 	}
 	// Leaders never shorten the window by themselves, so each shard needs a command. A leader that has not seen the
 	// configuration change yet raises the window again, which the check below detects.
-	err = InParallel(r.shardCount, r.shardCount, func(shard int) error {
-		cmd := &allocator.SetReturnWindow{Window: min(windowMS, allocator.MaxReturnWindow-1)}
-		_, err := r.propose(ctx, allocator.ShardID(shard), cmd)
-		return err
-	})
+	_, err = r.broadcast(ctx, &allocator.SetReturnWindow{Window: min(windowMS, allocator.MaxReturnWindow-1)}, r.propose)
 	if err != nil || r.readStatus(ctx).ReturnsForSeconds != s.Seconds {
 		return s, &UnknownOutcome{Reason: shardrpc.ReasonDeadline}
 	}

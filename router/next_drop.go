@@ -2,7 +2,6 @@ package router
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"stockade/allocator"
@@ -33,33 +32,13 @@ func (r *skuOps) ResetBuyers(
 		SKU:         anchor.SKU,
 		LimitGroup:  anchor.Policy.LimitGroup,
 	}
-	outcomes := make([]BatchOutcome, r.activeShardCount())
-	err = InParallel(len(outcomes), len(outcomes), func(shard int) error {
-		outcome := &outcomes[shard]
-		outcome.Result, outcome.Err = r.propose(ctx, allocator.ShardID(shard), cmd)
-		return outcome.Err
-	})
+	replayed, err = r.broadcast(ctx, cmd, r.propose)
 	if err != nil {
-		return reset, false, errorAfterPartialChange(err, slices.ContainsFunc(outcomes, mayBeApplied))
+		return reset, false, err
 	}
 	reset = api.ResetBuyers{SKU: sku, LimitGroup: cmd.LimitGroup.String()}
 	reset.Effect = r.awaitPolicyVersion(ctx, anchor.SKU, anchor.Policy.Version)
-	return reset, !slices.ContainsFunc(outcomes, func(o BatchOutcome) bool { return !o.Replayed }), nil
-}
-
-// mayBeApplied reports whether a command has succeeded or has an unknown outcome.
-func mayBeApplied(outcome BatchOutcome) bool {
-	_, unknown := errors.AsType[*UnknownOutcome](outcome.Err)
-	return outcome.Err == nil || unknown
-}
-
-// errorAfterPartialChange returns the error of a request of which one command has failed with err. An *Unavailable
-// guarantees that nothing was applied, so it becomes an *UnknownOutcome if other commands may have taken effect.
-func errorAfterPartialChange(err error, othersMayBeApplied bool) error {
-	if unavailable, ok := errors.AsType[*Unavailable](err); ok && othersMayBeApplied {
-		return &UnknownOutcome{Shard: unavailable.Shard, Reason: unavailable.Reason}
-	}
-	return err
+	return reset, replayed, nil
 }
 
 // ClearWaitlist cancels all entries on the waitlist of a SKU. Offers stay, and key may be empty. It waits until the

@@ -3,7 +3,6 @@ package router
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strconv"
 	"time"
 
@@ -36,22 +35,17 @@ func (r *skuOps) ShipSold(ctx context.Context, sku, key string, req *api.ShipSKU
 		// Earlier releases ignored the key, so clients may send the same key with every cutoff.
 		cmd.Key = r.hasher.sum(domainShipSold, sku, key, strconv.FormatInt(int64(cmd.Before), 10))
 	}
-	replayed := make([]bool, r.shardCount)
-	err = InParallel(r.shardCount, r.shardCount, func(shard int) error {
-		res, err := r.proposeShipSold(ctx, allocator.ShardID(shard), cmd)
-		replayed[shard] = res.Replayed
-		return err
-	})
+	replayed, err := r.broadcast(ctx, cmd, r.proposeShipSold)
 	return SKUChangeResult{
 		SKUVersion: api.SKUVersion{SKU: sku, Version: anchor.Policy.PublicVersion()},
-		Replayed:   !slices.Contains(replayed, false),
+		Replayed:   replayed,
 	}, err
 }
 
 // proposeShipSold proposes a command to a shard as soon as fewer than maxShipSoldInFlight are pending there. It waits
 // no longer than the request's timeout.
 func (r *skuOps) proposeShipSold(
-	ctx context.Context, shard allocator.ShardID, cmd *allocator.ShipSoldBefore,
+	ctx context.Context, shard allocator.ShardID, cmd allocator.Command,
 ) (allocator.Result, error) {
 	waiting, cancel := r.withDeadlineTimer(ctx)
 	defer cancel()

@@ -109,12 +109,21 @@ func (r *clusterOps) previewTimeAdvance(ctx context.Context) (advance api.TimeAd
 	}
 	previews := make([]shardrpc.TimeAdvanceResponse, r.shardCount)
 	err = InParallel(maxParallelTimePreviews, r.shardCount, func(shard int) (err error) {
+		if r.isInactiveWithoutLeader(allocator.ShardID(shard), statuses) {
+			return nil
+		}
 		previews[shard], err = r.dispatcher.PreviewTimeAdvance(ctx, allocator.ShardID(shard), clock.now)
 		return err
 	})
 	advance = sumTimePreviews(previews)
 	advance.To = api.TimeOf(clock.now())
 	return advance, clock, asUnavailable(err)
+}
+
+// isInactiveWithoutLeader reports whether an advance can skip a shard. Its next leader follows the cluster configuration.
+func (r *clusterOps) isInactiveWithoutLeader(shard allocator.ShardID, statuses []shardrpc.MemberStatus) bool {
+	_, hasLeader := readyLeaderReport(shard, statuses)
+	return !hasLeader && int(shard) >= r.activeShardCount()
 }
 
 // sumTimePreviews combines the previews of all shards. The result is zero if no shard lags by minTimeAdvance.
@@ -139,7 +148,7 @@ func sumTimePreviews(previews []shardrpc.TimeAdvanceResponse) (sum api.TimeAdvan
 func (r *clusterOps) waitForLogTime(ctx context.Context, logTime allocator.Millis) error {
 	statuses := r.fetchStatuses(ctx)
 	for shard := range allocator.ShardID(r.shardCount) {
-		for {
+		for !r.isInactiveWithoutLeader(shard, statuses) {
 			if leader, ok := readyLeaderReport(shard, statuses); ok && leader.LogTime >= logTime {
 				break
 			}
