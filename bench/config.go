@@ -65,7 +65,7 @@ type Target struct {
 	Token    string      // Token is the API token for all requests. It may be empty.
 
 	fallbackNodes []string // Addresses of the cluster's fallback nodes, which Run moves here from Nodes.
-	hasFixedNodes bool     // Whether the caller of Run has set Nodes.
+	hasFixedNodes bool     // Whether Nodes has the caller's targets or routers, which clients must not bypass.
 }
 
 // LoadConfig specifies when requests are sent, and for how long.

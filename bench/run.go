@@ -28,6 +28,8 @@ const (
 type Progress struct {
 	// Step names the step of a rehearsal that has just begun. If it is set, the other fields are empty.
 	Step string
+	// Notice says where the load goes in a cluster with routers. If it is set, the other fields are empty.
+	Notice string
 
 	Phase         string        // "warm-up" or "run"
 	Elapsed       time.Duration // since the start of the phase
@@ -123,6 +125,9 @@ func (r *benchmarkRun) prepare(ctx context.Context) error {
 			r.result.Cluster.Version = n.Version
 			r.liveNodes = append(r.liveNodes, n.HTTP)
 		}
+	}
+	if len(r.cfg.Nodes) == 0 {
+		r.cfg.Nodes = r.findUsableRouters(ctx, &cluster)
 	}
 	r.cfg.hasFixedNodes = len(r.cfg.Nodes) > 0
 	if !r.cfg.hasFixedNodes {

@@ -90,7 +90,7 @@ func joinedWorkloadNames() string {
 
 func (b *benchCommand) addFlags(cmd *cobra.Command) {
 	f, c := cmd.Flags(), &b.cfg
-	f.StringSliceVar(&c.Nodes, "target", nil, "data port to send requests to, as `HOST:PORT` (repeatable; default: all nodes of the cluster)")
+	f.StringSliceVar(&c.Nodes, "target", nil, "data port to send requests to, as `HOST:PORT` (repeatable; default: the standalone routers, or else all nodes)")
 	f.Float64Var(&c.Rate, "rate", 0, "reservations (for crowd, calls) per second, in an open loop; for workloads with a varying rate, the peak rate")
 	f.StringVar(&b.arrivals, "arrivals", string(bench.Poisson), "distribution of request arrivals with --rate: `poisson|constant`")
 	f.IntVar(&c.Connections, "connections", c.Connections, "number of connections, which limits the requests in flight")
@@ -231,6 +231,10 @@ const benchProgressLogInterval = 10 * time.Second
 
 func (v *benchProgress) show(l bench.Progress) {
 	if v.quiet {
+		return
+	}
+	if l.Notice != "" {
+		fmt.Fprintln(v.out, l.Notice)
 		return
 	}
 	if l.Step != "" {
