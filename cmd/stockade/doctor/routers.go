@@ -18,9 +18,10 @@ import (
 
 // routerReport holds the responses of one standalone router to doctor's requests.
 type routerReport struct {
-	api.Router          // The router's entry in the cluster status.
-	skipReason   string // Why doctor did not query a router that is alive, or "".
-	adminPortErr error  // If the admin port failed, readiness and metrics are empty.
+	api.Router                 // The router's entry in the cluster status.
+	skipReason   string        // Why doctor did not query a router that is alive, or "".
+	adminPortErr error         // If the admin port failed, readiness and metrics are empty.
+	adminClient  *admin.Client // It is nil unless the admin port has responded.
 	readiness    api.Readiness
 	metrics      metrics
 	dataPortErr  error // Why the data port did not respond, or nil.
@@ -29,6 +30,31 @@ type routerReport struct {
 // commonCertificateName is in every certificate that "stockade certs create" issues. Routers often share a
 // certificate that names only their load balancer, as on Kubernetes.
 const commonCertificateName = "localhost"
+
+// RouterAccess has either a client for the admin port of a standalone router, or the reason why there is none.
+type RouterAccess struct {
+	ID     string
+	Client *admin.Client
+	Err    error
+}
+
+// FindRouters returns the standalone routers that Examine reports for the same arguments.
+func FindRouters(ctx context.Context, client *http.Client, urls []string) (routers []RouterAccess) {
+	o := &observations{http: client, adminURLs: urls}
+	o.fetchClusterStatus(ctx, urls)
+	o.queryRouters(ctx)
+	for i := range o.routers {
+		r := &o.routers[i]
+		access := RouterAccess{ID: r.ID, Client: r.adminClient, Err: r.adminPortErr}
+		if !r.Alive {
+			access.Err = errors.New("the router is down")
+		} else if r.skipReason != "" {
+			access.Err = errors.New(r.skipReason)
+		}
+		routers = append(routers, access)
+	}
+	return routers
+}
 
 // mergeRouters adds the routers of another status of the same cluster. A router without gossip is listed only in its
 // own status.
@@ -98,6 +124,7 @@ func (o *observations) queryRouter(ctx context.Context, r *routerReport) {
 		*r = routerReport{Router: r.Router, adminPortErr: err}
 		return
 	}
+	r.adminClient = admin.New(base, client)
 	r.dataPortErr = o.probeRouterDataPort(ctx, client, r.HTTP)
 }
 

@@ -64,6 +64,7 @@ type clusterOnDisk struct {
 type Shard struct {
 	Shard int `json:"shard"`
 	wal.ShardSummary
+	MovedAway bool `json:"moved_away,omitempty"` // The node has deleted its replica, because other nodes host the shard.
 }
 
 // Segment describes one segment file of the write-ahead log.
@@ -197,12 +198,23 @@ func (c *Contents) readDataDir(dir string) error {
 			return err
 		}
 	}
+	c.markMovedReplicas(found.Cluster)
 	for shard := range found.Shards {
 		if err := c.readReplicaSnapshots(clusterconfig.ReplicaDir(dir, shard), shard); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// markMovedReplicas sets Shard.MovedAway. In the write-ahead log, a deleted replica looks like one that is about to be
+// rebuilt, so only the placement distinguishes them. cluster may be nil.
+func (c *Contents) markMovedReplicas(cluster *clusterconfig.Cluster) {
+	for i := range c.Shards {
+		s := &c.Shards[i]
+		isHostedElsewhere := cluster != nil && !slices.Contains(cluster.Hosts[s.Shard], c.Node.ID)
+		s.MovedAway = s.VotesWithheld && (isHostedElsewhere || c.Node.RemovalReason != "")
+	}
 }
 
 // readWAL inspects the write-ahead log that all replicas of a node share.
@@ -221,7 +233,7 @@ func (c *Contents) readWAL(dir string, shards int) error {
 	}
 	for shard, h := range r.Shards {
 		if h.Term > 0 {
-			c.Shards = append(c.Shards, Shard{shard, h})
+			c.Shards = append(c.Shards, Shard{Shard: shard, ShardSummary: h})
 		}
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.log"))

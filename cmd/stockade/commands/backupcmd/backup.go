@@ -46,9 +46,9 @@ With --every, the command takes backups on a schedule until you stop it. With
 backups of other clusters and unrelated files alone. It warns if the disk is too
 small for the number of backups to keep.
 
-Any node can serve a backup, but a standalone router cannot. If you list several
-nodes in --ops-url, the command tries them in order until one sends a complete
-backup.
+Any node can serve a backup. If you list several nodes in --ops-url, the command
+tries them in order until one sends a complete backup. Given a standalone router,
+it tries the admin ports of the nodes that the router lists.
 
 If a shard has no leader because the data files of running nodes were removed or
 replaced, the command saves the data that the nodes have in memory. It fails if too
@@ -143,7 +143,7 @@ func (b *backupCommand) saveAndPrune(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	backup, err := b.saveFromAnyNode(cmd, client.SplitByURL())
+	backup, err := saveFromAny(cmd, client, b.saveFromNodeOrRouter)
 	if err != nil || b.destination == "-" {
 		return err
 	}
@@ -177,12 +177,15 @@ func (b *backupCommand) warnIfDiskWillFill(w io.Writer, kept int, backupBytes in
 	}
 }
 
-// saveFromAnyNode tries the nodes in order until one sends a complete backup. If all nodes fail, the returned error
+// saveFunc saves a backup from one admin port. It returns a *downloadError if another port is worth trying.
+type saveFunc func(*cobra.Command, *admin.Client) (savedBackup, error)
+
+// saveFromAny tries a client's URLs in order until one yields a complete backup. If all fail, the returned *downloadError
 // combines their errors.
-func (b *backupCommand) saveFromAnyNode(cmd *cobra.Command, nodes []*admin.Client) (savedBackup, error) {
+func saveFromAny(cmd *cobra.Command, client *admin.Client, save saveFunc) (savedBackup, error) {
 	var allErrs error
-	for _, node := range nodes {
-		backup, err := b.saveFromNode(cmd, node)
+	for _, node := range client.SplitByURL() {
+		backup, err := save(cmd, node)
 		var nodeErr *downloadError
 		if !errors.As(err, &nodeErr) || cmd.Context().Err() != nil {
 			return backup, err
@@ -195,7 +198,20 @@ func (b *backupCommand) saveFromAnyNode(cmd *cobra.Command, nodes []*admin.Clien
 			allErrs = fmt.Errorf("%w; %w", allErrs, err) // errors.Join would produce several lines.
 		}
 	}
-	return savedBackup{}, allErrs
+	return savedBackup{}, &downloadError{allErrs}
+}
+
+// saveFromNodeOrRouter is like saveFromNode, but turns to the cluster's nodes if the process is a standalone router.
+func (b *backupCommand) saveFromNodeOrRouter(cmd *cobra.Command, process *admin.Client) (savedBackup, error) {
+	backup, err := b.saveFromNode(cmd, process)
+	if !admin.IsPathNotFound(err) {
+		return backup, err
+	}
+	nodes, err := process.FindNodes(cmd.Context())
+	if err != nil {
+		return savedBackup{}, &downloadError{err}
+	}
+	return saveFromAny(cmd, nodes, b.saveFromNode)
 }
 
 // saveFromNode downloads one backup from a node and writes it to the destination. It returns a *downloadError if

@@ -1,6 +1,7 @@
 package backupcmd
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -39,6 +40,7 @@ warns about that before it starts, and asks for confirmation on a terminal. --ye
 skips both.
 
 The command has no time limit. It prints its progress, unless you pass --json.
+If --ops-url is a standalone router, it sends the backup to the admin port of a node.
 
 If a restore fails partway, the cluster sells nothing until you repeat the restore
 successfully.`,
@@ -61,6 +63,10 @@ func runRestore(cmd *cobra.Command, args []string) error {
 	if err != nil {
 		return err
 	}
+	client, err = client.AvoidRouters(cmd.Context())
+	if err != nil {
+		return cli.TranslateError(cmd, "", err)
+	}
 	progressBar := cli.NewProgressReader(cmd, file)
 	defer progressBar.Clear()
 	header, content := peekHeader(progressBar)
@@ -81,7 +87,7 @@ func runRestore(cmd *cobra.Command, args []string) error {
 	progressBar.Clear()
 	return cli.PrintResponse(cmd, body, func(w io.Writer, r *api.Restored) {
 		showRestoreResult(w, r)
-		showSalesAfterRestore(cmd, w, r)
+		showSalesAfterRestore(cmd.Context(), w, client, r)
 	})
 }
 
@@ -94,8 +100,8 @@ func showRestoreResult(w io.Writer, r *api.Restored) {
 
 // showSalesAfterRestore prints whether the restored cluster is selling. The response to a restore does not say
 // whether all sales are stopped, so this takes another request.
-func showSalesAfterRestore(cmd *cobra.Command, w io.Writer, r *api.Restored) {
-	cluster, err := cli.FetchJSON[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
+func showSalesAfterRestore(ctx context.Context, w io.Writer, node *admin.Client, r *api.Restored) {
+	cluster, err := node.FetchCluster(ctx)
 	switch {
 	case err != nil: // The restore itself has succeeded.
 		fmt.Fprintln(w, "To check whether sales are running, run: stockade cluster status")

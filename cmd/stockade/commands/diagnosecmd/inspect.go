@@ -73,7 +73,9 @@ func showInspection(w io.Writer, x *inspect.Contents) {
 		if s.VotedFor != "" {
 			vote = fmt.Sprintf("%s in term %d", s.VotedFor, s.VotedTerm)
 		}
-		if s.VotesWithheld {
+		if s.MovedAway {
+			vote = "not voting: the replica has moved to another node"
+		} else if s.VotesWithheld {
 			vote = "not voting: the replica is being rebuilt"
 		}
 		return fmt.Sprintf("%d\t%d\t%s\t%d to %d\t%d to %d", s.Shard, s.Term, vote, s.FirstIndex, s.LastIndex, s.FirstTerm, s.LastTerm)

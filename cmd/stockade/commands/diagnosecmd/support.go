@@ -35,7 +35,8 @@ func NewSupportCommand(build cli.VersionInfo) *cobra.Command {
 		Long: `Create a support bundle. The bundle is a ZIP file that contains:
 
   - The findings of "stockade doctor".
-  - Each node's view of the cluster, readiness, metrics and goroutine dump.
+  - The view of the cluster, readiness, metrics and goroutine dump of each node and
+    standalone router.
   - The most recent logs of the Stockade services on this machine.
   - With --data-dir, the output of "stockade inspect" and, if the node has stopped
     because of a fault, the reason.
@@ -62,6 +63,7 @@ by an admin action.`,
 		b.addJSON("version.json", build, nil)
 		b.addJSON("doctor.json", doctor.Examine(cmd.Context(), client, s.AdminURLs(), s.Text("data-dir")), nil)
 		b.addNodeFiles(cmd.Context(), s.AdminURLs())
+		b.addRouterFiles(cmd.Context(), s.AdminURLs())
 		b.addLocalMachineFiles(cmd.Context(), s.Text("data-dir"))
 		missing := strings.Join(b.missingFileNotes, "")
 		b.addFile("missing.txt", []byte(missing), nil)
@@ -100,46 +102,61 @@ func (b *supportBundle) addJSON(name string, v any, collectErr error) {
 	b.addFile(name, text, cmp.Or(collectErr, err))
 }
 
-func (b *supportBundle) get(ctx context.Context, base, path string, query map[string]string) ([]byte, error) {
+func fetchPage(ctx context.Context, process *admin.Client, path string, query map[string]string) ([]byte, error) {
 	const timeout = 5 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	body, err := admin.New(base, b.client).Do(ctx, admin.Request{Method: http.MethodGet, Path: path, Query: query})
+	body, err := process.Do(ctx, admin.Request{Method: http.MethodGet, Path: path, Query: query})
 	if p, ok := errors.AsType[*admin.Problem](err); ok && path == "/readyz" {
 		return p.RawBody, nil // The problem document explains why the node is not ready.
 	}
 	return body, err
 }
 
-// addNodeFiles adds each node's cluster view, readiness, metrics and goroutine dump to the bundle. It gets the list
-// of nodes from the first of urls that responds.
+// addNodeFiles adds the files of each node to the bundle. It gets the list of nodes from the first of urls that responds.
 func (b *supportBundle) addNodeFiles(ctx context.Context, urls []string) {
 	var c api.Cluster
 	for _, base := range urls {
-		body, err := b.get(ctx, base, "/v1/cluster", nil)
+		body, err := fetchPage(ctx, admin.New(base, b.client), "/v1/cluster", nil)
 		if err = cmp.Or(err, cli.DecodeResponse(body, &c)); err != nil {
 			b.addFile(base, nil, err)
 			continue
 		}
 		scheme, _, _ := strings.Cut(base, "//")
 		for _, n := range c.Nodes {
-			dir := "nodes/" + filepath.Base(n.ID) + "/"
-			nodeURL := scheme + "//" + n.Ops
-			body, err := b.get(ctx, nodeURL, "/v1/cluster", nil)
-			b.addFile(dir+"cluster.json", body, err)
-			if err != nil {
-				continue
-			}
-			body, err = b.get(ctx, nodeURL, "/readyz", map[string]string{"verbose": "1"})
-			b.addFile(dir+"ready.json", body, err)
-			body, err = b.get(ctx, nodeURL, "/metrics", nil)
-			b.addFile(dir+"metrics.txt", body, err)
-			// With debug=1, the dump omits function arguments, which could contain private data.
-			body, err = b.get(ctx, nodeURL, "/debug/pprof/goroutine", map[string]string{"debug": "1"})
-			b.addFile(dir+"goroutines.txt", body, cmp.Or(err, checkGoroutineDump(string(body))))
+			b.addProcessFiles(ctx, "nodes/"+filepath.Base(n.ID)+"/", admin.New(scheme+"//"+n.Ops, b.client))
 		}
 		return
 	}
+}
+
+// addRouterFiles adds the files of each standalone router to the bundle.
+func (b *supportBundle) addRouterFiles(ctx context.Context, urls []string) {
+	for _, router := range doctor.FindRouters(ctx, b.client, urls) {
+		// The ID can be an address, and some file systems allow no colon in a name.
+		dir := "routers/" + strings.ReplaceAll(filepath.Base(router.ID), ":", "-") + "/"
+		if router.Err != nil {
+			b.addFile(dir, nil, router.Err)
+			continue
+		}
+		b.addProcessFiles(ctx, dir, router.Client)
+	}
+}
+
+// addProcessFiles adds the cluster view, readiness, metrics and goroutine dump of a node or a router to the bundle.
+func (b *supportBundle) addProcessFiles(ctx context.Context, dir string, process *admin.Client) {
+	body, err := fetchPage(ctx, process, "/v1/cluster", nil)
+	b.addFile(dir+"cluster.json", body, err)
+	if err != nil {
+		return
+	}
+	body, err = fetchPage(ctx, process, "/readyz", map[string]string{"verbose": "1"})
+	b.addFile(dir+"ready.json", body, err)
+	body, err = fetchPage(ctx, process, "/metrics", nil)
+	b.addFile(dir+"metrics.txt", body, err)
+	// With debug=1, the dump omits function arguments, which could contain private data.
+	body, err = fetchPage(ctx, process, "/debug/pprof/goroutine", map[string]string{"debug": "1"})
+	b.addFile(dir+"goroutines.txt", body, cmp.Or(err, checkGoroutineDump(string(body))))
 }
 
 // checkGoroutineDump returns an error if a dump is truncated. The first line of a dump has the number of goroutines.
