@@ -93,7 +93,7 @@ func flashSaleDashboard() Dashboard {
 					singleQuery(whileScraped(`sum(`+reserveRateExpr(`,code="insufficient-stock"`)+`) / sum(`+reserveRateExpr("")+`) or vector(0)`), "rejected"), nil},
 				{"Units by state", "Units of all SKUs, by state. Reserved units become available again if their reservation is canceled or expires.", Graph, Exact,
 					totalQuery(`sum by (state) (stockade_shard_units`+leadersOnlyFilter+`)`, "{{state}}"), nil},
-				{"Watched SKUs", "Available units of each SKU that has watch set in its policy, for up to 50 SKUs.", Graph, Exact,
+				{"Watched SKUs", "Available units of each SKU that has watch set in its policy, for up to 1,000 SKUs.", Graph, Exact,
 					totalQuery(orNamedZero(`sum by (sku) (stockade_watched_units{state="available"})`, "sku", "no SKU is watched"), "{{sku}}"), nil},
 				{"Reservation outcomes", "Reservations that end per second, by outcome. If many expire, a shorter TTL makes their units available again sooner.", Graph, PerSecond,
 					totalQuery(`sum by (how) (rate(stockade_shard_reservations_ended_total[1m])`+leadersOnlyFilter+`)`, "{{how}}"), nil},

@@ -65,7 +65,7 @@ type Policy struct {
 	// SaleEndsAt is the time when the sale ends. Reservation requests at or after this time are rejected. It is
 	// zero if the sale has no end.
 	SaleEndsAt Time `json:"sale_ends_at,omitzero"`
-	// Watch specifies whether the SKU has its own series in the "stockade_watched_units" metric. At most 50 SKUs
+	// Watch specifies whether the SKU has its own series in the "stockade_watched_units" metric. At most 1,000 SKUs
 	// get such series.
 	Watch bool `json:"watch"`
 	// RequireToken specifies whether reservations require a purchase token from POST /v1/tokens.
@@ -114,7 +114,7 @@ type PolicyRequest struct {
 	// SaleEndsAt is the time when the sale ends. Reservation requests at or after this time are rejected. It
 	// must be later than SaleStartsAt. If not set, the sale never ends.
 	SaleEndsAt Time `json:"sale_ends_at,omitzero"`
-	// Watch specifies whether the SKU has its own series in the "stockade_watched_units" metric. At most 50 SKUs
+	// Watch specifies whether the SKU has its own series in the "stockade_watched_units" metric. At most 1,000 SKUs
 	// get such series.
 	Watch bool `json:"watch,omitzero"`
 	// RequireToken specifies whether reservations require a purchase token from POST /v1/tokens.

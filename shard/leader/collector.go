@@ -1,9 +1,8 @@
 package leader
 
 import (
-	"maps"
-	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -14,7 +13,8 @@ import (
 // Collector exports the stock and reservation metrics of the shards that a node leads. Only leaders report, so a
 // sum over all nodes counts every unit once.
 type Collector struct {
-	frontends func() []*Frontend
+	frontends         func() []*Frontend
+	wasOverWatchLimit atomic.Bool // The last scrape found more than maxWatchedSKUs in a shard.
 
 	units             *prometheus.Desc
 	liveReservations  *prometheus.Desc
@@ -50,19 +50,14 @@ func NewCollector(frontends func() []*Frontend) *Collector {
 		transfers:         plain("transfers_total", "Transfers of stock from this shard to other shards."),
 		transferredUnits:  plain("transfer_units_total", "Units transferred from this shard to other shards."),
 		watchedUnits: prometheus.NewDesc("stockade_watched_units",
-			"Units of each watched SKU, by state. To watch a SKU, set watch=true in its policy (at most 50 SKUs). Covers only the shards that this node leads.",
+			"Units of each watched SKU, by state. To watch a SKU, set watch=true in its policy (at most 1,000 SKUs). Covers only the shards that this node leads.",
 			[]string{"sku", "state"}, nil),
 	}
 }
 
-const (
-	// maxWatchedSKUs limits the SKUs that get their own time series. The first SKUs by name are chosen.
-	maxWatchedSKUs = 50
-
-	// maxScannedWatchedSKUs limits the watched SKUs that a scrape reads from one shard, so that a scrape stays fast
-	// however many SKUs are watched.
-	maxScannedWatchedSKUs = 1000
-)
+// maxWatchedSKUs limits the watched SKUs that a scrape reads from one shard, so that a scrape stays fast however many
+// SKUs are watched. Beyond the limit, the shards can choose different SKUs, whose sums are then incomplete.
+const maxWatchedSKUs = 1000
 
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
@@ -77,28 +72,38 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	watched := make(map[allocator.SKU]allocator.WatchedSKUStock)
+	var overLimit *Frontend
 	for _, s := range c.frontends() {
 		if !s.isServing() {
 			continue
 		}
 		var stats allocator.Stats
+		var stocks []allocator.WatchedSKUStock
 		s.Replica.Read(func(st *ledger.State) {
 			stats = st.Stats()
-			for _, w := range st.WatchedSKUStocks(maxScannedWatchedSKUs) {
-				sum := watched[w.SKU]
-				sum.Available += w.Available
-				sum.Reserved += w.Reserved
-				sum.Committed += w.Committed
-				sum.SafetyStock += w.SafetyStock
-				sum.InTransit += w.InTransit
-				watched[w.SKU] = sum
-			}
+			stocks = st.WatchedSKUStocks(maxWatchedSKUs + 1)
 		})
+		if len(stocks) > maxWatchedSKUs {
+			stocks = stocks[:maxWatchedSKUs]
+			overLimit = s
+		}
+		for _, w := range stocks {
+			sum := watched[w.SKU]
+			sum.Available += w.Available
+			sum.Reserved += w.Reserved
+			sum.Committed += w.Committed
+			sum.SafetyStock += w.SafetyStock
+			sum.InTransit += w.InTransit
+			watched[w.SKU] = sum
+		}
 		c.collectShard(ch, strconv.Itoa(int(s.Shard)), &stats)
 	}
-	skus := slices.Sorted(maps.Keys(watched))
-	for _, sku := range skus[:min(len(skus), maxWatchedSKUs)] {
-		w := watched[sku]
+	hasWarned := c.wasOverWatchLimit.Swap(overLimit != nil)
+	if overLimit != nil && !hasWarned {
+		overLimit.Log.Warn("stockade_watched_units is incomplete, because too many SKUs are watched; set watch=false on some of them",
+			"limit", maxWatchedSKUs)
+	}
+	for sku, w := range watched {
 		for state, units := range map[string]allocator.Quantity{
 			"available": w.Available, "reserved": w.Reserved, "committed": w.Committed,
 			"safety_stock": w.SafetyStock, "in_transit": w.InTransit,
