@@ -6,8 +6,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+
+	"stockade/router/httpapi/problems"
 )
 
 // TestSalesCommandsAfterConcurrentChange changes the sales version between a command's read and its first write.
@@ -61,5 +64,35 @@ func TestStopSalesWithoutStatus(t *testing.T) {
 		if code := run(t.Context(), []string{"cluster", command, "--ops-url", node.URL}, io.Discard, io.Discard); code != want {
 			t.Errorf("%s: expected exit code %d, got %d", command, want, code)
 		}
+	}
+}
+
+func TestIncompleteStopSaysThatSalesMayContinue(t *testing.T) {
+	unavailable := func(detail string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, `{"status":503,"code":"shard-unavailable","detail":"`+detail+`"}`, http.StatusServiceUnavailable)
+		}
+	}
+	for name, handler := range map[string]http.HandlerFunc{
+		"error":             unavailable(problems.SalesMayContinue),
+		"older release":     unavailable("Retry later."),
+		"broken connection": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+		"pending shard": func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, `{"stopped":true,"done":true,"pending_shards":[1]}`)
+		},
+	} {
+		node := httptest.NewServer(handler)
+		for _, command := range []string{"cluster stop-sales", "sku pause mug", "sku bulk --all --pause"} {
+			args := append(strings.Fields(command), "--yes", "--ops-url", node.URL)
+			got := runCLI(t, args...)
+			if strings.Count(got.Stdout+got.Stderr, problems.SalesMayContinue) != 1 || strings.Contains(got.Stdout, "ARE STOPPED") {
+				t.Errorf("%s: %s returned %+v, want one warning that sales may continue", name, command, got)
+			}
+			got = runCLI(t, append(args, "--json")...)
+			if got.ExitCode != exitOK && !strings.Contains(got.Stderr, problems.SalesMayContinue) {
+				t.Errorf("%s: %s --json returned %+v, want the warning in the problem", name, command, got)
+			}
+		}
+		node.Close()
 	}
 }

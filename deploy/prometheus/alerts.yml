@@ -67,7 +67,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: A shard is unavailable
-          description: "{{ with $labels.shard }}Shard {{ . }} has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503.{{ else }}Prometheus cannot scrape any node of the cluster. Either the whole cluster is down, or Prometheus has lost access to it.{{ end }}"
+          description: "{{ with $labels.shard }}Shard {{ . }} has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.{{ else }}Prometheus cannot scrape any node of the cluster. Either the whole cluster is down, or Prometheus has lost access to it.{{ end }}"
           runbook: docs/runbooks/StockadeShardWithoutLeader.md
       - alert: StockadeBalancerFails
         # Errors that HAProxy generates do not appear in the metrics of any node or router.

@@ -75,7 +75,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {shard: "2", severity: critical}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: A restore on other machines, and on some of the same
     interval: 15s
     input_series:
@@ -145,7 +145,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: StockadeShardWithoutLeader is quiet
     interval: 15s
     input_series:
@@ -751,7 +751,7 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {"cluster": "prod", "shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
       - alertname: StockadeErrorsNow
         eval_time: 5m
         exp_alerts:
@@ -781,7 +781,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {"shard": "2", "severity": "critical"}
-            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
       - alertname: StockadeCutOff
         eval_time: 4m
         exp_alerts:

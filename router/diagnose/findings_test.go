@@ -47,7 +47,7 @@ func TestFindings(t *testing.T) {
 		"a node is down and led a shard": {func(cluster *api.Cluster) { down(cluster, "b"); leaderless(cluster, 1) }, []string{"severe nodes Sales are unavailable on 1 of 2 active shards: node b is down, and shard 1 has no leader."}},
 		"majority lost":                  {func(cluster *api.Cluster) { down(cluster, "bc"); leaderless(cluster, 0, 1) }, []string{"severe nodes All sales are unavailable: nodes b and c are down."}},
 		"idle shard without a leader": {func(cluster *api.Cluster) { cluster.Shards[1].Idle = true; leaderless(cluster, 1) },
-			[]string{"warning shards Sales continue, but backups are unavailable: shard 1 has no leader."}},
+			[]string{"warning shards Sales continue, but shard 1 has no leader."}},
 		"two nodes have no room for the event history": {func(cluster *api.Cluster) {
 			cluster.Shards[1].Replicas[1].EventHistoryShortened = true
 			cluster.Shards[1].Replicas[2].EventHistoryShortened = true

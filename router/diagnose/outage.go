@@ -109,8 +109,6 @@ func OutageFinding(cluster *api.Cluster) *api.Trouble {
 		finding.Severe, finding.What = true, "All sales are unavailable: "
 	case activeLeaderless > 0:
 		finding.Severe, finding.What = true, fmt.Sprintf("Sales are unavailable on %d of %d active shards: ", activeLeaderless, len(active))
-	case len(leaderless) > 0:
-		finding.What = "Sales continue, but backups are unavailable: "
 	default:
 		finding.What = "Sales continue, but "
 	}
@@ -120,6 +118,9 @@ func OutageFinding(cluster *api.Cluster) *api.Trouble {
 		finding.Runbook = "StockadeShardWithoutLeader"
 	}
 	addOutageAdvice(finding, cluster, down, leaderless)
+	if activeLeaderless > 0 && activeLeaderless < len(active) {
+		finding.Do += " The other active shards can still take orders, so turn off checkout in your application if you must recover or restore the cluster."
+	}
 	return finding
 }
 
@@ -133,7 +134,7 @@ func addOutageAdvice(finding *api.Trouble, cluster *api.Cluster, down []string, 
 		finding.Check = checkNameShards
 		finding.Nodes = empty
 		finding.Command = "ls /var/lib/stockade"
-		finding.Do = "Too many replicas have lost their logs to elect a leader that could rebuild them. Stop these nodes, put back the directories that were moved away, and start the nodes. If those directories are lost, restore a backup."
+		finding.Do = "Too many replicas have lost their logs to elect a leader that could rebuild them. Stop these nodes, put back the directories that were moved away, and start the nodes. If those directories are lost, recover from the surviving disks."
 		return
 	}
 	if len(down) == 0 {
@@ -155,7 +156,7 @@ func addOutageAdvice(finding *api.Trouble, cluster *api.Cluster, down []string, 
 	}
 	switch {
 	case slices.ContainsFunc(leaderless, func(s *api.Shard) bool { return TolerableVoterFailures(cluster, s) < 0 }):
-		finding.Do = "Start the nodes that are down, and replace any node that has lost its disk. If they are already running, the network is partitioned, and the other side may still be serving sales."
+		finding.Do = "Start the nodes that are down. If they are already running, the network is partitioned, and the other side may still be serving sales. If their disks are lost, follow the runbook."
 		return
 	case len(leaderless) > 0:
 		finding.Do = "The remaining nodes take over if they can reach each other. " + describeElectionTime(cluster)

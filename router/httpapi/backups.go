@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"stockade/router/api"
@@ -24,6 +25,11 @@ type Backups interface {
 	Restore(ctx context.Context, r io.Reader) (api.Restored, error)
 	// RestoreProgress returns nil unless a call of Restore is working on a backup.
 	RestoreProgress() *api.RestoreProgress
+}
+
+// isBackupPath reports whether a path belongs to backupRoutes.
+func isBackupPath(path string) bool {
+	return slices.ContainsFunc(backupRoutes, func(r route) bool { return r.path == path })
 }
 
 // createBackup handles GET /v1/cluster/backup. If the backup fails after the response has begun, createBackup

@@ -42,6 +42,7 @@ func ignoreChange(string, api.MergePatch, api.MergePatch) {}
 
 // changeSKUsInBulk handles POST /v1/bulk.
 func changeSKUsInBulk(c *call, body *api.BulkRequest) error {
+	c.isBulkPause = body.Paused != nil && *body.Paused
 	if err := c.requireRole(roleStaff); err != nil && body.SoldBefore == 0 { // The stock role may only report shipments.
 		return err
 	}
@@ -117,7 +118,9 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		progress.OnChange = ignoreChange // A request that names no SKU is not added to the audit log.
 	}
 	err = change.Apply(ctx, body, skus, progress)
-	return progress.Finish(), err
+	result := progress.Finish()
+	c.warnIfNotAllPaused(result)
+	return result, err
 }
 
 // newBulkMemory returns the account for the memory of a bulk change or an undo. A stop of all sales is never rejected for

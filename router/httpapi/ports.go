@@ -97,6 +97,7 @@ const (
 	opPutSKU            = "put_sku"
 	opImport            = "import_skus"
 	opStopSales         = "stop_sales"
+	opPause             = "pause"
 	opBulk              = "change_skus"
 	opPprof             = "pprof"
 	opRelease           = "release"
@@ -297,7 +298,7 @@ var adminRoutes = []route{
 		idempotent: true, readAuditState: stateOfSKU, handle: withBody(shipSoldUnitsOfSKU),
 	},
 	{
-		method: "POST", path: skuPath + "/pause", op: "pause", class: classAction, role: roleStaff,
+		method: "POST", path: skuPath + "/pause", op: opPause, class: classAction, role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(pauseHandler(true)),
 	},
 	{

@@ -30,6 +30,7 @@ type request struct {
 	idempotencyKey string
 	ifMatch        uint64 // Zero accepts any version.
 	ifNoneMatch    bool
+	isBulkPause    bool
 
 	fieldErrors []api.FieldError // The errors in headers, parameters and the body as a whole.
 	body        *bytes.Buffer

@@ -222,6 +222,10 @@ func noRouteError(c *call) error {
 			advice = ". Send this request to the " + c.otherPort.portName
 		}
 	}
+	if c.Backups == nil && isBackupPath(c.r.URL.Path) {
+		advice = ". A standalone router cannot create or restore backups, so send this request to the admin port of a node. " +
+			"GET /v1/cluster lists the addresses"
+	}
 	if c.allowedMethods == "" {
 		if strings.HasPrefix(c.r.URL.Path+"/", "/docs/") {
 			advice = ". To read the manual, open /#/docs/README on the admin port in a browser. " +
@@ -268,6 +272,9 @@ func (c *call) writeError(err error) {
 	})
 	if p.Code == problems.Internal {
 		c.Log.Error("internal error in request", "operation", c.operationName(), "request_id", c.requestID(), "error", err)
+	}
+	if c.stopsSales() {
+		p.Detail += " " + problems.SalesMayContinue
 	}
 	c.closeIfBodyIsUnread()
 	c.writeProblem(p)

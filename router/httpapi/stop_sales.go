@@ -7,6 +7,7 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm/format"
 	"stockade/router"
+	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/cluster/clusterconfig"
 )
@@ -32,6 +33,22 @@ func (c *call) setSalesStopped(stop bool) error {
 		return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: rejection.Reason}
 	}
 	return c.writeJSONOrFail(sales, err)
+}
+
+// stopsSales reports whether the request stops all sales or pauses SKUs.
+func (c *call) stopsSales() bool {
+	op := c.operationName()
+	return op == opStopSales || op == opPause || c.isBulkPause
+}
+
+// warnIfNotAllPaused adds problems.SalesMayContinue to the reasons of a bulk pause that failed temporarily for some SKUs.
+func (c *call) warnIfNotAllPaused(result *api.BulkResult) {
+	if !c.stopsSales() || result.Retryable == 0 {
+		return
+	}
+	for i := range result.Reasons {
+		result.Reasons[i].Detail += " " + problems.SalesMayContinue
+	}
 }
 
 // salesState is the state that the audit log compares when sales are stopped or resumed.

@@ -5,10 +5,15 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 
+	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/shard/shardrpc"
 )
 
 const (
@@ -59,3 +64,32 @@ func TestStopWithUsedKey(t *testing.T) {
 }
 
 func ifMatchVersion(version uint64) string { return fmt.Sprintf(`If-Match: "%d"`, version) }
+
+func TestFailedStopSaysThatSalesMayContinue(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.shards.InjectFaults(fakeshards.AlwaysFault(fakeshards.Overload))
+		check := func(path, body string, want bool) {
+			got := string(h.do("POST", path, body).body)
+			if strings.Contains(got, problems.SalesMayContinue) != want {
+				t.Errorf("POST %s %s returned %s, want the warning: %t", path, body, got, want)
+			}
+		}
+		check("/v1/skus/mug/pause", "", true)
+		check("/v1/skus/mug/resume", "", false)
+		check("/v1/bulk", `{"all":true,"paused":true}`, true)
+		check("/v1/bulk", `{"all":true,"paused":false}`, false)
+
+		h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+			if allocator.CommandKind(p.Command) == allocator.KindSetPaused {
+				return fakeshards.Overload
+			}
+			return fakeshards.NoFault
+		})
+		check("/v1/bulk", `{"all":true,"paused":true}`, true)
+
+		h.shards.SetDown(h.shards.Leader(0), true)
+		check(stopSalesPath, "", true)
+		check(resumeSalesPath, "", false)
+	})
+}

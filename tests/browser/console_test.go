@@ -176,6 +176,7 @@ func TestControls(t *testing.T) {
 		step{"buyer spellings", b.checkBuyerSpellings},
 		step{"pre-orders", b.checkPreorders},
 		step{"keyboard", b.checkKeyboardAccess},
+		step{"failed stops", b.checkFailedStops},
 		step{"nodes", b.checkNodeFigures},
 		step{"handoff", b.checkLeadershipTransfer},
 		step{"changes", b.checkSKUAndNodeChanges},

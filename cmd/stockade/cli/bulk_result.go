@@ -22,6 +22,9 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 		fmt.Fprintf(w, "%d of %s changed, %d already up to date, %d rejected\n", r.Changed, wording.Count(r.Total, "SKU"), r.Same, r.Refused)
 	}
 	ShowBulkProblems(w, r)
+	if req.Paused != nil && *req.Paused {
+		ShowIfStopIsPending(w, r.PendingShards)
+	}
 	tooFewUnits := func(reason api.BulkReason) bool { return reason.Code == allocator.CodeTooFewAvailableToRemove.String() }
 	if req.Delta < 0 && slices.ContainsFunc(r.Reasons, tooFewUnits) {
 		fmt.Fprintln(w, "To record the missing units as a shortfall, select only the rejected SKUs and pass --allow-negative.")

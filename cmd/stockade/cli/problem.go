@@ -188,7 +188,8 @@ type localProblem struct {
 }
 
 // EncodeProblem encodes an error as a one-line JSON problem document. If the error came from the API and a retry
-// needs a generated idempotency key, the document includes that key. It also includes the warning of WarnIfUnconfirmed.
+// needs a generated idempotency key, the document includes that key. It also includes the warning of WarnIfUnconfirmed
+// or WarnIfStopFailed.
 func EncodeProblem(err error) []byte {
 	var p *admin.Problem
 	var t translatedError
@@ -199,6 +200,8 @@ func EncodeProblem(err error) []byte {
 		}
 		if errors.Is(err, errUnconfirmed) {
 			appendJSONField(&line, "warning", errUnconfirmed.Error())
+		} else if _, stopFailed := errors.AsType[failedStopError](err); stopFailed {
+			appendJSONField(&line, "warning", problems.SalesMayContinue)
 		}
 		return line.Bytes()
 	}

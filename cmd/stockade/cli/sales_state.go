@@ -15,6 +15,8 @@ func ShowSalesState(w io.Writer, s *api.Sales) {
 	case s.BySKU != nil:
 		fmt.Fprintln(w, `The cluster upgrade is not finalized, so each SKU was paused individually. SKUs that you create later will be on sale.`)
 		ShowBulkResult(w, s.BySKU, &api.BulkRequest{Paused: new(true)})
+	case s.Stopped && s.PendingShards != nil:
+		fmt.Fprintln(w, "THE STOP IS NOT YET IN EFFECT ON ALL SHARDS. It is stored, and each shard applies it as soon as it is reachable.")
 	case s.Stopped && s.By != "unknown":
 		fmt.Fprintf(w, "ALL SALES ARE STOPPED (since %s, by %s). To resume, run: stockade cluster resume-sales\n", s.Since, s.By)
 	case s.Stopped:
@@ -24,6 +26,9 @@ func ShowSalesState(w io.Writer, s *api.Sales) {
 	}
 	if s.PendingShards != nil {
 		fmt.Fprintf(w, "No response from %s. Run the command again to check.\n", api.ShardList(s.PendingShards))
+	}
+	if s.Stopped {
+		ShowIfStopIsPending(w, s.PendingShards)
 	}
 }
 

@@ -1122,8 +1122,8 @@ export interface SKU {
   /** When the sale ends. Absent if the sale has no end. */
   sale_ends_at?: string
   /**
-   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
-   * the first 50 by name get a series.
+   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs are watched,
+   * some series are missing or incomplete.
    */
   watch: boolean
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */
@@ -1298,8 +1298,8 @@ export interface SKUSummary {
   /** When the sale ends. Absent if the sale has no end. */
   sale_ends_at?: string
   /**
-   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
-   * the first 50 by name get a series.
+   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs are watched,
+   * some series are missing or incomplete.
    */
   watch: boolean
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */
@@ -1899,8 +1899,8 @@ export interface PutSkuRequest {
    */
   sale_ends_at?: string | undefined
   /**
-   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
-   * the first 50 by name get a series.
+   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs are watched,
+   * some series are missing or incomplete.
    */
   watch?: boolean | undefined
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */
@@ -2001,8 +2001,8 @@ export interface PatchSkuRequest {
    */
   sale_ends_at?: string | null | undefined
   /**
-   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
-   * the first 50 by name get a series.
+   * Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs are watched,
+   * some series are missing or incomplete.
    */
   watch?: boolean | null | undefined
   /** Whether reservations require a purchase token from `POST /v1/tokens`. */

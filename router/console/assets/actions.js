@@ -12,7 +12,7 @@ import {menu} from './menu.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {readServerTime, serverNow} from './server-clock.js';
 import {confirmUndo, describeShortfall} from './undo.js';
-import {ALLOW_SHORTFALL} from './wording.js';
+import {ALLOW_SHORTFALL, throwFailedStop, withSalesWarning} from './wording.js';
 
 export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, select: {skus: [sku.sku]}, one: sku});
 
@@ -42,8 +42,8 @@ export const pendingShards = (/** @type {number[]} */ shards) => `${shards.lengt
 // tell says what became of a change. A page that lists the rejected SKUs itself cancels the event 'changed'.
 // done is either the words after the changed SKUs, such as 'paused', or a function that returns the whole sentence from
 // their description and their number. wereSelected says that the user had selected the SKUs. missed says what did not
-// happen to the rejected SKUs. retryUndo is set for the result of an undo that can be continued.
-export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null} = {}) {
+// happen to the rejected SKUs. retryUndo is set for the result of an undo that can be continued, and isPause for that of a pause.
+export function tell(/** @type {object} */ r, /** @type {string | Function} */ done, {wereSelected = false, missed = 'changed', retryUndo = null, isPause = false} = {}) {
   const what = (n) => (r.total === 1 ? r.skus[0] : units(n, 'SKU'));
   const isListed = !dispatchEvent(new CustomEvent('changed', {detail: r, cancelable: true}));
   const [was, is] = r.refused === 1 ? ['was', 'is'] : ['were', 'are'];
@@ -56,8 +56,10 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
     describeShortfall(r), r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
   ];
   const message = said.filter(Boolean).join(' ');
+  const undoChange = r.id && r.changed ? () => undo(r.id, said[0]) : null;
   if (retryUndo) say(message, true, retryUndo, RETRY_UNDO);
-  else say(message, r.refused > 0 || r.shortfall > 0, r.id && r.changed ? () => undo(r.id, said[0]) : null);
+  else if (isPause && (r.retryable || r.pending_shards)) say(withSalesWarning(message), true, undoChange);
+  else say(message, r.refused > 0 || r.shortfall > 0, undoChange);
 }
 
 const RETRY_UNDO = 'Retry undo';
@@ -86,12 +88,12 @@ export const undoImport = (id, description) => undo(id, description, (skus) => `
 const change = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, key, {
   onDone(result) {
     target.onDone?.();
-    tell(result, done, {wereSelected: Boolean(target.onDone)});
+    tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused});
   },
   onInterrupted(progress) {
-    say(LOST, true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);
+    say(act.paused ? withSalesWarning(LOST) : LOST, true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);
   },
-});
+}).catch((error) => (act.paused ? throwFailedStop(error) : Promise.reject(error)));
 
 // restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several
 // SKUs, the user must allow that explicitly.

@@ -1,6 +1,7 @@
 // Stopping all sales, and the red line that says so on every page.
 import {Refusal, ask, el, json, newKey, say, soon, text} from './ui.js';
 import {pendingShards, tell} from './actions.js';
+import {throwFailedStop, withSalesWarning} from './wording.js';
 
 const VERSION_TIMEOUT_MS = '250'; // An unresponsive node must not delay a stop.
 
@@ -9,8 +10,10 @@ async function set(what, done, version) {
   const headers = {'Idempotency-Key': newKey()};
   if (version) headers['If-Match'] = `"${version}"`;
   const s = await json('POST', `v1/cluster/${what}-sales`, {body: {}, headers});
-  if (s.by_sku) { tell(s.by_sku, 'paused individually because the cluster upgrade is not finalized'); return; }
-  say(s.pending_shards ? `${done}. ${pendingShards(s.pending_shards)}` : `${done}.`, Boolean(s.pending_shards));
+  if (s.by_sku) { tell(s.by_sku, 'paused individually because the cluster upgrade is not finalized', {isPause: true}); return; }
+  if (!s.pending_shards) say(`${done}.`);
+  else if (s.stopped) say(withSalesWarning(`The stop is not yet in effect everywhere. ${pendingShards(s.pending_shards)}`), true);
+  else say(`${done}. ${pendingShards(s.pending_shards)}`, true);
   showStop(s.stopped ? s : null);
   dispatchEvent(new Event('changed'));
 }
@@ -35,7 +38,8 @@ function askResume() {
 }
 
 export const stopButton = () => el('button.as-staff.danger.stop', {onclick: () => ask({
-  title: 'Stop all sales?', text: 'New reservations are rejected for every SKU until you resume sales. Buyers can still pay for existing reservations.', send: 'Stop all sales', danger: true, done: stopSales,
+  title: 'Stop all sales?', text: 'New reservations are rejected for every SKU until you resume sales. Buyers can still pay for existing reservations.', send: 'Stop all sales', danger: true,
+  done: () => stopSales().catch(throwFailedStop),
 })}, 'Stop all sales');
 
 let shownVersion; // The version of the stop that the banner shows.

@@ -64,3 +64,15 @@ export function fieldLabel(pointer) {
   const name = pointer.replace(/^\/(rules\/)?/, '');
   return LABELS.has(name) ? `“${LABELS.get(name)}”` : name;
 }
+
+const SALES_MAY_CONTINUE = 'Sales may continue. To stop them another way, turn off checkout in your application, or block the data port of every node and router. Leave the nodes running.';
+
+// withSalesWarning returns the message for a stop or a pause that is not known to have worked. The server may already have added the warning.
+export function withSalesWarning(/** @type {string} */ message) {
+  return message.includes(SALES_MAY_CONTINUE) ? message : `${message.replace(/\.$/, '')}. ${SALES_MAY_CONTINUE}`;
+}
+
+// throwFailedStop throws the error of a stop or a pause again, with the warning.
+export function throwFailedStop(/** @type {Error} */ error) {
+  throw new Error(withSalesWarning(error.message), {cause: error});
+}

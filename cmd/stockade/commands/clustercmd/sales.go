@@ -18,19 +18,21 @@ func newStopAndResumeSalesCommands() []*cobra.Command {
 rejects all new reservations, including those for SKUs that are created later.
 Open reservations can still be confirmed, canceled and extended.
 
-Sales have stopped when the command returns. If a shard does not respond, the
-command names that shard. The shard stops selling as soon as it has a leader that
-has received the change.`,
+Sales have stopped when the command succeeds, except on any shard that it names.
+Such a shard may keep selling until its leader has received the change.
+
+If the command fails, sales may continue. For example, it fails while shard 0 has no
+leader, but other active shards keep selling. Turn off checkout in your application,
+or block the data port of every node and router. Leave the nodes running.`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cli.WarnIfStopFailed(runStopOrResumeSales(cmd)) },
 	}), {
 		Use: "resume-sales", Short: "Resume sales after stop-sales",
 		Long: `Resume sales after "stockade cluster stop-sales". SKUs that were paused individually
 stay paused.`,
+		RunE: func(cmd *cobra.Command, _ []string) error { return runStopOrResumeSales(cmd) },
 	}}
 	for _, cmd := range all {
 		cmd.Args = cobra.NoArgs
-		cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-			return runStopOrResumeSales(cmd)
-		}
 		cli.WithAPIFlags(cmd)
 	}
 	return all

@@ -145,6 +145,14 @@ func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string) error 
 	if isIrreversible && mayHaveChanged {
 		cli.RecordIrreversibleChange(cmd)
 	}
+	return warnIfPauseFailed(body, err)
+}
+
+// warnIfPauseFailed makes the error of a bulk pause say that sales may continue. It returns other errors unchanged.
+func warnIfPauseFailed(body *api.BulkRequest, err error) error {
+	if body.Paused != nil && *body.Paused {
+		return cli.WarnIfStopFailed(err)
+	}
 	return err
 }
 
@@ -160,7 +168,7 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 	})
 	var selected api.BulkResult
 	if err = cmp.Or(err, cli.DecodeResponse(text, &selected)); err != nil {
-		return err
+		return warnIfPauseFailed(body, err)
 	}
 	show := func(w io.Writer, r *api.BulkResult) {
 		fmt.Fprintf(w, "%s selected: %s%s\n", wording.Count(r.Total, "SKU"), strings.Join(r.SKUs, ", "), strings.Repeat(", …", min(1, r.Total-len(r.SKUs))))

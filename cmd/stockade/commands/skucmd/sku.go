@@ -305,7 +305,16 @@ stored, and the shard applies it as soon as it is reachable. Run the command aga
 to check.`,
 	})
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return cli.FetchAndPrint(cmd, admin.Request{Method: http.MethodPost, Path: cli.SKUPath(args[0], "/"+verb)}, withClusterSales(cmd, showSKU))
+		request := admin.Request{Method: http.MethodPost, Path: cli.SKUPath(args[0], "/"+verb)}
+		show := withClusterSales(cmd, showSKU)
+		if verb == "resume" {
+			return cli.FetchAndPrint(cmd, request, show)
+		}
+		err := cli.FetchAndPrint(cmd, request, func(w io.Writer, sku *api.SKU) {
+			show(w, sku)
+			cli.ShowIfStopIsPending(w, sku.PendingShards)
+		})
+		return cli.WarnIfStopFailed(err)
 	}
 	return cmd
 }

@@ -1049,7 +1049,7 @@ class Stockade extends Client
      * @param string|null $sale_ends_at When the sale ends. Reservation requests at or after this time are rejected. It
      *     must be later than `sale_starts_at`. If not set, the sale never ends.
      * @param bool|null $watch Whether the SKU has its own series in the `stockade_watched_units` metric. If more than
-     *     50 SKUs are watched, only the first 50 by name get a series.
+     *     1,000 SKUs are watched, some series are missing or incomplete.
      * @param bool|null $require_token Whether reservations require a purchase token from `POST /v1/tokens`.
      * @param bool|null $buyer_required Whether reservations require a `buyer_id`. Set this to prevent requests without
      *     a buyer from bypassing `max_per_buyer`.

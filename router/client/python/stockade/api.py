@@ -1072,8 +1072,8 @@ class SKU(TypedDict):
     sale_ends_at: NotRequired[str]
     """When the sale ends. Absent if the sale has no end."""
     watch: bool
-    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
-    the first 50 by name get a series.
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs are watched,
+    some series are missing or incomplete.
     """
     require_token: bool
     """Whether reservations require a purchase token from `POST /v1/tokens`."""
@@ -1233,8 +1233,8 @@ class SKUSummary(TypedDict):
     sale_ends_at: NotRequired[str]
     """When the sale ends. Absent if the sale has no end."""
     watch: bool
-    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
-    the first 50 by name get a series.
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs are watched,
+    some series are missing or incomplete.
     """
     require_token: bool
     """Whether reservations require a purchase token from `POST /v1/tokens`."""
@@ -1843,8 +1843,8 @@ class PutSkuOptions(TypedDict):
     `sale_starts_at`. If not set, the sale never ends.
     """
     watch: NotRequired[bool]
-    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
-    the first 50 by name get a series.
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs are watched,
+    some series are missing or incomplete.
     """
     require_token: NotRequired[bool]
     """Whether reservations require a purchase token from `POST /v1/tokens`."""
@@ -1932,8 +1932,8 @@ class PatchSkuOptions(TypedDict):
     `sale_starts_at`. If not set, the sale never ends.
     """
     watch: NotRequired[bool | None]
-    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are watched, only
-    the first 50 by name get a series.
+    """Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs are watched,
+    some series are missing or incomplete.
     """
     require_token: NotRequired[bool | None]
     """Whether reservations require a purchase token from `POST /v1/tokens`."""
@@ -3068,8 +3068,8 @@ class Stockade(Client):
                 immediately.
             sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
                 than `sale_starts_at`. If not set, the sale never ends.
-            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are
-                watched, only the first 50 by name get a series.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs
+                are watched, some series are missing or incomplete.
             require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
                 bypassing `max_per_buyer`.
@@ -3137,8 +3137,8 @@ class Stockade(Client):
                 immediately.
             sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
                 than `sale_starts_at`. If not set, the sale never ends.
-            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are
-                watched, only the first 50 by name get a series.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs
+                are watched, some series are missing or incomplete.
             require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
                 bypassing `max_per_buyer`.
@@ -4465,8 +4465,8 @@ class AsyncStockade(AsyncClient):
                 immediately.
             sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
                 than `sale_starts_at`. If not set, the sale never ends.
-            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are
-                watched, only the first 50 by name get a series.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs
+                are watched, some series are missing or incomplete.
             require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
                 bypassing `max_per_buyer`.
@@ -4534,8 +4534,8 @@ class AsyncStockade(AsyncClient):
                 immediately.
             sale_ends_at: When the sale ends. Reservation requests at or after this time are rejected. It must be later
                 than `sale_starts_at`. If not set, the sale never ends.
-            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 50 SKUs are
-                watched, only the first 50 by name get a series.
+            watch: Whether the SKU has its own series in the `stockade_watched_units` metric. If more than 1,000 SKUs
+                are watched, some series are missing or incomplete.
             require_token: Whether reservations require a purchase token from `POST /v1/tokens`.
             buyer_required: Whether reservations require a `buyer_id`. Set this to prevent requests without a buyer from
                 bypassing `max_per_buyer`.

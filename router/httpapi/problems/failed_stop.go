@@ -1,0 +1,7 @@
+package problems
+
+// SalesMayContinue ends the message of every stop or pause that is not known to have worked. A shard keeps selling
+// while another has no leader. Stopping the routers would not be enough, because clients can call the nodes directly.
+// Stopping the nodes could lose orders, if their memory is the last copy.
+const SalesMayContinue = "Sales may continue. To stop them another way, turn off checkout in your application, " +
+	"or block the data port of every node and router. Leave the nodes running."
