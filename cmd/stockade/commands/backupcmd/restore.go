@@ -12,6 +12,7 @@ import (
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/wording"
+	"stockade/raftfsm"
 	"stockade/router/api"
 )
 
@@ -86,16 +87,21 @@ func runRestore(cmd *cobra.Command, args []string) error {
 	cli.RecordIrreversibleChange(cmd)
 	progressBar.Clear()
 	return cli.PrintResponse(cmd, body, func(w io.Writer, r *api.Restored) {
-		showRestoreResult(w, r)
+		showRestoreResult(w, r, header)
 		showSalesAfterRestore(cmd.Context(), w, client, r)
 	})
 }
 
-func showRestoreResult(w io.Writer, r *api.Restored) {
-	fmt.Fprintf(w, "Restored %s with %s and %s.\nMISSING: all changes since %s.\n"+
+// showRestoreResult prints what was restored and what is missing. header is nil if only the cluster could read it.
+func showRestoreResult(w io.Writer, r *api.Restored, header *raftfsm.BackupHeader) {
+	missing := fmt.Sprintf("MISSING: all changes since %s.", r.TakenAt)
+	if header != nil {
+		missing = DescribeMissingChanges(header)
+	}
+	fmt.Fprintf(w, "Restored %s with %s and %s.\n%s\n"+
 		"Backups do not contain API tokens. Create them again with \"stockade token create\", including the token for Prometheus.\n"+
 		"Update the Prometheus targets with the addresses of the new nodes.\n",
-		wording.Count(r.SKUs, "SKU"), wording.Count(r.OnHand, "unit"), wording.Count(r.Reservations, "open reservation"), r.TakenAt)
+		wording.Count(r.SKUs, "SKU"), wording.Count(r.OnHand, "unit"), wording.Count(r.Reservations, "open reservation"), missing)
 }
 
 // showSalesAfterRestore prints whether the restored cluster is selling. The response to a restore does not say

@@ -30,14 +30,14 @@ can run the command as a scheduled check.`,
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if info, err := os.Stat(args[0]); err != nil || !info.IsDir() {
-				return Verify(cmd, args[0], args[0])
+				return verifyFile(cmd, args[0])
 			}
 			newest, err := newestBackupPerCluster(args[0])
 			if err != nil {
 				return err
 			}
 			for _, name := range newest {
-				if err := Verify(cmd, name, name); err != nil {
+				if err := verifyFile(cmd, name); err != nil {
 					return err
 				}
 			}
@@ -49,9 +49,8 @@ can run the command as a scheduled check.`,
 	return cmd
 }
 
-// Verify reads the whole backup at path, checks it and prints a summary. The summary and errors call the file
-// displayName, which differs from path for a temporary file.
-func Verify(cmd *cobra.Command, path, displayName string) error {
+// verifyFile reads the whole backup at path, checks it and prints a summary.
+func verifyFile(cmd *cobra.Command, path string) error {
 	file, err := os.Open(path)
 	if err != nil {
 		return err
@@ -61,10 +60,10 @@ func Verify(cmd *cobra.Command, path, displayName string) error {
 	defer progressBar.Clear()
 	header, totals, err := raftfsm.VerifyBackup(progressBar, nil)
 	if err != nil {
-		return fmt.Errorf("%s: %w", displayName, err)
+		return fmt.Errorf("%s: %w", path, err)
 	}
 	progressBar.Clear()
-	summary := verifiedBackup{displayName, inspect.SummarizeBackup(&header, totals)}
+	summary := verifiedBackup{path, inspect.SummarizeBackup(&header, totals)}
 	return cli.PrintDocument(cmd, summary, func(w io.Writer, v verifiedBackup) {
 		fmt.Fprintf(w, "file\t%s\n", v.File)
 		ShowSummary(w, v.Backup)
