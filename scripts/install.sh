@@ -113,7 +113,7 @@ need_check_tools() {
   need /usr/bin/pip3 python3-pip
   /usr/bin/python3 -c 'import ensurepip' 2>/dev/null || mark_missing venv python3-venv
   compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || mark_missing PostgreSQL postgresql
-  for tool in chromium composer curl flake8 haproxy logrotate pgbouncer shellcheck spin strace; do
+  for tool in chromium composer curl flake8 haproxy jq logrotate pgbouncer shellcheck spin strace; do
     need $tool $tool
   done
   need promtool prometheus
