@@ -3,6 +3,8 @@ package shard
 import (
 	"bytes"
 	"context"
+	"io"
+	"os"
 	"slices"
 	"testing"
 	"time"
@@ -122,5 +124,19 @@ func TestInactiveShardWithoutQuorumBlocksNothing(t *testing.T) {
 			}
 			restored.stopAll()
 		}
+	})
+}
+
+// TestInactiveCopyDoesNotMakeBackupIncomplete leaves the inactive shard 1 only in the memory of one node.
+func TestInactiveCopyDoesNotMakeBackupIncomplete(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 6, 2, func(cfg *Config) { cfg.InUse = 1 })
+		defer c.stopAll()
+		c.startWithFirstPlacement()
+		c.stop("n5")
+		c.stop("n6")
+		must(t, os.RemoveAll(c.config("n4").DataDir))
+		eventually(t, "n4 stops its replica", func() bool { return len(c.nodes["n4"].replicas.allStopped()) > 0 })
+		must(t, c.waitForLeader(0).Backup(t.Context(), io.Discard))
 	})
 }
