@@ -73,10 +73,11 @@ func (s *Store) hasStartedHandover() bool { return s.handover.Load() != nil }
 
 func (s *Store) noteHandoverProgress() { s.handover.Store(&handoverProgress{advancedAt: time.Now()}) }
 
-// isHandoverDue reports whether the node is being removed, and will count no more events.
+// isHandoverDue reports whether the node is being removed, and will count no more units. An inactive shard has no
+// units, and its replica never leaves the node if the shard has lost its quorum.
 func (r *Recorder) isHandoverDue() bool {
 	isLeaving := slices.Contains(r.cfg.Cluster().LeavingNodes, shardrpc.NodeID(r.cfg.ProcessName))
-	return isLeaving && r.cfg.Store != nil && !r.hasReplicas
+	return isLeaving && r.cfg.Store != nil && !r.hasActiveReplica
 }
 
 // share is the part of the store that one receiver gets.

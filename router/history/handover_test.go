@@ -19,7 +19,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// shrinkingCluster has six nodes with running recorders. Its only shard starts on n4, n5 and n6.
+// shrinkingCluster has six nodes with running recorders. Its only active shard starts on n4, n5 and n6. Shard 1 is
+// inactive and has lost its quorum, so its replica never leaves n4.
 type shrinkingCluster struct {
 	*testCluster
 	log *events.Log
@@ -43,7 +44,10 @@ func (r movingReplica) ReadEvents(ctx context.Context, q shardrpc.EventsRequest,
 	c := r.cluster
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !slices.Contains(c.hosts, r.node) {
+	if q.Shard == 1 && r.node == "n4" {
+		return shardrpc.EventsResponse{Next: q.From}, nil
+	}
+	if q.Shard == 1 || !slices.Contains(c.hosts, r.node) {
 		return shardrpc.EventsResponse{Reason: shardrpc.ReasonNoReplica}, nil
 	}
 	if r.node <= "n3" && q.From.Before(c.snapshot) {
@@ -56,7 +60,7 @@ func newShrinkingCluster(t *testing.T) *shrinkingCluster {
 	c := &shrinkingCluster{testCluster: newTestCluster(t, 6), log: events.NewLog(1 << 20), hosts: []string{"n4", "n5", "n6"}}
 	for id, node := range c.nodes {
 		r := NewRecorder(Config{
-			ProcessName: string(id), ShardCount: 1, Store: node.store, Log: slog.New(slog.DiscardHandler),
+			ProcessName: string(id), ShardCount: 2, Store: node.store, Log: slog.New(slog.DiscardHandler),
 			LocalNode: movingReplica{eventLogNode{Log: c.log}, c, string(id)}, Nodes: c.currentMembers, Cluster: c.config,
 		})
 		go r.Run(t.Context().Done())

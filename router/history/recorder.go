@@ -141,7 +141,7 @@ type Recorder struct {
 	maxUnitRows         int                         // At this size of unsavedUnitRows, no more events are read until a flush.
 	progress            map[string]*shardProgress   // By source. It includes unsavedUnitRows.
 	hasUnsavedProgress  bool                        // A position has advanced since the last flush, even if no units changed.
-	hasReplicas         bool                        // The node had a replica at the last poll.
+	hasActiveReplica    bool                        // The node had a replica of an active shard at the last poll.
 	isBuildingTotals    bool                        // The store may lack totals.
 	reservedUnits       int64                       // The units that were reserved since the last tick.
 	isBusy              bool                        // See busyUnitsPerSecond.
@@ -342,8 +342,9 @@ func groupIntoSeries(rows map[rowKey]*Row) []Series {
 func (r *Recorder) countShardEvents() {
 	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
-	hasOneShard := r.cfg.Cluster().ActiveShards == 1
-	r.hasReplicas = false
+	activeShards := r.cfg.Cluster().ActiveShards
+	hasOneShard := activeShards == 1
+	r.hasActiveReplica = false
 	for shard := range r.cfg.ShardCount {
 		source := strconv.Itoa(shard)
 		progress := r.progress[source]
@@ -406,7 +407,9 @@ func (r *Recorder) countShardEvents() {
 			progress.noteBehind()
 		}
 		startRow(rowKey{})
-		r.hasReplicas = r.hasReplicas || hasReplica
+		if hasReplica && shard < activeShards {
+			r.hasActiveReplica = true
+		}
 		if isCaughtUp { // The current levels would be wrong for older rows.
 			r.addStockLevelsToRows(ctx, allocator.ShardID(shard), touched)
 		}
