@@ -7,8 +7,7 @@ import (
 	"slices"
 
 	"stockade/allocator"
-	"stockade/allocator/ledger"
-	"stockade/raftfsm"
+	"stockade/shard/backup"
 	"stockade/shard/storage/snapshots"
 )
 
@@ -33,11 +32,12 @@ func (r *Recovery) rewindToCut() error {
 		case i < r.Cluster.ActiveShards():
 			return fmt.Errorf("none of these directories contains a usable replica of shard %d", i)
 		default:
-			empty, err := r.emptyState(allocator.ShardID(i))
+			header, empty, err := backup.EmptyShard(r.Cluster, allocator.ShardID(i))
 			if err != nil {
 				return err
 			}
-			states[i], points[i] = empty, []cutPoint{{vector: empty.ledger.TransferVector()}}
+			states[i] = shardState{header, empty}
+			points[i] = []cutPoint{{vector: empty.TransferVector()}}
 		}
 	}
 	cut, ok := newestCut(points)
@@ -65,14 +65,6 @@ func (r *Recovery) rewindToCut() error {
 	}
 	r.Header = r.describeCut()
 	return nil
-}
-
-// emptyState returns the state that replaces a lost inactive shard, which has no stock and no reservations.
-func (r *Recovery) emptyState(shard allocator.ShardID) (shardState, error) {
-	settings := r.Cluster.LedgerConfig(shard)
-	settings.InUse = r.Cluster.AnchorShards() // A restore may have changed the number since the log began.
-	state, err := ledger.New(settings)
-	return shardState{raftfsm.SnapshotHeader{ClusterID: r.Cluster.ID, Shard: shard}, state}, err
 }
 
 // newestCut chooses one of the points of each shard, which are ordered by age. It returns false if no choice is consistent.

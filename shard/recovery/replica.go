@@ -136,6 +136,9 @@ func (r *replica) replay(cluster *clusterconfig.Cluster, base snapshots.Info, la
 		if err := r.node.log.Entry(int(r.shard), index, &entry); err != nil {
 			return nil, fmt.Errorf("entry %d: %w", index, err)
 		}
+		if entry.Type != raft.LogCommand && entry.Type != raft.LogConfiguration {
+			continue // Raft passes no barriers or no-ops to a live state machine either.
+		}
 		p.fsm.Apply(&entry)
 		if applyErr != nil {
 			return nil, applyErr

@@ -79,6 +79,26 @@ func TestRecoverWithoutCut(t *testing.T) {
 	d.checkRestore(t, d.recover(t, d.lastBackup), nil)
 }
 
+// TestRecoverDirectlyAfterBackup loses all disks of shard 1. The log of shard 0 ends with the barrier of the last backup,
+// which is not a write that the backup lacks.
+func TestRecoverDirectlyAfterBackup(t *testing.T) {
+	skipIfShort(t)
+	inVirtualTime(t, func(t *testing.T) {
+		sim := newSimulation(t, 1)
+		sim.useLayout(grown)
+		defer sim.close()
+		sim.start()
+		sim.growAndSplit()
+		<-time.After(commitTime)
+		d := &disaster{sim: sim, dir: t.TempDir(), lost: sim.hostsOf(1)}
+		d.takeLastBackup()
+		d.copySurvivingDisks()
+		if found := d.recover(t, d.lastBackup); found.CutProblem == nil || found.Shards[0].OmittedEntries() > 0 {
+			t.Errorf("the cut has the problem %v, and shard 0 omits %d entries, want a problem and no entry", found.CutProblem, found.Shards[0].OmittedEntries())
+		}
+	})
+}
+
 // simulateQuietDisaster loses shard 1 of a grown cluster that has no other clients.
 func simulateQuietDisaster(t *testing.T, retention time.Duration, duringOutage func(*disaster)) (d *disaster) {
 	dir := t.TempDir()
@@ -130,12 +150,7 @@ func startDisaster(sim *simulation, lostShard int, dir string) *disaster {
 	d.administer(http.MethodPut, "", map[string]any{"on_hand": disasterStock})
 	d.sell()
 	d.restock()
-	d.lastBackup = filepath.Join(dir, "last.backup")
-	saved := sim.takeBackup(rand.New(rand.NewPCG(sim.seed, 2)), false)
-	d.idsBeforeBackup = saved.reservationIDs
-	if err := os.WriteFile(d.lastBackup, saved.backup, 0o600); err != nil {
-		sim.t.Fatal(err)
-	}
+	d.takeLastBackup()
 	d.sell()
 	d.restock()
 	sim.reservations.mu.Lock()
@@ -158,6 +173,15 @@ func startDisaster(sim *simulation, lostShard int, dir string) *disaster {
 		d.restock()
 	}
 	return d
+}
+
+func (d *disaster) takeLastBackup() {
+	d.lastBackup = filepath.Join(d.dir, "last.backup")
+	saved := d.sim.takeBackup(rand.New(rand.NewPCG(d.sim.seed, 2)), false)
+	d.idsBeforeBackup = saved.reservationIDs
+	if err := os.WriteFile(d.lastBackup, saved.backup, 0o600); err != nil {
+		d.sim.t.Fatal(err)
+	}
 }
 
 // hostsOf returns the hosts that are assigned to a shard.
