@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -138,14 +139,9 @@ It could sell the same units a second time.
 		wording.Count(lists.countMissingStockChanges(), "stock change"), r.Cluster.ID)
 }
 
-// saveRecovery writes the lists and then the backup, which it verifies as a restore would.
+// saveRecovery writes the backup, which it verifies as a restore would. It writes the lists only for a valid backup,
+// because they would lack orders if the operator had to restore an older one.
 func saveRecovery(cmd *cobra.Command, r *recovery.Recovery, lists *recoveryLists, path string) error {
-	if err := lists.saveOrders(); err != nil {
-		return err
-	}
-	if err := lists.saveStockChanges(); err != nil {
-		return err
-	}
 	var summary *inspect.Backup
 	stopProgress := cli.ShowElapsed(cmd, "Writing the backup")
 	err := saveOutput(path, func(w io.Writer) error { return r.WriteBackup(w, cmd.Root().Version) }, func(file string) (err error) {
@@ -157,6 +153,9 @@ func saveRecovery(cmd *cobra.Command, r *recovery.Recovery, lists *recoveryLists
 	stopProgress()
 	if err != nil {
 		return fmt.Errorf("the backup was not saved: %w", err)
+	}
+	if err := errors.Join(lists.saveOrders(), lists.saveStockChanges()); err != nil {
+		return fmt.Errorf("the backup was saved without its lists, so run the command again before you restore it: %w", err)
 	}
 	return cli.PrintDocument(cmd, summary, func(w io.Writer, summary *inspect.Backup) {
 		fmt.Fprintf(w, "\nfile\t%s\n", path)
