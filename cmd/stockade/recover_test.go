@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,9 +30,14 @@ func TestRecoverWritesLists(t *testing.T) {
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.Ops, "/v1/skus/demo/restock", reference, body)
 	}
 	restock("early")
-	order := apitest.ReserveOne(t, r.addrs.HTTP, "demo", "order-1")
+	open := apitest.ReserveOne(t, r.addrs.HTTP, "demo", "order-1").ID
+	changed := apitest.ReserveOne(t, r.addrs.HTTP, "demo", "order-2").ID
 	runCLI(t, "backup", last).ExpectCodeAndStderr(t, exitOK)
-	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+changed+"/change", "log-in", map[string]any{"buyer_id": "ann"})
+	later := apitest.ReserveOne(t, r.addrs.HTTP, "demo", "order-3").ID
+	for _, id := range []string{open, changed, later} {
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+id+"/confirm", "", nil)
+	}
 	restock("late")
 	runCLI(t, "cluster", "split", "--yes").ExpectCodeAndStderr(t, exitOK)
 	r.stop(t, exitOK)
@@ -46,23 +52,29 @@ func TestRecoverWritesLists(t *testing.T) {
 		}
 		return content
 	}
-	expectOrder := func(statusInBackup string) {
+	expectOrders := func(want ...string) {
 		t.Helper()
-		var got struct {
-			api.Reservation
-			StatusInBackup string `json:"status_in_backup"`
+		var got []string
+		for line := range bytes.Lines(read(file + ".orders.jsonl")) {
+			var order struct {
+				api.Reservation
+				StatusInBackup string `json:"status_in_backup"`
+			}
+			if err := json.Unmarshal(line, &order); err != nil {
+				t.Fatal(err)
+			}
+			got = append(got, order.ID+" "+order.StatusInBackup)
 		}
-		list := read(file + ".orders.jsonl")
-		if err := json.Unmarshal(list, &got); err != nil || got.ID != order.ID || got.StatusInBackup != statusInBackup {
-			t.Errorf("the list of orders is %s, want only %s as %s in the backup", list, order.ID, statusInBackup)
+		if !slices.Equal(got, want) {
+			t.Errorf("the listed orders are %q, want %q", got, want)
 		}
 	}
 
 	runCLI(t, "cluster", "recover", node, "--to", file, "--give-up").ExpectCodeAndStderr(t, exitError, "no backup was written", "--last-backup")
-	expectOrder("missing")
+	expectOrders(open+" missing", changed+" missing", later+" missing")
 	runCLI(t, "cluster", "recover", node, "--to", last, "--last-backup", last).ExpectCodeAndStderr(t, exitUsage, "would replace")
 	runCLI(t, "cluster", "recover", node, "--to", file, "--last-backup", last, "--give-up").ExpectCodeAndStderr(t, exitOK)
-	expectOrder("reserved")
+	expectOrders(open+" reserved", changed+" reserved", later+" missing")
 	if !bytes.Equal(read(file), read(last)) {
 		t.Error("the new backup differs from the last backup, want a copy")
 	}
@@ -73,12 +85,13 @@ func TestRecoverWritesLists(t *testing.T) {
 		}
 	}
 	if !testing.Short() { // The script needs curl and jq.
-		checkReentryScript(t, file)
+		checkReentryScript(t, file, open, changed)
 	}
 }
 
-// checkReentryScript restores a recovered backup that lacks one confirmation, and runs the manual's script twice.
-func checkReentryScript(t *testing.T, backup string) {
+// checkReentryScript restores a recovered backup that lacks three orders, and runs the manual's script twice. The backup has
+// two of them as open reservations, of which one was changed later.
+func checkReentryScript(t *testing.T, backup, open, changed string) {
 	restored := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1", "--seed", "none")...).addrs
 	t.Setenv("STOCKADE_OPS_URL", "http://"+restored.Ops)
 	runCLI(t, "restore", "--yes", backup).ExpectCodeAndStderr(t, exitOK)
@@ -89,11 +102,19 @@ func checkReentryScript(t *testing.T, backup string) {
 		t.Fatalf("the script does not call the expected address: %s", script)
 	}
 	for range 2 {
-		if out, err := exec.Command("bash", "-c", script).CombinedOutput(); err != nil {
+		out, err := exec.Command("bash", "-c", script).CombinedOutput()
+		if err != nil {
 			t.Fatalf("the script failed: %v: %s", err, out)
 		}
-		if audit := runCLI(t, "sku", "audit", "demo").Stdout; !strings.Contains(audit, "0 reserved + 1 committed") {
-			t.Errorf("the stock after the script is %s, want one committed unit and none reserved", audit)
+		// A needless cancellation could give the units to a waitlist.
+		if ids := string(out); strings.Count(ids, open) != 2 || strings.Count(ids, changed) != 1 {
+			t.Errorf("the old and new IDs are %s, want %s to be kept and %s to be replaced", ids, open, changed)
 		}
+		if audit := runCLI(t, "sku", "audit", "demo").Stdout; !strings.Contains(audit, "0 reserved + 3 committed") {
+			t.Errorf("the stock after the script is %s, want three committed units and none reserved", audit)
+		}
+	}
+	if exec.Command("bash", "-c", strings.ReplaceAll(script, backup, backup+".absent")).Run() == nil {
+		t.Error("the script succeeded without the list of orders, want it to fail")
 	}
 }
