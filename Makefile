@@ -260,7 +260,7 @@ LONG_TESTS = vulnerabilities test-nswag test-runtimes test-systemd test-kubernet
 long-tests: ## Run all long tests and print a summary (several hours); ONLY="chaos soak" runs some of them
 	@ONLY='$(ONLY)' scripts/long-tests.sh $(LONG_TESTS)
 
-sale: deps ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one and on six active shards; BUYERS per drop (default 400)
+sale: deps ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one active shard, on six, and on a cluster that grows and shrinks; BUYERS per drop (default 400)
 	@SALE_BUYERS=$(or $(BUYERS),400) $(GO) test -timeout 1h -count 1 -run '^TestWholeSale$$' -v ./tests/e2e
 
 launch: deps build ## Send 3,000 visitors through a draw and two processes of the example shop: on one shard, on three, and with a failover; then test its page in a tab that stays hidden (6 minutes)

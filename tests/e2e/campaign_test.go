@@ -72,7 +72,7 @@ type campaign struct {
 	seed              uint64
 	buyerCount        int
 	nodes             []*proctest.Process
-	targets           []*proctest.Process // receive the requests: the nodes and any routers
+	targets           []*proctest.Process // receive the requests of the buyers
 	recorder          *checker.Recorder
 	onResponse        func(status int) // is called for each response, unless it is nil
 	supportsShipments bool

@@ -3,6 +3,8 @@ package e2e
 import (
 	"errors"
 	"math/rand/v2"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"testing"
@@ -22,16 +24,46 @@ const (
 	chaosMinutesEnv = "CHAOS_MINUTES"
 )
 
-// TestChaos runs a campaign against three real nodes, while one, two or all of them are killed, paused or restarted
+// TestChaos runs a campaign against a real cluster, while any number of its processes are killed, paused or restarted
 // at random. Clients retry every request until its outcome is known. At the end, their responses must match the
-// state of the cluster exactly.
+// state of the cluster exactly, and also that of a new cluster that is recovered from its disks. The seed selects the
+// layout.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	seed, duration := chaosSettings(t)
-	nodes := proctest.StartCluster(t)
-	c := &chaosTest{t: t, seed: seed, nodes: nodes, campaign: newCampaign(t, seed, nodes, true)}
+	l := []layout{grownLayout, sixShardLayout}[seed%2]
+	t.Logf("layout: %s", l.name)
+	cluster := startTestCluster(t, l)
+	cluster.grow(t)
+	c := &chaosTest{t: t, seed: seed, nodes: cluster.nodes, routers: cluster.routers, campaign: newCampaign(t, seed, cluster.nodes, true)}
+	c.campaign.targets = cluster.targets()
 	c.run(duration)
 	c.verify()
+	if t.Failed() {
+		return
+	}
+	c.campaign.nodes = recoverIntoNewCluster(t, cluster).nodes
+	c.campaign.verify(c.healedAt)
+}
+
+// recoverIntoNewCluster kills a cluster, and restores the data of its disks into a new cluster of the same layout.
+func recoverIntoNewCluster(t *testing.T, old *testCluster) *testCluster {
+	t.Helper()
+	for _, p := range old.processes() {
+		p.Kill(t)
+	}
+	backup := filepath.Join(t.TempDir(), "recovered.backup")
+	args := []string{"cluster", "recover", "--to", backup, "--give-up"}
+	for _, node := range old.nodes {
+		args = append(args, node.DataDir())
+	}
+	proctest.RunCommand(t, args...).ExpectCodeAndStderr(t, clitest.ExitOK)
+
+	restored := startTestCluster(t, old.layout)
+	restored.addNodes(t)
+	restored.runCommand(t, "restore", "--yes", backup)
+	restored.waitForPlacement(t, restored.activeShards)
+	return restored
 }
 
 func chaosSettings(t *testing.T) (seed uint64, duration time.Duration) {
@@ -47,6 +79,7 @@ type chaosTest struct {
 	t             *testing.T
 	seed          uint64
 	nodes         []*proctest.Process
+	routers       []*proctest.Process // get the same faults as the nodes
 	campaign      *campaign
 	healedAt      []time.Time // when each fault ended
 	shardProgress shardProgressTracker
@@ -69,11 +102,12 @@ func (c *chaosTest) run(duration time.Duration) {
 		c.campaign.completedCalls.Load(), faults, longest)
 }
 
-// injectProcessFault pauses, terminates or kills random nodes, brings them back, and returns the name of the fault.
+// injectProcessFault pauses, terminates or kills random processes, brings them back, and returns the name of the fault.
 func (c *chaosTest) injectProcessFault(r *rand.Rand) string {
-	victims := make([]*proctest.Process, 0, len(c.nodes))
-	for _, i := range r.Perm(len(c.nodes))[:1+r.IntN(len(c.nodes))] {
-		victims = append(victims, c.nodes[i])
+	all := slices.Concat(c.nodes, c.routers)
+	var victims []*proctest.Process
+	for _, i := range r.Perm(len(all))[:1+r.IntN(len(all))] {
+		victims = append(victims, all[i])
 	}
 	switch r.IntN(4) {
 	case 0:
@@ -107,7 +141,7 @@ func (c *chaosTest) signalAll(victims []*proctest.Process, s syscall.Signal) {
 }
 
 // waitForProgress waits until a call completes and every shard has applied commands, and returns how long that
-// took. It fails the test if a node has exited.
+// took. It fails the test if a process has exited.
 func (c *chaosTest) waitForProgress() time.Duration {
 	c.t.Helper()
 	began := time.Now()
@@ -115,7 +149,7 @@ func (c *chaosTest) waitForProgress() time.Duration {
 	before := c.campaign.completedCalls.Load()
 	c.shardProgress.resetBaseline()
 	await.Eventually(c.t, "operations succeed in every shard", clitest.Timeout, func() error {
-		for _, p := range c.nodes {
+		for _, p := range slices.Concat(c.nodes, c.routers) {
 			if !p.IsRunning() {
 				c.t.Fatalf("%s exited unexpectedly:\n%s", p.ID, p.LogTail())
 			}

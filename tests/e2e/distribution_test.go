@@ -21,7 +21,7 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 	const distributionTimeout = 5 * time.Second
 	from := releases[2]
 	from.skipIfIntermediate(t)
-	nodes := proctest.NewNodes(t.TempDir(), from.activeShardFlags(shards)...)
+	nodes := proctest.NewNodes(t.TempDir(), from.shardFlags(shards, shards)...)
 	for _, node := range nodes {
 		node.Program = from.binaryPath(t)
 		node.StartWithCleanup(t)

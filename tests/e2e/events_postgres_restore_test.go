@@ -259,13 +259,16 @@ func checkTablesOfEarlierRelease(t *testing.T, db *postgres) {
 }
 
 // TestPostgresAfterRestore follows the manual: it re-enters the orders, and only then starts the exporter, which has
-// only the data port and a token with the read role.
+// only the data port and a token with the read role. The backup comes from a router of a grown cluster, and is restored
+// into three nodes.
 func TestPostgresAfterRestore(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts processes: make check")
 	}
-	db, node := startPostgres(t), proctest.StartCluster(t)[0]
+	db, grown := startPostgres(t), startTestCluster(t, grownLayout)
+	grown.grow(t)
+	node := grown.routers[0]
 	backup := filepath.Join(t.TempDir(), "backup")
 	command := func(args ...string) string {
 		r := proctest.RunCommand(t, append(args, "--ops-url", "http://"+node.Ops)...)
@@ -299,7 +302,7 @@ func TestPostgresAfterRestore(t *testing.T) {
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/lost", "", map[string]int{"on_hand": 1})
 	exportUntil("3 confirmed, 0 lost, 3 sold, 2 SKUs")
 
-	node = proctest.StartCluster(t)[0]
+	node = startTestCluster(t, oneShardLayout).nodes[0]
 	command("restore", "--yes", backup)
 	var cluster api.Cluster
 	apitest.MustCall(t, http.StatusOK, http.MethodGet, node.Ops, "/v1/cluster", "", nil).Decode(t, &cluster)

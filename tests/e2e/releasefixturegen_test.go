@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -53,11 +52,7 @@ func TestWriteReleaseFixtures(t *testing.T) {
 func writeReleaseFixture(t *testing.T, r *release) {
 	host := clitest.RandomLoopbackPrefix() + "1"
 	node := &proctest.Process{ID: "n1", Dir: t.TempDir(), Program: r.binaryPath(t)}
-	args := r.activeShardFlags(fixtureActiveShards)
-	if r.canSplitPartially() {
-		args = []string{"--shards", strconv.Itoa(r.fixtureShards())}
-	}
-	args = append(args, "--id", node.ID, "--initial-cluster", node.ID+"="+host+":8402",
+	args := append(r.shardFlags(r.fixtureShards()), "--id", node.ID, "--initial-cluster", node.ID+"="+host+":8402",
 		"--http", host+":8400", "--ops", host+":8401", "--data-dir", node.DataDir(), "--retention", fixtureRetention.String())
 	node.Args = slices.Concat([]string{"node", "--snapshot-entries", "100"}, args)
 	node.StartWithCleanup(t)
@@ -236,8 +231,9 @@ func expectLogTails(t *testing.T, r *release, dataDir string) {
 	t.Helper()
 	contents, err := inspect.Read(dataDir, false, false)
 	noError(t, err)
-	if len(contents.Damage) > 0 || len(contents.Shards) != r.fixtureShards() {
-		t.Fatalf("want %d undamaged shards, got %+v", r.fixtureShards(), contents)
+	shards, _ := r.fixtureShards()
+	if len(contents.Damage) > 0 || len(contents.Shards) != shards {
+		t.Fatalf("want %d undamaged shards, got %+v", shards, contents)
 	}
 	for _, shard := range contents.Shards[:fixtureActiveShards] {
 		var newest uint64

@@ -49,13 +49,13 @@ type releaseManifest struct {
 
 func (r *release) fixturePath() string { return filepath.Join("testdata", "releases", r.commit+".zip") }
 
-// fixtureShards returns the number of shards in the release's fixture. If the release can, it activates the second shard
-// with a split, and leaves a third one inactive.
-func (r *release) fixtureShards() int {
+// fixtureShards returns the numbers of shards with which the cluster of the release's fixture starts. If the release
+// can, it activates the second shard later with a split, and leaves a third one inactive.
+func (r *release) fixtureShards() (total, active int) {
 	if r.canSplitPartially() {
-		return fixtureActiveShards + 1
+		return fixtureActiveShards + 1, 1
 	}
-	return fixtureActiveShards
+	return fixtureActiveShards, fixtureActiveShards
 }
 
 // TestReleaseFixtures opens a data directory and restores a backup that the binary of each release wrote. The current
@@ -143,10 +143,7 @@ func openVirtualNode(t *testing.T, r *release, dataDir string) *virtualNode {
 	}
 	cfg.InitialPeers = []clusterconfig.Peer{{ID: cfg.NodeID, Addr: cfg.Listen}}
 	cfg.DataDir = dataDir
-	cfg.Shards = r.fixtureShards()
-	if !r.canSplitPartially() {
-		cfg.InUse = fixtureActiveShards
-	}
+	cfg.Shards, cfg.InUse = r.fixtureShards()
 	cfg.Retention = fixtureRetention
 	cfg.Network = memnet.New().Host(cfg.Listen)
 	cfg.Clock = simtime.Clock{}

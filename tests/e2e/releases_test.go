@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 )
 
@@ -69,13 +70,25 @@ func (r *release) binaryPath(t *testing.T) string {
 // canSplitPartially reports whether a split by the release can leave some shards inactive.
 func (r *release) canSplitPartially() bool { return r.format >= format.PartialSplits }
 
-// activeShardFlags returns the flags for a cluster with the given number of shards, all of which are active.
-func (r *release) activeShardFlags(shards int) []string {
+// shardFlags returns the flags for a cluster that starts with the given numbers of shards and active shards.
+func (r *release) shardFlags(shards, active int) []string {
 	flags := []string{"--shards", strconv.Itoa(shards)}
 	if r.format > format.OldestReleased { // In the first release, all shards are always active.
-		flags = append(flags, "--in-use", strconv.Itoa(shards))
+		flags = append(flags, "--in-use", strconv.Itoa(active))
 	}
 	return flags
+}
+
+// startCluster starts a cluster of the release, and grows it. The flags are for the nodes.
+func (r *release) startCluster(t *testing.T, l layout, flags ...string) *testCluster {
+	t.Helper()
+	c := newTestCluster(t, l, append(r.shardFlags(proctest.ActiveShardCount, l.initialShards()), flags...)...)
+	for _, p := range c.processes() {
+		p.Program = r.binaryPath(t)
+	}
+	c.start(t)
+	c.grow(t)
+	return c
 }
 
 // buildCommit builds the stockade binary of a commit in a temporary directory, and returns its path.

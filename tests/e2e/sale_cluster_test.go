@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"testing"
 
 	"stockade/internal/certs"
@@ -25,9 +24,9 @@ import (
 // shopRequestsPerSecond is the rate limit of the shop's API token.
 const shopRequestsPerSecond = 200
 
-// secureCluster is three nodes that require TLS and API tokens.
+// secureCluster is a cluster that requires TLS and API tokens.
 type secureCluster struct {
-	nodes      []*proctest.Process
+	*testCluster
 	caFile     string // the CA certificate, in a directory that has no other certificate
 	tls        *tls.Config
 	shopToken  string
@@ -37,20 +36,21 @@ type secureCluster struct {
 	asShop     *http.Client
 }
 
-// startSecureCluster starts the nodes, and creates a token for each role in the sale. The flags override the
-// usual settings of the nodes.
-func startSecureCluster(t *testing.T, activeShards int, flags ...string) *secureCluster {
+// startSecureCluster starts a cluster that has not grown yet, and creates a token for each role in the sale. The flags
+// override the usual settings of the nodes.
+func startSecureCluster(t *testing.T, l layout, flags ...string) *secureCluster {
 	t.Helper()
 	// The retention period outlasts the longest run, because the final checks read every reservation.
-	c := &secureCluster{nodes: proctest.NewNodes(t.TempDir(), "--in-use", strconv.Itoa(activeShards), "--retention", "2h")}
+	flags = append([]string{"--in-use", strconv.Itoa(l.initialShards()), "--retention", "2h"}, flags...)
+	c := &secureCluster{testCluster: newTestCluster(t, l, flags...)}
 	certsDir := filepath.Join(t.TempDir(), "certs")
-	createCertificates(t, certsDir, c.nodes)
-	for _, node := range c.nodes {
-		node.Args = append(node.Args, "--certs", filepath.Join(certsDir, node.ID))
-		node.Args = append(node.Args, flags...)
-		node.StartWithCleanup(t)
+	createCertificates(t, certsDir, c.processes())
+	for _, p := range c.processes() {
+		p.Args = append(p.Args, "--certs", filepath.Join(certsDir, p.ID))
 	}
-	proctest.StartAll(t, c.nodes)
+	c.scheme = "https"
+	c.adminFlags = []string{"--certs", filepath.Join(certsDir, "n1")}
+	c.start(t)
 
 	c.caFile = testfile.Write(t, "ca.crt", testfile.Read(t, filepath.Join(certsDir, "n1", "ca.crt")))
 	var err error
@@ -58,19 +58,17 @@ func startSecureCluster(t *testing.T, activeShards int, flags ...string) *secure
 		t.Fatal(err)
 	}
 	createToken := func(args ...string) string {
-		connection := []string{"--ops-url", "https://" + c.nodes[0].Ops, "--certs", filepath.Join(certsDir, "n1")}
-		result := proctest.RunCommand(t, slices.Concat([]string{"token", "create"}, args, connection)...)
-		result.ExpectCodeAndStderr(t, clitest.ExitOK)
-		return strings.TrimSpace(result.Stdout)
+		return c.runCommand(t, append([]string{"token", "create"}, args...)...)
 	}
+	c.asAdmin = c.newHTTPClient(t, createToken("operator", "--role", "admin"))
 	c.shopToken = createToken("shop", "--role", "sell", "--requests-per-second", strconv.Itoa(shopRequestsPerSecond))
 	c.readToken = createToken("exporter", "--role", "read")
 	c.staffToken = createToken("staff", "--role", "staff")
 	c.asStaff = c.newHTTPClient(t, c.staffToken)
 	c.asShop = c.newHTTPClient(t, c.shopToken)
-	for _, node := range c.nodes { // A node that has the last token also has the earlier ones.
-		await.Eventually(t, node.ID+" accepts the staff's token", clitest.Timeout, func() error {
-			resp, err := apitest.CallWith(c.asStaff, http.MethodGet, node.Ops, "/v1/cluster", "", nil)
+	for _, p := range slices.Concat(c.nodes, c.routers) { // A process that has the last token also has the earlier ones.
+		await.Eventually(t, p.ID+" accepts the staff's token", clitest.Timeout, func() error {
+			resp, err := apitest.CallWith(c.asStaff, http.MethodGet, p.Ops, "/v1/cluster", "", nil)
 			return decodeSuccess(resp, err, new(api.Cluster))
 		})
 	}
@@ -96,11 +94,11 @@ func (c *secureCluster) newHTTPClient(t *testing.T, token string) *http.Client {
 	return &http.Client{Timeout: clitest.Timeout, Transport: secureTransport{transport, token}}
 }
 
-// dataURLs returns the URL of each node's data port.
+// dataURLs returns the URL of each target's data port.
 func (c *secureCluster) dataURLs() []string {
 	var urls []string
-	for _, node := range c.nodes {
-		urls = append(urls, "https://"+node.HTTP)
+	for _, p := range c.targets() {
+		urls = append(urls, "https://"+p.HTTP)
 	}
 	return urls
 }
@@ -108,9 +106,9 @@ func (c *secureCluster) dataURLs() []string {
 func dataPort(node *proctest.Process) string  { return node.HTTP }
 func adminPort(node *proctest.Process) string { return node.Ops }
 
-// call sends a request as staff, and tries one node after another until the response is final.
+// call sends a request as staff, and tries one target after another until the response is final.
 func (c *secureCluster) call(port func(*proctest.Process) string, method, path, key string, body any) (apitest.Response, error) {
-	return sendWithRetries(c.nodes, 0, clitest.Timeout, func(node *proctest.Process) (apitest.Response, error) {
+	return sendWithRetries(c.targets(), 0, clitest.Timeout, func(node *proctest.Process) (apitest.Response, error) {
 		return apitest.CallWith(c.asStaff, method, port(node), path, key, body)
 	})
 }
@@ -146,14 +144,14 @@ func (c *secureCluster) administer(t *testing.T, method, path string, body any) 
 	})
 }
 
-// waitForLeader waits until shard 0, which receives all new stock, is led by a running node. It returns that node.
-func (c *secureCluster) waitForLeader(t *testing.T) (leader *proctest.Process) {
+// waitForLeader waits until a shard is led by a running node. It returns that node.
+func (c *secureCluster) waitForLeader(t *testing.T, shard int) (leader *proctest.Process) {
 	t.Helper()
-	await.Eventually(t, "a running node leads shard 0", clitest.Timeout, func() error {
+	await.Eventually(t, fmt.Sprint("a running node leads shard ", shard), clitest.Timeout, func() error {
 		var view api.Cluster
 		c.mustGet(t, adminPort, "/v1/cluster", &view)
 		for _, node := range c.nodes {
-			if id := view.Shards[0].Leader; id != nil && *id == node.ID && node.IsRunning() {
+			if id := view.Shards[shard].Leader; id != nil && *id == node.ID && node.IsRunning() {
 				leader = node
 				return nil
 			}

@@ -42,12 +42,16 @@ func TestWholeSale(t *testing.T) {
 		t.Fatalf("%s is %d, want at least %d", saleBuyersEnv, buyers, minSaleBuyers)
 	}
 	seed := chooseSeed(t)
-	for _, activeShards := range []int{1, proctest.ActiveShardCount} {
-		t.Run(fmt.Sprint("shards=", activeShards), func(t *testing.T) {
+	for _, l := range []layout{oneShardLayout, grownLayout, sixShardLayout} {
+		t.Run(l.name, func(t *testing.T) {
+			if l == sixShardLayout {
+				numberFromEnvOrSkip(t, saleBuyersEnv, "sale")
+			}
 			t.Parallel()
 			t.Logf("%s=%d %s=%d", testseed.Env, seed, saleBuyersEnv, buyers)
 			random := rand.New(rand.NewPCG(seed, 0))
-			s := startWholeSale(t, activeShards, buyers)
+			s := startWholeSale(t, l, buyers)
+			var dropEnds []time.Time
 			for s.drop = 1; s.drop <= 2; s.drop++ {
 				started := time.Now()
 				s.openDrop(t)
@@ -56,7 +60,11 @@ func TestWholeSale(t *testing.T) {
 				s.checkHabitsOccurred(t)
 				s.playSoldOutScenes(t)
 				s.closeDrop(t)
+				dropEnds = append(dropEnds, time.Now())
 				t.Logf("drop %d has ended after %v", s.drop, time.Since(started).Round(time.Second))
+			}
+			if l.grows() {
+				s.shrinkCluster(t, dropEnds[0])
 			}
 			s.checkRecordsAgree(t)
 			for _, name := range slices.Sorted(maps.Keys(s.seen)) {
@@ -68,11 +76,10 @@ func TestWholeSale(t *testing.T) {
 
 // wholeSale is the state of one run of TestWholeSale.
 type wholeSale struct {
-	cluster      *secureCluster
-	exporters    *saleExporters
-	shop         *exampleShop
-	activeShards int
-	buyers       int // in the crowd of each drop
+	cluster   *secureCluster
+	exporters *saleExporters
+	shop      *exampleShop
+	buyers    int // in the crowd of each drop
 
 	ctx   context.Context
 	abort context.CancelCauseFunc // ends all visits
@@ -90,18 +97,17 @@ type wholeSale struct {
 	consents map[pricedCart]bool // the carts for which a buyer clicked Pay
 }
 
-// startWholeSale starts all processes, and creates the SKUs with every protection.
-func startWholeSale(t *testing.T, activeShards, buyers int) *wholeSale {
+// startWholeSale starts all processes, creates the SKUs with every protection, and then grows the cluster.
+func startWholeSale(t *testing.T, l layout, buyers int) *wholeSale {
 	t.Helper()
 	db := startPostgres(t)
 	s := &wholeSale{
-		cluster:      startSecureCluster(t, activeShards),
-		activeShards: activeShards,
-		buyers:       buyers,
-		supplied:     make(map[string]int64),
-		seen:         make(map[string]int),
-		shown:        make(map[string]string),
-		consents:     make(map[pricedCart]bool),
+		cluster:  startSecureCluster(t, l),
+		buyers:   buyers,
+		supplied: make(map[string]int64),
+		seen:     make(map[string]int),
+		shown:    make(map[string]string),
+		consents: make(map[pricedCart]bool),
 	}
 	s.ctx, s.abort = context.WithCancelCause(t.Context())
 	s.shop = startExampleShop(t, s.cluster, s.patience())
@@ -121,6 +127,7 @@ func startWholeSale(t *testing.T, activeShards, buyers int) *wholeSale {
 		exported := queryValue[int64](t, db.URL, `SELECT count(*) FROM stockade_skus`)
 		return expectCount(exported, int64(len(shoeSizes)+1))
 	})
+	s.cluster.grow(t)
 	return s
 }
 

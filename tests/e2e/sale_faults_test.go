@@ -52,13 +52,17 @@ func (s *wholeSale) stopSales(t *testing.T) bool {
 	return paid
 }
 
+// failingShard returns the shard that loses its leader in this drop. It is shard 0 in the first drop, and the next
+// active shard in the second.
+func (s *wholeSale) failingShard() int { return (s.drop - 1) % s.cluster.activeShards }
+
 func (s *wholeSale) killLeader(t *testing.T) bool {
-	s.cluster.waitForLeader(t).Kill(t)
+	s.cluster.waitForLeader(t, s.failingShard()).Kill(t)
 	return true
 }
 
 func (s *wholeSale) restartNode(t *testing.T) bool {
-	s.cluster.waitForLeader(t)
+	s.cluster.waitForLeader(t, s.failingShard())
 	stopped := slices.IndexFunc(s.cluster.nodes, func(node *proctest.Process) bool { return !node.IsRunning() })
 	s.cluster.nodes[stopped].Start(t)
 	return true
@@ -123,11 +127,11 @@ func (s *wholeSale) killExporters(t *testing.T) bool {
 	return true
 }
 
-// exhaustRateLimit uses up the quota of the shop's token on one node, with reserve requests that have no purchase
-// token. It reports whether the node accepted a confirmation while it rejected the waiting room's polls.
+// exhaustRateLimit uses up the quota of the shop's token on one target, with reserve requests that have no purchase
+// token. It reports whether the target accepted a confirmation while it rejected the waiting room's polls.
 func (s *wholeSale) exhaustRateLimit(*testing.T) bool {
 	status := func(method, path string, body any) int {
-		resp, _ := apitest.CallWith(s.cluster.asShop, method, s.cluster.nodes[0].HTTP, path, "", body)
+		resp, _ := apitest.CallWith(s.cluster.asShop, method, s.cluster.targets()[0].HTTP, path, "", body)
 		return resp.Status // It is 0 after an error.
 	}
 	pollIsRejected := func() bool {

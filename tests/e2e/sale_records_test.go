@@ -73,7 +73,7 @@ type pricedCart struct {
 func (c shopCheckout) pricedCart() pricedCart { return pricedCart{c.ID, c.Lines, c.Cents} }
 
 // checkRecordsAgree compares every system's records with those of the next: the buyers, the payment provider, the shop,
-// Stockade, and the destinations of the exporters.
+// Stockade, the destinations of the exporters, and the sales report.
 func (s *wholeSale) checkRecordsAgree(t *testing.T) {
 	checkouts := s.waitUntilShopIsIdle(t)
 	outcomes := make(map[string]int)
@@ -93,7 +93,9 @@ func (s *wholeSale) checkRecordsAgree(t *testing.T) {
 	}
 	checkBuyerLimits(t, checkouts)
 	s.checkReservationsEnded(t, reservations)
-	s.checkExports(t, reservations, s.checkStock(t, checkouts))
+	stock := s.checkStock(t, checkouts)
+	s.checkExports(t, reservations, stock)
+	s.checkSalesReport(t, stock)
 }
 
 // waitUntilShopIsIdle waits until every checkout has ended, including the abandoned ones, and returns all checkouts.
@@ -216,8 +218,8 @@ func (s *wholeSale) checkReservationsEnded(t *testing.T, reservations []api.Rese
 	if open := statuses[api.StatusReserved] + statuses[api.StatusWaiting]; open > 0 {
 		t.Errorf("%d reservations are open, want none", open)
 	}
-	if len(shards) != s.activeShards {
-		t.Errorf("%d shards have reservations, want %d", len(shards), s.activeShards)
+	if len(shards) != s.cluster.activeShards {
+		t.Errorf("%d shards have reservations, want %d", len(shards), s.cluster.activeShards)
 	}
 }
 

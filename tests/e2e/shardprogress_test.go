@@ -52,10 +52,13 @@ func (s *shardProgressTracker) readApplied(nodes []*proctest.Process) (applied m
 	return nil, err
 }
 
-// record returns the command count of each shard's leader in a cluster status, and updates maxApplied.
+// record returns the command count of each active shard's leader in a cluster status, and updates maxApplied.
 func (s *shardProgressTracker) record(view *api.Cluster) (applied map[int]uint64) {
 	applied = map[int]uint64{}
 	for _, shard := range view.Shards {
+		if shard.Idle {
+			continue
+		}
 		s.maxApplied[shard.Shard] = max(s.maxApplied[shard.Shard], 0) // This adds the shard to the map.
 		for _, r := range shard.Replicas {
 			if shard.Leader != nil && r.Node == *shard.Leader {
@@ -96,7 +99,7 @@ func (s *shardProgressTracker) checkProgress(nodes []*proctest.Process) error {
 
 // TestShardProgressTracker checks that the tracker notices a single shard without progress.
 func TestShardProgressTracker(t *testing.T) {
-	leader, view := "n1", api.Cluster{Shards: []api.Shard{{Shard: 0}, {Shard: 1}}}
+	leader, view := "n1", api.Cluster{Shards: []api.Shard{{Shard: 0}, {Shard: 1}, {Shard: 2, Idle: true}}}
 	replicas := func(shard int, appliedCounts ...uint64) {
 		view.Shards[shard].Leader, view.Shards[shard].Replicas = &leader, nil
 		for i, applied := range appliedCounts {

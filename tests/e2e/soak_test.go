@@ -33,7 +33,7 @@ const (
 // processes must level off. A run that is too short to show that is reported as skipped, unless another check fails.
 func TestSoak(t *testing.T) {
 	duration := time.Duration(numberFromEnvOrSkip(t, soakMinutesEnv, "soak") * float64(time.Minute))
-	cluster := startSecureCluster(t, 3, "--shards", "3", "--retention", soakRetention, "--returns-for", soakRetention)
+	cluster := startSecureCluster(t, layout{activeShards: 3}, "--shards", "3", "--retention", soakRetention, "--returns-for", soakRetention)
 	shoppers := newSoakShoppers(t, cluster)
 	shoppers.fillEventBuffers(t)
 	exporters := startSoakExporters(t, cluster)

@@ -20,7 +20,7 @@ func checkReplicasAgree(t *testing.T, nodes []*proctest.Process) {
 	deadline := time.Now().Add(clitest.Timeout)
 	for {
 		apitest.MustCall(t, http.StatusOK, http.MethodGet, nodes[0].Ops, "/v1/cluster", "", nil).Decode(t, &view)
-		err := checkAppliedCountsEqual(&view, len(nodes))
+		err := checkAppliedCountsEqual(&view)
 		if err == nil {
 			break
 		}
@@ -40,10 +40,10 @@ func checkReplicasAgree(t *testing.T, nodes []*proctest.Process) {
 }
 
 // checkAppliedCountsEqual returns an error if a replica is missing or has applied a different number of commands.
-func checkAppliedCountsEqual(view *api.Cluster, nodes int) error {
+func checkAppliedCountsEqual(view *api.Cluster) error {
 	for _, s := range view.Shards {
-		if len(s.Replicas) != nodes {
-			return fmt.Errorf("shard %d: %d of %d replicas respond", s.Shard, len(s.Replicas), nodes)
+		if len(s.Replicas) != replicasPerShard {
+			return fmt.Errorf("shard %d: %d of %d replicas respond", s.Shard, len(s.Replicas), replicasPerShard)
 		}
 		for _, r := range s.Replicas[1:] {
 			if first := s.Replicas[0]; r.Applied != first.Applied {

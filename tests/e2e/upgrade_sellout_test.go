@@ -23,21 +23,16 @@ func TestSaleSellsOutDuringUpgrade(t *testing.T) {
 	t.Parallel()
 	from := releases[slices.IndexFunc(releases, func(r *release) bool { return r.format == format.Version6 })]
 	from.skipIfIntermediate(t)
-	u := &upgradeRun{t: t, nodes: proctest.NewNodes(t.TempDir(), from.activeShardFlags(6)...)}
-	for _, node := range u.nodes {
-		node.Program = from.binaryPath(t)
-		node.StartWithCleanup(t)
-	}
-	proctest.StartAll(t, u.nodes)
-	for _, node := range u.nodes {
-		sellOutCatalog(t, u.nodes, node.ID, func() {
+	nodes := from.startCluster(t, sixShardLayout).nodes
+	for _, node := range nodes {
+		sellOutCatalog(t, nodes, node.ID, func() {
 			node.Stop(t)
 			node.StartVersion(t, "")
 			proctest.WaitUntilHealthy(t, "--ops-url", "http://"+node.Ops)
-			u.leadEvenShards(node)
+			leadEvenShards(t, node)
 		})
 	}
-	sellOutCatalog(t, u.nodes, "finalized", func() { finishUpgrade(t, u.nodes...) })
+	sellOutCatalog(t, nodes, "finalized", func() { finishUpgrade(t, nodes...) })
 }
 
 // sellOutCatalog creates SKUs, and sells them until every buyer has been told that each one is sold out. It calls

@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,26 +28,30 @@ import (
 	"stockade/router/api"
 )
 
-// TestUpgradeFromRelease upgrades a cluster with six active shards while it sells, as docs/operations/upgrades.md
-// describes. "make upgrades" starts from every release, because users may skip versions. The checks after each restart
-// are described at [upgradeRun.check].
+// TestUpgradeFromRelease upgrades a cluster while it sells, as docs/operations/upgrades.md describes. "make upgrades"
+// starts from every release, because users may skip versions. The cluster has the grown layout if the release supports
+// it, and six active shards otherwise. The checks after each step are described at [upgradeRun.check].
 //
-// A release with the newest format has nothing to finalize, so a rollback to it must remain possible to the end.
+// A release with the newest format has nothing to finalize, so the whole cluster is rolled back to it at the end.
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
 	for _, from := range releases {
 		t.Run(from.commit, func(t *testing.T) {
 			from.skipIfIntermediate(t)
 			t.Parallel()
-			upgradeFrom(t, from)
+			l := layout{activeShards: proctest.ActiveShardCount, routerCount: 1}
+			if from.canSplitPartially() {
+				l = grownLayout
+			}
+			upgradeFrom(t, from, l)
 		})
 	}
 }
 
-func upgradeFrom(t *testing.T, from *release) {
+func upgradeFrom(t *testing.T, from *release, l layout) {
 	old := from.binaryPath(t)
 	changesFormat := from.format < format.Newest
-	u := startReleased(t, from)
+	u := startReleased(t, from, l)
 	u.campaign.start()
 	u.shop.createSKUs()
 	events := u.shop.startEventExport(old)
@@ -55,35 +60,34 @@ func upgradeFrom(t *testing.T, from *release) {
 	}
 	u.check()
 
-	u.restart(u.router, "")
+	u.restart(u.routers, "")
 	upgraded := time.Now()
-	u.restart(u.nodes[0], "")
-	u.restart(u.nodes[1], "")
-	u.restart(u.nodes[1], old)
-	u.restart(u.nodes[2], "")
+	u.restart(u.replicaHosts(0), "")
+	u.restart(u.replicaHosts(1), "")
+	u.restart(u.replicaHosts(1), old)
+	u.restart(u.replicaHosts(2), "")
 	early := proctest.RunCommand(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops)
 	if changesFormat {
-		early.ExpectCodeAndStderr(t, clitest.ExitError, "(waiting for "+u.nodes[1].ID+")")
+		early.ExpectCodeAndStderr(t, clitest.ExitError, "(waiting for "+u.replicaHosts(1)[0].ID+")")
 	} else {
 		early.ExpectCodeAndStderr(t, clitest.ExitOK)
 	}
-	u.restart(u.nodes[1], "")
+	u.restart(u.replicaHosts(1), "")
 
 	// A rollback is possible even after all nodes were upgraded, and from snapshots that the new version wrote.
-	waitForSnapshots(t, u.nodes[0], upgraded, 1)
-	u.restart(u.nodes[0], old)
-	u.restart(u.nodes[0], "")
+	for _, node := range u.replicaHosts(0) {
+		waitForSnapshots(t, node, upgraded, 1)
+	}
+	u.restart(u.replicaHosts(0), old)
+	u.restart(u.replicaHosts(0), "")
 	waitForFormat(t, u.nodes[0], from.format)
 
 	u.whileSalesStopped(func() { finishUpgrade(t, u.shop.processes...) })
 	u.format = format.Newest
 	u.shop.format = format.Newest
+	u.waitForInactiveShards()
 	u.check()
-	u.restart(u.nodes[2], "") // The node replays a log that has entries of both versions.
-	if !changesFormat {
-		u.restart(u.nodes[0], old)
-		u.restart(u.nodes[0], "")
-	}
+	u.restart(u.replicaHosts(2), "") // Each node replays a log that has entries of both versions.
 	u.scenarios.finish()
 	u.scenarios.retryAll()
 
@@ -91,13 +95,16 @@ func upgradeFrom(t *testing.T, from *release) {
 	u.campaign.verify(u.healedAt)
 	u.shop.finishEventExport(events)
 	bench := exec.Command(old, "bench", "mix", "--client", "--warmup", "0s", "--duration", "3s", "--quiet",
-		"--ops-url", "http://"+u.router.Ops)
+		"--ops-url", "http://"+u.routers[0].Ops)
 	if out, err := bench.CombinedOutput(); err != nil {
 		t.Errorf("the benchmark of the release failed against the upgraded cluster: %v: %s", err, out)
 	}
 	if changesFormat {
 		expectRollbackFails(t, u.nodes[0], from)
+		return
 	}
+	u.restart(slices.Concat(u.nodes, u.routers), old)
+	u.scenarios.retryAll()
 }
 
 // expectRollbackFails checks that a release does not start on the data of a node that uses a newer format.
@@ -114,33 +121,24 @@ func expectRollbackFails(t *testing.T, node *proctest.Process, from *release) {
 
 // upgradeRun is a cluster whose processes change their version.
 type upgradeRun struct {
+	*testCluster
 	t         *testing.T
 	format    format.Version // the format that the cluster uses
-	nodes     []*proctest.Process
-	router    *proctest.Process
+	voters    [][]string     // of each active shard, before the upgrade
 	shop      *replayShop
 	campaign  *campaign
 	scenarios *scenarioDriver
 	healedAt  []time.Time // the end of each restart
 }
 
-// startReleased starts three nodes and a router of a release.
-func startReleased(t *testing.T, from *release) *upgradeRun {
+// startReleased starts a cluster of a release, and prepares its clients.
+func startReleased(t *testing.T, from *release, l layout) *upgradeRun {
 	t.Helper()
-	args := append(from.activeShardFlags(6), "--snapshot-entries", "100")
-	u := &upgradeRun{t: t, format: from.format, nodes: proctest.NewNodes(t.TempDir(), args...)}
-	begin := func(all ...*proctest.Process) {
-		for _, p := range all {
-			p.Program = from.binaryPath(t)
-			p.StartWithCleanup(t)
-		}
-		proctest.StartAll(t, all)
-	}
-	begin(u.nodes...)
-	u.router = proctest.NewRouter(t, "r1", "--join", u.nodes[0].Gossip)
-	begin(u.router)
-	u.shop = &replayShop{t: t, format: from.format, processes: append([]*proctest.Process{u.router}, u.nodes...)}
+	u := &upgradeRun{testCluster: from.startCluster(t, l, "--snapshot-entries", "100"), t: t, format: from.format}
+	u.voters = u.waitForPlacement(t, u.activeShards)
+	u.shop = &replayShop{t: t, format: from.format, processes: u.processes()}
 	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Version4)
+	u.campaign.targets = u.targets()
 	u.scenarios = &scenarioDriver{t: t, client: apitest.Client}
 	for _, p := range u.shop.processes {
 		u.scenarios.servers = append(u.scenarios.servers, p.Addresses)
@@ -148,27 +146,32 @@ func startReleased(t *testing.T, from *release) *upgradeRun {
 	return u
 }
 
-// restart restarts a process with a version, waits as an operator should, and checks the cluster.
-func (u *upgradeRun) restart(p *proctest.Process, program string) {
+// restart restarts processes with a version one at a time, waits as an operator should, and then checks the cluster.
+func (u *upgradeRun) restart(processes []*proctest.Process, program string) {
 	u.t.Helper()
-	u.t.Logf("restarting %s with %s", p.ID, cmp.Or(program, "the current version"))
-	p.Stop(u.t)
-	p.StartVersion(u.t, program)
-	proctest.WaitUntilHealthy(u.t, "--ops-url", "http://"+p.Ops)
-	u.healedAt = append(u.healedAt, time.Now())
-	if p != u.router {
-		u.leadEvenShards(p)
+	for _, p := range processes {
+		u.t.Logf("restarting %s with %s", p.ID, cmp.Or(program, "the current version"))
+		p.Stop(u.t)
+		p.StartVersion(u.t, program)
+		proctest.WaitUntilHealthy(u.t, "--ops-url", "http://"+p.Ops)
+		u.healedAt = append(u.healedAt, time.Now())
+		if slices.Contains(u.voters[0], p.ID) {
+			leadEvenShards(u.t, p)
+		}
 	}
 	u.check()
 }
 
-// leadEvenShards makes a node the leader of the even shards, so that both versions lead some shards and follow in
-// others.
-func (u *upgradeRun) leadEvenShards(node *proctest.Process) {
-	u.t.Helper()
-	for shard := 0; shard < len(getCluster(u.t, node).Shards); shard += 2 {
-		path := fmt.Sprintf("/v1/cluster/shards/%d/handoff?to=%s", shard, node.ID)
-		await.Eventually(u.t, "POST "+path+" succeeds", clitest.Timeout, func() error {
+// leadEvenShards makes a node the leader of the even active shards, so that both versions lead some shards and follow
+// in others.
+func leadEvenShards(t *testing.T, node *proctest.Process) {
+	t.Helper()
+	for _, shard := range getCluster(t, node).Shards {
+		if shard.Idle || shard.Shard%2 != 0 {
+			continue
+		}
+		path := fmt.Sprintf("/v1/cluster/shards/%d/handoff?to=%s", shard.Shard, node.ID)
+		await.Eventually(t, "POST "+path+" succeeds", clitest.Timeout, func() error {
 			resp, err := apitest.Call(http.MethodPost, node.Ops, path, "", nil)
 			if err == nil && resp.Status >= http.StatusMultipleChoices {
 				return fmt.Errorf("%d %s", resp.Status, resp.Body)
@@ -184,14 +187,16 @@ func (u *upgradeRun) leadEvenShards(node *proctest.Process) {
 //   - all processes report the same events
 //   - sales can be stopped and resumed
 //   - the replicas of each shard have the same hash
+//   - no replica of an active shard has moved
 func (u *upgradeRun) check() {
 	u.t.Helper()
 	u.shop.orderAndReplay()
 	u.shop.expectOutOfStock()
-	cursor := eventCursor(u.t, u.router)
+	cursor := eventCursor(u.t, u.routers[0])
 	u.scenarios.advance(u.format)
 	expectSameEvents(u.t, u.shop.processes, cursor)
 	u.whileSalesStopped(func() { checkReplicasAgree(u.t, u.nodes) })
+	u.expectActiveReplicasUnmoved()
 }
 
 // whileSalesStopped pauses the campaign's clients while it calls f. If the format supports it, it also stops all
