@@ -48,11 +48,11 @@ state, or if it is older than --last-backup, the backup is a copy of that file.
 The command writes two lists beside the backup, with one JSON object per line:
 
   FILE.orders.jsonl         the surviving orders that the backup lacks
-  FILE.stock-changes.jsonl  recent stock changes, and whether the backup has each
+  FILE.stock-changes.jsonl  recent stock changes, and which the backup has
 
 Writes that were stored only on the lost disks cannot be recovered. The command
 shows the time from which data may be missing, and asks for confirmation.`,
-		Example: "  stockade cluster recover /mnt/a /mnt/b --last-backup hourly.backup --to recovered.backup",
+		Example: "  stockade cluster recover /mnt/a /mnt/b --to recovered.backup \\\n    --last-backup hourly.backup",
 		Args:    cobra.MinimumNArgs(1),
 		RunE:    options.run,
 	}
