@@ -190,7 +190,7 @@ func shardsDashboard() Dashboard {
 					singleQuery(`sum(max by (node) (stockade_node_fault{kind="disk_full"}))`, ""), redThreshold(1)},
 				{"Lost data files", "Running nodes whose data files were removed or replaced. Take a backup before you stop or restart any node. See docs/runbooks/StockadeDataFilesLost.md.", SingleStat, Count,
 					singleQuery(`sum(max by (node) (stockade_node_data_files_lost))`, ""), redThreshold(1)},
-				{"Leaders per node", "Number of shards that each node leads. Leaders should be spread evenly across the nodes.", Graph, Count, singleQuery(`sum by (instance) (stockade_shard_ready)`, "{{instance}}"), nil},
+				{"Leaders per node", "Number of shards that each node leads, including inactive shards, which stay on the nodes of shard 0. Only the leaders of active shards need to be spread evenly.", Graph, Count, singleQuery(`sum by (instance) (stockade_shard_ready)`, "{{instance}}"), nil},
 				{"Elections won", "Leader elections that each node won in the last 5 minutes. An election pauses the shard for about a second.", Graph, Count,
 					instanceRateQuery(`sum by (instance) (increase(stockade_shard_elections_won_total[5m]))`), nil},
 				{"Raft term", "Current Raft term of each shard. The term increases with every election, including elections that produce no leader.", Graph, Count, singleQuery(`max by (shard) (stockade_shard_term)`, "shard {{shard}}"), nil},

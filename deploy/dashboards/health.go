@@ -8,10 +8,11 @@ const (
 	// leaderlessShards omits a shard if all its scraped replicas reach a leader.
 	leaderlessShards = shardsWithoutScrapedLeader +
 		` unless min by (shard) (stockade_shard_reachable and on (instance, shard) stockade_shard_ready) == 1`
-	// shardsCutOffFromRouters selects the shards that no standalone router can reach.
-	shardsCutOffFromRouters = `max by (shard) (stockade_shard_reachable unless on (instance) stockade_shard_ready) == 0`
+	// shardsCutOffFromRouters selects the shards that no standalone router can reach. A router has no replica and no data
+	// directory.
+	shardsCutOffFromRouters = `max by (shard) (stockade_shard_reachable unless on (instance) (stockade_shard_ready or stockade_data_size_bytes)) == 0`
 	// degradations selects problems that do not stop sales.
-	degradations = `stockade_failure_tolerance == 0 or stockade_shard_reachable == 0 or stockade_node_fault == 1` +
+	degradations = `stockade_failure_tolerance == 0 or stockade_node_fault == 1` +
 		` or stockade_node_data_files_lost == 1 or stockade_peer_undialable == 1 or ` + failedMeasurements + ` or ` + stoppedProcesses
 	// failedMeasurements selects the gauges that are NaN, which is the only value that differs from itself.
 	failedMeasurements = `stockade_failure_tolerance != stockade_failure_tolerance or stockade_data_size_bytes != stockade_data_size_bytes`
@@ -57,7 +58,7 @@ func healthPanel() Panel {
 		Kind: SingleStat,
 		Unit: Exact,
 		Queries: singleQuery(`1 * group(`+activeOnly(leaderlessShards+` or `+shardsCutOffFromRouters)+`)`+
-			` or 2 * group(`+degradations+`) or 3 * `+anyProcess+` or vector(0)`, ""),
+			` or 2 * group(`+degradations+` or `+activeOnly(`stockade_shard_reachable == 0`)+`) or 3 * `+anyProcess+` or vector(0)`, ""),
 		Thresholds: []Threshold{{0, red, "Unreachable"}, {1, red, "Outage"}, {2, orange, "Degraded"}, {3, green, "Healthy"}},
 	}
 }

@@ -102,6 +102,16 @@ func TestHealthShowsStoppedProcesses(t *testing.T) {
 	})
 }
 
+func TestHealthIgnoresUnreachableInactiveShard(t *testing.T) {
+	const healthy = 3
+	checkQueries(t, map[string]string{
+		`stockade_shard_ready{instance="a",shard="0"}`:     alwaysOne,
+		`stockade_shard_reachable{instance="a",shard="0"}`: alwaysOne,
+		`stockade_shard_reachable{instance="a",shard="1"}`: alwaysZero,
+		`stockade_shard_idle{instance="a",shard="1"}`:      alwaysOne,
+	}, map[string]samples{queryOf(t, "Health"): {"{}": healthy}})
+}
+
 // TestHealthShowsRunningNodesWithProblems covers nodes that Prometheus can still scrape, in a cluster with leaders.
 func TestHealthShowsRunningNodesWithProblems(t *testing.T) {
 	const degraded, healthy = 2, 3

@@ -46,16 +46,18 @@ groups:
           description: "{{ $value }} units have been in transit from shard {{ $labels.shard }} to other shards for more than 2 minutes. They cannot be sold until they arrive."
           runbook: docs/runbooks/StockadeStockStranded.md
       - alert: StockadeShardWithoutLeader
-        # Fires in three cases:
+        # Fires in four cases:
         # - An active shard has no scraped leader. This case is suppressed if all scraped replicas reach a leader.
-        # - No standalone router can reach the leader of an active shard.
+        # - An active shard has no scraped replica, and no process can reach its leader.
+        # - No standalone router can reach the leader of an active shard. A router has no replica and no data directory.
         # - The cluster was seen in the last day, but none of its nodes can be scraped now. This case is suppressed if a
         #   new cluster has replaced the old one, either on some of the same machines or in the list of targets.
         expr: |-
           (
             max by (cluster, shard) (stockade_shard_ready) == 0
               unless min by (cluster, shard) (stockade_shard_reachable and on (cluster, instance, shard) stockade_shard_ready) == 1
-            or max by (cluster, shard) (stockade_shard_reachable unless on (cluster, instance) stockade_shard_ready) == 0
+            or max by (cluster, shard) (stockade_shard_reachable unless on (cluster, shard) stockade_shard_ready) == 0
+            or max by (cluster, shard) (stockade_shard_reachable unless on (cluster, instance) (stockade_shard_ready or stockade_data_size_bytes)) == 0
           ) unless on (cluster, shard) min by (cluster, shard) (stockade_shard_idle) == 1
           or group by (cluster) (last_over_time(stockade_shard_ready[1d:5m]))
             unless on (cluster) (last_over_time(stockade_shard_ready[1d:5m]) and on (instance) stockade_shard_ready or stockade_shard_ready)

@@ -770,6 +770,34 @@ tests:
         exp_alerts:
           - exp_labels: {"cluster": "prod", "severity": "critical"}
             exp_annotations: {"summary": "A shard is unavailable", "description": "Prometheus cannot scrape any node of the cluster. Either the whole cluster is down, or Prometheus has lost access to it.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+  - name: A node without replicas does not count as a router
+    interval: 15s
+    input_series:
+      - {series: 'stockade_shard_ready{instance="n1",shard="2"}', values: "1x20"}
+      - {series: 'stockade_shard_reachable{instance="n1",shard="2"}', values: "1x20"}
+      - {series: 'stockade_data_size_bytes{instance="n4"}', values: "100x20"}
+      - {series: 'stockade_shard_reachable{instance="n4",shard="2"}', values: "1x20"}
+      - {series: 'stockade_shard_reachable{instance="r1",shard="2"}', values: "0x20"}
+    alert_rule_test:
+      - alertname: StockadeShardWithoutLeader
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {"shard": "2", "severity": "critical"}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
+  - name: All replicas of an active and an inactive shard are down, and there is no router
+    interval: 15s
+    input_series:
+      - {series: 'stockade_shard_ready{instance="n1",shard="0"}', values: "1x20"}
+      - {series: 'stockade_shard_reachable{instance="n1",shard="0"}', values: "1x20"}
+      - {series: 'stockade_shard_reachable{instance="n1",shard="2"}', values: "0x20"}
+      - {series: 'stockade_shard_reachable{instance="n1",shard="3"}', values: "0x20"}
+      - {series: 'stockade_shard_idle{instance="n1",shard="3"}', values: "1x20"}
+    alert_rule_test:
+      - alertname: StockadeShardWithoutLeader
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {"shard": "2", "severity": "critical"}
+            exp_annotations: {"summary": "A shard is unavailable", "description": "Shard 2 has had no reachable leader for 10 seconds. Its stock cannot be sold, and requests that need this shard fail with 503. Any other active shard may keep selling.", "runbook": "docs/runbooks/StockadeShardWithoutLeader.md"}
   - name: No router reaches the nodes
     interval: 15s
     input_series:

@@ -247,7 +247,7 @@ func checkShards(o *observations) []Finding {
 		return checkPlacement(o)
 	}
 	return append(checkPlacement(o),
-		newFinding(levelOK, "", "every shard has a leader; node failures that can be tolerated: %d", o.cluster.FailureTolerance))
+		newFinding(levelOK, "", "every active shard has a leader; node failures that can be tolerated: %d", o.cluster.FailureTolerance))
 }
 
 // checkReplicas reports replicas that are not ready. It skips replicas that lag far behind or have no leader,
