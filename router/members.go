@@ -122,6 +122,9 @@ func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, chang
 		if lost := activeShardsWhere(status, lacksQuorum); lost != nil {
 			return clusterconfig.Reject("cannot change the replicas of %s without a quorum: %s", api.ShardList(lost), advice)
 		}
+		if !isNodeAlive(status, node) {
+			return nil // Two dead nodes can be each other's successors, so one of the removals must be allowed to wait.
+		}
 		for shard, hosts := range next.Hosts[:next.ActiveShards()] {
 			for _, h := range hosts {
 				if h != node && !slices.Contains(config.Hosts[shard], h) && !isNodeAlive(status, h) {
@@ -225,7 +228,7 @@ func (r *clusterOps) PreviewRemoval(ctx context.Context, node shardrpc.NodeID) (
 		return ops, err
 	}
 	ops, err = previewRemoval(r.members.Cluster(), status, node)
-	ops.Warnings = warnings
+	ops.Warnings = append(ops.Warnings, warnings...)
 	return ops, err
 }
 
@@ -237,7 +240,7 @@ func (r *clusterOps) ReadOperations(ctx context.Context, newlyRemoved shardrpc.N
 		return ops, err
 	}
 	ops = r.PendingOperations(&status)
-	ops.Warnings = warnings
+	ops.Warnings = append(ops.Warnings, warnings...)
 	return ops, nil
 }
 
@@ -299,7 +302,7 @@ func pendingOperations(config *clusterconfig.Cluster, status *api.Cluster) api.O
 	for i := range status.Shards {
 		ops = append(ops, pendingShardOperations(config, status, &status.Shards[i])...)
 	}
-	return api.Operations{Operations: ops}
+	return api.Operations{Operations: ops, Warnings: deadSuccessorWarnings(config, status, ops)}
 }
 
 // pendingShardOperations returns the steps that remain until a shard has the replicas and the leader that the
@@ -347,7 +350,7 @@ func pendingShardOperations(config *clusterconfig.Cluster, status *api.Cluster, 
 // nodesAwaitedByRemoval returns the operations of an inactive shard without a quorum. Only the end of a removal waits for
 // such a shard, and only until each node that is down has returned or is given up.
 func nodesAwaitedByRemoval(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) (ops []api.Operation) {
-	if !slices.ContainsFunc(config.Members, func(m clusterconfig.Member) bool { return m.State == clusterconfig.Leaving }) {
+	if len(config.LeavingNodes()) == 0 {
 		return nil
 	}
 	for _, m := range config.Members {

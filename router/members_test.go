@@ -176,3 +176,33 @@ func TestPreviewRemoval(t *testing.T) {
 		t.Errorf("removing one of the last three nodes returned %v, want a rejection", err)
 	}
 }
+
+// TestRemovalsOfDeadNodesDoNotBlockEachOther loses one node of each shard. Each is the planned successor of the other.
+func TestRemovalsOfDeadNodesDoNotBlockEachOther(t *testing.T) {
+	config := &clusterconfig.Cluster{Replicas: 3, Shards: 2, Hosts: [][]string{{"b", "a", "c"}, {"e", "d", "f"}}}
+	var status api.Cluster
+	for id := range strings.SplitSeq("abcdef", "") {
+		config.Members = append(config.Members, clusterconfig.Member{ID: shardrpc.NodeID(id)})
+		status.Nodes = append(status.Nodes, api.Node{ID: id, Alive: id != "a" && id != "d"})
+	}
+	for shard, hosts := range config.Hosts {
+		status.Shards = append(status.Shards, api.Shard{Shard: shard, Voters: hosts, Leader: &hosts[0]})
+	}
+	remove := func(node shardrpc.NodeID) (warnings []string) {
+		change := clusterconfig.Change{Op: clusterconfig.Remove, Node: node}
+		err := checkChangeIsSafe(config, &status, change)
+		if err == nil {
+			config, err = config.ApplyChange(change)
+		}
+		if err != nil {
+			t.Fatalf("the removal of %s returned %v, want no error", node, err)
+		}
+		return pendingOperations(config, &status).Warnings
+	}
+	if warnings := remove("a"); len(warnings) != 1 || !strings.Contains(warnings[0], "waits for node d") {
+		t.Errorf("the first removal has the warnings %q, want one that it waits for d", warnings)
+	}
+	if warnings := remove("d"); len(warnings) > 0 {
+		t.Errorf("the second removal has the warnings %q, want none", warnings)
+	}
+}

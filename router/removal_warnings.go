@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
@@ -52,4 +53,18 @@ func findHandoverObstacle(statuses []shardrpc.MemberStatus, node shardrpc.NodeID
 		return "the handover makes no progress", "The node's log has the cause. The removal waits for up to a minute."
 	}
 	return "", ""
+}
+
+// deadSuccessorWarnings names the unreachable nodes that must receive a replica before a removal can finish.
+func deadSuccessorWarnings(config *clusterconfig.Cluster, status *api.Cluster, pending []api.Operation) (warnings []string) {
+	if len(config.LeavingNodes()) == 0 {
+		return nil
+	}
+	for _, node := range unreachableNodes(status) {
+		if slices.ContainsFunc(pending, func(op api.Operation) bool { return op.Kind == opAddReplica && op.Node == node }) {
+			warnings = append(warnings, fmt.Sprintf("The removal waits for node %s, which must receive a replica but does not respond. "+
+				"Start that node. If it will not return, remove or replace it too.", node))
+		}
+	}
+	return warnings
 }

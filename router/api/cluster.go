@@ -211,7 +211,7 @@ type Operations struct {
 	// FailureTolerance is the number of nodes that could fail after the removal without any shard losing its
 	// quorum. It is set only in the preview of a removal.
 	FailureTolerance *int `json:"failure_tolerance,omitzero"`
-	// Warnings has a text for each removal whose node may not hand over its sales history and audit records.
+	// Warnings says if a removal may lose sales history and audit records, or waits for a node that is down.
 	Warnings []string `json:"warnings,omitzero"`
 }
 
