@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"context"
 	"encoding/binary"
 	"sync"
 	"testing"
@@ -197,6 +198,17 @@ func (f *fakeFuture) Index() uint64 { return f.index }
 func (f *fakeFuture) complete(err error) {
 	f.err = err
 	close(f.done)
+}
+
+// Append implements Appender.
+func (r *fakeRaft) Append(entry []byte) PendingEntry {
+	future := r.Apply(entry, time.Second)
+	return func(context.Context) (any, error) {
+		if err := future.Error(); err != nil {
+			return nil, err
+		}
+		return future.Response(), nil
+	}
 }
 
 // Apply implements Applier.

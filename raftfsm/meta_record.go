@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -35,16 +36,17 @@ var ErrMetaRecordConflict = errors.New("the record was changed concurrently")
 // returns after this node has applied the entry. The revision of r must be one more than the revision from which r
 // was derived.
 //
-// After a Raft error the outcome may be unknown, and the caller should read the record again.
-func SetMetaRecord(leader Applier, f format.Version, r MetaRecord) error {
+// After a Raft error or the end of ctx, the outcome may be unknown, and the caller should read the record again.
+func SetMetaRecord(ctx context.Context, leader Appender, f format.Version, r MetaRecord) error {
 	if len(r.Content) > MaxMetaRecordLen {
 		return fmt.Errorf("a record of %d bytes is too long; the limit is %d", len(r.Content), MaxMetaRecordLen)
 	}
-	future := leader.Apply(r.encode(f), DefaultLimits().EnqueueTimeout)
-	if err := future.Error(); err != nil {
+	waitUntilApplied := leader.Append(r.encode(f))
+	response, err := waitUntilApplied(ctx)
+	if err != nil {
 		return err
 	}
-	if current, ok := future.Response().(MetaRecord); !ok || current != r {
+	if current, ok := response.(MetaRecord); !ok || current != r {
 		return ErrMetaRecordConflict
 	}
 	return nil

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/hashicorp/raft"
-
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/raftfsm/format"
@@ -60,7 +58,7 @@ var (
 // ShardRestore restores a backup into one shard through that shard's leader. Call CloseShard, Load and OpenShard in
 // that order. An error may leave the shard closed. The caller can then repeat the restore or start another one.
 type ShardRestore struct {
-	Leader   Applier
+	Leader   Appender
 	Format   format.Version // The format of the log entries.
 	BackupID uint64         // The ID from the backup's header. It must not be zero.
 	// Now is the current log time. Changes between the backup and this time are lost.
@@ -81,7 +79,7 @@ func (r ShardRestore) CloseShard(ctx context.Context) error {
 
 // Load replaces the shard's state with a snapshot in the format of WriteCompressedSnapshot.
 func (r ShardRestore) Load(ctx context.Context, snapshot io.Reader) error {
-	var inFlight []raft.ApplyFuture
+	var inFlight []PendingEntry
 	for part := uint32(0); ; part++ {
 		b := make([]byte, restorePartSize)
 		n, err := io.ReadFull(snapshot, b)
@@ -113,30 +111,22 @@ func (r ShardRestore) runStep(ctx context.Context, step byte) error {
 	return awaitRestoreStep(ctx, r.proposeStep(step, 0, nil))
 }
 
-func (r ShardRestore) proposeStep(step byte, part uint32, content []byte) raft.ApplyFuture {
+func (r ShardRestore) proposeStep(step byte, part uint32, content []byte) PendingEntry {
 	b := appendEntryHeader(make([]byte, 0, restoreHeaderLen+len(content)), kindRestore, r.Format)
 	b = append(b, step)
 	b = binary.LittleEndian.AppendUint64(b, r.BackupID)
 	b = binary.LittleEndian.AppendUint32(b, part)
 	b = append(b, content...)
-	return r.Leader.Apply(fillEntryChecksum(b), DefaultLimits().EnqueueTimeout)
+	return r.Leader.Append(fillEntryChecksum(b))
 }
 
-// awaitRestoreStep waits until a restore entry has been applied, and returns the step's error. It stops waiting when
-// ctx ends, because an entry that is in flight when Raft shuts down may never complete. In that case and after a Raft
-// error, the outcome may be unknown.
-func awaitRestoreStep(ctx context.Context, f raft.ApplyFuture) error {
-	completed := make(chan error, 1)
-	go func() { completed <- f.Error() }()
-	select {
-	case err := <-completed:
-		if err != nil {
-			return err
-		}
-	case <-ctx.Done():
-		return fmt.Errorf("the replica stopped during the step: %w", context.Cause(ctx))
+// awaitRestoreStep waits until a restore entry has been applied, and returns the step's error.
+func awaitRestoreStep(ctx context.Context, entry PendingEntry) error {
+	response, err := entry(ctx)
+	if err != nil {
+		return err
 	}
-	result, ok := f.Response().(restoreStepResult)
+	result, ok := response.(restoreStepResult)
 	if !ok {
 		return errNoResult
 	}

@@ -12,7 +12,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
@@ -161,28 +160,6 @@ func TestRestore(t *testing.T) {
 		t.Errorf("closing the restored shard returned %v, want ErrShardNotEmpty", err)
 	}
 	m.requireHealthy(t)
-}
-
-// TestRestoreStepsEndWithTheirContext covers entries that Raft never completes, as can happen when it shuts down.
-func TestRestoreStepsEndWithTheirContext(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
-		log := &fakeRaft{term: 1}
-		restore := ShardRestore{Leader: log, Format: format.Newest, BackupID: 1}
-		for name, step := range map[string]func(context.Context) error{
-			"CloseShard": restore.CloseShard,
-			"Load":       func(ctx context.Context) error { return restore.Load(ctx, bytes.NewReader([]byte{1})) },
-			"OpenShard":  restore.OpenShard,
-		} {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			if err := step(ctx); !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("%s returned %v, want DeadlineExceeded", name, err)
-			}
-			cancel()
-		}
-		for _, future := range log.waiting {
-			future.complete(raft.ErrRaftShutdown)
-		}
-	})
 }
 
 // TestRestoreEntryDamageIsFound checks that a corrupt restore entry stops the replica.

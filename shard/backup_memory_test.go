@@ -77,7 +77,7 @@ func (p *restoreProbe) restore() (backup.RestoreResult, error) {
 func (p *restoreProbe) interruptRestore(idOffset uint64) {
 	reader, err := raftfsm.NewBackupReader(bytes.NewReader(p.backup))
 	must(p.t, err)
-	restore := raftfsm.ShardRestore{Leader: p.node.replica(0).group.Raft, Format: reader.Header.Format, BackupID: reader.Header.BackupID + idOffset}
+	restore := raftfsm.ShardRestore{Leader: p.node.replica(0).group, Format: reader.Header.Format, BackupID: reader.Header.BackupID + idOffset}
 	must(p.t, restore.CloseShard(p.t.Context()))
 	must(p.t, restore.Load(p.t.Context(), reader.NextShard()))
 }

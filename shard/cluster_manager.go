@@ -94,15 +94,7 @@ func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfi
 		return next, err
 	}
 	record := raftfsm.MetaRecord{Revision: next.Revision, Content: string(next.Encode())}
-	changed := make(chan error, 1)
-	// The goroutine exits at the latest when the term ends. It may remain blocked if Raft shuts down first.
-	go func() { changed <- raftfsm.SetMetaRecord(r.group.Raft, current.Format, record) }()
-	select {
-	case err = <-changed:
-	case <-ctx.Done():
-		err = context.Cause(ctx)
-	}
-	if err != nil {
+	if err = raftfsm.SetMetaRecord(ctx, r.group, current.Format, record); err != nil {
 		return nil, fmt.Errorf("the outcome of the cluster change is unknown: %w", err)
 	}
 	m.log.Info("cluster configuration changed",
@@ -361,8 +353,7 @@ func (m *clusterManager) closeUnusedConnections() {
 		wanted[member.ServerID()] = true
 	}
 	for _, r := range m.replicas.all() {
-		_, leader := r.group.Raft.LeaderWithID()
-		wanted[string(leader)] = true
+		wanted[r.group.LeaderServer()] = true
 		for _, s := range r.group.Servers() {
 			wanted[s.Name] = true
 		}
@@ -378,7 +369,7 @@ func (m *clusterManager) leaderConfirmsRemoval(ctx context.Context, r *replica) 
 	for _, s := range m.collectStatuses(ctx) {
 		for i := range s.Shards {
 			report := &s.Shards[i]
-			if report.Shard == r.shard && provesRemoval(report, self, r.group.Raft.CurrentTerm(), r.group.Raft.LastIndex()) {
+			if report.Shard == r.shard && provesRemoval(report, self, r.group.Term(), r.group.LastIndex()) {
 				return true
 			}
 		}

@@ -48,7 +48,7 @@ func TestEventsSurvivePowerFailureAfterSnapshot(t *testing.T) {
 		for i := range 10 {
 			c.createSKU(n, 0, "sku-"+strconv.Itoa(i))
 			if i == 5 {
-				must(t, n.replica(0).group.Raft.Snapshot().Error())
+				must(t, n.replica(0).group.TakeSnapshot(t.Context()))
 			}
 		}
 		start := events.Position{Index: 1}
@@ -81,7 +81,7 @@ func TestEventsSurviveRestartWithEmptyLog(t *testing.T) {
 		c.createSKU(n, 0, "sku")
 		start := events.Position{Index: 1}
 		want := eventPositions(t, n, start)
-		must(t, n.replica(0).group.Raft.Snapshot().Error())
+		must(t, n.replica(0).group.TakeSnapshot(t.Context()))
 		c.stop("n1")
 		c.start("n1")
 		if got := eventPositions(t, c.waitForLeader(0), start); len(want) == 0 || !slices.Equal(got, want) {
@@ -97,7 +97,7 @@ func TestNoEventHistoryBeforeFormat7(t *testing.T) {
 		c.startAll()
 		n := c.waitForLeader(0)
 		c.createSKU(n, 0, "sku")
-		must(t, n.replica(0).group.Raft.Snapshot().Error())
+		must(t, n.replica(0).group.TakeSnapshot(t.Context()))
 		c.stopAll()
 		if _, err := os.Stat(clusterconfig.EventHistoryDir(n.cfg.DataDir, 0)); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("looking for the event history returned %v, want that it does not exist", err)
@@ -120,7 +120,7 @@ func TestRestartDoesNotPostponeErasure(t *testing.T) {
 			return leader.replica(0).events.Erasures.List().NewestIndex()
 		}
 		first := erase("ann")
-		must(t, c.nodes["n3"].replica(0).group.Raft.Snapshot().Error())
+		must(t, c.nodes["n3"].replica(0).group.TakeSnapshot(t.Context()))
 		c.stop("n3")
 		second := erase("bob")
 		c.stopAll()

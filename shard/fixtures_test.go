@@ -65,7 +65,7 @@ func newDataDir(t *testing.T) []byte {
 		_, err := n.Restore(context.Background(), &backup)
 		must(t, err)
 		c.createSKU(c.waitForLeader(0), 0, "in-the-snapshot")
-		must(t, n.replica(0).group.Raft.Snapshot().Error())
+		must(t, n.replica(0).group.TakeSnapshot(t.Context()))
 		c.createSKU(n, 0, "in-the-log")
 		c.stopAll()
 		z := zip.NewWriter(&packed)

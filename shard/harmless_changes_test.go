@@ -85,7 +85,7 @@ func TestHarmlessChanges(t *testing.T) {
 				<-time.After(2 * fileCheckInterval)
 				c.createSKU(c.waitForLeader(0), 0, "after")
 				for shard := range allocator.ShardID(shards) {
-					must(t, c.waitForLeader(shard).replica(shard).group.Raft.Snapshot().Error())
+					must(t, c.waitForLeader(shard).replica(shard).group.TakeSnapshot(t.Context()))
 				}
 				c.expectSKUAfterRestart("sold")
 			})

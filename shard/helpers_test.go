@@ -324,5 +324,5 @@ func keepEntries(cfg *Config, trailing uint64) {
 func snapshotWithoutAbsentees(t testing.TB, n *Node) {
 	t.Helper()
 	<-time.After(5 * time.Second)
-	must(t, n.replica(0).group.Raft.Snapshot().Error())
+	must(t, n.replica(0).group.TakeSnapshot(t.Context()))
 }

@@ -43,7 +43,7 @@ func startHistoryCluster(t *testing.T) *historyCluster {
 	<-time.After(time.Second)
 	c.positions = eventPositions(t, c.waitForLeader(0), events.Position{Index: 1})
 	for _, n := range c.nodes {
-		must(t, n.replica(0).group.Raft.Snapshot().Error())
+		must(t, n.replica(0).group.TakeSnapshot(t.Context()))
 	}
 	c.stopAll()
 	c.startAll()

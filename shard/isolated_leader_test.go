@@ -67,7 +67,7 @@ func TestReadsOfHealthyLeaderWriteNothing(t *testing.T) {
 		defer c.stopAll()
 		<-time.After(15 * time.Second) // A new cluster moves its leader once.
 		leader := c.waitForLeader(0)
-		log := leader.replica(0).group.Raft
+		log := leader.replica(0).group
 		for range 200 {
 			<-time.After(17 * time.Millisecond)
 			before := log.LastIndex()

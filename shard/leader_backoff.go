@@ -4,8 +4,6 @@ import (
 	"context"
 	"sync"
 	"time"
-
-	"github.com/hashicorp/raft"
 )
 
 const (
@@ -92,27 +90,15 @@ func (b *leaderBackoff) recentFailures(server string) leaderFailures {
 // countLostLeaderships records a failure whenever a server loses leadership to a less suitable one, until ctx ends. A
 // change to a more suitable leader is an ordinary transfer.
 func (r *replica) countLostLeaderships(ctx context.Context) {
-	// Dropped observations are harmless, because the loop reads the current leader after each one that arrives.
-	changes := make(chan raft.Observation, 1)
-	observer := raft.NewObserver(changes, false, func(o *raft.Observation) bool {
-		_, ok := o.Data.(raft.LeaderObservation)
-		return ok
-	})
-	r.group.Raft.RegisterObserver(observer)
-	defer r.group.Raft.DeregisterObserver(observer)
 	var previous string
-	for {
-		if _, id := r.group.Raft.LeaderWithID(); id != "" && string(id) != previous {
-			ranking := r.rankServers(r.env.cluster(), r.nodePenalty)
-			if positionIn(ranking, previous) < positionIn(ranking, string(id)) {
-				r.backoff.recordFailure(previous)
-			}
-			previous = string(id)
-		}
-		select {
-		case <-changes:
-		case <-ctx.Done():
+	r.group.WatchLeader(ctx, func(leader string) {
+		if leader == "" || leader == previous {
 			return
 		}
-	}
+		ranking := r.rankServers(r.env.cluster(), r.nodePenalty)
+		if positionIn(ranking, previous) < positionIn(ranking, leader) {
+			r.backoff.recordFailure(previous)
+		}
+		previous = leader
+	})
 }

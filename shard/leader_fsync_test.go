@@ -31,7 +31,7 @@ func TestCommitWaitsForLeaderFsync(t *testing.T) {
 				for name, n := range c.nodes {
 					if n != leader {
 						eventually(t, name+" has the entry", func() bool {
-							return n.replica(0).group.Raft.LastIndex() == leader.replica(0).group.Raft.LastIndex()
+							return n.replica(0).group.LastIndex() == leader.replica(0).group.LastIndex()
 						})
 					}
 				}

@@ -111,7 +111,7 @@ func (l *leadership) forEachTerm(ctx context.Context, lead func(term context.Con
 // log time, starts to accept proposals, and then runs the placer and the stock management. The watchdog runs from
 // the start, because a leader that is stuck in a leadership transfer never becomes ready.
 func (r *replica) leadTerm(ctx context.Context) {
-	term := r.group.Raft.CurrentTerm()
+	term := r.group.Term()
 	start := time.Now()
 	r.log.Info("won the election; applying earlier log entries", "term", term)
 	defer r.log.Info("no longer the leader", "term", term)
@@ -190,7 +190,7 @@ func (r *replica) tryPrepareToLead(ctx context.Context, term uint64) error {
 	if err := r.group.Barrier(ctx); err != nil {
 		return err
 	}
-	if currentTerm := r.group.Raft.CurrentTerm(); currentTerm != term || ctx.Err() != nil {
+	if currentTerm := r.group.Term(); currentTerm != term || ctx.Err() != nil {
 		return fmt.Errorf("the term has advanced to %d", currentTerm)
 	}
 	if err := r.logTime.initForLeader(ctx, r.Voters()); err != nil {

@@ -22,9 +22,17 @@ import (
 	"stockade/internal/testutil/pauses"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
+	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/simdisk"
 )
+
+// appendIdleEntry makes a leader append an entry that has no effect, and does not wait for its commit.
+func appendIdleEntry(r *replica) {
+	ended, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = raftfsm.SetMetaRecord(ended, r.group, r.env.cluster().Format, raftfsm.MetaRecord{}) // No change has revision 0.
+}
 
 // stallDisk blocks the disk of a replica's node until release is called. If the replica is the leader, stallDisk
 // also starts a write.
@@ -32,7 +40,7 @@ func stallDisk(r *replica) (release func()) {
 	disk := r.env.cfg.Files.(*simdisk.Disk)
 	disk.StallSyncs(true)
 	if r.group.IsLeader() {
-		r.group.Raft.Barrier(0)
+		appendIdleEntry(r)
 	}
 	return sync.OnceFunc(func() { disk.StallSyncs(false) })
 }
@@ -166,15 +174,15 @@ func TestReadyForOneTerm(t *testing.T) {
 		c.startAll()
 		defer c.stopAll()
 		r := c.waitForLeader(0).replica(0)
-		if err := r.tryPrepareToLead(t.Context(), r.group.Raft.CurrentTerm()-1); err == nil {
+		if err := r.tryPrepareToLead(t.Context(), r.group.Term()-1); err == nil {
 			t.Error("tryPrepareToLead succeeded for an earlier term, want an error")
 		}
 		over, cancel := context.WithCancel(t.Context())
 		cancel()
-		if err := r.tryPrepareToLead(over, r.group.Raft.CurrentTerm()); err == nil {
+		if err := r.tryPrepareToLead(over, r.group.Term()); err == nil {
 			t.Error("tryPrepareToLead succeeded with a canceled context, want an error")
 		}
-		must(t, r.tryPrepareToLead(t.Context(), r.group.Raft.CurrentTerm()))
+		must(t, r.tryPrepareToLead(t.Context(), r.group.Term()))
 	})
 }
 
@@ -196,13 +204,13 @@ func TestBarrierMeansApplied(t *testing.T) {
 		<-release
 	})
 	<-start
-	before := r.group.Raft.CommitIndex()
+	before := r.group.CommitIndex()
 	put := make(chan raftfsm.Completion, 1)
 	r.proposer.Submit(&raftfsm.Item{
 		Command: putSKU("a", 1).AppendTo(nil), Deadline: time.Now().Add(time.Minute),
 		Done: func(a raftfsm.Completion) { put <- a },
 	})
-	eventually(t, "the command is committed", func() bool { return r.group.Raft.CommitIndex() > before })
+	eventually(t, "the command is committed", func() bool { return r.group.CommitIndex() > before })
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()
 	if err := r.group.Barrier(ctx); !errors.Is(err, context.DeadlineExceeded) {
@@ -210,7 +218,7 @@ func TestBarrierMeansApplied(t *testing.T) {
 	}
 	soon, cancelSoon := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancelSoon()
-	if err := r.tryPrepareToLead(soon, r.group.Raft.CurrentTerm()); !errors.Is(err, context.DeadlineExceeded) {
+	if err := r.tryPrepareToLead(soon, r.group.Term()); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("tryPrepareToLead returned %v while an entry was not applied, want DeadlineExceeded", err)
 	}
 	close(release)
@@ -229,11 +237,11 @@ func TestRemovedReplicaKeepsRunning(t *testing.T) {
 		defer c.stopAll()
 		leader := c.waitForLeader(0)
 		r := leader.replica(0)
-		must(t, r.group.Raft.RemoveServer(r.server(), 0, time.Second).Error())
+		must(t, r.group.ChangeMembership(t.Context(), placement.Remove, string(r.server())))
 		delete(c.nodes, string(leader.ID()))
 		c.waitForLeader(0)
-		if s := r.group.Raft.State(); s != raft.Follower {
-			t.Errorf("the removed replica is in state %v, want Follower", s)
+		if err := r.group.Barrier(t.Context()); !errors.Is(err, raft.ErrNotLeader) {
+			t.Errorf("a barrier on the removed replica returned %v, want ErrNotLeader", err)
 		}
 		c.nodes[string(leader.ID())] = leader
 	})
@@ -355,24 +363,24 @@ func TestSlowResponsesCauseNoElection(t *testing.T) {
 		defer delay.Store(0)
 		<-time.After(15 * time.Second) // A new cluster moves its leader once.
 		node := c.waitForLeader(0)
-		leader := node.replica(0).group.Raft
-		term := leader.CurrentTerm()
+		leader := node.replica(0).group
+		term := leader.Term()
 		c.stop(string(c.otherNode(node).ID())) // Two followers could take turns to renew the lease.
 
 		lease := c.base.Timing.Lease
 		for oneWay := lease / 20; oneWay <= lease*3/4; oneWay += lease / 20 {
 			delay.Store(int64(oneWay))
 			<-time.After(2 * time.Second)
-			if leader.State() != raft.Leader || leader.CurrentTerm() != term {
-				t.Fatalf("with round trips of %v, the node is %v in term %d, want the leader of term %d",
-					2*oneWay, leader.State(), leader.CurrentTerm(), term)
+			if !leader.IsLeader() || leader.Term() != term {
+				t.Fatalf("with round trips of %v, the leader is %q in term %d, want the leader of term %d",
+					2*oneWay, leader.LeaderServer(), leader.Term(), term)
 			}
 		}
 
 		c.net.Links().Pause(string(node.ID()), true)
 		defer c.net.Links().UnblockAll()
 		<-time.After(3*lease + lease/5)
-		if leader.State() == raft.Leader {
+		if leader.IsLeader() {
 			t.Error("the node still leads after three leases without a response, want it to step down")
 		}
 	})

@@ -135,7 +135,7 @@ func (s *levelsServer) verifiedLeaders(ctx context.Context) (leaders []*replica)
 func (s *levelsServer) votingTerms() (terms []shardrpc.ShardTerm) {
 	for _, r := range s.node.replicas.all() {
 		if !r.group.IsRebuilding() {
-			terms = append(terms, shardrpc.ShardTerm{Shard: r.shard, Term: r.group.Raft.CurrentTerm()})
+			terms = append(terms, shardrpc.ShardTerm{Shard: r.shard, Term: r.group.Term()})
 		}
 	}
 	return terms

@@ -33,7 +33,7 @@ func TestLevelPollsOfFormat5(t *testing.T) {
 		leader := c.waitForLeader(0)
 
 		got := pollLevels(t, newLevelsServer(c.otherNode(leader)), 1, "sku")
-		if len(got.Shards) != 0 || len(got.Terms) != 1 || got.Terms[0].Term != leader.replica(0).group.Raft.CurrentTerm() {
+		if len(got.Shards) != 0 || len(got.Terms) != 1 || got.Terms[0].Term != leader.replica(0).group.Term() {
 			t.Errorf("a follower returned %+v, want only the leader's term", got)
 		}
 

@@ -69,7 +69,7 @@ func (c *testCluster) expectNoElection(duration time.Duration) {
 	c.t.Helper()
 	readTerms := func() (terms []uint64) {
 		for _, r := range c.nodes["n2"].replicas.all() {
-			terms = append(terms, r.group.Raft.CurrentTerm())
+			terms = append(terms, r.group.Term())
 		}
 		return terms
 	}

@@ -135,7 +135,7 @@ func testLostFile(t *testing.T, damage func(t *testing.T, dir, old string), want
 	for i := range 20 {
 		c.createLargeSKU(first, 0, fmt.Sprint("before-", i))
 	}
-	must(t, victim.replica(0).group.Raft.Snapshot().Error())
+	must(t, victim.replica(0).group.TakeSnapshot(t.Context()))
 	<-time.After(2 * fileCheckInterval)
 	if lost := victim.status().LostFiles; lost != "" {
 		t.Fatalf("the node reports %q after its own changes, want no loss", lost)

@@ -63,7 +63,7 @@ func TestReplicaIsRebuiltOnAnIdleShard(t *testing.T) {
 		defer c.stopAll()
 		c.waitForPlacement()
 		if c.waitForLeader(0).ID() == "n2" {
-			must(t, c.waitForLeader(0).replica(0).group.Raft.LeadershipTransfer().Error())
+			must(t, c.waitForLeader(0).replica(0).group.TransferLeadership(t.Context(), ""))
 			eventually(t, "another one leads", func() bool { return c.waitForLeader(0).ID() != "n2" })
 		}
 		leader := c.waitForLeader(0)

@@ -170,9 +170,7 @@ func (r *replica) start() (err error) {
 	r.tasks.run(func(ctx context.Context) { r.leadership.watchNotifications(ctx, notifications) })
 	if err = r.group.Start(r.fsm, notifications); err == nil {
 		r.group.AdaptElectionTimeout(r.env.disks.latency()) // The first election may precede the next sample.
-		r.proposer, err = raftfsm.NewProposer(raftfsm.ProposerConfig{
-			Raft:         r.group.Raft,
-			FSM:          r.fsm,
+		r.proposer, err = r.group.NewProposer(raftfsm.ProposerConfig{
 			Limits:       raftfsm.DefaultLimits(),
 			ReturnWindow: allocator.Millis(r.env.cfg.ReturnWindow.Milliseconds()),
 		})
@@ -196,7 +194,7 @@ func (r *replica) start() (err error) {
 // ServingTerm returns the current term. The result ok is true if the replica believes that it is the leader, has
 // applied all entries of earlier terms, and is not being restored.
 func (r *replica) ServingTerm() (term uint64, ok bool) {
-	term = r.group.Raft.CurrentTerm()
+	term = r.group.Term()
 	return term, r.leadership.readyTerm.Load() == term && r.group.IsLeader() && !r.fsm.IsRestoring()
 }
 
@@ -268,7 +266,7 @@ func (r *replica) status() shardrpc.ShardStatus {
 		Leader:          leader,
 		LeaderSince:     since,
 		IsReadyLeader:   r.isReadyLeader(),
-		Term:            r.group.Raft.CurrentTerm(),
+		Term:            r.group.Term(),
 		CommitIndex:     r.group.HighestKnownCommitIndex(),
 		AppliedIndex:    r.group.AppliedIndex(),
 		CatchingUp:      r.group.IsCatchingUp(),

@@ -54,8 +54,8 @@ func (c *raftStateCollector) collectReplica(ch chan<- prometheus.Metric, r *repl
 	gauge(c.leader, oneIf(leading))
 	gauge(c.ready, oneIf(r.isReadyLeader()))
 	gauge(c.salesStopped, oneIf(r.fsm.Progress().SalesGeneration.Stopped()))
-	gauge(c.term, r.group.Raft.CurrentTerm())
-	gauge(c.commit, r.group.Raft.CommitIndex())
+	gauge(c.term, r.group.Term())
+	gauge(c.commit, r.group.CommitIndex())
 	gauge(c.applied, r.group.AppliedIndex())
 	if leading {
 		// A node that is being replaced has two server IDs, the old and the new incarnation.

@@ -54,7 +54,7 @@ func TestInterruptedRestore(t *testing.T) {
 				}
 				return false
 			})
-			return raftfsm.ShardRestore{Leader: r.group.Raft, Format: reader.Header.Format, BackupID: reader.Header.BackupID}
+			return raftfsm.ShardRestore{Leader: r.group, Format: reader.Header.Format, BackupID: reader.Header.BackupID}
 		}
 		refused := func(when string, s allocator.ShardID) {
 			t.Helper()

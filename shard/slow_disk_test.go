@@ -24,7 +24,7 @@ func TestVoteResponseWaitsForTerm(t *testing.T) {
 		candidate := c.waitForLeader(0)
 		c.createSKU(candidate, 0, "a")
 		voter := c.otherNode(candidate)
-		term := candidate.replica(0).group.Raft.CurrentTerm() + 10
+		term := candidate.replica(0).group.Term() + 10
 		sender := candidate.raftNet.NewTransport(0, nil, nil)
 		defer sender.Close()
 		var resp raft.RequestVoteResponse
@@ -57,12 +57,12 @@ func TestSlowFollowerKeepsUp(t *testing.T) {
 		follower := c.nodes["n3"].replica(0).group
 		// The election leaves the follower with several slow writes, which must not count as a backlog.
 		must(t, leader.Barrier(t.Context()))
-		eventually(t, "the follower has caught up", func() bool { return follower.Raft.LastIndex() == leader.Raft.LastIndex() })
+		eventually(t, "the follower has caught up", func() bool { return follower.LastIndex() == leader.LastIndex() })
 		for range 500 {
 			must(t, leader.Barrier(t.Context()))
 		}
 		<-time.After(3 * time.Second)
-		if got, want := follower.Raft.LastIndex(), leader.Raft.LastIndex(); got != want {
+		if got, want := follower.LastIndex(), leader.LastIndex(); got != want {
 			t.Errorf("the slow follower has %d entries, want %d", got, want)
 		}
 	})

@@ -44,21 +44,21 @@ func (k conflictCase) createConflict(t *testing.T, c *testCluster) (follower, le
 	}
 	c.net.Isolate(string(follower.ID()), true)
 	for range lost {
-		_ = r.group.Raft.Apply([]byte("never committed"), time.Second)
+		r.group.Append([]byte("never committed"))
 	}
 	eventually(t, "the leader loses its term", func() bool { return !r.group.IsLeader() })
-	last := r.group.Raft.LastIndex()
+	last := r.group.LastIndex()
 
 	leader = c.waitForLeader(0)
 	o := leader.replica(0)
-	for i := 0; o.group.Raft.LastIndex() < last-k.extraEntries; i++ {
+	for i := 0; o.group.LastIndex() < last-k.extraEntries; i++ {
 		c.createLargeSKU(leader, 0, fmt.Sprintf("sku-%d", i))
 	}
-	must(t, o.group.Raft.Snapshot().Error())
+	must(t, o.group.TakeSnapshot(t.Context()))
 	c.createSKU(leader, 0, "last")
-	if first, err := leader.wal.Log(0).FirstIndex(); err != nil || o.group.Raft.LastIndex() != last-k.extraEntries+1 || first < last-lost {
+	if first, err := leader.wal.Log(0).FirstIndex(); err != nil || o.group.LastIndex() != last-k.extraEntries+1 || first < last-lost {
 		t.Fatalf("the leader has entries %d to %d (error %v), want a snapshot within the follower's entries, which end at %d",
-			first, o.group.Raft.LastIndex(), err, last)
+			first, o.group.LastIndex(), err, last)
 	}
 	c.net.Isolate(string(follower.ID()), false)
 	return follower, leader

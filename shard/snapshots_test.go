@@ -45,7 +45,7 @@ func newClusterWithSnapshots(t *testing.T) *testCluster {
 			c.createSKU(n, 0, "sku-"+strconv.Itoa(5*i+j))
 		}
 		if i < 2 {
-			must(t, n.replica(0).group.Raft.Snapshot().Error())
+			must(t, n.replica(0).group.TakeSnapshot(t.Context()))
 		}
 	}
 	c.stopAll()

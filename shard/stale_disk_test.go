@@ -63,7 +63,7 @@ func testQuorumFromStaleDisks(t *testing.T, other divergenceCase) {
 			c.createSKU(c.waitForLeader(0), 0, fmt.Sprintf("after-%d", i))
 		}
 		if other.compacted {
-			must(t, c.waitForLeader(0).replica(0).group.Raft.Snapshot().Error())
+			must(t, c.waitForLeader(0).replica(0).group.TakeSnapshot(t.Context()))
 		}
 		for range 2 { // A restart must fail in the same way.
 			c.start("n1")

@@ -97,7 +97,7 @@ func makeTransferStuck(t *testing.T, c *testCluster) *Node {
 	for range 2 {
 		var err error
 		eventually(t, "no other transfer is under way", func() bool {
-			err = r.group.Raft.LeadershipTransferToServer(to, raft.ServerAddress(to)).Error()
+			err = r.group.TransferLeadership(t.Context(), string(to))
 			return !errors.Is(err, raft.ErrLeadershipTransferInProgress)
 		})
 		if err == nil {
@@ -109,13 +109,13 @@ func makeTransferStuck(t *testing.T, c *testCluster) *Node {
 	synctest.Wait() // Let the goroutines of the term exit.
 	release()
 	eventually(t, "the target has answered", func() bool {
-		return hasSKU(target, 0, "before") && target.replica(0).group.Raft.LastIndex() >= r.group.Raft.LastIndex()
+		return hasSKU(target, 0, "before") && target.replica(0).group.LastIndex() >= r.group.LastIndex()
 	})
 
 	eventually(t, "the original leader leads again", func() bool {
 		for _, n := range c.nodes {
 			if n != leader && n.replica(0).isReadyLeader() {
-				_ = n.replica(0).group.Raft.LeadershipTransferToServer(r.server(), raft.ServerAddress(r.server())).Error()
+				_ = n.replica(0).group.TransferLeadership(t.Context(), string(r.server()))
 			}
 		}
 		return r.group.IsLeader()
@@ -132,7 +132,7 @@ func checkTransferStaysStuck(t *testing.T, c *testCluster) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for ctx.Err() == nil {
-		if err := r.group.Raft.Barrier(time.Second).Error(); !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+		if err := r.group.Barrier(t.Context()); !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
 			t.Fatalf("Barrier returned %v, want ErrLeadershipTransferInProgress; if Raft has fixed this, the watchdog may be unnecessary",
 				err)
 		}

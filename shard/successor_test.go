@@ -172,7 +172,7 @@ func TestBusyLeaderHandsOver(t *testing.T) {
 			latencies.Store(ahead, 50*time.Millisecond)
 			latencies.Store(behind, 200*time.Millisecond)
 			for slices.ContainsFunc(leader.otherVoters(), leader.group.IsServerCaughtUp) {
-				leader.group.Raft.Barrier(0) // Each barrier is a log entry.
+				appendIdleEntry(leader)
 			}
 			must(t, leader.handOverLeadership(t.Context(), func() {
 				latencies.Delete(ahead)

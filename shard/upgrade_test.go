@@ -94,7 +94,7 @@ func TestPostponementSurvivesOlderLeader(t *testing.T) {
 		dropped.Revision++
 		dropped.UpgradePostponedUntil = 0
 		record := raftfsm.MetaRecord{Revision: dropped.Revision, Content: string(dropped.Encode())}
-		must(t, raftfsm.SetMetaRecord(leader.replica(0).group.Raft, oldFormat, record))
+		must(t, raftfsm.SetMetaRecord(t.Context(), leader.replica(0).group, oldFormat, record))
 		<-time.After(time.Minute)
 		for name, n := range c.nodes {
 			if got := n.Cluster(); got.Revision != dropped.Revision+1 || got.UpgradePostponedUntil != until {

@@ -9,7 +9,6 @@ import (
 	"stockade/allocator"
 	"stockade/raftfsm"
 	"stockade/shard/cluster/clusterconfig"
-	"stockade/shard/raftgroup"
 	"stockade/shard/shardrpc"
 	"stockade/shard/transport/peernet"
 )
@@ -38,7 +37,7 @@ type Config struct {
 
 // Replica is this node's replica of a shard.
 type Replica struct {
-	Group   *raftgroup.Group
+	Group   Group
 	FSM     *raftfsm.FSM
 	LogTime func() allocator.Millis // Returns the log time, or 0 if it is unknown.
 	// CheckServing returns ReasonNone if the replica may serve a read. Otherwise, it returns the reason and the
@@ -46,4 +45,11 @@ type Replica struct {
 	CheckServing func(ctx context.Context, strong bool) (shardrpc.Reason, shardrpc.NodeID)
 	// ViewContext returns a context that ends when the replica needs the memory of a frozen view.
 	ViewContext func(context.Context) (ctx context.Context, release func())
+}
+
+// Group is the part of raftgroup.Group that a restore needs. Its waits end when the replica stops.
+type Group interface {
+	raftfsm.Appender
+	IsLeader() bool
+	Barrier(context.Context) error
 }

@@ -10,15 +10,17 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/raft"
-
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
-	"stockade/shard/raftgroup"
 	"stockade/shard/shardrpc"
 	"stockade/shard/transport/peernet"
 )
+
+// followerGroup is the Group of a replica that is not the leader.
+type followerGroup struct{ Group }
+
+func (followerGroup) IsLeader() bool { return false }
 
 // newRunWithFormerLeader returns a restore of one shard whose session leads to this node, which is no longer the
 // leader. The shard has no other leader. The node's CheckServing returns reason.
@@ -29,7 +31,7 @@ func newRunWithFormerLeader(t *testing.T, reason shardrpc.Reason) *restoreRun {
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 	t.Cleanup(directory.Close)
 	follower := &Replica{
-		Group:        &raftgroup.Group{Raft: new(raft.Raft)},
+		Group:        followerGroup{},
 		CheckServing: func(context.Context, bool) (shardrpc.Reason, shardrpc.NodeID) { return reason, "" },
 	}
 	service := New(Config{

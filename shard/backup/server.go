@@ -157,8 +157,8 @@ func (s *server) declineRestoreStep(r *Replica, sess *session, req request) erro
 
 // runRestoreStep executes one restore request on the local leader of a shard.
 func (s *server) runRestoreStep(r *Replica, sess *session, req request) error {
-	restore := raftfsm.ShardRestore{Leader: r.Group.Raft, Format: s.cfg.Cluster().Format, BackupID: req.RestoreID, Now: r.LogTime()}
-	ctx := r.Group.Context()
+	restore := raftfsm.ShardRestore{Leader: r.Group, Format: s.cfg.Cluster().Format, BackupID: req.RestoreID, Now: r.LogTime()}
+	ctx := s.cfg.Streams.Context()
 	switch req.Op {
 	case opGetRestoreState:
 		ctx, cancel := context.WithTimeout(ctx, leaderWaitTimeout)

@@ -3,62 +3,34 @@ package raftgroup
 import (
 	"context"
 	"sync"
-	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// raftEnqueueTimeout limits how long Raft's main loop may take to accept a request. It allows for one slow write.
-const raftEnqueueTimeout = time.Second
-
 // barrierBatcher lets concurrent callers share one Raft barrier, and therefore one log entry.
 type barrierBatcher struct {
 	raft *raft.Raft
-	// stopping is closed when the group begins to shut down. The round in flight may then never complete.
-	stopping <-chan struct{}
 
 	mu      sync.Mutex
-	next    *barrierRound // The round that starts next, or nil if no caller waits for one.
+	next    *operation    // The round that starts next, or nil if no caller waits for one.
 	runDone chan struct{} // Closed when run exits. It is nil while run is not active.
 	closed  bool
 }
 
-// barrierRound is one Raft barrier, shared by all callers that wait for it.
-type barrierRound struct {
-	done chan struct{}
-	err  error // Set before done is closed.
-}
+func newBarrierBatcher(r *raft.Raft) *barrierBatcher { return &barrierBatcher{raft: r} }
 
-func newBarrierBatcher(r *raft.Raft, stopping <-chan struct{}) *barrierBatcher {
-	return &barrierBatcher{raft: r, stopping: stopping}
-}
-
-// wait implements Group.Barrier. Only one barrier is in flight at a time. Callers that arrive meanwhile share the
-// next one.
-func (b *barrierBatcher) wait(ctx context.Context) error {
-	round := b.joinNextRound()
-	if round == nil {
-		return raft.ErrRaftShutdown
-	}
-	select {
-	case <-round.done:
-		return round.err
-	case <-b.stopping:
-		return raft.ErrRaftShutdown
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-// joinNextRound returns the round that starts next, and starts run if necessary. It returns nil after close.
-func (b *barrierBatcher) joinNextRound() *barrierRound {
+// joinNextRound returns the barrier that starts next, and starts run if necessary. Only one barrier is in flight at a
+// time, and the callers that arrive meanwhile share the next one. After close, it returns a barrier that has failed.
+func (b *barrierBatcher) joinNextRound() *operation {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
-		return nil
+		rejected := newOperation()
+		rejected.complete(raft.ErrRaftShutdown)
+		return rejected
 	}
 	if b.next == nil {
-		b.next = &barrierRound{done: make(chan struct{})}
+		b.next = newOperation()
 	}
 	if b.runDone == nil {
 		b.runDone = make(chan struct{})
@@ -70,13 +42,12 @@ func (b *barrierBatcher) joinNextRound() *barrierRound {
 // run executes rounds until no caller is waiting.
 func (b *barrierBatcher) run() {
 	for round := b.takeNextRound(); round != nil; round = b.takeNextRound() {
-		round.err = b.raft.Barrier(raftEnqueueTimeout).Error()
-		close(round.done)
+		round.complete(b.raft.Barrier(raftEnqueueTimeout).Error())
 	}
 }
 
 // takeNextRound removes and returns the waiting round. If there is none, it returns nil and marks run as finished.
-func (b *barrierBatcher) takeNextRound() *barrierRound {
+func (b *barrierBatcher) takeNextRound() *operation {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	round := b.next

@@ -19,8 +19,8 @@ func TestBarriersAreShared(t *testing.T) {
 		leader, _ := waitForLeader(t, startReplicas(t, "a", "b"))
 		release := stallDisk(leader)
 		defer release()
-		leader.Raft.Barrier(0) // This barrier is in flight when the callers arrive.
-		before := leader.Raft.LastIndex()
+		leader.raft.Barrier(0) // This barrier is in flight when the callers arrive.
+		before := leader.raft.LastIndex()
 		var waiters sync.WaitGroup
 		for range 1000 {
 			waiters.Go(func() {
@@ -32,7 +32,7 @@ func TestBarriersAreShared(t *testing.T) {
 		synctest.Wait()
 		release()
 		waiters.Wait()
-		if n := leader.Raft.LastIndex() - before; n > 3 {
+		if n := leader.raft.LastIndex() - before; n > 3 {
 			t.Errorf("1,000 callers used %d log entries, want at most 3", n)
 		}
 	})

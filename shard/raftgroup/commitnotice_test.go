@@ -37,7 +37,7 @@ func TestCommitNoticeCounts(t *testing.T) {
 		if got := notices.Load(); got != 0 {
 			t.Errorf("expected no notices while entries follow each other closely, got %d", got)
 		}
-		lastIndex := leader.Raft.LastIndex()
+		lastIndex := leader.raft.LastIndex()
 
 		<-time.After(2 * commitNoticeDelay)
 		for _, s := range servers {
@@ -50,7 +50,7 @@ func TestCommitNoticeCounts(t *testing.T) {
 		if got := notices.Load(); got != 1 && got != 2 {
 			t.Errorf("expected a notice for one or both followers and none while idle, got %d", got)
 		}
-		if got := leader.Raft.LastIndex(); got != lastIndex {
+		if got := leader.raft.LastIndex(); got != lastIndex {
 			t.Errorf("expected the log to end at %d, got %d", lastIndex, got)
 		}
 	})

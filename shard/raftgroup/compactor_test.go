@@ -14,7 +14,7 @@ func TestLogKeepsLastEntryOfSlowSnapshot(t *testing.T) {
 		leader, _ := waitForLeader(t, startReplicas(t, "a"))
 		commitNextRecord(t, leader)
 		leader.compactor.policy.Trailing = 1000 // The log is trimmed only below, after it has grown.
-		must(t, leader.Raft.Snapshot().Error())
+		must(t, leader.raft.Snapshot().Error())
 		snapshotIndex := leader.SnapshotIndex()
 		for range 3 {
 			commitNextRecord(t, leader)

@@ -59,7 +59,7 @@ func (g *Group) AdaptElectionTimeout(fsyncLatency time.Duration) {
 	expectedTime := min(fsyncsPerElection*fsyncLatency, maxElectionTime)
 	g.transport.filter.elections.expectedTime.Store(int64(expectedTime))
 
-	config := g.Raft.ReloadableConfig()
+	config := g.raft.ReloadableConfig()
 	config.ElectionTimeout = g.cfg.Raft.ElectionTimeout
 	config.HeartbeatTimeout = g.cfg.Raft.HeartbeatTimeout
 	if expectedTime > config.ElectionTimeout {
@@ -68,7 +68,7 @@ func (g *Group) AdaptElectionTimeout(fsyncLatency time.Duration) {
 		// ends a long wait as soon as the disks are fast again.
 		config.HeartbeatTimeout += time.Nanosecond
 	}
-	_ = g.Raft.ReloadConfig(config) // It is valid, because the configured timeouts are.
+	_ = g.raft.ReloadConfig(config) // It is valid, because the configured timeouts are.
 }
 
 // voteWriter is the raft.StableStore of a replica. Raft writes a new term and then the vote in that term, and

@@ -35,8 +35,7 @@ import (
 // Group is the local member of one shard's Raft group. Call Open, Bootstrap, Start, Run, PrepareShutdown and
 // Shutdown in this order. After Start, the methods are safe for concurrent use.
 type Group struct {
-	Raft *raft.Raft // Set by Start.
-
+	raft              *raft.Raft // Set by Start.
 	cfg               Config
 	ctx               context.Context // Ends with PrepareShutdown.
 	cancel            context.CancelFunc
@@ -166,11 +165,11 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 	}
 	votes := voteWriter{Votes: g.logStore.Votes(), logTracker: g.logTracker, elections: &filter.elections}
 	return g.cfg.WAL.RunAndCatchFailure(func() (err error) {
-		g.Raft, err = raft.NewRaft(
+		g.raft, err = raft.NewRaft(
 			g.raftConfig(notifications), stateMachine{fsm, g}, g.logStore, votes, g.snapshots, g.transport)
 		if err == nil {
-			g.logTracker.raft.Store(g.Raft)
-			g.barriers = newBarrierBatcher(g.Raft, g.ctx.Done())
+			g.logTracker.raft.Store(g.raft)
+			g.barriers = newBarrierBatcher(g.raft)
 		}
 		return err
 	})
@@ -182,7 +181,7 @@ func (g *Group) Run(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	running.Go(g.transport.Run)                                               // It returns after PrepareShutdown.
-	running.Go(func() { g.compactor.run(ctx, func() { g.Raft.Snapshot() }) }) // Raft logs a failed snapshot.
+	running.Go(func() { g.compactor.run(ctx, func() { g.raft.Snapshot() }) }) // Raft logs a failed snapshot.
 	running.Go(func() {
 		r := &rebuilder{
 			cfg:               &g.cfg,
@@ -192,12 +191,8 @@ func (g *Group) Run(ctx context.Context) {
 		}
 		r.run(ctx)
 	})
-	g.leader.watch(ctx, g.Raft)
+	g.WatchLeader(ctx, g.leader.set)
 }
-
-// Context returns a context that ends when the group begins to shut down. Raft may then never complete the entries in
-// flight, so a caller that waits for one must also watch this context.
-func (g *Group) Context() context.Context { return g.ctx }
 
 // PrepareShutdown cancels a snapshot that is being written, closes the transport, and waits for pending barriers and
 // membership changes until ctx ends. The snapshot and the transport could block Shutdown, and a pending operation might
@@ -216,7 +211,7 @@ func (g *Group) PrepareShutdown(ctx context.Context) {
 
 // Shutdown stops Raft and waits until it has stopped.
 func (g *Group) Shutdown() {
-	if g.Raft != nil {
-		_ = g.Raft.Shutdown().Error() // The error is always nil.
+	if g.raft != nil {
+		_ = g.raft.Shutdown().Error() // The error is always nil.
 	}
 }

@@ -214,7 +214,7 @@ func waitForLeader(t *testing.T, all []*testReplica) (leader, other *testReplica
 func commitNextRecord(t *testing.T, leader *testReplica) (revision uint64) {
 	t.Helper()
 	revision = leader.fsm.MetaRecord().Revision + 1
-	must(t, raftfsm.SetMetaRecord(leader.Raft, format.Newest, raftfsm.MetaRecord{Revision: revision}))
+	must(t, raftfsm.SetMetaRecord(context.Background(), leader, format.Newest, raftfsm.MetaRecord{Revision: revision}))
 	return revision
 }
 

@@ -48,9 +48,9 @@ func (g *Group) skipMembershipCheck(candidate *raft.RPCHeader) {
 // heartbeat costs one more election.
 func (g *Group) followKnownLeader() {
 	// The state is read last, because a candidate that wins changes it before it records itself as the leader.
-	term := g.Raft.CurrentTerm()
-	address, id := g.Raft.LeaderWithID()
-	if id == "" || g.Raft.State() != raft.Candidate {
+	term := g.raft.CurrentTerm()
+	address, id := g.raft.LeaderWithID()
+	if id == "" || g.raft.State() != raft.Candidate {
 		return
 	}
 	heartbeat := &raft.AppendEntriesRequest{

@@ -21,10 +21,10 @@ func TestCandidateForgetsLostLeader(t *testing.T) {
 		leader, lagging := waitForLeader(t, all)
 		lagging.isolate(true)
 		revision := commitNextRecord(t, leader)
-		eventually(t, "the isolated replica is a candidate", func() bool { return lagging.Raft.State() == raft.Candidate })
+		eventually(t, "the isolated replica is a candidate", func() bool { return lagging.raft.State() == raft.Candidate })
 
 		sendTruncatedSnapshot(t, leader, lagging)
-		expectCandidateWithLeader(t, lagging.Raft, leader.cfg.Self)
+		expectCandidateWithLeader(t, lagging.raft, leader.cfg.Self)
 		leader.stop(t)
 		lagging.isolate(false)
 		expectLeaderWithRevision(t, all, revision)
@@ -43,8 +43,8 @@ func TestTransferTargetForgetsLostLeader(t *testing.T) {
 		header := headerOf(leader.cfg.Self)
 		passToRaft(target, raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: header}})
 		synctest.Wait()
-		passToRaft(target, raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: header, Term: target.Raft.CurrentTerm()}})
-		expectCandidateWithLeader(t, target.Raft, leader.cfg.Self)
+		passToRaft(target, raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: header, Term: target.raft.CurrentTerm()}})
+		expectCandidateWithLeader(t, target.raft, leader.cfg.Self)
 		leader.stop(t)
 		target.isolate(false)
 		expectLeaderWithRevision(t, all, revision)
@@ -57,14 +57,14 @@ func TestSubstituteHeartbeatKeepsTermAndLeader(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		leader, lagging := waitForLeader(t, startReplicas(t, "a", "b", "c"))
 		lagging.isolate(true)
-		eventually(t, "the isolated replica is a candidate", func() bool { return lagging.Raft.State() == raft.Candidate })
+		eventually(t, "the isolated replica is a candidate", func() bool { return lagging.raft.State() == raft.Candidate })
 		sendTruncatedSnapshot(t, leader, lagging)
-		want := observeReplica(lagging.Raft)
+		want := observeReplica(lagging.raft)
 		want.state = raft.Follower
 
 		lagging.followKnownLeader()
 		synctest.Wait()
-		if got := observeReplica(lagging.Raft); got != want {
+		if got := observeReplica(lagging.raft); got != want {
 			t.Errorf("after the heartbeat, the replica is %+v, want %+v", got, want)
 		}
 	})
@@ -75,15 +75,15 @@ func TestSubstituteHeartbeatKeepsTermAndLeader(t *testing.T) {
 func TestFollowerGetsNoSubstituteHeartbeat(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		leader, follower := waitForLeader(t, startReplicas(t, "a", "b", "c"))
-		eventually(t, "the follower knows its leader", func() bool { return observeReplica(follower.Raft).leaderID == leader.cfg.Self })
+		eventually(t, "the follower knows its leader", func() bool { return observeReplica(follower.raft).leaderID == leader.cfg.Self })
 		follower.isolate(true)
 		time.Sleep(testConfig().HeartbeatTimeout / 4)
 		synctest.Wait()
-		want := follower.Raft.LastContact()
+		want := follower.raft.LastContact()
 
 		follower.followKnownLeader()
 		synctest.Wait()
-		if got := follower.Raft.LastContact(); !got.Equal(want) {
+		if got := follower.raft.LastContact(); !got.Equal(want) {
 			t.Errorf("the follower's last contact with its leader is at %v, want %v", got, want)
 		}
 	})
@@ -128,8 +128,8 @@ func TestVotesForUnknownCandidates(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		leader, voter := waitForLeader(t, startReplicas(t, "a", "b"))
 		leader.stop(t)
-		eventually(t, "the replica has no leader", func() bool { return voter.Raft.State() == raft.Candidate })
-		term, last := voter.Raft.CurrentTerm(), voter.Raft.LastIndex()
+		eventually(t, "the replica has no leader", func() bool { return voter.raft.State() == raft.Candidate })
+		term, last := voter.raft.CurrentTerm(), voter.raft.LastIndex()
 
 		steps := []struct {
 			candidate                 string
@@ -202,7 +202,7 @@ func passToRaft(to *testReplica, rpc raft.RPC) raft.RPCResponse {
 // sendTruncatedSnapshot passes a snapshot without data to a replica's Raft, and waits until it has failed.
 func sendTruncatedSnapshot(t *testing.T, from, to *testReplica) {
 	t.Helper()
-	request := snapshotRequest(from.cfg.Self, from.Raft)
+	request := snapshotRequest(from.cfg.Self, from.raft)
 	if response := passToRaft(to, raft.RPC{Command: request, Reader: strings.NewReader("")}); response.Error == nil {
 		t.Fatalf("the replica responded with %+v, want an error", response.Response)
 	}

@@ -24,27 +24,28 @@ func (l *leaderTracker) get() (shardrpc.NodeID, time.Time) {
 	return l.node, l.since
 }
 
-func (l *leaderTracker) set(node shardrpc.NodeID, now time.Time) {
+func (l *leaderTracker) set(server string) {
+	node := clusterconfig.NodeOf(server)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.since.IsZero() || l.node != node {
-		l.node, l.since = node, now
+		l.node, l.since = node, time.Now()
 	}
 }
 
-// watch records every change of leader until ctx ends.
-func (l *leaderTracker) watch(ctx context.Context, r *raft.Raft) {
+// WatchLeader calls observe with the result of LeaderServer, at once and after every change, until ctx ends. It may
+// repeat a leader, and may skip one that changed again while observe was running.
+func (g *Group) WatchLeader(ctx context.Context, observe func(server string)) {
 	// Dropped observations are harmless, because the loop reads the current leader after each one that arrives.
 	changes := make(chan raft.Observation, 1)
 	observer := raft.NewObserver(changes, false, func(o *raft.Observation) bool {
 		_, ok := o.Data.(raft.LeaderObservation)
 		return ok
 	})
-	r.RegisterObserver(observer)
-	defer r.DeregisterObserver(observer)
+	g.raft.RegisterObserver(observer)
+	defer g.raft.DeregisterObserver(observer)
 	for {
-		_, id := r.LeaderWithID()
-		l.set(clusterconfig.NodeOf(id), time.Now())
+		observe(g.LeaderServer())
 		select {
 		case <-changes:
 		case <-ctx.Done():

@@ -18,11 +18,26 @@ import (
 const maxCaughtUpLag = 256
 
 // IsLeader reports whether this replica believes that it is the leader.
-func (g *Group) IsLeader() bool { return g.Raft.State() == raft.Leader }
+func (g *Group) IsLeader() bool { return g.raft.State() == raft.Leader }
 
 // Leader returns the node that this replica believes to be the leader, and the time of the last change. The ID is
 // empty if no leader is known.
 func (g *Group) Leader() (shardrpc.NodeID, time.Time) { return g.leader.get() }
+
+// LeaderServer returns the server ID of the replica that this replica believes to be the leader, or an empty string.
+func (g *Group) LeaderServer() string {
+	_, id := g.raft.LeaderWithID()
+	return string(id)
+}
+
+// Term returns this replica's current term.
+func (g *Group) Term() uint64 { return g.raft.CurrentTerm() }
+
+// LastIndex returns the index of the last entry in this replica's log or snapshot.
+func (g *Group) LastIndex() uint64 { return g.raft.LastIndex() }
+
+// CommitIndex returns the index of the last local entry that this replica knows to be committed.
+func (g *Group) CommitIndex() uint64 { return g.raft.CommitIndex() }
 
 // SnapshotIndex returns the last index that the latest snapshot includes, or zero. It may be called before Start.
 func (g *Group) SnapshotIndex() uint64 { return g.snapshots.LastEntry().Index }
@@ -38,7 +53,7 @@ func (g *Group) IsCatchingUp() bool { return g.transport.filter.catchingUp.Load(
 // entries that are only queued for the state machine, and stands still during a long replay. The state machine's index
 // omits barriers.
 func (g *Group) AppliedIndex() uint64 {
-	queued := g.Raft.AppliedIndex()
+	queued := g.raft.AppliedIndex()
 	if applying := g.fsm.ApplyingIndex(); applying > 0 {
 		return applying - 1
 	}
@@ -47,7 +62,7 @@ func (g *Group) AppliedIndex() uint64 {
 
 // HighestKnownCommitIndex returns the highest commit index that this replica has reached or has received from a leader.
 func (g *Group) HighestKnownCommitIndex() uint64 {
-	return max(g.Raft.CommitIndex(), g.transport.filter.highestLeaderCommit.Load())
+	return max(g.raft.CommitIndex(), g.transport.filter.highestLeaderCommit.Load())
 }
 
 // PeerAcks returns the last log position that each other server is known to have had on disk.
@@ -57,11 +72,11 @@ func (g *Group) PeerAcks() map[string]shardrpc.AckedPosition {
 
 // Barrier waits until all entries that were committed before the call are applied locally. It returns nil only if
 // this replica was the leader at some time during the call. It stops waiting when ctx ends or the group shuts down.
-func (g *Group) Barrier(ctx context.Context) error { return g.barriers.wait(ctx) }
+func (g *Group) Barrier(ctx context.Context) error { return g.waitFor(ctx, g.barriers.joinNextRound()) }
 
 // Servers returns the members of the group according to the latest configuration, which may not be committed.
 func (g *Group) Servers() (all []placement.Server) {
-	for _, s := range g.Raft.GetConfiguration().Configuration().Servers {
+	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
 		all = append(all, placement.Server{Name: string(s.ID), Voter: s.Suffrage == raft.Voter})
 	}
 	return all
@@ -103,9 +118,9 @@ func (g *Group) waitForPendingChanges(ctx context.Context) {
 // FollowerLags returns how many entries of the leader's log each follower has not acknowledged. It omits followers
 // that have not responded since this node started. The result is meaningful only on the leader.
 func (g *Group) FollowerLags() map[raft.ServerID]uint64 {
-	last := g.Raft.LastIndex()
+	last := g.raft.LastIndex()
 	lags := make(map[raft.ServerID]uint64)
-	for _, s := range g.Raft.GetConfiguration().Configuration().Servers {
+	for _, s := range g.raft.GetConfiguration().Configuration().Servers {
 		if matched, respondedAt := g.transport.followers.progress(s.ID); s.ID != g.cfg.Self && !respondedAt.IsZero() {
 			lags[s.ID] = last - min(last, matched)
 		}
@@ -121,7 +136,7 @@ func (g *Group) IsServerCaughtUp(server string) bool {
 		return true
 	}
 	matched, respondedAt := g.transport.followers.progress(id)
-	return time.Since(respondedAt) < responsiveWindow && matched+maxCaughtUpLag >= g.Raft.LastIndex()
+	return time.Since(respondedAt) < responsiveWindow && matched+maxCaughtUpLag >= g.raft.LastIndex()
 }
 
 // ChangeMembership adds, promotes or removes a server, and waits until the change is committed. It stops waiting when
@@ -129,7 +144,7 @@ func (g *Group) IsServerCaughtUp(server string) bool {
 func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, server string) error {
 	const anyConfiguration = 0
 	id, address := raft.ServerID(server), raft.ServerAddress(server)
-	return await(ctx, func() error {
+	return g.await(ctx, func() error {
 		g.addPendingChanges(1)
 		defer g.addPendingChanges(-1)
 		if g.ctx.Err() != nil { // PrepareShutdown may already have waited for the pending changes.
@@ -137,11 +152,11 @@ func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, s
 		}
 		switch action {
 		case placement.AddNonvoter:
-			return g.Raft.AddNonvoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
+			return g.raft.AddNonvoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
 		case placement.Promote:
-			return g.Raft.AddVoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
+			return g.raft.AddVoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
 		default:
-			return g.Raft.RemoveServer(id, anyConfiguration, raftEnqueueTimeout).Error()
+			return g.raft.RemoveServer(id, anyConfiguration, raftEnqueueTimeout).Error()
 		}
 	})
 }
@@ -159,10 +174,10 @@ func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 		return nil
 	}
 	if to == "" {
-		return await(ctx, func() error { return g.Raft.LeadershipTransfer().Error() })
+		return g.await(ctx, func() error { return g.raft.LeadershipTransfer().Error() })
 	}
-	return await(ctx, func() error {
-		return g.Raft.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to)).Error()
+	return g.await(ctx, func() error {
+		return g.raft.LeadershipTransferToServer(raft.ServerID(to), raft.ServerAddress(to)).Error()
 	})
 }
 
@@ -171,23 +186,7 @@ func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 // lost. It does not wait for the election either, and stops waiting for the voter when ctx ends.
 func (g *Group) RequestTakeover(ctx context.Context, server string) error {
 	id, address := raft.ServerID(server), raft.ServerAddress(server)
-	return await(ctx, func() error {
+	return g.await(ctx, func() error {
 		return g.transport.TimeoutNow(id, address, new(raft.TimeoutNowRequest), new(raft.TimeoutNowResponse))
 	})
-}
-
-// await runs a Raft operation, and waits for its result until ctx ends.
-func await(ctx context.Context, operation func() error) error {
-	if ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	result := make(chan error, 1)
-	// The operation completes on a timeout or at the end of the term. For a shutdown, see waitForPendingChanges.
-	go func() { result <- operation() }()
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

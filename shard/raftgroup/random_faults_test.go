@@ -133,7 +133,7 @@ func (r *faultRun) reportFailure() {
 		r.t.Log(step)
 	}
 	for _, replica := range r.all {
-		r.t.Logf("replica %s is %+v, with the members %v", replica.name(), observeReplica(replica.Raft), replica.Servers())
+		r.t.Logf("replica %s is %+v, with the members %v", replica.name(), observeReplica(replica.raft), replica.Servers())
 	}
 }
 
@@ -154,7 +154,7 @@ func (r *faultRun) takeRandomStep() {
 	case choice == 5:
 		r.record("take snapshots")
 		for _, replica := range r.all {
-			replica.Raft.Snapshot()
+			replica.raft.Snapshot()
 		}
 	case target == leader.name():
 	default:
@@ -182,7 +182,7 @@ func (r *faultRun) changeRoleOf(target string, leader *testReplica) {
 // transferLeadership tries each target only once per term. A second attempt can block a goroutine of the library forever,
 // which virtual time treats as a deadlock. TestStuckLeadershipTransfer in package shard covers that hazard.
 func (r *faultRun) transferLeadership(ctx context.Context, leader *testReplica, target string) {
-	transfer := attemptedTransfer{leader.Raft.CurrentTerm(), target}
+	transfer := attemptedTransfer{leader.raft.CurrentTerm(), target}
 	if slices.Contains(r.transfers, transfer) {
 		return
 	}

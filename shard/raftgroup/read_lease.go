@@ -75,6 +75,6 @@ func (l *readLease) isValid(self raft.ServerID, servers []raft.Server, term uint
 // HasReadLease reports whether a quorum has followed this leader so recently that it cannot have elected a successor.
 // That depends on the clocks of several machines, so a linearizable read must call Barrier instead.
 func (g *Group) HasReadLease() bool {
-	servers := g.Raft.GetConfiguration().Configuration().Servers
-	return g.transport.readLease.isValid(g.cfg.Self, servers, g.Raft.CurrentTerm(), g.cfg.Raft.LeaderLeaseTimeout)
+	servers := g.raft.GetConfiguration().Configuration().Servers
+	return g.transport.readLease.isValid(g.cfg.Self, servers, g.raft.CurrentTerm(), g.cfg.Raft.LeaderLeaseTimeout)
 }

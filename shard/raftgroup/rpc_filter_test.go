@@ -231,7 +231,7 @@ func TestLogTracker(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		s, _ := waitForLeader(t, startReplicas(t, "a"))
 		commitNextRecord(t, s)
-		h, last, term := s.logTracker, s.Raft.LastIndex(), s.Raft.CurrentTerm()
+		h, last, term := s.logTracker, s.raft.LastIndex(), s.raft.CurrentTerm()
 		if _, commit := h.snapshotAndCommitIndexes(); h.currentTerm() != term || h.appliedIndex() != last || commit != last || h.firstIndex() != 1 {
 			t.Errorf("got term %d, applied %d, commit %d and first %d, want %d, %d, %[6]d and 1",
 				h.currentTerm(), h.appliedIndex(), commit, h.firstIndex(), term, last)
@@ -299,7 +299,7 @@ func logBounds(s raft.LogStore) (first, last uint64) {
 // takeSnapshot takes a snapshot of a replica, and returns the request and data that would send it.
 func takeSnapshot(t *testing.T, s *testReplica) (*raft.InstallSnapshotRequest, []byte) {
 	t.Helper()
-	future := s.Raft.Snapshot()
+	future := s.raft.Snapshot()
 	must(t, future.Error())
 	meta, content, err := future.Open()
 	must(t, err)
@@ -308,7 +308,7 @@ func takeSnapshot(t *testing.T, s *testReplica) (*raft.InstallSnapshotRequest, [
 	must(t, content.Close())
 	return &raft.InstallSnapshotRequest{
 		RPCHeader:       raft.RPCHeader{ProtocolVersion: 3, ID: []byte(s.cfg.Self), Addr: []byte(s.cfg.Self)},
-		SnapshotVersion: meta.Version, Term: s.Raft.CurrentTerm(), LastLogIndex: meta.Index, LastLogTerm: meta.Term,
+		SnapshotVersion: meta.Version, Term: s.raft.CurrentTerm(), LastLogIndex: meta.Index, LastLogTerm: meta.Term,
 		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex,
 		Size: int64(len(data)),
 	}, data

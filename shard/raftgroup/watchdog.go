@@ -83,7 +83,7 @@ func (g *Group) checkFollowers(
 // this, so the method inspects the error of a membership change that always fails because of its invalid index.
 func (g *Group) isTransferringLeadership(ctx context.Context) bool {
 	const invalidIndex = 1<<64 - 1
-	err := await(ctx, func() error { return g.Raft.DemoteVoter(g.cfg.Self, invalidIndex, raftEnqueueTimeout).Error() })
+	err := g.await(ctx, func() error { return g.raft.DemoteVoter(g.cfg.Self, invalidIndex, raftEnqueueTimeout).Error() })
 	return errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 

@@ -23,7 +23,7 @@ func TestLeadershipTransferIsDetected(t *testing.T) {
 		})
 		release := stallDisk(target)
 		defer release()
-		leader.Raft.Barrier(0) // The target must write this entry before it can be elected.
+		leader.raft.Barrier(0) // The target must write this entry before it can be elected.
 		result := make(chan error, 1)
 		go func() { result <- leader.TransferLeadership(context.Background(), "") }()
 		eventually(t, "the transfer is seen", func() bool { return leader.isTransferringLeadership(context.Background()) })

@@ -71,7 +71,7 @@ func (w *workload) prepareToLead(ctx context.Context, replica *testReplica) bool
 	if w.isReady(replica) {
 		return true
 	}
-	term := replica.Raft.CurrentTerm()
+	term := replica.raft.CurrentTerm()
 	if !replica.IsLeader() || replica.Barrier(ctx) != nil {
 		return false
 	}
@@ -84,13 +84,13 @@ func (w *workload) prepareToLead(ctx context.Context, replica *testReplica) bool
 func (w *workload) isReady(replica *testReplica) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return replica.IsLeader() && w.readyTerms[replica] == replica.Raft.CurrentTerm()
+	return replica.IsLeader() && w.readyTerms[replica] == replica.raft.CurrentTerm()
 }
 
 // readyLeader returns the ready leader of the highest term, or nil if there is none.
 func (w *workload) readyLeader() (leader *testReplica) {
 	for _, replica := range w.all {
-		if w.isReady(replica) && (leader == nil || replica.Raft.CurrentTerm() > leader.Raft.CurrentTerm()) {
+		if w.isReady(replica) && (leader == nil || replica.raft.CurrentTerm() > leader.raft.CurrentTerm()) {
 			leader = replica
 		}
 	}
@@ -100,7 +100,7 @@ func (w *workload) readyLeader() (leader *testReplica) {
 func (w *workload) writeNextRecord(leader *testReplica) {
 	record := raftfsm.MetaRecord{Revision: leader.fsm.MetaRecord().Revision + 1, Content: leader.name()}
 	proposedAt := time.Now()
-	if raftfsm.SetMetaRecord(leader.Raft, format.Newest, record) != nil {
+	if raftfsm.SetMetaRecord(context.Background(), leader, format.Newest, record) != nil {
 		return
 	}
 	w.mu.Lock()
@@ -121,8 +121,8 @@ func (w *workload) lastWrite() acknowledgedWrite {
 
 // checkLeader checks a replica if it is a leader.
 func (w *workload) checkLeader(replica *testReplica) {
-	term := replica.Raft.CurrentTerm()
-	if !replica.IsLeader() || replica.Raft.CurrentTerm() != term {
+	term := replica.raft.CurrentTerm()
+	if !replica.IsLeader() || replica.raft.CurrentTerm() != term {
 		return
 	}
 	servesReads := w.isReady(replica) && replica.HasReadLease()
