@@ -209,8 +209,8 @@ test-commands: deps ## Run all tests of the command line, the load generator and
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
 	@cd bench/peers && $(TEST) -run '^Test(RemainingUnits|Simulation.*)$$' . && $(TEST) ./internal/slowclock
 
-test-state: ## Run the long tests of the state machine, and of a node's memory use
-	@$(TEST) -timeout 30m ./allocator/...
+test-state: ## Run the long tests of the state machine, of placement, and of a node's memory use
+	@$(TEST) -timeout 30m ./allocator/... ./shard/cluster/placement
 	@$(TEST) -timeout 30m -run 'Keeps?OneState|DropsAnUnfinishedRestore' ./shard
 
 SHOP_TEST = env PYTHONPATH=$(CURDIR)/router/client/python python3 -B -W ignore::ResourceWarning -m unittest

@@ -160,36 +160,6 @@ func unreachableNodes(status *api.Cluster) (unreachable []string) {
 	return unreachable
 }
 
-// preferredLeader returns the node that should lead a shard, which is its first serving host that can lead. A host
-// with a slow disk comes later, and one with a poor link comes last. It returns "" if there is none.
-func preferredLeader(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) string {
-	best, lowestPenalty := "", 0
-	for _, h := range config.Hosts[s.Shard] {
-		i := slices.IndexFunc(status.Nodes, func(n api.Node) bool { return n.ID == h && canLead(&n) })
-		if m, _ := config.Member(shardrpc.NodeID(h)); m.State != clusterconfig.Serving || i < 0 {
-			continue
-		}
-		if penalty := leadershipPenalty(&status.Nodes[i]); best == "" || penalty < lowestPenalty {
-			best, lowestPenalty = h, penalty
-		}
-	}
-	return best
-}
-
-// canLead reports whether the leader of a shard would transfer its leadership to a node.
-func canLead(n *api.Node) bool { return n.Alive && !n.CannotConnect && n.LostFiles == "" }
-
-// leadershipPenalty ranks a node as the leaders of shards do. The node with the lowest penalty leads.
-func leadershipPenalty(n *api.Node) (penalty int) {
-	if n.PoorLink {
-		penalty += 2
-	}
-	if n.SlowDisk {
-		penalty++
-	}
-	return penalty
-}
-
 // CheckQuorums returns an *Unavailable if an active shard lacks a quorum because nodes are unreachable. It returns nil if
 // a node has lost data files, because a backup can read that node's memory without a quorum.
 func (r *clusterOps) CheckQuorums(ctx context.Context) error {
@@ -340,9 +310,8 @@ func pendingShardOperations(config *clusterconfig.Cluster, status *api.Cluster, 
 			ops = append(ops, api.Operation{Kind: opDropReplica, Node: node, Shard: &s.Shard})
 		}
 	}
-	first := preferredLeader(config, status, s)
-	if len(ops) == 0 && first != "" && (s.Leader == nil || *s.Leader != first) {
-		ops = append(ops, api.Operation{Kind: opTransferLeadership, Node: first, Shard: &s.Shard})
+	if next := nextLeader(config, status, s); len(ops) == 0 && next != "" {
+		ops = append(ops, api.Operation{Kind: opTransferLeadership, Node: next, Shard: &s.Shard})
 	}
 	return ops
 }

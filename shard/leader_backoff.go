@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"stockade/shard/cluster/placement"
 )
 
 const (
@@ -46,6 +48,19 @@ func (b *leaderBackoff) recordFailure(server string) {
 	defer b.mu.Unlock()
 	count := b.recentFailures(server).count + 1
 	b.byServer[server] = leaderFailures{count: count, revision: b.revision(), fitSince: time.Now()}
+}
+
+// update restarts the backoff of the followers that cannot lead now. A flapping node therefore receives leadership only
+// after a whole backoff without an outage.
+func (b *leaderBackoff) update(followers []placement.Voter) {
+	for _, v := range followers {
+		switch {
+		case v.SlowDisk:
+			b.clear(v.Name) // The server gave up leadership on purpose, and the disk monitor delays its return.
+		case v.BackedOff && v.Fitness != placement.Fit:
+			b.restart(v.Name)
+		}
+	}
 }
 
 // restart makes the backoff of a server start over, because the server is unfit to lead.
@@ -95,8 +110,9 @@ func (r *replica) countLostLeaderships(ctx context.Context) {
 		if leader == "" || leader == previous {
 			return
 		}
-		ranking := r.rankServers(r.env.cluster(), r.nodePenalty)
-		if positionIn(ranking, previous) < positionIn(ranking, leader) {
+		c := r.env.cluster()
+		loser, winner := r.describeVoter(c, previous), r.describeVoter(c, leader)
+		if loser.Outranks(&winner) {
 			r.backoff.recordFailure(previous)
 		}
 		previous = leader

@@ -44,9 +44,11 @@ func TestTransferThatComesBackBacksOff(t *testing.T) {
 	})
 }
 
-// TestBackoffOfUnfitNodeDoesNotBlockBalancing covers a backoff that lasts as long as the fault.
+// TestBackoffOfUnfitNodeDoesNotBlockBalancing covers a backoff that lasts as long as the fault. The third host leads
+// another shard, so a transfer to the second host spreads the leaders.
 func TestBackoffOfUnfitNodeDoesNotBlockBalancing(t *testing.T) {
-	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
+	withSettledShards(t, 2, func(t *testing.T, c *testCluster, hosts []string, _ *logBuffer) {
+		c.pinLeader(1, hosts[2])
 		c.restartBehindFirewall(hosts[0])
 		<-time.After(15 * time.Second)
 		last := c.nodes[hosts[2]].replica(0)

@@ -68,6 +68,7 @@ type replicaEnv struct {
 	eventStore     *eventstore.Store
 	historyPacer   historyPacer
 	dispatcher     *shardrpc.Dispatcher
+	localReplicas  func() []*replica
 	connectedPeers func() []shardrpc.NodeID
 	fetchStatuses  func(ctx context.Context, nodes []shardrpc.NodeID) []shardrpc.Status
 	// onLeaderReady is called when a local replica becomes the ready leader of its shard.

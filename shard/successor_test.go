@@ -13,6 +13,7 @@ import (
 
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/simdisk"
 	"stockade/shard/transport/peerport"
@@ -50,9 +51,17 @@ func (c *testCluster) restartBehindFirewall(name string) (isBlocked *atomic.Bool
 
 // withSettledShard runs a test against three nodes with one shard. hosts lists the nodes in their order of preference.
 func withSettledShard(t *testing.T, test func(t *testing.T, c *testCluster, hosts []string, log *logBuffer)) {
+	withSettledShards(t, 1, test)
+}
+
+// withSettledShards is like withSettledShard for any number of active shards. hosts belongs to shard 0.
+func withSettledShards(t *testing.T, shards int, test func(t *testing.T, c *testCluster, hosts []string, log *logBuffer)) {
 	simtime.Test(t, func(t *testing.T) {
 		log := new(logBuffer)
-		c := newTestCluster(t, 3, 1, func(cfg *Config) { cfg.Logger = slog.New(slog.NewTextHandler(log, nil)) })
+		c := newTestCluster(t, 3, shards, func(cfg *Config) {
+			cfg.InUse = shards
+			cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
+		})
 		c.net = slowNetwork(0)
 		c.startAll()
 		defer c.stopAll()
@@ -65,6 +74,39 @@ func withSettledShard(t *testing.T, test func(t *testing.T, c *testCluster, host
 
 // countElections returns the number of elections that were won since the previous read of the log.
 func countElections(log *logBuffer) int { return strings.Count(log.take(), "won the election") }
+
+// pinLeader pins a shard to a node, and waits until that node leads it.
+func (c *testCluster) pinLeader(shard int, node string) {
+	c.t.Helper()
+	pin := clusterconfig.Change{Op: clusterconfig.SetPreferredLeader, Shard: shard, Node: shardrpc.NodeID(node)}
+	_, err := c.nodes[node].Change(c.t.Context(), pin)
+	must(c.t, err)
+	c.waitForPlacement()
+}
+
+// TestNewLeaderStaysWithoutGain makes the third host the leader while the first host is down. A transfer to the second
+// host would balance nothing with one shard, and would put both leaders on one node with two.
+func TestNewLeaderStaysWithoutGain(t *testing.T) {
+	for _, shards := range []int{1, 2} {
+		withSettledShards(t, shards, func(t *testing.T, c *testCluster, hosts []string, log *logBuffer) {
+			if shards > 1 {
+				c.pinLeader(1, hosts[1])
+			}
+			last := c.nodes[hosts[2]].replica(0)
+			must(t, c.waitForLeader(0).replica(0).group.TransferLeadership(t.Context(), string(last.server())))
+			eventually(t, "the third host leads", last.isReadyLeader)
+			c.stop(hosts[0])
+			log.take()
+			<-time.After(20 * time.Second)
+			c.start(hosts[0])
+			<-time.After(leaderTransferDelay - time.Second)
+			if elections := countElections(log); elections > 0 {
+				t.Errorf("with %d shards, there were %d more elections, want none", shards, elections)
+			}
+			c.waitForPlacement()
+		})
+	}
+}
 
 func TestBalancingSkipsNodeThatCannotDial(t *testing.T) {
 	withSettledShard(t, func(t *testing.T, c *testCluster, hosts []string, log *logBuffer) {
@@ -223,14 +265,14 @@ func TestFitnessToLead(t *testing.T) {
 		must(t, c.changeCluster(clusterconfig.Drain, hosts[2])) // The revision becomes 1.
 		for name, tc := range map[string]struct {
 			change func(*shardrpc.Status)
-			want   leaderFitness
+			want   placement.Fitness
 		}{
-			"healthy":             {func(*shardrpc.Status) {}, fitToLead},
-			"one peer undialable": {func(s *shardrpc.Status) { s.UndialablePeers = s.ConnectedPeers[:1] }, fitToLead},
-			"cannot connect":      {func(s *shardrpc.Status) { s.UndialablePeers = s.ConnectedPeers }, unfitToLead},
-			"outdated members":    {func(s *shardrpc.Status) { s.ConfigRevision-- }, unfitToLead},
-			"no replicas":         {func(s *shardrpc.Status) { s.Shards = nil }, unfitToLead},
-			"no log time":         {func(s *shardrpc.Status) { s.Shards[0].LogTime = 0 }, fitnessUnknown},
+			"healthy":             {func(*shardrpc.Status) {}, placement.Fit},
+			"one peer undialable": {func(s *shardrpc.Status) { s.UndialablePeers = s.ConnectedPeers[:1] }, placement.Fit},
+			"cannot connect":      {func(s *shardrpc.Status) { s.UndialablePeers = s.ConnectedPeers }, placement.Unfit},
+			"outdated members":    {func(s *shardrpc.Status) { s.ConfigRevision-- }, placement.Unfit},
+			"no replicas":         {func(s *shardrpc.Status) { s.Shards = nil }, placement.Unfit},
+			"no log time":         {func(s *shardrpc.Status) { s.Shards[0].LogTime = 0 }, placement.FitnessUnknown},
 		} {
 			status := c.nodes[hosts[1]].status()
 			tc.change(&status)

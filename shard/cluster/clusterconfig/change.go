@@ -133,7 +133,7 @@ func (c *Cluster) apply(change Change) (*Cluster, error) {
 	case opReplan:
 		return c.replanned()
 	case opFollowShard0:
-		return c.withHosts(c.appendInactiveHosts(c.activeHosts())), nil
+		return c.withHosts(c.appendInactiveHosts(c.ActiveHosts())), nil
 	case UpgradeFormat:
 		return c.withFormat(change)
 	case PostponeUpgrade:

@@ -78,14 +78,15 @@ func (c *Cluster) planHosts(nodes []placement.Node, replicas int) (placement.Tab
 	if c.AnchorShards() == 1 { // Shard 0 anchors every SKU, so a change of its leader would interrupt all shards.
 		pinned = append([]int{0}, pinned...)
 	}
-	active, err := placement.Plan(nodes, replicas, c.activeHosts(), pinned...)
+	active, err := placement.Plan(nodes, replicas, c.ActiveHosts(), pinned...)
 	if err != nil {
 		return nil, err
 	}
 	return c.appendInactiveHosts(active), nil
 }
 
-func (c *Cluster) activeHosts() placement.Table { return c.Hosts[:c.ActiveShards()] }
+// ActiveHosts returns the hosts of the active shards.
+func (c *Cluster) ActiveHosts() placement.Table { return c.Hosts[:c.ActiveShards()] }
 
 // appendInactiveHosts returns the hosts of all shards, given those of the active shards.
 func (c *Cluster) appendInactiveHosts(active placement.Table) placement.Table {

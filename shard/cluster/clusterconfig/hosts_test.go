@@ -70,13 +70,13 @@ func TestEveryPlanSpreadsOnlyTheActiveShards(t *testing.T) {
 		"restore of fewer shards":   applyAll(t, formedBy("abcdef", 6), BackupSettingsChange([16]byte{1}, 1, false, 0, 0)),
 	} {
 		t.Run(name, func(t *testing.T) {
-			hosts := slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.activeHosts()...))))
+			hosts := slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.ActiveHosts()...))))
 			leaders := make(map[string]bool)
-			for _, shardHosts := range c.activeHosts() {
+			for _, shardHosts := range c.ActiveHosts() {
 				leaders[shardHosts[0]] = true
 			}
 			if len(leaders) != c.ActiveShards() || len(hosts) != min(len(c.Members), 3*c.ActiveShards()) {
-				t.Errorf("the active shards are on %v, want them spread over %d nodes", c.activeHosts(), len(c.Members))
+				t.Errorf("the active shards are on %v, want them spread over %d nodes", c.ActiveHosts(), len(c.Members))
 			}
 			checkInactiveShardsFollow(t, c)
 			if again := applyAll(t, c, ReplanChange(), FollowShard0Change()); again != c {
@@ -95,7 +95,7 @@ func TestGrowingAndShrinkingKeepsShard0(t *testing.T) {
 	} {
 		c = applyAll(t, c, change)
 		if !slices.Equal(c.Hosts[0], want) || c.Hosts[1][0] == want[0] {
-			t.Errorf("after a %s, the active shards are on %v, want shard 0 on %v and two leaders", change.Op, c.activeHosts(), want)
+			t.Errorf("after a %s, the active shards are on %v, want shard 0 on %v and two leaders", change.Op, c.ActiveHosts(), want)
 		}
 	}
 }
@@ -111,8 +111,8 @@ func TestFollowingKeepsActiveShardsAndPins(t *testing.T) {
 	c.Hosts[1] = c.Hosts[0]
 	next := applyAll(t, c, FollowShard0Change())
 	checkInactiveShardsFollow(t, next)
-	if !next.activeHosts().Equal(c.activeHosts()) {
-		t.Errorf("the active shards moved from %v to %v", c.activeHosts(), next.activeHosts())
+	if !next.ActiveHosts().Equal(c.ActiveHosts()) {
+		t.Errorf("the active shards moved from %v to %v", c.ActiveHosts(), next.ActiveHosts())
 	}
 	next = applyAll(t, c, Change{Op: SetPreferredLeader, Shard: 3, Node: "e"}, FollowShard0Change(), joinOf("g"))
 	if got := next.PinnedLeader(3); got != "e" {

@@ -18,7 +18,7 @@ const (
 	AddNonvoter                      // Add the server as a non-voter.
 	Promote                          // Make the server a voter.
 	Remove                           // Remove the server.
-	TransferLeadership               // Transfer leadership to the server.
+	TransferLeadership               // The server leads, and must hand over before it can be removed.
 )
 
 // NextAction returns the next change to a Raft group and the server that it applies to. have lists the current
@@ -53,8 +53,7 @@ func NextAction(have []Server, want []string, leader string) (Action, string) {
 	case len(unwanted) > 1:
 		return Remove, unwanted[1].Name
 	}
-	successor := slices.IndexFunc(want, func(name string) bool { return indexOfServer(have, name) >= 0 })
-	return TransferLeadership, want[successor]
+	return TransferLeadership, leader
 }
 
 func indexOfServer(all []Server, name string) int {

@@ -1,4 +1,4 @@
-// Package placement decides which nodes host each shard.
+// Package placement decides which nodes host each shard, and which of them leads it.
 //
 // The package consists of pure functions that use neither a clock nor the network, so every node that knows the
 // members computes the same placement.

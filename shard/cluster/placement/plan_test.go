@@ -123,7 +123,7 @@ func TestNextActionConverges(t *testing.T) {
 				}
 				have = slices.Delete(have, i, i+1)
 			case TransferLeadership:
-				leader = server
+				leader = want[slices.IndexFunc(want, func(name string) bool { return indexOfServer(have, name) >= 0 })]
 			case Wait:
 				if server == "" {
 					if len(have) != 3 || slices.ContainsFunc(have, func(s Server) bool { return !s.Voter || !slices.Contains(want, s.Name) }) {
