@@ -50,6 +50,18 @@ func (s *Set[V]) Take(id uint64) (V, bool) {
 	return w.value, ok
 }
 
+// TakeFunc removes and returns the entries that match.
+func (s *Set[V]) TakeFunc(matches func(V) bool) []V {
+	var taken []V
+	for id, w := range s.entries {
+		if matches(w.value) {
+			taken = append(taken, w.value)
+			delete(s.entries, id)
+		}
+	}
+	return taken
+}
+
 // TakeOverdue removes and returns the entries whose deadline has passed, and sets the timer for the remaining ones.
 func (s *Set[V]) TakeOverdue(now time.Time) []V {
 	var overdue []V

@@ -29,7 +29,7 @@ func (c *Client) ReadBulkJob(ctx context.Context, r BulkJobRequest) (BulkJobResp
 // ReadBulkJob reads entries of a bulk job, and retries until ctx ends. The error is an *UnavailableError.
 func (d *Dispatcher) ReadBulkJob(ctx context.Context, r BulkJobRequest) (allocator.BulkJobPage, error) {
 	var page allocator.BulkJobPage
-	err := d.readFromLeader(ctx, allocator.BulkJobShard, func(n Node) (Reason, NodeID, error) {
+	err := d.readFromLeader(ctx, allocator.BulkJobShard, func(ctx context.Context, n Node) (Reason, NodeID, error) {
 		response, err := n.ReadBulkJob(ctx, r)
 		page = response.Page
 		return response.Reason, response.Leader, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/shard/transport/peernet"
 )
 
 // DirectoryConfig configures a Directory.
@@ -27,18 +28,20 @@ type DirectoryConfig struct {
 // leaders from hints in responses. If a leader is unknown, it searches in the background (see SearchLeader).
 // Its data may be stale, so each node checks for itself whether it is the leader.
 //
-// Until Close, a Directory runs two goroutines, plus one for each status request in progress. All methods are safe
-// for concurrent use.
+// Until Close, a Directory runs two goroutines, plus one for each status request in progress and for each open
+// leaderQueue. All methods are safe for concurrent use.
 type Directory struct {
 	wallClock        func() time.Time
 	metrics          *Metrics
 	leaderlessSince  func(allocator.ShardID) time.Time // from DirectoryConfig; never nil
 	createdAt        time.Time
+	ctx              context.Context // ends with Close
 	cancel           context.CancelFunc
 	stopped          chan struct{} // closed when run has returned
 	refreshRequested chan struct{}
 	logTimeRequested chan struct{}
 
+	queues           []*leaderQueue // by shard
 	lastSuccessNanos []atomic.Int64 // time of each shard's last success, in nanoseconds since createdAt
 	activeShards     atomic.Int32
 	logTime          atomic.Pointer[logTimeSample] // nil until a leader has reported its log time
@@ -67,6 +70,7 @@ type shardRoute struct {
 	failingSince      time.Time // first failure since the last success; zero if there is none
 	lastFailureReason Reason    // of the last failure
 	search            leaderSearch
+	tenure            tenure
 }
 
 // NewDirectory returns a directory without members.
@@ -77,6 +81,7 @@ func NewDirectory(cfg DirectoryConfig) *Directory {
 		leaderlessSince:  cfg.LeaderlessSince,
 		wallClock:        cfg.WallClock,
 		createdAt:        time.Now(),
+		ctx:              ctx,
 		cancel:           cancel,
 		stopped:          make(chan struct{}),
 		refreshRequested: make(chan struct{}, 1),
@@ -84,6 +89,9 @@ func NewDirectory(cfg DirectoryConfig) *Directory {
 		lastSuccessNanos: make([]atomic.Int64, cfg.Shards),
 		members:          make(map[NodeID]*member),
 		routes:           make([]shardRoute, cfg.Shards),
+	}
+	for shard := range cfg.Shards {
+		d.queues = append(d.queues, &leaderQueue{dir: d, shard: allocator.ShardID(shard), wake: make(chan struct{}, 1)})
 	}
 	d.SetActiveShards(cfg.Shards)
 	if d.leaderlessSince == nil {
@@ -122,6 +130,9 @@ func (d *Directory) SetHosts(hostsByShard [][]string) {
 
 // SetMember adds or replaces a node, and requests its status in the background.
 func (d *Directory) SetMember(id NodeID, node Node) {
+	if client, isRemote := node.(*Client); isRemote {
+		client.peer.OnSilence(func(conn *peernet.Conn) { d.leaveSilentNode(id, conn) })
+	}
 	d.mu.Lock()
 	d.members[id] = &member{node: node, isNew: true}
 	d.mu.Unlock()
@@ -180,7 +191,7 @@ func (d *Directory) LearnLeader(shard allocator.ShardID, leader NodeID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, ok := d.members[leader]; ok && int(shard) < len(d.routes) {
-		d.routes[shard].leader = leader
+		d.routes[shard].setLeader(leader)
 	}
 }
 
@@ -193,7 +204,7 @@ func (d *Directory) LearnLeaderInTerm(shard allocator.ShardID, leader NodeID, te
 	if _, ok := d.members[leader]; !ok || int(shard) >= len(d.routes) || term <= d.routes[shard].term {
 		return
 	}
-	d.routes[shard].leader = leader
+	d.routes[shard].setLeader(leader)
 }
 
 // ForgetLeader clears the leader of shard if it is still the given node.
@@ -205,10 +216,12 @@ func (d *Directory) ForgetLeader(shard allocator.ShardID, node NodeID) {
 	}
 }
 
-// RecordSuccess records that a request to shard succeeded, which ends any recorded outage.
+// RecordSuccess records that a request to shard succeeded, which ends any recorded outage and releases the
+// requests that wait for its leader.
 func (d *Directory) RecordSuccess(shard allocator.ShardID) {
 	if int(shard) < len(d.lastSuccessNanos) {
 		d.lastSuccessNanos[shard].Store(int64(time.Since(d.createdAt)))
+		d.queues[shard].recordServed()
 	}
 	if reason, since := d.recordedOutage(shard); reason == ReasonNone && since.IsZero() {
 		return // the usual case, without the write lock
@@ -354,8 +367,15 @@ func (d *Directory) learnLeaderAndLogTime(id NodeID, s *ShardStatus) {
 		return
 	}
 	r := &d.routes[s.Shard]
-	if s.Term > r.term || r.leader == "" || (s.IsReadyLeader && s.Leader == id) {
-		r.leader = s.Leader
+	isFromReadyLeader := s.IsReadyLeader && s.Leader == id
+	if s.Term > r.term || r.leader == "" || isFromReadyLeader {
+		r.setLeader(s.Leader)
+	}
+	if isFromReadyLeader {
+		d.queues[s.Shard].recordReadyStatus()
+	}
+	if s.Term > r.term {
+		d.queues[s.Shard].startRound()
 	}
 	r.term = s.Term
 	d.learnLogTime(s, d.members[id].status.HasSpareCPU)

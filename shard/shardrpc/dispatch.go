@@ -3,7 +3,6 @@ package shardrpc
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,11 +18,8 @@ const (
 	// DefaultTimeout is the timeout of a proposal that has no deadline.
 	DefaultTimeout = 2 * time.Second
 
-	// minBackoff and maxBackoff bound the pause between retries while a shard has no usable leader. The pause
-	// doubles after each retry, and has jitter. The minimum is about one round trip on a local network. The maximum
-	// allows about 20 attempts per second during an election.
-	minBackoff = time.Millisecond
-	maxBackoff = 50 * time.Millisecond
+	// maxAttemptMargin limits how much earlier than its proposal an attempt ends.
+	maxAttemptMargin = 50 * time.Millisecond
 )
 
 // DispatcherConfig configures a Dispatcher.
@@ -43,10 +39,10 @@ type DispatcherConfig struct {
 //   - ReasonHomeShardChanged: the proposal is redirected to the shard that handles it since a split.
 //   - Unknown: the same command is sent again, which is safe unless it is marked NotIdempotent. After one unknown
 //     outcome, the proposal cannot end as NotApplied, whatever later attempts return.
-//   - A transient failure: the command is retried until the deadline. The response then has the last reason and the
-//     start of the outage.
+//   - A transient failure: the command waits in the shard's leaderQueue for another attempt. If the deadline passes, or
+//     the queue rejects the command, the response has the last reason and the start of the outage.
 //
-// A proposal has no goroutine of its own. It advances in callbacks from nodes and timers. All methods are safe for
+// A proposal has no goroutine of its own. It advances in callbacks from nodes and queues. All methods are safe for
 // concurrent use.
 type Dispatcher struct {
 	dir              *Directory
@@ -106,6 +102,7 @@ func (d *Dispatcher) Propose(p *Proposal) {
 	if f.deadline.IsZero() {
 		f.deadline = now.Add(DefaultTimeout)
 	}
+	f.hasLongTimeout = f.deadline.Sub(now) > DefaultTimeout
 	if reason := d.admit(f, now); reason != ReasonNone {
 		d.finish(p, f.finalResponse(Response{Outcome: NotApplied, Reason: reason, Shard: p.Shard}))
 		return
@@ -199,6 +196,8 @@ type pendingProposal struct {
 	id           uint64
 	firstAttempt Proposal // storage for the first attempt, which saves an allocation
 
+	hasLongTimeout bool // The caller has chosen to wait for longer than DefaultTimeout.
+
 	// mu guards the following fields. It is never held while a Node or Done is
 	// called.
 	mu                   sync.Mutex
@@ -208,19 +207,16 @@ type pendingProposal struct {
 	maybeApplied         bool     // Some attempt had an unknown outcome.
 	unknownOutcomeReason Reason   // reason of the last unknown outcome
 	followedHint         bool     // The last retry followed a leader hint.
-	backoffCount         int      // number of pauses so far
 	lastResponse         Response // outcome of the last attempt
 }
 
-// startAttempt sends the proposal to the presumed leader, or schedules a retry if no leader is known.
+// startAttempt sends the proposal to the presumed leader, or queues it if no leader is known.
 func (f *pendingProposal) startAttempt() { f.startAttemptAt(time.Now()) }
 
 // startAttemptAt is like startAttempt, for a caller that has just read the clock.
 func (f *pendingProposal) startAttemptAt(now time.Time) {
 	if f.shouldAbandon() {
-		if f.d.removeInFlight(f) {
-			f.abort(ReasonDeadline)
-		}
+		f.giveUp()
 		return
 	}
 	id, node, ok := f.d.dir.Leader(f.p.Shard)
@@ -281,7 +277,7 @@ func (f *pendingProposal) shouldAbandon() bool {
 // lets a node that has not applied the command report that in time. Otherwise the outcome would be unknown.
 func attemptDeadline(now, deadline time.Time) time.Time {
 	const marginDivisor = 8
-	return deadline.Add(-min(deadline.Sub(now)/marginDivisor, maxBackoff))
+	return deadline.Add(-min(deadline.Sub(now)/marginDivisor, maxAttemptMargin))
 }
 
 // handleResponse processes the response to an attempt. It ignores duplicate responses and responses to earlier
@@ -305,17 +301,20 @@ func (f *pendingProposal) handleResponse(attempt int, r Response) {
 	f.mu.Unlock()
 
 	f.d.updateDirectory(f.p.Shard, from, r)
+	if isRejectionByLeader(r) {
+		f.d.dir.queues[f.p.Shard].recordServed()
+	}
 	switch next := nextAction(r, f.p.NotIdempotent); next {
 	case actionComplete:
 		f.complete(r)
 	case actionFollowHint:
 		f.followHint(r)
-	case actionBackOff:
-		f.retryAfterBackoff(r)
+	case actionWait:
+		f.waitForLeader(r)
 	}
 }
 
-// followHint retries immediately at the hinted leader. After a second hint in a row it backs off instead, because
+// followHint retries immediately at the hinted leader. After a second hint in a row it waits instead, because
 // two nodes may name each other as the leader.
 func (f *pendingProposal) followHint(r Response) {
 	f.mu.Lock()
@@ -323,13 +322,13 @@ func (f *pendingProposal) followHint(r Response) {
 	f.followedHint = !again
 	f.mu.Unlock()
 	if again {
-		f.retryAfterBackoff(r)
+		f.waitForLeader(r)
 		return
 	}
 	f.startAttempt()
 }
 
-// retryWithoutLeader schedules a retry because no leader is known. It keeps the reason of an earlier attempt, which
+// retryWithoutLeader queues the proposal because no leader is known. It keeps the reason of an earlier attempt, which
 // is more informative.
 func (f *pendingProposal) retryWithoutLeader() {
 	f.mu.Lock()
@@ -338,20 +337,47 @@ func (f *pendingProposal) retryWithoutLeader() {
 	}
 	last := f.lastResponse
 	f.mu.Unlock()
-	f.retryAfterBackoff(last)
+	f.waitForLeader(last)
 }
 
-// retryAfterBackoff records the failure r in the directory, and schedules the next attempt after a pause.
-func (f *pendingProposal) retryAfterBackoff(r Response) {
+// waitForLeader records the failure r in the directory, and adds the proposal to its shard's queue. New demand fails
+// instead if the shard is down, because it would delay the other items of its batch.
+func (f *pendingProposal) waitForLeader(r Response) {
 	f.d.dir.RecordFailure(f.p.Shard, r.Reason, r.UnavailableSince)
+	class := allocator.CommandClass(f.p.Command)
+	lane := laneDemand
+	if class.IsUrgent() {
+		lane = laneUrgent
+	}
+	f.mu.Lock()
+	mayReject := class == allocator.ClassDemand && !f.maybeApplied && !f.hasLongTimeout
+	f.mu.Unlock()
+	if !f.d.dir.queues[f.p.Shard].add(f, lane, mayReject) {
+		f.giveUp()
+	}
+}
+
+// hasEnded implements waiter.
+func (f *pendingProposal) hasEnded() bool { return f.isFinished() || f.shouldAbandon() }
+
+// resume implements waiter.
+func (f *pendingProposal) resume() {
+	if !f.isFinished() {
+		f.startAttempt()
+	}
+}
+
+func (f *pendingProposal) isFinished() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.finished {
-		return
+	return f.finished
+}
+
+// giveUp finishes the proposal with the response that it would get at its deadline.
+func (f *pendingProposal) giveUp() {
+	if f.d.removeInFlight(f) {
+		f.abort(ReasonDeadline)
 	}
-	pause := min(minBackoff<<min(f.backoffCount, 10), maxBackoff)
-	f.backoffCount++
-	time.AfterFunc(pause/2+rand.N(pause/2), f.startAttempt)
 }
 
 // complete finishes the proposal with the response r, or redirects it if r has ReasonHomeShardChanged.
@@ -417,7 +443,7 @@ type retryAction uint8
 const (
 	actionComplete   retryAction = iota // complete the proposal
 	actionFollowHint                    // retry immediately at the hinted leader
-	actionBackOff                       // retry after a pause
+	actionWait                          // wait in the shard's leaderQueue
 )
 
 // nextAction decides whether and how to retry after the response r. It is the only place that makes this decision.
@@ -430,7 +456,7 @@ func nextAction(r Response, noRetry bool) retryAction {
 	case noRetry:
 		return actionComplete
 	}
-	return actionBackOff
+	return actionWait
 }
 
 // actionAfterNotApplied chooses a retry if the reason may be transient or specific to one node.
@@ -440,12 +466,20 @@ func actionAfterNotApplied(r Response) retryAction {
 		if r.Leader != "" {
 			return actionFollowHint
 		}
-		return actionBackOff
+		return actionWait
 	case ReasonNotReady, ReasonNoReplica, ReasonStopping, ReasonLeadershipLost, ReasonStoreError, ReasonUnreachable:
-		return actionBackOff
+		return actionWait
 	default: // none, overloaded, deadline, invalid, stock unreachable, restoring, memory full, home shard changed, withdrawn
 		return actionComplete
 	}
+}
+
+// isRejectionByLeader reports whether r is a final rejection that shows that waiting for a leader is over.
+func isRejectionByLeader(r Response) bool {
+	if r.Outcome != NotApplied || r.Reason == ReasonDeadline || r.Reason == ReasonInvalid { // These need no leader.
+		return false
+	}
+	return actionAfterNotApplied(r) == actionComplete
 }
 
 // updateDirectory records what the response r from node from reveals about the shard's leader and availability.

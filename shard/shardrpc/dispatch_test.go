@@ -98,15 +98,15 @@ func TestProposalOutcomes(t *testing.T) {
 func TestRetryActionForEveryReason(t *testing.T) {
 	want := map[Reason]retryAction{
 		ReasonNone:             actionComplete,
-		ReasonNotLeader:        actionBackOff,
-		ReasonNotReady:         actionBackOff,
-		ReasonNoReplica:        actionBackOff,
+		ReasonNotLeader:        actionWait,
+		ReasonNotReady:         actionWait,
+		ReasonNoReplica:        actionWait,
 		ReasonOverloaded:       actionComplete,
 		ReasonDeadline:         actionComplete,
-		ReasonStopping:         actionBackOff,
-		ReasonLeadershipLost:   actionBackOff,
-		ReasonStoreError:       actionBackOff,
-		ReasonUnreachable:      actionBackOff,
+		ReasonStopping:         actionWait,
+		ReasonLeadershipLost:   actionWait,
+		ReasonStoreError:       actionWait,
+		ReasonUnreachable:      actionWait,
 		ReasonInvalid:          actionComplete,
 		ReasonStockUnreachable: actionComplete,
 		ReasonRestoring:        actionComplete,
@@ -319,8 +319,8 @@ func TestAttemptEndsBeforeItsProposal(t *testing.T) {
 	now := time.Now()
 	for _, left := range []time.Duration{8 * time.Millisecond, 80 * time.Millisecond, 2 * time.Second, 30 * time.Second} {
 		got := now.Add(left).Sub(attemptDeadline(now, now.Add(left)))
-		if got <= 0 || got > left/4 || got > maxBackoff {
-			t.Errorf("a timeout of %v has a margin of %v, want a positive one of at most a quarter and at most maxBackoff", left, got)
+		if got <= 0 || got > left/4 || got > maxAttemptMargin {
+			t.Errorf("a timeout of %v has a margin of %v, want a positive one of at most a quarter and at most maxAttemptMargin", left, got)
 		}
 	}
 }

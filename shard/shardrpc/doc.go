@@ -9,6 +9,7 @@
 //   - client.go implements Node for a node in another process. Frequent requests use package peernet
 //     (remote_proposal.go, stockread.go). The others use package peerhttp (server.go).
 //   - directory.go and clock.go track the leader of each shard and the log time.
+//   - leader_queue.go holds the requests that wait for a leader, and succession.go takes requests away from a frozen one.
 //   - dispatch.go sends a command to its leader, and retries until the deadline. reads.go and stockread.go do
 //     the same for reads.
 //

@@ -121,6 +121,7 @@ func (d *Directory) beginStatusRequests() []NodeID {
 		isHost := slices.ContainsFunc(shards, func(shard allocator.ShardID) bool { return d.mayHost(id, shard) })
 		switch {
 		case m.statusPending:
+		case !m.isNew && m.isSilent(): // The refresh would wait for it in vain.
 		case m.isNew || isHost:
 			chosen = append(chosen, id)
 		default:

@@ -52,7 +52,7 @@ func (d *Dispatcher) ReadFingerprints(
 
 // lookupSKUs sends a request to the shard's leader, and checks that the response covers everything that was requested.
 func (d *Dispatcher) lookupSKUs(ctx context.Context, request SKULookupRequest) (response SKULookupResponse, err error) {
-	err = d.readFromLeader(ctx, request.Shard, func(n Node) (Reason, NodeID, error) {
+	err = d.readFromLeader(ctx, request.Shard, func(ctx context.Context, n Node) (Reason, NodeID, error) {
 		var err error
 		response, err = n.LookupSKUs(ctx, request)
 		complete := len(response.Exists) == len(request.SKUs) &&

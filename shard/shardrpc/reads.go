@@ -2,13 +2,13 @@ package shardrpc
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/sleep"
 )
 
 // UnavailableError reports that a shard did not respond in time.
@@ -86,16 +86,12 @@ type bucketRead struct {
 	responses []BucketResponse // indexed by shard; a shard without a report is missing
 }
 
-// run repeats rounds of requests, with backoff, until all shards have responded or ctx ends.
+// run repeats rounds of requests until all shards have responded or ctx ends.
 func (b *bucketRead) run(ctx context.Context) SKUReadResult {
-	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
+	for {
 		b.runRound(ctx)
 		all := b.result()
-		if len(all.MissingShards) == 0 || ctx.Err() != nil {
-			return all
-		}
-		sleep.For(ctx, pause/2+rand.N(pause/2))
-		if ctx.Err() != nil {
+		if len(all.MissingShards) == 0 || !b.d.waitForAnyLeader(ctx, all.MissingShards...) {
 			return all
 		}
 	}
@@ -161,7 +157,16 @@ func (b *bucketRead) groupMissingByLeader() []nodeBatch {
 func (b *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 	request := b.request
 	request.Shards = q.shards
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stops := make([]func() bool, len(q.shards))
+	for i, shard := range q.shards {
+		stops[i] = b.d.dir.cancelOnSuccessor(shard, q.id, cancel)
+	}
 	responses, err := q.node.ReadBuckets(ctx, request)
+	for _, stop := range stops {
+		stop()
+	}
 	if err != nil {
 		for _, shard := range q.shards {
 			b.d.recordReadError(ctx, shard, q.id, ReasonUnreachable)
@@ -200,6 +205,9 @@ func (b *bucketRead) result() (all SKUReadResult) {
 // recordReadError updates the directory after a read returned an error. If ctx has ended, the error is not the
 // node's fault, so the node remains the presumed leader.
 func (d *Dispatcher) recordReadError(ctx context.Context, shard allocator.ShardID, from NodeID, reason Reason) {
+	if errors.Is(context.Cause(ctx), errLeaderReplaced) {
+		return
+	}
 	if ctx.Err() != nil {
 		d.dir.RecordFailure(shard, ReasonDeadline, time.Time{})
 		return
@@ -218,7 +226,7 @@ func (d *Dispatcher) recordReadRejection(shard allocator.ShardID, from NodeID, r
 // ctx ends. The error is an *UnavailableError.
 func (d *Dispatcher) ReadReservation(ctx context.Context, r ReservationRequest) (allocator.Reservation, bool, error) {
 	var a ReservationResponse
-	err := d.readFromLeader(ctx, r.ID.Shard, func(n Node) (Reason, NodeID, error) {
+	err := d.readFromLeader(ctx, r.ID.Shard, func(ctx context.Context, n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.ReadReservation(ctx, r)
 		return a.Reason, a.Leader, err
@@ -253,7 +261,7 @@ func (d *Dispatcher) ReadBucketsOfShard(
 func (d *Dispatcher) readShardReports(
 	ctx context.Context, request BucketsRequest,
 ) (reports []allocator.BucketReport, err error) {
-	err = d.readFromLeader(ctx, request.Shards[0], func(n Node) (Reason, NodeID, error) {
+	err = d.readFromLeader(ctx, request.Shards[0], func(ctx context.Context, n Node) (Reason, NodeID, error) {
 		responses, err := n.ReadBuckets(ctx, request)
 		if err != nil {
 			return ReasonNone, "", err
@@ -273,7 +281,7 @@ func (d *Dispatcher) readShardReports(
 // ListSKUs lists the SKUs of one anchor shard, and retries until ctx ends. The error is an *UnavailableError.
 func (d *Dispatcher) ListSKUs(ctx context.Context, r ListSKUsRequest) (ListSKUsResponse, error) {
 	var a ListSKUsResponse
-	err := d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
+	err := d.readFromLeader(ctx, r.Shard, func(ctx context.Context, n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.ListSKUs(ctx, r)
 		return a.Reason, a.Leader, err
@@ -284,7 +292,7 @@ func (d *Dispatcher) ListSKUs(ctx context.Context, r ListSKUsRequest) (ListSKUsR
 // SearchReservations lists the matching open reservations of one shard, and retries until ctx ends. The error is an
 // *UnavailableError.
 func (d *Dispatcher) SearchReservations(ctx context.Context, r SearchRequest) (a SearchResponse, err error) {
-	err = d.readFromLeader(ctx, r.Shard, func(n Node) (Reason, NodeID, error) {
+	err = d.readFromLeader(ctx, r.Shard, func(ctx context.Context, n Node) (Reason, NodeID, error) {
 		var err error
 		a, err = n.SearchReservations(ctx, r)
 		return a.Reason, a.Leader, err
@@ -292,29 +300,67 @@ func (d *Dispatcher) SearchReservations(ctx context.Context, r SearchRequest) (a
 	return a, err
 }
 
-// readFromLeader calls send with the shard's presumed leader, and retries with backoff until the read succeeds or
-// ctx ends. The function send returns the Reason and the leader hint from the node's response.
-func (d *Dispatcher) readFromLeader(ctx context.Context, shard allocator.ShardID, send func(Node) (Reason, NodeID, error)) error {
-	for pause := minBackoff; ; pause = min(2*pause, maxBackoff) {
-		if d.readOnce(ctx, shard, send) {
-			return nil
-		}
-		sleep.For(ctx, pause/2+rand.N(pause/2))
-		if ctx.Err() != nil {
+// readSender sends one attempt of a read. It returns the Reason and the leader hint from the node's response.
+type readSender func(context.Context, Node) (Reason, NodeID, error)
+
+// readFromLeader calls send with the shard's presumed leader, until the read succeeds or ctx ends.
+func (d *Dispatcher) readFromLeader(ctx context.Context, shard allocator.ShardID, send readSender) error {
+	for !d.readOnce(ctx, shard, send) {
+		if !d.waitForAnyLeader(ctx, shard) {
 			return d.unavailableError(shard)
 		}
 	}
+	return nil
+}
+
+// waitingRead is a read in the leaderQueue of one or more shards.
+type waitingRead struct {
+	isResumed atomic.Bool
+	resumed   chan struct{}
+}
+
+// hasEnded implements waiter.
+func (w *waitingRead) hasEnded() bool { return w.isResumed.Load() }
+
+// resume implements waiter.
+func (w *waitingRead) resume() {
+	if !w.isResumed.Swap(true) {
+		close(w.resumed)
+	}
+}
+
+// waitForAnyLeader blocks until the queue of one of the shards allows another attempt. It returns false if ctx has ended.
+func (d *Dispatcher) waitForAnyLeader(ctx context.Context, shards ...allocator.ShardID) bool {
+	if ctx.Err() != nil {
+		return false
+	}
+	w := &waitingRead{resumed: make(chan struct{})}
+	for _, shard := range shards {
+		if int(shard) < d.dir.Shards() {
+			d.dir.queues[shard].add(w, laneReads, false)
+		}
+	}
+	select {
+	case <-w.resumed:
+	case <-ctx.Done():
+		w.resume()
+	}
+	return ctx.Err() == nil
 }
 
 // readOnce makes one attempt of readFromLeader, and reports whether it succeeded.
-func (d *Dispatcher) readOnce(ctx context.Context, shard allocator.ShardID, send func(Node) (Reason, NodeID, error)) bool {
+func (d *Dispatcher) readOnce(ctx context.Context, shard allocator.ShardID, send readSender) bool {
 	d.metrics.readRounds.Inc()
 	id, node, ok := d.dir.Leader(shard)
 	if !ok {
 		d.dir.recordNoLeader(shard)
 		return false
 	}
-	reason, leader, err := send(node)
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	stop := d.dir.cancelOnSuccessor(shard, id, cancel)
+	defer stop()
+	reason, leader, err := send(ctx, node)
 	switch {
 	case err != nil:
 		d.recordReadError(ctx, shard, id, ReasonUnreachable)

@@ -21,8 +21,6 @@ const (
 	// stockReadTimeout limits one call. It is ten times the default election timeout, so a network that is too slow
 	// for it cannot keep a leader either.
 	stockReadTimeout = 5 * time.Second
-	// leaderCheckInterval is how often an unanswered call checks whether the shard has a new leader.
-	leaderCheckInterval = 100 * time.Millisecond
 	// maxSKUsPerCheapRead is the size up to which a read may delay the proposals that follow it on its connection.
 	maxSKUsPerCheapRead = 128
 )
@@ -85,7 +83,7 @@ type StockResponse struct {
 // reachable leader.
 func (d *Dispatcher) ReadStock(ctx context.Context, r StockRequest) ([]allocator.BucketReport, error) {
 	reports := make([]allocator.BucketReport, len(r.SKUs))
-	send := d.stockSender(ctx, r, reports, 1)
+	send := stockSender(r, reports, 1)
 	for attempt := 0; attempt < stockReadAttempts && ctx.Err() == nil; attempt++ {
 		if d.readOnce(ctx, r.Shard, send) {
 			return reports, nil
@@ -97,7 +95,7 @@ func (d *Dispatcher) ReadStock(ctx context.Context, r StockRequest) ([]allocator
 // AwaitStock is like ReadStock, but retries until ctx ends.
 func (d *Dispatcher) AwaitStock(ctx context.Context, r StockRequest) ([]allocator.BucketReport, error) {
 	reports := make([]allocator.BucketReport, len(r.SKUs))
-	if err := d.readFromLeader(ctx, r.Shard, d.stockSender(ctx, r, reports, 1)); err != nil {
+	if err := d.readFromLeader(ctx, r.Shard, stockSender(r, reports, 1)); err != nil {
 		return nil, err
 	}
 	return reports, nil
@@ -112,7 +110,7 @@ func (d *Dispatcher) ReadCuts(ctx context.Context, r StockRequest) []SKUReadResu
 	read := func(shard int) {
 		request := r
 		request.Shard = allocator.ShardID(shard)
-		errs[shard] = d.readFromLeader(ctx, request.Shard, d.stockSender(ctx, request, reports[shard:], shards))
+		errs[shard] = d.readFromLeader(ctx, request.Shard, stockSender(request, reports[shard:], shards))
 	}
 	var others sync.WaitGroup
 	for shard := 1; shard < shards; shard++ {
@@ -139,39 +137,15 @@ func (d *Dispatcher) ReadCuts(ctx context.Context, r StockRequest) []SKUReadResu
 
 // stockSender returns the function that sends one attempt of a read. That function stores the reports as
 // StockRequest.unpack does.
-func (d *Dispatcher) stockSender(
-	ctx context.Context, r StockRequest, reports []allocator.BucketReport, stride int,
-) func(Node) (Reason, NodeID, error) {
-	return func(n Node) (Reason, NodeID, error) {
-		callCtx, cancel := d.contextWhileLeading(ctx, r.Shard, n)
+func stockSender(r StockRequest, reports []allocator.BucketReport, stride int) readSender {
+	return func(ctx context.Context, n Node) (Reason, NodeID, error) {
+		callCtx, cancel := context.WithTimeout(ctx, stockReadTimeout)
 		defer cancel()
 		response, err := n.ReadStock(callCtx, r)
 		if err == nil && response.Reason == ReasonNone {
 			err = r.unpack(response.Packed, reports, stride)
 		}
 		return response.Reason, response.Leader, err
-	}
-}
-
-// contextWhileLeading returns a context that ends after stockReadTimeout, or when the directory names another leader
-// of the shard. Callers limit their concurrent calls to each shard, so a call to a frozen node must not outlast the
-// failover.
-func (d *Dispatcher) contextWhileLeading(
-	ctx context.Context, shard allocator.ShardID, leader Node,
-) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(ctx, stockReadTimeout)
-	var check func()
-	check = func() {
-		if _, current, ok := d.dir.knownLeader(shard); ok && current != leader {
-			cancel()
-		} else if ctx.Err() == nil {
-			time.AfterFunc(leaderCheckInterval, check)
-		}
-	}
-	firstCheck := time.AfterFunc(leaderCheckInterval, check)
-	return ctx, func() {
-		firstCheck.Stop()
-		cancel()
 	}
 }
 

@@ -247,7 +247,7 @@ func TestReadStockLeavesAFrozenLeader(t *testing.T) {
 		time.AfterFunc(failover, func() { d.Directory().LearnLeader(0, others[0]) })
 		started := time.Now()
 		_, err := d.ReadStock(t.Context(), StockRequest{SKUs: stockSKUs})
-		if took := time.Since(started); err != nil || took > failover+leaderCheckInterval {
+		if took := time.Since(started); err != nil || took > failover {
 			t.Errorf("ReadStock returned %v after %v, want success soon after the failover at %v", err, took, failover)
 		}
 	})

@@ -31,7 +31,7 @@ func (c *Client) PreviewTimeAdvance(ctx context.Context, r TimeAdvanceRequest) (
 func (d *Dispatcher) PreviewTimeAdvance(
 	ctx context.Context, shard allocator.ShardID, readClock func() time.Time,
 ) (response TimeAdvanceResponse, err error) {
-	err = d.readFromLeader(ctx, shard, func(n Node) (Reason, NodeID, error) {
+	err = d.readFromLeader(ctx, shard, func(ctx context.Context, n Node) (Reason, NodeID, error) {
 		var err error
 		response, err = n.PreviewTimeAdvance(ctx, TimeAdvanceRequest{Shard: shard, To: allocator.Millis(readClock().UnixMilli())})
 		return response.Reason, response.Leader, err

@@ -17,6 +17,11 @@ type UrgencyReporter interface {
 	IsUrgent() bool
 }
 
+func isUrgentCall(handler ResponseHandler) bool {
+	call, ok := handler.(UrgencyReporter)
+	return ok && call.IsUrgent()
+}
+
 var (
 	// ErrUnsent is wrapped by errors of requests that were not sent.
 	ErrUnsent = errors.New("nothing was sent")

@@ -15,16 +15,6 @@ import (
 	"stockade/internal/platform"
 )
 
-const (
-	// livenessInterval is how often each connection is checked. A peer that has sent nothing since the last check
-	// is pinged.
-	livenessInterval = 250 * time.Millisecond
-
-	// idleTimeout is how long a peer may send nothing before its connection is closed. It is about one election
-	// timeout. Even a busy machine rarely takes that long to respond to a ping.
-	idleTimeout = 1500 * time.Millisecond
-)
-
 var (
 	errClosed         = errors.New("the connection is closed")
 	errUnresponsive   = errors.New("the node stopped responding")
@@ -52,7 +42,7 @@ type Conn struct {
 	queue         writeQueue
 	outgoingCalls *deadlines.Set[pendingCall]
 	lastCallID    uint64
-	idleTime      time.Duration
+	liveness      liveness
 	closed        closeInfo
 }
 
@@ -306,8 +296,7 @@ func (c *Conn) receive(frames *Reader, others *inbox) error {
 // isUrgent reports whether a message overtakes the others in the inbox.
 func (c *Conn) isUrgent(m *incomingMessage) bool {
 	if m.call != nil {
-		call, ok := m.call.(UrgencyReporter)
-		return ok && call.IsUrgent()
+		return isUrgentCall(m.call)
 	}
 	isUrgent := c.handlers[m.header.Kind].isUrgent
 	return isUrgent != nil && isUrgent(m.body)
@@ -327,7 +316,8 @@ func (c *Conn) handle(m *incomingMessage) {
 		c.handledSinceLivenessCheck.Store(true)
 	}
 	switch {
-	case m.header.Kind == kindPong: // A pong is only a sign of life.
+	case m.header.Kind == kindPong:
+		c.recordPong()
 	case m.header.Kind == kindPing:
 		c.enqueue(Header{Kind: kindPong}, Text(""))
 	case m.header.Kind == KindResponse:
@@ -353,22 +343,22 @@ func (c *Conn) expireCalls() {
 	}
 }
 
-// checkLiveness pings a peer that has been idle, and closes the connection after idleTimeout. It runs every
-// livenessInterval.
-func (c *Conn) checkLiveness() {
+// AbandonCalls fails the pending calls whose handlers match with err, the urgent ones first. The peer may still receive
+// the requests, but its responses are ignored. The function matches must not use the connection.
+func (c *Conn) AbandonCalls(err error, matches func(ResponseHandler) bool) {
 	c.mu.Lock()
-	if c.handledSinceLivenessCheck.Swap(false) {
-		c.idleTime = 0
-	} else {
-		c.idleTime += livenessInterval
-	}
-	idle := c.idleTime
+	abandoned := c.outgoingCalls.TakeFunc(func(k pendingCall) bool { return matches(k.handler) })
 	c.mu.Unlock()
-	switch {
-	case idle >= idleTimeout:
-		c.closeWithError(errUnresponsive)
-	case idle > 0:
-		c.enqueue(Header{Kind: kindPing}, Text(""))
+	var others []ResponseHandler
+	for _, k := range abandoned {
+		if isUrgentCall(k.handler) {
+			k.handler.HandleResponse(nil, err)
+		} else {
+			others = append(others, k.handler)
+		}
+	}
+	for _, handler := range others {
+		handler.HandleResponse(nil, err)
 	}
 }
 

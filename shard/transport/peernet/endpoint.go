@@ -140,7 +140,9 @@ func (e *Endpoint) monitorConns() {
 		}
 		for _, c := range e.allConns() {
 			e.measurePath(c)
-			c.checkLiveness()
+			if silentAt := c.checkLiveness(); !silentAt.IsZero() {
+				e.reportSilenceAt(silentAt, c)
+			}
 		}
 		e.notifyIfSelfIsDuplicate()
 	}

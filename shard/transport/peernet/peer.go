@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"stockade/internal/sleep"
@@ -32,6 +33,7 @@ type Peer struct {
 	createdAt      time.Time
 	firstDialDone  chan struct{} // closed after the first attempt to connect
 	path           pathMeter
+	handleSilence  atomic.Pointer[func(*Conn)] // see OnSilence
 
 	mu                         sync.Mutex
 	outbound                   *Conn     // latest connection dialed by this process; may be nil or closed
