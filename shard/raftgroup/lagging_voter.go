@@ -8,7 +8,7 @@ import (
 	"stockade/shard/cluster/placement"
 )
 
-// When the leader of three replicas is lost, a replica that lags cannot win the election, but its vote is needed. In two
+// When only a quorum of the replicas remains, one that lags cannot win the election, but its vote is needed. In two
 // cases, hashicorp/raft would withhold that vote until the old leader returns: the replica has an outdated leader, or an
 // outdated list of members.
 //

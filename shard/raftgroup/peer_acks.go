@@ -17,8 +17,8 @@ import (
 // not vote meanwhile. If it turns out to lack entries, it votes only for candidates that have those entries, and
 // does not start an election until it has caught up.
 //
-// Peers keep this knowledge only in memory. If all of them have restarted, the loss goes undetected, and
-// coldstart.go limits the damage.
+// Peers keep this knowledge only in memory, and followers know nothing about each other. If the peers that knew are
+// down or have restarted, the loss goes undetected, and coldstart.go limits the damage.
 
 // ackPosition is the last log index that a replica is known to have on disk, with the term in which it was
 // acknowledged.

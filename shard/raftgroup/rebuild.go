@@ -15,8 +15,11 @@ import (
 // it could elect a leader that lacks committed entries, and acknowledged reservations would be lost.
 //
 // The replica therefore withholds its votes, even across restarts, until it has caught up with a leader that has
-// committed an entry in its own term. Such a leader has all earlier committed entries. If another of three replicas
-// is down meanwhile, the group has no quorum.
+// committed an entry in its own term. Such a leader has all earlier committed entries. Meanwhile, the replica
+// counts as one of the failures that the group tolerates.
+//
+// With more than three voters, an entry that the replica has acknowledged may still be uncommitted, and the leader keeps
+// counting that acknowledgment. The replica therefore also waits for the entries that the leader believes it to have.
 //
 // One gap remains after the loss of the write-ahead log: the replica no longer knows how it voted. Waiting for a
 // leader that has committed an entry closes the gap in practice. A replica that is added under a new server ID has
@@ -57,7 +60,7 @@ func (r *rebuilder) run(ctx context.Context) {
 	}
 	ticker := time.NewTicker(rebuildPollInterval)
 	defer ticker.Stop()
-	for !r.logTracker.hasCaughtUp(r.votes.leaderCommit()) {
+	for !r.logTracker.hasCaughtUp(r.votes.catchUpTarget()) {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -71,14 +74,14 @@ func (r *rebuilder) run(ctx context.Context) {
 	r.cfg.Log.Info("replica rebuilt; voting resumed")
 }
 
-// voteFilter rejects vote requests until votingEnabled is set. Meanwhile, it records the leader's commit index,
-// which shows when the replica has caught up. A nil voteFilter never withholds votes.
+// voteFilter rejects vote requests until votingEnabled is set. Meanwhile, it records the index
+// that shows when the replica has caught up. A nil voteFilter never withholds votes.
 type voteFilter struct {
 	votingEnabled atomic.Bool
 
-	mu                sync.Mutex
-	leaderTerm        uint64
-	leaderCommitIndex uint64
+	mu          sync.Mutex
+	leaderTerm  uint64
+	targetIndex uint64
 	// minCandidatePosition is the log position that a candidate needs to get a vote while voting is disabled. If it is
 	// zero, no candidate gets one.
 	minCandidatePosition ackPosition
@@ -103,7 +106,7 @@ func (v *voteFilter) allowsCandidate(candidate ackPosition) bool {
 }
 
 // intercept rejects an election RPC if votes are withheld, and reports whether it did. For an AppendEntries
-// request, it records the leader's commit index.
+// request, it updates catchUpTarget.
 func (v *voteFilter) intercept(rpc *raft.RPC) bool {
 	if !v.isWithheld() {
 		return false
@@ -125,25 +128,25 @@ func (v *voteFilter) intercept(rpc *raft.RPC) bool {
 		rpc.Respond(&raft.TimeoutNowResponse{}, errVotesWithheld)
 		return true
 	case *raft.AppendEntriesRequest:
-		v.recordLeaderCommit(req.Term, req.LeaderCommitIndex)
+		v.raiseCatchUpTarget(req.Term, max(req.LeaderCommitIndex, req.PrevLogEntry))
 	}
 	return false
 }
 
-func (v *voteFilter) recordLeaderCommit(term, commit uint64) {
+func (v *voteFilter) raiseCatchUpTarget(term, index uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if term > v.leaderTerm {
-		v.leaderTerm, v.leaderCommitIndex = term, 0
+		v.leaderTerm, v.targetIndex = term, 0
 	}
 	if term == v.leaderTerm {
-		v.leaderCommitIndex = max(v.leaderCommitIndex, commit)
+		v.targetIndex = max(v.targetIndex, index)
 	}
 }
 
-// leaderCommit returns the latest term that a leader has sent, and that leader's commit index.
-func (v *voteFilter) leaderCommit() (term, commit uint64) {
+// catchUpTarget returns the latest term that a leader has sent, and the index that the replica must commit before it votes.
+func (v *voteFilter) catchUpTarget() (term, index uint64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.leaderTerm, v.leaderCommitIndex
+	return v.leaderTerm, v.targetIndex
 }
