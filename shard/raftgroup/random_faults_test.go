@@ -24,12 +24,13 @@ const (
 
 	stepsPerRun  = 25
 	maxStepPause = 900 * time.Millisecond
-	// minVoters is the number of voters below which a run removes no member.
-	minVoters = 3
 )
 
 // TestAnyQuorumElectsAfterRandomFaults changes members, moves leadership, takes snapshots and blocks links at random, while
 // a workload writes and checks records. A random quorum of the final voters must then elect a leader on its own.
+//
+// An even seed has three to five voters. An odd seed has five or six, like a shard with five replicas of which one may be
+// moving, so its run always ends with two failed voters.
 func TestAnyQuorumElectsAfterRandomFaults(t *testing.T) {
 	for _, seed := range chooseFaultSeeds(t) {
 		passed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -58,7 +59,7 @@ func chooseFaultSeeds(t *testing.T) (seeds []uint64) {
 	return seeds
 }
 
-// faultRun is a group of five replicas under random faults.
+// faultRun is a group of replicas under random faults.
 type faultRun struct {
 	t        *testing.T
 	random   *rand.Rand
@@ -67,6 +68,7 @@ type faultRun struct {
 	workload *workload
 	steps    []string // The steps so far, for the report of a failure.
 
+	minVoters int // The run removes no member of a group with this many voters.
 	transfers []attemptedTransfer
 }
 
@@ -113,7 +115,13 @@ func startFaultRun(t *testing.T, seed uint64) *faultRun {
 	conf.ShutdownOnRemove = false
 	conf.MaxAppendEntries = MaxAppendEntries
 	conf.CommitTimeout = time.Second
-	r.all = startReplicasOn(t, memnet.NewWithLinks(r.links), conf, "a", "b", "c", "d", "e")
+	names := []string{"a", "b", "c", "d", "e"}
+	r.minVoters = 3
+	if seed%2 == 1 {
+		names = append(names, "f")
+		r.minVoters = 5
+	}
+	r.all = startReplicasOn(t, memnet.NewWithLinks(r.links), conf, names...)
 	t.Cleanup(r.links.UnblockAll)
 	r.workload = newWorkload(t, r.all)
 	return r
@@ -174,7 +182,7 @@ func (r *faultRun) changeRoleOf(target string, leader *testReplica) {
 		r.transferLeadership(ctx, leader, target)
 	case choice == 1:
 		r.record("%s asks %s to take over: %v", leader.name(), target, leader.RequestTakeover(ctx, target))
-	case len(voters) > minVoters:
+	case len(voters) > r.minVoters:
 		r.record("%s removes %s: %v", leader.name(), target, leader.ChangeMembership(ctx, placement.Remove, target))
 	}
 }

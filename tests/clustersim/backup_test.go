@@ -40,7 +40,11 @@ func TestBackupAndRestoreUnderFaults(t *testing.T) {
 	for i, s := range all {
 		size := []int{1, 2, 3, 5}[i]
 		t.Run(fmt.Sprintf("%d nodes", size), func(t *testing.T) {
-			inVirtualTime(t, func(t *testing.T) { s.restoreAndVerify(t, newCluster(t, seed, size, defaultShards), sim.skus) })
+			inVirtualTime(t, func(t *testing.T) {
+				c := newCluster(t, seed, size, defaultShards)
+				c.baseConfig.Replicas = max(size, defaultHosts) // A restore is the way from three replicas to five.
+				s.restoreAndVerify(t, c, sim.skus)
+			})
 		})
 	}
 }
@@ -117,6 +121,10 @@ func (s *savedBackup) restoreAndVerify(t *testing.T, c *cluster, skus []string) 
 	}
 	if got := c.hosts[0].runningNode().Cluster().ActiveShards(); got != s.activeShards {
 		t.Errorf("the restored cluster has %d active shards, want %d", got, s.activeShards)
+	}
+	wantReplicas := min(len(c.hosts), max(c.baseConfig.Replicas, defaultHosts))
+	if hosts := c.hosts[0].runningNode().Cluster().Hosts[0]; len(hosts) != wantReplicas {
+		t.Errorf("the restored shard 0 has the hosts %v, want %d", hosts, wantReplicas)
 	}
 	for _, sku := range skus {
 		if sums := sim.readReconciliation(sku); !sums.Balanced {

@@ -2,7 +2,6 @@ package clustersim
 
 import (
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -55,10 +54,6 @@ func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
 		maxSyncDelay:    defaultMaxSyncDelay,
 	}
 	c.net = memnet.NewWithLinks(memnet.NewLinks(c.randomNetworkDelay, nil))
-	for i := range hosts {
-		name := fmt.Sprintf("n%d", i+1)
-		c.baseConfig.InitialPeers = append(c.baseConfig.InitialPeers, clusterconfig.Peer{ID: shardrpc.NodeID(name), Addr: name})
-	}
 	c.baseConfig.Shards, c.baseConfig.Logger = shards, newNodeLogger()
 	c.baseConfig.Retention = 24 * time.Hour
 	c.baseConfig.Storage = shard.Storage{
@@ -66,10 +61,17 @@ func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
 		SegmentSize: walSegmentSize, CacheSize: 64,
 		EraseEvery: 10 * time.Second,
 	}
-	for i := range hosts {
-		c.hosts = append(c.hosts, newHost(c, i))
-	}
+	c.addInitialHosts(hosts)
 	return c
+}
+
+// addInitialHosts adds hosts whose nodes take part in forming the cluster.
+func (c *cluster) addInitialHosts(count int) {
+	for range count {
+		h := newHost(c, len(c.hosts))
+		c.hosts = append(c.hosts, h)
+		c.baseConfig.InitialPeers = append(c.baseConfig.InitialPeers, clusterconfig.Peer{ID: shardrpc.NodeID(h.name), Addr: h.name})
+	}
 }
 
 // randomDuration returns a random duration below longest(). It calls longest while it holds mu.

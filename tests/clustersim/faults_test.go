@@ -196,7 +196,7 @@ func jumpClock(sim *simulation, rng *rand.Rand) (func() error, error) {
 	return noHeal, nil
 }
 
-// damageFile kills a node and flips a bit in one of its files. It first waits until the other two nodes have made
+// damageFile kills a node and flips a bit in one of its files. It first waits until the other nodes have made
 // progress alone. They then have every acknowledged write, so one replica may be lost. The damaged node must either
 // start, or report the damage and be rebuilt.
 func damageFile(sim *simulation, rng *rand.Rand) (func() error, error) {

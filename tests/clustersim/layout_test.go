@@ -21,6 +21,8 @@ const (
 	// grown starts with three nodes and one active shard. Under load, it grows to six nodes and splits into two shards.
 	// Clients call two standalone routers.
 	grown layout = "grown"
+	// fiveReplicas is like threeNodes, but has five nodes and five replicas per shard.
+	fiveReplicas layout = "five replicas"
 )
 
 const (
@@ -29,22 +31,28 @@ const (
 	grownRouters      = 2
 )
 
-// layoutOfSeed returns grown for every third seed. The other choices that depend on a seed have even periods, so each of
-// them occurs in both layouts.
+// layoutOfSeed returns the layouts in turn. The other choices that depend on a seed have periods of two or four, so each
+// of them occurs in every layout.
 func layoutOfSeed(seed uint64) layout {
-	if seed%3 == 0 {
-		return grown
-	}
-	return threeNodes
+	return []layout{grown, threeNodes, fiveReplicas}[seed%3]
 }
 
 // useLayout selects the layout of a simulation that has not started.
 func (sim *simulation) useLayout(l layout) {
 	sim.t.Logf("layout: %s", l)
 	sim.layout = l
-	if l != grown {
-		return
+	switch l {
+	case grown:
+		sim.prepareGrowth()
+	case fiveReplicas:
+		sim.baseConfig.Replicas = 5
+		sim.addInitialHosts(sim.baseConfig.Replicas - defaultHosts)
+	case threeNodes:
 	}
+}
+
+// prepareGrowth adds the hosts and routers of the grown layout. The hosts join in growAndSplit.
+func (sim *simulation) prepareGrowth() {
 	sim.baseConfig.InUse = 1
 	sim.activeShards.Store(1)
 	sim.sendsBuyerIDs = true

@@ -83,7 +83,11 @@ func TestRandomFaults(t *testing.T) {
 				sim.faultCount = int(faultsPerRun)
 				sim.baseConfig.Storage.Snapshots.Adaptive = seed%2 == 0
 			}
-			sim := simulate(t, seed, configure, (*simulation).injectFaults)
+			inject := (*simulation).injectFaults
+			if layoutOfSeed(seed) == fiveReplicas {
+				inject = (*simulation).injectFaultsAndDoubleFailures
+			}
+			sim := simulate(t, seed, configure, inject)
 			virtualTime += sim.duration
 			for fault, runs := range sim.faultCounts {
 				faultCounts[fault] += runs
