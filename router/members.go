@@ -95,6 +95,8 @@ func checkChangeIsSafe(config *clusterconfig.Cluster, status *api.Cluster, chang
 	advice := "the cluster needs at least three nodes to run without one of them"
 	if unreachable := unreachableNodes(&withoutNode); len(unreachable) > 0 {
 		advice = "start the unreachable nodes first (" + strings.Join(unreachable, ", ") + ")"
+	} else if len(status.Nodes) >= clusterconfig.DefaultReplicas {
+		advice = "run stockade doctor, and repair the other nodes first"
 	}
 	switch change.Op {
 	case clusterconfig.Split:

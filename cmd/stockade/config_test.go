@@ -100,6 +100,7 @@ func TestBadValues(t *testing.T) {
 	for _, tc := range []struct{ flag, text, says string }{
 		{"shards", "many", "must be an integer from 1 to 1024"},
 		{"shards", "0", "must be an integer from 1 to 1024"},
+		{"replicas", "4", "must be 3 or 5"},
 		{"nodes", "99", "must be an integer from 1 to 9"},
 		{"http", "8400", "must be HOST:PORT"},
 		{"http", "localhost:web", "must be HOST:PORT"},

@@ -287,6 +287,24 @@ func TestDevReusesStoredSettings(t *testing.T) {
 	runCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir, "--retention", "15m")...).ExpectCodeAndStderr(t, exitError, "--retention 5m0s")
 }
 
+func TestDevWithFiveReplicas(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	devWith := func(flags ...string) []string {
+		return append(clitest.WithFreePortFlags("dev", "--data-dir", dir, "--shards", "1"), flags...)
+	}
+	runCLI(t, devWith("--replicas", "5", "--nodes", "4")...).ExpectCodeAndStderr(t, exitError, "use --nodes 5")
+	for _, args := range [][]string{devWith("--replicas", "5"), devWith()} {
+		r := startCLI(t, args...)
+		var cluster api.Cluster
+		apitest.MustCall(t, http.StatusOK, http.MethodGet, r.addrs.Ops, "/v1/cluster", "", nil).Decode(t, &cluster)
+		r.stop(t, exitOK)
+		if voters := cluster.Shards[0].Voters; len(voters) != 5 {
+			t.Errorf("with %v, the voters are %v, want five", args, voters)
+		}
+	}
+	runCLI(t, devWith("--replicas", "3")...).ExpectCodeAndStderr(t, exitError, "start with --replicas 5")
+}
+
 func TestPortInUse(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

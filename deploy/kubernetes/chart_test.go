@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
+
+	appsv1 "k8s.io/api/apps/v1"
 )
 
 // TestValuesSchema validates changes to values.yaml against the chart's schema, with the same library that Helm
@@ -26,6 +28,7 @@ func TestValuesSchema(t *testing.T) {
 		"nodez: 5": false, "nodes: 2": false, "memory: 4GB": false, "memory: 4": false, "image: {tag: a}": false,
 		"settings: {log-level: debug}": false, "settings: {STOCKADE_JOIN: [a, b]}": false,
 		"exporter: {destination: kafka}": false, "exporter: {to: a}": false,
+		"{replicas: 5, nodes: 5}": true, "{replicas: 5, nodes: 4}": false, "{replicas: 4, nodes: 5}": false,
 		"imagePullSecrets: [a]": false, "nodeSelector: {a: true}": false,
 	} {
 		if err := schema.Validate(chartValues(t, change)); valid != (err == nil) {
@@ -114,6 +117,39 @@ func TestBackupVolumeSize(t *testing.T) {
 		rendered, err := executeTemplate("stockade.yaml", chartValues(t, c.changes), c.existing)
 		if err != nil || !strings.Contains(rendered, "\n  resources: {requests: {storage: "+c.want+"}") {
 			t.Errorf("with %s and the objects %v, no claim has the size %s (error: %v)", c.changes, c.existing, c.want, err)
+		}
+	}
+}
+
+// nodeArgs returns the arguments of the nodes, with the given changes to the values.
+func nodeArgs(t *testing.T, changes string) []string {
+	t.Helper()
+	for _, rendered := range renderObjects(t, changes) {
+		if nodes, ok := rendered.(*appsv1.StatefulSet); ok {
+			return nodes.Spec.Template.Spec.Containers[0].Args
+		}
+	}
+	t.Fatal("the chart has no StatefulSet")
+	return nil
+}
+
+func TestFiveReplicasHaveFiveInitialNodes(t *testing.T) {
+	args := strings.Join(nodeArgs(t, "{replicas: 5, nodes: 7}"), " ")
+	if !strings.Contains(args, "--replicas=5") || strings.Count(args, ".stockade:8402") != 5 {
+		t.Errorf("the nodes have the arguments %s, want five replicas and five initial nodes", args)
+	}
+}
+
+func TestUpgradeCannotChangeReplicas(t *testing.T) {
+	choices := []string{"{replicas: 3, nodes: 5}", "{replicas: 5, nodes: 5}"}
+	for _, installed := range choices {
+		pod := object{"spec": object{"containers": []object{{"args": nodeArgs(t, installed)}}}}
+		existing := map[string]object{"StatefulSet/stockade": {"spec": object{"template": pod}}}
+		for _, wanted := range choices {
+			_, err := executeTemplate("check-replicas.yaml", chartValues(t, wanted), existing)
+			if wantError := wanted != installed; wantError != (err != nil) {
+				t.Errorf("the upgrade from %s to %s returned %v, want an error: %v", installed, wanted, err, wantError)
+			}
 		}
 	}
 }

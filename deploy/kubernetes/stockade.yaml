@@ -54,7 +54,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: stockade, namespace: stockade}
 spec:
-  maxUnavailable: 1
+  maxUnavailable: 1 # with five replicas per shard, another node can then still fail during maintenance
   selector: {matchLabels: {app: stockade, role: node}}
 ---
 apiVersion: policy/v1

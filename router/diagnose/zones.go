@@ -48,8 +48,17 @@ func zoneFindings(cluster *api.Cluster) []api.Trouble {
 		findings = append(findings, api.Trouble{
 			Check: checkNameZones, Command: "stockade cluster status",
 			What: fmt.Sprintf("Sales continue, but a failure of zone %s would interrupt them: %s would lose quorum.", zone, api.ShardList(dependentShards[zone])),
-			Do:   "Replicas are redistributed automatically when the cluster has nodes in three zones. If it has fewer zones, add a node in another zone.",
+			Do:   zoneAdvice(cluster),
 		})
 	}
 	return findings
+}
+
+// zoneAdvice says which nodes a cluster needs to survive the failure of any zone.
+func zoneAdvice(cluster *api.Cluster) string {
+	if slices.ContainsFunc(cluster.Shards, func(s api.Shard) bool { return len(s.Voters) >= 5 }) {
+		return "Replicas are redistributed automatically when the cluster has five nodes of which at most two share a zone. " +
+			"Otherwise, add nodes in a new zone, or in a zone that has only one node."
+	}
+	return "Replicas are redistributed automatically when the cluster has nodes in three zones. If it has fewer zones, add a node in another zone."
 }

@@ -11,8 +11,8 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// responseCountCopies is the number of nodes that store the response counts of a process. It matches the default number
-// of replicas of a shard, which store the unit counts.
+// responseCountCopies is the number of nodes that store the response counts of a process. Reading them needs no quorum, so
+// three copies survive two failures, as the unit counts of a shard with five replicas do.
 const responseCountCopies = 3
 
 // placement names the nodes that store the response counts of one process.

@@ -2,7 +2,6 @@
 package dev
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -194,7 +193,7 @@ func nodeID(i int) string { return "n" + strconv.Itoa(i+1) }
 func (c *cluster) nodeDir(i int) string { return filepath.Join(c.dir.path, nodeID(i)) }
 
 // nodeCount returns the number of nodes to run. That is the number of nodes in the data directory or, for a new
-// cluster, the value of --nodes.
+// cluster, the result of newNodeCount.
 func (c *cluster) nodeCount() (int, error) {
 	wanted, found := c.settings.Int("nodes"), 0
 	for i := range settings.MaxDevNodes {
@@ -206,11 +205,27 @@ func (c *cluster) nodeCount() (int, error) {
 			found++
 		}
 	}
-	if found != 0 && found != wanted && c.settings.IsSet("nodes") {
+	if found == 0 {
+		return newNodeCount(c.settings)
+	}
+	if found != wanted && c.settings.IsSet("nodes") {
 		return 0, fmt.Errorf("the data directory %s contains a cluster of %s, but --nodes is %d: use --nodes %d or a different directory",
 			c.dir.path, wording.Count(found, "node"), wanted, found)
 	}
-	return cmp.Or(found, wanted), nil
+	return found, nil
+}
+
+// newNodeCount returns the number of nodes of a new cluster. By default, there is one node for each replica of a shard.
+func newNodeCount(s settings.Values) (int, error) {
+	nodes, replicas := s.Int("nodes"), s.Int("replicas")
+	if !s.IsSet("nodes") {
+		return replicas, nil
+	}
+	if replicas > clusterconfig.DefaultReplicas && nodes < replicas {
+		return 0, fmt.Errorf("cannot create a cluster with %d replicas per shard, because --nodes is %d: use --nodes %[1]d, or omit --replicas",
+			replicas, nodes)
+	}
+	return nodes, nil
 }
 
 // createSeedSKUs creates the SKUs in --seed that do not exist yet, through the admin API.

@@ -140,6 +140,9 @@ func buildNodeConfig(s settings.Values) (shard.Config, error) {
 	cfg := shard.DefaultConfig()
 	cfg.DataDir = s.Text("data-dir")
 	cfg.Shards, cfg.InUse = s.Int("shards"), s.Int("in-use")
+	if s.IsSet("replicas") { // Otherwise, a node that joins or restarts uses the number of its cluster.
+		cfg.Replicas = s.Int("replicas")
+	}
 	cfg.Retention = s.Duration("retention")
 	cfg.ReturnWindow = s.Duration("returns-for")
 	if s.Text("snapshot-entries") != settings.Auto {

@@ -10,6 +10,7 @@ import (
 	"stockade/allocator"
 	"stockade/router/history"
 	"stockade/shard"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // Scope is a bit set of the commands that accept a setting.
@@ -123,6 +124,8 @@ var All = []Setting{
 		Help: "total number of shards. Fixed when the cluster is created"},
 	{Name: "in-use", Scope: forDevAndNode, Kind: intKind(1, maxShards), Default: "1",
 		Help: "number of active shards in a new cluster. Any number other than 1 is permanent, so add routers and cores before shards. Ignored after the cluster is created. With stockade dev --demo, all shards are active by default"},
+	{Name: "replicas", Scope: forDevAndNode, Kind: enumKind("3", "5"), Default: strconv.Itoa(clusterconfig.DefaultReplicas),
+		Help: "number of replicas per shard. Three tolerate one node failure. Five tolerate two, and need at least five initial nodes. Fixed when the cluster is created"},
 	{Name: "retention", Scope: forDevAndNode, Kind: durationKind(minRetention, maxRetention),
 		Default: formatDuration(shard.DefaultConfig().Retention),
 		Help:    "retention period: minimum time for which the full record of a confirmed, canceled or expired reservation is kept, from 1m to 30d. Fixed when the cluster is created"},
@@ -146,7 +149,7 @@ var All = []Setting{
 	{Name: "join", Scope: ForNode | ForRouter, Kind: addrListKind, isList: true,
 		Help: "gossip addresses of one or more cluster members. Hostnames are resolved again on each attempt"},
 	{Name: "nodes", Scope: ForDev, Kind: intKind(1, MaxDevNodes), Default: "3",
-		Help: "number of nodes to run"},
+		Help: "number of nodes to run. With --replicas 5, five nodes run by default"},
 	{Name: "seed", Scope: ForDev, Kind: seedListKind, Default: "demo=1000", isList: true,
 		Help: `SKU to create at startup if it does not exist, as SKU=UNITS (repeatable), or "none"`},
 	{Name: "demo", Scope: ForDev, Kind: boolKind, Default: "false",

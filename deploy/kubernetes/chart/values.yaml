@@ -14,8 +14,12 @@ imagePullSecrets: []
 nodeSelector: {}
 tolerations: []
 
-# Number of Stockade nodes, at least 3. Each one needs its own Kubernetes worker.
-# Three are enough for one active shard. To sell more, raise "routers" instead.
+# Number of replicas per shard: 3 tolerate one node failure, and 5 tolerate two. With 5, also raise "nodes".
+# You cannot change it after installation.
+replicas: 3
+
+# Number of Stockade nodes, at least as many as "replicas". Each one needs its own Kubernetes worker.
+# That minimum is enough for one active shard. To sell more, raise "routers" instead.
 # Before you lower this number, remove the nodes from the cluster as described in docs/operations/kubernetes.md.
 nodes: 3
 

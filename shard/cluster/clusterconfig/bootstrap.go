@@ -263,7 +263,7 @@ func (f *clusterFormation) processHelloResponse(p Peer, resp *response) error {
 	if err := c.validate("the cluster configuration from node " + string(p.ID)); err != nil {
 		return err
 	}
-	if c.hasMember(f.self) { // A node that is not yet a member accepts any settings.
+	if c.hasMember(f.self) { // requestMembership checks a node that is not yet a member.
 		if err := c.checkMatchesNodeConfig(f.cfg); err != nil {
 			return f.fail(err)
 		}
@@ -342,7 +342,7 @@ func describeDifferences(ours, theirs sharedSettings) string {
 	differ("newest supported format", ours.NewestFormat, theirs.NewestFormat)
 	differ("--shards", ours.Shards, theirs.Shards)
 	differ("--in-use", ours.ActiveShards, theirs.ActiveShards)
-	differ("replicas per shard", ours.Replicas, theirs.Replicas)
+	differ("--replicas", ours.Replicas, theirs.Replicas)
 	differ("retention period in ms", ours.RetentionMS, theirs.RetentionMS)
 	differ("--initial-cluster", formatInitialCluster(ours.InitialPeers), formatInitialCluster(theirs.InitialPeers))
 	return strings.Join(all, "; ")

@@ -413,6 +413,15 @@ func (c *Cluster) checkFormatSupported(newest format.Version) error {
 	return fmt.Errorf("cluster %s uses format %d, but this version of Stockade supports formats up to %d: run the same version as the other nodes", c.ID, c.Format, newest)
 }
 
+// checkReplicas returns an error if a node is configured for another number of replicas. 0 matches every cluster.
+func (c *Cluster) checkReplicas(configured int) error {
+	if configured == 0 || configured == c.Replicas {
+		return nil
+	}
+	return fmt.Errorf("cluster %s was created with %d replicas per shard, but this node is configured for %d: "+
+		"start with --replicas %[2]d; to change the number, restore a backup into a new cluster", c.ID, c.Replicas, configured)
+}
+
 // hasMember reports whether a member has the same ID and incarnation as self.
 func (c *Cluster) hasMember(self Member) bool {
 	m, ok := c.Member(self.ID)
@@ -433,9 +442,8 @@ func (c *Cluster) checkMatchesNodeConfig(cfg Config) error {
 		return fmt.Errorf("cluster %s was created with a retention period of %v, but this node is configured for %v: the retention period cannot be changed; start with --retention %[2]v",
 			c.ID, c.Retention(), cfg.Retention)
 	}
-	if cfg.Replicas != 0 && cfg.Replicas != c.Replicas {
-		return fmt.Errorf("cluster %s was created with %d replicas per shard, but this node is configured for %d: use the original value",
-			c.ID, c.Replicas, cfg.Replicas)
+	if err := c.checkReplicas(cfg.Replicas); err != nil {
+		return err
 	}
 	if len(cfg.InitialPeers) == 0 || c.Revision > 0 { // After a change, the members may differ.
 		return nil

@@ -109,6 +109,9 @@ func (m *Manager) requestMembership(ctx context.Context, c *Cluster) (*Cluster, 
 	if err := c.checkFormatSupported(m.cfg.NewestFormat); err != nil {
 		return nil, err
 	}
+	if err := c.checkReplicas(m.cfg.Replicas); err != nil {
+		return nil, err
+	}
 	m.dir.id.Shards = c.Shards
 	if err := m.dir.saveIdentity(); err != nil {
 		return nil, err

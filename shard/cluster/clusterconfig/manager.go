@@ -52,7 +52,7 @@ type Config struct {
 	Zone      string // The node's failure domain. It may change with a restart.
 	Shards    int    // The number of shards, fixed when the cluster is created.
 	InUse     int    // The number of active shards in a new cluster. 0 means all.
-	Replicas  int    // The target number of replicas per shard. 0 means DefaultReplicas.
+	Replicas  int    // The number of replicas per shard. 0 means that of the existing cluster, or else DefaultReplicas.
 
 	// Retention is the retention period of ended reservations. It is fixed when the cluster is created, and must be
 	// the same on all nodes.
@@ -100,6 +100,16 @@ func (c Config) validateInitialPeers() error {
 
 // replicas returns the target number of replicas per shard for a new cluster.
 func (c Config) replicas() int { return cmp.Or(c.Replicas, DefaultReplicas) }
+
+// checkEnoughInitialPeers returns an error if a new cluster would tolerate fewer failures than the operator has asked for.
+// Only a cluster with the default number of replicas may start smaller, and grow later.
+func (c Config) checkEnoughInitialPeers() error {
+	if c.isJoining() || c.Replicas <= DefaultReplicas || len(c.InitialPeers) >= c.Replicas {
+		return nil
+	}
+	return fmt.Errorf("cannot create a cluster with %d replicas per shard, because --initial-cluster lists only %s: "+
+		"list at least %[1]d nodes, or omit --replicas", c.Replicas, joinPeerIDs(c.InitialPeers))
+}
 
 // initialActiveShards returns the number of active shards for a new cluster. 0 means all shards.
 func (c Config) initialActiveShards() int {
@@ -188,7 +198,7 @@ func (m *Manager) loadCluster() (*Cluster, error) {
 		return nil, errors.New("a new node must form or join a cluster: to form one, set the same --initial-cluster ID=ADDR,ID=ADDR,... on every initial node; to join one, set --join ADDR to the gossip address of any member")
 	}
 	if file == nil {
-		return nil, nil
+		return nil, m.cfg.checkEnoughInitialPeers()
 	}
 	m.raftGroupsInitialized = file.Bootstrapped
 	if m.cfg.InUse != 0 && m.cfg.InUse != file.AnchorShards() {

@@ -38,9 +38,10 @@ before it reaches its limit. Split only if the panel "Leader delay" of the Servi
 dashboard stays above its red line.
 
 We recommend at most one active shard per twelve machines, routers included, and
-three nodes for each. A router that has several times the cores of a node counts as
-that many machines. Before it asks for confirmation, the command compares the rule
-with your cluster, for machines of equal size. --dry-run shows only the comparison.
+three nodes for each, or five with --replicas 5. A router that has several times the
+cores of a node counts as that many machines. Before it asks for confirmation, the
+command compares the rule with your cluster, for machines of equal size. --dry-run
+shows only the comparison.
 Keep one active shard for SKUs with only a few units.
 
 Sales continue during the change, and retries of earlier requests return their
@@ -126,26 +127,27 @@ func previewSplit(cmd *cobra.Command, w io.Writer, to int) (cli.Preview, error) 
 		return cli.Preview{}, fmt.Errorf(`cannot activate only some of the shards: that needs format 10, and the cluster uses format %d; `+
 			`upgrade all nodes, and then run "stockade cluster upgrade"`, cluster.Format)
 	}
-	fmt.Fprintln(w, splitAdvice(len(cluster.Nodes), len(cluster.Routers), to))
+	fmt.Fprintln(w, splitAdvice(len(cluster.Nodes), len(cluster.Routers), to, len(cluster.Shards[0].Voters)))
 	fmt.Fprintln(w, permanentLosses)
 	fmt.Fprintln(w, `This cannot be undone, and the number of active shards cannot change again.`)
 	fmt.Fprintln(w, `See "stockade cluster split --help" for how to prepare.`)
 	return cli.Preview{Phrase: "split", Document: cluster}, nil
 }
 
-// The recommended size of a cluster, for each of its active shards.
-const (
-	// machinesPerActiveShard is the number of equal machines, routers included, from which one leader limits a sale.
-	machinesPerActiveShard = 12
-	// nodesPerActiveShard lets each node have only one active replica.
-	nodesPerActiveShard = 3
-)
+// machinesPerActiveShard is the number of equal machines, routers included, from which one leader limits a sale.
+const machinesPerActiveShard = 12
 
-// splitAdvice compares the number of active shards after a split with the recommended number.
-func splitAdvice(nodes, routers, activeShards int) string {
+// splitAdvice compares the number of active shards after a split with the recommended number. voters is the current
+// number of voters of one shard.
+func splitAdvice(nodes, routers, activeShards, voters int) string {
+	// Each node should have only one active replica. A shard has one more voter while a replica moves.
+	nodesPerActiveShard := 3
+	if voters >= 5 {
+		nodesPerActiveShard = 5
+	}
 	plan := fmt.Sprintf("A split would give %d active shards to %s and %s.\n"+
-		"We recommend at most one active shard per twelve equal machines, routers included, and three nodes for each.\n",
-		activeShards, wording.Count(nodes, "node"), wording.Count(routers, "router"))
+		"We recommend at most one active shard per twelve equal machines, routers included, and %d nodes for each.\n",
+		activeShards, wording.Count(nodes, "node"), wording.Count(routers, "router"), nodesPerActiveShard)
 	byMachines := (nodes + routers) / machinesPerActiveShard
 	switch recommended := min(byMachines, nodes/nodesPerActiveShard); {
 	case byMachines < 2:

@@ -60,7 +60,7 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: stockade, namespace: {{ .Release.Namespace }}}
 spec:
-  maxUnavailable: 1
+  maxUnavailable: 1 # with five replicas per shard, another node can then still fail during maintenance
   selector: {matchLabels: {app: stockade, role: node}}
 ---
 apiVersion: policy/v1
@@ -111,7 +111,12 @@ spec:
           args:
             - node
             - --id=$(POD_NAME)
+            {{- if eq (int .Values.replicas) 5 }}
+            - --replicas=5
+            - --initial-cluster=stockade-0=stockade-0.stockade:8402,stockade-1=stockade-1.stockade:8402,stockade-2=stockade-2.stockade:8402,stockade-3=stockade-3.stockade:8402,stockade-4=stockade-4.stockade:8402
+            {{- else }}
             - --initial-cluster=stockade-0=stockade-0.stockade:8402,stockade-1=stockade-1.stockade:8402,stockade-2=stockade-2.stockade:8402
+            {{- end }}
             - --data-dir=/data
             - --http=0.0.0.0:8400
             - --http-advertise=$(POD_NAME).stockade.{{ .Release.Namespace }}:8400
