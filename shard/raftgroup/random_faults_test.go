@@ -142,6 +142,9 @@ func (r *faultRun) reportFailure() {
 	}
 	for _, replica := range r.all {
 		r.t.Logf("replica %s is %+v, with the members %v", replica.name(), observeReplica(replica.raft), replica.Servers())
+		if len(replica.fatal) > 0 {
+			r.t.Logf("replica %s stopped: %v", replica.name(), <-replica.fatal)
+		}
 	}
 }
 
@@ -162,12 +165,24 @@ func (r *faultRun) takeRandomStep() {
 	case choice == 5:
 		r.record("take snapshots")
 		for _, replica := range r.all {
-			replica.raft.Snapshot()
+			if !r.snapshotMayConflict(replica) {
+				replica.raft.Snapshot()
+			}
 		}
 	case target == leader.name():
 	default:
 		r.changeRoleOf(target, leader)
 	}
+}
+
+// snapshotMayConflict reports whether a snapshot of the replica could end at an index at which another replica has an entry
+// of a deposed leader. That replica would need a restart, which a run cannot do. TestSnapshotConflictingWithLogStopsNode
+// covers that hazard.
+func (r *faultRun) snapshotMayConflict(replica *testReplica) bool {
+	return slices.ContainsFunc(r.all, func(other *testReplica) bool {
+		endsInOlderTerm := other.logTracker.endsBefore(0, replica.Term())
+		return endsInOlderTerm && other.LastIndex() >= replica.fsm.Progress().Index
+	})
 }
 
 // changeRoleOf asks the leader to add a replica, to remove it, or to make it the leader. The faults may prevent the change.
