@@ -74,8 +74,8 @@ func (h *serverHandshake) run() (net.Conn, error) {
 
 // onClientHello waits for the handshake's turn, and returns the port's TLS configuration. crypto/tls calls it before
 // any cryptography.
-func (h *serverHandshake) onClientHello(*tls.ClientHelloInfo) (*tls.Config, error) {
-	if err := h.awaitTurn(); err != nil {
+func (h *serverHandshake) onClientHello(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if err := h.awaitTurn(rankOf(hello.SupportedProtos)); err != nil {
 		_ = h.socket.Close() // Otherwise, crypto/tls sends an alert, which clients can mistake for a permanent error.
 		return nil, err
 	}
@@ -84,14 +84,14 @@ func (h *serverHandshake) onClientHello(*tls.ClientHelloInfo) (*tls.Config, erro
 }
 
 // awaitTurn returns nil once the handshake has its turn and the client is still connected.
-func (h *serverHandshake) awaitTurn() (err error) {
+func (h *serverHandshake) awaitTurn(r rank) (err error) {
 	if hasHungUp(h.socket) {
 		return ErrNoHandshake
 	}
 	l := h.listener
 	l.pending.markWaitingForServer(h.slot)
 	waitingSince := time.Now()
-	h.turn, err = l.scheduler.awaitTurn(l.ctx)
+	h.turn, err = l.scheduler.awaitTurn(l.ctx, r)
 	l.observer.HandshakeWaited(time.Since(waitingSince))
 	if err != nil {
 		return err

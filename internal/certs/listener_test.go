@@ -46,7 +46,7 @@ func TestHandshakeShare(t *testing.T) {
 					for range 40 {
 						clients.Go(func() {
 							for time.Now().Before(end) {
-								turn, err := s.awaitTurn(t.Context())
+								turn, err := s.awaitTurn(t.Context(), rankOrdinary)
 								if err != nil {
 									continue
 								}
@@ -78,7 +78,7 @@ func TestNewestHandshakeGoesFirst(t *testing.T) {
 		var order []int
 		for i := range 4 {
 			go func() {
-				if _, err := s.awaitTurn(t.Context()); err == nil {
+				if _, err := s.awaitTurn(t.Context(), rankOrdinary); err == nil {
 					order = append(order, i)
 				}
 			}()
@@ -162,7 +162,7 @@ func TestNoHandshakeForClientThatLeft(t *testing.T) {
 	check(t, err)
 	l := openMember(t, newTestAuthority(t), "b").Listen(connlimit.Listen(tcp, 10), HTTPPort, nil)
 	defer l.Close()
-	_, err = l.scheduler.awaitTurn(t.Context()) // This takes the only core.
+	_, err = l.scheduler.awaitTurn(t.Context(), rankOrdinary) // This takes the only core.
 	check(t, err)
 	c, err := net.Dial("tcp", tcp.Addr().String())
 	check(t, err)
@@ -171,7 +171,7 @@ func TestNoHandshakeForClientThatLeft(t *testing.T) {
 	await.Until(t, "the handshake waits for its turn", func() bool {
 		l.scheduler.mu.Lock()
 		defer l.scheduler.mu.Unlock()
-		return l.scheduler.waiting.Len() == 1
+		return l.scheduler.waiting.size() == 1
 	})
 	check(t, c.(*net.TCPConn).CloseWrite())
 	l.scheduler.endTurn()

@@ -1,7 +1,6 @@
 package certs
 
 import (
-	"container/list"
 	"context"
 	"sync"
 	"time"
@@ -17,13 +16,12 @@ const (
 // handshakeScheduler decides when the handshakes of one port may do their cryptography, which costs as much as many
 // requests. Without it, a crowd of new connections would fill Go's run queues, and Raft would wait behind all of them.
 //
-// At most one handshake per core has its turn, and a turn starts only within the cpuBudget. The newest handshake goes
-// first. The order hardly matters in a burst, but in a lasting queue, the oldest client is the one that is about to
-// give up. It is safe for concurrent use.
+// At most one handshake per core has its turn, and a turn starts only within the cpuBudget. It is safe for
+// concurrent use.
 type handshakeScheduler struct {
 	mu             sync.Mutex
 	budget         cpuBudget
-	waiting        list.List // It holds *turn values, the oldest first.
+	waiting        handshakeQueue
 	running        int
 	retryScheduled bool
 }
@@ -36,10 +34,10 @@ type turn struct {
 
 // awaitTurn blocks until the caller may use a core. After success, the caller must call endTurn before it waits for
 // anything. It returns ErrTooManyHandshakes after maxTurnWait, or when ctx ends.
-func (s *handshakeScheduler) awaitTurn(ctx context.Context) (*turn, error) {
+func (s *handshakeScheduler) awaitTurn(ctx context.Context, r rank) (*turn, error) {
 	t := &turn{granted: make(chan struct{})}
 	s.mu.Lock()
-	position := s.waiting.PushBack(t)
+	leaveQueue := s.waiting.push(t, r)
 	s.grantTurns()
 	s.mu.Unlock()
 
@@ -55,7 +53,7 @@ func (s *handshakeScheduler) awaitTurn(ctx context.Context) (*turn, error) {
 	case <-t.granted:
 		return t, nil
 	default:
-		s.waiting.Remove(position)
+		leaveQueue()
 		return nil, ErrTooManyHandshakes
 	}
 }
@@ -79,7 +77,7 @@ func (s *handshakeScheduler) endTurn() {
 
 // grantTurns starts as many waiting handshakes as the limits allow. The caller must hold s.mu.
 func (s *handshakeScheduler) grantTurns() {
-	if s.waiting.Len() == 0 || s.retryScheduled {
+	if s.waiting.size() == 0 || s.retryScheduled {
 		return
 	}
 	s.budget.refill()
@@ -88,8 +86,8 @@ func (s *handshakeScheduler) grantTurns() {
 		time.AfterFunc(budgetRetryInterval, s.retry)
 		return
 	}
-	for s.waiting.Len() > 0 && float64(s.running) < s.budget.cores {
-		t := s.waiting.Remove(s.waiting.Back()).(*turn)
+	for s.waiting.size() > 0 && float64(s.running) < s.budget.cores {
+		t := s.waiting.pop()
 		t.isGuaranteed = s.budget.guaranteed > 0
 		s.running++
 		close(t.granted)
