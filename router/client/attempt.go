@@ -43,7 +43,7 @@ type request struct {
 	ifMatch        int64         // The revision that the reservation must have, or 0 for any.
 	createOnly     bool          // The request must fail if the resource exists.
 	pool           pool
-	onConnection   func() // It runs when the default HTTP client has a connection for the request, and may be nil.
+	slot           *slot // The slot that follows the wait for a connection. It may be nil.
 }
 
 // newPost returns a POST request whose body is document as JSON. If document is nil, the request has no body.
@@ -159,10 +159,13 @@ func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source 
 		startedAt := time.Now()
 		giveUp := time.AfterFunc(min(source.maxWait, r.timeout), func() { abort(errNoConnection) })
 		defer giveUp.Stop()
+		if r.slot != nil {
+			r.slot.connectingTo.Store(n)
+		}
 		dial.onFirstConnection = func() {
 			giveUp.Stop()
-			if r.onConnection != nil {
-				r.onConnection()
+			if r.slot != nil {
+				r.slot.recordConnection()
 			}
 			// The node must not execute the request after its caller has given up.
 			timeoutHeader[0] = formatTimeout(r.timeout - time.Since(startedAt))

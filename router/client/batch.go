@@ -69,6 +69,7 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 	}
 	r := &request{method: http.MethodPost, path: route.path, body: route.encode(batch), timeout: c.batchTimeout(deadline)}
 	r.pool = batch[0].call.pool()
+	r.slot = s
 	result, body := c.send(c.lifetime, c.nodes.pickForWrite(time.Now(), nodeToAvoid), r, delay)
 	if result.outcome == outcomeRejected {
 		c.batchLimits.recordRejection(result.problem.Status, time.Now())

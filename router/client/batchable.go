@@ -66,6 +66,7 @@ func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, r
 	}
 	var body []byte
 	if s != nil {
+		r.slot = s
 		result, body = k.sendUnbatched(r)
 	} else {
 		isLarge := k.hasLargeResponse || write.lineCount() > maxBatchedLines || len(r.body) > maxBatchedBytes

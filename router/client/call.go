@@ -92,10 +92,11 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 	}
 }
 
-// lastRetryTime returns the latest time at which the call may start its next attempt. A new reservation that has
-// waited in vain for a connection stops early, because a late attempt could reserve units for a caller who gets an error.
+// lastRetryTime returns the latest time at which the call may start its next attempt. A read or new reservation that has
+// waited in vain for a connection stops early. A late attempt would close a scarce connection at its deadline, and could
+// reserve units for a caller who gets an error.
 func (k *call) lastRetryTime() time.Time {
-	if k.class == classDemand && !k.mayHaveTakenEffect && errors.Is(k.lastResult.err, errNoConnection) {
+	if !k.isUrgent() && errors.Is(k.lastResult.err, errNoConnection) {
 		return k.deadline.Add(-min(k.timeout()/headroomDivisor, k.client.attemptTimeout))
 	}
 	return k.deadline
@@ -177,9 +178,7 @@ func (k *call) sendInLane(r *request, isLarge bool) (attemptResult, []byte) {
 		return a.result, nil
 	}
 	defer a.slot.release()
-	if k.waitForUnits > 0 {
-		r.onConnection = a.slot.vacate
-	}
+	r.slot = a.slot
 	return k.sendUnbatched(r)
 }
 

@@ -7,22 +7,17 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 )
 
-// This file creates the client's connections. A TLS handshake costs a node as much as many requests, and a busy node
-// delays it, so the client opens only a few connections at a time, and lets each handshake finish.
+// This file creates the client's connections. It lets each handshake finish, even if no request waits for it anymore.
 
 const (
 	dialTimeout = time.Second
 	// handshakeTimeout is longer than a busy node lets a handshake wait.
 	handshakeTimeout = 6 * time.Second
-	// maxOpeningConns limits the connections that one pool is opening to one address.
-	maxOpeningConns = 2
-	// stuckHandshakeTime is how long an address must be silent before its handshakes stop counting toward that limit. One
-	// address can stand for several nodes, of which only one is frozen. A node that responds is only busy.
-	stuckHandshakeTime = time.Second
 	// maxConnectionWait is how long an attempt waits for a connection before the call tries another node. The handshake
 	// continues, and a later request uses its connection.
 	maxConnectionWait = time.Second
@@ -77,10 +72,11 @@ func (p pool) connectionSources() []connectionSource {
 // newPools returns the HTTP client of each pool. A custom Config.HTTP serves all pools. The end of lifetime aborts the
 // handshakes in progress.
 func newPools(lifetime context.Context, nodes *nodeList, cfg *Config) (pools [poolCount]*http.Client) {
+	d := newDialer(lifetime, nodes, cfg.TLS)
 	for i := range pools {
 		pools[i] = cfg.HTTP
 		if cfg.HTTP == nil {
-			pools[i] = newDefaultHTTPClient(newDialer(lifetime, nodes, cfg.TLS))
+			pools[i] = newDefaultHTTPClient(d)
 		}
 	}
 	return pools
@@ -98,82 +94,69 @@ func newDefaultHTTPClient(d *dialer) *http.Client {
 	}}
 }
 
-// dialer opens the connections of one pool. It is safe for concurrent use.
+// dialer opens the connections of all pools. It is safe for concurrent use.
 type dialer struct {
 	lifetime  context.Context
 	nodes     *nodeList
 	dialTCP   func(ctx context.Context, network, address string) (net.Conn, error)
 	tlsConfig *tls.Config
-	turns     sync.Map // It maps an address to a channel that has one element for each connection that is being opened.
+
+	mu     sync.Mutex
+	limits map[string]*[poolCount]dialLimits // The key is an address.
 }
 
 func newDialer(lifetime context.Context, nodes *nodeList, config *tls.Config) *dialer {
 	tcp := net.Dialer{Timeout: dialTimeout}
-	return &dialer{lifetime: lifetime, nodes: nodes, dialTCP: tcp.DialContext, tlsConfig: offerOnlyHTTP1(config)}
-}
-
-// awaitTurn waits until a request may open a connection, and returns the function that ends its turn. net/http dials for
-// every request that finds no idle connection, but gives the request any connection that becomes idle meanwhile.
-func (d *dialer) awaitTurn(request *connectionTrace, address string) (context.CancelFunc, error) {
-	if request.source.idleOnly {
-		return nil, errNoConnection
+	return &dialer{
+		lifetime: lifetime, nodes: nodes, dialTCP: tcp.DialContext, tlsConfig: offerOnlyHTTP1(config),
+		limits: make(map[string]*[poolCount]dialLimits),
 	}
-	stored, _ := d.turns.LoadOrStore(address, make(chan struct{}, maxOpeningConns))
-	turns := stored.(chan struct{})
-	select {
-	case turns <- struct{}{}:
-	case <-request.ended:
-		return nil, errConnectionNotNeeded
-	}
-	if !request.stillWaits() {
-		<-turns
-		return nil, errConnectionNotNeeded
-	}
-	turn, endTurn := context.WithCancel(d.lifetime)
-	go func() { // It ends with the turn.
-		// A confirmation must get a connection even if only the other nodes of the address respond.
-		if sleep(turn, stuckHandshakeTime) && request.source.pool != poolUrgent {
-			d.nodes.awaitSilence(turn, request.node, stuckHandshakeTime)
-		}
-		<-turns
-	}()
-	return endTurn, nil
 }
 
 // dialPlain opens a connection without TLS, or to a proxy.
 func (d *dialer) dialPlain(ctx context.Context, network, address string) (net.Conn, error) {
-	endTurn, err := d.awaitTurn(connectionTraceOf(ctx), address)
+	turn, err := d.awaitTurn(connectionTraceOf(ctx), address)
 	if err != nil {
 		return nil, err
 	}
-	defer endTurn()
-	return d.dialTCP(ctx, network, address)
+	defer turn.end()
+	return d.openSocket(ctx, turn, network, address)
 }
 
 // dialTLS opens a connection with TLS.
 func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
-	endTurn, err := d.awaitTurn(connectionTraceOf(ctx), address)
+	turn, err := d.awaitTurn(connectionTraceOf(ctx), address)
 	if err != nil {
 		return nil, err
 	}
-	defer endTurn()
+	defer turn.end()
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	stopWatchingClose := context.AfterFunc(d.lifetime, cancel)
 	defer stopWatchingClose()
-	conn, err := d.connect(ctx, network, address)
+	conn, err := d.connect(ctx, turn, network, address)
 	if err == nil {
 		d.nodes.recordHandshake(connectionTraceOf(ctx).node)
 	}
 	return conn, err
 }
 
-func (d *dialer) connect(ctx context.Context, network, address string) (net.Conn, error) {
+func (d *dialer) openSocket(ctx context.Context, turn *dialTurn, network, address string) (net.Conn, error) {
 	conn, err := d.dialTCP(ctx, network, address)
+	if err != nil {
+		turn.releaseFirst()
+		return nil, err
+	}
+	return &watchedConn{Conn: conn, onClose: turn.releaseFirst}, nil
+}
+
+func (d *dialer) connect(ctx context.Context, turn *dialTurn, network, address string) (net.Conn, error) {
+	conn, err := d.openSocket(ctx, turn, network, address)
 	if err != nil {
 		return nil, err
 	}
 	config := d.tlsConfig.Clone()
+	config.NextProtos = slices.Concat(config.NextProtos, turn.hints())
 	if config.ServerName == "" {
 		config.ServerName, _, _ = net.SplitHostPort(address) // The dial has validated the address.
 	}

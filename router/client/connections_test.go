@@ -26,22 +26,23 @@ type slowTLSNode struct {
 	handshakeDelay atomic.Int64
 	handshakes     atomic.Int64
 	latency        time.Duration
-	lastTimeout    atomic.Value // The X-Timeout-Ms header of the last request.
+	lastTimeout    atomic.Value                     // The X-Timeout-Ms header of the last request.
+	onHello        func(*tls.ClientHelloInfo) error // It can delay or reject a handshake, and may be nil.
 }
 
 func (n *slowTLSNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.lastTimeout.Store(r.Header.Get("X-Timeout-Ms"))
 	body, _ := io.ReadAll(r.Body)
 	var request struct {
-		WaitMS       int64 `json:"wait_ms"`
-		Reservations []json.RawMessage
+		WaitMS                int64 `json:"wait_ms"`
+		Reservations, Actions []json.RawMessage
 	}
-	_ = json.Unmarshal(body, &request) // Only reservations have these fields.
+	_ = json.Unmarshal(body, &request) // Only reservations and batches have these fields.
 	timeout, _ := time.ParseDuration(r.Header.Get("X-Timeout-Ms") + "ms")
 	wait := min(time.Duration(request.WaitMS)*time.Millisecond, timeout-2*n.latency)
 	time.Sleep(n.latency + max(0, wait))
 	reply := replySoldOut(&fakeRequest{path: r.URL.Path, keys: []string{""}})
-	if items := len(request.Reservations); items > 0 {
+	if items := len(request.Reservations) + len(request.Actions); items > 0 {
 		rejection := api.BatchResult{Status: reply.status, Problem: new(reply.body.(api.Problem))}
 		reply = fakeReply{status: http.StatusOK, body: api.BatchAnswer{Results: slices.Repeat([]api.BatchResult{rejection}, items)}}
 	}
@@ -60,9 +61,12 @@ func (n *slowTLSNode) run(t *testing.T, test func(t *testing.T, c *Client)) {
 			t.Fatal(err)
 		}
 		server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: n, ErrorLog: log.New(io.Discard, "", 0)}}
-		server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		server.TLS = &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			n.handshakes.Add(1)
 			time.Sleep(time.Duration(n.handshakeDelay.Load()))
+			if n.onHello != nil {
+				return server.TLS, n.onHello(hello)
+			}
 			return server.TLS, nil
 		}}
 		server.StartTLS()
@@ -74,11 +78,11 @@ func (n *slowTLSNode) run(t *testing.T, test func(t *testing.T, c *Client)) {
 			t.Fatal(err)
 		}
 		defer c.Close()
+		d := newDialer(c.lifetime, c.nodes, trust)
+		d.dialTCP = func(ctx context.Context, _, address string) (net.Conn, error) {
+			return network.Host("shop").Dial(ctx, "", address)
+		}
 		for i := range c.pools {
-			d := newDialer(c.lifetime, c.nodes, trust)
-			d.dialTCP = func(ctx context.Context, _, address string) (net.Conn, error) {
-				return network.Host("shop").Dial(ctx, "", address)
-			}
 			c.pools[i] = newDefaultHTTPClient(d)
 			c.pools[i].Transport.(*http.Transport).Proxy = nil
 		}

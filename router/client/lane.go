@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"stockade/router/api"
@@ -203,6 +204,8 @@ type slot struct {
 	takenAt   time.Time
 	lateTimer *time.Timer // It is nil if the lane has no slotTime.
 	isVacated bool        // It is guarded by lane.mu.
+
+	connectingTo atomic.Pointer[node] // It is set while the request waits for a connection.
 }
 
 // takeSlot occupies a free slot for a request with the given number of calls. The caller must hold l.mu.
@@ -212,7 +215,7 @@ func (l *lane) takeSlot(calls int) *slot {
 	l.callsInFlight += calls
 	s := &slot{lane: l, calls: calls, takenAt: time.Now()}
 	if l.limits.slotTime > 0 {
-		s.lateTimer = time.AfterFunc(l.limits.slotTime, s.vacate)
+		s.lateTimer = time.AfterFunc(l.limits.slotTime, s.vacateIfLate)
 	}
 	return s
 }
@@ -230,13 +233,31 @@ func (s *slot) release() {
 	s.vacateLocked()
 }
 
-// vacate lets the next request use the slot, while the slot's own request stays in flight.
-func (s *slot) vacate() {
+// recordConnection records that the slot's request has a connection.
+func (s *slot) recordConnection() {
+	s.connectingTo.Store(nil)
+	if s.lane.limits.vacatesOnConnection {
+		s.lane.mu.Lock()
+		defer s.lane.mu.Unlock()
+		s.vacateLocked()
+	}
+}
+
+// vacateIfLate runs after the lane's slotTime. A request keeps its slot while it waits for a connection to a node that
+// responds. Further requests would each need a connection too, whereas their calls can leave the queue in one batch.
+func (s *slot) vacateIfLate() {
+	n := s.connectingTo.Load()
+	waitsForBusyNode := n != nil && time.Since(s.lane.client.nodes.lastResponseTime(n)) < maxProbeDelay
 	s.lane.mu.Lock()
 	defer s.lane.mu.Unlock()
+	if waitsForBusyNode && !s.isVacated {
+		s.lateTimer.Reset(s.lane.limits.slotTime)
+		return
+	}
 	s.vacateLocked()
 }
 
+// vacateLocked lets the next request use the slot, even if the slot's own request stays in flight.
 func (s *slot) vacateLocked() {
 	if !s.isVacated {
 		s.isVacated = true

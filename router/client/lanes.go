@@ -37,6 +37,8 @@ type laneLimits struct {
 	slotTime    time.Duration // The time after which a request gives up its slot. If it is 0, the request keeps the slot.
 	maxRequests int           // This limit includes the requests that have given up their slots.
 	maxCalls    int           // The limit on the calls in those requests.
+
+	vacatesOnConnection bool // A request needs its slot only until it has a connection.
 }
 
 // lanes has a lane for each kind of request, so that one kind never waits for another.
@@ -56,6 +58,7 @@ func newLanes(c *Client) lanes {
 		return &lane{client: c, limits: laneLimits{slots: slots, slotTime: slotTime, maxRequests: unlimited, maxCalls: unlimited}}
 	}
 	waits := singles(waitSlots, 0)
+	waits.limits.vacatesOnConnection = true
 	if c.hasCustomHTTP { // A custom HTTP client may not report its connections, so a fixed rate limits them instead.
 		waits = singles(waitSlots, 5*time.Millisecond)
 	}

@@ -3,9 +3,11 @@ package clients
 import (
 	"crypto/tls"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 
+	"stockade/internal/certs"
 	"stockade/internal/sleep"
 	"stockade/internal/testutil/proctest"
 )
@@ -43,6 +45,26 @@ with ThreadPoolExecutor(30) as threads:
 	if got := node.connections.count(); got > 30 {
 		t.Errorf("30 calls opened %d connections, want at most one per call", got)
 	}
+}
+
+// TestHandshakeOfActionIsUrgent uses a node that has no time for other handshakes.
+func TestHandshakeOfActionIsUrgent(t *testing.T) {
+	t.Parallel()
+	node := startPHPNode(t, "https", nil)
+	node.TLS.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if !slices.Contains(hello.SupportedProtos, certs.UrgentHint) {
+			return nil, certs.ErrTooManyHandshakes
+		}
+		return node.TLS, nil
+	}
+	t.Run("Python", func(t *testing.T) {
+		const script = `
+import os, stockade
+stockade.Stockade(os.environ["NODE"], ca=os.environ["CA"], timeout=60).cancel("r")`
+		shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: phpEnvironment(node)}
+		shell.Run("python3 -B -", []byte(script))
+	})
+	t.Run("PHP", func(t *testing.T) { expectPHPOutput(t, node, `echo cancel('r', client());`, "r") })
 }
 
 // TestPHPCallTakesConnectionOfProbe stalls the handshake of a call, and completes only that of its probe.

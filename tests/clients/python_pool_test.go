@@ -3,6 +3,8 @@ package clients
 import (
 	"net/http"
 	"testing"
+
+	"stockade/internal/certs"
 )
 
 // pythonPoolPrelude replaces the clock, the threads and the connections of a pool. The script runs each handshake itself.
@@ -15,7 +17,7 @@ now = 0.0
 time.monotonic = lambda: now
 handshakes = []
 stockade.pool.start_job = lambda job: handshakes.append(job) or True
-pool = Pool(Mock)
+pool = Pool(lambda hints: Mock(hints=hints))
 stockade.pool.is_reusable = lambda socket: True
 
 def add_claims(use, count):
@@ -42,6 +44,24 @@ add_claims("combined", 100)
 expect_handshakes(2)
 handshakes[0]()
 expect_handshakes(3)`,
+		"all uses of a crowd open two additional connections at a time": `
+for use in "combined", "single", "wait":
+    add_claims(use, 1)
+    handshakes.pop()()
+    add_claims(use, 100)
+advance(3)
+expect_handshakes(2)
+add_claims("action", 100)
+expect_handshakes(4)`,
+		"a connection is additional while the first one is open": `
+def connect():
+    (claim,) = add_claims("wait", 1)
+    handshakes.pop()()
+    return claim.connection
+first, second = connect(), connect()
+first.sock = None
+hints = [first.hints, second.hints, connect().hints]
+assert hints == [(), ("` + certs.AdditionalHint + `",), ()], f"got the hints {hints}, want one for the second connection"`,
 		"a silent address gets two more handshakes after a second": `
 add_claims("wait", 100)
 advance(1)

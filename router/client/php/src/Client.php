@@ -15,7 +15,7 @@ namespace Stockade;
  * in this namespace first, and do so again in every web request.
  *
  * @phpstan-type Call array{end: float, wait: float, grace: float, retries: int, node: int, isRead: bool,
- *     sentAt?: float, hasExcusedNode?: bool}
+ *     isAction: bool, sentAt?: float, hasExcusedNode?: bool}
  * @phpstan-type Answer array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool,
  *     unresponsive?: bool, unbuildable?: bool, id?: ?string}
  */
@@ -23,6 +23,8 @@ abstract class Client
 {
     /** @var array<string, true> The methods and paths of the operations whose class in openapi.json is read. */
     protected const READS = [];
+    /** @var array<string, true> The same for the class action. */
+    protected const ACTIONS = [];
     /** The deadline of one attempt, and the extra time for its response to arrive, in seconds. */
     private const ATTEMPT = 2.0;
     private const SLACK = 0.5;
@@ -292,6 +294,7 @@ abstract class Client
             'retries' => 0,
             'node' => $this->selector->current(),
             'isRead' => isset(static::READS[$operation]),
+            'isAction' => isset(static::ACTIONS[$operation]),
         ];
     }
 
@@ -315,7 +318,7 @@ abstract class Client
         $headers[] = 'X-Timeout-Ms: ' . (int) ($limit * 1000);
         $deadline = $now + \max(0.001, \min($limit, $remaining) + self::SLACK);
         try {
-            $answer = $this->roundTrip($node, $method, [$url, $headers, $body], $deadline);
+            $answer = $this->roundTrip($node, $method, [$url, $headers, $body], $deadline, $call['isAction']);
         } catch (TransportError $error) {
             if ($error->replacement !== null) {
                 $this->selector->leave($node, $error->replacement);
@@ -541,11 +544,11 @@ abstract class Client
      * @param array{string, list<string>, string} $request
      * @return Answer
      */
-    private function roundTrip(int $node, string $method, array $request, float $deadline): array
+    private function roundTrip(int $node, string $method, array $request, float $deadline, bool $isAction): array
     {
         $started = \microtime(true);
         $monitor = $this->monitor($node, $this->socketTransport(...));
-        $response = $this->socketTransport($node)->send($method, $request, $deadline, $monitor);
+        $response = $this->socketTransport($node)->send($method, $request, $deadline, $monitor, $isAction);
         if ($method === 'POST') { // With cURL, a second node would cost each web request another connection.
             $this->selector->prefer($response?->headers['x-preferred-node'] ?? '');
         }

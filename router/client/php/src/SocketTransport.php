@@ -61,8 +61,13 @@ final class SocketTransport
      *     A header line must not contain a line break, or the server could see two requests.
      * @param float $deadline The end of the attempt, in the seconds of microtime.
      */
-    public function send(string $method, array $request, float $deadline, NodeMonitor $monitor): ?ResponseParser
-    {
+    public function send(
+        string $method,
+        array $request,
+        float $deadline,
+        NodeMonitor $monitor,
+        bool $isAction,
+    ): ?ResponseParser {
         if ($this->address === null || $this->mayNeedProxy()) {
             return null;
         }
@@ -78,7 +83,9 @@ final class SocketTransport
             do {
                 $socket?->release(false);
                 $socket = $this->borrowSocket($monitor->probeDelay);
-                $isReady = $socket?->isNew ? $this->secure($socket->stream, $deadline, $monitor) : $socket !== null;
+                $isReady = $socket?->isNew
+                    ? $this->secure($socket->stream, $deadline, $monitor, $isAction)
+                    : $socket !== null;
             } while ($isReady === null);
             if (!$isReady) {
                 $this->address = null;
@@ -150,12 +157,12 @@ final class SocketTransport
      *
      * @param resource $stream
      */
-    private function secure(mixed $stream, float $deadline, NodeMonitor $monitor): ?bool
+    private function secure(mixed $stream, float $deadline, NodeMonitor $monitor, bool $isAction): ?bool
     {
         if ($this->tls === null) {
             return true;
         }
-        $this->tls->configure($stream);
+        $this->tls->configure($stream, $isAction);
         $socketResponses = $monitor->socketResponses;
         try {
             while (($isVerified = $this->tls->advanceHandshake($stream, $monitor->probeDelay)) === null) {

@@ -93,6 +93,37 @@ class Stockade extends Client
         'GET /v1/skus/{sku}/history' => true,
         'GET /v1/diary' => true,
     ];
+    /** @internal */
+    protected const ACTIONS = [
+        'POST /v1/reservations/{id}/extend' => true,
+        'POST /v1/reservations/{id}/change' => true,
+        'POST /v1/reservations/{id}/confirm' => true,
+        'POST /v1/reservations/{id}/cancel' => true,
+        'POST /v1/reservations/cancel' => true,
+        'POST /v1/actions/batch' => true,
+        'POST /v1/skus/{sku}/reservations/{id}/release' => true,
+        'POST /v1/reservations/{id}/exchange' => true,
+        'POST /v1/reservations/{id}/ship' => true,
+        'POST /v1/reservations/{id}/cancel-shipment' => true,
+        'POST /v1/reservations/{id}/return' => true,
+        'POST /v1/skus/{sku}/ship' => true,
+        'PUT /v1/skus/{sku}' => true,
+        'PATCH /v1/skus/{sku}' => true,
+        'DELETE /v1/skus/{sku}' => true,
+        'POST /v1/skus/{sku}/pause' => true,
+        'POST /v1/skus/{sku}/resume' => true,
+        'POST /v1/skus/{sku}/restock' => true,
+        'POST /v1/skus/{sku}/adjust' => true,
+        'POST /v1/skus/{sku}/count' => true,
+        'POST /v1/counts/batch' => true,
+        'POST /v1/skus/{sku}/move' => true,
+        'POST /v1/bulk' => true,
+        'POST /v1/bulk/undo' => true,
+        'DELETE /v1/skus/{sku}/buyers/{buyer}' => true,
+        'DELETE /v1/skus/{sku}/buyers' => true,
+        'DELETE /v1/skus/{sku}/waitlist' => true,
+        'POST /v1/buyers/erase' => true,
+    ];
 
     /**
      * Create a reservation.

@@ -30,15 +30,16 @@ final class TlsSettings
      * Sets the TLS options of a new socket.
      *
      * @param resource $socket
+     * @param bool $isUrgent Asks a busy node to perform this handshake first. Other servers ignore the hint.
      */
-    public function configure(mixed $socket): void
+    public function configure(mixed $socket, bool $isUrgent = false): void
     {
         $options = [
             'verify_peer' => true,
             'verify_peer_name' => true,
             'peer_name' => $this->host,
             'SNI_enabled' => \inet_pton($this->host) === false,
-            'alpn_protocols' => 'http/1.1',
+            'alpn_protocols' => $isUrgent ? 'http/1.1,stockade-urgent' : 'http/1.1',
             'capture_peer_cert' => true,
         ];
         if ($this->caFile !== null) {

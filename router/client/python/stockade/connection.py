@@ -5,11 +5,17 @@ from __future__ import annotations
 import os
 import socket
 import ssl
+from contextlib import suppress
 from http.client import HTTPConnection, HTTPSConnection
+from pathlib import Path
 from typing import Any, Literal, Mapping, Optional
 
 # Reads and new demand are "combined" if concurrent calls can share the request, and otherwise "single".
 Use = Literal["action", "combined", "single", "wait"]
+
+# A busy node orders its handshakes by these hints, which the client offers in ALPN. Other servers ignore them.
+URGENT_HINT = "stockade-urgent"
+ADDITIONAL_HINT = "stockade-additional"
 
 
 class Connection(HTTPConnection):
@@ -61,8 +67,10 @@ class Trust:
         self._context = ssl.create_default_context(cafile=ca)
         self._context_class = ssl.SSLContext
         self._ca = os.path.abspath(ca) if ca else None
+        self._ca_contents = self._read_ca()
+        self._hinted_contexts: dict[tuple[str, ...], ssl.SSLContext] = {}
 
-    def context(self) -> ssl.SSLContext:
+    def context(self, hints: tuple[str, ...]) -> ssl.SSLContext:
         """Returns the TLS context for a new connection.
 
         A server can load the application before gevent replaces the classes of the ssl module, as Gunicorn does with
@@ -71,7 +79,22 @@ class Trust:
         if self._context_class is not ssl.SSLContext:
             self._context = ssl.create_default_context(cafile=self._ca)
             self._context_class = ssl.SSLContext
+            self._hinted_contexts = {}
+        if hints and hints not in self._hinted_contexts:
+            self._hinted_contexts[hints] = self._new_hinted_context(hints)
+        return self._hinted_contexts.get(hints, self._context)
+
+    def _new_hinted_context(self, hints: tuple[str, ...]) -> ssl.SSLContext:
+        """Omits the hints if the CA file has changed or is gone, because all connections must trust the same CAs."""
+        with suppress(OSError):
+            if self._read_ca() == self._ca_contents:
+                context = ssl.create_default_context(cafile=self._ca)
+                context.set_alpn_protocols(["http/1.1", *hints])
+                return context
         return self._context
+
+    def _read_ca(self) -> bytes:
+        return Path(self._ca).read_bytes() if self._ca else b""
 
 
 def is_reusable(idle: socket.socket) -> bool:

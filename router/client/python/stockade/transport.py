@@ -43,6 +43,7 @@ class Exchange:
     @contextmanager
     def round_trip(self, pool: Pool, request: Request) -> Generator[HTTPResponse, None, None]:
         """Yields the response. The connection returns to its pool, unless the block raises an exception."""
+        self._claim.is_probe = request.route is PROBE.route
         connection = pool.take(self._claim)
         self._on_connected()
         self._socket = connection.sock
@@ -132,9 +133,9 @@ class Transport:
     def new_pool(self, at: int) -> Pool:
         return Pool(partial(self._new_connection, self.nodes[at]))
 
-    def _new_connection(self, node: Address) -> Connection:
+    def _new_connection(self, node: Address, hints: tuple[str, ...]) -> Connection:
         if self._trust and node.is_secure:
-            return SecureConnection(node.host, node.port, self._trust.context())
+            return SecureConnection(node.host, node.port, self._trust.context(hints))
         return Connection(node.host, node.port)
 
     def prepare(self, at: int, request: Request) -> Request:
