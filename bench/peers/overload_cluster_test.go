@@ -21,13 +21,15 @@ const (
 
 	probeInterval = 2 * time.Second
 	probeTimeout  = 10 * time.Second
+
+	noVictim = -1
 )
 
 // dropCluster has three nodes with TLS, tokens, default settings and equal CPU limits. A standalone router has the same
 // limit, and HAProxy has none.
 type dropCluster struct {
 	limitedCluster
-	leader      int      // The index of the node that leads the active shard. It is never the first node.
+	victim      int      // The index of the node that is killed during the peak, or noVictim.
 	target      string   // The address of HAProxy or the router, if there is one.
 	credentials []string // The flags with which commands authenticate.
 }
@@ -53,7 +55,7 @@ func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) 
 	c.awaitStableLeaders()
 	nodes := &system{Servers: c.Servers}
 	c.must(c.await(ctx, nodes.findLeader))
-	c.leader = nodes.leader
+	c.victim = chooseVictim(setup, nodes.leader)
 	if setup == behindRouter {
 		c.target = c.routerAddrs[0]
 	}
@@ -64,6 +66,20 @@ func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) 
 	for _, g := range c.groups {
 		c.must(g.prioritize())
 	}
+}
+
+// chooseVictim returns the index of the node to kill, given that of the active shard's leader. Neither is the first node,
+// which receives the commands.
+func chooseVictim(setup dropSetup, leader int) int {
+	switch {
+	case setup == leaderKilled:
+		return leader
+	case setup != followerKilled:
+		return noVictim
+	case leader == 1:
+		return 2
+	}
+	return 1
 }
 
 // command runs a command of this source tree's build against the first node, and returns its output.

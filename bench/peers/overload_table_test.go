@@ -23,10 +23,11 @@ var dropHeadings = []string{
 }
 
 var setupLabels = map[dropSetup]string{
-	directToNodes: "Direct",
-	behindHAProxy: "HAProxy",
-	behindRouter:  "One router",
-	leaderKilled:  "Leader killed",
+	directToNodes:  "Direct",
+	behindHAProxy:  "HAProxy",
+	behindRouter:   "One router",
+	leaderKilled:   "Leader killed",
+	followerKilled: "Follower killed",
 }
 
 func (c dropCrowd) label() string {

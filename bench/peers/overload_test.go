@@ -18,7 +18,7 @@ var (
 )
 
 const (
-	// The leader is killed killDelay into the peak, while winners are paying.
+	// A node is killed killDelay into the peak, while winners are paying.
 	killDelay = 5 * time.Second
 	// Sales are stopped stopSalesLead before the end of the peak.
 	stopSalesLead = 5 * time.Second
@@ -32,6 +32,8 @@ const (
 	behindHAProxy dropSetup = "haproxy"
 	behindRouter  dropSetup = "router"
 	leaderKilled  dropSetup = "failover"
+	// followerKilled is the control for leaderKilled. The cluster loses as much CPU time, but needs no failover.
+	followerKilled dropSetup = "follower"
 )
 
 // dropCrowd is the application through which a crowd reaches the cluster. Its value is the name of a subtest.
@@ -87,7 +89,9 @@ var dropCases = []dropCase{
 	{behindHAProxy, goClients, 3},
 	{behindRouter, scaledWorkers, 3},
 	{leaderKilled, goClients, 3},
+	{followerKilled, goClients, 3},
 	{leaderKilled, scaledWorkers, 3},
+	{followerKilled, scaledWorkers, 3},
 	{behindRouter, extremeWorkers, 3},
 }
 
@@ -136,8 +140,7 @@ func (b *benchmark) measureDrop(ctx context.Context, binary build, d dropCase) *
 	r.overloadedResponses = overloaded()
 	r.failedHandshakes = failedHandshakes()
 	for i, p := range c.processes {
-		wasKilled := d.setup == leaderKilled && i == c.leader
-		if p.hasExited() && !wasKilled {
+		if p.hasExited() && i != c.victim {
 			r.exitedProcesses++
 		}
 	}
@@ -152,12 +155,12 @@ func (c *dropCluster) runDrop(ctx context.Context, d dropCase, r *dropResult) {
 	defer cancel()
 
 	probed := slices.Clone(c.StockadeAdminURLs)
-	if d.setup == leaderKilled {
-		probed = slices.Delete(probed, c.leader, c.leader+1)
+	if c.victim != noVictim {
+		probed = slices.Delete(probed, c.victim, c.victim+1)
 	}
 	observers.Go(func() { r.slowestProbe, r.failedProbes = c.probeLiveness(crowdRunning, probed) })
 	observers.Go(func() {
-		if err := c.intervene(crowdRunning, d, r); err != nil {
+		if err := c.intervene(crowdRunning, r); err != nil {
 			c.Error(err)
 		}
 	})
@@ -166,15 +169,15 @@ func (c *dropCluster) runDrop(ctx context.Context, d dropCase, r *dropResult) {
 	r.crowdResult = c.runCrowd(ctx, append(flags, d.crowd.flags()...)...)
 }
 
-// intervene kills the leader if the case requires it, and stops and resumes sales near the end of the peak.
-func (c *dropCluster) intervene(ctx context.Context, d dropCase, r *dropResult) error {
+// intervene kills a node if the case requires it, and stops and resumes sales near the end of the peak.
+func (c *dropCluster) intervene(ctx context.Context, r *dropResult) error {
 	peakStart, err := c.awaitScheduledSale(ctx, time.Now())
 	if err != nil {
 		return err
 	}
 	killAt := peakStart.Add(min(killDelay, peakDuration/3))
-	if d.setup == leaderKilled && sleep(ctx, time.Until(killAt)) {
-		if err := c.processes[c.leader].cmd.Process.Kill(); err != nil {
+	if c.victim != noVictim && sleep(ctx, time.Until(killAt)) {
+		if err := c.processes[c.victim].cmd.Process.Kill(); err != nil {
 			return err
 		}
 	}
