@@ -133,12 +133,13 @@ func (sim *simulation) changeMember(op clusterconfig.Op, target *host) {
 // through the node that the change concerns.
 func (sim *simulation) commitConfigChange(change clusterconfig.Change) {
 	sim.eventually(fmt.Sprintf("%s %s is committed", change.Op, change.Node), 5*time.Minute, func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
-		defer cancel()
 		err := errors.New("no node is running")
 		for _, h := range sim.members() {
 			if n := h.runningNode(); n != nil && h.name != string(change.Node) {
-				if _, err = n.Change(ctx, change); err == nil {
+				ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second) // A paused host uses all of it.
+				_, err = n.Change(ctx, change)
+				cancel()
+				if err == nil {
 					return nil
 				}
 			}
