@@ -81,8 +81,8 @@ type Config struct {
 
 // Timing holds the timeouts of a node. They may differ between nodes, but should not differ much.
 type Timing struct {
-	// Election is Raft's heartbeat and election timeout. A follower starts an election after one to two such
-	// periods without a message from the leader. An election gets more time while disks are slow (see package
+	// Election is Raft's heartbeat and election timeout. A follower starts an election after one such
+	// period without a message from the leader. An election gets more time while disks are slow (see package
 	// raftgroup).
 	Election time.Duration
 	// Lease is how long a leader remains the leader without contact to a quorum. It must not exceed Election.

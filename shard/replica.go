@@ -107,6 +107,7 @@ func openReplica(env *replicaEnv, shard allocator.ShardID, metrics *raftfsm.Metr
 	cfg.Shard = shard
 	cfg.Dir = clusterconfig.ReplicaDir(env.cfg.DataDir, int(shard))
 	cfg.Log = r.log
+	cfg.Ranking = func() []string { return env.cluster().ServerIDs(shard) }
 	var err error
 	r.group, err = raftgroup.Open(cfg)
 	if err == nil {

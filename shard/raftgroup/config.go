@@ -31,8 +31,11 @@ type Config struct {
 	// PeerStatusesAtStartup returns the statuses that the other nodes reported when this node started. See
 	// peer_acks.go.
 	PeerStatusesAtStartup func(context.Context) []shardrpc.Status
-	WallClock             func() time.Time
-	Metrics               *Metrics
-	Fatal                 func(error) // Stops the node.
-	Log                   *slog.Logger
+	// Ranking returns server IDs in the order in which they should win an election if their logs are equal. It must not
+	// block, and should return the same on every node.
+	Ranking   func() []string
+	WallClock func() time.Time
+	Metrics   *Metrics
+	Fatal     func(error) // Stops the node.
+	Log       *slog.Logger
 }

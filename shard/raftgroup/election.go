@@ -1,7 +1,6 @@
 package raftgroup
 
 import (
-	"errors"
 	"sync/atomic"
 	"time"
 
@@ -27,30 +26,36 @@ const (
 	maxElectionTime = 4500 * time.Millisecond
 )
 
-var errSupportingCandidate = errors.New("this replica is waiting for the election of another candidate")
-
 // elections holds a replica's knowledge about the elections in its group. The zero value is ready to use.
 type elections struct {
-	expectedTime atomic.Int64              // How long an election may take on the current disks, as a time.Duration.
-	supportedAt  atomic.Pointer[time.Time] // When the replica last granted a vote or a pre-vote.
+	expectedTime atomic.Int64            // How long an election may take on the current disks, as a time.Duration.
+	support      atomic.Pointer[support] // It is nil while the group has a leader.
 	// requestedTerm is the term of the vote request that Raft is handling, or 0 if there is none.
 	requestedTerm atomic.Uint64
 }
 
-// recordSupport records that the replica has granted a vote or a pre-vote.
-func (e *elections) recordSupport() {
-	now := time.Now()
-	e.supportedAt.Store(&now)
+// support is the last vote or pre-vote that a replica has granted.
+type support struct {
+	candidate raft.ServerID
+	grantedAt time.Time
+}
+
+// recordSupport records that the replica has granted a vote or a pre-vote to the sender of a request.
+func (e *elections) recordSupport(request raft.RPCHeader) {
+	e.support.Store(&support{raft.ServerID(request.Addr), time.Now()})
 }
 
 // endSupport records that the group has a leader.
-func (e *elections) endSupport() { e.supportedAt.Store(nil) }
+func (e *elections) endSupport() { e.support.Store(nil) }
 
-// isSupportingCandidate reports whether the election of a candidate that the replica supports may still be in
-// progress. Another candidacy would split the votes.
-func (e *elections) isSupportingCandidate() bool {
-	since := e.supportedAt.Load()
-	return since != nil && time.Since(*since) < time.Duration(e.expectedTime.Load())
+// supportedCandidate returns the candidate that the replica supports, or an empty ID. The support lasts while that
+// candidate's votes may be being written, and for at least minDuration. Another candidacy would split the votes.
+func (e *elections) supportedCandidate(minDuration time.Duration) raft.ServerID {
+	s := e.support.Load()
+	if s == nil || time.Since(s.grantedAt) >= max(minDuration, time.Duration(e.expectedTime.Load())) {
+		return ""
+	}
+	return s.candidate
 }
 
 // AdaptElectionTimeout gives elections enough time for votes that are written with the given fsync latency. The
@@ -59,6 +64,8 @@ func (g *Group) AdaptElectionTimeout(fsyncLatency time.Duration) {
 	expectedTime := min(fsyncsPerElection*fsyncLatency, maxElectionTime)
 	g.transport.filter.elections.expectedTime.Store(int64(expectedTime))
 
+	g.reloadMu.Lock()
+	defer g.reloadMu.Unlock()
 	config := g.raft.ReloadableConfig()
 	config.ElectionTimeout = g.cfg.Raft.ElectionTimeout
 	config.HeartbeatTimeout = g.cfg.Raft.HeartbeatTimeout

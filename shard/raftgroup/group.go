@@ -6,12 +6,14 @@
 //     entries are committed, applied or durable.
 //   - rebuild.go and peer_acks.go stop a replica from voting after it has lost acknowledged entries.
 //   - coldstart.go avoids reusing terms after a long time without a leader.
+//   - lost_leader.go starts an election on time, and campaign.go keeps its candidates from splitting the vote.
 //   - election.go lets elections succeed on slow disks.
 //   - lagging_voter.go lets a replica vote although it knows only an outdated leader or outdated members.
 //   - heartbeats.go keeps a leader from stepping down while its followers respond slowly.
 //   - read_lease.go keeps such a leader from serving reads once it could have a successor.
 //   - commitnotice.go informs followers of the last commit without delay.
 //   - compactor.go, snapshot_policy.go and state_machine.go fit snapshots and the log to the size of the state.
+//   - operation.go ends every wait for Raft when the group stops.
 //   - watchdog.go and followers.go detect a stuck leader and stuck followers.
 package raftgroup
 
@@ -53,6 +55,8 @@ type Group struct {
 
 	membershipMu   sync.Mutex // Guards pendingChanges.
 	pendingChanges int        // The calls of ChangeMembership whose outcome Raft has not reported yet.
+
+	reloadMu sync.Mutex // Serializes the changes of Raft's timeouts.
 }
 
 // Open opens the stored Raft state of a shard on this node. If the state is corrupt, it fails without modifying
@@ -152,6 +156,16 @@ func (g *Group) Start(fsm *raftfsm.FSM, notifications chan<- bool) error {
 		filter.coldStart.recordLeaderContact() // A new replica needs no cold start.
 	}
 	g.transport = newTransport(&g.cfg, filter, g.logTracker.leaderProgress)
+	g.transport.campaign = &campaign{
+		cfg:         &g.cfg,
+		logTracker:  g.logTracker,
+		elections:   &filter.elections,
+		votes:       filter.votes,
+		isConnected: g.transport.IsConnected,
+		stopping:    g.ctx.Done(),
+		retryNow:    make(chan struct{}),
+	}
+	filter.rejectsRival = g.transport.campaign.rejectsRival
 	g.compactor = &compactor{
 		policy:    g.cfg.Snapshots,
 		fsm:       fsm,
@@ -191,6 +205,7 @@ func (g *Group) Run(ctx context.Context) {
 		}
 		r.run(ctx)
 	})
+	running.Go(func() { g.watchForLostLeader(ctx) })
 	g.WatchLeader(ctx, g.leader.set)
 }
 

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -101,6 +102,8 @@ type testReplica struct {
 	disk    *simdisk.Disk
 	fatal   chan error
 	network *memnet.Network
+
+	fsyncLatency atomic.Int64 // A time.Duration.
 }
 
 // isolate disconnects the replica from the network, or reconnects it.
@@ -121,7 +124,8 @@ func startReplicas(t *testing.T, names ...string) (all []*testReplica) {
 func startReplicasOn(t *testing.T, n *memnet.Network, conf raft.Config, names ...string) (all []*testReplica) {
 	t.Helper()
 	for _, name := range names {
-		s := &testReplica{disk: simdisk.New(1, func() time.Duration { return 0 }), fatal: make(chan error, 1), network: n}
+		s := &testReplica{fatal: make(chan error, 1), network: n}
+		s.disk = simdisk.New(1, func() time.Duration { return time.Duration(s.fsyncLatency.Load()) })
 		fail := func(err error) {
 			select {
 			case s.fatal <- err:
@@ -160,6 +164,7 @@ func startReplicasOn(t *testing.T, n *memnet.Network, conf raft.Config, names ..
 			Net:                   openNet(t, n, name),
 			Raft:                  conf,
 			PeerStatusesAtStartup: func(context.Context) []shardrpc.Status { return nil },
+			Ranking:               func() []string { return names },
 			WallClock:             time.Now,
 			Metrics:               NewMetrics(nil),
 			Fatal:                 fail,

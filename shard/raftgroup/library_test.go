@@ -13,8 +13,8 @@ import (
 	"stockade/internal/testutil/testfile"
 )
 
-// These tests run hashicorp/raft without any of Stockade's corrections. They check the behavior that lagging_voter.go
-// corrects, and the behavior that makes those corrections safe. RECIPES.md says what to do if one of them fails.
+// These tests run hashicorp/raft without any of Stockade's corrections. They check the behavior that lagging_voter.go and
+// lost_leader.go correct, and the behavior that makes those corrections safe. RECIPES.md says what to do if one fails.
 
 func TestLibraryVersionIsReviewed(t *testing.T) {
 	versionIn := func(path string) string {
@@ -208,6 +208,49 @@ func TestLibraryWinnerChangesStateFirst(t *testing.T) {
 		eventually(t, "the replica has recorded itself as the leader", func() bool { return len(states) > 0 })
 		if state := <-states; state != raft.Leader {
 			t.Errorf("the replica recorded itself as the leader in the state %v, want %v", state, raft.Leader)
+		}
+	})
+}
+
+// TestLibraryNoticesSilenceLate reproduces the hazard that watchForLostLeader corrects.
+func TestLibraryNoticesSilenceLate(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		r := startBareMember(t)
+		for range 20 { // The library's timer is random.
+			r.sendHeartbeat(1)
+			time.Sleep(testConfig().HeartbeatTimeout * 11 / 10)
+			if r.State() == raft.Follower {
+				return
+			}
+		}
+		t.Error("the replica always noticed a silent leader on time, want a delay")
+	})
+}
+
+// TestLibraryReloadChecksLeader checks that fireHeartbeatTimer makes a follower give up its leader after one heartbeat
+// timeout, and not a nanosecond earlier, as the read lease requires.
+func TestLibraryReloadChecksLeader(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		r := startBareMember(t)
+		config := r.ReloadableConfig()
+		r.sendHeartbeat(1)
+		want := observeReplica(r.Raft)
+		expectAfterReload := func(when string) {
+			t.Helper()
+			fireHeartbeatTimer(r.Raft)
+			synctest.Wait()
+			if got := observeReplica(r.Raft); got != want {
+				t.Errorf("after a reload %s the timeout, the replica is %+v, want %+v", when, got, want)
+			}
+		}
+		time.Sleep(config.HeartbeatTimeout - time.Nanosecond)
+		expectAfterReload("just before")
+		time.Sleep(time.Nanosecond)
+		want.state = raft.Candidate
+		want.leaderID, want.leaderAddress = "", ""
+		expectAfterReload("at")
+		if got := r.ReloadableConfig(); got != config {
+			t.Errorf("the configuration is %+v, want %+v", got, config)
 		}
 	})
 }

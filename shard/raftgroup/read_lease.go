@@ -59,17 +59,7 @@ func (l *readLease) isValid(self raft.ServerID, servers []raft.Server, term uint
 	if l.latestTakeover.isRecent(term, maxElectionTime) {
 		return false
 	}
-	voters, supporters := 0, 0
-	for _, s := range servers {
-		if s.Suffrage != raft.Voter {
-			continue
-		}
-		voters++
-		if s.ID == self || l.accepted[s.ID].isRecent(term, duration) {
-			supporters++
-		}
-	}
-	return supporters > voters/2
+	return isQuorum(servers, func(id raft.ServerID) bool { return id == self || l.accepted[id].isRecent(term, duration) })
 }
 
 // HasReadLease reports whether a quorum has followed this leader so recently that it cannot have elected a successor.
@@ -77,4 +67,19 @@ func (l *readLease) isValid(self raft.ServerID, servers []raft.Server, term uint
 func (g *Group) HasReadLease() bool {
 	servers := g.raft.GetConfiguration().Configuration().Servers
 	return g.transport.readLease.isValid(g.cfg.Self, servers, g.raft.CurrentTerm(), g.cfg.Raft.LeaderLeaseTimeout)
+}
+
+// isQuorum reports whether the servers for which supports returns true include a quorum of the voters.
+func isQuorum(servers []raft.Server, supports func(raft.ServerID) bool) bool {
+	voters, supporters := 0, 0
+	for _, s := range servers {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		if supports(s.ID) {
+			supporters++
+		}
+	}
+	return supporters > voters/2
 }

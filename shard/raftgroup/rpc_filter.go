@@ -35,6 +35,8 @@ type rpcFilter struct {
 	log       *slog.Logger
 	// beforeVote is called before Raft receives a request for a vote or a pre-vote. By default, it does nothing.
 	beforeVote func(candidate *raft.RPCHeader, lastIndex, lastTerm uint64)
+	// rejectsRival reports whether to reject a pre-vote that Raft has granted. By default, it returns false.
+	rejectsRival func(*raft.RequestPreVoteRequest) bool
 
 	// highestLeaderCommit is the highest commit index that any leader has sent. Raft's own commit index never
 	// exceeds the local log, so it does not show that the replica lags.
@@ -48,7 +50,13 @@ type rpcFilter struct {
 }
 
 func newRPCFilter(state logState, log *slog.Logger) *rpcFilter {
-	return &rpcFilter{toRaft: make(chan raft.RPC), state: state, log: log, beforeVote: func(*raft.RPCHeader, uint64, uint64) {}}
+	return &rpcFilter{
+		toRaft:       make(chan raft.RPC),
+		state:        state,
+		log:          log,
+		beforeVote:   func(*raft.RPCHeader, uint64, uint64) {},
+		rejectsRival: func(*raft.RequestPreVoteRequest) bool { return false },
+	}
 }
 
 // maxReadyLag is how many committed entries a replica may have left to apply without counting as catching up. The
@@ -144,17 +152,20 @@ func (f *rpcFilter) observeCommit(committed uint64) {
 // BeforeResponse implements raftnet.RPCFilter. It waits until the local log and term are durable, so that a response
 // never acknowledges anything that is not on disk. It is called after Raft has produced the response, because a leader
 // may append entries right up to the request that ends its term.
-func (f *rpcFilter) BeforeResponse(response any) error {
+func (f *rpcFilter) BeforeResponse(request, response any) error {
 	switch resp := response.(type) {
 	case *raft.RequestVoteResponse:
 		f.elections.requestedTerm.Store(0)
 		f.state.waitVoteSynced() // See voteWriter.
 		if resp.Granted {
-			f.elections.recordSupport()
+			f.elections.recordSupport(request.(*raft.RequestVoteRequest).RPCHeader)
 		}
 	case *raft.RequestPreVoteResponse:
+		// Admit would be too early, because the replica can become a candidate before Raft handles the request.
+		req := request.(*raft.RequestPreVoteRequest)
+		resp.Granted = resp.Granted && !f.rejectsRival(req)
 		if resp.Granted {
-			f.elections.recordSupport()
+			f.elections.recordSupport(req.RPCHeader)
 		}
 	}
 	return f.state.waitSynced()

@@ -32,6 +32,7 @@ type transport struct {
 	followers  *followerTracker
 	notifier   *commitNotifier
 	heartbeats *heartbeatSender
+	campaign   *campaign
 	readLease  readLease
 	sizeLimits appendSizeLimits
 	log        *slog.Logger
@@ -188,18 +189,15 @@ func (t *transport) RequestVote(
 	return t.Transport.RequestVote(id, a, req, resp)
 }
 
-// RequestPreVote implements raft.WithPreVote. Like RequestVote, it fails while votes are withheld. It also fails
-// while the replica supports another candidate.
+// RequestPreVote implements raft.WithPreVote. Like RequestVote, it fails while votes are withheld. See campaign.go for its
+// retries.
 func (t *transport) RequestPreVote(
 	id raft.ServerID, a raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse,
 ) error {
 	if t.filter.votes.isWithheld() {
 		return errVotesWithheld
 	}
-	if t.filter.elections.isSupportingCandidate() {
-		return errSupportingCandidate
-	}
-	return t.Transport.RequestPreVote(id, a, req, resp)
+	return t.campaign.requestPreVote(req, resp, func() error { return t.Transport.RequestPreVote(id, a, req, resp) })
 }
 
 // TimeoutNow implements raft.Transport. The request asks a follower to take over, so it suspends the read lease.

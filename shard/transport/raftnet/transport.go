@@ -89,9 +89,12 @@ func (n *Net) serve(r peernet.Request) error {
 		return err
 	}
 	t := n.transport(r.Shard)
-	switch {
-	case t == nil:
+	if t == nil {
 		r.From.Reject(r.CallID, errNoReplica)
+		return nil
+	}
+	t.recordArrival(command)
+	switch {
 	case t.canAcknowledgeDirectly(command):
 		term := command.(*raft.AppendEntriesRequest).Term
 		r.From.Respond(r.CallID, response{term: term, flags: flagSuccessOrLeadershipTransfer})
@@ -121,6 +124,9 @@ type Transport struct {
 	ctx        context.Context       // canceled when the transport or the endpoint is closed
 	cancel     context.CancelFunc
 
+	createdAt    time.Time
+	lastAppendAt atomic.Int64 // the time.Duration from createdAt to the request that SinceLastAppend describes
+
 	pendingAppends atomic.Int32 // the requests with entries that are queued or being handled
 	pendingVotes   atomic.Int32 // the vote requests that are queued or being handled
 	// closedReplicas contains the servers that rejected the last heartbeat because their replica was not open. It maps
@@ -144,8 +150,8 @@ type RPCFilter interface {
 	// not receive the request, and Admit must arrange for the response. Admit may replace the reader of a snapshot.
 	Admit(*raft.RPC) bool
 	// BeforeResponse is called after a successful response to any request but a snapshot, and before that response is
-	// sent. If it returns an error, the request is rejected with that error instead.
-	BeforeResponse(response any) error
+	// sent. It may modify the response. If it returns an error, the request is rejected with that error instead.
+	BeforeResponse(request, response any) error
 	// CurrentTerm returns Raft's current term. It is called concurrently with the other methods, and must not block.
 	CurrentTerm() uint64
 }
@@ -154,7 +160,7 @@ type RPCFilter interface {
 // be nil. The caller must call Run.
 func (n *Net) NewTransport(shard uint16, out chan raft.RPC, filter RPCFilter) *Transport {
 	t := &Transport{
-		net: n, shard: shard, consumer: out, filter: filter,
+		net: n, shard: shard, consumer: out, filter: filter, createdAt: time.Now(),
 		queue: make(chan incomingRequest, maxQueuedRequests), responses: make(chan raft.RPCResponse, 1),
 	}
 	t.ctx, t.cancel = context.WithCancel(n.endpoint.Context())
@@ -165,6 +171,24 @@ func (n *Net) NewTransport(shard uint16, out chan raft.RPC, filter RPCFilter) *T
 func (t *Transport) Close() error {
 	t.cancel()
 	return nil
+}
+
+// IsConnected reports whether requests can currently be sent to a server. It does not block.
+func (t *Transport) IsConnected(id raft.ServerID) bool {
+	return t.net.endpoint.Peer(string(id)).CurrentConn() != nil
+}
+
+// SinceLastAppend returns the time since a heartbeat or entries last arrived from a leader whose term had not ended.
+// Before the first such request, it returns the age of the transport.
+func (t *Transport) SinceLastAppend() time.Duration {
+	return time.Since(t.createdAt) - time.Duration(t.lastAppendAt.Load())
+}
+
+// recordArrival records an incoming request for SinceLastAppend.
+func (t *Transport) recordArrival(command any) {
+	if req, ok := command.(*raft.AppendEntriesRequest); ok && t.filter != nil && req.Term >= t.filter.CurrentTerm() {
+		t.lastAppendAt.Store(int64(time.Since(t.createdAt)))
+	}
 }
 
 // canAcknowledgeDirectly reports whether a request is a heartbeat of the current term that would wait behind entries.
@@ -250,7 +274,7 @@ func (t *Transport) handle(r incomingRequest) {
 	select {
 	case a := <-t.responses:
 		if t.filter != nil && a.Error == nil {
-			a.Error = t.filter.BeforeResponse(a.Response)
+			a.Error = t.filter.BeforeResponse(r.command, a.Response)
 		}
 		t.respond(r, a)
 	case <-t.ctx.Done():

@@ -223,7 +223,7 @@ func (g *oddIndexFilter) Admit(rpc *raft.RPC) bool {
 
 func (*oddIndexFilter) CurrentTerm() uint64 { return 1 }
 
-func (g *oddIndexFilter) BeforeResponse(any) error {
+func (g *oddIndexFilter) BeforeResponse(_, _ any) error {
 	if g.syncs.Add(1) == 5 {
 		return errors.New("it is the last one")
 	}
@@ -270,9 +270,9 @@ func TestRPCFilter(t *testing.T) {
 // termFilter passes all requests, and reports a fixed term.
 type termFilter uint64
 
-func (termFilter) Admit(*raft.RPC) bool     { return true }
-func (termFilter) BeforeResponse(any) error { return nil }
-func (f termFilter) CurrentTerm() uint64    { return uint64(f) }
+func (termFilter) Admit(*raft.RPC) bool          { return true }
+func (termFilter) BeforeResponse(_, _ any) error { return nil }
+func (f termFilter) CurrentTerm() uint64         { return uint64(f) }
 
 // While Raft writes entries, only heartbeats of its current term are acknowledged without it.
 func TestHeartbeatsDoNotWaitForWrites(t *testing.T) {
