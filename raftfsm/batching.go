@@ -32,7 +32,7 @@ func (p *Proposer) run() {
 	for {
 		select {
 		case <-p.wake:
-		case <-p.closing:
+		case <-p.ctx.Done():
 			return
 		}
 		for p.proposeNext() {
@@ -71,7 +71,10 @@ func (p *Proposer) nextEntry(progress Progress) (f *inflightEntry, expired []*It
 	if !p.leading || inFlight >= p.pending.limits.MaxInFlight {
 		return nil, nil
 	}
-	p.fsm.Read(func(state *ledger.State) { f, expired = p.pending.takeBatch(now, state.CartWeight) })
+	err := p.fsm.ReadContext(p.ctx, func(state *ledger.State) { f, expired = p.pending.takeBatch(now, state.CartWeight) })
+	if err != nil {
+		return nil, nil // Close completes the items.
+	}
 	if f == nil && p.isTickDue(progress, now, inFlight) {
 		f = p.pending.startEmptyEntry()
 	}

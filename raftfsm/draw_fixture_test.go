@@ -21,7 +21,7 @@ const (
 // addDrawAndOffer applies commandsForDraw log entries that create drawSKU and its offer.
 func addDrawAndOffer(t *testing.T, m *testFSM) {
 	t.Helper()
-	last, _ := m.Freeze()
+	last, _, _ := m.Freeze(t.Context())
 	starts := last.Stamp
 	joined := starts + drawLength
 	policy := allocator.Policy{SaleStarts: starts, DrawLength: drawLength, MaxReservationLifetime: maxOfferHold}

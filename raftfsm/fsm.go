@@ -364,25 +364,41 @@ func (f *FSM) hasFailed() bool {
 	return f.failed
 }
 
-// Read calls read with the state while no entry is being applied. Several readers may run concurrently. The
+// ReadContext calls read with the state while no entry is being applied. Several readers may run concurrently. The
 // function must neither modify the state nor keep references into it. It should return quickly, because it delays
-// commands. While a snapshot is being loaded, Read waits for the new state.
-func (f *FSM) Read(read func(*ledger.State)) {
-	f.lockState(f.mu.RLocker())
+// commands.
+//
+// While a snapshot is being loaded, ReadContext waits for the new state. It fails only if ctx ends during that wait, as
+// do the other readers that take a context.
+func (f *FSM) ReadContext(ctx context.Context, read func(*ledger.State)) error {
+	if err := f.lockState(ctx, f.mu.RLocker()); err != nil {
+		return err
+	}
 	defer f.mu.RUnlock()
 	read(f.state)
+	return nil
 }
 
-// lockState acquires lock, which is mu or its read lock, as soon as there is a state. Only a follower is ever without a
-// state, and it rejects requests meanwhile, so only a read that it accepted earlier can have to wait.
-func (f *FSM) lockState(lock sync.Locker) {
+// Read is ReadContext for callers that cannot report a failure, and would mistake a skipped read for an empty shard. It
+// never returns if the load of a snapshot fails, which stops the node.
+func (f *FSM) Read(read func(*ledger.State)) { _ = f.ReadContext(context.Background(), read) }
+
+// lockState acquires lock, which is mu or its read lock, as soon as there is a state. If ctx ends first, it returns an
+// error without the lock. Only a follower is ever without a state, and it rejects requests meanwhile, so only a read that
+// it accepted earlier can have to wait.
+func (f *FSM) lockState(ctx context.Context, lock sync.Locker) error {
 	lock.Lock()
 	for f.state == nil {
 		loaded := f.stateLoaded
 		lock.Unlock()
-		<-loaded
+		select {
+		case <-loaded:
+		case <-ctx.Done():
+			return fmt.Errorf("shard %d is loading a snapshot: %w", f.cfg.Ledger.Shard, context.Cause(ctx))
+		}
 		lock.Lock()
 	}
+	return nil
 }
 
 // StateContext returns a context that ends when the current state is discarded for a snapshot. A view keeps the whole
@@ -411,11 +427,13 @@ func (f *FSM) Terms() LogTerms {
 
 // Freeze returns an immutable view of the state for long reads, and the matching snapshot header. It waits for the
 // entry that is being applied, and then takes microseconds.
-func (f *FSM) Freeze() (SnapshotHeader, *ledger.View) {
+func (f *FSM) Freeze(ctx context.Context) (SnapshotHeader, *ledger.View, error) {
 	clusterFormat := f.cfg.Format()
-	f.lockState(&f.mu)
+	if err := f.lockState(ctx, &f.mu); err != nil {
+		return SnapshotHeader{}, nil, err
+	}
 	defer f.mu.Unlock()
-	return f.snapshotHeader(clusterFormat), f.state.Freeze()
+	return f.snapshotHeader(clusterFormat), f.state.Freeze(), nil
 }
 
 // snapshotHeader returns the header for a snapshot of the current state. The caller holds mu.

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"testing"
 	"testing/synctest"
+	"time"
 	"weak"
 
 	"stockade/internal/testutil/simtime"
@@ -74,5 +75,41 @@ func TestReadWaitsForLoadedState(t *testing.T) {
 		if got, want := <-read, newer.Progress().StateHash; got != want {
 			t.Errorf("Read saw the state hash %x, want that of the snapshot, %x", got, want)
 		}
+	})
+}
+
+// TestWaitsForStateEndWithTheirContext covers a load that has failed, after which there never is a state.
+func TestWaitsForStateEndWithTheirContext(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		m := fsmWithReservations(t, 2)
+		if m.Restore(io.NopCloser(io.MultiReader())) == nil {
+			t.Fatal("Restore accepted an empty snapshot, want an error")
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		errs := map[string]error{
+			"ReadContext":      m.ReadContext(ctx, nil),
+			"a short ListSKUs": m.ListSKUs(ctx, true, nil),
+			"a long ListSKUs":  m.ListSKUs(ctx, false, nil),
+		}
+		_, _, errs["Freeze"] = m.Freeze(ctx)
+		_, _, errs["ReceiptEvents"] = m.ReceiptEvents(ctx, 0)
+		_, errs["RestoreState"] = m.RestoreState(ctx)
+		for name, err := range errs {
+			if !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("%s returned %v, want DeadlineExceeded", name, err)
+			}
+		}
+
+		p, err := NewProposer(ProposerConfig{Raft: &fakeRaft{term: 1}, FSM: m.FSM, Limits: DefaultLimits(), ReturnWindow: 1})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer p.Close() // It must end the proposer's wait.
+		p.mu.Lock()
+		p.leading = true
+		p.mu.Unlock()
+		p.wakeUp()
+		synctest.Wait()
 	})
 }

@@ -309,7 +309,7 @@ func TestFSMReadsConcurrentlyWithApply(t *testing.T) {
 					}
 				})
 				m.Progress()
-				m.Freeze()
+				_, _, _ = m.Freeze(t.Context())
 			}
 		})
 	}

@@ -144,8 +144,9 @@ type Proposer struct {
 
 	minReturnWindow allocator.Millis
 
-	wake    chan struct{} // Wakes run. Its capacity is 1.
-	closing chan struct{} // Closed by Close.
+	wake    chan struct{}   // Wakes run. Its capacity is 1.
+	ctx     context.Context // Ends with Close.
+	cancel  context.CancelFunc
 	runDone chan struct{} // Closed when run has returned.
 	encoder EntryEncoder  // Used only by run.
 
@@ -155,7 +156,6 @@ type Proposer struct {
 	leading   bool
 	term      termState   // The last term in which this replica was the leader.
 	draining  bool        // Drain or Close was called, so no more items are accepted.
-	closed    bool        // Close was called.
 	tickTimer *time.Timer // Wakes run when the state has scheduled work.
 
 	minLogTime allocator.Millis // The latest argument of AdvanceClock.
@@ -189,9 +189,9 @@ func NewProposer(cfg ProposerConfig) (*Proposer, error) {
 		minReturnWindow: cfg.ReturnWindow,
 
 		wake:    make(chan struct{}, 1),
-		closing: make(chan struct{}),
 		runDone: make(chan struct{}),
 	}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.pending = newPendingSet(cfg.Limits, p.metrics, p.wakeUp)
 	p.tickTimer = stoppedTimer(p.wakeUp)
 	go p.run()
@@ -293,15 +293,11 @@ func (p *Proposer) Drain(ctx context.Context) error {
 // futures. The future of an entry that was in the state machine when Raft shut down may never complete, and its
 // awaitEntry goroutine then leaks.
 func (p *Proposer) Close() {
+	p.cancel() // This comes first, because run may hold mu while it waits for the state.
 	p.mu.Lock()
-	first := !p.closed
-	p.closed = true
 	p.draining = true
 	p.mu.Unlock()
 	p.StopLeading(outcome.Stopping)
-	if first {
-		close(p.closing)
-	}
 	<-p.runDone // After this, every started entry has been encoded.
 	p.pending.abandonInFlight()
 }

@@ -1,12 +1,16 @@
 package raftfsm
 
-import "stockade/allocator/ledger"
+import (
+	"context"
+
+	"stockade/allocator/ledger"
+)
 
 // ReceiptEvents returns the result of ledger.State.ReceiptEvents, and the index of the last log entry that it reflects.
-func (f *FSM) ReceiptEvents(afterSeq uint64) (encoded []byte, index uint64) {
-	f.Read(func(state *ledger.State) {
+func (f *FSM) ReceiptEvents(ctx context.Context, afterSeq uint64) (encoded []byte, index uint64, err error) {
+	err = f.ReadContext(ctx, func(state *ledger.State) {
 		encoded = state.ReceiptEvents(afterSeq)
 		index = f.index
 	})
-	return encoded, index
+	return encoded, index, err
 }

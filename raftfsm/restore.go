@@ -140,10 +140,11 @@ type restoreStepResult struct{ err error }
 func (f *FSM) IsRestoring() bool { return f.closedForRestore.Load() }
 
 // RestoreState returns the progress of the shard's current restore.
-func (f *FSM) RestoreState() RestoreState {
-	f.lockState(f.mu.RLocker())
-	defer f.mu.RUnlock()
-	return RestoreState{ShardEmpty: isEmpty(f.state), BackupID: f.restore.backupID, SnapshotLoaded: f.restore.loaded}
+func (f *FSM) RestoreState(ctx context.Context) (progress RestoreState, err error) {
+	err = f.ReadContext(ctx, func(state *ledger.State) {
+		progress = RestoreState{ShardEmpty: isEmpty(state), BackupID: f.restore.backupID, SnapshotLoaded: f.restore.loaded}
+	})
+	return progress, err
 }
 
 // applyRestore applies a restore entry that checkEntry has verified. A rejected step is reported in the result. An

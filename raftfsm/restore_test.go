@@ -21,7 +21,7 @@ import (
 // backupOf returns the backup of a cluster whose only shard is m.
 func backupOf(t *testing.T, m *testFSM) []byte {
 	t.Helper()
-	header, view := m.Freeze()
+	header, view, _ := m.Freeze(t.Context())
 	var all, snapshot bytes.Buffer
 	b, err := NewBackupWriter(&all, BackupHeader{
 		Format: header.Format, BackupID: 7, HashSecret: make([]byte, hashSecretLen), RetentionMS: int64(allocator.DefaultRetention),
@@ -84,7 +84,7 @@ func TestRestore(t *testing.T) {
 	old, m := fsmWithReservations(t, 300), newTestFSM(t, nil)
 	log := &fakeRaft{fsm: m.FSM, term: 3, autoCommit: true}
 	var snapshot bytes.Buffer
-	header, view := old.Freeze()
+	header, view, _ := old.Freeze(t.Context())
 	if err := WriteCompressedSnapshot(&snapshot, header, view); err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +198,7 @@ func TestStopIsFoundInOlderBackup(t *testing.T) {
 // backup invalidates earlier positions.
 func TestOnlyLoadedBackupDiscardsEvents(t *testing.T) {
 	var snapshot bytes.Buffer
-	header, view := fsmWithReservations(t, 3).Freeze()
+	header, view, _ := fsmWithReservations(t, 3).Freeze(t.Context())
 	if err := WriteCompressedSnapshot(&snapshot, header, view); err != nil {
 		t.Fatal(err)
 	}

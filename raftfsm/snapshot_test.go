@@ -176,7 +176,7 @@ func TestSnapshotHeaderIsChecked(t *testing.T) {
 }
 
 func TestSnapshotNeedsAClusterID(t *testing.T) {
-	_, view := fsmWithReservations(t, 0).Freeze()
+	_, view, _ := fsmWithReservations(t, 0).Freeze(t.Context())
 	for _, id := range []string{"", strings.Repeat("x", MaxClusterIDLen+1)} {
 		if _, err := WriteSnapshot(&bytes.Buffer{}, SnapshotHeader{Format: format.Newest, ClusterID: id}, view); err == nil {
 			t.Errorf("WriteSnapshot accepted a cluster ID of %d bytes, want an error", len(id))

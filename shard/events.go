@@ -49,7 +49,7 @@ func (srv rpcServer) ReadEvents(
 		return resp, nil
 	}
 	if req.ReceiptsAfter != nil {
-		return r.emitReceipts(*req.ReceiptsAfter, emit)
+		return r.emitReceipts(ctx, *req.ReceiptsAfter, emit)
 	}
 	if req.From == (events.Position{}) {
 		resp.Next, err = r.emitStateAsEvents(ctx, emit)
@@ -88,8 +88,13 @@ func (r *replica) emitPage(req shardrpc.EventsRequest, emit func(entries []byte)
 }
 
 // emitReceipts emits one page of the sales that have only a receipt.
-func (r *replica) emitReceipts(afterSeq uint64, emit func(entries []byte) error) (resp shardrpc.EventsResponse, err error) {
-	encoded, index := r.fsm.ReceiptEvents(afterSeq)
+func (r *replica) emitReceipts(
+	ctx context.Context, afterSeq uint64, emit func(entries []byte) error,
+) (resp shardrpc.EventsResponse, err error) {
+	encoded, index, err := r.fsm.ReceiptEvents(ctx, afterSeq)
+	if err != nil {
+		return resp, err
+	}
 	resp.Next = events.Position{Index: index + 1}
 	if len(encoded) > 0 {
 		err = emit(events.AppendEntry(nil, events.Position{Index: index}, encoded))
@@ -116,7 +121,10 @@ func (r *replica) awaitPosition(ctx context.Context, position events.Position) b
 func (r *replica) emitStateAsEvents(ctx context.Context, emit func(entries []byte) error) (events.Position, error) {
 	ctx, release := r.viewContext(ctx)
 	defer release()
-	header, view := r.fsm.Freeze()
+	header, view, err := r.fsm.Freeze(ctx)
+	if err != nil {
+		return events.Position{}, err
+	}
 	pages := make(chan []byte)
 	go sendStateAsEvents(ctx, view, header.Index, pages)
 	for page := range pages {

@@ -90,7 +90,7 @@ func (s *levelsServer) poll(ctx context.Context, from *peernet.Conn, body []byte
 	}
 	return peerhttp.Encode(shardrpc.LevelsResponse{
 		PollNumber: request.PollNumber,
-		Shards:     stream.changedLevels(leaders, request.PollNumber),
+		Shards:     stream.changedLevels(ctx, leaders, request.PollNumber),
 		Terms:      s.votingTerms(),
 	})
 }
@@ -158,7 +158,7 @@ func (s *levelStream) updateSubscription(request shardrpc.LevelsRequest) error {
 }
 
 // changedLevels returns the levels that the subscriber does not have yet, and records them as sent.
-func (s *levelStream) changedLevels(leaders []*replica, pollNumber uint64) (all []shardrpc.ShardLevels) {
+func (s *levelStream) changedLevels(ctx context.Context, leaders []*replica, pollNumber uint64) (all []shardrpc.ShardLevels) {
 	previous := s.sent
 	s.sent = make(map[allocator.ShardID]sentLevels)
 	rows := 0
@@ -169,7 +169,7 @@ func (s *levelStream) changedLevels(leaders []*replica, pollNumber uint64) (all 
 		}
 		s.sent[r.shard] = sent
 		levels := shardrpc.ShardLevels{Shard: r.shard}
-		r.fsm.Read(func(st *ledger.State) {
+		err := r.fsm.ReadContext(ctx, func(st *ledger.State) {
 			for sku := range s.skus {
 				fingerprint := st.LevelFingerprint(sku)
 				if last, ok := sent[sku]; ok && last == fingerprint {
@@ -186,6 +186,10 @@ func (s *levelStream) changedLevels(leaders []*replica, pollNumber uint64) (all 
 			}
 			levels.AsOfPoll = pollNumber
 		})
+		if err != nil {
+			delete(s.sent, r.shard) // The replica is no longer the leader.
+			continue
+		}
 		all = append(all, levels)
 	}
 	return all

@@ -91,7 +91,10 @@ func (srv rpcServer) PreviewTimeAdvance(
 		return shardrpc.TimeAdvanceResponse{Reason: reason, Leader: leader}, nil
 	}
 	now := r.Now()
-	_, view := r.fsm.Freeze()
+	_, view, err := r.fsm.Freeze(ctx)
+	if err != nil {
+		return shardrpc.TimeAdvanceResponse{}, err
+	}
 	return shardrpc.TimeAdvanceResponse{Skipped: max(0, req.To-now), Effects: view.PreviewTimeAdvance(now, req.To)}, nil
 }
 

@@ -124,3 +124,21 @@ func TestCloseStopsStartingReplica(t *testing.T) {
 		must(t, n.wal.Failure())
 	})
 }
+
+// TestCloseEndsWithItsContext closes a node with a goroutine that ignores the shutdown.
+func TestCloseEndsWithItsContext(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, nil)
+		c.startAll()
+		n := c.waitForLeader(0)
+		n.tasks.run(func(context.Context) { time.Sleep(time.Minute) })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		began := time.Now()
+		err := n.Close(ctx)
+		if took, want := time.Since(began), time.Second+closeGracePeriod; !errors.Is(err, context.DeadlineExceeded) || took != want {
+			t.Errorf("Close returned %v after %v, want DeadlineExceeded after %v", err, took, want)
+		}
+		time.Sleep(time.Minute) // The shutdown completes in the background.
+	})
+}

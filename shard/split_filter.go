@@ -95,11 +95,16 @@ func (srv rpcServer) ReadSplitFilter(ctx context.Context) (shardrpc.SplitFilterR
 		return shardrpc.SplitFilterResponse{Reason: reason, Leader: leader}, nil
 	}
 	hasAppliedSplit := false
-	r.fsm.Read(func(st *ledger.State) { hasAppliedSplit = st.SpareShardsActivated() })
+	if err := r.fsm.ReadContext(ctx, func(st *ledger.State) { hasAppliedSplit = st.SpareShardsActivated() }); err != nil {
+		return shardrpc.SplitFilterResponse{}, err
+	}
 	if !hasAppliedSplit {
 		return shardrpc.SplitFilterResponse{Reason: shardrpc.ReasonNotReady}, nil
 	}
-	_, view := r.fsm.Freeze()
+	_, view, err := r.fsm.Freeze(ctx)
+	if err != nil {
+		return shardrpc.SplitFilterResponse{}, err
+	}
 	filter := view.SplitFilter()
 	return shardrpc.SplitFilterResponse{Filter: filter, Len: len(filter)}, nil
 }

@@ -83,7 +83,10 @@ func (s *server) freezeAndSend(viewCtx context.Context, sess *session, fsm *raft
 	stop := context.AfterFunc(viewCtx, func() { _ = sess.Close() })
 	defer stop()
 	for {
-		header, view := fsm.Freeze()
+		header, view, err := fsm.Freeze(viewCtx)
+		if err != nil {
+			return err
+		}
 		var req request
 		frozen := raftfsm.ShardBackupInfo{LogTime: header.Stamp, Vector: view.TransferVector()}
 		cluster := s.cfg.Cluster()
@@ -127,8 +130,14 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 		if err != nil {
 			resp.Error = err.Error()
 		}
-		resp.RestoreState = r.FSM.RestoreState()
-		r.FSM.Read(func(state *ledger.State) { resp.Totals = new(raftfsm.TotalsOf(state)) })
+		ctx := s.cfg.Streams.Context()
+		resp.RestoreState, err = r.FSM.RestoreState(ctx)
+		if err != nil {
+			return err
+		}
+		if err := r.FSM.ReadContext(ctx, func(state *ledger.State) { resp.Totals = new(raftfsm.TotalsOf(state)) }); err != nil {
+			return err
+		}
 		if err := sess.send(resp); err != nil {
 			return err
 		}
@@ -168,8 +177,8 @@ func (s *server) runRestoreStep(r *Replica, sess *session, req request) error {
 		return restore.CloseShard(ctx)
 	case opLoadShard:
 		snapshot := raftfsm.NewBlockReader(sess.in)
-		var err error
-		if state := r.FSM.RestoreState(); state.BackupID != req.RestoreID || !state.SnapshotLoaded {
+		state, err := r.FSM.RestoreState(ctx)
+		if err == nil && (state.BackupID != req.RestoreID || !state.SnapshotLoaded) {
 			err = restore.Load(ctx, snapshot)
 		}
 		_, drainErr := io.Copy(io.Discard, snapshot)

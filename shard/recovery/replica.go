@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math"
@@ -181,7 +182,7 @@ func (p *replay) recordPoint(index uint64) {
 
 // state returns the replayed state. The ledger can be used without the state machine's lock, because no entry follows.
 func (p *replay) state() (s shardState) {
-	s.header, _ = p.fsm.Freeze()
+	s.header, _, _ = p.fsm.Freeze(context.Background()) // It fails only when its context ends.
 	p.fsm.Read(func(state *ledger.State) { s.ledger = state })
 	return s
 }
