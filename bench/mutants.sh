@@ -170,9 +170,9 @@ keeps_leader=("election: a candidate never forgets a lost leader" $voter 'g.foll
 plant "${keeps_leader[@]}" ./shard/raftgroup 'TestCandidateForgetsLostLeader$'
 plant "${keeps_leader[@]}" ./shard/raftgroup 'TestTransferTargetForgetsLostLeader$'
 plant "election: the substitute heartbeat starts a new term" $voter \
-	'term := g.Raft.CurrentTerm()' 'term := g.Raft.CurrentTerm() + 1' ./shard/raftgroup 'TestSubstituteHeartbeatKeepsTermAndLeader$'
+	'term := g.raft.CurrentTerm()' 'term := g.raft.CurrentTerm() + 1' ./shard/raftgroup 'TestSubstituteHeartbeatKeepsTermAndLeader$'
 plant "election: substitute heartbeats keep a follower with a lost leader" $voter \
-	'g.Raft.State() != raft.Candidate' 'g.Raft.State() == raft.Leader' ./shard/raftgroup 'TestFollowerGetsNoSubstituteHeartbeat$'
+	'g.raft.State() != raft.Candidate' 'g.raft.State() == raft.Leader' ./shard/raftgroup 'TestFollowerGetsNoSubstituteHeartbeat$'
 plant "election: a replaced leader keeps its read lease" shard/raftgroup/read_lease.go \
 	'return supporters > voters/2' 'return supporters > 0' ./shard/raftgroup 'TestReadLease$'
 
