@@ -3,6 +3,7 @@ package shard
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"os"
 	"slices"
@@ -110,7 +111,9 @@ func TestInactiveShardWithoutQuorumBlocksNothing(t *testing.T) {
 			must(t, c.changeCluster(clusterconfig.Remove, name))
 		}
 		eventually(t, "the removals finish", func() bool { return len(c.nodes["n1"].Cluster().Members) == 3 })
-		<-c.nodes["n4"].Fatal()
+		if err := <-c.nodes["n4"].Fatal(); !errors.Is(err, clusterconfig.ErrRemoved) {
+			t.Errorf("n4 stopped with %v, want ErrRemoved", err)
+		}
 
 		for _, saved := range []*bytes.Buffer{&withCopy, &withoutCopy} {
 			restored := newTestCluster(t, 1, 2, oneActiveShard)
