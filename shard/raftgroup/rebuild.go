@@ -60,7 +60,7 @@ func (r *rebuilder) run(ctx context.Context) {
 	}
 	ticker := time.NewTicker(rebuildPollInterval)
 	defer ticker.Stop()
-	for !r.logTracker.hasCaughtUp(r.votes.catchUpTarget()) {
+	for !r.votes.catchUpTarget().isReachedBy(r.logTracker) {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
@@ -74,14 +74,26 @@ func (r *rebuilder) run(ctx context.Context) {
 	r.cfg.Log.Info("replica rebuilt; voting resumed")
 }
 
-// voteFilter rejects vote requests until votingEnabled is set. Meanwhile, it records the index
-// that shows when the replica has caught up. A nil voteFilter never withholds votes.
+// catchUpTarget is how far a rebuilding replica must follow the leader of a term before it votes.
+type catchUpTarget struct {
+	term        uint64
+	commitIndex uint64
+	// lastIndex is the last entry that the leader has believed the replica to have. The replica must store it, but need
+	// not commit it: under constant load, the fastest of four followers is always ahead of the commit index.
+	lastIndex uint64
+}
+
+func (c catchUpTarget) isReachedBy(log *logTracker) bool {
+	return log.hasCaughtUp(c.term, c.commitIndex) && !log.endsBefore(c.lastIndex, c.term)
+}
+
+// voteFilter rejects vote requests until votingEnabled is set. Meanwhile, it derives a catchUpTarget from the leader's
+// requests. A nil voteFilter never withholds votes.
 type voteFilter struct {
 	votingEnabled atomic.Bool
 
-	mu          sync.Mutex
-	leaderTerm  uint64
-	targetIndex uint64
+	mu     sync.Mutex
+	target catchUpTarget
 	// minCandidatePosition is the log position that a candidate needs to get a vote while voting is disabled. If it is
 	// zero, no candidate gets one.
 	minCandidatePosition ackPosition
@@ -128,25 +140,26 @@ func (v *voteFilter) intercept(rpc *raft.RPC) bool {
 		rpc.Respond(&raft.TimeoutNowResponse{}, errVotesWithheld)
 		return true
 	case *raft.AppendEntriesRequest:
-		v.raiseCatchUpTarget(req.Term, max(req.LeaderCommitIndex, req.PrevLogEntry))
+		v.raiseCatchUpTarget(req)
 	}
 	return false
 }
 
-func (v *voteFilter) raiseCatchUpTarget(term, index uint64) {
+func (v *voteFilter) raiseCatchUpTarget(req *raft.AppendEntriesRequest) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if term > v.leaderTerm {
-		v.leaderTerm, v.targetIndex = term, 0
+	if req.Term > v.target.term {
+		v.target = catchUpTarget{term: req.Term}
 	}
-	if term == v.leaderTerm {
-		v.targetIndex = max(v.targetIndex, index)
+	if req.Term == v.target.term {
+		v.target.commitIndex = max(v.target.commitIndex, req.LeaderCommitIndex)
+		v.target.lastIndex = max(v.target.lastIndex, req.PrevLogEntry)
 	}
 }
 
-// catchUpTarget returns the latest term that a leader has sent, and the index that the replica must commit before it votes.
-func (v *voteFilter) catchUpTarget() (term, index uint64) {
+// catchUpTarget returns the target that the latest leader has set.
+func (v *voteFilter) catchUpTarget() catchUpTarget {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return v.leaderTerm, v.targetIndex
+	return v.target
 }

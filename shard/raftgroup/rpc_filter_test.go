@@ -194,8 +194,8 @@ func TestRebuildUsesLeadersFullCommitIndex(t *testing.T) {
 	if !g.Admit(&raft.RPC{Command: req}) || req.LeaderCommitIndex != 2 {
 		t.Errorf("Raft receives commit index %d, want the request to pass with 2", req.LeaderCommitIndex)
 	}
-	if term, commit := g.votes.catchUpTarget(); term != 2 || commit != 200 || g.highestLeaderCommit.Load() != 200 {
-		t.Errorf("the filter recorded term %d and commit index %d, want 2 and 200", term, commit)
+	if got := g.votes.catchUpTarget(); got.term != 2 || got.commitIndex != 200 || g.highestLeaderCommit.Load() != 200 {
+		t.Errorf("the filter recorded term %d and commit index %d, want 2 and 200", got.term, got.commitIndex)
 	}
 }
 
