@@ -121,3 +121,12 @@ assert third.error and first.wakeup.empty(), "another call got the error"`,
 		t.Run(name, func(t *testing.T) { runPython(t, pythonPoolPrelude+script, http.NotFound) })
 	}
 }
+
+// TestPythonLoadsSystemCAsOnce keeps that slow step out of the handshake of a confirmation.
+func TestPythonLoadsSystemCAsOnce(t *testing.T) {
+	t.Parallel()
+	runPython(t, `
+from stockade.connection import URGENT_HINT, Trust
+trust = Trust(None)
+assert trust.context((URGENT_HINT,)) is trust.context(()), "an urgent connection loaded the system's CAs again"`, http.NotFound)
+}

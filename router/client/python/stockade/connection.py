@@ -85,9 +85,12 @@ class Trust:
         return self._hinted_contexts.get(hints, self._context)
 
     def _new_hinted_context(self, hints: tuple[str, ...]) -> ssl.SSLContext:
-        """Omits the hints if the CA file has changed or is gone, because all connections must trust the same CAs."""
+        """Omits the hints if the CA file has changed or is gone, because all connections must trust the same CAs.
+
+        It also omits them without a CA file, because loading the system's CAs again can take 100 ms of CPU time.
+        """
         with suppress(OSError):
-            if self._read_ca() == self._ca_contents:
+            if self._ca and self._read_ca() == self._ca_contents:
                 context = ssl.create_default_context(cafile=self._ca)
                 context.set_alpn_protocols(["http/1.1", *hints])
                 return context
