@@ -82,12 +82,14 @@ func newestCut(points [][]cutPoint) (cut []cutPoint, ok bool) {
 	return cut, ok
 }
 
-// olderPoints returns the points that any replica has before the base of the shard's newest state, oldest first. It
-// replays each replica only up to its own newest snapshot, because the later entries of a lagging replica may never have
-// been committed.
+// olderPoints returns the points that any replica has before the base of the shard's newest state, oldest first.
 func (r *Recovery) olderPoints(s *Shard) (points []cutPoint) {
 	for _, stored := range s.replicas {
-		lastIndex := min(stored.bases[0].Index, s.newest.base.Index)
+		lastIndex := s.newest.base.Index
+		if stored.isLogReplacedBy(s.newest.base.LastEntry) {
+			// The entries after a lagging replica's own snapshot may never have been committed.
+			lastIndex = min(lastIndex, stored.bases[0].Index)
+		}
 		for _, base := range stored.bases {
 			isUseful := base.Index > 0 || stored.logContinues(base) && lastIndex > 0 // The empty state alone is no backup.
 			if !isUseful || base.Index >= s.newest.base.Index {

@@ -58,8 +58,8 @@ func openReplica(n *node, shard allocator.ShardID) *replica {
 	return r
 }
 
-// isLogReplacedBy reports whether the log ends before a snapshot or conflicts with it. Such a log remains from before the
-// replica installed the snapshot, and can have entries that were never committed.
+// isLogReplacedBy reports whether the log ends before a snapshot or conflicts with it. Such a log can have entries
+// that were never committed.
 func (r *replica) isLogReplacedBy(snapshot snapshots.LastEntry) bool {
 	if r.log.LastIndex == 0 || r.log.LastIndex < snapshot.Index {
 		return true

@@ -15,6 +15,7 @@ import (
 
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/shard"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/recovery"
 	"stockade/shard/storage/snapshots"
@@ -35,7 +36,8 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 				sim.maxOrderPause = 30 * time.Millisecond
 				sim.baseConfig.Storage.Snapshots.Adaptive = seed%2 == 0
 			}, func(sim *simulation, rng *rand.Rand) {
-				d = startDisaster(sim, lostShard, dir)
+				d = newDisaster(sim, lostShard, dir)
+				d.failShard()
 				d.sellUntilSnapshots(rng.IntN(3))
 				d.copySurvivingDisks()
 			})
@@ -50,7 +52,13 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 // inactive shard are lost too.
 func TestRecoverFromOlderSnapshot(t *testing.T) {
 	skipIfShort(t)
-	d := simulateQuietDisaster(t, 24*time.Hour, func(d *disaster) { d.sellUntilSnapshots(1) })
+	// Only sellUntilSnapshots writes this many entries, so exactly one snapshot precedes the failure, and one follows it.
+	rareSnapshots := func(cfg *shard.Config) { cfg.Storage.Snapshots.Entries = 256 }
+	d := simulateQuietDisaster(t, rareSnapshots, func(d *disaster) {
+		d.sellUntilSnapshots(1)
+		d.failShard()
+		d.sellUntilSnapshots(1)
+	})
 	for _, dir := range d.dirs {
 		// A snapshot directory without files makes the replica unusable.
 		unreadable := filepath.Join(clusterconfig.ReplicaDir(dir, grownActiveShards), "snapshots", "99-9999-1")
@@ -63,12 +71,32 @@ func TestRecoverFromOlderSnapshot(t *testing.T) {
 		t.Fatalf("the recovery has the problem %v and the shards %+v, want a cut that rewinds shard 0 and lacks the inactive shard", found.CutProblem, found.Shards)
 	}
 	d.checkRestore(t, found, nil)
+
+	// Now the source node lacks its older snapshot, and the other replicas have not taken the newer one.
+	for _, dir := range d.dirs {
+		stored, _ := snapshots.Find(clusterconfig.ReplicaDir(dir, 0))
+		for i, snapshot := range stored {
+			isSource, isNewest := filepath.Base(dir) == string(found.Shards[0].SourceNode), i == 0
+			if isSource == isNewest {
+				continue
+			}
+			if err := os.RemoveAll(filepath.Dir(snapshot.StatePath)); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	again := d.recover(t, "")
+	if got, want := again.Shards[0].OmittedEntries(), found.Shards[0].OmittedEntries(); again.CutProblem != nil || got != want {
+		t.Errorf("with the logs of the other replicas, the recovery omits %d entries (problem: %v), want %d", got, again.CutProblem, want)
+	}
 }
 
 // TestRecoverWithoutCut lets the healthy shard run until its log and its records of the orders are gone.
 func TestRecoverWithoutCut(t *testing.T) {
 	skipIfShort(t)
-	d := simulateQuietDisaster(t, time.Minute, func(d *disaster) {
+	shortRetention := func(cfg *shard.Config) { cfg.Retention = time.Minute }
+	d := simulateQuietDisaster(t, shortRetention, func(d *disaster) {
+		d.failShard()
 		d.sellUntilSnapshots(3)
 		<-time.After(3 * time.Minute)
 	})
@@ -99,19 +127,19 @@ func TestRecoverDirectlyAfterBackup(t *testing.T) {
 	})
 }
 
-// simulateQuietDisaster loses shard 1 of a grown cluster that has no other clients.
-func simulateQuietDisaster(t *testing.T, retention time.Duration, duringOutage func(*disaster)) (d *disaster) {
+// simulateQuietDisaster runs a scenario that loses shard 1 of a grown cluster that has no other clients.
+func simulateQuietDisaster(t *testing.T, configure func(*shard.Config), scenario func(*disaster)) (d *disaster) {
 	dir := t.TempDir()
 	inVirtualTime(t, func(t *testing.T) {
 		sim := newSimulation(t, 1)
 		sim.useLayout(grown)
-		sim.baseConfig.Retention = retention
+		configure(&sim.baseConfig)
 		sim.baseConfig.Storage.Snapshots.Adaptive = true
 		defer sim.close()
 		sim.start()
 		sim.growAndSplit()
-		d = startDisaster(sim, 1, dir)
-		duringOutage(d)
+		d = newDisaster(sim, 1, dir)
+		scenario(d)
 		d.copySurvivingDisks()
 	})
 	if t.Failed() {
@@ -143,11 +171,16 @@ type disaster struct {
 	buyerByOrder map[string]string // The confirmed orders, all of which are on a surviving disk.
 }
 
-// startDisaster sells before and after a backup, and then fails a shard. The shard's surviving node misses a policy change,
-// so the newest states of the shards disagree.
-func startDisaster(sim *simulation, lostShard int, dir string) *disaster {
+func newDisaster(sim *simulation, lostShard int, dir string) *disaster {
 	d := &disaster{sim: sim, dir: dir, healthyShard: 1 - lostShard, buyerByOrder: map[string]string{}}
 	d.administer(http.MethodPut, "", map[string]any{"on_hand": disasterStock})
+	return d
+}
+
+// failShard sells before and after a backup, and then fails the shard. The shard's surviving node misses a policy change,
+// so the newest states of the shards disagree.
+func (d *disaster) failShard() {
+	sim, lostShard := d.sim, 1-d.healthyShard
 	d.sell()
 	d.restock()
 	d.takeLastBackup()
@@ -172,7 +205,6 @@ func startDisaster(sim *simulation, lostShard int, dir string) *disaster {
 	if d.healthyShard == 0 {
 		d.restock()
 	}
-	return d
 }
 
 func (d *disaster) takeLastBackup() {
