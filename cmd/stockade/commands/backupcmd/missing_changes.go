@@ -18,9 +18,9 @@ func DescribeMissingChanges(h *raftfsm.BackupHeader) string {
 	case spread < time.Second:
 		return fmt.Sprintf("MISSING: all changes since %s.", stockTime)
 	case h.AnchorShards() == 1:
-		return fmt.Sprintf("MISSING: some orders since %s, and all stock changes since %s.", backupTime, stockTime)
+		return fmt.Sprintf("MISSING: some orders since %s, and all stock changes after %s.", backupTime, stockTime)
 	}
-	return fmt.Sprintf("MISSING: some orders and stock changes since %s, and all of them since %s.", backupTime, stockTime)
+	return fmt.Sprintf("MISSING: some orders and stock changes since %s, and all of them after %s.", backupTime, stockTime)
 }
 
 // latestLogTime returns the latest log time of the shards, but no time before earliest.

@@ -17,9 +17,9 @@ func TestDescribeMissingChanges(t *testing.T) {
 	}{
 		{1, []time.Duration{-time.Hour, -time.Hour}, "all changes since 2027-01-01T10:00:00.000Z."},
 		{1, []time.Duration{5 * time.Millisecond, 0}, "all changes since 2027-01-01T10:00:00.005Z."},
-		{1, []time.Duration{time.Minute, 0}, "some orders since 2027-01-01T10:00:00.000Z, and all stock changes since 2027-01-01T10:01:00.000Z."},
-		{1, []time.Duration{0, time.Minute}, "some orders since 2027-01-01T10:00:00.000Z, and all stock changes since 2027-01-01T10:00:00.000Z."},
-		{2, []time.Duration{0, time.Minute}, "some orders and stock changes since 2027-01-01T10:00:00.000Z, and all of them since 2027-01-01T10:01:00.000Z."},
+		{1, []time.Duration{time.Minute, 0}, "some orders since 2027-01-01T10:00:00.000Z, and all stock changes after 2027-01-01T10:01:00.000Z."},
+		{1, []time.Duration{0, time.Minute}, "some orders since 2027-01-01T10:00:00.000Z, and all stock changes after 2027-01-01T10:00:00.000Z."},
+		{2, []time.Duration{0, time.Minute}, "some orders and stock changes since 2027-01-01T10:00:00.000Z, and all of them after 2027-01-01T10:01:00.000Z."},
 	} {
 		h := &raftfsm.BackupHeader{TakenAt: taken, InitialActiveShards: c.anchors}
 		for _, end := range c.ends {

@@ -160,9 +160,10 @@ func saveRecovery(cmd *cobra.Command, r *recovery.Recovery, lists *recoveryLists
 	return cli.PrintDocument(cmd, summary, func(w io.Writer, summary *inspect.Backup) {
 		fmt.Fprintf(w, "\nfile\t%s\n", path)
 		backupcmd.ShowSummary(w, summary)
-		fmt.Fprintf(w, "orders\t%d to re-enter, listed in %s\n", len(lists.orders), lists.ordersPath)
-		fmt.Fprintf(w, "stock changes\t%d to repeat, marked in %s\n", lists.countMissingStockChanges(), lists.stockChangesPath)
-		fmt.Fprintln(w, "\nNext, restore the backup as docs/operations/restore.md describes.")
+		fmt.Fprintf(w, "orders\tat least %d to re-enter, listed in %s\n", len(lists.orders), lists.ordersPath)
+		fmt.Fprintf(w, "stock changes\tat least %d to repeat, marked in %s\n", lists.countMissingStockChanges(), lists.stockChangesPath)
+		fmt.Fprintln(w, "\nThe lists lack the writes that were only on the lost disks. Take those from your own records.")
+		fmt.Fprintln(w, "Next, restore the backup as docs/operations/restore.md describes.")
 	})
 }
 
