@@ -180,7 +180,7 @@ func shardsDashboard() Dashboard {
 		Rows: []Row{
 			{"Leadership", []Panel{
 				healthPanel(),
-				{"Leaderless shards", "Shards that have no leader ready to serve requests. A value above 0 indicates an outage if it lasts longer than an election (about a second).", SingleStat, Count,
+				{"Leaderless shards", "Shards that have no leader ready to serve requests. A value above 0 indicates an outage if it lasts longer than an election (about half a second).", SingleStat, Count,
 					singleQuery(`count(`+leaderlessShards+`) or 0 * `+anyProcess, ""), []Threshold{{From: 0, Color: green}, {From: 1, Color: red}}},
 				{"Failure tolerance", "Number of additional node failures that every shard can tolerate. In a three-node cluster, the value is 0 while one node is down. Clusters of one or two nodes report no value.", SingleStat, Count,
 					singleQuery(`min(stockade_failure_tolerance)`, ""), []Threshold{{From: 0, Color: red}, {From: 1, Color: green}}},
@@ -191,7 +191,7 @@ func shardsDashboard() Dashboard {
 				{"Lost data files", "Running nodes whose data files were removed or replaced. Take a backup before you stop or restart any node. See docs/runbooks/StockadeDataFilesLost.md.", SingleStat, Count,
 					singleQuery(`sum(max by (node) (stockade_node_data_files_lost))`, ""), redThreshold(1)},
 				{"Leaders per node", "Number of shards that each node leads, including inactive shards, which stay on the nodes of shard 0. Only the leaders of active shards need to be spread evenly.", Graph, Count, singleQuery(`sum by (instance) (stockade_shard_ready)`, "{{instance}}"), nil},
-				{"Elections won", "Leader elections that each node won in the last 5 minutes. An election pauses the shard for about a second.", Graph, Count,
+				{"Elections won", "Leader elections that each node won in the last 5 minutes. An election pauses the shard for about half a second.", Graph, Count,
 					instanceRateQuery(`sum by (instance) (increase(stockade_shard_elections_won_total[5m]))`), nil},
 				{"Raft term", "Current Raft term of each shard. The term increases with every election, including elections that produce no leader.", Graph, Count, singleQuery(`max by (shard) (stockade_shard_term)`, "shard {{shard}}"), nil},
 			}},

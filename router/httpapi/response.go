@@ -90,7 +90,7 @@ func (r *response) setETag(version uint64) {
 // writeProblem responds with a problem, and adds Retry-After for status 429 and 503.
 func (r *response) writeProblem(p *api.Problem) {
 	if p.Status == http.StatusServiceUnavailable || p.Status == http.StatusTooManyRequests {
-		const defaultSeconds = 1 // An election takes about a second, and a full queue drains faster.
+		const defaultSeconds = 1 // An election takes about half a second, and a full queue drains faster.
 		r.setHeader("Retry-After", strconv.Itoa(cmp.Or(r.retryAfterSeconds, defaultSeconds)))
 	}
 	r.problemCodeOrOK = p.Code

@@ -283,7 +283,7 @@ var nonRejectionDefinitions = []definition{
 		Code: ShardUnavailable, Status: http.StatusServiceUnavailable,
 		Title: "Shard unavailable",
 		What:  "The shard responsible for this request has no working leader. Either an election is in progress, or the shard has lost quorum. The shard field identifies the shard, and the since field gives the start of the outage.",
-		Do:    "Retry. An election takes about a second. If the error persists, find the missing nodes with /readyz?verbose=1 and GET /v1/cluster on the admin port, and restart them.",
+		Do:    "Retry. An election takes about half a second. If the error persists, find the missing nodes with /readyz?verbose=1 and GET /v1/cluster on the admin port, and restart them.",
 	}},
 	{Explanation: api.Explanation{
 		Code: StockUnreachable, Status: http.StatusServiceUnavailable,
