@@ -80,3 +80,10 @@ func classifyRaftError(err error) Completion {
 	}
 	return Completion{Outcome: outcome.Unknown, Reason: outcome.StoreError}
 }
+
+// IsLeaderChange reports whether an operation failed because the replica has lost its leadership or is transferring it.
+// The operation may still take effect.
+func IsLeaderChange(err error) bool {
+	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipLost) ||
+		errors.Is(err, raft.ErrLeadershipTransferInProgress)
+}

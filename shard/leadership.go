@@ -151,8 +151,12 @@ func (r *replica) fetchAppliedIndex(ctx context.Context, node shardrpc.NodeID) u
 // term ends first.
 func (r *replica) prepareToLead(ctx context.Context, term uint64) bool {
 	nextWarning := time.Now().Add(notReadyWarnAfter)
+	var err error
 	for {
-		err := r.tryPrepareToLead(ctx, term)
+		// Each attempt appends a log entry, and a closed shard cannot compact its log.
+		if isStillClosed := errors.Is(err, errRestoring) && r.fsm.IsRestoring(); !isStillClosed {
+			err = r.tryPrepareToLead(ctx, term)
+		}
 		if err == nil {
 			return r.leadership.setReady(ctx, term)
 		}

@@ -10,9 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 	"stockade/shard/transport/peernet"
 )
@@ -117,5 +120,23 @@ func TestLoadShardDoesNotHangOnLocalFormerLeader(t *testing.T) {
 		if took := time.Since(began); took != 0 {
 			t.Errorf("the step took %v, want an immediate response", took)
 		}
+	})
+}
+
+// deposedGroup is the Group of a leader that loses its leadership while it commits an entry.
+type deposedGroup struct{ Group }
+
+func (deposedGroup) IsLeader() bool { return true }
+
+func (deposedGroup) Append([]byte) raftfsm.PendingEntry {
+	return func(context.Context) (any, error) { return nil, raft.ErrLeadershipLost }
+}
+
+func TestLeadershipLostDuringStepCountsAsLeaderChange(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		run := newRunWithFormerLeader(t, shardrpc.ReasonNotLeader)
+		run.service.cfg.Cluster = func() *clusterconfig.Cluster { return new(clusterconfig.Cluster) }
+		*run.service.cfg.Replica(0) = Replica{Group: deposedGroup{}, LogTime: func() allocator.Millis { return 1 }}
+		wantNotLeaderError(t, run.closeShards())
 	})
 }

@@ -36,6 +36,9 @@ import (
 // only some of the shards would be open.
 const reopenTimeout = time.Minute
 
+// maxLoadAttempts limits how often a restore sends the backup, because the load itself may be what causes elections.
+const maxLoadAttempts = 5
+
 // Restore returns the following errors before it loads any data. The same holds for raftfsm.ErrBackupDamaged.
 var (
 	// ErrClusterNotEmpty means that the restore would overwrite existing data.
@@ -288,23 +291,15 @@ func chooseRestorePlan(states []raftfsm.RestoreState) restorePlan {
 // restoreAllShards closes all shards, loads their states from the backup, switches all nodes to the backup's hash
 // secret, and opens the shards.
 func (r *restoreRun) restoreAllShards() error {
-	for shard := range r.leaderSessions {
-		if _, err := r.callLeader(r.ctx, shard, request{Op: opCloseShard, RestoreID: r.header.BackupID}); err != nil {
-			return err
-		}
+	if err := r.closeShards(); err != nil {
+		return err
 	}
 	config, err := r.applyBackupSettings()
 	if err != nil {
 		return err
 	}
-	backup, err := raftfsm.NewBackupReader(r.progress.readBackup(r.ctx, PhaseReplicating))
-	if err != nil {
+	if err := r.loadShards(); err != nil {
 		return err
-	}
-	for shard := range r.leaderSessions {
-		if err := r.loadShard(shard, backup.NextShard()); err != nil {
-			return err
-		}
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), reopenTimeout)
 	defer cancel()
@@ -315,6 +310,45 @@ func (r *restoreRun) restoreAllShards() error {
 		}
 	}
 	return r.openShards(ctx, func(int) uint64 { return r.header.BackupID })
+}
+
+// closeShards closes all shards through their current leaders. A shard that is already closed keeps a loaded snapshot,
+// and drops a partial one.
+func (r *restoreRun) closeShards() error {
+	for shard := range r.leaderSessions {
+		if _, err := r.callLeader(r.ctx, shard, request{Op: opCloseShard, RestoreID: r.header.BackupID}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// loadShards loads the backup into the closed shards. It sends the backup again if a leader has changed.
+func (r *restoreRun) loadShards() error {
+	for attempt := 1; ; attempt++ {
+		err := r.sendBackup()
+		if _, leaderChanged := errors.AsType[*shardrpc.UnavailableError](err); !leaderChanged || attempt == maxLoadAttempts {
+			return err
+		}
+		r.service.cfg.Log.Info("a leader changed during the restore; sending the backup again", "error", err)
+		if err := r.closeShards(); err != nil {
+			return err
+		}
+	}
+}
+
+// sendBackup sends each shard its snapshot. A shard that has already loaded its snapshot ignores it.
+func (r *restoreRun) sendBackup() error {
+	backup, err := raftfsm.NewBackupReader(r.progress.readBackup(r.ctx, PhaseReplicating))
+	if err != nil {
+		return err
+	}
+	for shard := range r.leaderSessions {
+		if err := r.loadShard(shard, backup.NextShard()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // applyBackupSettings changes the cluster configuration to match the backup. It returns the new configuration, encoded.
@@ -344,8 +378,8 @@ func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 	return stopped.Encode(), nil
 }
 
-// loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it. It fails if the
-// leader has changed, because the snapshot can be read only once.
+// loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it. It returns a
+// shardrpc.UnavailableError if the leader has changed.
 func (r *restoreRun) loadShard(shard int, snapshot io.Reader) error {
 	r.progress.begin(PhaseReplicating)
 	sess := r.leaderSessions[shard]

@@ -127,6 +127,9 @@ func (s *server) serveRestore(sess *session, shard allocator.ShardID, req reques
 		} else {
 			err = s.runRestoreStep(r, sess, req)
 		}
+		if raftfsm.IsLeaderChange(err) || errors.Is(err, clusterconfig.ErrNotLeader) {
+			return sess.send(response{UnavailableReason: shardrpc.ReasonNotLeader})
+		}
 		if err != nil {
 			resp.Error = err.Error()
 		}
