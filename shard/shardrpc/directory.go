@@ -56,7 +56,7 @@ type Directory struct {
 // member is a node with its last status. Directory.mu guards it.
 type member struct {
 	node          Node
-	isNew         bool // No refresh has requested the node's status yet.
+	statusWanted  bool // The next refresh requests the node's status.
 	statusPending bool // A background status request is in progress.
 	status        Status
 	statusAt      time.Time // when status arrived
@@ -134,7 +134,7 @@ func (d *Directory) SetMember(id NodeID, node Node) {
 		client.peer.OnSilence(func(conn *peernet.Conn) { d.leaveSilentNode(id, conn) })
 	}
 	d.mu.Lock()
-	d.members[id] = &member{node: node, isNew: true}
+	d.members[id] = &member{node: node, statusWanted: true}
 	d.mu.Unlock()
 	d.scheduleRefresh()
 }
@@ -184,6 +184,26 @@ func (d *Directory) knownLeader(shard allocator.ShardID) (NodeID, Node, bool) {
 		return "", nil, false
 	}
 	return id, m.node, true
+}
+
+// restoreStatusMaxAge is the age from which IsRestoring requests a leader's status again.
+const restoreStatusMaxAge = 5 * time.Second
+
+// IsRestoring reports whether a shard is closed for a restore, according to the last status of its leader. If that status
+// is old, it requests another in the background.
+func (d *Directory) IsRestoring(shard allocator.ShardID) bool {
+	id, _, _ := d.knownLeader(shard)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	leader, ok := d.members[id]
+	if !ok {
+		return false
+	}
+	if time.Since(leader.statusAt) > restoreStatusMaxAge && !leader.statusPending && !leader.isSilent() {
+		leader.statusWanted = true
+		d.scheduleRefresh()
+	}
+	return slices.ContainsFunc(leader.status.Shards, func(s ShardStatus) bool { return s.Shard == shard && s.Restoring })
 }
 
 // LearnLeader records a hint that leader leads shard. It ignores nodes that are not members.

@@ -109,7 +109,7 @@ func (d *Directory) refresh(ctx context.Context, nodes []NodeID, requests *sync.
 	<-round.Done()
 }
 
-// beginStatusRequests returns the nodes that the next refresh asks: the new members, the hosts of the shards whose
+// beginStatusRequests returns the nodes that the next refresh asks: those with statusWanted, the hosts of the shards whose
 // search is due, and one random other member. It omits the nodes that have a background request in progress, and marks
 // the others as having one.
 func (d *Directory) beginStatusRequests() []NodeID {
@@ -121,8 +121,8 @@ func (d *Directory) beginStatusRequests() []NodeID {
 		isHost := slices.ContainsFunc(shards, func(shard allocator.ShardID) bool { return d.mayHost(id, shard) })
 		switch {
 		case m.statusPending:
-		case !m.isNew && m.isSilent(): // The refresh would wait for it in vain.
-		case m.isNew || isHost:
+		case !m.statusWanted && m.isSilent(): // The refresh would wait for it in vain.
+		case m.statusWanted || isHost:
 			chosen = append(chosen, id)
 		default:
 			others = append(others, id)
@@ -132,7 +132,7 @@ func (d *Directory) beginStatusRequests() []NodeID {
 		chosen = append(chosen, others[rand.N(len(others))])
 	}
 	for _, id := range chosen {
-		d.members[id].isNew = false
+		d.members[id].statusWanted = false
 		d.members[id].statusPending = true
 	}
 	return chosen

@@ -21,6 +21,9 @@ const maxElectionTime = 10 * time.Second
 // the one second that Kubernetes waits for a probe.
 const leaderQueryTimeout = 500 * time.Millisecond
 
+// restoringReason explains why a shard that a restore has closed is not ready.
+const restoringReason = "a restore is in progress or was interrupted (if it was interrupted, run it again)"
+
 // health implements the liveness, startup and readiness probes of a node or router. It is safe for concurrent use.
 type health struct {
 	acceptsPlaintext bool // True if connections without TLS are accepted too.
@@ -59,7 +62,8 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 		return h.readinessWithLostFiles(node.LostFiles, node.LostFilesAreBack)
 	}
 	var hasLeader map[allocator.ShardID]bool
-	if strict && len(node.Shards) < h.shardCount {
+	// During a restore, fresh statuses ensure that the first probe after its end succeeds.
+	if len(node.Shards) < h.shardCount && (strict || h.isRestoring(0, replicaOf(&node, 0))) {
 		hasLeader = h.shardsWithLeader(ctx)
 	}
 	connections := h.checkConnections()
@@ -78,9 +82,9 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 		longOutage := !state.isUsable && time.Since(s.Since.Time()) > maxElectionTime
 		canSell = canSell || state.isUsable && i < h.directory.ActiveShards()
 		anyUsable = anyUsable || state.isUsable
-		isElecting = isElecting || !state.isUsable && !longOutage && (local == nil || !local.Restoring)
+		isElecting = isElecting || !state.isUsable && !longOutage && !h.isRestoring(id, local)
 		// An inactive shard may have lost its quorum permanently, which must not block a start or a rolling restart.
-		isDispensable := i >= h.directory.ActiveShards() && longOutage && (local == nil || !local.Restoring)
+		isDispensable := i >= h.directory.ActiveShards() && longOutage && !h.isRestoring(id, local)
 		allReady = allReady && (s.Ready || isDispensable)
 		// A shard without a quorum may stay down indefinitely, so startup does not wait for it.
 		caughtUp = caughtUp && (s.Ready || local == nil || longOutage)
@@ -95,6 +99,14 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 	mayReceiveRequests := canSell || isInMajority && (anyUsable || isElecting)
 	r.Ready = !h.stopping.Load() && mayReceiveRequests && h.caughtUpSinceStart.Load() && (allReady || !strict)
 	return r
+}
+
+// isRestoring reports whether a shard is closed for a restore. local is nil if this process has no replica of the shard.
+func (h *health) isRestoring(id allocator.ShardID, local *shardrpc.ShardStatus) bool {
+	if local != nil {
+		return local.Restoring
+	}
+	return h.directory.IsRestoring(id)
 }
 
 // localStatus returns the status of this node. It returns an empty status for a standalone router, or if the status
@@ -212,8 +224,14 @@ func (h *health) outageReason(
 			_, since := h.directory.Outage(id)
 			return "no known leader", since
 		}
-		if reason, since := h.leaderUnreachableReason(id, leader, node); reason != "" || hasLeader == nil || hasLeader[id] {
+		if reason, since := h.leaderUnreachableReason(id, leader, node); reason != "" {
 			return reason, since
+		}
+		if h.directory.IsRestoring(id) {
+			return restoringReason, time.Time{}
+		}
+		if hasLeader == nil || hasLeader[id] {
+			return "", time.Time{}
 		}
 		formerLeader := fmt.Sprintf("the last known leader, node %s, is no longer the leader", leader)
 		return cmp.Or(h.leaderDialReason(id, nil), formerLeader), time.Time{}
@@ -226,7 +244,7 @@ func (h *health) outageReason(
 		}
 		return "the local replica has no known leader", since
 	case local.Restoring:
-		return "a restore is in progress or was interrupted (if it was interrupted, run it again)", time.Time{}
+		return restoringReason, time.Time{}
 	case local.Leader != h.self:
 		node, isKnown := h.directory.Member(local.Leader)
 		if !isKnown {
