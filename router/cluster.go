@@ -280,6 +280,7 @@ func mergeShardReports(shard allocator.ShardID, statuses []shardrpc.MemberStatus
 		})
 		if c.node == best.Leader {
 			status.AppliedIndex = c.AppliedIndex
+			status.Restoring = c.Restoring
 		}
 	}
 	// A leader that does not respond counts as missing, even if the other replicas have not noticed yet.

@@ -270,6 +270,8 @@ type Shard struct {
 	Shard int `json:"shard"`
 	// Idle reports whether the shard is inactive. An inactive shard has no stock and serves no reservations.
 	Idle bool `json:"idle,omitempty"`
+	// Restoring reports whether the shard is closed, because a restore is in progress or was interrupted.
+	Restoring bool `json:"restoring,omitzero"`
 	// Leader is the ID of the leader's node, or nil if no leader is known.
 	Leader *string `json:"leader"`
 	// LeaderSince is the time when Leader last changed.

@@ -80,6 +80,7 @@ func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 		findings = append(findings, failureToleranceFindings(cluster)...)
 		findings = append(findings, inactiveShardFindings(cluster)...)
 	}
+	findings = append(findings, restoreFindings(cluster)...)
 	findings = append(findings, divergenceFindings(cluster)...)
 	findings = append(findings, shardTimeFindings(cluster)...)
 	findings = append(findings, slowDiskFindings(cluster)...)
@@ -109,8 +110,8 @@ func LatencyFindings(cluster *api.Cluster) []api.Trouble {
 
 // correctEffectOnSales removes the claim that sales continue from all findings if another problem makes it untrue.
 func correctEffectOnSales(cluster *api.Cluster, findings []api.Trouble) {
-	isLeaderless := func(s api.Shard) bool { return s.Leader == nil }
-	salesFail := slices.ContainsFunc(ActiveShards(cluster), isLeaderless) || worstWriteDelay(cluster).total() > MaxFsync
+	isUnavailable := func(s api.Shard) bool { return s.Leader == nil || s.Restoring }
+	salesFail := slices.ContainsFunc(ActiveShards(cluster), isUnavailable) || worstWriteDelay(cluster).total() > MaxFsync
 	for i := range findings {
 		what := &findings[i].What
 		if rest, found := strings.CutPrefix(*what, "Sales continue, but "); found && salesFail {

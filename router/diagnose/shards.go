@@ -79,14 +79,15 @@ func nodesWithShortenedHistory(cluster *api.Cluster) (nodes []string) {
 // Lag returns how many committed entries a replica still has to apply.
 func Lag(committed, applied uint64) uint64 { return committed - min(applied, committed) }
 
-// lagFindings reports the shards in which a node's replica is more than MaxReplicaLag entries behind.
+// lagFindings reports the shards in which a node's replica is more than MaxReplicaLag entries behind. It skips
+// closed shards, whose new replicas receive nothing until the restore ends.
 func lagFindings(cluster *api.Cluster, node string) []api.Trouble {
 	var behind []int
 	totalLag := uint64(0)
 	for i := range cluster.Shards {
 		s := &cluster.Shards[i]
 		for _, r := range s.Replicas {
-			if lag := Lag(s.CommitIndex, r.AppliedIndex); r.Node == node && s.Leader != nil && lag > MaxReplicaLag {
+			if lag := Lag(s.CommitIndex, r.AppliedIndex); r.Node == node && s.Leader != nil && !s.Restoring && lag > MaxReplicaLag {
 				behind = append(behind, s.Shard)
 				totalLag += lag
 			}

@@ -238,9 +238,9 @@ func (o *observations) nodesThatCannotReach(id string) (nodes []string) {
 }
 
 // checkShards reports how many node failures the cluster can tolerate, and whether the active shards are badly placed.
-// It reports nothing during an outage.
+// It reports nothing during an outage or a restore.
 func checkShards(o *observations) []Finding {
-	if diagnose.OutageFinding(&o.cluster) != nil {
+	if diagnose.OutageFinding(&o.cluster) != nil || diagnose.IsRestoring(&o.cluster) {
 		return nil
 	}
 	if diagnose.HasLostFailureTolerance(&o.cluster) { // Package diagnose reports the cause.
@@ -250,13 +250,13 @@ func checkShards(o *observations) []Finding {
 		newFinding(levelOK, "", "every active shard has a leader; node failures that can be tolerated: %d", o.cluster.FailureTolerance))
 }
 
-// checkReplicas reports replicas that are not ready. It skips replicas that lag far behind or have no leader,
-// because package diagnose reports those.
+// checkReplicas reports replicas that are not ready. It skips replicas that lag far behind, have no leader or are
+// being restored, because package diagnose reports those.
 func checkReplicas(o *observations) (found []Finding) {
 	for _, s := range o.cluster.Shards {
 		for _, r := range s.Replicas {
 			reason, since := o.replicaNotReadyReason(r.Node, s.Shard)
-			if reason == "" || s.Leader == nil || diagnose.Lag(s.CommitIndex, r.AppliedIndex) > diagnose.MaxReplicaLag {
+			if reason == "" || s.Leader == nil || s.Restoring || diagnose.Lag(s.CommitIndex, r.AppliedIndex) > diagnose.MaxReplicaLag {
 				continue
 			}
 			f := newFinding(levelWarning, "If this persists, check the node's log, disk and network",

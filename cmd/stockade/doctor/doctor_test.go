@@ -259,6 +259,12 @@ func TestChecks(t *testing.T) {
 			delete(o.nodes[1].metrics, "stockade_peer_clock_offset_seconds")
 			o.cluster.Nodes[1].StartedAt = api.TimeOf(time.Now())
 		}, nil},
+		"interrupted restore": {func(o *observations) {
+			o.cluster.Shards[0].Restoring = true
+			o.cluster.Shards[0].CommitIndex += 9000
+			o.cluster.Shards[0].Replicas[0].AppliedIndex += 9000
+			o.nodes[0].readiness.Shards = []api.ShardReadiness{{Missing: "a restore is in progress"}}
+		}, []string{"problem shards Sales are unavailable: a restore is in progress or was interrupted"}},
 		"data directory": {func(o *observations) { o.machine = machineInfo{dataDir: "/data", dataDirErr: os.ErrPermission} },
 			[]string{"problem data-dir cannot write to /data: permission denied"}},
 		"data directory of a node that had to end": {func(o *observations) {

@@ -174,11 +174,11 @@ func (o *observations) examineRouter(r *routerReport) Finding {
 	return newFinding(levelOK, "", "router %s is running and reachable", r.ID)
 }
 
-// shardsThatRouterCannotReach returns the active shards that have a leader but are unusable from a router.
+// shardsThatRouterCannotReach returns the active shards that are open and have a leader, but are unusable from a router.
 func (o *observations) shardsThatRouterCannotReach(r *routerReport) (shards []int) {
 	active := diagnose.ActiveShards(&o.cluster)
 	for _, s := range r.readiness.Shards {
-		if !s.Ready && s.Shard < len(active) && active[s.Shard].Leader != nil {
+		if !s.Ready && s.Shard < len(active) && active[s.Shard].Leader != nil && !active[s.Shard].Restoring {
 			shards = append(shards, s.Shard)
 		}
 	}
