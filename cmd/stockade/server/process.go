@@ -14,6 +14,7 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 
 	"stockade/cmd/stockade/settings"
+	"stockade/shard/cluster/clusterconfig"
 )
 
 // readyPollInterval is how often a starting process checks whether it is ready. Each check may query all nodes, so
@@ -119,7 +120,11 @@ func (p *Process) startAndRunUntilDone(ctx context.Context, start, whenReady fun
 // logFatal logs the error that ends the process, because operators look for it in the log. It returns the error
 // marked with ErrAlreadyLogged.
 func (p *Process) logFatal(err error) error {
-	p.Log.Error("fatal error: " + ExplainPermissionError(err).Error())
+	if errors.Is(err, clusterconfig.ErrRemoved) { // An operator has asked for this.
+		p.Log.Warn("stopping: " + err.Error())
+	} else {
+		p.Log.Error("fatal error: " + ExplainPermissionError(err).Error())
+	}
 	return errors.Join(ErrAlreadyLogged, err)
 }
 

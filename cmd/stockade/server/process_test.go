@@ -17,6 +17,7 @@ import (
 
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -336,5 +337,13 @@ func TestAddressFileMustBeRegular(t *testing.T) {
 	err := p.removeAddressFile()
 	if _, statErr := os.Lstat(device); err == nil || statErr != nil {
 		t.Errorf("removeAddressFile returned %v and Lstat returned %v, want an error and an intact symlink", err, statErr)
+	}
+}
+
+func TestRemovalIsNotLoggedAsError(t *testing.T) {
+	var log strings.Builder
+	err := NewProcess(nodeSettings(t), "test", &log).logFatal(clusterconfig.ErrRemoved)
+	if !errors.Is(err, ErrAlreadyLogged) || !strings.Contains(log.String(), `level=WARN msg="stopping: `) {
+		t.Errorf("logFatal returned %v and logged %q, want ErrAlreadyLogged and a warning", err, log.String())
 	}
 }
