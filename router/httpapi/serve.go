@@ -274,7 +274,7 @@ func (c *call) writeError(err error) {
 		c.Log.Error("internal error in request", "operation", c.operationName(), "request_id", c.requestID(), "error", err)
 	}
 	if c.stopsSales() {
-		p.Detail += " " + problems.SalesMayContinue
+		p.Detail = problems.FailedStopMessage(p.Detail)
 	}
 	c.closeIfBodyIsUnread()
 	c.writeProblem(p)

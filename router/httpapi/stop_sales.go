@@ -47,7 +47,7 @@ func (c *call) warnIfNotAllPaused(result *api.BulkResult) {
 		return
 	}
 	for i := range result.Reasons {
-		result.Reasons[i].Detail += " " + problems.SalesMayContinue
+		result.Reasons[i].Detail = problems.FailedStopMessage(result.Reasons[i].Detail)
 	}
 }
 

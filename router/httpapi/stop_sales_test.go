@@ -74,6 +74,9 @@ func TestFailedStopSaysThatSalesMayContinue(t *testing.T) {
 			if strings.Contains(got, problems.SalesMayContinue) != want {
 				t.Errorf("POST %s %s returned %s, want the warning: %t", path, body, got, want)
 			}
+			if want && !strings.Contains(got, `"detail":"`+problems.SalesMayContinue) {
+				t.Errorf("POST %s %s returned %s, want the warning first", path, body, got)
+			}
 		}
 		check("/v1/skus/mug/pause", "", true)
 		check("/v1/skus/mug/resume", "", false)

@@ -17,7 +17,7 @@ func (e failedStopError) Error() string {
 	if strings.Contains(message, problems.SalesMayContinue) {
 		return message
 	}
-	return strings.TrimSuffix(message, ".") + ". " + problems.SalesMayContinue
+	return problems.FailedStopMessage(message)
 }
 
 func (e failedStopError) Unwrap() error { return e.cause }
