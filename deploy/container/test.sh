@@ -93,6 +93,10 @@ grep -q '^proof: [1-9]' "$dir/bench" || fail "nothing was sold"
 # The cluster grows by a changed number.
 sed -i '/ n4: /s/scale: 0/scale: 1/' "$dir/compose.yml"
 up n4
+joined() { "$stockade" cluster status --json --ops-url https://127.0.0.1:18401 | tr -d ' \n' | grep -q '"id":"n4"'; }
+soon "n4 has not joined" joined
+# A new node gets a replica only once several shards are active.
+"$stockade" cluster split --to 2 --yes --ops-url https://127.0.0.1:18401 >>"$dir/log" 2>&1 || fail "the cluster was not split"
 votes() { "$stockade" cluster status --json --ops-url https://127.0.0.1:18401 | tr -d ' \n' | grep -q '"voters":\[[^]]*"n4"'; }
 soon "n4 gets no part of the shards" votes
 echo "n4 has joined"
