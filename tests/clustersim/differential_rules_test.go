@@ -43,6 +43,7 @@ var documentedDifferences = []documentedDifference{
 	{name: "Order of backorders", diverges: backorderSequence},
 	{name: "Limits after a buyer change", rejects: byBuyerChange.rejects, diverges: byBuyerChange.missesUnits},
 	{name: "Limits after activation", rejects: bySplit.rejects, diverges: bySplit.missesUnits},
+	{name: "Preferred node"},                 // Scripts do not compare this header.
 	{name: "Clocks"},                         // Scripts keep a margin around the times that they send.
 	{name: "Event order"},                    // Scripts do not read events.
 	{name: "Transfers for each reservation"}, // Scripts do not measure time.
