@@ -142,7 +142,7 @@ func (r *Recorder) handOver(ctx context.Context) {
 }
 
 // deliverNextPages sends one page to each receiver, and returns when it should be called again. It plans the shares
-// anew, because a receiver may be removed too.
+// again, because a receiver may be removed too.
 func (r *Recorder) deliverNextPages(ctx context.Context, deliveries map[shardrpc.NodeID]*delivery) (retryAt time.Time, isDone bool) {
 	nodes := r.cfg.Nodes()
 	shares := r.planShares(nodes)

@@ -154,7 +154,7 @@ const (
 	restockUnits  = 500
 )
 
-// disaster is the permanent loss of one shard's quorum, with the shop's own records of what it was told.
+// disaster is the permanent loss of one shard's quorum, with the shop's own records of the acknowledged writes.
 type disaster struct {
 	sim          *simulation
 	dir          string // For the files that outlive the simulation.
