@@ -157,29 +157,49 @@ func TestRouterRejectsOnlyReadsAtHalfItsLimit(t *testing.T) {
 	})
 }
 
-// TestHAProxyQueuesByClass applies the priority rules of the HAProxy configuration to each route of the data port.
+// TestHAProxyQueuesByClass applies the rules of the HAProxy configuration to each route of the data port.
 func TestHAProxyQueuesByClass(t *testing.T) {
 	config := testfile.Read(t, "../../deploy/haproxy/haproxy.cfg")
-	// HAProxy serves the lowest value first.
-	want := map[allocator.Class]string{classRead: "0", classDemand: "-1", classAction: "-2", classInternal: "-2"}
+	type queue struct{ backend, priority string } // HAProxy serves the lowest priority value first.
+	queues := map[allocator.Class]queue{
+		classRead:     {"routers", "0"},
+		classDemand:   {"routers", "-1"},
+		classAction:   {"urgent", "0"},
+		classInternal: {"urgent", "0"},
+	}
 	for _, r := range dataRoutes {
+		want := queues[r.class]
+		if r.path == "/v1/events" {
+			want.backend = "waiting"
+		}
 		request := haproxyRequest{t: t, config: config, method: r.method, path: r.path}
-		if got := request.priority(); got != want[r.class] {
-			t.Errorf("HAProxy gives %s %s the priority %s, want %s for the class %q", r.method, r.path, got, want[r.class], r.class)
+		if got := (queue{request.backend(), request.priority()}); got != want {
+			t.Errorf("HAProxy queues %s %s in %+v, want %+v for the class %q", r.method, r.path, got, want, r.class)
 		}
 	}
 }
 
 var (
+	haproxyBackendRule  = regexp.MustCompile(`(?m)^\s*use_backend (\S+) if (.*)$`)
 	haproxyPriorityRule = regexp.MustCompile(`(?m)^\s*http-request set-priority-class int\((.*)\) if (.*)$`)
 	haproxyTerm         = regexp.MustCompile(`\{[^}]*\}|\S+`)
 )
 
-// haproxyRequest evaluates the conditions of an HAProxy configuration for one request.
+// haproxyRequest evaluates the conditions of an HAProxy configuration for one request without a body.
 type haproxyRequest struct {
 	t            *testing.T
 	config       string
 	method, path string
+}
+
+// backend returns the backend of the first rule that matches the request.
+func (r haproxyRequest) backend() string {
+	for _, rule := range haproxyBackendRule.FindAllStringSubmatch(r.config, -1) {
+		if slices.ContainsFunc(strings.Split(rule[2], "||"), r.matchesAllTerms) {
+			return rule[1]
+		}
+	}
+	return "routers"
 }
 
 // priority returns the value of the last rule that matches the request.
@@ -202,13 +222,18 @@ func (r haproxyRequest) matchesAllTerms(terms string) bool {
 	return true
 }
 
-// matchesTerm evaluates a method, a criterion for the path, or the name of an ACL.
+// matchesTerm evaluates a negation, a method, a criterion, or the name of an ACL.
 func (r haproxyRequest) matchesTerm(term string) bool {
+	if negated, ok := strings.CutPrefix(term, "!"); ok {
+		return !r.matchesTerm(negated)
+	}
 	if method, ok := strings.CutPrefix(term, "METH_"); ok {
 		return r.method == method
 	}
 	words := strings.Fields(strings.Trim(term, "{}"))
 	switch words[0] {
+	case "req.body":
+		return false
 	case "path":
 		return slices.Contains(words[1:], r.path)
 	case "path_beg":

@@ -13,7 +13,8 @@ import (
 	"stockade/internal/testutil/stubrouter"
 )
 
-// TestHAProxyServesConfirmationsFirst queues requests in the wrong order, and then frees one connection to a router.
+// TestHAProxyServesConfirmationsFirst occupies all connections for reservations. Actions must pass nevertheless. The
+// other requests queue in the wrong order, until one connection becomes free.
 func TestHAProxyServesConfirmationsFirst(t *testing.T) {
 	needHAProxy(t)
 	var occupied atomic.Int64
@@ -36,12 +37,15 @@ func TestHAProxyServesConfirmationsFirst(t *testing.T) {
 		reservations = "/v1/reservations /v1/reservations/batch /v1/waitlist"
 		actions      = "/v1/reservations/r-1/confirm /v1/actions/batch /v1/reservations/cancel"
 	)
-	for i, path := range strings.Fields(reads + " " + reservations + " " + actions) {
+	for i, path := range strings.Fields(reads + " " + reservations) {
 		go func() { _, _ = apitest.Call(http.MethodPost, front, path, "", nil) }()
 		await.Eventually(t, "HAProxy queues "+path, clitest.Timeout, func() error {
 			queued := readMetrics(t, host+":8405").sum("haproxy_backend_current_queue", "proxy=routers")
 			return expectCount(int64(queued), int64(i+1))
 		})
+	}
+	for path := range strings.FieldsSeq(actions) {
+		apitest.MustCall(t, http.StatusOK, http.MethodPost, front, path, "", nil)
 	}
 	release <- struct{}{}
 	for _, want := range strings.Fields(actions + " " + reservations + " " + reads) {

@@ -151,7 +151,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	}
 }
 
-// TestHAProxySparesFallbackNode checks that both backends use a fallback node only while the other node is down.
+// TestHAProxySparesFallbackNode checks that all backends use a fallback node only while the other node is down.
 func TestHAProxySparesFallbackNode(t *testing.T) {
 	needHAProxy(t)
 	type state struct{ fallback, notReady, want string }
@@ -176,7 +176,7 @@ func TestHAProxySparesFallbackNode(t *testing.T) {
 		{fallback: "r2", want: "r1"},
 	} {
 		current.Store(&step)
-		for _, path := range []string{"/v1/nodes", "/v1/events"} { // one path for each backend
+		for _, path := range []string{"/v1/availability", "/v1/nodes", "/v1/events"} { // one path for each backend
 			await.Eventually(t, fmt.Sprintf("HAProxy routes %s in the state %+v", path, step), clitest.Timeout, func() error {
 				return expectResponders(front, path, step.want)
 			})
