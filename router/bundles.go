@@ -170,6 +170,7 @@ func (r *core) limitByComponents(
 		limitByComponent(a, &part)
 	}
 	a.MayReturn = a.MayReturn && a.SoldOut
+	limitDrawBySaleEnd(a, api.TimeOf(r.logTime()))
 }
 
 // saleStatusPrecedence orders the sale statuses. A bundle gets the earliest status that it or any component has.
@@ -194,6 +195,7 @@ func limitByComponent(a, part *api.Availability) {
 	a.MayReturn = a.MayReturn && (part.MayReturn || !part.SoldOut)
 	a.AsOf = min(a.AsOf, part.AsOf)
 	a.OpensAt = max(a.OpensAt, part.OpensAt)
+	a.DrawEndsAt = max(a.DrawEndsAt, part.DrawEndsAt)
 	if a.EndsAt == 0 || part.EndsAt != 0 && part.EndsAt < a.EndsAt {
 		a.EndsAt = part.EndsAt
 	}

@@ -7,6 +7,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/sleep"
+	"stockade/internal/wording"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/policy"
@@ -78,6 +79,9 @@ func (r *skuOps) PutSKU(ctx context.Context, req *PutSKURequest) (SKUChangeResul
 // PutSKUWithoutWaiting is like PutSKU, but does not wait for the new policy to reach all shards, which happens shortly
 // afterward. It is meant for callers that change many SKUs.
 func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (SKUChangeResult, error) {
+	if errs := r.ValidateSaleEnd(&req.PolicyRequest); len(errs) > 0 {
+		return SKUChangeResult{}, &Invalid{errs}
+	}
 	if err := r.RequireFormatOfPut(req); err != nil {
 		return SKUChangeResult{}, err
 	}
@@ -107,6 +111,18 @@ func (r *skuOps) PutSKUWithoutWaiting(ctx context.Context, req *PutSKURequest) (
 		return SKUChangeResult{}, err
 	}
 	return r.proposeAtAnchor(ctx, req.SKU, cmd)
+}
+
+// ValidateSaleEnd checks that a draw that has not started ends before its sale. Most turns are near the end of a draw, so
+// an earlier end is a mistake in the schedule. Once the draw has started, its sale can end at any time.
+func (r *skuOps) ValidateSaleEnd(p *api.PolicyRequest) []api.FieldError {
+	lastTurn := p.SaleStartsAt + api.Time(p.DrawSeconds*1000)
+	endsDuringDraw := p.SaleStartsAt < p.SaleEndsAt && p.SaleEndsAt <= lastTurn
+	if !endsDuringDraw || p.SaleStartsAt <= api.TimeOf(r.logTime()) {
+		return nil
+	}
+	return []api.FieldError{api.FieldAtf("/sale_ends_at", "must be more than %s after the start, so that every buyer "+
+		"gets a turn in the draw: end the sale later", wording.Count(p.DrawSeconds, "second"))}
 }
 
 // RequireFormatOfPut returns an *Unavailable if a request uses a feature that the cluster's format does not have.

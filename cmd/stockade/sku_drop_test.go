@@ -73,7 +73,7 @@ func TestScheduleDraw(t *testing.T) {
 	expect(exitOK, "availability shoe --buyer ann --strong", "the turn of buyer ann is at "+ann.OpensAt.String())
 	expect(exitOK, "availability shoe", "opens at "+start)
 
-	expect(exitError, "set shoe --sale-ends-at 2099-01-05T20:05:00Z", "--sale-ends-at must be later than "+end)
+	expect(exitError, "set shoe --sale-ends-at 2099-01-05T20:05:00Z", "--sale-ends-at must be more than 600 seconds after the start")
 	expect(exitError, "set shoe --sale-starts-at=", "--draw-seconds")
 	result := strings.Fields(expect(exitOK, "bulk shoe --sale-starts-at= --draw-seconds 0", "1 of 1 SKU changed"))
 	expect(exitOK, "availability shoe --buyer ann --strong", "1 available")

@@ -494,7 +494,7 @@ const (
 	SalePaused SaleStatus = "paused"
 	// SaleNotOpen means that the sale window has not opened yet, or that the buyer's turn in a draw has not come.
 	SaleNotOpen SaleStatus = "not_open"
-	// SaleEnded means that the sale window has closed.
+	// SaleEnded means that the sale window has closed, or that it closes before the buyer's turn in a draw.
 	SaleEnded SaleStatus = "ended"
 	// SaleSoldOut means that no units are available.
 	SaleSoldOut SaleStatus = "sold_out"
@@ -522,6 +522,9 @@ type Availability struct {
 	// OpensAt is the time when the sale opens. If the SKU has a draw and the read names a buyer, it is that buyer's
 	// turn. It is set only while that time is in the future.
 	OpensAt Time `json:"opens_at,omitzero"`
+	// DrawEndsAt is the time of the last turn in the SKU's draw. It is set only while the draw is scheduled or running.
+	// If it changes, or disappears before that time, the buyers' turns have changed.
+	DrawEndsAt Time `json:"draw_ends_at,omitzero"`
 	// EndsAt is the time when the sale ends or ended. It is zero if the sale has no end.
 	EndsAt Time `json:"ends_at,omitzero"`
 	// ExpectedAt is the time when more stock is expected, according to the SKU's policy. It is set only while

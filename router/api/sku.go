@@ -109,7 +109,8 @@ type PolicyRequest struct {
 	// sale is open immediately.
 	SaleStartsAt Time `json:"sale_starts_at,omitzero"`
 	// DrawSeconds makes the opening a draw of up to 86,400 seconds. The sale opens for each buyer at a random turn
-	// within this time after SaleStartsAt, which is required. The draw must end before SaleEndsAt. 0 means no draw.
+	// within this time after SaleStartsAt, which is required. A draw that has not started must end before SaleEndsAt.
+	// 0 means no draw.
 	DrawSeconds int64 `json:"draw_seconds,omitzero"`
 	// SaleEndsAt is the time when the sale ends. Reservation requests at or after this time are rejected. It
 	// must be later than SaleStartsAt. If not set, the sale never ends.
@@ -124,17 +125,11 @@ type PolicyRequest struct {
 	BuyerRequired bool `json:"buyer_required,omitzero"`
 }
 
-// ValidateDraw checks that the draw lies within the sale window. It needs a complete policy, because a patch can omit
-// the window.
+// ValidateDraw checks that a draw has a start. It needs a complete policy, because a patch can omit the start. Only the
+// server checks the end of the sale against the draw, because that rule depends on the server's clock.
 func (r *PolicyRequest) ValidateDraw() []FieldError {
-	lastTurn := r.SaleStartsAt + Time(r.DrawSeconds*1000)
-	switch {
-	case r.DrawSeconds == 0:
-	case r.SaleStartsAt == 0:
+	if r.DrawSeconds != 0 && r.SaleStartsAt == 0 {
 		return []FieldError{FieldAt("/draw_seconds", "is set, but the sale has no start time: set a start time, or remove the draw by setting its length to 0")}
-	case r.SaleStartsAt < r.SaleEndsAt && r.SaleEndsAt <= lastTurn:
-		return []FieldError{FieldAtf("/sale_ends_at", "must be later than %s, because a sale cannot end before its draw: "+
-			"end the sale later, shorten the draw, or remove the draw by setting its length to 0", lastTurn)}
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ var errSKUNotFound = &router.Rejection{Code: allocator.CodeSKUNotFound}
 
 // forecast is the state that a SKU would have after an undo. It starts as the current state.
 type forecast struct {
+	router           *router.Router
 	stock            *router.Stock // The current state.
 	containingBundle string        // A bundle that contains the SKU after the undo, or "".
 	earlierShortfall int64         // The shortfall that an earlier attempt of the undo has caused.
@@ -25,8 +26,8 @@ type forecast struct {
 	changed    bool
 }
 
-func newForecast(stock *router.Stock) *forecast {
-	return &forecast{stock: stock, policy: router.SettingsAsPatch(stock.Anchor), paused: stock.Anchor.Policy.Paused}
+func newForecast(r *router.Router, stock *router.Stock) *forecast {
+	return &forecast{router: r, stock: stock, policy: router.SettingsAsPatch(stock.Anchor), paused: stock.Anchor.Policy.Paused}
 }
 
 func (f *forecast) sku() string { return string(f.stock.Anchor.SKU) }
@@ -41,8 +42,12 @@ func (f *forecast) addUnits(units int64) {
 	f.changed = true
 }
 
-// setPolicy replaces the policy. Like the ledger, it rejects a safety stock that the available units cannot supply.
+// setPolicy replaces the policy. Like a real change, it rejects an end within a scheduled draw, and a safety stock that
+// the available units cannot supply.
 func (f *forecast) setPolicy(policy api.PatchSKURequest) error {
+	if errs := f.router.ValidateSaleEnd(&policy.PolicyRequest); len(errs) > 0 {
+		return &router.Invalid{Errors: errs}
+	}
 	needed := policy.SafetyStock - f.policy.SafetyStock
 	if available := f.availableInStock(); needed > available {
 		return &router.Rejection{
@@ -112,7 +117,7 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 	bundleByComponent := p.bundles.bundleByComponent()
 	err := router.Retry(ctx, func() error {
 		return p.router.ForEachStock(ctx, names, func(stock *router.Stock) {
-			f := newForecast(stock)
+			f := newForecast(p.router, stock)
 			f.containingBundle = bundleByComponent[f.sku()]
 			forecasts[f.sku()] = f
 		})
@@ -141,7 +146,7 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 
 // addEffects adds what the undo does to one SKU, even if it rejects another part of the SKU's change.
 func (p *undoPreview) addEffects(after *forecast) {
-	before := newForecast(after.stock)
+	before := newForecast(p.router, after.stock)
 	result := &p.progress.Result
 	switch {
 	case after.deleted:

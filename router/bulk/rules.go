@@ -28,6 +28,10 @@ func (e rulesEdit) plan(sku *allocator.BucketReport, s *step) (bool, error) {
 	if err != nil {
 		return false, err
 	}
+	// A rejection of the plan's command must hold for every attempt, but this one depends on the time.
+	if errs := e.router.ValidateSaleEnd(&after.PolicyRequest); len(errs) > 0 {
+		return false, &router.Invalid{Errors: errs}
+	}
 	s.Before = router.PolicyDiff(&after, &before)
 	s.After = router.PolicyDiff(&before, &after)
 	return s.After != "", nil

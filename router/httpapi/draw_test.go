@@ -112,6 +112,51 @@ func TestAvailabilityShowsTheTurn(t *testing.T) {
 	}
 }
 
+// expectDraw checks the draw in every form of availability.
+func (h *drawHarness) expectDraw(buyerParam string, status api.SaleStatus, opensAt, drawEndsAt api.Time) {
+	h.t.Helper()
+	for i, a := range h.availabilityInEveryForm(buyerParam) {
+		if a.Status != status || a.OpensAt != opensAt || a.DrawEndsAt != drawEndsAt {
+			h.t.Errorf("read %d with %q returned %+v, want %s, opens_at %s and draw_ends_at %s", i, buyerParam, a, status, opensAt, drawEndsAt)
+		}
+	}
+}
+
+func TestAvailabilityShowsTheDraw(t *testing.T) {
+	h := newDrawHarness(t)
+	h.expectDraw("", api.SaleOn, 0, drawEnd)
+	h.advanceTo(drawEnd)
+	h.expectDraw("", api.SaleOn, 0, 0)
+	start := api.TimeOf(time.Date(2999, 1, 1, 0, 0, 0, 0, time.UTC))
+	h.postBulk("", fmt.Sprintf(`{"prefix":"shoe-","rules":{"sale_starts_at":"%s"}}`, start))
+	h.expectDraw("", api.SaleNotOpen, start, start+60_000)
+	h.postBulk("", `{"prefix":"shoe-","rules":{"draw_seconds":null}}`)
+	h.expectDraw("", api.SaleNotOpen, start, 0)
+}
+
+func TestRunningDrawCanBeEnded(t *testing.T) {
+	h := newDrawHarness(t)
+	end := fmt.Sprintf(`{"sale_ends_at":"%s"}`, h.earlyTurn+1)
+	h.do("PATCH", "/v1/skus/kit", end).wantStatus(http.StatusOK)
+	if a := h.availabilityOf("kit", "?buyer_id="+h.late); a.Status != api.SaleEnded || a.OpensAt != 0 {
+		t.Errorf("a bundle that ends before the turn for its component has the availability %+v, want ended", a)
+	}
+	h.do("PATCH", "/v1/skus/shoe-41", end).wantStatus(http.StatusOK)
+	h.postBulk("", `{"skus":["shoe-42"],"rules":`+end+`}`)
+	h.expectDraw("buyer_id="+h.early, api.SaleNotOpen, h.earlyTurn, drawEnd)
+	h.expectDraw("buyer_id="+h.late, api.SaleEnded, 0, drawEnd)
+
+	h.advanceTo(h.earlyTurn + 1)
+	for _, buyerParam := range []string{"", "buyer_id=" + h.early, "buyer_id=" + h.late} {
+		h.expectDraw(buyerParam, api.SaleEnded, 0, 0)
+	}
+	h.advanceTo(h.lateTurn)
+	h.wantTurn(h.reserveWithKey(h.late, "k", "shoe-41"), 0)
+	if s := h.importFile("existing=policy", "sku,max_per_reservation\nshoe-41,2\n"); s.Changed != 1 {
+		t.Errorf("an import for the ended draw returned %+v, want one changed SKU", s)
+	}
+}
+
 func TestAvailabilityCountsWaitlistEntriesOfAllShards(t *testing.T) {
 	const entries = 12
 	h := newHarness(t)
@@ -272,11 +317,11 @@ func TestInvalidDrawsAreRejected(t *testing.T) {
 		noStart    = "/draw_seconds is set, but the sale has no start time"
 		outOfRange = "/draw_seconds must be 0 to 86400"
 	)
-	endsEarly := "/sale_ends_at must be later than " + drawEnd.String()
-	endsAtLastTurn := fmt.Sprintf(`"sale_ends_at":"%s"`, drawEnd)
+	const endsEarly = "/sale_ends_at must be more than 60 seconds after the start"
+	const endsAtLastTurn = `"sale_starts_at":"2999-01-01T00:00:00Z","sale_ends_at":"2999-01-01T00:01:00Z"`
 	for _, row := range []struct{ method, sku, fields, want string }{
 		{"PUT", "new", `"on_hand":1,"draw_seconds":60`, noStart},
-		{"PUT", "new", `"on_hand":1,` + drawFields + `,` + endsAtLastTurn, endsEarly},
+		{"PUT", "new", `"on_hand":1,"draw_seconds":60,` + endsAtLastTurn, endsEarly},
 		{"PATCH", "demo", `"draw_seconds":60`, noStart},
 		{"PATCH", "shoe-41", `"sale_starts_at":null`, noStart},
 		{"PATCH", "shoe-41", endsAtLastTurn, endsEarly},

@@ -108,6 +108,7 @@ func appendAvailability(b []byte, a *api.Availability) []byte {
 		b = strconv.AppendInt(append(b, `,"waiting":`...), a.Waiting, 10)
 	}
 	b = appendOptionalTime(b, `,"opens_at":`, a.OpensAt)
+	b = appendOptionalTime(b, `,"draw_ends_at":`, a.DrawEndsAt)
 	b = appendOptionalTime(b, `,"ends_at":`, a.EndsAt)
 	b = appendOptionalTime(b, `,"expected_at":`, a.ExpectedAt)
 	b = appendTime(b, `,"as_of":`, allocator.Millis(a.AsOf))

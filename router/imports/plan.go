@@ -345,7 +345,7 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 	}
 	want.SaleStartsAt = cmp.Or(want.SaleStartsAt, im.DefaultSaleStart)
 	put := api.PutSKURequest{OnHand: &want.OnHand, PatchSKURequest: want.PatchSKURequest}
-	if errs := put.Validate(); len(errs) > 0 {
+	if errs := im.validatePut(&put); len(errs) > 0 {
 		return &router.Invalid{Errors: row.AddColumnNames(errs)}
 	}
 	s.put = &router.PutSKURequest{SKU: want.SKU, Paused: im.CreatePaused, PutSKURequest: put}
@@ -363,6 +363,11 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 		s.OpensAt = want.SaleStartsAt
 	}
 	return nil
+}
+
+// validatePut returns the errors of a new SKU or a new policy.
+func (im *Import) validatePut(put *api.PutSKURequest) []api.FieldError {
+	return append(put.Validate(), im.Router.ValidateSaleEnd(&put.PolicyRequest)...)
 }
 
 // checkClusterFormat returns an error if the cluster's format does not support a new SKU or a new policy. The router
@@ -434,7 +439,7 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 		s.put = &router.PutSKURequest{
 			SKU: row.SKU, IfMatch: current.version, PutSKURequest: api.PutSKURequest{PatchSKURequest: wanted},
 		}
-		if errs := s.put.Validate(); len(errs) > 0 {
+		if errs := im.validatePut(&s.put.PutSKURequest); len(errs) > 0 {
 			return &router.Invalid{Errors: row.AddColumnNames(errs)}
 		}
 		if changesToLimitWithoutBuyerRequired(&current.policy, &wanted) {

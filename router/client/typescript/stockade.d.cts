@@ -105,7 +105,8 @@ export interface Availability {
   sku: string
   /**
    * The state of the sale: `paused`, `not_open`, `ended`, `sold_out` or `on_sale`. If several states apply, the
-   * earliest in this list is reported. The state is also `paused` while all sales are stopped.
+   * earliest in this list is reported. The state is also `paused` while all sales are stopped. It is `ended` instead of
+   * `not_open` if the sale ends before the buyer's turn in a draw.
    */
   status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale'
   /**
@@ -135,6 +136,12 @@ export interface Availability {
    * while that time is in the future.
    */
   opens_at?: string
+  /**
+   * The time of the last turn in the SKU's draw. Present only while the draw is scheduled or running, and the sale has
+   * not ended. If the value changes, or disappears before that time, read the buyer's turn again. A bundle reports the
+   * latest of its own draw and those of its components.
+   */
+  draw_ends_at?: string
   /** When the sale ends or ended. Absent if the sale has no end. */
   ends_at?: string
   /** When more stock is expected, according to the SKU's policy. Present only while that time is in the future. */
@@ -1946,9 +1953,9 @@ export interface PutSkuRequest {
   tracked?: boolean | undefined
   /**
    * Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random turn within this
-   * time after `sale_starts_at`, which is required. The draw must end before `sale_ends_at`. A request without
-   * `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new `sale_starts_at` is
-   * a new draw. 0 means no draw.
+   * time after `sale_starts_at`, which is required. A draw that has not started must end before `sale_ends_at`. A
+   * request without `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new
+   * `sale_starts_at` is a new draw. 0 means no draw.
    */
   draw_seconds?: number | undefined
 }
@@ -2041,9 +2048,9 @@ export interface PatchSkuRequest {
   tracked?: boolean | null | undefined
   /**
    * Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random turn within this
-   * time after `sale_starts_at`, which is required. The draw must end before `sale_ends_at`. A request without
-   * `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new `sale_starts_at` is
-   * a new draw. 0 means no draw.
+   * time after `sale_starts_at`, which is required. A draw that has not started must end before `sale_ends_at`. A
+   * request without `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new
+   * `sale_starts_at` is a new draw. 0 means no draw.
    */
   draw_seconds?: number | null | undefined
 }

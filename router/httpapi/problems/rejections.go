@@ -29,8 +29,8 @@ const (
 	trackingFixedAdvice       = "Omit tracked to keep the current value. To change the value, delete the SKU and create it again."
 	earlierReturnAdvice       = "If this request is a retry, an earlier attempt may have recorded the return. Read the reservation before you return the units again."
 	rejectedRestockAdvice     = "Fix the cause, and retry with the same key and happened_at. Do not use a new key, and do not restock the units yourself."
-	awaitTurnAdvice           = "Retry at that time. Calling earlier or more often does not change the turn. A request without buyer_id gets the last turn."
-	awaitTurnWithNewKeyAdvice = "The reservation is unchanged. Retry at that time with a new Idempotency-Key."
+	awaitTurnAdvice           = "Retry at that time, unless the buyer's availability says that the sale has ended. Calling earlier or more often does not change the turn. A request without buyer_id gets the last turn."
+	awaitTurnWithNewKeyAdvice = "The reservation is unchanged. Retry at that time with a new Idempotency-Key, unless the buyer's availability says that the sale has ended."
 	restockInsteadAdvice      = "If the returned units can be sold again, add them with /restock on the admin port."
 )
 

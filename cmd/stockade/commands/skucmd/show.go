@@ -270,6 +270,8 @@ func formatSaleStatus(a *api.Availability, buyer string) string {
 		return "the turn of buyer " + buyer + " is at " + a.OpensAt.String()
 	case a.Status == api.SaleNotOpen:
 		return "the sale opens at " + a.OpensAt.String()
+	case a.Status == api.SaleEnded && a.DrawEndsAt != 0:
+		return "the sale ends at " + a.EndsAt.String() + ", before the buyer's turn"
 	case a.Status == api.SaleEnded:
 		return "the sale ended at " + a.EndsAt.String()
 	case a.Status == api.SaleSoldOut && a.MayReturn:
@@ -308,9 +310,13 @@ func formatSaleWindow(sku *api.SKU, sales clusterSales) string {
 	return strings.Join(words, ", ")
 }
 
-// drawEnd returns the time of the last turn in a draw.
+// drawEnd returns the time of the last turn in a draw, or the end of the sale if that is earlier.
 func drawEnd(p *api.Policy) api.Time {
-	return api.TimeOf(p.SaleStartsAt.Time().Add(time.Duration(p.DrawSeconds) * time.Second))
+	lastTurn := api.TimeOf(p.SaleStartsAt.Time().Add(time.Duration(p.DrawSeconds) * time.Second))
+	if p.SaleEndsAt != 0 {
+		return min(lastTurn, p.SaleEndsAt)
+	}
+	return lastTurn
 }
 
 // formatDraw describes the draw of a SKU by the cluster's clock.

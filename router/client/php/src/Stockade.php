@@ -19,7 +19,7 @@ namespace Stockade;
  * @phpstan-type Action array{op: 'confirm' | 'cancel' | 'extend' | 'change' | 'exchange' | 'return' | 'ship' | 'cancel_shipment', id: string, lines?: list<ActionLine>, instead_of?: list<Line>, buyer_id?: string, reference?: string, ttl_seconds?: int, revision?: int, idempotency_key?: string, from?: 'unshipped' | 'shipped', disposition?: 'resell' | 'write_off', happened_at?: string, within_limit_group?: bool}
  * @phpstan-type ActionLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int, restock_sku?: string}
  * @phpstan-type Admission array{sku: string, admit: int, more_later: bool, as_of: string}
- * @phpstan-type Availability array{sku: string, status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale', available: int, in_stock: int, sold_out: bool, may_return: bool, waiting?: int, opens_at?: string, ends_at?: string, expected_at?: string, as_of: string, shards?: list<AvailabilityShard>, tracked?: bool}
+ * @phpstan-type Availability array{sku: string, status: 'paused' | 'not_open' | 'ended' | 'sold_out' | 'on_sale', available: int, in_stock: int, sold_out: bool, may_return: bool, waiting?: int, opens_at?: string, draw_ends_at?: string, ends_at?: string, expected_at?: string, as_of: string, shards?: list<AvailabilityShard>, tracked?: bool}
  * @phpstan-type AvailabilityList array{data: list<Availability>, unknown: list<string>, total: AvailabilityTotal}
  * @phpstan-type AvailabilityPage array{data: list<Availability>, next_cursor: string | null, total?: AvailabilityTotal}
  * @phpstan-type AvailabilityShard array{shard: int, applied: int, available: int, in_transit: int, waiting: int}
@@ -1102,9 +1102,9 @@ class Stockade extends Client
      *     stock, `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is
      *     created. If you omit it, a new SKU is tracked and an existing SKU keeps its value.
      * @param int|null $draw_seconds Makes the opening a draw of this length, in seconds. The sale opens for each buyer
-     *     at a random turn within this time after `sale_starts_at`, which is required. The draw must end before
-     *     `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and length share
-     *     their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
+     *     at a random turn within this time after `sale_starts_at`, which is required. A draw that has not started must
+     *     end before `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and
+     *     length share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
      * @return SKU | SKUVersion
      */
     public function putSku(

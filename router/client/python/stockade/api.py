@@ -162,7 +162,8 @@ class Availability(TypedDict):
     """The name of the SKU."""
     status: Literal["paused", "not_open", "ended", "sold_out", "on_sale"]
     """The state of the sale: `paused`, `not_open`, `ended`, `sold_out` or `on_sale`. If several states apply, the
-    earliest in this list is reported. The state is also `paused` while all sales are stopped.
+    earliest in this list is reported. The state is also `paused` while all sales are stopped. It is `ended` instead of
+    `not_open` if the sale ends before the buyer's turn in a draw.
     """
     available: int
     """The number of units that can be reserved now. Unlike the `available` field of a SKU, it is 0 unless `status` is
@@ -185,6 +186,11 @@ class Availability(TypedDict):
     opens_at: NotRequired[str]
     """When the sale opens. If the SKU has a draw and the request has `buyer_id`, this is the buyer's turn. Present only
     while that time is in the future.
+    """
+    draw_ends_at: NotRequired[str]
+    """The time of the last turn in the SKU's draw. Present only while the draw is scheduled or running, and the sale
+    has not ended. If the value changes, or disappears before that time, read the buyer's turn again. A bundle reports
+    the latest of its own draw and those of its components.
     """
     ends_at: NotRequired[str]
     """When the sale ends or ended. Absent if the sale has no end."""
@@ -1882,9 +1888,9 @@ class PutSkuOptions(TypedDict):
     """
     draw_seconds: NotRequired[int]
     """Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random turn within this
-    time after `sale_starts_at`, which is required. The draw must end before `sale_ends_at`. A request without
-    `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new `sale_starts_at` is
-    a new draw. 0 means no draw.
+    time after `sale_starts_at`, which is required. A draw that has not started must end before `sale_ends_at`. A
+    request without `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new
+    `sale_starts_at` is a new draw. 0 means no draw.
     """
 
 
@@ -1965,9 +1971,9 @@ class PatchSkuOptions(TypedDict):
     """
     draw_seconds: NotRequired[int | None]
     """Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random turn within this
-    time after `sale_starts_at`, which is required. The draw must end before `sale_ends_at`. A request without
-    `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new `sale_starts_at` is
-    a new draw. 0 means no draw.
+    time after `sale_starts_at`, which is required. A draw that has not started must end before `sale_ends_at`. A
+    request without `buyer_id` gets the last turn. SKUs with the same start and length share their turns, and a new
+    `sale_starts_at` is a new draw. 0 means no draw.
     """
 
 
@@ -3090,9 +3096,9 @@ class Stockade(Client):
                 `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
                 If you omit it, a new SKU is tracked and an existing SKU keeps its value.
             draw_seconds: Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random
-                turn within this time after `sale_starts_at`, which is required. The draw must end before
-                `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and length
-                share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
+                turn within this time after `sale_starts_at`, which is required. A draw that has not started must end
+                before `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and
+                length share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
         """
         return self._make(SingleCall(Route("PUT", "/v1/skus/{sku}", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
@@ -3154,9 +3160,9 @@ class Stockade(Client):
             tracked: Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only
                 the current value is accepted. `null` keeps the value.
             draw_seconds: Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random
-                turn within this time after `sale_starts_at`, which is required. The draw must end before
-                `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and length
-                share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
+                turn within this time after `sale_starts_at`, which is required. A draw that has not started must end
+                before `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and
+                length share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
         """
         return self._make(SingleCall(Route("PATCH", "/v1/skus/{sku}", "action"), {**request, "sku": sku}, ["sku", "version"]))
 
@@ -4487,9 +4493,9 @@ class AsyncStockade(AsyncClient):
                 `safety_stock`, `backorder_limit`, `low_at` or `components`. The value is fixed when the SKU is created.
                 If you omit it, a new SKU is tracked and an existing SKU keeps its value.
             draw_seconds: Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random
-                turn within this time after `sale_starts_at`, which is required. The draw must end before
-                `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and length
-                share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
+                turn within this time after `sale_starts_at`, which is required. A draw that has not started must end
+                before `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and
+                length share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
         """
         return await self._make(SingleCall(Route("PUT", "/v1/skus/{sku}", "action", keyed=True), {**request, "sku": sku}, ["sku", "version"]))
 
@@ -4551,9 +4557,9 @@ class AsyncStockade(AsyncClient):
             tracked: Whether Stockade tracks the stock of the SKU. The value is fixed when the SKU is created, so only
                 the current value is accepted. `null` keeps the value.
             draw_seconds: Makes the opening a draw of this length, in seconds. The sale opens for each buyer at a random
-                turn within this time after `sale_starts_at`, which is required. The draw must end before
-                `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and length
-                share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
+                turn within this time after `sale_starts_at`, which is required. A draw that has not started must end
+                before `sale_ends_at`. A request without `buyer_id` gets the last turn. SKUs with the same start and
+                length share their turns, and a new `sale_starts_at` is a new draw. 0 means no draw.
         """
         return await self._make(SingleCall(Route("PATCH", "/v1/skus/{sku}", "action"), {**request, "sku": sku}, ["sku", "version"]))
 
