@@ -14,6 +14,7 @@ import { Stockade } from './stockade.cjs'
 
 const reservation = { id: 'r-1', status: 'canceled' }
 const availability = { sku: 'demo', status: 'on_sale', available: 1 }
+const soldOut = { status: 409, code: 'insufficient-stock', kind: 'rejected', detail: 'a test' }
 
 /** Replaces the clocks, the timers and fetch. No attempt times out, and the test responds to each request. */
 class Runtime {
@@ -428,4 +429,14 @@ test('no timer can end a stream while its consumer processes an event', async ({
   const events = new Stockade('stockade.invalid').events()
   await events.next()
   assert.equal(timers.size, 0, 'the number of timers')
+})
+
+test('the problems of a batch are decoded once, and their errors have stack traces', async (context) => {
+  const { batch, calls } = await new Runtime(context).startBatch(1_000)
+  const parse = context.mock.method(JSON, 'parse')
+  batch.respond({ results: calls.map(() => ({ status: 409, problem: soldOut })) })
+  const errors = await Promise.all(calls.map((call) => call.catch((error) => error)))
+  assert.equal(parse.mock.callCount(), 1, 'the number of parsed documents')
+  assert.deepEqual(errors.map(({ problem }) => problem), [soldOut, soldOut])
+  assert.match(errors[0].stack, /\n +at /)
 })

@@ -37,6 +37,7 @@ const probePath = '/problems/overloaded'
  * @property {number} status
  * @property {unknown} [body]
  * @property {string} [text]
+ * @property {api.Problem} [problem] The problem of an item in a batch, which is already decoded and needs no text.
  * @property {string} [node]
  * @property {number} [retryAfter]
  * @property {string} [requestId]
@@ -1418,7 +1419,10 @@ class Batcher {
     const kind = calls[0]?.item?.kind
     const items = calls.map(({ item }) => item?.json).join(',')
     const answer = await this.#post(shared, `/v1/${kind}/batch`, `{"${kind}":[${items}]}`)
-    for (const call of calls) Object.assign(call, { node: shared.node, sentAt: shared.sentAt })
+    for (const call of calls) {
+      call.node = shared.node
+      call.sentAt = shared.sentAt
+    }
     if (blockedStatuses.includes(answer.status)) this.#blockedUntil = performance.now() + blockedTime
     if (isRejection(answer)) return calls.map(() => resendAlone(leavesUnknown('POST', answer, false)))
     if (answer.status < 200 || answer.status >= 300) return calls.map(() => answer)
@@ -1470,6 +1474,7 @@ const itemAnswer = ({ status = 0, reservation, problem }, batch) => {
 /** @type {(status: number, problem: object, batch: Answer) => Answer} */
 const itemFailure = (status, problem, { requestId }) => {
   const retryAfter = status === 429 || status === 503 ? itemRetryAfter : 0
+  if (isProblem(problem, status)) return { status, problem, requestId, retryAfter }
   return { status, text: JSON.stringify(problem), requestId, retryAfter }
 }
 
@@ -2022,7 +2027,7 @@ const isRejection = ({ status, unbuildable }) => unbuildable || (status >= 300 &
  * @type {(method: string, answer: Answer, unknownBefore: boolean) => boolean}
  */
 const leavesUnknown = (method, answer, unknownBefore) => {
-  if (answer.expired || unsent(answer.cause)) return unknownBefore
+  if (answer.expired || (answer.cause && unsent(answer.cause))) return unknownBefore
   if (!problemOf(answer)) return true // A proxy may have forwarded the request despite its error.
   if (retryLaterStatuses.includes(answer.status)) return unknownBefore
   if (!isRejection(answer)) return true
@@ -2135,7 +2140,8 @@ function isProblem(value, status) {
  *
  * @type {(answer: Answer) => api.Problem | undefined}
  */
-const problemOf = ({ status, text }) => {
+const problemOf = ({ status, text, problem }) => {
+  if (problem) return problem
   const document = text && parseDocument(text, [])
   return isProblem(document, status) ? document : undefined
 }
@@ -2161,7 +2167,7 @@ const failure = (answer, fields = {}) => {
   const unknown = fields.unknown ?? false
   // A call is not invalid if one of its earlier attempts could be built.
   const kind = errorKind(problem?.kind, unknown, answer.unbuildable ? unknown : !isRejection(answer))
-  return Object.assign(new StockadeError(reason + again, { cause }), { kind, code: problem?.code, problem, requestId, ...fields })
+  return Object.assign(new StockadeError(reason + again, { cause }), { kind, code: problem?.code, problem, requestId }, fields)
 }
 
 /**

@@ -148,18 +148,22 @@ class Answer(NamedTuple):
     request_id: Optional[str] = None
     rate_limit: Optional[int] = None  # The requests per second that the token may send, if the response states a limit.
     preferred_node: str = ""  # The host and port of the node that should get writes, if the response names one.
+    item_problem: Any = None  # The problem of an item in a batch, which is already decoded and needs no text.
+
+    def problem(self) -> Optional[Problem]:
+        """Returns the problem document, or None if the body is empty or comes from a proxy."""
+        if self.item_problem:
+            return self.item_problem
+        document = parse_document(self.text, ())
+        return document if is_problem(document, self.status) else None
 
     def error(self, unknown: bool = False, key: Optional[str] = None) -> StockadeError:
         if isinstance(self.cause, BuildError):
             return StockadeError(f"cannot build the request: {self.cause}", None, unknown, key)
-        reason = f"unexpected response with HTTP status {self.status}: {self.text[:200]!r}" if self.status else f"no response from {self.node}: {self.cause!r}"
         retryable = not self.is_rejection()
-        try:
-            problem = json.loads(self.text)
-            if problem["status"] == self.status:
-                return StockadeError(problem["code"] + ": " + problem["detail"], problem, unknown, key, self.request_id, retryable)
-        except (ValueError, LookupError, TypeError):  # The body is empty or comes from a proxy.
-            pass
+        if problem := self.problem():
+            return StockadeError(problem["code"] + ": " + problem["detail"], problem, unknown, key, self.request_id, retryable)
+        reason = f"unexpected response with HTTP status {self.status}: {self.text[:200]!r}" if self.status else f"no response from {self.node}: {self.cause!r}"
         return StockadeError(reason, None, unknown, key, retryable=retryable)
 
     def is_rejection(self) -> bool:
@@ -181,13 +185,15 @@ class Answer(NamedTuple):
     def item_failure(self, status: int, problem: object) -> Answer:
         """Returns the response that a failed item of this batch would have received alone."""
         retry_after = ITEM_RETRY_AFTER if status in (429, 503) else 0
+        if is_problem(problem, status):
+            return Answer(status, retry_after=retry_after, request_id=self.request_id, item_problem=problem)
         return Answer(status, json.dumps(problem).encode(), retry_after, request_id=self.request_id)
 
     def leaves_unknown(self, route: Route, unknown_before: bool) -> bool:
         """Reports whether the outcome of a call is unknown after this failure, given whether it was unknown before."""
         if route.request_class == "read" or self.unsent:
             return unknown_before
-        if self.error().problem is None:  # A proxy may have forwarded the request despite its error.
+        if self.problem() is None:  # A proxy may have forwarded the request despite its error.
             return True
         if self.status in RETRY_LATER_STATUSES:
             return unknown_before
@@ -195,6 +201,13 @@ class Answer(NamedTuple):
             return True
         # A rejection also settles earlier attempts, unless it concerns the token or an earlier attempt caused it.
         return unknown_before and (self.status in (401, 403) or route.method in ("PATCH", "DELETE"))
+
+
+def is_problem(value: Any, status: int) -> bool:
+    """Reports whether a decoded JSON value is the problem document of a response with the given status."""
+    if not has_fields(value, ("status", "code", "detail")):
+        return False
+    return value["status"] == status and isinstance(value["code"], str) and isinstance(value["detail"], str)
 
 
 def unbuildable(reason: str) -> Answer:
