@@ -440,3 +440,30 @@ test('the problems of a batch are decoded once, and their errors have stack trac
   assert.deepEqual(errors.map(({ problem }) => problem), [soldOut, soldOut])
   assert.match(errors[0].stack, /\n +at /)
 })
+
+test('a client returns to its starting address only after a check, for which no call waits', async (context) => {
+  const runtime = new Runtime(context)
+  context.mock.method(Math, 'random', () => 0.99)
+  const client = new Stockade(['healthy.invalid', 'start.invalid'], { randomStart: true })
+  const hostOfNextCall = async () => {
+    void client.cancel('r-1')
+    await settle()
+    const requests = runtime.take('/cancel')
+    await runtime.respond(requests, reservation)
+    return new URL(requests[0].url).host
+  }
+  void client.cancel('r-1')
+  await runtime.leaveFrozenNode(500)
+  await runtime.respond(runtime.requests.splice(0), reservation)
+  for (const [status, wantHost] of [[0, 'healthy.invalid'], [503, 'healthy.invalid'], [404, 'start.invalid']]) {
+    await runtime.turn(59_000)
+    await hostOfNextCall()
+    assert.equal(runtime.requests.length, 0, 'the number of checks within a minute')
+    await runtime.turn(1_000)
+    assert.deepEqual([await hostOfNextCall(), await hostOfNextCall()], ['healthy.invalid', 'healthy.invalid'])
+    const checks = runtime.take('start.invalid')
+    assert.equal(checks.length, 1, 'the number of checks after a minute')
+    await (status ? runtime.respond(checks, {}, status) : runtime.fire(2_000))
+    assert.equal(await hostOfNextCall(), wantHost, `the host after a check with the status ${status}`)
+  }
+})

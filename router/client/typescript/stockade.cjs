@@ -22,6 +22,8 @@ const recheckInterval = 1_000
 const checkTimeout = 2_000
 /** Both ports serve this small static page without a token. */
 const probePath = '/problems/overloaded'
+/** Unlike a probe, this read fails at a node that cannot reach the leaders. The SKU need not exist. */
+const recoveryCheckPath = '/v1/skus/stockade-probe/availability?consistency=strong'
 
 /**
  * @typedef {object} Operation An operation of the API, as openapi.json declares it.
@@ -106,6 +108,7 @@ class Client {
   #credentials
   #timeout
   #probeDelay
+  #idleConnections = new IdleConnections()
   #lanes
   /** @type {Batcher | undefined} */
   #batcher
@@ -124,7 +127,7 @@ class Client {
     this.#credentials = token.trim() ? { Authorization: `Bearer ${token.trim()}` } : {}
     this.#timeout = timeout
     this.#probeDelay = Math.min(timeout / probeDelayDivisor, maxProbeDelay)
-    const idleConnections = new IdleConnections()
+    const idleConnections = this.#idleConnections
     if (batch && !hasRequestScopedIO) {
       this.#batcher = new Batcher((call, url, body) => this.#postBatch(call, url, body))
       this.#sharedReads = new SharedReads(new Lane(crowdLimits, idleConnections), timeout)
@@ -285,6 +288,7 @@ class Client {
    * @returns {Promise<Answer>}
    */
   async #attempt(call, method, { url, headers, body }, responseFields) {
+    if (this.#nodes.claimRecoveryCheck()) void this.#returnIfRecovered()
     call.node = this.#nodes.choose(call, method)
     call.sentAt = performance.now()
     const time = attemptTimeout(call, Date.now())
@@ -299,6 +303,24 @@ class Client {
     } catch (cause) {
       if (cause instanceof Error && 'digest' in cause) throw cause // Next.js throws this to opt out of static rendering.
       return this.#unanswered(call.node, cause)
+    }
+  }
+
+  /** Returns to the starting node if it serves calls again. No call waits for this check. */
+  async #returnIfRecovered() {
+    /** @type {Exchange | undefined} */
+    let exchange
+    const timer = setTimeout(() => exchange?.abort(), checkTimeout)
+    try {
+      exchange = this.#transport(this.#nodes.start + recoveryCheckPath, { method: 'GET', headers: this.#credentials })
+      const { ok, status } = await exchange.response
+      if (!ok && !isRejection({ status })) return
+      this.#nodes.returnToStart()
+      this.#idleConnections.count = 0 // They lead to the other node.
+    } catch {
+      // The node is still unreachable.
+    } finally {
+      clearTimeout(timer)
     }
   }
 
@@ -532,7 +554,7 @@ class Client {
   }
 }
 
-/** A node is not preferred for this many milliseconds after a failed attempt. */
+/** A node is neither preferred nor checked for recovery for this many milliseconds after a failed attempt. */
 const failureMemory = 60_000
 
 /** Chooses the node for each attempt. See docs/clients.md. */
@@ -551,8 +573,10 @@ class NodeSelector {
    */
   constructor(urls, randomStart) {
     this.all = [...new Set(urls)]
+    /** The client returns to this node, because a rolling restart would otherwise gather all clients at one node. */
+    this.start = this.all[randomStart ? Math.floor(Math.random() * this.all.length) : 0] ?? ''
     /** The node for all attempts that do not go to the preferred node. */
-    this.current = this.all[randomStart ? Math.floor(Math.random() * this.all.length) : 0] ?? ''
+    this.current = this.start
     this.#byHostAndPort = new Map(urls.map((url) => [url.split('://')[1]?.toLowerCase(), url]))
   }
 
@@ -582,6 +606,18 @@ class NodeSelector {
     this.#failedAt.set(node, performance.now())
     this.#preferred = undefined
     if (this.current === node) this.current = next
+  }
+
+  /** Reports whether the caller must check the starting node. The check counts as a failure until it has passed. */
+  claimRecoveryCheck() {
+    if (this.current === this.start || this.#hasFailedRecently(this.start)) return false
+    this.#failedAt.set(this.start, performance.now())
+    return true
+  }
+
+  returnToStart() {
+    this.#failedAt.delete(this.start)
+    this.current = this.start
   }
 
   /** @type {(node: string) => void} */

@@ -43,10 +43,12 @@ abstract class Client
     /** These actions are idempotent, and accept no key. */
     private const KEYLESS_ACTIONS = ['confirm', 'cancel', 'extend'];
     private const HEADERS = ['key' => 'Idempotency-Key', 'if_match' => 'If-Match', 'if_none_match' => 'If-None-Match'];
+    /** Unlike a probe, this read fails at a node that cannot reach the leaders. The SKU need not exist. */
+    private const RECOVERY_CHECK_PATH = '/v1/skus/stockade-probe/availability';
     /** The constructor loads these classes, so that an application without an autoloader need not know them. */
     private const INTERNAL_CLASSES = [
-        'NodeMonitor', 'NodeSelector', 'PersistentSocket', 'ResponseParser', 'SocketProbe', 'SocketTransport',
-        'TlsSettings', 'TransportError',
+        'NodeMonitor', 'NodeSelector', 'PersistentSocket', 'RecoveryCheck', 'ResponseParser', 'SocketProbe',
+        'SocketTransport', 'TlsSettings', 'TransportError',
     ];
 
     /** @var list<string> */
@@ -308,6 +310,7 @@ abstract class Client
     private function attempt(array &$call, string $method, array $request): array
     {
         [$url, $headers, $body] = $request;
+        $this->returnIfRecovered();
         $mayPrefer = $method === 'POST' && !$call['isRead'] && $call['retries'] === 0 && $call['wait'] <= 0;
         $node = $mayPrefer ? $this->selector->preferred() : $this->selector->current();
         $now = \microtime(true);
@@ -341,6 +344,31 @@ abstract class Client
             $this->selector->recordService($node, hasReachedLeader: !\str_ends_with($url, '/v1/tokens'));
         }
         return $answer;
+    }
+
+    /** Returns to the starting node if it serves calls again. It never waits for that node. */
+    private function returnIfRecovered(): void
+    {
+        $node = $this->selector->claimRecoveryCheck();
+        if ($node !== null) {
+            $this->startRecoveryCheck($node);
+        }
+        RecoveryCheck::advanceAll();
+    }
+
+    private function startRecoveryCheck(int $node): void
+    {
+        if (!RecoveryCheck::isSupported()) {
+            $this->selector->returnTo($node);
+            return;
+        }
+        [$url, $headers] = $this->compose('GET', self::RECOVERY_CHECK_PATH, ['consistency' => 'strong']);
+        $options = $this->options($node, $url) + [\CURLOPT_HTTPHEADER => $headers];
+        RecoveryCheck::start($options, function (int $status) use ($node): void {
+            if (\intdiv($status, 100) === 2 || self::isRejection(self::answer($status, [], ''))) {
+                $this->selector->returnTo($node);
+            }
+        });
     }
 
     /**

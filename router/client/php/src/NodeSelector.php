@@ -13,9 +13,11 @@ namespace Stockade;
  */
 final class NodeSelector
 {
-    /** A failure counts for this many seconds. */
+    /** A node is neither preferred nor checked for recovery for this many seconds after a failure. */
     private const FAILURE_MEMORY = 60;
 
+    /** The client returns to this node, because a rolling restart would otherwise gather all clients at one node. */
+    private int $start;
     /** The node for all attempts that do not go to the preferred node. */
     private int $current;
     /** The ID of the process for which the current node was chosen. It is 0 without a random start. */
@@ -43,7 +45,8 @@ final class NodeSelector
         $process = $this->randomStart && \function_exists('getmypid') ? (int) \getmypid() : 0;
         if ($process !== $this->process) {
             $this->process = $process;
-            $this->current = $this->firstWorkingNode($this->randomStart ? self::randomNumberOf($process) : 0);
+            $this->start = ($this->randomStart ? self::randomNumberOf($process) : 0) % \count($this->addresses);
+            $this->current = $this->firstWorkingNode();
         }
         return $this->current;
     }
@@ -59,16 +62,39 @@ final class NodeSelector
         return (int) \hexdec(\substr(\md5("$host:$process"), 0, 7));
     }
 
-    /** Returns the first node from a position in the list that has not failed, or else the node at that position. */
-    private function firstWorkingNode(int $start): int
+    /** Returns the starting node, unless it has not recovered from a failure and another node works. */
+    private function firstWorkingNode(): int
     {
-        $count = \count($this->addresses);
-        for ($position = $start; $position < $start + $count; $position++) {
-            if (!$this->hasFailedRecently($position % $count)) {
-                return $position % $count;
-            }
+        if (!$this->hasFailed($this->start)) {
+            return $this->start;
         }
-        return $start % $count;
+        $successor = $this->successorOf($this->start);
+        return $this->hasFailedRecently($successor) ? $this->start : $successor;
+    }
+
+    /**
+     * Returns the starting node if the caller must check it, and null otherwise. The check counts as a failure until it
+     * has passed, which keeps other workers from starting one.
+     */
+    public function claimRecoveryCheck(): ?int
+    {
+        if ($this->current() === $this->start || $this->hasFailedRecently($this->start)) {
+            return null;
+        }
+        // A failure that only this client remembers must not drive the other workers away.
+        if ($this->sharedFailure($this->start) > 0) {
+            $this->setFailedAt($this->start, \microtime(true));
+        } else {
+            $this->failedAt[$this->start] = \microtime(true);
+        }
+        return $this->start;
+    }
+
+    /** Moves to a node that has passed its check. */
+    public function returnTo(int $node): void
+    {
+        $this->recordSuccess($node);
+        $this->current = $node;
     }
 
     /** Returns the preferred node, or the current node if no preferred node is usable. */
@@ -154,9 +180,14 @@ final class NodeSelector
     /** Clears the failure of a node. All nodes can fail during an election, but new clients must find one that works. */
     public function recordSuccess(int $node): void
     {
-        if ($this->hasFailedRecently($node)) {
+        if ($this->hasFailed($node)) {
             $this->setFailedAt($node, 0);
         }
+    }
+
+    private function hasFailed(int $node): bool
+    {
+        return $this->failedAt($node) > 0;
     }
 
     private function hasFailedRecently(int $node): bool
@@ -166,19 +197,24 @@ final class NodeSelector
 
     private function failedAt(int $node): float
     {
-        return $this->failedAt[$node] ??= $this->sharedTime("failed:{$this->addresses[$node]}");
+        return $this->failedAt[$node] ??= $this->sharedFailure($node);
+    }
+
+    private function sharedFailure(int $node): float
+    {
+        return $this->sharedTime("failed:{$this->addresses[$node]}");
     }
 
     private function setFailedAt(int $node, float $time): void
     {
         $this->failedAt[$node] = $time;
-        $this->share("failed:{$this->addresses[$node]}", $time);
+        $this->share("failed:{$this->addresses[$node]}", $time, lifetime: 0); // Only a success ends a failure.
     }
 
-    private function share(string $name, float|string $value): void
+    private function share(string $name, float|string $value, int $lifetime = self::FAILURE_MEMORY): void
     {
         if ($this->keyPrefix !== null) {
-            \apcu_store("$this->keyPrefix:$name", $value, self::FAILURE_MEMORY);
+            \apcu_store("$this->keyPrefix:$name", $value, $lifetime);
         }
     }
 

@@ -23,7 +23,7 @@ PROBE_DELAY_DIVISOR = 5
 MAX_PROBE_DELAY = 0.25
 RECHECK_INTERVAL = 1.0  # The time between the checks of a node during a long attempt.
 CHECK_TIMEOUT = 2.0  # The time limit of a check in which no node responds.
-FAILURE_MEMORY = 60.0  # A node that has failed is not preferred for this long.
+FAILURE_MEMORY = 60.0  # A node that has failed is neither preferred nor checked for recovery for this long.
 
 
 class UnresponsiveError(TimeoutError):
@@ -40,6 +40,8 @@ class Failover:
         """Each address is a lowercase HOST:PORT. The probe reports whether a node responds within the given seconds."""
         # The node for all attempts that do not go to the preferred node. Workers can share the state of the random module.
         self.current = secrets.randbelow(len(addresses)) if random_start and addresses else 0
+        # The client returns to this node, because a rolling restart would otherwise gather all clients at one node.
+        self.start = self.current
         self._preferred: Optional[int] = None
         self._failed_at = [-math.inf] * len(addresses)
         self.served_at = [-math.inf] * len(addresses)  # When each node last served a call.
@@ -70,6 +72,17 @@ class Failover:
         if self.current == node:
             others = [(node + step) % self.node_count for step in range(1, self.node_count)]
             self.current = min(others, key=self._failed_at.__getitem__, default=node) if successor is None else successor
+
+    def claim_recovery_check(self) -> bool:
+        """Reports whether the caller must check the starting node. The check counts as a failure until it has passed."""
+        if self.current == self.start or time.monotonic() - self._failed_at[self.start] < FAILURE_MEMORY:
+            return False
+        self._failed_at[self.start] = time.monotonic()
+        return True
+
+    def return_to_start(self) -> None:
+        self._failed_at[self.start] = -math.inf
+        self.current = self.start
 
     def is_busy(self, node: int, sent_at: float) -> bool:
         """Reports whether a node has served other calls while the attempt that started at the given time was late."""

@@ -15,13 +15,17 @@ from typing import Callable, Generator, Optional, Sequence
 from .address import Address, parse_address
 from .attempt import ATTEMPT, SLACK
 from .connection import Connection, SecureConnection, Trust, Use
-from .failover import Failover, UnresponsiveError, Watch
+from .failover import CHECK_TIMEOUT, Failover, UnresponsiveError, Watch
 from .pool import Claim, Pool
 from .process import PerProcess
 from .protocol import Answer, Request, Route, unbuildable
+from .workers import start_job
 
 PROBE_PATH = "/problems/overloaded"  # Both ports serve this small static page without a token.
 PROBE = Request(Route("HEAD", PROBE_PATH, "internal"), PROBE_PATH, {}, None, 0)
+# Unlike a probe, this read fails at a node that cannot reach the leaders. The SKU need not exist.
+RECOVERY_CHECK_PATH = "/v1/skus/stockade-probe/availability?consistency=strong"
+RECOVERY_CHECK = Request(Route("GET", RECOVERY_CHECK_PATH, "read"), RECOVERY_CHECK_PATH, {}, None, 0)
 NETWORK_ERRORS = (OSError, HTTPException, ValueError)
 ADDRESS_ADVICE = "use an address such as https://10.0.0.1:8400"
 HEADER_VALUE = re.compile(r"[\t -~\x80-\xff]*")
@@ -107,6 +111,8 @@ class Transport:
         request = self.prepare(at, request)
         request.headers["X-Timeout-Ms"] = str(int(limit * 1000))
         failover = self.failover.get()
+        if failover.claim_recovery_check():
+            start_job(self._return_if_recovered)
         pool = self._pools.get()[at]
         sent_at = time.monotonic()
         try:
@@ -121,6 +127,20 @@ class Transport:
         if answer.shows_service(request.url):
             failover.served_at[at] = time.monotonic()
         return answer
+
+    def _return_if_recovered(self) -> None:
+        """Returns to the starting node if it serves calls again. The next call can use the connection of this check."""
+        failover = self.failover.get()
+        pool = self._pools.get()[failover.start]
+        pool.close_idle()  # Connections from before the failure can be broken but look open.
+        request = self.prepare(failover.start, RECOVERY_CHECK)
+        try:
+            with Exchange("combined", CHECK_TIMEOUT).round_trip(pool, request) as response:
+                answer = read_answer(response)
+        except NETWORK_ERRORS:
+            return
+        if answer.status // 100 == 2 or answer.is_rejection():
+            failover.return_to_start()
 
     def _probe(self, at: int, timeout: float) -> bool:
         """Reports whether a node responds. The 503 of a node that is starting does not count."""

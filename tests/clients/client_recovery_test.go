@@ -1,0 +1,135 @@
+package clients
+
+// These tests check that a client returns to its starting address. queue.test.mjs does so for TypeScript.
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/proctest"
+)
+
+// recoveringNodes serves two nodes under the paths /start and /other, which respond with their name as the reservation's
+// ID. The node "start" has no leader until it has failed one recovery check.
+type recoveringNodes struct {
+	checks      atomic.Int64
+	failedCalls atomic.Int64
+}
+
+// ServeHTTP implements http.Handler.
+func (n *recoveringNodes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	name := strings.Split(r.URL.Path, "/")[1]
+	switch {
+	case r.Method == http.MethodHead: // After a stall of the machine, a probe that succeeds could move the client.
+		w.WriteHeader(http.StatusServiceUnavailable)
+	case r.Header.Get("Authorization") != "Bearer secret":
+		writeErrorResponse(w, "401", false)
+	case r.Method == http.MethodGet && n.checks.Add(1) == 1:
+		writeErrorResponse(w, "503 as shard-unavailable", false)
+	case r.Method == http.MethodGet:
+		writeErrorResponse(w, "404 as sku-not-found", false)
+	case name == "start" && n.checks.Load() < 2:
+		n.failedCalls.Add(1)
+		writeErrorResponse(w, "503 as shard-unavailable", false)
+	default:
+		fmt.Fprintf(w, `{"id":%q,"status":"canceled"}`, name)
+	}
+}
+
+func (n *recoveringNodes) expectOneFailedCall(t *testing.T) {
+	t.Helper()
+	if got := n.failedCalls.Load(); got != 1 {
+		t.Errorf("%d calls failed at the starting node, want only the first", got)
+	}
+}
+
+// TestPythonReturnsToStartingAddress advances the clock, and runs the background checks itself.
+func TestPythonReturnsToStartingAddress(t *testing.T) {
+	t.Parallel()
+	nodes := &recoveringNodes{}
+	runPython(t, `
+import os, time, stockade
+now = 0.0
+time.monotonic = lambda: now
+checks = []
+stockade.transport.start_job = checks.append
+client = stockade.Stockade(os.environ["NODE"] + "/start", os.environ["NODE"] + "/other", token="secret")
+
+def expect(node, pending_checks):
+    got = client.cancel("r")["id"], len(checks)
+    assert got == (node, pending_checks), f"the node and the checks at {now} s are {got}, want {node} and {pending_checks}"
+
+expect("other", 0)
+for node_after_check in "other", "start":
+    now += 59
+    expect("other", 0)
+    now += 1
+    expect("other", 1)
+    expect("other", 1)
+    checks.pop()()
+    expect(node_after_check, 0)
+`, nodes.ServeHTTP)
+	nodes.expectOneFailedCall(t)
+}
+
+// phpRecoveryPrelude defines passMinute, which ages the failures in APCu.
+const phpRecoveryPrelude = phpPrelude + `
+function newClient(): Stockade\Stockade {
+    return new Stockade\Stockade([getenv('NODE') . '/start', getenv('NODE') . '/other'], token: 'secret');
+}
+
+function passMinute(): void {
+    foreach (new APCUIterator('/:failed:/') as $key => ['value' => $time]) {
+        apcu_store($key, max(0, $time - 60));
+    }
+}
+`
+
+func startRecoveringNodes(t *testing.T) (nodes *recoveringNodes, phpEnv []string) {
+	nodes = &recoveringNodes{}
+	server := httptest.NewServer(nodes)
+	t.Cleanup(server.Close)
+	return nodes, phpEnvironment(&phpNode{Server: server})
+}
+
+// TestPHPWebRequestsReturnToStartingAddress makes one call in each web request, so a check outlasts the calls.
+func TestPHPWebRequestsReturnToStartingAddress(t *testing.T) {
+	t.Parallel()
+	pool := startPHPFPM(t, "apc.enabled=1")
+	nodes, env := startRecoveringNodes(t)
+	await.Eventually(t, "a web request uses the starting node", clitest.Timeout, func() error {
+		if got := pool.request(phpRecoveryPrelude+`echo cancel('r', newClient()); passMinute();`, env); got != "start" {
+			return fmt.Errorf("the web request printed %q", got)
+		}
+		return nil
+	})
+	nodes.expectOneFailedCall(t)
+}
+
+// TestPHPScriptReturnsToStartingAddress keeps one client, whose calls must advance the check.
+func TestPHPScriptReturnsToStartingAddress(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	nodes, env := startRecoveringNodes(t)
+	nodes.checks.Store(1) // The next check passes.
+	const script = phpRecoveryPrelude + `
+cancel('r', newClient());
+passMinute();
+$client = newClient();
+for ($calls = 0; $calls < 3000 && cancel('r', $client) !== 'start'; $calls++) {
+    usleep(10000);
+}
+echo cancel('r', $client);`
+	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: env}
+	got := string(shell.Run("php -d apc.enable_cli=1", []byte(script)))
+	if checks := nodes.checks.Load() - 1; got != "start" || checks != 1 {
+		t.Errorf("the client uses the node %q after %d checks, want start after 1", got, checks)
+	}
+	nodes.expectOneFailedCall(t)
+}
