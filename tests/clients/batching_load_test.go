@@ -3,6 +3,12 @@ package clients
 // These scenarios of TestClientBatching check that slow or numerous calls do not harm other calls.
 
 import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -32,12 +38,24 @@ func checkSlowShard(r *batchingRound) {
 // a node does while it has no units.
 func checkWaitingCalls(r *batchingRound) {
 	c := r.open(clientOptions{})
-	waiting := r.reserves(manyCalls, callFields{"wait_ms": 20_000})
-	release := r.proxy.hold(func(request *proxiedRequest) bool { return request.containsAny(waiting) })
+	soldOutSKU := r.cluster.createSKU(r.t, api.PolicyRequest{})
+	allUnits := r.reserve(callFields{"sku": soldOutSKU, "quantity": initialUnits})
+	c.run(allUnits)
+	r.expectStatus(api.StatusReserved, allUnits)
+	waiting := r.reserves(manyCalls, callFields{"sku": soldOutSKU, "wait_ms": 20_000})
+	release := r.proxy.hold(hasWait)
 	neighbors := r.reserves(groupSize, nil)
 	c.start(surround(neighbors, waiting...)...)
-	r.waitForArrival(waiting...)
-	if r.wasBatched(waiting...) {
+	await.Eventually(r.t, "each call waits at the proxy", clitest.Timeout, func() error {
+		waits := slices.DeleteFunc(r.proxy.history(), func(request *proxiedRequest) bool { return !hasWait(request) })
+		for _, call := range waiting {
+			if !slices.ContainsFunc(waits, func(request *proxiedRequest) bool { return slices.Contains(request.labels, call.label) }) {
+				return fmt.Errorf("%v has not arrived with wait_ms", call)
+			}
+		}
+		return nil
+	})
+	if slices.ContainsFunc(r.proxy.batches(), hasWait) {
 		r.t.Fatal("a call with wait_ms was in a batch, want a request of its own")
 	}
 	r.wait(neighbors...)
@@ -46,11 +64,14 @@ func checkWaitingCalls(r *batchingRound) {
 	c.run(confirms...)
 	r.expectStatus(api.StatusConfirmed, confirms...)
 	r.repeatUnless(r.proxy.abandonedCount() == 0, "the other calls ended only after a waiting call had timed out")
+	c.run(r.action("cancel", allUnits.outcome.Reservation.ID, nil))
 	release()
 	r.wait(waiting...)
 	r.expectStatus(api.StatusReserved, waiting...)
 	r.requireBatched(append(neighbors, confirms...)...)
 }
+
+func hasWait(request *proxiedRequest) bool { return bytes.Contains(request.body, []byte(`"wait_ms"`)) }
 
 // checkRateLimit checks that a new client does not use up the quota of the following seconds. A node accepts a batch of
 // any size, and then rejects all requests until the quota has recovered.

@@ -285,21 +285,83 @@ test('a crowd for tokens and the waitlist delays neither a read nor a confirmati
   assert.deepEqual([runtime.take('/availability').length, runtime.take('/confirm').length], [1, 1])
 })
 
-test('a wait that gets no connection in time continues in a batch, with its key', async (context) => {
-  const runtime = new Runtime(context)
+/**
+ * Returns a client that sends batches, and whose lane for waits has no room for the next 100 ms.
+ *
+ * @type {(runtime: Runtime) => Promise<Stockade>}
+ */
+async function clientWithFullWaitLane(runtime) {
   const client = new Stockade('stockade.invalid')
   void client.cancel('r-1')
   await settle()
   await runtime.respond(runtime.take('/cancel'), reservation) // The first response enables batching.
+  for (let count = 0; count < 9; count++) void client.reserve({ sku: 'gone', quantity: 1, wait_ms: 5_000 })
+  await settle()
+  const waits = runtime.requests.splice(0).map((request) => bodyOf(request).wait_ms)
+  assert.deepEqual(waits, Array(9).fill(5_000), 'the waits: one on the idle connection, and eight on new ones')
+  return client
+}
+
+const bodyOf = (/** @type {HeldRequest} */ { init }) => JSON.parse(`${init.body}`)
+const keyOf = (/** @type {HeldRequest} */ { init }) => new Headers(init.headers).get('Idempotency-Key')
+const soldOutResults = (/** @type {number} */ count) => ({ results: Array(count).fill({ status: 409, problem: soldOut }) })
+
+test('waits for a sold-out SKU do not delay a reservation of another SKU', async (context) => {
+  const runtime = new Runtime(context)
+  const client = new Stockade('stockade.invalid')
+  for (let count = 0; count < 9; count++) void client.reserve({ sku: 'gone', quantity: 1, wait_ms: 5_000 })
+  const call = client.reserve({ sku: 'demo', quantity: 1, wait_ms: 5_000 })
+  await settle()
+  const requests = runtime.requests.filter((request) => bodyOf(request).sku === 'demo')
+  assert.deepEqual(requests.map(bodyOf), [{ sku: 'demo', quantity: 1 }])
+  await runtime.respond(requests, reservation, 201)
+  assert.deepEqual(await call, reservation)
+})
+
+test('deferred waits keep their keys, their order and their ends', async (context) => {
+  const runtime = new Runtime(context)
+  const client = await clientWithFullWaitLane(runtime)
+  const calls = []
+  for (let pair = 0; pair < 2; pair++) {
+    for (let count = 0; count < 2; count++) calls.push(client.reserve({ sku: 'gone', wait_ms: 1_000 }).catch(({ code }) => code))
+    await settle()
+    await runtime.turn(10)
+  }
+  const batches = runtime.take('/batch')
+  const keys = batches.flatMap((batch) => bodyOf(batch).reservations).map((item) => item.idempotency_key)
+  for (const batch of batches.toReversed()) await runtime.respond([batch], soldOutResults(2))
+  await runtime.turn(80)
+  // The third call takes the connection that its rejection has left idle.
+  const waits = runtime.requests.map((request) => [keys.indexOf(keyOf(request)), bodyOf(request).wait_ms])
+  assert.deepEqual(waits, [[2, 990], [0, 900], [1, 900], [3, 910]])
+  await runtime.respond(runtime.requests, soldOut, 409)
+  assert.deepEqual(await Promise.all(calls), Array(4).fill('insufficient-stock'))
+})
+
+test('an invalid wait is not deferred', async (context) => {
+  const runtime = new Runtime(context)
+  const client = await clientWithFullWaitLane(runtime)
+  const largeCart = Array(33).fill({ any_of: ['a', 'b'] })
+  for (const fields of [{ wait_ms: 30_001 }, { wait_ms: '500' }, { at_least: 1 }, { lines: [{ split: true }] }, { lines: largeCart }]) {
+    void client.reserve({ wait_ms: 500, ...fields })
+  }
+  await settle()
+  assert.equal(runtime.requests.length, 0)
+})
+
+test('a wait that gets no connection in time continues in a batch, with its key', async (context) => {
+  const runtime = new Runtime(context)
+  const client = await clientWithFullWaitLane(runtime)
   const keys = Array.from({ length: 100 }, (_, index) => `order-${index}`)
   for (const key of keys) void client.reserve({ sku: 'demo', quantity: 1, wait_ms: 150, key })
-  void client.reserveBatch({ reservations: [{ sku: 'demo', quantity: 1, wait_ms: 150, idempotency_key: 'gift' }] })
   await settle()
+  await runtime.respond(runtime.take('/batch'), soldOutResults(keys.length))
+  void client.reserveBatch({ reservations: [{ sku: 'demo', quantity: 1, wait_ms: 150, idempotency_key: 'gift' }] })
   await runtime.pass(200)
-  const items = runtime.take('/batch').flatMap(({ init }) => JSON.parse(`${init.body}`).reservations)
-  assert.equal(runtime.requests.length, 17, 'the number of waits: one on the idle connection, and twice eight')
+  const items = runtime.take('/batch').flatMap((batch) => bodyOf(batch).reservations)
+  assert.deepEqual(runtime.requests.map(keyOf), keys.slice(0, 9), 'the waits: one on the idle connection, and eight on new ones')
   items.sort((a, b) => a.idempotency_key.localeCompare(b.idempotency_key, 'en', { numeric: true }))
-  assert.deepEqual(items, ['gift', ...keys.slice(17)].map((key) => ({ idempotency_key: key, sku: 'demo', quantity: 1 })))
+  assert.deepEqual(items, ['gift', ...keys.slice(9)].map((key) => ({ idempotency_key: key, sku: 'demo', quantity: 1 })))
 })
 
 test('reads share the next request, and never one that was sent before they began', async (context) => {

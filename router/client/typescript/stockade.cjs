@@ -55,8 +55,10 @@ const recoveryCheckPath = '/v1/skus/stockade-probe/availability?consistency=stro
 /**
  * @typedef {object} Call The retry state of one call. Times are in milliseconds.
  * @property {number} start
+ * @property {number} [serial] It orders the calls of a client, many of which can start in one millisecond.
  * @property {number} end The deadline of the call.
  * @property {number} wait How long a request may wait for units.
+ * @property {number | undefined} [deferredWaitEnd] When the wait ends, if the call has first tried to do without it.
  * @property {number} grace The time beyond the deadline that retries can use.
  * @property {number} retries
  * @property {boolean} [isRead] Whether the class of the call is read, whatever its method.
@@ -68,6 +70,14 @@ const recoveryCheckPath = '/v1/skus/stockade-probe/availability?consistency=stro
  * @property {QueuedItem | undefined} [item] It is defined while the attempts of the call can join a batch.
  * @property {string | undefined} [sharedURL] It is defined while the attempts of the call can share a read.
  * @property {AbortSignal | undefined} [signal] The caller's signal. Such a call never joins a batch.
+ */
+
+/**
+ * @typedef {object} ComposedRequest The HTTP request of a call, for any node.
+ * @property {string} url
+ * @property {Record<string, string>} headers
+ * @property {number} wait
+ * @property {string} [body]
  */
 
 /** @typedef {Partial<api.ReserveBatchItem & Pick<api.Action, 'op'>>} BatchItem The fields that the client reads. */
@@ -108,6 +118,7 @@ class Client {
   #credentials
   #timeout
   #probeDelay
+  #startedCalls = 0
   #idleConnections = new IdleConnections()
   #lanes
   /** @type {Batcher | undefined} */
@@ -148,13 +159,19 @@ class Client {
    */
   async send({ method, path, query, requestClass, fields }, request) {
     const item = this.#batcher && method === 'POST' ? encodeItem(path, request) : undefined
+    /** @type {ComposedRequest | undefined} */
     let composed = item ? undefined : compose(method, path, request, query)
     const call = this.#startCall(requestClass, composed?.wait ?? 0, Object(request).signal)
     call.item = item
     if (method === 'GET') call.sharedURL = composed?.url // A GET request has only the client's own headers.
+    if (composed && call.wait > 0 && this.#lanes.waiting.isFull() && canDeferWait(composed)) {
+      call.deferredWaitEnd = call.start + call.wait
+      this.#setWait(call, composed, 0)
+    }
     /** @type {SendAttempt} */
     const sendAlone = (state) => {
       composed ??= distributeFields(method, path, decodeItem(/** @type {QueuedItem} */ (item)))
+      if (call.wait > 0 && call.deferredWaitEnd) this.#setWait(call, composed, Math.max(1, remainingWait(call)))
       return this.#attempt(state, method, composed, fields)
     }
     let unknown = false
@@ -165,10 +182,8 @@ class Client {
       const answer = await this.#attemptInTurn(call, sendAlone)
       if ('body' in answer) return /** @type {never} */ (answer.body)
       if (answer.resendWithoutWait && composed) {
-        const ordinary = { ...JSON.parse(composed.body ?? ''), wait_ms: undefined, key: composed.headers['Idempotency-Key'] }
-        composed = compose(method, path, ordinary)
-        call.wait = 0
-        if (!call.signal) call.item = this.#batcher && encodeItem(path, ordinary)
+        call.deferredWaitEnd = undefined
+        this.#setWait(call, composed, 0)
         continue
       }
       if (answer.resendAlone) {
@@ -185,9 +200,27 @@ class Client {
       }
       failed = answer
       unknown = !call.isRead && leavesUnknown(method, answer, unknown)
+      if (composed && call.wait === 0 && remainingWait(call) > 0 && problemOf(answer)?.code === 'insufficient-stock') {
+        failed = undefined
+        this.#setWait(call, composed, remainingWait(call))
+        continue
+      }
       if (isRejection(answer) || !(await this.#prepareRetry(call, answer))) break
     }
     throw failure(failed, { unknown, key: item?.key ?? composed?.headers['Idempotency-Key'] })
+  }
+
+  /**
+   * Changes the wait_ms of a call and its request, or removes it for 0. The idempotency key stays valid.
+   *
+   * @type {(call: Call, request: ComposedRequest, wait: number) => void}
+   */
+  #setWait(call, request, wait) {
+    const fields = { ...JSON.parse(request.body ?? ''), wait_ms: wait || undefined }
+    request.body = JSON.stringify(fields)
+    request.wait = wait
+    call.wait = wait
+    if (this.#batcher && !call.signal) call.item = encodeItem(request.url, { ...fields, key: request.headers['Idempotency-Key'] })
   }
 
   /**
@@ -250,7 +283,8 @@ class Client {
     const start = Date.now()
     const isRead = requestClass === 'read'
     const isSheddable = isRead || requestClass === 'demand'
-    return { start, end: start + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#nodes.current, isRead, isSheddable, signal }
+    const serial = this.#startedCalls++
+    return { start, serial, end: start + this.#timeout + wait, wait, grace: 0, retries: 0, node: this.#nodes.current, isRead, isSheddable, signal }
   }
 
   /**
@@ -283,7 +317,7 @@ class Client {
    *
    * @param {Call} call
    * @param {string} method
-   * @param {ReturnType<typeof compose>} request
+   * @param {ComposedRequest} request
    * @param {string[] | null} responseFields
    * @returns {Promise<Answer>}
    */
@@ -1031,8 +1065,6 @@ const waitingLimits = { ...actionLimits, maxRequests: Infinity }
 
 /** The time between the checks of a queue for free slots and expired calls, in milliseconds. */
 const queueCheckInterval = 20
-/** A call stops waiting for a connection of its own when this part of its timeout is left. */
-const lastChanceShare = 1 / 4
 /** A batch gets the shortest timeout of its calls, so their timeouts may differ only by this factor. */
 const maxTimeoutRatio = 2
 
@@ -1133,6 +1165,12 @@ class Lane {
     }
   }
 
+  /** Reports whether a further request would have to wait for a slot or an idle connection. */
+  isFull() {
+    this.#freeOldSlots()
+    return this.#queue.length >= this.#limits.slots - this.#slots.size + this.#idleConnections.count
+  }
+
   /**
    * Returns a turn, or the result of the attempt if it expired or joined the batch of another call.
    *
@@ -1143,9 +1181,24 @@ class Lane {
       const ticket = { call, queuedAt: Date.now(), resolve }
       // A reservation that may already hold units goes first, so that its caller learns about them.
       if (call.isSheddable && call.mayHaveTakenEffect) this.#queue.unshift(ticket)
+      else if (call.wait > 0) this.#insertByStart(ticket)
       else this.#queue.push(ticket)
-      if (!this.#timer) this.#scheduleDispatch() // Otherwise, the call waits for a slot behind the other calls.
+      if (this.#timer) return // The call waits for a slot behind the other calls.
+      // A deferred wait follows a rejection. The other calls of that batch must first take their places too.
+      if (call.wait > 0 && call.deferredWaitEnd) onceConnectionIsFree(() => this.#dispatch())
+      else this.#scheduleDispatch()
     })
+  }
+
+  /**
+   * Keeps waits in the order of their calls, although the rejections that precede deferred waits arrive in any order.
+   *
+   * @type {(ticket: Ticket) => void}
+   */
+  #insertByStart(ticket) {
+    const { serial = 0 } = ticket.call
+    const previous = this.#queue.findLastIndex(({ call }) => call.mayHaveTakenEffect || (call.serial ?? 0) < serial)
+    this.#queue.splice(previous + 1, 0, ticket)
   }
 
   /** Defers the dispatch by a microtask, so that calls that start together can share a batch. */
@@ -1272,14 +1325,45 @@ class Lane {
  */
 const onceConnectionIsFree = (start) => (globalThis.setImmediate ? globalThis.setImmediate(start) : start())
 
+// A reservation with wait_ms needs a connection of its own, but only if its units are sold out. If the lane for waits is
+// full, the call therefore defers its wait until an ordinary attempt has been rejected. See router/client/DESIGN.md.
+
+/** A node rejects a longer wait_ms, and a wait for more lines if one of them has alternatives. */
+const maxWait = 30_000
+const maxWaitingLinesWithAlternatives = 32
+/** A call stops waiting for a connection of its own when this part of its timeout is left. */
+const lastChanceShare = 1 / 4
+
+/**
+ * Reports whether a request is a reservation whose wait_ms is valid. Any other request must keep that field, so that it
+ * gets its usual error.
+ *
+ * @type {(request: ComposedRequest) => boolean}
+ */
+const canDeferWait = ({ url, body = '' }) => {
+  if (url !== '/v1/reservations') return false
+  const fields = JSON.parse(body)
+  if (!Number.isInteger(fields.wait_ms) || fields.wait_ms > maxWait) return false
+  const lines = [fields.lines ?? []].flat()
+  if ([fields, ...lines].some((line) => line?.at_least || line?.split)) return false
+  return lines.length <= maxWaitingLinesWithAlternatives || !lines.some((line) => line?.any_of)
+}
+
+/**
+ * Returns the milliseconds that are left of a deferred wait, or 0 if the call has none.
+ *
+ * @type {(call: Call) => number}
+ */
+const remainingWait = ({ deferredWaitEnd }) => (deferredWaitEnd ? Math.max(0, deferredWaitEnd - Date.now()) : 0)
+
 /**
  * Reports whether a call with wait_ms has queued for so long that it should continue as an ordinary reservation. It then
  * needs no connection of its own.
  *
  * @type {(ticket: Ticket, now: number) => boolean}
  */
-const hasMissedWait = ({ call: { start, end, wait }, queuedAt }, now) =>
-  wait > 0 && (now - queuedAt >= wait || end - now < (end - start) * lastChanceShare)
+const hasMissedWait = ({ call: { start, end, wait, deferredWaitEnd }, queuedAt }, now) =>
+  wait > 0 && (now >= (deferredWaitEnd ?? queuedAt + wait) || end - now < (end - start) * lastChanceShare)
 
 // Automatic batching combines the attempts of concurrent calls into batch requests. See docs/clients.md.
 

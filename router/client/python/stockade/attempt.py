@@ -53,6 +53,7 @@ class Attempt:
     may_have_taken_effect = False  # Whether an earlier attempt of the call has an unknown outcome.
     queued_at = math.inf
     queue_until = math.inf  # If the attempt is still queued at this time, its call continues in another lane.
+    has_deferred_wait = False  # Whether the wait for units also ends at queue_until.
     is_queued = False  # The lane clears this under its lock, when it sends or drops the attempt.
     has_waiting_thread = False  # Whether a thread waits in Lane.run. That thread must call stop_waiting.
     future: Optional[asyncio.Future[None]] = None  # A task waits for this future.

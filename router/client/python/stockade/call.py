@@ -13,6 +13,7 @@ from .combine import item_of
 from .failover import Failover, UnresponsiveError
 from .process import PerProcess
 from .protocol import Answer, Request, Route, compose, parse_document
+from .waits import can_defer_wait, with_wait
 
 FAILOVER_GRACE = 0.4  # The part of SLACK that a call can use for retries after it has lost time on an unresponsive node.
 MAX_BACKOFF_DOUBLINGS = 6  # The backoff has reached its maximum by then, and a larger exponent could overflow.
@@ -24,6 +25,7 @@ class Call(ABC):
     has_started = False  # Whether an attempt of an asyncio call has been sent.
     has_generated_holds = False  # Whether the call creates reservations with keys that the caller does not know.
     is_over = False
+    deferred_wait = 0.0  # The wait of a call that first tries to do without it. It counts from the start of the call.
     pause = 0.0  # The time to wait before the next attempt.
     _grace = 0.0  # The time beyond the deadline that retries can use.
     _retries = 0
@@ -37,6 +39,9 @@ class Call(ABC):
         self._failover = failover
         self._timeout = timeout + self.wait
         self._end = time.monotonic() + self._timeout
+
+    def defer_wait(self) -> None:
+        """Makes the call wait for units only after a rejection, if it can do so."""
 
     @abstractmethod
     def next_attempt(self) -> Attempt:
@@ -102,10 +107,16 @@ class SingleCall(Call):
         self._item = item_of(given, self._request)  # The request as an item of a batch, while the call can be batched.
         self._response_fields = response_fields
 
+    def defer_wait(self) -> None:
+        if can_defer_wait(self._request):
+            self.deferred_wait = self.wait
+            self._set_wait(0)
+
     def next_attempt(self) -> Attempt:
         attempt = self._new_attempt(self._request, self._item)
         if self.wait > 0:
             attempt.queue_until = self._end - self._timeout + self.wait
+            attempt.has_deferred_wait = self.deferred_wait > 0
         return attempt
 
     def record(self, attempt: Attempt) -> None:
@@ -114,8 +125,9 @@ class SingleCall(Call):
         answer = attempt.answer
         if attempt.must_resend_alone:
             self._prepare_resend(answer)
-        elif answer is None and self.wait > 0:
-            self._stop_waiting()
+        elif answer is None and self.wait > 0:  # The wait has passed in the queue.
+            self.deferred_wait = 0
+            self._set_wait(0)
         elif answer is None:
             self.is_over = True
         elif self._read_success(attempt, answer):
@@ -124,7 +136,10 @@ class SingleCall(Call):
         else:
             self._failure = answer
             self._unknown = answer.leaves_unknown(self.route, self._unknown)
-            if answer.is_rejection():
+            if self._must_start_waiting(answer):
+                self._failure = None
+                self._set_wait(self.deferred_wait)
+            elif answer.is_rejection():
                 self.is_over = True
             else:
                 self._prepare_retry(attempt, answer)
@@ -139,13 +154,18 @@ class SingleCall(Call):
             self._document = parse_document(answer.text, self._response_fields)
         return self._document is not None
 
-    def _stop_waiting(self) -> None:
-        """Continues without wait_ms, which has passed in the queue. The call then needs no connection of its own."""
-        fields = json.loads(self._request.body or "")
-        del fields["wait_ms"]
-        self._request = self._request._replace(body=json.dumps(fields).encode(), wait=0)
-        self._item = item_of(fields, self._request)
-        self.wait = 0
+    def _must_start_waiting(self, answer: Answer) -> bool:
+        """Reports whether an attempt without the deferred wait has found too few units, and time is left to wait."""
+        if self.wait > 0 or not self.deferred_wait:
+            return False
+        started_at = self._end - self._timeout
+        return time.monotonic() < started_at + self.deferred_wait and answer.error().code == "insufficient-stock"
+
+    def _set_wait(self, wait: float) -> None:
+        """Continues with another wait. Without a wait, the call needs no connection of its own."""
+        self._request = with_wait(self._request, round(1000 * wait))
+        self._item = item_of(json.loads(self._request.body or ""), self._request)
+        self.wait = wait
         self.pause = 0
 
     def _prepare_resend(self, answer: Optional[Answer]) -> None:

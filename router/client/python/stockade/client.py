@@ -67,8 +67,13 @@ class Client:
         self._dispatcher = PerProcess(partial(Dispatcher, self._transport, batch, None))
         self._timeout = timeout
 
-    def _make(self, call: Call) -> Any:
+    def _start(self, call: Call) -> None:
         call.start(self._transport.failover, self._timeout)
+        if call.wait > 0 and self._dispatcher.get().is_wait_lane_full():
+            call.defer_wait()
+
+    def _make(self, call: Call) -> Any:
+        self._start(call)
         while not call.is_over:
             self._run_attempt(call)
         return call.result()
@@ -187,7 +192,7 @@ class AsyncClient(Client):
     async def _make(self, call: Call) -> Any:
         if is_uwsgi_master():  # No thread can start there, and blocking the event loop delays no web request.
             return super()._make(call)
-        call.start(self._transport.failover, self._timeout)
+        self._start(call)
         while not call.is_over:
             if call.pause:
                 try:
@@ -215,6 +220,7 @@ class AsyncClient(Client):
         """Finishes a canceled call in the background, unless the call is a read or has never left the queue."""
         if call.route.request_class == "read" or not (in_flight or call.has_started):
             return
+        call.deferred_wait = 0  # The buyer has left, so a rejection ends the call.
         if call.wait > 0:  # A node withdraws the request when its connection closes. A retry would queue it again.
             call.is_over = True
             if in_flight and in_flight.abort_handle:

@@ -15,6 +15,7 @@ from .lane import Capacity, Lane
 from .protocol import Answer, Request
 from .shared_reads import ReadLane
 from .transport import Exchange, Transport
+from .waits import WaitLane
 
 BATCH_CAPACITY = Capacity(slots=2, slot_time=0.1, max_in_flight=16)
 RESERVATION_CAPACITY = BATCH_CAPACITY._replace(max_calls=512)
@@ -48,7 +49,7 @@ class Dispatcher:
         self._reads = ReadLane(limited(SINGLE_CAPACITY), partial(self._send_identical, "combined"))
         self._sheddable = Lane(limited(SINGLE_CAPACITY), partial(self._send_identical, "single"))
         self._urgent = Lane(limited(SINGLE_CAPACITY), partial(self._send_identical, "action"))
-        self._waiting = Lane(limited(WAITING_CAPACITY), partial(self._send_identical, "wait"))
+        self._waiting = WaitLane(limited(WAITING_CAPACITY), partial(self._send_identical, "wait"))
 
     def lane_for(self, attempt: Attempt) -> Lane:
         request = attempt.request
@@ -59,6 +60,9 @@ class Dispatcher:
         if request.route.method == "GET" and self._combines_calls:
             return self._reads
         return self._sheddable if request.is_sheddable else self._urgent
+
+    def is_wait_lane_full(self) -> bool:
+        return self._waiting.is_full()
 
     def _is_blocked(self) -> bool:
         return time.monotonic() < self._blocked_until
