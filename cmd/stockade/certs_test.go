@@ -37,3 +37,14 @@ func TestExpiredCertificateAdvice(t *testing.T) {
 		t.Errorf("the advice for an expired certificate is %q, want it to name stockade certs create", advice)
 	}
 }
+
+func TestNewCANamesWhatToReload(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "certs")
+	runCLI(t, "certs", "create", dir, "a").ExpectCodeAndStderr(t, exitOK)
+	out := runCLI(t, "certs", "add-authority", dir).Stdout
+	for _, want := range []string{"reload haproxy", "Applications", "Backup jobs", "Prometheus", "exporters", "Browsers"} {
+		if !strings.Contains(out, want) {
+			t.Errorf("add-authority printed %q, want it to name %q", out, want)
+		}
+	}
+}

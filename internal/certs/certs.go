@@ -201,10 +201,19 @@ func (s *certSet) tlsConfig(change func(*tls.Config)) *tls.Config {
 // ClientTLSConfig returns the TLS configuration for an API client. The client trusts the CAs in dir and the
 // system's CAs. If dir has a certificate, the client presents it.
 func ClientTLSConfig(dir string) (*tls.Config, error) {
-	files, err := readFiles(dir, trustedCAsFile, certFile, keyFile)
+	files, err := readClientFiles(dir)
 	if err != nil {
 		return nil, err
 	}
+	return parseClientFiles(dir, files)
+}
+
+func readClientFiles(dir string) ([][]byte, error) {
+	return readFiles(dir, trustedCAsFile, certFile, keyFile)
+}
+
+// parseClientFiles converts the result of readClientFiles to a TLS configuration.
+func parseClientFiles(dir string, files [][]byte) (*tls.Config, error) {
 	authorities, err := parseCertificates(files[0])
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, trustedCAsFile), err)

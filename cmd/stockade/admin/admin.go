@@ -95,6 +95,11 @@ func NewHTTPClient(s settings.Values) (*http.Client, error) {
 	}
 	transport := keepalive.NewTransport(dialTimeout, keepalive.NodeTimeout)
 	transport.TLSClientConfig = t
+	return newClientWithToken(s, transport)
+}
+
+// newClientWithToken returns an HTTP client that sends the token in a command's settings, if there is one.
+func newClientWithToken(s settings.Values, transport http.RoundTripper) (*http.Client, error) {
 	token, err := s.Token()
 	if err != nil || token == "" {
 		return &http.Client{Transport: transport, CheckRedirect: checkRedirect}, err

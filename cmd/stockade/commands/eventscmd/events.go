@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net/http"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -125,7 +127,11 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	if err != nil {
 		return cli.UsageErrorf(cmd, "--types: %v", err)
 	}
-	c, err := e.connect(cmd, s)
+	httpClient, err := admin.NewServiceHTTPClient(s)
+	if err != nil {
+		return err
+	}
+	c, err := e.connect(cmd, s, httpClient)
 	if err != nil {
 		return err
 	}
@@ -135,7 +141,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	}
 	process := server.NewProcess(s, cmd.Root().Version, cmd.ErrOrStderr())
 	log := process.Log
-	w := &exporter.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Log: log}
+	w := &exporter.Exporter{StreamEvents: exporter.LogReconnects(c.Events, log), InitialCursor: e.startCursor, Log: log}
 	switch {
 	case isWebhook:
 		// A missing file is an error only at startup. Later, the file may be missing briefly while it is replaced.
@@ -144,13 +150,9 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 		}
 		w.Sink = &exporter.Webhook{URL: e.destination, StateFile: e.stateFile, SecretsFile: e.secretsFile, Types: types, Log: log}
 	case e.isPostgres():
-		httpClient, err := admin.NewHTTPClient(s)
-		if err != nil {
-			return err
-		}
 		cluster := &exporter.APICluster{Client: c, HTTP: httpClient}
 		w.Sink = &exporter.Postgres{URL: e.destination, Timeout: postgresTimeout, Cluster: cluster, Log: log}
-		w.StreamEvents = exporter.LogReceiptProgress(c.Events, log)
+		w.StreamEvents = exporter.LogReceiptProgress(w.StreamEvents, log)
 		if e.startCursor == "" {
 			w.InitialCursor = client.Present
 		}
@@ -169,14 +171,14 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 }
 
 // connect creates an API client for the nodes in --target. Without --target, it uses all live nodes.
-func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *client.Client, err error) {
+func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values, httpClient *http.Client) (c *client.Client, err error) {
 	if len(e.targets) == 0 {
 		e.targets, err = cli.FetchDataPortAddrs(cmd)
 		if err != nil {
 			return nil, err
 		}
 	}
-	tlsConfig, err := s.ClientTLS()
+	tlsConfig, err := s.ClientTLS() // It only selects https, because httpClient has its own certificates.
 	if err != nil {
 		return nil, err
 	}
@@ -187,7 +189,7 @@ func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values) (c *clien
 	// A receiver that rejects a large event would block the later events of the same order.
 	truncate := e.isWebhook() && !e.wantsFullEvents
 	c, err = client.New(client.Config{
-		Nodes: e.targets, TLS: tlsConfig, Token: token, TruncateEvents: truncate,
+		Nodes: e.targets, HTTP: httpClient, TLS: tlsConfig, Token: token, TruncateEvents: truncate,
 		ReservedStream: e.destination != "", IncludeReceipts: e.isPostgres(), SpoolDir: e.spoolDir(),
 	})
 	if err != nil {
@@ -208,7 +210,8 @@ func (e *eventsCommand) spoolDir() string {
 // printEvents prints one JSON document per event until the command is stopped.
 func (e *eventsCommand) printEvents(cmd *cobra.Command, c *client.Client) error {
 	encoder := json.NewEncoder(cmd.OutOrStdout())
-	for event, err := range c.Events(cmd.Context(), e.startCursor) {
+	stream := exporter.LogReconnects(c.Events, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
+	for event, err := range stream(cmd.Context(), e.startCursor) {
 		if cmd.Context().Err() != nil {
 			return nil
 		}

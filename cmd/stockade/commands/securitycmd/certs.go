@@ -21,6 +21,21 @@ import (
 // maxCertDays is the largest value of --days. It equals the lifetime of a certificate authority.
 const maxCertDays = 3650
 
+// trustInstructions lists everything that has a copy of ca.crt, and how it loads a new one.
+const trustInstructions = `  Nodes, routers, exporters   They load the file by themselves.
+  Backup jobs, the CLI        They load the file on their next run.
+  Load balancers              Reload them, as in "systemctl reload haproxy".
+  Prometheus                  Reload it.
+  Applications                Restart them. They read the file only once.
+  Browsers                    Import the file again for the console.`
+
+// These texts end the output of the commands that change the CA.
+const (
+	afterAddingCA = `When all of them have loaded the file, run "stockade certs create".
+A client that still has the old file cannot connect after that step.`
+	afterRemovingCA = "Each of them trusts the old CA until it has loaded the file."
+)
+
 // NewCertsCommand returns the "stockade certs" command with its subcommands.
 func NewCertsCommand() *cobra.Command {
 	cmd := &cobra.Command{
@@ -29,18 +44,20 @@ func NewCertsCommand() *cobra.Command {
 		GroupID: "use",
 		Long: `Create and renew the TLS certificates of a cluster. The directory DIR contains the
 cluster's certificate authority (CA) and one subdirectory for each node and router.
-Copy each subdirectory to its machine and pass it to --certs. A running process
+Copy each subdirectory to its machine and pass it to --certs. A node or router
 reloads changed certificates within seconds.
 
 Anyone who has DIR/ca.key can issue certificates for the cluster. Keep that file on
 a machine that does not run a node.
 
-To rotate the CA, run these commands in order. After each step, copy the changed
+To rotate the CA, follow these steps. After each command, copy the changed
 files to all machines.
 
   1. Run "add-authority". Members trust both the old and the new CA.
-  2. Run "create" without names. Members get certificates from the new CA.
-  3. Run "remove-authority". Members no longer trust the old CA.`,
+  2. Give the new ca.crt to all clients. Reload load balancers and Prometheus,
+     and restart applications. Otherwise, they cannot connect after step 3.
+  3. Run "create" without names. Members get certificates from the new CA.
+  4. Run "remove-authority", and repeat step 2. Nothing trusts the old CA now.`,
 		Example: `  stockade certs create certs a=10.0.0.1 b=10.0.0.2 c=10.0.0.3 \
     --router r=10.0.0.4
   stockade certs create certs
@@ -48,13 +65,13 @@ files to all machines.
 	}
 	cmd.AddCommand(newCreateCommandWithMakeAlias(newCertsCreateCommand)...)
 	cmd.AddCommand(
-		newCAChangeCommand("add-authority", "Create a new CA and keep trusting the old one", (*certs.Authority).RotateCA),
-		cli.WithWarning(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", (*certs.Authority).DistrustOldCAs)),
+		newCAChangeCommand("add-authority", "Create a new CA and keep trusting the old one", afterAddingCA, (*certs.Authority).RotateCA),
+		cli.WithWarning(newCAChangeCommand("remove-authority", "Stop trusting all CAs except the newest", afterRemovingCA, (*certs.Authority).DistrustOldCAs)),
 	)
 	return cmd
 }
 
-func newCAChangeCommand(use, short string, change func(*certs.Authority) error) *cobra.Command {
+func newCAChangeCommand(use, short, conclusion string, change func(*certs.Authority) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use + " DIR", Short: short, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -63,7 +80,8 @@ func newCAChangeCommand(use, short string, change func(*certs.Authority) error) 
 				err = change(a)
 			}
 			if err == nil {
-				_, err = fmt.Fprintf(cmd.OutOrStdout(), "Copy ca.crt from %s to all machines\n", args[0])
+				_, err = fmt.Fprintf(cmd.OutOrStdout(), "Copy ca.crt from %s to all machines, and replace every copy:\n\n%s\n\n%s\n",
+					args[0], trustInstructions, conclusion)
 			}
 			return err
 		},
