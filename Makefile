@@ -86,6 +86,8 @@ SLOW_TESTS += TestActionsHaveTheirOwnQuota TestAuditLogWorkbookHasAllPages TestA
 	TestReportsStayCompleteThroughChanges TestRestartCountsRemainingEvents TestSlowConsumerFinishesSnapshot \
 	TestSlowHandshakesAreFewAndFinish TestSlowReader TestStalledBulkChange TestStalledHandshakesDoNotBlockAnAddress \
 	TestUndoOfStalledImport
+# router/stockfile
+SLOW_TESTS += TestOversizedSheetIsNotDecoded TestSubtotalsAreToldFromCoincidences
 # shard and its subpackages
 SLOW_TESTS += TestAllocationMovesBackWhenDue TestAutomaticUpgrade TestCompetingLargeCartsHaveAPromptWinner \
 	TestFailedLeadershipTransfersBackOff TestHistoryReturnsAfterLongOutageOfLastCopy TestInterruptedRestore \

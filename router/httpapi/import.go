@@ -6,6 +6,7 @@ import (
 	"mime"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -50,7 +51,6 @@ func importSKUs(c *call) error {
 		}
 		results = im.Results()
 	}
-	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(streamIdleTimeout))
 	summary := im.Summary(results)
 	summary.DryRun = dryRun
 	summary.Plan = plan
@@ -62,20 +62,41 @@ func importSKUs(c *call) error {
 	if !dryRun {
 		c.record.auditDetail = newImportAuditDetail(im, summary, results)
 	}
-	c.out = c.out[:0]
 	if contentType == jsonType {
-		c.out = append(appendJSON(c.out, summary), '\n')
+		writeJSONLines(c, contentType, []api.ImportSummary{*summary})
 	} else {
-		for i := range results {
-			c.out = append(appendJSON(c.out, &results[i]), '\n')
-		}
-	}
-	if c.status == 0 {
-		c.write(http.StatusOK, contentType)
-	} else {
-		c.w.Write(c.out) // applyImport has sent the header.
+		writeJSONLines(c, contentType, results)
 	}
 	return nil
+}
+
+// writeJSONLines responds with one line for each document. It keeps only one line in memory, because the results of
+// rejected rows can be a hundred times as large as the file.
+//
+// Unless applyImport has sent the header, a first pass computes the length. Without it, a client behind an HTTP/1.0
+// proxy could not notice a truncated response.
+func writeJSONLines[T any](c *call, contentType string, documents []T) {
+	encodeLine := func(i int) []byte {
+		c.out = append(appendJSON(c.out[:0], &documents[i]), '\n')
+		return c.out
+	}
+	if c.status == 0 {
+		length := 0
+		for i := range documents {
+			length += len(encodeLine(i))
+		}
+		c.status = http.StatusOK
+		header := c.headerWithDefaults()
+		header.Set(headerContentType, contentType)
+		header.Set("Content-Length", strconv.Itoa(length))
+		c.w.WriteHeader(c.status)
+	}
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(streamIdleTimeout))
+	for i := range documents {
+		if _, err := c.w.Write(encodeLine(i)); err != nil {
+			return // The client has disconnected.
+		}
+	}
 }
 
 // applyImport applies a prepared import, and returns the ID by which it can be undone, or "".

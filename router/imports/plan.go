@@ -90,6 +90,8 @@ type step struct {
 	err      error           // The reason why the row is rejected or skipped.
 	// unknownOutcome is the error of an attempt that may have applied a command, or nil.
 	unknownOutcome error
+	// hasClaimedErrors reports that the memory of the import includes err.
+	hasClaimedErrors bool
 }
 
 // currentSKU is the state of an existing SKU before the import.
@@ -122,24 +124,9 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	im.steps = make([]step, len(im.File.Rows))
 	for i := range im.steps {
 		row, s := im.File.Rows[i], &im.steps[i]
-		s.err = im.validateRow(row)
-		if s.err != nil {
-			continue
-		}
-		s.current = existing[row.SKU]
-		if s.current != nil {
-			s.err = im.planUpdate(s, row, s.current)
-		} else {
-			s.err = im.planCreate(s, row)
-		}
-		if err := im.File.UseMemory(s.memoryOfChangedMetadata()); err != nil {
+		im.planStep(s, row, existing[row.SKU])
+		if err := cmp.Or(im.File.UseMemory(s.memoryOfChangedMetadata()), im.claimMemoryForErrors(s, row)); err != nil {
 			return err
-		}
-		if im.RestockReference != "" && s.err == nil {
-			s.err = im.planRestock(s, row, existing[row.SKU])
-		}
-		if s.err == nil && s.put != nil {
-			s.err = im.checkClusterFormat(row, s.put)
 		}
 	}
 	err = router.Retry(ctx, func() error { return cmp.Or(im.previewCountsWithTime(ctx), im.checkRepeatedRestocks(ctx)) })
@@ -147,12 +134,36 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		return err
 	}
 	for i := range im.steps {
-		if s := &im.steps[i]; s.err == nil {
+		s := &im.steps[i]
+		if s.err == nil {
 			s.err = im.validateSecondCommand(s)
+		}
+		if err := im.claimMemoryForErrors(s, im.File.Rows[i]); err != nil {
+			return err
 		}
 	}
 	im.addWarnings(ctx)
 	return nil
+}
+
+// planStep fills in the step of a row. current is nil for a new SKU.
+func (im *Import) planStep(s *step, row *stockfile.Row, current *currentSKU) {
+	s.err = im.validateRow(row)
+	if s.err != nil {
+		return
+	}
+	s.current = current
+	if current != nil {
+		s.err = im.planUpdate(s, row, current)
+	} else {
+		s.err = im.planCreate(s, row)
+	}
+	if im.RestockReference != "" && s.err == nil {
+		s.err = im.planRestock(s, row, current)
+	}
+	if s.err == nil && s.put != nil {
+		s.err = im.checkClusterFormat(row, s.put)
+	}
 }
 
 // copiesOfChangedMetadata is how often the result, the command, the undo data, the response and the audit log entry of a

@@ -143,7 +143,7 @@ func (t *table) holdBackCaptionedQuantities() {
 	err.Hint = t.columnsHint(question.Options)
 	for i, r := range t.Rows {
 		if c.cells[i] != "" {
-			r.Errors = append(r.Errors, err)
+			t.addError(r, err)
 		}
 	}
 }

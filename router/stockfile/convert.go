@@ -44,14 +44,14 @@ func (t *table) convertRows() error {
 
 	mapped := filter(t.mappedColumns(), func(c *column) bool { return !t.hasTrackingMarks(c) })
 	for i, r := range t.Rows {
-		earlierErrors := len(r.Errors)
 		t.convertRow(r, i, mapped)
-		if err := t.UseMemory(memoryPerError * (len(r.Errors) - earlierErrors)); err != nil {
-			return err
+		if t.memory.err != nil {
+			return t.memory.err
 		}
 		if encodingIsAmbiguous && !isASCII(r.SKU) {
 			problem := &cellProblem{text: "but would read differently in another encoding: choose the file's encoding", hint: encodingHint}
-			r.Errors = []api.FieldError{t.problemError(skuColumn, r.SKU, problem)}
+			r.Errors = nil
+			t.addError(r, t.problemError(skuColumn, r.SKU, problem))
 		}
 	}
 	if t.quantityOptions == nil { // Otherwise, the import would create only the untracked items.
@@ -75,9 +75,9 @@ func (t *table) convertRows() error {
 			continue
 		}
 		if t.isJSON {
-			r.Errors = append(r.Errors, t.cellError(skuColumn, "is missing"))
+			t.addError(r, t.cellError(skuColumn, "is missing"))
 		} else {
-			r.Errors = append(r.Errors, t.cellError(skuColumn, "is empty: enter the SKU in every row, including rows with merged cells"))
+			t.addError(r, t.cellError(skuColumn, "is empty: enter the SKU in every row, including rows with merged cells"))
 		}
 	}
 	return err
@@ -167,9 +167,9 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 			r.SkipReason = "not stocked"
 		case isMalformed:
 		case cell == uncalculatedFormulaMarker:
-			r.Errors = append(r.Errors, t.cellError(c, "is "+problem.text))
+			t.addError(r, t.cellError(c, "is "+problem.text))
 		default:
-			r.Errors = append(r.Errors, t.problemError(c, cell, problem))
+			t.addError(r, t.problemError(c, cell, problem))
 		}
 	}
 	if isMalformed {

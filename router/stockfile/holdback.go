@@ -129,7 +129,7 @@ func (t *table) holdBackSharedQuantities() {
 				err := t.cellError(c, fmt.Sprintf("is one merged cell for the different SKUs in lines %d to %d: "+
 					"give each SKU its own quantity", merged.firstLine, merged.lastLine))
 				err.Cause = "merged quantity"
-				r.Errors = append(r.Errors, err)
+				t.addError(r, err)
 			}
 		}
 	}

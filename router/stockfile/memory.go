@@ -5,6 +5,8 @@ import (
 	"bytes"
 	"io"
 	"strings"
+
+	"stockade/router/api"
 )
 
 // The size of a file says little about the memory of its import. A workbook is compressed and stores a repeated text
@@ -16,10 +18,12 @@ const (
 	memoryPerCell       = 32  // Any stored cell, including an empty one.
 	memoryPerValue      = 192 // A stored cell that is not empty.
 	memoryPerCellByte   = 4
-	memoryPerError      = 768
 	memoryPerXMLByte    = 2
 	memoryPerXMLElement = 128 // An element that excelize decodes into a struct.
 )
+
+// MemoryPerError is the memory for one error of a row, including the problem document that reports it.
+const MemoryPerError = 768
 
 // memoryMeter adds up the memory of an import, and claims it from the caller of Read.
 type memoryMeter struct {
@@ -39,6 +43,13 @@ func (f *File) UseMemory(bytes int) error {
 	return m.err
 }
 
+// addError adds an error to a stored row. It adds nothing if there is no memory for the error, because Read then fails.
+func (t *table) addError(r *Row, err api.FieldError) {
+	if t.UseMemory(MemoryPerError) == nil {
+		r.Errors = append(r.Errors, err)
+	}
+}
+
 // memoryOfCell returns the memory for a stored cell.
 func memoryOfCell(cell string) int {
 	if cell == "" {
@@ -49,15 +60,11 @@ func memoryOfCell(cell string) int {
 
 // claimMemoryForParts claims the memory that excelize needs to open a workbook. It keeps all parts uncompressed, and
 // decodes them as a whole, except for the sheets. excelize reports any damage to the archive.
-func (t *table) claimMemoryForParts(data []byte) error {
-	archive, _ := zip.NewReader(bytes.NewReader(data), int64(len(data)))
-	if archive == nil || t.memory.claim == nil {
+func (t *table) claimMemoryForParts(archive *zip.Reader) error {
+	if t.memory.claim == nil {
 		return nil
 	}
 	for _, part := range archive.File {
-		if part.UncompressedSize64 > maxUnzippedBytes {
-			break // excelize rejects the workbook before it reads this part.
-		}
 		if err := t.UseMemory(memoryPerXMLByte * int(part.UncompressedSize64)); err != nil {
 			return err
 		}
@@ -82,16 +89,22 @@ func countElements(part *zip.File) int {
 	return bytes.Count(content, []byte("<")) - bytes.Count(content, []byte("</"))
 }
 
-// rowMeter finds the memory that excelize needs for the largest row of a sheet. It builds a whole row at once, with a
+// rowMeter claims the memory that excelize needs for the largest row of a sheet. It builds a whole row at once, with a
 // copy of the shared string in each cell.
 type rowMeter struct {
+	file             *File
 	current, largest int
 }
 
-// add adds to the memory of the current row.
-func (m *rowMeter) add(bytes int) {
+// add adds to the memory of the current row. It returns the error of File.UseMemory.
+func (m *rowMeter) add(bytes int) error {
 	m.current += bytes
-	m.largest = max(m.largest, m.current)
+	growth := m.current - m.largest
+	if growth <= 0 {
+		return nil
+	}
+	m.largest = m.current
+	return m.file.UseMemory(growth)
 }
 
 // displayGrowth is the most that the number formats of a workbook add to the text of a cell.

@@ -35,6 +35,8 @@ func TestSmallFileCannotUseMuchMemory(t *testing.T) {
 		{"a text in many ignored columns", buildWorkbook(t, []any{"sku", "qty"}, []any{"A", 1}, wideRow), "", errFull},
 		{"many invalid cells", "sku,qty" + strings.Repeat(",damaged", 50) + "\nA,1" + strings.Repeat(",1", 50) + "\n" +
 			strings.Repeat("A,1"+strings.Repeat(",?", 50)+"\n", 300), "", errFull},
+		{"many repeated SKUs", "sku,qty\n" + strings.Repeat("A,1\n", 5000), "", errFull},
+		{"many rows that are too wide", "sku,qty\nA,0\n" + strings.Repeat("A,0,x\n", 5000), "1", errFull},
 		{"many unknown members", strings.Repeat(`{"sku":"A","on_hand":1`+unknownMembers+"}\n", 100), "", errFull},
 		{"many rows above the headings", strings.Repeat(strings.Repeat(",", 1000)+"\n", 500), "499", errFull},
 	} {

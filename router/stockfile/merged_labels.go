@@ -1,17 +1,9 @@
 package stockfile
 
-import (
-	"fmt"
-	"strings"
-
-	"stockade/router/api"
-)
+import "strings"
 
 // This file handles the rows whose SKU cell is merged over several columns. Reports merge the label of a subtotal in
 // this way, but people also merge the SKU of a product with its empty name.
-
-// maxNamedMergedCodes limits the rows that one question names.
-const maxNamedMergedCodes = 10
 
 // classifyMergedSKUCells sorts the rows with a merged SKU cell into codes and labels. A code, such as "MUG-3", looks like
 // the other SKUs. Any other text, such as "Kitchen", is a label. If at least half of the rows have a merged SKU cell,
@@ -41,30 +33,4 @@ func classifyMergedSKUCells(rows []*Row) (isLabel map[*Row]bool, codes []*Row) {
 		}
 	}
 	return isLabel, codes
-}
-
-// doubtMergedCodes raises one doubt about the merged rows that look like products. The sums parameter settles it.
-func (t *table) doubtMergedCodes(codes []*Row) {
-	var names []string
-	for _, r := range codes[:min(len(codes), maxNamedMergedCodes)] {
-		names = append(names, abbreviate(r.SKU, maxHeadingBytes))
-	}
-	example := names[0]
-	list := strings.Join(names, ", ")
-	if unnamed := len(codes) - len(names); unnamed > 0 {
-		list += fmt.Sprintf(" and %d more", unnamed)
-	}
-	reason := "A row whose SKU cell is merged over several columns could be a subtotal: " + list + "."
-	options := []api.ImportOption{
-		{Value: "goods", Result: fmt.Sprintf("Import such rows: %s has %d", example, *codes[0].InitialOrRestockUnits)},
-		{Value: "skip", Result: "Reject such rows: " + example + " is not imported"},
-	}
-	advice := " The import treats such rows as products. Unmerge the cells of products and delete the subtotals, or " +
-		"choose how to treat such rows."
-	warning := newWarning(api.ImportWarningPossiblyNotStock, t.columnFor("sku"), reason+advice)
-	warning.Hint = api.NewHint("sums", "goods", "skip")
-	t.Doubts = append(t.Doubts, newDoubt("sums", reason, options, warning))
-	for _, r := range codes {
-		r.NewSKUWarnings = append(r.NewSKUWarnings, warning)
-	}
 }

@@ -186,7 +186,7 @@ func (r *Row) AddColumnNames(errs []api.FieldError) []api.FieldError {
 
 // addSKUProblem adds an error that quotes the row's SKU and describes its problem.
 func (r *Row) addSKUProblem(problem *cellProblem) {
-	r.Errors = append(r.Errors, r.table.problemError(r.table.columnFor("sku"), r.SKU, problem))
+	r.table.addError(r, r.table.problemError(r.table.columnFor("sku"), r.SKU, problem))
 }
 
 // SkipError returns the error that explains the SkipReason of a row.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"path"
 	"slices"
@@ -29,7 +30,6 @@ type sheetLayout struct {
 	hiddenColumns [maxColumns]bool
 	mergedRanges  []mergedRange // They are sorted by their first line.
 	markedCells   []markedCell  // They are sorted by line.
-	rowMemory     rowMeter
 }
 
 // mergedRange is a merged cell that spans several rows. Its value is in the column with the given index.
@@ -64,11 +64,16 @@ type xmlWalker struct {
 	err     error // The first error. It ends the iteration at all levels.
 }
 
-// walkPart returns a walker for a part of the workbook. A missing part has no elements.
-func (b *workbook) walkPart(name string) *xmlWalker {
+// partContent returns a part of the workbook, or nil if it is missing.
+func (b *workbook) partContent(name string) []byte {
 	content, _ := b.Pkg.Load(name)
 	data, _ := content.([]byte)
-	decoder := xml.NewDecoder(bytes.NewReader(data))
+	return data
+}
+
+// walkPart returns a walker for a part of the workbook. A missing part has no elements.
+func (b *workbook) walkPart(name string) *xmlWalker {
+	decoder := xml.NewDecoder(bytes.NewReader(b.partContent(name)))
 	decoder.CharsetReader = b.CharsetReader
 	return &xmlWalker{decoder: decoder}
 }
@@ -212,11 +217,12 @@ func (b *workbook) readSharedStrings() {
 }
 
 // readLayout reads the layout of a sheet. It returns an error if the XML is malformed or truncated, which excelize
-// would treat as the end of the sheet.
-func (b *workbook) readLayout(sheet string) (*sheetLayout, error) {
+// would treat as the end of the sheet, or as soon as a row does not fit into memory.
+func (b *workbook) readLayout(sheet string, rowMemory *rowMeter) (*sheetLayout, error) {
 	layout := new(sheetLayout)
 	w := b.walkPart(b.sheetParts[sheet])
 	line := 0
+	rowCount := 0
 	columnNumber := 0
 	for element := range w.descendants {
 		switch element.Name.Local {
@@ -225,13 +231,17 @@ func (b *workbook) readLayout(sheet string) (*sheetLayout, error) {
 		case "row": // Rows and cells may omit their position.
 			line = cmp.Or(integerAttribute(element, "r"), line+1)
 			columnNumber = 0
-			layout.rowMemory.current = 0
+			rowMemory.current = 0
+			rowCount++
+			if rowCount > excelize.TotalRows {
+				return nil, fmt.Errorf("it exceeds the %d rows that a sheet can have", excelize.TotalRows)
+			}
 		case "c":
 			columnNumber++
 			if number, _, err := excelize.CellNameToCoordinates(attribute(element, "r")); err == nil {
 				columnNumber = number
 			}
-			if marks := b.readCellMarks(w, element, &layout.rowMemory); marks != 0 && columnNumber <= maxColumns {
+			if marks := b.readCellMarks(w, element, rowMemory); marks != 0 && columnNumber <= maxColumns {
 				layout.markedCells = append(layout.markedCells, markedCell{int32(line), int16(columnNumber - 1), marks})
 			}
 		case "mergeCell":
@@ -252,7 +262,7 @@ func (b *workbook) readCellMarks(w *xmlWalker, cell xml.StartElement, rowMemory 
 	var value string
 	start := w.decoder.InputOffset()
 	for element := range w.descendants {
-		rowMemory.add(memoryPerXMLElement)
+		w.err = cmp.Or(w.err, rowMemory.add(memoryPerXMLElement))
 		switch {
 		case element.Name.Local == "f":
 			hasFormula = true
@@ -272,7 +282,7 @@ func (b *workbook) readCellMarks(w *xmlWalker, cell xml.StartElement, rowMemory 
 			marks |= markPartlyStruck
 		}
 	}
-	rowMemory.add(b.memoryOfSheetCell(textBytes))
+	w.err = cmp.Or(w.err, rowMemory.add(b.memoryOfSheetCell(textBytes)))
 	if value != "" && b.struckStyles[integerAttribute(cell, "s")] {
 		marks |= markStruck
 	}

@@ -98,10 +98,10 @@ func (t *table) read(r io.Reader) error {
 	if err := t.UseMemory(memoryPerFileByte * len(prefix)); err != nil {
 		return err
 	}
-	whole := io.MultiReader(bytes.NewReader(prefix), r)
 	if bytes.HasPrefix(prefix, []byte(zipSignature)) {
-		err = t.readWorkbook(whole, prefix)
+		err = t.readWorkbook(prefix, r)
 	} else {
+		whole := io.MultiReader(bytes.NewReader(prefix), r)
 		err = t.readText(t.decodingReader(whole, prefix))
 	}
 	if err != nil {

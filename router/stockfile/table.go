@@ -17,6 +17,9 @@ const (
 	maxMappedColumns = 64
 )
 
+var errTooManyRows = errorf("has more than %d rows: split it into smaller files, "+
+	"or use stockade sku import, which sends large files in parts", MaxRows)
+
 // table holds the state of one call to Read. It stores only the cells that it needs, so its memory does not depend
 // on the width of the file.
 type table struct {
@@ -92,7 +95,7 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 			t.compareWithSKURow(r, cells)
 		}
 		if len(t.Rows) == MaxRows && !t.NoRowLimit {
-			return errorf("has more than %d rows: split it into smaller files, or use stockade sku import, which sends large files in parts", MaxRows)
+			return errTooManyRows
 		}
 		if err := t.storeRow(r, cells, stored); err != nil {
 			return err
@@ -126,7 +129,7 @@ func (t *table) storeRow(r *Row, cells []string, stored []*column) error {
 			c.sampleNumber = strings.Clone(cell)
 		}
 	}
-	bytes := memoryPerRow + memoryPerError*len(r.Errors)
+	bytes := memoryPerRow + MemoryPerError*len(r.Errors)
 	for _, c := range stored {
 		cell := cellAt(cells, c.index)
 		c.cells = append(c.cells, strings.Clone(cell))
@@ -169,7 +172,8 @@ func (t *table) checkRowWidths() {
 			isHarmless = r.cellCount > quantityIndex && !numberAfter
 		}
 		if !isHarmless {
-			r.Errors = []api.FieldError{rowWidthError(r.cellCount, width)}
+			r.Errors = nil
+			t.addError(r, rowWidthError(r.cellCount, width))
 		}
 	}
 }

@@ -12,6 +12,9 @@ import (
 // skipReasonTotal is the skip reason of a row that adds up other rows.
 const skipReasonTotal = "a total of other rows"
 
+// maxNamedSubtotals limits the rows that one question names.
+const maxNamedSubtotals = 10
+
 // totalWords and averageWords are the normalized words with which people name a summary row.
 var (
 	totalWords   = strings.Fields("total totals subtotal grandtotal sum summe zwischensumme gesamt gesamtsumme insgesamt somme soustotal totale totaal totalgeneral totalt razem suma celkem toplam итого 合計 合计")
@@ -22,7 +25,8 @@ var (
 //
 // A row that meets only one of these conditions is ambiguous. It is rejected unless the sums parameter says how to
 // treat it. A row that only resembles the totals may well be a product, so it is never skipped. A file in Stockade's own
-// format has no ambiguous rows. For rows with a merged SKU cell, see merged_labels.go.
+// format has no ambiguous rows. For rows with a merged SKU cell, see merged_labels.go. For subtotals that are named like
+// their items, see subtotals.go.
 func (t *table) skipTotalRows() {
 	rows := filter(t.Rows, func(r *Row) bool { return r.InitialOrRestockUnits != nil && r.SkipReason != skipReasonTotal })
 	if t.columnFor("place") != nil {
@@ -52,15 +56,75 @@ func (t *table) skipTotalRows() {
 		isLabel := r.SKU != "" && (isSummaryName(r.SKU) || isMergedLabel[r])
 		return r.SkipReason == "" && (r.looksLikeTotal || r.resemblesTotals || isLabel)
 	}
-	// A merged cell that looks like a SKU only causes a question, unless the sums parameter is set or other rows need it.
-	if mergedCodes != nil && t.ExplicitParameters["sums"] == "" && !slices.ContainsFunc(rows, isAmbiguous) {
-		t.doubtMergedCodes(mergedCodes)
-		return
+	subtotals := filter(t.findSubtotalsAboveItems(), func(r *Row) bool {
+		return r.SKU != "" && r.SkipReason == "" && r.InitialOrRestockUnits != nil && !isAmbiguous(r)
+	})
+	// One kind of weak sign only causes a question, unless the sums parameter is set or other rows need it.
+	if t.ExplicitParameters["sums"] == "" && !slices.ContainsFunc(rows, isAmbiguous) {
+		switch {
+		case len(subtotals) == 0:
+			t.doubtSubtotals(mergedCodes, signMergedCell)
+			return
+		case len(mergedCodes) == 0:
+			t.doubtSubtotals(subtotals, signSumOfNextRows)
+			return
+		}
+	}
+	for _, r := range subtotals {
+		r.looksLikeTotal = true
 	}
 	for _, r := range mergedCodes {
 		r.resemblesTotals = true
 	}
 	t.resolveAmbiguousRows(filter(rows, isAmbiguous))
+}
+
+// subtotalSign contains the words with which a question describes a weak sign of subtotals.
+type subtotalSign struct {
+	description  string
+	effectOfSkip string // The verb for the effect of sums=skip.
+	remedy       string
+}
+
+var (
+	signMergedCell = subtotalSign{
+		description:  "whose SKU cell is merged over several columns",
+		effectOfSkip: "Reject",
+		remedy:       "Unmerge the cells of products and delete the subtotals",
+	}
+	signSumOfNextRows = subtotalSign{
+		description:  "whose quantity is the sum of the rows below it",
+		effectOfSkip: "Skip",
+		remedy:       "Delete the subtotals",
+	}
+)
+
+// doubtSubtotals raises one doubt about the rows that have a sign, if there are any. The sums parameter settles it.
+func (t *table) doubtSubtotals(rows []*Row, sign subtotalSign) {
+	if len(rows) == 0 {
+		return
+	}
+	var names []string
+	for _, r := range rows[:min(len(rows), maxNamedSubtotals)] {
+		names = append(names, abbreviate(r.SKU, maxHeadingBytes))
+	}
+	example := names[0]
+	list := strings.Join(names, ", ")
+	if unnamed := len(rows) - len(names); unnamed > 0 {
+		list += fmt.Sprintf(" and %d more", unnamed)
+	}
+	reason := "A row " + sign.description + " could be a subtotal: " + list + "."
+	options := []api.ImportOption{
+		{Value: "goods", Result: fmt.Sprintf("Import such rows: %s has %d", example, *rows[0].InitialOrRestockUnits)},
+		{Value: "skip", Result: sign.effectOfSkip + " such rows: " + example + " is not imported"},
+	}
+	advice := " The import treats such rows as products. " + sign.remedy + ", or choose how to treat such rows."
+	warning := newWarning(api.ImportWarningPossiblyNotStock, t.columnFor("sku"), reason+advice)
+	warning.Hint = api.NewHint("sums", "goods", "skip")
+	t.Doubts = append(t.Doubts, newDoubt("sums", reason, options, warning))
+	for _, r := range rows {
+		r.NewSKUWarnings = append(r.NewSKUWarnings, warning)
+	}
 }
 
 // resolveAmbiguousRows applies the sums parameter to the rows that may be either totals or products.
@@ -110,6 +174,11 @@ func isSummaryName(sku string) bool {
 	return sku == "" || slices.Contains(averageWords, normalizeForMatching(sku)) || slices.ContainsFunc(strings.Fields(sku), isTotalWord)
 }
 
+// isCaptionLike reports whether a SKU cell could name a group, unlike a code such as MUG-3.
+func isCaptionLike(sku string) bool {
+	return strings.Contains(sku, " ") || !strings.ContainsAny(sku, "0123456789")
+}
+
 // markVariantTotalRows sets looksLikeTotal in each row whose quantity is the sum of two or more variants directly below
 // it, such as TEE above TEE-S and TEE-M.
 func markVariantTotalRows(rows []*Row) {
@@ -157,7 +226,7 @@ func markRunningTotals(rows []*Row) {
 
 		equalsSum := (groupRows > 0 && units == groupUnits) || (productRows > 0 && units == totalUnits)
 
-		mayBeCaption := units > 0 && (hasSpace || !strings.ContainsAny(r.SKU, "0123456789"))
+		mayBeCaption := units > 0 && isCaptionLike(r.SKU)
 		hasNewShape := mayBeCaption && seenShapes&shape == 0
 		hasFewerCells := mayBeCaption && r.filledCellCount < min(fewestCells, 4)
 		looksDifferent := hasNewShape || hasFewerCells

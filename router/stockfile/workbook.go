@@ -1,6 +1,9 @@
 package stockfile
 
 import (
+	"archive/zip"
+	"bytes"
+	"cmp"
 	"io"
 	"regexp"
 	"slices"
@@ -11,9 +14,8 @@ import (
 	"stockade/router/api"
 )
 
-// maxUnzippedBytes limits the uncompressed size of a workbook in a request. It is a few times the size of the largest
-// table that is allowed.
-const maxUnzippedBytes = 256 << 20
+var errNotWorkbook = errorf("cannot be read as a workbook: extract it if it is an archive, " +
+	"or save it from a spreadsheet application as .xlsx or .csv")
 
 // uncalculatedFormulaMarker is the placeholder in a cell whose formula has no stored value.
 const uncalculatedFormulaMarker = "#UNCALCULATED"
@@ -36,18 +38,29 @@ type workbook struct {
 
 // readWorkbook loads one sheet of a workbook into the table. prefix is the start of the input, which is all of it in a
 // request.
-func (t *table) readWorkbook(in io.Reader, prefix []byte) error {
-	if err := t.claimMemoryForParts(prefix); err != nil {
+func (t *table) readWorkbook(prefix []byte, rest io.Reader) error {
+	suffix, err := io.ReadAll(rest)
+	if err != nil {
 		return err
+	}
+	data := slices.Concat(prefix, suffix)
+	archive, _ := zip.NewReader(bytes.NewReader(data), int64(len(data)))
+	if archive == nil {
+		return errNotWorkbook
 	}
 	limit := int64(maxUnzippedBytes)
 	if t.NoRowLimit {
-		limit *= 64
+		limit = maxLocalUnzippedBytes
 	}
-	file, err := excelize.OpenReader(in, excelize.Options{UnzipSizeLimit: limit, UnzipXMLSizeLimit: limit})
+	if err := checkUnzippedSize(archive, limit); err != nil {
+		return err
+	}
+	if err := t.claimMemoryForParts(archive); err != nil {
+		return err
+	}
+	file, err := excelize.OpenReader(bytes.NewReader(data), excelize.Options{UnzipSizeLimit: limit, UnzipXMLSizeLimit: limit})
 	if err != nil || len(file.GetSheetList()) == 0 {
-		return errorf("cannot be read as a workbook: extract it if it is an archive, " +
-			"or save it from a spreadsheet application as .xlsx or .csv")
+		return errNotWorkbook
 	}
 	defer func() { _ = file.Close() }() // With these limits, excelize creates no temporary files.
 	return t.loadBestSheet(newWorkbook(file))
@@ -68,14 +81,16 @@ func (t *table) loadBestSheet(book *workbook) error {
 		options     []api.ImportOption
 		bestName    string
 		bestSKUs    map[string]bool
+		bestCount   int
 		bestErr     error
 		isAmbiguous bool
 	)
+	headingLine, _ := strconv.Atoi(t.ExplicitParameters["heading"]) // It is 0 if the parameter is not set.
 	requested := t.ExplicitParameters["sheet"]
 	for _, name := range names {
 		isVisible, _ := book.GetSheetVisible(name) // It fails only for an unknown sheet.
 		isHelp := helpSheetName.MatchString(name)
-		isCandidate := requested == "" && isVisible && (!isHelp || len(bestSKUs) == 0)
+		isCandidate := requested == "" && isVisible && (!isHelp || bestCount == 0)
 		if name != requested && !isCandidate {
 			option := api.ImportOption{Value: name}
 			if !isVisible {
@@ -84,28 +99,34 @@ func (t *table) loadBestSheet(book *workbook) error {
 			options = append(options, option)
 			continue
 		}
-		layout, err := book.readLayout(name)
+		isOversized := !t.NoRowLimit && book.sampleIfOversized(name, headingLine)
+		layout, err := book.readLayout(name, &rowMeter{file: &t.File})
 		if err != nil {
 			return errorf("cannot be read, because the sheet %s is damaged: %v", quoteCell(name), err)
-		}
-		if err := t.UseMemory(layout.rowMemory.largest); err != nil {
-			return err
 		}
 		sheet := &table{Options: t.Options, File: File{memory: t.memory}}
 		rows := book.sheetRows(name, layout, sheet)
 		err = sheet.readHeadingsAndStoreRows(rows, rows)
 		skus := sheet.skusWithQuantity()
-		options = append(options, api.ImportOption{Value: name, Result: "SKUs with a quantity: " + strconv.Itoa(len(skus))})
+		skuCount := len(skus)
+		if isOversized {
+			err = cmp.Or(err, errTooManyRows)
+			if skuCount > 0 {
+				skuCount = MaxRows // A sheet that only exceeds the sample must not be imported instead.
+			}
+		}
+		options = append(options, api.ImportOption{Value: name, Result: "SKUs with a quantity: " + strconv.Itoa(skuCount)})
 
-		rivalsBest := len(bestSKUs) > 0 && len(skus) >= len(bestSKUs)
-		mayBeSampleData := isHelp && len(skus) > 0 && len(t.columns) > 0
+		rivalsBest := bestCount > 0 && skuCount >= bestCount
+		mayBeSampleData := isHelp && skuCount > 0 && len(t.columns) > 0
 		if rivalsBest || mayBeSampleData || haveCommonSKU(skus, bestSKUs) {
 			isAmbiguous = true
 		}
-		if bestName == "" || len(skus) > len(bestSKUs) || (len(bestSKUs) == 0 && len(sheet.Rows) > len(t.Rows)) {
+		if bestName == "" || skuCount > bestCount || (bestCount == 0 && len(sheet.Rows) > len(t.Rows)) {
 			*t = *sheet
 			bestName = name
 			bestSKUs = skus
+			bestCount = skuCount
 			bestErr = err
 		}
 	}

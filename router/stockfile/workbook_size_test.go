@@ -1,0 +1,65 @@
+package stockfile
+
+import (
+	"archive/zip"
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/xuri/excelize/v2"
+)
+
+// TestOversizedWorkbookNamesItsLimit uses parts without content, so only their declared sizes can cause the error.
+func TestOversizedWorkbookNamesItsLimit(t *testing.T) {
+	for _, sizes := range [][]uint64{{600 << 20}, {200 << 20, 200 << 20}, {1, 1<<64 - 1}} {
+		var data strings.Builder
+		archive := zip.NewWriter(&data)
+		for _, size := range sizes {
+			if _, err := archive.CreateRaw(&zip.FileHeader{Name: "part.xml", UncompressedSize64: size}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		archive.Close()
+		checkExamples(t, []example{{"large parts", data.String(), "", "the file …limit of 256 MiB when uncompressed…"}})
+	}
+}
+
+// TestOversizedSheetIsNotDecoded ends each sheet with damaged XML, which Read must not reach.
+func TestOversizedSheetIsNotDecoded(t *testing.T) {
+	const (
+		start = `<worksheet><sheetData><row><c t="str"><v>SKU</v></c><c t="str"><v>Qty</v></c></row>`
+		end   = `<row><c></row></sheetData></worksheet>`
+	)
+	errFull := errors.New("out of memory")
+	claim := func(bytes int64) error {
+		if bytes > 100<<20 {
+			return errFull
+		}
+		return nil
+	}
+	for want, rows := range map[string]string{
+		errTooManyRows.Error(): strings.Repeat("<row><c><v>7</v></c><c><v>1</v></c></row>", maxFilledRows+1),
+		"1048576 rows":         strings.Repeat("<row/>", excelize.TotalRows),
+		errFull.Error():        "<row>" + strings.Repeat("<c/>", 800_000) + "</row>",
+	} {
+		_, err := Read(strings.NewReader(workbookWithSheet(t, start+rows+end)), Options{ClaimMemory: claim})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Read returned %v, want %q", err, want)
+		}
+	}
+}
+
+// TestOnlyFilledRowsMakeSheetOversized checks that a template may have many prepared rows.
+func TestOnlyFilledRowsMakeSheetOversized(t *testing.T) {
+	for cells, want := range map[string]bool{
+		"<c><v>1</v></c><c><is><t>A</t></is></c>": true,
+		"<c><v>1</v></c><c><f>A1</f><v>1</v></c>": false,
+	} {
+		book := &workbook{File: new(excelize.File), sheetParts: map[string]string{"Stock": "part"}}
+		rows := strings.Repeat(withNamespacePrefix("<row>"+cells+"</row>"), maxFilledRows+1)
+		book.Pkg.Store("part", []byte("<x:sheetData>"+rows+"</x:sheetData>"))
+		if got := book.sampleIfOversized("Stock", 0); got != want {
+			t.Errorf("a sheet with rows of %s is oversized: %t, want %t", cells, got, want)
+		}
+	}
+}
