@@ -108,19 +108,19 @@ func (c *Client) batchTimeout(deadline time.Time) time.Duration {
 
 // setResults gives each attempt its result, from the result and the response body of the whole batch.
 func setResults(batch []*queuedAttempt, result attemptResult, body []byte) {
-	var response *api.BatchAnswer
+	var items []api.BatchResult
 	if result.outcome == outcomeSucceeded {
-		response = decodeResponseInto(&api.BatchAnswer{Results: make([]api.BatchResult, 0, len(batch))}, &result, body)
+		items = decodeBatchResults(&result, body, len(batch))
 	}
-	if result.outcome == outcomeSucceeded && len(response.Results) != len(batch) {
+	if result.outcome == outcomeSucceeded && len(items) != len(batch) {
 		result.outcome = outcomeUnknown
-		result.err = fmt.Errorf("invalid batch response: got %d results for %d items", len(response.Results), len(batch))
+		result.err = fmt.Errorf("invalid batch response: got %d results for %d items", len(items), len(batch))
 	}
 	for i, a := range batch {
 		a.result = result
 		switch result.outcome {
 		case outcomeSucceeded:
-			a.setItemResult(&response.Results[i], len(body) > maxUnshortenedResponseBytes)
+			a.setItemResult(&items[i], len(body) > maxUnshortenedResponseBytes)
 		case outcomeRejected:
 			a.needsOwnRequest = true
 		}

@@ -106,10 +106,10 @@ func checkAttemptResult(t *testing.T, v *attemptResult, result *api.Reservation,
 }
 
 // mustMarshal encodes a value as JSON.
-func mustMarshal(f *testing.F, v any) []byte {
+func mustMarshal(t testing.TB, v any) []byte {
 	b, err := json.Marshal(v)
 	if err != nil {
-		f.Fatal(err)
+		t.Fatal(err)
 	}
 	return b
 }
