@@ -179,6 +179,9 @@ func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source 
 		return rawResponse{err: err, certainlyNotSent: dial.neverConnected(err)}
 	}
 	defer func() { _ = res.Body.Close() }()
+	if res.Close {
+		dial.recordRetirement()
+	}
 	body, err := readBody(res)
 	if err != nil {
 		return rawResponse{err: fmt.Errorf("read response: %w", err)}

@@ -18,6 +18,7 @@ type connectionTrace struct {
 
 	isWaiting     atomic.Bool
 	connsObtained atomic.Int32
+	lastConn      atomic.Pointer[watchedConn]
 }
 
 type connectionTraceKey struct{}
@@ -27,7 +28,8 @@ func (t *connectionTrace) attach(ctx context.Context) context.Context {
 	t.ended = ctx.Done()
 	return httptrace.WithClientTrace(context.WithValue(ctx, connectionTraceKey{}, t), &httptrace.ClientTrace{
 		GetConn: func(string) { t.isWaiting.Store(true) },
-		GotConn: func(httptrace.GotConnInfo) {
+		GotConn: func(info httptrace.GotConnInfo) {
+			t.lastConn.Store(watchedConnOf(info.Conn))
 			isFirst := t.connsObtained.Add(1) == 1
 			t.isWaiting.Store(false)
 			if isFirst && t.onFirstConnection != nil {
@@ -40,6 +42,14 @@ func (t *connectionTrace) attach(ctx context.Context) context.Context {
 // connectionTraceOf returns the trace of the request that caused a dial. Every request of the client has one.
 func connectionTraceOf(ctx context.Context) *connectionTrace {
 	return ctx.Value(connectionTraceKey{}).(*connectionTrace)
+}
+
+// recordRetirement records that the response is the last one on its connection. net/http closes the connection in the
+// background, so the caller's next request could otherwise mark the replacement as an additional connection.
+func (t *connectionTrace) recordRetirement() {
+	if conn := t.lastConn.Load(); conn != nil {
+		conn.onClose()
+	}
 }
 
 // stillWaits reports whether the request needs a connection, and has neither obtained one nor ended.

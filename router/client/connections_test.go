@@ -28,6 +28,7 @@ type slowTLSNode struct {
 	latency        time.Duration
 	lastTimeout    atomic.Value                     // The X-Timeout-Ms header of the last request.
 	onHello        func(*tls.ClientHelloInfo) error // It can delay or reject a handshake, and may be nil.
+	retiresNext    atomic.Bool                      // The next response closes its connection.
 }
 
 func (n *slowTLSNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -45,6 +46,9 @@ func (n *slowTLSNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if items := len(request.Reservations) + len(request.Actions); items > 0 {
 		rejection := api.BatchResult{Status: reply.status, Problem: new(reply.body.(api.Problem))}
 		reply = fakeReply{status: http.StatusOK, body: api.BatchAnswer{Results: slices.Repeat([]api.BatchResult{rejection}, items)}}
+	}
+	if n.retiresNext.Swap(false) {
+		w.Header().Set("Connection", "close")
 	}
 	w.WriteHeader(reply.status)
 	_ = json.NewEncoder(w).Encode(reply.body)

@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"sync"
 	"time"
@@ -30,9 +31,18 @@ type semaphore chan struct{}
 
 func (s semaphore) release() { <-s }
 
+func (s semaphore) tryAcquire() bool {
+	select {
+	case s <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
 // dialLimits limits the connections that one pool opens to one address.
 type dialLimits struct {
-	opening    semaphore // Each connection holds it while it is being opened.
+	opening    semaphore // A connection holds it while it is being opened.
 	first      semaphore // One connection holds it until it is closed.
 	additional semaphore // Each other connection holds it while it is being opened. Pools can share it.
 }
@@ -56,18 +66,25 @@ type dialTurn struct {
 }
 
 // acquire waits for a turn. It returns nil if ended is closed first.
+//
+// The first connection waits for no other handshake. A server can retire a pool's only connection while the additional
+// ones are at the back of its queue.
 func (l *dialLimits) acquire(ended <-chan struct{}) *dialTurn {
-	select {
-	case l.opening <- struct{}{}:
-	case <-ended:
-		return nil
+	turn := &dialTurn{releaseOpening: func() {}, releaseFirst: func() {}, releaseAdditional: func() {}}
+	if !l.opening.tryAcquire() {
+		select {
+		case l.opening <- struct{}{}:
+		case l.first <- struct{}{}:
+			turn.releaseFirst = sync.OnceFunc(l.first.release)
+			return turn
+		case <-ended:
+			return nil
+		}
 	}
-	turn := &dialTurn{releaseOpening: sync.OnceFunc(l.opening.release), releaseFirst: func() {}, releaseAdditional: func() {}}
-	select {
-	case l.first <- struct{}{}:
+	turn.releaseOpening = sync.OnceFunc(l.opening.release)
+	if l.first.tryAcquire() {
 		turn.releaseFirst = sync.OnceFunc(l.first.release)
 		return turn
-	default:
 	}
 	select {
 	case l.first <- struct{}{}:
@@ -147,6 +164,15 @@ func (t *dialTurn) hints() (names []string) {
 type watchedConn struct {
 	net.Conn
 	onClose func()
+}
+
+// watchedConnOf returns the socket of a connection, or nil if a custom HTTP client has opened the connection.
+func watchedConnOf(conn net.Conn) *watchedConn {
+	if secure, ok := conn.(*tls.Conn); ok {
+		return watchedConnOf(secure.NetConn())
+	}
+	watched, _ := conn.(*watchedConn)
+	return watched
 }
 
 // Close implements net.Conn.

@@ -108,3 +108,28 @@ func TestHandshakesDescribeTheirConnections(t *testing.T) {
 		expect("a confirmation after all connections were closed", confirm, certs.UrgentHint)
 	})
 }
+
+// TestRetiredConnectionIsReplacedAtOnce retires the only connection to a busy node, which postpones all additional
+// handshakes.
+func TestRetiredConnectionIsReplacedAtOnce(t *testing.T) {
+	for _, callers := range []int{1, 8} {
+		node := &slowTLSNode{latency: time.Millisecond, onHello: func(hello *tls.ClientHelloInfo) error {
+			if slices.Contains(hello.SupportedProtos, certs.AdditionalHint) {
+				time.Sleep(5 * time.Second)
+			}
+			return nil
+		}}
+		node.run(t, func(t *testing.T, c *Client) {
+			browse := func() error { return crowdCalls["browse"](t.Context(), c) }
+			burstOfRejections(t, callers, browse)
+			for range 5 {
+				node.retiresNext.Store(true)
+				began, want := time.Now(), time.Duration(callers)*node.latency
+				burstOfRejections(t, callers, browse)
+				if took := time.Since(began); took > want {
+					t.Errorf("%d calls took %v, want at most %v", callers, took, want)
+				}
+			}
+		})
+	}
+}
