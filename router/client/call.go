@@ -27,7 +27,7 @@ type call struct {
 	ctx            context.Context
 	cancel         context.CancelFunc
 	probeDelay     time.Duration // How long an attempt waits for a response before it checks the node.
-	waitForUnits   time.Duration // How long the server may wait for units in each attempt.
+	waitForUnits   time.Duration // How long the server may wait for units in the next attempt.
 
 	// The call is a PATCH, which has no idempotency key, so a rejection says nothing about earlier attempts.
 	isPatch            bool
@@ -167,13 +167,7 @@ func (k *call) isUrgent() bool {
 
 // sendInLane is like sendUnbatched, but first waits for a slot in the lane for the call's kind of request.
 func (k *call) sendInLane(r *request, isLarge bool) (attemptResult, []byte) {
-	queueing := k.ctx
-	if k.waitForUnits > 0 {
-		var cancel context.CancelFunc
-		queueing, cancel = context.WithTimeout(k.ctx, min(k.waitForUnits, time.Until(k.deadline)-k.timeout()/lastChanceDivisor))
-		defer cancel()
-	}
-	a := k.client.lanes.forOwnRequest(k, isLarge).admit(queueing, k, nil)
+	a := k.client.lanes.forOwnRequest(k, isLarge).admit(k.ctx, k, nil)
 	if a.slot == nil {
 		return a.result, nil
 	}

@@ -80,6 +80,10 @@ func (l *lane) enqueue(a *queuedAttempt) {
 	position := len(l.queue)
 	if a.goesFirst {
 		position = sort.Search(len(l.queue), func(i int) bool { return !l.queue[i].goesFirst })
+	} else if l.limits.ordersByCallStart {
+		position = sort.Search(len(l.queue), func(i int) bool {
+			return !l.queue[i].goesFirst && l.queue[i].call.startedAt.After(a.call.startedAt)
+		})
 	}
 	l.queue = slices.Insert(l.queue, position, a)
 }
@@ -206,6 +210,16 @@ type slot struct {
 	isVacated bool        // It is guarded by lane.mu.
 
 	connectingTo atomic.Pointer[node] // It is set while the request waits for a connection.
+}
+
+// tryTakeSlot returns a slot for one call, or nil if the call would have to queue.
+func (l *lane) tryTakeSlot() *slot {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.hasFreeSlot() {
+		return nil
+	}
+	return l.takeSlot(1)
 }
 
 // takeSlot occupies a free slot for a request with the given number of calls. The caller must hold l.mu.

@@ -54,7 +54,8 @@ func TestLateRequestsFreeTheirSlots(t *testing.T) {
 }
 
 // TestUnbatchedCallsInFlight counts the requests of a burst that no batch can carry. Large calls take turns, because
-// they are expensive for a node. Calls that wait for units take turns only to connect.
+// they are expensive for a node. Calls that wait for units take turns only to connect, and the others
+// meanwhile try without a wait.
 func TestUnbatchedCallsInFlight(t *testing.T) {
 	const calls = 500
 	for _, row := range []struct {
@@ -63,8 +64,8 @@ func TestUnbatchedCallsInFlight(t *testing.T) {
 		inFlight int
 	}{
 		{"large", api.ReserveRequest{Lines: cartOf(33)}, maxLargeRequestsInFlight},
-		{"waiting", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000}, waitSlots},
-		{"large and waiting", api.ReserveRequest{Lines: cartOf(33), WaitMS: 5000}, waitSlots},
+		{"waiting", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000}, waitSlots + batchSlots},
+		{"large and waiting", api.ReserveRequest{Lines: cartOf(33), WaitMS: 5000}, waitSlots + maxLargeRequestsInFlight},
 	} {
 		f := &fakeNodes{latency: 10 * time.Millisecond, reply: replyReserved}
 		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {

@@ -39,6 +39,7 @@ type laneLimits struct {
 	maxCalls    int           // The limit on the calls in those requests.
 
 	vacatesOnConnection bool // A request needs its slot only until it has a connection.
+	ordersByCallStart   bool // A call does not lose its position by making an attempt in another lane.
 }
 
 // lanes has a lane for each kind of request, so that one kind never waits for another.
@@ -62,6 +63,7 @@ func newLanes(c *Client) lanes {
 	if c.hasCustomHTTP { // A custom HTTP client may not report its connections, so a fixed rate limits them instead.
 		waits = singles(waitSlots, 5*time.Millisecond)
 	}
+	waits.limits.ordersByCallStart = true
 	return lanes{
 		reserveBatches: batches(reserveBatchRoute, maxReservationsInFlight),
 		actionBatches:  batches(actionsBatchRoute, unlimited),

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -124,20 +123,6 @@ func TestRetryOfUnknownOutcomeSkipsTheQueue(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestWaitsAreNotCapped(t *testing.T) {
-	const calls = 1000
-	f := &fakeNodes{latency: 5 * time.Second, reply: replyReserved}
-	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		defer reserveBurst(t, c, calls, api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000})()
-		time.Sleep(time.Second)
-		requests := f.requests()
-		isShortened := func(q *fakeRequest) bool { return q.timeout < 5*time.Second }
-		if len(requests) != calls || slices.ContainsFunc(requests, isShortened) {
-			t.Errorf("%d requests are waiting, want %d with time for their whole wait", len(requests), calls)
-		}
-	})
 }
 
 func TestRespondingNodeGetsNoProbes(t *testing.T) {

@@ -33,15 +33,11 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 	}
 	k := c.newCall(ctx, classDemand, "reserve", key)
 	defer k.cancel()
-	k.waitForUnits = time.Duration(min(max(0, r.WaitMS), maxRequestTimeout.Milliseconds())) * time.Millisecond
 	write := &reserveWrite{IdempotencyKey: key, ReserveRequest: r}
-	held, err = k.writeBatchable(c.lanes.reserveBatches, write)
-	if k.waitForUnits > 0 && k.lastResult.outcome == outcomeDropped {
-		// The call has spent its wait in the queue. Without a wait, it needs no connection of its own.
-		k.waitForUnits, write.WaitMS = 0, 0
-		return k.writeBatchable(c.lanes.reserveBatches, write)
+	if r.WaitMS > 0 {
+		return k.reserveWithWait(write)
 	}
-	return held, err
+	return k.writeBatchable(c.lanes.reserveBatches, write)
 }
 
 // JoinWaitlist adds a buyer to the waitlist of a SKU. It returns a reservation that has no units while its
