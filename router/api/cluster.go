@@ -243,6 +243,9 @@ type NodeList struct {
 	ClusterID string `json:"cluster_id"`
 	// Nodes lists the nodes of the cluster.
 	Nodes []NodeAddress `json:"nodes"`
+	// FromRouter reports whether a standalone router has sent the list. A client should then keep its configured
+	// addresses, and use the nodes only as a last resort.
+	FromRouter bool `json:"from_router,omitzero"`
 	// ReturnsForSeconds is the same as [Cluster.ReturnsForSeconds].
 	ReturnsForSeconds int64 `json:"returns_for_seconds,omitzero"`
 	// RestoredBackupAt is the same as [Cluster.RestoredBackupAt].

@@ -27,7 +27,7 @@ const (
 
 // Config configures a [Client] or a [Stock]. Only Nodes is required.
 type Config struct {
-	// Nodes lists the addresses of one or more nodes, as HOST:PORT or as an http or https URL without a path.
+	// Nodes lists the addresses of nodes or routers, as HOST:PORT or as an http or https URL without a path.
 	// Use the data port for a Client and the admin port for a Stock. An address without a scheme uses https if
 	// TLS is set, and http otherwise.
 	Nodes []string
@@ -38,7 +38,7 @@ type Config struct {
 	// trusts the system's CAs. The client uses a copy, and ignores NextProtos because it always uses HTTP/1.1.
 	TLS *tls.Config
 	// FixedNodes disables node discovery, so that the client uses only the addresses in Nodes. Set it if Nodes
-	// is the address of a load balancer.
+	// is a load balancer in front of nodes, or if calls must never bypass your routers.
 	FixedNodes bool
 	// Timeout limits the total duration of a call, including retries, if the call's context has no deadline. The
 	// default is [DefaultTimeout].
@@ -161,7 +161,8 @@ func (c *Client) Close() {
 	}
 }
 
-// Nodes returns the base URLs of the nodes that the client currently uses.
+// Nodes returns the base URLs of the nodes that the client currently uses. If the client was given standalone routers,
+// their addresses come first, followed by the nodes that are its last resort.
 func (c *Client) Nodes() []string { return c.nodes.baseURLs() }
 
 // triggerDiscovery makes the client refresh its list of nodes soon.

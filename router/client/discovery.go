@@ -26,8 +26,8 @@ func (c *Client) runDiscovery(ctx context.Context) {
 	defer close(c.discoveryDone)
 	tick := time.NewTicker(discoveryInterval)
 	defer tick.Stop()
-	for {
-		c.discoverNodes(ctx)
+	for round := 0; ; round++ {
+		c.discoverNodes(ctx, round)
 		select {
 		case <-ctx.Done():
 			return
@@ -43,13 +43,16 @@ func (c *Client) runDiscovery(ctx context.Context) {
 // discoverNodes gets the list of nodes from one node. It adopts a new address only if that address responds with
 // the same cluster ID, because an address may be valid only in the cluster's own network. If no address is usable,
 // the list stays unchanged.
-func (c *Client) discoverNodes(ctx context.Context) {
+func (c *Client) discoverNodes(ctx context.Context, round int) {
 	askedAt := time.Now()
 	from := c.nodes.pick(askedAt, nil)
 	list, err := c.fetchNodeList(ctx, from)
 	if err != nil {
 		c.nodes.recordFailure(from, askedAt, pauseAfterRefusal)
 		return
+	}
+	if list.FromRouter {
+		c.nodes.recordRouter(from)
 	}
 	if !hasLivingQuorum(&list) {
 		c.recordFailure(from, askedAt, pauseAfterError) // The next refresh asks another node.
@@ -75,6 +78,20 @@ func (c *Client) discoverNodes(ctx context.Context) {
 	}
 	if len(found) > 0 {
 		c.nodes.setDiscovered(found, regular)
+	}
+	c.lookForRouter(ctx, list.ClusterID, round)
+}
+
+// lookForRouter asks one bypassed address in each round whether it leads to a router of the cluster. Such a router may
+// have been down, or may have run an older release, when the client moved to the nodes.
+func (c *Client) lookForRouter(ctx context.Context, clusterID string, round int) {
+	bypassed := c.nodes.bypassedSeeds()
+	if len(bypassed) == 0 {
+		return
+	}
+	seed := bypassed[round%len(bypassed)]
+	if list, err := c.fetchNodeList(ctx, seed); err == nil && list.FromRouter && list.ClusterID == clusterID {
+		c.nodes.recordRouter(seed)
 	}
 }
 

@@ -64,6 +64,9 @@
 // spreads requests over all nodes that it can reach. In a large cluster, it uses the leader of an active shard only
 // for retries, or if the other nodes fail (see [api.NodeAddress.Fallback]). Set [Config.FixedNodes] to disable
 // discovery.
+//
+// If an address leads to a standalone router, directly or through a load balancer, the Client keeps its configured
+// addresses. It then uses the discovered nodes only while all of those addresses are down.
 package client
 
 //go:generate go run ./internal/generate ../httpapi/openapi.json .

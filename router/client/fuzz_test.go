@@ -128,7 +128,7 @@ func FuzzNodes(f *testing.F) {
 	f.Add([]byte(`null`))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		c := newFixedClient(t, &fixedTransport{status: http.StatusOK, body: body})
-		fuzzing.CheckAllocationBound(t, body, nodeListAllocPerByte, nodeListBaseAlloc, func() { c.discoverNodes(context.Background()) })
+		fuzzing.CheckAllocationBound(t, body, nodeListAllocPerByte, nodeListBaseAlloc, func() { c.discoverNodes(context.Background(), 0) })
 		if len(c.Nodes()) == 0 {
 			t.Errorf("the response %q left the client without nodes, want at least one", body)
 		}

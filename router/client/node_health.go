@@ -21,14 +21,17 @@ const (
 )
 
 // pauseRange is the first and the longest pause after one kind of failure.
-type pauseRange struct{ first, longest time.Duration }
+type pauseRange struct {
+	first, longest time.Duration
+	downAfter      time.Duration // How long a node must have been failing before such a failure shows that it is down.
+}
 
 // The more a failure delays a call, the later the client risks another one.
 var (
 	// pauseAfterRefusal applies if the call can go to another node at once.
 	pauseAfterRefusal = pauseRange{first: 100 * time.Millisecond, longest: 5 * time.Second}
-	// pauseAfterError starts with about the duration of an election.
-	pauseAfterError = pauseRange{first: 2 * time.Second, longest: failureMemory}
+	// pauseAfterError starts with about the duration of an election, during which healthy routers fail too.
+	pauseAfterError = pauseRange{first: 2 * time.Second, longest: failureMemory, downAfter: 2 * time.Second}
 	// pauseAfterSilence is longer, so that a frozen leader does not rank above the nodes that wait for its successor.
 	pauseAfterSilence = pauseRange{first: 5 * time.Second, longest: failureMemory}
 )
@@ -43,6 +46,9 @@ type nodeHealth struct {
 	backlog int
 
 	pause time.Duration // The pause that began at failedAt. It is 0 if the node has served a call since.
+
+	failingSince time.Time // The first failure after servedAt.
+	isDown       bool      // Unlike a pause, this state does not end with time.
 
 	unsendableRequests int   // The number of consecutive requests with outcomeUnsendable.
 	unsendableError    error // The error of the last one.
@@ -97,6 +103,10 @@ func (l *nodeList) recordFailure(n *node, startedAt time.Time, pauses pauseRange
 		n.pause *= pauseGrowth
 	}
 	n.failedAt = time.Now()
+	if n.pause == 0 {
+		n.failingSince = n.failedAt
+	}
+	n.isDown = n.failedAt.Sub(n.failingSince) >= pauses.downAfter
 	n.pause = min(max(n.pause, pauses.first), pauses.longest)
 	return true
 }
@@ -107,6 +117,7 @@ func (l *nodeList) recordService(n *node) {
 	defer l.mu.Unlock()
 	n.servedAt = time.Now()
 	n.pause, n.backlog = 0, 0
+	n.isDown = false
 }
 
 // recordResponse records that a node has sent a response, whatever its status.

@@ -26,12 +26,16 @@ type node struct {
 // nodeList chooses nodes for requests. It is safe for concurrent use.
 type nodeList struct {
 	mu              sync.Mutex
-	seeds           []*node // The configured nodes, which are used if no discovered node works.
+	seeds           []*node // The configured addresses. The list never changes.
 	discovered      []*node // The nodes that the cluster has reported. The list is empty at first.
 	roundRobinIndex int
 
 	regular   []*node // The discovered nodes that the cluster does not report as fallback nodes.
 	preferred *node   // The node that the cluster has last named for writes, or nil.
+
+	// routers is empty until a standalone router has responded at a configured address. From then on, it has all configured
+	// addresses except fallback nodes, because routers of older releases do not identify themselves.
+	routers []*node
 }
 
 func newNodeList(cfg *Config) (*nodeList, error) {
@@ -67,25 +71,36 @@ func parseBaseURL(address string) (string, error) {
 	return u.Scheme + "://" + u.Host, nil
 }
 
-// pick returns the next node that is not paused. It returns avoid only if all other nodes are paused. If avoid is paused
-// too, it returns the other node that is most likely to work again.
+// pick returns the node for an attempt. A retry passes the node of the previous attempt as avoid.
 //
-// A first attempt, which has no node to avoid, goes to a fallback node only if all regular nodes are paused. A retry
-// can go to any node, because the regular nodes may all be shedding load.
+// A client with routers uses other addresses only while all routers are down. Its first attempts then try each router
+// whose pause has ended, so that the client returns to the routers.
+//
+// A first attempt goes to a fallback node only if all regular nodes are paused. A retry can go to any node, because the
+// regular nodes may all be shedding load.
 func (l *nodeList) pick(now time.Time, avoid *node) *node {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.roundRobinIndex++
-	lists := [][]*node{l.regular, l.discovered, l.seeds}
-	if avoid != nil {
-		lists = lists[1:]
+	switch {
+	case slices.ContainsFunc(l.routers, func(n *node) bool { return !n.isDown }):
+		return l.pickFrom(now, avoid, l.routers)
+	case avoid == nil:
+		return l.pickFrom(now, nil, l.routers, l.regular, l.discovered, l.seeds)
 	}
+	return l.pickFrom(now, avoid, l.discovered, l.seeds)
+}
+
+// pickFrom returns the next node that is not paused, from the first list that has one. It returns avoid only if all other
+// nodes are paused. If avoid is paused too, it returns the other node that is most likely to work again. The caller must
+// hold l.mu.
+func (l *nodeList) pickFrom(now time.Time, avoid *node, lists ...[]*node) *node {
 	for _, list := range lists {
 		if n := l.nextInTurn(list, now, avoid); n != nil {
 			return n
 		}
 	}
-	others := slices.DeleteFunc(slices.Concat(l.discovered, l.seeds), func(n *node) bool { return n == avoid })
+	others := slices.DeleteFunc(slices.Concat(lists...), func(n *node) bool { return n == avoid })
 	if len(others) == 0 || avoid != nil && !avoid.isPaused(now) {
 		return avoid
 	}
@@ -105,11 +120,11 @@ func (l *nodeList) nextInTurn(list []*node, now time.Time, avoid *node) (next *n
 	return next
 }
 
-// pickForWrite is like pick, but returns the preferred node for a first attempt.
+// pickForWrite is like pick, but returns the preferred node for a first attempt, unless the client has routers.
 func (l *nodeList) pickForWrite(now time.Time, avoid *node) *node {
 	l.mu.Lock()
 	preferred := l.preferred
-	isUsable := preferred != nil && avoid == nil && now.Sub(preferred.failedAt) >= failureMemory
+	isUsable := preferred != nil && avoid == nil && len(l.routers) == 0 && now.Sub(preferred.failedAt) >= failureMemory
 	l.mu.Unlock()
 	if isUsable {
 		return preferred
@@ -172,20 +187,22 @@ func (l *nodeList) find(base string) *node {
 func (l *nodeList) size() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return max(len(l.discovered), len(l.seeds))
+	return max(len(l.routers)+len(l.discovered), len(l.seeds))
 }
 
-// baseURLs returns the URLs of the discovered nodes, or of the configured ones if there are none.
+// baseURLs returns the URLs of the routers and the discovered nodes, or the configured ones if there are none.
 func (l *nodeList) baseURLs() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	list := l.discovered
+	list := slices.Concat(l.routers, l.discovered)
 	if len(list) == 0 {
 		list = l.seeds
 	}
-	bases := make([]string, len(list))
-	for i, n := range list {
-		bases[i] = n.baseURL
+	var bases []string
+	for _, n := range list {
+		if !slices.Contains(bases, n.baseURL) {
+			bases = append(bases, n.baseURL)
+		}
 	}
 	return bases
 }
@@ -196,4 +213,33 @@ func (l *nodeList) setDiscovered(found, regular []*node) {
 	defer l.mu.Unlock()
 	l.discovered = found
 	l.regular = regular
+	if len(l.routers) > 0 {
+		l.updateRouters()
+	}
+}
+
+// recordRouter records that a standalone router has responded at the address of n. No later response undoes that, because
+// the same load balancer can also lead to nodes, or to routers of an older release.
+func (l *nodeList) recordRouter(n *node) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if slices.Contains(l.seeds, n) {
+		l.updateRouters()
+	}
+}
+
+// updateRouters derives the routers from the other lists. The caller must hold l.mu.
+func (l *nodeList) updateRouters() {
+	isFallback := func(n *node) bool { return slices.Contains(l.discovered, n) && !slices.Contains(l.regular, n) }
+	l.routers = slices.DeleteFunc(slices.Clone(l.seeds), isFallback)
+}
+
+// bypassedSeeds returns the configured addresses that the client has replaced with discovered nodes.
+func (l *nodeList) bypassedSeeds() []*node {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.routers) > 0 || len(l.discovered) == 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(l.seeds), func(n *node) bool { return slices.Contains(l.discovered, n) })
 }

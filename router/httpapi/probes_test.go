@@ -34,6 +34,16 @@ func newFiveNodeHarness(t *testing.T, self shardrpc.NodeID) *harness {
 	return h
 }
 
+func TestOnlyStandaloneRouterMarksNodeList(t *testing.T) {
+	for self, want := range map[shardrpc.NodeID]bool{"": true, "n2": false} {
+		var list api.NodeList
+		newFiveNodeHarness(t, self).do("GET", "/v1/nodes", "").wantStatus(http.StatusOK).decode(&list)
+		if list.FromRouter != want || len(list.Nodes) != 5 {
+			t.Errorf("process %q: got from_router %t and %d nodes, want %t and 5", self, list.FromRouter, len(list.Nodes), want)
+		}
+	}
+}
+
 // TestFallbackNode checks that the node list and the health check identify the same fallback node.
 func TestFallbackNode(t *testing.T) {
 	const exclude = "X-Exclude-Fallback: 1"

@@ -255,6 +255,7 @@ func createPurchaseToken(c *call, body *api.PurchaseTokenRequest) error {
 func listNodes(c *call) error {
 	v, err := c.Router.CachedCluster(c.ctx)
 	list := api.NodeList{ClusterID: v.ClusterID, Nodes: make([]api.NodeAddress, len(v.Nodes))}
+	list.FromRouter = c.Node == ""
 	list.ReturnsForSeconds = v.ReturnsForSeconds
 	list.RestoredBackupAt = c.Router.RestoredBackupAt()
 	for i, n := range v.Nodes {
