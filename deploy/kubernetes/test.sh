@@ -4,6 +4,7 @@
 set -eu
 release=$(realpath "$1")
 manifests=$(realpath "$(dirname "$0")/stockade.yaml")
+repository=$(realpath "$(dirname "$0")/../..")
 work=$(mktemp -d)
 cd "$work"
 trap 'rm -rf "$work"' EXIT
@@ -27,10 +28,36 @@ upgrade() {
   helm upgrade stockade "$chart" -n stockade --values values.yaml --wait "$@" >/dev/null
 }
 
-# images ROLE prints the images of the pods with that role, except for pods that are shutting down.
-images() {
-  template='{{range .items}}{{if not .metadata.deletionTimestamp}}{{println (index .spec.containers 0).image}}{{end}}{{end}}'
+# pods ROLE FIELD prints the distinct values of a field in the pods with that role, except for pods that are shutting down.
+pods() {
+  template="{{range .items}}{{if not .metadata.deletionTimestamp}}{{println $2}}{{end}}{{end}}"
   kubectl -n stockade get pods -l "role=$1" -o "go-template=$template" | sort -u
+}
+
+images() { pods "$1" '(index .spec.containers 0).image'; }
+
+# count_rejections IP prints how many requests a pod has rejected for lack of stock.
+count_rejections() {
+  curl -fsS --cacert certs/ca.crt --cert certs/router/tls.crt --key certs/router/tls.key \
+    --connect-to "::$1:8401" https://stockade-ops.stockade/metrics >metrics || fail "the metrics of $1 are not readable"
+  awk '/^stockade_http_requests_total.*code="insufficient-stock"/ { sum += $NF } END { print sum + 0 }' metrics
+}
+
+# check_router_shares checks that default Go clients stay with the Service, and reach all three routers. The Service
+# chooses at random, so a router gets less than half of its share in about one of 200,000 runs.
+check_router_shares() {
+  clients=150
+  in_pod sku put sold-out --on-hand 0 >/dev/null
+  STOCKADE_TOKEN=$token ./application -url https://stockade-http.stockade -ca certs/ca.crt -sku sold-out -clients $clients ||
+    fail "the Go clients failed"
+  total=0
+  for router in $(pods router .status.podIP); do
+    calls=$(count_rejections "$router")
+    [ "$calls" -ge $((clients / 6)) ] || fail "the router at $router got $calls of $clients calls, want about a third"
+    total=$((total + calls))
+  done
+  # A client may leave a router that a busy machine has stalled.
+  [ $total -ge $((clients * 9 / 10)) ] || fail "the routers got $total of $clients calls, want at least 90%"
 }
 
 count_members() { in_pod cluster status | grep -c '^stockade-[0-9].* serving '; }
@@ -38,6 +65,7 @@ count_members() { in_pod cluster status | grep -c '^stockade-[0-9].* serving '; 
 version=$(basename "$release"/stockade-image-*.tar .tar | sed 's/stockade-image-//')
 tar -xf "$release/stockade-$version-linux-$(go env GOARCH).tar.gz" --strip-components 1
 PATH=$work:$PATH
+CGO_ENABLED=0 go build -C "$repository" -buildvcs=false -o "$work/application" ./tests/kubernetes
 image=${registry:?run this script with cluster.sh}/stockade:$version
 next_image=$registry/stockade:next
 
@@ -91,6 +119,7 @@ expect "the nodes' image" "$next_image" "$(images node)"
 
 upgrade --set nodes=4 --set routers=3 || fail "the cluster was not scaled up"
 expect "members after scaling up" 4 "$(count_members)"
+check_router_shares
 
 ! upgrade 2>rejection || fail "Helm stopped a node that was still a member"
 grep 'cluster remove stockade-3' rejection | sh -eu >/dev/null || fail "the suggested command failed: $(cat rejection)"
