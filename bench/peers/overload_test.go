@@ -82,10 +82,10 @@ func (d dropCase) String() string {
 	return fmt.Sprintf("%s/%s/%vx", d.setup, d.crowd, d.loadFactor)
 }
 
-// dropCases has only one load for workers. All workers are busy at that load, so a higher one would not reach the cluster.
+// dropCases has only one load, because a higher one would not reach the cluster. All workers are already busy, and the
+// generator cannot drive the Go clients much faster.
 var dropCases = []dropCase{
 	{directToNodes, goClients, 3},
-	{directToNodes, goClients, 10},
 	{behindHAProxy, goClients, 3},
 	{behindRouter, scaledWorkers, 3},
 	{leaderKilled, goClients, 3},
