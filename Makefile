@@ -209,7 +209,7 @@ test-e2e: deps ## Run the tests with real processes, and those of the client lib
 
 test-commands: deps ## Run all tests of the command line, the load generator and the dashboards
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
-	@cd bench/peers && $(TEST) -run '^Test(RemainingUnits|Simulation.*)$$' . && $(TEST) ./internal/slowclock
+	@cd bench/peers && $(TEST) -run '^Test(LoadClientReconnects|RemainingUnits|Simulation.*)$$' . && $(TEST) ./internal/slowclock
 
 test-state: ## Run the long tests of the state machine, of placement, and of a node's memory use
 	@$(TEST) -timeout 30m ./allocator/... ./shard/cluster/placement

@@ -19,9 +19,10 @@ import (
 // connections with two system calls per request, because the client shares the CPU cores with the measured servers.
 type loadClient struct {
 	requestTemplate
-	epollFD int // The epoll file descriptor.
-	events  []syscall.EpollEvent
-	conns   []*conn
+	epollFD   int // The epoll file descriptor.
+	events    []syscall.EpollEvent
+	conns     []*conn
+	tlsConfig *tls.Config // It is nil without TLS.
 
 	nextKey int64 // The number that becomes the next reservation's idempotency key.
 	loadResult
@@ -64,6 +65,8 @@ func percentile[T any](sorted []T, percent float64) T {
 // conn is a connection with at most one request in flight.
 type conn struct {
 	*socket.Conn
+	addr     string
+	index    int       // the position in loadClient.conns
 	response []byte    // the part of the response that has been received
 	due      time.Time // the latency of the request is measured from this time
 }
@@ -85,20 +88,31 @@ func (p requestTemplate) connect(perAddr int, config *tls.Config, addrs ...strin
 		return nil, err
 	}
 	total := perAddr * len(addrs)
-	c := &loadClient{requestTemplate: p, epollFD: poll, events: make([]syscall.EpollEvent, total)}
+	c := &loadClient{requestTemplate: p, epollFD: poll, events: make([]syscall.EpollEvent, total), tlsConfig: config}
 	for i := range total {
-		addr := addrs[i%len(addrs)]
-		if err := c.dial(addr, config); err != nil {
+		added := &conn{addr: addrs[i%len(addrs)], index: i}
+		c.conns = append(c.conns, added)
+		if err := c.dial(added); err != nil {
 			c.close()
-			return nil, fmt.Errorf("connect to %s: %w", addr, err)
+			return nil, fmt.Errorf("connect to %s: %w", added.addr, err)
 		}
 	}
 	return c, nil
 }
 
-// dial adds one connection.
-func (c *loadClient) dial(addr string, config *tls.Config) error {
-	to, err := netip.ParseAddrPort(addr)
+// reconnectIfRetired replaces the socket of a connection if its complete response says that the server closes it.
+func (c *loadClient) reconnectIfRetired(conn *conn) error {
+	if !bytes.Contains(conn.response, []byte("\r\nConnection: close\r\n")) {
+		return nil
+	}
+	err := conn.Close()
+	conn.Conn = nil
+	return errors.Join(err, c.dial(conn))
+}
+
+// dial opens the socket of a connection.
+func (c *loadClient) dial(conn *conn) error {
+	to, err := netip.ParseAddrPort(conn.addr)
 	if err != nil {
 		return err
 	}
@@ -109,11 +123,10 @@ func (c *loadClient) dial(addr string, config *tls.Config) error {
 	if err := syscall.Connect(fd, &syscall.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}); err != nil {
 		return errors.Join(err, syscall.Close(fd))
 	}
-	event := syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(len(c.conns))}
-	opened, err := socket.New(fd)
-	c.conns = append(c.conns, &conn{Conn: opened})
-	if err == nil && config != nil {
-		err = opened.Handshake(config)
+	event := syscall.EpollEvent{Events: syscall.EPOLLIN, Fd: int32(conn.index)}
+	conn.Conn, err = socket.New(fd)
+	if err == nil && c.tlsConfig != nil {
+		err = conn.Handshake(c.tlsConfig)
 	}
 	if err != nil {
 		return err
@@ -123,7 +136,9 @@ func (c *loadClient) dial(addr string, config *tls.Config) error {
 
 func (c *loadClient) close() {
 	for _, conn := range c.conns {
-		_ = conn.Close() // No request is in flight, or the measurement has failed.
+		if conn.Conn != nil {
+			_ = conn.Close() // No request is in flight, or the measurement has failed.
+		}
 	}
 	_ = syscall.Close(c.epollFD)
 }
@@ -244,7 +259,7 @@ func (c *loadClient) receiveReady(completed func(*conn) error) error {
 	for _, event := range c.events[:n] {
 		conn := c.conns[event.Fd]
 		done, err := c.receive(conn)
-		if done {
+		if done && err == nil {
 			err = completed(conn)
 		}
 		if err != nil {
@@ -275,5 +290,5 @@ func (c *loadClient) receive(from *conn) (done bool, err error) {
 	case bytes.HasPrefix(from.response, []byte("HTTP/1.1 409")):
 		c.rejected++
 	}
-	return true, nil
+	return true, c.reconnectIfRetired(from)
 }

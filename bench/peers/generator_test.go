@@ -48,8 +48,8 @@ func TestGeneratorProcess(t *testing.T) {
 	}
 	defer client.close()
 	g := &generator{client: client, source: newRequestSource(trafficByName[config.Part])}
-	for i, c := range client.conns {
-		g.conns = append(g.conns, generatorConn{conn: c, addr: config.Addrs[i%len(config.Addrs)]})
+	for _, c := range client.conns {
+		g.conns = append(g.conns, generatorConn{conn: c})
 	}
 
 	targetLists := make(chan []string)
@@ -78,7 +78,6 @@ type generator struct {
 
 type generatorConn struct {
 	*conn
-	addr     string
 	isTarget bool
 	isBusy   bool
 	kind     requestKind // The kind of the request in flight.
@@ -167,5 +166,8 @@ func (g *generator) receive(c *generatorConn) (err error) {
 		g.counts.Wrong++
 	}
 	c.isBusy = false
+	if err := g.client.reconnectIfRetired(c.conn); err != nil {
+		return err
+	}
 	return g.sendIfDue(c)
 }

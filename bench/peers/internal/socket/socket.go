@@ -51,10 +51,12 @@ func (c *Conn) Receive(buf []byte) ([]byte, error) {
 	if c.tls == nil {
 		return appendRead(buf, &c.transport)
 	}
+	before := len(buf)
 	for { // One read of the socket can contain several records.
 		var err error
 		buf, err = appendRead(buf, c.tls)
-		if errors.Is(err, syscall.EAGAIN) {
+		isLastResponse := errors.Is(err, io.EOF) && len(buf) > before
+		if errors.Is(err, syscall.EAGAIN) || isLastResponse {
 			return buf, nil
 		}
 		if err != nil {
