@@ -128,7 +128,7 @@ func (r *core) admitSyncOperation(
 	if err := r.acquirePermits(ctx, class, onePermit); err != nil {
 		return nil, nil, err
 	}
-	bounded, cancel := r.withDeadlineTimer(ctx)
+	bounded, cancel := r.withDeadlineTimer(shardrpc.WithClass(ctx, class))
 	release = func() {
 		cancel()
 		r.releasePermits(onePermit)

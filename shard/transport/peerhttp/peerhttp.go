@@ -51,9 +51,9 @@ const (
 	// closes a connection that the client is about to use. That includes new connections: the client keeps one unused
 	// if another becomes free during the dial.
 	serverIdleTimeout = 2 * idleTimeout
-	// maxIdleConns limits the idle connections to one node. It matches the usual number of concurrent requests
-	// between two nodes.
-	maxIdleConns = 64
+	// maxIdleConns limits the idle connections to one node. It allows all event streams of a process to read several
+	// shards of that node, without reconnecting for each read.
+	maxIdleConns = 1024
 )
 
 // timeoutHeader is the HTTP header that carries the time remaining until the request's deadline.
@@ -178,7 +178,16 @@ func Call[A any](ctx context.Context, c *http.Transport, path string, request an
 // CallStreaming is like Call for a response of several documents, and calls consume for each. If consume returns an
 // error, CallStreaming stops and returns it.
 func CallStreaming[A any](ctx context.Context, c *http.Transport, path string, request any, consume func(A) error) error {
-	response, err := post(ctx, c, path, request)
+	r, err := newRequest(ctx, path, request)
+	if err != nil {
+		return err
+	}
+	return roundTrip(c, r, consume)
+}
+
+// roundTrip sends a request, and calls consume for each document of the response.
+func roundTrip[A any](c *http.Transport, r *http.Request, consume func(A) error) error {
+	response, err := c.RoundTrip(r)
 	if err != nil {
 		return err
 	}
@@ -204,8 +213,8 @@ func CallStreaming[A any](ctx context.Context, c *http.Transport, path string, r
 	}
 }
 
-// post sends request as JSON, with the deadline of ctx in timeoutHeader.
-func post(ctx context.Context, c *http.Transport, path string, request any) (*http.Response, error) {
+// newRequest encodes request as JSON, with the deadline of ctx in timeoutHeader.
+func newRequest(ctx context.Context, path string, request any) (*http.Request, error) {
 	body, err := Encode(request)
 	if err != nil {
 		return nil, err
@@ -217,5 +226,5 @@ func post(ctx context.Context, c *http.Transport, path string, request any) (*ht
 	if deadline, ok := ctx.Deadline(); ok {
 		r.Header.Set(timeoutHeader, time.Until(deadline).String())
 	}
-	return c.RoundTrip(r)
+	return r, nil
 }
