@@ -3,9 +3,11 @@ package httpapi
 import (
 	"errors"
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 
+	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -71,7 +73,7 @@ func (r *batchResponse) Receive(submittedIndex int, outcome router.BatchOutcome)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	encoded := r.appendResult(nil, index, r.largeBytes > maxUntruncatedBatchBytes)
+	encoded, _ := r.appendResult(nil, index, r.largeBytes > maxUntruncatedBatchBytes)
 	*entry = batchEntry{encoded: encoded}
 	r.largeBytes += len(encoded)
 }
@@ -92,16 +94,7 @@ func canBeTruncated(outcome *router.BatchOutcome) bool {
 func (r *batchResponse) write() error {
 	c := r.call
 	c.out = append(c.out[:0], `{"results":[`...)
-	for i := range r.entries {
-		if i > 0 {
-			c.out = append(c.out, ',')
-		}
-		if encoded := r.entries[i].encoded; encoded != nil {
-			c.out = append(c.out, encoded...)
-		} else {
-			c.out = r.appendResult(c.out, i, false)
-		}
-	}
+	c.out = r.appendResults(c.out)
 	c.out = append(c.out, `]}`...)
 	c.Metrics.countBatchItems(c.route.op, codeOK, r.succeeded)
 	if r.internalErr != nil { // Log only one error, because a batch can have a thousand items.
@@ -111,9 +104,72 @@ func (r *batchResponse) write() error {
 	return nil
 }
 
+// typicalResultBytes is a little more than the size of a result with one line.
+const typicalResultBytes = 384
+
+// encodedRejection is the result of a rejected reservation, which later items of the batch can repeat.
+type encodedRejection struct {
+	rejection *router.Rejection
+	code      string
+	result    []byte
+	repeats   int // The items that have repeated the result, and are not yet in the metrics.
+}
+
+// appendResults appends the results of all items. Most reservations of a drop are rejected for the same reason, so it
+// encodes a rejection only if it differs from the previous one for its SKU.
+func (r *batchResponse) appendResults(b []byte) []byte {
+	b = slices.Grow(b, typicalResultBytes*len(r.entries))
+	previousBySKU := make(map[allocator.SKU]*encodedRejection)
+	for i := range r.entries {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		entry := &r.entries[i]
+		rejection, isRejected := errors.AsType[*router.Rejection](entry.outcome.Err)
+		switch {
+		case entry.encoded != nil:
+			b = append(b, entry.encoded...)
+		case isRejected && r.reserveItems != nil:
+			b = r.appendRejection(b, i, rejection, previousBySKU)
+		default:
+			b, _ = r.appendResult(b, i, false)
+		}
+	}
+	for _, previous := range previousBySKU {
+		r.countRepeats(previous)
+	}
+	return b
+}
+
+// appendRejection is like appendResult for a rejected reservation. It reuses or replaces the result in previousBySKU.
+func (r *batchResponse) appendRejection(
+	b []byte, index int, rejection *router.Rejection, previousBySKU map[allocator.SKU]*encodedRejection,
+) []byte {
+	previous := previousBySKU[rejection.SKU]
+	if previous != nil && rejection.Repeats(previous.rejection) {
+		previous.repeats++
+		r.call.recordInSalesHistory(&r.reserveItems[index].ReserveRequest, previous.code, &router.BatchOutcome{Err: rejection})
+		return append(b, previous.result...)
+	}
+	start := len(b)
+	b, p := r.appendResult(b, index, false)
+	if len(p.Errors) == 0 { // Field errors contain the index of their item.
+		r.countRepeats(previous)
+		previousBySKU[rejection.SKU] = &encodedRejection{rejection: rejection, code: p.Code, result: b[start:]}
+	}
+	return b
+}
+
+// countRepeats adds the items that have repeated a result to the metrics. e may be nil.
+func (r *batchResponse) countRepeats(e *encodedRejection) {
+	if e != nil && e.repeats > 0 {
+		r.call.Metrics.countBatchItems(r.call.route.op, e.code, e.repeats)
+	}
+}
+
 // appendResult appends the result of an item, which is either a reservation or a problem. It also counts the item in
-// the metrics and the sales history.
-func (r *batchResponse) appendResult(b []byte, index int, truncate bool) []byte {
+// the metrics and the sales history. The returned problem is nil if the item has succeeded.
+func (r *batchResponse) appendResult(b []byte, index int, truncate bool) ([]byte, *api.Problem) {
 	c, outcome := r.call, &r.entries[index].outcome
 	var request *api.ReserveRequest
 	if r.reserveItems != nil {
@@ -124,7 +180,7 @@ func (r *batchResponse) appendResult(b []byte, index int, truncate bool) []byte 
 		if !outcome.Replayed {
 			c.recordInSalesHistory(request, codeOK, outcome)
 		}
-		return r.appendSuccess(b, outcome, truncate)
+		return r.appendSuccess(b, outcome, truncate), nil
 	}
 	p := problems.Describe(outcome.Err, r.originOf(index))
 	c.recordInSalesHistory(request, p.Code, &router.BatchOutcome{Err: outcome.Err})
@@ -137,7 +193,7 @@ func (r *batchResponse) appendResult(b []byte, index int, truncate bool) []byte 
 	}
 	b = strconv.AppendInt(append(b, `{"status":`...), int64(p.Status), 10)
 	b = appendProblem(append(b, `,"problem":`...), p)
-	return append(b, '}')
+	return append(b, '}'), p
 }
 
 // appendSuccess appends the result of an item that succeeded.
