@@ -56,11 +56,12 @@ type memoryMonitor struct {
 // above 1 until the usage drops below resumeBelowMemoryUsage.
 func (m *memoryMonitor) Usage() float64 { return math.Float64frombits(m.usageFloatBits.Load()) }
 
-// run samples the memory usage after each garbage collection, until ctx is canceled.
+// run samples the memory usage and adjusts the garbage collector after each collection, until ctx is canceled.
 func (m *memoryMonitor) run(ctx context.Context, requests *budget.Budget) {
 	tick := time.NewTicker(memorySampleInterval)
 	defer tick.Stop()
-	allowedBytes := maxLiveHeapRatio * float64(debug.SetMemoryLimit(-1))
+	limitBytes := debug.SetMemoryLimit(-1)
+	allowedBytes := maxLiveHeapRatio * float64(limitBytes)
 	var (
 		sampledCollections uint64
 		sampledAt          time.Time
@@ -71,6 +72,7 @@ func (m *memoryMonitor) run(ctx context.Context, requests *budget.Budget) {
 			runtime.GC()
 		}
 		if liveBytes, collections := readLiveHeap(); collections != sampledCollections {
+			applyGarbageAllowance(liveBytes, limitBytes)
 			peakBytes := requests.TakePeakBytes()
 			claimedBytes := max(peakBytes, previousPeakBytes) // The collection may have begun before the previous sample.
 			m.record(float64(liveBytes)/allowedBytes, float64(claimedBytes)/allowedBytes)
