@@ -143,6 +143,9 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
+// HasWaitingHandshakes reports whether a new connection would have to queue for its handshake.
+func (l *Listener) HasWaitingHandshakes() bool { return l.scheduler.hasWaiting() }
+
 // Close implements net.Listener. It aborts the handshakes in progress.
 func (l *Listener) Close() error {
 	l.cancel()

@@ -168,11 +168,7 @@ func TestNoHandshakeForClientThatLeft(t *testing.T) {
 	check(t, err)
 	defer c.Close()
 	sendOnlyClientHello(t, c)
-	await.Until(t, "the handshake waits for its turn", func() bool {
-		l.scheduler.mu.Lock()
-		defer l.scheduler.mu.Unlock()
-		return l.scheduler.waiting.size() == 1
-	})
+	await.Until(t, "the handshake waits for its turn", l.HasWaitingHandshakes)
 	check(t, c.(*net.TCPConn).CloseWrite())
 	l.scheduler.endTurn()
 	if n, _ := c.Read(make([]byte, 100)); n != 0 {

@@ -58,6 +58,13 @@ func (s *handshakeScheduler) awaitTurn(ctx context.Context, r rank) (*turn, erro
 	}
 }
 
+// hasWaiting reports whether any handshake waits for its turn.
+func (s *handshakeScheduler) hasWaiting() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.waiting.size() > 0
+}
+
 // charge records CPU time that a handshake has used during or after its turn.
 func (s *handshakeScheduler) charge(t *turn, used time.Duration) {
 	s.mu.Lock()

@@ -33,7 +33,7 @@ const (
 	// bodyWaitTimeout is how long a loop waits for the rest of a body before it lends the connection to net/http,
 	// whose handler can report what is missing.
 	bodyWaitTimeout = time.Second
-	// lingerTimeout is how long a client may take to read the response to a malformed request, as in net/http.
+	// lingerTimeout is how long a client may take to read the last response of a connection, as in net/http.
 	lingerTimeout = 500 * time.Millisecond
 )
 
@@ -46,7 +46,7 @@ const (
 	stateHandling                              // Waiting for the handler's response.
 	stateWriting                               // Waiting for the client to receive the response.
 	stateLentToNetHTTP                         // Waiting for net/http to return the connection.
-	stateLingeringBeforeClose                  // Waiting for the client to read the response to a malformed request.
+	stateLingeringBeforeClose                  // Waiting for the client to read the last response.
 	stateClosed
 )
 
@@ -59,6 +59,7 @@ type conn struct {
 	socket             *socket
 	tlsState           *tls.ConnectionState // It is nil without TLS.
 	state              connState
+	usage              connUsage
 	deadline           time.Time // When the current state times out. It is zero if there is no timeout.
 	hasServed          bool      // At least one request was served.
 	closeAfterResponse bool      // The connection closes after the current response.
@@ -327,6 +328,9 @@ func (c *conn) sendResponse() {
 		c.exchange.Request.Header = nil
 	}
 	c.closeAfterResponse = c.closeAfterResponse || c.socket.hungUp || l.server.draining.Load() || response.Close
+	if !c.closeAfterResponse && len(c.input) == 0 { // A pipelined request would get no response.
+		c.closeAfterResponse = l.server.retirer.countRequest(&c.usage, l.now)
+	}
 	response.Close = c.closeAfterResponse
 	if l.server.keepAlive != "" {
 		response.AddHeader(keepAliveHeader, l.server.keepAlive)
@@ -364,7 +368,11 @@ func (c *conn) flush() {
 // onResponseSent closes the connection or starts on the next request, after a response was sent completely.
 func (c *conn) onResponseSent() {
 	if c.closeAfterResponse {
-		c.close()
+		if c.usage.isRetired {
+			c.linger()
+		} else {
+			c.close()
+		}
 		return
 	}
 	c.state, c.deadline = stateReading, c.loop.deadlineAfter(c.loop.server.http.IdleTimeout)
@@ -382,6 +390,12 @@ func (c *conn) rejectMalformed(reason error) {
 	}
 	_, _ = c.stream.Write([]byte("HTTP/1.1 " + status + // An error does not matter, because the connection closes.
 		"\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n" + status + ": " + reason.Error() + "\n"))
+	c.linger()
+}
+
+// linger closes the connection for writing, and waits for the client to close its side. Closing a socket with unread
+// input resets the connection, which can destroy a response that the client has not read yet.
+func (c *conn) linger() {
 	_ = closeTLSWrite(c.stream)
 	_ = unix.Shutdown(c.socket.fd, unix.SHUT_WR)
 	c.state, c.deadline = stateLingeringBeforeClose, c.loop.deadlineAfter(lingerTimeout)

@@ -33,6 +33,9 @@ func (c *conn) lendToNetHTTP(data []byte, head requestHead) {
 		chunked:            head.contentLength < 0,
 		delay:              c.exchange.Request.Delay,
 	}
+	if !lent.hasPipelinedInput() {
+		lent.isLast = l.server.retirer.countRequest(&c.usage, l.now)
+	}
 	c.state = stateLentToNetHTTP
 	c.input = nil
 	c.awaitingBody = false
@@ -81,6 +84,7 @@ type lentConn struct {
 	chunked            bool
 	chunks             chunkScanner
 	delay              Delay
+	isLast             bool // The connection is retired after this request.
 
 	idle      atomic.Bool // net/http has responded, and the connection can be reused.
 	reusable  atomic.Bool // net/http read the whole request, and got EOF instead of another.
@@ -89,7 +93,7 @@ type lentConn struct {
 
 // lentRequest is a *lentConn or a lentTLSConn.
 type lentRequest interface {
-	withDelay(ctx context.Context) context.Context
+	withRequestValues(ctx context.Context) context.Context
 	markIdle()
 }
 
@@ -99,8 +103,22 @@ type lentTLSConn struct{ *lentConn }
 // ConnectionState is how net/http fills in Request.TLS for a connection that is not a *tls.Conn.
 func (c lentTLSConn) ConnectionState() tls.ConnectionState { return *c.conn.tlsState }
 
-// withDelay adds the request's Delay to its context.
-func (c *lentConn) withDelay(ctx context.Context) context.Context {
+// hasPipelinedInput reports whether input beyond the lent request was received. It must be called before the first read.
+func (c *lentConn) hasPipelinedInput() bool {
+	rest := c.buffered[min(int64(len(c.buffered)), c.unreadRequestBytes):]
+	if !c.chunked {
+		return len(rest) > 0
+	}
+	var chunks chunkScanner
+	bodyBytes, _ := chunks.scan(rest) // Read reports malformed chunks.
+	return len(rest) > bodyBytes
+}
+
+// withRequestValues adds the loop's decisions about the request to its context.
+func (c *lentConn) withRequestValues(ctx context.Context) context.Context {
+	if c.isLast {
+		ctx = context.WithValue(ctx, lastRequestKey{}, func() bool { return true })
+	}
 	return context.WithValue(ctx, delayKey{}, c.delay)
 }
 
@@ -189,6 +207,13 @@ func (c *lentConn) CloseWrite() error {
 	return errors.Join(raw.Control(func(fd uintptr) { err = unix.Shutdown(int(fd), unix.SHUT_WR) }), err)
 }
 
+// linger is the blocking form of conn.linger. Errors do not matter, because the connection closes.
+func (c *lentConn) linger() {
+	_ = c.CloseWrite()
+	_ = c.SetReadDeadline(time.Now().Add(lingerTimeout))
+	_ = c.waitForDisconnect()
+}
+
 // Close implements net.Conn. It returns the connection to the loop if net/http has finished the request cleanly.
 func (c *lentConn) Close() error {
 	err := net.ErrClosed
@@ -197,6 +222,9 @@ func (c *lentConn) Close() error {
 			err = nil
 			c.conn.loop.post(task{do: func() { c.conn.takeBackFromNetHTTP(c.buffered) }})
 			return
+		}
+		if c.isLast && !c.conn.loop.server.draining.Load() { // Closing the server must not block.
+			c.linger()
 		}
 		err = c.conn.stream.Close()
 		c.conn.loop.post(task{do: c.conn.onClosedWhileLent})

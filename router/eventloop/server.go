@@ -31,8 +31,8 @@ type Server interface {
 type Config struct {
 	MaxConns int // The server accepts at most this many connections at a time, and further clients wait.
 	Secure   TLSWrapper
-	// HostsReplicas is true if other processes wait for this one. On a single core, their messages then go before
-	// further requests, at the cost of smaller batches.
+	// HostsReplicas is true if other processes wait for this one. The loops then leave cores for their messages. On a
+	// single core, those messages go before further requests, at the cost of smaller batches.
 	HostsReplicas bool
 }
 

@@ -14,16 +14,24 @@ import (
 	"time"
 )
 
-// maxLoops limits the number of event loops. Each serves more than 50,000 requests per second. With more loops,
+// maxNodeLoops limits the event loops of a node. Each serves more than 50,000 requests per second. With more loops,
 // fewer responses would be sent in one batch.
-const maxLoops = 4
+const maxNodeLoops = 4
+
+// loopCountFor returns the number of event loops of a process. A node leaves half of its cores to its replicas.
+func loopCountFor(cores int, hostsReplicas bool) int {
+	if hostsReplicas {
+		return min(maxNodeLoops, (cores+1)/2)
+	}
+	return cores
+}
 
 // New returns a server with the handler and the limits of server. The handler should implement Handler. server serves
 // the requests that the loops cannot, and must not be used otherwise.
 func New(server *http.Server, cfg Config) Server {
 	s := &loopServer{http: server, maxConns: cfg.MaxConns, tlsWrapper: cfg.Secure, closed: make(chan struct{})}
 	s.handler, _ = server.Handler.(Handler)
-	s.loopCount = min(maxLoops, (runtime.GOMAXPROCS(0)+1)/2)
+	s.loopCount = loopCountFor(runtime.GOMAXPROCS(0), cfg.HostsReplicas)
 	s.mustYield = cfg.HostsReplicas && runtime.GOMAXPROCS(0) == 1
 	const slack = 4 << 10 // net/http allows this much beyond MaxHeaderBytes.
 	s.maxHeadBytes = min(cmp.Or(server.MaxHeaderBytes, http.DefaultMaxHeaderBytes)+slack, maxInputBytes-maxLoopBodyBytes)
@@ -34,10 +42,13 @@ func New(server *http.Server, cfg Config) Server {
 	if s.handler != nil {
 		s.http2.Handler = http.HandlerFunc(s.serveHTTP2)
 	}
+	s.retirer = newRetirer()
+	s.retirer.manage(s.http2.Server)
+	announceRetirement(server)
 	s.keepAlive = keepAliveValue(server)
 	AnnounceIdleTimeout(server)
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
-		return c.(lentRequest).withDelay(ctx)
+		return c.(lentRequest).withRequestValues(ctx)
 	}
 	server.ConnState = func(c net.Conn, state http.ConnState) {
 		if state == http.StateIdle {
@@ -55,6 +66,7 @@ type loopServer struct {
 	lentQueue    *connQueue
 	http2        http2Server
 	tlsWrapper   TLSWrapper
+	retirer      *retirer
 	maxConns     int
 	loopCount    int
 	mustYield    bool // The loop shares the only core with replicas.
@@ -73,6 +85,7 @@ type loopServer struct {
 func (s *loopServer) Serve(l net.Listener) error {
 	l = s.tlsWrapper.apply(newSocketListener(l, s.maxConns))
 	defer l.Close()
+	s.retirer.watchHandshakes(l)
 	if err := s.startLoops(); err != nil {
 		return err
 	}

@@ -493,3 +493,11 @@ func testSlowReader(t *testing.T, tr transport) {
 		}
 	}
 }
+
+func TestLoopCount(t *testing.T) {
+	for _, c := range []struct{ cores, node, router int }{{1, 1, 1}, {2, 1, 2}, {8, 4, 8}, {32, 4, 32}} {
+		if node, router := loopCountFor(c.cores, true), loopCountFor(c.cores, false); node != c.node || router != c.router {
+			t.Errorf("%d cores: a node has %d loops and a router %d, want %d and %d", c.cores, node, router, c.node, c.router)
+		}
+	}
+}

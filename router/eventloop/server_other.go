@@ -12,7 +12,9 @@ import (
 // New returns a server with the handler and the limits of server.
 func New(server *http.Server, cfg Config) Server {
 	AnnounceIdleTimeout(server)
-	return &limitedServer{server, cfg.MaxConns, cfg.Secure}
+	s := &limitedServer{server, cfg.MaxConns, cfg.Secure, newRetirer()}
+	s.retirer.manage(server)
+	return s
 }
 
 // limitedServer is a net/http server with a limit on its connections.
@@ -20,9 +22,12 @@ type limitedServer struct {
 	*http.Server
 	maxConns int
 	secure   TLSWrapper
+	retirer  *retirer
 }
 
 // Serve implements Server.
 func (s *limitedServer) Serve(l net.Listener) error {
-	return s.Server.Serve(s.secure.apply(connlimit.Listen(l, s.maxConns)))
+	l = s.secure.apply(connlimit.Listen(l, s.maxConns))
+	s.retirer.watchHandshakes(l)
+	return s.Server.Serve(l)
 }
