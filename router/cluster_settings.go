@@ -108,3 +108,12 @@ func (r *clusterOps) SetReturnWindow(
 	}
 	return s, nil
 }
+
+// SalesStoppedSince returns the time at which all sales were stopped. It returns zero if they are not stopped.
+func (r *core) SalesStoppedSince() api.Time {
+	sales := r.members.Cluster().Sales
+	if !sales.Generation.Stopped() {
+		return 0
+	}
+	return api.TimeOf(sales.Since)
+}

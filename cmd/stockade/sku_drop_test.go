@@ -81,6 +81,43 @@ func TestScheduleDraw(t *testing.T) {
 	expect(exitOK, "availability shoe --buyer ann --strong", "the turn of buyer ann is at "+ann.OpensAt.String())
 }
 
+// TestCommandsWarnAboutWaitingBuyers also checks that every such command still succeeds.
+func TestCommandsWarnAboutWaitingBuyers(t *testing.T) {
+	const schedule = "sku set shoe --sale-starts-at 2099-01-05T20:00:00Z --draw-seconds 86400"
+	dev := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1")...).addrs
+	for _, step := range []struct {
+		command string
+		warns   bool
+	}{
+		{"sku put shoe --on-hand 7", false},
+		{schedule, false},
+		{"sku set shoe --sale-starts-at 2020-01-05T20:00:00Z --metadata {} --json", true},
+		{schedule, false},
+		{"sku put shoe --replace", true},
+		{schedule, false},
+		{"sku bulk shoe --draw-seconds 0 --dry-run", true},
+		{"sku bulk shoe --sale-starts-at now", true},
+		{"sku pause shoe", false},
+		{"sku resume shoe", true},
+		{"sku bulk shoe --pause --idempotency-key pause", false},
+		{"sku undo pause --dry-run", true},
+		{"sku undo pause", true},
+		{"cluster stop-sales", false},
+		{"cluster resume-sales", true},
+		{"sku set shoe --sale-ends-at now", false},
+		{"sku set shoe --sale-ends-at=", true},
+	} {
+		got := runCLI(t, append(strings.Fields(step.command), "--ops-url", "http://"+dev.Ops)...)
+		output := got.Stderr
+		if strings.Contains(step.command, "--dry-run") {
+			output = got.Stdout
+		}
+		if got.ExitCode != exitOK || strings.Contains(output, "7 units of 1 SKU (shoe)") != step.warns {
+			t.Errorf("%s returned %+v, want success (with a warning: %t)", step.command, got, step.warns)
+		}
+	}
+}
+
 // TestNextDropCommandsReportPendingShards also checks that the commands send the user's idempotency key.
 func TestNextDropCommandsReportPendingShards(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

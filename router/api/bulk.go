@@ -125,6 +125,9 @@ type BulkResult struct {
 	ReadyPreorderSKUs []string `json:"ready_preorder_skus,omitempty"`
 	// GoesOnSale describes the units that an undo would put on sale. It is set only in the dry run of an undo.
 	GoesOnSale *GoesOnSale `json:"goes_on_sale,omitzero"`
+	// Warning says that the change or the undo admits waiting buyers, as in [OpeningCheck], or that this could not be
+	// checked. It is set only in a dry run.
+	Warning string `json:"warning,omitempty"`
 	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The
 	// change is durable and reaches them when they are reachable again. It is set only in the response to such a
 	// change.
@@ -170,4 +173,17 @@ type UnitsOnSale struct {
 	SKU string `json:"sku"`
 	// Units is the number of units. It is 0 for a bundle and for an untracked SKU.
 	Units int64 `json:"units"`
+}
+
+// OpeningCheck reports whether a change admits buyers who are waiting for a sale or for their turn in a draw.
+type OpeningCheck struct {
+	// SKUs is the number of SKUs whose waiting buyers are admitted.
+	SKUs int `json:"skus"`
+	// Units is the number of units that those buyers can reserve. It excludes bundles and untracked SKUs.
+	Units int64 `json:"units"`
+	// Warning describes the effect for people. It is empty if SKUs is 0.
+	Warning string `json:"warning,omitempty"`
+	// InterruptedDraws lists the SKUs that go back on sale after their draw has started. For a new draw, give them a
+	// start in the future first.
+	InterruptedDraws []string `json:"interrupted_draws,omitempty"`
 }

@@ -104,6 +104,8 @@ const (
 	ImportWarningPossiblyAlteredSKU = "possibly-altered-sku"
 	// ImportWarningBuyerNotRequired means that a row sets a per-buyer limit that reservations without a buyer ID bypass.
 	ImportWarningBuyerNotRequired = "buyer-not-required"
+	// ImportWarningAdmitsWaitingBuyers means that a row admits buyers who are waiting for a sale or for their turn.
+	ImportWarningAdmitsWaitingBuyers = "admits-waiting-buyers"
 )
 
 // ImportSummary summarizes the result of an import, or the expected result of a dry run.

@@ -120,13 +120,18 @@ func requestFingerprint(req api.BulkRequest) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// applyExclusionsAndCheckCount removes the SKUs that a request excludes, and checks that the expected number is left.
-func applyExclusionsAndCheckCount(req *api.BulkRequest, skus []string) ([]string, error) {
+// ApplyExclusions removes the SKUs that a request excludes.
+func ApplyExclusions(req *api.BulkRequest, skus []string) []string {
 	excluded := slices.Sorted(slices.Values(req.Without))
-	skus = slices.DeleteFunc(skus, func(sku string) bool {
+	return slices.DeleteFunc(skus, func(sku string) bool {
 		_, found := slices.BinarySearch(excluded, sku)
 		return found
 	})
+}
+
+// applyExclusionsAndCheckCount removes the SKUs that a request excludes, and checks that the expected number is left.
+func applyExclusionsAndCheckCount(req *api.BulkRequest, skus []string) ([]string, error) {
+	skus = ApplyExclusions(req, skus)
 	if req.Expect != nil && *req.Expect != int64(len(skus)) {
 		return nil, preconditionError(fmt.Sprintf("the number of selected SKUs is now %d instead of the expected %d. "+
 			"Nothing was changed. Review the selection and retry", len(skus), *req.Expect))

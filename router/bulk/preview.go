@@ -8,26 +8,34 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/router/opening"
 )
 
 var errSKUNotFound = &router.Rejection{Code: allocator.CodeSKUNotFound}
 
-// forecast is the state that a SKU would have after an undo. It starts as the current state.
+// forecast is the state that a SKU would have after a change or an undo. It starts as the current state.
 type forecast struct {
 	router           *router.Router
 	stock            *router.Stock // The current state.
 	containingBundle string        // A bundle that contains the SKU after the undo, or "".
 	earlierShortfall int64         // The shortfall that an earlier attempt of the undo has caused.
 
-	policy     api.PatchSKURequest
-	paused     bool
-	addedUnits int64 // The change of the units on hand.
-	deleted    bool
-	changed    bool
+	policy       api.PatchSKURequest
+	paused       bool
+	stoppedSince api.Time // The time at which all sales were stopped, or zero.
+	addedUnits   int64    // The change of the units on hand.
+	deleted      bool
+	changed      bool
 }
 
 func newForecast(r *router.Router, stock *router.Stock) *forecast {
-	return &forecast{router: r, stock: stock, policy: router.SettingsAsPatch(stock.Anchor), paused: stock.Anchor.Policy.Paused}
+	return &forecast{
+		router:       r,
+		stock:        stock,
+		policy:       router.SettingsAsPatch(stock.Anchor),
+		paused:       stock.Anchor.Policy.Paused,
+		stoppedSince: r.SalesStoppedSince(),
+	}
 }
 
 func (f *forecast) sku() string { return string(f.stock.Anchor.SKU) }
@@ -90,6 +98,14 @@ func (f *forecast) unitsOnSale() int64 {
 	if !f.isOpen() {
 		return 0
 	}
+	return f.reservableUnits()
+}
+
+// reservableUnits returns the SKU's own units that buyers can reserve while its sale is open.
+func (f *forecast) reservableUnits() int64 {
+	if policy := &f.stock.Anchor.Policy; policy.IsBundle || policy.Untracked {
+		return 0
+	}
 	return max(0, f.freeUnits()+f.policy.BackorderLimit)
 }
 
@@ -97,6 +113,7 @@ func (f *forecast) unitsOnSale() int64 {
 type undoPreview struct {
 	router   *router.Router
 	progress *Progress
+	openings opening.Report
 	bundles  bundleIndex // The bundles after the rounds so far. It is nil if the undo deletes no SKU.
 }
 
@@ -109,14 +126,10 @@ func newUndoPreview(r *router.Router, skus []string, progress *Progress) *undoPr
 // addRound reads some SKUs and adds their forecasts to the result. revert changes the forecast for skus[i], which is
 // nil if the SKU does not exist, and returns the error with which the undo would reject the SKU.
 func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i int, f *forecast) error) error {
-	names := make([]allocator.SKU, len(skus))
-	for i, sku := range skus {
-		names[i] = allocator.SKU(sku)
-	}
 	forecasts := make(map[string]*forecast, len(skus))
 	bundleByComponent := p.bundles.bundleByComponent()
 	err := router.Retry(ctx, func() error {
-		return p.router.ForEachStock(ctx, names, func(stock *router.Stock) {
+		return p.router.ForEachStock(ctx, asSKUNames(skus), func(stock *router.Stock) {
 			f := newForecast(p.router, stock)
 			f.containingBundle = bundleByComponent[f.sku()]
 			forecasts[f.sku()] = f
@@ -141,12 +154,22 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 		}
 	}
 	short.report(ctx, p.router, p.progress)
+	p.progress.Result.Warning = p.openings.Document().Warning
 	return nil
+}
+
+func asSKUNames(skus []string) []allocator.SKU {
+	names := make([]allocator.SKU, len(skus))
+	for i, sku := range skus {
+		names[i] = allocator.SKU(sku)
+	}
+	return names
 }
 
 // addEffects adds what the undo does to one SKU, even if it rejects another part of the SKU's change.
 func (p *undoPreview) addEffects(after *forecast) {
 	before := newForecast(p.router, after.stock)
+	addOpening(&p.openings, before, after)
 	result := &p.progress.Result
 	switch {
 	case after.deleted:

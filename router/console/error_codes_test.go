@@ -23,7 +23,7 @@ var (
 var otherCodes = []string{
 	"ok", "client-gone", // The sales history counts requests under these outcomes.
 	api.ImportWarningPossibleDeduction, api.ImportWarningPossiblyNotForSale, api.ImportWarningPossiblyNotStock,
-	api.ImportWarningPossiblyUntracked, api.ImportWarningStillTracked,
+	api.ImportWarningPossiblyUntracked, api.ImportWarningStillTracked, api.ImportWarningAdmitsWaitingBuyers,
 }
 
 func TestScriptsUseOnlyExistingCodes(t *testing.T) {

@@ -105,6 +105,7 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	progress := c.newBulkProgress(detail)
 	if c.boolParam("dry_run") {
 		progress.Begin(skus)
+		progress.Result.Warning = c.openingWarning(detail.Action, skus)
 		return progress.Finish(), nil
 	}
 	if c.token != nil {

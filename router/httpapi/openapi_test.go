@@ -562,6 +562,8 @@ var validRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/cluster/stop-sales", ""},
 	{"POST", "/v1/cluster/resume-sales", ""},
 	{"POST", "/v1/bulk", `{"all":true,"sold_before":"2026-01-01T00:00:00Z"}`},
+	{"POST", "/v1/bulk/check", `{"skus":["demo"],"paused":false}`},
+	{"GET", "/v1/cluster/resume-sales/check", ""},
 	{"POST", "/v1/bulk/undo", `{"id":"x"}`},
 }
 

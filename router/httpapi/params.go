@@ -85,7 +85,7 @@ func (q *request) readIdempotencyKey() string {
 	key, ok := parseIdempotencyKey(value)
 	switch {
 	// The header would suggest a guarantee that batches do not give.
-	case given && q.route.body >= bodyBatch && q.route.op != opBulk:
+	case given && q.route.body >= bodyBatch && q.route.op != opBulk && q.route.class != classRead:
 		q.addHeaderError(headerIdempotencyKey, "is not supported for batches: give each item its own idempotency_key")
 	case given && !ok:
 		q.addHeaderError(headerIdempotencyKey, input.InvalidIdempotencyKeyDetail+", optionally in double quotes")

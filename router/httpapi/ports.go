@@ -249,6 +249,10 @@ var adminRoutes = []route{
 		handle: withBody(changeSKUsInBulk),
 	},
 	{
+		method: "POST", path: "/v1/bulk/check", op: "check_change", class: classRead, role: roleRead,
+		handlerChecksSKUPrefix: true, noDefaultTimeout: true, idempotent: true, body: bodyBatch, handle: withBody(checkChange),
+	},
+	{
 		method: "POST", path: "/v1/bulk/undo", op: "undo_change", class: classAction, role: roleStaff,
 		handlerChecksSKUPrefix: true, queryParams: []string{"dry_run", "list_rejected"}, noDefaultTimeout: true, idempotent: true,
 		handle: withBody(undoBulkChange),
@@ -414,6 +418,10 @@ var adminRoutes = []route{
 	{
 		method: "POST", path: "/v1/cluster/resume-sales", op: "resume_sales", class: classAction, role: roleStaff,
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSales, handle: withBody(stopOrResumeHandler(false)),
+	},
+	{
+		method: "GET", path: "/v1/cluster/resume-sales/check", op: "check_resume_sales", class: classRead, role: roleRead,
+		noDefaultTimeout: true, handle: checkResumeSales,
 	},
 	{
 		method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", class: classInternal, role: roleAdmin,

@@ -38,7 +38,7 @@ func (im *Import) addWarnings(ctx context.Context) {
 					" only in case, and has its own stock.",
 			}
 		}
-		s.Warning = im.firstWarning(row, &s.ImportResult)
+		s.Warning = cmp.Or(im.openingWarning(s), im.firstWarning(row, &s.ImportResult))
 	}
 }
 

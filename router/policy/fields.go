@@ -83,7 +83,7 @@ var Fields = []Field{
 		Headings: []string{"opens", "opensat"},
 		stored:   func(p *allocator.Policy) any { return &p.SaleStarts }},
 	{Name: "draw_seconds", Kind: Seconds, Since: format.Draws, MaxSeconds: int64(allocator.MaxDrawLength / 1000), Label: "Draw length",
-		Hint:     "Each buyer gets a random turn within this time after the start. A new start time is a new draw.",
+		Hint:     "Each buyer gets a random turn within this time after the start. 60 suits most sales. A new start time is a new draw.",
 		Help:     "length of the draw: the sale opens for each buyer at a random turn within this time after --sale-starts-at (0: no draw)",
 		Headings: []string{"draw"},
 		stored:   func(p *allocator.Policy) any { return &p.DrawLength }},

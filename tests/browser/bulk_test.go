@@ -81,6 +81,7 @@ func TestBulkChanges(t *testing.T) {
 		step{"orders of a SKU", b.checkSKUOrders},
 		step{"next drop", b.checkNextDrop},
 		step{"draw", b.checkDraw},
+		step{"waiting buyers", b.checkWaitingBuyers},
 		step{"low stock", b.checkLowStock},
 	)
 }

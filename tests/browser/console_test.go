@@ -381,7 +381,7 @@ func (b *browser) checkSKUAndNodeChanges() {
 }
 
 // displayedButtons is a JavaScript expression for the buttons that the user can click. A dialog covers all others.
-const displayedButtons = `[...(document.querySelector('dialog[open]') ?? document).querySelectorAll('button')]
+const displayedButtons = `[...([...document.querySelectorAll('dialog[open]')].at(-1) ?? document).querySelectorAll('button')]
 	.filter((e) => e.checkVisibility({visibilityProperty: true}) && !e.disabled && e.ariaDisabled !== 'true')`
 
 // clickButton waits for a displayed button with the given text, and clicks the first one. It does both in one step,

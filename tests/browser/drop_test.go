@@ -255,6 +255,7 @@ func (b *browser) checkDraw() {
 	setStart("", "")
 	b.click("dialog [name=none]")
 	b.clickButton("Save")
+	b.clickButton("Admit buyers")
 	b.waitForMessage("2 SKUs updated: no start time")
 	expectPolicy(`!sku.draw_seconds && !sku.sale_starts_at`)
 	b.visit("/#/diary", `document.querySelector('.diary').textContent.includes('Draw length (seconds): 600')`)

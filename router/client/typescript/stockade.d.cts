@@ -296,6 +296,11 @@ export interface BulkResult {
   /** What an undo would put on sale. Present only in the dry run of an undo. */
   goes_on_sale?: GoesOnSale
   /**
+   * Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that this could not be
+   * checked. Present only in a dry run.
+   */
+  warning?: string
+  /**
    * The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
    * them when they are reachable again. Present only in the response to such a change.
    */
@@ -2198,7 +2203,10 @@ export interface MoveRequest {
 }
 
 export interface ChangeSkusRequest {
-  /** Set to `1` to see how many SKUs are selected without changing them. */
+  /**
+   * Set to `1` to see how many SKUs are selected, and whether waiting buyers would be admitted, without changing
+   * anything.
+   */
   dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
   /** Selects SKUs by name, up to 100,000. */
   skus?: string[] | undefined

@@ -9,6 +9,7 @@ import {drawChange, drawField} from './draw.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
+import {confirmChange} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {readServerTime, serverNow} from './server-clock.js';
 import {confirmUndo, describeShortfall} from './undo.js';
@@ -85,7 +86,13 @@ export function undo(id, description, done = 'reverted') {
 // undoImport does the same for an import.
 export const undoImport = (id, description) => undo(id, description, (skus) => `The import was undone for ${skus}.`);
 
-const change = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, key, {
+// change applies a bulk change, after a question if it admits waiting buyers.
+async function change(/** @type {{select: object}} */ target, /** @type {object} */ act, /** @type {string | Function} */ done, /** @type {string} */ key) {
+  const suffix = await confirmChange({...target.select, ...act});
+  return sendChange(target, act, suffix ? done + suffix : done, key);
+}
+
+const sendChange = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, key, {
   onDone(result) {
     target.onDone?.();
     tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused});
@@ -151,16 +158,26 @@ function limit(target) {
 // inputTime formats a time, which may be absent, for an input that has no seconds.
 const inputTime = (/** @type {string | undefined} */ at) => (at ? local(at).slice(0, 16) : '');
 
+const endNowOption = () => el('label', {}, el('input', {name: 'now', type: 'checkbox'}), ' End now');
+
+// endNow ends a sale at the server's time. That admits nobody, so it does not wait for a check.
+async function endNow(/** @type {{select: object}} */ target) {
+  const now = new Date(await readServerTime());
+  return sendChange(target, {rules: {sale_ends_at: now.toISOString()}}, 'updated: the sale has ended');
+}
+
 // timed sets when a sale opens or ends. To take that away is a choice of its own: half a time must not open a sale.
 // A start can have a draw.
 const timed = (key, verb, without) => (target) => ask({
   title: `Set sale ${verb} for ${target.name}`, send: 'Save', fields: [
     field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: inputTime(target.one?.[key])}),
-    key === 'sale_starts_at' ? drawField({seconds: target.one?.draw_seconds, forSeveralSKUs: !target.one}) : null,
+    key === 'sale_starts_at' ? drawField({seconds: target.one?.draw_seconds, forSeveralSKUs: !target.one}) : endNowOption(),
     el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ` ${without}`),
   ],
   done(values) {
     const {none} = values;
+    if (values.now && none) throw new Error('Select either “End now” or “No end time”.');
+    if (values.now) return endNow(target);
     // An unedited time keeps its seconds, because even a slightly different start would be a new draw.
     const stored = target.one?.[key];
     const at = values.at === inputTime(stored) ? stored : values.at;

@@ -1,6 +1,7 @@
 // A file with many SKUs: the first look at what it would do, and then doing it.
 import {attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
 import {undoImport} from './actions.js';
+import {confirmImport} from './opening.js';
 import {rulesInWords} from './policy.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {reading} from './reading.js';
@@ -73,6 +74,7 @@ export function importer(/** @type {() => void} */ done) {
   };
   const act = async () => {
     if (!form.reportValidity()) return; // such as half a time
+    await confirmImport(plan);
     const turn = latest;
     const description = `Imported ${file.name}.`;
     let s;

@@ -67,7 +67,7 @@ export const POLICY_FIELDS = [
     scope: "",
     label: "Draw length",
     inputLabel: "Draw length (seconds)",
-    hint: "Each buyer gets a random turn within this time after the start. A new start time is a new draw.",
+    hint: "Each buyer gets a random turn within this time after the start. 60 suits most sales. A new start time is a new draw.",
   },
   {
     name: "sale_ends_at",

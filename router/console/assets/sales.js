@@ -1,6 +1,7 @@
 // Stopping all sales, and the red line that says so on every page.
 import {Refusal, ask, el, json, newKey, say, soon, text} from './ui.js';
 import {pendingShards, tell} from './actions.js';
+import {confirmResumingAllSales} from './opening.js';
 import {throwFailedStop, withSalesWarning} from './wording.js';
 
 const VERSION_TIMEOUT_MS = '250'; // An unresponsive node must not delay a stop.
@@ -34,7 +35,11 @@ async function stopSales() {
 // askResume ends only the stop that the banner showed when the dialog was opened.
 function askResume() {
   const version = shownVersion;
-  ask({title: 'Resume all sales?', text: 'SKUs that were paused individually stay paused.', send: 'Resume all sales', done: () => set('resume', 'Sales resumed', version)});
+  const done = async () => {
+    const suffix = await confirmResumingAllSales();
+    await set('resume', `Sales resumed${suffix}`, version);
+  };
+  ask({title: 'Resume all sales?', text: 'SKUs that were paused individually stay paused.', send: 'Resume all sales', done});
 }
 
 export const stopButton = () => el('button.as-staff.danger.stop', {onclick: () => ask({

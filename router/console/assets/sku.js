@@ -6,6 +6,7 @@ import {BYPASS_WARNING, REQUIRE_BUYER} from './buyer-required.js';
 import {release} from './find.js';
 import {live} from './live.js';
 import {entryCount, nextDropButtons} from './next-drop.js';
+import {confirmChange} from './opening.js';
 import {policyInputs, policyPatch, policyRows} from './policy.js';
 import {preorders} from './preorders.js';
 import {serverNow} from './server-clock.js';
@@ -145,6 +146,7 @@ function rules(name, sku) {
     fields: [el('div.pairs', {}, ...policyInputs(sku), field('Product name', {name: 'name', maxLength: 200, value: named}))],
     done: async (values) => {
       const body = policyPatch(sku, values);
+      await confirmChange({skus: [name], rules: body});
       if (values.name !== named) body.metadata = {name: values.name.trim() || null};
       await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body});
       say('Policy saved.');

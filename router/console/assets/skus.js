@@ -136,6 +136,7 @@ function create() {
       if (name) body.metadata = {name};
       if (most) body.max_per_buyer = Number(most);
       if (buyer_required) body.buyer_required = true;
+      if (opens && new Date(opens) < serverNow()) throw new Error(`${when(opens)} is in the past. Enter a future time, or leave the start empty.`);
       if (opens) body.sale_starts_at = new Date(opens).toISOString();
       if (draw_seconds) body.draw_seconds = Number(draw_seconds);
       await json('PUT', skuPath(sku), {headers: {'If-None-Match': '*', 'Idempotency-Key': newKey()}, body});

@@ -239,9 +239,17 @@ export async function attempt(button, work, refused = (message) => say(message, 
 // field is an input with its name above.
 export const field = (name, props, hint) => el('label.field', {}, el('span', {}, name), el('input', props), hint ? el('small.note', {}, hint) : null);
 
+let dialogCount = 0; // A dialog can open above another one, so each heading needs its own ID.
+
 // ask opens a dialog with fields. When it is sent, done gets the values by name; what it refuses shows
 // in the dialog, which then stays open. danger marks an action that destroys something or affects buyers at once.
-export function ask({title, text: why, fields = [], send, danger = false, done}) {
+// alternative is a second, riskier answer: {label, choose}. ask returns the dialog.
+export function ask({title, text: why, fields = [], send, danger = false, done, alternative}) {
+  const headingID = `asked-${++dialogCount}`;
+  const alternativeButton = alternative ? el('button.danger', {type: 'button', onclick: () => attempt(button, () => {
+    alternative.choose();
+    dialog.close();
+  })}, alternative.label) : null;
   const wrong = el('p.bad', {role: 'alert'});
   const button = el(danger ? 'button.main.danger' : 'button.main', {}, send);
   const form = el('form', {onsubmit(event) {
@@ -250,9 +258,10 @@ export function ask({title, text: why, fields = [], send, danger = false, done})
       await done(Object.fromEntries(new FormData(form)));
       dialog.close();
     }, (message) => text(wrong, message));
-  }}, el('h2', {id: 'asked'}, title), why ? el('p.note', {}, why) : null, ...fields, wrong,
-  el('p.actions', {}, button, el('button', {type: 'button', autofocus: danger, onclick: () => dialog.close()}, 'Cancel')));
-  const dialog = el('dialog', {'aria-labelledby': 'asked', onclose: () => dialog.remove()}, form);
+  }}, el('h2', {id: headingID}, title), why ? el('p.note', {}, why) : null, ...fields, wrong,
+  el('p.actions', {}, button, alternativeButton, el('button', {type: 'button', autofocus: danger, onclick: () => dialog.close()}, 'Cancel')));
+  const dialog = el('dialog', {'aria-labelledby': headingID, onclose: () => dialog.remove()}, form);
   document.body.append(dialog);
   dialog.showModal();
+  return dialog;
 }

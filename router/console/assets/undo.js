@@ -1,5 +1,6 @@
 // The dialog that shows what an undo would do, and asks for confirmation.
 import {live} from './live.js';
+import {openingNotice} from './opening.js';
 import {ask, count, el, json, units} from './ui.js';
 
 const MAX_LISTED_EXAMPLES = 5;
@@ -15,13 +16,13 @@ export async function confirmUndo(id, description, apply) {
     text: description,
     fields: [
       el('p', {}, describeEffect(preview)),
-      onSaleNotice(preview.goes_on_sale),
+      ...saleNotices(preview),
       shortfallNotice(preview),
       preorderNotice(preview),
       rejectionNotice(preview),
     ],
     send: 'Undo change',
-    danger: preview.goes_on_sale.skus > 0 || preview.deleted > 0 || preview.shortfall > 0,
+    danger: Boolean(preview.warning) || preview.goes_on_sale.skus > 0 || preview.deleted > 0 || preview.shortfall > 0,
     done: apply,
   });
 }
@@ -33,6 +34,12 @@ function describeEffect({changed, same, deleted = 0}) {
     same > 0 && `${units(same, 'SKU')} ${same === 1 ? 'needs' : 'need'} no change.`,
   ];
   return sentences.filter(Boolean).join(' ') || 'No SKU can be reverted.';
+}
+
+// saleNotices omits "Nothing will go on sale" if the undo admits waiting buyers to units that are already on sale, or later.
+function saleNotices(/** @type {{goes_on_sale: {skus: number}, warning?: string}} */ {goes_on_sale: onSale, warning}) {
+  if (!warning) return [onSaleNotice(onSale)];
+  return [onSale.skus > 0 ? onSaleNotice(onSale) : null, openingNotice(warning)];
 }
 
 function onSaleNotice({skus, units: unitCount, examples}) {

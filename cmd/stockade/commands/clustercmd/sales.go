@@ -28,7 +28,11 @@ or block the data port of every node and router. Leave the nodes running.`,
 	}), {
 		Use: "resume-sales", Short: "Resume sales after stop-sales",
 		Long: `Resume sales after "stockade cluster stop-sales". SKUs that were paused individually
-stay paused.`,
+stay paused.
+
+If the stop has interrupted a draw, first set a future start with
+"stockade sku bulk". Otherwise, all buyers whose turns have passed are admitted
+together, and the command prints a warning.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return runStopOrResumeSales(cmd) },
 	}}
 	for _, cmd := range all {
@@ -52,9 +56,13 @@ func runStopOrResumeSales(cmd *cobra.Command) error {
 	if err != nil && (!stop || !responded) {
 		return err
 	}
+	if !stop {
+		warning := cli.CheckOpening(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/resume-sales/check"})
+		return warning.ReportOnSuccess(cmd, sendStopOrResumeRequest(cmd, version))
+	}
 	err = sendStopOrResumeRequest(cmd, version)
 	problem, isProblem := errors.AsType[*admin.Problem](err)
-	if stop && isProblem && problem.Status == http.StatusPreconditionFailed {
+	if isProblem && problem.Status == http.StatusPreconditionFailed {
 		// A stop is urgent whatever happened before it. A resume must not end a stop that its user has not seen.
 		return sendStopOrResumeRequest(cmd, 0)
 	}

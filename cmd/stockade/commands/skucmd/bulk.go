@@ -63,7 +63,7 @@ func newSKUBulkCommand() *cobra.Command {
 		Short: "Apply one change to many SKUs",
 		Long:  skuBulkHelp,
 		Example: `  stockade sku bulk --search sneaker --sale-starts-at 2026-11-27T20:00:00Z
-  stockade sku bulk --search sneaker --filter opens --draw-seconds 600
+  stockade sku bulk --search sneaker --filter opens --draw-seconds 60
   stockade sku bulk --filter not_limited --max-per-buyer 2 --buyer-required
   stockade sku bulk --prefix TEE- --pause
   stockade sku bulk --prefix TEE- --filter paused --delete`,
@@ -113,10 +113,13 @@ func newSKUBulkCommand() *cobra.Command {
 		if body.Validate() != nil || len(header) > 0 {
 			return cli.UsageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, --delete, or policy flags)")
 		}
+		var warning cli.OpeningWarning
 		if *dryRun || !*yes && cli.IsTerminal(cmd.InOrStdin()) {
 			if err := previewAndConfirmBulkSelection(cmd, &body, key, *dryRun); err != nil || *dryRun {
 				return err
 			}
+		} else {
+			warning = checkChange(cmd, &body)
 		}
 		if body.SoldBefore != 0 && !cmd.Flags().Changed("idempotency-key") {
 			now, err := cli.ServerTime(cmd)
@@ -127,13 +130,13 @@ func newSKUBulkCommand() *cobra.Command {
 				key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
 			}
 		}
-		return runBulkChange(cmd, &body, key)
+		return runBulkChange(cmd, &body, key, warning)
 	}
 	return cmd
 }
 
 // runBulkChange applies a bulk change. It warns if even a part of an irreversible change ran without confirmation.
-func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string) error {
+func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, warning cli.OpeningWarning) error {
 	show := func(w io.Writer, r *api.BulkResult) {
 		cli.ShowBulkResult(w, r, body)
 		if body.Paused != nil && !*body.Paused {
@@ -141,6 +144,9 @@ func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string) error 
 		}
 	}
 	mayHaveChanged, err := runBulkJob(cmd, "/v1/bulk", body, key, show)
+	if mayHaveChanged {
+		err = warning.Report(cmd, err)
+	}
 	isIrreversible := body.Delete || body.SoldBefore != 0
 	if isIrreversible && mayHaveChanged {
 		cli.RecordIrreversibleChange(cmd)
@@ -176,6 +182,7 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 			fmt.Fprintln(w, "Deleting a SKU discards its stock, and cannot be undone.")
 		}
 		cli.ShowBuyerLimitWarning(w, body)
+		cli.OpeningWarning(r.Warning).Show(w)
 	}
 	if dryRun {
 		return cli.PrintDocument(cmd, &selected, show)

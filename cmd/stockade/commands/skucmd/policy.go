@@ -89,8 +89,10 @@ To see all stock levels and settings of the SKU, use "stockade sku get".`,
 		}
 		request := admin.Request{Method: http.MethodPut, Path: cli.SKUPath(args[0], ""), Header: header, Body: body}
 		verb := "Created"
+		var warning cli.OpeningWarning
 		if replace {
 			verb = "Saved" // The SKU may or may not have existed.
+			warning = checkReplacement(cmd, args[0], body)
 		}
 		show := func(w io.Writer, sku *api.SKU, sales clusterSales) { showSavedSKU(w, verb, sku, sales) }
 		err = cli.FetchAndPrint(cmd, request, withClusterSales(cmd, show))
@@ -98,7 +100,7 @@ To see all stock levels and settings of the SKU, use "stockade sku get".`,
 		if !replace && errors.As(err, &p) && p.Status == http.StatusPreconditionFailed {
 			return cli.WithMessage(err, flags.alreadyExistsMessage(cmd, args[0]))
 		}
-		return err
+		return warning.ReportOnSuccess(cmd, err)
 	}
 	return cmd
 }
@@ -118,10 +120,13 @@ With --draw-seconds, the sale opens for each buyer at a random turn. A new
 --sale-starts-at is a new draw, in which every buyer has a new turn. To remove the
 start of a SKU that has a draw, also pass --draw-seconds 0.
 
+If the change admits buyers who are waiting for the sale or for their turn, the
+command applies it and prints a warning.
+
 The object in --metadata is merged into the existing metadata. A null value
 removes that key.`,
 		Example: `  stockade sku set demo --max-per-buyer 2 --sale-ends-at 2026-11-28T00:00:00Z
-  stockade sku set demo --sale-starts-at 2026-11-27T20:00:00Z --draw-seconds 600`,
+  stockade sku set demo --sale-starts-at 2026-11-27T20:00:00Z --draw-seconds 60`,
 		Args: cobra.ExactArgs(1),
 	})
 	flags := newPolicyFlags(cmd)
@@ -134,7 +139,9 @@ removes that key.`,
 			return cli.UsageErrorf(cmd, "nothing to change: pass at least one policy flag")
 		}
 		request := admin.Request{Method: http.MethodPatch, Path: cli.SKUPath(args[0], ""), Header: header, Body: body}
-		return cli.FetchAndPrint(cmd, request, withClusterSales(cmd, showSKUWithWarnings))
+		warning := checkPatch(cmd, args[0], body)
+		err = cli.FetchAndPrint(cmd, request, withClusterSales(cmd, showSKUWithWarnings))
+		return warning.ReportOnSuccess(cmd, err)
 	}
 	return cmd
 }

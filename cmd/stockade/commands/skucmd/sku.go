@@ -46,7 +46,10 @@ standard error as a one-line problem document.`,
 		cli.MarkDestructive(newSKUPauseOrResumeCommand("pause", "Pause sales of a SKU",
 			`Pause sales of a SKU. New reservations are rejected. Open reservations can still
 be confirmed, canceled and extended.`)),
-		newSKUPauseOrResumeCommand("resume", "Resume sales of a paused SKU", `Resume sales of a paused SKU.`),
+		newSKUPauseOrResumeCommand("resume", "Resume sales of a paused SKU",
+			`Resume sales of a paused SKU. If its draw has started, first set a future start
+with "stockade sku set". Otherwise, all buyers whose turns have passed are
+admitted together, and the command prints a warning.`),
 		newSKUBuyerCommand(), newSKUResetBuyersCommand(), newSKUClearWaitlistCommand(),
 		newSKUAuditCommand(), newSKUHistoryCommand(), newSKUChangesCommand(),
 		newSKUDeleteCommand(), newSKUBulkCommand(), newSKUUndoCommand(),
@@ -308,7 +311,8 @@ to check.`,
 		request := admin.Request{Method: http.MethodPost, Path: cli.SKUPath(args[0], "/"+verb)}
 		show := withClusterSales(cmd, showSKU)
 		if verb == "resume" {
-			return cli.FetchAndPrint(cmd, request, show)
+			warning := checkChange(cmd, &api.BulkRequest{SKUs: args, Paused: new(false)})
+			return warning.ReportOnSuccess(cmd, cli.FetchAndPrint(cmd, request, show))
 		}
 		err := cli.FetchAndPrint(cmd, request, func(w io.Writer, sku *api.SKU) {
 			show(w, sku)

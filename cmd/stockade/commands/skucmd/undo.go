@@ -68,12 +68,18 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 				errs = append(errs, printUndoPreview(cmd, id))
 				continue
 			}
+			var warning cli.OpeningWarning
 			if !*yes && cli.IsTerminal(cmd.InOrStdin()) {
 				if err := confirmUndo(cmd, id); err != nil {
 					return errors.Join(append(errs, err)...)
 				}
+			} else {
+				warning = cli.CheckOpening(cmd, undoPreviewRequest(cmd, id))
 			}
-			_, err := runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult)
+			mayHaveChanged, err := runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult)
+			if mayHaveChanged {
+				err = warning.Report(cmd, err)
+			}
 			errs = append(errs, err)
 		}
 		return errors.Join(errs...)
@@ -103,14 +109,18 @@ func confirmUndo(cmd *cobra.Command, id string) error {
 	return nil
 }
 
-// previewUndo returns the dry run of an undo.
-func previewUndo(cmd *cobra.Command, id string) (*api.BulkResult, error) {
-	text, err := cli.CallAPI(cmd, admin.Request{
+func undoPreviewRequest(cmd *cobra.Command, id string) admin.Request {
+	return admin.Request{
 		Method: http.MethodPost,
 		Path:   undoPath,
 		Query:  map[string]string{"dry_run": "1", "list_rejected": listRejectedParameter(cmd)},
 		Body:   api.UndoRequest{ID: id},
-	})
+	}
+}
+
+// previewUndo returns the dry run of an undo.
+func previewUndo(cmd *cobra.Command, id string) (*api.BulkResult, error) {
+	text, err := cli.CallAPI(cmd, undoPreviewRequest(cmd, id))
 	isDryRunError := func(e api.FieldError) bool { return e.Parameter == "dry_run" }
 	if p, ok := errors.AsType[*admin.Problem](err); ok && slices.ContainsFunc(p.Errors, isDryRunError) {
 		return nil, errors.New("cannot preview the undo, because the node runs an older release; " +
@@ -129,8 +139,11 @@ func showUndoPreview(w io.Writer, r *api.BulkResult) {
 	}
 	showShortfall(w, r, "It would leave")
 	cli.ShowBulkProblems(w, r)
+	cli.OpeningWarning(r.Warning).Show(w)
 	if r.GoesOnSale == nil || r.GoesOnSale.SKUs == 0 {
-		fmt.Fprintln(w, "Nothing would go on sale.")
+		if r.Warning == "" {
+			fmt.Fprintln(w, "Nothing would go on sale.")
+		}
 		return
 	}
 	var examples []string

@@ -28,7 +28,7 @@ namespace Stockade;
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
  * @phpstan-type BulkRejection array{sku: string, code: ProblemCode, detail: string}
- * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, pending_shards?: list<int>}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, warning?: string, pending_shards?: list<int>}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type ClearedWaitlist array{sku: string, canceled: int, effective_at?: string, pending_shards?: list<int>}
@@ -1521,8 +1521,8 @@ class Stockade extends Client
      * nothing. Use a new key for each new change. You also need a new key to apply a change again after you have undone
      * it.
      *
-     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected without
-     *     changing them.
+     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, and whether
+     *     waiting buyers would be admitted, without changing anything.
      * @param list<string>|null $skus Selects SKUs by name, up to 100,000.
      * @param string|null $prefix Selects SKUs whose names start with this prefix.
      * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word

@@ -343,6 +343,10 @@ class BulkResult(TypedDict):
     """
     goes_on_sale: NotRequired[GoesOnSale]
     """What an undo would put on sale. Present only in the dry run of an undo."""
+    warning: NotRequired[str]
+    """Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that this could not be
+    checked. Present only in a dry run.
+    """
     pending_shards: NotRequired[list[int]]
     """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
     them when they are reachable again. Present only in the response to such a change.
@@ -2134,7 +2138,9 @@ class MoveRequest(MoveOptions):
 
 class ChangeSkusRequest(TypedDict):
     dry_run: NotRequired[Literal["", "0", "1", "false", "true"]]
-    """Set to `1` to see how many SKUs are selected without changing them."""
+    """Set to `1` to see how many SKUs are selected, and whether waiting buyers would be admitted, without changing
+    anything.
+    """
     skus: NotRequired[list[str]]
     """Selects SKUs by name, up to 100,000."""
     prefix: NotRequired[str]
@@ -3454,7 +3460,8 @@ class Stockade(Client):
         undone it.
 
         Args:
-            dry_run: Set to `1` to see how many SKUs are selected without changing them.
+            dry_run: Set to `1` to see how many SKUs are selected, and whether waiting buyers would be admitted, without
+                changing anything.
             skus: Selects SKUs by name, up to 100,000.
             prefix: Selects SKUs whose names start with this prefix.
             search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
@@ -4851,7 +4858,8 @@ class AsyncStockade(AsyncClient):
         undone it.
 
         Args:
-            dry_run: Set to `1` to see how many SKUs are selected without changing them.
+            dry_run: Set to `1` to see how many SKUs are selected, and whether waiting buyers would be admitted, without
+                changing anything.
             skus: Selects SKUs by name, up to 100,000.
             prefix: Selects SKUs whose names start with this prefix.
             search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a

@@ -1,0 +1,56 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"stockade/cmd/stockade/admin"
+)
+
+// OpeningWarning says that a change admits waiting buyers. It is empty if the change does not.
+type OpeningWarning string
+
+// CheckOpening sends a check or a dry run, and returns its warning. Call it before the change. A failed check never
+// prevents the change, so that scripts keep working.
+func CheckOpening(cmd *cobra.Command, request admin.Request) OpeningWarning {
+	check, err := FetchJSON[struct {
+		Warning OpeningWarning `json:"warning"`
+	}](cmd, request)
+	if err == nil {
+		return check.Warning
+	}
+	problem, responded := errors.AsType[*admin.Problem](err)
+	if responded && problem.Status/100 == 4 && problem.Status != http.StatusTooManyRequests {
+		return "" // The node runs a release without the check, or will also reject the change.
+	}
+	return "Stockade could not check whether this change admits waiting buyers. Review the schedules with: stockade sku list"
+}
+
+// Show prints the warning, if there is one.
+func (warning OpeningWarning) Show(w io.Writer) {
+	if warning != "" {
+		fmt.Fprintf(w, "Warning: %s\n", warning)
+	}
+}
+
+// Report reports the warning for a change that was applied, in part if err is not nil. It then adds the warning to the
+// returned error, because scripts parse standard error as one problem document.
+func (warning OpeningWarning) Report(cmd *cobra.Command, err error) error {
+	if err != nil && warning != "" {
+		return fmt.Errorf("%w (warning: %s)", err, warning)
+	}
+	warning.Show(cmd.ErrOrStderr())
+	return err
+}
+
+// ReportOnSuccess reports the warning for an atomic change that ended with err, unless it failed. It returns err.
+func (warning OpeningWarning) ReportOnSuccess(cmd *cobra.Command, err error) error {
+	if err == nil {
+		warning.Show(cmd.ErrOrStderr())
+	}
+	return err
+}

@@ -1,0 +1,106 @@
+// The question before a change that admits buyers who are waiting for a sale or for their turn. The server decides
+// which changes do. If the user cancels, the functions here throw an AbortError, which leaves an underlying form open.
+import {readServerTime} from './server-clock.js';
+import {ask, el, field, json, newKey, units, when} from './ui.js';
+
+/** @typedef {{warning?: string, interrupted_draws?: string[]}} OpeningCheck */
+
+// Waiting pages need some time to ask for their new turns.
+const DEFAULT_MINUTES_UNTIL_NEW_DRAW = 2;
+const MAX_MINUTES_UNTIL_NEW_DRAW = 24 * 60;
+
+/**
+ * readCheck returns the server's check. A failed check becomes a warning, so that the user can still decide.
+ * @param {Promise<OpeningCheck>} response
+ * @returns {Promise<OpeningCheck>}
+ */
+async function readCheck(response) {
+  try {
+    return await response;
+  } catch (error) {
+    const status = error.problem?.status;
+    // The change itself reports an invalid field. An earlier release has no check.
+    if (status === 400 || status === 404) return {};
+    if (status === 401 || status === 403) throw error;
+    return {warning: `Stockade could not check whether this change admits waiting buyers. ${error.message}`};
+  }
+}
+
+/**
+ * awaitAnswer opens a dialog, and returns the value that the dialog passes to answer.
+ * @param {(answer: (value: string) => void) => HTMLDialogElement} open
+ * @returns {Promise<string>}
+ */
+function awaitAnswer(open) {
+  return new Promise((resolve, reject) => {
+    open(resolve).addEventListener('close', () => reject(new DOMException('The change was canceled.', 'AbortError')));
+  });
+}
+
+export const openingNotice = (/** @type {string} */ warning) => el('p.notice.warning', {}, warning);
+
+// confirmWarnings asks whether to continue, if there are any warnings.
+async function confirmWarnings(/** @type {string[]} */ warnings) {
+  if (warnings.length === 0) return;
+  await awaitAnswer((answer) => ask({
+    title: 'Admit waiting buyers?',
+    fields: warnings.map(openingNotice),
+    send: 'Admit buyers',
+    danger: true,
+    done: () => answer(''),
+  }));
+}
+
+// scheduleNewDraw gives SKUs one new start, and returns it. It throws unless the start is in effect for all of them.
+async function scheduleNewDraw(/** @type {string[]} */ skus, /** @type {number} */ minutes) {
+  const start = new Date(await readServerTime() + 60_000 * minutes).toISOString();
+  const body = {skus, rules: {sale_starts_at: start}};
+  const result = await json('POST', 'v1/bulk', {body, headers: {'Idempotency-Key': newKey()}});
+  if (result.refused > 0) {
+    const reasons = result.reasons.map(({sku, detail}) => `${sku}: ${detail}`).join(' ');
+    throw new Error(`Sales were not resumed, because ${units(result.refused, 'SKU')} could not get a new draw. ${reasons}`);
+  }
+  if (result.pending_shards) throw new Error('Sales were not resumed, because the new draw is not yet in effect everywhere. Try again.');
+  return start;
+}
+
+// offerNewDraw asks how to resume, and schedules a new draw if the user wants one.
+function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_draws: skus}) {
+  const delay = {name: 'minutes', type: 'number', required: true, min: 1, max: MAX_MINUTES_UNTIL_NEW_DRAW, value: DEFAULT_MINUTES_UNTIL_NEW_DRAW};
+  return awaitAnswer((answer) => ask({
+    title: 'Resume with a new draw?',
+    fields: [
+      openingNotice(warning),
+      field('Minutes until the new draw starts', delay, 'Every buyer gets a new turn. Existing reservations are kept.'),
+    ],
+    send: 'Resume with a new draw',
+    async done({minutes}) {
+      const start = await scheduleNewDraw(skus, Number(minutes));
+      answer(`, with a new draw that starts ${when(start)}`);
+    },
+    alternative: {label: 'Resume without a new draw', choose: () => answer('')},
+  }));
+}
+
+// confirmCheck asks the question that a check needs. It returns the end of the change's success message.
+async function confirmCheck(/** @type {Promise<OpeningCheck>} */ response, /** @type {boolean} */ resumes) {
+  const check = await readCheck(response);
+  if (resumes && check.interrupted_draws) return offerNewDraw(check);
+  await confirmWarnings(check.warning ? [check.warning] : []);
+  return '';
+}
+
+// confirmChange must precede a change, which has the form of a bulk request. It returns the end of the success message.
+export async function confirmChange(/** @type {{paused?: boolean, rules?: object}} */ change) {
+  const resumes = change.paused === false;
+  if (!resumes && !change.rules) return '';
+  return await confirmCheck(json('POST', 'v1/bulk/check', {body: change}), resumes);
+}
+
+// confirmResumingAllSales is confirmChange for the end of a stop of all sales.
+export const confirmResumingAllSales = () => confirmCheck(json('GET', 'v1/cluster/resume-sales/check'), true);
+
+// confirmImport must precede an import. It gets the summary of the dry run.
+export function confirmImport(/** @type {{warnings?: {code: string, detail: string}[]}} */ {warnings = []}) {
+  return confirmWarnings(warnings.filter(({code}) => code === 'admits-waiting-buyers').map(({detail}) => detail));
+}

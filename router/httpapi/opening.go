@@ -1,0 +1,40 @@
+package httpapi
+
+import (
+	"stockade/router/api"
+	"stockade/router/bulk"
+)
+
+// This file contains the handlers that say whether a change would admit waiting buyers.
+
+// checkChange handles POST /v1/bulk/check. Unlike a bulk change, it accepts a start in the past, so that it can also
+// check the PATCH or PUT of one SKU.
+func checkChange(c *call, body *api.BulkRequest) error {
+	action := bulk.ActionOf(body)
+	if body.Rules != nil {
+		if err := bulk.ApplyRules(action.Rules, new(api.PatchSKURequest)); err != nil {
+			return err
+		}
+	}
+	skus, err := c.selectSKUs(c.ctx, body, c.newBulkMemory())
+	if err != nil {
+		return err
+	}
+	return c.writeJSONOrFail(bulk.CheckOpening(c.ctx, c.Router, action, bulk.ApplyExclusions(body, skus)))
+}
+
+// checkResumeSales handles GET /v1/cluster/resume-sales/check.
+func checkResumeSales(c *call) error {
+	return c.writeJSONOrFail(bulk.CheckResumingAllSales(c.ctx, c.Router, c.newBulkMemory()))
+}
+
+// openingWarning returns the warning for the dry run of a bulk change. The dry run must succeed even if a shard is
+// unreachable, because the change itself works for the SKUs of the other shards.
+func (c *call) openingWarning(action bulk.Action, skus []string) string {
+	check, err := bulk.CheckOpening(c.ctx, c.Router, action, skus)
+	if err != nil {
+		return "Stockade could not check whether this change admits waiting buyers, because it could not read all SKUs. " +
+			"Repeat the dry run."
+	}
+	return check.Warning
+}

@@ -1,0 +1,100 @@
+package httpapi
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"stockade/router/api"
+)
+
+// bothShoes is how a warning describes the SKUs of a drawHarness.
+const bothShoes = "10 units of 2 SKUs (shoe-41, shoe-42)"
+
+// wantWarning checks that a warning contains a text, or that both are empty.
+func (h *harness) wantWarning(source, got, want string) {
+	h.t.Helper()
+	if !strings.Contains(got, want) || want == "" && got != "" {
+		h.t.Errorf("%s has the warning %q, want %q", source, got, want)
+	}
+}
+
+func (h *harness) checkChange(body string) (check api.OpeningCheck) {
+	h.t.Helper()
+	h.do("POST", "/v1/bulk/check", body).wantStatus(http.StatusOK).decode(&check)
+	return check
+}
+
+func TestCheckAndDryRunWarnAboutWaitingBuyers(t *testing.T) {
+	h := newDrawHarness(t)
+	h.postBulk("", `{"all":true,"paused":true}`)
+	before := h.stateFingerprint()
+	for action, want := range map[string]string{
+		`"paused":false`:                                    bothShoes + " back on sale",
+		`"paused":false,"without":["shoe-41"]`:              "5 units of 1 SKU (shoe-42)",
+		`"paused":true`:                                     "",
+		`"rules":{"draw_seconds":null}`:                     bothShoes + " on sale ahead of schedule",
+		`"rules":{"draw_seconds":5,"safety_stock":1}`:       "8 units of 2 SKUs",
+		`"rules":{"sale_starts_at":"2999-01-01T00:00:00Z"}`: "",
+		`"rules":{"sale_starts_at":null}`:                   "", // A draw without a start is rejected.
+		`"rules":{"max_per_reservation":1}`:                 "",
+	} {
+		body := `{"all":true,` + action + `}`
+		h.wantWarning("the check of "+action, h.checkChange(body).Warning, want)
+		h.wantWarning("the dry run of "+action, h.postBulk("?dry_run=1", body).Warning, want)
+	}
+	if got := h.checkChange(`{"skus":["shoe-41","unknown"],"rules":{"sale_starts_at":"2020-01-01T00:00:00Z"}}`); got.SKUs != 1 || got.Units != 5 {
+		t.Errorf("the check of a past start returned %+v, want 5 units of 1 SKU", got)
+	}
+	h.do("POST", "/v1/bulk/check", `{"all":true,"rules":{"draw_seconds":-1}}`).wantProblem(http.StatusBadRequest, "invalid-request")
+	if h.stateFingerprint() != before {
+		t.Error("the checks changed the state")
+	}
+}
+
+func TestUndoWarnsAboutWaitingBuyers(t *testing.T) {
+	for action, want := range map[string]string{
+		`"paused":true`: bothShoes + " back on sale",
+		`"rules":{"sale_starts_at":"2999-01-01T00:00:00Z"}`: bothShoes + " on sale ahead of schedule",
+		`"rules":{"draw_seconds":600}`:                      bothShoes + " on sale ahead of schedule",
+		`"rules":{"draw_seconds":null}`:                     "",
+	} {
+		h := newDrawHarness(t)
+		change := h.postBulk("", `{"prefix":"shoe-",`+action+`}`)
+		h.wantWarning("the undo of "+action, h.previewAndUndo(change, 2, 0, 0).Warning, want)
+	}
+}
+
+func TestImportWarnsAboutWaitingBuyers(t *testing.T) {
+	h := newDrawHarness(t)
+	for _, query := range []string{"existing=policy&dry_run=1", "existing=policy"} {
+		s := h.importFile(query, "sku,draw_seconds\nshoe-41,0\nshoe-42,90\n")
+		if s.Changed != 2 || len(s.Warnings) != 1 || s.Warnings[0].Code != api.ImportWarningAdmitsWaitingBuyers {
+			t.Fatalf("the import with %s returned %+v, want two changes and one warning about waiting buyers", query, s)
+		}
+		h.wantWarning("the import", s.Warnings[0].Detail, "5 units of 1 SKU (shoe-41)")
+	}
+}
+
+func TestResumingAllSalesReportsInterruptedDraws(t *testing.T) {
+	h := newDrawHarness(t)
+	expect := func(when string, want ...string) {
+		t.Helper()
+		var check api.OpeningCheck
+		h.do("GET", "/v1/cluster/resume-sales/check", "").wantStatus(http.StatusOK).decode(&check)
+		if !slices.Equal(check.InterruptedDraws, want) {
+			t.Errorf("%s, the check returned %+v, want the draws %v", when, check, want)
+		}
+	}
+	expect("without a stop")
+	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+	h.advanceTo(drawEnd + 1)
+	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+	expect("after a repeated stop that outlasted the draw", "shoe-41", "shoe-42")
+	h.do("PATCH", "/v1/skus/shoe-41", `{"sale_starts_at":"2999-01-01T00:00:00Z"}`).wantStatus(http.StatusOK)
+	expect("after a postponement", "shoe-42")
+	h.do("POST", "/v1/cluster/resume-sales", "").wantStatus(http.StatusOK)
+	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+	expect("during a later stop")
+}
