@@ -378,6 +378,9 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 
 // validatePut returns the errors of a new SKU or a new policy.
 func (im *Import) validatePut(put *api.PutSKURequest) []api.FieldError {
+	if im.Router == nil { // The CLI does not have the cluster's clock.
+		return put.Validate()
+	}
 	return append(put.Validate(), im.Router.ValidateSaleEnd(&put.PolicyRequest)...)
 }
 
