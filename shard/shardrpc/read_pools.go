@@ -8,12 +8,13 @@ import (
 )
 
 // These constants limit a Client's connections for reads over HTTP. Statuses and streamed responses need no pool, because
-// buyers do not cause them, and a stream would keep its turn for too long.
+// buyers do not cause them, and a stream would keep its turn for too long. The full pools of ten processes fit
+// the connections that a peer port accepts.
 const (
 	// maxCrowdReadConns is for the reads of which a crowd can cause any number, such as polls of a reservation.
 	maxCrowdReadConns = 64
 	// maxUrgentReadConns is for all other reads. It is higher, because a confirmation can need such a read.
-	maxUrgentReadConns = 256
+	maxUrgentReadConns = 128
 )
 
 type classKey struct{}
