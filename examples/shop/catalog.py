@@ -11,6 +11,8 @@ class Item(NamedTuple):
 
 
 LIMIT_GROUP = "shoe"
+# The shoes' max_per_buyer, which run.sh sets from this value. A storefront cannot read policies on the data port.
+MAX_PAIRS = 2
 SIZES = ["shoe-41", "shoe-42", "shoe-43"]
 ITEMS = {
     "shoe-41": Item("Trail shoe, size 41", 12000),

@@ -5,10 +5,11 @@ import math
 import time
 from html import escape
 from sqlite3 import Row
+from typing import NamedTuple
 
 from catalog import ITEMS
 from checkout import deadline
-from flash_sale import UNSEEN_OFFER, FlashSaleCheckouts
+from flash_sale import OFFER_SECONDS, UNSEEN_OFFER, FlashSaleCheckouts
 from live_stock import Stock
 from messages import HEADINGS, REASONS, REASONS_FOR_STAFF
 from order_changes import changed_lines, has_partly_shipped, overpayment
@@ -19,7 +20,16 @@ from stockade import Line, Reservation
 POLL_SECONDS = 2
 
 
-def render(row: Row, order: Reservation | None, parcel: list[Line], payments: list[Row], stock: Stock) -> str:
+class Progress(NamedTuple):
+    """The parts of a checkout's state that its row does not have."""
+
+    place: int | None  # On the waitlist.
+    payments: list[Row]
+    parcel: list[Line]
+
+
+def render(row: Row, order: Reservation | None, progress: Progress, stock: Stock) -> str:
+    place, payments, parcel = progress
     lines = json.loads(row["lines"])
     summary = {"Order number": row["order_id"], "Buyer": row["buyer_id"], "Items": describe(lines)}
     changed = changed_lines(row, order)
@@ -41,6 +51,7 @@ def render(row: Row, order: Reservation | None, parcel: list[Line], payments: li
     <div><h1>{heading(row, order)}</h1>{deadline_notice(row)}</div>
   </div>
   {alert(row)}
+  {waitlist_notice(row, place)}
   {order_notice(row, order)}
   {backorder_notice(order)}
   {table(summary)}
@@ -126,12 +137,22 @@ def staff_alert(row: Row) -> str:
     return warning(REASONS_FOR_STAFF[row["reason"]]) if is_for_staff(row) else ""
 
 
-def deadline_notice(row: Row) -> str:
-    if row["state"] not in FlashSaleCheckouts.UNPAID | {"confirming"} or deadline(row) < time.time():
+def waitlist_notice(row: Row, place: int | None) -> str:
+    if row["state"] != "waiting":
         return ""
-    texts = {"reserved": "Pay by", "waiting": "You stay on the waitlist until"}
-    when = time.strftime("%H:%M:%S %Z on %d %B", time.localtime(deadline(row)))
-    return f'<p class="note">{texts.get(row["state"], "This checkout expires at")} <strong>{when}</strong>.</p>'
+    position = f"You are number {place} on the waitlist. " if place else ""
+    return (f'<p class="notice">{position}<strong>Keep this page open.</strong> If your size comes back while the page'
+            f" is closed or your phone is locked, it goes to the next buyer within {OFFER_SECONDS} seconds.</p>")
+
+
+def deadline_notice(row: Row) -> str:
+    """Returns the time that is left, because the shop does not know the buyer's time zone."""
+    seconds = math.floor(deadline(row) - time.time())
+    if row["state"] not in (FlashSaleCheckouts.UNPAID - {"waiting"}) | {"confirming"} or seconds < 0:
+        return ""
+    text = "Pay within" if row["state"] == "reserved" else "This checkout expires in"
+    timer = f'<strong role="timer" data-seconds-left="{seconds}">{seconds // 60} min {seconds % 60} s</strong>'
+    return f'<p class="note">{text} {timer}.</p><script type="module" src="/static/deadline.js"></script>'
 
 
 def seconds_until_refresh(row: Row) -> int | None:

@@ -6,7 +6,7 @@ has seen it, so that a buyer who has left does not keep a unit from the next one
 
 import json
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from sqlite3 import Row
 
 from checkout import Changes, Checkouts, expiry, new_key
@@ -22,6 +22,8 @@ UNSEEN_OFFER = "offered"  # The reason of a reserved checkout whose offer has no
 class FlashSaleCheckouts(Checkouts):
     limit_group: str  # The product to which purchase tokens admit a buyer.
     wait_ms: int = 0
+    # The last known position of each waiting checkout. The worker reads the entries anyway, so pages need not.
+    places: dict[str, int | None] = field(default_factory=dict[str, int | None])
 
     UNPAID = Checkouts.UNPAID | {"joining", "waiting"}
 
@@ -40,6 +42,9 @@ class FlashSaleCheckouts(Checkouts):
 
     def work(self) -> None:
         Checkouts.work(replace(self, wait_ms=0))  # Waiting for stock would delay the other checkouts.
+        for checkout_id in list(self.places):
+            if self.get(checkout_id)["state"] != "waiting":
+                self.places.pop(checkout_id, None)
 
     def take_step(self, row: Row) -> Changes | None:
         if row["state"] in STATES_WITH_TOKEN and not row["request_key"].startswith(PURCHASE_TOKEN_PREFIX):
@@ -66,6 +71,7 @@ class FlashSaleCheckouts(Checkouts):
         entry = self.stockade.get_reservation(row["reservation_id"])
         match entry["status"]:
             case "waiting":
+                self.places[row["id"]] = entry.get("place")
                 return None
             case "reserved":
                 return {"state": "reserved", "expires_at": expiry(entry), "reason": UNSEEN_OFFER}

@@ -19,6 +19,8 @@ class Level(TypedDict):
 
     label: str
     opens_at_ms: int | None  # In Unix time. It is None once the sale has started.
+    draw_ends_at_ms: int | None  # It is None unless a draw is scheduled or running.
+    ends_at_ms: int | None
     is_paused: bool
     is_sold_out: bool
     offers_waitlist: bool
@@ -28,14 +30,18 @@ class Level(TypedDict):
 Stock = dict[str, Level]  # It omits the SKUs that Stockade does not have.
 
 
-def opens_at_ms(availability: Availability) -> int | None:
-    if "opens_at" not in availability:
+def unix_ms(timestamp: str | None) -> int | None:
+    if timestamp is None:
         return None
-    return round(datetime.fromisoformat(availability["opens_at"].replace("Z", "+00:00")).timestamp() * 1000)
+    return round(datetime.fromisoformat(timestamp.replace("Z", "+00:00")).timestamp() * 1000)
 
 
 def has_long_waitlist(availability: Availability) -> bool:
     return availability.get("waiting", 0) >= WAITLIST_LENGTH
+
+
+def offers_waitlist(availability: Availability) -> bool:
+    return availability["status"] == "sold_out" and not has_long_waitlist(availability)
 
 
 def is_gone(availability: Availability) -> bool:
@@ -56,10 +62,12 @@ def label(availability: Availability) -> str:
 def level(availability: Availability) -> Level:
     return {
         "label": label(availability),
-        "opens_at_ms": opens_at_ms(availability),
+        "opens_at_ms": unix_ms(availability.get("opens_at")),
+        "draw_ends_at_ms": unix_ms(availability.get("draw_ends_at")),
+        "ends_at_ms": unix_ms(availability.get("ends_at")),
         "is_paused": availability["status"] == "paused",
         "is_sold_out": availability["status"] == "sold_out",
-        "offers_waitlist": availability["status"] == "sold_out" and not has_long_waitlist(availability),
+        "offers_waitlist": offers_waitlist(availability),
         "is_gone": is_gone(availability),
     }
 

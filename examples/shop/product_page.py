@@ -5,7 +5,7 @@ import time
 from html import escape
 from sqlite3 import Row
 
-from catalog import ITEMS, SIZES
+from catalog import ITEMS, MAX_PAIRS, SIZES
 from live_stock import Stock
 from pages import page, price
 
@@ -41,6 +41,8 @@ def form_page(order_id: str, stock: Stock | None, cart: dict[str, int], buyer: s
                     for sku in SIZES)
     socks = choice("socks", 'type="checkbox" name="socks" value="1"', f'Add socks for {price(ITEMS["socks"].cents)}')
     pairs = sum(cart.get(sku, 0) for sku in SIZES) or 1
+    quantities = "".join(f'<option{" selected" if count == pairs else ""}>{count}' for count in range(1, MAX_PAIRS + 1))
+    limit = "1 pair" if MAX_PAIRS == 1 else f"{MAX_PAIRS} pairs"
     return page("Trail shoe", f"""
 {checkout_notice(row)}
 <article class="card product">
@@ -50,14 +52,14 @@ def form_page(order_id: str, stock: Stock | None, cart: dict[str, int], buyer: s
       <p class="eyebrow">Limited edition</p>
       <h1>Trail shoe</h1>
       <p class="price">{price(ITEMS[SIZES[0]].cents)}</p>
-      <p class="note">A light shoe for wet rock and long descents.<br>A limit per buyer applies.</p>
+      <p class="note">A light shoe for wet rock and long descents.<br>At most {limit} per buyer.</p>
     </div>
-    {opening_notice(stock or {})}
+    {"" if is_editing else launch_panel(stock or {})}
     <input type="hidden" name="order" value="{escape(order_id)}">
     <fieldset><legend>Size</legend><div class="sizes">{sizes}</div></fieldset>
     {socks}
     <div class="fields">
-      <label>Pairs <input type="number" name="quantity" value="{pairs}" min="1" max="9" required></label>
+      <label>Pairs <select name="quantity" required>{quantities}</select></label>
       <label>Your name <input name="buyer" value="{escape(buyer)}" maxlength="32" autocomplete="name" required></label>
     </div>
     {EDIT_CONTROLS if is_editing else launch_controls(stock or {}, row)}
@@ -66,8 +68,8 @@ def form_page(order_id: str, stock: Stock | None, cart: dict[str, int], buyer: s
 
 
 def checkout_notice(row: Row | None) -> str:
-    if not row or row["state"] == "failed":
-        return ""
+    if not row or row["state"] == "failed":  # The script shows this notice if the browser has an open checkout.
+        return '<p class="notice" role="status" hidden>You have an open checkout. <a>Go to your checkout</a></p>'
     if row["payment_id"]:
         text = f'You have already placed order {escape(row["order_id"])}. This cart starts a new order.'
         link_text = "View that order"
@@ -77,26 +79,30 @@ def checkout_notice(row: Row | None) -> str:
     return f'<p class="notice" role="status">{text} <a href="/checkouts/{row["id"]}">{link_text}</a></p>'
 
 
-def opening_ms(stock: Stock) -> int | None:
-    return next((level["opens_at_ms"] for level in stock.values() if level["opens_at_ms"]), None)
+def opening_text(stock: Stock) -> str:
+    if opening := next((level["opens_at_ms"] for level in stock.values() if level["opens_at_ms"]), None):
+        return time.strftime("The sale opens on %d %B %Y at %H:%M %Z", time.localtime(opening / 1000))
+    return "A draw is running." if any(level["draw_ends_at_ms"] for level in stock.values()) else ""
 
 
-def opening_notice(stock: Stock) -> str:
-    opening = opening_ms(stock)
-    when = time.strftime("%d %B %Y at %H:%M %Z", time.localtime(opening / 1000)) if opening else ""
-    return f"""<p id="opening" class="countdown" {"" if opening else "hidden"}>
-      <span>The sale opens on <time>{when}</time></span> <strong role="timer"></strong>
-    </p>"""
+def launch_panel(stock: Stock) -> str:
+    """Returns the panel that shows one countdown at a time, together with what the buyer has to do."""
+    text = opening_text(stock)
+    return f"""<div id="launch">
+      <p id="opening" class="countdown" {"" if text else "hidden"}>
+        <span>{text}</span> <strong role="timer"></strong> <noscript>Turn on JavaScript to take part.</noscript>
+      </p>
+      <p id="fairness" hidden>Each buyer gets a random turn, so arriving earlier gives no advantage.</p>
+      <p id="turn" class="countdown" hidden><span>Your turn is in</span> <strong role="timer"></strong></p>
+      <p id="status" role="status"></p>
+    </div>"""
 
 
 def launch_controls(stock: Stock, row: Row | None) -> str:
     """Returns the buttons of a new cart, with the script that waits for the buyer's turn."""
     was_rejected = row and row["reason"] == "insufficient-stock"
     offers_waitlist = was_rejected or any(stock[sku]["offers_waitlist"] for sku in SIZES if sku in stock)
-    return f"""<p id="turn" class="countdown" hidden><span>Your turn is in</span> <strong role="timer"></strong></p>
-    <p id="fairness" class="note">Turns in a draw are random, so arriving earlier gives no advantage.</p>
-    <p id="status" role="status"></p>
-    <div class="actions">
+    return f"""<div class="actions">
       <button id="check-out" class="primary">Check out</button>
       <button name="waitlist" value="1" {"" if offers_waitlist else "hidden"}>Join the waitlist</button>
       <button id="stop" type="button">Stop waiting</button>

@@ -30,8 +30,9 @@ create_sku() {
   "$stockade" sku get "$1" --ops-url "$admin_url" >/dev/null 2>&1 ||
     "$stockade" sku put "$@" --ops-url "$admin_url" >/dev/null
 }
+max_pairs=$(sed -n 's/^MAX_PAIRS = //p' "$here/catalog.py")
 for size in 41 42 43; do
-  create_sku shoe-$size --on-hand "${SHOP_PAIRS:-2}" --limit-group shoe --max-per-buyer 2 --buyer-required --require-token
+  create_sku shoe-$size --on-hand "${SHOP_PAIRS:-2}" --limit-group shoe --max-per-buyer "$max_pairs" --buyer-required --require-token
 done
 create_sku socks --on-hand 100
 

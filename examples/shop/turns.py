@@ -3,9 +3,9 @@
 from sqlite3 import Row
 from typing import Literal, TypedDict
 
-from catalog import catalog_price
+from catalog import MAX_PAIRS, catalog_price
 from flash_sale import FlashSaleCheckouts
-from live_stock import is_gone, opens_at_ms
+from live_stock import is_gone, offers_waitlist, unix_ms
 from stockade import Line, StockadeError
 
 
@@ -22,15 +22,21 @@ class Served(TypedDict):
 
 
 class NotServed(TypedDict):
-    outcome: Literal["gone", "retry"]
+    outcome: Literal["gone", "ended", "retry"]
 
 
 Outcome = Early | Served | NotServed
 
 
-def take_turn(checkouts: FlashSaleCheckouts, order_id: str, buyer_id: str, lines: list[Line]) -> Outcome:
-    """Reserves the cart, or joins the waitlist of its first line. A call before the buyer's turn writes nothing."""
+def take_turn(checkouts: FlashSaleCheckouts, order_id: str, buyer_id: str, lines: list[Line],
+              wants_waitlist: bool = False) -> Outcome:
+    """Reserves the cart, or joins the waitlist of its first line. A call before the buyer's turn writes nothing.
+
+    With wants_waitlist, the buyer joins even if all pairs are paid for, and waits for a restock.
+    """
     shoes = lines[0]
+    if shoes["quantity"] > MAX_PAIRS:  # Stockade would report this only at the turn.
+        raise ValueError(f"The order exceeds the limit per buyer. Choose a quantity of at most {MAX_PAIRS}.")
     if existing := checkouts.find(order_id, buyer_id):  # The buyer may already have the last pair, or an entry.
         is_sold_out = existing["state"] in ("joining", "waiting")
     else:
@@ -38,11 +44,13 @@ def take_turn(checkouts: FlashSaleCheckouts, order_id: str, buyer_id: str, lines
             availability = checkouts.stockade.availability(shoes["sku"], buyer_id=buyer_id)
         except StockadeError as error:
             return {"outcome": "gone" if error.code == "sku-not-found" else "retry"}
-        if turn_ms := opens_at_ms(availability):
+        if availability["status"] == "ended":  # This includes a buyer whose turn lies after the end.
+            return {"outcome": "ended"}
+        if turn_ms := unix_ms(availability.get("opens_at")):
             return {"outcome": "early", "turn_ms": turn_ms}
         if availability["status"] == "paused":
             return {"outcome": "retry"}
-        if is_gone(availability):
+        if is_gone(availability) and not (wants_waitlist and offers_waitlist(availability)):
             return {"outcome": "gone"}
         is_sold_out = availability["sold_out"]
 

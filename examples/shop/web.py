@@ -26,7 +26,8 @@ MAX_FORM_BYTES = 4096
 CONTENT_TYPES = {".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
 STATIC_FILES = {path.name: path for path in Path(__file__).with_name("static").iterdir()}
 
-# A CDN can share these responses among all visitors. No other response may be cached.
+# A CDN can share these responses among all visitors. Some CDNs also cache other responses despite no-store, so a
+# GET response has personal data only if its URL has the secret ID of a checkout. It never depends on a cookie.
 PUBLIC = {"Cache-Control": f"public, max-age={REFRESH_SECONDS}"}
 
 
@@ -82,12 +83,9 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         match urlsplit(self.path).path.split("/")[1:]:
             case [""]:
-                order_id, row = self.current_order()
-                self.respond(200, product_page.render(order_id, self.stock, row), order_cookie(order_id))
+                self.respond(200, product_page.render("", self.stock))
             case ["stock.json"]:
                 self.respond_json(self.stock, PUBLIC)
-            case ["time"]:
-                self.respond_json({"now_ms": round(time.time() * 1000)})
             case ["static", name] if name in STATIC_FILES:
                 path = STATIC_FILES[name]
                 self.respond(200, path.read_text(), PUBLIC | {"Content-Type": CONTENT_TYPES[path.suffix]})
@@ -104,10 +102,16 @@ class Handler(BaseHTTPRequestHandler):
         try:
             form = self.read_form()
             match self.path.split("/")[1:]:
+                case ["time"]:
+                    self.respond_json({"now_ms": round(time.time() * 1000)})
+                case ["order"]:
+                    order_id, row = self.current_order(form.get("order"))
+                    order = {"order": order_id, "checkout_id": row["id"] if row else None}
+                    self.respond_json(order, order_cookie(order_id))
                 case ["checkouts"]:
-                    self.check_out(form)
+                    self.check_out(self.with_order(form))
                 case ["turn"]:
-                    self.take_turn(form)
+                    self.take_turn(self.with_order(form))
                 case ["checkouts", checkout_id, action] if self.exists(checkout_id):
                     self.show(self.act(checkout_id, action, form))
                 case _:
@@ -124,7 +128,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def take_turn(self, form: dict[str, str]) -> None:
         try:
-            self.respond_json(take_turn(self.checkouts, *order_of(form)))
+            self.respond_json(take_turn(self.checkouts, *order_of(form), wants_waitlist="waitlist" in form))
         except OrderBusy:
             self.fail(409, "This order already has another cart.")
 
@@ -186,7 +190,9 @@ class Handler(BaseHTTPRequestHandler):
             order = self.reservation(row) if stock else None  # During an outage, the page waits for only one timeout.
             if order:
                 row = self.checkouts.end_if_released(row, order)
-            self.respond(200, checkout_page.render(row, order, self.checkouts.parcel(row), payments, stock or {}))
+            place = self.checkouts.places.get(row["id"])
+            progress = checkout_page.Progress(place, payments, self.checkouts.parcel(row))
+            self.respond(200, checkout_page.render(row, order, progress, stock or {}))
 
     def reservation(self, row: Row) -> Reservation | None:
         """Returns the reservation of an open cart or a paid order, or None if Stockade cannot provide it."""
@@ -197,13 +203,18 @@ class Handler(BaseHTTPRequestHandler):
         except StockadeError:
             return None
 
-    def current_order(self) -> tuple[str, Row | None]:
-        """Returns the browser's order number and its open checkout. After a sale, it starts a new order."""
+    def with_order(self, form: dict[str, str]) -> dict[str, str]:
+        """Adds the order number, which the form lacks in a browser without JavaScript."""
+        return form if "order" in form else form | {"order": self.current_order()[0]}
+
+    def current_order(self, of_page: str | None = None) -> tuple[str, Row | None]:
+        """Returns the page's or else the browser's order number, and its open checkout. A sale starts a new order."""
         cookie = SimpleCookie(self.headers["Cookie"]).get("order")
-        if not cookie or not is_order_number(cookie.value):
+        order_id = of_page or (cookie.value if cookie else "")
+        if not is_order_number(order_id):
             return self.unused_order(), None
-        row = self.live_checkout(cookie.value)
-        return (self.unused_order(), None) if row and is_placed(row) else (cookie.value, row)
+        row = self.live_checkout(order_id)
+        return (self.unused_order(), None) if row and is_placed(row) else (order_id, row)
 
     def unused_order(self) -> str:
         order_id = new_order_number()

@@ -4,6 +4,9 @@ import (
 	"bufio"
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -77,7 +80,7 @@ func TestShopLaunch(t *testing.T) {
 	for sku, pairs := range map[string]int{"shoe-41": 1, "shoe-42": 3, "shoe-43": 0} {
 		b.callAPI(http.MethodPut, b.adminURL+"/v1/skus/"+sku, fmt.Sprintf(`{"on_hand":%d}`, pairs), nil)
 	}
-	s := shopPage{browser: b, url: startShop(t, b.dataURL)}
+	s := shopPage{browser: b, url: startCDN(t, startShop(t, b.dataURL))}
 	script := cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: fastClock}
 	if _, err := chromedp.Call(b.ctx, cdppage.AddScriptToEvaluateOnNewDocument, script); err != nil {
 		t.Fatal(err)
@@ -89,6 +92,9 @@ func TestShopLaunch(t *testing.T) {
 		step{"gone", s.checkGoneSize},
 		step{"gone after a pause", s.checkGoneAfterPause},
 		step{"lost responses", s.checkLostResponses},
+		step{"late visitor", s.checkLateVisitor},
+		step{"end during the draw", s.checkEndDuringDraw},
+		step{"size comes back", s.checkSizeComesBack},
 	)
 }
 
@@ -109,19 +115,64 @@ func startShop(t *testing.T, dataURL string) string {
 	}
 	t.Cleanup(func() { _ = cmd.Wait() }) // The end of the test's context kills the shop.
 	line, err := bufio.NewReader(output).ReadString('\n')
-	url, found := strings.CutPrefix(strings.TrimSpace(line), "The shop is at ")
+	address, found := strings.CutPrefix(strings.TrimSpace(line), "The shop is at ")
 	if !found {
 		t.Fatalf("the shop printed %q and %v, want its address", line, err)
 	}
-	return url
+	return address
+}
+
+// startCDN runs a proxy that lets browsers keep the shop's public responses for hours, and returns its URL.
+func startCDN(t *testing.T, shopURL string) string {
+	t.Helper()
+	origin, err := url.Parse(shopURL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	proxy := httputil.NewSingleHostReverseProxy(origin)
+	proxy.ModifyResponse = func(response *http.Response) error {
+		if strings.HasPrefix(response.Header.Get("Cache-Control"), "public") {
+			response.Header.Set("Cache-Control", "public, max-age=14400")
+		}
+		return nil
+	}
+	server := httptest.NewServer(proxy)
+	t.Cleanup(server.Close)
+	return server.URL
 }
 
 // scheduleDraw lets a draw of two seconds start after a delay.
 func (s shopPage) scheduleDraw(delay time.Duration) {
 	s.t.Helper()
 	start := s.shardTime("shoe-41").Add(delay).Format(time.RFC3339)
-	rules := fmt.Sprintf(`{"prefix":"shoe-","rules":{"sale_starts_at":%q,"draw_seconds":2}}`, start)
-	s.callAPI(http.MethodPost, s.adminURL+"/v1/bulk", rules, nil)
+	s.changePolicy(fmt.Sprintf(`{"sale_starts_at":%q,"draw_seconds":2}`, start))
+}
+
+// changePolicy patches all sizes. Unlike a bulk change, a patch can set a start in the past.
+func (s shopPage) changePolicy(patch string) {
+	s.t.Helper()
+	for _, sku := range []string{"shoe-41", "shoe-42", "shoe-43"} {
+		s.callAPI(http.MethodPatch, s.adminURL+"/v1/skus/"+sku, patch, nil)
+	}
+}
+
+// startLongDraw starts a draw of one day, and returns a new buyer whose turn is more than two hours away.
+func (s shopPage) startLongDraw(namePrefix string) string {
+	s.t.Helper()
+	start := s.shardTime("shoe-41")
+	s.changePolicy(fmt.Sprintf(`{"sale_starts_at":%q,"draw_seconds":86400}`, start.Format(time.RFC3339)))
+	for number := range 10 {
+		buyer := fmt.Sprint(namePrefix, number)
+		var sale struct {
+			Turn time.Time `json:"opens_at"`
+		}
+		s.callAPI(http.MethodGet, s.dataURL+"/v1/skus/shoe-41/availability?consistency=strong&buyer_id="+buyer, "", &sale)
+		if sale.Turn.Sub(start) > 2*time.Hour {
+			return buyer
+		}
+	}
+	s.t.Fatal("ten buyers have turns in the first twelfth of the draw, want nearly all turns to be later")
+	return ""
 }
 
 // enter chooses a size on the product page, and submits the form.
@@ -175,6 +226,9 @@ func (s shopPage) checkCountdown() {
 	s.do(chromedp.Reload())
 	s.waitForMinutes("#turn")
 	s.checkViewModes("shop-turn")
+	if eval[bool](s.browser, "document.querySelector('#opening').checkVisibility()") {
+		s.t.Error("the page shows two countdowns, want only that of the turn")
+	}
 	if calls := eval[int](s.browser, "calls"); calls != 1 {
 		s.t.Errorf("the page has asked for its turn %d times, want once", calls)
 	}
@@ -232,6 +286,7 @@ func (s shopPage) checkGoneSize() {
 	s.waitForMinutes("#opening")
 	s.enter("cy", "shoe-41")
 	s.waitForMinutes("#turn")
+	s.waitForText("Size 41 is gone. Choose another size")
 	s.scheduleDraw(4 * time.Second)
 	s.waitForText("Sorry, size 41 is gone.")
 	if calls := eval[int](s.browser, "calls"); calls != 2 {
@@ -274,6 +329,7 @@ func (s shopPage) checkLostResponses() {
 	// The reloaded page would otherwise find the reservation by itself, and leave before the click.
 	eval[any](s.browser, "sessionStorage.isOffline = true; null")
 	s.do(chromedp.Reload())
+	s.waitForText("You have an open checkout")
 	s.click(".notice a")
 	s.clickButton("Pay $120.00")
 	s.waitForText("Thank you")
@@ -282,5 +338,51 @@ func (s shopPage) checkLostResponses() {
 	s.waitFor("stockReads > 2 || document.title.startsWith('Your cart is reserved')")
 	if eval[bool](s.browser, "location.pathname !== '/' || !!document.querySelector('form.waiting')") {
 		s.t.Error("the page has called for a second pair, want it to wait for a click")
+	}
+}
+
+// checkLateVisitor checks that a visitor learns of a running draw, and joins the waitlist only at the turn. The page
+// must follow when staff shorten the draw, and when they remove it.
+func (s shopPage) checkLateVisitor() {
+	buyer := s.startLongDraw("flo")
+	s.openProductPage()
+	s.waitForText("A draw is running. It ends in")
+	s.fill("[name=buyer]", buyer)
+	s.click("[value=shoe-43]")
+	s.checkViewModes("shop-late-visitor")
+	s.clickButton("Join the waitlist")
+	s.waitForText("At your turn, it joins the waitlist")
+	eval[any](s.browser, "calls = 0")
+	s.changePolicy(`{"draw_seconds":43200}`)
+	s.waitFor("calls > 0")
+	s.waitForText("Your turn is in")
+	s.changePolicy(`{"sale_starts_at":null,"draw_seconds":null}`)
+	s.waitForText("You are number 1 on the waitlist")
+}
+
+// checkEndDuringDraw checks that the page stops waiting for a turn that lies after the end of the sale.
+func (s shopPage) checkEndDuringDraw() {
+	buyer := s.startLongDraw("gus")
+	s.openProductPage()
+	s.waitForText("A draw is running. It ends in")
+	s.enter(buyer, "shoe-42")
+	s.waitForText("Your turn is in")
+	end := s.shardTime("shoe-42").Add(time.Hour).Format(time.RFC3339)
+	s.changePolicy(fmt.Sprintf(`{"sale_ends_at":%q}`, end))
+	s.waitForText("Sorry, the sale has ended.")
+	s.changePolicy(`{"sale_starts_at":null,"sale_ends_at":null,"draw_seconds":null}`)
+	s.waitForText("You can try again.")
+}
+
+// checkSizeComesBack checks that the page stops calling a size gone once it is back, and then waits for a click.
+func (s shopPage) checkSizeComesBack() {
+	s.openProductPage()
+	s.waitFor("stockReads > 0")
+	s.enter("hal", "shoe-41")
+	s.waitForText("Sorry, size 41 is gone.")
+	s.changePolicy(`{"backorder_limit":5}`)
+	s.waitForText("You can try size 41 again.")
+	if calls := eval[int](s.browser, "calls"); calls != 1 {
+		s.t.Errorf("the page has called %d times, want only once for the click", calls)
 	}
 }

@@ -25,7 +25,7 @@ export function shopTime() {
  */
 export async function synchronizeClock(signal) {
   if (shopTime() !== undefined) return
-  const response = await fetch('/time', { signal })
+  const response = await fetch('/time', { method: 'POST', signal }) // No CDN caches a POST.
   if (!response.ok) throw new Error(`The shop's clock returned ${response.status}`)
   /** @type {{ now_ms: number }} */
   const { now_ms } = await response.json()

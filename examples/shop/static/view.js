@@ -5,6 +5,8 @@
  * @typedef {object} Level
  * @property {string} label
  * @property {number | null} opens_at_ms
+ * @property {number | null} draw_ends_at_ms
+ * @property {number | null} ends_at_ms
  * @property {boolean} is_paused
  * @property {boolean} is_sold_out
  * @property {boolean} offers_waitlist
@@ -26,8 +28,9 @@ function find(selector, type) {
 }
 
 export const form = find('.product form', HTMLFormElement)
-export const checkOutButton = find('#check-out', HTMLButtonElement)
+export const waitlistButton = find('[name=waitlist]', HTMLButtonElement)
 export const stopButton = find('#stop', HTMLButtonElement)
+const checkOutButton = find('#check-out', HTMLButtonElement)
 const opening = find('#opening', HTMLElement)
 const status = find('#status', HTMLElement)
 const turn = find('#turn', HTMLElement)
@@ -37,12 +40,40 @@ export function readForm() {
   return new URLSearchParams([...new FormData(form)].map(([name, value]) => [name, String(value)]))
 }
 
+/** @returns {string} */
+export function chosenSku() {
+  return readForm().get('sku') ?? ''
+}
+
+/**
+ * @param {string} sku
+ * @returns {string}
+ */
+export function sizeOf(sku) {
+  return sku.replace('shoe-', '')
+}
+
+/**
+ * Puts the order number into the form, and links to the order's open checkout if it has one.
+ * @param {string} order
+ * @param {string | null} checkoutId
+ * @returns {void}
+ */
+export function showOrder(order, checkoutId) {
+  find('[name=order]', HTMLInputElement).value = order
+  const notice = find('.notice', HTMLElement)
+  if (!checkoutId || !notice.hidden) return
+  find('.notice a', HTMLAnchorElement).href = `/checkouts/${checkoutId}`
+  notice.hidden = false
+}
+
 /**
  * Restores the buyer's choices. The form keeps its order number.
  * @param {URLSearchParams} values
  * @returns {void}
  */
 export function fillForm(values) {
+  find('[name=quantity]', HTMLSelectElement).value = values.get('quantity') ?? '1'
   for (const input of form.querySelectorAll('input')) {
     if (input.type === 'radio' || input.type === 'checkbox') {
       input.checked = values.get(input.name) === input.value
@@ -63,7 +94,7 @@ export function showStock(stock) {
     find(`[data-sku="${sku}"] input`, HTMLInputElement).disabled = false
     find(`[data-sku="${sku}"] small`, HTMLElement).textContent = level.label
   }
-  find('[name=waitlist]', HTMLElement).hidden = !stock[readForm().get('sku') ?? '']?.offers_waitlist
+  waitlistButton.hidden = !stock[chosenSku()]?.offers_waitlist
 }
 
 /**
@@ -78,18 +109,23 @@ function formatCountdown(ms) {
 }
 
 /**
- * Shows the time until the sale opens, or hides it once the sale is open.
- * @param {number} openingMs
+ * Shows the time until the sale opens, and then the time until its draw ends.
+ * @param {Level | undefined} level
  * @param {number} nowMs
  * @returns {void}
  */
-export function showOpening(openingMs, nowMs) {
-  opening.hidden = openingMs <= nowMs
+export function showOpening(level, nowMs) {
+  const startMs = level?.opens_at_ms ?? 0
+  const lastTurnMs = level?.draw_ends_at_ms ?? 0
+  opening.hidden = Math.max(startMs, lastTurnMs) <= nowMs
+  find('#fairness', HTMLElement).hidden = lastTurnMs <= nowMs
   checkOutButton.textContent = opening.hidden ? 'Check out' : 'Reserve at my turn'
   if (opening.hidden) return
-  const date = new Date(openingMs).toLocaleString('en', { dateStyle: 'long', timeStyle: 'short' })
-  find('#opening time', HTMLElement).textContent = date
-  find('#opening strong', HTMLElement).textContent = formatCountdown(openingMs - nowMs)
+  const hasStarted = startMs <= nowMs
+  const date = new Date(startMs).toLocaleString('en', { dateStyle: 'long', timeStyle: 'short' })
+  const text = hasStarted ? 'A draw is running. It ends in' : `The sale opens on ${date}`
+  find('#opening span', HTMLElement).textContent = text
+  find('#opening strong', HTMLElement).textContent = formatCountdown((hasStarted ? lastTurnMs : startMs) - nowMs)
 }
 
 /**
@@ -112,4 +148,12 @@ export function showStatus(text, isWaiting) {
   if (status.textContent !== text) status.textContent = text // A screen reader announces every assignment.
   form.classList.toggle('waiting', isWaiting)
   find('[name=buyer]', HTMLInputElement).readOnly = isWaiting // The turn belongs to this buyer.
+}
+
+/**
+ * Scrolls to the status, which a small screen may not show together with the buttons.
+ * @returns {void}
+ */
+export function revealStatus() {
+  find('#launch', HTMLElement).scrollIntoView({ block: 'center' })
 }

@@ -69,7 +69,7 @@ class ShopProcess:
         return self.submit(self.request("/")[1], **form)
 
     def submit(self, product_page: str, **form: str) -> str:
-        order = find(r'name="order" value="([\w-]+)"', product_page)
+        order = find(r'name="order" value="([\w-]*)"', product_page)
         return self.request("/checkouts", {"order": order, **form})[1]
 
     def click(self, page: str, action: str, **form: str) -> str:

@@ -64,6 +64,17 @@ class TurnTest(unittest.TestCase):
         self.wait_for_label("out of stock")
         self.assertEqual(self.take_turn("ben"), {"outcome": "gone"})
 
+    def test_buyer_can_ask_to_wait_for_a_restock(self) -> None:
+        self.sale.buy()
+        self.wait_for_label("out of stock")
+        take_turn(self.sale.shop(), "order-ben", "ben", self.lines, wants_waitlist=True)
+        self.sale.expect_state("waiting")
+
+    def test_buyer_learns_that_the_sale_has_ended(self) -> None:
+        self.cluster.admin.patch_sku(self.sale.sku, sale_ends_at="2020-01-01T00:00:00Z")
+        self.wait_for_label("ended")
+        self.assertEqual(self.take_turn("ann"), {"outcome": "ended"})
+
     def test_buyer_who_just_misses_the_last_pair_waits(self) -> None:
         def overtake(point: str) -> None:
             if point == "after availability":
@@ -104,8 +115,8 @@ class TurnTest(unittest.TestCase):
         live.refresh()
         with Server(("127.0.0.1", 0), self.sale.shop(stockade), live) as server:
             threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
-            for path in "/", "/stock.json", "/time":
-                build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{server.server_port}{path}").close()
+            for path, body in ("/", None), ("/stock.json", None), ("/time", b""), ("/order", b""):
+                build_opener(ProxyHandler({})).open(f"http://127.0.0.1:{server.server_port}{path}", body).close()
             server.shutdown()
         self.assertEqual(calls, ["before availabilities", "after availabilities"])
 

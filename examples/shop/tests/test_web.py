@@ -80,19 +80,36 @@ class WebTest(unittest.TestCase):
     def test_product_page_leads_to_the_open_checkout(self) -> None:
         shop = self.start()
         shop.check_out(buyer="ed", sku="shoe-41")
-        link = f'href="/checkouts/{self.checkouts()[0]["id"]}"'
-        self.assertIn(link, shop.request("/")[1])
+        checkout_id = self.checkouts()[0]["id"]
+        self.assertEqual(shop.json("/order", {})["checkout_id"], checkout_id)
         shop.browser = build_opener(ProxyHandler({}), HTTPCookieProcessor(CookieJar()))  # This is a second device.
-        self.assertNotIn(link, shop.request("/")[1])
+        self.assertIsNone(shop.json("/order", {})["checkout_id"])
         shop.check_out(buyer="ed", sku="shoe-41")
-        self.assertIn(link, shop.request("/")[1])
+        self.assertEqual(shop.json("/order", {})["checkout_id"], checkout_id)
+
+    def test_cached_product_page_hands_over_no_reservation(self) -> None:
+        shop = self.start()
+        shop.check_out(buyer="kim", sku="shoe-41")
+        cached_page = shop.request("/")[1]
+        for column in "id", "order_id", "buyer_id":
+            self.assertNotIn(self.checkouts()[0][column], cached_page)
+        shop.browser = build_opener(ProxyHandler({}))  # The CDN also removes cookies.
+        for buyer in "lou", "max":
+            shop.submit(cached_page, buyer=buyer, sku="shoe-41")
+        self.assertCountEqual([row["buyer_id"] for row in self.checkouts()], ["kim", "lou", "max"])
+
+    def test_waitlist_page_shows_the_position_and_the_short_offer(self) -> None:
+        self.addCleanup(self.cluster.admin.clear_waitlist, "shoe-42")
+        page = self.start().check_out(buyer="ned", sku="shoe-42", waitlist="1")
+        self.assertRegex(page, "number 1 on the waitlist.*Keep this page open.*60 seconds")
+        self.assertNotIn("data-seconds-left", page)
 
     def test_another_cart_on_the_form_of_a_paid_order(self) -> None:
         shop = self.start()
-        old_form = shop.request("/")[1]
+        old_form = f'name="order" value="{shop.json("/order", {})["order"]}"'  # As the page's script fills it in.
         paid = shop.click(shop.submit(old_form, buyer="flo", sku="shoe-41"), "pay", card="good")
         new_form = shop.submit(old_form, buyer="flo", sku="shoe-41", quantity="2")
-        self.assertIn('name="quantity" value="2"', new_form)
+        self.assertIn("<option selected>2", new_form)
         self.assertIn("Your cart is reserved", shop.submit(new_form, buyer="flo", sku="shoe-41", quantity="2"))
         self.assertIn("Your order was refunded", shop.click(paid, "cancel"))
 
@@ -108,13 +125,21 @@ class WebTest(unittest.TestCase):
         self.assertIn("refunds $129.00", for_buyer)
         self.assertIn("Refund $129.00", for_staff)
 
-    def test_pages_state_no_outdated_limit(self) -> None:
+    def test_limit_is_stated_and_checked_before_the_turn(self) -> None:
+        shop = self.start()
+        page = shop.request("/")[1]
+        self.assertIn("At most 2 pairs", page)
+        self.assertEqual(re.findall(r"<option[^>]*>(\d)", page), ["1", "2"])
+        self.assertEqual(shop.request("/turn", {"buyer": "oz", "sku": "shoe-41", "quantity": "3"})[0], 400)
+        self.assertEqual(self.checkouts(), [])
+
+    def test_rejection_states_no_outdated_limit(self) -> None:
         self.cluster.admin.patch_sku("shoe-41", max_per_buyer=1)
         self.addCleanup(self.cluster.admin.patch_sku, "shoe-41", max_per_buyer=9)
         shop = self.start()
         page = shop.check_out(buyer="hal", sku="shoe-41", quantity="2")
         self.assertIn("would exceed the limit", page)
-        self.assertNotIn("2 pairs", page + shop.request("/")[1])
+        self.assertNotIn("2 pairs", page)
 
     def test_buyer_learns_of_backordered_units(self) -> None:
         self.cluster.admin.patch_sku("shoe-42", backorder_limit=1)
@@ -129,7 +154,7 @@ class WebTest(unittest.TestCase):
     def test_bad_input_changes_nothing(self) -> None:
         shop = self.start()
         valid = {"order": "1", "buyer": "ann", "sku": "shoe-41"}
-        for bad in ({"order": ""}, {"buyer": " "}, {"buyer": "é" * 65}, {"buyer": "a\nb"}, {"sku": "socks"},
+        for bad in ({"order": "\n"}, {"buyer": " "}, {"buyer": "é" * 65}, {"buyer": "a\nb"}, {"sku": "socks"},
                     {"quantity": "0"}, {"quantity": "12"}, {"quantity": "x"}, {"socks": "1", "waitlist": "1"}):
             self.assertEqual(shop.request("/checkouts", valid | bad)[0], 400, bad)
         self.assertEqual(shop.request("/checkouts/unknown")[0], 404)
@@ -143,7 +168,7 @@ class WebTest(unittest.TestCase):
 
     def test_rejected_edit_and_expiry(self) -> None:
         shop = self.start()
-        self.assertRegex(shop.check_out(buyer="bo", sku="shoe-41"), r"Pay by <strong>\d\d:\d\d")
+        self.assertRegex(shop.check_out(buyer="bo", sku="shoe-41"), r"Pay within <strong[^>]*>\d+ min")
         self.assertIn("you keep the cart below", shop.check_out(buyer="bo", sku="shoe-42"))
 
         Database(self.data_dir / "shop.db", SCHEMA).query("UPDATE checkouts SET expires_at = 0")
@@ -183,10 +208,10 @@ class WebTest(unittest.TestCase):
 
     def test_only_the_stock_is_public(self) -> None:
         shop = self.start()
-        for path, caching in ("/stock.json", "public, max-age=1"), ("/time", "no-store"), ("/", "no-store"):
+        for path, caching in ("/stock.json", "public, max-age=1"), ("/", "no-store"):
             with shop.browser.open(shop.url + path) as response:
                 self.assertEqual(response.headers["Cache-Control"], caching, path)
-                self.assertEqual("Set-Cookie" in response.headers, path == "/", path)
+                self.assertNotIn("Set-Cookie", response.headers, path)
 
     def test_pages_work_without_stockade(self) -> None:
         shop = self.start(SHOP_STOCKADE_TOKEN="stk_wrong")
