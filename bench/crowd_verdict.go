@@ -272,7 +272,7 @@ func (a *assessment) attributeProblems() bool {
 	case a.hasOverload:
 		if capacity != nil && capacity.UsefulRate >= a.Settings.Rate {
 			a.note("Over warm connections, the cluster served %s calls per second, which is enough.", formatRate(capacity.UsefulRate))
-			a.advise("Let your application connect before the sale (docs/guides/flash-sale.md), and check that no node failed during the run.")
+			a.advise("Let your application connect before the sale (docs/operations/launch.md), and check that no node failed during the run.")
 		}
 		a.advise(adviceScale)
 	}

@@ -10,7 +10,7 @@ from stockade import Availability, Stockade, StockadeError
 
 REFRESH_SECONDS = 1
 
-# This many waiting buyers can take the units that the winners release. docs/guides/flash-sale.md has the formula.
+# This many waiting buyers can take the units that the winners release. docs/selling/waitlists.md has the formula.
 WAITLIST_LENGTH = 50
 
 

@@ -35,7 +35,7 @@ func TestBench(t *testing.T) {
 		"bench restock --rate 200", "bench batch --batch 20", "bench hot --client", "bench hot --keyed=false",
 	}
 	others := len(runs)
-	for _, page := range []string{"README.md", "bench/README.md"} {
+	for _, page := range []string{"README.md", "docs/operations/load-testing.md"} {
 		for _, m := range documentedBenchCommand.FindAllStringSubmatch(testfile.Read(t, "../../"+page), -1) {
 			if !strings.HasPrefix(m[1], "bench check") { // TestBenchReports covers "bench check".
 				runs = append(runs, m[1])
