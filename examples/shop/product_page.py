@@ -92,7 +92,7 @@ def launch_panel(stock: Stock) -> str:
       <p id="opening" class="countdown" {"" if text else "hidden"}>
         <span>{text}</span> <strong role="timer"></strong> <noscript>Turn on JavaScript to take part.</noscript>
       </p>
-      <p id="fairness" hidden>Each buyer gets a random turn, so arriving earlier gives no advantage.</p>
+      <p id="fairness" hidden></p>
       <p id="turn" class="countdown" hidden><span>Your turn is in</span> <strong role="timer"></strong></p>
       <p id="status" role="status"></p>
     </div>"""

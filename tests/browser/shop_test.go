@@ -369,7 +369,7 @@ func (s shopPage) checkEndDuringDraw() {
 	s.waitForText("Your turn is in")
 	end := s.shardTime("shoe-42").Add(time.Hour).Format(time.RFC3339)
 	s.changePolicy(fmt.Sprintf(`{"sale_ends_at":%q}`, end))
-	s.waitForText("Sorry, the sale has ended.")
+	s.waitForText("Sorry, the sale ends before your turn.")
 	s.changePolicy(`{"sale_starts_at":null,"sale_ends_at":null,"draw_seconds":null}`)
 	s.waitForText("You can try again.")
 }

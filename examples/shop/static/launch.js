@@ -232,7 +232,8 @@ function describeRejection({ reason, sku, atMs }, nowMs) {
   const isStockCurrent = level && nowMs > atMs + STOCK_LAG_MS
   if (reason === 'ended') {
     const hasReopened = isStockCurrent && !hasEndedAt(level, level.draw_ends_at_ms ?? nowMs)
-    return hasReopened ? 'The sale has new times. You can try again.' : 'Sorry, the sale has ended.'
+    if (hasReopened) return 'The sale has new times. You can try again.'
+    return hasEndedAt(level, nowMs) ? 'Sorry, the sale has ended.' : 'Sorry, the sale ends before your turn.'
   }
   const size = view.sizeOf(sku)
   return isStockCurrent && !level.is_gone ? `You can try size ${size} again.` : `Sorry, size ${size} is gone.`

@@ -31,6 +31,7 @@ export const form = find('.product form', HTMLFormElement)
 export const waitlistButton = find('[name=waitlist]', HTMLButtonElement)
 export const stopButton = find('#stop', HTMLButtonElement)
 const checkOutButton = find('#check-out', HTMLButtonElement)
+const fairness = find('#fairness', HTMLElement)
 const opening = find('#opening', HTMLElement)
 const status = find('#status', HTMLElement)
 const turn = find('#turn', HTMLElement)
@@ -118,10 +119,13 @@ export function showOpening(level, nowMs) {
   const startMs = level?.opens_at_ms ?? 0
   const lastTurnMs = level?.draw_ends_at_ms ?? 0
   opening.hidden = Math.max(startMs, lastTurnMs) <= nowMs
-  find('#fairness', HTMLElement).hidden = lastTurnMs <= nowMs
+  fairness.hidden = lastTurnMs <= nowMs
   checkOutButton.textContent = opening.hidden ? 'Check out' : 'Reserve at my turn'
   if (opening.hidden) return
   const hasStarted = startMs <= nowMs
+  fairness.textContent = hasStarted
+    ? 'Each buyer has a random turn. Enter now, so that you do not miss yours.'
+    : 'Each buyer gets a random turn, so arriving earlier gives no advantage.'
   const date = new Date(startMs).toLocaleString('en', { dateStyle: 'long', timeStyle: 'short' })
   const text = hasStarted ? 'A draw is running. It ends in' : `The sale opens on ${date}`
   find('#opening span', HTMLElement).textContent = text
