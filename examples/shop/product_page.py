@@ -42,7 +42,7 @@ def form_page(order_id: str, stock: Stock | None, cart: dict[str, int], buyer: s
     socks = choice("socks", 'type="checkbox" name="socks" value="1"', f'Add socks for {price(ITEMS["socks"].cents)}')
     pairs = sum(cart.get(sku, 0) for sku in SIZES) or 1
     quantities = "".join(f'<option{" selected" if count == pairs else ""}>{count}' for count in range(1, MAX_PAIRS + 1))
-    limit = "1 pair" if MAX_PAIRS == 1 else f"{MAX_PAIRS} pairs"
+    limit = f"{MAX_PAIRS} pairs" if MAX_PAIRS > 1 else "1 pair"
     return page("Trail shoe", f"""
 {checkout_notice(row)}
 <article class="card product">

@@ -26,6 +26,7 @@ def open_shop() -> Server:
         token=os.environ.get("SHOP_STOCKADE_TOKEN", ""),
         ca=os.environ.get("SHOP_STOCKADE_CA"),
         timeout=3,
+        random_start=True,  # Otherwise, all processes of the shop would call the first router.
     )
     checkouts = ShopCheckouts(
         Database(data_dir / "shop.db", SCHEMA),
