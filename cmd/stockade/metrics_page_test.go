@@ -34,7 +34,8 @@ const (
 // with -update. It also checks the series of an idle cluster: their names, their number, and that the alerts find
 // theirs.
 func TestMetricsPage(t *testing.T) {
-	nodes := startMetricsCluster(t, 16)
+	const shards = 16
+	nodes := startMetricsCluster(t, shards)
 	registry := nodes[0].Metrics
 	kinds := gatherMetricTypes(t, registry)
 	var rows []string
@@ -60,6 +61,9 @@ func TestMetricsPage(t *testing.T) {
 	}
 	checkSeriesCount(t, nodes)
 	checkAlerts(t, nodes)
+	if got, err := testutil.GatherAndCount(registry, "stockade_shard_elections_won_total"); err != nil || got != shards {
+		t.Errorf("%d shards have an election counter (error %v), want all %d", got, err, shards)
+	}
 }
 
 // startMetricsCluster starts a new three-node cluster that runs until the test ends.
@@ -191,8 +195,8 @@ func (m metricRow) metricType(live map[string]string) string {
 }
 
 // maxSeries is the most series that a node with 16 shards may export. It applies to the average over all nodes,
-// because a node exports more series for the shards that it leads.
-const maxSeries = 1550
+// because a node exports more series for the shards that it leads. About 450 series are request counters that start at 0.
+const maxSeries = 1960
 
 // checkSeriesCount checks that the nodes export at most maxSeries series on average.
 func checkSeriesCount(t *testing.T, nodes []*server.Service) {

@@ -19,8 +19,8 @@ func diskAndNetworkDelay() string {
 
 // httpDelay is the average time that a request waits for the CPU time of the process that receives it.
 func httpDelay() string {
-	waited := `sum by (instance) (rate(stockade_http_queue_wait_seconds_total[1m]))`
-	return waited + ` / (sum by (instance) (rate(stockade_http_requests_total[1m])) > 0)`
+	waited := `sum by (instance) (rate(stockade_http_queue_wait_seconds_total[$__rate_interval]))`
+	return waited + ` / (sum by (instance) (rate(stockade_http_requests_total[$__rate_interval])) > 0)`
 }
 
 // leaderDelay is the part of each shard's average commit that the disks and the network do not explain.
@@ -32,8 +32,8 @@ func leaderDelay() string {
 
 // meanDuration returns an expression for the average of a histogram, for each value of a label that has observations.
 func meanDuration(histogram, label string) string {
-	rate := func(suffix string) string { return `sum by (` + label + `) (rate(` + histogram + suffix + `[1m]))` }
-	return rate("_sum") + ` / (` + rate("_count") + ` > 0)`
+	sum := func(suffix string) string { return `sum by (` + label + `) (` + rate(histogram+suffix) + `)` }
+	return sum("_sum") + ` / (` + sum("_count") + ` > 0)`
 }
 
 // bottleneckRow returns the panels that show which machines to add, in the order in which to add them.
@@ -42,7 +42,7 @@ func bottleneckRow() Row {
 		{"HTTP delay", "Average time that a request waits for the CPU time of the node or router that receives it. If a line stays above the red threshold, add standalone routers. See docs/operations/scaling.md.", Graph, Seconds,
 			instanceRateQuery(httpDelay()), redThreshold(httpDelayThreshold)},
 		{"Leader delay", "Average time that a commit takes beyond the disk and network delay. If a line stays above the red threshold, first move HTTP requests from the leader to routers, then give the nodes more cores, and only then activate more shards. See docs/operations/scaling.md.", Graph, Seconds,
-			singleQuery(leaderDelay(), "shard {{shard}}"), redThreshold(leaderDelayThreshold)},
+			shardQuery(leaderDelay()), redThreshold(leaderDelayThreshold)},
 		{"Disk and network delay", "Time that a commit can wait for disks and the network, which is two fsyncs and two round trips. If it exceeds the other two delays, only faster disks or a shorter round trip make writes much faster.", Graph, Seconds,
 			singleQuery(diskAndNetworkDelay(), "disks and network"), nil},
 	}}

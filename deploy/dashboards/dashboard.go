@@ -30,9 +30,18 @@ type Kind string
 // These constants are the kinds of panels.
 const (
 	Graph      Kind = "timeseries"
-	SingleStat Kind = "stat"  // the latest value as a large number
-	Table      Kind = "table" // the labels of each series, without its value
+	SingleStat Kind = "stat"   // the latest value as a large number
+	Table      Kind = "table"  // the labels of each series, without its value
+	Totals     Kind = "totals" // a number for each series, which sums up the preceding graph over the selected time range
 )
+
+// grafanaType returns the name of the Grafana plugin that draws this kind of panel.
+func (k Kind) grafanaType() string {
+	if k == Totals {
+		return string(SingleStat)
+	}
+	return string(k)
+}
 
 // Unit is Grafana's name for the unit of a panel's values.
 type Unit string
@@ -86,6 +95,7 @@ type Query struct {
 const (
 	gridWidth   = 24
 	graphHeight = 8
+	tableHeight = 6
 	statHeight  = 4
 	statWidth   = 4
 	graphWidth  = 12
@@ -104,14 +114,21 @@ const recentClusters = `group by (cluster) (last_over_time(stockade_build_info[1
 var metricSelectorPattern = regexp.MustCompile(`\b(?:stockade[_:]|process_|go_)[a-z0-9_:]+\{?|\bup\{`)
 
 // restrictToCluster limits every metric in an expression to the cluster that the user has selected at the top of
-// the dashboard.
+// the dashboard. Alerts without a cluster, such as those of a load balancer, apply to every cluster.
 func restrictToCluster(expr string) string {
+	expr = strings.ReplaceAll(expr, `ALERTS{`, `ALERTS{cluster=~"$cluster|",`)
 	return metricSelectorPattern.ReplaceAllStringFunc(expr, func(name string) string {
 		if name, more := strings.CutSuffix(name, "{"); more {
 			return name + `{cluster="$cluster",`
 		}
 		return name + `{cluster="$cluster"}`
 	})
+}
+
+// linkToOtherDashboards keeps the selected cluster and time range. Grafana's schema requires the empty fields.
+var linkToOtherDashboards = jsonObject{
+	"type": "dashboards", "title": "Stockade", "tags": []string{"stockade"}, "includeVars": true, "keepTime": true,
+	"asDropdown": false, "targetBlank": false, "icon": "", "tooltip": "", "url": "",
 }
 
 // Encode returns the dashboard as JSON for Grafana.
@@ -131,6 +148,7 @@ func (d *Dashboard) Encode() ([]byte, error) {
 				"query": "query_result(" + recentClusters + ")", "regex": `/cluster="([^"]+)"/`,
 			},
 		}},
+		"links":  []jsonObject{linkToOtherDashboards},
 		"panels": l.panels,
 	}, "", "  ")
 	if err != nil {
@@ -152,8 +170,31 @@ func (l *gridLayout) addRow(r Row) {
 		"gridPos": jsonObject{"x": 0, "y": l.y, "w": gridWidth, "h": 1},
 	})
 	l.y++
-	for _, p := range r.Panels {
-		l.addPanel(p)
+	for i, p := range r.Panels {
+		var next Kind
+		if i+1 < len(r.Panels) {
+			next = r.Panels[i+1].Kind
+		}
+		l.addPanel(p, next)
+	}
+}
+
+// panelSize returns the size of a panel. A table shares a line with the tile before it, and totals take their space
+// from the graph before them.
+func panelSize(kind, next Kind) (width, height int) {
+	switch {
+	case kind == Table:
+		return gridWidth - statWidth, tableHeight
+	case next == Table:
+		return statWidth, tableHeight
+	case kind == Totals:
+		return statWidth, graphHeight
+	case next == Totals:
+		return graphWidth - statWidth, graphHeight
+	case kind == SingleStat:
+		return statWidth, statHeight
+	default:
+		return graphWidth, graphHeight
 	}
 }
 
@@ -162,11 +203,8 @@ func (l *gridLayout) startNewLine() {
 	l.x, l.lineHeight = 0, 0
 }
 
-func (l *gridLayout) addPanel(p Panel) {
-	w, h := graphWidth, graphHeight
-	if p.Kind == SingleStat {
-		w, h = statWidth, statHeight
-	}
+func (l *gridLayout) addPanel(p Panel, next Kind) {
+	w, h := panelSize(p.Kind, next)
 	if l.x+w > gridWidth || h != l.lineHeight { // Tiles and graphs do not share a line.
 		l.startNewLine()
 	}
@@ -182,7 +220,7 @@ func (l *gridLayout) addPanel(p Panel) {
 		targets = append(targets, target)
 	}
 	panel := jsonObject{
-		"id": len(l.panels) + 1, "type": string(p.Kind), "title": p.Title, "description": p.Description,
+		"id": len(l.panels) + 1, "type": p.Kind.grafanaType(), "title": p.Title, "description": p.Description,
 		"gridPos": jsonObject{"x": l.x, "y": l.y, "w": w, "h": h}, "datasource": selectedDatasource, "targets": targets,
 		"fieldConfig": jsonObject{"overrides": seriesOverrides(p), "defaults": fieldDefaults(p)},
 		"options":     panelOptions(p.Kind),
@@ -208,10 +246,13 @@ func fieldDefaults(p Panel) jsonObject {
 		}
 	}
 	defaults := jsonObject{
-		"unit": string(p.Unit), "min": 0,
+		"unit":  string(p.Unit),
 		"color": colorScheme(p), "thresholds": jsonObject{"mode": "absolute", "steps": steps},
 	}
-	if p.Kind == SingleStat {
+	if p.Kind == Totals && p.Unit == Exact {
+		defaults["decimals"] = 0 // The total of a restarted process is an estimate.
+	}
+	if p.Kind == SingleStat || p.Kind == Totals {
 		defaults["mappings"] = mappings
 	}
 	if p.Kind == Graph {
@@ -221,12 +262,12 @@ func fieldDefaults(p Panel) jsonObject {
 }
 
 // graphStyle returns the threshold line and the axis of a graph. An axis of percentages extends at least to the
-// threshold, or to 100%. While all values are 0, Grafana would otherwise extend it to 10000%.
+// last threshold, or to 100%. While all values are 0, Grafana would otherwise extend it to 10000%.
 func graphStyle(p Panel) jsonObject {
-	style, axisEnd := jsonObject{}, 1.0
+	style, axisEnd := jsonObject{"axisSoftMin": 0}, 1.0
 	if len(p.Thresholds) > 0 {
 		style["thresholdsStyle"] = jsonObject{"mode": "line"} // It is invisible by default.
-		axisEnd = p.Thresholds[0].From
+		axisEnd = p.Thresholds[len(p.Thresholds)-1].From
 	}
 	if p.Unit == Ratio {
 		style["axisSoftMax"] = axisEnd
@@ -240,16 +281,17 @@ func (p Panel) countsErrors() bool {
 
 func colorScheme(p Panel) jsonObject {
 	switch {
-	case p.Kind == SingleStat:
-		return jsonObject{"mode": "thresholds"}
 	case p.countsErrors():
 		return jsonObject{"mode": "shades", "fixedColor": orange}
+	case p.Kind != Graph:
+		return jsonObject{"mode": "thresholds"}
 	default:
 		return jsonObject{"mode": "palette-classic"}
 	}
 }
 
-// seriesOverrides returns the colors of the lines in a graph of errors that are normal during a sale.
+// seriesOverrides returns the colors of the common codes in a panel of errors. Rejections that are normal during a sale
+// are blue, and each failure has its own color.
 func seriesOverrides(p Panel) []jsonObject {
 	if !p.countsErrors() {
 		return []jsonObject{}
@@ -260,7 +302,19 @@ func seriesOverrides(p Panel) []jsonObject {
 			"properties": []jsonObject{{"id": "color", "value": jsonObject{"mode": "fixed", "fixedColor": color}}},
 		}
 	}
-	return []jsonObject{override("/^ok$/", green), override("/insufficient-stock$/", blue), override("/^no /", neutral)}
+	return []jsonObject{
+		override("/^ok$/", green),
+		override("/^no /", neutral),
+		override("/^insufficient-stock$/", blue),
+		override("/^sale-not-open$/", "super-light-blue"),
+		override("/^buyer-limit-exceeded$/", "dark-blue"),
+		override("/^overloaded$/", "yellow"),
+		override("/^shard-unavailable$/", red),
+		override("/^stock-unreachable$/", "super-light-red"),
+		override("/^internal-error$/", "dark-red"),
+		override("/^memory-full$/", "dark-purple"),
+		override("/^outcome-unknown$/", "super-light-purple"),
+	}
 }
 
 // panelOptions returns the options of a kind of panel. Grafana's schema requires several that have their default values.
@@ -272,11 +326,16 @@ func panelOptions(k Kind) jsonObject {
 			"tooltip": jsonObject{"mode": "multi", "sort": "desc"},
 		}
 	case Table:
-		return jsonObject{"frameIndex": 0, "showHeader": true, "sortBy": []jsonObject{{"displayName": "instance"}}}
+		return jsonObject{"frameIndex": 0, "showHeader": true, "sortBy": []jsonObject{{"displayName": "severity"}, {"displayName": "instance"}}}
+	case Totals:
+		options := panelOptions(SingleStat)
+		options["textMode"] = "value_and_name"
+		options["orientation"] = "horizontal"
+		return options
 	default:
 		return jsonObject{
 			"reduceOptions": jsonObject{"calcs": []string{"lastNotNull"}},
-			"colorMode":     "value", "graphMode": "area", "justifyMode": "auto", "textMode": "auto", "orientation": "auto",
+			"colorMode":     "value", "graphMode": "none", "justifyMode": "auto", "textMode": "auto", "orientation": "auto",
 			"wideLayout": true, "showPercentChange": false, "percentChangeColorMode": "standard",
 		}
 	}

@@ -117,14 +117,14 @@ func encodeFieldConfig(t *testing.T, p Panel) encodedFieldConfig {
 // TestErrorsAreNotGreen checks that lines of errors do not use Grafana's palette, whose first color is green.
 func TestErrorsAreNotGreen(t *testing.T) {
 	for _, c := range []struct{ panel, series, want string }{
-		{"Reservation requests", "shard-unavailable", orange},
+		{"Reservation requests", "shard-unavailable", red},
 		{"Reservation requests", "insufficient-stock", blue},
 		{"Reservation requests", "ok", green},
 		{"Reservation requests", "no requests", neutral},
-		{"Errors by status and code", "503 shard-unavailable", orange},
-		{"Errors by status and code", "409 insufficient-stock", blue},
-		{"Errors by status and code", "401 invalid-token", orange},
-		{"Errors by status and code", "no errors", neutral},
+		{"Errors by code", "shard-unavailable", red},
+		{"Errors by code", "insufficient-stock", blue},
+		{"Errors by code", "invalid-token", orange},
+		{"Errors by code", "no errors", neutral},
 		{"Error rate", "5 min", orange},
 		{"Load shedding", "rejected", orange},
 	} {

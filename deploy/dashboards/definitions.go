@@ -2,10 +2,6 @@ package dashboards
 
 import "stockade/router/diagnose"
 
-// leadersOnlyFilter is a PromQL suffix that selects the current leader of each shard. Only leaders report stock, but
-// without the filter a rate would also include former leaders.
-const leadersOnlyFilter = " and on (cluster, instance, shard) stockade_shard_ready == 1"
-
 // redThreshold returns the thresholds of a panel that turns red at a value.
 func redThreshold(v float64) []Threshold { return []Threshold{{From: v, Color: red}} }
 
@@ -15,6 +11,17 @@ func singleQuery(expr, legend string) []Query { return []Query{{Expr: expr, Lege
 // instanceRateQuery returns the query of a panel that shows one rate for each running process.
 func instanceRateQuery(rate string) []Query {
 	return singleQuery(whileInstanceScraped(rate), "{{instance}}")
+}
+
+const shardLegend = "shard {{shard}}"
+
+// shardQuery returns the query of a panel that has one line for each active shard.
+func shardQuery(expr string) []Query { return singleQuery(activeOnly(expr), shardLegend) }
+
+// withNodeID adds the label "node" to the series of each process. A process that reports no ID gets its address.
+func withNodeID(series string) string {
+	withAddress := `label_replace(` + series + `, "node", "$1", "instance", "(.+)")`
+	return series + ` * on (instance) group_left (node) stockade_node_info or on (instance) ` + withAddress
 }
 
 // countingErrors sets CountsErrors in the queries of a panel, and returns them.
@@ -31,12 +38,6 @@ func quantileQueries(buckets string) []Query {
 		return Query{Expr: "histogram_quantile(" + q + ", " + buckets + ")", Legend: legend}
 	}
 	return []Query{q("0.5", "p50"), q("0.99", "p99"), q("0.999", "p99.9")}
-}
-
-// reserveRateExpr returns an expression for the rate of reserve requests, including batch items. extraLabels adds
-// label matchers, and must be empty or start with a comma.
-func reserveRateExpr(extraLabels string) string {
-	return `rate(stockade_http_requests_total{operation="reserve"` + extraLabels + `}[1m]) or rate(stockade_http_batch_items_total{operation="reserve_batch"` + extraLabels + `}[1m])`
 }
 
 // orNamedZero completes an expression that has one series for each value of a label, but only while there is something
@@ -56,88 +57,53 @@ func totalQuery(expr, legend string) []Query {
 	return singleQuery(whileShardsHaveLeaders(expr), legend)
 }
 
-// stockUnitsQuery returns the query for the units of all SKUs in the given state.
-func stockUnitsQuery(state string) []Query {
-	return totalQuery(`sum(stockade_shard_units{state="`+state+`"}`+leadersOnlyFilter+`)`, "")
-}
-
 // All returns all dashboards.
 func All() []Dashboard {
 	return []Dashboard{flashSaleDashboard(), serviceDashboard(), shardsDashboard(), nodesDashboard()}
 }
 
-func flashSaleDashboard() Dashboard {
-	return Dashboard{
-		UID: "stockade-sale", Title: "Stockade: flash sale",
-		Description: "Progress of a sale: stock levels, reservation requests and their outcomes.",
-		Rows: []Row{
-			{"Current state", []Panel{
-				healthPanel(),
-				{"Committed", "Units in confirmed reservations that have not been shipped yet.", SingleStat, Exact, stockUnitsQuery("committed"), nil},
-				{"Reserved", "Units in open reservations, which buyers have not confirmed yet.", SingleStat, Exact, stockUnitsQuery("reserved"), nil},
-				{"Available", "Units that buyers can reserve now.", SingleStat, Exact, stockUnitsQuery("available"), nil},
-				{"Sell-through", "Reserved and committed units, as a percentage of all units except safety stock.", SingleStat, Ratio,
-					totalQuery(`sum(stockade_shard_units{state=~"reserved|committed"}`+leadersOnlyFilter+`) / sum(stockade_shard_units{state!="safety_stock"}`+leadersOnlyFilter+`)`, ""), nil},
-				{"Invariant violations", "Nodes that failed a consistency check, and exited instead of returning incorrect results. Must be 0.", SingleStat, Exact,
-					singleQuery(`sum(max by (node) (stockade_node_fault{kind="invariant"}))`, ""), redThreshold(1)},
-				{"In transit", "Units being transferred between shards. Normally returns to 0 within a second after the last transfer.", SingleStat, Exact, stockUnitsQuery("in_transit"), nil},
-				{"Waiting requests", "Requests that are waiting for units to be released, or for units to arrive from another shard.", SingleStat, Exact,
-					totalQuery(`sum(stockade_shard_parked_requests)`, ""), nil},
-				{"Sales stopped", "1 while all sales are stopped, otherwise 0. To resume them, run stockade cluster resume-sales.", SingleStat, Exact,
-					totalQuery(`max(stockade_shard_sales_stopped`+leadersOnlyFilter+`)`, ""), redThreshold(1)},
-			}},
-			{"Demand", []Panel{
-				{"Reservation requests", "Reservation requests per second, including batch items, by error code. The code is ok for success.", Graph, PerSecond,
-					countingErrors(queryOrZero(`sum by (code) (`+reserveRateExpr("")+`)`, "code", "no requests")), nil},
-				{"Out-of-stock rejections", "Percentage of reservation requests rejected with insufficient-stock. A value near 100% is normal after a sellout, and these rejections cost little CPU time.", Graph, Ratio,
-					singleQuery(whileScraped(`sum(`+reserveRateExpr(`,code="insufficient-stock"`)+`) / sum(`+reserveRateExpr("")+`) or vector(0)`), "rejected"), nil},
-				{"Units by state", "Units of all SKUs, by state. Reserved units become available again if their reservation is canceled or expires.", Graph, Exact,
-					totalQuery(`sum by (state) (stockade_shard_units`+leadersOnlyFilter+`)`, "{{state}}"), nil},
-				{"Watched SKUs", "Available units of each SKU that has watch set in its policy, for up to 1,000 SKUs.", Graph, Exact,
-					totalQuery(orNamedZero(`sum by (sku) (stockade_watched_units{state="available"})`, "sku", "no SKU is watched"), "{{sku}}"), nil},
-				{"Reservation outcomes", "Reservations that end per second, by outcome. If many expire, a shorter TTL makes their units available again sooner.", Graph, PerSecond,
-					totalQuery(`sum by (how) (rate(stockade_shard_reservations_ended_total[1m])`+leadersOnlyFilter+`)`, "{{how}}"), nil},
-				{"Expiry lag", "How long the most overdue reservation has been past its expiry time. Its units cannot be sold until the shard releases them.", Graph, Seconds,
-					singleQuery(`max by (shard) (stockade_shard_expiry_lag_seconds`+leadersOnlyFilter+`)`, "shard {{shard}}"), redThreshold(diagnose.MaxExpiryLag.Seconds())},
-			}},
-		},
-	}
-}
-
 func serviceDashboard() Dashboard {
+	unsuccessful := storefrontRequests.where(`code!="ok"`)
 	return Dashboard{
 		UID: "stockade-service", Title: "Stockade: service",
 		Description: "Request rate, errors, latency, the bottleneck, saturation and event delivery.",
 		Rows: []Row{
-			{"Current state", []Panel{healthPanel()}},
+			{"Current state", []Panel{healthPanel(), alertsPanel()}},
 			{"Requests", []Panel{
-				{"Request rate", "Completed requests per second, by operation.", Graph, PerSecond,
-					queryOrZero(`sum by (operation) (rate(stockade_http_requests_total[1m]))`, "operation", "no requests"), nil},
+				{"Request rate", "Completed storefront requests per second, by operation. Each batch item counts as a request.", Graph, PerSecond,
+					queryOrZero(storefrontRequests.sumBy("operation", rate), "operation", "no requests"), nil},
+				{"Total requests", "Storefront requests and batch items in the selected time range, by operation.", Totals, Exact,
+					queryOrZero(storefrontRequests.sumBy("operation", total), "operation", "no requests"), nil},
 				{"Error rate", "Percentage of storefront requests that failed with a server error, excluding overload. The objective is 0.1%. Traffic below one request per second is counted as one request per second.", Graph, Ratio,
 					countingErrors([]Query{
+						{Expr: whileScraped(storefrontRequests.shareWithCodes(serverErrorCodes, rate)), Legend: "current"},
 						{Expr: whileScraped(`stockade:request_error_ratio:rate5m`), Legend: "5 min"},
 						{Expr: whileScraped(`stockade:request_error_ratio:rate1h`), Legend: "1 h"},
 					}), redThreshold(0.001)},
-				{"Reservation latency", "Time from receiving a reservation request to finishing the response, including any wait for stock. Excludes batch requests.", Graph, Seconds,
-					quantileQueries(whileScraped(`sum by (le) (rate(stockade_http_request_duration_seconds_bucket{operation="reserve"}[1m]))`)), redThreshold(0.5)},
-				{"Errors by status and code", "Error responses per second, by HTTP status and error code. See docs/errors.md for the codes.", Graph, PerSecond,
-					countingErrors(queryOrZero(`label_join(sum by (status, code) (rate(stockade_http_requests_total{code!="ok",operation!="readyz"}[1m])), "error", " ", "status", "code")`, "error", "no errors")), nil},
+				latencyPanel(),
+				overallLatencyPanel(),
+				{"Errors by code", "Storefront requests and batch items per second that did not succeed, by error code. See docs/errors.md for the codes.", Graph, PerSecond,
+					countingErrors(queryOrZero(unsuccessful.sumBy("code", rate), "code", "no errors")), nil},
+				{"Total errors", "Storefront requests and batch items that did not succeed in the selected time range, by error code.", Totals, Exact,
+					countingErrors(queryOrZero(unsuccessful.sumBy("code", total), "code", "no errors")), nil},
 			}},
 			bottleneckRow(),
 			{"Saturation", []Panel{
 				{"Requests in flight", "HTTP requests that each node or router is currently serving.", Graph, Count, singleQuery(`stockade_http_in_flight`, "{{instance}}"), nil},
 				{"Load shedding", "Percentage of storefront requests rejected with 503 overloaded.", Graph, Ratio,
-					countingErrors(singleQuery(whileScraped(`stockade:request_shed_ratio:rate1m`), "rejected")), redThreshold(0.01)},
+					countingErrors(singleQuery(whileScraped(storefrontRequests.shareWithCodes("overloaded", rate)), "rejected")), redThreshold(0.01)},
 				{"Rejections by limit", "Requests and batch items per second that each overload limit rejected. See docs/runbooks/StockadeShedding.md for the limits.", Graph, PerSecond,
-					countingErrors(queryOrZero(`sum by (limit) (rate(stockade_overload_rejections_total[1m])) > 0`, "limit", "no rejections")), nil},
+					countingErrors(queryOrZero(`sum by (limit) (rate(stockade_overload_rejections_total[$__rate_interval])) > 0`, "limit", "no rejections")), nil},
+				{"Total rejections", "Requests and batch items that each overload limit rejected in the selected time range.", Totals, Exact,
+					countingErrors(queryOrZero(`sum by (limit) `+total("stockade_overload_rejections_total"), "limit", "no rejections")), nil},
 				{"Queued requests", "Average number of reads and new reservations that wait for the CPU time of each node or router. A request is rejected after one second.", Graph, Count,
-					singleQuery(whileInstanceScraped(`rate(stockade_http_queue_wait_seconds_total[1m])`), "{{instance}}"), nil},
+					singleQuery(whileInstanceScraped(`rate(stockade_http_queue_wait_seconds_total[$__rate_interval])`), "{{instance}}"), nil},
 				{"Waiting connections", "Average number of new connections whose TLS handshakes wait for the CPU time of each node or router.", Graph, Count,
-					singleQuery(whileInstanceScraped(`sum by (instance) (rate(stockade_tls_handshake_wait_seconds_total[1m]))`), "{{instance}}"), nil},
+					singleQuery(whileInstanceScraped(`sum by (instance) (rate(stockade_tls_handshake_wait_seconds_total[$__rate_interval]))`), "{{instance}}"), nil},
 				{"Raft queue length", "Commands waiting to be added to a Raft log entry, by shard. A reservation is rejected if it would wait in this queue for more than 500 ms.", Graph, Count,
-					singleQuery(`max by (shard) (stockade_raft_queue_commands)`, "shard {{shard}}"), nil},
+					shardQuery(`max by (shard) (stockade_raft_queue_commands)`), nil},
 				{"Idempotent replays", "Retried requests per second that returned the stored result for their idempotency key.", Graph, PerSecond,
-					singleQuery(whileScraped(`sum(rate(stockade_router_replays_total[1m]))`), "replays"), nil},
+					singleQuery(whileScraped(`sum(rate(stockade_router_replays_total[$__rate_interval]))`), "replays"), nil},
 				{"Request body memory", "Used part of each process's memory budget for request bodies. Medium and large requests have half of the budget each, and small requests do not count.", Graph, Ratio,
 					singleQuery(`stockade_http_body_memory_bytes / stockade_http_body_memory_limit_bytes`, "{{instance}} {{size}}"), redThreshold(1)},
 			}},
@@ -165,12 +131,17 @@ func eventsRow() Row {
 		{"Export lag", "Age of the oldest event that each exporter has not delivered. A break in a line means that the exporter was down.", Graph, Seconds,
 			singleQuery(`stockade_sink_behind_seconds`, "{{instance}}"), redThreshold(60)},
 		{"Exported events", "Events per second that each exporter delivered to its destination.", Graph, PerSecond,
-			instanceRateQuery(`rate(stockade_sink_events_total[1m])`), nil},
+			instanceRateQuery(`rate(stockade_sink_events_total[$__rate_interval])`), nil},
 		{"History age", "Age of the oldest event on each node's disk. A consumer that falls further behind misses events.", Graph, Seconds,
 			singleQuery(`stockade_event_history_age_seconds`, "{{instance}}"), nil},
 		{"History size", "Size of each node's event history on disk.", Graph, Bytes,
 			singleQuery(`stockade_event_history_bytes`, "{{instance}}"), nil},
 	}}
+}
+
+// electionsWon returns an expression for the elections of active shards that each node won in a window.
+func electionsWon(window string) string {
+	return `sum by (instance) (` + activeOnly(exactIncrease("stockade_shard_elections_won_total", window)) + `)`
 }
 
 func shardsDashboard() Dashboard {
@@ -180,6 +151,7 @@ func shardsDashboard() Dashboard {
 		Rows: []Row{
 			{"Leadership", []Panel{
 				healthPanel(),
+				alertsPanel(),
 				{"Leaderless shards", "Shards that have no leader ready to serve requests. A value above 0 indicates an outage if it lasts longer than an election (about half a second).", SingleStat, Count,
 					singleQuery(`count(`+leaderlessShards+`) or 0 * `+anyProcess, ""), []Threshold{{From: 0, Color: green}, {From: 1, Color: red}}},
 				{"Failure tolerance", "Number of additional node failures that every shard can tolerate. In a three-node cluster, the value is 0 while one node is down. Clusters of one or two nodes report no value.", SingleStat, Count,
@@ -190,27 +162,29 @@ func shardsDashboard() Dashboard {
 					singleQuery(`sum(max by (node) (stockade_node_fault{kind="disk_full"}))`, ""), redThreshold(1)},
 				{"Lost data files", "Running nodes whose data files were removed or replaced. Take a backup before you stop or restart any node. See docs/runbooks/StockadeDataFilesLost.md.", SingleStat, Count,
 					singleQuery(`sum(max by (node) (stockade_node_data_files_lost))`, ""), redThreshold(1)},
-				{"Leaders per node", "Number of shards that each node leads, including inactive shards, which stay on the nodes of shard 0. Only the leaders of active shards need to be spread evenly.", Graph, Count, singleQuery(`sum by (instance) (stockade_shard_ready)`, "{{instance}}"), nil},
-				{"Elections won", "Leader elections that each node won in the last 5 minutes. An election pauses the shard for about half a second.", Graph, Count,
-					instanceRateQuery(`sum by (instance) (increase(stockade_shard_elections_won_total[5m]))`), nil},
-				{"Raft term", "Current Raft term of each shard. The term increases with every election, including elections that produce no leader.", Graph, Count, singleQuery(`max by (shard) (stockade_shard_term)`, "shard {{shard}}"), nil},
+				{"Invariant violations", "Nodes that failed a consistency check, and exited instead of returning incorrect results. Must be 0.", SingleStat, Count,
+					singleQuery(`sum(max by (node) (stockade_node_fault{kind="invariant"}))`, ""), redThreshold(1)},
+				{"Leaders per node", "Number of active shards that each node leads. The leaders should be spread evenly.", Graph, Count,
+					singleQuery(`sum by (instance) (`+activeOnly(`stockade_shard_ready`)+`)`, "{{instance}}"), nil},
+				{"Elections won", "Elections of active shards that each node has just won. An election pauses the shard for about half a second.", Graph, Count,
+					instanceRateQuery(electionsWon(zoomWindow)), nil},
+				{"Total elections", "Elections of active shards that each node won in the selected time range.", Totals, Exact,
+					queryOrZero(electionsWon(selectedRange), "instance", "none"), nil},
 			}},
 			{"Replication", []Panel{
 				{"Commit latency", "Time from proposing a log entry until it is applied. This includes an fsync and a network round trip.", Graph, Seconds,
-					quantileQueries(whileAnyShardHasLeader(`sum by (le) (rate(stockade_raft_commit_seconds_bucket[1m]))`)), redThreshold(0.1)},
-				{"Log write latency", "p99 latency of writes to each node's write-ahead log, including fsync.", Graph, Seconds,
-					instanceRateQuery(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_write_seconds_bucket[1m])))`), redThreshold(diagnose.SlowWriteSeconds)},
-				{"Fsync latency", "p99 latency of fsync on each node's write-ahead log. This is the part of the log write latency that is spent waiting for the disk.", Graph, Seconds,
-					instanceRateQuery(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_sync_seconds_bucket[1m])))`), redThreshold(diagnose.SlowWriteSeconds)},
+					quantileQueries(whileAnyShardHasLeader(`sum by (le) (rate(stockade_raft_commit_seconds_bucket[$__rate_interval]))`)), redThreshold(0.1)},
+				{"Fsync latency", "p99 latency of fsync on each node's write-ahead log.", Graph, Seconds,
+					instanceRateQuery(`histogram_quantile(0.99, sum by (le, instance) (rate(stockade_log_sync_seconds_bucket[$__rate_interval])))`), redThreshold(diagnose.SlowWriteSeconds)},
 				{"Typical fsync latency", "Recent typical duration of each node's fsyncs, including those of votes. Unlike the p99, it stays current while a node is idle or an fsync hangs.", Graph, Seconds,
 					singleQuery(`stockade_fsync_latency_seconds`, "{{instance}}"), redThreshold(diagnose.SlowFsync.Seconds())},
 				{"Commands per log entry", "Average number of commands in a Raft log entry. Under load, the leader batches more commands into each entry.", Graph, Count,
-					singleQuery(`sum by (shard) (rate(stockade_raft_batch_commands_sum[1m])) / sum by (shard) (rate(stockade_raft_batch_commands_count[1m])) and on (shard) stockade_shard_ready == 1`, "shard {{shard}}"), nil},
+					shardQuery(`sum by (shard) (rate(stockade_raft_batch_commands_sum[$__rate_interval])) / sum by (shard) (rate(stockade_raft_batch_commands_count[$__rate_interval])) and on (shard) stockade_shard_ready == 1`), nil},
 				{"Follower lag", "Entries in the leader's log that each follower has not acknowledged.", Graph, Count,
-					singleQuery(`max by (shard, peer) (stockade_shard_follower_lag_entries)`, "shard {{shard}} on {{peer}}"), redThreshold(diagnose.MaxReplicaLag)},
-				{"Snapshots written", "Snapshots that each node wrote in the last hour, including snapshots received from a leader.", Graph, Count,
-					instanceRateQuery(`sum by (instance) (increase(stockade_snapshots_written_total[1h]))`), nil},
-				{"Snapshot size", "Size of each shard's latest snapshot. It grows with the number of SKUs and retained reservations.", Graph, Bytes, singleQuery(`max by (shard) (stockade_snapshot_size_bytes)`, "shard {{shard}}"), nil},
+					singleQuery(activeOnly(`max by (shard, peer) (stockade_shard_follower_lag_entries)`), "shard {{shard}} on {{peer}}"), redThreshold(diagnose.MaxReplicaLag)},
+				{"Snapshots written", "Snapshots that each node has just written, including snapshots received from a leader.", Graph, Count,
+					instanceRateQuery(`sum by (instance) ` + exactIncrease("stockade_snapshots_written_total", zoomWindow)), nil},
+				{"Snapshot size", "Size of each shard's latest snapshot. It grows with the number of SKUs and retained reservations.", Graph, Bytes, shardQuery(`max by (shard) (stockade_snapshot_size_bytes)`), nil},
 			}},
 		},
 	}
@@ -223,10 +197,12 @@ func nodesDashboard() Dashboard {
 		Rows: []Row{
 			{"Processes", []Panel{
 				healthPanel(),
+				alertsPanel(),
 				{"Processes up", "Number of nodes, routers and exporters that Prometheus can scrape.", SingleStat, Count, singleQuery(`count(stockade_build_info)`, ""), nil},
-				{"Versions", "The Stockade version that each process is running.", Table, Count, singleQuery(`max by (instance, version) (stockade_build_info)`, ""), nil},
-				{"CPU usage", "CPU usage of each process, in cores. A process can be fully busy long before its limit, so use the Bottleneck row of the Service dashboard to decide what to add.", Graph, Count, instanceRateQuery(`rate(process_cpu_seconds_total{job="stockade"}[1m])`), nil},
+				{"Versions", "The Stockade version that each process is running.", Table, Count, singleQuery(`max by (instance, node, version) (`+withNodeID(`stockade_build_info`)+`)`, ""), nil},
+				{"CPU usage", "CPU usage of each process, in cores. A process can be fully busy long before its limit, so use the Bottleneck row of the Service dashboard to decide what to add.", Graph, Count, instanceRateQuery(`rate(process_cpu_seconds_total{job="stockade"}[$__rate_interval])`), nil},
 				{"Memory usage", "Resident memory of each process.", Graph, Bytes, singleQuery(`process_resident_memory_bytes{job="stockade"}`, "{{instance}}"), nil},
+				memoryLimitPanel(),
 				{"Live heap", "Size of each process's heap after its last garbage collection. Unlike resident memory, it omits the memory that Go has not released yet, so steady growth means more data or a leak.", Graph, Bytes,
 					singleQuery(`go_gc_heap_live_bytes{job="stockade"}`, "{{instance}}"), nil},
 				{"Open files", "Open file descriptors of each process, as a percentage of its limit.", Graph, Ratio,
@@ -236,19 +212,19 @@ func nodesDashboard() Dashboard {
 				{"Goroutines", "Goroutines in each process. The number grows with open connections and waiting requests.", Graph, Count, singleQuery(`go_goroutines{job="stockade"}`, "{{instance}}"), nil},
 			}},
 			{"Network and clocks", []Panel{
-				{"Round-trip time", "Round-trip time of a small status request from one node to another.", Graph, Seconds, singleQuery(`stockade_peer_round_trip_seconds`, "{{instance}} to {{peer}}"), nil},
+				{"Round-trip time", "Round-trip time of a small status request from one node to another.", Graph, Seconds, singleQuery(withNodeID(`stockade_peer_round_trip_seconds`), "{{node}} to {{peer}}"), nil},
 				{"Round trip to a quorum", "Round-trip time within which each node reaches a majority of the nodes. Every write waits for this round trip. A node has no value while it lacks a quorum or is the only node. See docs/operations/sizing.md for the supported limits.", Graph, Seconds,
 					singleQuery(`stockade_majority_round_trip_seconds > 0`, "{{instance}}"), redThreshold(diagnose.MaxRoundTrip.Seconds())},
 				{"Clock offset", "Difference between the wall clocks of two nodes. Clock skew cannot cause overselling, but it can shift reservation expiry and sale windows.", Graph, Seconds,
-					singleQuery(`abs(stockade_peer_clock_offset_seconds)`, "{{instance}} to {{peer}}"), redThreshold(diagnose.MaxClockSkew.Seconds())},
+					singleQuery(withNodeID(`abs(stockade_peer_clock_offset_seconds)`), "{{node}} to {{peer}}"), redThreshold(diagnose.MaxClockSkew.Seconds())},
 				{"Shard time lag", "How far each shard's time is behind the clocks of a majority of the nodes. Sales open and end late by this much. See docs/runbooks/StockadeShardTimeLags.md.", Graph, Seconds,
-					singleQuery(`max by (shard) (stockade_shard_time_lag_seconds)`, "shard {{shard}}"), redThreshold(diagnose.MaxShardTimeLag.Seconds())},
+					shardQuery(`max by (shard) (stockade_shard_time_lag_seconds)`), redThreshold(diagnose.MaxShardTimeLag.Seconds())},
 				{"Peers that cannot be dialed", "Connected nodes to which each node cannot open connections of its own. See docs/runbooks/StockadeCannotConnect.md.", Graph, Count,
 					singleQuery(`sum by (instance) (stockade_peer_undialable)`, "{{instance}}"), redThreshold(1)},
 				{"Unresponsive gossip members", "Number of nodes and routers that each process considers dead because they do not respond to gossip.", Graph, Count,
 					singleQuery(`sum by (instance) (stockade_gossip_members{state="dead"})`, "{{instance}}"), redThreshold(1)},
-				{"Broken peer connections", "Connections from each process to nodes that broke in the last 5 minutes.", Graph, Count,
-					queryOrZero(whileInstanceScraped(`sum by (instance) (increase(stockade_rpc_connects_total{result="broken"}[5m]))`), "instance", "none"), nil},
+				{"Broken peer connections", "Connections from each process to nodes that have just broken.", Graph, Count,
+					queryOrZero(whileInstanceScraped(`sum by (instance) `+exactIncrease(`stockade_rpc_connects_total{result="broken"}`, zoomWindow)), "instance", "none"), nil},
 			}},
 		},
 	}

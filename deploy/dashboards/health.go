@@ -1,5 +1,10 @@
 package dashboards
 
+import (
+	"fmt"
+	"strings"
+)
+
 // These PromQL expressions select the signs of an outage. They return no series while the cluster is healthy.
 const (
 	// shardsWithoutScrapedLeader includes shards whose replicas are all down, because every process reports which shards
@@ -28,12 +33,6 @@ func activeOnly(shards string) string {
 	return `(` + shards + `) unless on (shard) min by (shard) (stockade_shard_idle) == 1`
 }
 
-// whileShardsHaveLeaders hides a total while an active shard has no scraped leader. Only leaders report stock, so a
-// partial total would look like a sellout.
-func whileShardsHaveLeaders(total string) string {
-	return `(` + total + `) and on () stockade_shard_ready == 1 unless on () (` + activeOnly(shardsWithoutScrapedLeader) + `)`
-}
-
 // whileScraped hides a rate while no node or router responds. The rate would otherwise keep its last value for the
 // length of its range.
 func whileScraped(rate string) string { return `(` + rate + `) and on () ` + anyProcess }
@@ -48,17 +47,75 @@ func whileAnyShardHasLeader(rate string) string {
 	return `(` + rate + `) and on () stockade_shard_ready == 1`
 }
 
+// These constants are the values of the health tile, from the worst state to the best.
+const (
+	unreachable = iota
+	outage
+	failing
+	salesStopped
+	criticalAlert
+	degraded
+	healthy
+)
+
+// firingAlerts selects Stockade's firing alerts whose severity matches a pattern.
+func firingAlerts(severity string) string {
+	return `ALERTS{alertname=~"Stockade.+",alertstate="firing",severity=~"` + severity + `"}`
+}
+
+// failingReservations returns an expression that has a result while more than 5% of the reservation requests fail. The
+// alerts are not enough, because they wait before they fire, and because successful page views dilute their ratios.
+func failingReservations() string {
+	lastMinute := func(counter string) string { return `rate(` + counter + `[1m])` }
+	return reservationRequests.shareWithCodes(serverErrorCodes+"|overloaded", lastMinute) + ` > 0.05`
+}
+
 // healthPanel returns the tile that starts every dashboard. Its query returns the first state that applies.
 func healthPanel() Panel {
+	state := func(value int, signs ...string) string {
+		return fmt.Sprintf("%d * group(%s)", value, strings.Join(signs, " or "))
+	}
+	states := []string{
+		state(outage, activeOnly(leaderlessShards+` or `+shardsCutOffFromRouters)),
+		state(failing, failingReservations()),
+		// Only leaders count, because a replica that is cut off does not learn that sales have resumed.
+		state(salesStopped, `stockade_shard_sales_stopped == 1 and stockade_shard_ready == 1`),
+		state(criticalAlert, firingAlerts("critical")),
+		state(degraded, firingAlerts(".+"), degradations, activeOnly(`stockade_shard_reachable == 0`)),
+		state(healthy, anyProcess),
+	}
 	return Panel{
 		Title: "Health",
 		Description: "Unreachable: Prometheus cannot scrape any node or router. Outage: an active shard has no reachable leader. " +
-			"Degraded: sales continue, but a process has failed, is cut off or has lost data files, a measurement is failing, or the cluster cannot tolerate another node failure. " +
+			"Failing: more than 5% of the last minute's reservation requests got a server error or were rejected because of overload. " +
+			"Sales stopped: an operator has stopped all sales. Critical alert: see the firing alerts. " +
+			"Degraded: a warning is firing, a process has failed or is cut off, or the cluster cannot tolerate another node failure. " +
 			"For details, run stockade doctor.",
-		Kind: SingleStat,
-		Unit: Exact,
-		Queries: singleQuery(`1 * group(`+activeOnly(leaderlessShards+` or `+shardsCutOffFromRouters)+`)`+
-			` or 2 * group(`+degradations+` or `+activeOnly(`stockade_shard_reachable == 0`)+`) or 3 * `+anyProcess+` or vector(0)`, ""),
-		Thresholds: []Threshold{{0, red, "Unreachable"}, {1, red, "Outage"}, {2, orange, "Degraded"}, {3, green, "Healthy"}},
+		Kind:    SingleStat,
+		Unit:    Exact,
+		Queries: singleQuery(fmt.Sprintf("%s or vector(%d)", whileScraped(strings.Join(states, " or ")), unreachable), ""),
+		Thresholds: []Threshold{
+			{unreachable, red, "Unreachable"},
+			{outage, red, "Outage"},
+			{failing, red, "Failing"},
+			{salesStopped, red, "Sales stopped"},
+			{criticalAlert, red, "Critical alert"},
+			{degraded, orange, "Degraded"},
+			{healthy, green, "Healthy"},
+		},
+	}
+}
+
+// alertsPanel returns the table beside the health tile. The series of an alert lacks its annotations, so the query
+// derives the runbook from the alert's name.
+func alertsPanel() Panel {
+	alerts := `group by (alertname, severity, instance, node, shard) (` + firingAlerts(".+") + `)`
+	withRunbooks := `label_replace(` + alerts + `, "runbook", "docs/runbooks/$1.md", "alertname", "(.+)")`
+	return Panel{
+		Title:       "Firing alerts",
+		Description: "Alerts that are firing now, with the critical ones first. The manual in the console contains the runbooks.",
+		Kind:        Table,
+		Unit:        Exact,
+		Queries:     singleQuery(withRunbooks+` or on () label_replace(`+anyProcess+`, "alertname", "none", "", "")`, ""),
 	}
 }

@@ -67,6 +67,9 @@ func TestAlertsAreComplete(t *testing.T) {
 		for _, r := range g.Rules {
 			page := filepath.Join("../..", r.Annotations["runbook"])
 			pages[filepath.Base(page)] = true
+			if want := "docs/runbooks/" + r.Alert + ".md"; r.Annotations["runbook"] != want {
+				t.Errorf("%s has the runbook %s, want %s, which the dashboards name", r.Alert, r.Annotations["runbook"], want)
+			}
 			if text, err := os.ReadFile(page); err != nil || !strings.HasPrefix(string(text), "# "+r.Alert+": "+r.Annotations["summary"]+"\n") {
 				t.Errorf("%s: its runbook must begin with its name and summary (%v)", r.Alert, err)
 			}
@@ -213,6 +216,23 @@ func TestOnlyDocumentedMetricsAreUsed(t *testing.T) {
 				t.Errorf("%s uses %s, which docs/metrics.md does not have", where, name)
 			}
 		}
+	}
+}
+
+// TestBalancerAlertCoversAllBackends checks that no error of a router is mistaken for one of HAProxy.
+func TestBalancerAlertCoversAllBackends(t *testing.T) {
+	config, err := os.ReadFile("../haproxy/haproxy.cfg")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var backends []string
+	for _, match := range regexp.MustCompile(`(?m)^backend (\S+)`).FindAllStringSubmatch(string(config), -1) {
+		backends = append(backends, match[1])
+	}
+	slices.Sort(backends)
+	want := `haproxy_server_http_responses_total{proxy=~"` + strings.Join(backends, "|") + `"`
+	if !strings.Contains(fmt.Sprint(readRules(t, "alerts.yml")), want) {
+		t.Errorf("alerts.yml lacks the selector %s", want)
 	}
 }
 

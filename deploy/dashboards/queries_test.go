@@ -19,6 +19,9 @@ const (
 	risesThenStops = "0+10x4 stale" // The process died 20 seconds before the query.
 )
 
+// grafanaWindows fills in the windows that Grafana would choose.
+var grafanaWindows = strings.NewReplacer(zoomWindow, "1m", selectedRange, "15m")
+
 // samples maps the labels of each series in a query's result to its value.
 type samples map[string]float64
 
@@ -37,7 +40,7 @@ func checkQueries(t *testing.T, input map[string]string, want map[string]samples
 		for labels, value := range result {
 			expected = append(expected, jsonObject{"labels": labels, "value": value})
 		}
-		queries = append(queries, jsonObject{"expr": expr, "eval_time": "1m", "exp_samples": expected})
+		queries = append(queries, jsonObject{"expr": grafanaWindows.Replace(expr), "eval_time": "1m", "exp_samples": expected})
 	}
 	text, err := yaml.Marshal(jsonObject{"tests": []jsonObject{{"interval": "10s", "input_series": series, "promql_expr_test": queries}}})
 	if err != nil {
@@ -83,7 +86,6 @@ func queryOf(t *testing.T, title string) string {
 // TestHealthShowsStoppedProcesses covers failures that leave every running process healthy, such as that of a router
 // or of one node in five.
 func TestHealthShowsStoppedProcesses(t *testing.T) {
-	const unreachable, degraded, healthy = 0, 2, 3
 	health := func(cluster string) string {
 		return strings.ReplaceAll(restrictToCluster(queryOf(t, "Health")), "$cluster", cluster)
 	}
@@ -103,7 +105,6 @@ func TestHealthShowsStoppedProcesses(t *testing.T) {
 }
 
 func TestHealthIgnoresUnreachableInactiveShard(t *testing.T) {
-	const healthy = 3
 	checkQueries(t, map[string]string{
 		`stockade_shard_ready{instance="a",shard="0"}`:     alwaysOne,
 		`stockade_shard_reachable{instance="a",shard="0"}`: alwaysOne,
@@ -114,7 +115,6 @@ func TestHealthIgnoresUnreachableInactiveShard(t *testing.T) {
 
 // TestHealthShowsRunningNodesWithProblems covers nodes that Prometheus can still scrape, in a cluster with leaders.
 func TestHealthShowsRunningNodesWithProblems(t *testing.T) {
-	const degraded, healthy = 2, 3
 	input, want := make(map[string]string), make(map[string]samples)
 	for _, c := range []struct {
 		metric, values string
@@ -175,7 +175,7 @@ func TestLineOfStoppedProcessEnds(t *testing.T) {
 	input[`stockade_shard_reachable{instance="b",shard="0"}`] = alwaysOne
 	want := make(map[string]samples)
 	for _, p := range allPanels() {
-		if q := p.Queries[0]; strings.Contains(q.Legend, "{{instance}}") {
+		if q := p.Queries[0]; p.Kind == Graph && strings.Contains(q.Legend, "{{instance}}") {
 			want[q.Expr] = nil
 		}
 	}
@@ -208,8 +208,8 @@ func TestLegendsOmitUnusedSeries(t *testing.T) {
 		`stockade_http_requests_total{operation="reserve",status="503",code="memory-full"}`: alwaysZero,
 		`stockade_http_requests_total{operation="cancel",status="503",code="memory-full"}`:  alwaysZero,
 	}, map[string]samples{
-		queryOf(t, "Reservation requests"):      {`{code="ok"}`: 1},
-		queryOf(t, "Request rate"):              {`{operation="reserve"}`: 1},
-		queryOf(t, "Errors by status and code"): {`{error="no errors"}`: 0},
+		queryOf(t, "Reservation requests"): {`{code="ok"}`: 1},
+		queryOf(t, "Request rate"):         {`{operation="reserve"}`: 1},
+		queryOf(t, "Errors by code"):       {`{code="no errors"}`: 0},
 	})
 }

@@ -92,7 +92,8 @@ tests:
     input_series:
       - {series: 'haproxy_frontend_http_responses_total{instance="lb",proxy="selling",code="2xx"}', values: "0+50x80"}
       - {series: 'haproxy_frontend_http_responses_total{instance="lb",proxy="selling",code="5xx"}', values: "0+50x80"}
-      - {series: 'haproxy_server_http_responses_total{instance="lb",proxy="routers",server="r1",code="5xx"}', values: "0x20 0+50x60"}
+      - {series: 'haproxy_server_http_responses_total{instance="lb",proxy="routers",server="r1",code="5xx"}', values: "0x20 0+30x60"}
+      - {series: 'haproxy_server_http_responses_total{instance="lb",proxy="urgent",server="r1",code="5xx"}', values: "0x20 0+20x60"}
       - {series: 'haproxy_backend_active_servers{instance="lb",proxy="routers"}', values: "2x30 0x10 2x40"}
     alert_rule_test:
       - alertname: StockadeBalancerFails
@@ -171,6 +172,7 @@ tests:
     input_series:
       - {series: "stockade_http_requests_total{instance=\"n1:8401\",operation=\"reserve_batch\",status=\"200\",code=\"ok\"}", values: "0+15x40"}
       - {series: "stockade_http_batch_items_total{instance=\"n1:8401\",operation=\"reserve_batch\",code=\"shard-unavailable\"}", values: "0+285x40"}
+      - {series: 'stockade_http_batch_items_total{instance="n1:8401",operation="reserve_batch",code="ok"}', values: "0+15x40"}
     alert_rule_test:
       - alertname: StockadeErrorsNow
         eval_time: 5m

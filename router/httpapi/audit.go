@@ -32,6 +32,7 @@ type requestRecord struct {
 	panicked         bool                // The handler panicked, so another goroutine may still use the call.
 	reserveRequest   *api.ReserveRequest // reserveRequest is set only for a valid reserve request.
 	purchaseTokenSKU string              // purchaseTokenSKU is set only for a valid request for the purchase token of a SKU.
+	batchSize        int                 // batchSize is set only for a batch whose items have been read.
 
 	// These are the results of route.readAuditState. They are nil if the object does not exist.
 	stateBefore, stateAfter any

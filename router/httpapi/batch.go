@@ -143,8 +143,9 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 // in the batch. An invalid item must not fail the others, because a client may combine the requests of several users
 // in one batch.
 //
-// It also charges all items to the token's rate limit.
+// It also charges all items to the token's rate limit, and records their number for the metrics.
 func admitValidItems[I any](c *call, items []I) (valid []I, indexes []int) {
+	c.record.batchSize = len(items)
 	if c.token != nil {
 		c.token.ChargeExtraQuota(c.route.quota(), len(items)-1)
 	}

@@ -31,6 +31,7 @@ type Metrics struct {
 	panics     prometheus.Counter
 
 	overloadRejections *overload.Counter
+	reserveLatency     reserveLatency
 
 	reserved, soldOut, rejected, failed atomic.Uint64 // These count the responses to reserve requests.
 }
@@ -45,11 +46,11 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}, []string{"operation", "status", "code"}),
 		batchItems: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_http_batch_items_total",
-			Help: "Completed batch items, by operation and error code. The code is ok for success.",
+			Help: "Completed batch items, by operation and error code. The code is ok for success. A batch of reservations or actions that is rejected before its items are read counts as one item.",
 		}, []string{"operation", "code"}),
 		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:                        "stockade_http_request_duration_seconds",
-			Help:                        "Time from receiving the request headers to finishing the response, by operation.",
+			Help:                        "Time from receiving the request headers to finishing the response, by operation. A batch counts once.",
 			Buckets:                     []float64{.001, .002, .005, .01, .02, .05, .1, .2, .5, 1, 2, 5, 10},
 			NativeHistogramBucketFactor: 1.1, NativeHistogramMaxBucketNumber: 100, NativeHistogramMinResetDuration: time.Hour,
 		}, []string{"operation"}),
@@ -67,7 +68,8 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}),
 		overloadRejections: overload.SharedCounter(reg),
 	}
-	reg.MustRegister(m.requests, m.batchItems, m.durations, m.inFlight, m.queueTime, m.panics)
+	reg.MustRegister(m.requests, m.batchItems, m.durations, m.inFlight, m.queueTime, m.panics, &m.reserveLatency)
+	m.createStorefrontSeries()
 	return m
 }
 
@@ -80,13 +82,20 @@ const (
 )
 
 // recordRequest counts a finished request and records its duration. r is nil if the request matched no route.
-func (m *Metrics) recordRequest(r *endpoint, status int, code string, took time.Duration) {
-	if r != nil && r.op == opReserve {
-		m.countReserveOutcomes(code, 1)
-	}
+// batchSize is 0 unless the request is a batch whose items have been read.
+func (m *Metrics) recordRequest(r *endpoint, status int, code string, took time.Duration, batchSize int) {
 	if r == nil {
 		m.requests.WithLabelValues(opNone, strconv.Itoa(status), code).Inc()
 		return
+	}
+	if r.op == opReserve {
+		m.countReserveOutcomes(code, 1)
+	}
+	if r.op == opReserve || r.op == opReserveBatch {
+		m.reserveLatency.observe(took, max(1, batchSize))
+	}
+	if batchSize == 0 && (r.op == opReserveBatch || r.op == opActionsBatch) {
+		m.countBatchItems(r.op, code, 1) // Panels and alerts count only the items of batches.
 	}
 	seconds := r.durations
 	if seconds == nil {
@@ -111,24 +120,8 @@ type responseCounters struct {
 	series map[requestOutcome]prometheus.Counter // The number of error codes bounds its size.
 }
 
-// newResponseCounters returns the counters of an endpoint. For operations of the sell role, it creates the series
-// of 5xx responses in advance. Alerts watch those series, and rate() misses the first increase of a series that did
-// not exist before.
-func newResponseCounters(r *endpoint, m *Metrics) *responseCounters {
-	counters := &responseCounters{op: r.op, series: make(map[requestOutcome]prometheus.Counter)}
-	if r.role != roleSell {
-		return counters
-	}
-	for _, p := range problems.AllExplanations() {
-		// Probes return these two codes.
-		if p.Status >= http.StatusInternalServerError && p.Code != problems.NotReady && p.Code != problems.NotLive {
-			counters.counter(m.requests, requestOutcome{p.Status, p.Code})
-			if r.body == bodyBatch {
-				m.batchItems.WithLabelValues(r.op, p.Code)
-			}
-		}
-	}
-	return counters
+func newResponseCounters(op string) *responseCounters {
+	return &responseCounters{op: op, series: make(map[requestOutcome]prometheus.Counter)}
 }
 
 // counter returns the counter for an outcome, and creates it in vec on first use.

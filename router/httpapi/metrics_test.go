@@ -33,7 +33,7 @@ func TestReservationOutcomeCounters(t *testing.T) {
 func TestAlertRulesCoverDataPortOperations(t *testing.T) {
 	var operations []string
 	for _, r := range dataRoutes {
-		if r.role != rolePublic {
+		if r.role != rolePublic && r.body != bodyBatch { // The rules count the items of a batch instead.
 			operations = append(operations, r.op)
 		}
 	}
@@ -63,21 +63,42 @@ func TestAlertRulesCoverDataPortOperations(t *testing.T) {
 	}
 }
 
-// TestBatchItemSeriesExistAtStart checks that the error series of batch items are created in advance, because
-// rate() misses the first increase of a new series.
-func TestBatchItemSeriesExistAtStart(t *testing.T) {
-	reg := prometheus.NewRegistry()
-	newRouteTable(dataRoutes, NewMetrics(reg))
-	families, err := reg.Gather()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range families {
-		if f.GetName() == "stockade_http_batch_items_total" && len(f.GetMetric()) >= 2*7 {
-			return
+// wantMetricLines checks that /metrics has the given lines.
+func wantMetricLines(t *testing.T, h *harness, lines ...string) {
+	t.Helper()
+	page := string(h.do("GET", "/metrics", "").wantStatus(http.StatusOK).body)
+	for _, line := range lines {
+		if !strings.Contains(page, line+"\n") {
+			t.Errorf("/metrics lacks %s", line)
 		}
 	}
-	t.Error("the error series of batch items do not exist before the first failure")
+}
+
+func TestStorefrontSeriesStartAtZero(t *testing.T) {
+	wantMetricLines(t, newHarness(t),
+		`stockade_http_requests_total{code="ok",operation="reserve",status="201"} 0`,
+		`stockade_http_requests_total{code="sale-not-open",operation="reserve",status="409"} 0`,
+		`stockade_http_requests_total{code="client-gone",operation="reserve",status="499"} 0`,
+		`stockade_http_requests_total{code="unauthorized",operation="confirm",status="401"} 0`,
+		`stockade_http_requests_total{code="ok",operation="availability",status="200"} 0`,
+		`stockade_http_requests_total{code="overloaded",operation="availability",status="503"} 0`,
+		`stockade_http_batch_items_total{code="insufficient-stock",operation="reserve_batch"} 0`,
+		`stockade_http_batch_items_total{code="memory-full",operation="reserve_batch"} 0`,
+		`stockade_http_batch_items_total{code="reservation-expired",operation="actions_batch"} 0`,
+		`stockade_http_reserve_duration_seconds_count 0`,
+	)
+}
+
+func TestEachBatchItemCountsOnce(t *testing.T) {
+	h := newHarness(t)
+	h.do("POST", "/v1/reservations", reserveOneDemo).wantStatus(http.StatusCreated)
+	h.do("POST", "/v1/reservations/batch", `{"reservations":[`+reserveOneDemo+`,`+reserveOneDemo+`]}`).wantStatus(http.StatusOK)
+	h.do("POST", "/v1/reservations/batch", `{`).wantStatus(http.StatusBadRequest)
+	wantMetricLines(t, h,
+		`stockade_http_batch_items_total{code="ok",operation="reserve_batch"} 2`,
+		`stockade_http_batch_items_total{code="invalid-request",operation="reserve_batch"} 1`,
+		`stockade_http_reserve_duration_seconds_count 4`,
+	)
 }
 
 // TestDurationBucketResolution checks that every duration from 1 ms to 10 s has a nearby bucket bound, because

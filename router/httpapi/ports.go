@@ -84,6 +84,7 @@ func newPortHandler(c Config, routes []route) *portHandler {
 const (
 	opReserve           = "reserve"
 	opReserveBatch      = "reserve_batch"
+	opActionsBatch      = "actions_batch"
 	opJoinWaitlist      = "join_waitlist"
 	opGetReservation    = "get_reservation"
 	opConfirm           = "confirm"
@@ -195,7 +196,7 @@ var dataRoutes = []route{
 		acceptsLines: true, handle: withBody(cancelShipment),
 	},
 	{
-		method: "POST", path: "/v1/actions/batch", op: "actions_batch", class: classAction, role: roleSell,
+		method: "POST", path: "/v1/actions/batch", op: opActionsBatch, class: classAction, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, body: bodyBatch, handle: withBody(applyActionBatch),
 	},
 	{

@@ -94,7 +94,7 @@ func newRouteTable(routes []route, m *Metrics) *routeTable {
 				r.pathParams = append(r.pathParams, strings.Trim(s, "{}"))
 			}
 		}
-		r.responses = newResponseCounters(r, m)
+		r.responses = newResponseCounters(r.op)
 		if r.canRunOnEventLoop || r.role == clusterconfig.RoleSell {
 			r.durations = m.durations.WithLabelValues(r.op)
 		}

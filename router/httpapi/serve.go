@@ -118,7 +118,7 @@ func (c *call) finishRequest() {
 	if c.record.purchaseTokenSKU != "" && code == history.CodeInsufficientStock {
 		c.History.CountOtherMissedDemand(c.record.purchaseTokenSKU, c.record.startedAt)
 	}
-	m.recordRequest(c.route, status, code, time.Since(c.record.startedAt))
+	m.recordRequest(c.route, status, code, time.Since(c.record.startedAt), c.record.batchSize)
 	m.inFlight.Dec()
 	if c.record.span != nil {
 		c.finishTrace()

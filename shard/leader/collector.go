@@ -1,6 +1,7 @@
 package leader
 
 import (
+	"math"
 	"strconv"
 	"sync/atomic"
 
@@ -27,6 +28,7 @@ type Collector struct {
 	transfers         *prometheus.Desc
 	transferredUnits  *prometheus.Desc
 	watchedUnits      *prometheus.Desc
+	shardWatchedUnits *prometheus.Desc
 }
 
 // NewCollector creates a node's Collector. Each scrape calls frontends for the node's current replicas.
@@ -49,6 +51,7 @@ func NewCollector(frontends func() []*Frontend) *Collector {
 		lateConfirms:      desc("late_confirms_total", "Reservations that were confirmed after they had expired."),
 		transfers:         plain("transfers_total", "Transfers of stock from this shard to other shards."),
 		transferredUnits:  plain("transfer_units_total", "Units transferred from this shard to other shards."),
+		shardWatchedUnits: desc("watched_units", "Units of all watched SKUs in the shard, by state. NaN if the shard has more than 1,000 watched SKUs, in which case stockade_watched_units is incomplete.", "state"),
 		watchedUnits: prometheus.NewDesc("stockade_watched_units",
 			"Units of each watched SKU, by state. To watch a SKU, set watch=true in its policy (at most 1,000 SKUs). Covers only the shards that this node leads.",
 			[]string{"sku", "state"}, nil),
@@ -63,7 +66,7 @@ const maxWatchedSKUs = 1000
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{
 		c.units, c.liveReservations, c.records, c.stateBytes, c.outboxMessages, c.expiryLag,
-		c.endedReservations, c.lateConfirms, c.transfers, c.transferredUnits, c.watchedUnits,
+		c.endedReservations, c.lateConfirms, c.transfers, c.transferredUnits, c.watchedUnits, c.shardWatchedUnits,
 	} {
 		ch <- d
 	}
@@ -83,20 +86,16 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 			stats = st.Stats()
 			stocks = st.WatchedSKUStocks(maxWatchedSKUs + 1)
 		})
+		shard := strconv.Itoa(int(s.Shard))
+		c.collectShard(ch, shard, &stats)
+		c.collectWatchedTotal(ch, shard, stocks)
 		if len(stocks) > maxWatchedSKUs {
 			stocks = stocks[:maxWatchedSKUs]
 			overLimit = s
 		}
 		for _, w := range stocks {
-			sum := watched[w.SKU]
-			sum.Available += w.Available
-			sum.Reserved += w.Reserved
-			sum.Committed += w.Committed
-			sum.SafetyStock += w.SafetyStock
-			sum.InTransit += w.InTransit
-			watched[w.SKU] = sum
+			watched[w.SKU] = addWatchedStock(watched[w.SKU], w)
 		}
-		c.collectShard(ch, strconv.Itoa(int(s.Shard)), &stats)
 	}
 	hasWarned := c.wasOverWatchLimit.Swap(overLimit != nil)
 	if overLimit != nil && !hasWarned {
@@ -104,12 +103,40 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 			"limit", maxWatchedSKUs)
 	}
 	for sku, w := range watched {
-		for state, units := range map[string]allocator.Quantity{
-			"available": w.Available, "reserved": w.Reserved, "committed": w.Committed,
-			"safety_stock": w.SafetyStock, "in_transit": w.InTransit,
-		} {
+		for state, units := range watchedUnitsByState(w) {
 			ch <- prometheus.MustNewConstMetric(c.watchedUnits, prometheus.GaugeValue, float64(units), string(sku), state)
 		}
+	}
+}
+
+// collectWatchedTotal sends the sum of one shard's watched SKUs to ch.
+func (c *Collector) collectWatchedTotal(ch chan<- prometheus.Metric, shard string, stocks []allocator.WatchedSKUStock) {
+	var sum allocator.WatchedSKUStock
+	for _, w := range stocks {
+		sum = addWatchedStock(sum, w)
+	}
+	for state, units := range watchedUnitsByState(sum) {
+		value := float64(units)
+		if len(stocks) > maxWatchedSKUs {
+			value = math.NaN() // The dashboards then hide the stock of the watched SKUs.
+		}
+		ch <- prometheus.MustNewConstMetric(c.shardWatchedUnits, prometheus.GaugeValue, value, shard, state)
+	}
+}
+
+func addWatchedStock(sum, w allocator.WatchedSKUStock) allocator.WatchedSKUStock {
+	sum.Available += w.Available
+	sum.Reserved += w.Reserved
+	sum.Committed += w.Committed
+	sum.SafetyStock += w.SafetyStock
+	sum.InTransit += w.InTransit
+	return sum
+}
+
+func watchedUnitsByState(w allocator.WatchedSKUStock) map[string]allocator.Quantity {
+	return map[string]allocator.Quantity{
+		"available": w.Available, "reserved": w.Reserved, "committed": w.Committed,
+		"safety_stock": w.SafetyStock, "in_transit": w.InTransit,
 	}
 }
 

@@ -3,6 +3,7 @@ package leader
 import (
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -33,11 +34,17 @@ func TestWatchedSKUsAreCompleteUpToTheLimit(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			reported := 0
+			reported, available := 0, 0.0
 			for _, family := range families {
 				if family.GetName() == "stockade_watched_units" {
 					reported = len(family.GetMetric()) / seriesPerSKU
 				}
+				if family.GetName() == "stockade_shard_watched_units" {
+					available = family.GetMetric()[0].GetGauge().GetValue() // The series are sorted by state.
+				}
+			}
+			if skus == maxWatchedSKUs && available != maxWatchedSKUs || skus > maxWatchedSKUs && !math.IsNaN(available) {
+				t.Errorf("%d watched SKUs have %v units, want one each up to the limit, and NaN beyond it", skus, available)
 			}
 			warnings, wantWarnings := strings.Count(log.String(), "too many SKUs"), min(1, skus-maxWatchedSKUs)
 			if reported != maxWatchedSKUs || warnings != wantWarnings {

@@ -60,9 +60,10 @@ const (
 	alarmRepeatedSnapshots = "snapshots" // The follower needs snapshots repeatedly.
 )
 
-// InitAlarmCounters creates the alarm counters for the other replicas of a shard, with the value 0. Prometheus's
-// increase() misses the first increment of a counter that did not exist before.
-func (m *Metrics) InitAlarmCounters(shard allocator.ShardID, hosts []string, self shardrpc.NodeID) {
+// InitCounters creates a shard's election counter, and the alarm counters for its other replicas, with the value 0.
+// Prometheus's increase() misses the first increment of a counter that did not exist before.
+func (m *Metrics) InitCounters(shard allocator.ShardID, hosts []string, self shardrpc.NodeID) {
+	m.electionsWon.WithLabelValues(shardLabel(shard))
 	for _, host := range hosts {
 		if host != string(self) {
 			m.alarms.WithLabelValues(shardLabel(shard), host, alarmStuck)

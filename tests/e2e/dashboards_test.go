@@ -25,23 +25,13 @@ const noData = "no data"
 // nodes of a cluster one at a time.
 func TestDashboardsDuringOutage(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
-	if _, err := exec.LookPath("prometheus"); err != nil {
-		t.Skip("prometheus is not installed: make deps installs it")
-	}
+	skipWithoutPrometheus(t)
 	nodes := proctest.NewNodes(t.TempDir(), "--in-use", "6")
 	for _, p := range nodes {
 		p.StartWithCleanup(t)
 	}
 	proctest.StartAll(t, nodes)
-	targets := fmt.Sprintf("- targets: [%q, %q, %q]\n  labels: {cluster: shop}\n", nodes[0].Ops, nodes[1].Ops, nodes[2].Ops)
-	prometheus := startPrometheus(t, map[string]string{"targets/stockade.yml": targets}, strings.NewReplacer(
-		"_interval: 5s", "_interval: 2s", "scheme: https", "scheme: http",
-		"tls_config: {ca_file: ca.crt}", "", "authorization: {credentials_file: token}", "",
-	))
-	prometheus.waitForValue(t, `sum(up{job="stockade"})`, "3")
+	prometheus := scrapeWithoutTLS(t, nodes)
 	panels := readShippedPanels(t)
 
 	prometheus.waitForPanels(t, "an empty cluster", panels, map[string]string{
@@ -51,7 +41,7 @@ func TestDashboardsDuringOutage(t *testing.T) {
 	apitest.MustCall(t, http.StatusCreated, http.MethodPost, nodes[0].HTTP, "/v1/reservations", "order-1", map[string]any{"sku": "sale", "quantity": 40})
 	prometheus.waitForPanels(t, "all nodes up", panels, map[string]string{
 		"Health": "Healthy, green", "Failure tolerance": "1, green", "Leaderless shards": "0, green", "Error rate": "0",
-		"Available": "960", "Reserved": "40", "Sell-through": "0.04", "Watched SKUs": "960", "Sales stopped": "0",
+		"Available": "960", "Reserved": "40", "Sell-through": "0.04", "Watched SKUs": "960", "SKUs shown": "1",
 		"Waiting requests": "0", "Full disks": "0", "Invariant violations": "0",
 	})
 
@@ -64,7 +54,7 @@ func TestDashboardsDuringOutage(t *testing.T) {
 	nodes[1].Kill(t)
 	want := map[string]string{"Health": "Outage, red", "Failure tolerance": "0, red", "Leaderless shards": "6, red", "Processes up": "1"}
 	for _, title := range []string{
-		"Committed", "Reserved", "Available", "Sell-through", "In transit", "Waiting requests", "Sales stopped",
+		"Committed", "Reserved", "Available", "Sell-through", "SKUs shown", "Waiting requests", "Available units per bucket",
 		"Units by state", "Watched SKUs", "Reservation outcomes", "Expiry lag", "Commit latency", "Round trip to a quorum",
 	} {
 		want[title] = noData
@@ -77,7 +67,34 @@ func TestDashboardsDuringOutage(t *testing.T) {
 		want[p.Title] = noData
 	}
 	want["Health"] = "Unreachable, red"
+	delete(want, "Firing alerts") // Alerts keep firing without any process.
 	prometheus.waitForPanels(t, "all nodes down", panels, want)
+}
+
+func skipWithoutPrometheus(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts processes: make check")
+	}
+	if _, err := exec.LookPath("prometheus"); err != nil {
+		t.Skip("prometheus is not installed: make deps installs it")
+	}
+}
+
+// scrapeWithoutTLS starts Prometheus with the shipped rules, and waits until it has scraped all processes.
+func scrapeWithoutTLS(t *testing.T, processes []*proctest.Process) *prometheusServer {
+	t.Helper()
+	var addresses []string
+	for _, p := range processes {
+		addresses = append(addresses, strconv.Quote(p.Ops))
+	}
+	targets := fmt.Sprintf("- targets: [%s]\n  labels: {cluster: shop}\n", strings.Join(addresses, ", "))
+	prometheus := startPrometheus(t, map[string]string{"targets/stockade.yml": targets}, strings.NewReplacer(
+		"_interval: 5s", "_interval: 2s", "scheme: https", "scheme: http",
+		"tls_config: {ca_file: ca.crt}", "", "authorization: {credentials_file: token}", "",
+	))
+	prometheus.waitForValue(t, `sum(up{job="stockade"})`, strconv.Itoa(len(processes)))
+	return prometheus
 }
 
 // shippedPanel has the fields of a panel's JSON that determine what Grafana displays.
@@ -159,7 +176,7 @@ func (p *prometheusServer) waitForPanels(t *testing.T, state string, panels []sh
 			if !isWanted && panel.Type != dashboards.SingleStat {
 				continue
 			}
-			values, err := p.queryValues(strings.ReplaceAll(panel.Targets[0].Expr, "$cluster", "shop"))
+			values, err := p.queryValues(panel.Targets[0].Expr)
 			if err != nil {
 				return err
 			}

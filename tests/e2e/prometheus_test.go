@@ -174,9 +174,10 @@ func (w *monitoredCluster) checkHealthySale(t *testing.T) {
 		t.Errorf("%d of %d units were sold", sold, stock)
 	}
 	// After two more scrapes the values are final.
-	for panel, want := range map[string]string{"Reserved": fmt.Sprint(stock), "Committed": "0", "Available": "0", "Invariant violations": "0", "In transit": "0"} {
+	for panel, want := range map[string]string{"Reserved": fmt.Sprint(stock), "Committed": "0", "Available": "0", "Sell-through": "1"} {
 		w.waitForValue(t, findPanel(t, "stockade-sale", panel).Queries[0].Expr, want)
 	}
+	w.waitForValue(t, findPanel(t, "stockade-shards", "Invariant violations").Queries[0].Expr, "0")
 	w.waitForValue(t, `sum(stockade_watched_units{sku="sale", state="reserved"})`, fmt.Sprint(stock))
 	w.waitForValue(t, `max(stockade_backup_timestamp_seconds) > 0`, "") // The timestamp survives the restarts.
 	if fired, err := w.query(`count_over_time(ALERTS{alertstate="firing"}[10m])`); err != nil || len(fired) > 0 {
@@ -333,7 +334,8 @@ func checkAllQueries(t *testing.T, p *prometheusServer) {
 			for _, panel := range r.Panels {
 				for _, q := range panel.Queries {
 					queries++
-					p.waitForValue(t, q.Expr, "")
+					// The window must reach back to the last commit before the sellout.
+					p.waitForValue(t, strings.ReplaceAll(q.Expr, "$__rate_interval", "1m"), "")
 				}
 			}
 		}
@@ -425,8 +427,11 @@ func (p *prometheusServer) queryValues(expr string) (values []string, err error)
 	return values, err
 }
 
+// grafanaVariables fills in the variables of a panel's query.
+var grafanaVariables = strings.NewReplacer("$cluster", "shop", "$__rate_interval", "20s", "$__range", "15m")
+
 func (p *prometheusServer) query(expr string) ([]promSample, error) {
-	a, err := apitest.Call(http.MethodGet, p.addr, "/api/v1/query?query="+url.QueryEscape(expr), "", nil)
+	a, err := apitest.Call(http.MethodGet, p.addr, "/api/v1/query?query="+url.QueryEscape(grafanaVariables.Replace(expr)), "", nil)
 	if err != nil {
 		return nil, err
 	}

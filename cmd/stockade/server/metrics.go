@@ -88,7 +88,7 @@ type clusterCollector struct {
 
 	shardReachableDesc, failureToleranceDesc, shardInactiveDesc, nodeFaultDesc, poorLinkDesc, lostFilesDesc *prometheus.Desc
 	// These metrics describe the local node.
-	roundTripDesc, fsyncLatencyDesc, slowDiskDesc *prometheus.Desc
+	nodeInfoDesc, roundTripDesc, fsyncLatencyDesc, slowDiskDesc *prometheus.Desc
 }
 
 func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, error)) *clusterCollector {
@@ -100,6 +100,7 @@ func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, 
 		nodeFaultDesc:        prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. Values of `kind`: `data` (corrupt or diverged data; clears when the node starts successfully), `disk_full` (no space left; clears when the node starts successfully) and `invariant` (failed consistency check; clears when you delete the node's fault.json).", []string{"node", "kind"}, nil),
 		poorLinkDesc:         prometheus.NewDesc("stockade_node_poor_link", "1 if the network link of the named node has recently lost packets or gone down repeatedly, otherwise 0. Such a node avoids leading shards. Every process exports this metric, because the named node may be hard to reach.", []string{"node"}, nil),
 		lostFilesDesc:        prometheus.NewDesc("stockade_node_data_files_lost", "1 if data files of the named node were removed or replaced while it ran, otherwise 0. Such a node counts toward no quorum, and keeps its data in memory for a backup. Every process exports this metric.", []string{"node"}, nil),
+		nodeInfoDesc:         prometheus.NewDesc("stockade_node_info", "Always 1. The label is the ID of this node.", []string{"node"}, nil),
 		roundTripDesc:        prometheus.NewDesc("stockade_majority_round_trip_seconds", "Network round trip within which this node reaches a majority of the nodes. 0 if the node is alone or too few nodes respond.", nil, nil),
 		fsyncLatencyDesc:     prometheus.NewDesc("stockade_fsync_latency_seconds", "Typical duration of this node's most recent fsyncs, including those of votes. It stays current on an idle node, and grows while a write hangs.", nil, nil),
 		slowDiskDesc:         prometheus.NewDesc("stockade_slow_disk", "1 if this node avoids leading shards because its disk is much slower than those of the other nodes, otherwise 0.", nil, nil),
@@ -114,6 +115,7 @@ func (c *clusterCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.nodeFaultDesc
 	ch <- c.poorLinkDesc
 	ch <- c.lostFilesDesc
+	ch <- c.nodeInfoDesc
 	ch <- c.roundTripDesc
 	ch <- c.fsyncLatencyDesc
 	ch <- c.slowDiskDesc
@@ -147,6 +149,7 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 		flag(c.poorLinkDesc, n.PoorLink, n.ID)
 		flag(c.lostFilesDesc, n.LostFiles != "", n.ID)
 		if n.ID == c.self {
+			flag(c.nodeInfoDesc, true, n.ID)
 			ch <- prometheus.MustNewConstMetric(c.roundTripDesc, prometheus.GaugeValue, n.RoundTripMS/1000)
 			ch <- prometheus.MustNewConstMetric(c.fsyncLatencyDesc, prometheus.GaugeValue, n.FsyncMS/1000)
 			flag(c.slowDiskDesc, n.SlowDisk)
