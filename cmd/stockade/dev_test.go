@@ -88,7 +88,7 @@ func TestFreshClone(t *testing.T) {
 		t.Errorf("the admin port serves %s, want the console", page)
 	}
 	await.Eventually(t, "a sale", clitest.Timeout, func() error {
-		if r := runCLI(t, "top", "--ops-url", "http://"+addrs.Ops); !strings.Contains(r.Stdout, " available of 24,000 ") {
+		if r := runCLI(t, "top", "--ops-url", "http://"+addrs.Ops); !strings.Contains(r.Stdout, " available of 36,000 ") {
 			return errors.New(r.Stdout + r.Stderr)
 		}
 		return nil

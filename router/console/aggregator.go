@@ -45,6 +45,8 @@ type Aggregator struct {
 	// LocalRecorder is the recorder of a standalone router, which no node can provide. It is nil on a node.
 	LocalRecorder *Recorder
 
+	draws drawCache
+
 	// mu stays locked while the nodes are queried, so that concurrent viewers wait for the result.
 	mu           sync.Mutex
 	refreshedAt  int64 // The Unix second of the last refresh.

@@ -77,6 +77,11 @@ func readManualFile(name string) (content []byte, contentType string, err error)
 	return content, "text/plain; charset=utf-8", err
 }
 
+// listConsoleDraws handles GET /console/draws.
+func listConsoleDraws(c *call) error {
+	return c.writeReport(c.ConsoleAggregator.Draws(c.ctx, c.Router))
+}
+
 // serveConsoleStream handles GET /console/stream. It sends one server-sent event with the console's live data per
 // second, until the client disconnects or loses access, or the process stops.
 func serveConsoleStream(c *call) {

@@ -122,6 +122,16 @@ func (c *call) forEachExportedSKU(s router.SKUSelection, write func(sku *api.SKU
 	})
 }
 
+const estimateHeading = "Missed demand in draw (estimate)"
+
+// estimateCell returns the cell for the estimated missed demand, which is empty if there is no estimate.
+func estimateCell(units int64) any {
+	if units == 0 {
+		return nil
+	}
+	return units
+}
+
 // exportSalesReport handles GET /v1/sales for clients that accept a workbook.
 func exportSalesReport(c *call, timeRange history.Period) error {
 	zone := c.timeZone()
@@ -136,6 +146,7 @@ func exportSalesReport(c *call, timeRange history.Period) error {
 		{Heading: "Available now"},
 		{Heading: "Returned"},
 		{Heading: "Missed demand"},
+		{Heading: estimateHeading},
 	}
 	probe, err := c.History.QuerySales(c.ctx, timeRange, "", 1) // The header must precede the first page.
 	if err != nil {
@@ -157,7 +168,7 @@ func exportSalesReport(c *call, timeRange history.Period) error {
 					available = stockCell(*s.Available, s.Tracked)
 				}
 				err := table.WriteRow(s.SKU, s.Name, s.Sold, timeCell(s.SoldOutAt, zone), s.RefusedGone, s.RefusedOther,
-					s.Freed, available, s.Returned, s.MissedDemand)
+					s.Freed, available, s.Returned, s.MissedDemand, estimateCell(s.EstimatedMissedDemand))
 				if err != nil {
 					return err
 				}
@@ -185,7 +196,7 @@ func exportSalesReport(c *call, timeRange history.Period) error {
 }
 
 // exportSalesHistory handles GET /v1/skus/{sku}/history for clients that accept a workbook.
-func exportSalesHistory(c *call, h *api.History, missing history.Completeness) error {
+func exportSalesHistory(c *call, h *api.History, estimate history.DrawEstimate, missing history.Completeness) error {
 	zone := c.timeZone()
 	columns := []xlsx.Column{
 		timeColumn("Time", zone),
@@ -201,17 +212,24 @@ func exportSalesHistory(c *call, h *api.History, missing history.Completeness) e
 		{Heading: "Rejected: out of stock"},
 		{Heading: "Rejected: other"},
 		{Heading: "Missed demand"},
+		{Heading: estimateHeading},
 	}
 	c.setWarningHeader(missing)
+	soldOutAt := api.Time(estimate.SoldOutAt * 1000)
 	return c.streamWorkbook("Sales history", columns, func(table *xlsx.Writer) error {
-		for _, r := range h.Data {
+		for i, r := range h.Data {
 			levels := [...]any{stockCell(r.Available, h.Tracked), r.Reserved, r.Committed, stockCell(r.OnHand, h.Tracked)}
 			if h.Deleted {
 				clear(levels[:])
 			}
+			var missedUnits int64 // Only the row of the draw's sellout has the estimate.
+			if r.At <= soldOutAt && (i == len(h.Data)-1 || h.Data[i+1].At > soldOutAt) {
+				missedUnits = estimate.MissedUnits
+			}
 			err := table.WriteRow(timeCell(r.At, zone), r.Held, r.Sold, r.Freed, r.Returned,
 				levels[0], levels[1], levels[2], levels[3],
-				r.Answers[codeOK], r.Answers[history.CodeInsufficientStock], countOtherRejections(r.Answers), r.MissedDemand)
+				r.Answers[codeOK], r.Answers[history.CodeInsufficientStock], countOtherRejections(r.Answers), r.MissedDemand,
+				estimateCell(missedUnits))
 			if err != nil {
 				return err
 			}

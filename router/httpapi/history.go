@@ -115,6 +115,8 @@ func getSalesHistory(c *call) error {
 		Silent:      append([]string{}, timeline.Unreachable...),
 		Gaps:        toAPIPeriods(timeline.Gaps),
 	}
+	estimate := c.History.EstimateDraw(c.ctx, &current, timeRange, timeline.SoldOutAt)
+	h.EstimatedMissedDemand = estimate.MissedUnits
 	h.Data, h.StockChanges = history.SumByInterval(timeline.Rows, step)
 	if isDeleted {
 		if len(h.Data) == 0 {
@@ -123,7 +125,7 @@ func getSalesHistory(c *call) error {
 		omitStockLevels(&h)
 	}
 	if c.accepts(xlsx.MediaType) {
-		return exportSalesHistory(c, &h, timeline.Completeness)
+		return exportSalesHistory(c, &h, estimate, timeline.Completeness)
 	}
 	return c.writeJSONOrFail(&h, nil)
 }

@@ -538,6 +538,7 @@ var validRequests = []struct{ method, path, body string }{
 	{"GET", "/v1/diary", ""},
 	{"GET", "/v1/sales", ""},
 	{"GET", "/v1/sales/summary", ""},
+	{"GET", "/console/draws", ""},
 	{"POST", "/v1/stock", `{"skus":["demo"]}`},
 	{"GET", "/v1/nodes", ""},
 	{"GET", "/v1/events", ""},

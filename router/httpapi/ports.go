@@ -467,6 +467,7 @@ var adminRoutes = []route{
 
 	{method: "GET", path: "/", op: "list_pages", class: classRead, role: rolePublic, handle: serveFrontPage},
 	{method: "GET", path: "/console/*", op: "console", class: classRead, role: rolePublic, handleRaw: serveConsoleFile},
+	{method: "GET", path: "/console/draws", op: "console_draws", class: classRead, role: roleRead, handle: listConsoleDraws},
 	{
 		method: "GET", path: "/console/stream", op: "console_stream", class: classRead, role: roleRead,
 		queryParams: []string{"sku"}, handleRaw: serveConsoleStream,

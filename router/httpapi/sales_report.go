@@ -83,7 +83,7 @@ func (c *call) readSalesPage(timeRange history.Period, after string, limit int) 
 		bySKU[current[i].SKU] = &current[i]
 	}
 	data := make([]api.SKUSale, len(sales))
-	const parallel = 4 // The summary of sales from before format 9 may query all nodes.
+	const parallel = 4 // The summary of a draw, or of sales from before format 9, may query all nodes.
 	err = router.InParallel(parallel, len(sales), func(i int) error {
 		data[i] = c.summarizeSales(&sales[i], bySKU[sales[i].SKU], timeRange)
 		return c.ctx.Err()
@@ -109,6 +109,7 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 		s.Name = api.NameIn(current.Metadata)
 		s.Available = &current.Available
 		s.Tracked = current.Tracked
+		s.EstimatedMissedDemand = c.History.EstimateDraw(c.ctx, current, within, total.SoldOutAt).MissedUnits
 	}
 	return s
 }

@@ -53,6 +53,10 @@ const (
 	FlagHasSaleEnd               // The sale has an end time.
 	FlagHasPurchaseLimit         // The SKU has a limit per buyer or per reservation.
 	FlagLowStock                 // See allocator.SKUSummary.LowStock. Since format 7.
+
+	// FlagNoUnfinishedDraw means that the SKU has no draw that ends after SKUFilter.Now. Use it only in the ExcludedFlags
+	// of a list. A node that does not know the flag then returns all SKUs, which the router filters.
+	FlagNoUnfinishedDraw
 )
 
 // SKUFilter selects SKUs. The zero value matches all SKUs.
@@ -68,7 +72,10 @@ type SKUFilter struct {
 // name only if it needs the product name.
 func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock bool, name func() string) bool {
 	var has SKUFlag
-	flags := [...]bool{p.Paused, false, p.SaleStarts > f.Now, p.SaleEnds != 0, p.MaxPerBuyer|p.MaxPerReservation != 0, lowStock}
+	flags := [...]bool{
+		p.Paused, false, p.SaleStarts > f.Now, p.SaleEnds != 0, p.MaxPerBuyer|p.MaxPerReservation != 0, lowStock,
+		p.DrawLength == 0 || p.OpensForAll() <= f.Now,
+	}
 	for i, isSet := range flags {
 		if isSet {
 			has |= 1 << i

@@ -115,6 +115,7 @@ func TestMain(m *testing.M) {
 // spend much of their time waiting for the console's next update.
 func TestPagesDuringSale(t *testing.T) {
 	b := openBrowser(t, startDevCluster(t, "--demo"))
+	b.visit("/#/", `document.querySelectorAll('.bucket').length === 4 && document.querySelector('.transfers li')`)
 	b.checkPages(consolePages)
 	b.checkNodeFailures()
 }
@@ -506,27 +507,29 @@ func (b *browser) checkPublicManual() {
 	b.waitFor(`document.querySelector('dialog#token').open`)
 }
 
-// TestWriteReadmeScreenshots captures the screenshots for the README. They show a sale during which a node was
-// killed and restarted.
+// TestWriteReadmeScreenshots captures the screenshots for the README. They show a transfer, in a sale during which a
+// node was killed and restarted.
 func TestWriteReadmeScreenshots(t *testing.T) {
 	if !*update {
 		t.Skip("only with -update")
 	}
-	b := openBrowser(t, startDevCluster(t, "--demo"))
-	b.setViewMode("light", 1200, 900)
+	const width, height = 1200, 1040
+	b := openBrowser(t, startDevCluster(t, "--demo", "--shards", "2", "--in-use", "2"))
+	b.setViewMode("light", width, height)
 	b.visit("/#/", consolePages[0].ready)
-	b.waitFor(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < 8000`)
 	b.waitFor(`document.querySelector('.how').textContent.startsWith('Sold out')`)
 	// The start of the browser disturbed the first sale.
 	b.waitFor(`document.querySelector('.hero h1').textContent === 'midnight-vinyl'`)
-	for _, step := range []struct{ left, do string }{{"18000", "kill"}, {"14000", "start"}, {"5000", ""}} {
+	for _, step := range []struct{ left, do string }{{"29000", "kill"}, {"18000", "start"}, {"10000", ""}} {
 		b.waitFor(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < ` + step.left)
 		if step.do != "" {
 			b.callAPI("POST", b.adminURL+"/v1/demo/n2/"+step.do, "", nil)
 		}
 	}
+	b.waitFor(`!document.querySelector('.transfer-arrow')`)
+	b.waitFor(`document.querySelector('.transfer-arrow')`)
 	for _, scheme := range []string{"light", "dark"} {
-		b.setViewMode(scheme, 1200, 900)
+		b.setViewMode(scheme, width, height)
 		eval[any](b, nextFrame)
 		b.saveScreenshot(filepath.Join("..", "..", "docs", "console-"+scheme+".png"), chromedp.CaptureScreenshot())
 	}

@@ -158,7 +158,11 @@ func TestSalesReport(t *testing.T) {
 			left += 3
 		}
 		if buyers > 0 {
-			want[sku] = fmt.Sprint(min(units, buyers), buyers >= units, max(0, buyers-units), 0, 0, left, 0)
+			missed := fmt.Sprint(max(0, buyers-units))
+			if buyers == units { // The SKU sold out without a rejection.
+				missed = "Unknown"
+			}
+			want[sku] = fmt.Sprintf("%d %t %s 0 0 %d 0", min(units, buyers), buyers >= units, missed, left)
 			sold, rejected = sold+min(units, buyers), rejected+max(0, buyers-units)
 		}
 		if buyers >= units {

@@ -14,7 +14,7 @@ func (b *browser) checkUntrackedSKU() {
 	b.click(`dialog [name=untracked]`)
 	b.clickButton("Create")
 	b.waitFor(`document.querySelector('.hero .number')?.textContent === 'Not tracked'`)
-	if eval[bool](b, `/Restock|Safety stock|Stock by shard/.test(document.body.innerText)`) {
+	if eval[bool](b, `/Restock|Safety stock|Buckets/.test(document.body.innerText)`) {
 		b.t.Error("the page of an untracked SKU shows stock or offers a restock")
 	}
 	var order struct{ ID string }

@@ -81,6 +81,7 @@ func (c *agedCluster) runViewers(t *testing.T, duration time.Duration) {
 	for tab := range consoleTabs {
 		p := c.nodes[tab%len(c.nodes)]
 		repeat(p, "/console/stream", "text/event-stream", 0, &streamBytes)
+		repeat(p, "/console/draws", "application/json", summaryInterval, &summaryBytes)
 		repeat(p, "/v1/sales/summary", "application/json", summaryInterval, &summaryBytes)
 	}
 	repeat(c.nodes[0], reportPath(longestReport), xlsx.MediaType, 0, &exportBytes)

@@ -21,15 +21,25 @@ type demo struct {
 
 // These constants shape the simulated flash sale of one SKU.
 const (
-	unitsPerFlashSale          = 24_000
+	unitsPerFlashSale          = 36_000
 	saleRampUp                 = 12 * time.Second // The time that demand takes to reach its peak.
 	peakReservationsPerSecond  = 260              // The demand at that peak.
 	demandAfterSoldOutDuration = 12 * time.Second // How long buyers keep arriving after the SKU has sold out.
-	pauseBetweenSales          = 8 * time.Second
+	pauseBetweenSales          = 6 * time.Second
+	stockDistributionTime      = 2 * time.Second // The buckets of a new SKU are equal after this time.
 	buyerTickInterval          = 20 * time.Millisecond
 	demoReservationTTLSeconds  = 10
 	// backgroundReservationsPerSecond is the combined demand for all backgroundSKUs.
 	backgroundReservationsPerSecond = 6
+)
+
+// Retail buyers are spread evenly over the shards, so they alone would cause transfers only at the sellout. Each sale
+// therefore starts with a wholesaler, whose orders all reach one shard. With two shards, that bucket runs empty after
+// about 20 seconds, while the other has most of its units left.
+const (
+	peakWholesaleOrdersPerSecond = 28
+	unitsPerWholesaleOrder       = 50
+	wholesaleDuration            = 30 * time.Second // The wholesaler's demand falls to zero in this time.
 )
 
 // flashSaleSKUs go on sale one after another. backgroundSKUs sell slowly all the time.
@@ -42,7 +52,6 @@ var (
 func (d *demo) run(ctx context.Context) {
 	for _, sku := range backgroundSKUs {
 		d.ensureSKU(ctx, sku, 2*unitsPerFlashSale)
-		go d.generateBuyers(ctx, func(time.Duration) float64 { return backgroundReservationsPerSecond / float64(len(backgroundSKUs)) }, sku)
 	}
 	for round := 0; ctx.Err() == nil; round++ {
 		sku := flashSaleSKUs[round%len(flashSaleSKUs)]
@@ -50,16 +59,44 @@ func (d *demo) run(ctx context.Context) {
 			sku = fmt.Sprintf("%s-%d", sku, cycle+1)
 		}
 		d.ensureSKU(ctx, sku, unitsPerFlashSale)
+		sleep.For(ctx, stockDistributionTime)
+		if round == 0 { // If these buyers came first, the Sale page would open with a background SKU and stay there.
+			for _, other := range backgroundSKUs {
+				go d.generateBuyers(ctx, other, backgroundRate, retailOrder)
+			}
+		}
 		sale, end := context.WithCancel(ctx)
 		go d.endWhenSoldOut(sale, sku, end)
-		rate := func(t time.Duration) float64 {
-			return peakReservationsPerSecond * min(1, .1+t.Seconds()/saleRampUp.Seconds())
-		}
-		d.generateBuyers(sale, rate, sku)
+		go d.generateBuyers(sale, sku, wholesaleRate, wholesaleOrder)
+		d.generateBuyers(sale, sku, retailRate, retailOrder)
 		end()
 		sleep.For(ctx, pauseBetweenSales)
 	}
 }
+
+func backgroundRate(time.Duration) float64 {
+	return backgroundReservationsPerSecond / float64(len(backgroundSKUs))
+}
+
+func retailRate(elapsed time.Duration) float64 {
+	return peakReservationsPerSecond * min(1, .1+elapsed.Seconds()/saleRampUp.Seconds())
+}
+
+func wholesaleRate(elapsed time.Duration) float64 {
+	return peakWholesaleOrdersPerSecond * max(0, 1-elapsed.Seconds()/wholesaleDuration.Seconds())
+}
+
+// order is the purchase of one simulated buyer.
+type order struct {
+	buyerID  string
+	quantity int64
+}
+
+func retailOrder() order {
+	return order{buyerID: fmt.Sprintf("buyer-%d", rand.N(1_000_000)), quantity: []int64{1, 1, 1, 1, 2, 2, 4}[rand.N(7)]}
+}
+
+func wholesaleOrder() order { return order{buyerID: "wholesaler", quantity: unitsPerWholesaleOrder} }
 
 // endWhenSoldOut calls end once a SKU has been sold out for demandAfterSoldOutDuration.
 func (d *demo) endWhenSoldOut(ctx context.Context, sku string, end func()) {
@@ -75,7 +112,7 @@ func (d *demo) endWhenSoldOut(ctx context.Context, sku string, end func()) {
 
 // generateBuyers starts simulated buyers for a SKU until ctx is canceled. rate returns the number of buyers per
 // second, given the time since the start.
-func (d *demo) generateBuyers(ctx context.Context, rate func(time.Duration) float64, sku string) {
+func (d *demo) generateBuyers(ctx context.Context, sku string, rate func(time.Duration) float64, newOrder func() order) {
 	tick := time.NewTicker(buyerTickInterval)
 	defer tick.Stop()
 	began, due := time.Now(), 0.0
@@ -83,7 +120,7 @@ func (d *demo) generateBuyers(ctx context.Context, rate func(time.Duration) floa
 		select {
 		case now := <-tick.C:
 			for due += rate(now.Sub(began)) * buyerTickInterval.Seconds(); due >= 1; due-- {
-				go d.simulateBuyer(ctx, sku)
+				go d.simulateBuyer(ctx, sku, newOrder())
 			}
 		case <-ctx.Done():
 			return
@@ -100,12 +137,12 @@ func (d *demo) ensureSKU(ctx context.Context, sku string, units int64) {
 
 // simulateBuyer reserves units and waits a few seconds. It then confirms the reservation (84%), cancels it (8%) or
 // lets it expire (8%).
-func (d *demo) simulateBuyer(ctx context.Context, sku string) {
+func (d *demo) simulateBuyer(ctx context.Context, sku string, o order) {
 	reservation, err := d.client.Reserve(ctx, client.NewKey(), api.ReserveRequest{
 		SKU:        sku,
-		Quantity:   []int64{1, 1, 1, 1, 2, 2, 4}[rand.N(7)],
+		Quantity:   o.quantity,
 		TTLSeconds: demoReservationTTLSeconds,
-		BuyerID:    fmt.Sprintf("buyer-%d", rand.N(1_000_000)),
+		BuyerID:    o.buyerID,
 	})
 	if err != nil {
 		return // The SKU is probably sold out.

@@ -564,6 +564,11 @@ export interface History {
   /** The length of each interval, in seconds. */
   step_seconds: number
   /**
+   * An estimate of the units that buyers with a turn after the sellout wanted. Present only if the draw in the SKU's
+   * current policy sold out in the period.
+   */
+  estimated_missed_demand?: number
+  /**
    * The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not
    * sell out.
    */
@@ -1222,6 +1227,11 @@ export interface SKUSale {
    * cart for only one of its SKUs, and counts no tokens.
    */
   missed_demand?: number
+  /**
+   * An estimate of the units that buyers with a turn after the sellout wanted. Present only if the draw in the SKU's
+   * current policy sold out in the period.
+   */
+  estimated_missed_demand?: number
   /**
    * The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not
    * sell out.

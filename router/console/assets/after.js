@@ -6,7 +6,7 @@ import {concernsSales, notes} from './diary.js';
 import {exportButton} from './export.js';
 import {combineCoverage, incompleteNotice, isIncomplete} from './incomplete.js';
 import {menu} from './menu.js';
-import {missedDemand} from './missed-demand.js';
+import {describeMissedDemand, explainEstimate, isEstimate, missedDemand} from './missed-demand.js';
 import {LONG_TIMEOUT, pageReader} from './page-reads.js';
 import {serverNow} from './server-clock.js';
 import {parts} from './stock.js';
@@ -68,6 +68,7 @@ export function after(name) {
   const source = {seconds: [], notes: [], name};
   const [title, when, lead] = [el('h1', {}, el('a', {href: skuLink(name)}, name)), el('p.note'), el('p.lead', {role: 'status'}, 'Loading…')];
   const facts = el('dl.facts.card');
+  const estimate = el('p.notice.estimate');
   const [funnel, lost] = [el('ul.funnel'), el('p.note')];
   const [reservedNow, availableNow] = [el('span', {}, '–'), el('span', {}, '–')];
   const proof = el('p');
@@ -78,7 +79,7 @@ export function after(name) {
   const steps = el('h2');
   const stockLevels = el('section.figure', {}, el('h2', {}, 'Stock levels'), left.element, curve.element);
   const reconciliation = el('section', {}, el('h2', {}, 'Stock reconciliation'), proof);
-  const there = el('div', {hidden: true}, facts, stockLevels,
+  const there = el('div', {hidden: true}, estimate, facts, stockLevels,
     el('div.halves', {}, el('section.figure', {}, steps, right.element, pace.element), el('section', {}, el('h2', {}, 'Reservation requests by outcome'), funnel, lost)),
     reconciliation, el('section.sku-changes', {}, el('h2', {}, 'Changes'), list.element));
   let shown;
@@ -146,7 +147,11 @@ export function after(name) {
     else text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(sum((r) => r.sold))} sold in this period.`);
     const step = duration(1000 * h.step_seconds);
     const most = h.data.reduce((a, b) => (b.held > a.held ? b : a));
-    const rows = [['Units sold', count(sum((r) => r.sold))], ['Missed demand', count(sum(missedDemand))],
+    const totals = {...h, missed_demand: sum(missedDemand)};
+    const missed = isEstimate(totals) ? ['Missed demand (estimate)', count(missedDemand(totals))] : ['Missed demand', describeMissedDemand([totals])];
+    text(estimate, explainEstimate(totals));
+    estimate.hidden = !estimate.textContent;
+    const rows = [['Units sold', count(sum((r) => r.sold))], missed,
       ['Reserved now', reservedNow], ['Released', count(sum((r) => r.freed))],
       ['Returned', count(sum((r) => r.returned ?? 0))], ['Available now', availableNow],
       [`Peak reserved per ${h.step_seconds === 1 ? 'second' : step}`, count(most.held)]];

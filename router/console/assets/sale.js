@@ -5,6 +5,8 @@ import {live, watch} from './live.js';
 import {chart, legend} from './charts.js';
 import {buttons, single} from './actions.js';
 import {link} from './after.js';
+import {bucketsPanel} from './buckets.js';
+import {drawsPanel} from './draws-panel.js';
 import {salesSummary} from './sales-summary.js';
 import {stopButton} from './sales.js';
 import {curve, hero, list} from './stock.js';
@@ -51,9 +53,12 @@ export function sale() {
   const who = nodes();
   const others = list();
   const also = el('section', {}, el('h2', {}, 'Also selling now'), others.element);
-  const calm = quiet();
-  const together = el('p.together', {}, salesSummary(), ' ', el('a', {href: '#/totals'}, 'View reports'), stopButton());
-  const selling = el('div', {hidden: true}, top.element,
+  const buckets = bucketsPanel();
+  const draws = drawsPanel();
+  const calm = quiet(draws);
+  const together = el('p.together', {}, salesSummary(draws.ranInLast24Hours), ' ', el('a', {href: '#/totals'}, 'View reports'), stopButton());
+  const heading = el('div', {hidden: true}, top.element);
+  const selling = el('div', {hidden: true}, buckets.element,
     el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element)),
     el('div.halves', {}, requests.element, times.element), also);
   let [shown, until, touched] = ['', 0, 0]; // the SKU, till when it stays, and when somebody last moved to it
@@ -67,11 +72,13 @@ export function sale() {
     return !stays || m.name === shown;
   };
   return {
-    title: 'Sale', sku: '', element: el('div', {}, together, selling, calm.element),
+    title: 'Sale', sku: '', element: el('div', {}, together, heading, calm.element, draws.element, selling),
     update(m) {
       if (!shown && m.asked || !keeps(m)) return; // the first may be that of the page before
       const turned = Boolean(shown) && m.name !== shown;
       if (m.name !== shown) [shown, until] = [m.name, performance.now() + STAY];
+      draws.update(m.sku);
+      heading.hidden = !m.sku;
       selling.hidden = !m.sku;
       calm.element.hidden = !!m.sku;
       if (!m.sku) return calm.update(m);
@@ -79,7 +86,7 @@ export function sale() {
       [top, through].forEach((part) => { part.update(m.sku); });
       act.update(single(m.sku), turned);
       whole.href = link(m.sku.sku);
-      [requests, times, promise, who].forEach((part) => part.update(m));
+      [buckets, requests, times, promise, who].forEach((part) => part.update(m));
       const rest = m.busy.filter((s) => s.sku !== m.sku.sku);
       also.hidden = !rest.length;
       others.update(rest);
@@ -89,10 +96,12 @@ export function sale() {
 }
 
 // quiet is what there is to see when nothing sells.
-function quiet() {
+function quiet(draws) {
   const [title, why] = [el('h1', {}, 'Loading…'), el('p')];
   return {element: el('section.empty', {}, title, why, el('p', {}, el('a', {href: '#/skus'}, 'View all SKUs'))), update(m) {
-    text(title, m.uncounted ? 'Live data is unavailable' : 'No sales activity right now');
+    if (m.uncounted) text(title, 'Live data is unavailable');
+    else if (draws.isRunning()) text(title, 'A draw is running');
+    else text(title, draws.isScheduled() ? 'A draw is scheduled' : 'No sales activity right now');
     text(why, m.uncounted ? `Stock levels can’t be read because ${m.uncounted}. This page updates when the cluster recovers.` : 'This page shows the busiest SKU as soon as reservation requests arrive.');
   }};
 }

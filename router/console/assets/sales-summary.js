@@ -7,8 +7,14 @@ import {clock, count, el, text, units} from './ui.js';
 
 const REFRESH_INTERVAL_MS = 2000; // The server shares one summary among all viewers for at least this long.
 
+// describeMissed never presents zero as a fact, because the summary knows neither sellouts nor the estimates of draws.
+function describeMissed(/** @type {number} */ counted, /** @type {boolean} */ includesDraw) {
+  if (includesDraw) return `Missed demand: ${counted ? `${count(counted)} counted, and ` : ''}draws are estimated in the reports.`;
+  return `Missed demand: ${counted ? count(counted) : 'none counted'}.`;
+}
+
 // salesSummary returns the sentence, which updates itself. It includes its time, because the live figures below it are newer.
-export function salesSummary() {
+export function salesSummary(/** @type {() => boolean} */ includesDraw) {
   const read = pageReader();
   const sentence = el('span');
   const warning = fixedBadge({label: 'Incomplete', tone: 'warning'});
@@ -17,7 +23,7 @@ export function salesSummary() {
     try {
       const summary = await read('v1/sales/summary');
       text(sentence, `Last 24 hours, as of ${clock(summary.until)}: ${units(summary.sold)} sold. ` +
-        `Missed demand: ${count(missedDemand(summary))}.`);
+        describeMissed(missedDemand(summary), includesDraw()));
       warning.hidden = !isIncomplete(summary);
     } catch {
       if (!sentence.textContent) text(sentence, 'The sales of the last 24 hours are unavailable.');

@@ -1,10 +1,10 @@
 // One SKU: what is left, where its units are, its rules, and what buyers hold.
-import {ask, attempt, clock, count, duration, el, field, isTracked, json, keyed, say, skuLink, skuPath, stamp, text, units, when} from './ui.js';
+import {ask, attempt, count, duration, el, field, json, keyed, say, skuLink, skuPath, stamp, text, units, when} from './ui.js';
 import {buttons, single} from './actions.js';
 import {link} from './after.js';
+import {bucketsPanel} from './buckets.js';
 import {BYPASS_WARNING, REQUIRE_BUYER} from './buyer-required.js';
 import {release} from './find.js';
-import {live} from './live.js';
 import {entryCount, nextDropButtons} from './next-drop.js';
 import {confirmChange} from './opening.js';
 import {policyInputs, policyPatch, policyRows} from './policy.js';
@@ -12,14 +12,14 @@ import {preorders} from './preorders.js';
 import {serverNow} from './server-clock.js';
 import {skuChanges} from './sku-changes.js';
 import {skuOrders} from './sku-orders.js';
-import {curve, hero, parts} from './stock.js';
+import {curve, hero} from './stock.js';
 import {onWall} from './wall.js';
 
 export function sku(name) {
   const act = buttons();
   const top = hero(el('h1', {}, name), act.element);
   const through = curve();
-  const shards = buckets();
+  const shards = bucketsPanel();
   const rules = policy(name);
   const made = components();
   const missing = el('p.empty', {}, 'Loading…');
@@ -27,7 +27,7 @@ export function sku(name) {
   const preordered = preorders(name);
   const changes = skuChanges(name);
   const open = el('div.reservations', {}, skuOrders(name), held(name).element, preordered.element);
-  const there = el('div', {hidden: true}, top.element, el('div.wide-and-side', {}, made.element, figure, rules.element), changes.element, open, shards.element);
+  const there = el('div', {hidden: true}, top.element, shards.element, el('div.wide-and-side', {}, made.element, figure, rules.element), changes.element, open);
   return {
     title: name, sku: name, element: el('div', {}, there, missing),
     update(m) {
@@ -37,7 +37,6 @@ export function sku(name) {
       }
       missing.hidden = !(there.hidden = false);
       for (const part of [figure, open]) part.hidden = Boolean(m.sku.components);
-      shards.element.hidden = Boolean(m.sku.components) || !isTracked(m.sku);
       if (m.sku.backordered) preordered.element.hidden = false;
       else if (m.sku.backorder_limit || m.sku.expected_at) preordered.reveal();
       [top, made, through, rules].forEach((part) => { part.update(m.sku); });
@@ -59,61 +58,6 @@ function components() {
       return {element: el('li', {}, number, ' ', el('a', {href: skuLink(c.sku)}, c.sku)), update: (now) => text(number, count(now.quantity))};
     });
   }};
-}
-
-// buckets shows the part of each shard as a column. When units go from one to another an arc shows it.
-function buckets() {
-  const columns = el('div.buckets');
-  const arcs = document.createElementNS('http://www.w3.org/2000/svg', 'svg');
-  arcs.setAttribute('aria-hidden', 'true');
-  arcs.setAttribute('class', 'arcs');
-  const moves = el('ol.moves');
-  const element = el('details.shards', {}, el('summary', {}, 'Stock by shard'),
-    el('p.note', {}, 'Each active shard sells from its own share of the stock. When a shard runs low, other shards transfer units to it.'),
-    el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'Stock by shard'}, el('div.field-of-shards', {}, arcs, columns)), moves);
-  let before = null;
-  let highest = 0;
-  const recent = [];
-  return {element, update(m) {
-    const {sku, flows} = m;
-    const sum = (b) => b.available + b.reserved + b.committed;
-    highest = Math.max(highest, ...sku.buckets.map(sum), 1);
-    keyed(columns, sku.buckets, (b) => b.shard, (first) => {
-      const pieces = parts.slice(0, 3).map((p) => el(`i.${p.color}`));
-      const [left, kept, leader] = [el('b'), el('span.note'), el('span.note')];
-      return {element: el('div.bucket', {}, el('div.column', {}, ...pieces.toReversed()), el('div', {}, left, `available in shard ${first.shard}`, kept, leader)), update(b) {
-        const values = [b.committed, b.reserved, b.available];
-        pieces.forEach((p, i) => { p.style.height = `${100 * values[i] / highest}%`; });
-        text(left, count(b.available));
-        text(kept, `${count(b.reserved)} reserved, ${count(b.committed)} committed`);
-        text(leader, `Leader: ${live.moment.cluster.shards[b.shard]?.leader ?? 'none'}`);
-      }};
-    });
-    const now = new Map(flows.map((f) => [`${f.from} ${f.to}`, f]));
-    if (before) {
-      for (const [key, f] of now) {
-        const moved = f.units - (before.get(key)?.units ?? 0);
-        if (moved > 0) { arc(arcs, columns, f, moved); recent.unshift({...f, moved, at: m.at}); }
-      }
-    }
-    before = now;
-    keyed(moves, recent.splice(3) && recent, (r) => `${r.at} ${r.from} ${r.to}`, (r) => ({element: el('li', {}, el('span.note', {}, clock(r.at)), ` ${units(r.moved)} transferred from shard ${r.from} to shard ${r.to}`)}));
-  }};
-}
-
-// arc draws units on their way from one column to another.
-function arc(svg, columns, {from, to}, moved) {
-  const left = svg.getBoundingClientRect().left;
-  const [start, end] = [from, to].map((shard) => {
-    const column = columns.kept.get(shard)?.element.firstChild.getBoundingClientRect();
-    return column ? column.left + column.width / 2 - left : 0;
-  });
-  const path = document.createElementNS('http://www.w3.org/2000/svg', 'path');
-  const top = 56 - Math.min(70, 24 + Math.abs(end - start) / 12);
-  path.setAttribute('d', `M${start} 54C${start} ${top} ${end} ${top} ${end} 54`);
-  path.style.strokeWidth = `${Math.min(12, 1.5 + Math.sqrt(moved) / 4)}px`;
-  svg.append(path);
-  setTimeout(() => path.remove(), 2600);
 }
 
 // policy shows the rules of a sale, and what can be done with it.

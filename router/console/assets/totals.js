@@ -4,7 +4,7 @@ import {link} from './after.js';
 import {exportButton} from './export.js';
 import {incompleteNotice, isIncomplete} from './incomplete.js';
 import {live} from './live.js';
-import {missedDemand} from './missed-demand.js';
+import {describeMissedDemand, missedDemand} from './missed-demand.js';
 import {loadSalesReport} from './sales-report.js';
 import {sortableColumns} from './sorting.js';
 import {describeRange, timeRange} from './time-range.js';
@@ -12,13 +12,14 @@ import {describeRange, timeRange} from './time-range.js';
 const SHOWN = 100; // rows, until more are asked for
 const COLUMNS = [
   {name: 'SKU', key: 'sku', of: (s) => s.sku}, {name: 'Units sold', key: 'sold', of: (s) => s.sold, sum: true}, {name: 'Sold out at', key: 'sold_out_at', of: (s) => s.sold_out_at ?? null, time: true},
-  {name: 'Missed demand', key: 'missed_demand', of: missedDemand, sum: true}, {name: 'Rejected: other', key: 'rejected', of: (s) => s.refused_other, sum: true},
+  {name: 'Missed demand', key: 'missed_demand', of: missedDemand, describe: describeMissedDemand, sum: true}, {name: 'Rejected: other', key: 'rejected', of: (s) => s.refused_other, sum: true},
   {name: 'Released', key: 'released', of: (s) => s.freed, sum: true}, {name: 'Available now', key: 'available', of: (s) => (isTracked(s) ? s.available ?? 0 : null), sum: true, stock: true},
   {name: 'Returned', key: 'returned', of: (s) => s.returned ?? 0, sum: true},
 ];
 
 // cellText returns the text of a SKU's cell in a column.
 function cellText(column, s) {
+  if (column.describe) return column.describe([s]);
   if (column.time) return column.of(s) ? soon(column.of(s)) : '–';
   return column.stock && !isTracked(s) ? NOT_TRACKED : count(column.of(s));
 }
@@ -26,7 +27,7 @@ function cellText(column, s) {
 const sum = (all, of) => all.reduce((n, s) => n + of(s), 0);
 
 // inShort is the sentence of all SKUs together.
-const inShort = (/** @type {object[]} */ all) => `${units(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${units(all.length, 'SKU')} sold out. Missed demand: ${count(sum(all, missedDemand))}.`;
+const inShort = (/** @type {object[]} */ all) => `${units(sum(all, (s) => s.sold))} sold, ${count(all.filter((s) => s.sold_out_at).length)} of ${units(all.length, 'SKU')} sold out. Missed demand: ${describeMissedDemand(all).toLowerCase()}.`;
 
 export function totals() {
   const range = timeRange('Last 24 hours');
@@ -48,7 +49,7 @@ export function totals() {
         for (const [i, c] of COLUMNS.slice(1).entries()) text(cells[i], cellText(c, s));
       }};
     });
-    foot.replaceChildren(...COLUMNS.map((c, i) => el('td', {}, i ? (c.sum ? count(sum(all, c.of)) : '') : 'Total')));
+    foot.replaceChildren(...COLUMNS.map((c, i) => el('td', {}, i ? (c.sum ? c.describe?.(all) ?? count(sum(all, c.of)) : '') : 'Total')));
     [card.hidden, more.hidden] = [!all.length, all.length <= most];
   };
   const incomplete = incompleteNotice();
@@ -83,6 +84,7 @@ export function totals() {
     element: el('div', {}, el('div.headline', {}, el('h1', {}, 'Reports'), refresh, el('button', {onclick: () => print()}, 'Print'), exportButton('sales', 'v1/sales', range.times)), el('div.period', {}, range.element, period), incomplete.element, lead, card,
       el('p.note.aside', {}, 'By default, the SKUs with the most missed demand come first. Missed demand counts the cart lines and purchase tokens ' +
         'that were rejected for lack of stock. Visitors who stay in a waiting room or join a waitlist are not counted. ' +
+        'If a SKU sold out in a draw, the figure is an estimate of the units that buyers with a later turn wanted. ' +
         '“Rejected: other” counts requests. “Released” counts units that were reserved but not bought. Returns do not reduce “Units sold”. ' +
         'Sales of bundles are counted under their components. SKUs without requests, sales or returns are not listed.')),
   };

@@ -25,6 +25,7 @@ func newSKUHistoryCommand() *cobra.Command {
 were reserved, sold and released (canceled or expired), the units that were
 available at the end, and the number of rejected requests. MISSED is the missed
 demand: the cart lines and purchase tokens that were rejected for lack of stock.
+If the SKU sold out in a draw, an estimate of the missed demand follows.
 
 Per-second data is retained for one day, and per-minute data for 60 days. The last
 ten seconds are not available yet. If a node is killed, the rejections from its
@@ -106,6 +107,9 @@ func showHistoryRows(w io.Writer, h *api.History) {
 	}
 	if h.SoldOutAt != 0 {
 		fmt.Fprintf(w, "\nSold out at %s\n", h.SoldOutAt.Time().Local().Format(time.DateTime))
+	}
+	if h.EstimatedMissedDemand > 0 {
+		fmt.Fprintf(w, "Missed demand in the draw, in units: about %d (estimated from the time of the sellout)\n", h.EstimatedMissedDemand)
 	}
 	if len(codes) == 0 { // Response counts are recorded a few seconds later than unit counts.
 		return

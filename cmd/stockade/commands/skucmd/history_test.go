@@ -31,3 +31,11 @@ func TestHistoryOfDeletedSKUHasNoStock(t *testing.T) {
 		t.Errorf("showHistory printed %q, want it to contain %q", out.String(), want)
 	}
 }
+
+func TestHistoryShowsTheEstimateOfADraw(t *testing.T) {
+	var out strings.Builder
+	showHistory(&out, &api.History{EstimatedMissedDemand: 490, Data: []api.HistoryRow{{Held: 10}}}, nil)
+	if want := "about 490 (estimated"; !strings.Contains(out.String(), want) {
+		t.Errorf("showHistory printed %q, want it to contain %q", out.String(), want)
+	}
+}

@@ -43,7 +43,7 @@ namespace Stockade;
  * @phpstan-type HeldLine array{sku: string, quantity: int}
  * @phpstan-type Hint array{options: list<HintOption>}
  * @phpstan-type HintOption array{name: string, value: string}
- * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, sold_out_at?: string, deleted?: bool, data: list<HistoryRow>, stock_changes?: list<HistoryRow>, notes: list<Note>, silent: list<string>, tracked?: bool, gaps?: list<Period>}
+ * @phpstan-type History array{sku: string, since: string, until: string, step_seconds: int, estimated_missed_demand?: int, sold_out_at?: string, deleted?: bool, data: list<HistoryRow>, stock_changes?: list<HistoryRow>, notes: list<Note>, silent: list<string>, tracked?: bool, gaps?: list<Period>}
  * @phpstan-type HistoryRow array{at: string, held: int, sold: int, freed: int, returned: int, answers: array<string, mixed>, missed_demand?: int, on_hand: int, available: int, reserved: int, committed: int}
  * @phpstan-type ImportColumn array{heading: string, field?: string, example?: string}
  * @phpstan-type ImportOption array{value: string, result?: string}
@@ -65,7 +65,7 @@ namespace Stockade;
  * @phpstan-type SKU array{sku: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available: int, reserved: int, committed: int, in_transit: int, safety_stock: int, backordered: int, waiting?: int, borrowed?: list<Borrowed>, buckets: list<Bucket>, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, draw_seconds?: int, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, components?: list<Component>, metadata?: array<string, mixed>, created_at: string, updated_at: string, as_of: string, effective_at?: string, pending_shards?: list<int>, tracked?: bool}
  * @phpstan-type SKUList array{data: list<SKU>}
  * @phpstan-type SKUPage array{data: list<SKUSummary>, next_cursor: string | null, total?: int}
- * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, returned: int, refused_gone: int, refused_other: int, missed_demand?: int, sold_out_at?: string, available?: int, tracked?: bool}
+ * @phpstan-type SKUSale array{sku: string, name?: string, held: int, sold: int, freed: int, returned: int, refused_gone: int, refused_other: int, missed_demand?: int, estimated_missed_demand?: int, sold_out_at?: string, available?: int, tracked?: bool}
  * @phpstan-type SKUSummary array{sku: string, name?: string, version: int, paused: bool, on_hand: int, booked: int, short: int, available?: int, rate?: float, low_stock?: bool, safety_stock: int, backorder_limit: int, expected_at?: string, low_at: int, max_per_reservation: int, max_per_buyer: int, default_ttl_seconds: int, max_ttl_seconds: int, limit_group?: string, max_hold_seconds?: int, late_confirm: 'retake' | 'reject', sale_starts_at?: string, draw_seconds?: int, sale_ends_at?: string, watch: bool, require_token: bool, buyer_required: bool, created_at: string, updated_at: string, tracked?: bool}
  * @phpstan-type SKUVersion array{sku: string, version: int, effective_at?: string, pending_shards?: list<int>}
  * @phpstan-type SalesPage array{since: string, until: string, data: list<SKUSale>, next_cursor: string | null, silent: list<string>, gaps?: list<Period>}

@@ -603,6 +603,10 @@ class History(TypedDict):
     """The end of the period."""
     step_seconds: int
     """The length of each interval, in seconds."""
+    estimated_missed_demand: NotRequired[int]
+    """An estimate of the units that buyers with a turn after the sellout wanted. Present only if the draw in the SKU's
+    current policy sold out in the period.
+    """
     sold_out_at: NotRequired[str]
     """The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not
     sell out.
@@ -1162,6 +1166,10 @@ class SKUSale(TypedDict):
     missed_demand: NotRequired[int]
     """The number of cart lines and purchase tokens that were rejected for insufficient stock. `refused_gone` counts a
     cart for only one of its SKUs, and counts no tokens.
+    """
+    estimated_missed_demand: NotRequired[int]
+    """An estimate of the units that buyers with a turn after the sellout wanted. Present only if the draw in the SKU's
+    current policy sold out in the period.
     """
     sold_out_at: NotRequired[str]
     """The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not

@@ -1,0 +1,123 @@
+// The scheduled and running draws on the Sale page.
+import {SALE_STATUS, badge, saleStatus} from './badges.js';
+import {drawEnd} from './draw.js';
+import {pageReader, repeatWhileVisible} from './page-reads.js';
+import {serverNow} from './server-clock.js';
+import {availableText, count, duration, el, isTracked, keyed, skuLink, text, units, when} from './ui.js';
+
+/** @typedef {{sku: string, available: number, sale_starts_at?: string, sale_ends_at?: string, draw_seconds?: number}} SKU */
+/** @typedef {{key: string, start: number, end: number, skus: SKU[]}} Draw */
+
+const REFRESH_INTERVAL_MS = 2000; // The server shares one list among all viewers.
+const LISTED_DRAWS = 5;
+const LISTED_SKUS = 12;
+const DOUBLINGS = 12; // drawDoublings in allocator/draw.go
+
+// A draw has the first of these statuses that any of its SKUs has.
+const STATUS_ORDER = [SALE_STATUS.drawing, SALE_STATUS.scheduled, SALE_STATUS.stopped, SALE_STATUS.paused];
+
+const percent = new Intl.NumberFormat(undefined, {style: 'percent', maximumSignificantDigits: 2, roundingMode: 'floor'});
+const hasStarted = (/** @type {Draw} */ draw) => draw.start <= serverNow();
+const timeUntil = (/** @type {number} */ at) => duration(1000 * Math.max(1, Math.ceil((at - serverNow()) / 1000)));
+
+// shareOfTurns returns the share of buyers whose turn has come in a draw.
+function shareOfTurns(/** @type {Draw} */ {start, end}) {
+  const doublings = DOUBLINGS * Math.max(0, serverNow() - start) / (end - start);
+  return (2 ** Math.floor(doublings) * (1 + doublings % 1) - 1) / (2 ** DOUBLINGS - 1);
+}
+
+// unfinishedDraws groups the SKUs that share their turns, such as the sizes of a product. The earliest draw is first.
+function unfinishedDraws(/** @type {SKU[]} */ skus) {
+  /** @type {Map<string, Draw>} */
+  const draws = new Map();
+  for (const sku of skus) {
+    if (drawEnd(sku) <= serverNow() || Date.parse(sku.sale_ends_at) <= serverNow()) continue;
+    const key = `${sku.sale_starts_at} ${sku.draw_seconds}`;
+    if (!draws.has(key)) draws.set(key, {key, start: Date.parse(sku.sale_starts_at), end: drawEnd(sku), skus: []});
+    draws.get(key).skus.push(sku);
+  }
+  return [...draws.values()].sort((a, b) => a.start - b.start);
+}
+
+// drawsPanel returns the panel, which reads the draws until the page closes. It is hidden if there are none.
+export function drawsPanel() {
+  const rows = el('ul.card');
+  const remark = el('p.note');
+  const explanation = el('p.note', {}, 'Few buyers have an early turn: under 2% in the first half of a draw. ' +
+    'A small crowd therefore buys near the end, and a quiet start is normal.');
+  const element = el('section.draws', {hidden: true}, el('h2', {}, 'Draws'), rows, explanation, remark);
+  const read = pageReader();
+  /** @type {{data: SKU[], truncated?: boolean} | undefined} */
+  let list;
+  /** @type {Draw[]} */
+  let draws = [];
+  let hasFailed = false;
+
+  repeatWhileVisible(REFRESH_INTERVAL_MS, async () => {
+    try {
+      list = await read('console/draws');
+      hasFailed = false;
+    } catch {
+      hasFailed = true;
+    }
+  });
+
+  function describeOmissions() {
+    if (hasFailed) return 'The draws can’t be read right now. This page keeps trying.';
+    if (list?.truncated) return `Only the first ${units(list.data.length, 'SKU')} with a draw are included. The SKUs page has all of them.`;
+    return draws.length > LISTED_DRAWS ? `The SKUs page has ${units(draws.length - LISTED_DRAWS, 'later draw')}.` : '';
+  }
+
+  // update takes the SKU of the live stream, whose figures are newer than those in the list.
+  function update(/** @type {SKU | null} */ liveSKU) {
+    draws = unfinishedDraws((list?.data ?? []).map((sku) => (sku.sku === liveSKU?.sku ? liveSKU : sku)));
+    keyed(rows, draws.slice(0, LISTED_DRAWS), (draw) => draw.key, drawRow);
+    text(remark, describeOmissions());
+    for (const part of [rows, explanation]) part.hidden = draws.length === 0;
+    element.hidden = rows.hidden && !remark.textContent;
+  }
+
+  return {
+    element,
+    update,
+    isRunning: () => draws.some(hasStarted),
+    isScheduled: () => !draws.every(hasStarted),
+    ranInLast24Hours: () => Boolean(list?.data.some((sku) => Date.parse(sku.sale_starts_at) <= serverNow())),
+  };
+}
+
+function drawRow(/** @type {Draw} */ {start, end}) {
+  const status = badge();
+  const progress = el('b');
+  const timing = el('span.note');
+  const fill = el('i.ink');
+  const meter = el('div.turns', {'aria-hidden': 'true'}, fill);
+  const skus = el('ul.draw-skus');
+  const more = el('p.note');
+  const element = el('li.draw', {}, el('div.caption', {}, status.element, progress, timing), meter, skus, more);
+
+  function update(/** @type {Draw} */ draw) {
+    const statuses = draw.skus.map((sku) => saleStatus(sku));
+    status.update(STATUS_ORDER.find((candidate) => statuses.includes(candidate)) ?? statuses[0]);
+    meter.hidden = !hasStarted(draw);
+    fill.style.width = `${100 * shareOfTurns(draw)}%`;
+    if (hasStarted(draw)) {
+      text(progress, `${percent.format(shareOfTurns(draw))} of turns have come`);
+      text(timing, `Ends in ${timeUntil(end)}`);
+    } else {
+      text(progress, `Starts in ${timeUntil(start)}`);
+      text(timing, `${when(start)}, for ${duration(end - start)}`);
+    }
+    keyed(skus, draw.skus.slice(0, LISTED_SKUS), (sku) => sku.sku, skuItem);
+    text(more, draw.skus.length > LISTED_SKUS ? `and ${count(draw.skus.length - LISTED_SKUS)} more` : '');
+  }
+  return {element, update};
+}
+
+function skuItem(/** @type {SKU} */ {sku: name}) {
+  const stock = el('span.note');
+  function update(/** @type {SKU & {paused: boolean}} */ sku) {
+    text(stock, `${availableText(sku)}${isTracked(sku) ? ' available' : ''}${sku.paused ? ', paused' : ''}`);
+  }
+  return {element: el('li', {}, el('a', {href: skuLink(name)}, name), ' ', stock), update};
+}

@@ -1,0 +1,55 @@
+package history
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"testing"
+
+	"stockade/allocator"
+	"stockade/router/api"
+)
+
+// TestDrawEstimateMatchesTheCrowd sells to the first buyers by the ledger's own turns.
+func TestDrawEstimateMatchesTheCrowd(t *testing.T) {
+	const buyers, start = 50_000, 6_000_250
+	stored := allocator.Policy{SaleStarts: start, DrawLength: 60_000}
+	turns := make([]int64, buyers)
+	for i := range turns {
+		var buyer allocator.BuyerHash
+		binary.LittleEndian.PutUint64(buyer[:], uint64(i+1))
+		turns[i] = int64(stored.OpensFor(&buyer) / 1000)
+	}
+	slices.Sort(turns)
+	for _, units := range []int{500, 5000, 20_000} {
+		rows := make([]Row, units)
+		for i := range rows {
+			rows[i] = Row{At: turns[i], Reserved: 1}
+		}
+		rows[units-1].SoldOutAt = turns[units-1]
+		got := estimateFromRows(&api.Policy{SaleStartsAt: start, DrawSeconds: 60}, rows).MissedUnits
+		if want := float64(buyers - units); math.Abs(float64(got)-want) > .15*want {
+			t.Errorf("the estimate for %d units is %d, want %v within 15%%", units, got, want)
+		}
+	}
+}
+
+func TestDrawEstimateUsesOnlyTheDrawUntilItsSellOut(t *testing.T) {
+	sellOut := Row{At: 650, Reserved: 10, SoldOutAt: 650}
+	for name, c := range map[string]struct {
+		rows []Row
+		want int64
+	}{
+		"a sellout":                {[]Row{sellOut}, 580},
+		"an earlier sale":          {[]Row{{At: 610, Reserved: 99, SoldOutAt: 610}, sellOut}, 580},
+		"a restock":                {[]Row{{At: 670, Reserved: 99, SoldOutAt: 670}, sellOut}, 580},
+		"a row per minute":         {[]Row{{At: 600, Reserved: 10, SoldOutAt: 650}}, 580},
+		"the last second":          {[]Row{{At: 679, Reserved: 1, SoldOutAt: 679}}, 1},
+		"no sellout":               {[]Row{{At: 650, Reserved: 10}}, 0},
+		"a sellout after the draw": {[]Row{{At: 660, Reserved: 10, SoldOutAt: 680}}, 0},
+	} {
+		if got := estimateFromRows(&api.Policy{SaleStartsAt: 620_000, DrawSeconds: 60}, c.rows); got.MissedUnits != c.want {
+			t.Errorf("the estimate with %s is %d, want %d", name, got.MissedUnits, c.want)
+		}
+	}
+}

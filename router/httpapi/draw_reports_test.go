@@ -1,0 +1,79 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/router/api"
+	"stockade/router/console"
+	"stockade/router/history"
+)
+
+// createMinuteDraw creates a SKU with ten units and a draw of 60 seconds.
+func (h *harness) createMinuteDraw(sku string, start time.Time) {
+	body := fmt.Sprintf(`{"on_hand":10,"sale_starts_at":%q,"draw_seconds":60}`, start.Format(time.RFC3339))
+	h.do("PUT", "/v1/skus/"+sku, body).wantStatus(http.StatusCreated)
+}
+
+func TestConsoleListsDraws(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		expectDraws := func(want ...string) {
+			t.Helper()
+			var list console.DrawList
+			h.do("GET", "/console/draws", "").wantStatus(http.StatusOK).decode(&list)
+			var got []string
+			for i := range list.Data {
+				got = append(got, list.Data[i].SKU)
+			}
+			if !slices.Equal(got, want) {
+				t.Errorf("the listed draws are %v, want %v", got, want)
+			}
+		}
+		expectDraws()
+		for sku, hours := range map[string]int{"old": -25, "recent": -23, "running": 0, "scheduled": 1} {
+			h.createMinuteDraw(sku, h.shards.Now().Add(time.Duration(hours)*time.Hour))
+		}
+		expectDraws() // Viewers share one search.
+		time.Sleep(30 * time.Second)
+		expectDraws("recent", "running", "scheduled")
+	})
+}
+
+func TestReportsEstimateTheMissedDemandOfADraw(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		start := time.Now().Truncate(time.Hour).Add(-20*time.Minute + 15*time.Second)
+		h.createMinuteDraw("shoe", start)
+		soldOutAt := start.Unix() + 30
+		h.loadSalesHistory([]history.Series{{
+			Key: history.Key{SKU: "shoe", Source: "0"},
+			Rows: []history.Row{
+				{At: soldOutAt, Reserved: 10, CheckedReserved: 10, SoldOutAt: soldOutAt},
+				{At: soldOutAt + 300, Reserved: 90, CheckedReserved: 90, SoldOutAt: soldOutAt + 300},
+			},
+		}}, 0)
+		for offset, want := range map[time.Duration]int64{-time.Minute: 580, -1000 * time.Hour: 580, 2 * time.Minute: 0} {
+			query := "?since=" + start.Add(offset).UTC().Format(time.RFC3339)
+			var timeline api.History
+			var report api.SalesPage
+			h.do("GET", "/v1/skus/shoe/history"+query, "").wantStatus(http.StatusOK).decode(&timeline)
+			h.do("GET", "/v1/sales"+query, "").wantStatus(http.StatusOK).decode(&report)
+			sale := report.Data[0]
+			if timeline.EstimatedMissedDemand != want || sale.EstimatedMissedDemand != want || sale.MissedDemand != 0 {
+				t.Errorf("with %s, the history estimates %d and the report has %+v, want %d and an unchanged count",
+					query, timeline.EstimatedMissedDemand, sale, want)
+			}
+		}
+		for _, path := range []string{"/v1/sales", "/v1/skus/shoe/history"} {
+			_, rows := h.getWorkbook(path)
+			if column := slices.Index(rows[1], "580"); column < 0 || rows[0][column] != estimateHeading {
+				t.Errorf("the workbook of %s is %q, want 580 under %q", path, rows, estimateHeading)
+			}
+		}
+	})
+}
