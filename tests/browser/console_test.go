@@ -520,7 +520,7 @@ func TestWriteReadmeScreenshots(t *testing.T) {
 	b.waitFor(`document.querySelector('.how').textContent.startsWith('Sold out')`)
 	// The start of the browser disturbed the first sale.
 	b.waitFor(`document.querySelector('.hero h1').textContent === 'midnight-vinyl'`)
-	for _, step := range []struct{ left, do string }{{"29000", "kill"}, {"18000", "start"}, {"10000", ""}} {
+	for _, step := range []struct{ left, do string }{{"31000", "kill"}, {"12500", "start"}, {"7000", ""}} {
 		b.waitFor(`Number(document.querySelector('.hero .number').textContent.replace(',', '')) < ` + step.left)
 		if step.do != "" {
 			b.callAPI("POST", b.adminURL+"/v1/demo/n2/"+step.do, "", nil)

@@ -45,7 +45,7 @@ func (b *browser) checkDrawEstimate() {
 			break
 		}
 	}
-	b.waitForText("draws are estimated in the reports")
+	b.waitForText("The reports estimate the demand missed in draws.")
 	b.visit("/#/totals", `/^(6\d|70) \(estimate\)$/.test(document.querySelector('.totals tbody tr').cells[3].textContent)`)
 	b.screenshotPage("light-estimate-totals")
 	b.visit("/#/after/shoe-42", `/Missed demand \(estimate\)(6\d|70)R/.test(document.querySelector('.facts').textContent)`)

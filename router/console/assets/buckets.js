@@ -50,7 +50,8 @@ export function bucketsPanel() {
       change: netChange(bucket.shard, recent),
     }));
     keyed(rows, views, (view) => view.shard, bucketRow);
-    keyed(arrows, recent.slice(0, 1), keyOf, (transfer) => transferArrow(transfer, sku.buckets));
+    const newest = recent.filter((transfer) => transfer.at === recent[0].at);
+    keyed(arrows, newest, keyOf, (transfer) => transferArrow(transfer, sku.buckets));
     keyed(list, transfers.slice(0, LISTED_TRANSFERS), keyOf, transferItem);
     if (moment.uncounted) return;
     text(total, `${units(unitsIn(moment.flows))} in total`);

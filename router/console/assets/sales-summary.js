@@ -9,7 +9,10 @@ const REFRESH_INTERVAL_MS = 2000; // The server shares one summary among all vie
 
 // describeMissed never presents zero as a fact, because the summary knows neither sellouts nor the estimates of draws.
 function describeMissed(/** @type {number} */ counted, /** @type {boolean} */ includesDraw) {
-  if (includesDraw) return `Missed demand: ${counted ? `${count(counted)} counted, and ` : ''}draws are estimated in the reports.`;
+  if (includesDraw) {
+    const minimum = counted ? `Missed demand: at least ${count(counted)}. ` : '';
+    return `${minimum}The reports estimate the demand missed in draws.`;
+  }
   return `Missed demand: ${counted ? count(counted) : 'none counted'}.`;
 }
 
