@@ -64,6 +64,9 @@ type Config struct {
 	// before they yield it. By default, they do so only after a snapshot was interrupted, and use [os.TempDir].
 	// If the directory is not writable or is full, they keep the snapshot compressed in memory.
 	SpoolDir string
+	// OnStreamError is called with each error after which [Client.Watch] or [Client.Events] reconnects, on the goroutine
+	// that iterates. Use it to log why a stream delivers nothing. It may be nil.
+	OnStreamError func(error)
 	// DisableBatching gives each call its own request, so that writes form no batches and identical reads share no
 	// request. Set it if a proxy or a tracing library must see each call.
 	DisableBatching bool
@@ -81,6 +84,7 @@ type Client struct {
 	reservedStream     bool
 	includeReceipts    bool
 	spoolDir           string
+	onStreamError      func(error)
 	nodes              *nodeList
 	disableBatching    bool
 	batchLimits        batchLimits
@@ -106,7 +110,7 @@ func New(cfg Config) (*Client, error) {
 	}
 	c := &Client{
 		defaultCallTimeout: cfg.Timeout, attemptTimeout: cfg.AttemptTimeout, hasCustomHTTP: cfg.HTTP != nil,
-		nodes: nodes, truncateEvents: cfg.TruncateEvents,
+		nodes: nodes, truncateEvents: cfg.TruncateEvents, onStreamError: cfg.OnStreamError,
 		reservedStream: cfg.ReservedStream, includeReceipts: cfg.IncludeReceipts, spoolDir: cfg.SpoolDir,
 		nodeFailed: make(chan struct{}, 1), discoveryDone: make(chan struct{}),
 		disableBatching: cfg.DisableBatching,

@@ -49,14 +49,6 @@ var (
 // consumer returns false to end the stream.
 type lineConsumer func(e *api.Event, text []byte) bool
 
-type streamErrorHandlerKey struct{}
-
-// WithStreamErrorHandler returns a context for [Client.Watch] and [Client.Events]. The stream calls handle with each
-// error after which it reconnects, on the goroutine that iterates. Use it to log why a stream delivers nothing.
-func WithStreamErrorHandler(ctx context.Context, handle func(error)) context.Context {
-	return context.WithValue(ctx, streamErrorHandlerKey{}, handle)
-}
-
 // Watch returns an iterator over the cluster's events. If after is empty, the stream starts now. If after is
 // [Present], it starts with a snapshot. If after is [Oldest], it starts with the oldest retained event.
 // Otherwise, it resumes after the event with that cursor. Events have all of their lines, unless
@@ -70,7 +62,7 @@ func WithStreamErrorHandler(ctx context.Context, handle func(error)) context.Con
 //   - No node is reachable when the stream starts.
 //   - The stream has a line that is larger than any valid event.
 //
-// After any other error, Watch keeps reconnecting. [WithStreamErrorHandler] reports those errors.
+// After any other error, Watch keeps reconnecting. [Config.OnStreamError] reports those errors.
 func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
 		for e, err := range c.Events(ctx, after) {
@@ -85,7 +77,6 @@ func (c *Client) Watch(ctx context.Context, after string) iter.Seq2[api.Event, e
 // stream has one about every 15 seconds.
 func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, error] {
 	return func(yield func(api.Event, error) bool) {
-		handleError, _ := ctx.Value(streamErrorHandlerKey{}).(func(error))
 		hasBegun := false
 		mustSpool := c.spoolDir != ""
 		n := c.nodes.pick(time.Now(), nil)
@@ -119,8 +110,8 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 				yield(api.Event{}, errors.Join(asStreamError(err), ctx.Err()))
 				return
 			}
-			if endedNormally := hasWorked && errors.Is(err, io.EOF); handleError != nil && !endedNormally {
-				handleError(err)
+			if endedNormally := hasWorked && errors.Is(err, io.EOF); c.onStreamError != nil && !endedNormally {
+				c.onStreamError(err)
 			}
 			if !sleep(ctx, delay) {
 				yield(api.Event{}, ctx.Err())

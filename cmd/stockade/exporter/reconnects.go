@@ -1,13 +1,9 @@
 package exporter
 
 import (
-	"context"
-	"iter"
 	"log/slog"
+	"sync"
 	"time"
-
-	"stockade/router/api"
-	"stockade/router/client"
 )
 
 // A stream retries several times per second. The log gets only the first failures of each interval, which are enough to
@@ -17,21 +13,23 @@ const (
 	maxLogsPerInterval   = 4
 )
 
-// LogReconnects returns a stream that logs the failures after which the client reconnects by itself.
-func LogReconnects(stream EventStream, log *slog.Logger) EventStream {
-	return func(ctx context.Context, after string) iter.Seq2[api.Event, error] {
-		var intervalStart time.Time
-		var logged int
-		logFailure := func(err error) {
-			if time.Since(intervalStart) >= reconnectLogInterval {
-				intervalStart = time.Now()
-				logged = 0
-			}
-			if logged < maxLogsPerInterval {
-				logged++
-				log.Warn("cannot read events from the cluster; reconnecting", "error", err)
-			}
+// LogReconnects returns a function for client.Config.OnStreamError that logs the errors. It is safe for concurrent use.
+func LogReconnects(log *slog.Logger) func(error) {
+	var (
+		mu            sync.Mutex
+		intervalStart time.Time
+		logged        int
+	)
+	return func(err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if time.Since(intervalStart) >= reconnectLogInterval {
+			intervalStart = time.Now()
+			logged = 0
 		}
-		return stream(client.WithStreamErrorHandler(ctx, logFailure), after)
+		if logged < maxLogsPerInterval {
+			logged++
+			log.Warn("cannot read events from the cluster; reconnecting", "error", err)
+		}
 	}
 }

@@ -40,15 +40,18 @@ func TestFailedReconnectsAreLogged(t *testing.T) {
 		"unexpected line":   {status: http.StatusOK, body: "{}"},
 	} {
 		simtime.Test(t, func(t *testing.T) {
-			c, err := client.New(client.Config{Nodes: []string{"a:8400"}, FixedNodes: true, HTTP: &http.Client{Transport: node}})
+			var log strings.Builder
+			c, err := client.New(client.Config{
+				Nodes: []string{"a:8400"}, FixedNodes: true, HTTP: &http.Client{Transport: node},
+				OnStreamError: LogReconnects(slog.New(slog.NewTextHandler(&log, nil))),
+			})
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer c.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), reconnectLogInterval*3/2)
 			defer cancel()
-			var log strings.Builder
-			for _, err := range LogReconnects(c.Events, slog.New(slog.NewTextHandler(&log, nil)))(ctx, "c0") {
+			for _, err := range c.Events(ctx, "c0") {
 				if err != nil && ctx.Err() == nil {
 					t.Errorf("the stream ended with %v, want it to keep reconnecting", err)
 				}

@@ -131,7 +131,9 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	if err != nil {
 		return err
 	}
-	c, err := e.connect(cmd, s, httpClient)
+	process := server.NewProcess(s, cmd.Root().Version, cmd.ErrOrStderr())
+	log := process.Log
+	c, err := e.connect(cmd, s, httpClient, log)
 	if err != nil {
 		return err
 	}
@@ -139,9 +141,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	if e.destination == "" {
 		return e.printEvents(cmd, c)
 	}
-	process := server.NewProcess(s, cmd.Root().Version, cmd.ErrOrStderr())
-	log := process.Log
-	w := &exporter.Exporter{StreamEvents: exporter.LogReconnects(c.Events, log), InitialCursor: e.startCursor, Log: log}
+	w := &exporter.Exporter{StreamEvents: c.Events, InitialCursor: e.startCursor, Log: log}
 	switch {
 	case isWebhook:
 		// A missing file is an error only at startup. Later, the file may be missing briefly while it is replaced.
@@ -152,7 +152,7 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 	case e.isPostgres():
 		cluster := &exporter.APICluster{Client: c, HTTP: httpClient}
 		w.Sink = &exporter.Postgres{URL: e.destination, Timeout: postgresTimeout, Cluster: cluster, Log: log}
-		w.StreamEvents = exporter.LogReceiptProgress(w.StreamEvents, log)
+		w.StreamEvents = exporter.LogReceiptProgress(c.Events, log)
 		if e.startCursor == "" {
 			w.InitialCursor = client.Present
 		}
@@ -171,7 +171,9 @@ func (e *eventsCommand) run(cmd *cobra.Command, s settings.Values) error {
 }
 
 // connect creates an API client for the nodes in --target. Without --target, it uses all live nodes.
-func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values, httpClient *http.Client) (c *client.Client, err error) {
+func (e *eventsCommand) connect(
+	cmd *cobra.Command, s settings.Values, httpClient *http.Client, log *slog.Logger,
+) (c *client.Client, err error) {
 	if len(e.targets) == 0 {
 		e.targets, err = cli.FetchDataPortAddrs(cmd)
 		if err != nil {
@@ -191,6 +193,7 @@ func (e *eventsCommand) connect(cmd *cobra.Command, s settings.Values, httpClien
 	c, err = client.New(client.Config{
 		Nodes: e.targets, HTTP: httpClient, TLS: tlsConfig, Token: token, TruncateEvents: truncate,
 		ReservedStream: e.destination != "", IncludeReceipts: e.isPostgres(), SpoolDir: e.spoolDir(),
+		OnStreamError: exporter.LogReconnects(log),
 	})
 	if err != nil {
 		return nil, cli.UsageErrorf(cmd, "--target: %v", err)
@@ -210,8 +213,7 @@ func (e *eventsCommand) spoolDir() string {
 // printEvents prints one JSON document per event until the command is stopped.
 func (e *eventsCommand) printEvents(cmd *cobra.Command, c *client.Client) error {
 	encoder := json.NewEncoder(cmd.OutOrStdout())
-	stream := exporter.LogReconnects(c.Events, slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil)))
-	for event, err := range stream(cmd.Context(), e.startCursor) {
+	for event, err := range c.Events(cmd.Context(), e.startCursor) {
 		if cmd.Context().Err() != nil {
 			return nil
 		}
