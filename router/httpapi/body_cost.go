@@ -4,6 +4,7 @@ import (
 	"archive/zip"
 	"bytes"
 	"errors"
+	"fmt"
 
 	"stockade/internal/overload"
 	"stockade/router"
@@ -90,8 +91,9 @@ func (c *call) claimMemory(bytes int64) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, budget.ErrTooLarge) && c.route.body == bodyStockFile:
-		return &router.Invalid{Errors: []api.FieldError{api.FieldAt("", "needs more memory than this node has left: "+
-			"split the file, or use stockade sku import, which sends large files in parts")}}
+		detail := fmt.Sprintf("needs more than the %d MiB of memory that this node has left: "+
+			"split the file, or use stockade sku import, which sends large files in parts", c.BodyBudget.MaxClaimBytes()>>20)
+		return &router.Invalid{Errors: []api.FieldError{api.FieldAt("", detail)}}
 	}
 	return c.rejectAtBodyBudget()
 }

@@ -35,8 +35,7 @@ func importSKUs(c *call) error {
 	if err := im.Prepare(c.ctx, dryRun); err != nil {
 		return err
 	}
-	results := im.Results()
-	plan := im.PlanHash(results)
+	plan := im.PlanHash()
 	if wanted := c.query.Get("plan"); wanted != "" && wanted != plan {
 		return imports.OutdatedPlanError(wanted, plan)
 	}
@@ -49,9 +48,8 @@ func importSKUs(c *call) error {
 		if id, err = c.applyImport(im, contentType); err != nil {
 			return err
 		}
-		results = im.Results()
 	}
-	summary := im.Summary(results)
+	summary := im.Summary(im.Result)
 	summary.DryRun = dryRun
 	summary.Plan = plan
 	summary.ID = id
@@ -60,12 +58,12 @@ func importSKUs(c *call) error {
 		c.setHeader(api.HeaderCannotUndo, summary.CannotUndo)
 	}
 	if !dryRun {
-		c.record.auditDetail = newImportAuditDetail(im, summary, results)
+		c.record.auditDetail = newImportAuditDetail(im, summary)
 	}
 	if contentType == jsonType {
-		writeJSONLines(c, contentType, []api.ImportSummary{*summary})
+		writeJSONLines(c, contentType, 1, func(int) api.ImportSummary { return *summary })
 	} else {
-		writeJSONLines(c, contentType, results)
+		writeJSONLines(c, contentType, len(im.File.Rows), im.Result)
 	}
 	return nil
 }
@@ -75,14 +73,14 @@ func importSKUs(c *call) error {
 //
 // Unless applyImport has sent the header, a first pass computes the length. Without it, a client behind an HTTP/1.0
 // proxy could not notice a truncated response.
-func writeJSONLines[T any](c *call, contentType string, documents []T) {
+func writeJSONLines[T any](c *call, contentType string, count int, document func(i int) T) {
 	encodeLine := func(i int) []byte {
-		c.out = append(appendJSON(c.out[:0], &documents[i]), '\n')
+		c.out = append(appendJSON(c.out[:0], new(document(i))), '\n')
 		return c.out
 	}
 	if c.status == 0 {
 		length := 0
-		for i := range documents {
+		for i := range count {
 			length += len(encodeLine(i))
 		}
 		c.status = http.StatusOK
@@ -92,7 +90,7 @@ func writeJSONLines[T any](c *call, contentType string, documents []T) {
 		c.w.WriteHeader(c.status)
 	}
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(streamIdleTimeout))
-	for i := range documents {
+	for i := range count {
 		if _, err := c.w.Write(encodeLine(i)); err != nil {
 			return // The client has disconnected.
 		}
@@ -194,7 +192,7 @@ type importAuditDetail struct {
 	changedSKUs
 }
 
-func newImportAuditDetail(im *imports.Import, s *api.ImportSummary, results []api.ImportResult) *importAuditDetail {
+func newImportAuditDetail(im *imports.Import, s *api.ImportSummary) *importAuditDetail {
 	l := &importAuditDetail{
 		ID:               s.ID,
 		Created:          s.Created,
@@ -202,8 +200,8 @@ func newImportAuditDetail(im *imports.Import, s *api.ImportSummary, results []ap
 		Rejected:         s.Refused,
 		RestockReference: im.RestockReference,
 	}
-	for i := range results {
-		l.addImportResult(&results[i])
+	for i := range im.File.Rows {
+		l.addImportResult(new(im.Result(i)))
 	}
 	return l
 }

@@ -11,18 +11,26 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
-// TestRejectedRowsClaimMemory uses a file that fits into the budget only while the plan accepts its rows.
-func TestRejectedRowsClaimMemory(t *testing.T) {
+// TestMemoryOfRejectedRows uses files that fill most of the budget even without their errors.
+func TestMemoryOfRejectedRows(t *testing.T) {
 	h := newHarness(t)
 	h.limitBodyMemory().Release()
-	var file strings.Builder
-	file.WriteString("sku,on_hand\n")
-	for i := range 5000 {
-		fmt.Fprintf(&file, "%d,-1\n", i)
+	dryRun := func(cells string) *testResponse {
+		var file strings.Builder
+		file.WriteString("sku,on_hand,max_per_buyer,low_at\n")
+		for i := range 4000 {
+			fmt.Fprintf(&file, "%d,%s\n", i, cells)
+		}
+		return h.do("POST", "/v1/skus/import?dry_run=1", file.String(), acceptSummary)
 	}
-	const path = "/v1/skus/import?dry_run=1"
-	h.do("POST", path, file.String(), acceptSummary).wantStatus(http.StatusOK)
-	h.do("POST", path+"&delivery=d1", file.String(), acceptSummary).wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+	if oneError := dryRun("1,-1,1"); !strings.Contains(string(oneError.body), `"refused":4000`) {
+		t.Errorf("the response is %s, want a summary of the rejected rows", oneError.body)
+	}
+	twoErrors := dryRun("1,-1,-1")
+	twoErrors.wantProblem(http.StatusBadRequest, problems.InvalidRequest)
+	if !strings.Contains(string(twoErrors.body), "the 8 MiB of memory") {
+		t.Errorf("the response is %s, want it to name the limit", twoErrors.body)
+	}
 }
 
 // largestWriteRecorder records a response and the size of its largest write.

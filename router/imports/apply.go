@@ -20,7 +20,7 @@ import (
 const maxParallelSKUs = 1000
 
 // Apply executes the steps that Prepare has planned, and retries them after transient errors. It must follow StorePlans.
-// Results reports the outcome.
+// Result reports the outcome.
 //
 // Inventory counts run first, because a rejected count must leave its row's policy unchanged. Bundles run last,
 // because their components must exist.
@@ -153,14 +153,10 @@ func (im *Import) applyPutAndRestock(ctx context.Context, s *step, sku, key stri
 	return nil
 }
 
-// Results returns the result of each row. After Prepare, these are the planned results. After Apply, they are the
-// actual ones.
-func (im *Import) Results() []api.ImportResult {
-	all := make([]api.ImportResult, len(im.steps))
-	for i := range all {
-		all[i] = im.rowResult(i, &im.steps[i])
-	}
-	return all
+// Result returns the result of a row. After Prepare, this is the planned result. After Apply, it is the actual one.
+// Each call builds the problem of a rejected row again, because the problems of all rows may not fit into memory.
+func (im *Import) Result(row int) api.ImportResult {
+	return im.rowResult(row, &im.steps[row])
 }
 
 // ResultIfSkippedOrInvalid reports whether a row is skipped or invalid regardless of the state of its SKU. If so, it

@@ -7,16 +7,13 @@ import (
 	"stockade/router/stockfile"
 )
 
-// claimMemoryForErrors claims the memory for the errors of a rejected step, but only once. stockfile.Read has
-// claimed the memory for the row's own errors.
-func (im *Import) claimMemoryForErrors(s *step, row *stockfile.Row) error {
-	if s.err == nil || s.hasClaimedErrors {
-		return nil
+// memoryOfFurtherErrors returns the memory for the errors of a step that stockfile.Read has not accounted for. Read
+// covers the row's own errors, and at least one.
+func (s *step) memoryOfFurtherErrors(row *stockfile.Row) int {
+	invalid, ok := errors.AsType[*router.Invalid](s.err)
+	if !ok {
+		return 0
 	}
-	s.hasClaimedErrors = true
-	count := 1
-	if invalid, ok := errors.AsType[*router.Invalid](s.err); ok {
-		count = max(0, len(invalid.Errors)-len(row.Errors))
-	}
-	return im.File.UseMemory(count * stockfile.MemoryPerError)
+	covered := max(1, len(row.Errors))
+	return max(0, len(invalid.Errors)-covered) * stockfile.MemoryPerError
 }

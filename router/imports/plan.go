@@ -90,8 +90,6 @@ type step struct {
 	err      error           // The reason why the row is rejected or skipped.
 	// unknownOutcome is the error of an attempt that may have applied a command, or nil.
 	unknownOutcome error
-	// hasClaimedErrors reports that the memory of the import includes err.
-	hasClaimedErrors bool
 }
 
 // currentSKU is the state of an existing SKU before the import.
@@ -125,7 +123,7 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	for i := range im.steps {
 		row, s := im.File.Rows[i], &im.steps[i]
 		im.planStep(s, row, existing[row.SKU])
-		if err := cmp.Or(im.File.UseMemory(s.memoryOfChangedMetadata()), im.claimMemoryForErrors(s, row)); err != nil {
+		if err := im.File.UseMemory(s.memoryOfChangedMetadata() + s.memoryOfFurtherErrors(row)); err != nil {
 			return err
 		}
 	}
@@ -134,12 +132,8 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		return err
 	}
 	for i := range im.steps {
-		s := &im.steps[i]
-		if s.err == nil {
+		if s := &im.steps[i]; s.err == nil {
 			s.err = im.validateSecondCommand(s)
-		}
-		if err := im.claimMemoryForErrors(s, im.File.Rows[i]); err != nil {
-			return err
 		}
 	}
 	im.addWarnings(ctx)

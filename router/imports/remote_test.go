@@ -43,7 +43,7 @@ func TestRemoteErrorsAreGroupedByCause(t *testing.T) {
 			results = append(results, im.MapRemoteResult(i, api.ImportResult{Problem: problem}))
 		}
 		var groups []string
-		for _, reason := range im.Summary(results).Reasons {
+		for _, reason := range im.Summary(func(row int) api.ImportResult { return results[row] }).Reasons {
 			groups = append(groups, reason.Lines)
 		}
 		if got := strings.Join(groups, " | "); got != test.want {

@@ -14,13 +14,16 @@ import (
 	"stockade/router/httpapi/problems"
 )
 
+// ResultFunc returns the result of the row with the given index.
+type ResultFunc func(row int) api.ImportResult
+
 // PlanHash returns a hash of what the import will do to each SKU. If NoMovementsSinceCount has supplied the book
-// inventory of any count, a dash and a hash of those values follow. The results must be from before Apply.
-func (im *Import) PlanHash(results []api.ImportResult) string {
+// inventory of any count, a dash and a hash of those values follow. Call it before Apply.
+func (im *Import) PlanHash() string {
 	digest := sha256.New()
 	fmt.Fprintf(digest, "%q %t %d\n", im.RestockReference, im.CreatePaused, im.DefaultSaleStart)
-	for i := range results {
-		r, row := &results[i], im.File.Rows[i]
+	for i, row := range im.File.Rows {
+		r := im.Result(i)
 		fmt.Fprintf(digest, "%q %s %d %s %s %s %s %d\n", row.SKU, r.Outcome, r.Status,
 			formatOptional(row.InitialOrRestockUnits), formatOptional(row.Counted), formatOptional(row.Booked),
 			row.AppendPatchMembers(nil), cmp.Or(row.CountedAt, im.DefaultCountedAt))
@@ -54,22 +57,22 @@ func formatOptional(n *int64) string {
 
 // Summary aggregates the results of all rows. It counts the outcomes, groups the rejections by reason, and picks
 // examples of new and changed SKUs.
-func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
+func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 	s := &api.ImportSummary{
 		Reading: im.File.Reading,
-		Changes: largestChanges(results),
+		Changes: im.largestChanges(resultOf),
 		Reasons: []api.ImportReason{},
 		Ignored: []string{},
 		Sheets:  append([]string{}, im.File.UnreadSheets...),
-		Similar: findSimilarSKUs(results),
+		Similar: im.findSimilarSKUs(),
 	}
 	for _, c := range s.Reading.Columns {
 		if c.Field == "" && c.Heading != "" {
 			s.Ignored = append(s.Ignored, c.Heading)
 		}
 	}
-	im.summarizeNewSKUs(s, results)
-	im.summarizeWarnings(s, results)
+	im.summarizeNewSKUs(s, resultOf)
+	im.summarizeWarnings(s, resultOf)
 	counts := map[api.ImportOutcome]*int{
 		api.ImportCreated: &s.Created,
 		api.ImportChanged: &s.Changed,
@@ -81,8 +84,8 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 	var lines [][]int
 	var detailsDiffer []bool
 	indexByReason := make(map[string]int)
-	for i := range results {
-		r := &results[i]
+	for i := range im.File.Rows {
+		r := resultOf(i)
 		*counts[r.Outcome]++
 		if r.Problem == nil {
 			continue
@@ -131,10 +134,10 @@ func (im *Import) Summary(results []api.ImportResult) *api.ImportSummary {
 const maxListedChanges = 10
 
 // largestChanges returns the changes to existing SKUs that affect the on-hand level most.
-func largestChanges(results []api.ImportResult) []api.ImportChange {
+func (im *Import) largestChanges(resultOf ResultFunc) []api.ImportChange {
 	all := []api.ImportChange{}
-	for i := range results {
-		if r := &results[i]; r.Outcome == api.ImportChanged || r.PartlyApplied {
+	for i := range im.File.Rows {
+		if r := resultOf(i); r.Outcome == api.ImportChanged || r.PartlyApplied {
 			all = append(all, api.ImportChange{SKU: r.SKU, Before: r.Before, After: r.After, Rules: r.Rules})
 		}
 	}
@@ -146,12 +149,12 @@ func largestChanges(results []api.ImportResult) []api.ImportChange {
 // summarizeNewSKUs adds to the summary the total units of the new SKUs, when they go on sale, and some examples.
 // Besides the first SKUs, the examples include those with the most units and those with the most unusual names,
 // because these reveal a misread file.
-func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportResult) {
+func (im *Import) summarizeNewSKUs(s *api.ImportSummary, resultOf ResultFunc) {
 	var candidates []int // The rows of new SKUs that are not among the examples yet.
-	patterns := make([]string, len(results))
+	patterns := make([]string, len(im.File.Rows))
 	patternCounts := make(map[string]int)
-	for i := range results {
-		r := &results[i]
+	for i := range im.File.Rows {
+		r := resultOf(i)
 		if r.Outcome != api.ImportCreated {
 			continue
 		}
@@ -176,7 +179,7 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportRes
 		rank func(i int) int64 // The row with the lowest rank is picked first.
 	}{
 		{"first", func(i int) int64 { return int64(i) }},
-		{"largest", func(i int) int64 { return -results[i].After }},
+		{"largest", func(i int) int64 { return -resultOf(i).After }},
 		{"strangest", func(i int) int64 { return int64(patternCounts[patterns[i]]) }},
 	} {
 		for n := 0; len(candidates) > 0 && (n < newSKUExamplesPerKind || len(candidates)+len(s.New) <= 3*newSKUExamplesPerKind); n++ {
@@ -187,7 +190,7 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, results []api.ImportRes
 			candidates = slices.DeleteFunc(candidates, func(other int) bool { return other == i })
 			row := im.File.Rows[i]
 			s.New = append(s.New, api.ImportNew{
-				SKU: row.SKU, Name: row.Name, Units: results[i].After, Rules: results[i].Rules, Why: kind.why,
+				SKU: row.SKU, Name: row.Name, Units: resultOf(i).After, Rules: resultOf(i).Rules, Why: kind.why,
 			})
 		}
 	}
@@ -214,11 +217,11 @@ func characterClassPattern(name string) string {
 }
 
 // findSimilarSKUs returns up to 50 pairs of SKUs whose names differ only in case or Unicode form.
-func findSimilarSKUs(results []api.ImportResult) []string {
+func (im *Import) findSimilarSKUs() []string {
 	const maxPairs = 50
-	pairs, seen := []string{}, make(map[string]string, len(results))
-	for i := range results {
-		sku := results[i].SKU
+	pairs, seen := []string{}, make(map[string]string, len(im.File.Rows))
+	for _, row := range im.File.Rows {
+		sku := row.SKU
 		folded := foldCase(sku)
 		if other := seen[folded]; other != "" && other != sku && len(pairs) < maxPairs {
 			pairs = append(pairs, other+" and "+sku)

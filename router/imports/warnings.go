@@ -120,11 +120,12 @@ func stillTrackedWarning(row *stockfile.Row) *api.ImportWarning {
 
 // summarizeWarnings adds the distinct warnings of all rows to a summary. It also adds the question of each doubt that
 // affects the result, because the other doubts cannot matter.
-func (im *Import) summarizeWarnings(s *api.ImportSummary, results []api.ImportResult) {
+func (im *Import) summarizeWarnings(s *api.ImportSummary, resultOf ResultFunc) {
 	skusByWarning := make(map[api.ImportWarning][]string)
 	countByCode := make(map[string]int)
-	for i := range results {
-		for _, warning := range im.warningsOfRow(im.File.Rows[i], &results[i]) {
+	for i := range im.File.Rows {
+		result := resultOf(i)
+		for _, warning := range im.warningsOfRow(im.File.Rows[i], &result) {
 			skus, sku := skusByWarning[*warning], im.File.Rows[i].SKU
 			if len(skus) == 0 || skus[len(skus)-1] != sku { // A row can have the same warning twice.
 				skusByWarning[*warning] = append(skus, sku)

@@ -2,8 +2,6 @@ package stockfile
 
 import (
 	"archive/zip"
-	"bytes"
-	"io"
 	"strings"
 
 	"stockade/router/api"
@@ -13,8 +11,8 @@ import (
 // only once, and a short cell can cause a long error. Read therefore claims memory for what it actually keeps. The
 // costs include the plan and the response that an import builds from the rows.
 const (
-	memoryPerFileByte   = 4 // The request, and the copies that decoding makes.
-	memoryPerRow        = 768
+	memoryPerFileByte   = 4   // The request, and the copies that decoding makes.
+	memoryPerRow        = 768 // It covers either the commands of the row or its first error.
 	memoryPerCell       = 32  // Any stored cell, including an empty one.
 	memoryPerValue      = 192 // A stored cell that is not empty.
 	memoryPerCellByte   = 4
@@ -22,7 +20,7 @@ const (
 	memoryPerXMLElement = 128 // An element that excelize decodes into a struct.
 )
 
-// MemoryPerError is the memory for one error of a row, including the problem document that reports it.
+// MemoryPerError is the memory for each further error of a row, including its part of the summary.
 const MemoryPerError = 768
 
 // memoryMeter adds up the memory of an import, and claims it from the caller of Read.
@@ -35,17 +33,21 @@ type memoryMeter struct {
 // UseMemory adds to the memory that the import of the file needs. It returns the error of Options.ClaimMemory. After
 // one error, all further calls fail too.
 func (f *File) UseMemory(bytes int) error {
-	m := f.memory
-	m.bytes += int64(bytes)
+	f.memory.bytes += int64(bytes)
+	return f.memory.claimWithTemporary(0)
+}
+
+// claimWithTemporary claims the total so far, plus some memory that is free again before the total grows.
+func (m *memoryMeter) claimWithTemporary(bytes int64) error {
 	if m.claim != nil && m.err == nil {
-		m.err = m.claim(m.bytes)
+		m.err = m.claim(m.bytes + bytes)
 	}
 	return m.err
 }
 
 // addError adds an error to a stored row. It adds nothing if there is no memory for the error, because Read then fails.
 func (t *table) addError(r *Row, err api.FieldError) {
-	if t.UseMemory(MemoryPerError) == nil {
+	if len(r.Errors) == 0 || t.UseMemory(MemoryPerError) == nil {
 		r.Errors = append(r.Errors, err)
 	}
 }
@@ -68,25 +70,22 @@ func (t *table) claimMemoryForParts(archive *zip.Reader) error {
 		if err := t.UseMemory(memoryPerXMLByte * int(part.UncompressedSize64)); err != nil {
 			return err
 		}
+		elements, err := scanPart(part)
+		if err != nil {
+			return err
+		}
+		// excelize may copy a complete part into a buffer of twice its size.
+		if err := t.memory.claimWithTemporary(int64(part.UncompressedSize64)); err != nil {
+			return err
+		}
 		if strings.HasPrefix(part.Name, "xl/worksheets/") {
 			continue
 		}
-		if err := t.UseMemory(memoryPerXMLElement * countElements(part)); err != nil {
+		if err := t.UseMemory(memoryPerXMLElement * elements); err != nil {
 			return err
 		}
 	}
 	return nil
-}
-
-// countElements returns the number of XML elements in the readable portion of a workbook's part.
-func countElements(part *zip.File) int {
-	in, err := part.Open()
-	if err != nil {
-		return 0
-	}
-	defer func() { _ = in.Close() }()
-	content, _ := io.ReadAll(in)
-	return bytes.Count(content, []byte("<")) - bytes.Count(content, []byte("</"))
 }
 
 // rowMeter claims the memory that excelize needs for the largest row of a sheet. It builds a whole row at once, with a

@@ -1,6 +1,7 @@
 package stockfile
 
 import (
+	"archive/zip"
 	"errors"
 	"fmt"
 	"slices"
@@ -22,6 +23,12 @@ func TestSmallFileCannotUseMuchMemory(t *testing.T) {
 	wideRow := func(f *excelize.File) error {
 		return f.SetSheetRow(f.GetSheetName(0), "C2", new(slices.Repeat([]string{long}, 300)))
 	}
+	var largeSheet strings.Builder
+	archive := zip.NewWriter(&largeSheet)
+	if _, err := archive.CreateRaw(&zip.FileHeader{Name: "xl/worksheets/sheet1.xml", UncompressedSize64: limit * 2 / 5}); err != nil {
+		t.Fatal(err)
+	}
+	archive.Close()
 	var unknownMembers string
 	for i := range 200 {
 		unknownMembers += fmt.Sprintf(`,"m%d":0`, i)
@@ -33,10 +40,11 @@ func TestSmallFileCannotUseMuchMemory(t *testing.T) {
 		{"an ordinary file", "sku,qty,name\n" + strings.Repeat("A,0,Blue mug\n", 1000), "", nil},
 		{"a text in many rows", buildWorkbook(t, sharedName...), "", errFull},
 		{"a text in many ignored columns", buildWorkbook(t, []any{"sku", "qty"}, []any{"A", 1}, wideRow), "", errFull},
+		{"a sheet that is copied", largeSheet.String(), "", errFull},
 		{"many invalid cells", "sku,qty" + strings.Repeat(",damaged", 50) + "\nA,1" + strings.Repeat(",1", 50) + "\n" +
 			strings.Repeat("A,1"+strings.Repeat(",?", 50)+"\n", 300), "", errFull},
-		{"many repeated SKUs", "sku,qty\n" + strings.Repeat("A,1\n", 5000), "", errFull},
-		{"many rows that are too wide", "sku,qty\nA,0\n" + strings.Repeat("A,0,x\n", 5000), "1", errFull},
+		{"one error in each row", "sku,qty\n" + strings.Repeat("A,1\n", 5000), "", nil},
+		{"a repeated SKU as the second error", "sku,qty,low_at\n" + strings.Repeat("A,1,?\n", 5000), "", errFull},
 		{"many unknown members", strings.Repeat(`{"sku":"A","on_hand":1`+unknownMembers+"}\n", 100), "", errFull},
 		{"many rows above the headings", strings.Repeat(strings.Repeat(",", 1000)+"\n", 500), "499", errFull},
 	} {

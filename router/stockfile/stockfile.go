@@ -37,7 +37,7 @@ type Options struct {
 	// FindUntracked returns those of the given SKUs that exist and are untracked. It may be nil.
 	FindUntracked func(skus []string) []string
 
-	// ClaimMemory is called with the total memory that the import needs, each time that it grows. An error ends the
+	// ClaimMemory is called with the total memory that the import needs, each time that it changes. An error ends the
 	// reading. ClaimMemory may be nil.
 	ClaimMemory func(totalBytes int64) error
 }

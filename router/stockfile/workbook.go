@@ -36,14 +36,14 @@ type workbook struct {
 	displayGrowth                     displayGrowth
 }
 
-// readWorkbook loads one sheet of a workbook into the table. prefix is the start of the input, which is all of it in a
+// readWorkbook loads one sheet of a workbook into the table. data is the start of the input, which is all of it in a
 // request.
-func (t *table) readWorkbook(prefix []byte, rest io.Reader) error {
+func (t *table) readWorkbook(data []byte, rest io.Reader) error {
 	suffix, err := io.ReadAll(rest)
 	if err != nil {
 		return err
 	}
-	data := slices.Concat(prefix, suffix)
+	data = append(data, suffix...)
 	archive, _ := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	if archive == nil {
 		return errNotWorkbook

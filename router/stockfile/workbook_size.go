@@ -2,9 +2,12 @@ package stockfile
 
 import (
 	"archive/zip"
+	"bufio"
 	"bytes"
+	"errors"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // This file recognizes an oversized workbook before its XML is decoded, which can take most of a minute.
@@ -15,6 +18,9 @@ const (
 	maxUnzippedBytes = 256 << 20
 	// maxLocalUnzippedBytes is the same limit for a file that is sent in parts.
 	maxLocalUnzippedBytes = 16 << 30
+	// maxXMLTokenBytes limits a tag together with the text that follows it, because a decoder needs several copies of
+	// them. It is more than ten times the longest cell of Excel.
+	maxXMLTokenBytes = 4 << 20
 
 	// maxFilledRows is the number of filled rows above which a sheet is oversized. It exceeds MaxRows, because titles
 	// and repeated headings do not count toward that limit.
@@ -40,6 +46,38 @@ func checkUnzippedSize(archive *zip.Reader, limit int64) error {
 		remaining -= part.UncompressedSize64
 	}
 	return nil
+}
+
+// scanPart returns the number of XML elements in the readable portion of a workbook's part. It returns an error if a
+// part of the spreadsheet itself exceeds maxXMLTokenBytes. Attachments, such as images, may have any content.
+func scanPart(part *zip.File) (elements int, err error) {
+	content, _ := part.Open() // excelize reports any damage.
+	if content == nil {
+		return 0, nil
+	}
+	defer func() { _ = content.Close() }()
+	isLimited := strings.HasPrefix(part.Name, "xl/") && strings.HasSuffix(part.Name, ".xml")
+	in := bufio.NewReader(content)
+	tokenBytes := 0
+	for {
+		piece, readErr := in.ReadSlice('<')
+		tokenBytes += len(piece)
+		if isLimited && tokenBytes > maxXMLTokenBytes {
+			return 0, errorf("is a workbook in which one text or XML tag exceeds the limit of %d MiB: "+
+				"save the sheet with the stock as .csv", maxXMLTokenBytes>>20)
+		}
+		if errors.Is(readErr, bufio.ErrBufferFull) {
+			continue
+		}
+		next, _ := in.Peek(1)
+		if len(next) == 0 {
+			return elements, nil
+		}
+		if next[0] != '/' {
+			elements++
+		}
+		tokenBytes = 0
+	}
 }
 
 // sampleIfOversized reports whether a sheet clearly has more than MaxRows rows. If so, it removes all but the first

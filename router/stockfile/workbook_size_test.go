@@ -2,7 +2,9 @@ package stockfile
 
 import (
 	"archive/zip"
+	"bytes"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -39,6 +41,7 @@ func TestOversizedSheetIsNotDecoded(t *testing.T) {
 	}
 	for want, rows := range map[string]string{
 		errTooManyRows.Error(): strings.Repeat("<row><c><v>7</v></c><c><v>1</v></c></row>", maxFilledRows+1),
+		"limit of 4 MiB":       strings.Repeat(" ", maxXMLTokenBytes),
 		"1048576 rows":         strings.Repeat("<row/>", excelize.TotalRows),
 		errFull.Error():        "<row>" + strings.Repeat("<c/>", 800_000) + "</row>",
 	} {
@@ -60,6 +63,28 @@ func TestOnlyFilledRowsMakeSheetOversized(t *testing.T) {
 		book.Pkg.Store("part", []byte("<x:sheetData>"+rows+"</x:sheetData>"))
 		if got := book.sampleIfOversized("Stock", 0); got != want {
 			t.Errorf("a sheet with rows of %s is oversized: %t, want %t", cells, got, want)
+		}
+	}
+}
+
+func TestAttachmentsMayHaveLongTexts(t *testing.T) {
+	var data bytes.Buffer
+	archive := zip.NewWriter(&data)
+	for _, name := range []string{"xl/media/image1.bmp", "customXml/item1.xml"} {
+		part, err := archive.CreateHeader(&zip.FileHeader{Name: name})
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprint(part, "<a>", strings.Repeat(" ", maxXMLTokenBytes), "<b/></a>")
+	}
+	archive.Close()
+	parts, err := zip.NewReader(bytes.NewReader(data.Bytes()), int64(data.Len()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, part := range parts.File {
+		if elements, err := scanPart(part); elements != 2 || err != nil {
+			t.Errorf("scanPart(%s) = %d, %v, want 2 elements", part.Name, elements, err)
 		}
 	}
 }

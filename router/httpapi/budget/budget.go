@@ -66,6 +66,13 @@ func (b *Budget) SetSpareBytes(bytes int64) {
 	b.spareBytes = max(0, bytes)
 }
 
+// MaxClaimBytes returns the size to which one claim can currently grow.
+func (b *Budget) MaxClaimBytes() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.poolBytes + b.spareBytes
+}
+
 // TakePeakBytes returns the highest sum of all claims since the previous call.
 func (b *Budget) TakePeakBytes() int64 {
 	b.mu.Lock()

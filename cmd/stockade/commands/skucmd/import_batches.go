@@ -30,7 +30,7 @@ func (im *importer) importInBatches(name string, file io.Reader) (*api.ImportSum
 		return nil, err
 	}
 	err := im.sendAllRows()
-	s := im.Summary(im.results)
+	s := im.Summary(func(row int) api.ImportResult { return im.results[row] })
 	s.DryRun = im.dryRun
 	im.undo.addToSummary(s)
 	if err != nil && im.rowsSent == 0 && s.ID == "" {
