@@ -101,8 +101,18 @@ func announceRetirement(server *http.Server) {
 	})
 }
 
-// toleratesRetirement reports whether the client of a request can move to a new connection without failing a call. Some
-// versions of Java's HttpClient, such as 17.0.15, fail the requests in progress when they receive GOAWAY.
+// toleratesRetirement reports whether the client of a request is known to move to a new connection without failing a call.
+// With HTTP/2, the client must resend the requests that cross GOAWAY on the network, which many libraries do not do.
 func toleratesRetirement(r *http.Request) bool {
-	return r.ProtoMajor == 1 || !strings.HasPrefix(r.UserAgent(), "Java-http-client/")
+	if r.ProtoMajor == 1 {
+		return true
+	}
+	product, _, _ := strings.Cut(r.UserAgent(), "/")
+	switch product {
+	case "Go-http-client", "curl":
+		return true
+	case "", "node": // Stockade's PHP and TypeScript clients have no name of their own, but always send this header.
+		return r.Header.Get("X-Timeout-Ms") != ""
+	}
+	return false
 }

@@ -95,26 +95,32 @@ func TestAddedRoutersGetTheirShare(t *testing.T) {
 	}
 }
 
-func TestJavaGetsNoGoAway(t *testing.T) {
+func TestOnlyKnownClientsGetGoAway(t *testing.T) {
 	server := &http.Server{Handler: http.NotFoundHandler()}
 	announceRetirement(server)
 	ctx := context.WithValue(t.Context(), lastRequestKey{}, func() bool { return true })
-	for _, c := range []struct {
-		userAgent  string
-		protoMajor int
-		want       string
+	for name, c := range map[string]struct {
+		protoMajor         int
+		userAgent, timeout string
+		want               string
 	}{
-		{"Java-http-client/17.0.15", 2, ""},
-		{"Java-http-client/17.0.15", 1, "close"},
-		{"curl/8.5.0", 2, "close"},
+		"any client with HTTP/1.1":  {1, "shop/1.0", "", "close"},
+		"Go":                        {2, "Go-http-client/2.0", "", "close"},
+		"curl":                      {2, "curl/8.5.0", "", "close"},
+		"the PHP client":            {2, "", "2000", "close"},
+		"the TypeScript client":     {2, "node", "2000", "close"},
+		"Java":                      {2, "Java-http-client/17.0.15", "2000", ""},
+		"node:http2":                {2, "", "", ""},
+		"an application's own name": {2, "shop/1.0", "2000", ""},
 	} {
 		request := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
 		request.ProtoMajor = c.protoMajor
 		request.Header.Set("User-Agent", c.userAgent)
+		request.Header.Set("X-Timeout-Ms", c.timeout)
 		response := httptest.NewRecorder()
 		server.Handler.ServeHTTP(response, request)
 		if got := response.Header().Get("Connection"); got != c.want {
-			t.Errorf("%s with HTTP/%d: the Connection header is %q, want %q", c.userAgent, c.protoMajor, got, c.want)
+			t.Errorf("%s: the Connection header is %q, want %q", name, got, c.want)
 		}
 	}
 }
