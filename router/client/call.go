@@ -41,13 +41,14 @@ type call struct {
 // newCall starts a call. The caller must call its cancel function.
 func (c *Client) newCall(ctx context.Context, class requestClass, op, key string) *call {
 	k := &call{client: c, op: op, class: class, idempotencyKey: key, startedAt: time.Now()}
-	deadline, hasDeadline := ctx.Deadline()
-	k.deadline = deadline
-	if !hasDeadline {
+	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
+		k.deadline = deadline
+		k.ctx, k.cancel = ctx, func() {} // A derived context would start a second timer.
+	} else {
 		k.deadline = k.startedAt.Add(c.defaultCallTimeout)
+		k.ctx, k.cancel = context.WithDeadline(ctx, k.deadline)
 	}
 	k.probeDelay = probeDelay(k.timeout())
-	k.ctx, k.cancel = context.WithDeadline(ctx, k.deadline)
 	return k
 }
 
