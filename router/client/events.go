@@ -117,18 +117,19 @@ func (c *Client) Events(ctx context.Context, after string) iter.Seq2[api.Event, 
 				yield(api.Event{}, ctx.Err())
 				return
 			}
-			n = c.nextStreamNode(n, hasWorked)
+			n = c.nextStreamNode(n, hasWorked, failures+1)
 		}
 	}
 }
 
 // nextStreamNode chooses a node after the stream from last has ended. It avoids last, which may be cut off from the
 // cluster. If the stream had worked, the reconnect counts as a first attempt, which also avoids fallback nodes.
-func (c *Client) nextStreamNode(last *node, hadWorked bool) *node {
-	if hadWorked {
-		if n := c.nodes.pick(time.Now(), nil); n != last {
-			return n
-		}
+func (c *Client) nextStreamNode(last *node, hadWorked bool, attempts int) *node {
+	if !hadWorked {
+		return c.nodes.pickAfterFailedStreams(time.Now(), last, attempts)
+	}
+	if n := c.nodes.pick(time.Now(), nil); n != last {
+		return n
 	}
 	return c.nodes.pick(time.Now(), last)
 }

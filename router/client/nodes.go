@@ -120,6 +120,18 @@ func (l *nodeList) nextInTurn(list []*node, now time.Time, avoid *node) (next *n
 	return next
 }
 
+// pickAfterFailedStreams is like pick, but turns to the nodes after one attempt per router. A router that fails only
+// event streams never counts as down.
+func (l *nodeList) pickAfterFailedStreams(now time.Time, avoid *node, attempts int) *node {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.roundRobinIndex++
+	if attempts < len(l.routers) {
+		return l.pickFrom(now, avoid, l.routers, l.discovered)
+	}
+	return l.pickFrom(now, avoid, l.discovered, l.seeds)
+}
+
 // pickForWrite is like pick, but returns the preferred node for a first attempt, unless the client has routers.
 func (l *nodeList) pickForWrite(now time.Time, avoid *node) *node {
 	l.mu.Lock()

@@ -162,3 +162,22 @@ func TestConfiguredNodesShareCallsWithRouters(t *testing.T) {
 		f.expectTurns(t, c, "n2:1", "n2:1", "r1:1", "r1:1")
 	})
 }
+
+// TestStreamUsesNodesAsLastResort uses routers that serve everything except event streams.
+func TestStreamUsesNodesAsLastResort(t *testing.T) {
+	f := newRoutedCluster()
+	f.reply = func(q *fakeRequest) fakeReply {
+		if slices.Contains(threeRouters, q.host) {
+			return problemReply(http.StatusServiceUnavailable, "shard-unavailable")
+		}
+		return fakeReply{status: http.StatusOK, body: `{"cursor":"c1"}` + "\n"}
+	}
+	f.run(t, threeRouters, func(t *testing.T, c *Client) {
+		for _, err := range c.Events(t.Context(), "c0") {
+			if requests := len(f.requests()); err != nil || requests != len(threeRouters)+1 {
+				t.Errorf("Events yielded the error %v after %d requests, want an event after trying each router", err, requests)
+			}
+			break
+		}
+	})
+}
