@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
 )
@@ -47,4 +48,30 @@ func (f *Frontend) recordClosedSale(encoded []byte) {
 	if term := f.term.Load(); term != nil && allocator.DecodeResult(encoded, &result) == nil {
 		term.demand.recordRejection(result.SKU)
 	}
+}
+
+// isTurnAfterSale reports whether a SKU's sale ends before a buyer's turn comes. A rejection must not invite the buyer to
+// retry at that turn. The leader removes the turn, because the ledger's results are part of the state hash.
+func isTurnAfterSale(s *ledger.State, sku allocator.SKU, turn allocator.Millis) bool {
+	if turn == 0 {
+		return false
+	}
+	_, policy := s.AvailableAndPolicy(sku)
+	return policy != nil && policy.HasSaleEnded(turn)
+}
+
+// withoutTurnAfterSale removes such a turn from the log's rejection of a reservation or a waitlist entry. Other commands
+// keep the turn, because an exchange or a change of the buyer can succeed after the end.
+func (f *Frontend) withoutTurnAfterSale(command, rejection []byte) []byte {
+	var result allocator.Result
+	if allocator.CommandClass(command) != allocator.ClassDemand || allocator.DecodeResult(rejection, &result) != nil {
+		return rejection
+	}
+	f.Replica.Read(func(s *ledger.State) {
+		if isTurnAfterSale(s, result.SKU, result.Turn()) {
+			result.Scalar = 0
+			rejection = result.AppendTo(nil)
+		}
+	})
+	return rejection
 }

@@ -101,6 +101,36 @@ func callUntilTheTurn(t *testing.T, home *simShard, request *allocator.Reserve, 
 	}
 }
 
+// TestRejectionNamesNoTurnAfterTheSale gets its first rejection from the log, and its second one from a prediction.
+func TestRejectionNamesNoTurnAfterTheSale(t *testing.T) {
+	for _, turnComes := range []bool{false, true} {
+		var proposed demandInLog
+		runCluster(t, 1, 1, func(t *testing.T, c *simCluster) {
+			home := c.shards[0]
+			c.createSKU(t, "cup", 1000)
+			home.expectCode(t, newReserve(0, "cup", 1), allocator.CodeOK)
+			policy := allocator.Policy{SaleStarts: home.Now(), DrawLength: 60_000}
+			policy.SaleEnds = policy.OpensForAll()
+			var want allocator.Millis
+			if turnComes {
+				policy.SaleEnds++
+				want = policy.OpensForAll()
+			}
+			c.setPolicy(t, "cup", policy)
+			proposed.Store(0)
+			for n := 1; n <= 2; n++ {
+				result, _ := home.proposeAndWait(t, newReserve(n, "cup", 1), time.Second)
+				if result.Code != allocator.CodeSaleNotOpen || result.SKU != "cup" || result.Turn() != want {
+					t.Errorf("call %d returned %+v, want sale-not-open with the turn %d", n, result, want)
+				}
+			}
+			if got := proposed.Load(); got != 1 {
+				t.Errorf("the log decided %d calls, want 1", got)
+			}
+		}, proposed.record)
+	}
+}
+
 // TestClosedSaleCostsOneCommandAtMost closes a sale in which the leader has been proposing requests without a prediction.
 func TestClosedSaleCostsOneCommandAtMost(t *testing.T) {
 	reserveCup := func(n int) allocator.Command { return newReserve(n, "cup", 1) }

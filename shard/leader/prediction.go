@@ -46,6 +46,9 @@ func (p *predictor) predict(replica Replica, demand *demandTracker) prediction {
 func (p *predictor) predictFrom(s *ledger.State) {
 	predicted := &p.predicted
 	predicted.outcome = p.Predict(s, predicted.logTime)
+	if isTurnAfterSale(s, predicted.outcome.ClosedSKU, predicted.outcome.Turn) {
+		predicted.outcome.Turn = 0
+	}
 	predicted.appliedCommands = s.AppliedCommands()
 	for _, line := range p.Lines() {
 		if available, policy := s.AvailableAndPolicy(line.SKU); policy != nil {

@@ -45,6 +45,8 @@ func (f *Frontend) responseFor(command []byte, c raftfsm.Completion) shardrpc.Re
 		r.Shard = f.homeOf(command)
 	case allocator.CodeKeyReused:
 		r.Result = f.withOriginalReservation(command, r.Result)
+	case allocator.CodeSaleNotOpen:
+		r.Result = f.withoutTurnAfterSale(command, r.Result)
 	case allocator.CodeOutboxFull: // The router reports this result as overload.
 		f.Metrics.overloadRejections.Count(overload.Outbox, 1)
 	}
