@@ -117,3 +117,15 @@ func (r *core) SalesStoppedSince() api.Time {
 	}
 	return api.TimeOf(sales.Since)
 }
+
+// PausedSince returns the time at which a paused SKU stopped selling. It returns zero if that time is unknown.
+func (r *core) PausedSince(anchor *allocator.BucketReport) api.Time {
+	updatedAt := api.Time(anchor.Updated)
+	isLastUpdate := anchor.Policy.Paused && anchor.LastPauseOrResume.Version == anchor.Policy.PublicVersion()
+	// The pause may have continued a stop of all sales, whose start is no longer known.
+	mayContinueStop := updatedAt <= api.TimeOf(r.members.Cluster().Sales.Since)
+	if !isLastUpdate || mayContinueStop {
+		return 0
+	}
+	return updatedAt
+}

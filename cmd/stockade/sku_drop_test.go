@@ -118,6 +118,26 @@ func TestCommandsWarnAboutWaitingBuyers(t *testing.T) {
 	}
 }
 
+// TestFailedCheckDoesNotPreventAChange includes the 404 of a release that has no check.
+func TestFailedCheckDoesNotPreventAChange(t *testing.T) {
+	for status, warns := range map[int]bool{http.StatusNotFound: false, http.StatusInternalServerError: true} {
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/v1/bulk/check" {
+				fmt.Fprint(w, `{"sku":"cap"}`)
+				return
+			}
+			w.Header().Set("Content-Type", "application/problem+json")
+			w.WriteHeader(status)
+			fmt.Fprintf(w, `{"status":%d,"code":"failed"}`, status)
+		}))
+		defer node.Close()
+		got := runCLI(t, "sku", "resume", "cap", "--json", "--ops-url", node.URL)
+		if got.ExitCode != exitOK || strings.Contains(got.Stderr, "could not check") != warns {
+			t.Errorf("after a check with status %d, the command returned %+v, want success (with a warning: %t)", status, got, warns)
+		}
+	}
+}
+
 // TestNextDropCommandsReportPendingShards also checks that the commands send the user's idempotency key.
 func TestNextDropCommandsReportPendingShards(t *testing.T) {
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

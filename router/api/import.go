@@ -61,6 +61,8 @@ type ImportResult struct {
 	// Warning describes something that you should check about a row. If a row has several warnings, this is the
 	// first one, and the summary lists all of them.
 	Warning *ImportWarning `json:"warning,omitempty"`
+	// Opening is set if the row admits waiting buyers. The summary has one warning for all such rows.
+	Opening *OpeningCheck `json:"opening,omitempty"`
 }
 
 // ImportWarning describes something in a stock file that you should check. It does not cause a row to be rejected.
@@ -104,7 +106,7 @@ const (
 	ImportWarningPossiblyAlteredSKU = "possibly-altered-sku"
 	// ImportWarningBuyerNotRequired means that a row sets a per-buyer limit that reservations without a buyer ID bypass.
 	ImportWarningBuyerNotRequired = "buyer-not-required"
-	// ImportWarningAdmitsWaitingBuyers means that a row admits buyers who are waiting for a sale or for their turn.
+	// ImportWarningAdmitsWaitingBuyers means that the import admits buyers who are waiting for a sale or for their turn.
 	ImportWarningAdmitsWaitingBuyers = "admits-waiting-buyers"
 )
 

@@ -3,11 +3,14 @@ package bulk
 import (
 	"context"
 	"encoding/json"
+	"maps"
+	"slices"
 
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/opening"
+	"stockade/shard/shardrpc"
 )
 
 // This file passes the forecasts of changes to package opening.
@@ -18,7 +21,7 @@ func CheckOpening(ctx context.Context, r *router.Router, action Action, skus []s
 	switch {
 	case action.Paused != nil && !*action.Paused:
 		return checkForecasts(ctx, r, skus, func(f *forecast) { f.setPaused(false) })
-	case changesSchedule(action.Rules):
+	case changesAdmission(action.Rules):
 		return checkForecasts(ctx, r, skus, func(f *forecast) {
 			if policy, err := patchedPolicy(f.stock.Anchor, action.Rules); err == nil {
 				_ = f.setPolicy(policy) // A rejection leaves the forecast unchanged.
@@ -28,11 +31,12 @@ func CheckOpening(ctx context.Context, r *router.Router, action Action, skus []s
 	return api.OpeningCheck{}, nil
 }
 
-// changesSchedule reports whether rules contain a field that opening.Check reads. Other rules need no read of the SKUs.
-func changesSchedule(rules api.MergePatch) bool {
+// changesAdmission reports whether rules contain a field that opening.Check reads. Other rules need no read of the SKUs.
+func changesAdmission(rules api.MergePatch) bool {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal([]byte(rules), &fields) // The rules are valid or empty.
-	return fields["sale_starts_at"] != nil || fields["draw_seconds"] != nil || fields["sale_ends_at"] != nil
+	isChanged := func(name string) bool { return fields[name] != nil }
+	return slices.ContainsFunc([]string{"sale_starts_at", "draw_seconds", "sale_ends_at", "require_token"}, isChanged)
 }
 
 // CheckResumingAllSales reports whether ending the stop of all sales would admit waiting buyers. It changes nothing.
@@ -58,25 +62,75 @@ func CheckResumingAllSales(ctx context.Context, r *router.Router, memory *Memory
 
 // checkForecasts reads SKUs, and checks the effect of change on each one.
 func checkForecasts(ctx context.Context, r *router.Router, skus []string, change func(*forecast)) (api.OpeningCheck, error) {
-	var report opening.Report
-	err := r.ForEachStock(ctx, asSKUNames(skus), func(stock *router.Stock) {
-		before := newForecast(r, stock)
-		after := *before
-		change(&after)
-		addOpening(&report, before, &after)
-	})
-	return report.Document(), err
+	var all openings
+	for round := range slices.Chunk(skus, shardrpc.MaxSKUsPerBucketsRequest) {
+		err := r.ForEachStock(ctx, asSKUNames(round), func(stock *router.Stock) {
+			before := newForecast(r, stock)
+			after := *before
+			change(&after)
+			all.add(before, &after)
+		})
+		if err == nil {
+			err = all.finishRound(ctx, r)
+		}
+		if err != nil {
+			return api.OpeningCheck{}, err
+		}
+	}
+	return all.report.Document(), nil
 }
 
-// addOpening checks the change of one SKU, and adds the result to a report.
-func addOpening(report *opening.Report, before, after *forecast) {
+// openings adds up the checks of the SKUs of one change.
+type openings struct {
+	report         opening.Report
+	resumedBundles []*forecast // The current state of the bundles whose components are not checked yet.
+}
+
+// add checks the change of one SKU. The report is complete only after finishRound.
+func (o *openings) add(before, after *forecast) {
 	if after.deleted {
 		return
 	}
 	cause := opening.Check(before.sale(), after.sale(), api.TimeOf(after.stock.AsOf))
-	report.Add(cause, after.sku(), after.reservableUnits())
+	o.report.Add(cause, after.sku(), after.reservableUnits())
+	if cause == opening.None && before.stock.Anchor.Policy.IsBundle && before.paused && after.isOpen() {
+		o.resumedBundles = append(o.resumedBundles, before)
+	}
+}
+
+// finishRound reads and checks the components of the resumed bundles.
+func (o *openings) finishRound(ctx context.Context, r *router.Router) error {
+	bundlesByComponent := make(map[allocator.SKU][]*forecast)
+	for _, bundle := range o.resumedBundles {
+		for _, component := range bundle.policy.Components {
+			sku := allocator.SKU(component.SKU)
+			bundlesByComponent[sku] = append(bundlesByComponent[sku], bundle)
+		}
+	}
+	causes := make(map[*forecast]opening.Cause)
+	err := r.ForEachStock(ctx, slices.Sorted(maps.Keys(bundlesByComponent)), func(stock *router.Stock) {
+		component := newForecast(r, stock).sale()
+		for _, bundle := range bundlesByComponent[stock.Anchor.SKU] {
+			if causes[bundle] == opening.None {
+				causes[bundle] = opening.CheckComponent(bundle.sale(), component, api.TimeOf(stock.AsOf))
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, bundle := range o.resumedBundles {
+		o.report.Add(causes[bundle], bundle.sku(), 0)
+	}
+	o.resumedBundles = nil
+	return nil
 }
 
 func (f *forecast) sale() *opening.Sale {
-	return &opening.Sale{PolicyRequest: f.policy.PolicyRequest, Paused: f.paused, StoppedSince: f.stoppedSince}
+	return &opening.Sale{
+		PolicyRequest: f.policy.PolicyRequest,
+		Paused:        f.paused,
+		PausedSince:   f.router.PausedSince(f.stock.Anchor),
+		StoppedSince:  f.stoppedSince,
+	}
 }

@@ -8,7 +8,6 @@ import (
 	"stockade/allocator"
 	"stockade/router"
 	"stockade/router/api"
-	"stockade/router/opening"
 )
 
 var errSKUNotFound = &router.Rejection{Code: allocator.CodeSKUNotFound}
@@ -113,7 +112,7 @@ func (f *forecast) reservableUnits() int64 {
 type undoPreview struct {
 	router   *router.Router
 	progress *Progress
-	openings opening.Report
+	openings openings
 	bundles  bundleIndex // The bundles after the rounds so far. It is nil if the undo deletes no SKU.
 }
 
@@ -154,8 +153,9 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 		}
 	}
 	short.report(ctx, p.router, p.progress)
-	p.progress.Result.Warning = p.openings.Document().Warning
-	return nil
+	err = router.Retry(ctx, func() error { return p.openings.finishRound(ctx, p.router) })
+	p.progress.Result.Warning = p.openings.report.Document().Warning
+	return err
 }
 
 func asSKUNames(skus []string) []allocator.SKU {
@@ -169,7 +169,7 @@ func asSKUNames(skus []string) []allocator.SKU {
 // addEffects adds what the undo does to one SKU, even if it rejects another part of the SKU's change.
 func (p *undoPreview) addEffects(after *forecast) {
 	before := newForecast(p.router, after.stock)
-	addOpening(&p.openings, before, after)
+	p.openings.add(before, after)
 	result := &p.progress.Result
 	switch {
 	case after.deleted:

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -97,4 +98,68 @@ func TestResumingAllSalesReportsInterruptedDraws(t *testing.T) {
 	h.do("POST", "/v1/cluster/resume-sales", "").wantStatus(http.StatusOK)
 	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
 	expect("during a later stop")
+}
+
+func TestImportAddsUpOpeningsAndKeepsOtherWarnings(t *testing.T) {
+	h := newDrawHarness(t)
+	s := h.importFile("existing=policy&dry_run=1", "sku,draw_seconds,max_per_buyer\nshoe-41,0,1\nshoe-42,0,1\n")
+	if len(s.Warnings) != 2 || s.Warnings[1].Code != api.ImportWarningBuyerNotRequired {
+		t.Fatalf("the warnings are %+v, want one about waiting buyers and one about the limit", s.Warnings)
+	}
+	h.wantWarning("the import", s.Warnings[0].Detail, bothShoes)
+}
+
+func TestResumeWarnsIfTurnsPassedDuringThePause(t *testing.T) {
+	for events, warns := range map[string]bool{
+		"pause":                       true,
+		"pause wait":                  true,
+		"pause wait pause":            true,
+		"pause wait edit":             true,
+		"stop wait pause wait resume": true,
+		"wait pause":                  false,
+		"stop resume wait pause wait": false,
+	} {
+		for _, sku := range []string{"shoe-41", "kit"} {
+			h := newDrawHarness(t)
+			for event := range strings.FieldsSeq(events) {
+				switch event {
+				case "pause":
+					h.do("POST", "/v1/skus/"+sku+"/pause", "").wantStatus(http.StatusOK)
+				case "wait":
+					h.shards.AdvanceTime(61_000)
+				case "edit":
+					h.do("PATCH", "/v1/skus/"+sku, `{"max_per_reservation":2}`).wantStatus(http.StatusOK)
+				default:
+					h.do("POST", "/v1/cluster/"+event+"-sales", "").wantStatus(http.StatusOK)
+				}
+			}
+			check := h.checkChange(`{"all":true,"paused":false}`)
+			if strings.Contains(check.Warning, "1 SKU ("+sku+") back on sale") != warns {
+				t.Errorf("after %q, the check of %s returned %+v, want a warning: %t", events, sku, check, warns)
+			}
+		}
+	}
+}
+
+func TestUndoOfABundlePauseWarnsAboutTheComponents(t *testing.T) {
+	h := newDrawHarness(t)
+	change := h.postBulk("", `{"skus":["kit"],"paused":true}`)
+	h.wantWarning("the undo", h.previewAndUndo(change, 1, 0, 0).Warning, "the draw of a component")
+}
+
+func TestRemovingRequireTokenWarns(t *testing.T) {
+	h := newDrawHarness(t)
+	h.postBulk("", `{"prefix":"shoe-","rules":{"require_token":true}}`)
+	check := h.checkChange(`{"all":true,"rules":{"require_token":null}}`)
+	h.wantWarning("the check", check.Warning, bothShoes+" without a purchase token")
+}
+
+func TestDryRunSaysThatItCouldNotCheck(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newDrawHarness(t)
+		h.shards.SetDown(h.shards.Leader(1), true)
+		const resume = `{"skus":["shoe-41"],"paused":false}`
+		h.wantWarning("the dry run", h.postBulk("?dry_run=1", resume).Warning, "could not check")
+		h.do("POST", "/v1/bulk/check", resume).wantStatus(http.StatusServiceUnavailable)
+	})
 }

@@ -58,7 +58,7 @@ func (s *step) addAppliedPart(rejected *api.ImportResult) {
 	case s.applied.Counted:
 		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.After})
 	case s.applied.PutAt != 0:
-		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.Before, Rules: s.Rules})
+		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.Before, Rules: s.Rules, Opening: s.Opening})
 	}
 }
 
@@ -68,6 +68,7 @@ func markPartlyApplied(rejected, applied *api.ImportResult) {
 	rejected.Before = applied.Before
 	rejected.After = applied.After
 	rejected.Rules = applied.Rules
+	rejected.Opening = applied.Opening
 	problem := *rejected.Problem
 	cause := problem.Detail
 	if problem.Status == http.StatusServiceUnavailable { // Its detail says that nothing was changed.
@@ -87,6 +88,7 @@ func WithEarlierAttempt(result, earlier api.ImportResult) api.ImportResult {
 	default:
 		result.Before = earlier.Before
 		result.Rules = cmp.Or(result.Rules, earlier.Rules)
+		result.Opening = cmp.Or(result.Opening, earlier.Opening)
 		if result.Outcome == api.ImportSame {
 			result.Outcome = api.ImportChanged
 		}

@@ -99,6 +99,7 @@ type currentSKU struct {
 	incarnation  allocator.Millis
 	counts       allocator.CountState
 	paused       bool
+	pausedSince  api.Time
 	levels       api.Sums
 	hasShipments bool     // A shipment of the SKU has been reported.
 	asOf         api.Time // The log time of the read.
@@ -304,6 +305,7 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 			incarnation:  p.Incarnation,
 			counts:       s.Anchor.Counts,
 			paused:       p.Paused,
+			pausedSince:  im.Router.PausedSince(s.Anchor),
 			levels:       s.TotalLevels(),
 			hasShipments: s.HasShipments(),
 			asOf:         api.TimeOf(s.AsOf),

@@ -73,6 +73,7 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 	}
 	im.summarizeNewSKUs(s, resultOf)
 	im.summarizeWarnings(s, resultOf)
+	im.summarizeOpenings(s, resultOf)
 	counts := map[api.ImportOutcome]*int{
 		api.ImportCreated: &s.Created,
 		api.ImportChanged: &s.Changed,

@@ -26,7 +26,7 @@ const (
 	maxSKUsComparedByCase = 20_000
 )
 
-// addWarnings gives each planned step its first warning.
+// addWarnings gives each planned step its first warning, and checks whether the step admits waiting buyers.
 func (im *Import) addWarnings(ctx context.Context) {
 	similar := im.findExistingSKUsInOtherCase(ctx)
 	for i := range im.steps {
@@ -38,7 +38,8 @@ func (im *Import) addWarnings(ctx context.Context) {
 					" only in case, and has its own stock.",
 			}
 		}
-		s.Warning = cmp.Or(im.openingWarning(s), im.firstWarning(row, &s.ImportResult))
+		s.Warning = im.firstWarning(row, &s.ImportResult)
+		s.Opening = im.checkOpening(s)
 	}
 }
 

@@ -9,17 +9,20 @@ import "stockade/router/api"
 type Sale struct {
 	api.PolicyRequest
 	Paused       bool
+	PausedSince  api.Time // The start of the pause, or zero if it is unknown. It is ignored unless Paused is set.
 	StoppedSince api.Time // The time at which all sales were stopped, or zero if they are not stopped.
 }
 
 func (s *Sale) hasEnded(now api.Time) bool { return s.SaleEndsAt != 0 && s.SaleEndsAt <= now }
 
+func (s *Sale) hasPausedDraw() bool { return s.Paused && s.DrawSeconds != 0 }
+
 // hasWaitingBuyers reports whether some buyers may not have had their chance to reserve.
 func (s *Sale) hasWaitingBuyers(now api.Time) bool {
-	if s.Paused && s.DrawSeconds != 0 {
-		return true // The time of a pause is not stored, so the pause may have begun during the draw.
-	}
 	admittedUntil := now
+	if s.hasPausedDraw() {
+		admittedUntil = min(now, s.PausedSince) // An unknown time counts as one before the draw.
+	}
 	for _, closedAt := range []api.Time{s.SaleEndsAt, s.StoppedSince} {
 		if closedAt != 0 {
 			admittedUntil = min(admittedUntil, closedAt)
@@ -33,29 +36,54 @@ type Cause uint8
 
 // These constants are the results of Check.
 const (
-	None            Cause = iota
-	OpensEarly            // The start is removed or is not in the future, or a running draw is shortened or removed.
-	RemovesDraw           // A sale that starts in the future loses its draw.
-	InterruptedDraw       // Sales continue after turns have passed during a pause, during a stop or after the end.
+	None              Cause = iota
+	OpensEarly              // The start is removed or is not in the future, or a running draw is shortened or removed.
+	RemovesDraw             // A sale that starts in the future loses its draw.
+	InterruptedDraw         // Sales continue after turns have passed during a pause, during a stop or after the end.
+	InterruptedBundle       // A bundle is resumed after turns have passed in the draw of a component.
+	SkipsWaitingRoom        // Reservations no longer need a purchase token.
 	causeCount
 )
 
 // Check returns the way in which a change of a sale admits waiting buyers.
+func Check(before, after *Sale, now api.Time) Cause {
+	if after.hasEnded(now) {
+		return None
+	}
+	cause := checkSchedule(before, after, now)
+	if cause == None && before.RequireToken && !after.RequireToken {
+		return SkipsWaitingRoom
+	}
+	return cause
+}
+
+// CheckComponent is Check for resuming a paused bundle, whose buyers also need their turns for a component. It returns
+// None for a paused component, because the component's own resume admits the buyers.
+func CheckComponent(bundle, component *Sale, now api.Time) Cause {
+	inBundle := *component
+	inBundle.Paused = true
+	inBundle.PausedSince = bundle.PausedSince
+	if Check(&inBundle, component, now) == InterruptedDraw {
+		return InterruptedBundle
+	}
+	return None
+}
+
+// checkSchedule is Check for the sale window, the draw, the pause and the stop.
 //
 // A new schedule counts even while sales are paused or stopped. The later resume could not detect it, because the old
 // schedule is gone by then.
-func Check(before, after *Sale, now api.Time) Cause {
+func checkSchedule(before, after *Sale, now api.Time) Cause {
 	hadEnded := before.hasEnded(now)
 	buyersWait := before.hasWaitingBuyers(now)
+	awaitsNextDrop := hadEnded || before.hasPausedDraw()
 	switch {
-	case after.hasEnded(now):
-		return None
 	case now < after.SaleStartsAt:
 		if buyersWait && !hadEnded && before.DrawSeconds != 0 && after.DrawSeconds == 0 {
 			return RemovesDraw
 		}
 		return None
-	case after.SaleStartsAt != before.SaleStartsAt && (buyersWait || hadEnded): // After an end, buyers await the next drop.
+	case after.SaleStartsAt != before.SaleStartsAt && (buyersWait || awaitsNextDrop):
 		return OpensEarly
 	case !buyersWait:
 		return None

@@ -16,6 +16,14 @@ func TestCheck(t *testing.T) {
 		s.Paused = true
 		return s
 	}
+	pausedAt := func(s Sale, since api.Time) Sale {
+		s.PausedSince = at(since)
+		return paused(s)
+	}
+	withToken := func(s Sale) Sale {
+		s.RequireToken = true
+		return s
+	}
 	stopped := func(s Sale, since api.Time) Sale {
 		s.StoppedSince = at(since)
 		return s
@@ -36,7 +44,7 @@ func TestCheck(t *testing.T) {
 		"start earlier":                  {scheduled, sale(50, 60), None},
 		"start now":                      {scheduled, sale(0, 60), OpensEarly},
 		"past start":                     {scheduled, mistyped, OpensEarly},
-		"past start during a pause":      {paused(finished), paused(mistyped), OpensEarly},
+		"past start during a pause":      {pausedAt(finished, -10), paused(mistyped), OpensEarly},
 		"past start during a stop":       {stopped(finished, -70), stopped(mistyped, -70), OpensEarly},
 		"past start of the next drop":    {ending(finished, -10), mistyped, OpensEarly},
 		"past start of an open sale":     {finished, mistyped, None},
@@ -57,7 +65,12 @@ func TestCheck(t *testing.T) {
 		"resume without a draw":          {paused(Sale{}), Sale{}, None},
 		"resume before the draw":         {paused(scheduled), scheduled, None},
 		"resume during the draw":         {paused(running), running, InterruptedDraw},
-		"resume after the draw":          {paused(finished), finished, InterruptedDraw},
+		"end a pause that hit the draw":  {pausedAt(finished, -41), finished, InterruptedDraw},
+		"end a pause after the draw":     {pausedAt(finished, -40), finished, None},
+		"require a token":                {running, withToken(running), None},
+		"remove the token":               {withToken(Sale{}), Sale{}, SkipsWaitingRoom},
+		"end and remove the token":       {withToken(running), ending(running, 0), None},
+		"end a pause of unknown length":  {paused(finished), finished, InterruptedDraw},
 		"end a stop that hit the draw":   {stopped(finished, -70), finished, InterruptedDraw},
 		"end a stop from after the draw": {stopped(finished, -10), finished, None},
 		"end a stop of a paused SKU":     {stopped(paused(running), -10), paused(running), None},

@@ -18,6 +18,9 @@ var warningFormats = [causeCount]string{
 	RemovesDraw: "This change removes the draw for %s. All buyers are admitted together at the start, so the fastest win.",
 	InterruptedDraw: "Without a new draw, this change puts %s back on sale for all buyers whose turns have passed, so " +
 		"the fastest win. A start time in the future begins a new draw.",
+	InterruptedBundle: "This change puts %s back on sale for all buyers whose turns have passed in the draw of a " +
+		"component, so the fastest win. For a new draw, first give the components a start time in the future.",
+	SkipsWaitingRoom: "This change lets buyers reserve %s without a purchase token, so they can bypass your waiting room.",
 }
 
 // Report adds up the results of Check for the SKUs of one change. The zero value is an empty report.
@@ -49,22 +52,22 @@ func (r *Report) Document() api.OpeningCheck {
 		if len(affected.names) > 0 {
 			check.SKUs += len(affected.names)
 			check.Units += affected.units
-			warnings = append(warnings, fmt.Sprintf(warningFormats[cause], affected.describe()))
+			warnings = append(warnings, fmt.Sprintf(warningFormats[cause], DescribeUnits(affected.units, affected.names)))
 		}
 	}
 	check.Warning = strings.Join(warnings, " ")
 	return check
 }
 
-// describe returns a text such as "10 units of 2 SKUs (shoe-41, shoe-42)".
-func (a affectedSKUs) describe() string {
-	names := strings.Join(a.names[:min(len(a.names), maxNamedSKUs)], ", ")
-	if len(a.names) > maxNamedSKUs {
+// DescribeUnits returns a text such as "10 units of 2 SKUs (shoe-41, shoe-42)".
+func DescribeUnits(units int64, skus []string) string {
+	names := strings.Join(skus[:min(len(skus), maxNamedSKUs)], ", ")
+	if len(skus) > maxNamedSKUs {
 		names += ", …"
 	}
-	skus := fmt.Sprintf("%s (%s)", wording.Count(len(a.names), "SKU"), names)
-	if a.units == 0 {
-		return skus
+	text := fmt.Sprintf("%s (%s)", wording.Count(len(skus), "SKU"), names)
+	if units == 0 {
+		return text
 	}
-	return wording.Count(a.units, "unit") + " of " + skus
+	return wording.Count(units, "unit") + " of " + text
 }

@@ -41,6 +41,22 @@ func (b *browser) checkWaitingBuyers() {
 	b.waitForMessage("racer resumed.")
 	expectStatus("on_sale")
 
+	// A failed check leaves the decision to the user.
+	b.clickButton("Pause racer")
+	b.waitForMessage("racer paused.")
+	eval[any](b, `{
+		const send = fetch;
+		window.fetch = async (path, options) => {
+			if (path !== 'v1/bulk/check') return send(path, options);
+			window.fetch = send;
+			return new Response('{"status":500,"code":"internal-error"}', {status: 500});
+		};
+	} 0`)
+	b.clickButton("Resume racer")
+	b.waitForText("could not check")
+	b.clickButton("Admit buyers")
+	b.waitForMessage("racer resumed.")
+
 	// The sale ends too early for a new draw, so the SKU must stay paused.
 	end := b.shardTime("racer").Add(time.Hour).Format(time.RFC3339)
 	b.callAPI("PATCH", path, `{"sale_ends_at":"`+end+`"}`, nil)

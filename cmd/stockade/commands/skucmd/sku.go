@@ -47,9 +47,9 @@ standard error as a one-line problem document.`,
 			`Pause sales of a SKU. New reservations are rejected. Open reservations can still
 be confirmed, canceled and extended.`)),
 		newSKUPauseOrResumeCommand("resume", "Resume sales of a paused SKU",
-			`Resume sales of a paused SKU. If its draw has started, first set a future start
-with "stockade sku set". Otherwise, all buyers whose turns have passed are
-admitted together, and the command prints a warning.`),
+			`Resume sales of a paused SKU. If the pause has interrupted a draw, first set a
+future start with "stockade sku set". Otherwise, all buyers whose turns have
+passed are admitted together, and the command prints a warning.`),
 		newSKUBuyerCommand(), newSKUResetBuyersCommand(), newSKUClearWaitlistCommand(),
 		newSKUAuditCommand(), newSKUHistoryCommand(), newSKUChangesCommand(),
 		newSKUDeleteCommand(), newSKUBulkCommand(), newSKUUndoCommand(),
