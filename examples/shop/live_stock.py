@@ -36,6 +36,12 @@ def unix_ms(timestamp: str | None) -> int | None:
     return round(datetime.fromisoformat(timestamp.replace("Z", "+00:00")).timestamp() * 1000)
 
 
+def has_ended(availability: Availability) -> bool:
+    """Reports whether the sale is over. The status is not enough, because it stays "paused" after the end."""
+    end_ms, now_ms = unix_ms(availability.get("ends_at")), unix_ms(availability["as_of"])
+    return availability["status"] == "ended" or bool(end_ms and now_ms and end_ms <= now_ms)
+
+
 def has_long_waitlist(availability: Availability) -> bool:
     return availability.get("waiting", 0) >= WAITLIST_LENGTH
 
@@ -46,13 +52,15 @@ def offers_waitlist(availability: Availability) -> bool:
 
 def is_gone(availability: Availability) -> bool:
     """Reports whether a buyer who comes now has no prospect of a unit, not even on the waitlist."""
-    if availability["status"] == "ended":
+    if has_ended(availability):
         return True
     return availability["sold_out"] and (has_long_waitlist(availability) or not availability["may_return"])
 
 
 def label(availability: Availability) -> str:
-    if availability["sold_out"] and availability["status"] != "ended":
+    if has_ended(availability):
+        return "ended"
+    if availability["sold_out"]:
         # Availability does not say whether a SKU has sold all its units or never had any.
         return "all in carts" if availability["may_return"] else "out of stock"
     texts = {"on_sale": f'{availability["available"]} left', "not_open": "opens soon"}
@@ -65,7 +73,7 @@ def level(availability: Availability) -> Level:
         "opens_at_ms": unix_ms(availability.get("opens_at")),
         "draw_ends_at_ms": unix_ms(availability.get("draw_ends_at")),
         "ends_at_ms": unix_ms(availability.get("ends_at")),
-        "is_paused": availability["status"] == "paused",
+        "is_paused": availability["status"] == "paused" and not has_ended(availability),
         "is_sold_out": availability["status"] == "sold_out",
         "offers_waitlist": offers_waitlist(availability),
         "is_gone": is_gone(availability),

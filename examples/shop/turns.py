@@ -5,7 +5,7 @@ from typing import Literal, TypedDict
 
 from catalog import MAX_PAIRS, catalog_price
 from flash_sale import FlashSaleCheckouts
-from live_stock import is_gone, offers_waitlist, unix_ms
+from live_stock import has_ended, is_gone, offers_waitlist, unix_ms
 from stockade import Line, StockadeError
 
 
@@ -44,7 +44,7 @@ def take_turn(checkouts: FlashSaleCheckouts, order_id: str, buyer_id: str, lines
             availability = checkouts.stockade.availability(shoes["sku"], buyer_id=buyer_id)
         except StockadeError as error:
             return {"outcome": "gone" if error.code == "sku-not-found" else "retry"}
-        if availability["status"] == "ended":  # This includes a buyer whose turn lies after the end.
+        if has_ended(availability):  # This includes a buyer whose turn lies after the end.
             return {"outcome": "ended"}
         if turn_ms := unix_ms(availability.get("opens_at")):
             return {"outcome": "early", "turn_ms": turn_ms}

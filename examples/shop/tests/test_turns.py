@@ -8,7 +8,7 @@ from urllib.request import ProxyHandler, build_opener
 from catalog import ITEMS, Item
 from checkout import SCHEMA
 from database import Database
-from live_stock import LiveStock, Stock
+from live_stock import LiveStock, Stock, level
 from stockade import Line
 from tests.cluster import Cluster, wait_until
 from tests.faults import intercept
@@ -72,6 +72,14 @@ class TurnTest(unittest.TestCase):
 
     def test_buyer_learns_that_the_sale_has_ended(self) -> None:
         self.cluster.admin.patch_sku(self.sale.sku, sale_ends_at="2020-01-01T00:00:00Z")
+        self.wait_for_label("ended")
+        self.assertEqual(self.take_turn("ann"), {"outcome": "ended"})
+
+    def test_buyer_learns_that_a_paused_sale_has_ended(self) -> None:
+        self.cluster.admin.pause(self.sale.sku)
+        self.cluster.admin.patch_sku(self.sale.sku, sale_ends_at="2020-01-01T00:00:00Z")
+        availability = self.cluster.seller.availability(self.sale.sku, consistency="strong")
+        self.assertFalse(level(availability)["is_paused"])  # A page does not call during a pause.
         self.wait_for_label("ended")
         self.assertEqual(self.take_turn("ann"), {"outcome": "ended"})
 
