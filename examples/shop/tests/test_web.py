@@ -98,6 +98,15 @@ class WebTest(unittest.TestCase):
             shop.submit(cached_page, buyer=buyer, sku="shoe-41")
         self.assertCountEqual([row["buyer_id"] for row in self.checkouts()], ["kim", "lou", "max"])
 
+    def test_cached_checkout_page_charges_once_and_only_for_its_cart(self) -> None:
+        shop = self.start()
+        first_page = shop.check_out(buyer="pia", sku="shoe-41")
+        second_page = shop.check_out(buyer="pia", sku="shoe-41", quantity="2")
+        self.assertIn("you were not charged", shop.click(first_page, "pay", card="good"))
+        for _ in range(2):
+            page = shop.click(second_page, "pay", card="good")
+            self.assertEqual(re.findall(r"Payment \d<td>(\w+)", page), ["captured"])
+
     def test_waitlist_page_shows_the_position_and_the_short_offer(self) -> None:
         self.addCleanup(self.cluster.admin.clear_waitlist, "shoe-42")
         page = self.start().check_out(buyer="ned", sku="shoe-42", waitlist="1")
@@ -208,7 +217,9 @@ class WebTest(unittest.TestCase):
 
     def test_only_the_stock_is_public(self) -> None:
         shop = self.start()
-        for path, caching in ("/stock.json", "public, max-age=1"), ("/", "no-store"):
+        checkout = "/checkouts/" + shop.json("/checkouts", {"buyer": "quin", "sku": "shoe-41"})["id"]
+        for path in "/stock.json", "/", checkout, checkout + "/cart":
+            caching = "public, max-age=1" if path == "/stock.json" else "no-store"
             with shop.browser.open(shop.url + path) as response:
                 self.assertEqual(response.headers["Cache-Control"], caching, path)
                 self.assertNotIn("Set-Cookie", response.headers, path)
