@@ -91,6 +91,7 @@ func TestClientConformance(t *testing.T) {
 		createLargeCartSKUs(t, nodes[0])
 	}
 	sampleNode := clusters["http"][0]
+	t.Run("routers", func(t *testing.T) { checkRouterShares(t, sampleNode) })
 	for name, install := range clientInstallers {
 		t.Run(name, func(t *testing.T) {
 			for _, nodes := range clusters {

@@ -35,6 +35,7 @@ import (
 //	lose    The request arrives, and the response is lost.
 //	late N  The request arrives, and the proxy returns its own error with status N, as Envoy does with 503.
 //	twice   The request arrives twice.
+//	retire  The response has "Connection: close", as when a node retires an old connection.
 //	cut     The response ends after its first line.
 //	kill    The leader of shard 0 is killed first, unless a node is already down.
 //	503     The request is lost, and a node's or proxy's error with this status returns. "503 for 2" adds Retry-After.
@@ -102,6 +103,9 @@ func (p *faultyProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case "twice":
 		p.forward(httptest.NewRecorder(), r)
 		r.Body = io.NopCloser(bytes.NewReader(body))
+		p.forward(w, r)
+	case "retire":
+		w.Header().Set("Connection", "close")
 		p.forward(w, r)
 	case "cut":
 		p.forward(&firstLineWriter{ResponseWriter: w}, r)
