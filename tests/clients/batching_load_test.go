@@ -5,6 +5,8 @@ package clients
 import (
 	"bytes"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 
 	"stockade/internal/testutil/await"
@@ -38,23 +40,22 @@ func checkSlowShard(r *batchingRound) {
 // a node does while it has no units.
 func checkWaitingCalls(r *batchingRound) {
 	c := r.open(clientOptions{})
-	soldOutSKU := r.cluster.createSKU(r.t, api.PolicyRequest{})
-	allUnits := r.reserve(callFields{"sku": soldOutSKU, "quantity": initialUnits})
-	c.run(allUnits)
-	r.expectStatus(api.StatusReserved, allUnits)
-	waiting := r.reserves(manyCalls, callFields{"sku": soldOutSKU, "wait_ms": 20_000})
+	waiting := r.reserves(manyCalls, callFields{"wait_ms": 20_000})
+	r.proxy.respondWith(rejectDeferredWaits(waiting))
 	release := r.proxy.hold(hasWait)
 	neighbors := r.reserves(groupSize, nil)
 	c.start(surround(neighbors, waiting...)...)
 	await.Eventually(r.t, "each call waits at the proxy", clitest.Timeout, func() error {
-		waits := slices.DeleteFunc(r.proxy.history(), func(request *proxiedRequest) bool { return !hasWait(request) })
 		for _, call := range waiting {
-			if !slices.ContainsFunc(waits, func(request *proxiedRequest) bool { return slices.Contains(request.labels, call.label) }) {
+			if !r.hasArrivedWithWait(call) && r.proxy.arrivalCount(call) < 2 {
 				return fmt.Errorf("%v has not arrived with wait_ms", call)
 			}
 		}
 		return nil
 	})
+	for _, call := range waiting {
+		r.repeatUnless(r.hasArrivedWithWait(call), "%v was retried without wait_ms", call)
+	}
 	if slices.ContainsFunc(r.proxy.batches(), hasWait) {
 		r.t.Fatal("a call with wait_ms was in a batch, want a request of its own")
 	}
@@ -64,7 +65,6 @@ func checkWaitingCalls(r *batchingRound) {
 	c.run(confirms...)
 	r.expectStatus(api.StatusConfirmed, confirms...)
 	r.repeatUnless(r.proxy.abandonedCount() == 0, "the other calls ended only after a waiting call had timed out")
-	c.run(r.action("cancel", allUnits.outcome.Reservation.ID, nil))
 	release()
 	r.wait(waiting...)
 	r.expectStatus(api.StatusReserved, waiting...)
@@ -72,6 +72,33 @@ func checkWaitingCalls(r *batchingRound) {
 }
 
 func hasWait(request *proxiedRequest) bool { return bytes.Contains(request.body, []byte(`"wait_ms"`)) }
+
+func (r *batchingRound) hasArrivedWithWait(call *runnerCall) bool {
+	return slices.ContainsFunc(r.proxy.history(), func(request *proxiedRequest) bool {
+		return slices.Contains(request.labels, call.label) && hasWait(request)
+	})
+}
+
+// rejectDeferredWaits returns a responder that reports a lack of units to each call that first arrives without wait_ms.
+func rejectDeferredWaits(waiting []*runnerCall) responder {
+	soldOut := &api.Problem{Status: http.StatusConflict, Code: "insufficient-stock", Detail: "a test"}
+	return func(request *proxiedRequest) *httptest.ResponseRecorder {
+		if hasWait(request) || !hasLabelOfAny(request.firstArrival, waiting) {
+			return request.forward()
+		}
+		if !request.isBatch {
+			return errorResponse("409 as insufficient-stock")
+		}
+		return request.forwardAndEdit(func(results []api.BatchResult) []api.BatchResult {
+			for i, label := range request.labels {
+				if slices.Contains(request.firstArrival, label) && hasLabelOfAny([]string{label}, waiting) {
+					results[i] = api.BatchResult{Status: soldOut.Status, Problem: soldOut}
+				}
+			}
+			return results
+		})
+	}
+}
 
 // checkRateLimit checks that a new client does not use up the quota of the following seconds. A node accepts a batch of
 // any size, and then rejects all requests until the quota has recovered.
