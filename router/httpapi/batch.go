@@ -108,7 +108,7 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 		var err error
 		outcomes, err = c.Router.RecordCounts(c.ctx, valid)
 		if err != nil {
-			return c.rejectBatch(err, len(valid))
+			return err
 		}
 	}
 	response := api.CountsAnswer{Results: make([]api.CountResult, len(items))}
@@ -162,10 +162,4 @@ func admitValidItems[I any](c *call, items []I) (valid []I, indexes []int) {
 		valid = append(valid, items[index])
 	}
 	return valid, indexes
-}
-
-// rejectBatch counts the submitted items of a batch that was rejected as a whole, and returns err.
-func (c *call) rejectBatch(err error, items int) error {
-	c.Metrics.countBatchItems(c.route.op, problems.Describe(err, problems.Origin{}).Code, items)
-	return err
 }

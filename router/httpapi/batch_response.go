@@ -57,7 +57,7 @@ func (r *batchResponse) Finish(err error) {
 	}
 	r.call.scheduleResponder(func() error {
 		if err != nil {
-			return r.call.rejectBatch(err, len(r.indexes))
+			return err
 		}
 		return r.write()
 	})
@@ -183,8 +183,9 @@ func (r *batchResponse) appendResult(b []byte, index int, truncate bool) ([]byte
 		return r.appendSuccess(b, outcome, truncate), nil
 	}
 	p := problems.Describe(outcome.Err, r.originOf(index))
-	c.recordInSalesHistory(request, p.Code, &router.BatchOutcome{Err: outcome.Err})
-	c.Metrics.countBatchItems(c.route.op, p.Code, 1)
+	code := c.recordedCode(p.Code)
+	c.recordInSalesHistory(request, code, &router.BatchOutcome{Err: outcome.Err})
+	c.Metrics.countBatchItems(c.route.op, code, 1)
 	if p.Code == problems.Internal {
 		r.internalErr = outcome.Err
 	}

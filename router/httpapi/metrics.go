@@ -46,7 +46,7 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 		}, []string{"operation", "status", "code"}),
 		batchItems: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "stockade_http_batch_items_total",
-			Help: "Completed batch items, by operation and error code. The code is ok for success. A batch of reservations or actions that is rejected before its items are read counts as one item.",
+			Help: "Completed batch items, by operation and error code. The codes are those of stockade_http_requests_total. A batch of reservations or actions that is rejected before its items are read counts as one item.",
 		}, []string{"operation", "code"}),
 		durations: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:                        "stockade_http_request_duration_seconds",
@@ -94,8 +94,9 @@ func (m *Metrics) recordRequest(r *endpoint, status int, code string, took time.
 	if r.op == opReserve || r.op == opReserveBatch {
 		m.reserveLatency.observe(took, max(1, batchSize))
 	}
-	if batchSize == 0 && (r.op == opReserveBatch || r.op == opActionsBatch) {
-		m.countBatchItems(r.op, code, 1) // Panels and alerts count only the items of batches.
+	isBatch := batchSize > 0 || r.op == opReserveBatch || r.op == opActionsBatch
+	if isBatch && code != codeOK {
+		m.countBatchItems(r.op, code, max(1, batchSize)) // The batch has failed as a whole.
 	}
 	seconds := r.durations
 	if seconds == nil {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"net/http"
 	"os"
 	"regexp"
@@ -12,8 +13,10 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/fakeshards"
 	"stockade/router/console"
 	"stockade/router/httpapi/problems"
+	"stockade/shard/shardrpc"
 )
 
 // TestReservationOutcomeCounters checks that a client's own mistake, such as exceeding its rate limit, does not
@@ -98,6 +101,30 @@ func TestEachBatchItemCountsOnce(t *testing.T) {
 		`stockade_http_batch_items_total{code="ok",operation="reserve_batch"} 2`,
 		`stockade_http_batch_items_total{code="invalid-request",operation="reserve_batch"} 1`,
 		`stockade_http_reserve_duration_seconds_count 4`,
+	)
+}
+
+func TestFailedBatchCountsAllItsItems(t *testing.T) {
+	m := NewMetrics(prometheus.NewRegistry())
+	batch, _, _ := newRouteTable(dataRoutes, m).find("POST", "/v1/reservations/batch")
+	m.recordRequest(batch, http.StatusInternalServerError, problems.Internal, 0, 3)
+	if got := m.ReserveOutcomes().Failed; got != 3 {
+		t.Errorf("%d items count as failed, want 3", got)
+	}
+}
+
+func TestAbandonedBatchItemIsNoServerError(t *testing.T) {
+	h := newHarness(t)
+	ctx, disconnect := context.WithCancel(t.Context())
+	defer disconnect()
+	h.shards.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
+		disconnect()
+		return fakeshards.HoldProposal
+	})
+	h.send(newRequest("POST", "/v1/reservations/batch", `{"reservations":[`+reserveOneDemo+`]}`).WithContext(ctx))
+	wantMetricLines(t, h,
+		`stockade_http_batch_items_total{code="client-gone",operation="reserve_batch"} 1`,
+		`stockade_http_batch_items_total{code="outcome-unknown",operation="reserve_batch"} 0`,
 	)
 }
 

@@ -108,9 +108,9 @@ func (c *call) finishRequest() {
 	c.bodyClaim.Release()
 	c.logForAudit()
 	m := c.Metrics
-	status, code := c.status, c.problemCodeOrOK
-	if code == problems.UnknownOutcome && errors.Is(c.head.Context.Err(), context.Canceled) {
-		status, code = statusClientGone, codeClientGone // The client disconnected, which is not a server failure.
+	status, code := c.status, c.recordedCode(c.problemCodeOrOK)
+	if code == codeClientGone {
+		status = statusClientGone
 	}
 	if !c.outcome.Replayed {
 		c.recordInSalesHistory(c.record.reserveRequest, code, &c.outcome)
@@ -126,6 +126,15 @@ func (c *call) finishRequest() {
 	if !c.record.panicked {
 		c.release()
 	}
+}
+
+// recordedCode returns the code under which the metrics and the sales history count a request or a batch item. An
+// outcome that is unknown because the client disconnected is not a server failure.
+func (c *call) recordedCode(code string) string {
+	if code == problems.UnknownOutcome && errors.Is(c.head.Context.Err(), context.Canceled) {
+		return codeClientGone
+	}
+	return code
 }
 
 // finishTrace ends the request's trace span.
