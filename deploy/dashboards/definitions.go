@@ -93,7 +93,7 @@ func serviceDashboard() Dashboard {
 				{"Load shedding", "Percentage of storefront requests rejected with 503 overloaded.", Graph, Ratio,
 					countingErrors(singleQuery(whileScraped(storefrontRequests.shareWithCodes("overloaded", rate)), "rejected")), redThreshold(0.01)},
 				{"Rejections by limit", "Requests and batch items per second that each overload limit rejected. See docs/runbooks/StockadeShedding.md for the limits.", Graph, PerSecond,
-					countingErrors(queryOrZero(`sum by (limit) (rate(stockade_overload_rejections_total[$__rate_interval])) > 0`, "limit", "no rejections")), nil},
+					countingErrors(queryOrZero(`sum by (limit) (rate(stockade_overload_rejections_total[$__rate_interval]))`, "limit", "no rejections")), nil},
 				{"Total rejections", "Requests and batch items that each overload limit rejected in the selected time range.", Totals, Exact,
 					countingErrors(queryOrZero(`sum by (limit) `+total("stockade_overload_rejections_total"), "limit", "no rejections")), nil},
 				{"Queued requests", "Average number of reads and new reservations that wait for the CPU time of each node or router. A request is rejected after one second.", Graph, Count,

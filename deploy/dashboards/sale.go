@@ -56,7 +56,7 @@ func demandRow() Row {
 func bucketsRow() Row {
 	// Every client polls the node list and can stream events, even from a process that serves none of its buyers.
 	requests := storefrontRequests.where(`operation!~"nodes|events"`)
-	perProcess := `(` + requests.sumBy("instance", rate) + ` > 0)`
+	perProcess := requests.sumBy("instance", rate)
 	return Row{"Buckets and routers", []Panel{
 		{"Available units per bucket", "Available units of the shown SKUs in each active shard. A bucket that runs empty receives units from the other buckets.", Graph, Exact,
 			bucketUnitsQuery("available"), nil},
@@ -67,7 +67,7 @@ func bucketsRow() Row {
 		{"Total units transferred", "Units that each shard sent to other shards in the selected time range.", Totals, Exact,
 			singleQuery(activeOnly(replicatedTotal(transferredUnits, "shard")), "from "+shardLegend), nil},
 		{"Share of requests per router", "Percentage of storefront requests that each router or node receives, including batch items.", Graph, Ratio,
-			instanceRateQuery(perProcess + ` / on () group_left () sum` + perProcess), nil},
+			instanceRateQuery(perProcess + ` / on () group_left () (sum(` + perProcess + `) > 0)`), nil},
 		{"Total requests per router", "Storefront requests that each router or node received in the selected time range.", Totals, Exact,
 			queryOrZero(requests.sumBy("instance", total), "instance", "no requests"), nil},
 		{"Open reservations per shard", "Reservations of all SKUs that buyers have not confirmed yet, in each active shard.", Graph, Exact,

@@ -114,6 +114,17 @@ func TestDropAtStartOfWindowCounts(t *testing.T) {
 	})
 }
 
+func TestIdleRouterHasShareOfZero(t *testing.T) {
+	checkQueries(t, map[string]string{
+		`stockade_build_info{instance="busy"}`:                              alwaysOne,
+		`stockade_build_info{instance="idle"}`:                              alwaysOne,
+		`stockade_http_requests_total{instance="busy",operation="reserve"}`: onePerSecond,
+		`stockade_http_requests_total{instance="idle",operation="reserve"}`: alwaysZero,
+	}, map[string]samples{
+		queryOf(t, "Share of requests per router"): {`{instance="busy"}`: 1, `{instance="idle"}`: 0},
+	})
+}
+
 func TestHealthShowsWhetherBuyersAreServed(t *testing.T) {
 	const batchItems = `stockade_http_batch_items_total{cluster="shop",operation="reserve_batch",`
 	const firing = `ALERTS{alertname="StockadeX",alertstate="firing",`
