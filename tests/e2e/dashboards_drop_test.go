@@ -43,9 +43,6 @@ func TestDashboardsMatchClient(t *testing.T) {
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, admin, "/v1/skus/drop", "", map[string]any{"on_hand": panelDropUnits, "watch": true})
 	prometheus.waitForPanels(t, "the stock of the drop", stockPanels(panels), map[string]string{"SKUs shown": "1", "Available": "1500"})
 
-	// A rate is an estimate until its window is full.
-	prometheus.waitForValue(t, `sum(up{job="stockade"} offset $__rate_interval)`, strconv.Itoa(len(c.processes())))
-
 	buyers := &countingBuyers{byCode: make(map[string]float64), byRouter: make(map[string]float64)}
 	for _, router := range c.routers {
 		buyers.buy(t, router, panelDropBatch, 0)
@@ -63,17 +60,13 @@ func TestDashboardsMatchClient(t *testing.T) {
 	await.Eventually(t, "the panels match the client's counts", clitest.Timeout, func() error {
 		return errors.Join(
 			prometheus.compareTotals(panelQuery(t, panels, "Total reservation requests", 0), "code", buyers.byCode),
+			prometheus.compareTotals(totalOfRate(panelQuery(t, panels, "Reservation requests", 0)), "code", buyers.byCode),
 			prometheus.compareTotals(panelQuery(t, panels, "Total errors", 0), "code", soldOut),
 			prometheus.compareTotals(panelQuery(t, panels, "Total requests per router", 0), "instance", buyers.byRouter),
 			prometheus.compareTotals(panelQuery(t, panels, "Total outcomes", 0), "how", map[string]float64{"confirmed": buyers.confirmed}),
 			prometheus.compareP99(panelQuery(t, panels, "Overall latency", 1), buyers.seconds),
 		)
 	})
-	requestRate := panelQuery(t, panels, "Reservation requests", 0)
-	prometheus.waitForValue(t, requestRate, "0") // The whole drop has passed through the rate's window.
-	if err := prometheus.compareTotals(areaUnder(requestRate), "code", buyers.byCode); err != nil {
-		t.Error(err)
-	}
 	prometheus.waitForPanels(t, "the sellout", stockPanels(panels), map[string]string{
 		"Available": "0", "Committed": fmt.Sprint(buyers.confirmed), "Sell-through": "1",
 	})
@@ -157,8 +150,11 @@ func panelQuery(t *testing.T, panels []shippedPanel, title string, index int) st
 	return panels[i].Targets[index].Expr
 }
 
-// areaUnder returns a query for the total that a graph of a rate amounts to.
-func areaUnder(rate string) string { return `sum_over_time((` + rate + `)[$__range:1s])` }
+// totalOfRate returns a query for the total that a graph of a rate shows if one point covers the whole test. In a short
+// window, a single missed scrape would change the result by more than 10%.
+func totalOfRate(rate string) string {
+	return `900 * (` + strings.ReplaceAll(rate, "$__rate_interval", "900s") + `)`
+}
 
 // compareTotals returns an error unless a query is within 10% of want, whose keys are the values of a label.
 func (p *prometheusServer) compareTotals(expr, label string, want map[string]float64) error {
