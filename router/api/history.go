@@ -15,7 +15,7 @@ type History struct {
 	// SoldOutAt is the first time in the period at which a reservation took the SKU's last available unit. It is
 	// zero if the SKU did not sell out.
 	SoldOutAt Time `json:"sold_out_at,omitzero"`
-	// EstimatedMissedDemand estimates the units that buyers with a turn after the sellout wanted. It is zero unless
+	// EstimatedMissedDemand estimates the units that buyers with a turn after the sellout missed. It is zero unless
 	// the draw in the SKU's current policy sold out in the period.
 	EstimatedMissedDemand int64 `json:"estimated_missed_demand,omitzero"`
 	// Tracked points to false for an untracked SKU, which never sells out. It is nil for all other SKUs.
@@ -149,7 +149,7 @@ type SKUSale struct {
 	// SoldOutAt is the first time in the period at which a reservation took the SKU's last available unit. It is
 	// zero if the SKU did not sell out.
 	SoldOutAt Time `json:"sold_out_at,omitzero"`
-	// EstimatedMissedDemand estimates the units that buyers with a turn after the sellout wanted. It is zero unless
+	// EstimatedMissedDemand estimates the units that buyers with a turn after the sellout missed. It is zero unless
 	// the draw in the SKU's current policy sold out in the period.
 	EstimatedMissedDemand int64 `json:"estimated_missed_demand,omitzero"`
 	// Available is the number of units that are available now. It is nil if the SKU was deleted.

@@ -14,7 +14,7 @@ import (
 // DrawEstimate describes the sellout of a draw. It is zero if there is no estimate.
 type DrawEstimate struct {
 	SoldOutAt   int64 // The Unix second of the draw's first sellout.
-	MissedUnits int64 // The estimated units that the buyers with a later turn wanted.
+	MissedUnits int64 // The estimated units that the buyers with a later turn missed.
 }
 
 // EstimateDraw returns the estimate for the draw in a SKU's current policy, if that draw sold out within a period.
@@ -52,7 +52,7 @@ func drawPeriod(p *api.Policy) Period {
 // estimateFromRows estimates the missed demand of a draw from the rows of all sources, in any order.
 func estimateFromRows(p *api.Policy, rows []Row) DrawEstimate {
 	draw := drawPeriod(p)
-	var soldOutAt, reserved int64
+	var soldOutAt int64
 	for i := range rows {
 		if draw.contains(rows[i].SoldOutAt) {
 			soldOutAt = earliest(soldOutAt, rows[i].SoldOutAt)
@@ -61,19 +61,36 @@ func estimateFromRows(p *api.Policy, rows []Row) DrawEstimate {
 	if soldOutAt == 0 {
 		return DrawEstimate{}
 	}
-	untilSellOut := Period{draw.From, soldOutAt + 1}
-	firstMinute := roundDown(draw.From, secondsPerMinute) // A row per minute can begin before the draw.
-	for i := range rows {
-		if untilSellOut.contains(rows[i].At) || rows[i].At == firstMinute {
-			reserved += rows[i].Reserved
-		}
+	reserved := reservedIn(rows, Period{draw.From, soldOutAt + 1})
+	if firstMinute := roundDown(draw.From, secondsPerMinute); !hasRowsPerSecond(rows, firstMinute) {
+		reserved += reservedIn(rows, Period{firstMinute, draw.From}) // A row per minute can begin before the draw.
 	}
 	// Only the second of the sellout is known, so assume the middle of its part within the draw.
 	length := float64(p.DrawSeconds)
 	elapsed := time.Unix(soldOutAt, 0).Sub(p.SaleStartsAt.Time()).Seconds()
 	middle := (max(elapsed, 0) + min(elapsed+1, length)) / 2
 	demand := float64(reserved) / shareOfTurns(middle/length)
-	return DrawEstimate{SoldOutAt: soldOutAt, MissedUnits: roundEstimate(demand - float64(reserved))}
+	reservedLater := reservedIn(rows, Period{soldOutAt + 1, draw.To}) // These units were restocked or released.
+	missed := demand - float64(reserved+reservedLater)
+	if missed <= 0 {
+		return DrawEstimate{}
+	}
+	return DrawEstimate{SoldOutAt: soldOutAt, MissedUnits: roundEstimate(missed)}
+}
+
+// reservedIn returns the reserved units of the rows that begin in a period.
+func reservedIn(rows []Row, period Period) (units int64) {
+	for i := range rows {
+		if period.contains(rows[i].At) {
+			units += rows[i].Reserved
+		}
+	}
+	return units
+}
+
+// hasRowsPerSecond reports whether a minute still has separate rows for its seconds.
+func hasRowsPerSecond(rows []Row, minute int64) bool {
+	return reservedIn(rows, Period{minute + 1, minute + secondsPerMinute}) > 0
 }
 
 // shareOfTurns returns the share of buyers whose turn has come after a part of a draw, from 0 to 1. It is the inverse of

@@ -34,7 +34,7 @@ func TestDrawEstimateMatchesTheCrowd(t *testing.T) {
 	}
 }
 
-func TestDrawEstimateUsesOnlyTheDrawUntilItsSellOut(t *testing.T) {
+func TestDrawEstimateWithOtherSales(t *testing.T) {
 	sellOut := Row{At: 650, Reserved: 10, SoldOutAt: 650}
 	for name, c := range map[string]struct {
 		rows []Row
@@ -42,7 +42,10 @@ func TestDrawEstimateUsesOnlyTheDrawUntilItsSellOut(t *testing.T) {
 	}{
 		"a sellout":                {[]Row{sellOut}, 580},
 		"an earlier sale":          {[]Row{{At: 610, Reserved: 99, SoldOutAt: 610}, sellOut}, 580},
-		"a restock":                {[]Row{{At: 670, Reserved: 99, SoldOutAt: 670}, sellOut}, 580},
+		"a restock":                {[]Row{{At: 670, Reserved: 99, SoldOutAt: 670}, sellOut}, 480},
+		"a restock for everyone":   {[]Row{{At: 670, Reserved: 600}, sellOut}, 0},
+		"a sale after the draw":    {[]Row{{At: 680, Reserved: 99}, sellOut}, 580},
+		"a sale on the minute":     {[]Row{{At: 600, Reserved: 99}, sellOut}, 580},
 		"a row per minute":         {[]Row{{At: 600, Reserved: 10, SoldOutAt: 650}}, 580},
 		"the last second":          {[]Row{{At: 679, Reserved: 1, SoldOutAt: 679}}, 1},
 		"no sellout":               {[]Row{{At: 650, Reserved: 10}}, 0},

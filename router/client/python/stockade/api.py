@@ -604,7 +604,7 @@ class History(TypedDict):
     step_seconds: int
     """The length of each interval, in seconds."""
     estimated_missed_demand: NotRequired[int]
-    """An estimate of the units that buyers with a turn after the sellout wanted. Present only if the draw in the SKU's
+    """An estimate of the units that buyers with a turn after the sellout missed. Present only if the draw in the SKU's
     current policy sold out in the period.
     """
     sold_out_at: NotRequired[str]
@@ -1168,7 +1168,7 @@ class SKUSale(TypedDict):
     cart for only one of its SKUs, and counts no tokens.
     """
     estimated_missed_demand: NotRequired[int]
-    """An estimate of the units that buyers with a turn after the sellout wanted. Present only if the draw in the SKU's
+    """An estimate of the units that buyers with a turn after the sellout missed. Present only if the draw in the SKU's
     current policy sold out in the period.
     """
     sold_out_at: NotRequired[str]
