@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
@@ -54,16 +55,25 @@ func (agg *Aggregator) Draws(ctx context.Context, r *router.Router) (DrawList, e
 	defer cancel()
 	cache.list, cache.err = searchDraws(ctx, r)
 	reuse := min(max(drawReuseFactor*time.Since(began), minDrawReuse), maxDrawReuse)
+	if cache.err != nil { // The time was spent waiting for a leader, not scanning.
+		reuse = minDrawReuse
+	}
 	cache.expiresAt = time.Now().Add(reuse)
 	return cache.list, cache.err
 }
 
 func searchDraws(ctx context.Context, r *router.Router) (DrawList, error) {
-	filter := shardrpc.SKUFilter{
-		ExcludedFlags: shardrpc.FlagNoUnfinishedDraw,
-		Now:           allocator.Millis(r.LogTime().Add(-recentDrawAge).UnixMilli()),
+	if hasDraws := r.RequireFormat(format.Draws) == nil; !hasDraws {
+		return DrawList{}, nil
 	}
-	rows, next, err := r.ListSKUs(ctx, router.SKUSelection{SKUFilter: filter}, "", maxListedDrawSKUs)
+	listEndingAfter := func(at time.Time) ([]allocator.SKUSummary, string, error) {
+		filter := shardrpc.SKUFilter{RequiredFlags: shardrpc.FlagUnfinishedDraw, Now: allocator.Millis(at.UnixMilli())}
+		return r.ListSKUs(ctx, router.SKUSelection{SKUFilter: filter}, "", maxListedDrawSKUs)
+	}
+	rows, next, err := listEndingAfter(r.LogTime().Add(-recentDrawAge))
+	if next != "" { // Finished draws must not take the places of the others.
+		rows, next, err = listEndingAfter(r.LogTime())
+	}
 	if err != nil || len(rows) == 0 {
 		return DrawList{}, err
 	}

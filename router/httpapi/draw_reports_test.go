@@ -44,6 +44,32 @@ func TestConsoleListsDraws(t *testing.T) {
 	})
 }
 
+func TestFinishedDrawsDoNotHideAScheduledDraw(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		for i := range 1000 {
+			h.createMinuteDraw(fmt.Sprint("finished-", i), h.shards.Now().Add(-time.Hour))
+		}
+		h.createMinuteDraw("scheduled", h.shards.Now().Add(time.Hour))
+		var list console.DrawList
+		h.do("GET", "/console/draws", "").wantStatus(http.StatusOK).decode(&list)
+		if len(list.Data) != 1 || list.Data[0].SKU != "scheduled" || list.Truncated {
+			t.Errorf("the list has %d SKUs (truncated: %t), want only the scheduled one", len(list.Data), list.Truncated)
+		}
+	})
+}
+
+func TestConsoleListsDrawsSoonAfterAnOutage(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.shards.SetDown(h.shards.Leader(0), true)
+		h.do("GET", "/console/draws", "").wantStatus(http.StatusServiceUnavailable)
+		h.shards.SetDown(h.shards.Leader(0), false)
+		time.Sleep(3 * time.Second)
+		h.do("GET", "/console/draws", "").wantStatus(http.StatusOK)
+	})
+}
+
 func TestReportsEstimateTheMissedDemandOfADraw(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)

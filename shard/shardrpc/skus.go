@@ -54,9 +54,9 @@ const (
 	FlagHasPurchaseLimit         // The SKU has a limit per buyer or per reservation.
 	FlagLowStock                 // See allocator.SKUSummary.LowStock. Since format 7.
 
-	// FlagNoUnfinishedDraw means that the SKU has no draw that ends after SKUFilter.Now. Use it only in the ExcludedFlags
-	// of a list. A node that does not know the flag then returns all SKUs, which the router filters.
-	FlagNoUnfinishedDraw
+	// FlagUnfinishedDraw means that the SKU has a draw that ends after SKUFilter.Now. The first release of format 10 does not
+	// know this flag, and finds no such SKU.
+	FlagUnfinishedDraw
 )
 
 // SKUFilter selects SKUs. The zero value matches all SKUs.
@@ -74,7 +74,7 @@ func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock boo
 	var has SKUFlag
 	flags := [...]bool{
 		p.Paused, false, p.SaleStarts > f.Now, p.SaleEnds != 0, p.MaxPerBuyer|p.MaxPerReservation != 0, lowStock,
-		p.DrawLength == 0 || p.OpensForAll() <= f.Now,
+		p.DrawLength != 0 && p.OpensForAll() > f.Now,
 	}
 	for i, isSet := range flags {
 		if isSet {
