@@ -2,10 +2,12 @@ package history
 
 import (
 	"context"
+	"maps"
 	"math"
 	"time"
 
 	"stockade/router/api"
+	"stockade/shard/shardrpc"
 )
 
 // In a draw, buyers whose turn comes after the sellout see that the SKU is gone, and send no request. Turns are random,
@@ -19,7 +21,10 @@ type DrawEstimate struct {
 
 // EstimateDraw returns the estimate for the draw in a SKU's current policy, if that draw sold out within a period.
 // firstSellOut is the SKU's first sellout in the period, or 0. The estimate does not depend on the period's boundaries.
-func (r *Recorder) EstimateDraw(ctx context.Context, sku *api.SKU, period Period, firstSellOut int64) DrawEstimate {
+// It skips the nodes that the caller found unreachable, because a report would otherwise wait for them once per SKU.
+func (r *Recorder) EstimateDraw(
+	ctx context.Context, sku *api.SKU, period Period, firstSellOut int64, unreachable []string,
+) DrawEstimate {
 	draw := drawPeriod(&sku.Policy)
 	if sku.DrawSeconds == 0 || firstSellOut == 0 || draw.intersect(Period{firstSellOut, period.To}).isEmpty() {
 		return DrawEstimate{}
@@ -32,9 +37,17 @@ func (r *Recorder) EstimateDraw(ctx context.Context, sku *api.SKU, period Period
 	if sku.DrawSeconds > secondsPerHour {
 		query.Step = time.Minute
 	}
-	bySource, _, _ := r.queryRows(ctx, query, func(int64) error { return nil })
+	parts, _, _ := r.fetchInParts(query.period(), func(part Period) ([]response, []string, error) {
+		nodes := maps.Clone(r.cfg.Nodes())
+		for _, id := range unreachable {
+			delete(nodes, shardrpc.NodeID(id))
+		}
+		query.From, query.To = part.From, part.To
+		all, failed := decodeResponses(callNodes(ctx, nodes, request{Rows: &query}))
+		return all, failed, nil
+	})
 	var rows []Row
-	for _, series := range bySource {
+	for _, series := range mergeParts(parts, query.Step) {
 		rows = append(rows, series...)
 	}
 	if estimate := estimateFromRows(&sku.Policy, rows); period.contains(estimate.SoldOutAt) {

@@ -1,6 +1,7 @@
 package history
 
 import (
+	"context"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -8,6 +9,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/router/api"
+	"stockade/shard/shardrpc"
 )
 
 // TestDrawEstimateMatchesTheCrowd sells to the first buyers by the ledger's own turns.
@@ -55,4 +57,22 @@ func TestDrawEstimateWithOtherSales(t *testing.T) {
 			t.Errorf("the estimate with %s is %d, want %d", name, got.MissedUnits, c.want)
 		}
 	}
+}
+
+// forbiddenNode fails the test if it is queried.
+type forbiddenNode struct {
+	shardrpc.Node
+	t *testing.T
+}
+
+func (n forbiddenNode) CallSalesHistory(context.Context, []byte) ([]byte, error) {
+	n.t.Error("an unreachable node was queried again, want it skipped")
+	return nil, shardrpc.ErrUnreachable
+}
+
+func TestDrawEstimateSkipsUnreachableNodes(t *testing.T) {
+	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": forbiddenNode{t: t}}
+	r := NewRecorder(Config{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
+	sku := api.SKU{SKU: "shoe", Policy: api.Policy{SaleStartsAt: 620_000, DrawSeconds: 60}}
+	r.EstimateDraw(t.Context(), &sku, Period{0, 1000}, 650, []string{"n1"})
 }

@@ -115,7 +115,7 @@ func getSalesHistory(c *call) error {
 		Silent:      append([]string{}, timeline.Unreachable...),
 		Gaps:        toAPIPeriods(timeline.Gaps),
 	}
-	estimate := c.History.EstimateDraw(c.ctx, &current, timeRange, timeline.SoldOutAt)
+	estimate := c.History.EstimateDraw(c.ctx, &current, timeRange, timeline.SoldOutAt, timeline.Unreachable)
 	h.EstimatedMissedDemand = estimate.MissedUnits
 	h.Data, h.StockChanges = history.SumByInterval(timeline.Rows, step)
 	if isDeleted {

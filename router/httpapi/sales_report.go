@@ -85,14 +85,14 @@ func (c *call) readSalesPage(timeRange history.Period, after string, limit int) 
 	data := make([]api.SKUSale, len(sales))
 	const parallel = 4 // The summary of a draw, or of sales from before format 9, may query all nodes.
 	err = router.InParallel(parallel, len(sales), func(i int) error {
-		data[i] = c.summarizeSales(&sales[i], bySKU[sales[i].SKU], timeRange)
+		data[i] = c.summarizeSales(&sales[i], bySKU[sales[i].SKU], timeRange, page.Unreachable)
 		return c.ctx.Err()
 	})
 	return data, page, err
 }
 
 // summarizeSales returns the totals of one SKU. current is nil if the SKU was deleted.
-func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within history.Period) api.SKUSale {
+func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within history.Period, unreachable []string) api.SKUSale {
 	total := c.History.Total(c.ctx, sale, current, within)
 	s := api.SKUSale{
 		SKU:          sale.SKU,
@@ -109,7 +109,7 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 		s.Name = api.NameIn(current.Metadata)
 		s.Available = &current.Available
 		s.Tracked = current.Tracked
-		s.EstimatedMissedDemand = c.History.EstimateDraw(c.ctx, current, within, total.SoldOutAt).MissedUnits
+		s.EstimatedMissedDemand = c.History.EstimateDraw(c.ctx, current, within, total.SoldOutAt, unreachable).MissedUnits
 	}
 	return s
 }
