@@ -77,7 +77,11 @@ func isDrawing(sku *api.SKU) bool {
 	return sku.DrawSeconds > 0 && sku.SaleStartsAt <= sku.AsOf && sku.AsOf.Time().Before(drawEnd(sku))
 }
 
-// drawEnd returns the time of the last turn in a SKU's draw.
+// drawEnd returns the time of the last turn in a SKU's draw, or the end of the sale if that is earlier.
 func drawEnd(sku *api.SKU) time.Time {
-	return sku.SaleStartsAt.Time().Add(time.Duration(sku.DrawSeconds) * time.Second)
+	end := sku.SaleStartsAt + api.Time(1000*sku.DrawSeconds)
+	if sku.SaleEndsAt != 0 {
+		end = min(end, sku.SaleEndsAt)
+	}
+	return end.Time()
 }

@@ -52,3 +52,10 @@ func TestForecast(t *testing.T) {
 		t.Error("too few forecasts are accurate, want at least 90% of each group")
 	}
 }
+
+func TestDrawEndsWithItsSale(t *testing.T) {
+	sku := api.SKU{Policy: api.Policy{SaleStartsAt: 1000, SaleEndsAt: 31_000, DrawSeconds: 60}}
+	if got, want := drawEnd(&sku), sku.SaleEndsAt.Time(); !got.Equal(want) {
+		t.Errorf("the draw ends at %v, want %v", got, want)
+	}
+}

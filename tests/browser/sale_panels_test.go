@@ -33,6 +33,12 @@ func (b *browser) checkDrawsPanel() {
 	b.waitForText("A draw is running")
 	b.waitFor(`/Draw running1[23]% of turns.*shoe-41 10 availableshoe-42.*Scheduled.*boot/.test(document.querySelector('.draws').textContent)`)
 	b.checkViewModes("draws")
+
+	earlyEnd := fmt.Sprintf(`{"sale_ends_at":%q}`, now.Add(30*time.Minute).Format(time.RFC3339))
+	for _, sku := range []string{"shoe-41", "shoe-42"} {
+		b.callAPI("PATCH", b.adminURL+"/v1/skus/"+sku, earlyEnd, nil)
+	}
+	b.waitFor(`/Ends in \d+\smin/.test(document.querySelector('.draws').textContent)`)
 }
 
 // checkDrawEstimate sells all ten units after an eighth of the turns, so the other buyers wanted about 70.

@@ -11,6 +11,11 @@ export function drawEnd(/** @type {SKU} */ sku) {
   return sku.draw_seconds ? Date.parse(sku.sale_starts_at) + 1000 * sku.draw_seconds : 0;
 }
 
+// lastTurn is like drawEnd, but returns the end of the sale if that is earlier.
+export function lastTurn(/** @type {SKU & {sale_ends_at?: string}} */ sku) {
+  return Math.min(drawEnd(sku), Date.parse(sku.sale_ends_at) || Infinity);
+}
+
 /**
  * drawField returns a dialog's input "draw_seconds".
  * @param {{seconds?: number, forSeveralSKUs?: boolean}} options

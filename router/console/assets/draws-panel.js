@@ -1,6 +1,6 @@
 // The scheduled and running draws on the Sale page.
 import {SALE_STATUS, badge, saleStatus} from './badges.js';
-import {drawEnd} from './draw.js';
+import {drawEnd, lastTurn} from './draw.js';
 import {pageReader, repeatWhileVisible} from './page-reads.js';
 import {serverNow} from './server-clock.js';
 import {availableText, count, duration, el, isTracked, keyed, skuLink, text, units, when} from './ui.js';
@@ -31,7 +31,7 @@ function unfinishedDraws(/** @type {SKU[]} */ skus) {
   /** @type {Map<string, Draw>} */
   const draws = new Map();
   for (const sku of skus) {
-    if (drawEnd(sku) <= serverNow() || Date.parse(sku.sale_ends_at) <= serverNow()) continue;
+    if (lastTurn(sku) <= serverNow()) continue;
     const key = `${sku.sale_starts_at} ${sku.draw_seconds}`;
     if (!draws.has(key)) draws.set(key, {key, start: Date.parse(sku.sale_starts_at), end: drawEnd(sku), skus: []});
     draws.get(key).skus.push(sku);
@@ -103,7 +103,7 @@ function drawRow(/** @type {Draw} */ {start, end}) {
     fill.style.width = `${100 * shareOfTurns(draw)}%`;
     if (hasStarted(draw)) {
       text(progress, `${percent.format(shareOfTurns(draw))} of turns have come`);
-      text(timing, `Ends in ${timeUntil(end)}`);
+      text(timing, `Ends in ${timeUntil(Math.max(...draw.skus.map(lastTurn)))}`);
     } else {
       text(progress, `Starts in ${timeUntil(start)}`);
       text(timing, `${when(start)}, for ${duration(end - start)}`);

@@ -3,7 +3,7 @@ import {REFRESH, ask, attempt, availableText, count, el, field, isTracked, json,
 import {addressParameters, saveInAddress} from './address.js';
 import {SALE_STATUS, badge, saleStatus, skuBadgeStatus} from './badges.js';
 import {buyerRequiredOption} from './buyer-required.js';
-import {drawEnd, drawField} from './draw.js';
+import {lastTurn, drawField} from './draw.js';
 import {exportButton} from './export.js';
 import {importer} from './import.js';
 import {live, usesFormat6} from './live.js';
@@ -200,7 +200,7 @@ function row(sku, known, chosen) {
       text(cell, at ? soon(at) : '–');
       cell.title = at ? when(at) : '';
     }
-    text(draw, s.draw_seconds ? `Draw until ${soon(drawEnd(s))}` : '');
+    text(draw, s.draw_seconds ? `Draw until ${soon(lastTurn(s))}` : '');
     text(limit, [s.max_per_buyer && `${count(s.max_per_buyer)} per buyer${s.limit_group ? ` across ${s.limit_group}` : ''}`, s.max_per_reservation && `${count(s.max_per_reservation)} per reservation`].filter(Boolean).join(', ') || '–');
     text(pace, k.pace ? rate(k.pace) : '–');
     text(gone, k.gone && k.gone < serverNow() + 86_400_000 ? soon(k.gone) : '–');

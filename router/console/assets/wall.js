@@ -1,7 +1,7 @@
 // For a screen on the wall: some SKUs, as large as they fit, and nothing to click.
 import {attempt, availableText, clock, count, el, isTracked, json, keyed, newKey, say, soon, text} from './ui.js';
 import {SALE_STATUS, saleStatus} from './badges.js';
-import {drawEnd} from './draw.js';
+import {lastTurn} from './draw.js';
 import {serverNow} from './server-clock.js';
 import {bar} from './stock.js';
 import {live} from './live.js';
@@ -76,7 +76,7 @@ function stateOf(s) {
   if (s.missing) return 'SKU not found';
   const status = saleStatus(s);
   if (status === SALE_STATUS.scheduled) return `${s.draw_seconds ? 'Draw' : 'Sale'} starts ${soon(s.sale_starts_at)}`;
-  if (status === SALE_STATUS.drawing) return `${count(s.committed)} committed, draw ends ${soon(drawEnd(s))}`;
+  if (status === SALE_STATUS.drawing) return `${count(s.committed)} committed, draw ends ${soon(lastTurn(s))}`;
   if (status === SALE_STATUS.ended) return `Sale ended ${soon(s.sale_ends_at)}`;
   return status === SALE_STATUS.onSale ? `${count(s.committed)} committed, ${gone ? `sells out around ${soon(gone)}` : `${count(s.reserved)} reserved`}` : status.label;
 }
