@@ -133,3 +133,47 @@ echo cancel('r', $client);`
 	}
 	nodes.expectOneFailedCall(t)
 }
+
+// TestPHPWorkersShareOneRecoveryCheck uses two workers that have both read the failure before a check was due.
+func TestPHPWorkersShareOneRecoveryCheck(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	_, env := startRecoveringNodes(t)
+	const script = phpRecoveryPrelude + `
+require "$source/NodeSelector.php";
+function newWorker(): Stockade\NodeSelector {
+    $selector = new Stockade\NodeSelector(['start.invalid', 'other.invalid'], false);
+    $selector->current();
+    return $selector;
+}
+newWorker()->leave(0);
+passMinute();
+[$first, $second] = [newWorker(), newWorker()];
+echo json_encode([$first->claimRecoveryCheck(), $second->claimRecoveryCheck()]);`
+	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: env}
+	if got, want := string(shell.Run("php -d apc.enable_cli=1", []byte(script))), "[0,null]"; got != want {
+		t.Errorf("the workers check the nodes %s, want %s", got, want)
+	}
+}
+
+func TestPHPChildLeavesRecoveryCheckToParent(t *testing.T) {
+	t.Parallel()
+	needPHPSignals(t)
+	_, env := startRecoveringNodes(t)
+	const script = phpPrelude + `
+require "$source/RecoveryCheck.php";
+$process = 'parent';
+// Without a URL, the check ends in its first step.
+Stockade\RecoveryCheck::start([], function () use (&$process): void {
+    echo $process;
+});
+if (pcntl_fork() === 0) {
+    $process = 'child';
+    exit;
+}
+pcntl_wait($status);`
+	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: env}
+	if got := string(shell.Run("php", []byte(script))); got != "parent" {
+		t.Errorf("the check ended in %q, want only in the parent", got)
+	}
+}

@@ -81,8 +81,12 @@ final class NodeSelector
         if ($this->current() === $this->start || $this->hasFailedRecently($this->start)) {
             return null;
         }
-        // A failure that only this client remembers must not drive the other workers away.
-        if ($this->sharedFailure($this->start) > 0) {
+        unset($this->failedAt[$this->start]); // Another worker may have started a check since this time was read.
+        if ($this->hasFailedRecently($this->start)) {
+            return null;
+        }
+        // A failure that only this client remembered must not drive the other workers away.
+        if ($this->hasFailed($this->start)) {
             $this->setFailedAt($this->start, \microtime(true));
         } else {
             $this->failedAt[$this->start] = \microtime(true);
@@ -197,12 +201,7 @@ final class NodeSelector
 
     private function failedAt(int $node): float
     {
-        return $this->failedAt[$node] ??= $this->sharedFailure($node);
-    }
-
-    private function sharedFailure(int $node): float
-    {
-        return $this->sharedTime("failed:{$this->addresses[$node]}");
+        return $this->failedAt[$node] ??= $this->sharedTime("failed:{$this->addresses[$node]}");
     }
 
     private function setFailedAt(int $node, float $time): void

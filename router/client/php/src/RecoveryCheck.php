@@ -24,11 +24,13 @@ final class RecoveryCheck
     private static array $running = [];
 
     private readonly \CurlMultiHandle $transfer;
+    private readonly int $process;
     private bool $hasEnded = false;
 
     /** @param \Closure(int): void $onEnd */
     private function __construct(private readonly \CurlHandle $request, private readonly \Closure $onEnd)
     {
+        $this->process = self::currentProcess();
         $this->transfer = \curl_multi_init();
         \curl_multi_add_handle($this->transfer, $request);
     }
@@ -72,8 +74,17 @@ final class RecoveryCheck
         }
     }
 
+    private static function currentProcess(): int
+    {
+        return \function_exists('getmypid') ? (int) \getmypid() : 0;
+    }
+
     private function advance(): void
     {
+        if ($this->process !== self::currentProcess()) {
+            $this->hasEnded = true; // A forked child must neither take its parent's response nor wait for it.
+            return;
+        }
         \curl_multi_exec($this->transfer, $isRunning);
         if (!$isRunning) {
             $this->hasEnded = true;
