@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"time"
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
@@ -40,22 +41,21 @@ func checkSlowShard(r *batchingRound) {
 // a node does while it has no units.
 func checkWaitingCalls(r *batchingRound) {
 	c := r.open(clientOptions{})
-	waiting := r.reserves(manyCalls, callFields{"wait_ms": 20_000})
+	const wait = 20 * time.Second
+	waiting := r.reserves(manyCalls, callFields{"wait_ms": wait.Milliseconds()})
+	waitsEndAt := time.Now().Add(wait)
 	r.proxy.respondWith(rejectDeferredWaits(waiting))
 	release := r.proxy.hold(hasWait)
 	neighbors := r.reserves(groupSize, nil)
 	c.start(surround(neighbors, waiting...)...)
 	await.Eventually(r.t, "each call waits at the proxy", clitest.Timeout, func() error {
 		for _, call := range waiting {
-			if !r.hasArrivedWithWait(call) && r.proxy.arrivalCount(call) < 2 {
+			if r.arrivalsWithWait(call) == 0 && time.Now().Before(waitsEndAt) {
 				return fmt.Errorf("%v has not arrived with wait_ms", call)
 			}
 		}
 		return nil
 	})
-	for _, call := range waiting {
-		r.repeatUnless(r.hasArrivedWithWait(call), "%v was retried without wait_ms", call)
-	}
 	if slices.ContainsFunc(r.proxy.batches(), hasWait) {
 		r.t.Fatal("a call with wait_ms was in a batch, want a request of its own")
 	}
@@ -64,26 +64,36 @@ func checkWaitingCalls(r *batchingRound) {
 	confirms := r.actions("confirm", neighbors, nil)
 	c.run(confirms...)
 	r.expectStatus(api.StatusConfirmed, confirms...)
-	r.repeatUnless(r.proxy.abandonedCount() == 0, "the other calls ended only after a waiting call had timed out")
+	r.proxy.respondWith((*proxiedRequest).forward)
+	areWaiting := time.Now().Before(waitsEndAt)
+	r.repeatUnless(areWaiting, "the other calls ended only after the waits had ended")
+	for _, call := range waiting {
+		r.repeatUnless(r.arrivalsWithWait(call) == 1, "the wait of %v was not sent exactly once", call)
+	}
 	release()
 	r.wait(waiting...)
-	r.expectStatus(api.StatusReserved, waiting...)
+	if areWaiting { // Otherwise, the proxy may have rejected the last attempt of a call.
+		r.expectStatus(api.StatusReserved, waiting...)
+	}
 	r.requireBatched(append(neighbors, confirms...)...)
 }
 
 func hasWait(request *proxiedRequest) bool { return bytes.Contains(request.body, []byte(`"wait_ms"`)) }
 
-func (r *batchingRound) hasArrivedWithWait(call *runnerCall) bool {
-	return slices.ContainsFunc(r.proxy.history(), func(request *proxiedRequest) bool {
-		return slices.Contains(request.labels, call.label) && hasWait(request)
-	})
+func (r *batchingRound) arrivalsWithWait(call *runnerCall) (count int) {
+	for _, request := range r.proxy.history() {
+		if slices.Contains(request.labels, call.label) && hasWait(request) {
+			count++
+		}
+	}
+	return count
 }
 
-// rejectDeferredWaits returns a responder that reports a lack of units to each call that first arrives without wait_ms.
+// rejectDeferredWaits returns a responder that reports a lack of units to each call that arrives without wait_ms.
 func rejectDeferredWaits(waiting []*runnerCall) responder {
 	soldOut := &api.Problem{Status: http.StatusConflict, Code: "insufficient-stock", Detail: "a test"}
 	return func(request *proxiedRequest) *httptest.ResponseRecorder {
-		if hasWait(request) || !hasLabelOfAny(request.firstArrival, waiting) {
+		if hasWait(request) || !request.containsAny(waiting) {
 			return request.forward()
 		}
 		if !request.isBatch {
@@ -91,7 +101,7 @@ func rejectDeferredWaits(waiting []*runnerCall) responder {
 		}
 		return request.forwardAndEdit(func(results []api.BatchResult) []api.BatchResult {
 			for i, label := range request.labels {
-				if slices.Contains(request.firstArrival, label) && hasLabelOfAny([]string{label}, waiting) {
+				if hasLabelOfAny([]string{label}, waiting) {
 					results[i] = api.BatchResult{Status: soldOut.Status, Problem: soldOut}
 				}
 			}
