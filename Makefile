@@ -53,9 +53,12 @@ endif
 # Tests skip go vet, because the lint target runs it.
 TEST = $(GO) test -vet=off
 
+# Targets run the full suite unless they select another one. See internal/testutil/suite.
+export TEST_SUITE = full
+
 # Two packages are tested per core, because a test in virtual time uses only one core and other tests often wait.
 CORES = $(shell getconf _NPROCESSORS_ONLN)
-SHORT_TEST = $(TEST) -short -timeout 30m -p $$((2 * $(CORES)))
+PARALLEL_TEST = $(TEST) -timeout 30m -p $$((2 * $(CORES)))
 
 .DEFAULT_GOAL := help
 
@@ -69,47 +72,16 @@ help: ## List the tasks
 build: ## Build bin/stockade
 	@$(GO) build -o bin/stockade ./cmd/stockade
 
-# These are the slowest of the short tests, by package. The test target skips them. The target test-state runs those of
-# allocator/ledger, and test-race runs the others.
-# allocator/ledger
-SLOW_TESTS = TestDays TestRestoreDamage
-# cmd/stockade and its exporter
-SLOW_TESTS += TestExportBehindHTTP10Proxy TestGuideExamples TestImportRetryAppliesNoRowTwice TestInspect \
-	TestRecoverCommand TestRejectedEventsDoNotDelayOthers TestReservationTrace TestRestoreReportsSales TestTypesFreeFullQueue
-# raftfsm
-SLOW_TESTS += TestSnapshotDamageIsDetected TestTenTimesTheLoad
-# router and its subpackages
-SLOW_TESTS += TestActionsHaveTheirOwnQuota TestAuditLogWorkbookHasAllPages TestAuthorizationMatrix \
-	TestBatchesStayWithinServerLimits TestBriefDiskShortage TestBulkChangeContinuesAfterDisconnect \
-	TestBurstOfWaitsConnectsToDistantNode TestClearWaitlist \
-	TestLargeSaleIsCompactedBeforeAnythingIsDeleted TestOneStalledHandshakeDelaysNoOtherCall TestPacing TestRecoveryCursor \
-	TestReportsStayCompleteThroughChanges TestRestartCountsRemainingEvents TestSlowConsumerFinishesSnapshot \
-	TestSlowHandshakesAreFewAndFinish TestSlowReader TestStalledBulkChange TestStalledHandshakesDoNotBlockAnAddress \
-	TestUndoOfStalledImport
-# router/stockfile
-SLOW_TESTS += TestOversizedSheetIsNotDecoded TestSubtotalsAreToldFromCoincidences
-# shard and its subpackages
-SLOW_TESTS += TestAllocationMovesBackWhenDue TestAutomaticUpgrade TestCompetingLargeCartsHaveAPromptWinner \
-	TestFailedLeadershipTransfersBackOff TestHistoryReturnsAfterLongOutageOfLastCopy TestInterruptedRestore \
-	TestLargeCartNeedsLinearWork TestLargeImportIsDistributedInBatches TestLeadershipStaysIfAllLinksAreLossy \
-	TestLostFileStopsReplicas TestPowerFailureAtEveryWrite TestQuorumFromStaleDisks TestReadyMeansApplied TestStuckFollowerRaisesAlarm \
-	TestStuckLeadershipTransfer
-# tests/checker
-SLOW_TESTS += TestCorruptedHistoriesAreDetected
-
-# The test target omits these packages, which contain only tests and are slow to build. The target test-race includes them.
-SLOW_PACKAGES = /tests/(clients|clustersim)$$
-
 # Most of a first run is spent on compiling and linking. These flags make that cheaper, and still reuse the packages that
 # "go run" has compiled. Each tool uses one core, because packages are built in parallel, and collects garbage only near
 # its memory limit. Little of tests/e2e runs, so that package is not optimized.
 QUICK_BUILD = -toolexec 'env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=768MiB' -gcflags='./tests/e2e=$(UNOPTIMIZED)'
 
-# -short skips long simulations and most tests that start processes. As in CI, the tests collect garbage less often.
+# As in CI, the tests collect garbage less often.
 test: export GOGC ?= 400
+test: TEST_SUITE = quick
 test: ## Run the quick tests, and a sale on three real nodes with a failover; needs only Go, Git and Bash
-	@$(SHORT_TEST) $(QUICK_BUILD) -skip "^($$(echo $(SLOW_TESTS) | tr ' ' '|'))\$$" \
-	  $$($(GO) list ./... | grep -Ev '$(SLOW_PACKAGES)')
+	@$(PARALLEL_TEST) $(QUICK_BUILD) ./...
 
 fmt: ## Format the Go files
 	@$(LINT) fmt ./...
@@ -196,12 +168,13 @@ lint-clients: deps ## Lint and type-check the client libraries, the console, the
 
 # These packages start no goroutines, so they need no race detector. Other packages do read a ledger while it changes,
 # and run several ledgers at once, so the ledger's tests of those two cases get the detector.
-SEQUENTIAL_PACKAGES = ^stockade(/(allocator|deploy|docs|router/stockfile|shard/leader/waitqueue)(/.*)?)?$$
+SEQUENTIAL_PACKAGES = ^stockade/(allocator|deploy|internal/manual|router/stockfile|shard/leader/waitqueue|tests/repository)(/|$$)
 
-test-race: ## Run the short tests with the race detector, which needs a C compiler
+test-race: TEST_SUITE = slow
+test-race: ## Run the quick and the slow tests with the race detector, which needs a C compiler
 	@scripts/install.sh compiler
-	@CGO_ENABLED=1 $(SHORT_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
-	@CGO_ENABLED=1 $(TEST) -race -short -run '^(TestViewsWithConcurrentApply|TestModelOneShard|TestModelCluster)$$' ./allocator/ledger
+	@CGO_ENABLED=1 $(PARALLEL_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
+	@CGO_ENABLED=1 $(TEST) -race -run '^(TestViewsWithConcurrentApply|TestModelOneShard|TestModelCluster)$$' ./allocator/ledger
 
 # The packages run in turn, because some of their tests need the CPU alone.
 test-e2e: deps ## Run the tests with real processes, and those of the client libraries
@@ -211,18 +184,18 @@ test-commands: deps ## Run all tests of the command line, the load generator and
 	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
 	@cd bench/peers && $(TEST) -run '^Test(LoadClientReconnects|RemainingUnits|Simulation.*)$$' . && $(TEST) ./internal/slowclock
 
-test-state: ## Run the long tests of the state machine, of placement, and of a node's memory use
-	@$(TEST) -timeout 30m ./allocator/... ./shard/cluster/placement
+test-state: ## Run the long tests of the state machine, of stock files, of placement, and of a node's memory use
+	@$(TEST) -timeout 30m ./allocator/... ./router/stockfile/... ./shard/cluster/placement
 	@$(TEST) -timeout 30m -run 'Keeps?OneState|DropsAnUnfinishedRestore' ./shard
 
-SHOP_TEST = env PYTHONPATH=$(CURDIR)/router/client/python python3 -B -W ignore::ResourceWarning -m unittest
+SHOP_TEST = env PYTHONPATH='$(CURDIR)/router/client/python' python3 -B -W ignore::ResourceWarning -m unittest
 
 # The test files run in parallel, because one of them waits a minute for Stockade to purge a reservation.
 test-shop: build ## Run the example shop's checkout through crashes, outages, configuration mistakes and a small launch (1 minute)
 	@cd examples/shop && ls tests/test_*.py | xargs -n 1 -P 6 $(SHOP_TEST)
 
 console: deps ## Test the console during a demo sale, and the launch page of the example shop, in a browser (2 minutes); set PICTURES to a directory to save screenshots
-	@mkdir -p $(or $(PICTURES),.) && cd tests/browser && CONSOLE_PICTURES=$(abspath $(PICTURES)) $(TEST) -count 1 -timeout 10m .
+	@mkdir -p $(or $(PICTURES),.) && cd tests/browser && CONSOLE_PICTURES='$(abspath $(PICTURES))' $(TEST) -count 1 -timeout 10m .
 
 # Simulated disks never call fsync, but the simulators also write real files. They run twice as fast on an in-memory
 # file system.
@@ -270,7 +243,7 @@ launch: deps build ## Send 3,000 visitors through a draw and two processes of th
 	@cd tests/browser && LAUNCH_LONG_HIDDEN=1 $(TEST) -count 1 -run '^TestShopLaunch$$' -v .
 
 # tests/README.md describes these variables.
-AGED = AGED_ORDERS=$(or $(ORDERS),5000000) AGED_SHARDS=$(SHARDS) AGED_FSYNC_MS=$(FSYNC_MS) AGED_BINARY=$(abspath $(BINARY)) \
+AGED = AGED_ORDERS=$(or $(ORDERS),5000000) AGED_SHARDS=$(SHARDS) AGED_FSYNC_MS=$(FSYNC_MS) AGED_BINARY='$(abspath $(BINARY))' \
 	AGED_ABSENT_SECONDS=$(ABSENT_SECONDS) $(TEST) -timeout 3h -count 1 -v ./tests/e2e
 AGED_STEPS = ^($$(echo '$(or $(STEPS),.*)' | tr ' ,' '||'))\$$
 
@@ -312,10 +285,11 @@ mutants: ## Inject known bugs one at a time and check that a test catches each
 	@bench/mutants.sh
 
 # A paused process uses no CPU, so many packages are tested at once.
+test-paused: TEST_SUITE = slow
 test-paused: ## Run the unit tests, and pause their processes at random for three seconds; TEST_SEED repeats a run (a few minutes)
 	@$(GO) build -o bin/pausetest ./internal/testutil/pauses/pausetest
 	@seed=$${TEST_SEED:-$$(date +%s)} && echo "TEST_SEED=$$seed" && \
-	  $(TEST) -short -timeout 30m -p 12 -count 1 -v -exec "'$(CURDIR)/bin/pausetest' -seed $$seed -pauses $(PAUSES)" $(PACKAGES)
+	  $(TEST) -timeout 30m -p 12 -count 1 -v -exec "'$(CURDIR)/bin/pausetest' -seed $$seed -pauses $(PAUSES)" $(PACKAGES)
 
 test-runtimes: RUNTIMES = python nodejs
 test-runtimes: deps ## Test the clients on the newest Python and Node.js, or on RUNTIMES such as "python=3.13 nodejs=22" (requires micromamba)
@@ -330,7 +304,7 @@ test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test s
 ##@ Benchmarks
 .PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports growth failover members
 
-PEERS = cd bench/peers && PEERS_ROUNDS=$(ROUNDS) PEERS_SECONDS=$(SECONDS) PEERS_BEFORE=$(abspath $(BEFORE)) $(GO) test -timeout 3h -count 1 -v .
+PEERS = cd bench/peers && PEERS_ROUNDS=$(ROUNDS) PEERS_SECONDS=$(SECONDS) PEERS_BEFORE='$(abspath $(BEFORE))' $(GO) test -timeout 3h -count 1 -v .
 
 # The part overload has its own defaults, so it gets ROUNDS and SECONDS only if you set them.
 if_set = $(if $(filter file,$(origin $1)),,$($1))
@@ -359,7 +333,7 @@ bench-peers: ## Install PostgreSQL, Redis and etcd and compare them with Stockad
 bench-tls: ROUNDS = 3
 bench-tls: SECONDS = 1
 bench-tls: ## Compare Stockade with and without TLS (1 minute); PROFILE=DIR also writes CPU profiles of a node
-	@export PEERS_PROFILE=$(abspath $(PROFILE)) && $(PEERS) -run '^TestTLS$$'
+	@export PEERS_PROFILE='$(abspath $(PROFILE))' && $(PEERS) -run '^TestTLS$$'
 
 bench-aged: ## Measure snapshots, restarts and throughput of a cluster with ORDERS orders (default 5000000; requires Linux)
 	@$(AGED) -run "^TestAgedBenchmark\$$/$(AGED_STEPS)"
@@ -371,7 +345,7 @@ growth: PART = (mix|checkouts|few|before|sales)
 growth: ROUNDS = 3
 growth: SECONDS = 0.1
 growth: ## Measure a sale on 3 to 24 simulated machines and redraw docs/evaluating/growth.svg (6 minutes, requires root); PART=mix runs one part, and bench/GROWTH.md lists the others
-	@export GROWTH_PICTURE=$(abspath docs/evaluating/growth.svg) && $(PEERS) -run '^TestGrowth$$/$(PART)'
+	@export GROWTH_PICTURE='$(abspath docs/evaluating/growth.svg)' && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)
 	@FAILOVER_KILLS=$(KILLS) FAILOVER_ROUTERS=$(ROUTERS) $(GO) test -timeout 24h -count 1 -run '^TestFailover$$' -v ./tests/e2e

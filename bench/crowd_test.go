@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/suite"
 )
 
 // TestRunCrowd checks that each mode sells the drop, counts no 404 as useful, measures the capacity, and removes its
@@ -171,9 +173,7 @@ func TestWaitsLeaveWorkersFree(t *testing.T) {
 
 // TestHandshakeTimesOut checks that a server that never responds to a handshake cannot block a worker.
 func TestHandshakeTimesOut(t *testing.T) {
-	if testing.Short() {
-		t.Skip("uses real time: run make check")
-	}
+	suite.Require(t, suite.Full) // It uses real time.
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/suite"
 )
 
 // TestEveryWorkload runs each workload against a correct cluster. Every part of the result must have data, and the
@@ -45,9 +47,7 @@ func TestEveryWorkload(t *testing.T) {
 
 func runOnce(t *testing.T, cfg *Config) *Result {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("uses real time and needs an idle CPU core: run make check")
-	}
+	suite.Require(t, suite.Full) // It uses real time and needs an idle CPU core.
 	r, err := Run(t.Context(), *cfg, "test", nil)
 	if err != nil {
 		t.Fatal(err)

@@ -12,6 +12,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/overload"
 	"stockade/internal/testutil/overloadtest"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/outcome"
 )
 
@@ -150,6 +151,7 @@ func reserveCommandForSKU(n int, sku allocator.SKU) []byte {
 // maximum, with latencies within the deadline, and the other requests must be rejected immediately. After the load,
 // requests must be fast again.
 func TestTenTimesTheLoad(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, deadline := range []time.Duration{200 * time.Millisecond, 2 * time.Second} {
 		t.Run(fmt.Sprint(deadline), func(t *testing.T) {
 			withSlowDisk(t, deadline, func(c *loadGenerator) {

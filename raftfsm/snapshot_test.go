@@ -15,6 +15,7 @@ import (
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/fuzzing"
 	"stockade/internal/testutil/ledgertest"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
 )
@@ -113,6 +114,7 @@ func TestSnapshotRoundTrip(t *testing.T) {
 }
 
 func TestSnapshotDamageIsDetected(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	good := snapshotOf(t, fsmWithReservations(t, 3))
 	for i := range good {
 		bad := bytes.Clone(good)

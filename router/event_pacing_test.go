@@ -11,6 +11,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 )
@@ -115,6 +116,7 @@ func (x *pacingTest) catchUp() time.Duration {
 
 // TestPacing reads a backlog of 4 MiB, which takes 0.2 seconds at full speed and 16 seconds at catchUpRate.
 func TestPacing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
 		bytes              int

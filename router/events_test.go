@@ -15,6 +15,7 @@ import (
 	"stockade/internal/overload"
 	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
@@ -186,6 +187,7 @@ func TestUnavailableShardDoesNotStopOthers(t *testing.T) {
 // TestRecoveryCursor lets the consumer crash after every possible number of events. Meanwhile, reservations are
 // created just before each snapshot is taken.
 func TestRecoveryCursor(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for crashAt := range 60 {
 		runEventTest(t, func(x *eventTest) {
 			x.reserve(3)

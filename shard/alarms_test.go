@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 )
 
 // countAlarms returns how many alarms of one kind a leader has raised about a follower.
@@ -36,6 +37,7 @@ func countAlarms(t *testing.T, leader *Node, follower *Node, why string) (sum fl
 // hashicorp/raft issue 612, in a feature that is disabled here. In this test, the network drops large packets
 // instead. The leader must raise an alarm about that follower, but not about one that is simply down.
 func TestStuckFollowerRaisesAlarm(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 5, 1, func(cfg *Config) { cfg.Replicas = 5 })
 		c.startAll()

@@ -13,6 +13,7 @@ import (
 	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/heapsize"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/shard/backup"
 )
@@ -31,9 +32,7 @@ type restoreProbe struct {
 }
 
 func withRestoreProbe(t *testing.T, activeShards int, test func(*testing.T, *restoreProbe)) {
-	if testing.Short() {
-		t.Skip("generates a large state")
-	}
+	suite.Require(t, suite.Full) // It generates a large state.
 	simtime.Test(t, func(t *testing.T) {
 		p := &restoreProbe{t: t}
 		before := heapsize.Live()

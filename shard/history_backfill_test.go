@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/wal"
@@ -90,6 +91,7 @@ func TestHistoryReturnsAfterLowDiskSpace(t *testing.T) {
 // TestHistoryReturnsAfterLongOutageOfLastCopy checks that replicas still ask for events after consumers have stopped
 // waiting for them.
 func TestHistoryReturnsAfterLongOutageOfLastCopy(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	simtime.Test(t, func(t *testing.T) {
 		c := startHistoryCluster(t)
 		defer c.stopAll()

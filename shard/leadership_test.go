@@ -21,6 +21,7 @@ import (
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/pauses"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
@@ -142,6 +143,7 @@ func TestLeadershipNotificationsNeverBlockRaft(t *testing.T) {
 // TestReadyMeansApplied checks that a new leader becomes ready only after it has applied all committed entries. The
 // restarted replica must apply its whole log.
 func TestReadyMeansApplied(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	pauses.SkipRealCluster(t)
 	const entries = 400
 	c := newTestCluster(t, 1, 1, nil)
@@ -322,6 +324,7 @@ func (s *transferSpotter) Write(line []byte) (int, error) {
 // TestFailedLeadershipTransfersBackOff gives the preferred leader one slow fsync during each transfer, so that it
 // cannot catch up in time. Each attempt pauses sales, so the attempts must become less frequent.
 func TestFailedLeadershipTransfersBackOff(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	simtime.Test(t, func(t *testing.T) {
 		var slow atomic.Bool
 		var log logBuffer

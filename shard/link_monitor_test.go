@@ -10,6 +10,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/platform"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 )
 
 // lossyLinks invents the TCP statistics of simulated connections. Each sample adds 20 packets, one of which is lost if
@@ -93,6 +94,7 @@ func TestLeadershipAvoidsLossyLink(t *testing.T) {
 }
 
 func TestLeadershipStaysIfAllLinksAreLossy(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	withLossyLinks(t, func(t *testing.T, c *testCluster, links *lossyLinks) {
 		links.set("n1", "n2", "n3")
 		c.expectNoElection(40 * time.Second)

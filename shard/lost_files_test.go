@@ -13,6 +13,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/raftfsm/events"
 	"stockade/shard/cluster/clusterconfig"
@@ -81,6 +82,7 @@ func overwriteFrom(t *testing.T, old, dir, path string) {
 // TestLostFileStopsReplicas damages the data directory of a node in each way. The node must notice, keep running, count toward
 // no quorum, and not start with its old log again. old is an older copy of the directory.
 func TestLostFileStopsReplicas(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	remove := func(pattern string) func(*testing.T, string, string) {
 		return func(t *testing.T, dir, _ string) { removeAtOnce(t, lastMatch(t, dir, pattern)) }
 	}

@@ -22,6 +22,7 @@ import (
 	"stockade/internal/atomicfile"
 	"stockade/internal/testutil/crashdisk"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/shard/shardrpc"
 )
@@ -183,9 +184,7 @@ func (p *powerLoss) writeCrashImage(disk *crashdisk.Disk, dir string) (what stri
 
 // record runs this test's workload in a child process, and returns a recording of its system calls.
 func (p *powerLoss) record(root string) *crashdisk.Recording {
-	if testing.Short() {
-		p.t.Skip("records processes: make check")
-	}
+	suite.Require(p.t, suite.Full) // It records processes.
 	if _, err := exec.LookPath("strace"); err != nil {
 		p.t.Skipf("NOT TESTED: nothing can be recorded here: %v", err)
 	}

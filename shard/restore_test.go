@@ -11,6 +11,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/shard/backup"
 	"stockade/shard/cluster/clusterconfig"
@@ -22,6 +23,7 @@ import (
 // have the backup's number of anchor shards, and must still be able to replay its log entries from before the
 // restore.
 func TestInterruptedRestore(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	simtime.Test(t, func(t *testing.T) {
 		const shards = 2
 		old := newTestCluster(t, 1, shards, nil)

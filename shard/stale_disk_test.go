@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 )
 
 // TestQuorumFromStaleDisks restarts n3 from a stale copy of its disk, together with n2, which was down meanwhile.
@@ -17,6 +18,7 @@ import (
 // logs. It must exit with an explanation and keep its data, while the other nodes continue. On either side, the
 // point of divergence may be in the log or already compacted into a snapshot.
 func TestQuorumFromStaleDisks(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, tt := range map[string]divergenceCase{
 		"no snapshots":                                 {1, false, false},
 		"the quorum has a short snapshot":              {1, true, false},

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/shard/shardrpc"
 )
 
@@ -26,6 +27,7 @@ const stuckTransferEnv = "STOCKADE_TEST_WEDGE"
 // virtual time treats as a deadlock. Each case therefore runs in a child process that exits from inside the
 // simulation.
 func TestStuckLeadershipTransfer(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, name := range []string{"without the watchdog", "with the watchdog"} {
 		t.Run(name, func(t *testing.T) {
 			child := exec.Command(os.Args[0], "-test.run=^TestStuckLeadershipTransferChild$", "-test.v", "-test.timeout=2m")

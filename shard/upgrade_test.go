@@ -6,6 +6,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 	"stockade/shard/cluster/clusterconfig"
@@ -17,6 +18,7 @@ const oldFormat, newFormat = format.Newest, format.Newest + 1
 // TestAutomaticUpgrade restarts a node with support for a newer format. The cluster must switch to that format a
 // day later.
 func TestAutomaticUpgrade(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()

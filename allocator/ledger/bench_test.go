@@ -1,7 +1,7 @@
 package ledger
 
 // These benchmarks measure the cost of commands with ten million open reservations. They share one state, and
-// refill it when they have used it up. -short makes the state smaller. The reservations have no buyer and no
+// refill it when they have used it up. TEST_SUITE=quick makes the state smaller. The reservations have no buyer and no
 // reference, which would need more memory.
 //
 //	go test -bench . -run '^$' ./allocator/ledger
@@ -19,6 +19,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/internal/container"
 	"stockade/allocator/internal/records"
+	"stockade/internal/testutil/suite"
 )
 
 const (
@@ -60,7 +61,7 @@ func filledBenchState(b *testing.B) *benchState {
 func newBenchState(b *testing.B) *benchState {
 	b.Helper()
 	f := &benchState{want: benchOpenReservations}
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		f.want = benchOpenReservationsShort
 	}
 	f.s = newTestState(b, Config{Shards: 16, Shard: allocator.AnchorShard("demo", 16), Retention: benchRetention})
@@ -323,7 +324,7 @@ func BenchmarkSnapshotWrite(b *testing.B) {
 // restore the snapshot. Run it with -benchtime 1x.
 func BenchmarkReceipts(b *testing.B) {
 	want := benchOpenReservations
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		want = benchOpenReservationsShort
 	}
 	f := &benchState{}

@@ -12,6 +12,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 )
 
@@ -58,7 +59,7 @@ type countsRun struct {
 func TestBuyerCountsMatchModel(t *testing.T) {
 	t.Parallel()
 	firstSeed, rounds := uint64(0), uint64(300)
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		rounds = 20
 	}
 	if seed, ok := testseed.FromEnv(t); ok {

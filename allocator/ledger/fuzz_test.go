@@ -13,6 +13,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/fuzzing"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 )
 
@@ -574,6 +575,7 @@ func FuzzRestore(f *testing.F) {
 // TestRestoreDamage truncates a snapshot at every length and flips bits
 // everywhere.
 func TestRestoreDamage(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	checkCorruptedSnapshots(t, sampleSnapshot(t, format.OldestReleased))
 	checkCorruptedSnapshots(t, sampleFormat5Snapshot(t))
 	checkCorruptedSnapshots(t, sampleResetSnapshot(t))

@@ -16,6 +16,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/ledgertest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
 )
@@ -58,7 +59,7 @@ type limitsRun struct {
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	firstSeed, rounds := uint64(0), uint64(60)
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		rounds = 6
 	}
 	if seed, ok := testseed.FromEnv(t); ok {

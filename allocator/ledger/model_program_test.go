@@ -18,6 +18,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/ledgertest"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 )
 
@@ -71,7 +72,7 @@ func runRandomProgram(t *rapid.T, shards int) {
 	w.createInitialSKUs()
 	actions := w.actions()
 	rounds := 3 // Repeat takes 30 steps on average.
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		rounds = 1
 	}
 	for range rounds {

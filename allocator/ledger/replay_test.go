@@ -14,6 +14,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/ledgertest"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
 )
@@ -32,7 +33,7 @@ const replayShards = 3
 var replayConfig = ledger.Config{Shard: 1, Shards: replayShards, Retention: 3000, ExpiryPerStamp: 40}
 
 func replayLength() int {
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		return 150
 	}
 	return 600

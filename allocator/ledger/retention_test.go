@@ -10,6 +10,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/suite"
 )
 
 // advanceTime advances the log time in steps, as a busy leader would.
@@ -58,7 +59,7 @@ func TestEndedRecordsArePurged(t *testing.T) {
 // them in another order.
 func TestManyKeys(t *testing.T) {
 	n := 15_000
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		n = 5_000
 	}
 	s := newFixture(t)

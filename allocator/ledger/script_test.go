@@ -25,6 +25,7 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
 )
@@ -51,7 +52,7 @@ func TestScripts(t *testing.T) {
 // scriptFormats returns the formats in which a script runs. The newest comes first, because it is the one that is
 // recorded. A short test runs each cluster only in its newest and its oldest format.
 func scriptFormats() []format.Version {
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		return []format.Version{format.Newest, format.OldestReleased}
 	}
 	formats := formattest.Supported()

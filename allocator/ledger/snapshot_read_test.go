@@ -9,6 +9,7 @@ import (
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/heapsize"
+	"stockade/internal/testutil/suite"
 )
 
 var benchOrders = flag.Int("orders", 500_000, "the number of orders in BenchmarkRestoreFullShop")
@@ -48,7 +49,7 @@ func TestRestoreAllocatesLittleMoreThanTheState(t *testing.T) {
 // BenchmarkRestoreFullShop loads the snapshot of a shop whose return window is full of shipped orders.
 func BenchmarkRestoreFullShop(b *testing.B) {
 	orders := *benchOrders
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		orders = 10_000
 	}
 	snapshot := fullShopSnapshot(b, orders)

@@ -6,6 +6,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/ledgertest"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 )
 
@@ -141,9 +142,7 @@ func TestExhaustedSKUOnlyCompletesItsOrders(t *testing.T) {
 // TestLargeBookInventoryIsReported raises the book inventory above 2^50. MaxOnHand does not prevent that, because a
 // count can remove the units again.
 func TestLargeBookInventoryIsReported(t *testing.T) {
-	if testing.Short() {
-		t.Skip("applies a million commands: make check")
-	}
+	suite.Require(t, suite.Full) // It applies a million commands.
 	const adjustments = 1<<50/allocator.MaxQuantity + 1
 	s := newFixture(t)
 	sku := s.createSKU("bolt", 0, unrestrictedPolicy())

@@ -32,6 +32,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/ledgertest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 )
 
@@ -121,9 +122,10 @@ type warehouse struct {
 
 // TestDays runs the warehouse simulation with many seeds, or only with the seed that testseed.Env sets.
 func TestDays(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	t.Parallel()
 	firstSeed, rounds := uint64(0), uint64(200)
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		rounds = 20
 	}
 	if seed, ok := testseed.FromEnv(t); ok {

@@ -18,6 +18,7 @@ import (
 	"stockade/cmd/stockade/inspect"
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
@@ -293,6 +294,7 @@ func TestBackupAndRestoreCommands(t *testing.T) {
 // TestRecoverCommand checks that the data of one of three nodes is saved as a backup, but only after the user has
 // accepted the data loss.
 func TestRecoverCommand(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dir := t.TempDir()
 	r := startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir)...)
 	apitest.ReserveOne(t, r.addrs.HTTP, "demo", "order-1")
@@ -316,6 +318,7 @@ func TestRecoverCommand(t *testing.T) {
 // TestRestoreReportsSales checks that restore warns if the cluster will sell, and says afterward whether it does. It must
 // not resume sales that were stopped in the new cluster.
 func TestRestoreReportsSales(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	run := func(args ...string) string {
 		t.Helper()
 		r := runCLI(t, args...)

@@ -10,6 +10,7 @@ import (
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -65,9 +66,7 @@ func TestFailedBenchKeepsExistingFiles(t *testing.T) {
 
 // TestRehearsalOfDrop runs the command of the flash sale guide against a cluster. Later flags make the crowd small.
 func TestRehearsalOfDrop(t *testing.T) {
-	if testing.Short() {
-		t.Skip("uses real time: run make check")
-	}
+	suite.Require(t, suite.Full) // It uses real time.
 	addrs := startCLI(t, clitest.WithFreePortFlags("dev")...).addrs
 	documented := strings.Fields("stockade bench crowd --rate 20000 --duration 60s --stock 1000 --client --draw 60s")
 	shortened := strings.Fields("--rate 300 --duration 3s --draw 2s --warmup 1s --capacity-duration 200ms --stock 300 --quiet")

@@ -20,6 +20,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -58,9 +59,7 @@ func documentedCommands(t *testing.T, page, section string, addrs addresses) []s
 // TestFreshClone follows the README in a fresh clone. It checks that both opening commands exist, that the first
 // one starts a demo sale with a console, and that the quick tour works against that cluster.
 func TestFreshClone(t *testing.T) {
-	if testing.Short() {
-		t.Skip("compiles the program")
-	}
+	suite.Require(t, suite.Full) // It compiles the program.
 	commands := regexp.MustCompile("(?m)^(go run .*?dev.*?|make test) +#").FindAllStringSubmatch(testfile.Read(t, "../../README.md"), -1)
 	if len(commands) != 2 {
 		t.Fatalf("the README begins with the commands %q, want 2", commands)
@@ -119,9 +118,7 @@ func expectInOrder(t *testing.T, out string, steps ...string) {
 
 // TestDev starts "stockade dev", runs the commands in its banner, exercises the CLI against it, and stops it.
 func TestDev(t *testing.T) {
-	if testing.Short() {
-		t.Skip("doctor has real-time deadlines; make check runs this test")
-	}
+	suite.Require(t, suite.Full)    // doctor has real-time deadlines.
 	t.Setenv("TMPDIR", t.TempDir()) // Hide the directories of other runs.
 	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
 	banner := regexp.MustCompile(`(?m)^  (?:id=|curl ).*$`).FindAllString(r.stdout.String(), -1)

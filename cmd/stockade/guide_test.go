@@ -13,6 +13,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -20,6 +21,7 @@ import (
 // TestGuideExamples pastes the commands of each guide into a shell, against a fresh cluster. It checks that they print
 // the responses that the guide shows, and no errors other than those that it shows.
 func TestGuideExamples(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, guide := range []struct {
 		page   string
 		errors []string

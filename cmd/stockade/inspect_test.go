@@ -15,6 +15,7 @@ import (
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/shard"
 	"stockade/shard/storage/snapshots"
 )
@@ -22,6 +23,7 @@ import (
 // TestInspect inspects a data directory while the node runs, after it has stopped, and with one bit flipped in each
 // kind of file. Inspecting must not change any file.
 func TestInspect(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dir := t.TempDir()
 	r := startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir, "--nodes", "1", "--shards", "1")...)
 	for _, key := range []string{"a", "b", "c"} {

@@ -14,6 +14,7 @@ import (
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
@@ -84,7 +85,7 @@ func TestRecoverWritesLists(t *testing.T) {
 			t.Errorf("the list of stock changes is %s, want one line with %s", changes, want)
 		}
 	}
-	if !testing.Short() { // The script needs curl and jq.
+	if suite.Includes(suite.Full) { // The script needs curl and jq.
 		checkReentryScript(t, file, open, changed)
 	}
 }

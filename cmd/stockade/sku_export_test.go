@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -53,6 +54,7 @@ func serveExport(t *testing.T, export []byte, total *int, skus ...string) *httpt
 
 // TestExportBehindHTTP10Proxy cuts an export at every byte. Only the whole export may be saved.
 func TestExportBehindHTTP10Proxy(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	table := []byte("sku,name\n\"=\"\"10\"\"\",\"two\nlines\"\n\"=\"\"20\"\"\",Mug\n")
 	var workbook bytes.Buffer
 	archive := zip.NewWriter(&workbook)

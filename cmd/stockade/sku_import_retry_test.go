@@ -11,6 +11,7 @@ import (
 
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -18,6 +19,7 @@ import (
 // temporary rejection. The command then sends all rows again. Each SKU starts with 10 units. It loses 3 before the import,
 // and 1 between the upload and the retry.
 func TestImportRetryAppliesNoRowTwice(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	addrs := startCLI(t, clitest.WithFreePortFlags("dev")...).addrs
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addrs.Ops})
 	for _, c := range []struct {

@@ -17,6 +17,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -30,6 +31,7 @@ type receivedSpan struct {
 // flag. Each takes so many units that the home shard must pull them from the anchor shard. The receiver must get
 // every span of the sampled request from the node that did the work, and no span of the other request.
 func TestReservationTrace(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	got := make(chan receivedSpan, 1000)
 	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		var data tracepb.TracesData

@@ -14,6 +14,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router/diagnose"
 )
 
@@ -239,8 +240,9 @@ func TestBalancerAlertCoversAllBackends(t *testing.T) {
 // TestEndedPodsAreNotScraped checks that the relabeling rules drop failed and completed pods, which Kubernetes
 // keeps listing.
 func TestEndedPodsAreNotScraped(t *testing.T) {
-	if _, err := exec.LookPath("promtool"); err != nil || testing.Short() {
-		t.Skip("needs promtool and is slow: run make check")
+	suite.Require(t, suite.Full)
+	if _, err := exec.LookPath("promtool"); err != nil {
+		t.Skip("needs promtool: make deps installs it")
 	}
 	text, err := os.ReadFile("../kubernetes/prometheus.yml")
 	if err != nil {

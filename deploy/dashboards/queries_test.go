@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"stockade/internal/testutil/suite"
 )
 
 // These constants are one minute of samples in promtool's notation, 10 seconds apart.
@@ -28,8 +30,9 @@ type samples map[string]float64
 // checkQueries evaluates each query in want with promtool, at the end of the input series.
 func checkQueries(t *testing.T, input map[string]string, want map[string]samples) {
 	t.Helper()
-	if _, err := exec.LookPath("promtool"); err != nil || testing.Short() {
-		t.Skip("needs promtool and is slow: run make check")
+	suite.Require(t, suite.Full)
+	if _, err := exec.LookPath("promtool"); err != nil {
+		t.Skip("needs promtool: make deps installs it")
 	}
 	var series, queries []jsonObject
 	for name, values := range input {

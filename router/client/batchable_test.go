@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -27,6 +28,7 @@ func cartOf(lines int) []api.Line {
 // TestBatchesStayWithinServerLimits makes concurrent calls that together exceed the limits of a batch. Only carts
 // of up to 32 lines may share a request.
 func TestBatchesStayWithinServerLimits(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	line := api.Line{SKU: "demo", Quantity: 1}
 	alternatives := slices.Repeat([]string{strings.Repeat(`"`, 128)}, 32)
 	for _, row := range []struct {

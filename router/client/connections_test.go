@@ -18,6 +18,7 @@ import (
 
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -109,6 +110,7 @@ func burstOfRejections(t *testing.T, calls int, call func() error) {
 }
 
 func TestSlowHandshakesAreFewAndFinish(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const handshakeTime = 3500 * time.Millisecond
 	node := &slowTLSNode{latency: time.Millisecond}
 	node.handshakeDelay.Store(int64(handshakeTime))
@@ -168,6 +170,7 @@ func TestColdBurstSucceeds(t *testing.T) {
 }
 
 func TestOneStalledHandshakeDelaysNoOtherCall(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	node := &slowTLSNode{latency: time.Millisecond}
 	node.run(t, func(t *testing.T, c *Client) {
 		wait := func(ctx context.Context) error {
@@ -203,6 +206,7 @@ func TestStreamDoesNotWaitForStalledHandshake(t *testing.T) {
 
 // TestStalledHandshakesDoNotBlockAnAddress simulates a load balancer that replaces a frozen node.
 func TestStalledHandshakesDoNotBlockAnAddress(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	node := &slowTLSNode{latency: time.Millisecond}
 	node.handshakeDelay.Store(int64(time.Minute))
 	node.run(t, func(t *testing.T, c *Client) {
@@ -239,6 +243,7 @@ func TestReservationIsNotSentAtItsDeadline(t *testing.T) {
 }
 
 func TestBurstOfWaitsConnectsToDistantNode(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	node := &slowTLSNode{latency: 50 * time.Millisecond}
 	node.handshakeDelay.Store(int64(100 * time.Millisecond))
 	node.run(t, func(t *testing.T, c *Client) {

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -143,6 +144,7 @@ func (n *snapshotNode) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // TestSlowConsumerFinishesSnapshot takes longer for each event than the client's idle timeout.
 func TestSlowConsumerFinishesSnapshot(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dir := t.TempDir()
 	t.Setenv("TMPDIR", dir)
 	for name, test := range map[string]struct {

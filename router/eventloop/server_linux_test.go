@@ -20,6 +20,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 )
 
 // echoHandler responds with a description of the request. It serves paths below /async without blocking.
@@ -469,7 +470,10 @@ func testConnectionLimit(t *testing.T, tr transport) {
 }
 
 // TestSlowReader checks that responses that exceed the client's buffers are sent in parts.
-func TestSlowReader(t *testing.T) { eachTransport(t, testSlowReader) }
+func TestSlowReader(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	eachTransport(t, testSlowReader)
+}
 
 func testSlowReader(t *testing.T, tr transport) {
 	s := tr.serve(t, newHTTPServer(newEchoHandler()), 100)

@@ -12,6 +12,7 @@ import (
 
 	"stockade/internal/platform"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/shard/shardrpc"
 )
 
@@ -92,6 +93,7 @@ func (n *crowdedNode) expectLostHours(atLeast, atMost int64) {
 }
 
 func TestBriefDiskShortage(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, test := range map[string]struct {
 		free, snapshotBytes int64
 		minLost, maxLost    int64

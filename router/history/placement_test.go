@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/shard/shardrpc"
 )
 
@@ -237,6 +238,7 @@ func TestIncompleteReportNamesTheSilentNodes(t *testing.T) {
 
 // Each change happens within one minute, so the nodes store different parts of the same rows.
 func TestReportsStayCompleteThroughChanges(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, change := range map[string]func(c *testCluster){
 		"nodes join": func(c *testCluster) {
 			c.add("n1a")

@@ -12,6 +12,7 @@ import (
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
 )
@@ -64,6 +65,7 @@ func sellOneOfEach(t *testing.T, skus int) *events.Log {
 // TestRestartCountsRemainingEvents stops a recorder that has more events to count than fit into its memory limit.
 // The next start must count the rest, and a further start must count nothing twice.
 func TestRestartCountsRemainingEvents(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const rowLimit, skus = 10_000, 13_000
 	s, sold := openStore(t, t.TempDir()), sellOneOfEach(t, skus)
 	defer s.Close()

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.etcd.io/bbolt"
+
+	"stockade/internal/testutil/suite"
 )
 
 // smallStore is a store with a size limit of 1 MiB, and a count of what was written to it.
@@ -85,6 +87,7 @@ func (s *smallStore) checkSize() {
 
 // TestLargeSaleIsCompactedBeforeAnythingIsDeleted writes a sale that fits only with one row per minute.
 func TestLargeSaleIsCompactedBeforeAnythingIsDeleted(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	s := openSmallStore(t)
 	s.write(saleStart-week, 1, 1)
 	const minutes = 55

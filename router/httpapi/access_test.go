@@ -14,6 +14,7 @@ import (
 
 	"stockade/internal/testutil/openapitest"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/router/access"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -73,6 +74,7 @@ var nonAPIRequests = []struct{ method, path, body string }{
 // TestAuthorizationMatrix sends every request with every token. The OpenAPI document specifies the required roles.
 // A client without permission must get status 401 or 403, and its request must change nothing.
 func TestAuthorizationMatrix(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	roles := []string{"", "read", "sell", "stock", "staff", "admin"}
 	reached := make(map[string]bool)
 	// Requests share a cluster until one of them changes its state.
@@ -296,6 +298,7 @@ func TestTokenRateLimit(t *testing.T) {
 
 // TestActionsHaveTheirOwnQuota checks that polling and actions on reservations cannot use up each other's quota.
 func TestActionsHaveTheirOwnQuota(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	actions := strings.Fields("actions_batch cancel cancel_key cancel_shipment change confirm exchange extend release return ship")
 	// The quota recovers by one request per second, so an overdraft of 1,000 requests outlasts the test.
 	overdrafts := map[bool][2]string{

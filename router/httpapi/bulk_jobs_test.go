@@ -10,6 +10,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -137,6 +138,7 @@ func TestUndoKeepsCountWithBooked(t *testing.T) {
 // TestStalledBulkChange freezes an attempt before each of its commands. Another request then finishes or undoes the
 // change, and the first attempt must have no further effect when it resumes.
 func TestStalledBulkChange(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, action := range []struct {
 		body   string
 		kind   allocator.Kind

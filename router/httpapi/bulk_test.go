@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -179,6 +180,7 @@ func TestBulkIdempotencyKey(t *testing.T) {
 // TestBulkChangeContinuesAfterDisconnect pauses several rounds of SKUs for a client that has disconnected. The undo
 // must leave a SKU paused if it was paused before.
 func TestBulkChangeContinuesAfterDisconnect(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	h, _ := newHarnessWithShirts(t)
 	file := "sku,qty\n"
 	for i := range 1200 {

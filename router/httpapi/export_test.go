@@ -15,6 +15,7 @@ import (
 
 	"github.com/xuri/excelize/v2"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/router/history"
 	"stockade/router/httpapi/xlsx"
@@ -62,6 +63,7 @@ func TestSKUWorkbookImportsUnchanged(t *testing.T) {
 
 // TestAuditLogWorkbookHasAllPages exports more entries than one query returns.
 func TestAuditLogWorkbookHasAllPages(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	h := newHarness(t)
 	flush := h.enableAuditLog()
 	const entries = exportPageSize + 1

@@ -11,6 +11,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -217,6 +218,7 @@ func TestUndoOfImportedPolicies(t *testing.T) {
 // TestUndoOfStalledImport freezes an import before its command or before it stores the outcome, as if its node had
 // failed. The undo must revert exactly what was applied, and the import must have no effect when it resumes.
 func TestUndoOfStalledImport(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, row := range []struct {
 		query, file string
 		kind        allocator.Kind

@@ -10,6 +10,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
@@ -90,6 +91,7 @@ func (h *harness) wantStatusOfAll(ids []string, want api.Status) {
 
 // TestClearWaitlist clears a waitlist that needs several commands, and checks that offers and later entries stay.
 func TestClearWaitlist(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	h := newHarness(t)
 	h.createSKU("poster", 0)
 	entries := h.joinWaitlistOfPoster(520)

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"stockade/internal/testutil/suite"
 )
 
 func TestSubtotalsAboveNamedItems(t *testing.T) {
@@ -31,6 +33,7 @@ func TestSubtotalsAboveNamedItems(t *testing.T) {
 // TestSubtotalsAreToldFromCoincidences generates lists with and without subtotals. The first and the last row belong to
 // no group. The seed is fixed, because the heuristic may be wrong about one list in a hundred.
 func TestSubtotalsAreToldFromCoincidences(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const lists = 30
 	random := rand.New(rand.NewPCG(1, 1))
 	for distribution, quantity := range []func() int{

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/xuri/excelize/v2"
+
+	"stockade/internal/testutil/suite"
 )
 
 // TestOversizedWorkbookNamesItsLimit uses parts without content, so only their declared sizes can cause the error.
@@ -28,6 +30,7 @@ func TestOversizedWorkbookNamesItsLimit(t *testing.T) {
 
 // TestOversizedSheetIsNotDecoded ends each sheet with damaged XML, which Read must not reach.
 func TestOversizedSheetIsNotDecoded(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const (
 		start = `<worksheet><sheetData><row><c t="str"><v>SKU</v></c><c t="str"><v>Qty</v></c></row>`
 		end   = `<row><c></row></sheetData></worksheet>`

@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/suite"
 )
 
 // TestAllocationMovesBackWhenDue allocates 20 units to a partner SKU. Six are sold in one shard, four are reserved
 // in another, and the rest is available. When the allocation is due, the available units must move back. The
 // reserved units must follow after their cancellation. A backorder limit must make no difference.
 func TestAllocationMovesBackWhenDue(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, backorderLimit := range []allocator.Quantity{0, 5} {
 		testAllocationMovesBack(t, backorderLimit)
 	}

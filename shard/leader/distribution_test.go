@@ -14,6 +14,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 )
@@ -299,6 +300,7 @@ func TestDistributionStaysWithinItsBudget(t *testing.T) {
 
 // TestLargeImportIsDistributedInBatches uses one anchor for all SKUs, as in a cluster that was split.
 func TestLargeImportIsDistributedInBatches(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const skus = 20_000
 	var proposed, mostProposed atomic.Int64
 	countProposed := func(s *simShard, _ *Config) {

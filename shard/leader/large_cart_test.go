@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
 )
@@ -62,6 +63,7 @@ func (c *simCluster) moveAwayFromAnchors(lines []allocator.Line) {
 // TestLargeCartNeedsLinearWork reserves a cart at a shard that has never seen two thirds of its SKUs. Pulls are slow,
 // so the largest cart waits for many round trips.
 func TestLargeCartNeedsLinearWork(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const serviceTime = 400 * time.Microsecond
 	tests := []struct {
 		lines          int
@@ -165,6 +167,7 @@ func decodeApplied(t *testing.T, response shardrpc.Response) (result allocator.R
 
 // TestCompetingLargeCartsHaveAPromptWinner has every shard request the only unit of many SKUs at once.
 func TestCompetingLargeCartsHaveAPromptWinner(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const shards, lines = 6, allocator.MaxLines
 	race := func(buyers int) (untilWinner time.Duration) {
 		machine := &throttledCluster{serviceTime: 200 * time.Microsecond} // The pulls of all shards share one machine.

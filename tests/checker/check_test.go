@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"stockade/internal/testutil/suite"
 )
 
 const ms = time.Millisecond
@@ -395,6 +397,7 @@ func TestNonLinearizableSKUIsDetected(t *testing.T) {
 
 // TestCorruptedHistoriesAreDetected checks that changing one call of a correct history causes a violation.
 func TestCorruptedHistoriesAreDetected(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const plenty = 150
 	changes := map[string]func(c *Call) bool{
 		"different ID": func(c *Call) bool {

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -78,12 +79,10 @@ func programRunner(dir, program string) clientRunner {
 	}
 }
 
-// needClients skips the test under -short, and unless the tools for all client languages are installed.
+// needClients skips the test outside the full suite, and unless the tools for all client languages are installed.
 func needClients(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	for _, tool := range []string{"npm", "python3", "php", "composer"} {
 		if _, err := exec.LookPath(tool); err != nil {
 			t.Skipf("%s is not installed: make deps installs it", tool)

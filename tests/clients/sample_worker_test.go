@@ -16,6 +16,7 @@ import (
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/pgtest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -23,9 +24,7 @@ import (
 // and writes a reservation to them.
 func TestPostgresShop(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	dev := proctest.StartDev(t, "--nodes", "1")
 	db := pgtest.Start(t)
 	needClients(t)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -19,7 +20,7 @@ func TestBulkJobsCompleteOnSlowDisks(t *testing.T) {
 		skus     int
 	}
 	loads := []load{{slowestSupportedSync, 70}}
-	if !testing.Short() {
+	if suite.Includes(suite.Full) {
 		loads = append(loads, load{100 * time.Millisecond, 1000})
 	}
 	for _, l := range loads {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/router"
 	"stockade/router/api"
@@ -31,7 +32,7 @@ const (
 // node. Afterward, exactly the selected SKUs have changed exactly once, or no SKU has changed.
 func TestBulkJobSurvivesKills(t *testing.T) {
 	size := uint64(2100) // The job has three rounds. "make sim" uses 20,000 SKUs.
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		size = 100
 	}
 	size = uintFromEnv(t, bulkSKUsEnv, size)

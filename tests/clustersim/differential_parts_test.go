@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router"
 )
 
@@ -116,7 +117,7 @@ func TestDifferentialLargeCarts(t *testing.T) {
 	} {
 		t.Run(fmt.Sprint(test.lines, " lines ", test.policy), func(t *testing.T) {
 			if test.lines > 33 {
-				skipIfShort(t)
+				suite.Require(t, suite.Full)
 			}
 			all, some := firstParts(test.lines), firstParts(test.lines/2+1)
 			names := strings.NewReplacer("ALL", all, "SOME", some, "POLICY", test.policy)

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 )
 
@@ -14,7 +15,7 @@ const (
 	stepsPerScript = 50
 	// scriptsPerSeed is the number of scripts for each unit of CLUSTERSIM_SEEDS, which counts longer simulations.
 	scriptsPerSeed = 4
-	// shortScripts is the number of scripts with -short.
+	// shortScripts is the number of scripts outside the full suite.
 	shortScripts = 2
 	// threeNodesEvery says how often a script runs the shards on three nodes, which is four times as slow as on one.
 	threeNodesEvery = 8
@@ -38,12 +39,12 @@ var expectedCoverage = []struct {
 //
 // Every third script starts with one active shard and activates the others later.
 func TestDifferential(t *testing.T) {
-	// With -short, the seeds after this one need only one node.
+	// Outside the full suite, the seeds after this one need only one node.
 	first := seedOr(t, rand.Uint64N(1<<32)*threeNodesEvery+1)
 	count := scriptsPerSeed * uintFromEnv(t, seedsEnv, defaultSeeds)
 	if os.Getenv(testseed.Env) != "" && os.Getenv(seedsEnv) == "" {
 		count = 1
-	} else if testing.Short() {
+	} else if !suite.Includes(suite.Full) {
 		count = shortScripts
 	}
 	allowed, succeeded := map[string]int{}, map[string]int{}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
@@ -28,7 +29,7 @@ const erasureSKU = "personal"
 // TestErasureCoversEventHistory erases buyers while all replicas run, while one is down briefly, and while one is down
 // until the others have forgotten the erasure. No read may return an erased ID, and no disk may keep one.
 func TestErasureCoversEventHistory(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	const eraseEvery = 5 * time.Second
 	simulate(t, chooseSeed(t), func(sim *simulation) {
 		takeSnapshotsOften(sim)

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
@@ -34,7 +35,7 @@ func takeSnapshotsOften(sim *simulation) {
 // TestEventHistorySurvives follows the event stream during a series of faults and changes. After each of them, a
 // consumer that starts at the oldest event must receive the same events, exactly once and in order.
 func TestEventHistorySurvives(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	seed := chooseSeed(t)
 	simulate(t, seed, func(sim *simulation) {
 		takeSnapshotsOften(sim)
@@ -70,7 +71,7 @@ func TestEventHistorySurvives(t *testing.T) {
 // TestMoveWaitsForBackfill checks that an old replica stays in its group while the new one copies the history. Short
 // segments and slow disks make that copy last longer than the rest of the move.
 func TestMoveWaitsForBackfill(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	simulate(t, chooseSeed(t), func(sim *simulation) {
 		takeSnapshotsOften(sim)
 		sim.baseConfig.Replicas = 2
@@ -105,7 +106,7 @@ func TestMoveWaitsForBackfill(t *testing.T) {
 // TestHoleWaitsForUnreachableReplica stops the only replica that has some events. A consumer must be told to retry
 // until that replica returns, because a 410 would make it skip them.
 func TestHoleWaitsForUnreachableReplica(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	simulate(t, chooseSeed(t), takeSnapshotsOften, func(sim *simulation, _ *rand.Rand) {
 		live, stop := sim.followEvents()
 		defer stop()

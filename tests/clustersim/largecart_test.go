@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -43,7 +44,7 @@ var wholesaleSteps = []struct {
 // request. Every request must take effect exactly once. The result must be the same in the events, after a node has
 // caught up from a snapshot, after a power failure, and in a cluster that was restored from a backup.
 func TestLargeCartsSurviveKills(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	seed := chooseSeed(t)
 	for _, activeShards := range []int{1, defaultShards} {
 		t.Run(fmt.Sprint(activeShards, " active shards"), func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
@@ -22,7 +23,7 @@ import (
 //
 // After each change, the leaders must be spread evenly.
 func TestMembershipChanges(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	seed := chooseSeed(t)
 	simulate(t, seed, func(sim *simulation) {
 		for i := range 2 {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/router/api"
 	"stockade/shard"
@@ -133,7 +134,7 @@ func requestToken(buyer string) crowdRequest {
 // TestCrowdsOnSlowLog overloads a slow log with each kind of request, under the default limits. Confirmations on every
 // node, and the reservations of other SKUs, must succeed at their first attempt.
 func TestCrowdsOnSlowLog(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	useDefaults := func(c *cluster) {
 		c.baseConfig.InUse = 1
 		c.baseConfig.Storage = shard.DefaultConfig().Storage

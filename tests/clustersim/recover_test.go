@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard"
@@ -25,7 +26,7 @@ import (
 // partitioned earlier, and the other shard keeps selling. Whether or not a consistent cut remains, each surviving order and
 // restock must be either in the backup or in a list.
 func TestRecoverAfterQuorumLoss(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	seed := chooseSeed(t)
 	for lostShard := range grownActiveShards {
 		t.Run(fmt.Sprintf("shard %d", lostShard), func(t *testing.T) {
@@ -51,7 +52,7 @@ func TestRecoverAfterQuorumLoss(t *testing.T) {
 // TestRecoverFromOlderSnapshot lets the healthy shard take a snapshot that depends on lost entries. All replicas of the
 // inactive shard are lost too.
 func TestRecoverFromOlderSnapshot(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	// Only sellUntilSnapshots writes this many entries, so exactly one snapshot precedes the failure, and one follows it.
 	rareSnapshots := func(cfg *shard.Config) { cfg.Storage.Snapshots.Entries = 256 }
 	d := simulateQuietDisaster(t, rareSnapshots, func(d *disaster) {
@@ -93,7 +94,7 @@ func TestRecoverFromOlderSnapshot(t *testing.T) {
 
 // TestRecoverWithoutCut lets the healthy shard run until its log and its records of the orders are gone.
 func TestRecoverWithoutCut(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	shortRetention := func(cfg *shard.Config) { cfg.Retention = time.Minute }
 	d := simulateQuietDisaster(t, shortRetention, func(d *disaster) {
 		d.failShard()
@@ -110,7 +111,7 @@ func TestRecoverWithoutCut(t *testing.T) {
 // TestRecoverDirectlyAfterBackup loses all disks of shard 1. The log of shard 0 ends with the barrier of the last backup,
 // which is not a write that the backup lacks.
 func TestRecoverDirectlyAfterBackup(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	inVirtualTime(t, func(t *testing.T) {
 		sim := newSimulation(t, 1)
 		sim.useLayout(grown)

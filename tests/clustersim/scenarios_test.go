@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/shard/shardrpc"
 )
 
@@ -18,7 +19,7 @@ const successionCount = 10
 // has, while a stalled disk blocks the first entry of its successor. The former leader's entry at that index was
 // never committed, so no replica may apply it.
 func TestOldLeaderRejoinsBeforeSuccessorCommits(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	seed := chooseSeed(t)
 	simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		for range successionCount {
@@ -67,7 +68,7 @@ func (sim *simulation) waitForLeader(shard int) (leader *host) {
 // TestStopWithAHungDisk stops nodes just after their disks have stalled. A node with unwritten data must report why
 // it cannot stop in time, and must lose no acknowledged write.
 func TestStopWithAHungDisk(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	seed := chooseSeed(t)
 	simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		for range 15 {
@@ -87,7 +88,7 @@ func TestStopWithAHungDisk(t *testing.T) {
 // TestCatchUpBySnapshots partitions hosts until they need snapshots, and injects another fault while they receive
 // those snapshots.
 func TestCatchUpBySnapshots(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	seed := chooseSeed(t)
 	prepare := func(sim *simulation) {
 		sim.maxOrderPause = 40 * time.Millisecond
@@ -136,12 +137,4 @@ func (sim *simulation) faultDuringCatchUp(rng *rand.Rand) {
 	}
 	sim.restartStoppedNodes()
 	sim.waitForProgress()
-}
-
-// skipIfShort skips a long simulation under -short. TestRandomFaults runs the same code under the race detector.
-func skipIfShort(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("long simulation: run make check")
-	}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/shard/shardrpc"
 	"stockade/tests/checker"
@@ -62,7 +63,7 @@ const (
 // time.
 func TestRandomFaults(t *testing.T) {
 	faultsByDefault := uint64(defaultFaults)
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		faultsByDefault = 8
 	}
 	seeds, faultsPerRun := uintFromEnv(t, seedsEnv, defaultSeeds), uintFromEnv(t, faultsEnv, faultsByDefault)

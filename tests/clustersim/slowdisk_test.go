@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/shard"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -177,7 +178,7 @@ func (c *slowDiskCluster) hostOtherThan(h *host) *host {
 // TestSlowLeader pins all shards to one node, and slows down its disk.
 func TestSlowLeader(t *testing.T) {
 	durations := []time.Duration{50 * time.Millisecond, 5 * time.Second}
-	if !testing.Short() {
+	if suite.Includes(suite.Full) {
 		durations = append(durations, 150*time.Millisecond, 300*time.Millisecond, 1500*time.Millisecond)
 	}
 	withSlowDiskCluster(t, func(t *testing.T, c *slowDiskCluster) {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/shard/cluster/clusterconfig"
 )
@@ -14,7 +15,7 @@ import (
 // injected. A retry of each earlier request must then return the original reservation. Odd seeds use five nodes, so
 // some nodes lead a shard without having a replica of shard 0.
 func TestSplitUnderFaults(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	seeds := uintFromEnv(t, seedsEnv, defaultSeeds)
 	first := seedOr(t, rand.Uint64())
 	for seed := first; seed != first+seeds && !t.Failed(); seed++ {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 	"stockade/shard/cluster/clusterconfig"
@@ -23,7 +24,7 @@ import (
 // Each host stays down until it needs snapshots, so both versions send snapshots to each other. One host is rolled
 // back and upgraded again. Once the cluster uses the new format, a rollback must fail.
 func TestRollingUpgrade(t *testing.T) {
-	skipIfShort(t)
+	suite.Require(t, suite.Full)
 	const before, after = format.Newest, format.Newest + 1
 	seed := chooseSeed(t)
 	simulate(t, seed, func(sim *simulation) {

@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 )
 
 // inVirtualTime runs f in a synctest bubble. A node whose disk has failed leaves goroutines that wait for Raft's
 // stopped main loop, where a real process would exit. Any other remaining goroutine fails the test.
 func inVirtualTime(t *testing.T, f func(t *testing.T)) {
+	suite.Require(t, suite.Slow)
 	defer func() {
 		p := recover()
 		if p == nil {

@@ -11,6 +11,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -19,9 +20,7 @@ import (
 // unsold units back. Each move is sent twice.
 func TestAllocationSurvivesFailover(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	nodes := proctest.StartCluster(t)
 	const lamp, partners = "aside-lamp", 6
 	createSKU(t, nodes[0], lamp, map[string]any{"on_hand": 60})

@@ -15,6 +15,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -73,9 +74,7 @@ func TestDashboardsDuringOutage(t *testing.T) {
 
 func skipWithoutPrometheus(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		t.Skip("prometheus is not installed: make deps installs it")
 	}

@@ -20,6 +20,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
@@ -33,9 +34,7 @@ import (
 // the exporters of another binary.
 func TestEveryOrderReachesEveryDestination(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	seed := chooseSeed(t)
 	t.Logf("repeat this run with %s=%d", testseed.Env, seed)
 	x := startFaultyExport(t, seed)

@@ -8,6 +8,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -30,9 +31,7 @@ const (
 // TestPostgresDelayedColumns upgrades the tables while other sessions keep the exporter from adding columns.
 func TestPostgresDelayedColumns(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	db := startPostgres(t)
 	db.waitUntilReady(t)
 	db.exec(t, "postgres", `ALTER SYSTEM SET autovacuum_naptime = 1`)

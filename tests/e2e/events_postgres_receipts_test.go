@@ -11,6 +11,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -56,9 +57,7 @@ func checkReceipts(t *testing.T, db *postgres) {
 // stalls meanwhile, and the exporter is killed. OLD_ORDERS sets the size of the shop. The test logs the sale's latency.
 func TestPostgresGetsOldOrders(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	orders := int(numberFromEnv(t, "OLD_ORDERS", 20_000))
 	timeout := 2*clitest.Timeout + time.Duration(orders)*time.Millisecond
 	shop := agedshop.Generate(t, agedshop.Config{Orders: orders})

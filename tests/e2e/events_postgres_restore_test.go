@@ -19,6 +19,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -263,9 +264,7 @@ func checkTablesOfEarlierRelease(t *testing.T, db *postgres) {
 // into three nodes.
 func TestPostgresAfterRestore(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	db, grown := startPostgres(t), startTestCluster(t, grownLayout)
 	grown.grow(t)
 	node := grown.routers[0]

@@ -10,6 +10,7 @@ import (
 	"stockade/cmd/stockade/exporter"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -19,9 +20,7 @@ const exporterLockKey = `hashtext('stockade events'), hashtext('public')`
 // TestPostgresTakeover lets several exporters compete for the same tables.
 func TestPostgresTakeover(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	db := startPostgres(t)
 	db.waitUntilReady(t)
 	for name, check := range map[string]func(t *testing.T, url string){

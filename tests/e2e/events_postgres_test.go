@@ -13,6 +13,7 @@ import (
 	"stockade/cmd/stockade/exporter"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 )
 
 // exec runs SQL statements in a database as the superuser.
@@ -69,9 +70,7 @@ func openSink(t *testing.T, url string) *exporter.Postgres {
 // encodings, permissions and connection poolers.
 func TestPostgresSinkOnRealDatabases(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	db := startPostgres(t)
 	db.waitUntilReady(t)
 

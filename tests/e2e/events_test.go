@@ -21,6 +21,7 @@ import (
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/pgtest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -37,9 +38,7 @@ func startPostgres(t *testing.T) *postgres {
 // every row in the tables must match the cluster.
 func TestPostgresTablesMatchCluster(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	db, nodes := startPostgres(t), proctest.StartCluster(t)
 	var targets []string
 	for _, n := range nodes {
@@ -200,9 +199,7 @@ func (p *postgres) compareTables(ctx context.Context, want map[string]string, sk
 // TestEventsCommandPrintsEvents checks that "stockade events" prints events as lines of JSON.
 func TestEventsCommandPrintsEvents(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	nodes := proctest.StartCluster(t)
 	cmd := exec.Command(proctest.CurrentBinary(t), "events", "--ops-url", "http://"+nodes[1].Ops, "--after", "0")
 	out, err := cmd.StdoutPipe()

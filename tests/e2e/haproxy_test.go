@@ -23,6 +23,7 @@ import (
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/stubrouter"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -203,9 +204,7 @@ func expectResponders(front, path, want string) error {
 
 func needHAProxy(t *testing.T) {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		t.Skip("haproxy is not installed: make deps installs it")
 	}

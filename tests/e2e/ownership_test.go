@@ -10,14 +10,16 @@ import (
 
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/shard/cluster/clusterconfig"
 )
 
 // TestFileOwnedByRoot checks that a node reports a file that belongs to another user as a permission problem, and
 // not as damage.
 func TestFileOwnedByRoot(t *testing.T) {
-	if _, err := exec.LookPath("setpriv"); err != nil || os.Geteuid() != 0 || testing.Short() {
-		t.Skip("starts a node as another user: needs root and setpriv, and no -short")
+	suite.Require(t, suite.Full)
+	if _, err := exec.LookPath("setpriv"); err != nil || os.Geteuid() != 0 {
+		t.Skip("starts a node as another user: needs root and setpriv")
 	}
 	dir, err := os.MkdirTemp("/tmp", "stockade-") // Other users can reach this directory.
 	if err != nil {

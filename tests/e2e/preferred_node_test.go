@@ -10,15 +10,14 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
 // TestNodeNamesPreferredNode checks that a real node measures its CPU time, and names an address that clients have.
 func TestNodeNamesPreferredNode(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	dev := proctest.StartDev(t, "--nodes", "1", "--in-use", "1")
 	// If its start has made the node busy, the node needs half a minute of low load.
 	await.Eventually(t, "the node prefers itself", time.Minute+clitest.Timeout, func() error {

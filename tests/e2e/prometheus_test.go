@@ -25,6 +25,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/client"
 	"stockade/shard/cluster/clusterconfig"
@@ -33,9 +34,7 @@ import (
 // TestPrometheusFiles validates the shipped Prometheus files, and tests the alerts against synthetic series.
 func TestPrometheusFiles(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("promtool is not installed: make deps installs it")
 	}

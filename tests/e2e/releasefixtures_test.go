@@ -23,6 +23,7 @@ import (
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm/format"
 	"stockade/router"
@@ -62,9 +63,7 @@ func (r *release) fixtureShards() (total, active int) {
 // version must return the same responses as the release did, and complete the scenarios that the release began.
 // The test runs in virtual time, from the moment when the release stopped, so the fixtures never expire.
 func TestReleaseFixtures(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes several seconds: make check")
-	}
+	suite.Require(t, suite.Full)
 	for _, r := range releases {
 		t.Run(r.commit+"/data directory", func(t *testing.T) {
 			withFixture(t, r, func(t *testing.T, dir string, manifest *releaseManifest) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 )
 
@@ -57,9 +58,7 @@ func (r *release) skipIfIntermediate(t *testing.T) {
 // fails without that history, because a skipped test would hide that no upgrade was checked.
 func (r *release) binaryPath(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	r.built.Do(func() { r.path, r.err = buildCommit(r.commit) })
 	if r.err != nil {
 		t.Fatal(r.err)

@@ -14,6 +14,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -269,9 +270,7 @@ func TestBuyerLimitSetDuringSale(t *testing.T) {
 // count from before the shipments is then reported late, and twice.
 func TestShipmentsAndCounts(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	nodes := proctest.StartCluster(t)
 	createSKU(t, nodes[0], "crate", map[string]any{"on_hand": 60})
 	var sold []string
@@ -314,9 +313,7 @@ func TestShipmentsAndCounts(t *testing.T) {
 // shard. Incoming units must go to the first entries.
 func TestWaitlistSurvivesFailover(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	nodes := proctest.StartCluster(t)
 	createSKU(t, nodes[0], "vinyl", map[string]any{"on_hand": 0})
 	var waiting []string

@@ -16,7 +16,7 @@ import (
 )
 
 // TestSaleWithFailover sells out a SKU on three real nodes, and kills the leader in the middle of the sale. Every unit
-// must be sold exactly once. This is the only test with real processes that also runs under -short.
+// must be sold exactly once. This is the only test with real processes that also runs in the quick suite.
 func TestSaleWithFailover(t *testing.T) {
 	t.Parallel()
 	if runtime.GOOS != "linux" {

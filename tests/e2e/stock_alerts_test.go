@@ -13,6 +13,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/proctest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -22,9 +23,7 @@ import (
 // follow the events.
 func TestStockAlertEvents(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	nodes := proctest.StartCluster(t)
 	const sku = "supply"
 	createSKU(t, nodes[0], sku, map[string]any{"on_hand": 12, "low_at": 5})

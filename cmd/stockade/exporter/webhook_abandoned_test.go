@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -141,6 +142,7 @@ func TestResendOmitsLaterAndExcludedEvents(t *testing.T) {
 
 // TestTypesFreeFullQueue stops an exporter that is blocked in the middle of a batch, and restarts it with fewer types.
 func TestTypesFreeFullQueue(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	simtime.Test(t, func(t *testing.T) {
 		const rejected = 30
 		r, s := newReceiver(t), streamWithDistinctReservations(rejected+1)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -82,6 +83,7 @@ func rejectFirst(count int) func(int) int {
 }
 
 func TestRejectedEventsDoNotDelayOthers(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const rejected = fullQueueWeight - 100
 	s := newQueueSimulation(t)
 	s.emit(rejected, "")

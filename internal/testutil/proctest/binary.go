@@ -12,15 +12,14 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 )
 
 // CurrentBinary returns the path of the stockade binary of this checkout, which it builds on first use. It skips the
-// test under -short.
+// test outside the full suite.
 func CurrentBinary(t *testing.T) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts processes: make check")
-	}
+	suite.Require(t, suite.Full)
 	path, err := BuildCurrentBinary()
 	if err != nil {
 		t.Fatal(err)
@@ -28,7 +27,7 @@ func CurrentBinary(t *testing.T) string {
 	return path
 }
 
-// BuildCurrentBinary is like CurrentBinary, for a test that also runs under -short.
+// BuildCurrentBinary is like CurrentBinary, for a test that also runs in the quick suite.
 var BuildCurrentBinary = sync.OnceValues(func() (string, error) {
 	path := filepath.Join(BinDir, "stockade")
 	return path, errors.Join(BuildBinary(path), registerSources())

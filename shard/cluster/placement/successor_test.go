@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"stockade/internal/testutil/suite"
 )
 
 var allReasons = []Reason{Rebalance, EscapeSlowDisk, MustLeave}
@@ -75,9 +77,7 @@ func checkChoice(g *Group, reason Reason) error {
 
 // TestSuccessorAmongThreeVoters checks every combination of the states of a leader and two followers.
 func TestSuccessorAmongThreeVoters(t *testing.T) {
-	if testing.Short() {
-		t.Skip("checks millions of combinations")
-	}
+	suite.Require(t, suite.Full) // It checks millions of combinations.
 	leaders, followers := varyHealth([]Voter{{FsyncLatency: fast}, {FsyncLatency: slow}}), followerStates()
 	for _, test := range []struct {
 		reason Reason

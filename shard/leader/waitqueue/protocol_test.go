@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
 )
@@ -94,7 +95,7 @@ func TestProtocol(t *testing.T) {
 		return
 	}
 	seeds := uint64(protocolSeeds)
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		seeds /= 6
 	}
 	if asked := os.Getenv(protocolSeedsEnv); asked != "" {

@@ -13,6 +13,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/ledgertest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
 )
@@ -495,7 +496,7 @@ const maxTraceLines = 2000
 // set, it runs only that seed.
 func simulate(t *testing.T, seeds int, p func(r *rand.Rand) plan, after func(sim *simulation) error) {
 	t.Helper()
-	if testing.Short() {
+	if !suite.Includes(suite.Full) {
 		seeds /= 5
 	}
 	first := uint64(0)

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/storage/simdisk"
 )
@@ -47,6 +48,7 @@ func runUntilPowerFails(t *testing.T, r *testReplica) progress {
 // TestPowerFailureAtEveryWrite checks that a reader receives each event once and in order after a power failure and a
 // replay. It also kills the process first, so that the power fails after a recovery.
 func TestPowerFailureAtEveryWrite(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	modes := []simdisk.CrashMode{simdisk.KeepNothing, simdisk.KeepEverything, simdisk.KeepRandomSectors}
 	for failAt, finished := int64(1), false; !finished && !t.Failed(); failAt++ {
 		simtime.Test(t, func(t *testing.T) {
@@ -68,7 +70,7 @@ func TestPowerFailureAtEveryWrite(t *testing.T) {
 			disk.PowerOff()
 			finished = changes.Load() < failAt
 			for _, mode := range modes {
-				if !testing.Short() || mode == modes[failAt%3] {
+				if suite.Includes(suite.Full) || mode == modes[failAt%3] {
 					checkRecovery(t, afterPowerFailure(t, disk.Disk, dir, mode), p)
 				}
 			}
