@@ -25,6 +25,7 @@ func TestMain(m *testing.M) {
 	// This call executes the test binary a second time. Without it, the first "dev" would do so in the middle of the
 	// tests.
 	platform.SetTimerSlack(time.Millisecond)
+	clitest.ClearSettings()
 	code := 1
 	dir, err := os.MkdirTemp("", "stockade-test-*")
 	if err == nil {

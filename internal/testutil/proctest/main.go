@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"stockade/internal/platform"
+	"stockade/internal/testutil/clitest"
 )
 
 // RepositoryRoot is the absolute path of the repository. It stays valid if a test changes its working directory.
@@ -22,6 +23,7 @@ func Main(m *testing.M) {
 	// Child processes inherit this setting, so they do not execute themselves a second time to apply it. A second
 	// execution would undo the patches that some tests apply to the code of a process.
 	platform.SetTimerSlack(time.Millisecond)
+	clitest.ClearSettings()
 	code, err := runTests(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
