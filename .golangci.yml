@@ -1,4 +1,4 @@
-# The configuration of golangci-lint. tidy_test.go checks the rules for which there is no linter.
+# The configuration of golangci-lint. tests/repository checks the rules for which there is no linter.
 version: "2"
 
 linters:
@@ -164,10 +164,10 @@ linters:
       - path: _test\.go
         linters: [revive]
         text: ^(argument-limit|exported|file-length-limit)
-      - path: ^internal/testutil/
+      - path: ^(internal/testutil|tests/harness)/
         linters: [revive]
         text: ^argument-limit  # Shared test helpers follow the rule for tests.
-      - path: ^internal/testutil/(proctest|pgtest)/
+      - path: ^(tests/harness/proctest|internal/testutil/pgtest)/
         linters: [noctx]
         text: os/exec\.Command  # Cleanup functions stop these processes, after the test's context has ended.
       - path: ^(router/history|shard/storage/eventstore)/

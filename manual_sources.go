@@ -1,5 +1,16 @@
-// Package stockade embeds the files of the manual for package docs. It is at the top of the repository, because a
-// package can embed only files below its own directory.
+// Package stockade embeds the files of the manual for internal/manual. It is at the top of the repository, because
+// a package can embed only files below its own directory.
+//
+// Stockade is a cluster that keeps stock levels in memory, replicates them with Raft, and serves reservations at
+// flash-sale rates without overselling. The program is cmd/stockade. These are the main packages, from the core
+// outward:
+//   - allocator: the deterministic state machine for stock and reservations.
+//   - raftfsm: the connection between that state machine and Raft's log and snapshots.
+//   - shard: a node and its replicas.
+//   - shard/shardrpc: the requests that nodes and routers send to shards.
+//   - router: the routing of each request to its shard.
+//   - router/httpapi: the HTTP API.
+//   - router/api: the JSON types of that API.
 //
 // The public Go packages are stockade/router/client and stockade/router/api.
 package stockade

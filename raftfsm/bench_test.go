@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/ledgertest"
 )
 
 // benchBatchSize is the number of commands per entry in the benchmarks.

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/ledgertest"
 )
 
 // TestSnapshotCarriesErasures writes and reads lists that need no frame, one frame and several frames.

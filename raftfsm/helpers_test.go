@@ -12,9 +12,9 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/ledgertest"
 )
 
 const (

@@ -14,10 +14,10 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/fuzzing"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
+	"stockade/tests/harness/ledgertest"
 )
 
 // fsmWithReservations returns an FSM with testSKU and n reservations of one unit. Each command is in its own entry,

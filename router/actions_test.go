@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/tests/harness/fakeshards"
 )
 
 func TestActions(t *testing.T) {

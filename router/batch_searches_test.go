@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // TestSearchWaitsForFreeSlots checks that the searches of a batch never exceed their limit together, and that a search

@@ -3,10 +3,10 @@ package router
 import (
 	"testing"
 
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // keyedBroadcasts are the operations whose idempotency key every shard must know. Each reports whether it was replayed.

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // beforeSecondProposal calls event once, after the first attempt of the next request. event runs with c.Mu held.

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // anyOf returns a line that requests units of any one of the SKUs.

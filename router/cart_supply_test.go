@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/cartplan"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // TestShortagesAreBoundedAndDistinct rejects a cart whose lines share one candidate.

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // TestDeleteWithLostResponse checks that a delete succeeds if its command is applied and then resent, and that it spares

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/agedshop"
 )
 
 // oldShopOrders is the number of orders in the cluster of runReceiptTest. Nearly all have only a receipt.

@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 func TestReserve(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // mustShipOrder reserves, confirms and ships the lines, and returns the reservation's ID.

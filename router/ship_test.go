@@ -6,10 +6,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 func TestShipSoldLimitsCommandsInFlight(t *testing.T) {

@@ -12,11 +12,11 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/overload"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // waitingRequest returns a request for one unit of the SKU "a" that may wait for the given time.

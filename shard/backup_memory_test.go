@@ -10,12 +10,12 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/heapsize"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm"
 	"stockade/shard/backup"
+	"stockade/tests/harness/agedshop"
 )
 
 // restoreProbe is a cluster of one node, so that the heap of the process is the heap of that node. It measures the

@@ -12,9 +12,9 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
+	"stockade/tests/harness/ledgertest"
 )
 
 const fixtureRetention = 1000

@@ -14,7 +14,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
+	"stockade/tests/harness/ledgertest"
 )
 
 func TestReadsWithOddArguments(t *testing.T) {

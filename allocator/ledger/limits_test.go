@@ -15,10 +15,10 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/ledgertest"
 )
 
 // readBack writes a snapshot of a state and restores it. It returns an error if that fails, or if the restored state

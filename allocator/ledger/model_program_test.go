@@ -17,9 +17,9 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/ledgertest"
 )
 
 const retention = 400 // A short period lets records be purged within one program.

@@ -13,10 +13,10 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
+	"stockade/tests/harness/ledgertest"
 )
 
 // logEntry is one batch of commands, with the results of the first run.

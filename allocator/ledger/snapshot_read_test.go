@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/heapsize"
 	"stockade/internal/testutil/suite"
+	"stockade/tests/harness/agedshop"
 )
 
 var benchOrders = flag.Int("orders", 500_000, "the number of orders in BenchmarkRestoreFullShop")

@@ -8,7 +8,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
+	"stockade/tests/harness/ledgertest"
 )
 
 // TestSplit runs the scenario of tests/model/split.pml against the ledger. A buyer and a guest reserve, cancel,

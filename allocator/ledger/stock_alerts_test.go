@@ -7,8 +7,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/ledgertest"
 )
 
 // TestStockAlerts proposes the pending alerts after each command, as a leader would. Each change of the level must

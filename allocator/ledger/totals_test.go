@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/ledgertest"
 )
 
 // cycleUnits is the largest quantity that leaves one unit of a full line unshipped, which an exchange requires.

@@ -9,8 +9,8 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/ledgertest"
 )
 
 // changeTotals has the sum of the reported unit changes of each SKU.

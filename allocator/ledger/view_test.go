@@ -9,7 +9,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/heapsize"
-	"stockade/internal/testutil/ledgertest"
+	"stockade/tests/harness/ledgertest"
 )
 
 func orderKey(kind byte, order int) allocator.Key {

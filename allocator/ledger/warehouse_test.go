@@ -31,9 +31,9 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
+	"stockade/tests/harness/ledgertest"
 )
 
 const (

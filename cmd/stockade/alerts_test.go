@@ -9,9 +9,9 @@ import (
 
 	"stockade/cmd/stockade/server"
 	"stockade/internal/testutil/alertrules"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/tests/harness/apitest"
 )
 
 var (

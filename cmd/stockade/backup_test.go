@@ -16,12 +16,12 @@ import (
 
 	"stockade/allocator"
 	"stockade/cmd/stockade/inspect"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/apitest"
 )
 
 // emptyBackup returns a backup of a cluster that has no data.

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
 )
 
 // TestBenchRejectsInvalidInput checks that each invalid input gives a clear error and leaves no file behind.

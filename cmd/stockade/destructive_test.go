@@ -10,9 +10,9 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/apitest"
 )
 
 // TestDestructiveCommandPreviews checks that irreversible commands show what they would affect. It also checks that

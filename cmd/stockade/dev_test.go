@@ -17,12 +17,12 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/doctor"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
 )
 
 // runShell runs lines in a shell, as if a user had pasted them, and returns the output.

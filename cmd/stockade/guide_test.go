@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
 )
 
 // TestGuideExamples pastes the commands of each guide into a shell, against a fresh cluster. It checks that they print

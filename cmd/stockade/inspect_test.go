@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/inspect"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/shard"
 	"stockade/shard/storage/snapshots"
+	"stockade/tests/harness/apitest"
 )
 
 // TestInspect inspects a data directory while the node runs, after it has stopped, and with one bit flipped in each

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/apitest"
 )
 
 func TestNode(t *testing.T) {

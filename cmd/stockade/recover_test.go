@@ -12,12 +12,12 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/tests/harness/apitest"
 )
 
 // TestRecoverWritesLists loses every replica of one active shard, and checks the files that account for the other shard.

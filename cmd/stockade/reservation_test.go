@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
 )
 
 // TestWarehouseCommands records losses, shipments and returns in a cluster, and exports and imports its SKUs.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/tests/harness/apitest"
 )
 
 // TestRunningRouterReplaysRestoredKeys restores a backup while a standalone router is running. The router must switch to

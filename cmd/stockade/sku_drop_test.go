@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
 )
 
 // TestPrepareNextDrop sells out a SKU, and then resets its buyers and clears its waitlist.

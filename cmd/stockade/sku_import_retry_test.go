@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/apitest"
 )
 
 // TestImportRetryAppliesNoRowTwice lets a cluster apply an upload, and replaces the summary with one that reports a

@@ -15,10 +15,10 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
 )
 
 // receivedSpan is a span that the test's OTLP receiver got.

@@ -37,7 +37,7 @@ for folder in $folders; do
   pack "$folder.tar.gz" "$folder"
 done
 
-go -C ../.. run ./docs/install "$work/manual"
+go -C ../.. run ./internal/manual/install "$work/manual"
 
 # Packages have the program in /usr/bin.
 mkdir -p "$work/systemd"

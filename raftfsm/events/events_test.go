@@ -7,7 +7,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
+	"stockade/tests/harness/ledgertest"
 )
 
 // encodeEvents returns n encoded events for the entry at an index. The quantity of each event, index*100 + number,

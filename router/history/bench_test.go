@@ -11,9 +11,9 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/platform"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/ledgertest"
 )
 
 // BenchmarkCountResponse measures the cost that the sales history adds to each reservation.

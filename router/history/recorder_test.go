@@ -10,11 +10,11 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/ledgertest"
 )
 
 // eventLogNode is a node that serves the events of one shard.

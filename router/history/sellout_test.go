@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
+	"stockade/tests/harness/ledgertest"
 )
 
 // change adds a change of hats to the shard's events.

@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/tests/harness/fakeshards"
 )
 
 // confirmBatchOf returns the body of a batch that confirms the given reservations.

@@ -11,13 +11,13 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/overload"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/openapitest"
 	"stockade/internal/testutil/overloadtest"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // The tests in this file keep the class of each route in step with its commands, the router and the load balancer.

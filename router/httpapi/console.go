@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"stockade/docs"
+	"stockade/internal/manual"
 	"stockade/router/api"
 	"stockade/router/console"
 	"stockade/router/imports"
@@ -64,10 +64,10 @@ func serveConsoleFile(c *call) {
 // Every other file except an image is plain text, so that a browser shows it and never runs it.
 func readManualFile(name string) (content []byte, contentType string, err error) {
 	if page, isPage := strings.CutSuffix(name, ".html"); isPage {
-		content, err = docs.RenderPage(page + ".md")
+		content, err = manual.RenderPage(page + ".md")
 		return content, htmlUTF8Type, err
 	}
-	content, err = docs.ReadFile(name)
+	content, err = manual.ReadFile(name)
 	switch path.Ext(name) {
 	case ".svg":
 		return content, "image/svg+xml", err

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // The draw in these tests starts at the harness's initial time, and lasts a minute.

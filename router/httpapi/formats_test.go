@@ -5,9 +5,9 @@ import (
 	"net/http"
 	"testing"
 
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format/formattest"
+	"stockade/tests/harness/fakeshards"
 )
 
 // TestCheckoutInEveryFormat uses the operations of the first release, which must work until an upgrade is finalized and

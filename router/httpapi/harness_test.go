@@ -23,7 +23,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router"
@@ -34,6 +33,7 @@ import (
 	"stockade/router/httpapi/problems"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // harness runs the handlers of both ports on an in-memory cluster, which starts with 1,000 units of the SKU demo

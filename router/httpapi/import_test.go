@@ -6,12 +6,12 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 const acceptSummary = "Accept: " + jsonType

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/docs"
+	"stockade/internal/manual"
 	"stockade/internal/testutil/linktest"
 )
 
@@ -14,7 +14,7 @@ import (
 func TestServedManualHasNoBrokenLinks(t *testing.T) {
 	h := newHarness(t)
 	pages := make(map[string]string)
-	for _, name := range docs.Names() {
+	for _, name := range manual.Names() {
 		if page, isPage := strings.CutSuffix(name, ".md"); isPage {
 			pages[name] = string(h.do("GET", "/console/"+page+".html", "").wantStatus(http.StatusOK).body)
 		}

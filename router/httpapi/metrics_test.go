@@ -13,10 +13,10 @@ import (
 	dto "github.com/prometheus/client_model/go"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/router/console"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // TestReservationOutcomeCounters checks that a client's own mistake, such as exceeding its rate limit, does not

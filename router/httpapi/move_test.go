@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
+	"stockade/tests/harness/fakeshards"
 )
 
 // TestMove allocates units to SKUs on the same anchor shard and on other shards.

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // dropBuyers is enough buyers for every shard to be the home of some.

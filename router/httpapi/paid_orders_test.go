@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/fakeshards"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // TestActionsOutlastReadsUnderOverload covers the actions that first read their reservation. The router must not reject

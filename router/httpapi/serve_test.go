@@ -16,13 +16,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil/promlint"
 
-	"stockade/internal/testutil/fakeshards"
 	"stockade/internal/testutil/openapitest"
 	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi/problems"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // TestBodyLimits sends bodies at and above the size limits, both with Content-Length and chunked.

@@ -18,10 +18,10 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/sleep"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/ledgertest"
 )
 
 // simCluster is a cluster of real ledgers and Frontends that runs in virtual time, without Raft or a network.

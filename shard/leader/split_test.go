@@ -6,9 +6,9 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/ledgertest"
 )
 
 // TestRedirectedReservationWaitsForNewsOfSplit redirects a reservation to a shard whose node has not learned of the

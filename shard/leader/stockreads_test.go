@@ -12,9 +12,9 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/sleep"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/shard/leader/waitqueue"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/ledgertest"
 )
 
 // slowCluster delays the linearizable reads of one shard, and records the most calls that were running at once.

@@ -6,7 +6,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
+	"stockade/tests/harness/ledgertest"
 )
 
 // BenchmarkSKUs reads pages of 100 SKUs from all over a catalog, and searches the catalog for a word that it does

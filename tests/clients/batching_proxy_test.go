@@ -16,8 +16,8 @@ import (
 	"strings"
 	"sync"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
 )
 
 // batchingProxy is a proxy in front of a node that records which calls each request contains. It can hold requests,

@@ -11,12 +11,12 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // batchingClients starts the runner of each client library that batches calls automatically.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/proctest"
 )
 
 // abandonScripts make a waiting call to the path in CALL. They abandon it after /arrived has returned, and print the

@@ -12,7 +12,7 @@ import (
 	"stockade/internal/sleep"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // slowCallScripts cancel the reservation "slow". Meanwhile, they keep making other calls, in PHP with another process.

@@ -9,7 +9,7 @@ import (
 
 	"stockade/internal/certs"
 	"stockade/internal/sleep"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // startStallingNode starts a TLS stub that never completes the handshakes whose numbers isStalled selects, as a busy node

@@ -12,8 +12,8 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
+	"stockade/tests/harness/proctest"
 )
 
 // preferringNodes are three stubs that respond with their own number as the reservation's ID. They prefer the last

@@ -12,7 +12,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // recoveringNodes serves two nodes under the paths /start and /other, which respond with their name as the reservation's

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"stockade/internal/sleep"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // busyNodeScripts send one call that starts at the node BUSY, and print the status of its error.

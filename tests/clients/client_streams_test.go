@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // streamScripts read a snapshot from the nodes in NODES, and print the ID of each event. When they receive the event

@@ -18,11 +18,11 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/proctest"
 )
 
 // clientsDir is the directory of the client libraries.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 const (

@@ -14,12 +14,12 @@ import (
 	"syscall"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // conformanceCase is a case from router/client/conformance, which all clients must handle in the same way. Its SKU

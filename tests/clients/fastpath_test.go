@@ -8,11 +8,11 @@ import (
 	"slices"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
-	"stockade/internal/testutil/stubrouter"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/proctest"
+	"stockade/tests/harness/stubrouter"
 )
 
 // fastPathScripts reserve, confirm and cancel with the clients in other languages. The reserve request is larger than

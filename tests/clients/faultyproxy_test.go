@@ -21,11 +21,11 @@ import (
 	"time"
 
 	"stockade/internal/sleep"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // faultyProxy is a proxy in front of the nodes that applies the next of its faults to each request. When no fault is

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestInstallClientsFromGit installs each client from this repository with the commands in its README, and runs the

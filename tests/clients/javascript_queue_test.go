@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestJavaScriptQueues runs the tests of the JavaScript client that need virtual time.

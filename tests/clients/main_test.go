@@ -3,7 +3,7 @@ package clients
 import (
 	"testing"
 
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 func TestMain(m *testing.M) { proctest.Main(m) }

@@ -5,8 +5,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/proctest"
 )
 
 // TestNSwagClient generates a C# client with the command in the manual, compiles it, and sells with it.

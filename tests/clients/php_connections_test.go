@@ -25,8 +25,8 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/proctest"
 )
 
 // phpPrelude starts every script. It loads the client without an autoloader, and treats every warning as an error, even

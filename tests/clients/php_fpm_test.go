@@ -17,9 +17,9 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
+	"stockade/tests/harness/proctest"
 )
 
 // phpFPM is a pool that starts a new worker for each web request, so that only APCu can carry state between them.

@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/proctest"
 )
 
 // TestPHPContinuesSlowHandshake delays the two writes of a TLS handshake beyond the connect timeout, as a lack of CPU

@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // closedConnectionScript makes two calls, has the node close its connections, and makes a call that gets 401. That

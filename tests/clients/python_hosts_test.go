@@ -10,10 +10,10 @@ import (
 	"syscall"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // wsgiApplication creates and uses clients while it is imported, which a prefork server does before it forks. Each

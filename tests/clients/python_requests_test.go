@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestPythonTLSFailureStaysOnItsConnection checks that an abandoned TLS connection does not fail the next connection of

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // sampleLanguage says how to run the samples in the README of one client.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/docs"
+	"stockade/internal/manual"
 )
 
 // differencesPage and differencesHeading locate the table of differences in the manual.
@@ -53,7 +53,7 @@ var documentedDifferences = []documentedDifference{
 
 // TestDifferencesAreDocumented checks that the rules of the differential test and the table in the manual agree.
 func TestDifferencesAreDocumented(t *testing.T) {
-	page, err := docs.ReadFile(differencesPage)
+	page, err := manual.ReadFile(differencesPage)
 	if err != nil {
 		t.Fatal(err)
 	}

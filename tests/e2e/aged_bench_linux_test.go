@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestAgedBenchmark measures what a full cluster's snapshots cost. The parts share one cluster, and those that add the

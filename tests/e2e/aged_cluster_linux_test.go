@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/agedshop"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/diagnose"
+	"stockade/tests/harness/agedshop"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 const (

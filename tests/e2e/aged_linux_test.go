@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/agedshop"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
+	"stockade/tests/harness/agedshop"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // followerAbsentAfter is longer than a leader keeps its log for a follower that does not respond.

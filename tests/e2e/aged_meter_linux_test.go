@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/diagnose"
+	"stockade/tests/harness/proctest"
 )
 
 // maxLagWhenReady exceeds the product's limit, because a node compares its progress with a commit index that took some

@@ -12,11 +12,11 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/agedshop"
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/tests/harness/agedshop"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // longestReport contains all generated sales, and stays within the 60 days of history while the benchmark runs.

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"stockade/internal/sleep"
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/httpapi/xlsx"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/diagnose"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // These constants are the kinds of faults, grouped by the alerts that they should trigger.

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestAllocationSurvivesFailover moves units to partner SKUs with different anchor shards, and kills the leader of

@@ -14,11 +14,11 @@ import (
 	"testing"
 
 	"stockade/bench"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // documentedBenchCommand matches the "stockade bench" commands in the documentation.

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/tests/checker"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 const (

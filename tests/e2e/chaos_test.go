@@ -12,8 +12,8 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testseed"
+	"stockade/tests/harness/proctest"
 )
 
 const (

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/proctest"
 )
 
 const (

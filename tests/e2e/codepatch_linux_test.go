@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/proctest"
 )
 
 // No setting can cause a slow or hung disk, a wrong clock in just one process of a machine, or a bug in the

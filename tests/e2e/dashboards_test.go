@@ -11,12 +11,12 @@ import (
 	"testing"
 
 	"stockade/deploy/dashboards"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // noData is the display of a panel whose first query returns nothing.

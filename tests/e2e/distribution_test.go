@@ -9,8 +9,8 @@ import (
 	"stockade/allocator"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
+	"stockade/tests/harness/proctest"
 )
 
 // TestDistributionWithFormat5Nodes sells out SKUs while one node runs the current version and two run the release with

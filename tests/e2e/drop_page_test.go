@@ -17,8 +17,8 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/proctest"
 )
 
 // TestDropPage follows docs/selling/one-drop.md with the script of "make drop", and buys two pairs in the example shop.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // dropStaffChecks change a drop behind the example's back, and follow the remedies that it prints.

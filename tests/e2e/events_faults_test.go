@@ -19,12 +19,12 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/proctest"
 )
 
 // TestEveryOrderReachesEveryDestination sells while the destinations fail some requests, hang and recover, and while

@@ -7,13 +7,13 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/agedshop"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/suite"
 	"stockade/router"
 	"stockade/router/api"
+	"stockade/tests/harness/agedshop"
+	"stockade/tests/harness/proctest"
 )
 
 // receiptEvent describes an order of three units that is past the retention period.

@@ -8,8 +8,8 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/proctest"
 )
 
 // TestPostgresBesideReleasedExporters lets the current exporter and a released one take turns on the release's tables.

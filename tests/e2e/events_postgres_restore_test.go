@@ -15,12 +15,12 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/exporter"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // fakeCluster implements exporter.Cluster.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
+	"stockade/tests/harness/proctest"
 )
 
 // packingQueryOfManual returns the manual's packing list, with each row as one text.

@@ -17,12 +17,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/syscallgate"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestLeaderAndFollowerFsyncInParallel blocks each node's fsync of a log entry until two nodes have begun theirs. A

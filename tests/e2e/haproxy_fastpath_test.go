@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/stubrouter"
+	"stockade/tests/harness/stubrouter"
 )
 
 // TestHAProxyTakesFastPath sends each request on a new connection. HAProxy must still reuse its own connections.

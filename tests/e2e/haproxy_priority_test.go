@@ -7,10 +7,10 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/stubrouter"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/stubrouter"
 )
 
 // TestHAProxyServesConfirmationsFirst occupies all connections for reservations. Actions must pass nevertheless. The

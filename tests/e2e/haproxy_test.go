@@ -18,15 +18,15 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
-	"stockade/internal/testutil/stubrouter"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
+	"stockade/tests/harness/stubrouter"
 )
 
 // routerSlots is the number of concurrent requests that the two routers allow together after the edit fewSlots.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // machineDiskSize is the size of a machine's disk. The disk is in memory, because slow fsyncs on a busy host would

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testseed"
+	"stockade/tests/harness/proctest"
 )
 
 func TestMain(m *testing.M) { proctest.Main(m) }

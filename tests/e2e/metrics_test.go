@@ -9,7 +9,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
-	"stockade/internal/testutil/apitest"
+	"stockade/tests/harness/apitest"
 )
 
 // metricSeries is one series of a counter or a gauge.

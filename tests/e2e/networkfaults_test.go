@@ -18,12 +18,12 @@ import (
 	"time"
 
 	"stockade/internal/sleep"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // This file has the faults of TestMachineFaults in which a node or a connection half works. They check outcomes, and

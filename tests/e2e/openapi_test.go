@@ -16,13 +16,13 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/openapitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/shard"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // openAPIChecker sends requests to a running cluster, and checks every response against the OpenAPI document that

@@ -14,8 +14,8 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
+	"stockade/tests/harness/proctest"
 )
 
 // operationsPages lists the pages under docs whose commands run on a production cluster, in the order in

@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
-	"stockade/internal/testutil/stubrouter"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
+	"stockade/tests/harness/stubrouter"
 )
 
 // lastingOutageTimeout is the time after which buyers who still wait count as never served. Recovery normally takes

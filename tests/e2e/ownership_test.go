@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/suite"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/tests/harness/proctest"
 )
 
 // TestFileOwnedByRoot checks that a node reports a file that belongs to another user as a permission problem, and

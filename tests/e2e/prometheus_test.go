@@ -21,14 +21,14 @@ import (
 	"stockade/deploy/dashboards"
 	"stockade/internal/certs"
 	"stockade/internal/testutil/alertrules"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/client"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestPrometheusFiles validates the shipped Prometheus files, and tests the alerts against synthetic series.

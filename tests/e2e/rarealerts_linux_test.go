@@ -20,13 +20,13 @@ import (
 	"time"
 
 	"stockade/internal/platform"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
 	"stockade/router/diagnose"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestRareAlerts injects faults that are slow or hard to cause into a cluster under load, and expects the alert for

@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestDataFromFirstRelease continues with data that the first release wrote: data directories, a backup, and the

@@ -17,12 +17,12 @@ import (
 	"time"
 
 	"stockade/cmd/stockade/inspect"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 var update = flag.Bool("update", false, "rewrite the release fixtures in testdata/releases")

@@ -21,7 +21,6 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/memnet"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
@@ -32,6 +31,7 @@ import (
 	"stockade/shard"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/proctest"
 )
 
 // These constants name the contents of a release fixture, which is a zip file.

@@ -10,9 +10,9 @@ import (
 	"sync"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/proctest"
 )
 
 // release is a released version of Stockade.

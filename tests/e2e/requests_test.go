@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // sendWithRetries sends a request to each node in turn, until a response has a status other than 429, 503 and 504.

@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/apitest"
 )
 
 // reserveWithoutRetries reserves single units until during returns, and returns their number. It never retries a

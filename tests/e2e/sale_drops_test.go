@@ -15,9 +15,9 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
+	"stockade/tests/harness/proctest"
 )
 
 const (

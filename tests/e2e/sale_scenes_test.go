@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
 )
 
 // sceneAttempts is how often a scene may be spoiled, as it is when a busy machine lets a reservation expire.

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // These values repeat the catalog of the example shop.

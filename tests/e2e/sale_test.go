@@ -10,9 +10,9 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/proctest"
 )
 
 // TestSaleWithFailover sells out a SKU on three real nodes, and kills the leader in the middle of the sale. Every unit

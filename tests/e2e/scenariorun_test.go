@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // scenarioDriver runs the scenarios against a cluster, one step at a time. A test upgrades the cluster between the

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // progressReadTimeout limits one read of the cluster status, which takes a second while a node is down.

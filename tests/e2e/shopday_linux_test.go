@@ -15,13 +15,13 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 const (

@@ -15,11 +15,11 @@ import (
 	"sync"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // modelShop is one shop of TestShopDay. It performs one operation at a time, so that its model can predict each

@@ -10,10 +10,10 @@ import (
 	"syscall"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestSecondSignal blocks the graceful shutdown of "stockade dev" with a request that never ends. The readiness

@@ -9,7 +9,7 @@ import (
 
 	"stockade/bench"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 const (

@@ -8,11 +8,11 @@ import (
 	"path/filepath"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/client"
+	"stockade/tests/harness/apitest"
 )
 
 // maxExporterLagSeconds is the lag up to which an exporter counts as up to date.

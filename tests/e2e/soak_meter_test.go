@@ -12,8 +12,8 @@ import (
 
 	"github.com/prometheus/procfs"
 
-	"stockade/internal/testutil/apitest"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // minSoakWindows is the smallest number of windows that can show whether a resource levels off.

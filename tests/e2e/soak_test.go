@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 const (

@@ -9,13 +9,13 @@ import (
 	"testing"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestStockAlertEvents sells a SKU on all shards, and expects the events for low stock, sold out and back in stock,

@@ -13,12 +13,12 @@ import (
 
 	"stockade/cmd/stockade/server"
 	"stockade/internal/certs"
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/client"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // createCertificates creates a certificate in dir for the name and the address of each process.

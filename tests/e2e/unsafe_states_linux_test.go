@@ -12,13 +12,13 @@ import (
 	"syscall"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // TestUnsafeStates puts a cluster into states in which all its processes keep running, but sales are not safe. Each case

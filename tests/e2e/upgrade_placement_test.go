@@ -7,7 +7,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // replicaHosts returns the nodes that have the given replica, from 0 to 2, of any active shard. When those nodes

@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/client"
+	"stockade/tests/harness/proctest"
 )
 
 // TestSaleSellsOutDuringUpgrade runs a sale across each step of a rolling upgrade from format 6, whose leaders read

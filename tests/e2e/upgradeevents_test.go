@@ -13,11 +13,11 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
 	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/proctest"
 )
 
 // These constants bound how long a test reads an event stream. A busy machine needs more than the minimum.

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"stockade/allocator"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
+	"stockade/tests/harness/ledgertest"
 )
 
 // These files implement a deterministic simulator of a whole cluster. It runs the real Schedulers, outbox Senders and

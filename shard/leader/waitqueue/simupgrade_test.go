@@ -5,9 +5,9 @@ import (
 	"math/rand/v2"
 
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
+	"stockade/tests/harness/ledgertest"
 )
 
 // This file simulates clusters that start in an older format, and their upgrades.

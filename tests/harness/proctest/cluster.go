@@ -8,8 +8,8 @@ import (
 	"syscall"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/clitest"
+	"stockade/tests/harness/apitest"
 )
 
 // ActiveShardCount is the number of active shards in the cluster of StartCluster. It is the default number of shards.

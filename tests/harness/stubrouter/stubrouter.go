@@ -12,7 +12,7 @@ import (
 
 	"stockade/internal/certs"
 	"stockade/internal/testutil/clitest"
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // Start is like StartWithHandlers, but the stubs pass POST requests to reserve, and respond to other requests

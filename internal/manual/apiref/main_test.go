@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	specPath     = "../../router/httpapi/openapi.json"
-	referenceDir = "../reference"
+	specPath     = "../../../router/httpapi/openapi.json"
+	referenceDir = "../../../docs/reference"
 )
 
 func loadSpec(t *testing.T) *spec {
@@ -42,11 +42,11 @@ func TestReferenceIsCurrent(t *testing.T) {
 	want, got := readPages(t, dir), readPages(t, referenceDir)
 	for name := range want {
 		if got[name] != want[name] {
-			t.Errorf("docs/reference/%s is out of date: run go generate ./docs", name)
+			t.Errorf("docs/reference/%s is out of date: run go generate ./internal/manual", name)
 		}
 	}
 	if len(got) != len(want) {
-		t.Errorf("docs/reference has %d pages, want %d: run go generate ./docs", len(got), len(want))
+		t.Errorf("docs/reference has %d pages, want %d: run go generate ./internal/manual", len(got), len(want))
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/text/language"
 	"golang.org/x/text/message"
 
-	"stockade/docs"
+	"stockade/internal/manual"
 )
 
 var fieldTableHeadings = []string{"Field", "Type", "Description"}
@@ -34,7 +34,7 @@ func (r *renderer) objectsPage() string {
 	})
 	var index []string
 	for _, name := range names {
-		index = append(index, fmt.Sprintf("[%s](#%s)", name, docs.Anchor(name)))
+		index = append(index, fmt.Sprintf("[%s](#%s)", name, manual.Anchor(name)))
 	}
 	p.add(strings.Join(index, " ·\n"))
 	for _, name := range names {
@@ -48,7 +48,7 @@ func (r *renderer) objectsPage() string {
 // objectLink returns a link to a named object and ensures that the objects page describes it.
 func (r *renderer) objectLink(name string) string {
 	r.linkedObjects[name] = true
-	return fmt.Sprintf("[%s](%s#%s)", name, objectsPage, docs.Anchor(name))
+	return fmt.Sprintf("[%s](%s#%s)", name, objectsPage, manual.Anchor(name))
 }
 
 // fieldRows returns a table row for each field of an object. The fields of unnamed nested

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"stockade/docs"
+	"stockade/internal/manual"
 )
 
 const (
@@ -15,7 +15,7 @@ const (
 	objectsPage  = "objects.md"
 	webhooksPage = "webhooks.md"
 
-	generatedNotice = `<!-- Generated from router/httpapi/openapi.json by "go generate ./docs". Do not edit. -->`
+	generatedNotice = `<!-- Generated from router/httpapi/openapi.json by "go generate ./internal/manual". Do not edit. -->`
 
 	createExampleSKUsCommand = `curl http://127.0.0.1:8401/v1/skus/import -H 'Content-Type: text/csv' --data-binary 'sku,on_hand
 mug,500
@@ -114,10 +114,10 @@ func (s *spec) operationsByTag() (map[string][]operation, error) {
 	return byTag, nil
 }
 
-func resourcePageName(tagName string) string { return docs.Anchor(tagName) + ".md" }
+func resourcePageName(tagName string) string { return manual.Anchor(tagName) + ".md" }
 
 func (op operation) link() string {
-	return fmt.Sprintf("[`%s`](%s#%s)", op.heading(), resourcePageName(op.Tags[0]), docs.Anchor(op.heading()))
+	return fmt.Sprintf("[`%s`](%s#%s)", op.heading(), resourcePageName(op.Tags[0]), manual.Anchor(op.heading()))
 }
 
 // newLinkReplacer returns a replacer that turns mentions of operations, and of pages of the manual, into links.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/internal/testutil/apitest"
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/tests/harness/apitest"
 )
 
 // StartServer runs a command until the test ends, and waits until a GET request for path returns 200. If the test

@@ -57,7 +57,7 @@ func goClientMethods() []string {
 func definedMethods(t *testing.T, file, pattern string) []string {
 	t.Helper()
 	var names []string
-	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(readText(t, "../../router/client/"+file), -1) {
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(readText(t, "../../../router/client/"+file), -1) {
 		names = append(names, match[1])
 	}
 	return names

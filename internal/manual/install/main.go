@@ -6,7 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"stockade/docs"
+	"stockade/internal/manual"
 )
 
 func main() {
@@ -21,8 +21,8 @@ func main() {
 }
 
 func install(dir string) error {
-	for _, name := range docs.Names() {
-		content, err := docs.ReadFile(name)
+	for _, name := range manual.Names() {
+		content, err := manual.ReadFile(name)
 		if err != nil {
 			return err
 		}

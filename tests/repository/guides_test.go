@@ -1,4 +1,4 @@
-package stockade_test
+package repository
 
 import (
 	"html"

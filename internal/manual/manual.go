@@ -1,10 +1,10 @@
-// Package docs provides the manual that the admin port serves and that the Linux packages install.
+// Package manual provides the manual that the admin port serves and that the Linux packages install.
 //
 // The manual has the files of stockade.ManualSources. The contents of the directory docs are at its top, and every other
 // file has its path in the repository. Links are adjusted to that layout.
-package docs
+package manual
 
-//go:generate go run ./apiref ../router/httpapi/openapi.json reference
+//go:generate go run ./apiref ../../router/httpapi/openapi.json ../../docs/reference
 
 import (
 	"fmt"

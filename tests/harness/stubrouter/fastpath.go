@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"stockade/internal/testutil/proctest"
+	"stockade/tests/harness/proctest"
 )
 
 // FastPathChecker fails a test for each POST request that a router would pass from its event loop to net/http.

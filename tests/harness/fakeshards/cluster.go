@@ -12,12 +12,12 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
-	"stockade/internal/testutil/ledgertest"
 	"stockade/internal/testutil/simtime"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/raftfsm/format/formattest"
 	"stockade/shard/shardrpc"
+	"stockade/tests/harness/ledgertest"
 )
 
 // Cluster is a fake cluster that applies one command at a time. If a shard has too few units for a command, it

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"stockade/docs"
+	"stockade/internal/manual"
 	"stockade/internal/testutil/linktest"
 )
 
@@ -30,7 +30,7 @@ func installPages(t *testing.T) (fs.FS, map[string]string) {
 		if err != nil {
 			return err
 		}
-		html, err := docs.Render(markdown)
+		html, err := manual.Render(markdown)
 		pages[name] = string(html)
 		return err
 	})
@@ -55,7 +55,7 @@ func TestUsersNeedNoRepository(t *testing.T) {
 	omitted := regexp.MustCompile(`<code>([^<]*)</code> \(?in the source repository\)`)
 	_, pages := installPages(t)
 	for name, html := range pages {
-		if _, err := os.Stat("../" + name); err != nil {
+		if _, err := os.Stat("../../../docs/" + name); err != nil {
 			continue
 		}
 		for _, match := range omitted.FindAllStringSubmatch(html, -1) {

@@ -1,5 +1,5 @@
 // Command apiref generates the API reference in docs/reference from the OpenAPI document.
-// Run it with "go generate ./docs".
+// Run it with "go generate ./internal/manual".
 package main
 
 import (

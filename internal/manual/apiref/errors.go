@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"slices"
 
-	"stockade/docs"
+	"stockade/internal/manual"
 )
 
 // commonErrorResponseNames names the response components whose errors the index page describes once, by status.
@@ -71,7 +71,7 @@ func (r *renderer) addErrors(p *page, op operation) {
 func (r *renderer) addErrorTable(p *page, all []apiError) {
 	var rows [][]string
 	for _, e := range all {
-		code := fmt.Sprintf("[`%s`](../errors.md#%s)", e.code, docs.Anchor(e.code))
+		code := fmt.Sprintf("[`%s`](../errors.md#%s)", e.code, manual.Anchor(e.code))
 		rows = append(rows, []string{e.status, code, r.linkReplacer.Replace(e.cause)})
 	}
 	p.addTable([]string{"Status", "Code", "Cause"}, rows)

@@ -1,41 +1,42 @@
-package stockade_test
+package repository
 
 import (
 	"io/fs"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"stockade/docs"
+	"stockade/internal/manual"
 	"stockade/internal/testutil/linktest"
 )
 
 // These tests enforce the rules of the repository for which .golangci.yml has no linter.
+
+var root = os.DirFS("../..")
 
 // readRepositoryFiles returns the content of every file except Git data, build output and dependencies, by its path
 // from the root.
 func readRepositoryFiles(t *testing.T) map[string]string {
 	t.Helper()
 	files := make(map[string]string)
-	err := filepath.WalkDir(".", func(name string, entry fs.DirEntry, err error) error {
+	err := fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
 		// In a linked worktree, .git is a file instead of a directory.
 		if slices.Contains([]string{".git", "bin", "dist", "node_modules"}, entry.Name()) {
 			if entry.IsDir() {
-				return filepath.SkipDir
+				return fs.SkipDir
 			}
 			return nil
 		}
 		if !entry.Type().IsRegular() {
 			return nil
 		}
-		text, err := os.ReadFile(name)
-		files[filepath.ToSlash(name)] = string(text)
+		text, err := fs.ReadFile(root, name)
+		files[name] = string(text)
 		return err
 	})
 	if err != nil || files["go.mod"] == "" {
@@ -52,7 +53,7 @@ func renderedPages(t *testing.T) map[string]string {
 		if !strings.HasSuffix(name, ".md") {
 			continue
 		}
-		html, err := docs.Render([]byte(text))
+		html, err := manual.Render([]byte(text))
 		if err != nil {
 			t.Fatalf("cannot render %s: %v", name, err)
 		}
@@ -64,7 +65,7 @@ func renderedPages(t *testing.T) map[string]string {
 // TestDocumentLinks finds links in Markdown files to files and sections that do not exist.
 func TestDocumentLinks(t *testing.T) {
 	linktest.Check(t, renderedPages(t), func(name string) error {
-		_, err := os.Stat(name)
+		_, err := fs.Stat(root, name)
 		return err
 	})
 }
@@ -78,6 +79,8 @@ func TestLinksOfReleases(t *testing.T) {
 		"operations/backups.md", "operations/deployment.md", "operations/kubernetes.md", "operations/monitoring.md",
 		"operations/recovery.md#stale-disks", "operations/scaling.md", "operations/sizing.md", "operations/upgrades.md",
 		"runbooks/StockadeFollowerStuck.md", "selling/events.md#webhooks",
+		"clients.md", "guides/deploy.md", "guides/flash-sale.md", "operations/exporter.md",
+		"operations/recovery.md#replace-a-node", "staff/console.md",
 	} {
 		name, anchor, _ := strings.Cut(link, "#")
 		if html, exists := pages["docs/"+name]; !exists || anchor != "" && !linktest.HasSection(html, anchor) {
@@ -105,7 +108,7 @@ func TestManualContents(t *testing.T) {
 // TestVirtualTimeUsesSimtime finds tests that start virtual time in a way that can crash the race detector.
 func TestVirtualTimeUsesSimtime(t *testing.T) {
 	for name, text := range readRepositoryFiles(t) {
-		if !strings.HasSuffix(name, "_test.go") || name == "tidy_test.go" {
+		if !strings.HasSuffix(name, "_test.go") || name == "tests/repository/tidy_test.go" {
 			continue
 		}
 		if strings.Contains(text, "synctest.Test(") {
