@@ -218,6 +218,7 @@ func TestBackupFromAnyNode(t *testing.T) {
 // TestBackupAndRestoreCommands takes a backup, verifies it and restores it into a new cluster of a different size.
 // The new cluster must replay a request that was completed before the backup.
 func TestBackupAndRestoreCommands(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dev := func(more ...string) addresses {
 		return startCLI(t, clitest.WithFreePortFlags(append([]string{"dev", "--seed", "none"}, more...)...)...).addrs
 	}

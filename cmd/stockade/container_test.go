@@ -10,12 +10,15 @@ import (
 	"testing"
 
 	mozilla "golang.org/x/crypto/x509roots/fallback/bundle"
+
+	"stockade/internal/testutil/suite"
 )
 
 // TestBareGossipAddress checks that --gossip-advertise accepts a pod address as Kubernetes provides it, without a
 // port and without brackets for IPv6. The router becomes ready only if it reaches the node at the advertised
 // address.
 func TestBareGossipAddress(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, ip := range []string{"127.0.0.1", "::1"} {
 		t.Run(ip, func(t *testing.T) {
 			l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(ip, "0"))

@@ -285,6 +285,7 @@ func TestDevReusesStoredSettings(t *testing.T) {
 }
 
 func TestDevWithFiveReplicas(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dir := filepath.Join(t.TempDir(), "data")
 	devWith := func(flags ...string) []string {
 		return append(clitest.WithFreePortFlags("dev", "--data-dir", dir, "--shards", "1"), flags...)

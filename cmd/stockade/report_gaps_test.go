@@ -8,10 +8,12 @@ import (
 	"github.com/xuri/excelize/v2"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 )
 
 // TestReportsWarnAfterRestore checks the commands and their workbooks. A backup contains no sales history.
 func TestReportsWarnAfterRestore(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const warning = "may be missing, because the history of that period is incomplete"
 	useNewCluster := func() {
 		t.Setenv("STOCKADE_OPS_URL", "http://"+startCLI(t, clitest.WithFreePortFlags("dev", "--seed", "none", "--nodes", "1")...).addrs.Ops)

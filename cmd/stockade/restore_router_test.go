@@ -9,12 +9,14 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/tests/harness/apitest"
 )
 
 // TestRunningRouterReplaysRestoredKeys restores a backup while a standalone router is running. The router must switch to
 // the backup's hash secret, or it would not recognize a retry.
 func TestRunningRouterReplaysRestoredKeys(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	startCluster := func() addresses {
 		cluster := startCLI(t, clitest.WithFreePortFlags("dev", "--seed", "none", "--nodes", "1")...).addrs
 		t.Setenv("STOCKADE_OPS_URL", "http://"+cluster.Ops)

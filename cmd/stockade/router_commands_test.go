@@ -11,11 +11,13 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/httpapi/problems"
 )
 
 // TestCommandsThroughRouter runs the commands that must contact other processes than the one in --ops-url.
 func TestCommandsThroughRouter(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	useNewCluster := func() {
 		node := startCLI(t, clitest.WithFreePortFlags("dev", "--seed", "none", "--nodes", "1")...).addrs
 		router := startCLI(t, "router", "--initial-cluster", "n1="+node.Peer, "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0").addrs

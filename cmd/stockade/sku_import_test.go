@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"stockade/cmd/stockade/commands/skucmd"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
@@ -92,6 +93,7 @@ func TestLargePolicyImportStaysUndoable(t *testing.T) {
 // TestImportInBatches imports more rows than fit in one batch into an older release. The fake node drops its first
 // response, and reports a shard as unavailable for one row until the third request.
 func TestImportInBatches(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	var file strings.Builder
 	file.WriteString("SKU;Text;Stock\nbad;;2,5\n")
 	for i := range skucmd.MaxImportBatchRows + 2 {

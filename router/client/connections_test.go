@@ -142,6 +142,7 @@ func TestBusyNodeGetsNoFurtherHandshakes(t *testing.T) {
 // TestColdBurstSucceeds sends bursts over a round trip of 10 ms. Each needs most of the timeout, or more connections
 // than the client can open within it.
 func TestColdBurstSucceeds(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const roundTrip = 10 * time.Millisecond
 	wait := func(ms int64) func(context.Context, *Client) error {
 		return func(ctx context.Context, c *Client) error {

@@ -14,6 +14,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
@@ -189,6 +190,7 @@ func TestHandoverWaitsForNewReplicas(t *testing.T) {
 
 // TestHandoverOfManyPages gives one node data that needs several pages and requests of each kind.
 func TestHandoverOfManyPages(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	simtime.Test(t, func(t *testing.T) {
 		c := newShrinkingCluster(t)
 		now := time.Now().Unix()

@@ -309,6 +309,7 @@ func TestEachRejectedSKUHasItsOwnReason(t *testing.T) {
 }
 
 func TestUndoSaysWhatGoesOnSale(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for action, want := range map[string]string{
 		`"paused":true`: "&{3 13 [{mug 10} {cup 3} {kit 0}]}",
 		`"rules":{"sale_starts_at":"2131-01-01T00:00:00Z"}`: "&{3 13 [{mug 10} {cup 3} {kit 0}]}",

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/router/console"
 	"stockade/router/history"
@@ -45,6 +46,7 @@ func TestConsoleListsDraws(t *testing.T) {
 }
 
 func TestFinishedDrawsDoNotHideAScheduledDraw(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		for i := range 1000 {

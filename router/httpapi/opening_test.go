@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -110,6 +111,7 @@ func TestImportAddsUpOpeningsAndKeepsOtherWarnings(t *testing.T) {
 }
 
 func TestResumeWarnsIfTurnsPassedDuringThePause(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for events, warns := range map[string]bool{
 		"pause":                       true,
 		"pause wait":                  true,

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
 )
@@ -30,6 +31,7 @@ func TestAdmission(t *testing.T) {
 
 // TestVisitorsWaitForAllocatedUnits checks more_later for a SKU whose last units are allocated to another SKU.
 func TestVisitorsWaitForAllocatedUnits(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for i := range 2 * shardCount { // This covers targets on the source's anchor shard and on other shards.
 		h := newHarness(t)
 		wantMoreLater := func(when, sku string, want bool) {

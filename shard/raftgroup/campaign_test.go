@@ -13,6 +13,7 @@ import (
 
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 )
 
 // failoverRig is a group with a leader, on links whose delay a test can change.
@@ -78,6 +79,7 @@ func (r *failoverRig) expectOnlyTerm(successor *testReplica) {
 const onTime = 530 * time.Millisecond
 
 func TestOneElectionFollowsOneFault(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	groups := map[string]struct {
 		replicas      int
 		losesFollower bool

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"stockade/internal/sleep"
+	"stockade/internal/testutil/suite"
 )
 
 // recordingProxy is a proxy for a member's gossip port that records all traffic.
@@ -153,6 +154,7 @@ func (w *recordingProxy) replay(times int) (packets, streams int) {
 // leads and leaves, and replays it. Dead members must stay dead, newer terms must stay, and
 // memory must not grow.
 func TestReplayedBytesChangeNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for _, encrypted := range []bool{false, true} {
 		t.Run(fmt.Sprint("sealed=", encrypted), func(t *testing.T) {
 			w := newRecordingProxy(t)
