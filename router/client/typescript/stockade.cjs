@@ -207,7 +207,8 @@ class Client {
       }
       if (isRejection(answer) || !(await this.#prepareRetry(call, answer))) break
     }
-    throw failure(failed, { unknown, key: item?.key ?? composed?.headers['Idempotency-Key'] })
+    // Most calls of a drop end here, and a throw statement costs more CPU time than a rejected promise.
+    return Promise.reject(failure(failed, { unknown, key: item?.key ?? composed?.headers['Idempotency-Key'] }))
   }
 
   /**
