@@ -177,3 +177,29 @@ pcntl_wait($status);`
 		t.Errorf("the check ended in %q, want only in the parent", got)
 	}
 }
+
+// TestPHPRecoveryCheckOfRareCaller lets a node give up on a TLS handshake that the script does not advance.
+func TestPHPRecoveryCheckOfRareCaller(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	_, env := startRecoveringNodes(t)
+	const script = phpPrelude + `
+require "$source/RecoveryCheck.php";
+$node = stream_socket_server('tcp://127.0.0.1:0');
+$options = [CURLOPT_URL => 'https://' . stream_socket_get_name($node, false), CURLOPT_PROXY => ''];
+$result = null;
+Stockade\RecoveryCheck::start($options, function (...$arguments) use (&$result): void {
+    $result = $arguments;
+});
+Stockade\RecoveryCheck::advanceAll();
+fclose(stream_socket_accept($node));
+while ($result === null) {
+    sleep(3);
+    Stockade\RecoveryCheck::advanceAll();
+}
+echo json_encode($result);`
+	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: env}
+	if got, want := string(shell.Run("php", []byte(script))), "[0,true]"; got != want {
+		t.Errorf("the check ended with %s, want %s, which blames the script's pause", got, want)
+	}
+}

@@ -364,8 +364,9 @@ abstract class Client
         }
         [$url, $headers] = $this->compose('GET', self::RECOVERY_CHECK_PATH, ['consistency' => 'strong']);
         $options = $this->options($node, $url) + [\CURLOPT_HTTPHEADER => $headers];
-        RecoveryCheck::start($options, function (int $status) use ($node): void {
-            if (\intdiv($status, 100) === 2 || self::isRejection(self::answer($status, [], ''))) {
+        RecoveryCheck::start($options, function (int $status, bool $wasTooSlow) use ($node): void {
+            // A script that calls rarely cannot finish a TLS handshake in time, but learns that the node is running.
+            if ($wasTooSlow || \intdiv($status, 100) === 2 || self::isRejection(self::answer($status, [], ''))) {
                 $this->selector->returnTo($node);
             }
         });

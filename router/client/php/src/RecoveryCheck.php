@@ -19,6 +19,10 @@ final class RecoveryCheck
     /** A script that ends during a check polls it for 250 ms. A short web request would otherwise never finish one. */
     private const FINAL_POLLS = 125;
     private const POLL_MICROSECONDS = 2000;
+    /** After a pause of this many seconds between two steps, a healthy node may have given up on the connection. */
+    private const LONG_PAUSE = 2;
+    /** The results with which cURL reports that the node has closed the connection. A frozen node never does that. */
+    private const CLOSED = [\CURLE_SSL_CONNECT_ERROR, \CURLE_GOT_NOTHING, \CURLE_SEND_ERROR, \CURLE_RECV_ERROR];
 
     /** @var array<int, self> */
     private static array $running = [];
@@ -26,8 +30,9 @@ final class RecoveryCheck
     private readonly \CurlMultiHandle $transfer;
     private readonly int $process;
     private bool $hasEnded = false;
+    private ?float $advancedAt = null;
 
-    /** @param \Closure(int): void $onEnd */
+    /** @param \Closure(int, bool): void $onEnd */
     private function __construct(private readonly \CurlHandle $request, private readonly \Closure $onEnd)
     {
         $this->process = self::currentProcess();
@@ -43,7 +48,8 @@ final class RecoveryCheck
 
     /**
      * @param array<int, mixed> $curlOptions The options of the request.
-     * @param \Closure(int): void $onEnd Receives the status of the response, or 0 if the request has failed.
+     * @param \Closure(int, bool): void $onEnd Receives the status of the response, or 0 if the request has failed.
+     *     The second argument is true if the node has closed the connection after a long pause of this script.
      */
     public static function start(array $curlOptions, \Closure $onEnd): void
     {
@@ -85,10 +91,15 @@ final class RecoveryCheck
             $this->hasEnded = true; // A forked child must neither take its parent's response nor wait for it.
             return;
         }
+        $now = \microtime(true);
+        $pause = $now - ($this->advancedAt ?? $now);
+        $this->advancedAt = $now;
         \curl_multi_exec($this->transfer, $isRunning);
         if (!$isRunning) {
             $this->hasEnded = true;
-            ($this->onEnd)(\curl_getinfo($this->request, \CURLINFO_RESPONSE_CODE));
+            $result = \curl_multi_info_read($this->transfer)['result'] ?? null;
+            $wasTooSlow = $pause >= self::LONG_PAUSE && \in_array($result, self::CLOSED, true);
+            ($this->onEnd)(\curl_getinfo($this->request, \CURLINFO_RESPONSE_CODE), $wasTooSlow);
         }
     }
 }
