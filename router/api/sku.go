@@ -179,7 +179,8 @@ func (r *PatchSKURequest) Validate() (errs []FieldError) {
 		errs = append(errs, FieldAtf("/default_ttl_seconds", "must not exceed the maximum TTL, which is %d seconds", r.MaxTTLSeconds))
 	}
 	if r.SaleEndsAt != 0 && r.SaleStartsAt >= r.SaleEndsAt {
-		errs = append(errs, FieldAt("/sale_ends_at", "must be later than the start of the sale"))
+		errs = append(errs, FieldAt("/sale_ends_at", "must be later than the start of the sale: "+
+			"move or remove the end, or pause the SKU to call off a scheduled sale"))
 	}
 	for _, f := range r.restrictedFields() {
 		switch {

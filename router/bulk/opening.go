@@ -93,12 +93,12 @@ func (o *openings) add(before, after *forecast) {
 	}
 	cause := opening.Check(before.sale(), after.sale(), api.TimeOf(after.stock.AsOf))
 	o.report.Add(cause, after.sku(), after.reservableUnits())
-	if cause == opening.None && before.stock.Anchor.Policy.IsBundle && before.paused && after.isOpen() {
+	if cause == opening.None && before.stock.Anchor.Policy.IsBundle && !before.isOpen() && after.isOpen() {
 		o.resumedBundles = append(o.resumedBundles, before)
 	}
 }
 
-// finishRound reads and checks the components of the resumed bundles.
+// finishRound reads and checks the components of the resumed or reopened bundles.
 func (o *openings) finishRound(ctx context.Context, r *router.Router) error {
 	bundlesByComponent := make(map[allocator.SKU][]*forecast)
 	for _, bundle := range o.resumedBundles {

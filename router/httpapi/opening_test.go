@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
@@ -147,6 +148,19 @@ func TestUndoOfABundlePauseWarnsAboutTheComponents(t *testing.T) {
 	h := newDrawHarness(t)
 	change := h.postBulk("", `{"skus":["kit"],"paused":true}`)
 	h.wantWarning("the undo", h.previewAndUndo(change, 1, 0, 0).Warning, "the draw of a component")
+}
+
+func TestReopeningAfterACompleteDrawWarns(t *testing.T) {
+	for _, sku := range []string{"shoe-41", "kit"} {
+		h := newDrawHarness(t)
+		h.advanceTo(drawEnd + 2000)
+		end := (drawEnd + 1000).Time().Format(time.RFC3339Nano)
+		h.do("PATCH", "/v1/skus/"+sku, `{"sale_ends_at":"`+end+`"}`).wantStatus(http.StatusOK)
+		check := h.checkChange(`{"all":true,"rules":{"sale_ends_at":"2999-01-01T00:00:00Z"}}`)
+		h.wantWarning("a later end", check.Warning, "1 SKU ("+sku+") back on sale")
+		check = h.checkChange(`{"all":true,"rules":{"sale_starts_at":"2999-01-01T00:00:00Z","sale_ends_at":null}}`)
+		h.wantWarning("a future start", check.Warning, "")
+	}
 }
 
 func TestRemovingRequireTokenWarns(t *testing.T) {

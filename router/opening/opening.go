@@ -39,8 +39,8 @@ const (
 	None              Cause = iota
 	OpensEarly              // The start is removed or is not in the future, or a running draw is shortened or removed.
 	RemovesDraw             // A sale that starts in the future loses its draw.
-	InterruptedDraw         // Sales continue after turns have passed during a pause, during a stop or after the end.
-	InterruptedBundle       // A bundle is resumed after turns have passed in the draw of a component.
+	InterruptedDraw         // Sales resume after turns have passed, or an ended sale with a draw reopens.
+	InterruptedBundle       // A bundle is resumed or reopened after turns have passed in the draw of a component.
 	SkipsWaitingRoom        // Reservations no longer need a purchase token.
 	causeCount
 )
@@ -57,11 +57,12 @@ func Check(before, after *Sale, now api.Time) Cause {
 	return cause
 }
 
-// CheckComponent is Check for resuming a paused bundle, whose buyers also need their turns for a component. It returns
-// None for a paused component, because the component's own resume admits the buyers.
+// CheckComponent is Check for opening a paused or ended bundle, whose buyers also need their turns for a component. For a
+// resume, it returns None if the component is paused, because the component's own resume admits the buyers.
 func CheckComponent(bundle, component *Sale, now api.Time) Cause {
 	inBundle := *component
-	inBundle.Paused = true
+	inBundle.SaleEndsAt = bundle.SaleEndsAt
+	inBundle.Paused = bundle.Paused
 	inBundle.PausedSince = bundle.PausedSince
 	if Check(&inBundle, component, now) == InterruptedDraw {
 		return InterruptedBundle
@@ -85,11 +86,11 @@ func checkSchedule(before, after *Sale, now api.Time) Cause {
 		return None
 	case after.SaleStartsAt != before.SaleStartsAt && (buyersWait || awaitsNextDrop):
 		return OpensEarly
-	case !buyersWait:
-		return None
-	case after.DrawSeconds < before.DrawSeconds:
+	case buyersWait && after.DrawSeconds < before.DrawSeconds:
 		return OpensEarly
-	case after.DrawSeconds != 0 && (hadEnded || resumes(before, after)):
+	case hadEnded && (before.DrawSeconds != 0 || after.DrawSeconds != 0):
+		return InterruptedDraw // Even after a complete draw, buyers may be waiting for the next one.
+	case buyersWait && after.DrawSeconds != 0 && resumes(before, after):
 		return InterruptedDraw
 	}
 	return None

@@ -121,7 +121,7 @@ func (b *browser) checkChangesBeforeSale() {
 	b.visit("/#/diary", `document.querySelectorAll('.diary button').length === 4`)
 	b.screenshotViewport("light-plan-diary")
 	b.clickContaining(".diary button", "Sale starts at")
-	b.waitForText("13,350 units of 300 SKUs will go on sale immediately.")
+	b.waitForText("13,350 units of the following SKUs will go on sale immediately.")
 	b.checkViewModes("undo")
 	b.clickButton("Cancel")
 	b.clickContaining(".diary button", "Max per buyer: 2")

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// checkWaitingBuyers mistypes the start of a draw, interrupts the draw in each way, and ends it.
+// checkWaitingBuyers mistypes the start of a draw, interrupts the draw in each way, ends it and restarts it.
 func (b *browser) checkWaitingBuyers() {
 	const units = "7 units of 1 SKU (racer)"
 	path := b.adminURL + "/v1/skus/racer"
@@ -95,4 +95,14 @@ func (b *browser) checkWaitingBuyers() {
 	b.clickButton("Save")
 	b.waitForMessage("racer updated: the sale has ended")
 	expectStatus("ended")
+
+	b.waitFor(`[...document.querySelectorAll('tbody tr')].some((row) => /racer.*ended/is.test(row.textContent))`)
+	b.selectShownSKUs()
+	b.chooseFromMenu(".chosen", "Set start")
+	b.clickButton("Save")
+	b.waitForText("is in the past")
+	b.fill("dialog [name=at]", "2099-01-05T20:00")
+	b.clickButton("Save")
+	b.waitForText("The end time was removed.")
+	expectStatus("not_open")
 }

@@ -304,8 +304,10 @@ func (s shopPage) checkGoneAfterPause() {
 	s.openProductPage()
 	s.waitForMinutes("#opening")
 	s.enter("di", "shoe-41")
-	s.waitForMinutes("#turn")
+	s.waitFor(`calls === 1`)
+	s.waitFor(fmt.Sprintf(`stockReads > %d && document.querySelector('#turn').hidden`, eval[int](s.browser, "stockReads")))
 	s.scheduleDraw(5 * time.Second)
+	s.waitFor(`document.querySelector('#opening').hidden`) // The last turn has passed.
 	s.waitForText("Sales are paused.")
 	s.callAPI(http.MethodPost, s.adminURL+"/v1/skus/shoe-41/resume", "", nil)
 	s.waitForText("Sorry, size 41 is gone.")

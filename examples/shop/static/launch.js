@@ -44,6 +44,7 @@ let rejection
 let wantsWaitlist = false
 let hasOrder = false
 let isCalling = false
+let isOpeningCheckout = false
 let timer = 0
 
 /** @returns {import('./view.js').Level | undefined} */
@@ -98,6 +99,7 @@ function startWaiting(isForWaitlist) {
 function stopWaiting(reason) {
   history.replaceState(null, '')
   plan = undefined
+  isOpeningCheckout = false
   rejection = reason && { reason, sku: view.chosenSku(), atMs: shopTime() ?? 0 }
 }
 
@@ -136,6 +138,7 @@ async function callShop(current) {
   isCalling = false
   if (result?.outcome === 'checkout') { // The buyer must see a reservation even after clicking "Stop waiting".
     stopWaiting()
+    isOpeningCheckout = true
     location.assign(`/checkouts/${result.checkout_id}`)
   } else if (plan === current) {
     planNextCall(current, result)
@@ -213,9 +216,9 @@ function takeStep(current, nowMs) {
 function describePlan({ step, mustCall }) {
   const level = chosenLevel()
   const size = view.sizeOf(view.chosenSku())
+  if (level?.is_paused) return 'Sales are paused. Keep this page open.'
   if (step === 'ask') return mustCall ? 'One moment, please.' : 'The draw has changed. Keep this page open for your new turn.'
   if (step === 'turn' && isChosenSizeGone()) return `Size ${size} is gone. Choose another size before your turn.`
-  if (level?.is_paused) return 'Sales are paused. Keep this page open.'
   if (step === 'retry') return 'The shop is busy. This page keeps trying.'
   if (level?.is_sold_out) return `Keep this page open. At your turn, it joins the waitlist for size ${size}.`
   return `Keep this page open. At your turn, it reserves size ${size} if enough pairs are left.`
@@ -255,8 +258,9 @@ function update() {
 
   const level = chosenLevel() ?? Object.values(stock).find((other) => other.opens_at_ms ?? other.draw_ends_at_ms)
   view.showOpening(hasEndedAt(level, nowMs) ? undefined : level, nowMs)
-  view.showTurn(plan?.step === 'turn' ? plan.callAtMs - nowMs : 0)
+  view.showTurn(plan?.step === 'turn' && !level?.is_paused ? plan.callAtMs - nowMs : 0)
   if (plan) view.showStatus(describePlan(plan), true)
+  else if (isOpeningCheckout) view.showStatus('One moment, please.', true)
   else view.showStatus(rejection ? describeRejection(rejection, nowMs) : '', false)
 
   const untilCallMs = plan && !isCalling ? plan.callAtMs - nowMs : COUNTDOWN_MS
@@ -326,6 +330,9 @@ view.form.addEventListener('change', () => {
 view.stopButton.addEventListener('click', () => {
   stopWaiting()
   update()
+})
+addEventListener('pagehide', () => {
+  isOpeningCheckout = false // The Back button can restore this page.
 })
 
 await poll()

@@ -11,6 +11,7 @@ import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
 import {confirmChange} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
+import {removeEndOption} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
 import {confirmUndo, describeShortfall} from './undo.js';
 import {ALLOW_SHORTFALL, throwFailedStop, withSalesWarning} from './wording.js';
@@ -167,11 +168,12 @@ async function endNow(/** @type {{select: object}} */ target) {
 }
 
 // timed sets when a sale opens or ends. To take that away is a choice of its own: half a time must not open a sale.
-// A start can have a draw.
+// A start can have a draw, and can remove the end.
 const timed = (key, verb, without) => (target) => ask({
   title: `Set sale ${verb} for ${target.name}`, send: 'Save', fields: [
     field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: inputTime(target.one?.[key])}),
     key === 'sale_starts_at' ? drawField({seconds: target.one?.draw_seconds, forSeveralSKUs: !target.one}) : endNowOption(),
+    key === 'sale_starts_at' ? removeEndOption(target.one ? [target.one] : target.summaries) : null,
     el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ` ${without}`),
   ],
   done(values) {
@@ -184,11 +186,13 @@ const timed = (key, verb, without) => (target) => ask({
     if (!at && !none) throw new Error('Enter a date and a time.');
     const draw = drawChange(values, target.one);
     const hasPassed = !none && new Date(at) < serverNow();
-    const changesOnlyDraw = at === stored && 'draw_seconds' in draw.rules;
+    const changesOnlyDraw = at === stored && 'draw_seconds' in draw.rules && !values.remove_end;
     if (hasPassed && !changesOnlyDraw) throw new Error(`${when(at)} is in the past. Enter a future time.`);
     // A bulk change rejects a start in the past, even if it is the stored one.
     const rules = hasPassed ? draw.rules : {[key]: none ? null : new Date(at).toISOString(), ...draw.rules};
-    return change(target, {rules}, none ? `updated: ${without.toLowerCase()}` : `scheduled to ${verb} ${when(at)}${draw.suffix}`);
+    const result = none ? `updated: ${without.toLowerCase()}` : `scheduled to ${verb} ${when(at)}${draw.suffix}`;
+    if (values.remove_end) return change(target, {rules: {...rules, sale_ends_at: null}}, `${result}. The end time was removed`);
+    return change(target, {rules}, result);
   },
 });
 

@@ -144,7 +144,7 @@ export function after(name) {
     text(when, describeRange(h));
     const took = Date.parse(h.sold_out_at) - 1000 * first.at;
     if (!isTracked(h)) text(lead, 'This SKU is not tracked, so it never sells out.');
-    else text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, after ${duration(took)}` : ''}.` : `${units(sum((r) => r.sold))} sold in this period.`);
+    else text(lead, h.sold_out_at ? `Sold out at ${stamp(h.sold_out_at)}${took > (h.step_seconds > 1 ? 10_000 * h.step_seconds : 0) ? `, ${duration(took)} after the first reservation request` : ''}.` : `${units(sum((r) => r.sold))} sold in this period.`);
     const step = duration(1000 * h.step_seconds);
     const most = h.data.reduce((a, b) => (b.held > a.held ? b : a));
     const totals = {...h, missed_demand: sum(missedDemand)};

@@ -39,12 +39,14 @@ function describeEffect({changed, same, deleted = 0}) {
 // saleNotices omits "Nothing will go on sale" if the undo admits waiting buyers to units that are already on sale, or later.
 function saleNotices(/** @type {{goes_on_sale: {skus: number}, warning?: string}} */ {goes_on_sale: onSale, warning}) {
   if (!warning) return [onSaleNotice(onSale)];
-  return [onSale.skus > 0 ? onSaleNotice(onSale) : null, openingNotice(warning)];
+  return [onSale.skus > 0 ? onSaleNotice(onSale, false) : null, openingNotice(warning)];
 }
 
-function onSaleNotice({skus, units: unitCount, examples}) {
+// onSaleNotice lists the units that go on sale. countsSKUs is false next to a warning, which also counts sold-out SKUs.
+function onSaleNotice({skus, units: unitCount, examples}, countsSKUs = true) {
   if (skus === 0) return el('p.notice', {}, 'Nothing will go on sale.');
-  const subject = unitCount > 0 ? `${units(unitCount)} of ${units(skus, 'SKU')}` : units(skus, 'SKU');
+  const listed = countsSKUs ? units(skus, 'SKU') : 'the following SKUs';
+  const subject = unitCount > 0 ? `${units(unitCount)} of ${listed}` : units(skus, 'SKU');
   const time = live.moment?.cluster.sales_stopped ? 'as soon as sales are resumed' : 'immediately';
   const items = examples.slice(0, MAX_LISTED_EXAMPLES)
     .map((example) => (example.units > 0 ? `${example.sku}: ${units(example.units)}` : example.sku));

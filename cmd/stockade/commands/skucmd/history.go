@@ -107,6 +107,7 @@ func showHistoryRows(w io.Writer, h *api.History) {
 	}
 	if h.SoldOutAt != 0 {
 		fmt.Fprintf(w, "\nSold out at %s\n", h.SoldOutAt.Time().Local().Format(time.DateTime))
+		fmt.Fprintln(w, "MISSED counts only rejections. It omits buyers who saw the sellout and sent no request.")
 	}
 	if h.EstimatedMissedDemand > 0 {
 		fmt.Fprintf(w, "Missed demand in the draw, in units: about %d (estimated from the time of the sellout)\n", h.EstimatedMissedDemand)
