@@ -134,7 +134,7 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 		default:
 			detail.Rejected++
 		}
-		c.Metrics.countBatchItems(c.route.op, code, 1)
+		c.Metrics.countBatchItems(c.route.op, c.recordedCode(code), 1)
 	}
 	return c.writeJSONOrFail(&response, nil)
 }
