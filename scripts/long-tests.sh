@@ -11,7 +11,7 @@
 set -uo pipefail
 scripts=$(dirname "${BASH_SOURCE[0]}")
 
-# This step runs the short tests of all packages, which skip the long tests on purpose.
+# This step runs the slow suite, which skips the tests of the full suite on purpose.
 step_with_expected_skips=test-paused
 progress_interval_seconds=60
 
