@@ -15,6 +15,7 @@ const abandonedRequestTimeout = time.Second
 type Pool struct {
 	transport *http.Transport
 	turns     chan struct{} // A semaphore for the requests that have been sent.
+	unsent    unsentReads
 }
 
 // NewPool returns a pool of up to size connections. The caller must call CloseIdleConnections after the last request.
@@ -22,7 +23,11 @@ func NewPool(size int, dial func(context.Context) (net.Conn, error)) *Pool {
 	transport := NewTransport(dial)
 	transport.MaxIdleConnsPerHost = size
 	transport.MaxConnsPerHost = size // The turns do not limit the dials, because a dial can outlast its request.
-	return &Pool{transport: transport, turns: make(chan struct{}, size)}
+	return &Pool{
+		transport: transport,
+		turns:     make(chan struct{}, size),
+		unsent:    unsentReads{byKey: make(map[string]*sharedRead)},
+	}
 }
 
 // CloseIdleConnections closes the connections that have no request.
@@ -42,6 +47,12 @@ func CallPooled[A any](ctx, reachable context.Context, p *Pool, path string, req
 	case <-reachable.Done():
 		return none, context.Cause(reachable)
 	}
+	return callInTurn[A](ctx, reachable, p, path, request)
+}
+
+// callInTurn sends a request for a caller that has a turn, and ends the turn when the connection is free again.
+func callInTurn[A any](ctx, reachable context.Context, p *Pool, path string, request any) (A, error) {
+	var none A
 	r, err := newRequest(ctx, path, request)
 	if err == nil {
 		err = context.Cause(ctx)
