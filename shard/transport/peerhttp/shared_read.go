@@ -3,6 +3,7 @@ package peerhttp
 import (
 	"context"
 	"sync"
+	"time"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
@@ -10,44 +11,36 @@ import (
 
 // CallShared is like CallPooled for a read. Identical reads that wait for a turn share one request, so that slow responses
 // do not limit their rate. The request is sent after all of them have started, so a linearizable read stays linearizable.
+// It lasts until their latest deadline, so a read without a deadline is not shared.
 func CallShared[A any](ctx, reachable context.Context, p *Pool, path string, request any) (response A, err error) {
+	deadline, hasDeadline := ctx.Deadline()
+	if !hasDeadline {
+		return CallPooled[A](ctx, reachable, p, path, request)
+	}
 	body, err := Encode(request)
 	if err != nil {
 		return response, err
 	}
-	send := func() (jsontext.Value, error) { return callInTurn[jsontext.Value](ctx, reachable, p, path, request) }
-	var document jsontext.Value
-	for isDecided := false; !isDecided; {
-		read := p.unsent.join(path + string(body))
-		document, isDecided, err = p.sendOrFollow(ctx, reachable, read, send)
-		p.unsent.leave(read)
-	}
-	if err == nil && document != nil {
-		err = json.Unmarshal(document, &response) // Each caller gets its own copy.
-	}
-	return response, err
-}
-
-// sendOrFollow sends the read if the caller is the first to get a turn, and otherwise waits for its response. The failure of
-// another caller's request decides nothing, because that caller may have had less time.
-func (p *Pool) sendOrFollow(
-	ctx, reachable context.Context, read *sharedRead, send func() (jsontext.Value, error),
-) (document jsontext.Value, isDecided bool, err error) {
+	read := p.unsent.join(path+string(body), deadline)
+	defer p.unsent.leave(read)
 	for turns := p.turns; ; turns = nil {
 		select {
 		case turns <- struct{}{}:
 			if p.unsent.take(read) {
-				read.document, read.err = send()
-				close(read.ended)
-				return read.document, true, read.err
+				go read.send(reachable, p, path, body) // It ends at the read's deadline at the latest.
+			} else {
+				<-p.turns
 			}
-			<-p.turns
 		case <-read.ended:
-			return read.document, read.err == nil, nil
+			if read.err != nil || read.document == nil {
+				return response, read.err
+			}
+			err = json.Unmarshal(read.document, &response) // Each caller gets its own copy.
+			return response, err
 		case <-ctx.Done():
-			return nil, true, context.Cause(ctx)
+			return response, context.Cause(ctx)
 		case <-reachable.Done():
-			return nil, true, context.Cause(reachable)
+			return response, context.Cause(reachable)
 		}
 	}
 }
@@ -56,9 +49,18 @@ func (p *Pool) sendOrFollow(
 type sharedRead struct {
 	key      string
 	callers  int           // unsentReads.mu guards it.
+	deadline time.Time     // unsentReads.mu guards it until the read is taken.
 	ended    chan struct{} // It is closed once the following fields are set.
 	document jsontext.Value
 	err      error
+}
+
+// send sends the request with a turn that the caller has obtained.
+func (r *sharedRead) send(reachable context.Context, p *Pool, path string, body jsontext.Value) {
+	ctx, cancel := context.WithDeadline(reachable, r.deadline)
+	defer cancel()
+	r.document, r.err = callInTurn[jsontext.Value](ctx, reachable, p, path, body)
+	close(r.ended)
 }
 
 // unsentReads has the reads that callers may still join. It is safe for concurrent use.
@@ -67,7 +69,7 @@ type unsentReads struct {
 	byKey map[string]*sharedRead
 }
 
-func (u *unsentReads) join(key string) *sharedRead {
+func (u *unsentReads) join(key string, deadline time.Time) *sharedRead {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	read := u.byKey[key]
@@ -76,6 +78,9 @@ func (u *unsentReads) join(key string) *sharedRead {
 		u.byKey[key] = read
 	}
 	read.callers++
+	if deadline.After(read.deadline) {
+		read.deadline = deadline
+	}
 	return read
 }
 

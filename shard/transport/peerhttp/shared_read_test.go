@@ -21,7 +21,7 @@ func TestWaitingReadsShareALaterRequest(t *testing.T) {
 	}{
 		"all are patient":     {time.Minute, []int64{1, 2, 2, 2}},
 		"a waiter gives up":   {500 * time.Millisecond, []int64{1, 0, 2, 2}},
-		"the sender gives up": {1500 * time.Millisecond, []int64{1, 0, 3, 3}},
+		"the sender gives up": {1500 * time.Millisecond, []int64{1, 0, 2, 2}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
