@@ -181,6 +181,13 @@ func checkSKUCommands(t *testing.T, ops string) {
 		{"audit demo --json", `"balanced":true`},
 	} {
 		r := runCLI(t, append([]string{"sku"}, strings.Fields(tc.args)...)...)
+		if opensEarly := tc.args == "put shoes --replace" || strings.Contains(tc.args, "--sale-starts-at= "); opensEarly {
+			var warning string
+			warning, r.Stderr, _ = strings.Cut(r.Stderr, "\n")
+			if !strings.Contains(warning, "50 units of 1 SKU (shoes) on sale ahead of schedule") {
+				t.Errorf("sku %s warned %q, want a warning about waiting buyers", tc.args, warning)
+			}
+		}
 		r.ExpectCodeAndStderr(t, exitOK)
 		if !strings.Contains(r.Stdout, tc.want) {
 			t.Errorf("the output of sku %s does not contain %q: %s", tc.args, tc.want, r.Stdout)

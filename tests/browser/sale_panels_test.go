@@ -46,7 +46,7 @@ func (b *browser) checkDrawEstimate() {
 	for i := 0; ; i++ {
 		var availability struct{ Status string }
 		b.callAPI("GET", fmt.Sprintf("%s/v1/skus/shoe-42/availability?buyer_id=b%d", b.dataURL, i), "", &availability)
-		if availability.Status != "not_open" {
+		if availability.Status != "not_open" && availability.Status != "ended" { // A turn can lie after the early end.
 			b.mustBuy(fmt.Sprintf(`{"sku":"shoe-42","quantity":10,"buyer_id":"b%d"}`, i))
 			break
 		}
