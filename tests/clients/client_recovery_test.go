@@ -134,7 +134,8 @@ echo cancel('r', $client);`
 	nodes.expectOneFailedCall(t)
 }
 
-// TestPHPWorkersShareOneRecoveryCheck uses two workers that have both read the failure before a check was due.
+// TestPHPWorkersShareOneRecoveryCheck uses two workers that have both read the failure before a check was due. The
+// second worker must wait only until the check of the first has passed.
 func TestPHPWorkersShareOneRecoveryCheck(t *testing.T) {
 	t.Parallel()
 	needClients(t)
@@ -149,9 +150,11 @@ function newWorker(): Stockade\NodeSelector {
 newWorker()->leave(0);
 passMinute();
 [$first, $second] = [newWorker(), newWorker()];
-echo json_encode([$first->claimRecoveryCheck(), $second->claimRecoveryCheck()]);`
+$duringCheck = [$first->claimRecoveryCheck(), $second->claimRecoveryCheck(), $second->claimRecoveryCheck()];
+$first->returnTo(0);
+echo json_encode([...$duringCheck, $second->claimRecoveryCheck()]);`
 	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: env}
-	if got, want := string(shell.Run("php -d apc.enable_cli=1", []byte(script))), "[0,null]"; got != want {
+	if got, want := string(shell.Run("php -d apc.enable_cli=1", []byte(script))), "[0,null,null,0]"; got != want {
 		t.Errorf("the workers check the nodes %s, want %s", got, want)
 	}
 }

@@ -78,11 +78,15 @@ final class NodeSelector
      */
     public function claimRecoveryCheck(): ?int
     {
-        if ($this->current() === $this->start || $this->hasFailedRecently($this->start)) {
+        if ($this->current() === $this->start) {
+            return null;
+        }
+        if (isset($this->failedAt[$this->start]) && $this->hasFailedRecently($this->start)) {
             return null;
         }
         unset($this->failedAt[$this->start]); // Another worker may have started a check since this time was read.
         if ($this->hasFailedRecently($this->start)) {
+            unset($this->failedAt[$this->start]); // The next call must see whether that check has passed.
             return null;
         }
         // A failure that only this client remembered must not drive the other workers away.
