@@ -27,11 +27,11 @@ async function readCheck(response) {
 }
 
 /**
- * awaitAnswer opens a dialog, and returns the value that the dialog passes to answer.
- * @param {(answer: (value: string) => void) => HTMLDialogElement} open
+ * awaitChoice opens a dialog, and returns the suffix for the success message, which the dialog passes to resolve.
+ * @param {(resolve: (suffix: string) => void) => HTMLDialogElement} open
  * @returns {Promise<string>}
  */
-function awaitAnswer(open) {
+function awaitChoice(open) {
   return new Promise((resolve, reject) => {
     open(resolve).addEventListener('close', () => reject(new DOMException('The change was canceled.', 'AbortError')));
   });
@@ -42,12 +42,12 @@ export const openingNotice = (/** @type {string} */ warning) => el('p.notice.war
 // confirmWarnings asks whether to continue, if there are any warnings.
 async function confirmWarnings(/** @type {string[]} */ warnings) {
   if (warnings.length === 0) return;
-  await awaitAnswer((answer) => ask({
+  await awaitChoice((resolve) => ask({
     title: 'Admit waiting buyers?',
     fields: warnings.map(openingNotice),
     send: 'Admit buyers',
     danger: true,
-    done: () => answer(''),
+    done: () => resolve(''),
   }));
 }
 
@@ -67,7 +67,7 @@ async function scheduleNewDraw(/** @type {string[]} */ skus, /** @type {number} 
 // offerNewDraw asks how to resume, and schedules a new draw if the user wants one.
 function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_draws: skus}) {
   const delay = {name: 'minutes', type: 'number', required: true, min: 1, max: MAX_MINUTES_UNTIL_NEW_DRAW, value: DEFAULT_MINUTES_UNTIL_NEW_DRAW};
-  return awaitAnswer((answer) => ask({
+  return awaitChoice((resolve) => ask({
     title: 'Resume with a new draw?',
     fields: [
       openingNotice(warning),
@@ -76,9 +76,9 @@ function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_draws: s
     send: 'Resume with a new draw',
     async done({minutes}) {
       const start = await scheduleNewDraw(skus, Number(minutes));
-      answer(`, with a new draw that starts ${when(start)}`);
+      resolve(`, with a new draw that starts ${when(start)}`);
     },
-    alternative: {label: 'Resume without a new draw', choose: () => answer('')},
+    alternative: {label: 'Resume without a new draw', choose: () => resolve('')},
   }));
 }
 
