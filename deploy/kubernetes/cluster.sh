@@ -51,6 +51,17 @@ build_pause_image() {
   podman rmi "$image" >/dev/null
 }
 
+# enable_controllers ROOT passes the controllers of cgroups version 2 down to the machines, whose kubelets require them.
+# Only the host's root cgroup can do so while it contains processes. Its controllers stay enabled afterward.
+enable_controllers() {
+  [ -e "$1/cgroup.controllers" ] || return 0 # In version 1, a cgroup has all controllers of its hierarchy.
+  mkdir -p "$1/$group"
+  for ancestor in "$1" "$1/$group"; do
+    sed -E 's/[^ ]+/+&/g' "$ancestor/cgroup.controllers" >"$ancestor/cgroup.subtree_control" ||
+      { echo "Cannot run: enabling the controllers of $ancestor failed. A container needs --cgroupns=host." >&2; exit 1; }
+  done
+}
+
 # keep_kernel shows kubelets the settings that they would make, which are for all of this machine.
 keep_kernel() {
   for set in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 \
@@ -234,7 +245,7 @@ clean() {
   trap - EXIT
   [ -z "$first" ] || pkill -KILL -P "$first" || true
   wait
-  [ $status = 0 ] || tail -n 1 "$dir"/*.log >&2
+  [ $status = 0 ] || tail -n 1 "$dir"/*.log >&2 || true # An early failure leaves no logs.
   for cgroups in $(findmnt -nt cgroup,cgroup2 -o TARGET); do
     [ ! -e "$cgroups/$group" ] || find "$cgroups/$group" -depth -type d -exec rmdir {} +
   done
@@ -255,6 +266,7 @@ else
   first=
   trap clean EXIT
   trap 'exit 1' INT TERM
+  enable_controllers /sys/fs/cgroup
   build_pause_image
   export PATH release dir group pause="$image" KUBECONFIG="$dir/kubeconfig"
   unshare --net --mount --pid --fork --kill-child --mount-proc "$self" "$@" <&0 &
