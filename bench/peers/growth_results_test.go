@@ -15,12 +15,14 @@ type roundResult struct {
 	targets   float64 // The machines that got requests at the end of the round.
 	// The CPU time per useful response, in microseconds, is the sum over the leaders and over all other machines.
 	leaderMicros, otherMicros float64
+	routerMicros              float64 // The part of otherMicros that the standalone routers used.
 	// These are the average shares of the round for which the machines were busy.
 	leadersBusy, othersBusy float64
 	busiest                 float64 // The highest share of any machine.
 }
 
-func summarizeRound(from, to reading, isLeader []bool) roundResult {
+// summarizeRound calculates the figures between two readings. The machines after the first nodes are standalone routers.
+func summarizeRound(from, to reading, isLeader []bool, nodes int) roundResult {
 	seconds := (to.at - from.at).Seconds()
 	useful := float64(to.counts.Useful - from.counts.Useful)
 	shed := float64(to.counts.Shed - from.counts.Shed)
@@ -29,6 +31,9 @@ func summarizeRound(from, to reading, isLeader []bool) roundResult {
 	for i := range isLeader {
 		used := (to.cpuTimes[i] - from.cpuTimes[i]).Seconds()
 		r.busiest = max(r.busiest, used/seconds)
+		if i >= nodes {
+			r.routerMicros += 1e6 * used / useful
+		}
 		if isLeader[i] {
 			leaders++
 			leaderSeconds += used
@@ -119,8 +124,12 @@ func TestSimulationSummarizesARound(t *testing.T) {
 	const ms = time.Millisecond
 	from := reading{at: 1000 * ms, counts: responseCounts{Useful: 500, Shed: 7}, cpuTimes: []time.Duration{ms, ms, ms}}
 	to := reading{at: 1500 * ms, counts: responseCounts{Useful: 1500, Shed: 257}, targets: 2, cpuTimes: []time.Duration{126 * ms, 501 * ms, 126 * ms}}
-	want := roundResult{rate: 2000, shedShare: 0.2, targets: 2, leaderMicros: 500, otherMicros: 250, leadersBusy: 1, othersBusy: 0.25, busiest: 1}
-	if got := summarizeRound(from, to, []bool{false, true, false}); got != want {
+	want := roundResult{
+		rate: 2000, shedShare: 0.2, targets: 2,
+		leaderMicros: 500, otherMicros: 250, routerMicros: 125,
+		leadersBusy: 1, othersBusy: 0.25, busiest: 1,
+	}
+	if got := summarizeRound(from, to, []bool{false, true, false}, 2); got != want {
 		t.Errorf("summarizeRound returned %+v, want %+v", got, want)
 	}
 }

@@ -63,6 +63,7 @@ func TestGrowth(t *testing.T) {
 	part("mix", func(b *benchmark) { b.newSimulator(ctx).measureGrowthPaths(ctx, picture) })
 	part("checkouts", func(b *benchmark) { b.newSimulator(ctx).compareShards(ctx, "checkouts") })
 	part("few", func(b *benchmark) { b.newSimulator(ctx).compareShards(ctx, "few") })
+	part("cpu", func(b *benchmark) { b.newSimulator(ctx).measureCPUTimes(ctx) })
 	part("before", func(b *benchmark) {
 		checkout := os.Getenv("PEERS_BEFORE")
 		if checkout == "" {

@@ -21,6 +21,7 @@ const nodesPerShard = 3
 type layout struct {
 	machines, shards int
 	isBefore         bool // If true, the cluster runs the BEFORE build.
+	sparesNodes      bool // If true, only the standalone routers get requests.
 }
 
 func (l layout) nodes() int { return nodesPerShard * l.shards }
@@ -140,11 +141,15 @@ func (c *simulatedCluster) limitCPU() { c.setQuota(machineQuota, c.hostDuration(
 
 func (c *simulatedCluster) liftCPULimit() { c.setQuota(noQuota, cpuPeriod) }
 
-// warmUp starts the load generator, and sends requests to all machines. It leaves the load paused, and the CPU limit lifted.
+// warmUp starts the load generator, and sends requests to all machines that can get any. It leaves the load paused, and the CPU limit lifted.
 func (c *simulatedCluster) warmUp(ctx context.Context, part string, generatorCore int) {
 	addrs := slices.Concat(c.StockadeAddrs, c.routerAddrs)
+	adminURLs := c.StockadeAdminURLs
+	if c.sparesNodes {
+		addrs, adminURLs = addrs[c.nodes():], adminURLs[c.nodes():]
+	}
 	var err error
-	c.balancer, err = startBalancer(part, addrs, c.StockadeAdminURLs)
+	c.balancer, err = startBalancer(part, addrs, adminURLs)
 	c.must(err)
 	c.Cleanup(c.balancer.close)
 	c.must(c.balancer.sendTo(nil)) // The generator responds once it is connected.

@@ -30,7 +30,7 @@ type traffic struct {
 	stock    []*catalog
 }
 
-// trafficByName contains the traffic of each part of make growth.
+// trafficByName contains the traffic of each measurement of make growth.
 var trafficByName = map[string]traffic{
 	"mix": {
 		percents: map[requestKind]int{
@@ -42,6 +42,14 @@ var trafficByName = map[string]traffic{
 	"checkouts": {
 		percents: map[requestKind]int{reserveInStock: 50, confirmReservation: 50},
 		stock:    []*catalog{hotSKUs, shopCatalog},
+	},
+	"views": {
+		percents: map[requestKind]int{viewCatalog: 100},
+		stock:    []*catalog{shopCatalog},
+	},
+	"rejections": {
+		percents: map[requestKind]int{reserveSoldOut: 100},
+		stock:    []*catalog{soldOutSKUs},
 	},
 	"few": {
 		percents: map[requestKind]int{reserveFewUnits: 100},
