@@ -84,10 +84,10 @@ func DefaultLimits() Limits {
 		MaxBatchCommands: 4096,    // Applying this many takes about a millisecond.
 		MaxBatchBytes:    1 << 20, // This is an efficient size for an fsync and a network write.
 		// MaxInFlight must stay 1, because a restarting node treats everything before the last commands entry in
-		// its log as committed (see package raftgroup). A higher value would also produce smaller entries. With 2
-		// and several shards, throughput was 10 to 20 % lower.
+		// its log as committed (see package raftgroup). A higher value would also produce smaller entries, which
+		// lowers the throughput with several shards.
 		MaxInFlight:      1,
-		MaxQueueCommands: 65_536,   // This is a tenth of a second at full speed.
+		MaxQueueCommands: 65_536,   // This fills 16 log entries.
 		MaxQueueBytes:    64 << 20, // This is the equivalent limit for large commands.
 		// The queue absorbs a burst of half a second. A longer queue would add latency without adding throughput.
 		MaxQueueWait:   500 * time.Millisecond,

@@ -138,7 +138,7 @@ func (r *core) admitSyncOperation(
 
 // withDeadlineTimer returns a context with a timer for the deadline of ctx, or for the default timeout. Only
 // operations that block on a context need the timer. Proposals carry their deadline instead, because a timer per
-// request would take 3 % of a reservation's CPU time.
+// request would add to the CPU time of every reservation.
 func (r *core) withDeadlineTimer(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {

@@ -43,7 +43,7 @@ func (t Time) AppendText(b []byte) ([]byte, error) {
 	if year < 0 || year > 9999 {
 		return at.AppendFormat(b, TimeLayout), nil
 	}
-	// Every reservation response has two timestamps, and AppendFormat takes four times as long as this code.
+	// Every reservation response has two timestamps, and AppendFormat is several times slower than this code.
 	hour, minute, second := at.Clock()
 	b = append(appendDigits(b, year, 1000), '-')
 	b = append(appendDigits(b, int(month), 10), '-')

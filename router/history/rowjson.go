@@ -57,7 +57,7 @@ func (c *ResponseCounts) UnmarshalJSON(text []byte) error {
 	return unmarshal(text, (*map[string]int64)(c))
 }
 
-// unmarshal decodes the output of encoding/json, about twice as fast as that package.
+// unmarshal decodes the output of encoding/json, faster than that package does.
 func unmarshal(text []byte, into any) error { return json2.Unmarshal(text, into, lenientJSON) }
 
 // lenientJSON makes the version 2 JSON decoder accept everything that encoding/json writes.

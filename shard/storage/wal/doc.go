@@ -42,6 +42,6 @@
 // A write that fails or times out stops the node and is never retried. After a failed fsync the kernel drops the
 // unwritten data, so the next fsync would succeed without having written it.
 //
-// One log per replica (raft-wal, bolt) was measured and rejected, because 16 replicas then need 16 fsyncs instead
+// All replicas share one log. With one log per replica (raft-wal, bolt), 16 replicas would need 16 fsyncs instead
 // of one.
 package wal
