@@ -142,6 +142,10 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 		d.metrics.rejected.WithLabelValues(rejectedMember).Inc()
 		return fmt.Errorf("rejected member %s at %s: %w", n.Name, addressOf(n), err)
 	}
+	// If the leave message has overtaken the Leaving flag, memberlist passes the flag to no other callback.
+	if memberMeta.Leaving && d.view.Load().isDead(n.Name) {
+		d.recordMember(n, Departed)
+	}
 	return nil
 }
 

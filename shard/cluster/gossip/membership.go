@@ -123,11 +123,27 @@ func (m *Membership) Close() error {
 	m.running.Wait()
 	// The flag lets other members distinguish a graceful shutdown from a crash.
 	err := m.UpdateMeta(func(f *Meta) { f.Leaving = true })
+	m.pushStateToAll()
 	_ = m.list.Leave(announceWaitRounds * m.cfg.Timing.GossipInterval) // A timeout is harmless, as in UpdateMeta.
 	if err = errors.Join(err, m.list.Shutdown()); err != nil {
 		return fmt.Errorf("stop gossip: %w", err)
 	}
 	return nil
+}
+
+// pushStateToAll sends this member's state, including its metadata, to every live member over TCP. A broadcast is not
+// enough before a leave message, because that message replaces the broadcast in every queue and carries no metadata.
+// joinTimeout limits both the dial and the exchange.
+func (m *Membership) pushStateToAll() {
+	var pushes sync.WaitGroup
+	for _, member := range m.View().Members {
+		if member.State == Alive && member.memberlistName != m.memberlistName {
+			pushes.Go(func() {
+				_, _ = m.list.Join([]string{member.GossipAddr}) // An unreachable member must not fail the shutdown.
+			})
+		}
+	}
+	pushes.Wait()
 }
 
 // Addr returns the address at which other members reach the gossip port.

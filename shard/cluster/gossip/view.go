@@ -50,6 +50,11 @@ func (v *View) Alive(role Role) []Member {
 	return all
 }
 
+// isDead reports whether the view lists the process with the given name as dead.
+func (v *View) isDead(memberlistName string) bool {
+	return slices.ContainsFunc(v.Members, func(m Member) bool { return m.memberlistName == memberlistName && m.State == Dead })
+}
+
 func (v *View) find(role Role, id string) (int, bool) {
 	return slices.BinarySearchFunc(v.Members, Member{Meta: Meta{ID: id, Role: role}}, compareMembers)
 }
