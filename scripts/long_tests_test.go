@@ -30,6 +30,7 @@ renamed:
 
 func newRepositoryWithSteps(t *testing.T) repository {
 	t.Helper()
+	needTools(t, "make")
 	r := newRepository(t, "scripts/long-tests.sh", "scripts/skipped-tests.awk", "scripts/require.sh", "scripts/install.sh")
 	r.write("Makefile", standInSteps)
 	r.write(".gitignore", "/bin/\n")

@@ -20,12 +20,23 @@ type repository struct {
 // newRepository creates a repository whose branch main has one commit, with copies of the given files of the project.
 func newRepository(t *testing.T, files ...string) repository {
 	t.Helper()
+	needTools(t, "git", "bash")
 	r := repository{t: t, dir: t.TempDir()}
 	for _, name := range files {
 		r.write(name, testfile.Read(t, filepath.Join("..", name)))
 	}
 	r.mustRun("git init -q -b main && git add . && git commit -q -m first")
 	return r
+}
+
+// needTools skips the test if a program is missing, so that "go test ./..." needs only Go.
+func needTools(t *testing.T, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if _, err := exec.LookPath(name); err != nil {
+			t.Skipf("%s is not installed", name)
+		}
+	}
 }
 
 // write creates an executable file.
