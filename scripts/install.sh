@@ -105,6 +105,16 @@ need_network_tools() {
   need iptables iptables
 }
 
+need_php_tools() {
+  need php php-cli
+  for extension in apcu curl zip; do
+    php --ri $extension >/dev/null 2>&1 || mark_missing php-$extension php-$extension
+  done
+  compgen -G '/usr/sbin/php-fpm*' >/dev/null || mark_missing PHP-FPM php-fpm
+  need cgi-fcgi libfcgi-bin
+  need phpcs php-codesniffer
+}
+
 need_check_tools() {
   need_compiler
   need_release_tools
@@ -118,11 +128,10 @@ need_check_tools() {
   done
   need promtool prometheus
   need systemd-analyze systemd
-  need php php-cli php-curl php-zip
-  need phpcs php-codesniffer
-  need cgi-fcgi libfcgi-bin php-fpm php-apcu
+  need_php_tools
   need uwsgi_python3 uwsgi-plugin-python3
-  need /usr/bin/gunicorn gunicorn python3-gevent
+  need /usr/bin/gunicorn gunicorn
+  /usr/bin/python3 -c 'import gevent' 2>/dev/null || mark_missing gevent python3-gevent
 }
 
 need_kubernetes_tools() {
