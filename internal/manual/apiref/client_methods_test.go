@@ -1,15 +1,16 @@
 package main
 
 import (
-	"reflect"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"stockade/internal/clientnames"
-	"stockade/router/client"
 )
+
+const clientDir = "../../../router/client/"
 
 // TestReferenceNamesEveryClientMethod compares the methods that the reference names with those that the clients have.
 func TestReferenceNamesEveryClientMethod(t *testing.T) {
@@ -25,7 +26,7 @@ func TestReferenceNamesEveryClientMethod(t *testing.T) {
 		language       string
 		named, defined []string
 	}{
-		{"Go", named.Go, goClientMethods()},
+		{"Go", named.Go, goClientMethods(t)},
 		{"Python", named.Python, definedMethods(t, "python/stockade/api.py", `(?m)^    def ([a-z]\w*)\(`)},
 		{"PHP", named.TypeScriptAndPHP, definedMethods(t, "php/src/Stockade.php", `public function ([a-z]\w*)\(`)},
 		{"TypeScript", named.TypeScriptAndPHP, definedMethods(t, "typescript/stockade.d.cts", `(?m)^  (\w+)\(request`)},
@@ -42,13 +43,14 @@ func TestReferenceNamesEveryClientMethod(t *testing.T) {
 }
 
 // goClientMethods returns the methods that send a request, which are those with a context.
-func goClientMethods() []string {
+func goClientMethods(t *testing.T) []string {
+	t.Helper()
+	files, _ := filepath.Glob(clientDir + "*.go") // The pattern is valid.
+	method := regexp.MustCompile(`(?m)^func \(\w+ \*?(Client|Stock)\) ([A-Z]\w*)\(\s*\w+ context\.Context`)
 	var names []string
-	for _, typ := range []reflect.Type{reflect.TypeFor[*client.Client](), reflect.TypeFor[*client.Stock]()} {
-		for method := range typ.Methods() {
-			if method.Type.NumIn() > 1 && method.Type.In(1).String() == "context.Context" {
-				names = append(names, typ.Elem().Name()+"."+method.Name)
-			}
+	for _, file := range files {
+		for _, match := range method.FindAllStringSubmatch(readText(t, file), -1) {
+			names = append(names, match[1]+"."+match[2])
 		}
 	}
 	return names
@@ -57,7 +59,7 @@ func goClientMethods() []string {
 func definedMethods(t *testing.T, file, pattern string) []string {
 	t.Helper()
 	var names []string
-	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(readText(t, "../../../router/client/"+file), -1) {
+	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(readText(t, clientDir+file), -1) {
 		names = append(names, match[1])
 	}
 	return names
