@@ -117,7 +117,7 @@ func (m *Membership) advertisedAddr() (ip string, port int) {
 	return addr.Addr().String(), int(addr.Port())
 }
 
-// Close announces that this member is leaving, and stops all goroutines.
+// Close announces that this member is leaving, and stops the gossip.
 func (m *Membership) Close() error {
 	m.stop()
 	m.running.Wait()
@@ -131,9 +131,12 @@ func (m *Membership) Close() error {
 	return nil
 }
 
+// pushTimeout limits how long an unresponsive member can delay Close.
+const pushTimeout = time.Second
+
 // pushStateToAll sends this member's state, including its metadata, to every live member over TCP. A broadcast is not
 // enough before a leave message, because that message replaces the broadcast in every queue and carries no metadata.
-// joinTimeout limits both the dial and the exchange.
+// A push that outlasts pushTimeout ends by itself, because joinTimeout limits both its dial and its exchange.
 func (m *Membership) pushStateToAll() {
 	var pushes sync.WaitGroup
 	for _, member := range m.View().Members {
@@ -143,7 +146,12 @@ func (m *Membership) pushStateToAll() {
 			})
 		}
 	}
-	pushes.Wait()
+	ctx, cancel := context.WithTimeout(context.Background(), pushTimeout)
+	go func() {
+		defer cancel()
+		pushes.Wait()
+	}()
+	<-ctx.Done()
 }
 
 // Addr returns the address at which other members reach the gossip port.
