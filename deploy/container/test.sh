@@ -2,6 +2,8 @@
 # test.sh DIR runs a release's image: the demo by the line of the documents, and the nodes and routers of compose.yml.
 # It sells through both.
 set -eu
+# The commands under test must not inherit the developer's settings.
+for setting in $(env | grep -o '^STOCKADE_[A-Z0-9_]*'); do unset "$setting"; done
 release=$(realpath "$1")
 cd "$(dirname "$0")"
 

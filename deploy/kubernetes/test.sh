@@ -2,6 +2,8 @@
 # test.sh DIR installs the chart of the release in DIR. It then upgrades and scales the cluster with Helm during a sale,
 # as docs/operations/kubernetes.md describes. Run it in the Kubernetes cluster of cluster.sh.
 set -eu
+# The commands under test must not inherit the developer's settings.
+for setting in $(env | grep -o '^STOCKADE_[A-Z0-9_]*'); do unset "$setting"; done
 release=$(realpath "$1")
 manifests=$(realpath "$(dirname "$0")/stockade.yaml")
 repository=$(realpath "$(dirname "$0")/../..")

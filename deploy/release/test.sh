@@ -2,6 +2,8 @@
 # test.sh DIR looks into the files of a release. Then it installs its packages, each in a copy of this system that ends
 # with it, sells with the settings that they bring, and upgrades and removes them. Needs root.
 set -eu
+# The commands under test must not inherit the developer's settings.
+for setting in $(env | grep -o '^STOCKADE_[A-Z0-9_]*'); do unset "$setting"; done
 fail() { echo "$1" >&2; exit 1; }
 
 # install_deb and install_rpm run the commands of the deployment guide, and confirm their prompts.

@@ -89,8 +89,13 @@ var manualPages = []page{
 // program is the path of the stockade binary, which is built once for all tests.
 var program string
 
-// TestMain builds the binary.
+// TestMain removes the developer's settings from the environment, and builds the binary.
 func TestMain(m *testing.M) {
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "STOCKADE_") {
+			_ = os.Unsetenv(name) // It fails only for an invalid name.
+		}
+	}
 	dir, err := os.MkdirTemp("", "stockade-browser")
 	if err != nil {
 		log.Fatal(err)
