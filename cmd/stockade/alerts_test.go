@@ -10,7 +10,6 @@ import (
 	"stockade/cmd/stockade/server"
 	"stockade/internal/testutil/alertrules"
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/tests/harness/apitest"
 )
 
@@ -31,7 +30,7 @@ func checkAlerts(t *testing.T, nodes []*server.Service) {
 			if s[1] == "stockade_token_expiry_timestamp_seconds" {
 				continue // This gauge has series only for tokens that expire, and the cluster has no tokens.
 			}
-			await.Eventually(t, r.Alert+r.Record+" finds "+s[0], clitest.Timeout, func() error {
+			await.Eventually(t, r.Alert+r.Record+" finds "+s[0], func() error {
 				for _, p := range nodes {
 					page := apitest.MustCall(t, http.StatusOK, http.MethodGet, p.Addresses.Ops, "/metrics", "", nil)
 					for line := range strings.Lines(string(page.Body)) {

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"stockade/cmd/stockade/doctor"
 	"stockade/internal/testutil/await"
@@ -79,14 +78,14 @@ func TestFreshClone(t *testing.T) {
 		}
 	})
 	var addrs addresses
-	await.Eventually(t, "it is compiled and runs", 5*time.Minute, func() error {
+	await.EventuallyWithin(t, "it is compiled and runs", 5*clitest.Timeout, func() error {
 		text, err := os.ReadFile(dir + "/addrs.json")
 		return errors.Join(err, json.Unmarshal(text, &addrs))
 	})
 	if page := runShell(t, []string{"curl -s -H Accept:text/html http://" + addrs.Ops}); !strings.Contains(page, "<title>Stockade</title>") {
 		t.Errorf("the admin port serves %s, want the console", page)
 	}
-	await.Eventually(t, "a sale", clitest.Timeout, func() error {
+	await.Eventually(t, "a sale", func() error {
 		if r := runCLI(t, "top", "--ops-url", "http://"+addrs.Ops); !strings.Contains(r.Stdout, " available of 36,000 ") {
 			return errors.New(r.Stdout + r.Stderr)
 		}
@@ -340,7 +339,7 @@ func checkDoctor(t *testing.T) {
 	t.Helper()
 	var r clitest.Result
 	// A disk that other tests keep busy can stall, and doctor reports that as a problem.
-	await.Eventually(t, "doctor finds no problem", clitest.Timeout, func() error {
+	await.Eventually(t, "doctor finds no problem", func() error {
 		r = runCLI(t, "doctor", "--json", "--data-dir", t.TempDir())
 		if r.ExitCode != exitOK {
 			return errors.New(r.Stdout + r.Stderr)

@@ -189,7 +189,7 @@ type stockLevels struct{ available, reserved, committed int64 }
 // wantStockLevels waits until a SKU has the given quantities.
 func wantStockLevels(t *testing.T, addrs addresses, sku string, want stockLevels) {
 	t.Helper()
-	await.Eventually(t, "the stock levels of "+sku, clitest.Timeout, func() error {
+	await.Eventually(t, "the stock levels of "+sku, func() error {
 		var s api.SKU
 		apitest.MustCall(t, http.StatusOK, http.MethodGet, addrs.Ops, "/v1/skus/"+sku+"?consistency=strong", "", nil).Decode(t, &s)
 		if got := (stockLevels{s.Available, s.Reserved, s.Committed}); got != want {

@@ -105,7 +105,7 @@ func takeSnapshot(t *testing.T, data, peer string) string {
 		t.Fatal(err)
 	}
 	var found []snapshots.Info
-	await.Eventually(t, "the shard has a snapshot", clitest.Timeout, func() error {
+	await.Eventually(t, "the shard has a snapshot", func() error {
 		found, err = snapshots.Find(filepath.Join(data, "shards", "0000"))
 		if err == nil && len(found) == 0 {
 			err = errors.New("there is none")

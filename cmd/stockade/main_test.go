@@ -68,7 +68,7 @@ func startCLI(t *testing.T, args ...string) *runningCommand {
 	r := &runningCommand{stdout: new(clitest.SyncBuffer), stderr: new(clitest.SyncBuffer), cancel: cancel, code: make(chan int, 1)}
 	go func() { r.code <- run(ctx, append(args, "--addr-file", file), r.stdout, r.stderr) }()
 	t.Cleanup(func() { r.stop(t, exitOK) })
-	await.Eventually(t, strings.Join(args, " ")+" is ready", clitest.Timeout, func() error {
+	await.Eventually(t, strings.Join(args, " ")+" is ready", func() error {
 		select {
 		case code := <-r.code:
 			r.code <- code

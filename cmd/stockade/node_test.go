@@ -91,7 +91,7 @@ func TestTokens(t *testing.T) {
 	file := testfile.Write(t, "token", token("make", "boss", "--role", "admin", "--ops-url", "http://"+dev.Ops).Stdout)
 	wantStatus := func(at, secret string, want int) {
 		t.Helper()
-		await.Eventually(t, "the tokens at "+at, clitest.Timeout, func() error {
+		await.Eventually(t, "the tokens at "+at, func() error {
 			r, err := http.NewRequest(http.MethodGet, "http://"+at+"/v1/skus/demo/availability", nil)
 			if err != nil {
 				return err

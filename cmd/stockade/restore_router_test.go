@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
@@ -32,7 +31,7 @@ func TestRunningRouterReplaysRestoredKeys(t *testing.T) {
 	router := startCLI(t, "router", "--initial-cluster", nodes, "--http", "127.0.0.1:0", "--ops", "127.0.0.1:0").addrs
 	runCLI(t, "restore", "--yes", backup).ExpectCodeAndStderr(t, exitOK)
 
-	await.Eventually(t, "the router finds the restored reservation", time.Minute, func() error {
+	await.Eventually(t, "the router finds the restored reservation", func() error {
 		response, err := apitest.Call(http.MethodGet, router.HTTP, "/v1/reservations/"+original.ID, "", nil)
 		if err == nil && response.Status != http.StatusOK {
 			err = fmt.Errorf("status %d", response.Status)

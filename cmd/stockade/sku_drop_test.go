@@ -31,7 +31,7 @@ func TestPrepareNextDrop(t *testing.T) {
 	expect("put shoe-41 --on-hand 1 --max-per-buyer 1 --limit-group shoe", "")
 	request("/v1/reservations", "ann")
 	request("/v1/waitlist", "bob")
-	await.Eventually(t, "the preview counts the entry", clitest.Timeout, func() error {
+	await.Eventually(t, "the preview counts the entry", func() error {
 		got := runCLI(t, "sku", "clear-waitlist", "shoe-41", "--dry-run", "--ops-url", "http://"+dev.Ops)
 		if !strings.Contains(got.Stdout, "has 1 entry.") {
 			return fmt.Errorf("the preview is %s%s", got.Stdout, got.Stderr)

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -48,7 +47,7 @@ func checkWaitingCalls(r *batchingRound) {
 	release := r.proxy.hold(hasWait)
 	neighbors := r.reserves(groupSize, nil)
 	c.start(surround(neighbors, waiting...)...)
-	await.Eventually(r.t, "each call waits at the proxy", clitest.Timeout, func() error {
+	await.Eventually(r.t, "each call waits at the proxy", func() error {
 		for _, call := range waiting {
 			if r.arrivalsWithWait(call) == 0 && time.Now().Before(waitsEndAt) {
 				return fmt.Errorf("%v has not arrived with wait_ms", call)

@@ -102,7 +102,7 @@ func (r *batchingRound) openWith(options clientOptions) runnerClient {
 func (r *batchingRound) open(options clientOptions) runnerClient {
 	r.t.Helper()
 	c := r.openNew(options)
-	await.Eventually(r.t, "the first call succeeds", clitest.Timeout, func() error {
+	await.Eventually(r.t, "the first call succeeds", func() error {
 		call := r.reserve(callFields{"sku": r.cluster.warmUpSKU})
 		c.run(call)
 		if call.outcome.Error != nil {
@@ -144,7 +144,7 @@ func (r *batchingRound) wait(calls ...*runnerCall) {
 // waitForArrival waits until each call has arrived at the proxy.
 func (r *batchingRound) waitForArrival(calls ...*runnerCall) {
 	r.t.Helper()
-	await.Eventually(r.t, "the calls arrive at the proxy", clitest.Timeout, func() error {
+	await.Eventually(r.t, "the calls arrive at the proxy", func() error {
 		if arrived := r.countArrived(calls); arrived < len(calls) {
 			return fmt.Errorf("%d of %d calls have arrived", arrived, len(calls))
 		}
@@ -233,7 +233,7 @@ func (r *batchingRound) expectCode(want string, calls ...*runnerCall) {
 func (r *batchingRound) expectUnitsTaken(want int) {
 	r.t.Helper()
 	// Units are not available while they are in transit between shards.
-	await.Eventually(r.t, "the stock matches the outcomes of the calls", clitest.Timeout, func() error {
+	await.Eventually(r.t, "the stock matches the outcomes of the calls", func() error {
 		left, err := r.cluster.client.StrongAvailability(r.t.Context(), r.sku)
 		if err == nil && left.Available != int64(initialUnits-want) {
 			err = fmt.Errorf("%d units are taken, want %d", initialUnits-left.Available, want)

@@ -173,7 +173,7 @@ func (c *batchingCluster) createToken(t *testing.T, settings api.PutTokenRequest
 	if authorization == "" {
 		authorization = secret // A retry needs the token that the first attempt may have created.
 	}
-	await.Eventually(t, "the token is created", clitest.Timeout, func() error {
+	await.Eventually(t, "the token is created", func() error {
 		url := "http://" + c.node.Ops + "/v1/cluster/tokens/" + name
 		request, err := http.NewRequestWithContext(t.Context(), http.MethodPut, url, bytes.NewReader(body))
 		if err != nil {

@@ -11,7 +11,6 @@ import (
 
 	"stockade/internal/sleep"
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/tests/harness/proctest"
 )
 
@@ -48,7 +47,7 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 	needPHPSignals(t)
 	for language, c := range slowCallScripts {
 		// A stall of the machine can cause a probe, so the test allows further tries with new nodes.
-		await.Eventually(t, language+" stays with a busy node", clitest.Timeout, func() error {
+		await.Eventually(t, language+" stays with a busy node", func() error {
 			var probes, slowAttempts atomic.Int64
 			busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.Method == http.MethodHead {
@@ -131,7 +130,7 @@ client = stockade.Stockade(os.environ["NODE"], os.environ["GONE"], ca=os.environ
 for _ in range(3):
     client.cancel("r")`
 	// A stall of the machine can delay the return of a probe's connection, so the test allows further tries.
-	await.Eventually(t, "probes reuse a connection", clitest.Timeout, func() error {
+	await.Eventually(t, "probes reuse a connection", func() error {
 		node := startProbedNode(t, false)
 		shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: append(phpEnvironment(node), "GONE="+unreachableNode(t))}
 		shell.Run("python3 -B -", []byte(script))

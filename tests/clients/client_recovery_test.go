@@ -11,7 +11,6 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/tests/harness/proctest"
 )
 
@@ -103,7 +102,7 @@ func TestPHPWebRequestsReturnToStartingAddress(t *testing.T) {
 	t.Parallel()
 	pool := startPHPFPM(t, "apc.enabled=1")
 	nodes, env := startRecoveringNodes(t)
-	await.Eventually(t, "a web request uses the starting node", clitest.Timeout, func() error {
+	await.Eventually(t, "a web request uses the starting node", func() error {
 		if got := pool.request(phpRecoveryPrelude+`echo cancel('r', newClient()); passMinute();`, env); got != "start" {
 			return fmt.Errorf("the web request printed %q", got)
 		}

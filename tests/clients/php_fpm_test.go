@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/tests/harness/proctest"
@@ -45,7 +44,7 @@ func startPHPFPM(t *testing.T, setting string) *phpFPM {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Wait() })
-	await.Eventually(t, "PHP-FPM accepts connections", clitest.Timeout, func() error {
+	await.Eventually(t, "PHP-FPM accepts connections", func() error {
 		conn, err := net.Dial("unix", pool.socket)
 		if err != nil {
 			return err
@@ -85,7 +84,7 @@ func TestPHPRemembersNodes(t *testing.T) {
 	} {
 		pool := startPHPFPM(t, row.setting)
 		// A stall of the machine can cause a failover, so the test allows further tries with new nodes.
-		await.Eventually(t, row.name, clitest.Timeout, func() error {
+		await.Eventually(t, row.name, func() error {
 			nodes := startPreferringNodes(t)
 			nodes.frozen[row.frozen].Store(true)
 			var served []byte
@@ -185,7 +184,7 @@ for ($worker = 0; $worker < 40; $worker++) {
 		{"a failed node", true, []string{"111", "222"}},
 	} {
 		// A stall of the machine can cause a failover, and chance can leave a node out, so the test allows further tries.
-		await.Eventually(t, row.name, clitest.Timeout, func() error {
+		await.Eventually(t, row.name, func() error {
 			nodes := startPreferringNodes(t)
 			var failedRequests atomic.Int64
 			if row.isFirstDown {
@@ -233,7 +232,7 @@ try {
 }`
 	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: append(phpEnvironment(node), "PREFERRED="+preferred.URL)}
 	// A stall of the machine can cause a failover, so the test allows further tries.
-	await.Eventually(t, "the token is a read", clitest.Timeout, func() error {
+	await.Eventually(t, "the token is a read", func() error {
 		got := string(shell.Run("php", []byte(script)))
 		if requests := preferredNodeRequests.Swap(0); got != "known" || requests != 0 {
 			return fmt.Errorf("the outcome is %s after %d requests to the preferred node, want known and 0", got, requests)

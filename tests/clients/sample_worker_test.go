@@ -33,7 +33,7 @@ func TestPostgresShop(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.Run("cd client/worker && npm install", nil) // The download has no timeout here, unlike the later steps.
-	await.Eventually(t, "PostgreSQL accepts connections", clitest.Timeout, func() error {
+	await.Eventually(t, "PostgreSQL accepts connections", func() error {
 		c, err := pgx.Connect(t.Context(), db.URL)
 		if err == nil {
 			err = c.Close(t.Context())
@@ -52,7 +52,7 @@ func TestPostgresShop(t *testing.T) {
 	})
 	expectQuery := func(sql, want string) {
 		t.Helper()
-		await.Eventually(t, sql, clitest.Timeout, func() error {
+		await.Eventually(t, sql, func() error {
 			c, err := pgx.Connect(t.Context(), db.URL)
 			if err != nil {
 				return err

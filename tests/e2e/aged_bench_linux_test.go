@@ -72,7 +72,7 @@ func (c *agedCluster) timeRestartWithLongestLog(t *testing.T) {
 	follower := followers[0]
 	sales := c.buyers.start(atFullSpeed)
 	defer sales.stop()
-	await.Eventually(t, follower.ID+" starts a snapshot", c.waitTimeout, func() error {
+	await.EventuallyWithin(t, follower.ID+" starts a snapshot", c.waitTimeout, func() error {
 		if _, writing := snapshotsOnDisk(follower, 0); !writing {
 			return errors.New("no snapshot is due")
 		}

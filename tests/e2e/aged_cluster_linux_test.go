@@ -190,7 +190,7 @@ func (c *agedCluster) tryCommand(t *testing.T, args ...string) error {
 // waitFor is like await.Eventually, but polls less often.
 func (c *agedCluster) waitFor(t *testing.T, condition string, check func() error) {
 	t.Helper()
-	await.Eventually(t, condition, c.waitTimeout, func() error {
+	await.EventuallyWithin(t, condition, c.waitTimeout, func() error {
 		err := check()
 		if err != nil {
 			time.Sleep(agedPollInterval)

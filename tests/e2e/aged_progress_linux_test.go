@@ -25,7 +25,7 @@ func (c *agedCluster) startAndCheckReadiness(t *testing.T, p *proctest.Process) 
 	beforeReady := [][]api.Replica{c.replicasOf(t, peer)}
 	p.Start(t)
 	checkReady := func() error { return checkReportedReady(t, p) }
-	await.Eventually(t, p.ID+" is ready", c.waitTimeout, func() error {
+	await.EventuallyWithin(t, p.ID+" is ready", c.waitTimeout, func() error {
 		if replicas := c.replicasOf(t, peer); checkReady() != nil {
 			beforeReady = append(beforeReady, replicas)
 		}

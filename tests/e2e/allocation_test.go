@@ -40,7 +40,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	}
 	check := func(when string, lamps, others int64) {
 		t.Helper()
-		await.Eventually(t, when, clitest.Timeout, func() error {
+		await.Eventually(t, when, func() error {
 			sum := int64(0)
 			for i := range partners {
 				sum += reconcileStock(t, nodes[0].Addresses, fmt.Sprint("aside-", i)).OnHand
@@ -72,7 +72,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	check("the unsold units are back", 18, partners*6+12)
 
 	move(0, "aside-all", api.MoveRequest{ToSKU: "aside-1", Quantity: 18, BackAt: api.TimeOf(time.Now().Add(time.Hour))})
-	await.Eventually(t, "visitors keep waiting for the allocated units", clitest.Timeout, func() error {
+	await.Eventually(t, "visitors keep waiting for the allocated units", func() error {
 		var got api.Admission
 		if err := getJSON(nodes[0].HTTP, "/v1/skus/"+lamp+"/admission", &got); err != nil {
 			return err

@@ -148,7 +148,7 @@ func (c *chaosTest) waitForProgress() time.Duration {
 	c.healedAt = append(c.healedAt, began)
 	before := c.campaign.completedCalls.Load()
 	c.shardProgress.resetBaseline()
-	await.Eventually(c.t, "operations succeed in every shard", clitest.Timeout, func() error {
+	await.Eventually(c.t, "operations succeed in every shard", func() error {
 		for _, p := range slices.Concat(c.nodes, c.routers) {
 			if !p.IsRunning() {
 				c.t.Fatalf("%s exited unexpectedly:\n%s", p.ID, p.LogTail())

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/router/client"
 	"stockade/tests/harness/apitest"
@@ -57,7 +56,7 @@ func TestDashboardsMatchClient(t *testing.T) {
 	buyers.buy(t, c.routers[1], panelDropBatch, panelDropWait)
 
 	soldOut := map[string]float64{"insufficient-stock": buyers.byCode["insufficient-stock"]}
-	await.Eventually(t, "the panels match the client's counts", clitest.Timeout, func() error {
+	await.Eventually(t, "the panels match the client's counts", func() error {
 		return errors.Join(
 			prometheus.compareTotals(panelQuery(t, panels, "Total reservation requests", 0), "code", buyers.byCode),
 			prometheus.compareTotals(totalOfRate(panelQuery(t, panels, "Reservation requests", 0)), "code", buyers.byCode),

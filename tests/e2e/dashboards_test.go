@@ -12,7 +12,6 @@ import (
 
 	"stockade/deploy/dashboards"
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/tests/harness/apitest"
@@ -167,7 +166,7 @@ func (p *shippedPanel) display(values []string) string {
 // waitForPanels waits until the panels with the titles in want display those texts, and no other tile is green.
 func (p *prometheusServer) waitForPanels(t *testing.T, state string, panels []shippedPanel, want map[string]string) {
 	t.Helper()
-	await.Eventually(t, "the dashboards show "+state, clitest.Timeout, func() error {
+	await.Eventually(t, "the dashboards show "+state, func() error {
 		var errs []error
 		checked := make(map[string]bool)
 		for _, panel := range panels {

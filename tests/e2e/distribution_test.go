@@ -8,7 +8,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/tests/harness/proctest"
 )
@@ -35,7 +34,7 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 	// Each attempt uses new SKUs, because leadership may still be moving back to the restarted node.
 	var skus []string
 	attempt := 0
-	await.Eventually(t, "an old leader returns its share to a new anchor", clitest.Timeout, func() error {
+	await.Eventually(t, "an old leader returns its share to a new anchor", func() error {
 		attempt++
 		skus = skuPerAnchor(fmt.Sprint("lamp", attempt), shards)
 		for _, sku := range skus {

@@ -38,7 +38,7 @@ func TestDropPage(t *testing.T) {
 	stop := sync.OnceValue(func() error { return errors.Join(script.Process.Signal(syscall.SIGTERM), script.Wait()) })
 	t.Cleanup(func() { _ = stop() })
 	var shop string
-	await.Eventually(t, "the example starts", 3*clitest.Timeout, func() error {
+	await.EventuallyWithin(t, "the example starts", 3*clitest.Timeout, func() error {
 		match := regexp.MustCompile(`The shop is at (\S+)\n`).FindStringSubmatch(output.String())
 		if match == nil || !strings.Contains(output.String(), "drop.env") {
 			return fmt.Errorf("the output is %q", output.String())
@@ -93,7 +93,7 @@ func submitShopForm(t *testing.T, action, want string, form url.Values) (address
 	}
 	posted.Body.Close()
 	address = posted.Request.URL.String()
-	await.Eventually(t, "the page says "+want, clitest.Timeout, func() error {
+	await.Eventually(t, "the page says "+want, func() error {
 		response, err := http.Get(address)
 		if err != nil {
 			return err

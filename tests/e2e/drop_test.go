@@ -18,7 +18,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -398,7 +397,7 @@ func (d *dropItem) reserveAndExpire(units int64) (id string) {
 	var r api.Reservation
 	request := map[string]any{"sku": d.sku, "quantity": units, "ttl_seconds": 1}
 	apitest.MustCall(d.t, http.StatusCreated, http.MethodPost, d.HTTP, "/v1/reservations", client.NewKey(), request).Decode(d.t, &r)
-	await.Eventually(d.t, "the reservation expires", clitest.Timeout, func() error {
+	await.Eventually(d.t, "the reservation expires", func() error {
 		if _, sku := d.stock(); sku.Reserved != before.Reserved {
 			return fmt.Errorf("%d units are reserved, want %d", sku.Reserved, before.Reserved)
 		}

@@ -103,7 +103,7 @@ func startFaultyExport(t *testing.T, seed uint64) *faultyExport {
 		x.toFile[i] = startExporter(t, binary, x.node, "--to", x.files[0])
 	}
 	// The file's exporters have no --after, which would hide a lost position.
-	await.Eventually(t, "the file receives events", clitest.Timeout, func() error {
+	await.Eventually(t, "the file receives events", func() error {
 		_, err := x.buyers.shop.Reserve(t.Context(), client.NewKey(), api.ReserveRequest{SKU: exportedSKU, Quantity: 1})
 		if text, _ := os.ReadFile(x.files[0]); !bytes.Contains(text, []byte(exportedSKU)) {
 			return errors.Join(err, errors.New("it has none"))
@@ -111,7 +111,7 @@ func startFaultyExport(t *testing.T, seed uint64) *faultyExport {
 		return nil
 	})
 	x.buyers.buy(t, 1)
-	await.Eventually(t, "the tables receive orders", clitest.Timeout, x.compareTables)
+	await.Eventually(t, "the tables receive orders", x.compareTables)
 	return x
 }
 

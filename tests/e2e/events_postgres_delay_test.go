@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
@@ -204,7 +203,7 @@ func checkUpgradeWithStatementTimeout(t *testing.T, db *postgres, database strin
 	w, _ := openOldTables(t, db.urlFor("postgres", database), dropUnshippedSQL)
 	holdLocks(t, w.URL, beginVacuumSQL)
 	db.exec(t, "postgres", `ALTER DATABASE `+database+` SET statement_timeout = '1s'`)
-	await.Eventually(t, "the sink opens", clitest.Timeout, func() error {
+	await.Eventually(t, "the sink opens", func() error {
 		w.Close()
 		_, err := w.Open(t.Context())
 		return err

@@ -93,7 +93,7 @@ func TestPostgresGetsOldOrders(t *testing.T) {
 	stopSale = buyers.startSteadySale(t, "during the export")
 	defer stopSale()
 	exporter := startExporter(t, proctest.CurrentBinary(t), nodes[0], "--to", db.URL)
-	await.Eventually(t, "the database stalls", timeout, func() error {
+	await.EventuallyWithin(t, "the database stalls", timeout, func() error {
 		if queryValue[bool](t, db.URL, `SELECT bool_and(granted) FROM pg_locks WHERE locktype = 'advisory'`) {
 			return errors.New("the exporter is not waiting")
 		}
@@ -103,7 +103,7 @@ func TestPostgresGetsOldOrders(t *testing.T) {
 	stall.Close(t.Context())
 	observer := openSession(t, db.URL, `DROP TRIGGER stall ON stockade_reservations`)
 	exporter.Start(t)
-	await.Eventually(t, "the exporter has written all receipts", timeout, func() error {
+	await.EventuallyWithin(t, "the exporter has written all receipts", timeout, func() error {
 		var cursor string
 		err := observer.QueryRow(t.Context(), `SELECT cursor FROM stockade_position`).Scan(&cursor)
 		if err == nil && router.DecodeEventCursor(cursor).AwaitsReceipts() {
@@ -112,7 +112,7 @@ func TestPostgresGetsOldOrders(t *testing.T) {
 		return err
 	})
 	stopSale()
-	await.Eventually(t, "the tables have all orders", timeout, func() error {
+	await.EventuallyWithin(t, "the tables have all orders", timeout, func() error {
 		return db.compareSales(t.Context(), orders+len(buyers.confirmed), units+int64(len(buyers.confirmed)))
 	})
 	t.Logf("the exporter's log:\n%s", exporter.LogTail())

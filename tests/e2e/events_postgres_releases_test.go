@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/raftfsm/format"
 	"stockade/tests/harness/proctest"
 )
@@ -27,7 +26,7 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 				const query = `SELECT count(*)::text FROM stockade_reservations JOIN stockade_lines ON reservation = id
 					WHERE status = 'confirmed' AND buyer_id = 'ann' AND quantity = 1`
 				buyers.buy(t, 200)
-				await.Eventually(t, "the tables have all orders "+when, clitest.Timeout, func() error {
+				await.Eventually(t, "the tables have all orders "+when, func() error {
 					return db.compareText(t.Context(), query, fmt.Sprint(len(buyers.confirmed)))
 				})
 			}
@@ -46,7 +45,7 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 			sellAndExport("after the upgrade")
 			released.Start(t)
 			if r.format < format.Version8 { // These releases take over at once, because they ignore the lease.
-				await.Eventually(t, "the released exporter has its session lock", clitest.Timeout, func() error {
+				await.Eventually(t, "the released exporter has its session lock", func() error {
 					const query = `SELECT count(*)::text FROM pg_locks JOIN pg_stat_activity USING (pid)
 						WHERE locktype = 'advisory' AND granted AND application_name = 'released'`
 					return db.compareText(t.Context(), query, "1")
@@ -74,7 +73,7 @@ func TestPostgresBesideReleasedExporters(t *testing.T) {
 // waitForStandby waits until an exporter logs that another one is active.
 func waitForStandby(t *testing.T, exporter *proctest.Process) {
 	t.Helper()
-	await.Eventually(t, "the exporter waits on standby", clitest.Timeout, func() error {
+	await.Eventually(t, "the exporter waits on standby", func() error {
 		if !strings.Contains(exporter.LogTail(), "standby") {
 			return errors.New("its log does not say so")
 		}

@@ -82,7 +82,7 @@ func openTables(t *testing.T, url string, cluster *fakeCluster) *tableWriter {
 func (w *tableWriter) restart() {
 	w.t.Helper()
 	w.Close()
-	await.Eventually(w.t, "the lock is free", clitest.Timeout, func() error {
+	await.Eventually(w.t, "the lock is free", func() error {
 		_, err := w.Open(w.t.Context())
 		return err
 	})
@@ -289,7 +289,7 @@ func TestPostgresAfterRestore(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer func() { _, _ = cmd.Process.Kill(), cmd.Wait() }()
-		await.Eventually(t, "the tables have "+want, clitest.Timeout, func() error { return db.compareTotals(t.Context(), want) })
+		await.Eventually(t, "the tables have "+want, func() error { return db.compareTotals(t.Context(), want) })
 	}
 
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/a", "", map[string]int{"on_hand": 3})

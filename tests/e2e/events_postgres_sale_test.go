@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -53,7 +52,7 @@ func checkCostOfSale(t *testing.T, db *postgres) {
 	statistic := func(column, table string) int {
 		return queryValue[int](t, w.URL, `SELECT `+column+` FROM pg_stat_user_tables WHERE relname = 'stockade_`+table+`'`)
 	}
-	await.Eventually(t, "the statistics are complete", clitest.Timeout, func() error {
+	await.Eventually(t, "the statistics are complete", func() error {
 		if n := statistic("n_tup_ins", "lines") + statistic("n_tup_ins", "reservations"); n != 2*orders {
 			return fmt.Errorf("they count %d rows", n)
 		}

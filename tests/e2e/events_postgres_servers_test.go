@@ -73,7 +73,7 @@ func checkRestrictedRole(t *testing.T, db *postgres) {
 	db.exec(t, "strict", `CREATE ROLE shop LOGIN;
 		GRANT SELECT, INSERT, UPDATE ON stockade_reservations, stockade_lines, stockade_skus, stockade_position TO shop`)
 	var s *exporter.Postgres
-	await.Eventually(t, "the lock is free", clitest.Timeout, func() error {
+	await.Eventually(t, "the lock is free", func() error {
 		s = &exporter.Postgres{URL: db.urlFor("shop", "strict"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
 		_, err := s.Open(t.Context())
 		return err
@@ -108,7 +108,7 @@ postgres = host=%[1]s user=postgres pool_mode=session connect_query='SET default
 	targets := func(database string) string {
 		return fmt.Sprintf("postgres:///%s?user=postgres&host=%s", database, pooler)
 	}
-	await.Eventually(t, "PgBouncer accepts connections, and the lock is free", clitest.Timeout, func() error {
+	await.Eventually(t, "PgBouncer accepts connections, and the lock is free", func() error {
 		s := &exporter.Postgres{URL: targets("session"), Timeout: clitest.Timeout, Cluster: new(fakeCluster), Log: slog.New(slog.DiscardHandler)}
 		defer s.Close()
 		_, err := s.Open(t.Context())

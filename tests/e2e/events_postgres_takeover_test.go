@@ -9,7 +9,6 @@ import (
 
 	"stockade/cmd/stockade/exporter"
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
@@ -76,7 +75,7 @@ func checkLeaseRenewal(t *testing.T, url string) {
 	w := openTables(t, url, new(fakeCluster))
 	w.write(cursorAt(1, 1))
 	version := queryValue[string](t, url, query)
-	await.Eventually(t, "the exporter renews its lease", clitest.Timeout, func() error {
+	await.Eventually(t, "the exporter renews its lease", func() error {
 		if queryValue[string](t, url, query) == version {
 			return errors.New("the position is unchanged")
 		}
@@ -90,7 +89,7 @@ func checkLeaseRenewal(t *testing.T, url string) {
 // renewal, so the test then tries again.
 func checkNewcomerWaits(t *testing.T, url string) {
 	active := openTables(t, url, new(fakeCluster))
-	await.Eventually(t, "a new exporter leaves the active one alone", clitest.Timeout, func() error {
+	await.Eventually(t, "a new exporter leaves the active one alone", func() error {
 		active.restart()
 		newcomer := &exporter.Postgres{URL: url, Timeout: active.Timeout, Cluster: active.Cluster, Log: active.Log}
 		defer newcomer.Close()
@@ -127,7 +126,7 @@ func checkSessionLock(t *testing.T, url string) {
 	if _, err := w.Open(t.Context()); err == nil {
 		t.Error("the exporter opened the locked tables, want an error")
 	}
-	await.Eventually(t, "the standby does not keep the database from vacuuming", clitest.Timeout, func() error {
+	await.Eventually(t, "the standby does not keep the database from vacuuming", func() error {
 		const query = `SELECT count(backend_xmin) FROM pg_stat_activity WHERE usename = current_user AND pid <> pg_backend_pid()`
 		if n := queryValue[int](t, url, query); n > 0 {
 			return fmt.Errorf("%d connections hold a snapshot", n)

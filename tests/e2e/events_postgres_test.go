@@ -12,7 +12,6 @@ import (
 
 	"stockade/cmd/stockade/exporter"
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/suite"
 )
 
@@ -32,7 +31,7 @@ func (p *postgres) exec(t *testing.T, database, sql string) {
 // waitUntilReady waits until the server accepts connections.
 func (p *postgres) waitUntilReady(t *testing.T) {
 	t.Helper()
-	await.Eventually(t, "PostgreSQL accepts connections", clitest.Timeout, func() error {
+	await.Eventually(t, "PostgreSQL accepts connections", func() error {
 		c, err := pgx.Connect(t.Context(), p.URL)
 		if err == nil {
 			err = c.Close(t.Context())

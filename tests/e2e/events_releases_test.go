@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/client"
 	"stockade/tests/harness/apitest"
@@ -91,10 +90,10 @@ func (x *exportHandover) runExporters(t *testing.T, program string, turn int, st
 		p.StartWithCleanup(t)
 		exporters = append(exporters, p)
 	}
-	await.Eventually(t, "the exporters catch up", clitest.Timeout, x.compare)
+	await.Eventually(t, "the exporters catch up", x.compare)
 	x.reserve(t, rejected)
-	await.Eventually(t, "the webhook rejects an event", clitest.Timeout, x.compare)
-	await.Eventually(t, "the exporter saves its state", clitest.Timeout, func() error {
+	await.Eventually(t, "the webhook rejects an event", x.compare)
+	await.Eventually(t, "the exporter saves its state", func() error {
 		text, err := os.ReadFile(x.state)
 		if err == nil && storesEvents && !strings.Contains(string(text), rejected) {
 			return fmt.Errorf("the state file lacks the event %s", rejected)

@@ -92,7 +92,7 @@ func TestPostgresTablesMatchCluster(t *testing.T) {
 		want[id] = reservationJSON(&r)
 		shipped += len(r.Shipped)
 	}
-	await.Eventually(t, "the tables equal the cluster", clitest.Timeout, func() error { return db.compareTables(t.Context(), want, sku, int64(units+7-shipped)) })
+	await.Eventually(t, "the tables equal the cluster", func() error { return db.compareTables(t.Context(), want, sku, int64(units+7-shipped)) })
 }
 
 // placeOrder creates a reservation and returns its ID. Depending on n, it confirms, ships, cancels or returns the

@@ -186,7 +186,7 @@ func (l *openLoop) killLeader(shard int) leaderKill {
 // waitForLeaders waits until every shard has a leader, and returns the leaders' node IDs by shard.
 func (l *openLoop) waitForLeaders() []string {
 	var leaders []string
-	await.Eventually(l.t, "all shards have leaders", clitest.Timeout, func() error {
+	await.Eventually(l.t, "all shards have leaders", func() error {
 		var view api.Cluster
 		if err := getJSON(l.nodes[0].Ops, "/v1/cluster", &view); err != nil {
 			return err

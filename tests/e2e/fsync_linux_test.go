@@ -64,7 +64,7 @@ func TestLeaderAndFollowerFsyncInParallel(t *testing.T) {
 func awaitOnlyShardLeader(t *testing.T, nodes []*proctest.Process) *proctest.Process {
 	t.Helper()
 	var leader int
-	await.Eventually(t, "the shard has a leader", clitest.Timeout, func() error {
+	await.Eventually(t, "the shard has a leader", func() error {
 		var status api.Cluster
 		if err := getJSON(nodes[0].Ops, "/v1/cluster", &status); err != nil {
 			return err

@@ -39,7 +39,7 @@ func TestHAProxyServesConfirmationsFirst(t *testing.T) {
 	)
 	for i, path := range strings.Fields(reads + " " + reservations) {
 		go func() { _, _ = apitest.Call(http.MethodPost, front, path, "", nil) }()
-		await.Eventually(t, "HAProxy queues "+path, clitest.Timeout, func() error {
+		await.Eventually(t, "HAProxy queues "+path, func() error {
 			queued := readMetrics(t, host+":8405").sum("haproxy_backend_current_queue", "proxy=routers")
 			return expectCount(int64(queued), int64(i+1))
 		})

@@ -65,7 +65,7 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 	awaitDropped := func() error {
 		return awaitMetric(1, "haproxy_frontend_http_responses_total", "proxy=selling", "code=other")
 	}
-	await.Eventually(t, "HAProxy drops an abandoned request from its queue", clitest.Timeout, func() error {
+	await.Eventually(t, "HAProxy drops an abandoned request from its queue", func() error {
 		conn := sendReserve(t, front, `{}`)
 		wasQueued := awaitQueued(1)
 		_ = conn.Close()
@@ -131,7 +131,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 	connected := sendReserve(t, front, body)
 	waitForWaitQueue(t, node, sku, 2)
 	_ = abandoned.Close()
-	await.Eventually(t, "a router notices the disconnect", clitest.Timeout, func() error {
+	await.Eventually(t, "a router notices the disconnect", func() error {
 		for _, router := range routers {
 			if readMetrics(t, router.Ops).sum("stockade_http_requests_total", "code=client-gone", "operation=reserve") > 0 {
 				return nil
@@ -142,7 +142,7 @@ func TestHAProxyForwardsDisconnects(t *testing.T) {
 
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, node.Ops, "/v1/skus/"+sku+"/restock", sku, map[string]any{"quantity": 2})
 	expectStatus(t, connected, http.StatusCreated)
-	await.Eventually(t, "only the connected client keeps a unit", clitest.Timeout, func() error {
+	await.Eventually(t, "only the connected client keeps a unit", func() error {
 		return expectCount(reconcileStock(t, node.Addresses, sku).Reserved, 1)
 	})
 	for lines := bufio.NewScanner(events.Body); !strings.Contains(lines.Text(), string(api.EventReserved)); {
@@ -178,7 +178,7 @@ func TestHAProxySparesFallbackNode(t *testing.T) {
 	} {
 		current.Store(&step)
 		for _, path := range []string{"/v1/availability", "/v1/nodes", "/v1/events"} { // one path for each backend
-			await.Eventually(t, fmt.Sprintf("HAProxy routes %s in the state %+v", path, step), clitest.Timeout, func() error {
+			await.Eventually(t, fmt.Sprintf("HAProxy routes %s in the state %+v", path, step), func() error {
 				return expectResponders(front, path, step.want)
 			})
 		}
@@ -230,7 +230,7 @@ func occupySlots(t *testing.T, front, body string, received *atomic.Int64) (conn
 	t.Helper()
 	for i := range int64(routerSlots) {
 		conns = append(conns, sendReserve(t, front, body))
-		await.Eventually(t, "a request reaches a router", clitest.Timeout, func() error { return expectCount(received.Load(), i+1) })
+		await.Eventually(t, "a request reaches a router", func() error { return expectCount(received.Load(), i+1) })
 	}
 	return conns
 }
@@ -267,7 +267,7 @@ func expectStatus(t *testing.T, conn net.Conn, want int) {
 // waitForWaitQueue waits until the given number of requests are waiting for units of a SKU.
 func waitForWaitQueue(t *testing.T, node *proctest.Process, sku string, want int64) {
 	t.Helper()
-	await.Eventually(t, "requests wait for units", clitest.Timeout, func() error {
+	await.Eventually(t, "requests wait for units", func() error {
 		var availability api.Availability
 		path := "/v1/skus/" + sku + "/availability?consistency=strong"
 		if err := getJSON(node.HTTP, path, &availability); err != nil {

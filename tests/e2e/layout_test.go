@@ -164,7 +164,7 @@ func (c *testCluster) runCommand(t *testing.T, args ...string) string {
 // and no replica is moving. It returns the voters of each active shard.
 func (c *testCluster) waitForPlacement(t *testing.T, activeShards int) (voters [][]string) {
 	t.Helper()
-	await.Eventually(t, "the replicas are in place", 2*clitest.Timeout, func() error {
+	await.EventuallyWithin(t, "the replicas are in place", 2*clitest.Timeout, func() error {
 		var view api.Cluster
 		resp, err := apitest.CallWith(c.asAdmin, http.MethodGet, c.targets()[0].Ops, "/v1/cluster", "", nil)
 		if err := decodeSuccess(resp, err, &view); err != nil {

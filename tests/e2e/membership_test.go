@@ -66,7 +66,7 @@ func TestMembersUnderLoad(t *testing.T) {
 		if err := os.RemoveAll(lost.DataDir()); err != nil {
 			t.Fatal(err)
 		}
-		await.Eventually(t, "the cluster accepts the replacement", clitest.Timeout, func() error {
+		await.Eventually(t, "the cluster accepts the replacement", func() error {
 			if r := proctest.RunCommand(t, "cluster", "replace", lost.ID); r.ExitCode != clitest.ExitOK {
 				return fmt.Errorf("%s", r.Stderr)
 			}
@@ -122,7 +122,7 @@ func (m *membershipLoad) runPhase(name string, change func()) {
 	p := loadPhase{name: name, from: time.Since(m.began), failuresByStatus: make(map[int]int)}
 	before := m.failureCounts()
 	change()
-	await.Eventually(m.t, name+": done", clitest.Timeout, func() error {
+	await.Eventually(m.t, name+": done", func() error {
 		var left api.Operations
 		if err := getJSON(m.nodes[0].Ops, "/v1/cluster/operations", &left); err != nil {
 			return err
@@ -154,7 +154,7 @@ func (m *membershipLoad) failureCounts() map[int]int {
 
 // runNodeCommand runs a "stockade cluster" command for a node, and waits until the change is complete.
 func (m *membershipLoad) runNodeCommand(command, node string) {
-	await.Eventually(m.t, command+" "+node, clitest.Timeout, func() error {
+	await.Eventually(m.t, command+" "+node, func() error {
 		if r := proctest.RunCommand(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.otherRunningNode(node).Ops); r.ExitCode != clitest.ExitOK {
 			return fmt.Errorf("%s", r.Stderr)
 		}

@@ -31,7 +31,7 @@ func TestMovedNodeIsFound(t *testing.T) {
 	moved.Start(t)
 	moved.WaitUntilReady(t)
 	for _, p := range []*proctest.Process{nodes[0], nodes[1], router} {
-		await.Eventually(t, p.ID+" finds the node that moved", clitest.Timeout, func() error {
+		await.Eventually(t, p.ID+" finds the node that moved", func() error {
 			var c api.Cluster
 			resp, err := apitest.Call(http.MethodGet, p.Ops, "/v1/cluster", "", nil)
 			if err != nil {

@@ -50,7 +50,7 @@ func (l *machineFaultRun) otherNodes(except ...*proctest.Process) []*proctest.Pr
 
 // leaderOf waits until a shard has a leader, and returns it.
 func (l *machineFaultRun) leaderOf(shard int) (leader *proctest.Process) {
-	await.Eventually(l.t, "the shard has a leader", networkFaultTimeout, func() error {
+	await.EventuallyWithin(l.t, "the shard has a leader", networkFaultTimeout, func() error {
 		leaders := l.readLeaders()
 		for _, p := range l.nodes {
 			if shard < len(leaders) && leaders[shard] == p.ID {
@@ -371,7 +371,7 @@ func (l *machineFaultRun) outgrowLogs(nodes []*proctest.Process) {
 
 // waitForIncomingSnapshot waits until a node has an unfinished snapshot, and returns the shard.
 func (l *machineFaultRun) waitForIncomingSnapshot(p *proctest.Process) (shard int) {
-	await.Eventually(l.t, "the node receives a snapshot", networkFaultTimeout, func() error {
+	await.EventuallyWithin(l.t, "the node receives a snapshot", networkFaultTimeout, func() error {
 		unfinished, err := filepath.Glob(filepath.Join(p.DataDir(), "shards", "*", "snapshots", "*.tmp"))
 		if len(unfinished) == 0 {
 			return errors.Join(errors.New("there is no unfinished snapshot"), err)

@@ -17,7 +17,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/openapitest"
 	"stockade/router/api"
 	"stockade/shard"
@@ -353,7 +352,7 @@ func (c *openAPIChecker) checkWaitlist() {
 	c.expect(409, "sku-paused", join, "", `{"sku":"halted","quantity":1,"buyer_id":"ann"}`)
 	c.expect(409, "reservation-waiting", "POST /v1/reservations/{id}/confirm", r.ID, "")
 	c.expect(200, "", "POST /v1/skus/{sku}/restock", "awaited", `{"quantity":1}`, "Idempotency-Key: at-last")
-	await.Eventually(c.t, "the unit is reserved", clitest.Timeout, func() error {
+	await.Eventually(c.t, "the unit is reserved", func() error {
 		if c.expect(200, "", "GET /v1/reservations/{id}", r.ID, "").Decode(c.t, &r); r.Status != api.StatusReserved {
 			return errors.New(string(r.Status))
 		}
@@ -513,7 +512,7 @@ func (c *openAPIChecker) checkChangesAndExchanges() {
 // waitForExpiry waits until a reservation has expired.
 func (c *openAPIChecker) waitForExpiry(id string) {
 	c.t.Helper()
-	await.Eventually(c.t, "the reservation expires", clitest.Timeout, func() error {
+	await.Eventually(c.t, "the reservation expires", func() error {
 		var r api.Reservation
 		c.expect(200, "", "GET /v1/reservations/{id}", id, "").Decode(c.t, &r)
 		if r.Status != "expired" {

@@ -110,7 +110,7 @@ func TestOperations(t *testing.T) {
 		if !p.IsRunning() { // The node was removed.
 			continue
 		}
-		await.Eventually(t, p.ID+" has reloaded the single gossip key", clitest.Timeout, func() error {
+		await.Eventually(t, p.ID+" has reloaded the single gossip key", func() error {
 			if !strings.Contains(p.LogTail(), "keys=1 ") {
 				return errors.New(p.LogTail())
 			}

@@ -60,7 +60,7 @@ func testBurstAtSlowRouters(t *testing.T) {
 	began := time.Now()
 	rate := float64(burst) / (libraryTimeout + time.Second).Seconds()
 	s.startArrivals(t, "burst-", atRate(int(rate)).limitedTo(burst))
-	await.Eventually(t, "the buyers are served", lastingOutageTimeout, func() error {
+	await.EventuallyWithin(t, "the buyers are served", lastingOutageTimeout, func() error {
 		if bought, waiting := s.bought.Load(), s.waiting.Load(); bought < int64(burst) || waiting > 0 {
 			return fmt.Errorf("%d buyers were served, and %d are still waiting", bought, waiting)
 		}

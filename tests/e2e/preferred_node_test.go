@@ -20,7 +20,7 @@ func TestNodeNamesPreferredNode(t *testing.T) {
 	suite.Require(t, suite.Full)
 	dev := proctest.StartDev(t, "--nodes", "1", "--in-use", "1")
 	// If its start has made the node busy, the node needs half a minute of low load.
-	await.Eventually(t, "the node prefers itself", time.Minute+clitest.Timeout, func() error {
+	await.EventuallyWithin(t, "the node prefers itself", time.Minute+clitest.Timeout, func() error {
 		// The request is invalid, so that the polls reserve nothing.
 		request := api.ReserveRequest{SKU: "demo", Quantity: -1}
 		response := apitest.MustCall(t, http.StatusBadRequest, http.MethodPost, dev.HTTP, "/v1/reservations", "", &request)

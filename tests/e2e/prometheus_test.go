@@ -402,7 +402,7 @@ func startPrometheus(t *testing.T, files map[string]string, times *strings.Repla
 // waitForValue waits until a query returns the single value want. If want is empty, any values are accepted.
 func (p *prometheusServer) waitForValue(t *testing.T, expr, want string) {
 	t.Helper()
-	await.Eventually(t, fmt.Sprintf("%s is %q", expr, want), clitest.Timeout, func() error {
+	await.Eventually(t, fmt.Sprintf("%s is %q", expr, want), func() error {
 		got, err := p.queryValues(expr)
 		if err == nil && (len(got) == 0 || want != "" && !slices.Equal(got, []string{want})) {
 			err = fmt.Errorf("the values are %v", got)

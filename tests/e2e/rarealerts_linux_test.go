@@ -149,7 +149,7 @@ func (r *rareAlertsCluster) checkLostShardStrandsNoStock(t *testing.T) {
 		p.StartWithCleanup(t)
 	}
 	var c api.Cluster
-	await.Eventually(t, "all five nodes have their replicas", 2*clitest.Timeout, func() error {
+	await.EventuallyWithin(t, "all five nodes have their replicas", 2*clitest.Timeout, func() error {
 		if err := getJSON(r.nodes[0].Ops, "/v1/cluster", &c); err != nil {
 			return err
 		}

@@ -87,7 +87,7 @@ func sellOne(t *testing.T, p *proctest.Process) (sold, neighbor string) {
 // waitForPurge waits until the record of an unconfirmed reservation has been purged.
 func waitForPurge(t *testing.T, p *proctest.Process, id string) {
 	t.Helper()
-	await.Eventually(t, "the reservation is purged", 3*clitest.Timeout, func() error {
+	await.EventuallyWithin(t, "the reservation is purged", 3*clitest.Timeout, func() error {
 		a, err := apitest.CallWith(apitest.PatientClient, http.MethodGet, p.HTTP, "/v1/reservations/"+id, "", nil)
 		if err == nil && a.Status != http.StatusNotFound {
 			err = fmt.Errorf("%d", a.Status)

@@ -65,7 +65,7 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	driver.finish()
 	filler := reserveFiller(t, node)
 	time.Sleep(fixtureRetention + 5*time.Second) // Polling would fill the log with reads.
-	await.Eventually(t, "a shard purges its oldest records", clitest.Timeout, func() error {
+	await.Eventually(t, "a shard purges its oldest records", func() error {
 		// A long-lived record can keep the oldest block of one shard, so try reservations of both shards.
 		for _, id := range filler[:16] {
 			read := driver.send(recordedCall{Method: http.MethodGet, Path: "/v1/reservations/" + id})
@@ -188,7 +188,7 @@ func passCheckpoint(t *testing.T, node *proctest.Process, ids []string) {
 		batch.Actions = append(batch.Actions, api.Action{Op: api.ActionCancel, ID: id})
 	}
 	before := getCluster(t, node)
-	await.Eventually(t, "each shard passes a checkpoint", clitest.Timeout, func() error {
+	await.Eventually(t, "each shard passes a checkpoint", func() error {
 		passed := getCluster(t, node)
 		// The leader writes the hash with the first entry after the checkpoint.
 		apitest.MustCall(t, http.StatusOK, http.MethodPost, node.HTTP, "/v1/actions/batch", "", batch)

@@ -19,7 +19,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
@@ -213,7 +212,7 @@ func expectSameResponses(driver *scenarioDriver, calls []recordedCall, ignored [
 	t := driver.t
 	t.Helper()
 	for _, recorded := range calls {
-		await.Eventually(t, "the response is the recorded one", clitest.Timeout, func() error {
+		await.Eventually(t, "the response is the recorded one", func() error {
 			now := driver.send(recorded)
 			var want, got any
 			noError(t, json.Unmarshal(recorded.Response, &want))

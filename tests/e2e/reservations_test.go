@@ -64,7 +64,7 @@ func TestRejectionAfterSaleEnds(t *testing.T) {
 	createSKU(t, nodes[0], "ending", map[string]any{"on_hand": 1})
 	held := apitest.ReserveOne(t, nodes[0].HTTP, "ending", "ending")
 	apitest.MustCall(t, http.StatusOK, http.MethodPatch, nodes[0].Ops, "/v1/skus/ending", "", map[string]any{"sale_ends_at": time.Now().Add(500 * time.Millisecond)})
-	await.Eventually(t, "the sale ends", clitest.Timeout, func() error {
+	await.Eventually(t, "the sale ends", func() error {
 		var a api.Availability
 		if err := getJSON(nodes[0].HTTP, "/v1/skus/ending/availability", &a); err != nil {
 			return err
@@ -239,7 +239,7 @@ func TestBuyerLimitSetDuringSale(t *testing.T) {
 	sold, _ := reserveLines(t, nodes[1], "drop-2", "regular", api.Line{SKU: "drop", Quantity: 1})
 	apitest.MustCall(t, http.StatusOK, http.MethodPost, nodes[1].HTTP, "/v1/reservations/"+sold.ID+"/confirm", "", nil)
 	nodes[leaderIndex(t, nodes, shardOfID(held.ID))].Kill(t)
-	await.Eventually(t, "the limit is in effect", clitest.Timeout, func() error {
+	await.Eventually(t, "the limit is in effect", func() error {
 		var sku api.SKU
 		callAnyNode(t, nodes, http.StatusOK, http.MethodPatch, "/v1/skus/drop", "", map[string]any{"max_per_buyer": 2}).Decode(t, &sku)
 		if sku.EffectiveAt == 0 {
@@ -282,7 +282,7 @@ func TestShipmentsAndCounts(t *testing.T) {
 	parcel := map[string]any{"lines": []api.Line{{SKU: "crate", Quantity: 1}}}
 	expectStock := func(onHand, available int64) {
 		t.Helper()
-		await.Eventually(t, "the SKU has the expected stock", clitest.Timeout, func() error {
+		await.Eventually(t, "the SKU has the expected stock", func() error {
 			var s api.SKU
 			callAnyNode(t, nodes, http.StatusOK, http.MethodGet, "/v1/skus/crate?consistency=strong", "", nil).Decode(t, &s)
 			if s.OnHand != onHand || s.Available != available || s.Committed != onHand-available {
@@ -332,7 +332,7 @@ func TestWaitlistSurvivesFailover(t *testing.T) {
 	}
 	expectOffers := func(first int) {
 		t.Helper()
-		await.Eventually(t, fmt.Sprint(first, " entries have an offer"), clitest.Timeout, func() error {
+		await.Eventually(t, fmt.Sprint(first, " entries have an offer"), func() error {
 			for i, id := range waiting {
 				var r api.Reservation
 				callAnyNode(t, nodes, http.StatusOK, http.MethodGet, "/v1/reservations/"+id, "", nil).Decode(t, &r)

@@ -66,7 +66,7 @@ func reserveWithClient(t *testing.T, cfg client.Config, sku string, during func(
 // waitForReservations waits until the counter has reached want.
 func waitForReservations(t *testing.T, sold *atomic.Int64, want int64) {
 	t.Helper()
-	await.Eventually(t, "reservations continue", clitest.Timeout, func() error {
+	await.Eventually(t, "reservations continue", func() error {
 		if n := sold.Load(); n < want {
 			return fmt.Errorf("%d of %d units are reserved", n, want)
 		}

@@ -67,7 +67,7 @@ func startSecureCluster(t *testing.T, l layout, flags ...string) *secureCluster 
 	c.asStaff = c.newHTTPClient(t, c.staffToken)
 	c.asShop = c.newHTTPClient(t, c.shopToken)
 	for _, p := range slices.Concat(c.nodes, c.routers) { // A process that has the last token also has the earlier ones.
-		await.Eventually(t, p.ID+" accepts the staff's token", clitest.Timeout, func() error {
+		await.Eventually(t, p.ID+" accepts the staff's token", func() error {
 			resp, err := apitest.CallWith(c.asStaff, http.MethodGet, p.Ops, "/v1/cluster", "", nil)
 			return decodeSuccess(resp, err, new(api.Cluster))
 		})
@@ -131,7 +131,7 @@ func (c *secureCluster) mustGet(t *testing.T, port func(*proctest.Process) strin
 func (c *secureCluster) administer(t *testing.T, method, path string, body any) {
 	t.Helper()
 	key := client.NewKey()
-	await.Eventually(t, method+" "+path+" takes effect", clitest.Timeout, func() error {
+	await.Eventually(t, method+" "+path+" takes effect", func() error {
 		var effect api.Effect
 		resp, err := c.call(adminPort, method, path, key, body)
 		if err := decodeSuccess(resp, err, &effect); err != nil {
@@ -147,7 +147,7 @@ func (c *secureCluster) administer(t *testing.T, method, path string, body any) 
 // waitForLeader waits until a shard is led by a running node. It returns that node.
 func (c *secureCluster) waitForLeader(t *testing.T, shard int) (leader *proctest.Process) {
 	t.Helper()
-	await.Eventually(t, fmt.Sprint("a running node leads shard ", shard), clitest.Timeout, func() error {
+	await.Eventually(t, fmt.Sprint("a running node leads shard ", shard), func() error {
 		var view api.Cluster
 		c.mustGet(t, adminPort, "/v1/cluster", &view)
 		for _, node := range c.nodes {

@@ -123,7 +123,7 @@ func startWholeSale(t *testing.T, l layout, buyers int) *wholeSale {
 	}
 	s.cluster.administer(t, http.MethodPut, "/v1/skus/"+socksSKU, map[string]any{"on_hand": 0})
 	// The export starts with a snapshot, which would lack the stock movements of an earlier restock.
-	await.Eventually(t, "PostgreSQL has the SKUs", clitest.Timeout, func() error {
+	await.Eventually(t, "PostgreSQL has the SKUs", func() error {
 		exported := queryValue[int64](t, db.URL, `SELECT count(*) FROM stockade_skus`)
 		return expectCount(exported, int64(len(shoeSizes)+1))
 	})
@@ -217,7 +217,7 @@ func (s *wholeSale) setSaleWindow(t *testing.T, start, end time.Time) {
 
 func (s *wholeSale) waitForAdmission(t *testing.T, condition string, isExpected func(api.Admission) bool) {
 	t.Helper()
-	await.Eventually(t, condition, clitest.Timeout, func() error {
+	await.Eventually(t, condition, func() error {
 		var admission api.Admission
 		s.cluster.mustGet(t, dataPort, "/v1/skus/"+shoeSizes[0]+"/admission", &admission)
 		if !isExpected(admission) {

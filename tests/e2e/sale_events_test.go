@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -26,11 +25,11 @@ func (s *wholeSale) checkExports(t *testing.T, reservations []api.Reservation, s
 	for sku, sums := range stock {
 		stockade.entries[sku] = describeStock(sums.OnHand, sums.OnHand, sums.Committed)
 	}
-	await.Eventually(t, "PostgreSQL matches Stockade", clitest.Timeout, func() error {
+	await.Eventually(t, "PostgreSQL matches Stockade", func() error {
 		return stockade.compare("reservations and SKUs", s.exporters.readTables(t))
 	})
 	readStream := s.followEvents(t)
-	await.Eventually(t, "the webhook matches Stockade", clitest.Timeout, func() error {
+	await.Eventually(t, "the webhook matches Stockade", func() error {
 		deliveries := s.exporters.receiver.received()
 		events, state := replayDeliveries(t, deliveries)
 		return errors.Join(

@@ -13,7 +13,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -37,7 +36,7 @@ func startExporters(t *testing.T, cluster *secureCluster, db *postgres) *saleExp
 	e.toPostgres = cluster.startExporter(t, "postgres-exporter", "--to", db.URL)
 	e.toWebhook = cluster.startExporter(t, "webhook-exporter", "--to", server.URL, "--after", "oldest",
 		"--secrets", testfile.Write(t, "secrets", e.receiver.secret), "--state", filepath.Join(t.TempDir(), "state"))
-	await.Eventually(t, "the exporter has created its tables", clitest.Timeout, func() error {
+	await.Eventually(t, "the exporter has created its tables", func() error {
 		conn, err := pgx.Connect(t.Context(), db.URL)
 		if err != nil {
 			return err

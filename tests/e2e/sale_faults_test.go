@@ -84,7 +84,7 @@ func (s *wholeSale) failHalfOfWebhooks(t *testing.T) bool {
 	before := receiver.failedEvents()
 	receiver.failHalfOf(s.buyers / 2 * 2) // With an even number, the first request fails.
 	s.restock(t, shoeSizes[1], 1)         // The exporter now has an event, even if all buyers are waiting.
-	await.Eventually(t, "the webhook rejects an event", clitest.Timeout, func() error {
+	await.Eventually(t, "the webhook rejects an event", func() error {
 		if receiver.failedEvents() == before {
 			return errors.New("no request has failed")
 		}
@@ -107,7 +107,7 @@ func (s *wholeSale) killExporters(t *testing.T) bool {
 	}
 	stalled := e.receiver.stallNextDelivery()
 	s.restock(t, shoeSizes[0], 1) // The exporters now have an event, even if all buyers are waiting.
-	await.Eventually(t, "the exporter tries to save its cursor", clitest.Timeout, func() error {
+	await.Eventually(t, "the exporter tries to save its cursor", func() error {
 		const query = `SELECT count(*) FROM pg_locks WHERE NOT granted AND relation = 'stockade_position'::regclass`
 		if queryValue[int](t, e.db.URL, query) == 0 {
 			return errors.New("no connection is waiting for the table")

@@ -101,7 +101,7 @@ func (s *wholeSale) checkRecordsAgree(t *testing.T) {
 // waitUntilShopIsIdle waits until every checkout has ended, including the abandoned ones, and returns all checkouts.
 func (s *wholeSale) waitUntilShopIsIdle(t *testing.T) (checkouts []shopCheckout) {
 	t.Helper()
-	await.Eventually(t, "the shop has finished every checkout", s.patience(), func() error {
+	await.EventuallyWithin(t, "the shop has finished every checkout", s.patience(), func() error {
 		checkouts = s.shop.checkouts(t)
 		for _, c := range checkouts {
 			if !slices.Contains([]string{"paid", "failed", "refunded"}, c.State) {

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -28,7 +27,7 @@ func (s *wholeSale) readReports(t *testing.T, source string, until time.Time) sa
 	query := "?limit=1000&until=" + until.UTC().Format(time.RFC3339)
 	var sales api.SalesPage
 	var auditLog api.Notes
-	await.Eventually(t, "every node contributes to the reports", clitest.Timeout, func() error {
+	await.Eventually(t, "every node contributes to the reports", func() error {
 		sales, auditLog = api.SalesPage{}, api.Notes{}
 		s.cluster.mustGet(t, adminPort, "/v1/sales"+query, &sales)
 		s.cluster.mustGet(t, adminPort, "/v1/diary"+query, &auditLog)
@@ -60,7 +59,7 @@ func (s *wholeSale) checkSalesReport(t *testing.T, stock map[string]api.Sums) {
 	for sku, sums := range stock {
 		levels.entries[sku] = fmt.Sprintf(description, sums.Reserved, sums.Committed)
 	}
-	await.Eventually(t, "the sales report matches the stock", clitest.Timeout, func() error {
+	await.Eventually(t, "the sales report matches the stock", func() error {
 		var sales api.SalesPage
 		s.cluster.mustGet(t, adminPort, "/v1/sales", &sales)
 		if len(sales.Gaps) > 0 {

@@ -125,7 +125,7 @@ func (s *wholeSale) playSoldOutScenes(t *testing.T) {
 // sellOut sends new buyers to the shop until every unit of a size is sold.
 func (s *wholeSale) sellOut(t *testing.T, size string) {
 	t.Helper()
-	await.Eventually(t, "every unit of "+size+" is sold", s.patience(), func() error {
+	await.EventuallyWithin(t, "every unit of "+size+" is sold", s.patience(), func() error {
 		var stock api.SKU
 		s.cluster.mustGet(t, adminPort, "/v1/skus/"+size, &stock)
 		unsold := s.unitsSupplied(size) - stock.Committed

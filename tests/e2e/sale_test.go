@@ -96,7 +96,7 @@ func buyUntilSoldOut(ctx context.Context, shop *client.Client, sku string, order
 func leaderOfFirstShard(t *testing.T, nodes []*proctest.Process) *proctest.Process {
 	t.Helper()
 	index := -1
-	await.Eventually(t, "shard 0 has a leader", clitest.Timeout, func() error {
+	await.Eventually(t, "shard 0 has a leader", func() error {
 		index = leaderIndex(t, nodes, 0)
 		if index < 0 {
 			return errors.New("an election is in progress")

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
@@ -122,7 +121,7 @@ func (d *scenarioDriver) send(c recordedCall) recordedCall {
 	if len(c.Body) > 0 {
 		body = c.Body
 	}
-	await.Eventually(d.t, c.Method+" "+c.Path+" has a final response", clitest.Timeout, func() error {
+	await.Eventually(d.t, c.Method+" "+c.Path+" has a final response", func() error {
 		d.sent++
 		server := d.servers[d.sent%len(d.servers)]
 		address := server.HTTP
@@ -222,7 +221,7 @@ func (r *scenarioRun) expectRejection(body, code string) {
 // await reads a resource until a field satisfies a condition, and returns that field.
 func (r *scenarioRun) await(path, field string, satisfied func(string) bool) (value string) {
 	r.driver.t.Helper()
-	await.Eventually(r.driver.t, fmt.Sprintf("%v: %s has the expected value", r, field), clitest.Timeout, func() error {
+	await.Eventually(r.driver.t, fmt.Sprintf("%v: %s has the expected value", r, field), func() error {
 		c := r.mustSucceed("GET "+path, "", "")
 		value = c.field(field)
 		if !satisfied(value) {
@@ -267,7 +266,7 @@ func (r *scenarioRun) retry() {
 func (r *scenarioRun) checkStock() {
 	r.driver.t.Helper()
 	for sku, want := range r.Stock {
-		await.Eventually(r.driver.t, fmt.Sprintf("%v: %s has the stock %+v", r, sku, want), clitest.Timeout, func() error {
+		await.Eventually(r.driver.t, fmt.Sprintf("%v: %s has the stock %+v", r, sku, want), func() error {
 			c := r.mustSucceed("GET /v1/skus/"+sku+"/audit", "", "")
 			var got api.Audit
 			err := json.Unmarshal(c.Response, &got)

@@ -118,7 +118,7 @@ func (s *shopCluster) startNodes() {
 			continue
 		}
 		p.Start(s.t)
-		await.Eventually(s.t, "the program is in memory", clitest.Timeout, func() error {
+		await.Eventually(s.t, "the program is in memory", func() error {
 			if maps := testfile.Read(s.t, fmt.Sprintf("/proc/%d/maps", p.Cmd.Process.Pid)); !strings.Contains(maps, "[vdso]") {
 				return errors.New(maps)
 			}
@@ -147,7 +147,7 @@ func (s *shopCluster) runDay(day int) {
 		}
 		s.startNodes()
 		busy := s.requestCount.Load() + shopCount*shopActionsPerDay/3
-		await.Eventually(s.t, "the shops make progress", 2*clitest.Timeout, func() error {
+		await.EventuallyWithin(s.t, "the shops make progress", 2*clitest.Timeout, func() error {
 			if left.Load() > 0 && s.requestCount.Load() < busy {
 				return errors.New("the shops have sent too few requests")
 			}
@@ -171,7 +171,7 @@ func (s *shopCluster) runNight() {
 	s.clockOffset += nightDuration
 	s.startNodes()
 	for _, id := range last {
-		await.Eventually(s.t, "the reservation is purged", clitest.Timeout, func() error {
+		await.Eventually(s.t, "the reservation is purged", func() error {
 			resp, err := apitest.Call(http.MethodGet, s.nodes[0].HTTP, "/v1/reservations/"+id, "", nil)
 			if err == nil && resp.Status != http.StatusNotFound {
 				err = fmt.Errorf("%d %s", resp.Status, resp.Body)
@@ -231,7 +231,7 @@ func (s *shopCluster) fillRecordPages() (last map[int]string) {
 func (s *shopCluster) retryBatch(path string, body any) []api.BatchResult {
 	s.t.Helper()
 	var got api.BatchAnswer
-	await.Eventually(s.t, path, clitest.Timeout, func() error {
+	await.Eventually(s.t, path, func() error {
 		resp, err := apitest.Call(http.MethodPost, s.nodes[0].HTTP, path, "", body)
 		if err != nil || resp.Status != http.StatusOK {
 			return errors.Join(err, fmt.Errorf("%d %s", resp.Status, resp.Body))

@@ -37,7 +37,7 @@ func TestSecondSignal(t *testing.T) {
 		t.Fatalf("read %q (error %v), want 100 Continue", line, err)
 	}
 	p.Signal(t, syscall.SIGTERM)
-	await.Eventually(t, "/readyz fails", clitest.Timeout, func() error {
+	await.Eventually(t, "/readyz fails", func() error {
 		a, err := apitest.Call(http.MethodGet, p.Ops, "/readyz", "", nil)
 		if err != nil {
 			t.Fatalf("the admin port closed before the shutdown was complete: %v", err)

@@ -36,7 +36,7 @@ func startSoakExporters(t *testing.T, cluster *secureCluster) []soakExporter {
 	start := func(id string, args ...string) soakExporter {
 		address := clitest.RandomLoopbackPrefix() + "1:8404"
 		exporter := cluster.startExporter(t, id, append(args, "--metrics", address)...)
-		await.Eventually(t, id+" serves its metrics", clitest.Timeout, func() error {
+		await.Eventually(t, id+" serves its metrics", func() error {
 			_, err := apitest.Call(http.MethodGet, address, "/metrics", "", nil)
 			return err
 		})

@@ -31,7 +31,7 @@ func (s *soakShoppers) fillEventBuffers(t *testing.T) {
 	})
 	defer run.expectNoFailures(t, "reservations of the warm-up")
 	run.stopAfter(func() {
-		await.Eventually(t, "the event buffers are full", soakWarmUpTimeout, func() error {
+		await.EventuallyWithin(t, "the event buffers are full", soakWarmUpTimeout, func() error {
 			// Random text takes about as much space in the compressed history as in memory.
 			stored := readMetricsWith(t, s.cluster.asStaff, s.cluster.nodes[0].Ops).sum("stockade_event_history_bytes")
 			if stored < soakWarmUpEventBytes {

@@ -31,7 +31,7 @@ func TestStockAlertEvents(t *testing.T) {
 	createSKU(t, nodes[0], "plenty", map[string]any{"on_hand": 6, "low_at": 5})
 	expectLowStock := func(want ...string) {
 		t.Helper()
-		await.Eventually(t, "the filter follows the events", clitest.Timeout, func() error {
+		await.Eventually(t, "the filter follows the events", func() error {
 			var page api.SKUPage
 			if err := getJSON(nodes[0].Ops, "/v1/skus?filter=low&with=total", &page); err != nil {
 				return err

@@ -129,7 +129,7 @@ func rotateSecrets(t *testing.T, dir string, all []*proctest.Process, step int, 
 	}
 	proctest.RunCommand(t, certsArgs...).ExpectCodeAndStderr(t, clitest.ExitOK)
 	for _, p := range all {
-		await.Eventually(t, p.ID+" reloads its keys and certificates", clitest.Timeout, func() error {
+		await.Eventually(t, p.ID+" reloads its keys and certificates", func() error {
 			for _, msg := range []string{"reloaded the gossip keys", "reloaded the certificates"} {
 				if n := strings.Count(p.LogTail(), msg); n < step {
 					return errors.New(msg + " only " + fmt.Sprint(n) + " times")

@@ -68,7 +68,7 @@ func checkAllDirectoriesLost(t *testing.T) {
 	// A routine restart must not destroy the last copy.
 	for _, p := range w.nodes {
 		p.Signal(t, syscall.SIGTERM)
-		await.Eventually(t, p.ID+" postpones its stop", clitest.Timeout, func() error {
+		await.Eventually(t, p.ID+" postpones its stop", func() error {
 			if !strings.Contains(testfile.Read(t, filepath.Join(p.Dir, p.ID+".log")), "postponing the stop") {
 				return errors.New(p.LogTail())
 			}
@@ -156,13 +156,13 @@ func checkShardTimeLag(t *testing.T) {
 // removeDataDir removes a node's data directory. It retries, because a running node can create a file meanwhile.
 func removeDataDir(t *testing.T, p *proctest.Process) {
 	t.Helper()
-	await.Eventually(t, "the directory of "+p.ID+" is removed", clitest.Timeout, func() error { return os.RemoveAll(p.DataDir()) })
+	await.Eventually(t, "the directory of "+p.ID+" is removed", func() error { return os.RemoveAll(p.DataDir()) })
 }
 
 // waitForDoctor waits until the output of "stockade doctor" contains a text, with single spaces between its columns.
 func (w *monitoredCluster) waitForDoctor(t *testing.T, want string) {
 	t.Helper()
-	await.Eventually(t, "doctor prints "+want, clitest.Timeout, func() error {
+	await.Eventually(t, "doctor prints "+want, func() error {
 		r := proctest.RunCommand(t, "doctor", "--ops-url", "https://"+w.nodes[0].Ops, "--certs", filepath.Join(w.certsDir, "n1"))
 		if !strings.Contains(strings.Join(strings.Fields(r.Stdout), " "), want) {
 			return errors.New(r.Stdout + r.Stderr)
@@ -223,7 +223,7 @@ func (l *orderLoad) orders() []string {
 func (l *orderLoad) waitForMore(t *testing.T) {
 	t.Helper()
 	want := len(l.orders()) + 100
-	await.Eventually(t, "orders are acknowledged", clitest.Timeout, func() error {
+	await.Eventually(t, "orders are acknowledged", func() error {
 		if got := len(l.orders()); got < want {
 			return fmt.Errorf("%d of %d orders", got, want)
 		}

@@ -24,7 +24,7 @@ func (u *upgradeRun) replicaHosts(replica int) (hosts []*proctest.Process) {
 // expectActiveReplicasUnmoved checks that the active shards are where the release put them, and that no move is pending.
 func (u *upgradeRun) expectActiveReplicasUnmoved() {
 	u.t.Helper()
-	await.Eventually(u.t, "every active shard has a leader that reports its voters", clitest.Timeout, func() error {
+	await.Eventually(u.t, "every active shard has a leader that reports its voters", func() error {
 		view := getCluster(u.t, u.nodes[0])
 		for _, shard := range view.Shards[:u.activeShards] {
 			if shard.Leader == nil || len(shard.Voters) == 0 {
@@ -47,7 +47,7 @@ func (u *upgradeRun) expectActiveReplicasUnmoved() {
 // shard 0.
 func (u *upgradeRun) waitForInactiveShards() {
 	u.t.Helper()
-	await.Eventually(u.t, "the inactive shards follow shard 0", 2*clitest.Timeout, func() error {
+	await.EventuallyWithin(u.t, "the inactive shards follow shard 0", 2*clitest.Timeout, func() error {
 		for _, shard := range getCluster(u.t, u.nodes[0]).Shards[u.activeShards:] {
 			slices.Sort(shard.Voters)
 			if !slices.Equal(shard.Voters, u.voters[0]) {

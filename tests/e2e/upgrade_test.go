@@ -171,7 +171,7 @@ func leadEvenShards(t *testing.T, node *proctest.Process) {
 			continue
 		}
 		path := fmt.Sprintf("/v1/cluster/shards/%d/handoff?to=%s", shard.Shard, node.ID)
-		await.Eventually(t, "POST "+path+" succeeds", clitest.Timeout, func() error {
+		await.Eventually(t, "POST "+path+" succeeds", func() error {
 			resp, err := apitest.Call(http.MethodPost, node.Ops, path, "", nil)
 			if err == nil && resp.Status >= http.StatusMultipleChoices {
 				return fmt.Errorf("%d %s", resp.Status, resp.Body)
@@ -229,7 +229,7 @@ func (u *upgradeRun) switchSales(action string, want int) {
 func (u *upgradeRun) expectSales(want int) {
 	u.t.Helper()
 	body := []byte(`{"sku":"` + probeSKU + `","quantity":1}`)
-	await.Eventually(u.t, fmt.Sprintf("reserve requests return %d", want), clitest.Timeout, func() error {
+	await.Eventually(u.t, fmt.Sprintf("reserve requests return %d", want), func() error {
 		for range 12 {
 			c := u.scenarios.send(recordedCall{Method: http.MethodPost, Path: "/v1/reservations", Body: body})
 			if c.Status != want {
@@ -244,7 +244,7 @@ func (u *upgradeRun) expectSales(want int) {
 // A shard checks every 30 to 60 seconds whether a snapshot is due.
 func waitForSnapshots(t *testing.T, node *proctest.Process, since time.Time, shards int) {
 	t.Helper()
-	await.Eventually(t, node.ID+" writes snapshots", 3*clitest.Timeout, func() error {
+	await.EventuallyWithin(t, node.ID+" writes snapshots", 3*clitest.Timeout, func() error {
 		written := make(map[string]bool)
 		err := filepath.WalkDir(node.DataDir(), func(path string, entry fs.DirEntry, err error) error {
 			if err != nil || entry.Name() != "state.bin" || strings.HasSuffix(filepath.Dir(path), ".tmp") {
@@ -275,7 +275,7 @@ func finishUpgrade(t *testing.T, nodes ...*proctest.Process) {
 // waitForFormat waits until a process reports that the cluster uses the given format.
 func waitForFormat(t *testing.T, p *proctest.Process, f format.Version) {
 	t.Helper()
-	await.Eventually(t, fmt.Sprintf("%s writes format %d", p.ID, f), clitest.Timeout, func() error {
+	await.Eventually(t, fmt.Sprintf("%s writes format %d", p.ID, f), func() error {
 		if now := getCluster(t, p).Format; now != int(f) {
 			return fmt.Errorf("the format is %d", now)
 		}
@@ -405,7 +405,7 @@ func (s *replayShop) startEventExport(program string) *exec.Cmd {
 		s.t.Fatal(err)
 	}
 	s.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
-	await.Eventually(s.t, "the first events are exported", clitest.Timeout, func() error {
+	await.Eventually(s.t, "the first events are exported", func() error {
 		f, err := os.Stat(s.eventsFile())
 		if err == nil && f.Size() == 0 {
 			err = errors.New("the file is empty")
@@ -431,7 +431,7 @@ func (s *replayShop) finishEventExport(reader *exec.Cmd) {
 		r.Returned, r.Unshipped = nil, nil // Older releases do not export these fields.
 		want[id] = reservationJSON(&r)
 	}
-	await.Eventually(s.t, "all events were read", clitest.Timeout, func() error {
+	await.Eventually(s.t, "all events were read", func() error {
 		got, seen := make(map[string]string), make(map[string]bool)
 		for line := range strings.Lines(testfile.Read(s.t, s.eventsFile())) {
 			var e api.Event

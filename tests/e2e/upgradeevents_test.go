@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 	"stockade/tests/harness/proctest"
@@ -30,7 +29,7 @@ const (
 func eventCursor(t *testing.T, p *proctest.Process) (cursor string) {
 	t.Helper()
 	readTime := minEventReadTime
-	await.Eventually(t, p.ID+" reports a cursor", clitest.Timeout, func() error {
+	await.Eventually(t, p.ID+" reports a cursor", func() error {
 		events, err := readEvents(p, "", readTime)
 		readTime = min(2*readTime, maxEventReadTime)
 		if err == nil {
@@ -45,7 +44,7 @@ func eventCursor(t *testing.T, p *proctest.Process) (cursor string) {
 func expectSameEvents(t *testing.T, all []*proctest.Process, cursor string) {
 	t.Helper()
 	nextReadTime := minEventReadTime
-	await.Eventually(t, "all processes report the same events", clitest.Timeout, func() error {
+	await.Eventually(t, "all processes report the same events", func() error {
 		readTime := nextReadTime
 		nextReadTime = min(2*readTime, maxEventReadTime)
 		var first map[string]string

@@ -7,14 +7,21 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/simtime"
 )
 
 const pollInterval = 20 * time.Millisecond
 
-// Eventually calls check until it returns nil. It fails the test if that takes longer than timeout. The condition
-// describes what the test is waiting for.
-func Eventually(t *testing.T, condition string, timeout time.Duration, check func() error) {
+// Eventually calls check until it returns nil. It fails the test if that takes longer than [clitest.Timeout]. The
+// condition describes what the test is waiting for.
+func Eventually(t *testing.T, condition string, check func() error) {
+	t.Helper()
+	EventuallyWithin(t, condition, clitest.Timeout, check)
+}
+
+// EventuallyWithin is like [Eventually], for work that needs a longer timeout.
+func EventuallyWithin(t *testing.T, condition string, timeout time.Duration, check func() error) {
 	t.Helper()
 	if err := Poll(timeout, check); err != nil {
 		t.Fatalf("timed out after %v waiting for %q: %v", timeout, condition, err)
@@ -24,7 +31,7 @@ func Eventually(t *testing.T, condition string, timeout time.Duration, check fun
 // Until waits until isMet returns true. Its timeout outlasts a stalled machine.
 func Until(t *testing.T, condition string, isMet func() bool) {
 	t.Helper()
-	Eventually(t, condition, simtime.LongTimeout, func() error {
+	EventuallyWithin(t, condition, simtime.LongTimeout, func() error {
 		if !isMet() {
 			return errors.New("the condition is not met")
 		}

@@ -113,7 +113,7 @@ func (p *Process) IsRunning() bool {
 // WaitUntilReady waits until the process has written its address file, which means that /readyz returns 200.
 func (p *Process) WaitUntilReady(t *testing.T) {
 	t.Helper()
-	await.Eventually(t, p.ID+" is ready", clitest.Timeout, func() error {
+	await.Eventually(t, p.ID+" is ready", func() error {
 		if !p.IsRunning() {
 			t.Fatalf("%s exited during startup:\n%s", p.ID, p.LogTail())
 		}

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/await"
-	"stockade/internal/testutil/clitest"
 	"stockade/tests/harness/apitest"
 )
 
@@ -28,7 +27,7 @@ func StartServer(t *testing.T, cmd *exec.Cmd, addr, path string) {
 			t.Logf("output of %s:\n%s", cmd.Path, output)
 		}
 	})
-	await.Eventually(t, cmd.Path+" responds", clitest.Timeout, func() error {
+	await.Eventually(t, cmd.Path+" responds", func() error {
 		resp, err := apitest.Call(http.MethodGet, addr, path, "", nil)
 		if err == nil && resp.Status != http.StatusOK {
 			err = fmt.Errorf("%d %s", resp.Status, resp.Body)
