@@ -64,7 +64,7 @@ func TestReservationTrace(t *testing.T) {
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+router.HTTP+"/v1/reservations", strings.NewReader(body))
 		r.RequestURI = "" // A client request must not set this field.
 		r.Header = http.Header{"Content-Type": {"application/json"}, "Traceparent": {parent}}
-		if a, err := apitest.Send(apitest.Client, r); err != nil || a.Status != http.StatusCreated {
+		if a, err := apitest.Send(apitest.PatientClient, r); err != nil || a.Status != http.StatusCreated {
 			t.Fatalf("reserving %s returned error %v, status %d and body %s, want status 201", sku, err, a.Status, a.Body)
 		}
 	}

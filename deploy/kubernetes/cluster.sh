@@ -16,10 +16,9 @@ start() {
   "$@" >"$log" 2>&1 &
 }
 
-# within SECONDS COMMAND… repeats it until it succeeds.
-within() {
-  tries=$1
-  shift
+# eventually COMMAND… repeats it until it succeeds, for at least a minute.
+eventually() {
+  tries=60
   until "$@" >/dev/null 2>&1; do
     tries=$((tries - 1))
     [ $tries -gt 0 ] || { echo "this does not succeed: $*" >&2; return 1; }
@@ -123,7 +122,7 @@ END
     --service-cluster-ip-range=10.96.0.0/16 --token-auth-file="$dir/tokens" --authorization-mode=RBAC \
     --service-account-issuer=https://test --service-account-key-file="$dir/key" --service-account-signing-key-file="$dir/key" \
     --kubelet-preferred-address-types=InternalIP --feature-gates=PodTopologyLabelsAdmission=true
-  within 60 kubectl get --raw /readyz
+  eventually kubectl get --raw /readyz
   start controllers kube-controller-manager --kubeconfig="$KUBECONFIG" --use-service-account-credentials \
     --service-account-private-key-file="$dir/key" --root-ca-file="$dir/apiserver/apiserver.crt"
   start scheduler kube-scheduler --kubeconfig="$KUBECONFIG"
@@ -143,7 +142,7 @@ storage: {filesystem: {rootdirectory: $dir/registry}}
 auth: {htpasswd: {realm: test, path: $dir/htpasswd}}
 END
   start registry docker-registry serve "$dir/registry.yaml"
-  within 30 curl -fsS --user test:test "http://$registry/v2/"
+  eventually curl -fsS --user test:test "http://$registry/v2/"
   version=$(basename "$release"/stockade-image-*.tar .tar | sed 's/stockade-image-//')
   for tag in "$version" next; do
     skopeo copy --quiet --all --dest-tls-verify=false --dest-creds test:test \
@@ -219,7 +218,7 @@ clusterCIDR: 10.244.0.0/16
 conntrack: {maxPerCore: 0}
 END
   start "n$1-containerd" containerd --config /run/containerd.toml
-  within 30 ctr version
+  eventually ctr version
   ctr -n k8s.io images import "$dir/pause.tar" >/dev/null
   start "n$1-proxy" kube-proxy --config /run/proxy.yaml
   start "n$1-kubelet" kubelet --config /run/kubelet.yaml --kubeconfig "$KUBECONFIG" --hostname-override "n$1" \
@@ -235,7 +234,7 @@ inside() {
   start_control
   for n in $machines; do MACHINE=$n nsenter --net=/run/netns/n$n unshare --mount "$self" & done
   print_volumes | kubectl apply -f - >/dev/null
-  within 60 kubectl wait --for condition=Ready node/n1 node/n2 node/n3 node/n4
+  eventually kubectl wait --for condition=Ready node/n1 node/n2 node/n3 node/n4
   "$@"
 }
 

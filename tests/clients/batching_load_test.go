@@ -40,7 +40,7 @@ func checkSlowShard(r *batchingRound) {
 // a node does while it has no units.
 func checkWaitingCalls(r *batchingRound) {
 	c := r.open(clientOptions{})
-	const wait = 20 * time.Second
+	const wait = 20 * time.Second // The API limits wait_ms. A round that outlasts the wait is repeated.
 	waiting := r.reserves(manyCalls, callFields{"wait_ms": wait.Milliseconds()})
 	waitsEndAt := time.Now().Add(wait)
 	r.proxy.respondWith(rejectDeferredWaits(waiting))

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/router/client"
 	"stockade/tests/harness/proctest"
@@ -141,7 +142,7 @@ func TestClientsAbandonWaitingCall(t *testing.T) {
 	}
 	t.Run("go", func(t *testing.T) {
 		node := newWaitingNode(t)
-		c, err := client.New(client.Config{Nodes: []string{node.URL}, FixedNodes: true, Timeout: time.Minute})
+		c, err := client.New(client.Config{Nodes: []string{node.URL}, FixedNodes: true, Timeout: clitest.Timeout})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,19 +18,19 @@ import (
 var slowCallScripts = map[string]struct{ command, script string }{
 	"typescript": {"node --input-type=module -", `
 import { Stockade } from './stockade.cjs'
-const client = new Stockade(process.env.NODES.split(' '))
+const client = new Stockade(process.env.NODES.split(' '), { timeout: 60_000 })
 let isDone = false
 client.cancel('slow').then(() => { isDone = true })
 while (!isDone) await client.getReservation('r')`},
 	"python": {"python3 -B -", `
 import concurrent.futures, os, stockade
-client = stockade.Stockade(os.environ["NODES"].split())
+client = stockade.Stockade(os.environ["NODES"].split(), timeout=60)
 slow = concurrent.futures.ThreadPoolExecutor().submit(client.cancel, "slow")
 while not slow.done():
     client.get_reservation("r")`},
 	"php": {"php -d apc.enable_cli=1", `<?php
 spl_autoload_register(fn ($class) => require 'src/' . substr($class, strlen('Stockade\\')) . '.php');
-$client = new Stockade\Stockade(explode(' ', getenv('NODES')));
+$client = new Stockade\Stockade(explode(' ', getenv('NODES')), timeout: 60);
 if (pcntl_fork() === 0) {
     $client->cancel('slow');
     exit;
@@ -114,7 +114,7 @@ func TestPHPProbesOverPersistentConnection(t *testing.T) {
 	for _, isProbeLate := range []bool{false, true} {
 		node := startProbedNode(t, isProbeLate)
 		worker := startPHPWorker(t, node)
-		script := fmt.Sprintf(`echo cancel('r', new Stockade\Stockade([getenv('NODE'), '%s'], ca: getenv('CA')));`, unreachableNode(t))
+		script := fmt.Sprintf(`echo cancel('r', new Stockade\Stockade([getenv('NODE'), '%s'], ca: getenv('CA'), timeout: 60));`, unreachableNode(t))
 		for range 3 {
 			worker.expectOutput(script, "r")
 		}
@@ -126,7 +126,7 @@ func TestPythonProbesOverIdleConnection(t *testing.T) {
 	t.Parallel()
 	const script = `
 import os, stockade
-client = stockade.Stockade(os.environ["NODE"], os.environ["GONE"], ca=os.environ["CA"])
+client = stockade.Stockade(os.environ["NODE"], os.environ["GONE"], ca=os.environ["CA"], timeout=60)
 for _ in range(3):
     client.cancel("r")`
 	// A stall of the machine can delay the return of a probe's connection, so the test allows further tries.

@@ -71,7 +71,7 @@ stockade.Stockade(os.environ["NODE"], ca=os.environ["CA"], timeout=60).cancel("r
 func TestPHPCallTakesConnectionOfProbe(t *testing.T) {
 	t.Parallel()
 	node := startStallingNode(t, func(handshake int64) bool { return handshake != 2 })
-	script := `echo cancel('r', new Stockade\Stockade([getenv('NODE'), getenv('GONE')], ca: getenv('CA')));`
+	script := `echo cancel('r', new Stockade\Stockade([getenv('NODE'), getenv('GONE')], ca: getenv('CA'), timeout: 60));`
 	expectPHPOutput(t, node, script, "r", "GONE="+unreachableNode(t))
 	node.expectConnections(t, 2)
 }

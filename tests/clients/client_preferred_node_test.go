@@ -65,18 +65,18 @@ func startPreferringNodes(t *testing.T) *preferringNodes {
 var stepScripts = map[string]struct{ command, script string }{
 	"typescript": {"node --input-type=module -", `
 import { Stockade } from './stockade.cjs'
-const client = new Stockade(process.env.NODES.split(' '))
+const client = new Stockade(process.env.NODES.split(' '), { timeout: 60_000 })
 const calls = { read: () => client.getReservation('r'), wait: () => client.reserve({ sku: 'demo', wait_ms: 1 }) }
 for (const step of process.env.STEPS.split(' ')) process.stdout.write((await (calls[step]?.() ?? client.cancel(step))).id)`},
 	"python": {"python3 -B -", `
 import os, stockade
-client = stockade.Stockade(os.environ["NODES"].split())
+client = stockade.Stockade(os.environ["NODES"].split(), timeout=60)
 calls = {"read": lambda: client.get_reservation("r"), "wait": lambda: client.reserve(sku="demo", wait_ms=1)}
 for step in os.environ["STEPS"].split():
     print((calls[step]() if step in calls else client.cancel(step))["id"], end="")`},
 	"php": {"php", `<?php
 spl_autoload_register(fn ($class) => require getenv('SOURCE') . '/' . substr($class, strlen('Stockade\\')) . '.php');
-$client = new Stockade\Stockade(explode(' ', getenv('NODES')));
+$client = new Stockade\Stockade(explode(' ', getenv('NODES')), timeout: 60);
 foreach (explode(' ', getenv('STEPS')) as $step) {
     $reservation = match ($step) {
         'read' => $client->getReservation('r'),

@@ -80,7 +80,7 @@ for node_after_check in "other", "start":
 // phpRecoveryPrelude defines passMinute, which ages the failures in APCu.
 const phpRecoveryPrelude = phpPrelude + `
 function newClient(): Stockade\Stockade {
-    return new Stockade\Stockade([getenv('NODE') . '/start', getenv('NODE') . '/other'], token: 'secret');
+    return new Stockade\Stockade([getenv('NODE') . '/start', getenv('NODE') . '/other'], token: 'secret', timeout: 60);
 }
 
 function passMinute(): void {

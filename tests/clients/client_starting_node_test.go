@@ -15,18 +15,18 @@ import (
 var busyNodeScripts = map[string]struct{ command, script string }{
 	"typescript": {"node --input-type=module -", `
 import { Stockade } from './stockade.cjs'
-const client = new Stockade([process.env.BUSY, process.env.STARTING])
+const client = new Stockade([process.env.BUSY, process.env.STARTING], { timeout: 60_000 })
 await client.reserve({ sku: 'demo', quantity: 1 }).catch((error) => console.log(String(error.problem?.status)))`},
 	"python": {"python3 -B -", `
 import os, stockade
 try:
-    stockade.Stockade([os.environ["BUSY"], os.environ["STARTING"]]).reserve(sku="demo", quantity=1)
+    stockade.Stockade([os.environ["BUSY"], os.environ["STARTING"]], timeout=60).reserve(sku="demo", quantity=1)
 except stockade.StockadeError as error:
     print(error.problem and error.problem["status"])`},
 	"php": {"php", `<?php
 spl_autoload_register(fn ($class) => require 'src/' . substr($class, strlen('Stockade\\')) . '.php');
 try {
-    (new Stockade\Stockade([getenv('BUSY'), getenv('STARTING')]))->reserve(sku: 'demo', quantity: 1);
+    (new Stockade\Stockade([getenv('BUSY'), getenv('STARTING')], timeout: 60))->reserve(sku: 'demo', quantity: 1);
 } catch (Exception $error) {
     echo $error->problem['status'] ?? '', "\n";
 }`},

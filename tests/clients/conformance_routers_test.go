@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/router/client"
 	"stockade/tests/harness/apitest"
@@ -27,16 +28,16 @@ var applicationScripts = map[string]struct{ command, script string }{
 	"typescript": {"node --input-type=module -", `
 import { Stockade } from './stockade.cjs'
 for (let count = 0; count < process.env.COUNT; count++) {
-  const client = new Stockade(process.env.ROUTERS.split(' '), { transport: 'node:http', randomStart: true })
+  const client = new Stockade(process.env.ROUTERS.split(' '), { transport: 'node:http', randomStart: true, timeout: 60_000 })
   await client.reserve({ sku: 'routed', quantity: 1 })
 }`},
 	"python": {"python3 -B -", `
 import os, stockade
 for _ in range(int(os.environ["COUNT"])):
-    stockade.Stockade(os.environ["ROUTERS"].split(), random_start=True).reserve(sku="routed", quantity=1)`},
+    stockade.Stockade(os.environ["ROUTERS"].split(), random_start=True, timeout=60).reserve(sku="routed", quantity=1)`},
 	"php": {"php", `<?php
 spl_autoload_register(fn ($class) => require 'src/' . substr($class, strlen('Stockade\\')) . '.php');
-$client = new Stockade\Stockade(explode(' ', getenv('ROUTERS')), randomStart: true);
+$client = new Stockade\Stockade(explode(' ', getenv('ROUTERS')), randomStart: true, timeout: 60);
 for ($count = 0; $count < getenv('COUNT'); $count++) {
     if (pcntl_fork() === 0) {
         $client->reserve(sku: 'routed', quantity: 1);
@@ -70,7 +71,7 @@ func checkRouterShares(t *testing.T, node *proctest.Process) {
 
 // reserveWithDefaultGoClient makes all reservations with one client, which therefore has time to discover the nodes.
 func reserveWithDefaultGoClient(t *testing.T, addresses []string) {
-	c, err := client.New(client.Config{Nodes: addresses})
+	c, err := client.New(client.Config{Nodes: addresses, Timeout: clitest.Timeout})
 	if err != nil {
 		t.Fatal(err)
 	}

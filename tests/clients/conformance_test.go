@@ -38,7 +38,7 @@ type conformanceCall struct {
 	Port    string  `json:"port"` // overrides the port of the case
 	With    any     `json:"with"`
 	Take    int     `json:"take"`    // the number of events to read, with distinct subjects
-	Seconds float64 `json:"seconds"` // the client's timeout
+	Seconds float64 `json:"seconds"` // the client's timeout, only for calls that test it
 	// Nodes lists names such as "proxy", "frozen" or "gone". connect has all names, and replaces each by an address.
 	Nodes    []string `json:"nodes"`
 	Faults   []string `json:"faults"`   // see faultyProxy
@@ -270,7 +270,7 @@ func (c *conformanceRun) expandCall(call conformanceCall, sku string) (expanded 
 		expanded.Nodes = []string{"proxy"}
 	}
 	if expanded.Seconds == 0 {
-		expanded.Seconds = 10
+		expanded.Seconds = clitest.Timeout.Seconds()
 	}
 	return expanded
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"testing"
 
+	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -20,21 +21,21 @@ import (
 var fastPathScripts = map[string]struct{ command, source string }{
 	"typescript": {"NODE_EXTRA_CA_CERTS=$CA node --input-type=module", `
 import { Stockade } from './stockade.cjs'
-const client = new Stockade(process.env.NODES.split(' '))
+const client = new Stockade(process.env.NODES.split(' '), { timeout: 60_000 })
 await client.reserve({ sku: 'x'.repeat(2000), quantity: 1 })
 await client.confirm('r')
 await client.cancel('r')
 `},
 	"python": {"python3 -B -", `
 import os, stockade
-client = stockade.Stockade(os.environ["NODES"].split(), ca=os.environ["CA"])
+client = stockade.Stockade(os.environ["NODES"].split(), ca=os.environ["CA"], timeout=60)
 client.reserve(sku="x" * 2000, quantity=1)
 client.confirm("r")
 client.cancel("r")
 `},
 	"php": {"php", `<?php
 spl_autoload_register(fn ($class) => require 'src/' . substr($class, strlen('Stockade/')) . '.php');
-$client = new Stockade\Stockade(explode(' ', getenv('NODES')), ca: getenv('CA'));
+$client = new Stockade\Stockade(explode(' ', getenv('NODES')), ca: getenv('CA'), timeout: 60);
 $client->reserve(sku: str_repeat('x', 2000), quantity: 1);
 $client->confirm('r');
 $client->cancel('r');
@@ -64,7 +65,7 @@ func TestGoClientTakesFastPath(t *testing.T) {
 			stub := stubrouter.StartFastPathChecker(t)
 			config := &tls.Config{RootCAs: x509.NewCertPool(), NextProtos: slices.Clone(offered)}
 			config.RootCAs.AppendCertsFromPEM([]byte(testfile.Read(t, stub.Authority)))
-			c, err := client.New(client.Config{Nodes: []string{stub.URL()}, TLS: config, FixedNodes: true})
+			c, err := client.New(client.Config{Nodes: []string{stub.URL()}, TLS: config, FixedNodes: true, Timeout: clitest.Timeout})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -336,6 +336,7 @@ func TestPHPVerifiesServerDespiteOpenConnection(t *testing.T) {
 	node := startPHPNode(t, "https", nil)
 	worker := startPHPWorker(t, node)
 	worker.expectOutput(`echo cancel('trusted');`, "trusted")
+	// The client retries an untrusted node until its timeout.
 	worker.expectOutput(`
 stream_context_set_default(['ssl' => ['verify_peer' => false]]);
 echo cancel('system-ca', new Stockade\Stockade(getenv('NODE'), timeout: 0.1));`, "failed")
@@ -357,8 +358,8 @@ func TestPHPTrustsSameAuthoritiesAsCurl(t *testing.T) {
 	const script = `
 copy(getenv('NODE_CA'), openssl_x509_parse(file_get_contents(getenv('NODE_CA')))['hash'] . '.0');
 $curlAddress = str_replace('//', '//user:password@', getenv('NODE'));
-$isTrusted = cancel('a', client(timeout: 1)) === 'a';
-echo $isTrusted && cancel('a', client($curlAddress, 10)) !== 'a' ? 'only the socket trusts the node' : 'ok';`
+$isTrusted = cancel('a', client(timeout: 1)) === 'a'; // The client retries an untrusted node until its timeout.
+echo $isTrusted && cancel('a', client($curlAddress)) !== 'a' ? 'only the socket trusts the node' : 'ok';`
 	cases := map[string][]string{
 		"openssl.capath": {"CA=" + otherAuthority, "OPTIONS=-d openssl.capath=."},
 		"SSL_CERT_FILE":  {"CA=", "SSL_CERT_FILE=" + node.authority},

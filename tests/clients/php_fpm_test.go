@@ -113,7 +113,7 @@ func TestPHPTriesCutOffNodeLast(t *testing.T) {
 	healthy := startPHPNode(t, "http", nil)
 	gone := unreachableNode(t)
 	for _, nodes := range [][]string{{cutOff.URL, healthy.URL, gone}, {gone, cutOff.URL, healthy.URL}} {
-		script := phpPrelude + `echo cancel('r', new Stockade\Stockade(explode(' ', getenv('NODES'))));`
+		script := phpPrelude + `echo cancel('r', new Stockade\Stockade(explode(' ', getenv('NODES')), timeout: 60));`
 		if got := pool.request(script, append(phpEnvironment(healthy), "NODES="+strings.Join(nodes, " "))); got != "r" {
 			t.Errorf("the web request printed %q, want r", got)
 		}
@@ -130,7 +130,7 @@ func TestPHPPurchaseTokenProvesNoLeader(t *testing.T) {
 	pool := startPHPFPM(t, "apc.enabled=1")
 	healthy := startPHPNode(t, "http", nil)
 	run := func(firstNode, statement string) string {
-		script := phpPrelude + `$client = new Stockade\Stockade([getenv('FIRST'), getenv('NODE')]);` + statement
+		script := phpPrelude + `$client = new Stockade\Stockade([getenv('FIRST'), getenv('NODE')], timeout: 60);` + statement
 		return pool.request(script, append(phpEnvironment(healthy), "FIRST="+firstNode))
 	}
 	var failedRequests atomic.Int64
@@ -262,5 +262,5 @@ foreach ([fn () => $client->cancel('r')['id'], fn () => $client->watch()->curren
 		}
 	}
 	node.expectConnections(t, 0)
-	expectPHPOutput(t, node, `echo cancel('r', new Stockade\Stockade(['x' . getenv('NODE'), getenv('NODE')]));`, "r")
+	expectPHPOutput(t, node, `echo cancel('r', new Stockade\Stockade(['x' . getenv('NODE'), getenv('NODE')], timeout: 60));`, "r")
 }

@@ -25,6 +25,8 @@ func TestPHPContinuesSlowHandshake(t *testing.T) {
 	const (
 		slowPHP = "strace -y -o trace -e trace=write -e inject=write:delay_exit=300000:when=1..2 php"
 		script  = phpPrelude + `echo cancel('r', client(timeout: (float) getenv('TIMEOUT')));`
+
+		rejectionTimeout = "3" // The client retries an untrusted node for this many seconds.
 	)
 	delayedSocketWrite := regexp.MustCompile(`<socket:.*\(DELAYED\)`)
 	cancel := func(t *testing.T, node *phpNode, timeout, want string) {
@@ -47,19 +49,19 @@ func TestPHPContinuesSlowHandshake(t *testing.T) {
 		t.Parallel()
 		node := startPHPNode(t, "https", nil)
 		_, node.authority = newLoopbackCertificate(t)
-		cancel(t, node, "3", "failed")
+		cancel(t, node, rejectionTimeout, "failed")
 	})
 	t.Run("only the common name", func(t *testing.T) {
 		t.Parallel()
 		node := startPHPNode(t, "https", nil)
 		node.URL = strings.Replace(node.URL, "127.0.0.1", "localhost", 1)
-		cancel(t, node, "3", "failed")
+		cancel(t, node, rejectionTimeout, "failed")
 	})
 	t.Run("another name", func(t *testing.T) {
 		t.Parallel()
 		node := startPHPNode(t, "https", nil)
 		node.TLS.Certificates[0], node.authority = newSelfSignedCertificate(t, &x509.Certificate{Subject: pkix.Name{CommonName: "other"}})
-		cancel(t, node, "3", "failed")
+		cancel(t, node, rejectionTimeout, "failed")
 	})
 }
 

@@ -24,7 +24,7 @@ _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
 resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
 while os.open(os.devnull, os.O_RDONLY) < 1024:
     pass
-client = stockade.Stockade(os.environ["NODE"], ca=os.environ["CA"])
+client = stockade.Stockade(os.environ["NODE"], ca=os.environ["CA"], timeout=60)
 client.cancel("r-1")
 client.cancel("r-1")
 closer = http.client.HTTPConnection(os.environ["CLOSER"])
@@ -142,7 +142,7 @@ func TestPythonThreadsShareConnections(t *testing.T) {
 	t.Parallel()
 	const script = `
 import os, threading, stockade
-client = stockade.Stockade(os.environ["NODE"])
+client = stockade.Stockade(os.environ["NODE"], timeout=60)
 for _ in range(10):
     thread = threading.Thread(target=client.cancel, args=("r-1",))
     thread.start()
@@ -168,8 +168,8 @@ def record_and_start(thread):
 threading.Thread.start = record_and_start
 
 nodes = [os.environ["NODE"], os.environ["NODE"] + "/second"]
-client = stockade.Stockade(nodes)
-async_client = stockade.AsyncStockade(nodes)
+client = stockade.Stockade(nodes, timeout=60)
+async_client = stockade.AsyncStockade(nodes, timeout=60)
 for _ in range(CALLS):
     client.cancel("r-1")
     asyncio.run(async_client.cancel("r-1"))
@@ -191,7 +191,7 @@ import os, threading, stockade
 def fail(thread):
     raise RuntimeError("can't create new thread at interpreter shutdown")
 threading.Thread.start = fail
-client = stockade.Stockade(os.environ["NODE"], os.environ["NODE"] + "/second")
+client = stockade.Stockade(os.environ["NODE"], os.environ["NODE"] + "/second", timeout=60)
 print(client.cancel("r-1")["status"], end="")
 `
 	if got, _ := runPythonWithStubNode(t, script); got != "canceled" {
@@ -207,7 +207,7 @@ import faulthandler, os, socket, stockade
 faulthandler.dump_traceback_later(60, exit=True)
 socket.getaddrinfo("127.0.0.1", 0)  # It imports a codec, which a finalizer cannot do.
 class Cart:
-    client = stockade.Stockade(os.environ["NODE"])
+    client = stockade.Stockade(os.environ["NODE"], timeout=60)
     def __del__(self, write=os.write):
         write(1, self.client.cancel("r-1")["status"].encode())
 cart = Cart()

@@ -21,9 +21,9 @@ import (
 const wsgiApplication = `
 import asyncio, os, stockade
 node, ca = os.environ["NODE"], os.environ["CA"]
-stockade.Stockade(node, ca=ca).cancel("r-1")
-asyncio.run(stockade.AsyncStockade(node, ca=ca).cancel("r-1"))
-client = stockade.Stockade(os.environ["SILENT_NODE"], node, ca=ca)
+stockade.Stockade(node, ca=ca, timeout=60).cancel("r-1")
+asyncio.run(stockade.AsyncStockade(node, ca=ca, timeout=60).cancel("r-1"))
+client = stockade.Stockade(os.environ["SILENT_NODE"], node, ca=ca, timeout=60)
 
 def application(environ, start_response):
     client.cancel("r-1")

@@ -17,7 +17,7 @@ func TestPythonTLSFailureStaysOnItsConnection(t *testing.T) {
 	needClients(t)
 	const setup = `
 import os, stockade
-client = stockade.Stockade(os.environ["SILENT_NODE"], os.environ["NODE"], ca=os.environ["CA"])
+client = stockade.Stockade(os.environ["SILENT_NODE"], os.environ["NODE"], ca=os.environ["CA"], timeout=60)
 `
 	for name, call := range map[string]string{"call": `client.cancel("r-1")`, "stream": `next(client.events())`} {
 		t.Run(name, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestPythonIgnoresMalformedAddress(t *testing.T) {
 	const script = `
 import os, stockade
 node = os.environ["NODE"]
-print(stockade.Stockade(node + "x", "[::1:8400", node).cancel("r-1")["status"], end="")
+print(stockade.Stockade(node + "x", "[::1:8400", node, timeout=60).cancel("r-1")["status"], end="")
 `
 	if got := runPython(t, script, acceptCancel); got != "canceled" {
 		t.Errorf("the call returned the status %q, want %q", got, "canceled")
@@ -95,7 +95,7 @@ def record(event, arguments):
     if event == "http.client.send":
         writes.append(arguments[1])
 sys.addaudithook(record)
-stockade.Stockade(os.environ["NODE"]).cancel("r-1")
+stockade.Stockade(os.environ["NODE"], timeout=60).cancel("r-1")
 assert writes[0].startswith(b"POST ") and writes[0].endswith(b"{}"), writes
 `
 	runPython(t, script, acceptCancel)

@@ -40,7 +40,7 @@ for thread in threads:
     queued.acquire()
 Attempt.finish_all(tasks + callers)
 for number, thread in enumerate(threads):
-    thread.join(30)
+    thread.join(60)
     assert not thread.is_alive(), f"thread {number} was not woken"
 assert len(returned) == 3 * WAKE_WINDOW, f"only {len(returned)} threads returned"
 

@@ -60,6 +60,7 @@ func TestAllocationSurvivesFailover(t *testing.T) {
 	proctest.StartAll(t, nodes)
 	check("the partners have received their units", 30, partners*6)
 
+	// The test waits for this time. Only the move and the reservation must precede it.
 	backAt := time.Now().Add(20 * time.Second)
 	move(0, "aside-back", api.MoveRequest{ToSKU: "aside-0", Quantity: 20, BackAt: api.TimeOf(backAt)})
 	sold, p := reserveLines(t, nodes[0], "aside-sold", "ann", api.Line{SKU: "aside-0", Quantity: 18})

@@ -123,7 +123,7 @@ func (c *campaign) openSale(sale int64) {
 	for sku, ttl := range map[string]int{long: 86_400, brief: int(briefTTL.Seconds())} {
 		body := map[string]any{"on_hand": saleStock, "default_ttl_seconds": ttl, "max_ttl_seconds": 86_400}
 		resp, err := sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
-			return apitest.Call(http.MethodPut, p.Ops, "/v1/skus/"+sku, "", body)
+			return apitest.CallWith(apitest.ImpatientClient, http.MethodPut, p.Ops, "/v1/skus/"+sku, "", body)
 		})
 		// The SKU already exists if an attempt with an unknown outcome was applied.
 		if err != nil || resp.Status >= http.StatusBadRequest && !strings.Contains(string(resp.Body), "sku-exists") {
@@ -134,7 +134,7 @@ func (c *campaign) openSale(sale int64) {
 		}
 		// An inventory count requires an earlier shipment report.
 		resp, err = sendWithRetries(c.nodes, int(sale), 2*clitest.Timeout, func(p *proctest.Process) (apitest.Response, error) {
-			return apitest.Call(http.MethodPost, p.Ops, "/v1/skus/"+sku+"/ship", "", map[string]any{"sold_before": "1999-12-31T00:00:00Z"})
+			return apitest.CallWith(apitest.ImpatientClient, http.MethodPost, p.Ops, "/v1/skus/"+sku+"/ship", "", map[string]any{"sold_before": "1999-12-31T00:00:00Z"})
 		})
 		if err != nil || resp.Status != http.StatusOK {
 			c.t.Errorf("the shipment report for %s returned %d %s (error %v), want 200", sku, resp.Status, resp.Body, err)
@@ -277,7 +277,7 @@ func (c *campaign) sendWithRetries(first int, call checker.Call, path string, bo
 // send sends one request. Without a response, the status is 0. If the connection failed, so that nothing was sent,
 // the status is 503.
 func (c *campaign) send(addr, path, key string, body any) (apitest.Response, error) {
-	resp, err := apitest.Call(http.MethodPost, addr, path, key, body)
+	resp, err := apitest.CallWith(apitest.ImpatientClient, http.MethodPost, addr, path, key, body)
 	if err == nil {
 		return resp, nil
 	}

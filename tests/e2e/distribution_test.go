@@ -17,7 +17,7 @@ import (
 func TestDistributionWithFormat5Nodes(t *testing.T) {
 	t.Parallel()
 	const shards, onHand = 3, 30
-	const distributionTimeout = 5 * time.Second
+	const attemptTimeout = 5 * time.Second // An attempt with the wrong leaders never succeeds.
 	from := releases[2]
 	from.skipIfIntermediate(t)
 	nodes := proctest.NewNodes(t.TempDir(), from.shardFlags(shards, shards)...)
@@ -40,7 +40,7 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 		for _, sku := range skus {
 			callAnyNode(t, nodes, http.StatusCreated, http.MethodPut, "/v1/skus/"+sku, "", map[string]any{"on_hand": onHand})
 		}
-		return await.Poll(distributionTimeout, func() error {
+		return await.Poll(attemptTimeout, func() error {
 			for _, sku := range skus {
 				if anchorHasReceivedUnits(reconcileStock(t, current.Addresses, sku)) {
 					return nil

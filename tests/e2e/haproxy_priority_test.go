@@ -29,7 +29,7 @@ func TestHAProxyServesConfirmationsFirst(t *testing.T) {
 	})
 	defer close(release)
 	host := clitest.RandomLoopbackPrefix() + "1"
-	front := startHAProxy(t, host, authority, routers, append([]string{"timeout queue 1s", "timeout queue 60s"}, fewSlots...)...)
+	front := startHAProxy(t, host, authority, routers, patientQueue...)
 	occupySlots(t, front, "occupy", &occupied)
 
 	const (

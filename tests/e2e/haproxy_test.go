@@ -35,10 +35,38 @@ const routerSlots = 2 * 4
 // fewSlots is an edit for startHAProxy that lets a test occupy all slots quickly.
 var fewSlots = []string{"maxconn 256", "maxconn 4"}
 
+// patientQueue is like fewSlots, and also keeps requests from timing out in the queue.
+var patientQueue = append([]string{"timeout queue 1s", fmt.Sprint("timeout queue ", clitest.Timeout.Milliseconds())}, fewSlots...)
+
 // TestHAProxyDropsAbandonedRequests checks that a request in HAProxy's queue never reaches a router after its client
-// has disconnected, and that the wait in the queue is short. The routers are stubs, so that the test decides when
-// their slots become free.
+// has disconnected.
 func TestHAProxyDropsAbandonedRequests(t *testing.T) {
+	expectQueuedRequestIsDropped(t, patientQueue, func(front, metrics string) {
+		awaitMetric := func(want int64, name string, labels ...string) {
+			await.Eventually(t, fmt.Sprint(name, " is ", want), func() error {
+				return expectCount(min(1, int64(readMetrics(t, metrics).sum(name, labels...))), want)
+			})
+		}
+		conn := sendReserve(t, front, `{}`)
+		awaitMetric(1, "haproxy_backend_current_queue", "proxy=routers")
+		_ = conn.Close()
+		awaitMetric(0, "haproxy_backend_current_queue", "proxy=routers")
+		// HAProxy counts a request that it drops as "other", and a request that times out in the queue as "5xx".
+		awaitMetric(1, "haproxy_frontend_http_responses_total", "proxy=selling", "code=other")
+	})
+}
+
+// TestHAProxyLimitsQueueTime checks that HAProxy rejects a request that has been queued for so long that its client is
+// about to abandon it.
+func TestHAProxyLimitsQueueTime(t *testing.T) {
+	expectQueuedRequestIsDropped(t, fewSlots, func(front, _ string) {
+		expectStatus(t, sendReserve(t, front, `{}`), http.StatusServiceUnavailable)
+	})
+}
+
+// expectQueuedRequestIsDropped calls send with HAProxy's addresses while all slots are occupied, and checks that its
+// request never reaches a router. The routers are stubs, so that the test decides when their slots become free.
+func expectQueuedRequestIsDropped(t *testing.T, edits []string, send func(front, metrics string)) {
 	needHAProxy(t)
 	var received atomic.Int64
 	released := make(chan struct{})
@@ -51,29 +79,9 @@ func TestHAProxyDropsAbandonedRequests(t *testing.T) {
 	release := sync.OnceFunc(func() { close(released) })
 	defer release()
 	host := clitest.RandomLoopbackPrefix() + "1"
-	front := startHAProxy(t, host, authority, routers, fewSlots...)
+	front := startHAProxy(t, host, authority, routers, edits...)
 	waiting := occupySlots(t, front, `{}`, &received)
-
-	// HAProxy counts a request that it drops as "other", and a request that times out in the queue as "5xx".
-	// On a busy machine the timeout can come first, so the test may need several attempts.
-	awaitMetric := func(want int64, name string, labels ...string) error {
-		return await.Poll(time.Second, func() error {
-			return expectCount(min(1, int64(readMetrics(t, host+":8405").sum(name, labels...))), want)
-		})
-	}
-	awaitQueued := func(want int64) error { return awaitMetric(want, "haproxy_backend_current_queue", "proxy=routers") }
-	awaitDropped := func() error {
-		return awaitMetric(1, "haproxy_frontend_http_responses_total", "proxy=selling", "code=other")
-	}
-	await.Eventually(t, "HAProxy drops an abandoned request from its queue", func() error {
-		conn := sendReserve(t, front, `{}`)
-		wasQueued := awaitQueued(1)
-		_ = conn.Close()
-		return errors.Join(wasQueued, awaitQueued(0), awaitDropped())
-	})
-
-	// HAProxy rejects a request that has been queued for so long that its client is about to abandon it.
-	expectStatus(t, sendReserve(t, front, `{}`), http.StatusServiceUnavailable)
+	send(front, host+":8405")
 
 	release()
 	for _, conn := range append(waiting, sendReserve(t, front, `{}`)) {

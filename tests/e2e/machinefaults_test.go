@@ -153,7 +153,7 @@ func (l *machineFaultRun) startMonitoring(all []*proctest.Process) {
 		l.campaign.clients.Go(func() {
 			for !l.campaign.stopping.Load() {
 				// The result is ignored, because HAProxy runs its own checks.
-				_, _ = apitest.Call(http.MethodGet, p.Ops, "/readyz", "", nil)
+				_, _ = apitest.CallWith(apitest.ImpatientClient, http.MethodGet, p.Ops, "/readyz", "", nil)
 				time.Sleep(2 * time.Second)
 			}
 		})
@@ -334,7 +334,7 @@ func (l *machineFaultRun) exhaustDisk() {
 		select {
 		case <-a.Exited:
 			l.expectLogLine(a, "the disk is full")
-		case <-time.After(3 * time.Minute):
+		case <-time.After(3 * clitest.Timeout):
 			l.recordProblem("%s kept running with a full disk, want it to exit", a.ID)
 		}
 	})
@@ -372,7 +372,7 @@ func (l *machineFaultRun) slowDownLeader() {
 	}
 	restore()
 	if err == nil {
-		err = await.Poll(time.Minute, func() error {
+		err = await.Poll(clitest.Timeout, func() error {
 			if leaders := l.readLeaders(); len(leaders) == 0 || leaders[0] != slow.ID {
 				return fmt.Errorf("the leaders are %q, want %s to lead shard 0 again", leaders, slow.ID)
 			}

@@ -255,7 +255,7 @@ func (c *openAPIChecker) checkPurchaseTokens() {
 var unknownReservationID = allocator.ReservationID{Shard: 1, Seq: 1 << 30}.String()
 
 func (c *openAPIChecker) checkSKUAdministration() {
-	policy := `{"on_hand":100,"safety_stock":5,"max_per_reservation":50,"max_per_buyer":10,"default_ttl_seconds":60,
+	policy := `{"on_hand":100,"safety_stock":5,"max_per_reservation":50,"max_per_buyer":10,"default_ttl_seconds":900,
 		"max_ttl_seconds":3600,"late_confirm":"reject","metadata":{"color":"red"}}`
 	created := c.expect(201, "", putSKU, "a", policy, "If-None-Match: *")
 	c.expect(201, "", putSKU, "plain", `{"on_hand":50}`)
@@ -303,7 +303,7 @@ func (c *openAPIChecker) checkSKUPatches() {
 
 func (c *openAPIChecker) checkReserve() {
 	const reserve = "POST /v1/reservations"
-	single := `{"sku":"a","quantity":1,"buyer_id":"ann","reference":"order 1","ttl_seconds":30}`
+	single := `{"sku":"a","quantity":1,"buyer_id":"ann","reference":"order 1","ttl_seconds":600}`
 	c.expect(201, "", reserve, "", single, "Idempotency-Key: k1")
 	c.expect(201, "", reserve, "", single, "Idempotency-Key: k1")
 	c.expect(422, "idempotency-key-reused", reserve, "", strings.Replace(single, `"quantity":1`, `"quantity":2`, 1), "Idempotency-Key: k1")
@@ -624,6 +624,7 @@ func (c *openAPIChecker) fillToMaxStock(sku string) {
 
 func (c *openAPIChecker) checkLists() {
 	const events = "GET /v1/events"
+	// An event stream ends only at its deadline.
 	c.expect(200, "", events+"?after=0", "", "", "X-Timeout-Ms: 500")
 	c.expect(200, "", events, "", "", "X-Timeout-Ms: 200", "Accept: text/event-stream")
 	c.expect(400, "invalid-request", events+"?after=x", "", "")

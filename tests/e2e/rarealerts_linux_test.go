@@ -95,7 +95,7 @@ func (r *rareAlertsCluster) checkPanicAlert(t *testing.T) {
 	// Prometheus must see a zero to detect an increase.
 	r.waitForValue(t, fmt.Sprintf("stockade_http_panics_total{instance=%q}", r.nodes[0].Ops), "0")
 	defer redirectFunction(t, r.nodes[0], diagnose.Findings, "faultPanic")()
-	_, _ = apitest.Call(http.MethodGet, r.nodes[0].Ops, "/console/stream", "", nil)
+	_, _ = apitest.CallWith(apitest.ImpatientClient, http.MethodGet, r.nodes[0].Ops, "/console/stream", "", nil)
 	r.waitForAlert(t, "StockadePanic", fmt.Sprintf("instance=%q", r.nodes[0].Ops))
 }
 

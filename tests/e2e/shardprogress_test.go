@@ -7,15 +7,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
-	"time"
 
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 	"stockade/tests/harness/proctest"
 )
-
-// progressReadTimeout limits one read of the cluster status, which takes a second while a node is down.
-const progressReadTimeout = 3 * time.Second
 
 // shardProgressTracker detects whether each shard makes progress, from the number of commands that its leader has
 // applied. A campaign keeps every shard busy, because a third of its orders are for a SKU that never runs out, and
@@ -34,9 +30,8 @@ func (s *shardProgressTracker) readApplied(nodes []*proctest.Process) (applied m
 	if s.maxApplied == nil {
 		s.maxApplied, s.baseline = map[int]uint64{}, map[int]uint64{}
 	}
-	client := &http.Client{Timeout: progressReadTimeout, Transport: apitest.Client.Transport}
 	for _, p := range nodes {
-		resp, nodeErr := apitest.CallWith(client, http.MethodGet, p.Ops, "/v1/cluster", "", nil)
+		resp, nodeErr := apitest.CallWith(apitest.ImpatientClient, http.MethodGet, p.Ops, "/v1/cluster", "", nil)
 		if nodeErr == nil && resp.Status != http.StatusOK {
 			nodeErr = fmt.Errorf("%s: %d %s", p.ID, resp.Status, resp.Body)
 		}

@@ -187,6 +187,7 @@ func startOrders(t *testing.T, nodes []*proctest.Process) *orderLoad {
 	for _, p := range nodes {
 		addresses = append(addresses, p.HTTP)
 	}
+	// The default timeout lets the load stop soon after the cluster has stopped selling.
 	c, err := client.New(client.Config{Nodes: addresses})
 	if err != nil {
 		t.Fatal(err)

@@ -14,11 +14,10 @@ import (
 	"os"
 	"time"
 
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 	"stockade/router/client"
 )
-
-const discoveryTimeout = 30 * time.Second
 
 func main() {
 	url := flag.String("url", "", "the URL of the routers' Service")
@@ -50,13 +49,15 @@ func reserveWithNewClient(config client.Config, sku string) error {
 		return err
 	}
 	defer c.Close()
-	deadline := time.Now().Add(discoveryTimeout)
+	deadline := time.Now().Add(clitest.Timeout)
 	for len(c.Nodes()) == len(config.Nodes) {
 		if time.Now().After(deadline) {
 			return errors.New("the client has discovered no nodes")
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
-	_, err = c.Reserve(context.Background(), "", api.ReserveRequest{SKU: sku, Quantity: 1})
+	ctx, cancel := context.WithTimeout(context.Background(), clitest.Timeout)
+	defer cancel()
+	_, err = c.Reserve(ctx, "", api.ReserveRequest{SKU: sku, Quantity: 1})
 	return err
 }

@@ -17,9 +17,10 @@ from stockade import Stockade, StockadeError
 
 ROOT = Path(__file__).resolve().parents[3]
 BINARY = os.environ.get("TEST_STOCKADE_BINARY", str(ROOT / "bin/stockade"))
+TIMEOUT_SECONDS = 60  # A passing test never reaches this limit, even on a busy machine.
 
 
-def wait_until(what: str, condition: Callable[[], object], seconds: float = 60) -> None:
+def wait_until(what: str, condition: Callable[[], object], seconds: float = TIMEOUT_SECONDS) -> None:
     deadline = time.monotonic() + seconds
     while not condition():
         if time.monotonic() > deadline:
@@ -60,8 +61,8 @@ class Cluster:
         self.sell_token = self.create_token("sell")
         for url in self.urls:
             self.wait_for_tokens(url)
-        self.admin = Stockade(self.admin_urls, token=self.admin_token)
-        self.seller = Stockade(self.urls, token=self.sell_token)
+        self.admin = Stockade(self.admin_urls, token=self.admin_token, timeout=TIMEOUT_SECONDS)
+        self.seller = Stockade(self.urls, token=self.sell_token, timeout=TIMEOUT_SECONDS)
 
     def start(self, *nodes: int) -> None:
         members = ",".join(f"n{node}={peer}" for node, peer in enumerate(self.peers))

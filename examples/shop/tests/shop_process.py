@@ -15,7 +15,7 @@ from urllib.error import HTTPError
 from urllib.parse import urlencode
 from urllib.request import HTTPCookieProcessor, ProxyHandler, Request, build_opener
 
-from tests.cluster import ROOT, Cluster
+from tests.cluster import ROOT, TIMEOUT_SECONDS, Cluster
 
 SHOP = ROOT / "examples/shop"
 
@@ -50,12 +50,12 @@ class ShopProcess:
         """Sends a signal to the whole process group, as a terminal does."""
         if self.process.returncode is None:
             os.killpg(self.process.pid, signal_number)
-            self.process.communicate(timeout=60)
+            self.process.communicate(timeout=TIMEOUT_SECONDS)
 
     def request(self, path: str, form: dict[str, str] | None = None, accept: str = "text/html") -> tuple[int, str]:
         body = None if form is None else urlencode(form).encode()
         try:
-            response = self.browser.open(Request(self.url + path, body, {"Accept": accept}), timeout=60)
+            response = self.browser.open(Request(self.url + path, body, {"Accept": accept}), timeout=TIMEOUT_SECONDS)
         except HTTPError as error:
             response = error
         with response:

@@ -12,7 +12,7 @@ from unittest import mock
 from checkout import Checkouts, OrderBusy, deadline, expiry
 from flash_sale import OFFER_SECONDS
 from stockade import Stockade
-from tests.cluster import Cluster, error_code, wait_until
+from tests.cluster import TIMEOUT_SECONDS, Cluster, error_code, wait_until
 from tests.faults import Crash, failing_proxy, intercept
 from tests.sale import Sale, concurrently
 from web import ShopCheckouts
@@ -64,7 +64,7 @@ class BuyerTest(SaleTest):
 
     def test_double_click_on_pay(self) -> None:
         checkout_id = self.sale.start()["id"]
-        both_clicks = threading.Barrier(2, timeout=30)
+        both_clicks = threading.Barrier(2, timeout=TIMEOUT_SECONDS)
 
         def meet(point: str) -> None:
             if point == "before authorize":
@@ -573,7 +573,7 @@ class ConfigurationTest(SaleTest):
     def test_rate_limit(self) -> None:
         reservation_id = self.sale.buy("bank")["reservation_id"]
         token = self.cluster.create_token("sell", "--requests-per-second", "1")
-        Stockade(self.cluster.urls, token=token).actions_batch(
+        Stockade(self.cluster.urls, token=token, timeout=TIMEOUT_SECONDS).actions_batch(
             actions=[{"op": "extend", "id": reservation_id, "ttl_seconds": 600}] * 100)
         stockade = self.sale.client(token=token)
         wait_until("the token is over its limit",

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from sqlite3 import Row
 
 from stockade import Line, Stockade
-from tests.cluster import Cluster
+from tests.cluster import TIMEOUT_SECONDS, Cluster
 from tests.faults import Crash, failing_proxy, intercept
 from tests.sale import Sale, concurrently
 from web import ShopCheckouts
@@ -142,5 +142,6 @@ class FulfillmentTest(unittest.TestCase):
     def test_refund_after_the_return_window(self) -> None:
         problem = json.dumps({"status": 410, "code": "return-period-over", "kind": "rejected", "detail": "Too late."})
         with failing_proxy(self.cluster.urls[0], "/return", 410, problem.encode(), forward=False) as proxy:
-            self.sale.shop(Stockade(proxy, token=self.cluster.sell_token)).cancel(self.checkout_id)
+            stockade = Stockade(proxy, token=self.cluster.sell_token, timeout=TIMEOUT_SECONDS)
+            self.sale.shop(stockade).cancel(self.checkout_id)
         self.sale.expect("refunded", ["refunded"], committed=3, reason="return-not-recorded")

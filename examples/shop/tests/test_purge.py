@@ -2,7 +2,7 @@
 
 import unittest
 
-from tests.cluster import Cluster, error_code, wait_until
+from tests.cluster import TIMEOUT_SECONDS, Cluster, error_code, wait_until
 from tests.faults import Crash, crash_before_reserve, intercept
 from tests.sale import Sale
 
@@ -24,7 +24,7 @@ class PurgeTest(unittest.TestCase):
 
         for sale in sales[1:]:
             sale.ttl_seconds = 600
-            wait_until("the reservation is purged", seconds=180, condition=lambda: error_code(
+            wait_until("the reservation is purged", seconds=3 * TIMEOUT_SECONDS, condition=lambda: error_code(
                 lambda: cluster.seller.get_reservation(sale.row()["reservation_id"])) == "reservation-not-found")
 
         with_old_token.shop().work()

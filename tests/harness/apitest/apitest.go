@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/clitest"
 	"stockade/router/api"
 )
 
@@ -29,20 +30,26 @@ func (r Response) Decode(t *testing.T, v any) {
 	}
 }
 
-// Client is the HTTP client that [Call] uses. It keeps enough idle connections for tests with many concurrent callers.
-var Client = &http.Client{
-	Timeout: 10 * time.Second,
-	Transport: &http.Transport{
+// Client is the HTTP client that [Call] uses.
+var Client = &http.Client{Timeout: clitest.Timeout, Transport: newTransport(clitest.Timeout)}
+
+// ImpatientClient is for requests that may never end, such as those to a frozen or partitioned node. Its callers must
+// tolerate a timeout, for example by trying the next node.
+var ImpatientClient = &http.Client{Timeout: 10 * time.Second, Transport: newTransport(2 * time.Second)}
+
+// newTransport returns a transport that keeps enough idle connections for tests with many concurrent callers.
+func newTransport(dialTimeout time.Duration) *http.Transport {
+	return &http.Transport{
 		MaxIdleConnsPerHost: 256,
-		DialContext:         (&net.Dialer{Timeout: 2 * time.Second}).DialContext,
+		DialContext:         (&net.Dialer{Timeout: dialTimeout}).DialContext,
 		// The server closes a connection that has carried no request after 5 seconds. The client must close it first.
 		IdleConnTimeout: 2 * time.Second,
-	},
+	}
 }
 
 // PatientClient is for requests that a test sends only once. It gives them the longest deadline that the API allows, so
 // that the router waits for a slow disk or an election instead of returning 503 or 504.
-var PatientClient = &http.Client{Timeout: time.Minute, Transport: patientTransport{}}
+var PatientClient = &http.Client{Timeout: clitest.Timeout, Transport: patientTransport{}}
 
 type patientTransport struct{}
 
