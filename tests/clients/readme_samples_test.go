@@ -25,7 +25,7 @@ type sampleLanguage struct {
 }
 
 var sampleLanguages = map[string]sampleLanguage{
-	"go":         {".", "go", "sample.go", "go run -C MODULE DIR/sample.go", `fmt.Println("payment")`},
+	"go":         {".", "go", "sample.go", `go run -C "MODULE" "DIR/sample.go"`, `fmt.Println("payment")`},
 	"typescript": {"typescript", "js", "sample.mjs", "node sample.mjs", `console.log('payment')`},
 	"python":     {"python", "python", "sample.py", "python/bin/python sample.py", `print("payment")`},
 	"php":        {"php", "php", "sample.php", "php -d display_errors=stderr sample.php", `echo "payment\n";`},
