@@ -97,10 +97,10 @@ func TestClientConformance(t *testing.T) {
 			for _, nodes := range clusters {
 				proctest.StartAll(t, nodes)
 			}
-			hook := captureWebhook(t, sampleNode)
 			dir := &proctest.ShellDir{T: t, Dir: t.TempDir()}
 			run := install(dir)
 			runReadmeSamples(dir, sampleNode, name)
+			hook := captureWebhook(t, sampleNode) // It follows the slow steps, because its signature expires after five minutes.
 			for scheme, nodes := range clusters {
 				t.Run(scheme, func(t *testing.T) {
 					t.Parallel()
