@@ -5,42 +5,62 @@ import (
 	"time"
 )
 
-// checkWaitingBuyers mistypes the start of a draw, interrupts the draw in each way, ends it and restarts it.
-func (b *browser) checkWaitingBuyers() {
-	const units = "7 units of 1 SKU (racer)"
-	path := b.adminURL + "/v1/skus/racer"
-	expectStatus := func(want string) {
-		b.t.Helper()
-		b.waitFor(fmt.Sprintf(`fetch('v1/skus/racer/availability?consistency=strong').then((response) => response.json())
-			.then(({status}) => status === %q)`, want))
-	}
-	startDraw := func() {
-		b.t.Helper()
-		start := b.shardTime("racer").Add(-time.Minute).Format(time.RFC3339)
-		b.callAPI("PATCH", path, `{"sale_starts_at":"`+start+`"}`, nil)
-	}
+const (
+	racerPath  = "/v1/skus/racer"
+	racerUnits = "7 units of 1 SKU (racer)"
+)
 
-	b.callAPI("PUT", path, `{"on_hand":7,"sale_starts_at":"2099-01-05T20:00:00Z","draw_seconds":3600}`, nil)
+// checkWaitingBuyers mistypes the start of a draw, interrupts the draw in each way, ends it and restarts it. Each step
+// continues with the page and the SKU of the previous one.
+func (b *browser) checkWaitingBuyers() {
+	b.checkMistypedStart()
+	b.checkResumeWithoutDraw()
+	b.checkResumeAfterFailedCheck()
+	b.checkResumeWithNewDraw()
+	b.checkResumeAllWithNewDraw()
+	b.checkImportShortensDraw()
+	b.checkEndNow()
+	b.checkStartAfterEnd()
+}
+
+func (b *browser) expectRacerStatus(want string) {
+	b.t.Helper()
+	b.waitFor(fmt.Sprintf(`fetch('v1/skus/racer/availability?consistency=strong').then((response) => response.json())
+		.then(({status}) => status === %q)`, want))
+}
+
+func (b *browser) startRacerDraw() {
+	b.t.Helper()
+	start := b.shardTime("racer").Add(-time.Minute).Format(time.RFC3339)
+	b.callAPI("PATCH", b.adminURL+racerPath, `{"sale_starts_at":"`+start+`"}`, nil)
+}
+
+func (b *browser) checkMistypedStart() {
+	b.callAPI("PUT", b.adminURL+racerPath, `{"on_hand":7,"sale_starts_at":"2099-01-05T20:00:00Z","draw_seconds":3600}`, nil)
 	b.visit("/#/sku/racer", `document.querySelector('.policy dd')`)
 	b.clickButton("Edit policy")
 	b.fill("dialog [name=sale_starts_at]", "2020-01-05T20:00")
 	b.clickButton("Save")
-	b.waitForText(units + " on sale ahead of schedule")
+	b.waitForText(racerUnits + " on sale ahead of schedule")
 	b.screenshotViewport("light-admit-buyers")
 	b.clickButton("Cancel")
-	expectStatus("not_open")
+	b.expectRacerStatus("not_open")
 	b.clickButton("Save")
 	b.clickButton("Admit buyers")
 	b.waitForMessage("Policy saved.")
-	expectStatus("on_sale")
+	b.expectRacerStatus("on_sale")
+}
 
-	startDraw()
+func (b *browser) checkResumeWithoutDraw() {
+	b.startRacerDraw()
 	b.clickButton("Pause racer")
 	b.clickButton("Resume racer")
 	b.clickButton("Resume without a new draw")
 	b.waitForMessage("racer resumed.")
-	expectStatus("on_sale")
+	b.expectRacerStatus("on_sale")
+}
 
+func (b *browser) checkResumeAfterFailedCheck() {
 	// A failed check leaves the decision to the user.
 	b.clickButton("Pause racer")
 	b.waitForMessage("racer paused.")
@@ -56,46 +76,56 @@ func (b *browser) checkWaitingBuyers() {
 	b.waitForText("could not check")
 	b.clickButton("Admit buyers")
 	b.waitForMessage("racer resumed.")
+}
 
+func (b *browser) checkResumeWithNewDraw() {
 	// The sale ends too early for a new draw, so the SKU must stay paused.
 	end := b.shardTime("racer").Add(time.Hour).Format(time.RFC3339)
-	b.callAPI("PATCH", path, `{"sale_ends_at":"`+end+`"}`, nil)
+	b.callAPI("PATCH", b.adminURL+racerPath, `{"sale_ends_at":"`+end+`"}`, nil)
 	b.clickButton("Pause racer")
 	b.clickButton("Resume racer")
-	b.waitForText(units + " back on sale")
+	b.waitForText(racerUnits + " back on sale")
 	b.checkAccessibility("the offer of a new draw")
 	b.clickButton("Resume with a new draw")
 	b.waitForText("Sales were not resumed")
 	b.screenshotViewport("light-new-draw")
-	expectStatus("paused")
-	b.callAPI("PATCH", path, `{"sale_ends_at":null}`, nil)
+	b.expectRacerStatus("paused")
+	b.callAPI("PATCH", b.adminURL+racerPath, `{"sale_ends_at":null}`, nil)
 	b.clickButton("Resume with a new draw")
 	b.waitForMessage("racer resumed, with a new draw")
-	expectStatus("not_open")
+	b.expectRacerStatus("not_open")
+}
 
-	startDraw()
+func (b *browser) checkResumeAllWithNewDraw() {
+	b.startRacerDraw()
 	b.callAPI("POST", b.adminURL+"/v1/cluster/stop-sales", "", nil)
 	b.clickButton("Resume")
 	b.clickButton("Resume all sales")
 	b.clickButton("Resume with a new draw")
 	b.waitForMessage("Sales resumed, with a new draw")
-	expectStatus("not_open")
+	b.expectRacerStatus("not_open")
+}
 
-	startDraw()
+func (b *browser) checkImportShortensDraw() {
+	b.startRacerDraw()
 	b.visit("/#/skus?search=racer", skuListReady)
 	b.uploadFile("racer.csv", "sku,draw_seconds\nracer,1800\n")
 	b.click(".result [name=policy]")
 	b.clickButton("Import 1 SKU")
 	b.clickButton("Admit buyers")
 	b.waitForMessage("1 SKU updated")
+}
 
+func (b *browser) checkEndNow() {
 	b.selectShownSKUs()
 	b.chooseFromMenu(".chosen", "Set end")
 	b.click("dialog [name=now]")
 	b.clickButton("Save")
 	b.waitForMessage("racer updated: the sale has ended")
-	expectStatus("ended")
+	b.expectRacerStatus("ended")
+}
 
+func (b *browser) checkStartAfterEnd() {
 	b.waitFor(`[...document.querySelectorAll('tbody tr')].some((row) => /racer.*ended/is.test(row.textContent))`)
 	b.selectShownSKUs()
 	b.chooseFromMenu(".chosen", "Set start")
@@ -104,5 +134,5 @@ func (b *browser) checkWaitingBuyers() {
 	b.fill("dialog [name=at]", "2099-01-05T20:00")
 	b.clickButton("Save")
 	b.waitForText("The end time was removed.")
-	expectStatus("not_open")
+	b.expectRacerStatus("not_open")
 }
