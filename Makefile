@@ -80,7 +80,7 @@ QUICK_BUILD = -toolexec 'env GOMAXPROCS=1 GOGC=off GOMEMLIMIT=768MiB' -gcflags='
 # As in CI, the tests collect garbage less often.
 test: export GOGC ?= 400
 test: TEST_SUITE = quick
-test: ## Run the quick tests, and a sale on three real nodes with a failover; needs only Go, Git and Bash
+test: ## Run the quick tests, and a sale on three real nodes with a failover; needs only Go
 	@$(PARALLEL_TEST) $(QUICK_BUILD) ./...
 
 fmt: ## Format the Go files
@@ -195,7 +195,7 @@ test-shop: build ## Run the example shop's checkout through crashes, outages, co
 	@cd examples/shop && ls tests/test_*.py | xargs -n 1 -P 6 $(SHOP_TEST)
 
 console: deps ## Test the console during a demo sale, and the launch page of the example shop, in a browser (2 minutes); set PICTURES to a directory to save screenshots
-	@mkdir -p $(or $(PICTURES),.) && cd tests/browser && CONSOLE_PICTURES='$(abspath $(PICTURES))' $(TEST) -count 1 -timeout 10m .
+	@mkdir -p '$(or $(PICTURES),.)' && cd tests/browser && CONSOLE_PICTURES='$(abspath $(PICTURES))' $(TEST) -count 1 -timeout 10m .
 
 # Simulated disks never call fsync, but the simulators also write real files. They run twice as fast on an in-memory
 # file system.
