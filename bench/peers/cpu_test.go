@@ -35,7 +35,9 @@ func (s simulator) measureCPUTimes(ctx context.Context) {
 		if s.Failed() {
 			return
 		}
-		fmt.Fprintf(&table, "| %s | %v | %v |\n", w.title, router, leader)
+		if len(router) > 0 && len(leader) > 0 { // PART can select single measurements.
+			fmt.Fprintf(&table, "| %s | %v | %v |\n", w.title, router, leader)
+		}
 	}
 	fmt.Printf("\n%s\n", &table)
 }
