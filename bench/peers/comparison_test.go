@@ -38,37 +38,33 @@ func (s simulator) compare(ctx context.Context, part string, layouts []layout) c
 	slowdown := slowdownFor(machines)
 	fmt.Printf("Starting %d machines, which will run %d times slower than the host\n", machines, slowdown)
 	began := time.Now()
-	clusters := s.startClusters(ctx, trafficByName[part], layouts)
-	fmt.Printf("%v: warming up\n", time.Since(began).Round(time.Second))
-	for _, c := range clusters {
+	var clusters []*simulatedCluster
+	// Each cluster is slowed before the next one starts. At full speed, even idle clusters would overload a slow host together.
+	for _, l := range layouts {
+		fmt.Printf("%v: starting and warming up %v\n", time.Since(began).Round(time.Second), l)
+		c := s.startQuietCluster(ctx, trafficByName[part], l)
 		c.warmUp(ctx, part, s.cores.generators)
 		c.slowDown(slowdown)
+		clusters = append(clusters, c)
 	}
 	fmt.Printf("%v: measuring\n", time.Since(began).Round(time.Second))
 	return s.measureTogether(ctx, clusters)
 }
 
-// startClusters returns quiet clusters that have their stock, and are slowed for the warm-up.
-func (s simulator) startClusters(ctx context.Context, w traffic, layouts []layout) (clusters []*simulatedCluster) {
-	for _, l := range layouts {
-		clusters = append(clusters, s.newSimulatedCluster(l))
+// startQuietCluster returns a cluster that has its stock, and is slowed for the warm-up.
+func (s simulator) startQuietCluster(ctx context.Context, w traffic, l layout) *simulatedCluster {
+	program := s.program
+	if l.isBefore {
+		program = s.beforeProgram
 	}
-	s.must(inParallel(clusters, func(c *simulatedCluster) error {
-		if c.isBefore {
-			return c.start(ctx, s.beforeProgram)
-		}
-		return c.start(ctx, s.program)
-	}))
-	for _, c := range clusters {
-		c.createStock(ctx, w)
-	}
-	for _, c := range clusters {
-		c.awaitStableLeaders()
-		c.awaitQuiet()
-		c.slowDown(warmUpSlowdown)
-		c.confine(s.cores.machines)
-	}
-	return clusters
+	c := s.newSimulatedCluster(l)
+	s.must(c.start(ctx, program))
+	c.createStock(ctx, w)
+	c.awaitStableLeaders()
+	c.awaitQuiet()
+	c.slowDown(warmUpSlowdown)
+	c.confine(s.cores.machines)
+	return c
 }
 
 func inParallel(clusters []*simulatedCluster, f func(*simulatedCluster) error) error {
