@@ -34,6 +34,8 @@ const (
 	maxQuorumLoss = 45 * time.Second
 	// slowDiskDuration is how long a disk stays slow after its node has given up leadership.
 	slowDiskDuration = 20 * time.Second
+	// eventHistoryTimeout is how long a snapshot waits for the event history before the write counts as failed.
+	eventHistoryTimeout = 5 * time.Second
 
 	// chaosOnlyEnv sets a regular expression that selects faults by name.
 	chaosOnlyEnv = "CHAOS_ONLY"
@@ -112,9 +114,14 @@ func newMachineFaultRun(t *testing.T, m *machines, seed uint64) *machineFaultRun
 	for sku, units := range map[string]int{"queue": 1_000_000, checkoutSKU: plentifulStock} {
 		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
 	}
-	l.haproxyLoad = startBuyerLoad(t, m.addressPrefix+"254", filepath.Join(l.certsDir, "ca.crt"), []*proctest.Process{l.router, nodes[0]}, "queue", 10)
+	l.haproxyLoad = startBuyerLoad(t, m.addressPrefix+"254", filepath.Join(l.certsDir, "ca.crt"), l.haproxyBackends(), "queue", 10)
 	l.startMonitoring(all)
 	return l
+}
+
+// haproxyBackends returns the processes to which HAProxy sends its buyers.
+func (l *machineFaultRun) haproxyBackends() []*proctest.Process {
+	return []*proctest.Process{l.router, l.nodes[0]}
 }
 
 // startMonitoring starts Prometheus, periodic backups, and readiness probes like those of a load balancer.
@@ -346,7 +353,7 @@ func (l *machineFaultRun) exhaustDisk() {
 }
 
 // slowDownLeader delays the fsyncs of the node that leads shard 0. The other nodes must take over all its shards,
-// keep them while the disk is slow, and return shard 0 afterward. The fault ends before an alert is due.
+// keep them while the disk is slow, and return shard 0 afterward. The fault ends before StockadeSlowSync is due.
 func (l *machineFaultRun) slowDownLeader() {
 	leaders := l.readLeaders()
 	i := slices.IndexFunc(l.nodes, func(p *proctest.Process) bool { return len(leaders) > 0 && p.ID == leaders[0] })
@@ -371,6 +378,9 @@ func (l *machineFaultRun) slowDownLeader() {
 		err = checkOthersLead()
 	}
 	restore()
+	if delay >= eventHistoryTimeout {
+		l.alerts.recordFaultSince(began, faultStalledDisk, []*proctest.Process{slow})
+	}
 	if err == nil {
 		err = await.Poll(clitest.Timeout, func() error {
 			if leaders := l.readLeaders(); len(leaders) == 0 || leaders[0] != slow.ID {
@@ -381,6 +391,20 @@ func (l *machineFaultRun) slowDownLeader() {
 	}
 	if err != nil {
 		l.recordProblem("%v", err)
+		l.logLeadershipState()
+	}
+}
+
+// logLeadershipState logs the cluster status, and what the nodes have logged about leadership, disks and links.
+func (l *machineFaultRun) logLeadershipState() {
+	l.t.Logf("cluster status: %s", l.runAdminCommand("cluster", "status", "--json"))
+	relevant := regexp.MustCompile(`leadership|won the election|this node's (disk|network link)`)
+	for _, p := range l.nodes {
+		for line := range strings.Lines(testfile.Read(l.t, filepath.Join(p.Dir, p.ID+".log"))) {
+			if relevant.MatchString(line) {
+				l.t.Log(strings.TrimSpace(line))
+			}
+		}
 	}
 }
 
@@ -406,7 +430,8 @@ func (l *machineFaultRun) exhaustMemory() {
 		time.Sleep(90 * time.Second)
 	})
 	a.CommandPrefix = usual
-	a.Restart(l.t)
+	// About 900 rejected buyers are retrying by now. HAProxy opens hundreds of connections when their requests start to wait.
+	l.alerts.recordFault(faultRetryCrowd, l.haproxyBackends(), func() { a.Restart(l.t) })
 }
 
 // rollingRestart sends SIGHUP to all nodes, and then restarts all processes as the upgrade procedure describes.
