@@ -1,8 +1,12 @@
 package shard
 
 import (
+	"sync/atomic"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/storage/simdisk"
 )
 
 // promptRebalancing is how long a node that does not back off may need to receive its leadership.
@@ -58,6 +62,44 @@ func TestBackoffOfUnfitNodeDoesNotBlockBalancing(t *testing.T) {
 		must(t, c.waitForLeader(0).replica(0).group.TransferLeadership(t.Context(), string(last.server())))
 		eventually(t, "the third host leads", last.isReadyLeader)
 		eventually(t, "the second host leads", func() bool { return c.shardsLedBy(hosts[1]) == 1 })
+	})
+}
+
+// TestSlowDiskCausesNoBackoff slows down the disk of a leader whose next failure would cause the longest backoff.
+func TestSlowDiskCausesNoBackoff(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		var isSlow atomic.Bool
+		c := newTestCluster(t, 3, 1, nil)
+		for _, name := range []string{"n1", "n2", "n3"} {
+			c.disks[name] = simdisk.New(1, func() time.Duration {
+				if name == "n1" && isSlow.Load() {
+					return 5 * time.Second
+				}
+				return time.Millisecond
+			})
+		}
+		c.startAll()
+		defer c.stopAll()
+		c.waitForPlacement()
+		preferred := c.nodes["n1"].replica(0)
+		eventually(t, "the first host leads", preferred.isReadyLeader)
+		for _, node := range c.nodes {
+			for range 2 {
+				node.replica(0).backoff.recordFailure(string(preferred.server()))
+			}
+		}
+
+		isSlow.Store(true)
+		<-time.After(25 * time.Second)
+		if preferred.isReadyLeader() {
+			t.Error("the first host leads with a slow disk")
+		}
+		isSlow.Store(false)
+		const recovery = maxLeaderBackoff / 2
+		<-time.After(recovery)
+		if !preferred.isReadyLeader() {
+			t.Errorf("%v after its disk became fast, the first host does not lead", recovery)
+		}
 	})
 }
 
