@@ -9,6 +9,9 @@ import (
 const (
 	// idleConnections is the number of connections whose memory is measured.
 	idleConnections = 2000
+	// idleGroupSize is the number of connections that are opened together. A node closes a connection whose first
+	// request takes seconds to arrive.
+	idleGroupSize = 100
 	// idleRequestRate is low, so that the connections' requests do not enlarge the node's queues.
 	idleRequestRate = 1000
 	// gcCycles is the number of garbage collections before a measurement. Emptying a sync.Pool takes two, and
@@ -25,9 +28,14 @@ func (b *benchmark) measureConnectionMemory() {
 	for _, s := range systems {
 		b.openIdleConnections(s, connectionCounts[0]).close() // The first requests allocate memory that all connections share.
 		before := b.liveMemory(s.Servers)
-		c := b.openIdleConnections(s, idleConnections)
+		var groups []*loadClient
+		for range idleConnections / idleGroupSize {
+			groups = append(groups, b.openIdleConnections(s, idleGroupSize))
+		}
 		growth := b.liveMemory(s.Servers) - before
-		c.close()
+		for _, c := range groups {
+			c.close()
+		}
 		b.record(float64(growth)/idleConnections/1024, "%s: memory per idle connection, KiB", s.name)
 	}
 }
