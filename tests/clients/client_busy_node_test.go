@@ -10,27 +10,31 @@ import (
 	"testing"
 
 	"stockade/internal/sleep"
-	"stockade/internal/testutil/await"
 	"stockade/tests/harness/proctest"
 )
 
 // slowCallScripts cancel the reservation "slow". Meanwhile, they keep making other calls, in PHP with another process.
+// Each script starts with one of those requests, so that the stub can measure their pauses during the whole cancellation.
 var slowCallScripts = map[string]struct{ command, script string }{
 	"typescript": {"node --input-type=module -", `
 import { Stockade } from './stockade.cjs'
 const client = new Stockade(process.env.NODES.split(' '), { timeout: 60_000 })
+await client.getReservation('r')
 let isDone = false
 client.cancel('slow').then(() => { isDone = true })
 while (!isDone) await client.getReservation('r')`},
 	"python": {"python3 -B -", `
 import concurrent.futures, os, stockade
 client = stockade.Stockade(os.environ["NODES"].split(), timeout=60)
+client.get_reservation("r")
 slow = concurrent.futures.ThreadPoolExecutor().submit(client.cancel, "slow")
 while not slow.done():
     client.get_reservation("r")`},
 	"php": {"php -d apc.enable_cli=1", `<?php
 spl_autoload_register(fn ($class) => require 'src/' . substr($class, strlen('Stockade\\')) . '.php');
 $client = new Stockade\Stockade(explode(' ', getenv('NODES')), timeout: 60);
+// The two processes must not inherit a connection of the client.
+file_get_contents(strtok(getenv('NODES'), ' ') . '/v1/reservations/r');
 if (pcntl_fork() === 0) {
     $client->cancel('slow');
     exit;
@@ -46,12 +50,15 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 	t.Parallel()
 	needPHPSignals(t)
 	for language, c := range slowCallScripts {
-		// A stall of the machine can cause a probe, so the test allows further tries with new nodes.
-		await.Eventually(t, language+" stays with a busy node", func() error {
+		checkWithoutStall(t, language+" stays with a busy node", func() error {
 			var probes, slowAttempts atomic.Int64
+			var reads stallMeter // A stall of the client alone also makes the node seem silent.
 			busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				if r.Method == http.MethodHead {
+				switch r.Method {
+				case http.MethodHead:
 					probes.Add(1)
+				case http.MethodGet:
+					reads.recordProgress()
 				}
 				if strings.Contains(r.URL.Path, "/slow/") && slowAttempts.Add(1) == 1 {
 					sleep.For(r.Context(), slowRequestDelay)
@@ -68,10 +75,14 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 			env := []string{"NODES=" + busy.URL + " " + other.URL, "no_proxy=127.0.0.1"}
 			shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, language), Env: env}
 			shell.Run(c.command, []byte(c.script))
-			if probes.Load() != 0 || connections.count() != 0 {
-				return fmt.Errorf("got %d probes and %d connections to the other node, want none", probes.Load(), connections.count())
+			if probes.Load() == 0 && connections.count() == 0 {
+				return nil
 			}
-			return nil
+			err := fmt.Errorf("got %d probes and %d connections to the other node, want none", probes.Load(), connections.count())
+			if reads.hasStalled() {
+				return fmt.Errorf("%w: %w", errStalled, err)
+			}
+			return err
 		})
 	}
 }
@@ -129,8 +140,7 @@ import os, stockade
 client = stockade.Stockade(os.environ["NODE"], os.environ["GONE"], ca=os.environ["CA"], timeout=60)
 for _ in range(3):
     client.cancel("r")`
-	// A stall of the machine can delay the return of a probe's connection, so the test allows further tries.
-	await.Eventually(t, "probes reuse a connection", func() error {
+	checkWithoutStall(t, "probes reuse a connection", func() error {
 		node := startProbedNode(t, false)
 		shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: append(phpEnvironment(node), "GONE="+unreachableNode(t))}
 		shell.Run("python3 -B -", []byte(script))

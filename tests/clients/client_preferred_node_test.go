@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"stockade/internal/testutil/await"
 	"stockade/router/api"
 	"stockade/tests/harness/proctest"
 )
@@ -102,8 +101,7 @@ func TestClientsFollowPreferredNode(t *testing.T) {
 	env := startPreferringNodes(t).environment(steps)
 	for language, c := range stepScripts {
 		shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, language), Env: env}
-		// A stall of the machine can cause a failover, so the test allows further tries.
-		await.Eventually(t, language+" follows the preferred node", func() error {
+		checkWithoutStall(t, language+" follows the preferred node", func() error {
 			if got := string(shell.Run(c.command, []byte(c.script))); got != want {
 				return fmt.Errorf("the steps %q went to the nodes %s, want %s", steps, got, want)
 			}

@@ -83,8 +83,7 @@ func TestPHPRemembersNodes(t *testing.T) {
 		{"a frozen first node without APCu", "disable_functions=apcu_store", 0, "[12]{6}", 3},
 	} {
 		pool := startPHPFPM(t, row.setting)
-		// A stall of the machine can cause a failover, so the test allows further tries with new nodes.
-		await.Eventually(t, row.name, func() error {
+		checkWithoutStall(t, row.name, func() error {
 			nodes := startPreferringNodes(t)
 			nodes.frozen[row.frozen].Store(true)
 			var served []byte
@@ -126,7 +125,6 @@ func TestPHPTriesCutOffNodeLast(t *testing.T) {
 // TestPHPPurchaseTokenProvesNoLeader lets a cut-off node sign a token for another worker while a call is late.
 func TestPHPPurchaseTokenProvesNoLeader(t *testing.T) {
 	t.Parallel()
-	const probeDelay = 250 * time.Millisecond
 	pool := startPHPFPM(t, "apc.enabled=1")
 	healthy := startPHPNode(t, "http", nil)
 	run := func(firstNode, statement string) string {
@@ -183,8 +181,7 @@ for ($worker = 0; $worker < 40; $worker++) {
 		{"healthy nodes", false, []string{"000", "111", "222"}},
 		{"a failed node", true, []string{"111", "222"}},
 	} {
-		// A stall of the machine can cause a failover, and chance can leave a node out, so the test allows further tries.
-		await.Eventually(t, row.name, func() error {
+		checkWithoutStall(t, row.name, func() error {
 			nodes := startPreferringNodes(t)
 			var failedRequests atomic.Int64
 			if row.isFirstDown {
@@ -231,8 +228,7 @@ try {
     echo $error->unknown ? 'unknown' : 'known';
 }`
 	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: append(phpEnvironment(node), "PREFERRED="+preferred.URL)}
-	// A stall of the machine can cause a failover, so the test allows further tries.
-	await.Eventually(t, "the token is a read", func() error {
+	checkWithoutStall(t, "the token is a read", func() error {
 		got := string(shell.Run("php", []byte(script)))
 		if requests := preferredNodeRequests.Swap(0); got != "known" || requests != 0 {
 			return fmt.Errorf("the outcome is %s after %d requests to the preferred node, want known and 0", got, requests)
