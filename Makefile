@@ -319,7 +319,7 @@ PART_PEERS = $(if $(PART),,redis valkey haproxy ioredis redis-py phpredis) \
 	$(if $(filter clients clients/asyncio% clients/threads%,$(PART)),redis-py) \
 	$(if $(filter clients clients/php%,$(PART)),phpredis)
 
-bench: ## Compare Stockade with Redis and Valkey, and measure overload and memory, for docs/evaluating/performance.md (about 1 hour); PART=clients, PART=hot or PART=overload (requires root) runs one part, and DELAYS=cloud or DELAYS=loopback one setup
+bench: ## Compare Stockade with Redis and Valkey, and measure overload and memory, for docs/evaluating/performance.md (about 1 hour); PART=clients, PART=hot or (as root) PART=overload runs one part, and DELAYS=cloud or DELAYS=loopback one setup
 	@$(if $(strip $(PART_PEERS)),bench/peers/install.sh $(PART_PEERS))
 	@export $(OVERLOAD) && $(PEERS) -run '^TestParts$$/$(PART)'
 

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -14,7 +15,7 @@ import (
 )
 
 // slowCallScripts cancel the reservation "slow". Meanwhile, they keep making other calls, in PHP with another process.
-// Each script starts with one of those requests, so that the stub can measure their pauses during the whole cancellation.
+// Each script starts with a read, so that the stub can measure the pauses between reads during the whole cancellation.
 var slowCallScripts = map[string]struct{ command, script string }{
 	"typescript": {"node --input-type=module -", `
 import { Stockade } from './stockade.cjs'
@@ -33,7 +34,7 @@ while not slow.done():
 	"php": {"php -d apc.enable_cli=1", `<?php
 spl_autoload_register(fn ($class) => require 'src/' . substr($class, strlen('Stockade\\')) . '.php');
 $client = new Stockade\Stockade(explode(' ', getenv('NODES')), timeout: 60);
-// The two processes must not inherit a connection of the client.
+// This read bypasses the client, so that the two processes share no connection.
 file_get_contents(strtok(getenv('NODES'), ' ') . '/v1/reservations/r');
 if (pcntl_fork() === 0) {
     $client->cancel('slow');
@@ -53,10 +54,13 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 		checkWithoutStall(t, language+" stays with a busy node", func() error {
 			var probes, slowAttempts atomic.Int64
 			var reads stallMeter // A stall of the client alone also makes the node seem silent.
+			// The first probe or failover fixes the result, because a client that leaves the node causes a pause itself.
+			stalledFirst := sync.OnceValue(reads.hasStalled)
 			busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				switch r.Method {
 				case http.MethodHead:
 					probes.Add(1)
+					stalledFirst()
 				case http.MethodGet:
 					reads.recordProgress()
 				}
@@ -68,7 +72,10 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 				respondWithReservation(w, r)
 			}))
 			defer busy.Close()
-			other := httptest.NewUnstartedServer(http.HandlerFunc(respondWithReservation))
+			other := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				stalledFirst()
+				respondWithReservation(w, r)
+			}))
 			connections := trackConnections(other)
 			other.Start()
 			defer other.Close()
@@ -79,7 +86,7 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 				return nil
 			}
 			err := fmt.Errorf("got %d probes and %d connections to the other node, want none", probes.Load(), connections.count())
-			if reads.hasStalled() {
+			if stalledFirst() {
 				return fmt.Errorf("%w: %w", errStalled, err)
 			}
 			return err

@@ -63,7 +63,8 @@ func (m *stallMeter) recordProgress() {
 	m.lastProgress = time.Now()
 }
 
-// hasStalled reports whether any pause, including the current one, has lasted for minStall.
+// hasStalled reports whether any pause, including the current one, has lasted for minStall. It is true before the
+// first progress, because the length of that pause is unknown.
 func (m *stallMeter) hasStalled() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
