@@ -98,7 +98,7 @@ func (m *clusterManager) changeAsLeader(ctx context.Context, change clusterconfi
 		return nil, fmt.Errorf("the outcome of the cluster change is unknown: %w", err)
 	}
 	m.log.Info("cluster configuration changed",
-		"change", string(change.Op), "of", string(change.Node)+string(change.Member.ID)+change.Token.Name, "revision", next.Revision)
+		"change", string(change.Op), "of", cmp.Or(string(change.Node), change.Token.Name), "revision", next.Revision)
 	if err = m.adoptConfig(next); err == nil {
 		m.announceConfigToPeers(ctx)
 	}

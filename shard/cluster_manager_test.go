@@ -130,6 +130,7 @@ func TestAddAndRemoveNodes(t *testing.T) {
 				t.Errorf("with %d nodes, shard 0 has %d voters, want %d", i+2, got, voters)
 			}
 		}
+		assertContains(t, log.take(), "change=join of=n5 ")
 		for _, name := range []string{"n1", "n4"} {
 			must(t, c.changeCluster(clusterconfig.Remove, name))
 			gone := c.nodes[name]

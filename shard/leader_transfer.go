@@ -83,6 +83,7 @@ func (p *placer) escapeSlowDisk(ctx context.Context, facts *placement.Group) boo
 func (p *placer) rebalance(ctx context.Context, facts *placement.Group) bool {
 	successor := placement.ChooseSuccessor(facts, placement.Rebalance)
 	if successor == placement.Stay {
+		p.logCPUWait(facts)
 		if facts.PossibleGain() == placement.EvenLoad {
 			p.delay.restart() // This state lasts as long as a node is down, so it is checked less often.
 		}
@@ -91,6 +92,19 @@ func (p *placer) rebalance(ctx context.Context, facts *placement.Group) bool {
 	p.replica.log.Info("transferring leadership", "replica", successor)
 	p.transferLeadership(ctx, successor, p.transferAfterFlush)
 	return true
+}
+
+// logCPUWait logs once per term that only a lack of CPU time prevents a transfer. No status shows that reason.
+func (p *placer) logCPUWait(facts *placement.Group) {
+	if p.hasLoggedCPUWait || !facts.LeaderSaturated {
+		return
+	}
+	unsaturated := *facts
+	unsaturated.LeaderSaturated = false
+	if successor := placement.ChooseSuccessor(&unsaturated, placement.Rebalance); successor != placement.Stay {
+		p.hasLoggedCPUWait = true
+		p.replica.log.Info("postponing the leadership transfer until either node has CPU time to spare", "replica", successor)
+	}
 }
 
 // transferDelay measures for how long a transfer has promised a gain.

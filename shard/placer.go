@@ -23,6 +23,8 @@ type placer struct {
 	self    string // The Raft server ID of this replica.
 	term    uint64
 	delay   transferDelay
+
+	hasLoggedCPUWait bool
 }
 
 func newPlacer(r *replica, term uint64) *placer {
