@@ -26,7 +26,6 @@ const (
 	faultFullDisk     = "disk full"
 	faultLowMemory    = "low memory"
 	faultStalledDisk  = "fsyncs outlast the event history's timeout"
-	faultRetryCrowd   = "a crowd of buyers retries"
 
 	faultUnreliableLink = "its link loses packets"
 	faultReportedLink   = "doctor reports its link"
@@ -94,7 +93,6 @@ var alertModels = map[string]alertModel{
 		return max(firesDuring(faultLowDisk)(p, at, instance), mayFireAfter(time.Hour, faultLowDisk, faultFullDisk)(p, at, instance))
 	}},
 	"StockadeEventHistoryIncomplete": {0, mayFireAfter(15*time.Minute, faultFullDisk, faultStalledDisk)},
-	"StockadeConnectionsWaiting":     {30 * time.Second, mayFireAfter(time.Minute, faultRetryCrowd)},
 	"StockadeMemoryFilling":          {time.Minute, firesDuring(faultLowMemory)},
 	"StockadeNoneMayFail": {5 * time.Minute, func(p *alertChecker, at time.Time, _ string) alertExpectation {
 		return expectIf(p.unavailableNodes(at) > 0, mustFire)
@@ -340,7 +338,6 @@ func (c *alertChecker) check(t *testing.T) {
 var perInstanceAlerts = map[string]bool{
 	"StockadeDown": true, "StockadeCutOff": true, "StockadeDiskFilling": true, "StockadeMemoryFilling": true, "StockadeRestarts": true,
 	"StockadeEventHistoryShortened": true, "StockadeEventHistoryIncomplete": true, "StockadeCannotConnect": true,
-	"StockadeConnectionsWaiting": true,
 }
 
 // checkAlert compares one alert of one instance with its expectation, at every scrape between from and to.

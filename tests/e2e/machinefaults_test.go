@@ -430,8 +430,7 @@ func (l *machineFaultRun) exhaustMemory() {
 		time.Sleep(90 * time.Second)
 	})
 	a.CommandPrefix = usual
-	// About 900 rejected buyers are retrying by now. HAProxy opens hundreds of connections when their requests start to wait.
-	l.alerts.recordFault(faultRetryCrowd, l.haproxyBackends(), func() { a.Restart(l.t) })
+	a.Restart(l.t)
 }
 
 // rollingRestart sends SIGHUP to all nodes, and then restarts all processes as the upgrade procedure describes.
