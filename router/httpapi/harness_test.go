@@ -24,6 +24,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/raftfsm/format"
 	"stockade/router"
 	"stockade/router/access"
@@ -54,16 +55,20 @@ type harness struct {
 	lastTimeout time.Duration // The time that the last handler had until its deadline, or 0.
 }
 
-// useEventLoops makes the harness serve requests through ServeAsync, as event loops do. TestMain runs all tests
-// once in each mode.
+// useEventLoops makes the harness serve requests through ServeAsync, as event loops do.
 var useEventLoops bool
 
+// TestMain runs all tests with event loops. The slow suite then repeats them with net/http alone. Benchmarks and
+// fuzzing run only once.
 func TestMain(m *testing.M) {
 	flag.Parse()
+	if flag.Lookup("test.bench").Value.String() != "" || flag.Lookup("test.fuzz").Value.String() != "" {
+		os.Exit(m.Run())
+	}
+	useEventLoops = true
 	code := m.Run()
-	once := flag.Lookup("test.bench").Value.String() + flag.Lookup("test.fuzz").Value.String()
-	if code == 0 && once == "" {
-		useEventLoops = true
+	if code == 0 && suite.Includes(suite.Slow) {
+		useEventLoops = false
 		code = m.Run()
 	}
 	os.Exit(code)
