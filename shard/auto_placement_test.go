@@ -12,6 +12,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/shard/cluster/clusterconfig"
 )
 
@@ -90,6 +91,7 @@ func TestUpgradeMovesOnlyInactiveShards(t *testing.T) {
 // TestInactiveShardWithoutQuorumBlocksNothing loses the nodes n4 to n6, which have the inactive shard 1. A restore must
 // then give a cluster that can be split.
 func TestInactiveShardWithoutQuorumBlocksNothing(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	simtime.Test(t, func(t *testing.T) {
 		oneActiveShard := func(cfg *Config) { cfg.InUse = 1 }
 		c := newTestCluster(t, 6, 2, oneActiveShard)

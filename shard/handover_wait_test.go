@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
 // TestRemovalWaitsForHandover lets a handover run for longer than maxHandoverPause, and then ends it in different ways.
 func TestRemovalWaitsForHandover(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	for name, test := range map[string]struct {
 		state        shardrpc.HandoverState
 		stops, waits bool

@@ -12,6 +12,7 @@ import (
 	"stockade/allocator"
 	"stockade/internal/atomicfile"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/suite"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
@@ -40,6 +41,7 @@ func removeKeepFiles(t *testing.T, dir string) {
 
 // TestHarmlessChanges changes the data directories of all nodes. Shard 1 is inactive, so it has no events.
 func TestHarmlessChanges(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const shards = 2
 	for name, tt := range map[string]struct {
 		whileStopped bool

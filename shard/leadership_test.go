@@ -192,6 +192,7 @@ func TestReadyForOneTerm(t *testing.T) {
 // Raft's VerifyLeader would not guarantee that, and it also counts non-voters and old responses. The test runs in
 // real time, because virtual time does not advance while a goroutine waits for a mutex.
 func TestBarrierMeansApplied(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	pauses.SkipRealCluster(t)
 	c := newTestCluster(t, 1, 1, nil)
 	c.startAll()

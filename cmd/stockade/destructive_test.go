@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/tests/harness/apitest"
 )
@@ -18,6 +19,7 @@ import (
 // TestDestructiveCommandPreviews checks that irreversible commands show what they would affect. It also checks that
 // a support bundle contains no secrets.
 func TestDestructiveCommandPreviews(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dir := t.TempDir()
 	r := startCLI(t, clitest.WithFreePortFlags("dev", "--data-dir", dir)...)
 	token := ""

@@ -202,6 +202,7 @@ func wantStockLevels(t *testing.T, addrs addresses, sku string, want stockLevels
 // TestGuideSameSecondCount checks a rule of docs/reference/inventory.md: a count does not include a later movement in
 // the same second, unless the time of the count has no fraction.
 func TestGuideSameSecondCount(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	addrs := startCLI(t, clitest.WithFreePortFlags("dev")...).addrs
 	second := time.Now().Add(-time.Minute).Truncate(time.Second)
 	for _, tc := range []struct {

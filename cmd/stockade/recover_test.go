@@ -22,6 +22,7 @@ import (
 
 // TestRecoverWritesLists loses every replica of one active shard, and checks the files that account for the other shard.
 func TestRecoverWritesLists(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dir, out := t.TempDir(), t.TempDir()
 	last, file := filepath.Join(out, "last.backup"), filepath.Join(out, "new.backup")
 	r := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1", "--data-dir", dir)...)

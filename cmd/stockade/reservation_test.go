@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
@@ -14,6 +15,7 @@ import (
 
 // TestWarehouseCommands records losses, shipments and returns in a cluster, and exports and imports its SKUs.
 func TestWarehouseCommands(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
 	// expect runs a command line, and checks that its output contains a text. It ignores the alignment of columns.
 	expect := func(code int, commandLine, wantText string) string {

@@ -9,12 +9,14 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 )
 
 // TestPrepareNextDrop sells out a SKU, and then resets its buyers and clears its waitlist.
 func TestPrepareNextDrop(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dev := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1")...).addrs
 	expect := func(command, want string) {
 		t.Helper()
@@ -54,6 +56,7 @@ func TestPrepareNextDrop(t *testing.T) {
 
 // TestScheduleDraw gives a SKU a draw in each way, and takes it away again.
 func TestScheduleDraw(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const start, end = "2099-01-05T20:00:00.000Z", "2099-01-05T20:10:00.000Z"
 	dev := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1")...).addrs
 	expect := func(wantCode int, command, want string) string {
@@ -83,6 +86,7 @@ func TestScheduleDraw(t *testing.T) {
 
 // TestCommandsWarnAboutWaitingBuyers also checks that every such command still succeeds.
 func TestCommandsWarnAboutWaitingBuyers(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	const schedule = "sku set shoe --sale-starts-at 2099-01-05T20:00:00Z --draw-seconds 86400"
 	dev := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1")...).addrs
 	for _, step := range []struct {

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 )
 
 // TestWarningAboutLimitWithoutBuyerRequired runs each command that can set a per-buyer limit. The steps build on each
 // other.
 func TestWarningAboutLimitWithoutBuyerRequired(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	dev := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1")...).addrs
 	importOf := func(row string) string {
 		return "import --existing policy " + testfile.Write(t, "skus.csv", "sku,qty,max_per_buyer,buyer_required\n"+row+"\n")

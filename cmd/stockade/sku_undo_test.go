@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -33,6 +34,7 @@ func TestUndoPreviewsEachIDOfAnImport(t *testing.T) {
 
 // TestUndoCommands imports a file into a cluster, changes its SKUs, and takes both back.
 func TestUndoCommands(t *testing.T) {
+	suite.Require(t, suite.Slow)
 	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
 	// expect runs a command line, checks that its output contains a text, and returns the ID that it offers to undo.
 	expect := func(code int, commandLine, wantText string) (id string) {
