@@ -103,7 +103,7 @@ func (p *placer) logCPUWait(facts *placement.Group) {
 	unsaturated.LeaderSaturated = false
 	if successor := placement.ChooseSuccessor(&unsaturated, placement.Rebalance); successor != placement.Stay {
 		p.hasLoggedCPUWait = true
-		p.replica.log.Info("postponing the leadership transfer until either node has CPU time to spare", "replica", successor)
+		p.replica.log.Info("postponing the leadership transfer until this node or its successor has spare CPU time", "replica", successor)
 	}
 }
 

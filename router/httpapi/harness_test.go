@@ -59,7 +59,7 @@ type harness struct {
 var useEventLoops bool
 
 // TestMain runs all tests with event loops. The slow suite then repeats them with net/http alone. Benchmarks and
-// fuzzing run only once.
+// fuzzing run only with net/http.
 func TestMain(m *testing.M) {
 	flag.Parse()
 	if flag.Lookup("test.bench").Value.String() != "" || flag.Lookup("test.fuzz").Value.String() != "" {

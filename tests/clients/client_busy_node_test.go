@@ -54,7 +54,7 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 		checkWithoutStall(t, language+" stays with a busy node", func() error {
 			var probes, slowAttempts atomic.Int64
 			var reads stallMeter // A stall of the client alone also makes the node seem silent.
-			// The first probe or failover fixes the result, because a client that leaves the node causes a pause itself.
+			// Only a stall before the first probe or failover counts, because a client that leaves the node causes a pause itself.
 			stalledFirst := sync.OnceValue(reads.hasStalled)
 			busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				switch r.Method {
