@@ -2,6 +2,7 @@ package clustersim
 
 import (
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -41,8 +42,8 @@ var documentedDifferences = []documentedDifference{
 	{name: "Wait queue order"},  // Scripts have one waiting request at a time.
 	{name: "Backordered units", allows: overstatedBackorders},
 	{name: "Order of backorders", diverges: backorderSequence},
-	{name: "Limits after a buyer change", rejects: byBuyerChange.rejects, diverges: byBuyerChange.missesUnits},
-	{name: "Limits after activation", rejects: bySplit.rejects, diverges: bySplit.missesUnits},
+	{name: "Limits after a buyer change", rejects: byBuyerChange.rejects, diverges: byBuyerChange.diverges},
+	{name: "Limits after activation", rejects: bySplit.rejects, diverges: bySplit.diverges},
 	{name: "Preferred node"},                 // Scripts do not compare this header.
 	{name: "Clocks"},                         // Scripts keep a margin around the times that they send.
 	{name: "Event order"},                    // Scripts do not read events.
@@ -182,15 +183,48 @@ func (reason displacement) rejects(c *comparison, call scriptCall, response docu
 	return displaced && response["code"] == "buyer-counted-elsewhere" && c.everLimited[response["sku"]]
 }
 
-// missesUnits allows the two other consequences of a displaced reservation: a limit that is set later does not count
-// its units, and it cannot be confirmed late if it has a limited SKU.
-func (reason displacement) missesUnits(c *comparison, m *mismatch) bool {
+// diverges allows the other restrictions that the manual lists for a displaced reservation.
+func (reason displacement) diverges(c *comparison, m *mismatch) bool {
 	if m.subject == "confirm" {
-		limited := slices.ContainsFunc(skusIn(c.before.reservation(m.call.reservation()), "lines"), func(sku string) bool {
-			return c.everLimited[sku]
-		})
-		return c.displaced[m.call.reservation()] == reason && limited && m.several["code"] == "reservation-expired"
+		return reason.rejectsLateConfirmation(c, m)
 	}
+	return reason.cancelsWaitlistEntry(c, m) || reason.missesUnits(c, m)
+}
+
+// rejectsLateConfirmation allows the late confirmation of a displaced reservation to fail if it has a limited SKU.
+func (reason displacement) rejectsLateConfirmation(c *comparison, m *mismatch) bool {
+	limited := slices.ContainsFunc(skusIn(c.before.reservation(m.call.reservation()), "lines"), func(sku string) bool {
+		return c.everLimited[sku]
+	})
+	return c.displaced[m.call.reservation()] == reason && limited && m.several["code"] == "reservation-expired"
+}
+
+// cancelsWaitlistEntry allows the stock levels of a limited SKU to differ if a displaced waitlist entry was canceled
+// instead of receiving an offer. That requires a reset, because a buyer with a counted entry stays in its shard.
+func (reason displacement) cancelsWaitlistEntry(c *comparison, m *mismatch) bool {
+	sku := m.sku()
+	if m.phase != whenSettled || !c.everLimited[sku] || m.one["on_hand"] != m.several["on_hand"] {
+		return false
+	}
+	return slices.ContainsFunc(c.before.reservations(), func(number int) bool {
+		entry := c.before.reservation(number)
+		waited := entry["status"] == "waiting" && entry.units("lines", sku) > 0
+		lostOffer := c.after.reservation(number)["status"] == "reserved" && c.afterSeveral.reservation(number)["status"] == "canceled"
+		return waited && lostOffer && c.displaced[number] == reason && c.wasBuyerResetAfter(number)
+	})
+}
+
+// wasBuyerResetAfter reports whether the script reset a count of a reservation's buyer after creating the reservation.
+// Any SKU qualifies, because a reset applies to a whole limit group.
+func (c *comparison) wasBuyerResetAfter(reservation int) bool {
+	buyer := c.before.reservation(reservation)["buyer_id"]
+	return slices.ContainsFunc(c.script.calls(), func(call scriptCall) bool {
+		return call.number > reservation && call.method == http.MethodDelete && strings.HasSuffix(call.path, "/buyers/"+buyer)
+	})
+}
+
+// missesUnits allows a limit that is set later to miss the units of a displaced reservation.
+func (reason displacement) missesUnits(c *comparison, m *mismatch) bool {
 	countsLess := m.onlyIn("counted") && m.several.number("counted") < m.one.number("counted")
 	setsLimit := c.stepHas(func(call scriptCall) bool { return call.request().MaxPerBuyer > 0 })
 	if !setsLimit || !countsLess && m.one["code"] != "buyer-limit-exceeded" {
