@@ -3,6 +3,7 @@ package clustersim
 import (
 	"fmt"
 	"maps"
+	"net/http"
 	"path"
 	"slices"
 	"strings"
@@ -77,6 +78,8 @@ type comparison struct {
 	buyersOnShard0 map[string]bool
 	// everLimited contains the SKUs for which the script has set max_per_buyer.
 	everLimited map[string]bool
+	// uncounted contains the reservations that a reset has removed from their buyer's count.
+	uncounted map[int]bool
 
 	allowed      map[string]int // how often each documented difference occurred
 	succeeded    map[string]int // how often each operation succeeded
@@ -92,6 +95,7 @@ func compareClusters(t *testing.T, nodes int, splits bool, drive func(*compariso
 		displaced:      map[int]displacement{},
 		buyersOnShard0: map[string]bool{},
 		everLimited:    map[string]bool{},
+		uncounted:      map[int]bool{},
 		allowed:        map[string]int{},
 		succeeded:      map[string]int{},
 	}
@@ -204,6 +208,23 @@ func (c *comparison) record(call scriptCall, response document) {
 		c.displaced[call.reservation()] = byBuyerChange
 	case response["http"] == "201" && c.buyersOnShard0[buyer]: // The buyer can still move to another shard.
 		c.displaced[call.number] = bySplit
+	case call.method == http.MethodDelete && strings.Contains(call.path, "/buyers/"):
+		c.recordReset(call)
+	}
+}
+
+// recordReset notes the reservations that the reset of a buyer covers. A reset applies to a SKU and its limit group.
+func (c *comparison) recordReset(call scriptCall) {
+	resetSKU, buyer, _ := strings.Cut(strings.TrimPrefix(call.path, "/v1/skus/"), "/buyers/")
+	group := c.before.sku(resetSKU)["limit_group"]
+	isCovered := func(sku string) bool {
+		return sku == resetSKU || group != "" && c.before.sku(sku)["limit_group"] == group
+	}
+	for _, number := range c.after.reservations() {
+		reservation := c.after.reservation(number)
+		if number < call.number && reservation["buyer_id"] == buyer && slices.ContainsFunc(skusIn(reservation, "lines"), isCovered) {
+			c.uncounted[number] = true
+		}
 	}
 }
 

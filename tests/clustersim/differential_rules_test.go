@@ -2,7 +2,6 @@ package clustersim
 
 import (
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -199,27 +198,28 @@ func (reason displacement) rejectsLateConfirmation(c *comparison, m *mismatch) b
 	return c.displaced[m.call.reservation()] == reason && limited && m.several["code"] == "reservation-expired"
 }
 
-// cancelsWaitlistEntry allows the stock levels of a limited SKU to differ if a displaced waitlist entry was canceled
-// instead of receiving an offer. That requires a reset, because a buyer with a counted entry stays in its shard.
+// cancelsWaitlistEntry allows the effects of a lost offer: other stock levels, and a waiting request that gets the units.
 func (reason displacement) cancelsWaitlistEntry(c *comparison, m *mismatch) bool {
-	sku := m.sku()
-	if m.phase != whenSettled || !c.everLimited[sku] || m.one["on_hand"] != m.several["on_hand"] {
+	lostOffer := func(sku string) bool { return reason.lostOffer(c, sku) }
+	if m.phase == inResponse {
+		return isWaiter(m.call) && m.several.succeeded() && slices.ContainsFunc(skusIn(m.several, "lines"), lostOffer)
+	}
+	return lostOffer(m.sku()) && m.onlyIn("available", "in_transit", "reserved", "waiting", "backordered", "short")
+}
+
+// lostOffer reports whether a displaced waitlist entry for a limited SKU was canceled instead of receiving an offer,
+// after a reset of its buyer. A limit that is set after the split has the same effect, but missesUnits ends such a
+// script before the offer.
+func (reason displacement) lostOffer(c *comparison, sku string) bool {
+	if c.after.sku(sku).number("max_per_buyer") == 0 {
 		return false
 	}
 	return slices.ContainsFunc(c.before.reservations(), func(number int) bool {
 		entry := c.before.reservation(number)
 		waited := entry["status"] == "waiting" && entry.units("lines", sku) > 0
-		lostOffer := c.after.reservation(number)["status"] == "reserved" && c.afterSeveral.reservation(number)["status"] == "canceled"
-		return waited && lostOffer && c.displaced[number] == reason && c.wasBuyerResetAfter(number)
-	})
-}
-
-// wasBuyerResetAfter reports whether the script reset a count of a reservation's buyer after creating the reservation.
-// Any SKU qualifies, because a reset applies to a whole limit group.
-func (c *comparison) wasBuyerResetAfter(reservation int) bool {
-	buyer := c.before.reservation(reservation)["buyer_id"]
-	return slices.ContainsFunc(c.script.calls(), func(call scriptCall) bool {
-		return call.number > reservation && call.method == http.MethodDelete && strings.HasSuffix(call.path, "/buyers/"+buyer)
+		offered := c.after.reservation(number)["status"] == "reserved"
+		canceled := c.afterSeveral.reservation(number)["status"] == "canceled"
+		return waited && offered && canceled && c.displaced[number] == reason && c.uncounted[number]
 	})
 }
 
