@@ -1650,8 +1650,9 @@ class Stockade extends Client
      *
      * Resets the buyer's usage of the SKU's `max_per_buyer` to zero. If the SKU has a `limit_group`, the reset covers
      * all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
-     * limit again. A waitlist entry counts again when it gets its offer. In a cluster that was split, Stockade can
-     * cancel the entry instead, so let the buyer join again.
+     * limit again. A waitlist entry counts again when it receives an offer, and is canceled if it would exceed the
+     * limit. In a cluster that was split, Stockade can also cancel an entry that is within the limit. In that case, let
+     * the buyer join again.
      *
      * **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets the
      * usage to zero. A retry therefore also clears any usage since the first request.
