@@ -198,11 +198,15 @@ func (reason displacement) rejectsLateConfirmation(c *comparison, m *mismatch) b
 	return c.displaced[m.call.reservation()] == reason && limited && m.several["code"] == "reservation-expired"
 }
 
-// cancelsWaitlistEntry allows the effects of a lost offer: other stock levels, and a waiting request that gets the units.
+// cancelsWaitlistEntry allows the effects of a lost offer: other stock levels, which a waiting request also sees.
 func (reason displacement) cancelsWaitlistEntry(c *comparison, m *mismatch) bool {
 	lostOffer := func(sku string) bool { return reason.lostOffer(c, sku) }
 	if m.phase == inResponse {
-		return isWaiter(m.call) && m.several.succeeded() && slices.ContainsFunc(skusIn(m.several, "lines"), lostOffer)
+		skus := skusIn(m.several, "lines")
+		if m.several["code"] == "insufficient-stock" {
+			skus = []string{m.several["sku"]}
+		}
+		return isWaiter(m.call) && slices.ContainsFunc(skus, lostOffer)
 	}
 	return lostOffer(m.sku()) && m.onlyIn("available", "in_transit", "reserved", "waiting", "backordered", "short")
 }
