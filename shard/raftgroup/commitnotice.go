@@ -49,7 +49,7 @@ type noticeTarget struct {
 }
 
 // recordAck records that a follower accepted a request. It schedules a notice if the follower now has entries that it
-// does not know to be committed.
+// does not know to be committed. Otherwise, it cancels the scheduled notice.
 func (n *commitNotifier) recordAck(id raft.ServerID, req *raft.AppendEntriesRequest) {
 	index, term := req.PrevLogEntry, req.PrevLogTerm
 	if len(req.Entries) > 0 {
@@ -76,6 +76,9 @@ func (n *commitNotifier) recordAck(id raft.ServerID, req *raft.AppendEntriesRequ
 	target.ackedCommitIndex = max(target.ackedCommitIndex, min(req.LeaderCommitIndex, index))
 	switch {
 	case target.ackedCommitIndex >= index:
+		if target.timer != nil {
+			target.timer.Stop()
+		}
 	case target.timer == nil:
 		target.timer = time.AfterFunc(commitNoticeDelay, func() { n.notify(id) })
 	default:

@@ -56,6 +56,40 @@ func TestCommitNoticeCounts(t *testing.T) {
 	})
 }
 
+// TestCommitNoticeCanceled checks that a scheduled notice is canceled when the next entry brings the follower up to
+// date. Otherwise, its timer could fire together with a later acknowledgment, and send a notice without any delay.
+func TestCommitNoticeCanceled(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		var timersFired, notices atomic.Int64
+		notifier := &commitNotifier{
+			followers: map[raft.ServerID]*noticeTarget{},
+			leaderProgress: func() (logProgress, bool) {
+				timersFired.Add(1)
+				return logProgress{commitIndex: 10, lastIndex: 10}, true
+			},
+			send: func(raft.ServerID, *raft.AppendEntriesRequest) { notices.Add(1) },
+		}
+		acknowledge := func(index, commitIndex uint64) {
+			notifier.recordAck("b", &raft.AppendEntriesRequest{
+				Term: 3, LeaderCommitIndex: commitIndex, Entries: []*raft.Log{{Index: index, Term: 3}},
+			})
+		}
+
+		acknowledge(8, 7)
+		acknowledge(9, 9) // A faster follower had already completed the quorum.
+		<-time.After(2 * commitNoticeDelay)
+		if got := timersFired.Load(); got != 0 {
+			t.Errorf("expected no timer to fire for a follower that is up to date, got %d", got)
+		}
+
+		acknowledge(10, 9)
+		<-time.After(2 * commitNoticeDelay)
+		if got := notices.Load(); got != 1 {
+			t.Errorf("expected one notice for the entry after the cancellation, got %d", got)
+		}
+	})
+}
+
 // TestCommitNoticeContent follows a leader in term 3 whose follower has acknowledged entry 8, which is from term 2.
 func TestCommitNoticeContent(t *testing.T) {
 	type leaderState struct {
