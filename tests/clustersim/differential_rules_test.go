@@ -198,7 +198,8 @@ func (reason displacement) rejectsLateConfirmation(c *comparison, m *mismatch) b
 	return c.displaced[m.call.reservation()] == reason && limited && m.several["code"] == "reservation-expired"
 }
 
-// cancelsWaitlistEntry allows the effects of a lost offer: other stock levels, which a waiting request also sees.
+// cancelsWaitlistEntry allows the effects of a lost offer: other stock levels, and therefore other figures or another
+// outcome for a waiting request.
 func (reason displacement) cancelsWaitlistEntry(c *comparison, m *mismatch) bool {
 	lostOffer := func(sku string) bool { return reason.lostOffer(c, sku) }
 	if m.phase == inResponse {

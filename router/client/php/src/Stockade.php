@@ -1650,9 +1650,9 @@ class Stockade extends Client
      *
      * Resets the buyer's usage of the SKU's `max_per_buyer` to zero. If the SKU has a `limit_group`, the reset covers
      * all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
-     * limit again. A waitlist entry counts again when it receives an offer, and is canceled if it would exceed the
-     * limit. In a cluster that was split, Stockade can also cancel an entry that is within the limit. In that case, let
-     * the buyer join again.
+     * limit again. A waitlist entry counts again when it receives an offer. If the offer would exceed the limit,
+     * Stockade cancels the entry instead. In a cluster that was split, Stockade can also cancel an entry that is within
+     * the limit. In that case, let the buyer join again.
      *
      * **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets the
      * usage to zero. A retry therefore also clears any usage since the first request.
@@ -1677,7 +1677,7 @@ class Stockade extends Client
      * Resets every buyer's usage of the SKU's `max_per_buyer` to zero, for example before the next drop. If the SKU has
      * a `limit_group`, the reset covers all SKUs in the group, and needs an API token without a SKU prefix. Existing
      * reservations and purchases stay valid, but no longer count toward the limit. An existing waitlist entry counts
-     * again when it receives an offer.
+     * again when it receives an offer. If the offer would exceed the limit, Stockade cancels the entry instead.
      *
      * The response normally has `effective_at`. If a shard is still applying a new limit or another policy change when
      * the timeout ends, the response lists that shard in `pending_shards` instead.
