@@ -198,8 +198,8 @@ func (reason displacement) rejectsLateConfirmation(c *comparison, m *mismatch) b
 	return c.displaced[m.call.reservation()] == reason && limited && m.several["code"] == "reservation-expired"
 }
 
-// cancelsWaitlistEntry allows the effects of a lost offer: other stock levels, and therefore other figures or another
-// outcome for a waiting request.
+// cancelsWaitlistEntry allows the differences that a lost offer causes. The SKU's stock levels can differ, so a request
+// in the wait queue can get a different response.
 func (reason displacement) cancelsWaitlistEntry(c *comparison, m *mismatch) bool {
 	lostOffer := func(sku string) bool { return reason.lostOffer(c, sku) }
 	if m.phase == inResponse {

@@ -1649,10 +1649,10 @@ class Stockade extends Client
      * Reset a buyer's limit usage.
      *
      * Resets the buyer's usage of the SKU's `max_per_buyer` to zero. If the SKU has a `limit_group`, the reset covers
-     * all SKUs in the group. The buyer's existing reservations and purchases stay valid, but never count toward the
-     * limit again. A waitlist entry counts again when it receives an offer. If the offer would exceed the limit,
-     * Stockade cancels the entry instead. In a cluster that was split, Stockade can also cancel an entry that is within
-     * the limit. In that case, let the buyer join again.
+     * all SKUs in the group. The buyer's existing reservations and purchases stay valid, but no longer count toward the
+     * limit. An existing waitlist entry counts again when it receives an offer. If the offer would exceed the limit,
+     * Stockade cancels the entry instead. If the entry was created before a cluster split, Stockade can cancel it at
+     * its turn even within the limit. The buyer can then join again.
      *
      * **Idempotency.** This operation does not use an idempotency key. Retry with care, because each request resets the
      * usage to zero. A retry therefore also clears any usage since the first request.
