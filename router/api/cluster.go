@@ -49,6 +49,17 @@ type Cluster struct {
 	Operations []Operation `json:"operations,omitzero"`
 }
 
+// ZoneSurvival says whether every active shard would keep its quorum if any one zone were lost.
+type ZoneSurvival string
+
+// These are the values of a [ZoneSurvival].
+const (
+	ZoneSurvivalYes ZoneSurvival = "yes"
+	ZoneSurvivalNo  ZoneSurvival = "no"
+	// ZoneSurvivalUnknown means that a node has no zone, or that the replicas of a shard cannot be reached.
+	ZoneSurvivalUnknown ZoneSurvival = "unknown"
+)
+
 // Node describes the status of one node.
 type Node struct {
 	// ID is the ID of the node.

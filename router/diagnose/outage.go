@@ -34,21 +34,17 @@ func FailureTolerance(cluster *api.Cluster) int {
 		if IsInactiveWithoutQuorum(cluster, s) {
 			continue
 		}
-		least = min(least, workingVoters(cluster, s)-quorumSize(s), completeHistories(cluster, s)-1)
+		least = min(least, len(workingVoters(cluster, s))-quorumSize(s), completeHistories(cluster, s)-1)
 	}
 	return max(least, 0)
 }
 
-// workingVoters counts the reachable voters of a shard. It omits a voter whose replica is not up to date, or whose
+// workingVoters returns the reachable voters of a shard. It omits a voter whose replica is not up to date, or whose
 // disk is too slow for an election.
-func workingVoters(cluster *api.Cluster, s *api.Shard) (count int) {
-	for i := range cluster.Nodes {
-		n := &cluster.Nodes[i]
-		if hasDurableData(n) && slices.Contains(s.Voters, n.ID) && isUpToDate(s, n.ID) && FsyncLatency(n) <= MaxFsync {
-			count++
-		}
-	}
-	return count
+func workingVoters(cluster *api.Cluster, s *api.Shard) []string {
+	return matchingNodeIDs(cluster, func(n *api.Node) bool {
+		return hasDurableData(n) && slices.Contains(s.Voters, n.ID) && isUpToDate(s, n.ID) && FsyncLatency(n) <= MaxFsync
+	})
 }
 
 // isUpToDate reports whether a node's replica could help to commit a write now. A node that starts reports no replica

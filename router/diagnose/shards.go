@@ -50,7 +50,7 @@ func failureToleranceFindings(cluster *api.Cluster) []api.Trouble {
 		What: "Sales continue, but any node failure would interrupt them: a shard has too few voting replicas that are up to date.",
 		Do:   "Do not restart any node until the replicas have caught up.",
 	}
-	lacksVoters := func(s api.Shard) bool { return workingVoters(cluster, &s) <= quorumSize(&s) }
+	lacksVoters := func(s api.Shard) bool { return len(workingVoters(cluster, &s)) <= quorumSize(&s) }
 	lacksHistories := func(s api.Shard) bool { return completeHistories(cluster, &s) <= 1 }
 	if slices.ContainsFunc(cluster.Shards, lacksHistories) && !slices.ContainsFunc(cluster.Shards, lacksVoters) {
 		finding.What = "Sales continue, but the loss of a node could lose events: several replicas are still copying the event history."

@@ -1,64 +1,85 @@
 package diagnose
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"stockade/router/api"
 )
 
-// zoneFindings reports zones whose failure would cost a shard its quorum, and nodes without a zone. It reports
-// nothing if all nodes are in one zone, because the operator then expects no zone redundancy.
-func zoneFindings(cluster *api.Cluster) []api.Trouble {
-	zoneByNode := make(map[string]string)
-	withoutZone := make([]string, 0, len(cluster.Nodes))
+// Placement says where the voting replicas of the active shards are, or where a plan puts them.
+type Placement struct {
+	Hosts  [][]string        // The nodes of each active shard, indexed by shard.
+	Zones  map[string]string // The zone of each node. It is empty for a node without a zone.
+	Failed map[int][]string  // For each shard, the hosts that do not count toward its quorum now. It is nil for a plan.
+}
+
+// CurrentPlacement returns the placement in a cluster's status. To evaluate a plan, use PlannedPlacement.
+func CurrentPlacement(cluster *api.Cluster) Placement {
+	var hosts [][]string
+	failed := make(map[int][]string)
+	for i, s := range ActiveShards(cluster) {
+		hosts = append(hosts, s.Voters)
+		working := workingVoters(cluster, &s)
+		failed[i] = slices.DeleteFunc(slices.Clone(s.Voters), func(voter string) bool { return slices.Contains(working, voter) })
+	}
+	placement := PlannedPlacement(cluster, hosts)
+	placement.Failed = failed
+	return placement
+}
+
+// PlannedPlacement returns the placement in which the active shards have the given hosts, and all of those hosts work.
+func PlannedPlacement(cluster *api.Cluster, hosts [][]string) Placement {
+	zones := make(map[string]string)
 	for i := range cluster.Nodes {
-		n := &cluster.Nodes[i]
-		zoneByNode[n.ID] = n.Zone
-		if n.Zone == "" {
-			withoutZone = append(withoutZone, n.ID)
+		zones[cluster.Nodes[i].ID] = cluster.Nodes[i].Zone
+	}
+	return Placement{Hosts: hosts, Zones: zones}
+}
+
+// ZoneTolerance says whether every active shard keeps its quorum if any one zone is lost.
+type ZoneTolerance struct {
+	Survives api.ZoneSurvival
+	// DependentShards has, for each zone, the shards that have no quorum without it.
+	DependentShards map[string][]int
+}
+
+// CriticalZones returns the sorted zones whose loss would interrupt sales. The list can be empty although Survives is
+// api.ZoneSurvivalNo, if a shard depends on a single node that has no zone.
+func (t ZoneTolerance) CriticalZones() []string { return slices.Sorted(maps.Keys(t.DependentShards)) }
+
+// ZoneTolerance returns whether the placement survives the loss of a zone. A host without a zone may share one with any
+// other host, so the result is then unknown, unless a shard would lose its quorum in any case.
+func (p Placement) ZoneTolerance() ZoneTolerance {
+	dependentShards := make(map[string][]int)
+	var losesQuorum, isUncertain bool
+	for shard, hosts := range p.Hosts {
+		if len(hosts) == 0 { // No replica of the shard has reported its voters.
+			isUncertain = true
+			continue
 		}
-	}
-	if len(slices.Compact(slices.Sorted(maps.Values(zoneByNode)))) < 2 {
-		return nil
-	}
-	if len(withoutZone) > 0 {
-		return []api.Trouble{{
-			Check: checkNameZones, Nodes: withoutZone, Command: `echo "zone: NAME" >> /etc/stockade/node.yaml`,
-			What: "Sales continue, but a zone failure could interrupt them. Some nodes have a zone, but these do not: " + strings.Join(withoutZone, ", ") + ".",
-			Do:   "Set a zone on each of these nodes, and restart them one at a time.",
-		}}
-	}
-	dependentShards := make(map[string][]int) // For each zone, the shards that have no quorum without it.
-	for _, s := range ActiveShards(cluster) {
-		voters := make(map[string]int)
-		for _, node := range s.Voters {
-			if zone := zoneByNode[node]; zone != "" {
-				voters[zone]++
-				if voters[zone] == (len(s.Voters)+1)/2 {
-					dependentShards[zone] = append(dependentShards[zone], s.Shard)
-				}
+		spare := -(len(hosts)/2 + 1)
+		workingByZone := make(map[string]int)
+		for _, host := range hosts {
+			if !slices.Contains(p.Failed[shard], host) {
+				spare++
+				workingByZone[p.Zones[host]]++
+			}
+		}
+		losesQuorum = losesQuorum || spare < 1
+		isUncertain = isUncertain || workingByZone[""] > 0
+		for zone, working := range workingByZone {
+			if zone != "" && working > spare {
+				losesQuorum = true
+				dependentShards[zone] = append(dependentShards[zone], shard)
 			}
 		}
 	}
-	var findings []api.Trouble
-	for _, zone := range slices.Sorted(maps.Keys(dependentShards)) {
-		findings = append(findings, api.Trouble{
-			Check: checkNameZones, Command: "stockade cluster status",
-			What: fmt.Sprintf("Sales continue, but a failure of zone %s would interrupt them: %s would lose quorum.", zone, api.ShardList(dependentShards[zone])),
-			Do:   zoneAdvice(cluster),
-		})
+	switch {
+	case losesQuorum:
+		return ZoneTolerance{Survives: api.ZoneSurvivalNo, DependentShards: dependentShards}
+	case isUncertain || len(p.Hosts) == 0:
+		return ZoneTolerance{Survives: api.ZoneSurvivalUnknown}
 	}
-	return findings
-}
-
-// zoneAdvice says which nodes a cluster needs to survive the failure of any zone.
-func zoneAdvice(cluster *api.Cluster) string {
-	if slices.ContainsFunc(cluster.Shards, func(s api.Shard) bool { return len(s.Voters) >= 5 }) {
-		return "Replicas are redistributed automatically when the cluster has five nodes of which at most two share a zone. " +
-			"Otherwise, add nodes in a new zone, or in a zone that has only one node."
-	}
-	return "Replicas are redistributed automatically when the cluster has nodes in three zones. If it has fewer zones, add a node in another zone."
+	return ZoneTolerance{Survives: api.ZoneSurvivalYes}
 }
