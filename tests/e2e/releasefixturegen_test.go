@@ -36,7 +36,7 @@ const (
 	checkpointCommands = 4096
 )
 
-// TestWriteReleaseFixtures has each release write its fixture for [TestReleaseFixtures]. It runs only with -update.
+// TestWriteReleaseFixtures has each release write its fixtures for [TestReleaseFixtures]. It runs only with -update.
 func TestWriteReleaseFixtures(t *testing.T) {
 	if !*update {
 		t.Skip("takes long: see testdata/releases/README.md")
@@ -46,6 +46,12 @@ func TestWriteReleaseFixtures(t *testing.T) {
 			t.Parallel()
 			writeReleaseFixture(t, r)
 		})
+		if r.fiveReplicas {
+			t.Run(r.commit+"-five-replicas", func(t *testing.T) {
+				t.Parallel()
+				writeFiveReplicaFixture(t, r)
+			})
+		}
 	}
 }
 
@@ -120,11 +126,17 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	manifest.StoppedAt = time.Now().UTC()
 	expectLogTails(t, r, node.DataDir())
 
+	noError(t, os.Rename(node.DataDir(), filepath.Join(dir, fixtureDataDir)))
+	packFixture(t, r.fixturePath(), dir, manifest)
+}
+
+// packFixture adds a manifest to a directory, and writes the directory to a zip file.
+func packFixture(t *testing.T, path, dir string, manifest releaseManifest) {
+	t.Helper()
 	text, err := json.Marshal(manifest)
 	noError(t, err)
 	noError(t, os.WriteFile(filepath.Join(dir, fixtureManifest), text, 0o600))
-	noError(t, os.Rename(node.DataDir(), filepath.Join(dir, fixtureDataDir)))
-	noError(t, writeFile(r.fixturePath(), func(w io.Writer) error {
+	noError(t, writeFile(path, func(w io.Writer) error {
 		archive := zip.NewWriter(w)
 		noError(t, archive.AddFS(os.DirFS(dir)))
 		return archive.Close()

@@ -65,7 +65,7 @@ func TestReleaseFixtures(t *testing.T) {
 	suite.Require(t, suite.Full)
 	for _, r := range releases {
 		t.Run(r.commit+"/data directory", func(t *testing.T) {
-			withFixture(t, r, func(t *testing.T, dir string, manifest *releaseManifest) {
+			withFixture(t, r.fixturePath(), func(t *testing.T, dir string, manifest *releaseManifest) {
 				expectLogTails(t, r, filepath.Join(dir, fixtureDataDir))
 				node := openVirtualNode(t, r, filepath.Join(dir, fixtureDataDir))
 				driver := node.serve(t, manifest.Runs)
@@ -82,7 +82,7 @@ func TestReleaseFixtures(t *testing.T) {
 			})
 		})
 		t.Run(r.commit+"/backup", func(t *testing.T) {
-			withFixture(t, r, func(t *testing.T, dir string, manifest *releaseManifest) {
+			withFixture(t, r.fixturePath(), func(t *testing.T, dir string, manifest *releaseManifest) {
 				node := openVirtualNode(t, r, filepath.Join(dir, "restored"))
 				backup, err := os.Open(filepath.Join(dir, fixtureBackup))
 				noError(t, err)
@@ -104,10 +104,10 @@ func TestReleaseFixtures(t *testing.T) {
 	}
 }
 
-// withFixture unpacks the fixture of a release, and calls f in virtual time at the moment when the release stopped.
-func withFixture(t *testing.T, r *release, f func(t *testing.T, dir string, manifest *releaseManifest)) {
+// withFixture unpacks a fixture, and calls f in virtual time at the moment when the release stopped.
+func withFixture(t *testing.T, path string, f func(t *testing.T, dir string, manifest *releaseManifest)) {
 	t.Helper()
-	archive, err := zip.OpenReader(r.fixturePath())
+	archive, err := zip.OpenReader(path)
 	noError(t, err)
 	defer archive.Close()
 	dir := t.TempDir()
@@ -143,14 +143,20 @@ func openVirtualNode(t *testing.T, r *release, dataDir string) *virtualNode {
 	cfg.DataDir = dataDir
 	cfg.Shards, cfg.InUse = r.fixtureShards()
 	cfg.Retention = fixtureRetention
-	cfg.Network = memnet.New().Host(cfg.Listen)
+	return openInVirtualTime(t, memnet.New(), cfg)
+}
+
+// openInVirtualTime opens a node and its sales history, and closes both when the test ends.
+func openInVirtualTime(t *testing.T, network *memnet.Network, cfg shard.Config) *virtualNode {
+	t.Helper()
+	cfg.Network = network.Host(cfg.Listen)
 	cfg.Clock = simtime.Clock{}
 	cfg.Logger = slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelError}))
 	var store *history.Store
 	cfg.HandleSalesHistoryRequest = func(ctx context.Context, question []byte) ([]byte, error) { return store.HandleRequest(ctx, question) }
 	node, err := shard.Open(t.Context(), cfg)
 	noError(t, err)
-	store, err = history.OpenStore(dataDir, cfg.Logger)
+	store, err = history.OpenStore(cfg.DataDir, cfg.Logger)
 	noError(t, err)
 	t.Cleanup(func() {
 		select {

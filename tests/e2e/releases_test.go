@@ -17,8 +17,9 @@ import (
 
 // release is a released version of Stockade.
 type release struct {
-	commit string
-	format format.Version
+	commit       string
+	format       format.Version
+	fiveReplicas bool // whether the release can create a cluster with five replicas
 
 	built sync.Once // guards the following fields
 	path  string
@@ -35,6 +36,7 @@ var releases = []*release{
 	{commit: "8600ce54", format: 8},
 	{commit: "2c161c35", format: 9},
 	{commit: "66caeb21", format: 10},
+	{commit: "041913fe", format: 10, fiveReplicas: true},
 }
 
 var (
