@@ -1,9 +1,7 @@
 package dashboards
 
 import (
-	"bytes"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testfile"
 	"stockade/router/diagnose"
 )
 
@@ -103,17 +102,14 @@ var quotedMessages = []string{
 // occur in the code.
 func TestRunbookReferencesExist(t *testing.T) {
 	var code strings.Builder
-	err := filepath.WalkDir("../..", func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-			return err
+	for name, text := range testfile.ReadRepository(t, "../..") {
+		if strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go") {
+			code.WriteString(strings.ToLower(text))
 		}
-		text, err := os.ReadFile(path)
-		code.Write(bytes.ToLower(text))
-		return err
-	})
+	}
 	pages, _ := filepath.Glob(filepath.Join(docsDir, "runbooks", "*.md"))
-	if err != nil || len(pages) == 0 {
-		t.Fatalf("found %d runbooks and the error %v, want at least one runbook and no error", len(pages), err)
+	if len(pages) == 0 {
+		t.Fatal("found no runbooks, want at least one")
 	}
 	var runbooks strings.Builder
 	for _, page := range pages {

@@ -2,7 +2,6 @@ package repository
 
 import (
 	"io/fs"
-	"os"
 	"path"
 	"slices"
 	"strings"
@@ -10,39 +9,14 @@ import (
 
 	"stockade/internal/manual"
 	"stockade/internal/testutil/linktest"
+	"stockade/internal/testutil/testfile"
 )
 
 // These tests enforce the rules of the repository for which .golangci.yml has no linter.
 
-var root = os.DirFS("../..")
-
-// readRepositoryFiles returns the content of every file except Git data, build output and dependencies, by its path
-// from the root.
 func readRepositoryFiles(t *testing.T) map[string]string {
 	t.Helper()
-	files := make(map[string]string)
-	err := fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		// In a linked worktree, .git is a file instead of a directory.
-		if slices.Contains([]string{".git", "bin", "dist", "node_modules"}, entry.Name()) {
-			if entry.IsDir() {
-				return fs.SkipDir
-			}
-			return nil
-		}
-		if !entry.Type().IsRegular() {
-			return nil
-		}
-		text, err := fs.ReadFile(root, name)
-		files[name] = string(text)
-		return err
-	})
-	if err != nil || files["go.mod"] == "" {
-		t.Fatalf("read the repository: %v, %d files", err, len(files))
-	}
-	return files
+	return testfile.ReadRepository(t, "../..")
 }
 
 // renderedPages returns the HTML of every Markdown file, by path from the root.
@@ -64,9 +38,17 @@ func renderedPages(t *testing.T) map[string]string {
 
 // TestDocumentLinks finds links in Markdown files to files and sections that do not exist.
 func TestDocumentLinks(t *testing.T) {
+	exists := make(map[string]bool)
+	for name := range readRepositoryFiles(t) {
+		for ; !exists[name]; name = path.Dir(name) { // A link can also lead to a directory.
+			exists[name] = true
+		}
+	}
 	linktest.Check(t, renderedPages(t), func(name string) error {
-		_, err := fs.Stat(root, name)
-		return err
+		if !exists[name] {
+			return fs.ErrNotExist
+		}
+		return nil
 	})
 }
 
