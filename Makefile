@@ -88,8 +88,15 @@ fmt: ## Format the Go files
 
 lint: lint-clients lint-go ## Run all linters
 
-check: test deps lint-clients ## Run everything that CI runs (half an hour)
+# The tests record in this file which of them ran, so that check can find a test that all its steps have skipped.
+ifneq ($(filter check,$(MAKECMDGOALS)),)
+export TEST_SUITE_LOG := $(shell mktemp)
+endif
+
+# An error in one of the prerequisites ends the run. The first two need only Go.
+check: lint-go test deps lint-clients ## Run everything that CI runs (half an hour)
 	@scripts/check.sh
+	@awk -f scripts/forgotten-tests.awk "$$TEST_SUITE_LOG" && rm "$$TEST_SUITE_LOG"
 
 clean: ## Remove bin and dist
 	@rm -rf bin dist
@@ -125,7 +132,7 @@ GO_UNLINTED = \
 	$(patsubst %,deploy/kubernetes/%_test.go,chart manifests render)
 lint_module = GO='$(GO)' scripts/lint-module.sh $1 $(filter-out $(GO_UNLINTED),$(call source_files,$1/*.go))
 
-lint-go: ## Lint the Go code (the first run takes 2 minutes to build the linter)
+lint-go: ## Lint and vet the Go code (the first run takes 2 minutes to build the linter)
 	@$(LINT) run ./...
 	@$(call lint_module,bench/peers)
 	@$(call lint_module,tests/browser)
@@ -141,6 +148,14 @@ CONSOLE_UNLINTED = app.css $(addsuffix .js,actions after app charts cluster diar
 CONSOLE_LINTED = $(filter-out $(addprefix $(CONSOLE_ASSETS)/,$(CONSOLE_UNLINTED)), \
 	$(wildcard $(CONSOLE_ASSETS)/*.js $(CONSOLE_ASSETS)/*.css))
 
+# These scripts predate the type check. All other scripts must turn it on, including new ones.
+CONSOLE_UNTYPED = $(CONSOLE_UNLINTED) $(addsuffix .js,address badges buckets buyer-required buyers cluster-members \
+	draw draws-panel export focus fulfillment import-questions incomplete limit-scope menu missed-demand next-drop \
+	opening page-reads policy policy-fields restricted retry sale-end sales-report sales-summary selection server-clock \
+	sku-changes sku-orders sorting time-range undo wording)
+CONSOLE_TYPED = $(filter-out $(addprefix $(CONSOLE_ASSETS)/,$(CONSOLE_UNTYPED)),$(wildcard $(CONSOLE_ASSETS)/*.js))
+
+TSC = router/client/typescript/worker/node_modules/.bin/tsc
 DRIVERS = bench/peers/drivers
 
 # These Python files and shell scripts predate their lint checks too.
@@ -153,11 +168,16 @@ SHELL_UNLINTED = .ci/run .ci/time-step bench/mutants.sh bench/peers/install.sh e
 	tests/model/run.sh $(patsubst %,deploy/%.sh,container/test kubernetes/cluster kubernetes/test systemd/test) \
 	$(patsubst %,deploy/release/%.sh,clients list notices postinstall postremove preremove release test)
 
-lint-clients: deps ## Lint and type-check the client libraries, the console, the example shop, the scripts and the workflows
-	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings router/client examples/shop $(DRIVERS)/node $(CONSOLE_LINTED)
+lint-clients: deps ## Lint the other languages, and type-check TypeScript, Python and JavaScript, apart from older console scripts; PHP gets only a style check
+	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings --vcs-enabled=true --vcs-client-kind=git --vcs-use-ignore-file=true \
+	  router/client examples/shop $(DRIVERS)/node $(CONSOLE_LINTED)
 	@cd router/client/typescript && npm install --silent --no-audit --no-fund --prefix worker && worker/node_modules/.bin/tsc
-	@bench/peers/install.sh ioredis && router/client/typescript/worker/node_modules/.bin/tsc -p $(DRIVERS)/node
-	@router/client/typescript/worker/node_modules/.bin/tsc -p examples/shop
+	@bench/peers/install.sh ioredis && $(TSC) -p $(DRIVERS)/node
+	@$(TSC) -p examples/shop
+	@for script in $(CONSOLE_TYPED); do \
+	  [ "$$(head -n 1 "$$script")" = '// @ts-check' ] || { echo "$$script is not type-checked. Make '// @ts-check' its first line."; exit 1; }; \
+	done
+	@$(TSC) -p router/console
 	@npx --yes pyright@1.1.414 -p router/client/python
 	@npx --yes pyright@1.1.414 -p $(DRIVERS)/python
 	@npx --yes pyright@1.1.414 -p examples/shop
@@ -232,7 +252,7 @@ manifests: ## Validate the Kubernetes manifests and the Grafana dashboards again
 LONG_TESTS = vulnerabilities test-nswag test-runtimes test-systemd test-kubernetes members failover sale launch upgrades \
 	alerts aged model test-paused mutants sim fuzz chaos soak
 
-long-tests: ## Run all long tests and print a summary (several hours); ONLY="chaos soak" runs some of them
+long-tests: ## Run all long tests with a random seed, and print a summary (several hours); ONLY="chaos soak" runs some of them
 	@ONLY='$(ONLY)' scripts/long-tests.sh $(LONG_TESTS)
 
 sale: deps ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one active shard, on six, and on a cluster that grows and shrinks; BUYERS per drop (default 400)
@@ -286,10 +306,9 @@ mutants: ## Inject known bugs one at a time and check that a test catches each
 
 # A paused process uses no CPU, so many packages are tested at once.
 test-paused: TEST_SUITE = slow
-test-paused: ## Run the unit tests, and pause their processes at random for three seconds; TEST_SEED repeats a run (a few minutes)
+test-paused: ## Run the unit tests, and pause their processes at random for three seconds; TEST_SEED chooses other moments (a few minutes)
 	@$(GO) build -o bin/pausetest ./internal/testutil/pauses/pausetest
-	@seed=$${TEST_SEED:-$$(date +%s)} && echo "TEST_SEED=$$seed" && \
-	  $(TEST) -timeout 30m -p 12 -count 1 -v -exec "'$(CURDIR)/bin/pausetest' -seed $$seed -pauses $(PAUSES)" $(PACKAGES)
+	@$(TEST) -timeout 30m -p 12 -count 1 -v -exec "'$(CURDIR)/bin/pausetest' -pauses $(PAUSES)" $(PACKAGES)
 
 test-runtimes: RUNTIMES = python nodejs
 test-runtimes: deps ## Test the clients on the newest Python and Node.js, or on RUNTIMES such as "python=3.13 nodejs=22" (requires micromamba)

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 )
 
@@ -195,7 +196,7 @@ func TestKeyTime(t *testing.T) {
 
 // TestMergeLines compares mergeLines with a simple model, for random lines.
 func TestMergeLines(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		lines := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) api.Line {
 			return api.Line{
 				SKU:      rapid.SampledFrom([]string{"a", "b", "c", "A", "z.1"}).Draw(t, "sku"),

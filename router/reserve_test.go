@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -305,13 +304,8 @@ func TestRetriesNeverReserveTwice(t *testing.T) {
 	c := newFakeCluster(t, 8)
 	routers := []*Router{c.router(t), c.router(t)}
 	mustCreateSKU(t, routers[0], "a", 100)
-	seed, ok := testseed.FromEnv(t)
-	if !ok {
-		seed = 1
-	}
-	t.Logf("%s=%d", testseed.Env, seed)
-	rng := rand.New(rand.NewPCG(seed, 2))
-	c.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault { // The cluster's lock guards rng.
+	rng := testseed.Rand(t)
+	c.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
 		return []fakeshards.Fault{fakeshards.NoFault, fakeshards.NoFault, fakeshards.LostResponse, fakeshards.LostRequest, fakeshards.Overload}[rng.IntN(5)]
 	})
 	var mu sync.Mutex

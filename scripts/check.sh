@@ -21,7 +21,7 @@ case ${1:-} in
     run -j2 console test-shop test-commands
     ;;
   cpu-bound)
-    run -j1 lint-go manifests sim systems test-state SEEDS=800 ELECTIONS=50 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=30m
+    run -j1 manifests sim systems test-state SEEDS=800 ELECTIONS=50 MOMENTS=40 CLUSTERS=4 FAULTS=20 BULK_SKUS=2100 TIMEOUT=30m
     # The result of the models depends only on their files, so they run only after a change.
     (cd tests/model && sha256sum --quiet --check checked 2>/dev/null) || run model
     ;;

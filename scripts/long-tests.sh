@@ -15,6 +15,9 @@ scripts=$(dirname "${BASH_SOURCE[0]}")
 step_with_expected_skips=test-paused
 progress_interval_seconds=60
 
+# CI tests the same inputs in every run, so the long tests look for new ones.
+export TEST_SEED=${TEST_SEED:-$((RANDOM * 32768 + RANDOM))}
+
 all_steps=("$@")
 only=${ONLY:-}
 read -r -a selected_steps <<<"${only//,/ }"
@@ -41,7 +44,7 @@ print_code_version() {
 # print_variable_names prints the variables of the Makefile, and those that the tests read directly.
 print_variable_names() {
   grep -Eo '\$\([A-Z_]+\)' Makefile | tr -cd 'A-Z_\n'
-  printf '%s\n' CHAOS_ONLY GOFLAGS TEST_SEED
+  printf '%s\n' CHAOS_ONLY GOFLAGS
 }
 
 # print_overrides prints the variables that the caller has set, because they can shorten a test. make also exports the
@@ -105,7 +108,7 @@ run_step() {
     outcome='not run'
   elif [ $status != 0 ]; then
     outcome=FAILED
-    details="See $log"
+    details="See $log, and repeat with: $(print_overrides)TEST_SEED=$TEST_SEED make $step"
   else
     outcome=passed
     details=$(print_overrides)
@@ -143,7 +146,7 @@ status=0
 position=0
 for step in "${selected_steps[@]}"; do
   position=$((position + 1))
-  echo "[$position/${#selected_steps[@]}] $(date +%H:%M) Running $step, with its log in $results/$step.log"
+  echo "[$position/${#selected_steps[@]}] $(date +%H:%M) Running $step with TEST_SEED=$TEST_SEED, and its log in $results/$step.log"
   run_step "$step" || status=1
   cat "$results/$step.result"
 done

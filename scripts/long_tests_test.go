@@ -11,7 +11,7 @@ const standInSteps = `
 long-tests:
 	@ONLY='$(ONLY)' scripts/long-tests.sh fails passes no-history no-tool skips fails-too renamed test-paused
 fails:
-	@echo 'the cause'; false
+	@echo "the cause, with seed $$TEST_SEED."; false
 passes:
 	@printf '%s\n' '=== RUN   TestSale' '--- PASS: TestSale (1.00s)' 'It ran for $(MINUTES) minutes.'
 no-history:
@@ -68,6 +68,24 @@ func TestLongTestsReportEveryStep(t *testing.T) {
 	)
 	if log := r.mustRun("cat bin/long-tests/*/fails.log"); !strings.Contains(log, "the cause") {
 		t.Errorf("the log of the failed step is %q, want the step's output", log)
+	}
+}
+
+func TestLongTestsChooseSeeds(t *testing.T) {
+	r := newRepositoryWithSteps(t)
+	usedSeed := func(command string) string {
+		output, _ := r.run(command)
+		match := regexp.MustCompile(`repeat with: TEST_SEED=(\d+) make fails`).FindStringSubmatch(output)
+		if match == nil || !strings.Contains(r.mustRun("cat bin/long-tests/*/fails.log"), "seed "+match[1]+".") {
+			t.Fatalf("%s did not print a command with the seed of the failed step:\n%s", command, output)
+		}
+		return match[1]
+	}
+	if first, second := usedSeed("make long-tests ONLY=fails"), usedSeed("make long-tests ONLY=fails"); first == second {
+		t.Errorf("two runs used the seed %s, want different seeds", first)
+	}
+	if seed := usedSeed("make long-tests ONLY=fails TEST_SEED=7"); seed != "7" {
+		t.Errorf("the run used the seed %s, want the given 7", seed)
 	}
 }
 

@@ -65,17 +65,12 @@ func TestPowerLoss(t *testing.T) {
 // records some recoveries and crashes those.
 func runPowerLossTest(t *testing.T) {
 	p := powerLoss{t: t, crashPoints: defaultCrashPoints}
-	seed, fixed := testseed.FromEnv(t)
-	if !fixed {
-		seed = rand.Uint64()
-	}
 	if count := os.Getenv(powerLossMomentsEnv); count != "" {
 		var err error
 		p.crashPoints, err = strconv.Atoi(count)
 		must(t, err)
 	}
-	t.Logf("%s=%d repeats the random choices, but not the recording", testseed.Env, seed)
-	p.random = rand.New(rand.NewPCG(seed, 0))
+	p.random = rand.New(rand.NewPCG(testseed.Seed(t, powerLossMomentsEnv), 0))
 	recording := p.record(t.TempDir())
 	for i := range 3 {
 		for _, pattern := range []string{
@@ -260,10 +255,11 @@ func (l *powerLossCluster) runWorkload() {
 	if l.requestCount > 40 {
 		return // After a crash, only the recovery is of interest.
 	}
-	name := func() string { return fmt.Sprintf("n%d", 1+rand.IntN(3)) }
+	random := testseed.Rand(l.t)
+	name := func() string { return fmt.Sprintf("n%d", 1+random.IntN(3)) }
 	events := []func(){
 		func() { l.sellWithoutNode(name()) },
-		func() { l.forceLogTruncation(allocator.ShardID(rand.IntN(powerLossShards))) },
+		func() { l.forceLogTruncation(allocator.ShardID(random.IntN(powerLossShards))) },
 		func() {
 			stopped := name()
 			l.c.stop(stopped)
@@ -275,7 +271,7 @@ func (l *powerLossCluster) runWorkload() {
 			l.c.startAll()
 		},
 	}
-	for _, i := range rand.Perm(len(events)) {
+	for _, i := range random.Perm(len(events)) {
 		events[i]()
 		l.sell(20)
 	}

@@ -55,17 +55,14 @@ type countsRun struct {
 	ordersAtReset [countsRunBuyers + 1][len(countsRunSizes)]int
 }
 
-// TestBuyerCountsMatchModel runs the simulation with many seeds, or only with the seed that testseed.Env sets.
+// TestBuyerCountsMatchModel runs the simulation with many seeds.
 func TestBuyerCountsMatchModel(t *testing.T) {
 	t.Parallel()
-	firstSeed, rounds := uint64(0), uint64(300)
+	rounds := 300
 	if !suite.Includes(suite.Full) {
 		rounds = 20
 	}
-	if seed, ok := testseed.FromEnv(t); ok {
-		firstSeed, rounds = seed, 1
-	}
-	for seed := firstSeed; seed < firstSeed+rounds; seed++ {
+	for seed := range testseed.Seeds(t, rounds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := newFixtureWithConfig(t, ledger.Config{Shards: 1, Retention: fixtureRetention})
 			r := &countsRun{shardFixture: s, rnd: rand.New(rand.NewPCG(seed, 0))}

@@ -55,17 +55,14 @@ type limitsRun struct {
 	beganInFormat6 bool
 }
 
-// TestLimits runs the simulation with many seeds, or only with the seed that testseed.Env sets.
+// TestLimits runs the simulation with many seeds.
 func TestLimits(t *testing.T) {
 	t.Parallel()
-	firstSeed, rounds := uint64(0), uint64(60)
+	rounds := 60
 	if !suite.Includes(suite.Full) {
 		rounds = 6
 	}
-	if seed, ok := testseed.FromEnv(t); ok {
-		firstSeed, rounds = seed, 1
-	}
-	for seed := firstSeed; seed < firstSeed+rounds; seed++ {
+	for seed := range testseed.Seeds(t, rounds) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			r := newLimitsRun(t, seed)
 			r.runSteps(60)

@@ -18,6 +18,7 @@ import (
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
 	"stockade/tests/harness/ledgertest"
 )
@@ -59,12 +60,12 @@ type modelCluster struct {
 
 func TestModelOneShard(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) { runRandomProgram(t, 1) })
+	testseed.Check(t, func(t *rapid.T) { runRandomProgram(t, 1) })
 }
 
 func TestModelCluster(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) { runRandomProgram(t, rapid.IntRange(2, 4).Draw(t, "shards")) })
+	testseed.Check(t, func(t *rapid.T) { runRandomProgram(t, rapid.IntRange(2, 4).Draw(t, "shards")) })
 }
 
 func runRandomProgram(t *rapid.T, shards int) {

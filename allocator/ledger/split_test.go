@@ -8,6 +8,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
+	"stockade/internal/testutil/testseed"
 	"stockade/tests/harness/ledgertest"
 )
 
@@ -16,7 +17,7 @@ import (
 // the filter of a stale replica of shard 0, and each request may be retried at either shard. No key may get two reservations, and
 // the buyer must never exceed the limit.
 func TestSplit(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		w := newSplitCluster(t)
 		t.Repeat(map[string]func(*rapid.T){
 			"": w.check,

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
 )
 
@@ -42,7 +43,7 @@ var packedSKUs = []allocator.SKU{"item-0000", "item-0001", "item-0002"}
 
 func TestUnshippedUnitsMatchModel(t *testing.T) {
 	t.Parallel()
-	rapid.Check(t, func(rt *rapid.T) {
+	testseed.Check(t, func(rt *rapid.T) {
 		r := &packingRun{testShard: newCatalogShard(t, len(packedSKUs), allocator.MaxQuantity, allocator.Policy{})}
 		r.sell(rt)
 		rt.Repeat(map[string]func(*rapid.T){

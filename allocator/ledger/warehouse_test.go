@@ -120,22 +120,19 @@ type warehouse struct {
 	trace     []string
 }
 
-// TestDays runs the warehouse simulation with many seeds, or only with the seed that testseed.Env sets.
+// TestDays runs the warehouse simulation with many seeds.
 func TestDays(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	t.Parallel()
-	firstSeed, rounds := uint64(0), uint64(200)
+	rounds := 200
 	if !suite.Includes(suite.Full) {
 		rounds = 20
-	}
-	if seed, ok := testseed.FromEnv(t); ok {
-		firstSeed, rounds = seed, 1
 	}
 	for _, shards := range []int{1, 3} {
 		t.Run(fmt.Sprintf("%d shards", shards), func(t *testing.T) {
 			t.Parallel()
-			for round := range rounds {
-				h := newWarehouse(t, firstSeed+round, shards)
+			for seed := range testseed.Seeds(t, rounds) {
+				h := newWarehouse(t, seed, shards)
 				for range 400 {
 					h.step()
 				}

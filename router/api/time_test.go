@@ -2,9 +2,10 @@ package api
 
 import (
 	"encoding/json"
-	"math/rand/v2"
 	"testing"
 	"time"
+
+	"stockade/internal/testutil/testseed"
 )
 
 // TestTime checks the format in which times are written, and which formats are accepted.
@@ -45,8 +46,9 @@ func TestTime(t *testing.T) {
 // TestAppendTextMatchesTimeLayout compares AppendText with package time, for extreme and random times.
 func TestAppendTextMatchesTimeLayout(t *testing.T) {
 	moments := []int64{0, 1, -1, 999, 1_000, -62_135_596_800_000, 253_402_300_799_999, 253_402_300_800_000, 1 << 62, -(1 << 62)}
+	random := testseed.Rand(t)
 	for range 10_000 {
-		moments = append(moments, rand.Int64N(4e14)-1e14)
+		moments = append(moments, random.Int64N(4e14)-1e14)
 	}
 	for _, ms := range moments {
 		want := time.UnixMilli(ms).UTC().Format(TimeLayout)

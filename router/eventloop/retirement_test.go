@@ -66,8 +66,7 @@ func TestRetirementLimits(t *testing.T) {
 // TestAddedRoutersGetTheirShare simulates two routers that join two others behind a balancer that chooses at random.
 func TestAddedRoutersGetTheirShare(t *testing.T) {
 	const requestInterval = 500 * time.Millisecond
-	seed, _ := testseed.FromEnv(t)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := rand.New(rand.NewPCG(testseed.Seed(t), 0))
 	for _, connections := range []int{1000, 4000} {
 		routers := []*retirer{newRetirer(), newRetirer(), newRetirer(), newRetirer()}
 		routerOf, usages := make([]int, connections), make([]connUsage, connections)

@@ -3,10 +3,13 @@ package history
 import (
 	"bytes"
 	"encoding/json"
+	"math/rand"
 	"reflect"
 	"testing"
 	"testing/quick"
 	"time"
+
+	"stockade/internal/testutil/testseed"
 )
 
 // TestRowsAsJSON compares the encoding and decoding of rows with encoding/json, which earlier releases use.
@@ -18,7 +21,8 @@ func TestRowsAsJSON(t *testing.T) {
 			unmarshal(want, &got) == nil && json.Unmarshal(want, &read) == nil && reflect.DeepEqual(got, read) &&
 			bytes.Equal(appendRows(nil, got), want)
 	}
-	if err := quick.Check(same, nil); err != nil { // quick fills every field, including future ones.
+	config := &quick.Config{Rand: rand.New(rand.NewSource(int64(testseed.Seed(t))))}
+	if err := quick.Check(same, config); err != nil { // quick fills every field, including future ones.
 		t.Error(err)
 	}
 	for _, row := range []Row{

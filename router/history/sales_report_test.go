@@ -76,11 +76,7 @@ const modelDays = 9
 // TestReportsMatchModel compares reports with sums over a list. No node has all rows, rows arrive late, and each node
 // has compacted its rows and built its totals to a different extent.
 func TestReportsMatchModel(t *testing.T) {
-	seeds := []uint64{1, 2, 3}
-	if seed, ok := testseed.FromEnv(t); ok {
-		seeds = []uint64{seed}
-	}
-	for _, seed := range seeds {
+	for seed := range testseed.Seeds(t, 3) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) {
 				shop := newModelShop(t, seed)

@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/testseed"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -20,7 +21,7 @@ var sampleReservation = allocator.Reservation{
 
 // TestAppendReservation checks for random reservations that the handwritten encoder matches the json package.
 func TestAppendReservation(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		r := rapid.Make[allocator.Reservation]().Draw(t, "reservation")
 		r.Status, r.CurrentStatus, r.Created = 1+r.Status%4, r.CurrentStatus%5, r.Created|1
 		for _, lines := range [][]allocator.Line{r.Lines, r.Shipped, r.Returned, r.Unshipped, r.Backordered} {
@@ -34,7 +35,7 @@ func TestAppendReservation(t *testing.T) {
 
 // TestAppendProblem checks for random problems that the handwritten encoder matches the json package.
 func TestAppendProblem(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		p := rapid.Make[api.Problem]().Draw(t, "problem")
 		checkMatchesJSONPackage(t, appendProblem(nil, &p), p)
 	})
@@ -42,7 +43,7 @@ func TestAppendProblem(t *testing.T) {
 
 // TestAppendAvailability checks for random availabilities that the handwritten encoder matches the json package.
 func TestAppendAvailability(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		a := rapid.Make[api.Availability]().Draw(t, "availability")
 		checkMatchesJSONPackage(t, appendAvailability(nil, &a), a)
 		a.Shards = nil

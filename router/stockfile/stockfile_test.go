@@ -15,6 +15,7 @@ import (
 	"golang.org/x/text/encoding/charmap"
 	"pgregory.net/rapid"
 
+	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 )
 
@@ -449,7 +450,7 @@ var validSKUGenerator = rapid.StringMatching(`[A-Za-zäöüÉß0-9][A-Za-z0-9ä�
 // TestAnyDialect writes random tables with various separators, quoting and encodings, and expects to read them
 // back.
 func TestAnyDialect(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		skus := rapid.SliceOfNDistinct(validSKUGenerator, 1, 8, rapid.ID).Draw(t, "skus")
 		separator := rapid.SampledFrom([]string{",", ";", "\t"}).Draw(t, "separator")
 		thousands := rapid.SampledFrom([]string{"", " ", "'", "\u202F"}).Draw(t, "thousands")

@@ -14,6 +14,7 @@ import (
 	"stockade/internal/testutil/memnet"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 )
 
 // failoverRig is a group with a leader, on links whose delay a test can change.
@@ -24,10 +25,11 @@ type failoverRig struct {
 	leader    *testReplica
 	followers []*testReplica // In the order of their rank.
 	term      uint64
+	random    *rand.Rand
 }
 
 func startFailoverRig(t *testing.T, replicas int) *failoverRig {
-	r := &failoverRig{t: t}
+	r := &failoverRig{t: t, random: testseed.Rand(t)}
 	r.oneWay.Store(int64(time.Millisecond))
 	r.links = memnet.NewLinks(func() time.Duration { return time.Duration(r.oneWay.Load()) }, nil)
 	t.Cleanup(r.links.WaitConnsClosed)
@@ -45,8 +47,12 @@ func startFailoverRig(t *testing.T, replicas int) *failoverRig {
 	r.leader, _ = waitForLeader(t, all)
 	r.term = r.leader.Term()
 	r.followers = slices.DeleteFunc(slices.Clone(all), func(s *testReplica) bool { return s == r.leader })
-	time.Sleep(100*time.Millisecond + rand.N(time.Second))
+	time.Sleep(100*time.Millisecond + r.fractionOfSecond())
 	return r
+}
+
+func (r *failoverRig) fractionOfSecond() time.Duration {
+	return time.Duration(r.random.Int64N(int64(time.Second)))
 }
 
 func (r *failoverRig) freeze(s *testReplica) { r.links.Pause(s.name(), true) }
@@ -106,7 +112,7 @@ func TestOneElectionFollowsOneFault(t *testing.T) {
 						prepare(r)
 						fail(r, r.leader)
 						if group.losesFollower {
-							fail(r, r.followers[rand.N(len(r.followers))])
+							fail(r, r.followers[r.random.IntN(len(r.followers))])
 						}
 						successor := r.waitForSuccessor(onTime)
 						if r.leader.HasReadLease() {
@@ -174,7 +180,7 @@ func TestOneElectionBesidePlainLibrary(t *testing.T) {
 		simtime.Test(t, func(t *testing.T) {
 			r := startFailoverRig(t, 3)
 			plain, other := restartAsPlainLibrary(t, r.followers[rank]), r.followers[1-rank].raft
-			time.Sleep(time.Second + rand.N(time.Second))
+			time.Sleep(time.Second + r.fractionOfSecond())
 			r.freeze(r.leader)
 			eventually(t, "both followers have noticed the loss", func() bool {
 				lost := r.leader.cfg.Self

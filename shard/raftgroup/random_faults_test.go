@@ -32,20 +32,14 @@ const (
 // An even seed has three to five voters. An odd seed has five or six, like a shard with five replicas of which one may be
 // moving, so its run always ends with two failed voters.
 func TestAnyQuorumElectsAfterRandomFaults(t *testing.T) {
-	for _, seed := range chooseFaultSeeds(t) {
-		passed := t.Run(fmt.Sprint(seed), func(t *testing.T) {
+	for seed := range testseed.Seeds(t, countFaultSeeds(t), faultSeedsEnv) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			simtime.Test(t, func(t *testing.T) { runRandomFaults(t, seed) })
 		})
-		if !passed {
-			t.Fatalf("to repeat: %s=%d go test -count=1 -run '^%s$' ./shard/raftgroup", testseed.Env, seed, t.Name())
-		}
 	}
 }
 
-func chooseFaultSeeds(t *testing.T) (seeds []uint64) {
-	if seed, ok := testseed.FromEnv(t); ok {
-		return []uint64{seed}
-	}
+func countFaultSeeds(t *testing.T) int {
 	count := faultSeeds
 	if asked := os.Getenv(faultSeedsEnv); asked != "" {
 		var err error
@@ -53,10 +47,7 @@ func chooseFaultSeeds(t *testing.T) (seeds []uint64) {
 			t.Fatalf("%s is %q, want a positive number of seeds", faultSeedsEnv, asked)
 		}
 	}
-	for range count {
-		seeds = append(seeds, rand.Uint64())
-	}
-	return seeds
+	return count
 }
 
 // faultRun is a group of replicas under random faults.
@@ -108,7 +99,8 @@ func runRandomFaults(t *testing.T, seed uint64) {
 func startFaultRun(t *testing.T, seed uint64) *faultRun {
 	r := &faultRun{t: t, random: rand.New(rand.NewPCG(seed, 0))}
 	maxDelay := pickOne(r.random, []time.Duration{time.Millisecond, 10 * time.Millisecond, 40 * time.Millisecond})
-	r.links = memnet.NewLinks(func() time.Duration { return rand.N(maxDelay) }, nil)
+	delays := testseed.NewRand(seed)
+	r.links = memnet.NewLinks(func() time.Duration { return time.Duration(delays.Int64N(int64(maxDelay))) }, nil)
 	t.Cleanup(r.links.WaitConnsClosed)
 
 	conf := testConfig() // The following settings are like those of a node.

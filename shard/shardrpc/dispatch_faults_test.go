@@ -12,6 +12,7 @@ import (
 
 	"stockade/internal/deadlines"
 	"stockade/internal/testutil/simtime"
+	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/outcome"
 )
 
@@ -25,7 +26,7 @@ import (
 //   - A proposal that ended as Applied was applied.
 //   - A proposal marked NotIdempotent is applied at most once.
 func TestDispatcherOutcomesUnderFaults(t *testing.T) {
-	rapid.Check(t, func(rt *rapid.T) {
+	testseed.Check(t, func(rt *rapid.T) {
 		seed := rapid.Uint64().Draw(rt, "seed")
 		faults := rapid.IntRange(0, 100).Draw(rt, "faults in percent")
 		var problems []string

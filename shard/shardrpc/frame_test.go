@@ -14,6 +14,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/fuzzing"
+	"stockade/internal/testutil/testseed"
 	"stockade/internal/trace"
 	"stockade/raftfsm/outcome"
 )
@@ -54,7 +55,7 @@ var genResponse = rapid.Custom(func(t *rapid.T) Response {
 var epoch = time.Date(2026, 11, 27, 18, 0, 0, 0, time.UTC)
 
 func TestRequestsRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		want := genRequest.Draw(t, "request")
 		body := want.appendTo(nil)
 		if len(body) > want.maxSize() {
@@ -68,7 +69,7 @@ func TestRequestsRoundTrip(t *testing.T) {
 }
 
 func TestResponsesRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		want := genResponse.Draw(t, "response")
 		item := toWireResponse(want, atEpoch)
 		body := item.AppendTo(nil)

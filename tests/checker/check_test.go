@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 )
 
 const ms = time.Millisecond
@@ -453,7 +454,7 @@ func setUnitsOfAllAttempts(calls []Call, attempt Call) {
 }
 
 func TestHistoryFileRoundTrip(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		calls := rapid.SliceOf(rapid.Custom(func(t *rapid.T) Call {
 			return Call{
 				Client: rapid.Int().Draw(t, "client"), Key: rapid.String().Draw(t, "key"), Kind: Reserve,

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/testseed"
 	"stockade/shard/backup"
 )
 
@@ -28,7 +29,7 @@ type savedBackup struct {
 // during the restore if a quorum remains. All units must be accounted for, and every reservation that was
 // acknowledged before the backup must exist.
 func TestBackupAndRestoreUnderFaults(t *testing.T) {
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	var all []savedBackup
 	sim := simulate(t, seed, func(sim *simulation) { sim.useLayout(grown) }, func(sim *simulation, rng *rand.Rand) {
 		for i := range 4 {
@@ -56,8 +57,9 @@ func (sim *simulation) takeBackup(rng *rand.Rand, killLeader bool) (s savedBacku
 	s.reservationIDs = slices.Clone(sim.reservations.ids)
 	sim.reservations.mu.Unlock()
 	leader, killErr := sim.waitForLeader(rng.IntN(defaultShards)), make(chan error, 1)
+	killDelay := time.Duration(rng.Int64N(int64(10 * time.Millisecond)))
 	go func() {
-		<-time.After(time.Duration(rng.Int64N(int64(10 * time.Millisecond))))
+		<-time.After(killDelay)
 		if killLeader {
 			sim.logf("%s is killed during a backup", leader.name)
 			killErr <- leader.kill()
@@ -65,7 +67,7 @@ func (sim *simulation) takeBackup(rng *rand.Rand, killLeader bool) (s savedBacku
 		close(killErr)
 	}()
 	sim.eventually("a backup is taken", startTimeout, func() error {
-		n := sim.hosts[rand.IntN(len(sim.hosts))].runningNode()
+		n := sim.hosts[rng.IntN(len(sim.hosts))].runningNode()
 		if n == nil {
 			return errConnectionRefused
 		}

@@ -36,8 +36,7 @@ func TestBulkJobSurvivesKills(t *testing.T) {
 		size = 100
 	}
 	size = uintFromEnv(t, bulkSKUsEnv, size)
-	seed := seedOr(t, rand.Uint64())
-	t.Logf("to repeat: %s=%d %s=%d go test -count=1 -run '^%s$' ./tests/clustersim", testseed.Env, seed, bulkSKUsEnv, size, t.Name())
+	seed := testseed.Seed(t, bulkSKUsEnv)
 	inVirtualTime(t, func(t *testing.T) {
 		c := newCluster(t, seed, defaultHosts, 2)
 		c.baseConfig.InUse = 1 + int(seed%2)

@@ -1,7 +1,6 @@
 package clustersim
 
 import (
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"testing"
@@ -39,16 +38,12 @@ var expectedCoverage = []struct {
 //
 // Every third script starts with one active shard and activates the others later.
 func TestDifferential(t *testing.T) {
-	// Outside the full suite, the seeds after this one need only one node.
-	first := seedOr(t, rand.Uint64N(1<<32)*threeNodesEvery+1)
 	count := scriptsPerSeed * uintFromEnv(t, seedsEnv, defaultSeeds)
-	if os.Getenv(testseed.Env) != "" && os.Getenv(seedsEnv) == "" {
-		count = 1
-	} else if !suite.Includes(suite.Full) {
+	if !suite.Includes(suite.Full) {
 		count = shortScripts
 	}
 	allowed, succeeded := map[string]int{}, map[string]int{}
-	for seed := first; seed < first+count; seed++ {
+	for seed := range testseed.Seeds(t, int(count), seedsEnv) {
 		nodes := 1
 		if seed%threeNodesEvery == 0 {
 			nodes = defaultHosts
@@ -57,9 +52,8 @@ func TestDifferential(t *testing.T) {
 		if result.undocumented != nil {
 			result = shrinkScript(t, nodes, result)
 			t.Fatalf("undocumented difference on %d node(s): %v\n"+
-				"To repeat: %s=%d go test -run '^TestDifferential$' ./tests/clustersim\n"+
 				"To replay the shortened script, save it in %s and run TestDifferentialScripts:\n\n%v",
-				nodes, result.undocumented, testseed.Env, seed, savedScripts, result.script)
+				nodes, result.undocumented, savedScripts, result.script)
 		}
 		for name, n := range result.allowed {
 			allowed[name] += n
@@ -68,7 +62,7 @@ func TestDifferential(t *testing.T) {
 			succeeded[operation] += n
 		}
 	}
-	t.Logf("%d scripts from seed %d\nsuccessful calls: %v\ndocumented differences: %v", count, first, succeeded, allowed)
+	t.Logf("%d scripts\nsuccessful calls: %v\ndocumented differences: %v", count, succeeded, allowed)
 	for _, expected := range expectedCoverage {
 		for _, operation := range expected.operations {
 			if count >= expected.scripts && succeeded[operation] == 0 {

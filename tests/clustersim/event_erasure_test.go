@@ -16,6 +16,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/events"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
@@ -31,7 +32,7 @@ const erasureSKU = "personal"
 func TestErasureCoversEventHistory(t *testing.T) {
 	suite.Require(t, suite.Full)
 	const eraseEvery = 5 * time.Second
-	simulate(t, chooseSeed(t), func(sim *simulation) {
+	simulate(t, testseed.Seed(t), func(sim *simulation) {
 		takeSnapshotsOften(sim)
 		sim.baseConfig.Storage.EraseEvery = eraseEvery
 	}, func(sim *simulation, _ *rand.Rand) {

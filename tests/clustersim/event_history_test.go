@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/cluster/clusterconfig"
@@ -36,7 +37,7 @@ func takeSnapshotsOften(sim *simulation) {
 // consumer that starts at the oldest event must receive the same events, exactly once and in order.
 func TestEventHistorySurvives(t *testing.T) {
 	suite.Require(t, suite.Full)
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	simulate(t, seed, func(sim *simulation) {
 		takeSnapshotsOften(sim)
 		spare := newHost(sim.cluster, defaultHosts)
@@ -72,7 +73,7 @@ func TestEventHistorySurvives(t *testing.T) {
 // segments and slow disks make that copy last longer than the rest of the move.
 func TestMoveWaitsForBackfill(t *testing.T) {
 	suite.Require(t, suite.Full)
-	simulate(t, chooseSeed(t), func(sim *simulation) {
+	simulate(t, testseed.Seed(t), func(sim *simulation) {
 		takeSnapshotsOften(sim)
 		sim.baseConfig.Replicas = 2
 		sim.baseConfig.EventHistory.MaxAge = 2 * time.Minute
@@ -107,7 +108,7 @@ func TestMoveWaitsForBackfill(t *testing.T) {
 // until that replica returns, because a 410 would make it skip them.
 func TestHoleWaitsForUnreachableReplica(t *testing.T) {
 	suite.Require(t, suite.Full)
-	simulate(t, chooseSeed(t), takeSnapshotsOften, func(sim *simulation, _ *rand.Rand) {
+	simulate(t, testseed.Seed(t), takeSnapshotsOften, func(sim *simulation, _ *rand.Rand) {
 		live, stop := sim.followEvents()
 		defer stop()
 		<-time.After(timeToFallBehind)

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 )
 
@@ -23,7 +24,7 @@ import (
 // each shard exactly once and in the same order. Tables that are built from the events alone must match the
 // cluster.
 func TestEventsSurviveFailovers(t *testing.T) {
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		readers := []*eventReader{{sim: sim, cursor: "0"}, {sim: sim, cursor: "0"}, {sim: sim}}
 		ctx, stop := context.WithCancel(context.Background())

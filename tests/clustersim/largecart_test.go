@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -45,7 +46,7 @@ var wholesaleSteps = []struct {
 // caught up from a snapshot, after a power failure, and in a cluster that was restored from a backup.
 func TestLargeCartsSurviveKills(t *testing.T) {
 	suite.Require(t, suite.Full)
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	for _, activeShards := range []int{1, defaultShards} {
 		t.Run(fmt.Sprint(activeShards, " active shards"), func(t *testing.T) {
 			var orders []api.Reservation

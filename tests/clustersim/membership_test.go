@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
@@ -24,7 +25,7 @@ import (
 // After each change, the leaders must be spread evenly.
 func TestMembershipChanges(t *testing.T) {
 	suite.Require(t, suite.Full)
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	simulate(t, seed, func(sim *simulation) {
 		for i := range 2 {
 			h := newHost(sim.cluster, defaultHosts+i)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard"
@@ -27,7 +28,7 @@ import (
 // restock must be either in the backup or in a list.
 func TestRecoverAfterQuorumLoss(t *testing.T) {
 	suite.Require(t, suite.Full)
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	for lostShard := range grownActiveShards {
 		t.Run(fmt.Sprintf("shard %d", lostShard), func(t *testing.T) {
 			var d *disaster

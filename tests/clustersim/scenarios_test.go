@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 	"stockade/shard/shardrpc"
 )
 
@@ -20,7 +21,7 @@ const successionCount = 10
 // never committed, so no replica may apply it.
 func TestOldLeaderRejoinsBeforeSuccessorCommits(t *testing.T) {
 	suite.Require(t, suite.Full)
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		for range successionCount {
 			sim.rejoinDuringSuccession(rng)
@@ -69,7 +70,7 @@ func (sim *simulation) waitForLeader(shard int) (leader *host) {
 // it cannot stop in time, and must lose no acknowledged write.
 func TestStopWithAHungDisk(t *testing.T) {
 	suite.Require(t, suite.Full)
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	simulate(t, seed, func(*simulation) {}, func(sim *simulation, rng *rand.Rand) {
 		for range 15 {
 			sim.waitUntilHealthy()
@@ -89,7 +90,7 @@ func TestStopWithAHungDisk(t *testing.T) {
 // those snapshots.
 func TestCatchUpBySnapshots(t *testing.T) {
 	suite.Require(t, suite.Full)
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	prepare := func(sim *simulation) {
 		sim.maxOrderPause = 40 * time.Millisecond
 		// The logs retain only a few seconds of entries.

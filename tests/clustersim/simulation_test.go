@@ -66,19 +66,13 @@ func TestRandomFaults(t *testing.T) {
 	if !suite.Includes(suite.Full) {
 		faultsByDefault = 8
 	}
-	seeds, faultsPerRun := uintFromEnv(t, seedsEnv, defaultSeeds), uintFromEnv(t, faultsEnv, faultsByDefault)
-	first, runs := rand.Uint64(), seeds
-	if seed, ok := testseed.FromEnv(t); ok {
-		first, runs = seed, 1
-	}
+	runs, faultsPerRun := uintFromEnv(t, seedsEnv, defaultSeeds), uintFromEnv(t, faultsEnv, faultsByDefault)
 	var virtualTime time.Duration
 	lateOutcomes := map[checker.Outcome]int{}
 	faultCounts := map[string]int{}
 	completedByKind := map[checker.Kind]int{}
-	for seed := first; seed < first+runs; seed++ {
+	for seed := range testseed.Seeds(t, int(runs), seedsEnv, faultsEnv) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {
-			t.Logf("to repeat: %s=%d %s=%d go test -count=1 -run '^TestRandomFaults$' ./tests/clustersim",
-				testseed.Env, seed, faultsEnv, faultsPerRun)
 			configure := func(sim *simulation) {
 				sim.useLayout(layoutOfSeed(seed))
 				sim.faultCount = int(faultsPerRun)
@@ -100,9 +94,6 @@ func TestRandomFaults(t *testing.T) {
 				completedByKind[kind] += runs
 			}
 		})
-		if t.Failed() {
-			break
-		}
 	}
 	t.Logf("%d runs, %v of virtual time; outcomes in the last third of each run: %v", runs, virtualTime.Round(time.Second), lateOutcomes)
 	// A run that sells out early tests little. That can happen in a single run, so the check needs several.
@@ -137,23 +128,6 @@ func simulate(t *testing.T, seed uint64, prepare func(*simulation), injectFaults
 		sim.checkHistory(t) // The checker's timeout needs real time.
 	}
 	return sim
-}
-
-// seedOr returns the seed that testseed.Env sets, or fallback if the variable is not set.
-func seedOr(t *testing.T, fallback uint64) uint64 {
-	t.Helper()
-	if seed, ok := testseed.FromEnv(t); ok {
-		return seed
-	}
-	return fallback
-}
-
-// chooseSeed returns the seed that testseed.Env sets, or a random seed. It logs the command that repeats the test.
-func chooseSeed(t *testing.T) uint64 {
-	t.Helper()
-	seed := seedOr(t, rand.Uint64())
-	t.Logf("to repeat: %s=%d go test -count=1 -run '^%s$' ./tests/clustersim", testseed.Env, seed, t.Name())
-	return seed
 }
 
 // uintFromEnv returns the number in an environment variable, or fallback if the variable is not set.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 	"stockade/shard"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
@@ -34,7 +35,7 @@ type slowDiskCluster struct {
 
 // withSlowDiskCluster runs f against a cluster that has not been started yet.
 func withSlowDiskCluster(t *testing.T, f func(*testing.T, *slowDiskCluster)) {
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	inVirtualTime(t, func(t *testing.T) {
 		c := &slowDiskCluster{simulation: newSimulation(t, seed)}
 		c.baseConfig.Shards = shard.DefaultShards

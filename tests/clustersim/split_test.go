@@ -17,9 +17,7 @@ import (
 func TestSplitUnderFaults(t *testing.T) {
 	suite.Require(t, suite.Full)
 	seeds := uintFromEnv(t, seedsEnv, defaultSeeds)
-	first := seedOr(t, rand.Uint64())
-	for seed := first; seed != first+seeds && !t.Failed(); seed++ {
-		t.Logf("to repeat: %s=%d go test -count=1 -run '^TestSplitUnderFaults$' ./tests/clustersim", testseed.Env, seed)
+	for seed := range testseed.Seeds(t, int(seeds), seedsEnv) {
 		for _, activeShards := range []int{2, defaultShards} {
 			simulateSplit(t, seed, activeShards)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm"
 	"stockade/raftfsm/format"
 	"stockade/shard/cluster/clusterconfig"
@@ -26,7 +27,7 @@ import (
 func TestRollingUpgrade(t *testing.T) {
 	suite.Require(t, suite.Full)
 	const before, after = format.Newest, format.Newest + 1
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t)
 	simulate(t, seed, func(sim *simulation) {
 		sim.baseConfig.Storage.Snapshots.CheckInterval = 2 * time.Second
 		sim.baseConfig.Storage.Snapshots.Entries = 8

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/diagnose"
@@ -74,7 +75,7 @@ type agedCluster struct {
 
 // startAgedCluster generates a shop, and restores it into a new cluster that runs until the test ends.
 func startAgedCluster(t *testing.T, cfg agedConfig) *agedCluster {
-	shopConfig := agedshop.Config{Orders: cfg.orders, Seed: chooseSeed(t), ActiveShards: cfg.activeShards}
+	shopConfig := agedshop.Config{Orders: cfg.orders, Seed: testseed.Seed(t), ActiveShards: cfg.activeShards}
 	if cfg.binary == "" {
 		cfg.binary = proctest.CurrentBinary(t)
 	} else {

@@ -68,9 +68,8 @@ func recoverIntoNewCluster(t *testing.T, old *testCluster) *testCluster {
 
 func chaosSettings(t *testing.T) (seed uint64, duration time.Duration) {
 	t.Helper()
-	seed = chooseSeed(t)
+	seed = testseed.Seed(t, chaosMinutesEnv)
 	minutes := numberFromEnv(t, chaosMinutesEnv, defaultChaosMinutes)
-	t.Logf("to repeat: %s=%d %s=%v go test -count=1 -run '^%s$' ./tests/e2e", testseed.Env, seed, chaosMinutesEnv, minutes, t.Name())
 	return seed, time.Duration(minutes * float64(time.Minute))
 }
 

@@ -35,8 +35,7 @@ import (
 func TestEveryOrderReachesEveryDestination(t *testing.T) {
 	t.Parallel()
 	suite.Require(t, suite.Full)
-	seed := chooseSeed(t)
-	t.Logf("repeat this run with %s=%d", testseed.Env, seed)
+	seed := testseed.Seed(t, "EXPORT_ROUNDS", "EXPORT_BINARY")
 	x := startFaultyExport(t, seed)
 	faults := []struct {
 		name   string

@@ -1,26 +1,14 @@
 package e2e
 
 import (
-	"math/rand/v2"
 	"os"
 	"strconv"
 	"testing"
 
-	"stockade/internal/testutil/testseed"
 	"stockade/tests/harness/proctest"
 )
 
 func TestMain(m *testing.M) { proctest.Main(m) }
-
-// chooseSeed returns the seed that testseed.Env sets, or a random seed. A seed repeats the random choices of a run but
-// not its timing, so reproducing a failure can take several attempts.
-func chooseSeed(t *testing.T) uint64 {
-	t.Helper()
-	if seed, ok := testseed.FromEnv(t); ok {
-		return seed
-	}
-	return rand.Uint64()
-}
 
 // numberFromEnvOrSkip returns the number in an environment variable. If the variable is not set, it skips the test
 // and names the make target that runs it.

@@ -41,14 +41,13 @@ func TestWholeSale(t *testing.T) {
 	if buyers < minSaleBuyers {
 		t.Fatalf("%s is %d, want at least %d", saleBuyersEnv, buyers, minSaleBuyers)
 	}
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t, saleBuyersEnv)
 	for _, l := range []layout{oneShardLayout, grownLayout, sixShardLayout} {
 		t.Run(l.name, func(t *testing.T) {
 			if l == sixShardLayout {
 				numberFromEnvOrSkip(t, saleBuyersEnv, "sale")
 			}
 			t.Parallel()
-			t.Logf("%s=%d %s=%d", testseed.Env, seed, saleBuyersEnv, buyers)
 			random := rand.New(rand.NewPCG(seed, 0))
 			s := startWholeSale(t, l, buyers)
 			var dropEnds []time.Time

@@ -49,9 +49,8 @@ func TestShopDay(t *testing.T) {
 	if runtime.GOARCH != "amd64" {
 		t.Skip("patches the clocks of processes with machine code for amd64")
 	}
-	seed := chooseSeed(t)
+	seed := testseed.Seed(t, shopDaysEnv)
 	days := int(numberFromEnv(t, shopDaysEnv, defaultShopDays))
-	t.Logf("to repeat: %s=%d %s=%d go test -count=1 -run '^%s$' ./tests/e2e", testseed.Env, seed, shopDaysEnv, days, t.Name())
 	for _, activeShards := range []int{1, 3} {
 		t.Run(fmt.Sprint(activeShards, " active shards"), func(t *testing.T) {
 			t.Parallel() // The CPU is idle while nodes start and elect leaders.

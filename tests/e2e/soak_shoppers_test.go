@@ -12,6 +12,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 	"stockade/router/client"
 )
@@ -28,6 +29,7 @@ const (
 type soakShoppers struct {
 	cluster  *secureCluster
 	client   *client.Client
+	random   *rand.Rand
 	reserved atomic.Int64
 	rejected atomic.Int64
 }
@@ -48,7 +50,7 @@ func newSoakShoppers(t *testing.T, cluster *secureCluster) *soakShoppers {
 		t.Fatal(err)
 	}
 	t.Cleanup(shop.Close)
-	return &soakShoppers{cluster: cluster, client: shop}
+	return &soakShoppers{cluster: cluster, client: shop, random: testseed.Rand(t)}
 }
 
 func soakSKU(i int) string { return fmt.Sprintf("soak-%d", i) }
@@ -61,7 +63,7 @@ func (s *soakShoppers) start() *loadRun {
 func (s *soakShoppers) visit(number int) error {
 	ctx := context.Background()
 	sku := number % soakSKUs
-	request := api.ReserveRequest{SKU: soakSKU(sku), Quantity: 1 + rand.Int64N(3), TTLSeconds: 3 + rand.Int64N(6)}
+	request := api.ReserveRequest{SKU: soakSKU(sku), Quantity: 1 + s.random.Int64N(3), TTLSeconds: 3 + s.random.Int64N(6)}
 	if sku == 0 {
 		request.WaitMS = 20
 	}
@@ -87,7 +89,7 @@ func (s *soakShoppers) visit(number int) error {
 
 // finish confirms and returns a reservation, extends and cancels it, or leaves it to expire.
 func (s *soakShoppers) finish(ctx context.Context, id string) (err error) {
-	switch rand.IntN(3) {
+	switch s.random.IntN(3) {
 	case 0:
 		if _, err = s.client.Confirm(ctx, id); err == nil {
 			_, err = s.client.Return(ctx, "", id)

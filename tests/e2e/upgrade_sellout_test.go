@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
 	"stockade/router/api"
 	"stockade/router/client"
@@ -52,10 +53,11 @@ func sellOutCatalog(t *testing.T, nodes []*proctest.Process, prefix string, inte
 	defer shop.Close()
 
 	soldUnits := make(chan string) // Without a buffer, the buyers cannot finish the sale before the interruption.
+	random := testseed.Rand(t)
 	var running sync.WaitGroup
 	for range buyers {
 		running.Go(func() {
-			if err := buyCartsUntilSoldOut(t.Context(), shop, slices.Clone(skus), soldUnits); err != nil {
+			if err := buyCartsUntilSoldOut(t.Context(), shop, random, slices.Clone(skus), soldUnits); err != nil {
 				t.Errorf("a buyer failed: %v", err)
 			}
 		})
@@ -83,10 +85,10 @@ func sellOutCatalog(t *testing.T, nodes []*proctest.Process, prefix string, inte
 
 // buyCartsUntilSoldOut reserves carts of up to three SKUs, and sends the SKU of each reserved unit to the channel. It
 // stops asking for a SKU after the first rejection that names it.
-func buyCartsUntilSoldOut(ctx context.Context, shop *client.Client, skus []string, soldUnits chan<- string) error {
+func buyCartsUntilSoldOut(ctx context.Context, shop *client.Client, random *rand.Rand, skus []string, soldUnits chan<- string) error {
 	for len(skus) > 0 {
 		cart := api.ReserveRequest{TTLSeconds: 900}
-		for _, i := range rand.Perm(len(skus))[:min(len(skus), 1+rand.IntN(3))] {
+		for _, i := range random.Perm(len(skus))[:min(len(skus), 1+random.IntN(3))] {
 			cart.Lines = append(cart.Lines, api.Line{SKU: skus[i], Quantity: 1})
 		}
 		_, err := shop.Reserve(ctx, client.NewKey(), cart)

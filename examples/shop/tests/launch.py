@@ -32,8 +32,9 @@ class Scale:
 class LaunchTest(unittest.TestCase):
     def launch(self, cluster: Cluster, scale: Scale, kills_leader: bool = False) -> list[Visitor]:
         """Runs a launch, and makes the checks whose result does not depend on the speed of the machine."""
-        seed = int(os.environ.get("TEST_SEED", time.time()))
-        print(f"\n{self.id()}: TEST_SEED={seed}")
+        seed = int(os.environ.get("TEST_SEED") or 1)
+        print(f"\nTo repeat: make build && cd examples/shop && TEST_SEED={seed} "
+              f"PYTHONPATH=$PWD/../../router/client/python python3 -m unittest {self.id()}")
         chance = random.Random(seed)
         visitors = new_visitors(scale.visitors, chance)
         for sku in SIZES:

@@ -12,7 +12,8 @@ import (
 	"testing"
 )
 
-const env = "TEST_SUITE"
+// Env is the environment variable that selects a suite.
+const Env = "TEST_SUITE"
 
 // Suite is a set of tests. Each suite includes the ones before it.
 type Suite int
@@ -23,27 +24,37 @@ const (
 	// Slow adds tests that take seconds. "make check" runs it with the race detector.
 	Slow
 	// Full adds the tests that start processes or are too slow for the race detector, and larger runs of randomized tests.
-	// "make check" runs it only for the packages that the Makefile names.
+	// "make check" runs it for the packages that the Makefile names, and fails if that omits a test.
 	Full
 )
 
 var names = []string{Quick: "quick", Slow: "slow", Full: "full"}
 
+// String returns the name that selects the suite.
+func (s Suite) String() string { return names[s] }
+
 // Require skips the test unless this run includes s.
 func Require(t testing.TB, s Suite) {
 	t.Helper()
-	if !Includes(s) {
-		t.Skipf("to run this test, set %s=%s", env, names[s])
+	runs := Includes(s)
+	if err := logDecision(t, s, runs); err != nil {
+		t.Fatalf("cannot write to %s: %v", logEnv, err)
+	}
+	if !runs {
+		t.Skipf("to run this test, set %s=%v", Env, s)
 	}
 }
 
-// Includes reports whether this run includes s. It panics if TEST_SUITE is invalid, so that a typo cannot skip tests.
-func Includes(s Suite) bool {
-	selected, err := choose(os.Getenv(env), flag.Lookup("test.run").Value.String())
+// Includes reports whether this run includes s.
+func Includes(s Suite) bool { return Selected() >= s }
+
+// Selected returns the suite of this run. It panics if TEST_SUITE is invalid, so that a typo cannot skip tests.
+func Selected() Suite {
+	selected, err := choose(os.Getenv(Env), flag.Lookup("test.run").Value.String())
 	if err != nil {
 		panic(err)
 	}
-	return selected >= s
+	return selected
 }
 
 func choose(name, runPattern string) (Suite, error) {
@@ -51,7 +62,7 @@ func choose(name, runPattern string) (Suite, error) {
 	case slices.Contains(names, name):
 		return Suite(slices.Index(names, name)), nil
 	case name != "":
-		return Quick, fmt.Errorf("%s is %q, but must be one of %q", env, name, names)
+		return Quick, fmt.Errorf("%s is %q, but must be one of %q", Env, name, names)
 	case runPattern != "":
 		return Full, nil
 	}

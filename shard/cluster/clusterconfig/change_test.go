@@ -9,6 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"stockade/internal/testutil/testseed"
 	"stockade/raftfsm/format"
 	"stockade/shard/shardrpc"
 )
@@ -21,7 +22,7 @@ func newMember(name string) Member {
 // valid configuration in which no shard has fewer replicas than before.
 func TestRandomClusterChanges(t *testing.T) {
 	ops := []Op{Join, Join, Drain, Undrain, Remove, Replace, SetPreferredLeader, opFinishRemoval, Split}
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		cfg := twoNodeConfig()
 		cfg.Shards = rapid.IntRange(1, 8).Draw(t, "shards")
 		cfg.InUse = rapid.IntRange(1, min(2, cfg.Shards)).Draw(t, "active shards")

@@ -25,6 +25,7 @@ import (
 
 	"stockade/internal/sleep"
 	"stockade/internal/testutil/pauses"
+	"stockade/internal/testutil/testseed"
 )
 
 const testClusterID = "0123456789abcdef0123456789abcdef"
@@ -477,9 +478,10 @@ func sendGarbage(t *testing.T, addr string) {
 	}
 	defer udp.Close()
 	label := append([]byte{244, byte(len(testClusterID))}, testClusterID...)
+	garbage := testseed.Reader(t)
 	for i := range 200 {
 		b := make([]byte, 1+i*i) // Up to 39 KiB.
-		_, _ = rand.Read(b)
+		_, _ = garbage.Read(b)
 		if i%2 == 0 {
 			b = append(slices.Clone(label), b...)
 		}
@@ -491,7 +493,7 @@ func sendGarbage(t *testing.T, addr string) {
 			continue
 		}
 		b := make([]byte, 1000)
-		_, _ = rand.Read(b)
+		_, _ = garbage.Read(b)
 		switch i % 4 {
 		case 0:
 			b = append([]byte(handshakeMagic), b...)

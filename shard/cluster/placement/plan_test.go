@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"stockade/internal/testutil/testseed"
+
 	"pgregory.net/rapid"
 )
 
@@ -13,7 +15,7 @@ import (
 // must be on distinct existing nodes and spread over the zones. Replicas and leaders must be balanced, and few
 // replicas may move.
 func TestPlanAfterRandomMemberChanges(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		shards := rapid.IntRange(1, 20).Draw(t, "shards")
 		zones := rapid.IntRange(0, 4).Draw(t, "zones")
 		table, nodes := make(Table, shards), map[string]Node{}
@@ -98,7 +100,7 @@ func countMovedReplicas(before, after Table) (n int) {
 // TestNextActionConverges checks that a group gets from any hosts to any others, even if the leader changes at
 // every step, and that it never has fewer voters than at the start.
 func TestNextActionConverges(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		all := []string{"a", "b", "c", "d", "e", "f"}
 		have := make([]Server, 0, len(all))
 		for _, name := range rapid.Permutation(all).Draw(t, "have")[:3] {

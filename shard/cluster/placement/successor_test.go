@@ -10,6 +10,7 @@ import (
 	"pgregory.net/rapid"
 
 	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
 )
 
 var allReasons = []Reason{Rebalance, EscapeSlowDisk, MustLeave}
@@ -137,7 +138,7 @@ func randomGroup(random *rand.Rand) *Group {
 }
 
 func forRandomGroups(t *testing.T, check func(*rapid.T, *Group)) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		random := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))
 		for range 200 {
 			check(t, randomGroup(random))
@@ -217,7 +218,7 @@ func TestSuccessorAmongFiveVoters(t *testing.T) {
 
 // TestSimultaneousTransfersSpreadLeaders lets all shards of node c decide at once whether to move to node b.
 func TestSimultaneousTransfersSpreadLeaders(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		nodes := []string{"a", "b", "c"}
 		table := Table(rapid.SliceOfN(rapid.Permutation(nodes), 1, 12).Draw(t, "table"))
 		leaders, counts := map[int]string{}, map[string]int{}

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/testseed"
 )
 
 // invariantChecker sends random events to a Scheduler, and checks that its actions are consistent with each other.
@@ -193,7 +194,7 @@ func (w *invariantChecker) finishPull(t *rapid.T) {
 // be proposed twice at a time. A donor must have one pull per SKU at a time, and must not be the home shard. A step
 // without events must return no actions.
 func TestSchedulerIsConsistent(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		w := newInvariantChecker(t)
 		t.Repeat(map[string]func(*rapid.T){
 			"park":    w.enqueue,

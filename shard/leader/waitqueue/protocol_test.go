@@ -86,38 +86,29 @@ func planWithAllFaults(r *rand.Rand) plan {
 // Every order must get a decision, and every decision must hold. No unit may be lost or created, and no order may
 // be rejected while its units were available throughout.
 //
-// The simulation has no goroutines, so setting testseed.Env repeats one run exactly.
+// The simulation has no goroutines, so a seed repeats one run exactly.
 func TestProtocol(t *testing.T) {
-	if seed, ok := testseed.FromEnv(t); ok {
-		if _, err := runProtocol(t, seed, planWithAllFaults(planRand(seed))); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	seeds := uint64(protocolSeeds)
+	seeds := protocolSeeds
 	if !suite.Includes(suite.Full) {
 		seeds /= 6
 	}
 	if asked := os.Getenv(protocolSeedsEnv); asked != "" {
 		var err error
-		if seeds, err = strconv.ParseUint(asked, 10, 64); err != nil {
+		if seeds, err = strconv.Atoi(asked); err != nil {
 			t.Fatalf("%s is invalid (%v), want a number of seeds", protocolSeedsEnv, err)
 		}
 	}
 	var all eventCounts
-	first := rand.Uint64()
-	for seed := first; seed != first+seeds; seed++ {
+	for seed := range testseed.Seeds(t, seeds, protocolSeedsEnv) {
 		p := planWithAllFaults(planRand(seed))
 		n, err := runProtocol(t, seed, p)
 		all.add(n)
 		if err != nil {
 			small, at, smallErr := shrink(t, p, seed, err)
-			t.Errorf("the smallest failing plan is seed %d of %+v: %v", at, small, smallErr)
-			t.Fatalf("to repeat: %s=%d go test -count=1 -run '^TestProtocol$' ./shard/leader/waitqueue",
-				testseed.Env, seed)
+			t.Fatalf("the smallest failing plan is seed %d of %+v: %v", at, small, smallErr)
 		}
 	}
-	t.Logf("%d seeds from %d: %+v", seeds, first, all)
+	t.Logf("%d seeds: %+v", seeds, all)
 	if seeds >= protocolSeeds && all.hasZeroCount() {
 		t.Error("some kind of event never occurred, want every count above 0")
 	}
@@ -172,11 +163,7 @@ func (t *eventCounts) hasZeroCount() bool {
 
 // TestProtocolIsDeterministic runs some seeds twice, and expects the same trace.
 func TestProtocolIsDeterministic(t *testing.T) {
-	for range 5 {
-		seed, fixed := testseed.FromEnv(t)
-		if !fixed {
-			seed = rand.Uint64()
-		}
+	for seed := range testseed.Seeds(t, 5) {
 		trace := func() string {
 			sim := newSimulation(t, seed, planWithAllFaults(planRand(seed)))
 			if err := sim.run(); err != nil {
@@ -186,7 +173,7 @@ func TestProtocolIsDeterministic(t *testing.T) {
 		}
 		first, second := trace(), trace()
 		if first != second {
-			t.Errorf("two runs with %s=%d have different traces, want the same", testseed.Env, seed)
+			t.Errorf("two runs with seed %d have different traces, want the same", seed)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/testseed"
 )
 
 // drawDonors draws the stock of each shard in a cluster. The levels range from empty to large.
@@ -30,7 +31,7 @@ func totalAvailable(donors []donorStock) (total allocator.Quantity) {
 }
 
 func TestPlannedPullsCoverTheNeed(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
+	testseed.Check(t, func(t *rapid.T) {
 		donors := drawDonors(t)
 		home := allocator.ShardID(rapid.IntRange(0, len(donors)-1).Draw(t, "home"))
 		elsewhere := totalAvailable(donors) - donors[home].Available

@@ -492,26 +492,20 @@ func (sim *simulation) failure(format string, args ...any) error {
 // maxTraceLines limits the lines of a trace that a failure prints.
 const maxTraceLines = 2000
 
-// simulate runs random plans with many seeds, and calls after to check the final state of each. If testseed.Env is
-// set, it runs only that seed.
+// simulate runs random plans with many seeds, and calls after to check the final state of each.
 func simulate(t *testing.T, seeds int, p func(r *rand.Rand) plan, after func(sim *simulation) error) {
 	t.Helper()
 	if !suite.Includes(suite.Full) {
 		seeds /= 5
 	}
-	first := uint64(0)
-	if fixed, ok := testseed.FromEnv(t); ok {
-		first, seeds = fixed, 1
-	}
-	for i := range uint64(seeds) {
-		seed := first + i
+	for seed := range testseed.Seeds(t, seeds) {
 		sim := newSimulation(t, seed, p(rand.New(rand.NewPCG(seed, 2))))
 		err := sim.run()
 		if err == nil {
 			err = after(sim)
 		}
 		if err != nil {
-			t.Fatalf("the run with %s=%d and the plan %+v failed: %v", testseed.Env, seed, sim.plan, err)
+			t.Fatalf("the run with seed %d and the plan %+v failed: %v", seed, sim.plan, err)
 		}
 	}
 }

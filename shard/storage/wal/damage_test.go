@@ -3,7 +3,6 @@ package wal_test
 import (
 	"bytes"
 	"errors"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,12 +43,7 @@ func TestEveryDamageIsFound(t *testing.T) {
 	if len(files) < 4 {
 		t.Fatalf("the WAL has %d segments, want at least 4", len(files))
 	}
-	seed, ok := testseed.FromEnv(t)
-	if !ok {
-		seed = rand.Uint64()
-	}
-	t.Logf("%s=%d", testseed.Env, seed)
-	random := rand.New(rand.NewPCG(seed, 0))
+	random := testseed.Rand(t)
 	found := 0
 	for range 300 {
 		path := files[random.IntN(len(files))]

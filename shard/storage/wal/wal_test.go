@@ -182,14 +182,9 @@ func newDisk(seed uint64) *simdisk.Disk {
 }
 
 func TestCrashRecovery(t *testing.T) {
-	for i := range 12 {
-		seed, ok := testseed.FromEnv(t)
-		if !ok {
-			seed = rand.Uint64()
-		}
-		t.Run(fmt.Sprint(i), func(t *testing.T) {
+	for seed := range testseed.Seeds(t, 12) {
+		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			t.Parallel()
-			t.Logf("%s=%d", testseed.Env, seed)
 			l := &crashTest{t: t, random: rand.New(rand.NewPCG(seed, 0)), disk: newDisk(seed), dir: t.TempDir()}
 			for shard := range l.possible {
 				l.possible[shard] = []logState{{}}

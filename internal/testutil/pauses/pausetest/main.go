@@ -3,9 +3,9 @@
 //
 // Usage:
 //
-//	pausetest [-seed N] [-pauses N] BINARY [ARGUMENT...]
+//	pausetest [-pauses N] BINARY [ARGUMENT...]
 //
-// The seed determines the tests, and how long each of them runs before its pause.
+// The seed (TEST_SEED) determines the tests, and how long each of them runs before its pause.
 package main
 
 import (
@@ -33,15 +33,19 @@ const (
 )
 
 func main() {
-	seed := flag.Uint64("seed", 1, "the seed that chooses the moments of the pauses")
 	maxPauses := flag.Int("pauses", 30, "the largest number of pauses")
 	flag.Parse()
 	if flag.NArg() == 0 || *maxPauses < 1 {
-		fmt.Fprintln(os.Stderr, "usage: pausetest [-seed N] [-pauses N] BINARY [ARGUMENT...], with at least one pause")
+		fmt.Fprintln(os.Stderr, "usage: pausetest [-pauses N] BINARY [ARGUMENT...], with at least one pause")
 		os.Exit(2)
 	}
-	if err := testWithPauses(flag.Args(), *seed, *maxPauses); err != nil {
-		fmt.Fprintf(os.Stderr, "pausetest with %s=%d: %v\n", testseed.Env, *seed, err)
+	seed, err := testseed.Configured()
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(2)
+	}
+	if err := testWithPauses(flag.Args(), seed, *maxPauses); err != nil {
+		fmt.Fprintf(os.Stderr, "pausetest with %s=%d: %v\n", testseed.Env, seed, err)
 		os.Exit(1)
 	}
 }
