@@ -132,6 +132,8 @@ func (r *clusterOps) mergeStatuses(statuses []shardrpc.MemberStatus) api.Cluster
 	setTimeLags(status.Shards, statuses)
 	markFallbackNodes(&status)
 	status.FailureTolerance = diagnose.FailureTolerance(&status)
+	status.SurvivesZoneLoss = diagnose.CurrentPlacement(&status).ZoneTolerance().Survives
+	status.SalesStatus = diagnose.EffectOnSales(&status).Status()
 	status.ReturnsForSeconds = config.ReturnWindowMS / 1000
 	// A shard's return window can be longer than the configured one, if its leader has raised it or not lowered it yet.
 	for shard := 0; shard < r.activeShardCount(); shard++ {

@@ -22,6 +22,9 @@ func TestCluster(t *testing.T) {
 	if err != nil || v.ClusterID != "c1" || len(v.Nodes) != 3 || len(v.Shards) != 4 || v.FailureTolerance != 1 || v.RetentionSeconds != 900 {
 		t.Fatalf("Cluster returned %+v, %v, want 3 nodes, 4 shards and a failure tolerance of 1", v, err)
 	}
+	if v.SalesStatus != api.SalesNormal || v.SurvivesZoneLoss != api.ZoneSurvivalUnknown {
+		t.Errorf("the sales status is %q, and the zone tolerance is %q, want normal and unknown", v.SalesStatus, v.SurvivesZoneLoss)
+	}
 	c.SetDown("n2", true)
 	v, err = r.Cluster(t.Context())
 	if err != nil || v.FailureTolerance != 0 || v.Nodes[1].Alive || v.Nodes[1].HTTP != "http-n2" || !v.Nodes[0].Alive {

@@ -20,6 +20,12 @@ type Cluster struct {
 	// FailureTolerance is the number of nodes that can fail now without any shard losing its quorum or its event
 	// history. A node whose disk is too slow for elections counts as failed.
 	FailureTolerance int `json:"failure_tolerance"`
+	// SurvivesZoneLoss says whether the cluster would survive the loss of any one zone now. It is empty if the
+	// responding release does not report it.
+	SurvivesZoneLoss ZoneSurvival `json:"survives_zone_loss,omitempty"`
+	// SalesStatus says what buyers experience on the active shard that is affected most. It is empty if the responding
+	// release does not report it.
+	SalesStatus SalesStatus `json:"sales_status,omitempty"`
 	// RetentionSeconds is the retention period, in seconds. Canceled and expired reservations and their
 	// idempotency keys are kept for this long.
 	RetentionSeconds int64 `json:"retention_seconds"`
@@ -48,6 +54,21 @@ type Cluster struct {
 	// Operations lists the pending cluster operations. The list is empty when all changes are complete.
 	Operations []Operation `json:"operations,omitzero"`
 }
+
+// SalesStatus says what happens to new reservations. Later releases may add values.
+type SalesStatus string
+
+// These are the values of a [SalesStatus].
+const (
+	SalesNormal      SalesStatus = "normal"      // Reservations are accepted.
+	SalesSlow        SalesStatus = "slow"        // Slow disks delay reservations.
+	SalesTimingOut   SalesStatus = "timing_out"  // Disks are so slow that reservations may time out.
+	SalesMemoryFull  SalesStatus = "memory_full" // A node of the shard has reached its memory limit.
+	SalesAllStopped  SalesStatus = "stopped"     // An operator has stopped all sales.
+	SalesRestoring   SalesStatus = "restoring"   // A restore is in progress or was interrupted.
+	SalesUnavailable SalesStatus = "unavailable" // The shard has no leader.
+	SalesUnknown     SalesStatus = "unknown"     // The responding process reaches too few nodes to know.
+)
 
 // ZoneSurvival says whether every active shard would keep its quorum if any one zone were lost.
 type ZoneSurvival string

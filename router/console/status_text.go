@@ -26,6 +26,7 @@ func describeSaleState(m *api.Moment) string {
 	}
 	now := v.AsOf.Time()
 	hasUnits := !api.IsTracked(v.Tracked) || v.Available+v.InTransit > 0
+	effect := diagnose.EffectOnSales(&m.Cluster)
 	switch at := v.AsOf; {
 	case m.Cluster.SalesStopped != nil:
 		return "All sales are stopped"
@@ -37,6 +38,8 @@ func describeSaleState(m *api.Moment) string {
 		return "Sale starts in " + formatApproximately(v.SaleStartsAt.Time().Sub(now))
 	case v.SaleEndsAt != 0 && v.SaleEndsAt <= at:
 		return "Sale ended"
+	case hasUnits && effect.RejectsAll():
+		return diagnose.Capitalize(effect.Phrase())
 	case hasUnits && isDrawing(v):
 		return "Draw ends in " + formatApproximately(drawEnd(v).Sub(now))
 	case !api.IsTracked(v.Tracked):
@@ -153,9 +156,21 @@ func summarizeHealth(m *api.Moment) api.Trouble {
 	case len(m.Operations.Operations) > 0:
 		p.Do = wording.Count(len(m.Operations.Operations), "cluster operation") + " in progress."
 	case v.FailureTolerance > 0:
-		p.Do = "Can tolerate " + wording.Count(v.FailureTolerance, "node failure") + "."
+		p.Do = "Can tolerate " + wording.Count(v.FailureTolerance, "node failure") + "." + describeZoneTolerance(v)
 	}
 	return p
+}
+
+// describeZoneTolerance returns a sentence with a leading space, or an empty string if the tolerance is unknown.
+func describeZoneTolerance(cluster *api.Cluster) string {
+	switch diagnose.CurrentPlacement(cluster).ZoneTolerance().Survives {
+	case api.ZoneSurvivalYes:
+		return " Survives the loss of a zone."
+	case api.ZoneSurvivalNo:
+		return " Does not survive the loss of a zone."
+	case api.ZoneSurvivalUnknown:
+	}
+	return ""
 }
 
 var _ Router = (*router.Router)(nil)

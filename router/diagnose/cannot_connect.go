@@ -10,11 +10,11 @@ const cannotConnectAdvice = "Allow outgoing connections from its machine to the 
 	"The node does not need a restart."
 
 // cannotConnectFindings reports the nodes that accept connections, but cannot open any.
-func cannotConnectFindings(cluster *api.Cluster) (findings []api.Trouble) {
+func cannotConnectFindings(cluster *api.Cluster) (findings []finding) {
 	for i := range cluster.Nodes {
 		if n := &cluster.Nodes[i]; n.Alive && n.CannotConnect {
-			what := fmt.Sprintf("Sales continue, but node %s cannot open connections to the other nodes, so it receives no leadership.", n.ID)
-			findings = append(findings, newCannotConnectFinding(n.ID, what, cannotConnectAdvice))
+			condition := fmt.Sprintf("node %s cannot open connections to the other nodes, so it receives no leadership", n.ID)
+			findings = append(findings, newCannotConnectFinding(n.ID, condition, cannotConnectAdvice))
 		}
 	}
 	return findings
@@ -23,6 +23,10 @@ func cannotConnectFindings(cluster *api.Cluster) (findings []api.Trouble) {
 // UnknownStateFinding returns a finding if the status comes from a node that cannot open connections. Such a status
 // shows all other nodes as down, although some of them are connected to the node. It returns nil for any other status.
 func UnknownStateFinding(cluster *api.Cluster) *api.Trouble {
+	return describeIfFound(cluster, unknownStateFinding(cluster))
+}
+
+func unknownStateFinding(cluster *api.Cluster) *finding {
 	var responding []*api.Node
 	for i := range cluster.Nodes {
 		if cluster.Nodes[i].Alive {
@@ -33,14 +37,14 @@ func UnknownStateFinding(cluster *api.Cluster) *api.Trouble {
 		return nil
 	}
 	id := responding[0].ID
-	what := fmt.Sprintf("The state of the cluster is unknown: node %s, which reported this status, cannot open connections to the other nodes.", id)
+	condition := fmt.Sprintf("the state of the cluster is unknown: node %s, which reported this status, cannot open connections to the other nodes", id)
 	do := fmt.Sprintf("Ask another node, because sales may be working. Then repair node %s. %s", id, cannotConnectAdvice)
-	return new(newCannotConnectFinding(id, what, do))
+	return new(newCannotConnectFinding(id, condition, do))
 }
 
-func newCannotConnectFinding(node, what, do string) api.Trouble {
-	return api.Trouble{
+func newCannotConnectFinding(node, condition, do string) finding {
+	return finding{
 		Check: checkNameNodes, Severe: true, Nodes: []string{node}, Command: "journalctl -u stockade@node -n 100", Runbook: "StockadeCannotConnect",
-		What: what, Do: do,
+		Condition: condition, Do: do,
 	}
 }

@@ -7,7 +7,6 @@ package diagnose
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"stockade/router/api"
@@ -68,13 +67,19 @@ const (
 
 // Findings returns the problems of a cluster, the most severe first and informational notes last. Most descriptions
 // begin with the effect on buyers.
-func Findings(cluster *api.Cluster) (findings []api.Trouble) {
+func Findings(cluster *api.Cluster) []api.Trouble {
+	troubles := describeAll(cluster, allFindings(cluster))
+	SortBySeverity(troubles)
+	return troubles
+}
+
+func allFindings(cluster *api.Cluster) (findings []finding) {
 	// Lost files come first, because a restart, which other findings may suggest, would then lose data.
 	findings = lostFilesFindings(cluster)
-	if unknown := UnknownStateFinding(cluster); unknown != nil {
+	if unknown := unknownStateFinding(cluster); unknown != nil {
 		return append(findings, *unknown)
 	}
-	if out := OutageFinding(cluster); out != nil {
+	if out := outageFinding(cluster); out != nil {
 		findings = append(findings, *out)
 	} else {
 		findings = append(findings, failureToleranceFindings(cluster)...)
@@ -87,7 +92,7 @@ func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 	findings = append(findings, poorLinkFindings(cluster)...)
 	findings = append(findings, roundTripFindings(cluster)...)
 	for i := range cluster.Nodes {
-		findings = append(findings, nodeFindings(&cluster.Nodes[i])...)
+		findings = append(findings, nodeFindings(cluster, &cluster.Nodes[i])...)
 		findings = append(findings, diskSpaceFindings(&cluster.Nodes[i])...)
 		findings = append(findings, recoveringDiskFindings(&cluster.Nodes[i])...)
 		findings = append(findings, lagFindings(cluster, cluster.Nodes[i].ID)...)
@@ -95,31 +100,12 @@ func Findings(cluster *api.Cluster) (findings []api.Trouble) {
 	findings = append(findings, cannotConnectFindings(cluster)...) // Sales continue, so other severe findings come first.
 	findings = append(findings, failedRouterFindings(cluster)...)
 	findings = append(findings, upgradeFindings(cluster)...)
-	findings = append(findings, zoneFindings(cluster)...)
-	correctEffectOnSales(cluster, findings)
-	SortBySeverity(findings)
-	return findings
+	return append(findings, zoneFindings(cluster)...)
 }
 
 // LatencyFindings returns only the findings about slow disks and a slow network.
 func LatencyFindings(cluster *api.Cluster) []api.Trouble {
-	findings := slices.Concat(slowDiskFindings(cluster), poorLinkFindings(cluster), roundTripFindings(cluster))
-	correctEffectOnSales(cluster, findings)
-	return findings
-}
-
-// correctEffectOnSales removes the claim that sales continue from all findings if another problem makes it untrue.
-func correctEffectOnSales(cluster *api.Cluster, findings []api.Trouble) {
-	isUnavailable := func(s api.Shard) bool { return s.Leader == nil || s.Restoring }
-	salesFail := slices.ContainsFunc(ActiveShards(cluster), isUnavailable) || worstWriteDelay(cluster).total() > MaxFsync
-	for i := range findings {
-		what := &findings[i].What
-		if rest, found := strings.CutPrefix(*what, "Sales continue, but "); found && salesFail {
-			*what = strings.ToUpper(rest[:1]) + rest[1:]
-		} else if salesFail || cluster.SalesStopped != nil {
-			*what = strings.Replace(*what, "Sales continue", "Sales could continue", 1)
-		}
-	}
+	return describeAll(cluster, slices.Concat(slowDiskFindings(cluster), poorLinkFindings(cluster), roundTripFindings(cluster)))
 }
 
 // SortBySeverity sorts findings in place: severe problems, then warnings, then notes.

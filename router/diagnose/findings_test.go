@@ -53,7 +53,7 @@ func TestFindings(t *testing.T) {
 			cluster.Shards[1].Replicas[2].EventHistoryShortened = true
 			cluster.FailureTolerance = 0
 		}, []string{"warning shards Sales continue, but the loss of a node could lose events: low disk space"}},
-		"a replica is being rebuilt": {func(cluster *api.Cluster) { cluster.FailureTolerance = 0 }, []string{"warning shards Sales continue, but any node failure would interrupt them"}},
+		"a replica is being rebuilt": {func(cluster *api.Cluster) { cluster.FailureTolerance = 0 }, []string{"warning shards Sales continue, but no node may fail"}},
 		"a replica lags": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[1].AppliedIndex = 9000 - MaxReplicaLag - 1 },
 			[]string{"warning replicas Sales continue, but node b is too far behind to take over from another node: it has 513 unapplied log entries in shard 0."}},
 		"a replica lags a little": {func(cluster *api.Cluster) { cluster.Shards[0].Replicas[1].AppliedIndex = 9000 - MaxReplicaLag }, nil},
@@ -70,16 +70,16 @@ func TestFindings(t *testing.T) {
 		"memory is full":    {func(cluster *api.Cluster) { cluster.Nodes[0].MemoryUsed = 1 }, []string{"severe memory New reservations are rejected: node a has reached its memory limit."}},
 		"a node is drained": {func(cluster *api.Cluster) { cluster.Nodes[2].State = "drained" }, []string{"warning nodes Sales continue, but node c is drained"}},
 		"an upgrade": {func(cluster *api.Cluster) { cluster.Nodes[2].Version, cluster.Nodes[2].Format = "1.1", 5 },
-			[]string{"warning versions Sales continue during an upgrade: 1.0 runs on a, b; 1.1 runs on c; the cluster stays on format 4 until all nodes support format 5 (waiting for a; b)."}},
+			[]string{"warning versions Sales continue, and an upgrade is in progress: 1.0 runs on a, b; 1.1 runs on c; the cluster stays on format 4 until all nodes support format 5 (waiting for a; b)."}},
 		"an upgrade that can be finished": {func(cluster *api.Cluster) { cluster.Format, cluster.Nodes[0].MemoryUsed = 3, 0.8 },
 			[]string{"warning memory", "note versions Sales continue, and the upgrade is ready to finalize"}},
 		"a node is down meanwhile": {func(cluster *api.Cluster) { cluster.Format = 3; down(cluster, "b") },
-			[]string{"warning nodes", "warning versions Sales continue during an upgrade: the cluster stays on format 3 until all nodes support format 4 (waiting for b, which is unreachable)."}},
+			[]string{"warning nodes", "warning versions Sales continue, and an upgrade is in progress: the cluster stays on format 3 until all nodes support format 4 (waiting for b, which is unreachable)."}},
 		"two replicas in a zone": {func(cluster *api.Cluster) {
 			cluster.Nodes[0].Zone, cluster.Nodes[1].Zone, cluster.Nodes[2].Zone = "x", "y", "y"
 		},
-			[]string{"warning zones Sales continue, but a failure of zone y would interrupt them: shards 0-1 would lose quorum."}},
-		"no zone": {func(cluster *api.Cluster) { cluster.Nodes[1].Zone = "x" }, []string{"warning zones Sales continue, but a zone failure could interrupt them. Some nodes have a zone, but these do not: a, c."}},
+			[]string{"warning zones Sales continue, but the cluster would not survive the loss of zone y: shards 0-1 would lose quorum."}},
+		"no zone": {func(cluster *api.Cluster) { cluster.Nodes[1].Zone = "x" }, []string{"warning zones Sales continue, but the cluster may not survive the loss of a zone. Some nodes have a zone, but these do not: a, c."}},
 		"a follower's disk is slow": {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS = 300 },
 			[]string{"warning disks Sales continue, but a disk is slow: an fsync takes 300 ms on node c."}},
 		"a follower's disk is too slow to take over": {func(cluster *api.Cluster) { cluster.Nodes[2].FsyncMS, cluster.FailureTolerance = 1500, 0 },
@@ -119,7 +119,7 @@ func TestFindings(t *testing.T) {
 		"one active shard allows longer round trips": {func(cluster *api.Cluster) { cluster.Shards[1].Idle, cluster.Nodes[2].RoundTripMS = true, 15 }, nil},
 		"a router is down":                           {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1"}} }, []string{"warning routers Router r1 is down."}},
 		"a router was not upgraded": {func(cluster *api.Cluster) { cluster.Routers = []api.Router{{ID: "r1", Alive: true}} },
-			[]string{"warning versions Sales continue during an upgrade: 1.0 runs on a, b, c; an older version runs on router r1."}},
+			[]string{"warning versions Sales continue, and an upgrade is in progress: 1.0 runs on a, b, c; an older version runs on router r1."}},
 		"a node has lost its files": {func(cluster *api.Cluster) {
 			cluster.Nodes[2].LostFiles = "x was removed"
 			cluster.FailureTolerance = 0
@@ -146,7 +146,7 @@ func TestFindings(t *testing.T) {
 			"warning shard-time Sales may open and end early: the time of shard 1 is up to 1h0m0s ahead",
 		}},
 		"the worst first": {func(cluster *api.Cluster) { cluster.Nodes[0].MemoryUsed, cluster.Nodes[1].MemoryUsed = 0.9, 1 },
-			[]string{"severe memory New reservations are rejected", "warning memory"}},
+			[]string{"severe memory New reservations are rejected", "warning memory Node a is using 90%"}},
 	} {
 		var cluster api.Cluster
 		if err := json.Unmarshal([]byte(healthyCluster), &cluster); err != nil {

@@ -46,68 +46,68 @@ func needsRescue(cluster *api.Cluster) bool {
 }
 
 // lostFilesFindings returns the findings about nodes whose data files were removed or replaced.
-func lostFilesFindings(cluster *api.Cluster) []api.Trouble {
+func lostFilesFindings(cluster *api.Cluster) []finding {
 	return slices.Concat(missingFilesFindings(cluster), returnedFilesFindings(cluster))
 }
 
 // missingFilesFindings returns one finding that names all nodes that still lack data files.
-func missingFilesFindings(cluster *api.Cluster) []api.Trouble {
+func missingFilesFindings(cluster *api.Cluster) []finding {
 	first := slices.IndexFunc(cluster.Nodes, func(n api.Node) bool { return stillLacksFiles(&n) })
 	if first < 0 {
 		return nil
 	}
 	nodes, cause := matchingNodeIDs(cluster, stillLacksFiles), cluster.Nodes[first].LostFiles
-	loss := fmt.Sprintf("node %s has lost data files (%s).", nodes[0], cause)
+	loss := fmt.Sprintf("node %s has lost data files (%s)", nodes[0], cause)
 	if len(nodes) > 1 {
-		loss = fmt.Sprintf("nodes %s have lost data files (on %s, %s).", JoinWithAnd(nodes), nodes[0], cause)
+		loss = fmt.Sprintf("nodes %s have lost data files (on %s, %s)", JoinWithAnd(nodes), nodes[0], cause)
 	}
-	finding := api.Trouble{
+	f := finding{
 		Check: checkNameDataFiles, Severe: true, Command: rescueCommand, Runbook: lostFilesRunbook,
-		What: "Sales continue, but " + loss,
-		Do:   "A node with lost files counts toward no quorum. Take a backup before you stop any node, and then replace the node.",
+		Condition: loss,
+		Do:        "A node with lost files counts toward no quorum. Take a backup before you stop any node, and then replace the node.",
 	}
 	if slices.ContainsFunc(ActiveShards(cluster), func(s api.Shard) bool { return s.Leader == nil }) {
-		finding.What = "The last copy of some orders may be in memory: " + loss
-		finding.Do = "Do not stop or restart any node. Take a backup now, which saves the data in memory, and then follow the runbook."
+		f.Condition = "the last copy of some orders may be in memory: " + loss
+		f.Do = "Do not stop or restart any node. Take a backup now, which saves the data in memory, and then follow the runbook."
 		if slices.ContainsFunc(ActiveShards(cluster), func(s api.Shard) bool { return s.Leader != nil }) {
-			finding.Do += " Shards that have a leader keep selling. Before a restore, disconnect your applications and take another backup."
+			f.Do += " Shards that have a leader keep selling. Before a restore, disconnect your applications and take another backup."
 		}
 	} else if HasLostFailureTolerance(cluster) {
-		finding.Do = "One more node failure will interrupt sales. " + finding.Do
+		f.Do = "One more node failure will interrupt sales. " + f.Do
 	}
-	return []api.Trouble{finding}
+	return []finding{f}
 }
 
 // returnedFilesFindings returns one finding that names all nodes whose data files are back.
-func returnedFilesFindings(cluster *api.Cluster) []api.Trouble {
+func returnedFilesFindings(cluster *api.Cluster) []finding {
 	nodes := matchingNodeIDs(cluster, hasFilesBack)
 	if len(nodes) == 0 {
 		return nil
 	}
-	finding := api.Trouble{
+	f := finding{
 		Check: checkNameDataFiles, Severe: true, Command: restartCommand, Nodes: nodes, Runbook: lostFilesRunbook,
-		What: fmt.Sprintf("Sales continue, but node %s needs a restart: its data files were lost, and are back intact.", nodes[0]),
-		Do:   "A restart repairs such a node, and loses no data. Until then, the node counts toward no quorum.",
+		Condition: fmt.Sprintf("node %s needs a restart: its data files were lost, and are back intact", nodes[0]),
+		Do:        "A restart repairs such a node, and loses no data. Until then, the node counts toward no quorum.",
 	}
 	if len(nodes) > 1 {
-		finding.What = fmt.Sprintf("Sales continue, but nodes %s need a restart: their data files were lost, and are back intact.", JoinWithAnd(nodes))
+		f.Condition = fmt.Sprintf("nodes %s need a restart: their data files were lost, and are back intact", JoinWithAnd(nodes))
 	}
 	if needsRescue(cluster) { // A backup from memory may need these nodes to be complete.
-		finding.Do = "Take a backup first and follow the runbook, because files are still missing on another node. " + finding.Do
+		f.Do = "Take a backup first and follow the runbook, because files are still missing on another node. " + f.Do
 	}
-	return []api.Trouble{finding}
+	return []finding{f}
 }
 
 // addLostFilesOutageAdvice fills in the advice for shards that have no leader while nodes have lost data files.
-func addLostFilesOutageAdvice(finding *api.Trouble, cluster *api.Cluster) {
-	finding.Check = checkNameShards
-	finding.Runbook = lostFilesRunbook
+func addLostFilesOutageAdvice(f *finding, cluster *api.Cluster) {
+	f.Check = checkNameShards
+	f.Runbook = lostFilesRunbook
 	if needsRescue(cluster) {
-		finding.Command = rescueCommand
-		finding.Do = "Nodes that have lost data files count toward no quorum. Take a backup before you stop or restart any node."
+		f.Command = rescueCommand
+		f.Do = "Nodes that have lost data files count toward no quorum. Take a backup before you stop or restart any node."
 		return
 	}
-	finding.Command = restartCommand
-	finding.Nodes = matchingNodeIDs(cluster, hasFilesBack)
-	finding.Do = "Restart the nodes whose data files are back, and start any node that is down."
+	f.Command = restartCommand
+	f.Nodes = matchingNodeIDs(cluster, hasFilesBack)
+	f.Do = "Restart the nodes whose data files are back, and start any node that is down."
 }

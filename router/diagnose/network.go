@@ -15,7 +15,7 @@ func RoundTrip(n *api.Node) time.Duration {
 }
 
 // roundTripFindings returns one finding that names all nodes that are too far from a majority of the nodes.
-func roundTripFindings(cluster *api.Cluster) []api.Trouble {
+func roundTripFindings(cluster *api.Cluster) []finding {
 	limit, condition := MaxRoundTrip, ""
 	if len(ActiveShards(cluster)) > 1 {
 		limit, condition = MaxRoundTripWithSeveralShards, " with several active shards"
@@ -31,17 +31,17 @@ func roundTripFindings(cluster *api.Cluster) []api.Trouble {
 	if len(distant) == 0 {
 		return nil
 	}
-	return []api.Trouble{{
+	return []finding{{
 		Check: checkNameNetwork, Nodes: distant[:1], Runbook: "StockadeSlowNetwork",
-		Command: "ping -c 5 " + hostOfAnotherNode(cluster, distant[0]),
-		What:    "Sales continue, but the network is slow: a round trip to the other nodes takes " + JoinWithAnd(roundTrips) + ".",
+		Command:   "ping -c 5 " + hostOfAnotherNode(cluster, distant[0]),
+		Condition: "the network is slow: a round trip to the other nodes takes " + JoinWithAnd(roundTrips),
 		Do: fmt.Sprintf("Stockade supports up to %s%s. Check the network for congestion, and run all nodes in one region.",
 			FormatLatency(limit), condition),
 	}}
 }
 
 // poorLinkFindings returns one finding that names all nodes whose network link loses packets or flaps.
-func poorLinkFindings(cluster *api.Cluster) []api.Trouble {
+func poorLinkFindings(cluster *api.Cluster) []finding {
 	var poor []string
 	hasGoodNode := false
 	for i := range cluster.Nodes {
@@ -62,11 +62,11 @@ func poorLinkFindings(cluster *api.Cluster) []api.Trouble {
 	if hasGoodNode {
 		advice = "Check the machine's network interface and its bandwidth limits. Other nodes lead until the link has been good for a few minutes."
 	}
-	return []api.Trouble{{
+	return []finding{{
 		Check: checkNameNetwork, Nodes: poor[:1], Runbook: "StockadeSlowNetwork",
-		Command: "ping -c 100 -i 0.2 " + hostOfAnotherNode(cluster, poor[0]),
-		What:    "Sales continue, but " + subject + " recently lost packets or gone down repeatedly.",
-		Do:      advice,
+		Command:   "ping -c 100 -i 0.2 " + hostOfAnotherNode(cluster, poor[0]),
+		Condition: subject + " recently lost packets or gone down repeatedly",
+		Do:        advice,
 	}}
 }
 

@@ -11,52 +11,66 @@ import (
 )
 
 // nodeFindings returns the problems in a node's own status: a fault, memory pressure, or being drained.
-func nodeFindings(n *api.Node) (findings []api.Trouble) {
+func nodeFindings(cluster *api.Cluster, n *api.Node) (findings []finding) {
 	affected := []string{n.ID}
 	switch {
 	case exitedWithFullDisk(n): // diskSpaceFindings reports it.
 	case n.Fault != nil && n.Fault.Data:
-		findings = append(findings, api.Trouble{
+		findings = append(findings, finding{
 			Check: checkNameNodes, Severe: true, Since: n.Fault.At, Nodes: affected, Command: "stockade inspect /var/lib/stockade", Runbook: "StockadeNodeDamaged",
-			What: fmt.Sprintf("Node %s exited to avoid returning incorrect results: %s.", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
-			Do:   "The node cannot start until its data is repaired.",
+			Link:      linkNone,
+			Condition: fmt.Sprintf("node %s exited to avoid returning incorrect results: %s", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
+			Do:        "The node cannot start until its data is repaired.",
 		})
 	case n.Fault != nil:
-		findings = append(findings, api.Trouble{
+		findings = append(findings, finding{
 			Check: checkNameInvariants, Severe: true, Since: n.Fault.At, Nodes: affected, Command: "rm /var/lib/stockade/fault.json", Runbook: "StockadeInvariantViolated",
-			What: fmt.Sprintf("Node %s exited to avoid returning incorrect results: %s.", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
-			Do:   "Preserve the node's data directory and log, and follow the runbook. Then delete fault.json.",
+			Link:      linkNone,
+			Condition: fmt.Sprintf("node %s exited to avoid returning incorrect results: %s", n.ID, strings.TrimSuffix(n.Fault.Reason, ".")),
+			Do:        "Preserve the node's data directory and log, and follow the runbook. Then delete fault.json.",
 		})
 	}
 	if !n.Alive {
 		return findings // The other fields come from an outdated report.
 	}
 	switch {
-	case n.MemoryUsed >= 1:
-		findings = append(findings, api.Trouble{
-			Check: checkNameMemory, Severe: true, Nodes: affected, Command: "free -h", Runbook: "StockadeMemoryFilling",
-			What: fmt.Sprintf("New reservations are rejected: node %s has reached its memory limit.", n.ID),
-			Do:   "Reservations are accepted again once enough existing ones are purged from memory. If this persists, give the node more memory.",
-		})
+	case hasFullMemory(n):
+		findings = append(findings, fullMemoryFinding(cluster, n))
 	case n.MemoryUsed > MemoryWarningRatio:
-		findings = append(findings, api.Trouble{
+		findings = append(findings, finding{
 			Check: checkNameMemory, Nodes: affected, Command: "free -h", Runbook: "StockadeMemoryFilling",
-			What: fmt.Sprintf("Sales continue, but node %s is using %.0f%% of the memory that is available for its data.", n.ID, 100*n.MemoryUsed),
-			Do:   "New reservations are rejected at 100%. Give the node more memory, or use shorter reservation TTLs.",
+			Condition: fmt.Sprintf("node %s is using %.0f%% of the memory that is available for its data", n.ID, 100*n.MemoryUsed),
+			Do:        "New reservations are rejected at 100%. Give the node more memory, or use shorter reservation TTLs.",
 		})
 	}
 	if n.State == "drained" {
-		findings = append(findings, api.Trouble{
+		findings = append(findings, finding{
 			Check: checkNameNodes, Command: "stockade cluster undrain " + n.ID,
-			What: fmt.Sprintf("Sales continue, but node %s is drained and leads no shards.", n.ID),
-			Do:   "Undrain the node when its maintenance is complete.",
+			Condition: fmt.Sprintf("node %s is drained and leads no shards", n.ID),
+			Do:        "Undrain the node when its maintenance is complete.",
 		})
 	}
 	return findings
 }
 
+func hasFullMemory(n *api.Node) bool { return n.Alive && n.MemoryUsed >= 1 }
+
+// fullMemoryFinding reports a node that has reached its memory limit.
+func fullMemoryFinding(cluster *api.Cluster, n *api.Node) finding {
+	f := finding{
+		Check: checkNameMemory, Severe: true, Nodes: []string{n.ID}, Command: "free -h", Runbook: "StockadeMemoryFilling",
+		Condition: fmt.Sprintf("node %s has reached its memory limit", n.ID),
+		Do:        "A shard with a replica on this node rejects new reservations. Give the node more memory before it receives an active shard.",
+	}
+	if slices.ContainsFunc(ActiveShards(cluster), func(s api.Shard) bool { return needsMemoryOf(&s, n) }) {
+		f.Causes = api.SalesMemoryFull
+		f.Do = "Reservations are accepted again once enough existing ones are purged from memory. If this persists, give the node more memory."
+	}
+	return f
+}
+
 // upgradeFindings reports an upgrade that is in progress or not yet finalized.
-func upgradeFindings(cluster *api.Cluster) []api.Trouble {
+func upgradeFindings(cluster *api.Cluster) []finding {
 	nodesByVersion := make(map[string][]string)
 	for i := range cluster.Nodes {
 		if n := &cluster.Nodes[i]; n.Version != "" { // A node without a version has never responded.
@@ -80,33 +94,33 @@ func upgradeFindings(cluster *api.Cluster) []api.Trouble {
 	if len(clauses) == 0 {
 		return rollbackWindowFindings(cluster)
 	}
-	return []api.Trouble{{
-		Check: checkNameVersions, Command: "stockade version",
-		What: "Sales continue during an upgrade: " + strings.Join(clauses, "; ") + ".",
-		Do:   "Continue the rolling upgrade, one process at a time.",
+	return []finding{{
+		Check: checkNameVersions, Command: "stockade version", Link: linkAnd,
+		Condition: "an upgrade is in progress: " + strings.Join(clauses, "; "),
+		Do:        "Continue the rolling upgrade, one process at a time.",
 	}}
 }
 
 // rollbackWindowFindings returns a note if all nodes support a newer format that the cluster does not use yet.
-func rollbackWindowFindings(cluster *api.Cluster) []api.Trouble {
+func rollbackWindowFindings(cluster *api.Cluster) []finding {
 	if NewestFormat(cluster) == cluster.Format {
 		return nil
 	}
 	deadline := cluster.WayBackUntil.Time().Format("15:04 UTC on 2 January")
 	if cluster.UpgradePostponed {
-		return []api.Trouble{{
-			Check: checkNameVersions, Note: true,
-			What: "Sales continue, and finalizing the upgrade is postponed until " + deadline + ".",
-			Do:   `You can roll back until then. To change that time, run "stockade cluster postpone-upgrade" again.`,
+		return []finding{{
+			Check: checkNameVersions, Note: true, Link: linkAnd,
+			Condition: "finalizing the upgrade is postponed until " + deadline,
+			Do:        `You can roll back until then. To change that time, run "stockade cluster postpone-upgrade" again.`,
 		}}
 	}
 	when := "one day after the last node was upgraded"
 	if cluster.WayBackUntil != 0 {
 		when = "at " + deadline
 	}
-	return []api.Trouble{{
-		Check: checkNameVersions, Note: true, Command: "stockade cluster upgrade",
-		What: "Sales continue, and the upgrade is ready to finalize: all nodes run the new version, and rollback is still possible.",
+	return []finding{{
+		Check: checkNameVersions, Note: true, Link: linkAnd, Command: "stockade cluster upgrade",
+		Condition: "the upgrade is ready to finalize: all nodes run the new version, and rollback is still possible",
 		Do: "Finalize the upgrade when you are satisfied with the new version. You cannot roll back afterward. The upgrade is finalized automatically " + when + ". " +
 			`To keep the rollback possible for longer, run "stockade cluster postpone-upgrade".`,
 	}}

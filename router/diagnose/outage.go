@@ -25,6 +25,8 @@ func TolerableVoterFailures(cluster *api.Cluster, s *api.Shard) int {
 
 func quorumSize(s *api.Shard) int { return len(s.Voters)/2 + 1 }
 
+func isLeader(s *api.Shard, node string) bool { return s.Leader != nil && *s.Leader == node }
+
 // FailureTolerance returns how many more nodes can fail before a shard stops working or loses its event history.
 // Operators wait for it between replacements, which would otherwise delete the last complete history.
 func FailureTolerance(cluster *api.Cluster) int {
@@ -82,7 +84,11 @@ func ActiveShards(cluster *api.Cluster) []api.Shard {
 // buyers. One finding is enough, because shards that lack a leader at the same time do so for the same reason. It
 // returns nil if there is no outage.
 func OutageFinding(cluster *api.Cluster) *api.Trouble {
-	down, finding := downNodesAndNewFinding(cluster)
+	return describeIfFound(cluster, outageFinding(cluster))
+}
+
+func outageFinding(cluster *api.Cluster) *finding {
+	down, f := downNodesAndNewFinding(cluster)
 	leaderless := leaderlessShards(cluster)
 	if len(down)+len(leaderless) == 0 {
 		return nil
@@ -98,71 +104,68 @@ func OutageFinding(cluster *api.Cluster) *api.Trouble {
 	}
 	// Prefer the loss of a leader, because a node may have been down long before.
 	if since != 0 {
-		finding.Since = since
+		f.Since = since
 	}
-	switch {
-	case activeLeaderless > 0 && activeLeaderless == len(active):
-		finding.Severe, finding.What = true, "All sales are unavailable: "
-	case activeLeaderless > 0:
-		finding.Severe, finding.What = true, fmt.Sprintf("Sales are unavailable on %d of %d active shards: ", activeLeaderless, len(active))
-	default:
-		finding.What = "Sales continue, but "
-	}
-	finding.What += describeOutage(cluster, down, leaderless) + "."
-	finding.Runbook = "StockadeDown"
+	f.Severe = activeLeaderless > 0
+	f.Causes = api.SalesUnavailable
+	f.Condition = describeOutage(cluster, down, leaderless)
+	f.Runbook = "StockadeDown"
 	if len(leaderless) > 0 {
-		finding.Runbook = "StockadeShardWithoutLeader"
+		f.Runbook = "StockadeShardWithoutLeader"
 	}
-	addOutageAdvice(finding, cluster, down, leaderless)
+	addOutageAdvice(f, cluster, down, leaderless)
+	if zones := silentZones(cluster); zones != nil && f.Command == startNodeCommand {
+		f.Do = "First check for an outage of " + zoneList(zones) + ". Nodes catch up automatically when they return. " + f.Do
+	}
 	if activeLeaderless > 0 && activeLeaderless < len(active) {
-		finding.Do += " The other active shards can still take orders, so turn off checkout in your application if you must recover or restore the cluster."
+		f.Do += " The other active shards can still take orders, so turn off checkout in your application if you must recover or restore the cluster."
 	}
-	return finding
+	return f
 }
 
 // addOutageAdvice fills in the check, the affected nodes, the command and the advice of an outage finding.
-func addOutageAdvice(finding *api.Trouble, cluster *api.Cluster, down []string, leaderless []*api.Shard) {
+func addOutageAdvice(f *finding, cluster *api.Cluster, down []string, leaderless []*api.Shard) {
 	if len(leaderless) > 0 && len(nodesWithLostFiles(cluster)) > 0 {
-		addLostFilesOutageAdvice(finding, cluster)
+		addLostFilesOutageAdvice(f, cluster)
 		return
 	}
 	if empty := nodesBlockingElection(leaderless); empty != nil {
-		finding.Check = checkNameShards
-		finding.Nodes = empty
-		finding.Command = "ls /var/lib/stockade"
-		finding.Do = "Too many replicas have lost their logs to elect a leader that could rebuild them. Stop these nodes, put back the directories that were moved away, and start the nodes. If those directories are lost, recover from the surviving disks."
+		f.Check = checkNameShards
+		f.Nodes = empty
+		f.Command = "ls /var/lib/stockade"
+		f.Do = "Too many replicas have lost their logs to elect a leader that could rebuild them. Stop these nodes, put back the directories that were moved away, and start the nodes. If those directories are lost, recover from the surviving disks."
 		return
 	}
 	if len(down) == 0 {
-		finding.Check = checkNameShards
-		finding.Nodes = leaderless[0].Voters
-		finding.Command = "journalctl -u stockade@node -n 100"
-		finding.Do = describeElectionTime(cluster) + " If this persists, check the node logs."
+		f.Check = checkNameShards
+		f.Nodes = leaderless[0].Voters
+		f.Command = "journalctl -u stockade@node -n 100"
+		f.Do = describeElectionTime(cluster) + " If this persists, check the node logs."
 		return
 	}
-	finding.Check = checkNameNodes
-	finding.Nodes = down
-	finding.Command = startNodeCommand
+	f.Check = checkNameNodes
+	f.Nodes = down
+	f.Command = startNodeCommand
 	// A node with a full disk or damaged data would exit again after a start.
 	if slices.ContainsFunc(cluster.Nodes, func(n api.Node) bool { return !n.Alive && exitedWithFullDisk(&n) }) {
-		finding.Command = "df -h"
-		finding.Runbook = "StockadeDiskFull"
+		f.Command = "df -h"
+		f.Runbook = "StockadeDiskFull"
 	} else if slices.ContainsFunc(cluster.Nodes, func(n api.Node) bool { return !n.Alive && n.Fault != nil && n.Fault.Data }) {
-		finding.Command = "journalctl -u stockade@node -n 100"
+		f.Command = "journalctl -u stockade@node -n 100"
 	}
 	switch {
 	case slices.ContainsFunc(leaderless, func(s *api.Shard) bool { return TolerableVoterFailures(cluster, s) < 0 }):
-		finding.Do = "Start the nodes that are down. If they are already running, the network is partitioned, and the other side may still be serving sales. If their disks are lost, follow the runbook."
+		f.Do = "Start the nodes that are down. If they are already running, the network is partitioned, and the other side may still be serving sales. If their disks are lost, follow the runbook."
 		return
 	case len(leaderless) > 0:
-		finding.Do = "The remaining nodes take over if they can reach each other. " + describeElectionTime(cluster)
+		f.Do = "The remaining nodes take over if they can reach each other. " + describeElectionTime(cluster)
 	case cluster.FailureTolerance == 0:
-		finding.Do = "One more node failure will interrupt sales."
+		f.Do = "One more node failure will interrupt sales."
 	default:
-		finding.Do = fmt.Sprintf("Additional node failures that can be tolerated: %d.", cluster.FailureTolerance)
+		f.Do = fmt.Sprintf("Additional node failures that can be tolerated: %d.", cluster.FailureTolerance)
 	}
-	if finding.Command == startNodeCommand {
-		finding.Do += " If a node is reported down but is running, check its network."
+	if f.Command == startNodeCommand {
+		f.Do += " If a node is reported down but is running, check its network."
 	}
 }
 
@@ -196,15 +199,15 @@ func nodesBlockingElection(leaderless []*api.Shard) []string {
 
 // downNodesAndNewFinding returns the nodes that do not respond, and a new finding that is dated to the earliest of
 // their failures.
-func downNodesAndNewFinding(cluster *api.Cluster) (down []string, finding *api.Trouble) {
-	finding = new(api.Trouble)
+func downNodesAndNewFinding(cluster *api.Cluster) (down []string, f *finding) {
+	f = new(finding)
 	for i := range cluster.Nodes {
 		if n := &cluster.Nodes[i]; !n.Alive {
 			down = append(down, n.ID)
-			finding.Since = earlierKnownTime(finding.Since, n.Seen)
+			f.Since = earlierKnownTime(f.Since, n.Seen)
 		}
 	}
-	return down, finding
+	return down, f
 }
 
 // leaderlessShards returns the shards without a leader. It omits inactive shards without a quorum, which are no outage.
@@ -217,8 +220,8 @@ func leaderlessShards(cluster *api.Cluster) (leaderless []*api.Shard) {
 	return leaderless
 }
 
-// describeOutage names the nodes that are down and the shards without a leader. It omits the shards if nodes are
-// down and no shard has a leader.
+// describeOutage names the nodes and zones that are down, and the shards without a leader. It omits the shards if
+// nodes are down and no shard has a leader.
 func describeOutage(cluster *api.Cluster, down []string, leaderless []*api.Shard) string {
 	var clauses []string
 	var names []string
@@ -235,6 +238,9 @@ func describeOutage(cluster *api.Cluster, down []string, leaderless []*api.Shard
 		clauses = append(clauses, "node "+names[0]+" is down")
 	} else if len(names) > 1 {
 		clauses = append(clauses, "nodes "+JoinWithAnd(names)+" are down")
+	}
+	if zones := silentZones(cluster); zones != nil {
+		clauses = append(clauses, "no node in "+zoneList(zones)+" responds")
 	}
 	anyHasLeader := slices.ContainsFunc(cluster.Shards, func(s api.Shard) bool { return s.Leader != nil })
 	if n := len(leaderless); n > 0 && (len(down) == 0 || anyHasLeader) {

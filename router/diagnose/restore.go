@@ -14,17 +14,17 @@ func IsRestoring(cluster *api.Cluster) bool {
 func isClosed(s api.Shard) bool { return s.Restoring }
 
 // restoreFindings reports the shards that a restore has closed as one problem.
-func restoreFindings(cluster *api.Cluster) []api.Trouble {
+func restoreFindings(cluster *api.Cluster) []finding {
 	if !IsRestoring(cluster) {
 		return nil
 	}
-	effect := "Some inactive shards are closed"
-	if slices.ContainsFunc(ActiveShards(cluster), isClosed) {
-		effect = "Sales are unavailable"
+	f := finding{
+		Check: checkNameShards, Severe: true, Command: "stockade restore FILE", Causes: api.SalesRestoring, Link: linkNone,
+		Condition: "a restore is in progress or was interrupted",
+		Do:        "If it was interrupted, run the restore again with the same backup.",
 	}
-	return []api.Trouble{{
-		Check: checkNameShards, Severe: true, Command: "stockade restore FILE",
-		What: effect + ": a restore is in progress or was interrupted.",
-		Do:   "If it was interrupted, run the restore again with the same backup.",
-	}}
+	if !slices.ContainsFunc(ActiveShards(cluster), isClosed) {
+		f.Condition = "some inactive shards are closed: " + f.Condition
+	}
+	return []finding{f}
 }

@@ -8,19 +8,21 @@ import (
 )
 
 // shardTimeFindings reports the shards whose time is behind the nodes' clocks, and those whose time is ahead.
-func shardTimeFindings(cluster *api.Cluster) (findings []api.Trouble) {
+func shardTimeFindings(cluster *api.Cluster) (findings []finding) {
 	if shards, lag := shardsWithTimeOffset(cluster, 1); len(shards) > 0 {
-		findings = append(findings, api.Trouble{
+		findings = append(findings, finding{
 			Check: checkNameShardTime, Command: "stockade cluster advance-time --dry-run", Runbook: "StockadeShardTimeLags",
-			What: fmt.Sprintf("Sales open and end late: the time of %s is up to %v behind the nodes' clocks.", api.ShardList(shards), lag),
-			Do:   "Check that the clocks are correct. Then preview the effects of advancing shard time, and repeat the command without --dry-run.",
+			Link:      linkNone,
+			Condition: fmt.Sprintf("sales open and end late: the time of %s is up to %v behind the nodes' clocks", api.ShardList(shards), lag),
+			Do:        "Check that the clocks are correct. Then preview the effects of advancing shard time, and repeat the command without --dry-run.",
 		})
 	}
 	if shards, lead := shardsWithTimeOffset(cluster, -1); len(shards) > 0 {
-		findings = append(findings, api.Trouble{
+		findings = append(findings, finding{
 			Check: checkNameShardTime, Command: "timedatectl",
-			What: fmt.Sprintf("Sales may open and end early: the time of %s is up to %v ahead of the nodes' clocks.", api.ShardList(shards), lead),
-			Do:   "Check time synchronization on the nodes. Shard time never moves back, so if the clocks are correct, allow for the difference when you schedule a sale.",
+			Link:      linkNone,
+			Condition: fmt.Sprintf("sales may open and end early: the time of %s is up to %v ahead of the nodes' clocks", api.ShardList(shards), lead),
+			Do:        "Check time synchronization on the nodes. Shard time never moves back, so if the clocks are correct, allow for the difference when you schedule a sale.",
 		})
 	}
 	return findings

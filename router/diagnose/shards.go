@@ -15,7 +15,7 @@ func IsInactiveWithoutQuorum(cluster *api.Cluster, s *api.Shard) bool {
 }
 
 // inactiveShardFindings reports inactive shards that lack a quorum although all nodes are up and have their files.
-func inactiveShardFindings(cluster *api.Cluster) []api.Trouble {
+func inactiveShardFindings(cluster *api.Cluster) []finding {
 	var shards []int
 	for i := range cluster.Shards {
 		if IsInactiveWithoutQuorum(cluster, &cluster.Shards[i]) {
@@ -25,10 +25,10 @@ func inactiveShardFindings(cluster *api.Cluster) []api.Trouble {
 	if len(shards) == 0 || len(nodesWithLostFiles(cluster)) > 0 {
 		return nil
 	}
-	return []api.Trouble{{
+	return []finding{{
 		Check: checkNameShards, Note: true, Command: "stockade cluster status",
-		What: fmt.Sprintf("Sales continue, but too many replicas of the inactive %s are lost to elect a leader.", api.ShardList(shards)),
-		Do:   "Only a split needs inactive shards. Before a split, take a backup and restore it into a new cluster.",
+		Condition: fmt.Sprintf("too many replicas of the inactive %s are lost to elect a leader", api.ShardList(shards)),
+		Do:        "Only a split needs inactive shards. Before a split, take a backup and restore it into a new cluster.",
 	}}
 }
 
@@ -40,27 +40,27 @@ func HasLostFailureTolerance(cluster *api.Cluster) bool {
 
 // failureToleranceFindings reports that one node failure would interrupt sales or lose events although all nodes are
 // up. If the cause is a slow disk or lost data files, another finding reports it instead.
-func failureToleranceFindings(cluster *api.Cluster) []api.Trouble {
+func failureToleranceFindings(cluster *api.Cluster) []finding {
 	hasKnownCause := len(nodesWithFsyncAbove(cluster, MaxFsync)) > 0 || len(nodesWithLostFiles(cluster)) > 0
 	if !HasLostFailureTolerance(cluster) || hasKnownCause {
 		return nil
 	}
-	finding := api.Trouble{
+	f := finding{
 		Check: checkNameShards, Command: "stockade cluster status", Runbook: "StockadeNoneMayFail",
-		What: "Sales continue, but any node failure would interrupt them: a shard has too few voting replicas that are up to date.",
-		Do:   "Do not restart any node until the replicas have caught up.",
+		Condition: "no node may fail: a shard has too few voting replicas that are up to date",
+		Do:        "Do not restart any node until the replicas have caught up.",
 	}
 	lacksVoters := func(s api.Shard) bool { return len(workingVoters(cluster, &s)) <= quorumSize(&s) }
 	lacksHistories := func(s api.Shard) bool { return completeHistories(cluster, &s) <= 1 }
 	if slices.ContainsFunc(cluster.Shards, lacksHistories) && !slices.ContainsFunc(cluster.Shards, lacksVoters) {
-		finding.What = "Sales continue, but the loss of a node could lose events: several replicas are still copying the event history."
-		finding.Do = "Do not replace any node until the copy has finished."
+		f.Condition = "the loss of a node could lose events: several replicas are still copying the event history"
+		f.Do = "Do not replace any node until the copy has finished."
 		if nodes := nodesWithShortenedHistory(cluster); len(nodes) > 0 {
-			finding.What = "Sales continue, but the loss of a node could lose events: low disk space has shortened the event history."
-			finding.Do = "Free up disk space on " + strings.Join(nodes, ", ") + ". Do not replace any node until the events are copied back."
+			f.Condition = "the loss of a node could lose events: low disk space has shortened the event history"
+			f.Do = "Free up disk space on " + strings.Join(nodes, ", ") + ". Do not replace any node until the events are copied back."
 		}
 	}
-	return []api.Trouble{finding}
+	return []finding{f}
 }
 
 // nodesWithShortenedHistory returns the sorted IDs of the nodes that have no room for their whole event history.
@@ -81,7 +81,7 @@ func Lag(committed, applied uint64) uint64 { return committed - min(applied, com
 
 // lagFindings reports the shards in which a node's replica is more than MaxReplicaLag entries behind. It skips
 // closed shards, whose new replicas receive nothing until the restore ends.
-func lagFindings(cluster *api.Cluster, node string) []api.Trouble {
+func lagFindings(cluster *api.Cluster, node string) []finding {
 	var behind []int
 	totalLag := uint64(0)
 	for i := range cluster.Shards {
@@ -96,15 +96,15 @@ func lagFindings(cluster *api.Cluster, node string) []api.Trouble {
 	if len(behind) == 0 {
 		return nil
 	}
-	return []api.Trouble{{
+	return []finding{{
 		Check: checkNameReplicas, Nodes: []string{node}, Command: "stockade doctor --data-dir /var/lib/stockade", Runbook: "StockadeFollowerBehind",
-		What: fmt.Sprintf("Sales continue, but node %s is too far behind to take over from another node: it has %d unapplied log entries in %s.", node, totalLag, api.ShardList(behind)),
-		Do:   "The node normally catches up automatically. If the lag grows, check its disk and network.",
+		Condition: fmt.Sprintf("node %s is too far behind to take over from another node: it has %d unapplied log entries in %s", node, totalLag, api.ShardList(behind)),
+		Do:        "The node normally catches up automatically. If the lag grows, check its disk and network.",
 	}}
 }
 
 // divergenceFindings reports replicas that have different state hashes after applying the same commands.
-func divergenceFindings(cluster *api.Cluster) (findings []api.Trouble) {
+func divergenceFindings(cluster *api.Cluster) (findings []finding) {
 	for i := range cluster.Shards {
 		s := &cluster.Shards[i]
 		first := make(map[uint64]*api.Replica) // The key is the number of applied commands.
@@ -120,13 +120,14 @@ func divergenceFindings(cluster *api.Cluster) (findings []api.Trouble) {
 			}
 			// Suggest replacing a follower, because clients have seen the leader's state.
 			suspect := r.Node
-			if s.Leader != nil && *s.Leader == suspect {
+			if isLeader(s, suspect) {
 				suspect = other.Node
 			}
-			findings = append(findings, api.Trouble{
+			findings = append(findings, finding{
 				Check: checkNameInvariants, Severe: true, Command: "stockade cluster replace " + suspect, Runbook: "StockadeInvariantViolated",
-				What: fmt.Sprintf("Responses may be incorrect: the replicas of shard %d on %s and %s have different states after applying the same commands.", s.Shard, other.Node, r.Node),
-				Do:   "The cause is a bug or disk corruption. Preserve both data directories, and replace the node that is not the shard's leader.",
+				Link:      linkNone,
+				Condition: fmt.Sprintf("responses may be incorrect: the replicas of shard %d on %s and %s have different states after applying the same commands", s.Shard, other.Node, r.Node),
+				Do:        "The cause is a bug or disk corruption. Preserve both data directories, and replace the node that is not the shard's leader.",
 			})
 		}
 	}

@@ -26,3 +26,6 @@ func JoinWithAnd(items []string) string {
 	}
 	return strings.Join(items[:last], ", ") + " and " + items[last]
 }
+
+// Capitalize starts a phrase of this package with a capital letter.
+func Capitalize(phrase string) string { return strings.ToUpper(phrase[:1]) + phrase[1:] }

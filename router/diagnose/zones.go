@@ -16,6 +16,9 @@ type Placement struct {
 
 // CurrentPlacement returns the placement in a cluster's status. To evaluate a plan, use PlannedPlacement.
 func CurrentPlacement(cluster *api.Cluster) Placement {
+	if unknownStateFinding(cluster) != nil {
+		return Placement{}
+	}
 	var hosts [][]string
 	failed := make(map[int][]string)
 	for i, s := range ActiveShards(cluster) {

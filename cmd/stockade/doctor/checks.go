@@ -71,7 +71,7 @@ func (o *observations) clusterChecks() []check {
 		{name: "versions", okMessage: "all nodes and routers run the same version", measure: measureStatus},
 		{name: "shards", run: checkShards},
 		{name: "replicas", run: checkReplicas, okMessage: "the replicas are caught up", measure: measureReplicas},
-		{name: "zones"},
+		{name: "zones", run: checkZones},
 		{name: "memory", okMessage: "the nodes have memory available for new reservations", measure: measureMemory},
 		{name: "disks", okMessage: o.summarizeDisks(), measure: measureDisk},
 		{name: "network", okMessage: o.summarizeRoundTrips(), measure: measureRoundTrip},

@@ -21,11 +21,6 @@ func checkPlacement(o *observations) []Finding {
 	return checkLeaderBalance(o)
 }
 
-// spreadCommand returns the command that plans the placement of the active shards again.
-func spreadCommand(cluster *api.Cluster) string {
-	return fmt.Sprint("stockade cluster split --to ", len(diagnose.ActiveShards(cluster)))
-}
-
 // checkSharedNodes reports active shards that would share fewer nodes after a new plan. It asks the planner, so that it
 // accepts what zones and pinned leaders require. It reports nothing while replicas are moving.
 func checkSharedNodes(cluster *api.Cluster) []Finding {
@@ -60,7 +55,7 @@ func checkSharedNodes(cluster *api.Cluster) []Finding {
 	const advice = "This reduces throughput under high load. When all nodes run this release, spread the replicas with this " +
 		"command, which activates no further shard"
 	finding := newFinding(levelWarning, advice, "active shards share nodes although other nodes have room: %s", strings.Join(descriptions, "; "))
-	return []Finding{finding.withRemedy("", spreadCommand(cluster))}
+	return []Finding{finding.withRemedy("", diagnose.SpreadCommand(cluster))}
 }
 
 // sameNodePairs returns the number of pairs of replicas that share a node.
@@ -101,5 +96,18 @@ func checkLeaderBalance(o *observations) []Finding {
 	const advice = "This reduces throughput under high load. If it persists, spread the leaders with this command, which " +
 		"activates no further shard. If leaders are pinned or nodes are drained, use stockade cluster handoff SHARD --to NODE instead"
 	finding := newFinding(levelWarning, advice, "shard leadership is unbalanced: %s", strings.Join(words, ", "))
-	return []Finding{finding.withRemedy("", spreadCommand(&o.cluster))}
+	return []Finding{finding.withRemedy("", diagnose.SpreadCommand(&o.cluster))}
+}
+
+// checkZones reports that the cluster survives the loss of a zone, or that it has no zones. Package diagnose reports
+// the other cases.
+func checkZones(o *observations) []Finding {
+	hasZones := slices.ContainsFunc(o.cluster.Nodes, func(n api.Node) bool { return n.Zone != "" })
+	switch survives := diagnose.CurrentPlacement(&o.cluster).ZoneTolerance().Survives; {
+	case survives == api.ZoneSurvivalYes:
+		return []Finding{newFinding(levelOK, "", "the cluster survives the loss of any one zone")}
+	case survives == api.ZoneSurvivalUnknown && !hasZones:
+		return []Finding{newFinding(levelOK, "", "no node has a zone, so it is unknown whether the cluster survives the loss of a zone")}
+	}
+	return nil
 }

@@ -41,3 +41,19 @@ func TestCheckPlacement(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctorReportsZones(t *testing.T) {
+	for zones, want := range map[[3]string]string{
+		{"x", "y", "z"}: "the cluster survives the loss of any one zone",
+		{"x", "x", "x"}: "All nodes are in zone x, so the cluster would not survive",
+		{}:              "no node has a zone",
+	} {
+		o := healthyObservations(t)
+		for i, zone := range zones {
+			o.cluster.Nodes[i].Zone = zone
+		}
+		if got := passedChecks(o)["zones"]; !strings.HasPrefix(got, want) {
+			t.Errorf("with the zones %q, the check reports %q, want %q", zones, got, want)
+		}
+	}
+}

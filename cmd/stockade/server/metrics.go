@@ -86,7 +86,7 @@ type clusterCollector struct {
 	readCluster     func(context.Context) (api.Cluster, error)
 	self            string // The ID of the local node. It is empty for a standalone router.
 
-	shardReachableDesc, failureToleranceDesc, shardInactiveDesc, nodeFaultDesc, poorLinkDesc, lostFilesDesc *prometheus.Desc
+	shardReachableDesc, failureToleranceDesc, zoneLossDesc, shardInactiveDesc, nodeFaultDesc, poorLinkDesc, lostFilesDesc *prometheus.Desc
 	// These metrics describe the local node.
 	nodeInfoDesc, roundTripDesc, fsyncLatencyDesc, slowDiskDesc *prometheus.Desc
 }
@@ -96,6 +96,7 @@ func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, 
 		reachableShards: h.reachableShards, readCluster: cluster, self: string(h.self),
 		shardReachableDesc:   prometheus.NewDesc("stockade_shard_reachable", "1 if this process can reach the shard's leader and can therefore serve requests for the shard, otherwise 0.", []string{"shard"}, nil),
 		failureToleranceDesc: prometheus.NewDesc("stockade_failure_tolerance", "Number of additional node failures that every shard can tolerate, as seen by this process. A node counts as failed if it has lost data files, or if its fsyncs take longer than 500 ms. Not exported for clusters of one or two nodes, which tolerate no failures. NaN if this process cannot read the status of the cluster.", nil, nil),
+		zoneLossDesc:         prometheus.NewDesc("stockade_survives_zone_loss", "Whether every active shard would keep its quorum if any one zone were lost now, as seen by this process. The series for the current `result` is 1, and the others are 0. Values of `result`: `yes`, `no` and `unknown` (a node has no zone, or this process cannot see the replicas).", []string{"result"}, nil),
 		shardInactiveDesc:    prometheus.NewDesc("stockade_shard_idle", "1 if the shard is inactive and serves no sales, otherwise 0.", []string{"shard"}, nil),
 		nodeFaultDesc:        prometheus.NewDesc("stockade_node_fault", "1 if the named node reported a fatal error and exited. The processes that are still running export this metric. Values of `kind`: `data` (corrupt or diverged data; clears when the node starts successfully), `disk_full` (no space left; clears when the node starts successfully) and `invariant` (failed consistency check; clears when you delete the node's fault.json).", []string{"node", "kind"}, nil),
 		poorLinkDesc:         prometheus.NewDesc("stockade_node_poor_link", "1 if the network link of the named node has recently lost packets or gone down repeatedly, otherwise 0. Such a node avoids leading shards. Every process exports this metric, because the named node may be hard to reach.", []string{"node"}, nil),
@@ -111,6 +112,7 @@ func newClusterCollector(h *health, cluster func(context.Context) (api.Cluster, 
 func (c *clusterCollector) Describe(ch chan<- *prometheus.Desc) {
 	ch <- c.shardReachableDesc
 	ch <- c.failureToleranceDesc
+	ch <- c.zoneLossDesc
 	ch <- c.shardInactiveDesc
 	ch <- c.nodeFaultDesc
 	ch <- c.poorLinkDesc
@@ -141,6 +143,9 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	for i := range cluster.Shards {
 		flag(c.shardInactiveDesc, cluster.Shards[i].Idle, strconv.Itoa(i))
+	}
+	for _, result := range []api.ZoneSurvival{api.ZoneSurvivalYes, api.ZoneSurvivalNo, api.ZoneSurvivalUnknown} {
+		flag(c.zoneLossDesc, cluster.SurvivesZoneLoss == result, string(result))
 	}
 	for _, n := range cluster.Nodes {
 		flag(c.nodeFaultDesc, n.Fault != nil && n.Fault.Data && !n.Fault.DiskFull, n.ID, "data")

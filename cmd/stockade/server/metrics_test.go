@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"math"
+	"strings"
 	"testing"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/prometheus/common/expfmt"
 
 	"stockade/router/api"
 )
@@ -19,5 +21,21 @@ func TestUnreadableClusterStatusIsVisible(t *testing.T) {
 	collector.reachableShards = func(context.Context) []bool { return nil }
 	if got := testutil.ToFloat64(collector); !math.IsNaN(got) {
 		t.Errorf("the failure tolerance is %v, want NaN", got)
+	}
+}
+
+func TestZoneMetric(t *testing.T) {
+	collector := newClusterCollector(new(health), func(context.Context) (api.Cluster, error) {
+		return api.Cluster{SurvivesZoneLoss: api.ZoneSurvivalNo}, nil
+	})
+	collector.reachableShards = func(context.Context) []bool { return nil }
+	page, err := testutil.CollectAndFormat(collector, expfmt.TypeTextPlain, "stockade_survives_zone_loss")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{`{result="yes"} 0`, `{result="no"} 1`, `{result="unknown"} 0`} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the metrics are %q, want %q in them", page, want)
+		}
 	}
 }

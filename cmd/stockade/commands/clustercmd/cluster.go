@@ -339,7 +339,9 @@ func showCluster(w io.Writer, c *api.Cluster) {
 	showNodeTable(w, c)
 	showRouterTable(w, c.Routers)
 	showShardTable(w, c)
-	fmt.Fprintf(w, "\nNode failures that the cluster can tolerate: %d\n", c.FailureTolerance)
+	fmt.Fprintf(w, "\nEffect on buyers: %s\n", diagnose.EffectOnSales(c).Phrase())
+	fmt.Fprintf(w, "Node failures that the cluster can tolerate: %d\n", c.FailureTolerance)
+	fmt.Fprintf(w, "Survives the loss of a zone: %s\n", diagnose.CurrentPlacement(c).ZoneTolerance().Survives)
 	fmt.Fprintf(w, "Cluster ID: %s\n", c.ClusterID)
 	fmt.Fprintf(w, "Format version: %d\n", c.Format)
 	if c.ReturnsForSeconds > 0 {
