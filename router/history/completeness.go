@@ -31,12 +31,24 @@ type nodeStatus struct {
 // readStatus returns the periods that the rows in a transaction cover. The flush must precede the transaction.
 func readStatus(tx *bbolt.Tx, flush *flushState) *nodeStatus {
 	status := &nodeStatus{Covered: make(map[string][]Period), IsBusy: flush.isBusy}
-	deletedBefore := int64(getStateNumber(tx, deletedBeforeKey))
 	for shard, progress := range flush.progress {
-		covered := append(progress.coveredAt(time.Now()), readInheritedPeriods(tx, shard)...)
-		status.Covered[shard] = clipBefore(unite(covered), deletedBefore)
+		status.Covered[shard] = readCovered(tx, shard, progress, progress.isCurrent(time.Now()))
 	}
 	return status
+}
+
+// readCovered returns the periods of a shard that the node has counted or inherited. If isCurrent is set, the last
+// counted period has no end.
+func readCovered(tx *bbolt.Tx, shard string, progress *shardProgress, isCurrent bool) []Period {
+	counted := slices.Clone(progress.Covered)
+	if isCurrent {
+		counted[len(counted)-1].To = endOfTime
+	}
+	inherited := readInheritedPeriods(tx, shard)
+	if len(inherited) > 0 && counted[0].From == progress.JoinedAt { // The earlier response counts have been copied.
+		counted[0].From = min(counted[0].From, inherited[len(inherited)-1].From)
+	}
+	return clipBefore(unite(append(counted, inherited...)), int64(getStateNumber(tx, deletedBeforeKey)))
 }
 
 // fetchFunc queries all nodes for the rows of a period. It also lists the nodes that did not respond.

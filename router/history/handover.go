@@ -29,15 +29,15 @@ const (
 
 var (
 	errNodeIsLeaving    = errors.New("the node is being removed")
-	errReceiverIsDown   = errors.New("the node is not connected")
+	errPeerIsDown       = errors.New("the node is not connected")
 	errReceiverIsBehind = errors.New("the node has not counted all events yet")
-	errReceiverIsOld    = errors.New("the node runs an older version")
+	errPeerIsOld        = errors.New("the node runs an older version")
 )
 
-// handoverPage is a part of the store of a leaving node. Storing a page is idempotent.
+// handoverPage is a part of the store of another node. Storing a page is idempotent.
 type handoverPage struct {
 	Batch *Batch `json:"batch"`
-	// Counted is how far the sender has counted the events of each shard whose rows the receiver gets.
+	// Counted is how far the sender has counted the events of each shard that has rows or periods in the page.
 	Counted map[string]events.Position `json:"counted,omitempty"`
 	// Covered follows the last page of rows. It has the periods that the sender covers, by shard.
 	Covered map[string][]Period `json:"covered,omitempty"`
@@ -82,22 +82,26 @@ func (r *Recorder) isHandoverDue() bool {
 
 // share is the part of the store that one receiver gets.
 type share struct {
-	// shards are the sources whose unit counts the receiver gets, because it has their replicas.
-	shards []string
-	// hasRequests means that the receiver gets the response counts, the audit records and the token uses.
-	hasRequests bool
+	// Shards are the sources whose unit counts the receiver gets, because it has their replicas.
+	Shards []string `json:"shards,omitempty"`
+	// HasRequests means that the receiver gets the response counts, the audit records and the token uses.
+	HasRequests bool `json:"requests,omitempty"`
+}
+
+func (s share) equals(other share) bool {
+	return s.HasRequests == other.HasRequests && slices.Equal(s.Shards, other.Shards)
 }
 
 // planShares divides the store among the remaining nodes.
 func (r *Recorder) planShares(nodes map[shardrpc.NodeID]shardrpc.Node) map[shardrpc.NodeID]share {
 	shares := make(map[shardrpc.NodeID]share)
 	for _, id := range r.placeOnRemainingNodes(nodes).targets {
-		shares[id] = share{hasRequests: true}
+		shares[id] = share{HasRequests: true}
 	}
 	for shard, hosts := range r.cfg.Cluster().ActiveShardHosts {
 		for _, host := range hosts {
 			s := shares[shardrpc.NodeID(host)]
-			s.shards = append(s.shards, strconv.Itoa(shard))
+			s.Shards = append(s.Shards, strconv.Itoa(shard))
 			shares[shardrpc.NodeID(host)] = s
 		}
 	}
@@ -114,7 +118,7 @@ type delivery struct {
 }
 
 func (d *delivery) isFor(s share) bool {
-	return d != nil && d.hasRequests == s.hasRequests && slices.Equal(d.shards, s.shards)
+	return d != nil && d.equals(s)
 }
 
 // handOver sends the store to the remaining nodes. It returns when all of them have their share, or when ctx ends. It
@@ -181,7 +185,7 @@ func (r *Recorder) logFailedDelivery(to shardrpc.NodeID, d *delivery, err error)
 // deliverPage sends the next page of a delivery, and moves its cursor.
 func (r *Recorder) deliverPage(ctx context.Context, to shardrpc.Node, d *delivery) error {
 	if to == nil || !isConnected(to) {
-		return errReceiverIsDown
+		return errPeerIsDown
 	}
 	ctx, cancel := context.WithTimeout(ctx, handoverPageTimeout)
 	defer cancel()
@@ -195,7 +199,7 @@ func (r *Recorder) deliverPage(ctx context.Context, to shardrpc.Node, d *deliver
 		return err
 	case receipt == nil:
 		d.cursor = endOfPages
-		return errReceiverIsOld
+		return errPeerIsOld
 	case receipt.EntriesBehind > 0:
 		if receipt.EntriesBehind < d.entriesBehind {
 			d.entriesBehind = receipt.EntriesBehind

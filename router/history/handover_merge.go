@@ -14,7 +14,7 @@ import (
 	"stockade/raftfsm/events"
 )
 
-// receivePage merges a page from a leaving node into the store.
+// receivePage merges a page from another node into the store.
 func (s *Store) receivePage(ctx context.Context, page *handoverPage) (*handoverReceipt, error) {
 	if s.hasStartedHandover() {
 		return nil, errNodeIsLeaving
@@ -29,7 +29,10 @@ func (s *Store) receivePage(ctx context.Context, page *handoverPage) (*handoverR
 	if behind := s.entriesBehind(page.Counted); behind > 0 {
 		return &handoverReceipt{EntriesBehind: behind}, nil
 	}
-	if err := s.flushBuffer(); err != nil {
+	s.receiveMu.Lock() // This waits for the batches that have arrived.
+	err := s.flushBuffer()
+	s.receiveMu.Unlock()
+	if err != nil {
 		return nil, err
 	}
 	return new(handoverReceipt), s.update(func(tx *bbolt.Tx) error {
@@ -153,7 +156,7 @@ func putMissingAuditRecords(tx *bbolt.Tx, records []AuditRecord) error {
 	}))
 }
 
-// inheritedPeriodsKey returns the key in stateBucket of the periods that removed nodes covered for a shard.
+// inheritedPeriodsKey returns the key in stateBucket of the periods that were copied with the rows of a shard.
 func inheritedPeriodsKey(shard string) []byte { return []byte("inherited " + shard) }
 
 func readInheritedPeriods(tx *bbolt.Tx, shard string) (periods []Period) {

@@ -24,7 +24,7 @@ const (
 	rowsPerPageSeries = 60
 )
 
-// pageKind says what a page contains. The pages of a share are sent in this order.
+// pageKind says what a page contains. The pages of a share are sent in this order. Nodes send these numbers to each other.
 type pageKind int
 
 const (
@@ -39,29 +39,29 @@ const (
 // pageCursor is the position of a page in a share. The zero value is the first page. A cursor stays valid while the
 // store compacts or deletes data.
 type pageCursor struct {
-	kind  pageKind
-	hour  int64  // The start of the hour in which rows or SKU lists continue.
-	after string // The last SKU or key of the previous page.
+	Kind  pageKind `json:"kind"`
+	Hour  int64    `json:"hour,omitempty"`  // The start of the hour in which rows or SKU lists continue.
+	After []byte   `json:"after,omitempty"` // The last SKU or key of the previous page.
 }
 
-var endOfPages = pageCursor{kind: noMorePages}
+var endOfPages = pageCursor{Kind: noMorePages}
 
-func (c pageCursor) isAtEnd() bool { return c == endOfPages }
+func (c pageCursor) isAtEnd() bool { return c.Kind >= noMorePages }
 
-func (c pageCursor) nextKind() pageCursor { return pageCursor{kind: c.kind + 1} }
+func (c pageCursor) nextKind() pageCursor { return pageCursor{Kind: c.Kind + 1} }
 
 func (c pageCursor) nextHour() pageCursor {
-	return pageCursor{kind: c.kind, hour: c.hour + secondsPerHour}
+	return pageCursor{Kind: c.Kind, Hour: c.Hour + secondsPerHour}
 }
 
 // skipEmptyHours moves the cursor to the next hour that has a bucket of the given kinds. It returns false if there is none.
 func (c *pageCursor) skipEmptyHours(tx *bbolt.Tx, kinds ...byte) bool {
 	first := int64(endOfTime)
-	for _, name := range listHourBuckets(tx, kinds, c.hour, endOfTime) {
+	for _, name := range listHourBuckets(tx, kinds, c.Hour, endOfTime) {
 		first = min(first, hourStart(name).Unix())
 	}
-	if first != c.hour {
-		*c = pageCursor{kind: c.kind, hour: first}
+	if first != c.Hour {
+		*c = pageCursor{Kind: c.Kind, Hour: first}
 	}
 	return first != endOfTime
 }
@@ -69,59 +69,82 @@ func (c *pageCursor) skipEmptyHours(tx *bbolt.Tx, kinds ...byte) bool {
 // includesSource reports whether the rows of a source belong to the share.
 func (s share) includesSource(source string, activeShards int) bool {
 	if shard, err := strconv.Atoi(source); err == nil && shard < activeShards {
-		return slices.Contains(s.shards, source)
+		return slices.Contains(s.Shards, source)
 	}
-	return s.hasRequests
+	return s.HasRequests
 }
 
 // readPage returns a page of a share, which may be empty, and the position of the next page.
 func (r *Recorder) readPage(ctx context.Context, s share, at pageCursor) (page handoverPage, next pageCursor, err error) {
 	store := r.cfg.Store
-	flush := r.lastFlush.Load()
-	page = handoverPage{Batch: new(Batch), Counted: make(map[string]events.Position)}
-	for _, shard := range s.shards {
-		page.Counted[shard] = flush.progress[shard].Next
-	}
+	page = handoverPage{Batch: new(Batch)}
 	next = at.nextKind()
 	switch {
-	case at.kind == rowPages:
+	case at.Kind == rowPages:
 		activeShards := r.cfg.Cluster().ActiveShards
+		isWanted := func(source string) bool { return s.includesSource(source, activeShards) }
 		err = store.view(func(tx *bbolt.Tx) (err error) {
-			page.Batch.Series, next, err = readRowPage(ctx, tx, at)
+			page.Batch.Series, next, err = readRowPage(ctx, tx, at, isWanted)
+			page.readCounted(tx, s.Shards)
 			return err
 		})
-		page.Batch.Series = slices.DeleteFunc(page.Batch.Series, func(series Series) bool {
-			return !s.includesSource(series.Source, activeShards)
-		})
-	case at.kind == coveragePage:
+	case at.Kind == coveragePage:
+		flush := r.lastFlush.Load()
 		err = store.view(func(tx *bbolt.Tx) error {
-			page.Covered = readStatus(tx, flush).Covered
+			page.Covered = readCountedPeriods(tx, flush, s.Shards)
+			page.readCounted(tx, s.Shards)
 			return nil
 		})
-		maps.DeleteFunc(page.Covered, func(shard string, _ []Period) bool { return !slices.Contains(s.shards, shard) })
-	case !s.hasRequests:
+	case !s.HasRequests:
 		next = endOfPages
-	case at.kind == tokenUsePage:
+	case at.Kind == tokenUsePage:
 		page.Batch.TokenUses, err = store.readTokenUses()
-	case at.kind == skuListPages:
+	case at.Kind == skuListPages:
 		err = store.view(func(tx *bbolt.Tx) error {
 			page.Batch.SKUListParts, next = readSKUListPage(tx, at)
 			return nil
 		})
-	case at.kind == auditRecordPages:
+	case at.Kind == auditRecordPages:
 		page.Batch.AuditRecords, next, err = r.readAuditRecordPage(ctx, at)
 	}
 	return page, next, err
 }
 
-// readRowPage returns the rows of the next SKUs in one hour.
-func readRowPage(ctx context.Context, tx *bbolt.Tx, at pageCursor) (all []Series, next pageCursor, err error) {
+// readCounted sets Counted. It must run in the transaction that has read the page. Otherwise, a flush could add rows
+// beyond the position, and the receiver would count their events again.
+func (p *handoverPage) readCounted(tx *bbolt.Tx, shards []string) {
+	p.Counted = make(map[string]events.Position)
+	for _, shard := range shards {
+		hasRows := slices.ContainsFunc(p.Batch.Series, func(series Series) bool { return series.Source == shard })
+		if hasRows || len(p.Covered[shard]) > 0 {
+			p.Counted[shard] = readProgress(tx, shard).Next
+		}
+	}
+}
+
+// readCountedPeriods returns the periods that the node covers, by shard. They end with what the node has counted, because
+// a page does not grow with the shard's events.
+func readCountedPeriods(tx *bbolt.Tx, flush *flushState, shards []string) map[string][]Period {
+	byShard := make(map[string][]Period)
+	for _, shard := range shards {
+		if progress := flush.progress[shard]; progress != nil {
+			if covered := readCovered(tx, shard, progress, false); len(covered) > 0 {
+				byShard[shard] = covered
+			}
+		}
+	}
+	return byShard
+}
+
+// readRowPage returns the rows of the next SKUs in one hour, from the wanted sources.
+func readRowPage(ctx context.Context, tx *bbolt.Tx, at pageCursor, isWanted func(source string) bool) (all []Series, next pageCursor, err error) {
 	if !at.skipEmptyHours(tx, kindMinuteRows, kindSecondRows) {
 		return nil, at.nextKind(), nil
 	}
-	rows := newScanner(tx, &RowQuery{From: at.hour, To: at.hour + secondsPerHour})
+	rows := newScanner(tx, &RowQuery{From: at.Hour, To: at.Hour + secondsPerHour})
+	rows.isWanted = isWanted
 	for rows.rowsRead < rowsPerPage {
-		sku := rows.skuAfter(at.after)
+		sku := rows.skuAfter(string(at.After))
 		if sku == "" {
 			return all, at.nextHour(), nil
 		}
@@ -132,7 +155,7 @@ func readRowPage(ctx context.Context, tx *bbolt.Tx, at pageCursor) (all []Series
 		for _, source := range slices.Sorted(maps.Keys(bySource)) {
 			all = append(all, splitSeries(Key{sku, source}, bySource[source])...)
 		}
-		at.after = sku
+		at.After = []byte(sku)
 	}
 	return all, at, nil
 }
@@ -154,8 +177,8 @@ func readSKUListPage(tx *bbolt.Tx, at pageCursor) (parts []SKUListPart, next pag
 	if !at.skipEmptyHours(tx, kindSKULists) {
 		return nil, at.nextKind()
 	}
-	c := tx.Bucket(hourBucketName(kindSKULists, at.hour)).Cursor()
-	for key, data := c.Seek([]byte(at.after + "\x00")); key != nil; key, data = c.Next() {
+	c := tx.Bucket(hourBucketName(kindSKULists, at.Hour)).Cursor()
+	for key, data := c.Seek(slices.Concat(at.After, []byte{0})); key != nil; key, data = c.Next() {
 		if len(parts) == skuListPartsPerPage {
 			return parts, at
 		}
@@ -163,7 +186,7 @@ func readSKUListPage(tx *bbolt.Tx, at pageCursor) (parts []SKUListPart, next pag
 		parts = append(parts, SKUListPart{
 			At: int64(binary.BigEndian.Uint64(key)), RecordID: string(recordID), From: string(from), Data: bytes.Clone(data),
 		})
-		at.after = string(key)
+		at.After = bytes.Clone(key)
 	}
 	return parts, at.nextHour()
 }
@@ -171,8 +194,8 @@ func readSKUListPage(tx *bbolt.Tx, at pageCursor) (parts []SKUListPart, next pag
 // readAuditRecordPage returns the next older audit records. It reads them from all connected nodes, because this node
 // may have been down while a buyer was erased.
 func (r *Recorder) readAuditRecordPage(ctx context.Context, at pageCursor) (records []AuditRecord, next pageCursor, err error) {
-	query := AuditQuery{Before: AuditCursor(at.after), Limit: auditRecordsPerPage}
-	if at.after == "" {
+	query := AuditQuery{Before: at.After, Limit: auditRecordsPerPage}
+	if len(at.After) == 0 {
 		query.Before = AuditCursorAt(endOfTime * 1000)
 	}
 	connected := maps.Clone(r.cfg.Nodes())
@@ -185,6 +208,6 @@ func (r *Recorder) readAuditRecordPage(ctx context.Context, at pageCursor) (reco
 	if len(records) < query.Limit {
 		return records, at.nextKind(), nil
 	}
-	at.after = string(records[len(records)-1].Cursor())
+	at.After = records[len(records)-1].Cursor()
 	return records, at, nil
 }

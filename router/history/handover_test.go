@@ -67,6 +67,7 @@ func newShrinkingCluster(t *testing.T) *shrinkingCluster {
 		go r.Run(t.Context().Done())
 		t.Cleanup(r.Wait)
 	}
+	time.Sleep(pullPlanInterval) // The nodes pull each other's empty stores.
 	return c
 }
 
@@ -254,6 +255,7 @@ func recordOfAnn() *Batch {
 func expectErasedRecord(t *testing.T, s *Store) {
 	t.Helper()
 	records, err := s.ReadAuditLog(t.Context(), &AuditQuery{Before: AuditCursorAt(time.Now().UnixMilli() + 1), Limit: 9})
+	records = slices.DeleteFunc(records, func(record AuditRecord) bool { return record.Op != "reset" }) // Nodes have reconnected.
 	if err != nil || len(records) != 1 || len(records[0].Target) > 0 {
 		t.Errorf("the store has the records %+v (error %v), want one without a buyer", records, err)
 	}

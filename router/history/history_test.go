@@ -162,7 +162,7 @@ func TestLargeBatchIsSentInParts(t *testing.T) {
 	r := NewRecorder(Config{ProcessName: "n1", Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
 	r.sendBatch(m)
 	for _, one := range m.Series {
-		if rows, _ := r.mergedRows(t.Context(), RowQuery{SKU: one.SKU, To: 2}); len(rows["n1"]) != 1 {
+		if rows, _ := r.mergedRows(t.Context(), RowQuery{SKU: one.SKU, To: 2}); len(rows) != 1 || len(rows[r.placeOnRemainingNodes(nodes).source]) != 1 {
 			t.Fatalf("got for %s the rows %v, want one row from n1", one.SKU, rows)
 		}
 	}

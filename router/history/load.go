@@ -1,6 +1,7 @@
 package history
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"time"
@@ -51,5 +52,7 @@ func (s *Store) FinishLoad(covered Period, shardCount int) error {
 	for shard := range shardCount {
 		progress[strconv.Itoa(shard)] = &shardProgress{Next: events.Position{Index: 1}, Covered: []Period{covered}}
 	}
-	return s.WriteBatch(new(Batch), progress)
+	return s.update(func(tx *bbolt.Tx) error {
+		return errors.Join(putProgress(tx, progress), putState(tx, pullPlanKey, nil)) // The store needs no copy.
+	})
 }

@@ -53,6 +53,17 @@ func unite(periods []Period) (union []Period) {
 	return union
 }
 
+// intersectAll returns the times that are in both lists of periods.
+func intersectAll(some, others []Period) []Period {
+	var common []Period
+	for _, p := range some {
+		for _, other := range others {
+			common = append(common, p.intersect(other))
+		}
+	}
+	return unite(common)
+}
+
 // clipBefore returns the parts of the periods from the time start on.
 func clipBefore(periods []Period, start int64) (clipped []Period) {
 	for _, p := range periods {

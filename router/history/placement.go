@@ -21,7 +21,7 @@ type placement struct {
 	//
 	// Readers add up the rows of different sources, and choose the most complete copy within one source. If two sets
 	// of nodes stored different parts of a minute under one source, readers would drop one part. The source therefore
-	// identifies the targets as well as the process.
+	// identifies the targets as well as the process. A replacement counts as another target.
 	source string
 	// targets receive the rows.
 	targets []shardrpc.NodeID
@@ -35,10 +35,10 @@ type placement struct {
 // possible.
 //
 // A node is always its own first target, so its response to a report includes the rows that it has just flushed.
-func placeResponseCounts(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones map[shardrpc.NodeID]string) placement {
+func placeResponseCounts(self string, nodes map[shardrpc.NodeID]shardrpc.Node, zones, incarnations map[shardrpc.NodeID]string) placement {
 	ids := slices.Sorted(maps.Keys(nodes))
 	if len(ids) <= responseCountCopies {
-		return placement{source: self, targets: ids}
+		return placement{source: self + "@" + nodeSetFingerprint(ids, incarnations), targets: ids}
 	}
 	var connected, disconnected []shardrpc.NodeID
 	for _, id := range nodeRingFrom(self, ids, zones) {
@@ -51,7 +51,7 @@ func placeResponseCounts(self string, nodes map[shardrpc.NodeID]shardrpc.Node, z
 	connected = distinctZonesFirst(connected, zones)
 	targets := slices.Concat(connected, disconnected)[:responseCountCopies]
 	return placement{
-		source:  self + "@" + nodeSetFingerprint(targets),
+		source:  self + "@" + nodeSetFingerprint(targets, incarnations),
 		targets: targets,
 		spares:  connected[min(responseCountCopies, len(connected)):],
 	}
@@ -91,18 +91,24 @@ func rankInZone(ids []shardrpc.NodeID, zones map[shardrpc.NodeID]string) map[sha
 }
 
 // isConnected reports whether this process has a connection to the node. The local node needs none.
-func isConnected(node shardrpc.Node) bool {
-	remote, ok := node.(interface{ DisconnectedSince() time.Time })
-	return !ok || remote.DisconnectedSince().IsZero()
+func isConnected(node shardrpc.Node) bool { return disconnectedSince(node).IsZero() }
+
+// disconnectedSince returns the zero time if the node is connected.
+func disconnectedSince(node shardrpc.Node) time.Time {
+	if remote, ok := node.(interface{ DisconnectedSince() time.Time }); ok {
+		return remote.DisconnectedSince()
+	}
+	return time.Time{}
 }
 
 // nodeSetFingerprint returns a short name for a set of nodes. It is short because it is part of every key in the
 // database.
-func nodeSetFingerprint(ids []shardrpc.NodeID) string {
+func nodeSetFingerprint(ids []shardrpc.NodeID, incarnations map[shardrpc.NodeID]string) string {
 	var names []byte
 	for _, id := range slices.Sorted(slices.Values(ids)) {
 		names = append(names, id...)
 		names = append(names, 0)
+		names = append(names, incarnations[id]...)
 	}
 	return strconv.FormatUint(uint64(hashOf(string(names))), 36)
 }

@@ -3,7 +3,6 @@ package history
 import (
 	"encoding/json"
 	"errors"
-	"slices"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -30,6 +29,8 @@ type shardProgress struct {
 	Covered []Period `json:"covered"`
 	// Interrupted means that events were missed after the last period, so that the period cannot grow.
 	Interrupted bool `json:"interrupted,omitempty"`
+	// JoinedAt is the start of the first period, if the node has also counted all earlier events.
+	JoinedAt int64 `json:"joined,omitempty"`
 
 	createdAt  int64     // When the node started without saved progress. It is 0 after the first unit change.
 	caughtUpAt time.Time // When the replica last had no further events.
@@ -52,6 +53,7 @@ func (p *shardProgress) noteUnitChange(at int64) {
 	if at < p.createdAt-secondsPerMinute {
 		// The node has joined a running cluster. The log has the earlier unit counts, but not the response counts.
 		p.Covered[0].From = p.createdAt
+		p.JoinedAt = p.createdAt
 	}
 	p.createdAt = 0
 	p.quietSince = time.Time{}
@@ -87,17 +89,11 @@ func (p *shardProgress) noteBehind() {
 
 // skipTo records that the events before a position will never be counted.
 func (p *shardProgress) skipTo(next events.Position) {
-	*p = shardProgress{Next: next, Covered: p.Covered, Interrupted: true}
+	*p = shardProgress{Next: next, Covered: p.Covered, Interrupted: true, JoinedAt: p.JoinedAt}
 }
 
-// coveredAt returns the covered periods. The last one has no end if the node is keeping up with the shard.
-func (p *shardProgress) coveredAt(now time.Time) []Period {
-	covered := slices.Clone(p.Covered)
-	if now.Sub(p.caughtUpAt) < currentFor {
-		covered[len(covered)-1].To = endOfTime
-	}
-	return unite(covered)
-}
+// isCurrent reports whether the node is keeping up with the shard, and therefore covers the present.
+func (p *shardProgress) isCurrent(now time.Time) bool { return now.Sub(p.caughtUpAt) < currentFor }
 
 // progressKey returns the key of a shard's progress in stateBucket. All releases also store the log index alone, under
 // the shard's number.
@@ -113,22 +109,33 @@ func putProgress(tx *bbolt.Tx, byShard map[string]*shardProgress) (err error) {
 
 // readProgress returns the saved progress of a shard. If there is none, counting starts at the shard's first log entry.
 func (s *Store) readProgress(shard string) *shardProgress {
-	p := &shardProgress{Next: events.Position{Index: 1}, Covered: []Period{{}}}
+	p := initialProgress()
 	_ = s.view(func(tx *bbolt.Tx) error { // After an error, the file is empty.
-		index := getStateNumber(tx, []byte(shard))
-		if index == 0 {
-			p.createdAt = time.Now().Unix()
-			return nil
-		}
-		var saved shardProgress
-		isValid := json.Unmarshal(getState(tx, progressKey(shard)), &saved) == nil && len(saved.Covered) > 0
-		if isValid {
-			p = &saved
-		}
-		if !isValid || saved.Next.Index != index {
-			p.adoptLegacyRows(tx, index)
-		}
+		p = readProgress(tx, shard)
 		return nil
 	})
+	return p
+}
+
+func initialProgress() *shardProgress {
+	return &shardProgress{Next: events.Position{Index: 1}, Covered: []Period{{}}}
+}
+
+// readProgress implements Store.readProgress in a transaction.
+func readProgress(tx *bbolt.Tx, shard string) *shardProgress {
+	p := initialProgress()
+	index := getStateNumber(tx, []byte(shard))
+	if index == 0 {
+		p.createdAt = time.Now().Unix()
+		return p
+	}
+	var saved shardProgress
+	isValid := json.Unmarshal(getState(tx, progressKey(shard)), &saved) == nil && len(saved.Covered) > 0
+	if isValid {
+		p = &saved
+	}
+	if !isValid || saved.Next.Index != index {
+		p.adoptLegacyRows(tx, index)
+	}
 	return p
 }

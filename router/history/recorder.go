@@ -99,8 +99,9 @@ type Cluster struct {
 	AnchorShards     int   // The number of shards for allocator.AnchorShard.
 	RestoredBackupAt int64 // The Unix time of the backup that was restored, or 0.
 
-	ActiveShardHosts [][]string        // The nodes that should have the replicas of each active shard.
-	LeavingNodes     []shardrpc.NodeID // The nodes that are being removed.
+	ActiveShardHosts [][]string                 // The nodes that should have the replicas of each active shard.
+	LeavingNodes     []shardrpc.NodeID          // The nodes that are being removed.
+	Incarnations     map[shardrpc.NodeID]string // A node that is replaced gets another incarnation.
 }
 
 func (cfg Config) withDefaults() Config {
@@ -211,13 +212,17 @@ func (r *Recorder) AddAuditRecord(record AuditRecord, changes ...SKUChange) {
 }
 
 // Run polls the local shards every second and flushes the counts periodically. When stop is closed, it polls and
-// flushes once more, and returns. If the node is being removed, Run hands over the store.
+// flushes once more, and returns. Run also pulls the history that the node lacks, and hands over the store if the node
+// is being removed.
 func (r *Recorder) Run(stop <-chan struct{}) {
 	defer close(r.done)
-	var handover sync.WaitGroup
-	defer handover.Wait()
-	handoverCtx, stopHandover := context.WithCancel(context.Background())
-	defer stopHandover()
+	var transfers sync.WaitGroup
+	defer transfers.Wait()
+	transferCtx, stopTransfers := context.WithCancel(context.Background())
+	defer stopTransfers()
+	if r.cfg.Store != nil {
+		transfers.Go(func() { r.pullFromPeers(transferCtx) })
+	}
 	hasStartedHandover := false
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -254,7 +259,7 @@ func (r *Recorder) Run(stop <-chan struct{}) {
 		}
 		if isHandoverDue && !hasStartedHandover {
 			hasStartedHandover = true
-			handover.Go(func() { r.handOver(handoverCtx) })
+			transfers.Go(func() { r.handOver(transferCtx) })
 		}
 		if flushed != nil {
 			close(flushed)

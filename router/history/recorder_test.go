@@ -108,7 +108,8 @@ func TestQueryIncludesUnflushedCounts(t *testing.T) {
 		defer close(stop)
 		r.CountResponse("c-1", "ok", time.Now())
 		rows, unreachable := r.mergedRows(t.Context(), RowQuery{SKU: "c-1", To: 1 << 40})
-		if len(unreachable) > 0 || len(rows["0"]) != 1 || rows["0"][0].Reserved != 1 || len(rows["n1"]) != 1 {
+		source := r.placeOnRemainingNodes(r.cfg.Nodes()).source
+		if len(unreachable) > 0 || len(rows["0"]) != 1 || rows["0"][0].Reserved != 1 || len(rows[source]) != 1 {
 			t.Errorf("got the rows %+v and the unreachable nodes %v, want one row from the shard and one from n1", rows, unreachable)
 		}
 	})

@@ -29,6 +29,7 @@ type request struct {
 	CatalogTotals *Period `json:"catalog,omitempty"` // Releases before format 8 ignore it.
 
 	Handover *handoverPage `json:"handover,omitempty"` // A release that ignores it returns no receipt.
+	Page     *pageQuery    `json:"page,omitempty"`     // A release that ignores it returns no page.
 }
 
 // RowQuery selects the rows of one SKU in a time range.
@@ -75,6 +76,7 @@ type response struct {
 	Status       *nodeStatus            `json:"status,omitempty"` // It accompanies Rows and RowsBySKU.
 	TokenUses    map[string]TokenUse    `json:"uses,omitempty"`
 	Receipt      *handoverReceipt       `json:"receipt,omitempty"`
+	Page         *pulledPage            `json:"page,omitempty"`
 }
 
 // encodeMessage returns a request or a response as JSON. It compresses the JSON, because nodes limit the size of
@@ -107,6 +109,8 @@ func (s *Store) HandleRequest(ctx context.Context, encoded []byte) ([]byte, erro
 		err = s.receiveBatch(q.Write)
 	case q.Handover != nil:
 		result.Receipt, err = s.receivePage(ctx, q.Handover)
+	case q.Page != nil:
+		result.Page, err = s.servePage(ctx, q.Page)
 	case q.Rows != nil:
 		if !q.Rows.SkipFlush {
 			s.recorder.Load().flushThrough(ctx, q.Rows.To)

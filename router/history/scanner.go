@@ -14,7 +14,8 @@ import (
 type scanner struct {
 	period      Period
 	stepSeconds int64
-	sumsOnly    bool // See RowQuery.SumsOnly.
+	sumsOnly    bool                     // See RowQuery.SumsOnly.
+	isWanted    func(source string) bool // If it is set, the rows of other sources are skipped.
 	cursors     []bucketCursor
 	rowsRead    int
 }
@@ -91,7 +92,11 @@ func (s *scanner) read(ctx context.Context, sku string) (map[string][]Row, error
 			if err := ctx.Err(); err != nil {
 				return nil, err
 			}
-			if err := s.addValue(found, c.key[len(prefix):len(c.key)-2], c); err != nil {
+			source := c.key[len(prefix) : len(c.key)-2]
+			if s.isWanted != nil && !s.isWanted(string(source)) {
+				continue
+			}
+			if err := s.addValue(found, source, c); err != nil {
 				return nil, err
 			}
 		}

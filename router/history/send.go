@@ -36,14 +36,15 @@ func (r *Recorder) sendBatch(batch *Batch) {
 // placeOnRemainingNodes calls placeResponseCounts without the nodes that are being removed.
 func (r *Recorder) placeOnRemainingNodes(nodes map[shardrpc.NodeID]shardrpc.Node) placement {
 	remaining := maps.Clone(nodes)
-	for _, id := range r.cfg.Cluster().LeavingNodes {
+	cluster := r.cfg.Cluster()
+	for _, id := range cluster.LeavingNodes {
 		delete(remaining, id)
 	}
 	var zones map[shardrpc.NodeID]string
 	if r.cfg.Zones != nil {
 		zones = r.cfg.Zones()
 	}
-	return placeResponseCounts(r.cfg.ProcessName, remaining, zones)
+	return placeResponseCounts(r.cfg.ProcessName, remaining, zones, cluster.Incarnations)
 }
 
 // sendInParts sends a batch to the targets, and splits it if it is too long for one request. For each target that

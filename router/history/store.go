@@ -74,7 +74,11 @@ type Store struct {
 	buffer   writeBuffer
 
 	handover       atomic.Pointer[handoverProgress] // It is nil until the node starts to hand over the store.
+	pulls          atomic.Pointer[pullState]        // It is nil until the Recorder has planned its pulls.
 	recentErasures recentErasures
+
+	receiveMu      sync.RWMutex              // receiveBatch holds it for reading. It is acquired before all other locks.
+	receivedRowsAt atomic.Pointer[time.Time] // No response counts have arrived since then.
 
 	writeMu  sync.Mutex
 	reopenMu sync.RWMutex             // Readers hold it, so that they never find db closed or a page released. It is acquired after writeMu.
@@ -97,7 +101,11 @@ func OpenStore(dir string, log *slog.Logger) (*Store, error) {
 	if err := s.removeCopy(); err != nil {
 		return nil, err
 	}
+	s.receivedRowsAt.Store(new(time.Now()))
 	err := s.open()
+	if err == nil {
+		err = recoverCorruption(s.markIfEmpty)
+	}
 	if isCorruption(err) {
 		err = s.replaceCorruptFile(err)
 	}
@@ -121,6 +129,21 @@ func (s *Store) open() error {
 		}
 		return err
 	})
+}
+
+// markIfEmpty calls markStoreAsNew if nothing has been written to the file.
+func (s *Store) markIfEmpty() error {
+	db := s.db.Load()
+	isEmpty := false
+	err := db.View(func(tx *bbolt.Tx) error {
+		name, _ := tx.Cursor().First()
+		isEmpty = name == nil
+		return nil
+	})
+	if err != nil || !isEmpty {
+		return err
+	}
+	return db.Update(markStoreAsNew)
 }
 
 // Close flushes the write buffer and closes the file. A nil Store does nothing.
@@ -182,14 +205,16 @@ func (s *Store) update(change func(*bbolt.Tx) error) error {
 //
 // The old file stays open. Other goroutines may be reading it, and after a panic its locks may never be released.
 func (s *Store) replaceCorruptFile(cause error) error {
-	s.log.Warn("history database is corrupt; starting a new one (other nodes keep their own history)", "error", cause, "old", s.path+".damaged")
+	s.log.Warn("history database is corrupt; starting a new one, and copying the history from the other nodes", "error", cause, "old", s.path+".damaged")
 	if err := os.Rename(s.path, s.path+".damaged"); err != nil {
 		return err
 	}
 	if err := s.open(); err != nil {
 		return err
 	}
-	return s.db.Load().Update(func(tx *bbolt.Tx) error { return noteDeletedBefore(tx, time.Now().Unix()+1) })
+	return s.db.Load().Update(func(tx *bbolt.Tx) error {
+		return errors.Join(noteDeletedBefore(tx, time.Now().Unix()+1), markStoreAsNew(tx))
+	})
 }
 
 // hourBucketName returns the name of the bucket for a kind of data at a time in Unix seconds.

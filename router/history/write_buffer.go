@@ -31,6 +31,11 @@ func (s *Store) receiveBatch(batch *Batch) error {
 	if len(batch.Series) > 0 && s.hasStartedHandover() {
 		return errors.Join(errNodeIsLeaving, s.WriteBatch(batch.withoutSeries(), nil))
 	}
+	s.receiveMu.RLock()
+	defer s.receiveMu.RUnlock()
+	if len(batch.Series) > 0 {
+		s.receivedRowsAt.Store(new(time.Now()))
+	}
 	if len(batch.Series) <= largeCatalogSeriesThreshold {
 		return s.WriteBatch(batch, nil)
 	}

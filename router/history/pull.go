@@ -1,0 +1,277 @@
+package history
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"stockade/internal/sleep"
+	"stockade/shard/shardrpc"
+)
+
+const (
+	// maxWriteSpread is the longest time between the arrivals of one batch at two nodes. A spare receives the batch after
+	// the request to a target has timed out.
+	maxWriteSpread = 2 * requestTimeout
+	// maxResponseCountAge is far more than the age of a response count when a process flushes it.
+	maxResponseCountAge = time.Hour
+	// maxHeldPages limits the pages that a pull reads ahead, so that their waits overlap.
+	maxHeldPages = 16
+	// firstPullRetryInterval is short, because the nodes of a new cluster start at almost the same time. The interval
+	// doubles up to handoverRetryInterval.
+	firstPullRetryInterval = 25 * time.Millisecond
+	// peerConnectTimeout is how long a peer without a connection is not considered down. A new node has no connections.
+	peerConnectTimeout = 3 * time.Second
+	// peerFailureTimeout is how long the requests to a connected peer may fail before the peer is considered down.
+	peerFailureTimeout = 2 * handoverPageTimeout
+)
+
+// pageQuery requests one page of a share.
+type pageQuery struct {
+	Share  share      `json:"share"`
+	Cursor pageCursor `json:"cursor"`
+}
+
+// pulledPage is the response to a pageQuery.
+type pulledPage struct {
+	Page handoverPage `json:"page"`
+	Next pageCursor   `json:"next"`
+	// Hold is how long response counts that the page includes can still be on their way to the receiver.
+	Hold time.Duration `json:"hold,omitempty"`
+
+	requestedAt, receivedAt time.Time
+}
+
+// servePage reads a page for a peer, while the store keeps receiving writes.
+func (s *Store) servePage(ctx context.Context, query *pageQuery) (*pulledPage, error) {
+	r := s.recorder.Load()
+	if r == nil {
+		return nil, errors.New("the node is starting")
+	}
+	if query.Cursor.Kind == coveragePage && len(query.Share.Shards) > 0 {
+		r.flushAndWait(ctx)
+	}
+	s.flushBufferOrLog()
+	page, next, err := r.readPage(ctx, query.Share, query.Cursor)
+	if err != nil {
+		return nil, err
+	}
+	result := &pulledPage{Page: page, Next: next}
+	if slices.ContainsFunc(page.Batch.Series, hasRecentResponseCounts) {
+		result.Hold = max(0, maxWriteSpread-time.Since(*s.receivedRowsAt.Load()))
+	}
+	return result, nil
+}
+
+func hasRecentResponseCounts(series Series) bool {
+	since := time.Now().Add(-maxResponseCountAge).Unix()
+	return slices.ContainsFunc(series.Rows, func(row Row) bool {
+		return row.At >= since && (len(row.Responses) > 0 || row.OtherMissedDemand > 0)
+	})
+}
+
+// pull copies a share from one peer.
+type pull struct {
+	recorder *Recorder
+	peer     shardrpc.NodeID
+	from     shardrpc.Node
+	share    share
+	stop     context.CancelFunc
+
+	isDone  atomic.Bool
+	failure atomic.Pointer[peerFailure] // It is nil unless the last request to the connected peer has failed.
+}
+
+// peerFailure describes consecutive failed requests. It is immutable.
+type peerFailure struct {
+	since time.Time
+	last  error
+}
+
+// obstacle returns why the peer cannot serve the pull. It returns nil if the peer is worth waiting for.
+func (p *pull) obstacle() error {
+	if since := disconnectedSince(p.from); !since.IsZero() && time.Since(since) >= peerConnectTimeout {
+		return errPeerIsDown
+	}
+	failure := p.failure.Load()
+	if failure != nil && (errors.Is(failure.last, errPeerIsOld) || time.Since(failure.since) >= peerFailureTimeout) {
+		return failure.last
+	}
+	return nil
+}
+
+// run returns when the share is stored, or when ctx ends. After an error it starts over, because either node may have
+// lost its file.
+func (p *pull) run(ctx context.Context) {
+	log := p.recorder.cfg.Log.With("peer", string(p.peer))
+	var lastWarning string
+	for retry := newBackoff(); ; {
+		err := p.copyShare(ctx)
+		if err == nil {
+			p.isDone.Store(true)
+			if lastWarning != "" {
+				log.Info("finished copying the sales history and the audit log from a node")
+			}
+			return
+		}
+		if !retry.wait(ctx) {
+			return
+		}
+		isPeerFailure := errors.Is(err, errPeerIsDown) || p.failure.Load() != nil
+		if isPeerFailure {
+			err = p.obstacle()
+		}
+		if err != nil && err.Error() != lastWarning {
+			lastWarning = err.Error()
+			log.Warn("cannot copy the sales history and the audit log from a node yet; retrying", "error", err)
+		}
+	}
+}
+
+// copyShare stores all pages of the share.
+func (p *pull) copyShare(ctx context.Context) error {
+	// The peer keeps counting and deleting. Its pages are complete only for what it covers both before and after them.
+	before, err := p.fetch(ctx, pageCursor{Kind: coveragePage})
+	if err != nil {
+		return err
+	}
+	// A new replica can need a long time to catch up, in which the pages with audit records would expire.
+	if len(before.Page.Counted) > 0 {
+		if err := p.merge(ctx, &handoverPage{Batch: new(Batch), Counted: before.Page.Counted}); err != nil {
+			return err
+		}
+	}
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	pages := make(chan *pulledPage, maxHeldPages)
+	var readErr error
+	reader.Go(func() {
+		defer close(pages)
+		readErr = p.fetchAll(ctx, pages)
+	})
+	for pulled := range pages {
+		for shard, periods := range pulled.Page.Covered {
+			pulled.Page.Covered[shard] = intersectAll(periods, before.Page.Covered[shard])
+		}
+		if err := p.store(ctx, pulled); err != nil {
+			return err
+		}
+	}
+	return readErr
+}
+
+// fetchAll sends all pages of the share to a channel.
+func (p *pull) fetchAll(ctx context.Context, pages chan<- *pulledPage) error {
+	for at := (pageCursor{}); !at.isAtEnd(); {
+		pulled, err := p.fetch(ctx, at)
+		if err != nil {
+			return err
+		}
+		select {
+		case pages <- pulled:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		at = pulled.Next
+	}
+	return nil
+}
+
+// fetch requests a page. It retries until the peer disconnects or has an obstacle, so that one timeout does not waste
+// the earlier pages.
+func (p *pull) fetch(ctx context.Context, at pageCursor) (*pulledPage, error) {
+	for retry := newBackoff(); ; {
+		if !isConnected(p.from) {
+			p.failure.Store(nil) // The peer may return with another release.
+			return nil, errPeerIsDown
+		}
+		pulled, err := p.fetchOnce(ctx, at)
+		if err == nil {
+			p.failure.Store(nil)
+			return pulled, nil
+		}
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		failure := &peerFailure{since: time.Now(), last: err}
+		if earlier := p.failure.Load(); earlier != nil && !errors.Is(earlier.last, errPeerIsOld) {
+			failure.since = earlier.since
+		}
+		p.failure.Store(failure)
+		if p.obstacle() != nil || !retry.wait(ctx) {
+			return nil, err
+		}
+	}
+}
+
+func (p *pull) fetchOnce(ctx context.Context, at pageCursor) (*pulledPage, error) {
+	requestedAt := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, handoverPageTimeout)
+	defer cancel()
+	body, err := p.from.CallSalesHistory(ctx, encodeMessage(request{Page: &pageQuery{Share: p.share, Cursor: at}}))
+	if err != nil {
+		return nil, err
+	}
+	var result response
+	if err := decodeMessage(body, &result); err != nil {
+		return nil, err
+	}
+	if result.Page == nil || result.Page.Page.Batch == nil {
+		return nil, errPeerIsOld
+	}
+	result.Page.requestedAt = requestedAt
+	result.Page.receivedAt = time.Now()
+	return result.Page, nil
+}
+
+// store merges a page into the store, after the response counts in flight have arrived.
+func (p *pull) store(ctx context.Context, pulled *pulledPage) error {
+	page := &pulled.Page
+	if page.Batch.isEmpty() && len(page.Covered) == 0 {
+		return nil
+	}
+	if len(page.Batch.AuditRecords) > 0 { // See erasureMemory.
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, pulled.requestedAt.Add(handoverPageTimeout))
+		defer cancel()
+	}
+	if !sleep.For(ctx, time.Until(pulled.receivedAt.Add(pulled.Hold))) {
+		return ctx.Err()
+	}
+	return p.merge(ctx, page)
+}
+
+// merge stores a page as soon as this node has counted the events that the page includes. It keeps the page while it
+// waits, because a newer page would be ahead of this node again.
+func (p *pull) merge(ctx context.Context, page *handoverPage) error {
+	for retry := newBackoff(); ; {
+		receipt, err := p.recorder.cfg.Store.receivePage(ctx, page)
+		if err != nil {
+			return fmt.Errorf("write %s: %w", fileName, err)
+		}
+		if receipt.EntriesBehind == 0 {
+			return nil
+		}
+		if !retry.wait(ctx) {
+			return ctx.Err()
+		}
+	}
+}
+
+// backoff is the next pause between two attempts.
+type backoff struct{ pause time.Duration }
+
+func newBackoff() *backoff { return &backoff{firstPullRetryInterval} }
+
+// wait sleeps, and doubles the next pause. It returns false if ctx has ended.
+func (b *backoff) wait(ctx context.Context) bool {
+	pause := b.pause
+	b.pause = min(2*pause, handoverRetryInterval)
+	return sleep.For(ctx, pause)
+}
