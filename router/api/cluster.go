@@ -361,11 +361,14 @@ type Readiness struct {
 	// AcceptsPlain reports whether the process also accepts connections without TLS, as it does during a
 	// migration to TLS.
 	AcceptsPlain bool `json:"accepts_plain,omitempty"`
+	// CopyingHistory reports whether the node is still copying the sales history, the audit log or the event history
+	// from other nodes. It does not affect Ready.
+	CopyingHistory bool `json:"copying_history,omitempty"`
 
 	// Shards lists the readiness of each shard.
 	Shards []ShardReadiness `json:"shards,omitempty"`
 	// Warnings describes slow disks and a slow network anywhere in the cluster. They do not affect Ready. The
-	// list is set only with strict=1.
+	// list is set only with strict=1 or cluster=1.
 	Warnings []string `json:"warnings,omitempty"`
 }
 

@@ -458,7 +458,7 @@ var adminRoutes = []route{
 	},
 	{
 		method: "GET", path: "/readyz", op: "readyz", class: classInternal, role: rolePublic,
-		queryParams: []string{"strict", "verbose"}, handle: probeReadiness,
+		queryParams: []string{"strict", "cluster", "verbose"}, handle: probeReadiness,
 	},
 	{
 		method: "GET", path: "/startupz", op: "startupz", class: classInternal, role: rolePublic,

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -27,7 +28,7 @@ type Health interface {
 	// Started reports whether startup has finished. It stays true afterward.
 	Started() bool
 	// Ready reports whether this process should receive requests, and lists what each shard lacks. With strict, it
-	// reports whether everything is healthy, so that another node can safely be restarted.
+	// reports whether the process can use every shard, and its replicas are caught-up voters.
 	Ready(ctx context.Context, strict bool) api.Readiness
 	// RecordLoadBalancerProbe records that a load balancer polls Ready. A shutdown then leaves the load balancer
 	// time to notice that the process is not ready.
@@ -53,22 +54,29 @@ func probeStartup(c *call) error {
 }
 
 // probeReadiness handles GET /readyz. With verbose=1, the response lists the state of every shard.
-// With strict=1 as well, it includes warnings about slow disks and a slow network.
+// With strict=1 as well, it includes warnings about slow disks and a slow network. cluster=1 implies strict=1.
 func probeReadiness(c *call) error {
-	verbose, strict := c.boolParam("verbose"), c.boolParam("strict")
+	ofCluster := c.boolParam("cluster")
+	verbose, strict := c.boolParam("verbose"), c.boolParam("strict") || ofCluster
 	if !verbose && !strict { // Operators and tools use these parameters, but load balancers do not.
 		c.Health.RecordLoadBalancerProbe()
 	}
 	var state api.Readiness
-	if verbose && strict {
-		state = c.strictReadinessWithWarnings()
-	} else {
+	var obstacles []string
+	switch {
+	case ofCluster:
+		state, obstacles = c.strictReadinessWith(c.checkMaintenance)
+	case verbose && strict:
+		state, _ = c.strictReadinessWith(c.checkLatency)
+	default:
 		state = c.Health.Ready(c.ctx, strict)
 	}
 	switch {
-	case !state.Ready:
-		sentences := append([]string{notReadyDetail(state.Shards)}, state.Warnings...)
-		problem := problems.New(problems.NotReady, strings.Join(sentences, " "))
+	case !state.Ready || len(obstacles) > 0:
+		if !state.Ready {
+			obstacles = append(obstacles, notReadyDetail(state.Shards))
+		}
+		problem := problems.New(problems.NotReady, strings.Join(slices.Concat(obstacles, state.Warnings), " "))
 		if verbose {
 			problem.Shards = state.Shards
 		}
@@ -83,24 +91,50 @@ func probeReadiness(c *call) error {
 	return nil
 }
 
-// strictReadinessWithWarnings gets both results concurrently. Each of them waits for an unresponsive node, and the sum
-// of the waits would come close to the timeout of "stockade health".
-func (c *call) strictReadinessWithWarnings() api.Readiness {
-	warnings := make(chan []string, 1)
-	go func() { warnings <- c.latencyWarnings() }()
-	state := c.Health.Ready(c.ctx, true)
-	state.Warnings = <-warnings
-	return state
+// clusterReport is what a readiness check has found in the rest of the cluster.
+type clusterReport struct {
+	obstacles []string // These sentences fail the check.
+	warnings  []string
+}
+
+// strictReadinessWith runs the strict check and a check of the cluster concurrently. Each of them waits for an
+// unresponsive node, and the sum of the waits would come close to the timeout of "stockade health".
+func (c *call) strictReadinessWith(checkCluster func() clusterReport) (state api.Readiness, obstacles []string) {
+	reported := make(chan clusterReport, 1)
+	go func() { reported <- checkCluster() }()
+	state = c.Health.Ready(c.ctx, true)
+	report := <-reported
+	state.Warnings = report.warnings
+	return state, report.obstacles
+}
+
+// checkLatency reports only warnings.
+func (c *call) checkLatency() clusterReport {
+	cluster, err := c.Router.CachedCluster(c.ctx)
+	if err != nil {
+		return clusterReport{}
+	}
+	return clusterReport{warnings: latencyWarnings(&cluster)}
+}
+
+// checkMaintenance reports whether any one node may stop. A cluster with too few replicas gets only a warning, because
+// waiting would not help.
+func (c *call) checkMaintenance() clusterReport {
+	check, err := c.Router.CheckMaintenance(c.ctx)
+	if err != nil {
+		return clusterReport{obstacles: []string{"The status of the cluster is unavailable: " + err.Error() + "."}}
+	}
+	report := clusterReport{obstacles: check.Obstacles, warnings: latencyWarnings(&check.Status)}
+	if len(check.Obstacles) == 0 && check.Status.FailureTolerance == 0 {
+		report.warnings = append(report.warnings, "The shards have fewer than three replicas, so sales stop while a node is down.")
+	}
+	return report
 }
 
 // latencyWarnings describes slow disks and a slow network in the cluster. They never make a process unready,
 // because they may affect all nodes at once, and because replacing a slow disk requires a restart.
-func (c *call) latencyWarnings() (warnings []string) {
-	cluster, err := c.Router.CachedCluster(c.ctx)
-	if err != nil {
-		return nil
-	}
-	for _, finding := range diagnose.LatencyFindings(&cluster) {
+func latencyWarnings(cluster *api.Cluster) (warnings []string) {
+	for _, finding := range diagnose.LatencyFindings(cluster) {
 		warnings = append(warnings, finding.What+" "+finding.Do)
 	}
 	return warnings

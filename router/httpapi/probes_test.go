@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"strings"
@@ -69,6 +70,30 @@ func TestFallbackNode(t *testing.T) {
 		other.health.ready = api.Readiness{}
 		other.do("GET", "/readyz", "", exclude).wantProblem(http.StatusServiceUnavailable, problems.NotReady)
 	}
+}
+
+// TestClusterCheckFailsAlone checks that a fault elsewhere fails only the check of the cluster.
+func TestClusterCheckFailsAlone(t *testing.T) {
+	h := newHarness(t)
+	dispatcher := h.shards.Dispatcher(t)
+	dispatcher.Directory().SetMember("n3", stoppedNode{})
+	registry := prometheus.NewRegistry()
+	h.router = h.newRouter(dispatcher, registry)
+	h.data, h.admin = New(Config{Router: h.router, Metrics: NewMetrics(registry), Log: slog.New(slog.DiscardHandler), Health: h.health})
+
+	h.do("GET", "/readyz?strict=1", "").wantStatus(http.StatusOK)
+	problem := h.do("GET", "/readyz?cluster=1", "").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
+	if !strings.Contains(problem.Detail, "Node n3 does not respond.") {
+		t.Errorf("got the detail %q, want it to name node n3", problem.Detail)
+	}
+}
+
+// stoppedNode is a node that does not respond to requests for its status.
+type stoppedNode struct{ shardrpc.Node }
+
+// Status implements shardrpc.Node.
+func (stoppedNode) Status(context.Context) (shardrpc.Status, error) {
+	return shardrpc.Status{}, errors.New("connection refused")
 }
 
 // slowDiskNode is a node whose fsyncs take two seconds.

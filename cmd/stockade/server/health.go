@@ -11,6 +11,7 @@ import (
 	"stockade/allocator"
 	"stockade/router/api"
 	"stockade/router/diagnose"
+	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 )
 
@@ -31,6 +32,7 @@ type health struct {
 	self             shardrpc.NodeID
 	localNode        shardrpc.Node // Nil for a standalone router.
 	directory        *shardrpc.Directory
+	config           func() *clusterconfig.Cluster
 
 	caughtUpSinceStart atomic.Bool // Set once the local replicas have caught up after the start.
 	behindLoadBalancer atomic.Bool // Set once a load balancer has probed /readyz.
@@ -54,8 +56,8 @@ func (h *health) RecordLoadBalancerProbe() { h.behindLoadBalancer.Store(true) }
 // Ready implements httpapi.Health. It has two modes:
 //   - Without strict, it reports whether this process should receive requests. That is the case once the local
 //     replicas have caught up after the start, and as long as the process can sell or is no worse off than the others.
-//   - With strict, it reports whether a rolling restart may continue with the next process. Every shard must have a
-//     reachable leader, and the local replicas must be caught-up voters.
+//   - With strict, it reports whether this process is complete. Every shard must have a reachable leader, and the
+//     replicas that are assigned to this node must be caught-up voters.
 func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 	node := h.localStatus(ctx)
 	if node.LostFiles != "" {
@@ -67,7 +69,7 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 		hasLeader = h.shardsWithLeader(ctx)
 	}
 	connections := h.checkConnections()
-	r := api.Readiness{AcceptsPlain: h.acceptsPlaintext}
+	r := api.Readiness{AcceptsPlain: h.acceptsPlaintext, CopyingHistory: isCopyingHistory(&node)}
 	var canSell, anyUsable, isElecting bool
 	allReady := true
 	caughtUp := true
@@ -78,7 +80,7 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 		if !state.isUsable {
 			state.reason += h.isolationAdvice(connections)
 		}
-		s := h.shardReadiness(id, state.reason, state.since)
+		s := h.shardReadiness(id, cmp.Or(state.reason, h.notVotingReason(id, local)), state.since)
 		longOutage := !state.isUsable && time.Since(s.Since.Time()) > maxElectionTime
 		canSell = canSell || state.isUsable && i < h.directory.ActiveShards()
 		anyUsable = anyUsable || state.isUsable
@@ -87,16 +89,16 @@ func (h *health) Ready(ctx context.Context, strict bool) api.Readiness {
 		isDispensable := i >= h.directory.ActiveShards() && longOutage && !h.isRestoring(id, local)
 		allReady = allReady && (s.Ready || isDispensable)
 		// A shard without a quorum may stay down indefinitely, so startup does not wait for it.
-		caughtUp = caughtUp && (s.Ready || local == nil || longOutage)
+		caughtUp = caughtUp && (state.reason == "" || local == nil || longOutage)
 		r.Shards = append(r.Shards, s)
 	}
 	if caughtUp && anyUsable {
 		h.caughtUpSinceStart.Store(true)
 	}
 	// A process in the majority sees the same outage as the others. If they all became unready, a load balancer would
-	// have no target for the requests that wait for an election, or that need only the other shards.
+	// have no target for the requests that wait for an election.
 	isInMajority := connections.isMajority() && !node.CannotConnect()
-	mayReceiveRequests := canSell || isInMajority && (anyUsable || isElecting)
+	mayReceiveRequests := canSell || isInMajority && isElecting
 	r.Ready = !h.stopping.Load() && mayReceiveRequests && h.caughtUpSinceStart.Load() && (allReady || !strict)
 	return r
 }

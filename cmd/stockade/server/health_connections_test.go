@@ -56,7 +56,7 @@ func TestReadyWithFaultyConnections(t *testing.T) {
 		} {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 2})
 			directory.SetActiveShards(1)
-			h := &health{shardCount: 2, directory: directory}
+			h := &health{shardCount: 2, config: hostedBy("b"), directory: directory}
 			h.caughtUpSinceStart.Store(!tc.isStarting)
 			if tc.local != nil {
 				h.self = "a"

@@ -27,7 +27,7 @@ func TestIdleRouterIsNotReadyDuringRestore(t *testing.T) {
 		defer directory.Close()
 		leader := new(closableLeader)
 		directory.SetMember("b", leader)
-		h := &health{shardCount: 1, directory: directory}
+		h := &health{shardCount: 1, config: hostedBy("b"), directory: directory}
 		time.Sleep(time.Second)
 		if got := h.Ready(t.Context(), false); !got.Ready {
 			t.Fatalf("before the restore, Ready returned %+v, want a ready router", got)

@@ -48,7 +48,7 @@ func TestReady(t *testing.T) {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 			defer directory.Close()
 			directory.SetMember("b", statusNode{})
-			h := &health{shardCount: 1, self: "a", directory: directory, localNode: statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{tc.status}}}}
+			h := &health{shardCount: 1, config: hostedBy("b"), self: "a", directory: directory, localNode: statusNode{status: shardrpc.Status{Shards: []shardrpc.ShardStatus{tc.status}}}}
 			got := h.Ready(t.Context(), true)
 			if got.Ready != (tc.missing == "") || got.Shards[0].Ready != got.Ready || !strings.Contains(got.Shards[0].Missing, tc.missing) {
 				t.Errorf("Ready returned %+v, want the reason %q", got, tc.missing)
@@ -86,7 +86,7 @@ func TestReadyForRequests(t *testing.T) {
 			directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 2})
 			defer directory.Close()
 			directory.SetMember("b", statusNode{})
-			h := &health{shardCount: 2, self: "a", directory: directory}
+			h := &health{shardCount: 2, config: hostedBy("b"), self: "a", directory: directory}
 			for i, s := range steps {
 				h.localNode = statusNode{status: shardrpc.Status{Shards: s.shards[:]}}
 				if got, strict := h.Ready(t.Context(), false), h.Ready(t.Context(), true); got.Ready != s.want || strict.Ready != s.strict {
@@ -106,9 +106,25 @@ func TestLostInactiveShardDoesNotBlockRollingRestart(t *testing.T) {
 		{Leader: "b", CommitIndex: 900, AppliedIndex: 900},
 		{Shard: 1, LeaderSince: time.Now().Add(-2 * maxElectionTime)},
 	}}}
-	h := &health{shardCount: 2, self: "a", directory: directory, localNode: node}
+	h := &health{shardCount: 2, config: hostedBy("b"), self: "a", directory: directory, localNode: node}
 	if got := h.Ready(t.Context(), true); !got.Ready {
 		t.Errorf("Ready returned %+v, want a ready node", got)
+	}
+}
+
+// TestRouterWithOnlyInactiveShardIsNotReady probes a router that reaches most nodes, but not the active shard's leader.
+func TestRouterWithOnlyInactiveShardIsNotReady(t *testing.T) {
+	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 2})
+	defer directory.Close()
+	directory.SetActiveShards(1)
+	directory.SetMember("a", downNode{since: time.Now().Add(-2 * maxElectionTime)})
+	directory.SetMember("b", statusNode{})
+	directory.SetMember("c", statusNode{})
+	directory.LearnLeader(0, "a")
+	directory.LearnLeader(1, "b")
+	h := &health{shardCount: 2, directory: directory}
+	if got := h.Ready(t.Context(), false); got.Ready {
+		t.Errorf("Ready returned %+v, want a router that is not ready", got)
 	}
 }
 
@@ -118,7 +134,7 @@ func TestOutageStartIsStable(t *testing.T) {
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 	defer directory.Close()
 	directory.SetMember("b", statusNode{})
-	h := &health{shardCount: 1, self: "a", localNode: node, directory: directory}
+	h := &health{shardCount: 1, config: hostedBy("b"), self: "a", localNode: node, directory: directory}
 	first := h.Ready(t.Context(), true).Shards[0].Since
 	h.notReadySince[0] = h.notReadySince[0].Add(-time.Minute)
 	if second := h.Ready(t.Context(), true).Shards[0].Since; second != first-60_000 {
@@ -155,7 +171,7 @@ func TestProbeAndRequestsReportSameOutageStart(t *testing.T) {
 				}
 			}
 			status := shardrpc.Status{Shards: []shardrpc.ShardStatus{{LeaderSince: leaderLostAt}}}
-			h := &health{shardCount: 1, self: "a", directory: directory, localNode: statusNode{status: status}}
+			h := &health{shardCount: 1, config: hostedBy("b"), self: "a", directory: directory, localNode: statusNode{status: status}}
 			if got := h.Ready(t.Context(), true).Shards[0].Since; got != api.TimeOf(want) {
 				t.Errorf("the probe says since %v, want %v", got, want)
 			}
@@ -167,7 +183,7 @@ func TestProbeAndRequestsReportSameOutageStart(t *testing.T) {
 func TestReadyWithoutReplica(t *testing.T) {
 	directory := shardrpc.NewDirectory(shardrpc.DirectoryConfig{Shards: 1})
 	defer directory.Close()
-	h := &health{shardCount: 1, directory: directory}
+	h := &health{shardCount: 1, config: hostedBy("b"), directory: directory}
 	if h.Ready(t.Context(), true).Ready {
 		t.Error("Ready is true without a leader, want false")
 	}
@@ -209,7 +225,7 @@ func TestReadyRequiresReachableLeader(t *testing.T) {
 			since := time.UnixMilli(1_700_000_000_000)
 			directory.SetMember("b", downNode{since: since})
 			directory.LearnLeader(0, "b")
-			h := &health{shardCount: 1, self: "a", localNode: own, directory: directory}
+			h := &health{shardCount: 1, config: hostedBy("b"), self: "a", localNode: own, directory: directory}
 			got := h.Ready(t.Context(), true)
 			if got.Ready || !strings.Contains(got.Shards[0].Missing, "the last known leader, node b, is unreachable") || got.Shards[0].Since != api.TimeOf(since) {
 				t.Errorf("Ready returned %+v, want an unreachable leader since %v", got, since)

@@ -70,6 +70,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"booked":           {min: -maxBookInventory, max: maxBookInventory, isValid: isNow, errorDetail: "must be now, or omitted", alternativeField: "counted_at"},
 	"buyer":            {isValid: isBuyerID, errorDetail: "must be text of 1 to " + strconv.Itoa(allocator.MaxBuyerIDLen) + " bytes"},
 	"buyer_id":         {min: 1, max: allocator.MaxBuyerIDLen},
+	"cluster":          boolConstraint,
 	"code":             {min: 1, max: allocator.MaxReferenceLen},
 	"columns":          {isValid: func(s string) bool { return s == "" || stockfile.ParseColumns(s) != nil }, errorDetail: "must be a list of FIELD=HEADING pairs, such as on_hand=Stock"},
 	"components":       {max: allocator.MaxCandidates},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -23,53 +24,60 @@ const healthTimeout = 2 * time.Second
 // healthRetryInterval is the time between two health checks with --wait.
 const healthRetryInterval = 200 * time.Millisecond
 
+// healthProgressInterval is how often a wait for the cluster prints what it is waiting for.
+const healthProgressInterval = 5 * time.Second
+
+var (
+	errCopyingHistory = errors.New("the node is still copying the history from other nodes; use --wait to wait for the copy")
+	errNoClusterCheck = errors.New("the process cannot check the cluster, because it runs an older version; " +
+		"set --ops-url to a node or router that is upgraded")
+)
+
 // NewHealthCommand returns the "stockade health" command.
 func NewHealthCommand() *cobra.Command {
-	var live, asJSON bool
+	var check healthCheck
+	var asJSON bool
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:     "health",
-		Short:   "Check the health of a node or router",
+		Short:   "Check the health of a node or router, or whether a node may stop",
 		GroupID: "use",
 		Long: `Check the health of the node or router at --ops-url. The exit code is 0 if every
-shard has a leader to which the process can open connections, and the replicas on
-that node are caught up. Otherwise, or if the process does not respond, the exit
-code is 1.
+shard has a leader to which the process can open connections, the replicas on that
+node are caught up and vote, and the node has copied its history. Otherwise, or if
+the process does not respond, the exit code is 1.
 
-During a rolling restart, check each restarted process before you restart the next
-one. Use --wait to give the process time to catch up.
+With --cluster, the check also requires that any one node may stop. All nodes must
+respond, all replicas must be in place and caught up, and no node may be copying a
+history. Run it with --wait between two steps of planned maintenance. Omit --cluster
+while you repair several failed nodes in turn.
 
-Slow disks and a slow network anywhere in the cluster are printed as warnings.
-They do not change the exit code, because a repair may require a restart.
+Slow disks and a slow network anywhere in the cluster are printed as warnings. They
+do not change the exit code, unless --cluster finds a disk too slow for an election.
 
 A process that fails this check may still be able to sell from some shards. Load
 balancers should use /readyz instead, which succeeds in that case.
 
 With --live, the check fails only if the process does not respond. Use this mode
 for a liveness probe that restarts a container.`,
-		Example: "  stockade health --wait 10m\n  stockade health --ops-url http://10.0.0.1:8401 --json",
+		Example: "  stockade health --cluster --wait 10m\n  stockade health --ops-url http://10.0.0.1:8401 --json",
 	}
-	cmd.Flags().BoolVar(&live, "live", false, "check only that the process responds")
+	cmd.Flags().BoolVar(&check.ofCluster, "cluster", false, "also check that any one node of the cluster may stop")
+	cmd.Flags().BoolVar(&check.onlyLive, "live", false, "check only that the process responds")
 	cmd.Flags().Var((*settings.DurationFlag)(&wait), "wait", "retry for up to this long until the check succeeds")
 	cmd.Flags().BoolVar(&asJSON, "json", false, "print the /readyz response as JSON")
 	return cli.WithSettings(cmd, settings.ForClientCommands, func(cmd *cobra.Command, s settings.Values) error {
+		if check.ofCluster && check.onlyLive {
+			return cli.UsageErrorf(cmd, "--cluster and --live select different checks; use only one of them")
+		}
 		all, err := admin.NewFromSettings(s)
 		if err != nil {
 			return err
 		}
 		// Do not fail over, because another node's health says nothing about this node.
-		client := all.SplitByURL()[0]
-		r := admin.Request{Method: http.MethodGet, Path: "/readyz", Query: map[string]string{"strict": "1", "verbose": "1"}}
-		if live {
-			r.Path, r.Query = "/livez", nil
-		}
-		waiting, cancel := context.WithTimeout(cmd.Context(), wait)
-		defer cancel()
-		body, err := probeHealth(cmd.Context(), client, r)
-		for err != nil && sleep.For(waiting, healthRetryInterval) {
-			body, err = probeHealth(cmd.Context(), client, r)
-		}
-		if err == nil && !live && !asJSON {
+		check.client = all.SplitByURL()[0]
+		body, err := check.run(cmd.Context(), wait, cmd.ErrOrStderr())
+		if err == nil && !check.onlyLive && !asJSON {
 			return printReadiness(cmd, body)
 		}
 		var p *admin.Problem
@@ -99,15 +107,68 @@ func printReadiness(cmd *cobra.Command, body []byte) error {
 	return err
 }
 
-// probeHealth sends one health request and returns the response body.
-func probeHealth(ctx context.Context, client *admin.Client, r admin.Request) ([]byte, error) {
+// healthCheck is the check of one process.
+type healthCheck struct {
+	client    *admin.Client
+	ofCluster bool
+	onlyLive  bool
+}
+
+// run repeats the check until it succeeds or the wait is over, and returns the last response body.
+func (c healthCheck) run(ctx context.Context, wait time.Duration, progress io.Writer) ([]byte, error) {
+	waiting, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	reportedAt := time.Now()
+	for {
+		body, err := c.probe(ctx)
+		if err == nil || errors.Is(err, errNoClusterCheck) || !sleep.For(waiting, healthRetryInterval) {
+			return body, err
+		}
+		if c.ofCluster && time.Since(reportedAt) >= healthProgressInterval {
+			reportedAt = time.Now()
+			fmt.Fprintln(progress, "Waiting:", describeFailure(err))
+		}
+	}
+}
+
+// describeFailure returns the reason for a failed check, without the advice that ends an error message.
+func describeFailure(err error) string {
+	if p, ok := errors.AsType[*admin.Problem](err); ok {
+		return p.Detail
+	}
+	return err.Error()
+}
+
+// probe runs the check once, and returns the response body.
+func (c healthCheck) probe(ctx context.Context) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
-	body, err := client.Do(ctx, r)
-	if p, ok := errors.AsType[*admin.Problem](err); ok && p.Status == http.StatusBadRequest && r.Query["strict"] != "" {
-		// Older nodes do not know the parameter, and are always strict.
-		r.Query = map[string]string{"verbose": r.Query["verbose"]}
-		return client.Do(ctx, r)
+	if c.onlyLive {
+		return c.client.Do(ctx, admin.Request{Method: http.MethodGet, Path: "/livez"})
 	}
-	return body, err
+	mode := "strict"
+	if c.ofCluster {
+		mode = "cluster"
+	}
+	r := admin.Request{Method: http.MethodGet, Path: "/readyz", Query: map[string]string{mode: "1", "verbose": "1"}}
+	body, err := c.client.Do(ctx, r)
+	if p, ok := errors.AsType[*admin.Problem](err); ok && p.Status == http.StatusBadRequest {
+		if c.ofCluster {
+			return nil, errNoClusterCheck
+		}
+		// Older nodes do not know the parameter, and are always strict.
+		delete(r.Query, mode)
+		body, err = c.client.Do(ctx, r)
+	}
+	if err != nil {
+		return body, err
+	}
+	var readiness api.Readiness
+	if err := cli.DecodeResponse(body, &readiness); err != nil {
+		return body, err
+	}
+	if readiness.CopyingHistory {
+		return body, errCopyingHistory
+	}
+	return body, nil
 }
