@@ -1,14 +1,10 @@
 package e2e
 
 import (
-	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 
-	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
-	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 	"stockade/tests/harness/proctest"
 )
@@ -20,31 +16,10 @@ func TestMovedNodeIsFound(t *testing.T) {
 	nodes := proctest.StartCluster(t)
 	router, moved := proctest.StartRouter(t, "r1", "--join", nodes[0].Gossip), nodes[2]
 	moved.Kill(t)
-	old, _, _ := strings.Cut(moved.Peer, ":")
-	host := clitest.RandomLoopbackPrefix() + "1"
-	for _, p := range nodes { // The other nodes get the new address at their next start.
-		for i := range p.Args {
-			p.Args[i] = strings.ReplaceAll(p.Args[i], old+":", host+":")
-		}
-	}
-	moved.Addresses = proctest.Addresses{}
-	moved.Start(t)
-	moved.WaitUntilReady(t)
+	changeHost(moved, clitest.RandomLoopbackPrefix()+"1", nodes)
+	moved.StartVersion(t, "")
 	for _, p := range []*proctest.Process{nodes[0], nodes[1], router} {
-		await.Eventually(t, p.ID+" finds the node that moved", func() error {
-			var c api.Cluster
-			resp, err := apitest.Call(http.MethodGet, p.Ops, "/v1/cluster", "", nil)
-			if err != nil {
-				return err
-			}
-			resp.Decode(t, &c)
-			for _, n := range c.Nodes {
-				if n.ID == moved.ID && n.Alive && n.Peer == moved.Peer && n.HTTP == moved.HTTP {
-					return nil
-				}
-			}
-			return fmt.Errorf("the node list is %+v", c.Nodes)
-		})
+		awaitAllNodes(t, p, nodes)
 	}
 	checkReplicasAgree(t, nodes)
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/moved", "", map[string]any{"on_hand": 10})

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 
 	"stockade/allocator"
 	"stockade/cmd/stockade/settings"
@@ -141,8 +142,9 @@ func fillUnspecifiedHost(addr, other string) string {
 }
 
 // startForNode starts gossip for a node. Gossip announces which shards the node leads, and updates the node with
-// the addresses of the other nodes and the leaders of the shards.
-func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
+// the addresses of the other nodes and the leaders of the shards. The addresses in initial override those in the
+// cluster configuration.
+func (g *gossipService) startForNode(s *Service, node *shard.Node, initial []clusterconfig.Peer) error {
 	if g == nil {
 		return nil
 	}
@@ -167,16 +169,37 @@ func (g *gossipService) startForNode(s *Service, node *shard.Node) error {
 	}
 	// If this node's peer port is random, the gossip ports of the other nodes cannot be derived either.
 	randomPorts := strings.HasSuffix(g.settings.Text("peer"), ":0")
-	for _, m := range cluster.Members {
-		if addr, err := defaultGossipAddr(m.Address); err == nil && !randomPorts && m.ID != node.ID() {
-			g.members.AddSeeds(addr)
-		}
-	}
+	g.searchForNodes(func() []clusterconfig.Peer { return node.Cluster().Peers(initial) }, func(string) bool { return !randomPorts })
 	node.OnLeaderReady(func(shard allocator.ShardID, term uint64) {
 		g.members.AnnounceLeadership(gossip.LeaderClaim{Shard: uint16(shard), Term: term})
 	})
-	g.watchMembership(node.Dispatcher().Directory(), node.SetPeerAddress)
+	g.watchMembership(node.Dispatcher().Directory(), node.Cluster, node.SetPeerAddress)
 	return nil
+}
+
+// searchForNodes makes gossip search for the missing ones among the cluster's nodes. It assumes the default gossip port for
+// each configured peer address that isUseful accepts.
+func (g *gossipService) searchForNodes(configured func() []clusterconfig.Peer, isUseful func(peerAddr string) bool) {
+	if g == nil {
+		return
+	}
+	g.members.SearchForNodes(func() map[string]string {
+		addrs := make(map[string]string)
+		for _, node := range configured() {
+			addr, err := defaultGossipAddr(node.Addr)
+			if err != nil || !isUseful(node.Addr) {
+				addr = ""
+			}
+			addrs[string(node.ID)] = addr
+		}
+		return addrs
+	})
+}
+
+// hasHostName reports whether the host of addr is a name, which can follow a node to a new IP address.
+func hasHostName(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return host != "" && net.ParseIP(host) == nil
 }
 
 // startForRouter starts gossip for a standalone router. It gets the cluster ID from the members in --join, and
@@ -254,19 +277,30 @@ func (g *gossipService) liveNodes() (known []clusterconfig.Peer) {
 	return known
 }
 
+// addressRefreshInterval is how often watchMembership repeats the addresses of an unchanged view. A router ignores the address
+// of a node until it has fetched a cluster configuration with that node.
+const addressRefreshInterval = time.Second
+
 // watchMembership starts a goroutine that applies gossip updates until the service stops. The goroutine records
-// shard leaders in directory, and calls onAddress with the peer address of each live node.
-func (g *gossipService) watchMembership(directory *shardrpc.Directory, onAddress func(id shardrpc.NodeID, addr string)) {
+// shard leaders in directory, and calls onAddress with the peer address of each live node of the cluster.
+func (g *gossipService) watchMembership(
+	directory *shardrpc.Directory, cluster func() *clusterconfig.Cluster, onAddress func(id shardrpc.NodeID, addr string),
+) {
 	if g == nil {
 		return
 	}
 	g.watchers.Go(func() {
 		lastClaims := make(map[uint16]gossip.LeaderClaim)
+		refresh := time.NewTicker(addressRefreshInterval)
+		defer refresh.Stop()
 		for {
 			changed := g.members.Changed()
 			view := g.members.View()
 			for _, m := range view.Alive(gossip.Node) {
-				onAddress(shardrpc.NodeID(m.ID), m.PeerAddr)
+				// A replaced node can still seem alive, and its address must not be used for its replacement.
+				if member, ok := cluster().Member(shardrpc.NodeID(m.ID)); ok && member.ShortIncarnation() == m.Incarnation {
+					onAddress(member.ID, m.PeerAddr)
+				}
 			}
 			for _, c := range view.Leaders {
 				// Apply each claim only once. Repeating a claim would restore a leader that has failed since.
@@ -277,6 +311,7 @@ func (g *gossipService) watchMembership(directory *shardrpc.Directory, onAddress
 			}
 			select {
 			case <-changed:
+			case <-refresh.C:
 			case <-g.ctx.Done():
 				return
 			}

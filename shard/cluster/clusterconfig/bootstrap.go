@@ -35,6 +35,7 @@ type clusterFormation struct {
 	done               chan struct{}              // Closed when cluster or err is set.
 	changeHandler      func(context.Context, Change) (*Cluster, error)
 	fetchConfig        func(context.Context, Member) // nil until the node has started its replicas.
+	peerAddresses      func() []Peer                 // nil until the node has connected to the other members.
 }
 
 // newClusterFormation returns the formation state of a node. cluster is the stored configuration, or nil on the first
@@ -80,6 +81,9 @@ type response struct {
 	helloMessage
 	Cluster   *Cluster       `json:"Cluster"` // The configuration of the responding node.
 	Rejection *RejectedError `json:"Refused"` // If set, the other fields are empty.
+	// Peers holds the addresses at which the responding node currently dials the other members. It is set only in the
+	// response to a clusterRequest, and not by older releases.
+	Peers []Peer `json:"Peers,omitzero"`
 }
 
 // handleHello processes the hello message of another node, and responds with this node's own.
@@ -130,6 +134,12 @@ func (f *clusterFormation) handleClusterRequest(ctx context.Context, req cluster
 	r := f.ownResponse()
 	if r.Cluster == nil {
 		return r, errors.New("the cluster has not formed yet")
+	}
+	f.mu.Lock()
+	peerAddresses := f.peerAddresses
+	f.mu.Unlock()
+	if peerAddresses != nil {
+		r.Peers = peerAddresses()
 	}
 	return r, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -25,6 +26,14 @@ func (m *Manager) OnNewerRevision(fetch func(context.Context, Member)) {
 	m.formation.mu.Lock()
 	defer m.formation.mu.Unlock()
 	m.formation.fetchConfig = fetch
+}
+
+// SharePeerAddresses sets the function that returns the current addresses of the other members. A joining node needs them,
+// because the configuration keeps the address with which each member joined.
+func (m *Manager) SharePeerAddresses(addresses func() []Peer) {
+	m.formation.mu.Lock()
+	defer m.formation.mu.Unlock()
+	m.formation.peerAddresses = addresses
 }
 
 // AnnounceRevision announces this node's revision to the given nodes in parallel. It returns when they have adopted the
@@ -117,8 +126,8 @@ func (m *Manager) requestMembership(ctx context.Context, c *Cluster) (*Cluster, 
 		return nil, err
 	}
 	self := m.Self()
-	err := m.retry(ctx, "the node has not joined cluster "+c.ID, func() (err error) {
-		next, err := RequestChange(ctx, m.dialer, c.Peers(m.cfg.InitialPeers), Change{Op: Join, Node: self.ID, Member: self})
+	err := m.retry(ctx, "the node has not joined cluster "+c.ID, func() error {
+		next, err := RequestChange(ctx, m.dialer, m.locateMembers(ctx, c), Change{Op: Join, Node: self.ID, Member: self})
 		if err == nil {
 			c = next
 		}
@@ -128,6 +137,45 @@ func (m *Manager) requestMembership(ctx context.Context, c *Cluster) (*Cluster, 
 		m.formation.setCluster(c)
 	}
 	return c, err
+}
+
+// locateMembers returns the addresses of the members of c. It asks every node for which it has an address where the other
+// members are now, so one working address leads to the leader of shard 0, wherever that node has moved. Addresses that did
+// not respond come last, because each can cost a timeout.
+func (m *Manager) locateMembers(ctx context.Context, c *Cluster) []Peer {
+	var found []Peer
+	if m.cfg.FindPeers != nil {
+		found, _ = m.cfg.FindPeers(ctx) // The other addresses may still work.
+	}
+	contacts := distinctPeers(found, c.Peers(m.cfg.InitialPeers))
+	responses, errs := make([]*response, len(contacts)), make([]error, len(contacts))
+	var requests sync.WaitGroup
+	for i, p := range contacts {
+		requests.Go(func() { responses[i], errs[i] = callPeer(ctx, m.dialer, p, pathCluster, clusterRequest{}) })
+	}
+	requests.Wait()
+	var responding, reported, silent []Peer
+	for i, p := range contacts {
+		switch {
+		case errs[i] != nil:
+			silent = append(silent, p)
+		case responses[i].ClusterID == c.ID: // Another cluster may have taken over an old address.
+			responding = append(responding, p)
+			reported = append(reported, responses[i].Peers...)
+		}
+	}
+	reported = slices.DeleteFunc(reported, func(p Peer) bool { return slices.Contains(contacts, p) })
+	return distinctPeers(responding, reported, silent)
+}
+
+// distinctPeers concatenates the lists, and omits repeated entries.
+func distinctPeers(lists ...[]Peer) (distinct []Peer) {
+	for _, p := range slices.Concat(lists...) {
+		if !slices.Contains(distinct, p) {
+			distinct = append(distinct, p)
+		}
+	}
+	return distinct
 }
 
 // retry calls attempt until it succeeds, returns a RejectedError, or ctx ends. description says what is still

@@ -43,7 +43,7 @@ type Timing struct {
 	ProbeInterval time.Duration
 	// GossipInterval is the interval at which updates are passed on.
 	GossipInterval time.Duration
-	// RejoinInterval is the interval between attempts to contact dead members and the seed addresses.
+	// RejoinInterval is the interval between attempts to contact missing members and the seed addresses.
 	RejoinInterval time.Duration
 }
 

@@ -12,6 +12,12 @@
 // address. A node that restarts elsewhere gets a new name, and the latest start of an ID wins. A node is rejected
 // if the cluster does not know its ID, or if its incarnation or fixed settings differ.
 //
+// # Changed addresses
+//
+// Every member keeps resolving its seeds and the configured addresses of missing nodes, and contacts each result at which
+// it knows no live member. It also tries the last address of each missing member. Two groups of members therefore merge
+// as soon as any one of these addresses leads from one group to the other.
+//
 // # Handshake
 //
 // memberlist silently drops messages with another cluster's label or key, which would leave a misconfigured member

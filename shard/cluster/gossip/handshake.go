@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"time"
 )
@@ -26,6 +27,8 @@ type handshakeMessage struct {
 	Name      string `json:"name,omitempty"`
 	Meta      *Meta  `json:"facts,omitempty"` // The sender's metadata.
 	Rejection string `json:"refused,omitempty"`
+	// LiveNode is set in a router's response to a query, so that a new node can join through a router.
+	LiveNode *Meta `json:"node,omitempty"`
 }
 
 // dialHandshake connects to addr and performs a handshake.
@@ -72,6 +75,9 @@ func (m *Membership) serveHandshake(c net.Conn) {
 	}
 	self := m.currentMeta()
 	resp := handshakeMessage{ClusterID: m.cfg.ClusterID, Name: m.memberlistName, Meta: &self}
+	if nodes := m.View().Alive(Node); req.ClusterID == "" && self.Role == Router && len(nodes) > 0 {
+		resp.LiveNode = &nodes[rand.N(len(nodes))].Meta // If the client cannot reach that node, its retry gets another.
+	}
 	if err := m.checkHandshake(req); err != nil {
 		resp.Rejection = err.Error()
 		m.metrics.rejected.WithLabelValues(rejectedMember).Inc()

@@ -40,6 +40,8 @@ type Membership struct {
 	encodedMeta []byte     // localMeta, encoded.
 	seedAddrs   []string   // The addresses at which to look for members.
 	viewChanged chan struct{}
+
+	configuredAddrs func() map[string]string // See SearchForNodes.
 }
 
 // Start joins the gossip, and searches for other members in the background. It fails if the
@@ -62,6 +64,8 @@ func Start(cfg Config) (*Membership, error) {
 		encodedMeta:    meta,
 		seedAddrs:      cfg.SeedAddrs,
 		viewChanged:    make(chan struct{}),
+
+		configuredAddrs: func() map[string]string { return nil },
 	}
 	m.view.Store(new(View))
 	m.metrics = newMetrics(cfg.Metrics, m.View)
@@ -196,11 +200,13 @@ func (m *Membership) AddSeeds(addrs ...string) {
 	m.seedAddrs = append(slices.Clone(m.seedAddrs), addrs...)
 }
 
-// seeds returns the addresses at which to look for other members.
-func (m *Membership) seeds() []string {
+// SearchForNodes makes the member search for each node of the cluster that is not alive, also if the node has left
+// gracefully. It tries the node's last address and its configured address, which may be a host name that follows the node.
+// configuredAddrs returns the configured gossip address of each node by its ID, or "" for an unknown address.
+func (m *Membership) SearchForNodes(configuredAddrs func() map[string]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.seedAddrs
+	m.configuredAddrs = configuredAddrs
 }
 
 // AnnounceLeadership announces that this node leads the given shards in the given terms. Losing leadership needs no

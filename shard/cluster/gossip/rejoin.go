@@ -2,12 +2,9 @@ package gossip
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"stockade/internal/sleep"
@@ -16,8 +13,8 @@ import (
 const (
 	// joinTimeout limits one attempt to join a member.
 	joinTimeout = 3 * time.Second
-	// rejoinIntervalWhileAlone is the interval between join attempts while no other member is alive.
-	rejoinIntervalWhileAlone = time.Second
+	// rejoinIntervalWhileCutOff is the interval between join attempts while no other node is alive.
+	rejoinIntervalWhileCutOff = time.Second
 	// routerRetention is how long a dead or departed router stays in the view. A node stays for as long as it
 	// belongs to the cluster.
 	routerRetention = 10 * time.Minute
@@ -26,22 +23,32 @@ const (
 // rejoinLoop tries to contact missing members until ctx ends. memberlist forgets a dead member after 30 seconds, so
 // without this loop the two sides of a long partition would never reconnect.
 func (m *Membership) rejoinLoop(ctx context.Context) {
-	// loggedErrors holds the last logged error for each address, or "" after the first failure.
-	loggedErrors := make(map[string]string)
+	var failures joinFailures
 	for {
 		m.pruneMembers(time.Now().Add(-routerRetention))
 		m.restoreShadowedMembers()
-		for _, target := range m.rejoinTargets() {
-			m.tryJoin(ctx, target, loggedErrors)
+		attempts := m.joinMissing(ctx)
+		if ctx.Err() != nil {
+			return
 		}
-		pause := m.cfg.Timing.RejoinInterval
-		if m.countAlive() <= 1 && len(m.seeds()) > 0 {
-			pause = min(pause, rejoinIntervalWhileAlone)
-		}
-		if !sleep.For(ctx, pause/2+rand.N(pause)) {
+		failures = m.reportAttempts(attempts, failures)
+		if !m.awaitNextRound(ctx) {
 			return
 		}
 	}
+}
+
+// awaitNextRound waits for about Timing.RejoinInterval, or less if no other node is alive. It returns false if ctx ends.
+func (m *Membership) awaitNextRound(ctx context.Context) bool {
+	due := time.Now().Add(m.cfg.Timing.RejoinInterval)
+	step := min(m.cfg.Timing.RejoinInterval, rejoinIntervalWhileCutOff)
+	isOther := func(node Member) bool { return node.memberlistName != m.memberlistName }
+	for sleep.For(ctx, step/2+rand.N(step)) {
+		if time.Now().After(due) || !slices.ContainsFunc(m.View().Alive(Node), isOther) {
+			return true
+		}
+	}
+	return false
 }
 
 // restoreShadowedMembers puts live members back into the view after a later process with the same ID has hidden
@@ -56,70 +63,76 @@ func (m *Membership) restoreShadowedMembers() {
 	}
 }
 
-// rejoinTargets returns the addresses of dead members. It adds the seed addresses if any member is missing.
+// rejoinTargets returns the addresses at which a missing member may be. They always include the seeds, because a member
+// cannot know whether others exist that it has never seen.
 func (m *Membership) rejoinTargets() []string {
+	m.mu.Lock()
+	targets, configuredAddrs := slices.Clone(m.seedAddrs), m.configuredAddrs
+	m.mu.Unlock()
 	v := m.View()
-	var targets []string
 	for i := range v.Members {
 		if v.Members[i].State == Dead {
 			targets = append(targets, v.Members[i].GossipAddr)
 		}
 	}
-	if len(targets) > 0 || m.countAlive() <= 1 || len(v.Alive(Node)) < len(m.cfg.knownNodes()) {
-		targets = append(targets, m.seeds()...)
-	}
-	return targets
-}
-
-// tryJoin joins the members at target, which may resolve to several addresses. It logs an error from the second
-// consecutive failure on, and only when the error changes.
-func (m *Membership) tryJoin(ctx context.Context, target string, loggedErrors map[string]string) {
-	err := m.join(ctx, target)
-	if ctx.Err() != nil {
-		return
-	}
-	m.metrics.joins.WithLabelValues(joinResult(err)).Inc()
-	if err == nil {
-		delete(loggedErrors, target)
-		return
-	}
-	if logged, again := loggedErrors[target]; !again {
-		// The target may be starting, or may not know yet that this member has joined the cluster.
-		loggedErrors[target] = ""
-	} else if logged != err.Error() {
-		loggedErrors[target] = err.Error()
-		m.cfg.Log.Warn("cannot join cluster member", "address", target, "error", err)
-	}
-}
-
-func (m *Membership) join(ctx context.Context, target string) error {
-	addrs, err := resolve(ctx, target)
-	if err != nil {
-		return err
-	}
-	memberMeta := m.currentMeta()
-	var errs []error
-	for _, addr := range addrs {
-		resp, err := dialHandshake(ctx, addr, handshakeMessage{
-			ClusterID: m.cfg.ClusterID,
-			Name:      m.memberlistName,
-			Meta:      &memberMeta,
-		})
-		switch {
-		case err != nil:
-		case resp.Name == m.memberlistName:
-			return nil // The address is this member's own.
-		case resp.Rejection != "":
-			err = fmt.Errorf("the member at %s rejected this process: %s", addr, resp.Rejection)
-		default:
-			if _, err = m.list.Join([]string{addr}); err == nil {
-				return nil
-			}
-			err = fmt.Errorf("%s belongs to this cluster but cannot decrypt this member's messages: use the same --gossip-key-file on all members (%w)", addr, err)
+	for id, configured := range configuredAddrs() {
+		if last := v.memberOrZero(v.find(Node, id)); last.State != Alive {
+			targets = append(targets, configured, last.GossipAddr)
 		}
-		errs = append(errs, err)
 	}
-	return errors.Join(errs...)
+	return slices.DeleteFunc(targets, func(target string) bool { return target == "" })
+}
+
+// joinMissing tries to join the member at each of the rejoinTargets, unless that member is alive already. A complete
+// cluster therefore opens no connection. The attempts run concurrently, because an outdated address can cost a timeout.
+func (m *Membership) joinMissing(ctx context.Context) []attempt {
+	addrs, failedLookups := resolveAll(ctx, m.rejoinTargets())
+	addrs = slices.DeleteFunc(addrs, m.View().hasLiveMemberAt)
+	joins := mapConcurrently(addrs, func(addr string) attempt { return attempt{addr: addr, err: m.join(ctx, addr)} })
+	return append(failedLookups, joins...)
+}
+
+// join joins the member at addr, which is IP:PORT.
+func (m *Membership) join(ctx context.Context, addr string) error {
+	memberMeta := m.currentMeta()
+	resp, err := dialHandshake(ctx, addr, handshakeMessage{ClusterID: m.cfg.ClusterID, Name: m.memberlistName, Meta: &memberMeta})
+	switch {
+	case err != nil:
+		return err
+	case resp.Name == m.memberlistName:
+		return nil // The address is this member's own.
+	case resp.Rejection != "":
+		return fmt.Errorf("the member at %s rejected this process: %s", addr, resp.Rejection)
+	}
+	if _, err = m.list.Join([]string{addr}); err != nil {
+		return fmt.Errorf("%s belongs to this cluster but cannot decrypt this member's messages: use the same --gossip-key-file on all members (%w)", addr, err)
+	}
+	return nil
+}
+
+// joinFailures holds the last logged error for each address that failed in a round, or "" after its first failure.
+type joinFailures map[string]string
+
+// reportAttempts counts the attempts of a round, and returns its failures. It logs an error from the second consecutive
+// failure on, and only when the error changes.
+func (m *Membership) reportAttempts(attempts []attempt, previous joinFailures) joinFailures {
+	failures := make(joinFailures)
+	for _, a := range attempts {
+		m.metrics.joins.WithLabelValues(joinResult(a.err)).Inc()
+		if a.err == nil {
+			continue
+		}
+		logged, again := previous[a.addr]
+		if !again { // The member may be starting, or may not know yet that this member has joined the cluster.
+			failures[a.addr] = ""
+			continue
+		}
+		failures[a.addr] = a.err.Error()
+		if logged != a.err.Error() {
+			m.cfg.Log.Warn("cannot join cluster member", "address", a.addr, "error", a.err)
+		}
+	}
+	return failures
 }
 
 func (m *Membership) currentMeta() Meta {
@@ -148,79 +161,4 @@ func (m *Membership) pruneMembers(before time.Time) {
 	if len(next.Members) < len(v.Members) {
 		m.publish(next)
 	}
-}
-
-// resolve looks up the host in a HOST:PORT address, and returns one IP:PORT for each result.
-func resolve(ctx context.Context, target string) ([]string, error) {
-	host, port, err := net.SplitHostPort(target)
-	if err != nil {
-		return nil, err
-	}
-	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-	defer cancel()
-	ips, err := net.DefaultResolver.LookupHost(ctx, host)
-	if err != nil {
-		return nil, err
-	}
-	addrs := make([]string, len(ips))
-	for i, ip := range ips {
-		addrs[i] = net.JoinHostPort(ip, port)
-	}
-	return addrs, nil
-}
-
-// DiscoverClusterID asks the members at the given addresses for their cluster ID. It fails if no member responds,
-// or if the members belong to different clusters.
-func DiscoverClusterID(ctx context.Context, join []string) (cluster string, err error) {
-	var where []string
-	err = handshakeAll(ctx, join, func(addr string, resp handshakeMessage) error {
-		if cluster != "" && resp.ClusterID != cluster {
-			return fmt.Errorf("the addresses belong to different clusters: %s in cluster %s, %s in cluster %s",
-				strings.Join(where, " and "), cluster, addr, resp.ClusterID)
-		}
-		cluster = resp.ClusterID
-		where = append(where, addr)
-		return nil
-	})
-	return cluster, err
-}
-
-// FindNodes contacts the members at the given addresses, and returns the metadata of those that are nodes.
-func FindNodes(ctx context.Context, join []string) (nodes []Meta, err error) {
-	err = handshakeAll(ctx, join, func(_ string, resp handshakeMessage) error {
-		if resp.Meta != nil && resp.Meta.Role == Node {
-			nodes = append(nodes, *resp.Meta)
-		}
-		return nil
-	})
-	return nodes, err
-}
-
-// handshakeAll performs a handshake with every address that the targets in join resolve to, and passes each
-// response to handle. It fails if no member responds.
-func handshakeAll(ctx context.Context, join []string, handle func(addr string, resp handshakeMessage) error) error {
-	var errs []string
-	responded := false
-	for _, target := range join {
-		addrs, err := resolve(ctx, target)
-		if err != nil {
-			errs = append(errs, target+": "+err.Error())
-			continue
-		}
-		for _, addr := range addrs {
-			resp, err := dialHandshake(ctx, addr, handshakeMessage{})
-			if err != nil {
-				errs = append(errs, addr+": "+err.Error())
-				continue
-			}
-			responded = true
-			if err := handle(addr, resp); err != nil {
-				return err
-			}
-		}
-	}
-	if !responded {
-		return fmt.Errorf("no cluster member responded: %s", strings.Join(errs, "; "))
-	}
-	return nil
 }

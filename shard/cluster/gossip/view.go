@@ -55,6 +55,11 @@ func (v *View) isDead(memberlistName string) bool {
 	return slices.ContainsFunc(v.Members, func(m Member) bool { return m.memberlistName == memberlistName && m.State == Dead })
 }
 
+// hasLiveMemberAt reports whether a live member has the given gossip address.
+func (v *View) hasLiveMemberAt(addr string) bool {
+	return slices.ContainsFunc(v.Members, func(m Member) bool { return m.GossipAddr == addr && m.State == Alive })
+}
+
 func (v *View) find(role Role, id string) (int, bool) {
 	return slices.BinarySearchFunc(v.Members, Member{Meta: Meta{ID: id, Role: role}}, compareMembers)
 }
