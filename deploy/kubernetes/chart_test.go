@@ -29,6 +29,7 @@ func TestValuesSchema(t *testing.T) {
 		"settings: {log-level: debug}": false, "settings: {STOCKADE_JOIN: [a, b]}": false,
 		"exporter: {destination: kafka}": false, "exporter: {to: a}": false,
 		"{replicas: 5, nodes: 5}": true, "{replicas: 5, nodes: 4}": false, "{replicas: 4, nodes: 5}": false,
+		"{cpu: 4, routerCPU: 1500m, strictZones: true}": true, "cpu: 0": false, "routerCPU: 2Gi": false, "strictZones: a": false,
 		"imagePullSecrets: [a]": false, "nodeSelector: {a: true}": false,
 	} {
 		if err := schema.Validate(chartValues(t, change)); valid != (err == nil) {

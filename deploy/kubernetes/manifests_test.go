@@ -101,6 +101,38 @@ func TestValuesReachAllPods(t *testing.T) {
 	}
 }
 
+func TestCPURequests(t *testing.T) {
+	for changes, want := range map[string][2]string{
+		"{}":                           {"1", "500m"},
+		"{cpu: 4, routerCPU: 1.5}":     {"4", "1500m"},
+		"{cpu: 2500m, routerCPU: '2'}": {"2500m", "2"},
+		"{cpu: null, routerCPU: null}": {"1", "500m"}, // An upgrade reuses the values of an earlier chart.
+	} {
+		pods := podsByKind(renderObjects(t, changes))
+		request := func(kind string) string { return pods[kind].Containers[0].Resources.Requests.Cpu().String() }
+		if got := [2]string{request("StatefulSet"), request("Deployment")}; got != want {
+			t.Errorf("with %s, a node and a router request %q, want %q", changes, got, want)
+		}
+	}
+}
+
+func TestPodsAreSpreadOverZones(t *testing.T) {
+	for changes, want := range map[string]corev1.UnsatisfiableConstraintAction{
+		"{}":                corev1.ScheduleAnyway,
+		"strictZones: true": corev1.DoNotSchedule,
+	} {
+		pods := podsByKind(renderObjects(t, changes))
+		for kind, role := range map[string]string{"StatefulSet": "node", "Deployment": "router"} {
+			spreadsRole := func(c corev1.TopologySpreadConstraint) bool {
+				return c.TopologyKey == corev1.LabelTopologyZone && c.LabelSelector.MatchLabels["role"] == role && c.WhenUnsatisfiable == want
+			}
+			if got := pods[kind].TopologySpreadConstraints; !slices.ContainsFunc(got, spreadsRole) {
+				t.Errorf("with %s, a %s has the constraints %+v, want %s for zones", changes, role, got, want)
+			}
+		}
+	}
+}
+
 // TestExporter checks the exporter's pod for each kind of destination. TestManifests checks that it is off by default.
 func TestExporter(t *testing.T) {
 	for _, destination := range []string{"postgres", "webhook"} {

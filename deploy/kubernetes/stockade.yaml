@@ -112,7 +112,6 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             # Stockade spreads each shard's replicas across zones. Kubernetes 1.35 and later add this label to pods.
-            # On earlier versions, the zone is empty unless you set the label yourself.
             - {name: STOCKADE_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
           ports:
             - {name: http, containerPort: 8400}
@@ -161,6 +160,12 @@ spec:
               podAffinityTerm:
                 labelSelector: {matchLabels: {app: stockade, role: router}}
                 topologyKey: kubernetes.io/hostname
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app: stockade, role: router}}
+          matchLabelKeys: [pod-template-hash] # a rolling update does not count the routers that it replaces
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: stockade
@@ -185,7 +190,7 @@ spec:
           readinessProbe: {httpGet: {path: /readyz, port: ops, scheme: HTTPS}, periodSeconds: 2, timeoutSeconds: 5}
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
-            requests: {cpu: 500m, memory: 256Mi, ephemeral-storage: 100Mi}
+            requests: {cpu: "500m", memory: 256Mi, ephemeral-storage: 100Mi}
             limits: {memory: 1Gi, ephemeral-storage: 1Gi}
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:

@@ -1,6 +1,6 @@
 #!/bin/sh
 # test.sh DIR installs the chart of the release in DIR. It then upgrades and scales the cluster with Helm during a sale,
-# as docs/operations/kubernetes.md describes. Run it in the Kubernetes cluster of cluster.sh.
+# as docs/operations/kubernetes.md describes, and deletes all node pods at once. Run it in the Kubernetes cluster of cluster.sh.
 set -eu
 # The commands under test must not inherit the developer's settings.
 for setting in $(env | grep -o '^STOCKADE_[A-Z0-9_]*'); do unset "$setting"; done
@@ -62,6 +62,16 @@ check_router_shares() {
   [ $total -ge $((clients * 9 / 10)) ] || fail "the routers got $total of $clients calls, want at least 90%"
 }
 
+# router_runs prints a line for each router that changes if its pod is replaced or its container restarts.
+router_runs() { pods router '.metadata.uid (index .status.containerStatuses 0).restartCount'; }
+
+# await_sale IP waits until the router at that address has accepted a reservation, for about two minutes.
+await_sale() {
+  curl -fs --retry 120 --retry-max-time 120 --retry-delay 1 --retry-all-errors --max-time 10 --cacert certs/ca.crt \
+    -H "Authorization: Bearer $token" -H 'Content-Type: application/json' -H "Idempotency-Key: $1" \
+    -d '{"sku":"tee-black","quantity":1}' --connect-to "::$1:8400" https://stockade-http.stockade/v1/reservations >/dev/null
+}
+
 count_members() { in_pod cluster status | grep -c '^stockade-[0-9].* serving '; }
 
 version=$(basename "$release"/stockade-image-*.tar .tar | sed 's/stockade-image-//')
@@ -96,6 +106,7 @@ image: $image
 imagePullSecrets: [{name: registry}]
 nodeSelector: {pool: stockade}
 tolerations: [{key: dedicated, value: stockade, effect: NoSchedule}]
+strictZones: true
 storageClass: disks
 backupStorageClass: archive
 END
@@ -134,6 +145,15 @@ touch stop-selling
 wait $sale || fail "the units do not add up: $(cat sale)"
 grep ' reserve  accepted ' sale || fail "nothing was sold"
 ! grep -E '^ +(reserve|repeat) ' sale | grep -qv ' accepted ' || fail "requests failed during the upgrades: $(cat sale)"
+
+# All nodes leave gracefully, and return at new addresses.
+routers_before=$(router_runs)
+kubectl -n stockade delete pods -l role=node >/dev/null
+kubectl -n stockade rollout status statefulset/stockade --timeout 5m >/dev/null || fail "the deleted node pods did not return"
+for router in $(pods router .status.podIP); do
+  await_sale "$router" || fail "the router at $router sells nothing after all node pods were deleted"
+done
+expect "the routers' pods and restarts" "$routers_before" "$(router_runs)"
 
 kubectl -n stockade create job --from=cronjob/stockade-backup backup >/dev/null
 kubectl -n stockade wait --for condition=Complete job/backup --timeout 1m >/dev/null || fail "no backup was created"

@@ -14,6 +14,10 @@ imagePullSecrets: []
 nodeSelector: {}
 tolerations: []
 
+# Kubernetes prefers to spread the nodes and the routers evenly over its zones. If this value is true, a pod waits for a
+# worker in the right zone instead of starting in another one. See docs/operations/kubernetes.md.
+strictZones: false
+
 # Number of replicas per shard: 3 tolerate one node failure, and 5 tolerate two. With 5, also raise "nodes".
 # You cannot change it after installation.
 replicas: 3
@@ -45,6 +49,10 @@ backupStorageClass: ""
 
 # Memory request and limit of each node. See docs/operations/sizing.md.
 memory: 4Gi
+
+# CPU request of each node and of each router, such as 4 or 500m. The pods have no CPU limit.
+cpu: "1"
+routerCPU: 500m
 
 # The event exporter. It needs the secret stockade-exporter, which docs/operations/kubernetes.md describes.
 exporter:

@@ -4,6 +4,16 @@
             - {name: {{ $name }}, value: {{ if eq (printf "%T" $value) "float64" }}"{{ printf "%.15g" $value }}"{{ else }}{{ print $value | printf "%q" }}{{ end }}}
             {{- end }}
 {{- end -}}
+{{- /* A zone whose workers are all tainted, for example because it has failed, must not block the pods of other zones. */}}
+{{- define "zoneStrictness" }}
+          {{- if .strictZones }}
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          {{- else }}
+          whenUnsatisfiable: ScheduleAnyway
+          {{- end }}
+{{- end -}}
+{{- /* The CPU requests repeat their defaults, which are missing if an upgrade reuses the values of an earlier chart. */ -}}
 # Deploys Stockade nodes, standalone routers and an hourly backup job. See docs/operations/kubernetes.md.
 # This manifest is generated from the Helm chart in deploy/kubernetes/chart.
 #
@@ -102,7 +112,7 @@ spec:
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
-          whenUnsatisfiable: ScheduleAnyway
+          {{- template "zoneStrictness" .Values }}
           labelSelector: {matchLabels: {app: stockade, role: node}}
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
@@ -132,7 +142,6 @@ spec:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
             # Stockade spreads each shard's replicas across zones. Kubernetes 1.35 and later add this label to pods.
-            # On earlier versions, the zone is empty unless you set the label yourself.
             - {name: STOCKADE_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
             {{- template "settings" .Values.settings }}
           ports:
@@ -148,7 +157,7 @@ spec:
           readinessProbe: {httpGet: {path: "/readyz?strict=1", port: ops, scheme: HTTPS}, periodSeconds: 2, timeoutSeconds: 5}
           terminationMessagePolicy: FallbackToLogsOnError # shows the reason for an exit in the pod's status
           resources: # A node can use its full memory limit, so the request matches it. Ephemeral storage is for container logs.
-            requests: {cpu: "1", memory: {{ .Values.memory }}, ephemeral-storage: 100Mi}
+            requests: {cpu: {{ or .Values.cpu "1" | toJson }}, memory: {{ .Values.memory }}, ephemeral-storage: 100Mi}
             limits: {memory: {{ .Values.memory }}, ephemeral-storage: 1Gi}
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
@@ -194,6 +203,12 @@ spec:
               podAffinityTerm:
                 labelSelector: {matchLabels: {app: stockade, role: router}}
                 topologyKey: kubernetes.io/hostname
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          {{- template "zoneStrictness" .Values }}
+          labelSelector: {matchLabels: {app: stockade, role: router}}
+          matchLabelKeys: [pod-template-hash] # a rolling update does not count the routers that it replaces
       securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
       containers:
         - name: stockade
@@ -219,7 +234,7 @@ spec:
           readinessProbe: {httpGet: {path: /readyz, port: ops, scheme: HTTPS}, periodSeconds: 2, timeoutSeconds: 5}
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
-            requests: {cpu: 500m, memory: 256Mi, ephemeral-storage: 100Mi}
+            requests: {cpu: {{ or .Values.routerCPU "500m" | toJson }}, memory: 256Mi, ephemeral-storage: 100Mi}
             limits: {memory: 1Gi, ephemeral-storage: 1Gi}
           securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
           volumeMounts:
