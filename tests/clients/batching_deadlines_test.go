@@ -35,7 +35,7 @@ func checkTimeoutInQueue(r *batchingRound) {
 	r.expectUnknownIfSent(calls)
 	r.expectShortTimeouts(calls)
 	isKnown := func(call *runnerCall) bool { return !call.outcome.Error.Unknown }
-	r.repeatUnless(slices.ContainsFunc(calls, isKnown), "every call has an unknown outcome, even those in the queue")
+	r.ExpectUnlessStalled(slices.ContainsFunc(calls, isKnown), "every call has an unknown outcome, even those in the queue")
 }
 
 // checkDifferentDeadlines checks that a short deadline neither fails other calls nor is extended by them.
@@ -94,9 +94,7 @@ func checkCancelInFlight(r *batchingRound) {
 	release()
 	r.wait(neighbors...)
 	r.expectStatus(api.StatusReserved, neighbors...)
-	for _, call := range neighbors {
-		r.repeatUnless(r.proxy.arrivalCount(call) == 1, "%v was retried after another call was canceled", call)
-	}
+	r.expectSentOnce("after another call was canceled", neighbors...)
 	if r.language == "asyncio" {
 		r.expectUnitsTaken(len(neighbors))
 	} else {
@@ -125,7 +123,7 @@ func checkCancelInQueue(r *batchingRound) {
 	c.run(later)
 	r.expectStatus(api.StatusReserved, later)
 	r.expectUnknownIfSent(calls)
-	r.repeatUnless(r.countArrived(calls) < len(calls), "every canceled call was sent, even those in the queue")
+	r.ExpectUnlessStalled(r.countArrived(calls) < len(calls), "every canceled call was sent, even those in the queue")
 }
 
 // checkCancelBetweenRetries checks that the asyncio client releases the units of a call that is canceled while it waits

@@ -12,30 +12,33 @@ import (
 
 // checkRejectedBatch returns a scenario in which a gateway rejects every batch with the given status.
 func checkRejectedBatch(status string) func(*batchingRound) {
-	return func(r *batchingRound) { r.checkOutWhileBatchesAreRejected(status) }
+	return func(r *batchingRound) {
+		r.requireBatched(r.checkOutWhileBatchesAreRejected(r.open(clientOptions{}), status)...)
+	}
 }
 
 // checkBlockedRoute is like checkRejectedBatch, for a status after which the client must stop sending batches.
 func checkBlockedRoute(status string) func(*batchingRound) {
 	return func(r *batchingRound) {
-		c := r.checkOutWhileBatchesAreRejected(status)
+		c := r.open(clientOptions{})
+		if !r.requireBatched(r.checkOutWhileBatchesAreRejected(c, status)...) {
+			return
+		}
 		later := r.reserves(groupSize, nil)
 		c.run(later...)
 		r.expectStatus(api.StatusReserved, later...)
-		r.repeatUnless(!r.wasBatched(later...), "the client kept sending batches after the status %s", status)
+		r.ExpectUnlessStalled(!r.wasBatched(later...), "the client kept sending batches after the status %s", status)
 	}
 }
 
-func (r *batchingRound) checkOutWhileBatchesAreRejected(status string) runnerClient {
-	c := r.open(clientOptions{})
+func (r *batchingRound) checkOutWhileBatchesAreRejected(c runnerClient, status string) []*runnerCall {
 	r.proxy.respondWith(func(request *proxiedRequest) *httptest.ResponseRecorder {
 		if request.isBatch {
 			return errorResponse(status)
 		}
 		return request.forward()
 	})
-	r.requireBatched(r.checkOut(c, groupSize)...)
-	return c
+	return r.checkOut(c, groupSize)
 }
 
 // checkOut reserves and confirms count units concurrently, expects every call to succeed, and returns the reserve calls.
@@ -133,9 +136,9 @@ func checkRetryAfter(r *batchingRound) {
 		if call.outcome.Error.RequestID == "" {
 			r.t.Errorf("%v had the outcome %v, want an error with a request ID", call, call.outcome)
 		}
-		r.repeatUnless(r.proxy.arrivalCount(call) == 1, "%v was retried before its Retry-After", call)
-		r.repeatUnless(!call.outcome.Error.Unknown, "%v has an unknown outcome, although it was rejected", call)
+		r.ExpectUnlessStalled(!call.outcome.Error.Unknown, "%v has an unknown outcome, although it was rejected", call)
 	}
+	r.expectSentOnce("before its Retry-After", calls...)
 	r.requireBatched(calls...)
 }
 
@@ -163,8 +166,6 @@ func checkFailedShard(r *batchingRound) {
 	c.run(calls...)
 	r.expectStatus(api.StatusReserved, calls...)
 	r.expectUnitsTaken(len(calls))
-	for _, call := range neighbors {
-		r.repeatUnless(r.proxy.arrivalCount(call) == 1, "%v was retried, although its shard had responded", call)
-	}
+	r.expectSentOnce("to a shard that responded", neighbors...)
 	r.requireBatched(affected...)
 }

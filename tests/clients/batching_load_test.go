@@ -29,7 +29,7 @@ func checkSlowShard(r *batchingRound) {
 	others := r.reserves(groupSize, nil)
 	c.run(others...)
 	r.expectStatus(api.StatusReserved, others...)
-	r.repeatUnless(r.proxy.abandonedCount() == 0, "the other calls ended only after a slow request had timed out")
+	r.ExpectUnlessStalled(r.proxy.abandonedCount() == 0, "the other calls ended only after a slow request had timed out")
 	release()
 	r.wait(slow...)
 	r.expectStatus(api.StatusReserved, slow...)
@@ -40,7 +40,7 @@ func checkSlowShard(r *batchingRound) {
 // a node does while it has no units.
 func checkWaitingCalls(r *batchingRound) {
 	c := r.open(clientOptions{})
-	const wait = 20 * time.Second // The API limits wait_ms. A round that outlasts the wait is repeated.
+	const wait = 20 * time.Second // The API limits wait_ms.
 	waiting := r.reserves(manyCalls, callFields{"wait_ms": wait.Milliseconds()})
 	waitsEndAt := time.Now().Add(wait)
 	r.proxy.respondWith(rejectDeferredWaits(waiting))
@@ -65,9 +65,9 @@ func checkWaitingCalls(r *batchingRound) {
 	r.expectStatus(api.StatusConfirmed, confirms...)
 	r.proxy.respondWith((*proxiedRequest).forward)
 	areWaiting := time.Now().Before(waitsEndAt)
-	r.repeatUnless(areWaiting, "the other calls ended only after the waits had ended")
+	r.ExpectUnlessStalled(areWaiting, "the other calls ended only after the waits had ended")
 	for _, call := range waiting {
-		r.repeatUnless(r.arrivalsWithWait(call) == 1, "the wait of %v was not sent exactly once", call)
+		r.ExpectUnlessStalled(r.arrivalsWithWait(call) == 1, "the wait of %v was not sent exactly once", call)
 	}
 	release()
 	r.wait(waiting...)
@@ -131,7 +131,7 @@ func checkRateLimit(r *batchingRound) {
 func checkBurst(r *batchingRound) {
 	const checkouts = 512
 	r.requireBatched(r.checkOut(r.openNew(clientOptions{}), checkouts)...)
-	// The proxy can be late to notice that a connection was closed.
+	// After a stall, the client replaces connections, and the proxy can be late to notice that the old ones were closed.
 	peak := r.proxy.peakConnectionCount()
-	r.repeatUnless(peak <= checkouts/2, "%d checkouts had %d connections open at once, want at most half as many", checkouts, peak)
+	r.ExpectUnlessStalled(peak <= checkouts/2, "%d checkouts had %d connections open at once, want at most half as many", checkouts, peak)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"log"
 	"maps"
@@ -15,7 +16,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
+	"stockade/internal/testutil/rounds"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 )
@@ -24,7 +27,8 @@ import (
 // and it can replace their responses.
 type batchingProxy struct {
 	*httptest.Server
-	node string
+	node  string
+	round *rounds.Round // It receives the stalls of the cluster.
 
 	mu              sync.Mutex
 	requests        []*proxiedRequest
@@ -52,13 +56,13 @@ type proxiedRequest struct {
 	firstArrival []string // The labels that no earlier request contained.
 	timeoutMS    int64
 
-	node     string
+	proxy    *batchingProxy
 	original *http.Request
 	body     []byte
 }
 
-func newBatchingProxy(node string) *batchingProxy {
-	p := &batchingProxy{node: node, arrivals: make(map[string]int), respond: (*proxiedRequest).forward}
+func newBatchingProxy(node string, round *rounds.Round) *batchingProxy {
+	p := &batchingProxy{node: node, round: round, arrivals: make(map[string]int), respond: (*proxiedRequest).forward}
 	p.Server = httptest.NewUnstartedServer(p)
 	p.Config.ConnState = p.countConnection
 	p.Start()
@@ -95,7 +99,7 @@ func (p *batchingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler) // The client has disconnected.
 	}
 	request := parseProxiedRequest(r, body)
-	request.node = p.node
+	request.proxy = p
 	holds, respond := p.record(request)
 	stopWatching := context.AfterFunc(r.Context(), p.recordAbandoned)
 	defer stopWatching()
@@ -233,14 +237,28 @@ func (r *proxiedRequest) forward() *httptest.ResponseRecorder {
 		ErrorLog:  log.New(io.Discard, "", 0),
 		Rewrite: func(out *httputil.ProxyRequest) {
 			out.Out.URL.Scheme = "http"
-			out.Out.URL.Host = r.node
+			out.Out.URL.Host = r.proxy.node
 		},
 	}
 	request := r.original.WithContext(context.WithoutCancel(r.original.Context()))
 	request.Body = io.NopCloser(bytes.NewReader(r.body))
 	response := httptest.NewRecorder()
+	began := time.Now()
 	proxy.ServeHTTP(response, request)
+	r.proxy.round.RecordDelay("the cluster", time.Since(began))
+	if isClusterUnavailable(response) {
+		r.proxy.round.RecordStall(fmt.Sprintf("the cluster returned %.300s", response.Body))
+	}
 	return response
+}
+
+// isClusterUnavailable reports whether a response or one of its results shows overload, an election or a timeout.
+func isClusterUnavailable(response *httptest.ResponseRecorder) bool {
+	var batch api.BatchAnswer
+	_ = json.Unmarshal(response.Body.Bytes(), &batch) // Any other response has no results.
+	return slices.ContainsFunc(append(batch.Results, api.BatchResult{Status: response.Code}), func(result api.BatchResult) bool {
+		return result.Status == http.StatusServiceUnavailable || result.Status == http.StatusGatewayTimeout
+	})
 }
 
 // forwardAndEdit forwards the request. If the response is that of a batch, edit replaces its results.

@@ -33,7 +33,7 @@ func checkActions(r *batchingRound) {
 		earlier := len(r.proxy.batches())
 		c.run(calls...)
 		r.expectStatus(want, calls...)
-		r.repeatUnless(!r.batch || len(r.proxy.batches()) > earlier, "no %s call was in a batch", calls[0].Method)
+		r.RequireSetup(!r.batch || len(r.proxy.batches()) > earlier, "no %s call was in a batch", calls[0].Method)
 	}
 	reserves := r.reserves(2*groupSize, nil)
 	runStep(reserves, api.StatusReserved)
@@ -99,8 +99,12 @@ func checkPurchaseTokenKeys(r *batchingRound) {
 	r.requireBatched(withoutToken)
 
 	later := r.reserves(groupSize, callFields{"sku": r.cluster.warmUpSKU})
-	c.run(later...)
-	r.requireBatched(later...)
+	release := r.proxy.holdAll() // Without responses, the calls cannot avoid a queue.
+	c.start(later...)
+	r.waitForArrival(later...)
+	release()
+	r.wait(later...)
+	r.ExpectUnlessStalled(!r.batch || r.wasBatched(later...), "the client stopped sending batches after the 403 for one call")
 }
 
 // checkRejectedReservations covers rejections by the state machine and by validation, whose JSON Pointers differ in a
@@ -185,7 +189,7 @@ func checkUnencodableCalls(r *batchingRound) {
 		r.t.Errorf("%v took %d attempts, want at most 1", invalid[0], attempts)
 	}
 	r.expectUnitsTaken(len(invalid) * groupSize)
-	r.repeatUnless(!r.batch || len(r.proxy.batches()) > 0, "the client sent no batch")
+	r.RequireSetup(!r.batch || len(r.proxy.batches()) > 0, "the client sent no batch")
 }
 
 // expectSameErrorsAsUnbatched checks that each call has failed, and that it fails in the same way without batching.

@@ -6,18 +6,16 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"time"
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/rounds"
 	"stockade/router/api"
 )
 
-const (
-	// maxRounds limits how often a scenario is repeated.
-	maxRounds = 20
-	// groupSize is a number of concurrent calls that is enough to form a batch.
-	groupSize = 12
-)
+// groupSize is a number of concurrent calls that is enough to form a batch.
+const groupSize = 12
 
 // batchingRun is a run of the scenarios with one client library, with batching either on or off.
 type batchingRun struct {
@@ -29,45 +27,30 @@ type batchingRun struct {
 
 // batchingRound is one execution of a scenario, with its own proxy and SKU.
 //
-// A scenario has two kinds of checks. A check that holds under any timing fails the test at once. A check that a slow
-// machine can upset, for example by causing a retry or by spreading calls over several requests, uses repeatUnless.
+// An assertion that a retry can upset uses ExpectUnlessStalled. The round measures the delays of the runner and of the
+// cluster. The setup that a scenario needs is a batch, which calls form only if they overlap.
 type batchingRound struct {
 	batchingRun
-	t            *testing.T
-	proxy        *batchingProxy
-	sku          string
-	inconclusive string // The reason to repeat the scenario, if any.
+	*rounds.Round
+	t     *testing.T
+	proxy *batchingProxy
+	sku   string
 }
 
-// repeatUntilConclusive runs rounds of a scenario until one has failed or has passed all of its checks.
-func (run batchingRun) repeatUntilConclusive(t *testing.T, scenario batchingScenario) {
-	reason := ""
-	for range maxRounds {
-		reason = run.runRound(t, scenario)
-		if reason == "" || t.Failed() {
-			return
+func (run batchingRun) play(t *testing.T, scenario batchingScenario) {
+	minStall := minRetryStall
+	if scenario.holdsRequests {
+		minStall = minHoldStall
+	}
+	rounds.Run(t, minStall, func(round *rounds.Round) {
+		r := &batchingRound{batchingRun: run, Round: round, t: t, sku: run.cluster.createSKU(t, api.PolicyRequest{})}
+		r.proxy = newBatchingProxy(run.cluster.node.HTTP, round)
+		defer r.proxy.stop()
+		scenario.run(r)
+		if !run.batch {
+			r.expectNoBatches("with batching off")
 		}
-		t.Logf("the round is inconclusive: %s", reason)
-	}
-	t.Errorf("none of %d rounds passed: %s", maxRounds, reason)
-}
-
-func (run batchingRun) runRound(t *testing.T, scenario batchingScenario) (inconclusive string) {
-	r := &batchingRound{batchingRun: run, t: t, sku: run.cluster.createSKU(t, api.PolicyRequest{})}
-	r.proxy = newBatchingProxy(run.cluster.node.HTTP)
-	defer r.proxy.stop()
-	scenario.run(r)
-	if !run.batch {
-		r.expectNoBatches("with batching off")
-	}
-	return r.inconclusive
-}
-
-// repeatUnless makes the round inconclusive unless a condition holds. The test fails if no round is conclusive.
-func (r *batchingRound) repeatUnless(condition bool, format string, args ...any) {
-	if !condition {
-		r.inconclusive = cmp.Or(r.inconclusive, fmt.Sprintf(format, args...))
-	}
+	})
 }
 
 // runnerClient is a client that a runner has opened.
@@ -102,20 +85,21 @@ func (r *batchingRound) openWith(options clientOptions) runnerClient {
 func (r *batchingRound) open(options clientOptions) runnerClient {
 	r.t.Helper()
 	c := r.openNew(options)
-	await.Eventually(r.t, "the first call succeeds", func() error {
-		call := r.reserve(callFields{"sku": r.cluster.warmUpSKU})
-		c.run(call)
-		if call.outcome.Error != nil {
-			return fmt.Errorf("the outcome is %v", call.outcome)
-		}
-		return nil
-	})
+	warmUp := r.reserve(callFields{"sku": r.cluster.warmUpSKU})
+	c.run(warmUp)
+	if options.TimeoutMS == 0 {
+		r.expectStatus(api.StatusReserved, warmUp)
+	} else {
+		r.ExpectUnlessStalled(warmUp.outcome.Error == nil, "the first call had the outcome %v, want success", warmUp.outcome)
+	}
 	return c
 }
 
 func (c runnerClient) execute(command string, calls []*runnerCall) {
 	c.round.t.Helper()
+	began := time.Now()
 	c.round.runner.execute(c.round.t, runnerCommand{Do: command, Client: c.id, Calls: calls})
+	c.round.RecordDelay("the runner", time.Since(began))
 }
 
 // start starts calls concurrently. The proxy holds all requests meanwhile, so that the calls queue up in the client.
@@ -249,9 +233,17 @@ func (r *batchingRound) wasBatched(calls ...*runnerCall) bool {
 	})
 }
 
-// requireBatched repeats the scenario if batching is on and none of the calls was in a batch.
-func (r *batchingRound) requireBatched(calls ...*runnerCall) {
-	r.repeatUnless(!r.batch || r.wasBatched(calls...), "no batch contained %v or a similar call", calls[0])
+// requireBatched repeats the scenario if batching is on and none of the calls was in a batch. It returns false then.
+func (r *batchingRound) requireBatched(calls ...*runnerCall) bool {
+	return r.RequireSetup(!r.batch || r.wasBatched(calls...), "no batch contained %v or a similar call", calls[0])
+}
+
+// expectSentOnce checks that the client has neither retried nor duplicated any of the calls.
+func (r *batchingRound) expectSentOnce(situation string, calls ...*runnerCall) {
+	for _, call := range calls {
+		sent := r.proxy.arrivalCount(call)
+		r.ExpectUnlessStalled(sent == 1, "%v was sent %d times %s, want once", call, sent, situation)
+	}
 }
 
 func (r *batchingRound) expectNoBatches(situation string) {

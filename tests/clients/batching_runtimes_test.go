@@ -14,9 +14,10 @@ func checkSecondContext(command string) func(*batchingRound) {
 	return func(r *batchingRound) {
 		c := r.open(clientOptions{})
 		busy := r.reserves(groupSize, nil)
-		release := r.proxy.hold(func(request *proxiedRequest) bool { return request.containsAny(busy) })
-		c.start(busy...)
 		second := r.reserves(2*groupSize, nil)
+		// Event loops share the client's queue, so a batch can have calls of both. Holding it would block the second loop.
+		release := r.proxy.hold(func(request *proxiedRequest) bool { return request.containsAny(busy) && !request.containsAny(second) })
+		c.start(busy...)
 		c.execute(command, second)
 		r.wait(second...)
 		r.expectStatus(api.StatusReserved, second...)
@@ -27,9 +28,7 @@ func checkSecondContext(command string) func(*batchingRound) {
 		calls := slices.Concat(busy, second, later)
 		r.expectStatus(api.StatusReserved, calls...)
 		r.expectUnitsTaken(len(calls))
-		for _, call := range busy {
-			r.repeatUnless(r.proxy.arrivalCount(call) == 1, "%v was sent more than once", call)
-		}
+		r.expectSentOnce("by a client with two contexts", calls...)
 		r.requireBatched(second...)
 	}
 }

@@ -34,6 +34,8 @@ type batchingScenario struct {
 	clients []string // The clients that have the feature under test, or nil for all.
 	// The scenario needs a queue in the client. The Go client has one only for the calls that it batches.
 	needsQueue bool
+	// The scenario must finish its steps before a request that the proxy holds times out.
+	holdsRequests bool
 }
 
 func (s batchingScenario) appliesTo(client string, batch bool) bool {
@@ -64,20 +66,20 @@ var batchingScenarios = []batchingScenario{
 	{name: "retry after", run: checkRetryAfter},
 	{name: "failed shard", run: checkFailedShard},
 
-	{name: "slow shard", run: checkSlowShard},
-	{name: "waiting calls", run: checkWaitingCalls},
+	{name: "slow shard", run: checkSlowShard, holdsRequests: true},
+	{name: "waiting calls", run: checkWaitingCalls, holdsRequests: true},
 	{name: "rate limit", run: checkRateLimit},
 	{name: "burst", run: checkBurst, needsQueue: true},
 
-	{name: "timeout in flight", run: checkTimeoutInFlight},
-	{name: "timeout in queue", run: checkTimeoutInQueue, needsQueue: true},
+	{name: "timeout in flight", run: checkTimeoutInFlight, holdsRequests: true},
+	{name: "timeout in queue", run: checkTimeoutInQueue, needsQueue: true, holdsRequests: true},
 	{name: "different deadlines", run: checkDifferentDeadlines, clients: []string{"go"}},
-	{name: "cancel in flight", run: checkCancelInFlight, clients: []string{"go", "asyncio"}},
-	{name: "cancel in queue", run: checkCancelInQueue, clients: []string{"go", "asyncio"}, needsQueue: true},
+	{name: "cancel in flight", run: checkCancelInFlight, clients: []string{"go", "asyncio"}, holdsRequests: true},
+	{name: "cancel in queue", run: checkCancelInQueue, clients: []string{"go", "asyncio"}, needsQueue: true, holdsRequests: true},
 	{name: "cancel between retries", run: checkCancelBetweenRetries, clients: []string{"asyncio"}},
 
-	{name: "fork", run: checkSecondContext("start in fork"), clients: []string{"python", "asyncio"}},
-	{name: "second event loop", run: checkSecondContext("start in new loop"), clients: []string{"asyncio"}},
+	{name: "fork", run: checkSecondContext("start in fork"), clients: []string{"python", "asyncio"}, holdsRequests: true},
+	{name: "second event loop", run: checkSecondContext("start in new loop"), clients: []string{"asyncio"}, holdsRequests: true},
 	{name: "browser", run: checkBrowser, clients: []string{"typescript"}},
 	{name: "edge runtime", run: checkEdgeRuntime, clients: []string{"typescript"}},
 }
@@ -95,7 +97,7 @@ func TestClientBatching(t *testing.T) {
 					run := batchingRun{cluster: cluster, runner: startRunner(t), language: name, batch: batch}
 					for _, scenario := range batchingScenarios {
 						if scenario.appliesTo(name, batch) {
-							t.Run(scenario.name, func(t *testing.T) { run.repeatUntilConclusive(t, scenario) })
+							t.Run(scenario.name, func(t *testing.T) { run.play(t, scenario) })
 						}
 					}
 				})

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"stockade/internal/sleep"
+	"stockade/internal/testutil/rounds"
 	"stockade/tests/harness/proctest"
 )
 
@@ -51,18 +52,18 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 	t.Parallel()
 	needPHPSignals(t)
 	for language, c := range slowCallScripts {
-		checkWithoutStall(t, language+" stays with a busy node", func() error {
+		rounds.Run(t, minProbeStall, func(round *rounds.Round) {
 			var probes, slowAttempts atomic.Int64
-			var reads stallMeter // A stall of the client alone also makes the node seem silent.
+			var reads rounds.PauseMeter // A stall of the client alone also makes the node seem silent.
 			// Only a stall before the first probe or failover counts, because a client that leaves the node causes a pause itself.
-			stalledFirst := sync.OnceValue(reads.hasStalled)
+			recordPause := sync.OnceFunc(func() { round.RecordDelay("the client", reads.LongestPause()) })
 			busy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				switch r.Method {
 				case http.MethodHead:
 					probes.Add(1)
-					stalledFirst()
+					recordPause()
 				case http.MethodGet:
-					reads.recordProgress()
+					reads.RecordProgress()
 				}
 				if strings.Contains(r.URL.Path, "/slow/") && slowAttempts.Add(1) == 1 {
 					sleep.For(r.Context(), slowRequestDelay)
@@ -73,7 +74,7 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 			}))
 			defer busy.Close()
 			other := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-				stalledFirst()
+				recordPause()
 				respondWithReservation(w, r)
 			}))
 			connections := trackConnections(other)
@@ -82,14 +83,9 @@ func TestClientsStayWithBusyNode(t *testing.T) {
 			env := []string{"NODES=" + busy.URL + " " + other.URL, "no_proxy=127.0.0.1"}
 			shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, language), Env: env}
 			shell.Run(c.command, []byte(c.script))
-			if probes.Load() == 0 && connections.count() == 0 {
-				return nil
-			}
-			err := fmt.Errorf("got %d probes and %d connections to the other node, want none", probes.Load(), connections.count())
-			if stalledFirst() {
-				return fmt.Errorf("%w: %w", errStalled, err)
-			}
-			return err
+			recordPause() // A connection can carry no request.
+			round.ExpectUnlessStalled(probes.Load() == 0 && connections.count() == 0,
+				"%s: got %d probes and %d connections to the other node, want none", language, probes.Load(), connections.count())
 		})
 	}
 }
@@ -147,13 +143,11 @@ import os, stockade
 client = stockade.Stockade(os.environ["NODE"], os.environ["GONE"], ca=os.environ["CA"], timeout=60)
 for _ in range(3):
     client.cancel("r")`
-	checkWithoutStall(t, "probes reuse a connection", func() error {
+	rounds.Run(t, minProbeStall, func(round *rounds.Round) {
 		node := startProbedNode(t, false)
 		shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, "python"), Env: append(phpEnvironment(node), "GONE="+unreachableNode(t))}
 		shell.Run("python3 -B -", []byte(script))
-		if got := node.connections.count(); got != 2 {
-			return fmt.Errorf("the client opened %d connections, want 2", got)
-		}
-		return nil
+		got := node.connections.count()
+		round.ExpectUnlessStalled(got == 2, "the client opened %d connections, want 2", got)
 	})
 }

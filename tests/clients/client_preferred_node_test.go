@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"stockade/internal/testutil/rounds"
 	"stockade/router/api"
 	"stockade/tests/harness/proctest"
 )
@@ -101,11 +102,9 @@ func TestClientsFollowPreferredNode(t *testing.T) {
 	env := startPreferringNodes(t).environment(steps)
 	for language, c := range stepScripts {
 		shell := proctest.ShellDir{T: t, Dir: filepath.Join(clientsDir, language), Env: env}
-		checkWithoutStall(t, language+" follows the preferred node", func() error {
-			if got := string(shell.Run(c.command, []byte(c.script))); got != want {
-				return fmt.Errorf("the steps %q went to the nodes %s, want %s", steps, got, want)
-			}
-			return nil
+		rounds.Run(t, minProbeStall, func(round *rounds.Round) {
+			got := string(shell.Run(c.command, []byte(c.script)))
+			round.ExpectUnlessStalled(got == want, "%s: the steps %q went to the nodes %s, want %s", language, steps, got, want)
 		})
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/rounds"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/tests/harness/proctest"
@@ -83,17 +84,16 @@ func TestPHPRemembersNodes(t *testing.T) {
 		{"a frozen first node without APCu", "disable_functions=apcu_store", 0, "[12]{6}", 3},
 	} {
 		pool := startPHPFPM(t, row.setting)
-		checkWithoutStall(t, row.name, func() error {
+		rounds.Run(t, minProbeStall, func(round *rounds.Round) {
 			nodes := startPreferringNodes(t)
 			nodes.frozen[row.frozen].Store(true)
 			var served []byte
 			for range 3 {
 				served = append(served, pool.request(stepScripts["php"].script, nodes.environment("write write"))...)
 			}
-			if delayed := nodes.unanswered.Load(); delayed != row.wantDelayed || !regexp.MustCompile(row.wantNodes).Match(served) {
-				return fmt.Errorf("got the nodes %s and %d delayed calls, want %s and %d", served, delayed, row.wantNodes, row.wantDelayed)
-			}
-			return nil
+			delayed := nodes.unanswered.Load()
+			round.ExpectUnlessStalled(delayed == row.wantDelayed && regexp.MustCompile(row.wantNodes).Match(served),
+				"%s: got the nodes %s and %d delayed calls, want %s and %d", row.name, served, delayed, row.wantNodes, row.wantDelayed)
 		})
 	}
 }
@@ -181,7 +181,7 @@ for ($worker = 0; $worker < 40; $worker++) {
 		{"healthy nodes", false, []string{"000", "111", "222"}},
 		{"a failed node", true, []string{"111", "222"}},
 	} {
-		checkWithoutStall(t, row.name, func() error {
+		rounds.Run(t, minProbeStall, func(round *rounds.Round) {
 			nodes := startPreferringNodes(t)
 			var failedRequests atomic.Int64
 			if row.isFirstDown {
@@ -195,10 +195,9 @@ for ($worker = 0; $worker < 40; $worker++) {
 			shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: nodes.environment("")}
 			got := strings.Fields(string(shell.Run("php -d apc.enable_cli=1", []byte(script))))
 			slices.Sort(got)
-			if got = slices.Compact(got); !slices.Equal(got, row.want) || failedRequests.Load() > 1 {
-				return fmt.Errorf("the workers used the nodes %q, and %d requests failed, want %q and at most 1", got, failedRequests.Load(), row.want)
-			}
-			return nil
+			got = slices.Compact(got)
+			round.ExpectUnlessStalled(slices.Equal(got, row.want) && failedRequests.Load() <= 1,
+				"%s: the workers used the nodes %q, and %d requests failed, want %q and at most 1", row.name, got, failedRequests.Load(), row.want)
 		})
 	}
 }
@@ -228,12 +227,11 @@ try {
     echo $error->unknown ? 'unknown' : 'known';
 }`
 	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: append(phpEnvironment(node), "PREFERRED="+preferred.URL)}
-	checkWithoutStall(t, "the token is a read", func() error {
+	rounds.Run(t, minProbeStall, func(round *rounds.Round) {
 		got := string(shell.Run("php", []byte(script)))
-		if requests := preferredNodeRequests.Swap(0); got != "known" || requests != 0 {
-			return fmt.Errorf("the outcome is %s after %d requests to the preferred node, want known and 0", got, requests)
-		}
-		return nil
+		requests := preferredNodeRequests.Swap(0)
+		round.ExpectUnlessStalled(got == "known" && requests == 0,
+			"the outcome is %s after %d requests to the preferred node, want known and 0", got, requests)
 	})
 }
 
