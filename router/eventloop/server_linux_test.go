@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/rounds"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 )
@@ -402,10 +402,11 @@ func testCloseAfterShutdownTimeout(t *testing.T, tr transport) {
 func TestTimeouts(t *testing.T) { eachTransport(t, testTimeouts) }
 
 func testTimeouts(t *testing.T, tr transport) {
+	const timeout = 400 * time.Millisecond // After a stall, it can expire before the client has sent anything.
 	server := newHTTPServer(newEchoHandler())
-	server.ReadHeaderTimeout = time.Millisecond
+	server.ReadHeaderTimeout = timeout
 	server.ReadTimeout = time.Second
-	server.IdleTimeout = time.Millisecond
+	server.IdleTimeout = timeout
 	s := tr.serve(t, server, 100)
 	const request = "POST /async HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\n"
 	var all sync.WaitGroup
@@ -418,30 +419,25 @@ func testTimeouts(t *testing.T, tr transport) {
 		chunkedHead + "2\r\nx": "HTTP/1.1 202",
 	} {
 		all.Go(func() {
-			// On a slow machine, these short timeouts can expire before the client has sent anything.
-			err := await.Poll(simtime.LongTimeout, func() error { return s.expectResponseAndClose(t, sent, want) })
-			if err != nil {
-				t.Errorf("sending %q: %v", sent, err)
-			}
+			rounds.Run(t, timeout/4, func(round *rounds.Round) { s.expectResponseAndClose(t, round, sent, want) })
 		})
 	}
 	all.Wait()
 }
 
-// expectResponseAndClose sends text on a new connection. It returns an error unless the server closes the connection
-// after a response that starts with want, or without a response if want is empty.
-func (s *testServer) expectResponseAndClose(t *testing.T, text, want string) error {
+// expectResponseAndClose sends text on a new connection. The server must close the connection after a response that
+// starts with want, or without a response if want is empty.
+func (s *testServer) expectResponseAndClose(t *testing.T, round *rounds.Round, text, want string) {
+	began := time.Now()
 	c := s.dial(t)
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(simtime.LongTimeout))
-	if _, err := io.WriteString(c, text); err != nil {
-		return err
-	}
-	got, err := io.ReadAll(c)
-	if err == nil && (!strings.HasPrefix(string(got), want) || want == "" && len(got) > 0) {
-		return fmt.Errorf("got the response %q, want %q", got, want)
-	}
-	return err
+	_, writeErr := io.WriteString(c, text)
+	round.RecordDelay("the request", time.Since(began))
+	got, readErr := io.ReadAll(c)
+	err := errors.Join(writeErr, readErr)
+	isExpected := strings.HasPrefix(string(got), want) && (want != "" || len(got) == 0)
+	round.ExpectUnlessStalled(err == nil && isExpected, "sending %q returned the response %q and error %v, want %q", text, got, err, want)
 }
 
 // TestNoTimeout checks that a timeout of 0 means no timeout, as in net/http.

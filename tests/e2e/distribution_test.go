@@ -8,6 +8,7 @@ import (
 
 	"stockade/allocator"
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/rounds"
 	"stockade/router/api"
 	"stockade/tests/harness/proctest"
 )
@@ -34,13 +35,13 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 	// Each attempt uses new SKUs, because leadership may still be moving back to the restarted node.
 	var skus []string
 	attempt := 0
-	await.Eventually(t, "an old leader returns its share to a new anchor", func() error {
+	rounds.Run(t, attemptTimeout, func(round *rounds.Round) {
 		attempt++
 		skus = skuPerAnchor(fmt.Sprint("lamp", attempt), shards)
 		for _, sku := range skus {
 			callAnyNode(t, nodes, http.StatusCreated, http.MethodPut, "/v1/skus/"+sku, "", map[string]any{"on_hand": onHand})
 		}
-		return await.Poll(attemptTimeout, func() error {
+		err := await.Poll(attemptTimeout, func() error {
 			for _, sku := range skus {
 				if anchorHasReceivedUnits(reconcileStock(t, current.Addresses, sku)) {
 					return nil
@@ -48,6 +49,7 @@ func TestDistributionWithFormat5Nodes(t *testing.T) {
 			}
 			return fmt.Errorf("no units of %v came back", skus)
 		})
+		round.RequireSetup(err == nil, "no old leader returned its share to a new anchor: %v", err)
 	})
 
 	for _, sku := range skus {

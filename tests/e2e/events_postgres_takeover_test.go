@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"stockade/cmd/stockade/exporter"
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/rounds"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
@@ -85,18 +87,27 @@ func checkLeaseRenewal(t *testing.T, url string) {
 	w.write(cursorAt(1, 2))
 }
 
-// checkNewcomerWaits starts a second exporter. It may take over only if a slow machine has delayed the first one's
-// renewal, so the test then tries again.
+// checkNewcomerWaits starts a second exporter. It may take over only if a stall has delayed the first one's renewal.
 func checkNewcomerWaits(t *testing.T, url string) {
+	const minStall = 250 * time.Millisecond // The renewal has a second to spare, and consists of several queries.
 	active := openTables(t, url, new(fakeCluster))
-	await.Eventually(t, "a new exporter leaves the active one alone", func() error {
+	rounds.Run(t, minStall, func(round *rounds.Round) {
 		active.restart()
 		newcomer := &exporter.Postgres{URL: url, Timeout: active.Timeout, Cluster: active.Cluster, Log: active.Log}
 		defer newcomer.Close()
-		if _, err := newcomer.Open(t.Context()); err == nil {
-			return errors.New("it took over")
+		opened := make(chan error, 1)
+		go func() { // It stops when Open returns.
+			_, err := newcomer.Open(t.Context())
+			opened <- err
+		}()
+		for len(opened) == 0 {
+			began := time.Now()
+			// The query commits a record to the write-ahead log, as a renewal does.
+			queryValue[string](t, url, `SELECT pg_logical_emit_message(true, 'test', '')::text`)
+			round.RecordDelay("the database", time.Since(began))
+			time.Sleep(minStall / 2)
 		}
-		return nil
+		round.ExpectUnlessStalled(<-opened != nil, "a new exporter took over, want it to leave the active one alone")
 	})
 	active.write(cursorAt(1, 1))
 }

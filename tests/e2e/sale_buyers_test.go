@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+
+	"stockade/internal/testutil/rounds"
 )
 
 // buyerHabit is one way to behave in the shop. act reports whether the buyer got far enough to show the behavior.
@@ -32,7 +34,7 @@ var buyerHabits = []buyerHabit{
 		return v.checkOut() && v.leave()
 	}},
 	{"leaves at the bank", func(v *shopVisit) bool {
-		return v.checkOut() && v.goToBank() && v.leave()
+		return v.checkOutAndGoToBank() && v.leave()
 	}},
 	{"is declined and uses another card", func(v *shopVisit) bool {
 		return v.checkOut() && !v.pay("declined") && v.checkout.Reason == "card-declined" && v.pay("good")
@@ -51,7 +53,7 @@ var buyerHabits = []buyerHabit{
 		return !v.pay("good") && v.failedWith("expired") && v.buy()
 	}},
 	{"returns from the bank after the expiry", func(v *shopVisit) bool {
-		if !v.checkOut() || !v.goToBank() {
+		if !v.checkOutAndGoToBank() {
 			return false
 		}
 		v.outwaitReservation()
@@ -153,11 +155,11 @@ func (s *wholeSale) checkHabitsOccurred(t *testing.T) {
 		if s.timesSeen(habit.name) > 0 {
 			continue
 		}
-		s.playScene(t, habit.name, func() bool {
+		s.playScene(t, habit.name, func(round *rounds.Round) {
 			for _, size := range shoeSizes {
 				s.restock(t, size, 1)
 			}
-			return habit.act(s.newVisit(s.newBuyer(), shoeSizes[0], 1))
+			s.newVisit(s.newBuyer(), shoeSizes[0], 1).expectSteps(round, habit.name, habit.act)
 		})
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/rounds"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 	"stockade/tests/harness/proctest"
@@ -168,16 +169,16 @@ func (s *wholeSale) serveCrowd(t *testing.T, crowd []crowdBuyer) {
 	admit(concurrentArrivals)
 	interval := s.buyers / 2 / len(saleFaults)
 	for _, fault := range saleFaults {
-		s.playScene(t, fault.name, func() bool {
+		s.playScene(t, fault.name, func(round *rounds.Round) {
 			for i := 0; i < interval && len(crowd) > 0; i++ {
 				select {
 				case <-served:
 					admit(1)
 				case <-s.ctx.Done():
-					return false
+					return
 				}
 			}
-			return fault.inject(s, t)
+			fault.inject(s, t, round)
 		})
 	}
 	admit(len(crowd))

@@ -12,16 +12,17 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/rounds"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 	"stockade/tests/harness/proctest"
 )
 
-// saleFault is a fault that is injected while buyers are in the shop. inject reports whether the fault hit the work
-// that it is meant to interrupt. If not, the fault is injected again.
+// saleFault is a fault that is injected while buyers are in the shop. If the fault misses the work that it is
+// meant to interrupt, it is injected again.
 type saleFault struct {
 	name   string
-	inject func(*wholeSale, *testing.T) bool
+	inject func(*wholeSale, *testing.T, *rounds.Round)
 }
 
 // saleFaults lists the faults of each drop in order. The shop is killed once in a healthy cluster, and once while a
@@ -37,49 +38,50 @@ var saleFaults = []saleFault{
 	{"the node restarts after a failover", (*wholeSale).restartNode},
 }
 
-// stopSales stops and resumes all sales. A checkout that starts in between must end at once. It reports whether a buyer
-// who had a cart before the stop kept it after a rejected edit, and paid for it.
-func (s *wholeSale) stopSales(t *testing.T) bool {
+// stopSales stops and resumes all sales. A checkout that starts in between must end at once. A buyer who had a cart
+// before the stop must keep it after a rejected edit, and can pay for it.
+func (s *wholeSale) stopSales(t *testing.T, round *rounds.Round) {
 	s.restock(t, shoeSizes[2], 1)
 	early := s.newVisit(s.newBuyer(), shoeSizes[2], 1)
-	if !early.checkOut() {
-		return false
+	began := time.Now()
+	if !round.RequireSetup(early.checkOut(), "the crowd has taken the last unit") {
+		return
 	}
 	s.cluster.administer(t, http.MethodPost, "/v1/cluster/stop-sales", nil)
-	paid := early.edit("socks", "1") && early.checkout.Reason == "sku-paused" && early.pay("good")
+	round.RecordDelay("the stop", time.Since(began))
+	early.expectSteps(round, "keeps the cart and pays during a stop", func(v *shopVisit) bool {
+		return v.edit("socks", "1") && v.checkout.Reason == "sku-paused" && v.pay("good")
+	})
 	s.expectRejection(t, s.newBuyer(), shoeSizes[2], "sku-paused")
 	s.cluster.administer(t, http.MethodPost, "/v1/cluster/resume-sales", nil)
-	return paid
 }
 
 // failingShard returns the shard that loses its leader in this drop. It is shard 0 in the first drop, and the next
 // active shard in the second.
 func (s *wholeSale) failingShard() int { return (s.drop - 1) % s.cluster.activeShards }
 
-func (s *wholeSale) killLeader(t *testing.T) bool {
+func (s *wholeSale) killLeader(t *testing.T, _ *rounds.Round) {
 	s.cluster.waitForLeader(t, s.failingShard()).Kill(t)
-	return true
 }
 
-func (s *wholeSale) restartNode(t *testing.T) bool {
+func (s *wholeSale) restartNode(t *testing.T, _ *rounds.Round) {
 	s.cluster.waitForLeader(t, s.failingShard())
 	stopped := slices.IndexFunc(s.cluster.nodes, func(node *proctest.Process) bool { return !node.IsRunning() })
 	s.cluster.nodes[stopped].Start(t)
-	return true
 }
 
-// killShop kills and restarts the shop. It reports whether a checkout was in the middle of a call to Stockade.
-func (s *wholeSale) killShop(t *testing.T) bool {
+// killShop kills the shop while a checkout is in the middle of a call to Stockade, and restarts it.
+func (s *wholeSale) killShop(t *testing.T, round *rounds.Round) {
 	s.shop.Kill(t)
 	interrupted := slices.ContainsFunc(s.shop.checkouts(t), func(c shopCheckout) bool {
 		return slices.Contains([]string{"reserving", "changing", "extending", "confirming", "canceling", "returning"}, c.State)
 	})
 	s.shop.Start(t)
-	return interrupted
+	round.RequireSetup(interrupted, "no checkout was calling Stockade")
 }
 
 // failHalfOfWebhooks starts a partial outage of the webhook, which continues during the next faults.
-func (s *wholeSale) failHalfOfWebhooks(t *testing.T) bool {
+func (s *wholeSale) failHalfOfWebhooks(t *testing.T, _ *rounds.Round) {
 	receiver := s.exporters.receiver
 	before := receiver.failedEvents()
 	receiver.failHalfOf(s.buyers / 2 * 2) // With an even number, the first request fails.
@@ -90,12 +92,11 @@ func (s *wholeSale) failHalfOfWebhooks(t *testing.T) bool {
 		}
 		return nil
 	})
-	return true
 }
 
 // killExporters kills and restarts both exporters. One has written rows but not its cursor, and the other has sent an
 // event but has no response.
-func (s *wholeSale) killExporters(t *testing.T) bool {
+func (s *wholeSale) killExporters(t *testing.T, _ *rounds.Round) {
 	e := s.exporters
 	conn, err := pgx.Connect(t.Context(), e.db.URL)
 	if err != nil {
@@ -124,12 +125,11 @@ func (s *wholeSale) killExporters(t *testing.T) bool {
 		exporter.Kill(t)
 		exporter.Start(t)
 	}
-	return true
 }
 
 // exhaustRateLimit uses up the quota of the shop's token on one target, with reserve requests that have no purchase
-// token. It reports whether the target accepted a confirmation while it rejected the waiting room's polls.
-func (s *wholeSale) exhaustRateLimit(*testing.T) bool {
+// token. The target must accept a confirmation while it rejects the waiting room's polls.
+func (s *wholeSale) exhaustRateLimit(_ *testing.T, round *rounds.Round) {
 	status := func(method, path string, body any) int {
 		resp, _ := apitest.CallWith(s.cluster.asShop, method, s.cluster.targets()[0].HTTP, path, "", body)
 		return resp.Status // It is 0 after an error.
@@ -143,5 +143,13 @@ func (s *wholeSale) exhaustRateLimit(*testing.T) bool {
 	}
 	status(http.MethodPost, "/v1/reservations/batch", map[string]any{"reservations": flood})
 	confirm := "/v1/reservations/" + s.regularsOrder.checkout.ReservationID + "/confirm"
-	return pollIsRejected() && status(http.MethodPost, confirm, nil) == http.StatusOK && pollIsRejected()
+	if !round.RequireSetup(pollIsRejected(), "the flood did not exhaust the quota") {
+		return
+	}
+	got := status(http.MethodPost, confirm, nil)
+	if got == http.StatusServiceUnavailable || got == http.StatusGatewayTimeout {
+		round.RecordStall("the cluster was unavailable")
+	}
+	round.ExpectUnlessStalled(got == http.StatusOK, "a confirmation returned %d while the quota was exhausted, want 200", got)
+	round.RequireSetup(pollIsRejected(), "the quota recovered during the confirmation")
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -11,37 +12,43 @@ import (
 	"time"
 
 	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/rounds"
 	"stockade/router/api"
 	"stockade/tests/harness/apitest"
 )
 
-// sceneAttempts is how often a scene may be spoiled, as it is when a busy machine lets a reservation expire.
-const sceneAttempts = 5
+// minSaleStall is the shortest stall that can let a buyer's reservation expire.
+const minSaleStall = shopTTLSeconds * time.Second / 2
 
-// playScene repeats a scripted part of the sale until it reports the expected outcome.
-func (s *wholeSale) playScene(t *testing.T, name string, scene func() bool) {
+// playScene plays a scripted part of the sale.
+func (s *wholeSale) playScene(t *testing.T, name string, scene func(*rounds.Round)) {
 	t.Helper()
-	for range sceneAttempts {
-		happened := scene()
+	rounds.Run(t, minSaleStall, func(round *rounds.Round) {
+		scene(round)
 		s.stopIfAborted(t)
-		if happened {
-			s.recordSeen(name)
-			return
-		}
-	}
-	t.Errorf("drop %d: %q did not happen in %d attempts", s.drop, name, sceneAttempts)
+	})
+	s.recordSeen(name)
+}
+
+// expectSteps runs steps that must return true, unless they were slow enough to let a reservation expire. It returns
+// their result. The time that the buyer spends in outwaitReservation does not count.
+func (v *shopVisit) expectSteps(round *rounds.Round, behavior string, steps func(*shopVisit) bool) bool {
+	began := time.Now()
+	v.outwaited = 0
+	succeeded := steps(v)
+	round.RecordDelay("the buyer", time.Since(began)-v.outwaited)
+	round.ExpectUnlessStalled(succeeded, "drop %d: the checkout is %+v, want a buyer who %s", v.sale.drop, v.checkout, behavior)
+	return succeeded
 }
 
 // expectRejection checks that the shop rejects a buyer for the given reason.
 func (s *wholeSale) expectRejection(t *testing.T, buyer, size, reason string) {
 	t.Helper()
 	v := s.newVisit(buyer, size, 1)
-	for range sceneAttempts {
+	rounds.Run(t, minSaleStall, func(round *rounds.Round) {
 		v.checkOut()
-		if !v.failedWith("expired") {
-			break
-		}
-	}
+		round.RequireSetup(!v.failedWith("expired"), "the checkout of %s expired before Stockade had decided it", buyer)
+	})
 	s.stopIfAborted(t)
 	if !v.failedWith(reason) {
 		t.Errorf("drop %d: the checkout of %s is %+v, want the rejection %s", s.drop, buyer, v.checkout, reason)
@@ -80,9 +87,9 @@ func (s *wholeSale) serveRegular(t *testing.T) {
 	t.Helper()
 	const buyer = "regular"
 	previous := s.regularsOrder
-	s.playScene(t, "the regular buys up to the limit", func() bool {
+	s.playScene(t, "the regular buys up to the limit", func(round *rounds.Round) {
 		s.regularsOrder = s.newVisit(buyer, shoeSizes[0], pairsPerBuyer)
-		return s.regularsOrder.buy()
+		s.regularsOrder.expectSteps(round, "pays", (*shopVisit).buy)
 	})
 	if previous != nil {
 		previous.click("ship", nil)
@@ -98,7 +105,7 @@ func (s *wholeSale) serveRegular(t *testing.T) {
 func (s *wholeSale) playSoldOutScenes(t *testing.T) {
 	scenes := []struct {
 		name string
-		play func(t *testing.T, size string) bool
+		play func(t *testing.T, round *rounds.Round, size string)
 	}{
 		{"a late payer loses the last unit to the wait queue", s.loseUnitToWaitQueue},
 		{"a late payer gets the unit that a disconnected visitor waited for", s.payLateAfterDisconnect},
@@ -108,17 +115,17 @@ func (s *wholeSale) playSoldOutScenes(t *testing.T) {
 	for i, scene := range scenes {
 		running.Go(func() {
 			t.Run(fmt.Sprintf("drop %d %s", s.drop, shoeSizes[i]), func(t *testing.T) {
-				s.playScene(t, scene.name, func() bool {
+				s.playScene(t, scene.name, func(round *rounds.Round) {
 					s.sellOut(t, shoeSizes[i])
-					return scene.play(t, shoeSizes[i])
+					scene.play(t, round, shoeSizes[i])
 				})
 			})
 		})
 	}
 	running.Wait()
-	s.playScene(t, "the shop is killed before it reads a response", func() bool {
+	s.playScene(t, "the shop is killed before it reads a response", func(round *rounds.Round) {
 		s.sellOut(t, shoeSizes[0])
-		return s.loseResponse(t, shoeSizes[0])
+		s.loseResponse(t, round, shoeSizes[0])
 	})
 }
 
@@ -143,22 +150,34 @@ func (s *wholeSale) sellOut(t *testing.T, size string) {
 }
 
 // loseUnitToWaitQueue lets the only unit expire while its buyer is at the bank and another buyer is in the wait queue.
-func (s *wholeSale) loseUnitToWaitQueue(t *testing.T, size string) bool {
+func (s *wholeSale) loseUnitToWaitQueue(t *testing.T, round *rounds.Round, size string) {
+	const wait = shopWaitMS * time.Millisecond
+	const handOverTime = 300 * time.Millisecond // A request needs this much of its wait to get a unit that was released.
 	s.restock(t, size, 1)
 	late, waiting := s.newVisit(s.newBuyer(), size, 1), s.newVisit(s.newBuyer(), size, 1)
-	if !late.checkOut() || !late.goToBank() {
-		return false
+	if !late.expectSteps(round, "goes to the bank", (*shopVisit).checkOutAndGoToBank) {
+		return
 	}
-	bought := make(chan bool, 1)
-	go func() { bought <- waiting.buy() }()
-	queueErr := s.waitForQueueLength(size, 1, shopWaitMS*time.Millisecond)
-	gotUnit := <-bought
-	return !late.approve() && late.failedWith("reservation-expired") && gotUnit && queueErr == nil
+	waitEndsAt := time.Now().Add(wait)
+	reserved := make(chan bool, 1)
+	go func() { reserved <- waiting.checkOut() }()
+	queueErr := s.waitForQueueLength(size, 1, wait)
+	await.Eventually(t, "the reservation expires", late.expectReservationEnded)
+	releasedAt := time.Now()
+	gotUnit := <-reserved
+	hasPaid := gotUnit && waiting.pay("good")
+	round.RecordDelay("the waiting buyer", time.Since(releasedAt))
+	late.approve()
+	wasWaiting := queueErr == nil && (gotUnit || waitEndsAt.Sub(releasedAt) > handOverTime)
+	if round.RequireSetup(wasWaiting, "no buyer was in the wait queue at the expiry") {
+		round.ExpectUnlessStalled(hasPaid && late.failedWith("reservation-expired"),
+			"the checkouts of the waiting buyer and the late payer are %+v and %+v, want paid and expired", waiting.checkout, late.checkout)
+	}
 }
 
 // payLateAfterDisconnect lets the only unit expire while its buyer is at the bank. Another visitor has joined the wait
 // queue and disconnected, so the unit must still be available for the late payment.
-func (s *wholeSale) payLateAfterDisconnect(t *testing.T, size string) bool {
+func (s *wholeSale) payLateAfterDisconnect(t *testing.T, round *rounds.Round, size string) {
 	buyer := s.newBuyer()
 	body := fmt.Sprintf(`{"sku":%q,"quantity":1,"buyer_id":%q,"wait_ms":30000}`, size, buyer)
 	ctx, disconnect := context.WithCancel(t.Context())
@@ -181,22 +200,26 @@ func (s *wholeSale) payLateAfterDisconnect(t *testing.T, size string) bool {
 
 	s.restock(t, size, 1)
 	late := s.newVisit(s.newBuyer(), size, 1)
-	if !late.checkOut() || !late.goToBank() {
-		return false
-	}
-	late.outwaitReservation()
-	return late.approve() && queueErr == nil
+	late.expectSteps(round, "pays after the expiry", func(v *shopVisit) bool {
+		if !v.checkOutAndGoToBank() {
+			return false
+		}
+		v.outwaitReservation()
+		return v.approve()
+	})
+	round.RequireSetup(queueErr == nil, "the visitor did not join the wait queue: %v", queueErr)
 }
 
 // loseResponse suspends the shop while it waits for a unit, and kills it after Stockade has reserved that unit. The
 // restarted shop must continue with the same reservation, or cancel it if the restart has outlasted the deadline.
-func (s *wholeSale) loseResponse(t *testing.T, size string) bool {
+func (s *wholeSale) loseResponse(t *testing.T, round *rounds.Round, size string) {
 	const wait = shopWaitMS * time.Millisecond
 	buyer := s.newBuyer()
 	v := s.newVisit(buyer, size, 1)
 	reserved := make(chan bool, 1)
 	go func() { reserved <- v.checkOut() }()
 	queueErr := s.waitForQueueLength(size, 1, wait)
+	stoppedAt := time.Now()
 	s.shop.Signal(t, syscall.SIGSTOP)
 	s.restock(t, size, 1)
 	var found []api.Reservation
@@ -209,15 +232,16 @@ func (s *wholeSale) loseResponse(t *testing.T, size string) bool {
 	if <-reserved {
 		v.pay("good")
 	}
-	if queueErr != nil || reserveErr != nil {
-		return false
+	round.RecordDelay("the restarted shop", time.Since(stoppedAt))
+	if err := errors.Join(queueErr, reserveErr); !round.RequireSetup(err == nil, "no unit was reserved while the shop was suspended: %v", err) {
+		return
 	}
 	var lost api.Reservation
 	s.cluster.mustGet(t, dataPort, "/v1/reservations/"+found[0].ID, &lost)
 	if v.checkout.ReservationID != lost.ID && lost.Status != api.StatusCanceled {
 		t.Errorf("the reservation %s from before the kill is %s, but the checkout is now %+v", lost.ID, lost.Status, v.checkout)
 	}
-	return v.checkout.State == "paid"
+	round.ExpectUnlessStalled(v.checkout.State == "paid", "after the restart, the checkout is %+v, want it to be paid", v.checkout)
 }
 
 func (s *wholeSale) waitForQueueLength(size string, want int64, limit time.Duration) error {
@@ -232,25 +256,30 @@ func (s *wholeSale) waitForQueueLength(size string, want int64, limit time.Durat
 
 // serveWaitlist lets two latecomers join the waitlist, and restocks one unit. The second stays on the waitlist,
 // even though the first edits the cart.
-func (s *wholeSale) serveWaitlist(t *testing.T, size string) bool {
-	join := func() *shopVisit {
-		v := s.newVisit(s.newBuyer(), size, 1)
+func (s *wholeSale) serveWaitlist(t *testing.T, round *rounds.Round, size string) {
+	first, second := s.newVisit(s.newBuyer(), size, 1), s.newVisit(s.newBuyer(), size, 1)
+	join := func(v *shopVisit) bool {
 		v.cart.Set("waitlist", "1")
 		v.checkOut()
-		return v
+		return v.checkout.State == "waiting"
 	}
-	first, second := join(), join()
-	joined := first.checkout.State == "waiting" && second.checkout.State == "waiting"
-	s.restock(t, size, 1)
-	first.waitFor("reserved")
-	first.cart.Del("waitlist")
-	paid := first.checkout.State == "reserved" && first.edit("socks", "1") && first.pay("good")
-	second.reload()
-	if !joined || !paid || second.checkout.State != "waiting" {
-		first.leave()
-		second.leave()
-		return false
+	takeOffer := func(v *shopVisit) bool {
+		s.restock(t, size, 1)
+		v.waitFor("reserved")
+		v.cart.Del("waitlist")
+		return v.checkout.State == "reserved" && v.edit("socks", "1") && v.pay("good")
 	}
-	s.stillWaiting = second
-	return true
+	keepWaiting := func(v *shopVisit) bool {
+		v.reload()
+		return v.checkout.State == "waiting"
+	}
+	firstJoined := first.expectSteps(round, "joins the waitlist", join)
+	secondJoined := second.expectSteps(round, "joins the waitlist", join)
+	if firstJoined && secondJoined && first.expectSteps(round, "gets the restock", takeOffer) &&
+		second.expectSteps(round, "stays on the waitlist", keepWaiting) {
+		s.stillWaiting = second
+		return
+	}
+	first.leave()
+	second.leave()
 }

@@ -26,7 +26,8 @@ type shopVisit struct {
 	cart     url.Values
 	checkout shopCheckout // as the buyer last saw it
 
-	onFirstPage func() // if set, is called when the shop has responded to the cart
+	outwaited   time.Duration // the time spent in outwaitReservation
+	onFirstPage func()        // if set, is called when the shop has responded to the cart
 }
 
 // newVisit prepares a new order of the current drop.
@@ -92,6 +93,8 @@ func (v *shopVisit) goToBank() bool {
 	return v.checkout.State == "authorizing"
 }
 
+func (v *shopVisit) checkOutAndGoToBank() bool { return v.checkOut() && v.goToBank() }
+
 // approve approves the payment at the bank, and reports whether the order is paid.
 func (v *shopVisit) approve() bool {
 	// After a crash, the shop may not have created the payment yet. The approval then has no effect.
@@ -111,14 +114,18 @@ func (v *shopVisit) leave() bool {
 
 // outwaitReservation waits until the reservation has expired. The shop may also have canceled it by then.
 func (v *shopVisit) outwaitReservation() {
-	v.repeat("the reservation expires", func() error {
-		var reservation api.Reservation
-		err := v.sale.cluster.get(dataPort, "/v1/reservations/"+v.checkout.ReservationID, &reservation)
-		if err == nil && reservation.Status == api.StatusReserved {
-			err = fmt.Errorf("%s is %s", reservation.ID, reservation.Status)
-		}
-		return err
-	})
+	began := time.Now()
+	v.repeat("the reservation expires", v.expectReservationEnded)
+	v.outwaited += time.Since(began)
+}
+
+func (v *shopVisit) expectReservationEnded() error {
+	var reservation api.Reservation
+	err := v.sale.cluster.get(dataPort, "/v1/reservations/"+v.checkout.ReservationID, &reservation)
+	if err == nil && reservation.Status == api.StatusReserved {
+		err = fmt.Errorf("%s is %s", reservation.ID, reservation.Status)
+	}
+	return err
 }
 
 func (v *shopVisit) failedWith(reason string) bool {

@@ -589,7 +589,10 @@ class ConfigurationTest(SaleTest):
                     sale = Sale(self.cluster)
                     with failing_proxy(self.cluster.urls[0], path, status, body.encode()) as proxy:
                         shop = sale.shop(sale.client(proxy))
-                        wait_until(f"the checkout is {state}", lambda: sale.buy(shop=shop)["state"] == state)
+                        # The client gives up quickly, so a slow step can leave the checkout in an earlier state.
+                        wait_until(f"the checkout is {state}",
+                                   lambda: sale.buy(shop=shop)["state"] in (state, "failed", "paid"))
+                        sale.expect_state(state)
                     sale.shop().work()
                     sale.buy()
                     sale.expect_paid()

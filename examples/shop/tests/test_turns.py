@@ -113,7 +113,8 @@ class TurnTest(unittest.TestCase):
         self.cluster.admin.pause(self.sale.sku)
         self.assertEqual(self.take_turn("ann"), {"outcome": "retry"})
         self.cluster.admin.resume(self.sale.sku)
-        wait_until("the buyer is served", lambda: self.take_turn("ann")["outcome"] == "checkout")
+        wait_until("the pause has ended", lambda: self.take_turn("ann")["outcome"] != "retry")
+        self.assertEqual(self.take_turn("ann")["outcome"], "checkout")
         self.sale.expect("reserved", reserved=1)
 
     def test_viewers_cause_no_reads(self) -> None:
