@@ -276,6 +276,9 @@ func (c *Cluster) withJoinedMember(m Member) (*Cluster, error) {
 		return c.withMemberZone(m)
 	}
 	if err := c.checkIdentity(m.ID, m.Incarnation); err == nil { // m replaces a lost node and inherits its replicas.
+		if lost, _ := c.Member(m.ID); lost.Zone != m.Zone {
+			return c.replanIfEnoughNodes(c.withMember(m))
+		}
 		return c.withMember(m), nil
 	} else if _, known := c.Member(m.ID); known {
 		return nil, &RejectedError{Reason: err.Error()}

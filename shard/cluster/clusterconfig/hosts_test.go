@@ -120,3 +120,23 @@ func TestFollowingKeepsActiveShardsAndPins(t *testing.T) {
 	}
 	checkInactiveShardsFollow(t, applyAll(t, next, Change{Op: Remove, Node: "e"}))
 }
+
+func TestReplacementInAnotherZonePlansAgain(t *testing.T) {
+	inZone := func(id, zone string) Change {
+		join := joinOf(id)
+		join.Member.Zone = zone
+		return join
+	}
+	c := formedBy("abc", 1)
+	for i, zone := range []string{"x", "y", "z"} {
+		c.Members[i].Zone = zone
+	}
+	c = applyAll(t, c, inZone("d", "z"))
+	for zone, want := range map[string]string{"z": "[c a b]", "x": "[c d b]"} {
+		next := applyAll(t, c, Change{Op: Replace, Node: "c"}, inZone("c", zone))
+		if got := fmt.Sprint(next.Hosts[0]); got != want {
+			t.Errorf("after a replacement in zone %s, shard 0 is on %s, want %s", zone, got, want)
+		}
+		checkInactiveShardsFollow(t, next)
+	}
+}
