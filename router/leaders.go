@@ -35,15 +35,17 @@ func nextLeader(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard
 	return placement.ChooseSuccessor(&facts, placement.Rebalance)
 }
 
-// preferredLeader returns the best leader for a shard, regardless of the current one. It returns "" if no serving host
+// preferredLeader returns the best leader for a shard, regardless of the current one. It returns "" if no serving node
 // can lead.
 func preferredLeader(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) string {
 	return placement.ChooseSuccessor(&placement.Group{Followers: servingHosts(config, status, s)}, placement.MustLeave)
 }
 
-// servingHosts returns the facts about the hosts of a shard that are not drained.
+// servingHosts returns the facts about the hosts of a shard that are not drained. That includes the old voters of a move.
 func servingHosts(config *clusterconfig.Cluster, status *api.Cluster, s *api.Shard) (hosts []placement.Voter) {
-	for _, host := range config.Hosts[s.Shard] {
+	names := slices.Concat(config.Hosts[s.Shard], s.Voters)
+	slices.Sort(names)
+	for _, host := range slices.Compact(names) {
 		if v := describeVoter(config, status, s, host); !v.Drained {
 			hosts = append(hosts, v)
 		}

@@ -114,6 +114,19 @@ func TestCheckChangeIsSafe(t *testing.T) {
 	}
 }
 
+// TestDrainDuringWaitingMove drains the only host that is up. The voters that the move will remove can lead instead.
+func TestDrainDuringWaitingMove(t *testing.T) {
+	config := &clusterconfig.Cluster{Replicas: 3, Shards: 1, Hosts: [][]string{{"a", "d", "e"}}}
+	status := api.Cluster{Shards: []api.Shard{{Voters: []string{"a", "b", "c"}, Leader: new("a")}}}
+	for _, id := range []string{"a", "b", "c", "d", "e"} {
+		config.Members = append(config.Members, clusterconfig.Member{ID: shardrpc.NodeID(id)})
+		status.Nodes = append(status.Nodes, api.Node{ID: id, Alive: id < "d"})
+	}
+	if err := checkChangeIsSafe(config, &status, clusterconfig.Change{Op: clusterconfig.Drain, Node: "a"}); err != nil {
+		t.Errorf("the check returned %v, want nil", err)
+	}
+}
+
 // TestPreferredLeaderAvoidsPoorLinks checks that no leadership transfer is reported as pending that the leaders would
 // not start.
 func TestPreferredLeaderAvoidsPoorLinks(t *testing.T) {

@@ -48,16 +48,15 @@ func (r *replica) handOverLeadership(ctx context.Context, beforeTransfer func())
 	return err
 }
 
-// reviewLeadership transfers leadership if another voter should lead, and reports whether it has tried to. While replicas
-// are moving, only a slow disk causes a transfer. It requests the statuses of the followers at most once.
+// reviewLeadership transfers leadership if another voter should lead, and reports whether it has tried to. It requests
+// the statuses of the followers at most once.
 func (p *placer) reviewLeadership(ctx context.Context, c *clusterconfig.Cluster, replicasAreMoving bool) bool {
 	r := p.replica
 	facts := r.describeGroup(c)
-	gain := facts.PossibleGain()
 	if replicasAreMoving {
-		gain = placement.NoGain
+		facts.MarkMoving()
 	}
-	mayRebalance := p.delay.hasPassed(gain)
+	mayRebalance := p.delay.hasPassed(facts.PossibleGain())
 	mayEscape := facts.Leader.SlowDisk && time.Since(r.lastTakeoverRequest) >= minTakeoverInterval
 	mayBeRecovering := func(v placement.Voter) bool { return v.BackedOff && isCaughtUp(v) }
 	if mayRebalance || mayEscape || slices.ContainsFunc(facts.Followers, mayBeRecovering) {

@@ -53,11 +53,7 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 		return false
 	}
 	cluster := p.replica.env.cluster()
-	want := cluster.ServerIDs(p.replica.shard)
-	have := p.group.Servers()
-	for i, s := range have {
-		have[i].CaughtUp = !s.Voter && slices.Contains(want, s.Name) && p.isReadyToVote(ctx, s.Name)
-	}
+	have, want := p.describeServers(ctx, cluster)
 	action, server := placement.NextAction(have, want, p.self)
 	changesMembership := action != placement.Wait && action != placement.TransferLeadership
 	awaitsNewReplica := action == placement.Wait && server != ""
@@ -66,7 +62,11 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 		return false
 	}
 	if action == placement.Remove && p.awaitsBackfill(ctx, have, want) {
-		return false
+		if !slices.Contains(p.replica.otherVoters(), server) {
+			return false
+		}
+		// With an additional voter, the loss of one zone could cost the quorum, and a backfill can take an hour.
+		action = placement.Demote
 	}
 	description := membershipChangeLogMessages[action]
 	if err := p.group.ChangeMembership(ctx, action, server); err != nil {
@@ -77,21 +77,36 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 	return true
 }
 
+// describeServers returns the current and the wanted members of the group.
+func (p *placer) describeServers(ctx context.Context, c *clusterconfig.Cluster) (have, want []placement.Server) {
+	connected := p.replica.env.connectedPeers()
+	describe := func(name string) placement.Server {
+		member, isMember := c.Member(clusterconfig.NodeOf(name))
+		isConnected := isMember && member.ServerID() == name && slices.Contains(connected, member.ID)
+		return placement.Server{Name: name, Zone: member.Zone, Reachable: name == p.self || isConnected}
+	}
+	for _, name := range c.ServerIDs(p.replica.shard) {
+		want = append(want, describe(name))
+	}
+	for _, current := range p.group.Servers() {
+		s := describe(current.Name)
+		s.Voter = current.Voter
+		s.CaughtUp = !s.Voter && s.Reachable && placement.HasServer(want, s.Name) && p.isReadyToVote(ctx, s.Name)
+		have = append(have, s)
+	}
+	return have, want
+}
+
 // awaitsBackfill reports whether an old replica must stay in the group, because a wanted replica may still need its
 // event history. A group with an unreachable server does not wait, because removals precede its repair.
-func (p *placer) awaitsBackfill(ctx context.Context, have []placement.Server, want []string) bool {
-	env := p.replica.env
-	connected := env.connectedPeers()
+func (p *placer) awaitsBackfill(ctx context.Context, have, want []placement.Server) bool {
 	var wantedPeers []shardrpc.NodeID
 	for _, s := range have {
-		node := clusterconfig.NodeOf(s.Name)
-		member, isMember := env.cluster().Member(node)
-		switch {
-		case s.Name == p.self:
-		case !s.Voter || !isMember || member.ServerID() != s.Name || !slices.Contains(connected, node):
+		if !s.Reachable {
 			return false
-		case slices.Contains(want, s.Name):
-			wantedPeers = append(wantedPeers, node)
+		}
+		if s.Voter && s.Name != p.self && placement.HasServer(want, s.Name) {
+			wantedPeers = append(wantedPeers, clusterconfig.NodeOf(s.Name))
 		}
 	}
 	statuses := p.replica.probe(ctx, wantedPeers...)
@@ -104,6 +119,7 @@ func (p *placer) awaitsBackfill(ctx context.Context, have []placement.Server, wa
 var membershipChangeLogMessages = map[placement.Action]string{
 	placement.AddNonvoter: "adding replica as a non-voter",
 	placement.Promote:     "promoting replica to voter",
+	placement.Demote:      "keeping replica as a non-voter until its event history is copied",
 	placement.Remove:      "removing replica",
 }
 

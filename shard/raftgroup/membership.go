@@ -139,8 +139,8 @@ func (g *Group) IsServerCaughtUp(server string) bool {
 	return time.Since(respondedAt) < responsiveWindow && matched+maxCaughtUpLag >= g.raft.LastIndex()
 }
 
-// ChangeMembership adds, promotes or removes a server, and waits until the change is committed. It stops waiting when
-// ctx ends.
+// ChangeMembership adds, promotes, demotes or removes a server, and waits until the change is committed. It stops
+// waiting when ctx ends.
 func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, server string) error {
 	const anyConfiguration = 0
 	id, address := raft.ServerID(server), raft.ServerAddress(server)
@@ -155,6 +155,8 @@ func (g *Group) ChangeMembership(ctx context.Context, action placement.Action, s
 			return g.raft.AddNonvoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
 		case placement.Promote:
 			return g.raft.AddVoter(id, address, anyConfiguration, raftEnqueueTimeout).Error()
+		case placement.Demote:
+			return g.raft.DemoteVoter(id, anyConfiguration, raftEnqueueTimeout).Error()
 		default:
 			return g.raft.RemoveServer(id, anyConfiguration, raftEnqueueTimeout).Error()
 		}

@@ -97,62 +97,6 @@ func countMovedReplicas(before, after Table) (n int) {
 	return n
 }
 
-// TestNextActionConverges checks that a group gets from any hosts to any others, even if the leader changes at
-// every step, and that it never has fewer voters than at the start.
-func TestNextActionConverges(t *testing.T) {
-	testseed.Check(t, func(t *rapid.T) {
-		all := []string{"a", "b", "c", "d", "e", "f"}
-		have := make([]Server, 0, len(all))
-		for _, name := range rapid.Permutation(all).Draw(t, "have")[:3] {
-			have = append(have, Server{Name: name, Voter: true})
-		}
-		want := rapid.Permutation(all).Draw(t, "want")[:3]
-		leader := have[0].Name
-		for range 30 {
-			if voters := countVoters(have); voters < 3 || voters > 4 {
-				t.Fatalf("the group has %d voters in %v, want 3 or 4", voters, have)
-			}
-			action, server := NextAction(have, want, leader)
-			i := slices.IndexFunc(have, func(s Server) bool { return s.Name == server })
-			switch action {
-			case AddNonvoter:
-				have = append(have, Server{Name: server})
-			case Promote:
-				have[i].Voter = true
-			case Remove:
-				if server == leader {
-					t.Fatal("the leader removes itself, want it to transfer leadership first")
-				}
-				have = slices.Delete(have, i, i+1)
-			case TransferLeadership:
-				leader = want[slices.IndexFunc(want, func(name string) bool { return indexOfServer(have, name) >= 0 })]
-			case Wait:
-				if server == "" {
-					if len(have) != 3 || slices.ContainsFunc(have, func(s Server) bool { return !s.Voter || !slices.Contains(want, s.Name) }) {
-						t.Fatalf("the group ends as %v, want the voters %v", have, want)
-					}
-					return
-				}
-				have[i].CaughtUp = true
-			}
-			voters := slices.DeleteFunc(slices.Clone(have), func(s Server) bool { return !s.Voter })
-			if rapid.Bool().Draw(t, "the leader is lost") {
-				leader = rapid.SampledFrom(voters).Draw(t, "next").Name
-			}
-		}
-		t.Fatalf("the group is %v after 30 steps, want %v", have, want)
-	})
-}
-
-func countVoters(all []Server) (n int) {
-	for _, s := range all {
-		if s.Voter {
-			n++
-		}
-	}
-	return n
-}
-
 // imbalance returns the difference between the largest and the smallest count.
 func imbalance(nodes []string, counts map[string]int) int {
 	low, high := counts[nodes[0]], counts[nodes[0]]

@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"math"
 	"slices"
 	"time"
 )
@@ -13,6 +14,24 @@ type Group struct {
 	Pinned          bool // An operator has chosen the first host.
 	LeaderSaturated bool // The leader's node uses all of its CPU time.
 	SharesSales     bool // The shard is one of several active shards.
+
+	isMoving bool // See MarkMoving.
+}
+
+// MarkMoving records that the shard's replicas are moving. A transfer restarts the copy to a new replica, so only a
+// HealthierNode then counts as a gain. A move can wait indefinitely for a node that is down, so the voters that it will
+// remove may lead meanwhile. They rank as the last hosts.
+func (g *Group) MarkMoving() {
+	g.isMoving = true
+	rankAsLastHost := func(v *Voter) {
+		if v.Position == Unassigned {
+			v.Position = math.MaxInt
+		}
+	}
+	rankAsLastHost(&g.Leader)
+	for i := range g.Followers {
+		rankAsLastHost(&g.Followers[i])
+	}
 }
 
 // Reason says why a leader looks for a successor.
@@ -120,7 +139,7 @@ func (g *Group) possibleGainOf(v *Voter) Gain {
 		return NoGain
 	case v.penalty() < g.Leader.penalty():
 		return HealthierNode
-	case v.Drained:
+	case v.Drained || g.isMoving:
 		return NoGain
 	case !slices.ContainsFunc(g.Followers, isPreferredToV):
 		return PreferredLeader

@@ -1,0 +1,65 @@
+package shard
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/shardrpc"
+)
+
+// splitWithStoppedNodes grows a cluster to six nodes in three zones, stops some of the added nodes, and splits it. Shard 1
+// must then move from n1, n2 and n3 to n4, n5 and n6. The function returns when the move can get no further.
+func splitWithStoppedNodes(t *testing.T, stopped ...string) *testCluster {
+	zones := map[shardrpc.NodeID]string{"n1": "x", "n2": "y", "n3": "z", "n4": "x", "n5": "y", "n6": "z"}
+	c := newTestCluster(t, 3, 2, func(cfg *Config) { cfg.InUse = 1 })
+	c.configureNode = func(cfg *Config) { cfg.Zone = zones[cfg.NodeID] }
+	c.startAll()
+	t.Cleanup(c.stopAll)
+	c.waitForPlacement()
+	for _, name := range []string{"n4", "n5", "n6"} {
+		c.join(name)
+	}
+	c.waitForPlacement()
+	for _, name := range stopped {
+		c.stop(name)
+	}
+	<-time.After(time.Second)
+	must(t, c.changeCluster(clusterconfig.Split, ""))
+	<-time.After(30 * time.Second)
+	return c
+}
+
+func TestWaitingMoveKeepsZones(t *testing.T) {
+	for stopped, want := range map[string][]shardrpc.NodeID{
+		"n4": {"n1", "n5", "n6"},
+		"n6": {"n3", "n4", "n5"},
+	} {
+		simtime.Test(t, func(t *testing.T) {
+			c := splitWithStoppedNodes(t, stopped)
+			voters := slices.Sorted(slices.Values(c.waitForLeader(1).replica(1).Voters()))
+			if !slices.Equal(voters, want) {
+				t.Errorf("without %s, the voters are %v, want %v", stopped, voters, want)
+			}
+		})
+	}
+}
+
+// TestWaitingMoveDoesNotBlockDrain drains a leader whose followers must all leave the group too.
+func TestWaitingMoveDoesNotBlockDrain(t *testing.T) {
+	for _, stopped := range [][]string{{"n5", "n6"}, {"n4", "n5", "n6"}} {
+		simtime.Test(t, func(t *testing.T) {
+			c := splitWithStoppedNodes(t, stopped...)
+			drained := c.waitForLeader(1)
+			must(t, c.changeCluster(clusterconfig.Drain, string(drained.ID())))
+			eventually(t, "another node leads", func() bool { return c.waitForLeader(1) != drained })
+			term := c.waitForLeader(1).replica(1).group.Term()
+			<-time.After(20 * time.Second)
+			if now := c.waitForLeader(1).replica(1).group.Term(); now != term {
+				t.Errorf("without %v, the term rose from %d to %d, want the successor to stay", stopped, term, now)
+			}
+		})
+	}
+}
