@@ -98,7 +98,7 @@ as the old node, and with an empty data directory.`, http.MethodPost, "/replace"
 func newNodeOperationCommand(use, short, long, method, action string) *cobra.Command {
 	return asClusterOperation(&cobra.Command{Use: use + " NODE", Short: short, Long: long}, func(node string) admin.Request {
 		return admin.Request{Method: method, Path: "/v1/cluster/nodes/" + url.PathEscape(node) + action}
-	})
+	}, nil)
 }
 
 // previewNodeRemoval is the cli.PreviewFunc of "stockade cluster remove". It shows which replicas would move.
@@ -145,8 +145,11 @@ func showNewWarnings(w io.Writer, warnings, previous []string) {
 }
 
 // asClusterOperation makes cmd send the request that is built from its single argument, and print the cluster's
-// pending operations. With --wait, the command runs until those operations are complete.
-func asClusterOperation(cmd *cobra.Command, request func(arg string) admin.Request) *cobra.Command {
+// pending operations. With --wait, the command runs until those operations are complete, or until isDone returns true.
+// isDone may be nil.
+func asClusterOperation(
+	cmd *cobra.Command, request func(arg string) admin.Request, isDone func(cmd *cobra.Command, arg string) bool,
+) *cobra.Command {
 	wait := cli.WithAPIFlags(cmd).Flags().Bool("wait", false, "wait until the operation is complete, and show its progress")
 	cmd.Args = cobra.ExactArgs(1)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -159,7 +162,7 @@ func asClusterOperation(cmd *cobra.Command, request func(arg string) admin.Reque
 			cli.RecordIrreversibleChange(cmd)
 		}
 		if *wait {
-			return waitForOperations(cmd, body)
+			return waitForOperations(cmd, body, func() bool { return isDone != nil && isDone(cmd, args[0]) })
 		}
 		return cli.PrintResponse(cmd, body, showOperations)
 	}
@@ -169,9 +172,9 @@ func asClusterOperation(cmd *cobra.Command, request func(arg string) admin.Reque
 // operationsPollInterval is how often a command with --wait polls the cluster's pending operations.
 const operationsPollInterval = time.Second
 
-// waitForOperations polls the cluster until it has no pending operations, and prints each change. body is the
-// response that lists the operations at the start.
-func waitForOperations(cmd *cobra.Command, body []byte) error {
+// waitForOperations polls the cluster until it has no pending operations or isDone returns true, and prints each change.
+// body is the response that lists the operations at the start.
+func waitForOperations(cmd *cobra.Command, body []byte, isDone func() bool) error {
 	tick := time.NewTicker(operationsPollInterval)
 	defer tick.Stop()
 	var lastShown []byte
@@ -182,7 +185,7 @@ func waitForOperations(cmd *cobra.Command, body []byte) error {
 		if err := cli.DecodeResponse(body, &pending); err != nil {
 			return err
 		}
-		if len(pending.Operations) == 0 {
+		if len(pending.Operations) == 0 || isDone() {
 			return cli.PrintResponse(cmd, body, showOperations)
 		}
 		if !bytes.Equal(lastShown, body) {

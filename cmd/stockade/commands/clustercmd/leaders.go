@@ -3,10 +3,13 @@ package clustercmd
 import (
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/router/api"
 )
 
 // This file has the "stockade cluster" subcommands that move shard leadership.
@@ -26,11 +29,39 @@ func newDrainCommand() *cobra.Command {
 		Short: "Move shard leadership off a node before a restart",
 		Long: `Transfer leadership of all shards from a node to other nodes, so that clients do not
 notice when it restarts. The node keeps its replicas. It leads no shards until you
-run "stockade cluster undrain".`,
+run "stockade cluster undrain".
+
+With --wait, the command also waits for replicas that are moving, unless their new
+node is down.`,
 	}
 	return asClusterOperation(cmd, func(node string) admin.Request {
 		return leaderChangeRequest("/v1/cluster/nodes/"+url.PathEscape(node)+"/drain", nil)
-	})
+	}, isDrainedDespiteBlockedMoves)
+}
+
+// isDrainedDespiteBlockedMoves reports whether a node leads no shard, and all pending operations wait for a new host that is
+// down. Such a move can wait indefinitely, so a drain does not wait for it.
+func isDrainedDespiteBlockedMoves(cmd *cobra.Command, node string) bool {
+	cluster, err := cli.FetchJSON[api.Cluster](cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"})
+	if err != nil {
+		return false // The next poll of the operations reports a lasting error.
+	}
+	hasNoSuccessor := func(s api.Shard) bool { return s.Leader == nil && !s.Idle || s.Leader != nil && *s.Leader == node }
+	if slices.ContainsFunc(cluster.Shards, hasNoSuccessor) {
+		return false
+	}
+	blockedShards := make(map[int]bool)
+	for _, o := range cluster.Operations {
+		isDown := slices.ContainsFunc(cluster.Nodes, func(n api.Node) bool { return n.ID == o.Node && !n.Alive })
+		switch {
+		case o.Kind == "fills" && isDown && o.Shard != nil:
+			blockedShards[*o.Shard] = true
+		case o.Kind != "drops" && o.Kind != "leaves":
+			return false
+		}
+	}
+	canProceed := func(o api.Operation) bool { return o.Shard != nil && !blockedShards[*o.Shard] }
+	return len(blockedShards) > 0 && !slices.ContainsFunc(cluster.Operations, canProceed)
 }
 
 func newHandoffCommand() *cobra.Command {
@@ -52,5 +83,5 @@ another node that has a replica of the shard and is not drained.`,
 	return asClusterOperation(cmd, func(shard string) admin.Request {
 		path := "/v1/cluster/shards/" + url.PathEscape(shard) + "/handoff"
 		return leaderChangeRequest(path, map[string]string{"to": *to})
-	})
+	}, nil)
 }
