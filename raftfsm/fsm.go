@@ -75,6 +75,8 @@ type FSM struct {
 	closedForRestore atomic.Bool   // Mirrors restore, so that IsRestoring needs no lock.
 	applyingIndex    atomic.Uint64 // See ApplyingIndex.
 
+	lastMemoryBytes atomic.Pointer[int64] // See MemoryBytes.
+
 	sortedSKUs sortedSKUCache
 
 	// mu guards the following fields. Readers take a shared lock. Take mu before the clock's lock. Do not call

@@ -192,65 +192,27 @@ func (r *clusterOps) checkQuorum(status *api.Cluster, shard allocator.ShardID) e
 // ClusterConfig returns the replicated cluster configuration, which includes the nodes' states and the API tokens.
 func (r *clusterOps) ClusterConfig() *clusterconfig.Cluster { return r.members.Cluster() }
 
-// PreviewRemoval returns the operations that removing a node would cause, and the failure tolerance afterward. If
-// the removal is not possible, it returns the error that the change would get.
-func (r *clusterOps) PreviewRemoval(ctx context.Context, node shardrpc.NodeID) (ops api.Operations, err error) {
-	status, warnings, err := r.readStatusWithWarnings(ctx, node)
-	if err != nil {
-		return ops, err
-	}
-	ops, err = previewRemoval(r.members.Cluster(), status, node)
-	ops.Warnings = append(ops.Warnings, warnings...)
-	return ops, err
-}
-
 // ReadOperations returns the pending operations, with the warnings about removals. newlyRemoved is the node whose
 // removal the caller has just started, or "".
 func (r *clusterOps) ReadOperations(ctx context.Context, newlyRemoved shardrpc.NodeID) (ops api.Operations, err error) {
-	status, warnings, err := r.readStatusWithWarnings(ctx, newlyRemoved)
+	statuses, err := r.admitAndFetchStatuses(ctx)
 	if err != nil {
 		return ops, err
 	}
+	status := r.mergeStatuses(statuses)
 	ops = r.PendingOperations(&status)
-	ops.Warnings = append(ops.Warnings, warnings...)
+	ops.Warnings = append(ops.Warnings, removalWarnings(r.members.Cluster(), statuses, newlyRemoved)...)
 	return ops, nil
 }
 
-// readStatusWithWarnings is like Cluster, but also returns the result of removalWarnings.
-func (r *clusterOps) readStatusWithWarnings(ctx context.Context, newlyRemoved shardrpc.NodeID) (api.Cluster, []string, error) {
+// admitAndFetchStatuses is like Cluster, but returns the statuses of the nodes without merging them.
+func (r *clusterOps) admitAndFetchStatuses(ctx context.Context) ([]shardrpc.MemberStatus, error) {
 	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassInternal)
 	if err != nil {
-		return api.Cluster{}, nil, err
+		return nil, err
 	}
 	defer release()
-	statuses := r.fetchStatuses(ctx)
-	return r.mergeStatuses(statuses), removalWarnings(r.members.Cluster(), statuses, newlyRemoved), nil
-}
-
-func previewRemoval(
-	config *clusterconfig.Cluster, status api.Cluster, node shardrpc.NodeID,
-) (ops api.Operations, err error) {
-	change := clusterconfig.Change{Op: clusterconfig.Remove, Node: node}
-	next, err := config.ApplyChange(change)
-	if err == nil {
-		err = checkChangeIsSafe(config, &status, change)
-	}
-	if err != nil {
-		return ops, err
-	}
-	ops = pendingOperations(next, &status)
-	for i := range status.Shards {
-		s := &status.Shards[i]
-		s.Voters = next.Hosts[i]
-		for _, voter := range s.Voters { // The removal waits until the new replicas have caught up.
-			if !slices.ContainsFunc(s.Replicas, func(r api.Replica) bool { return r.Node == voter }) {
-				s.Replicas = append(s.Replicas, api.Replica{Node: voter, AppliedIndex: s.CommitIndex})
-			}
-		}
-	}
-	tolerance := diagnose.FailureTolerance(&status)
-	ops.FailureTolerance = &tolerance
-	return ops, nil
+	return r.fetchStatuses(ctx), nil
 }
 
 // PendingOperations returns the steps that the cluster, in the given status, still has to take to match its

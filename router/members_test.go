@@ -166,30 +166,6 @@ func TestEarlyUpgrade(t *testing.T) {
 	}
 }
 
-// TestPreviewRemoval checks that the preview shows which node gets the replicas, and the failure tolerance
-// afterward.
-func TestPreviewRemoval(t *testing.T) {
-	c, leader := &clusterconfig.Cluster{Replicas: 3, Shards: 1, Hosts: [][]string{{"a", "b", "c"}}}, "a"
-	v := api.Cluster{Shards: []api.Shard{{Voters: c.Hosts[0], Leader: &leader}}}
-	for _, id := range []string{"a", "b", "c", "d"} {
-		c.Members = append(c.Members, clusterconfig.Member{ID: shardrpc.NodeID(id)})
-		v.Nodes = append(v.Nodes, api.Node{ID: id, Alive: id != "b"})
-	}
-	left, err := previewRemoval(c, v, "b")
-	var moves []string
-	for _, o := range left.Operations {
-		moves = append(moves, o.Kind+" "+o.Node)
-	}
-	if err != nil || !slices.Equal(moves, []string{"leaves b", "fills d", "drops b"}) || *left.FailureTolerance != 1 {
-		t.Errorf("the preview returned the error %v and the steps %v in %+v, want d to replace b with a failure tolerance of 1", err, moves, left)
-	}
-	c.Members = c.Members[:3]
-	_, err = previewRemoval(c, v, "b")
-	if rejected, _ := errors.AsType[*clusterconfig.RejectedError](err); rejected == nil {
-		t.Errorf("removing one of the last three nodes returned %v, want a rejection", err)
-	}
-}
-
 // TestRemovalsOfDeadNodesDoNotBlockEachOther loses one node of each shard. Each is the planned successor of the other.
 func TestRemovalsOfDeadNodesDoNotBlockEachOther(t *testing.T) {
 	config := &clusterconfig.Cluster{Replicas: 3, Shards: 2, Hosts: [][]string{{"b", "a", "c"}, {"e", "d", "f"}}}

@@ -63,6 +63,8 @@ type Config struct {
 	// replica on this node reject new reservations. See also CatalogFullRatio. If MemoryUsedRatio is nil, there is no
 	// limit.
 	MemoryUsedRatio func() float64
+	// MemoryBudgetBytes is the limit to which MemoryUsedRatio refers, or 0 if it is unknown.
+	MemoryBudgetBytes int64
 
 	// MeasureCPU is platform.MeasureCPU in a real process. If it is nil, the node has no spare CPU time, but is not
 	// saturated.

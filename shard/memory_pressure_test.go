@@ -108,3 +108,20 @@ func TestNearlyFullFollowerStopsCatalogGrowth(t *testing.T) {
 		eventually(t, "new SKUs are accepted again", func() bool { return !isRejected(create()) })
 	})
 }
+
+func TestStatusReportsSizeOfShard(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, nil)
+		c.startAll()
+		defer c.stopAll()
+		n := c.waitForLeader(0)
+		c.createSKU(n, 0, "first")
+		before := *n.status().Shards[0].MemoryBytes
+		for _, sku := range []string{"a", "b", "c"} {
+			c.createLargeSKU(n, 0, sku)
+		}
+		if growth := *n.status().Shards[0].MemoryBytes - before; growth < 12_000 {
+			t.Errorf("the shard grew by %d bytes, want at least the 12,000 bytes of metadata", growth)
+		}
+	})
+}

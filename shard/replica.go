@@ -285,6 +285,9 @@ func (r *replica) status() shardrpc.ShardStatus {
 		HistoryShortened: r.history.IsShortened(),
 		HistoryEntries:   r.history.StoredEntries(),
 	}
+	if stateBytes := r.fsm.MemoryBytes(); stateBytes != nil {
+		status.MemoryBytes = new(*stateBytes + r.events.MemoryBytes())
+	}
 	// A change that failed with the leader's term is no longer pending, so leadership must be checked again.
 	if servers := r.group.CommittedServers(); status.IsReadyLeader && r.isReadyLeader() {
 		for _, s := range servers {

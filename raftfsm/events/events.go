@@ -118,6 +118,13 @@ func (l *Log) addChunk(firstIndex uint64, capacity int) {
 	}
 }
 
+// MemoryBytes returns the memory that the retained events use.
+func (l *Log) MemoryBytes() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return int64(l.bytes)
+}
+
 // Reset discards all events. Call it when the state is replaced by one that includes all entries before the index
 // next.
 func (l *Log) Reset(next uint64) {

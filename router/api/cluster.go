@@ -243,8 +243,23 @@ type Operations struct {
 	// FailureTolerance is the number of nodes that could fail after the removal without any shard losing its
 	// quorum. It is set only in the preview of a removal.
 	FailureTolerance *int `json:"failure_tolerance,omitzero"`
-	// Warnings says if a removal may lose sales history and audit records, or waits for a node that is down.
+	// Warnings says if a removal may lose sales history and audit records, or waits for a node that is down. The preview of
+	// a removal also warns about a lack of memory and a loss of zone tolerance.
 	Warnings []string `json:"warnings,omitzero"`
+	// SurvivesZoneLoss says whether the cluster would survive the loss of a zone after the removal. It is set only in the
+	// preview of a removal.
+	SurvivesZoneLoss ZoneSurvival `json:"survives_zone_loss,omitzero"`
+	// ReceivingNodes lists the nodes that would receive a replica. It is set only in the preview of a removal.
+	ReceivingNodes []ReceivingNode `json:"receiving_nodes,omitzero"`
+}
+
+// ReceivingNode describes a node that would receive replicas if another node were removed.
+type ReceivingNode struct {
+	// Node is the ID of the node.
+	Node string `json:"node"`
+	// EstimatedMemoryUsed is the expected [Node.MemoryUsed] with the new replicas. It is nil if it is unknown, because a
+	// node is down or runs an older version.
+	EstimatedMemoryUsed *float64 `json:"estimated_memory_used,omitzero"`
 }
 
 // Operation describes a pending change to a node or to one of its replicas.

@@ -40,6 +40,9 @@ func setMemoryLimit(log *slog.Logger) {
 	}
 }
 
+// memoryBudgetBytes returns the allowed size of the live heap. It must be called after setMemoryLimit.
+func memoryBudgetBytes() int64 { return int64(maxLiveHeapRatio * float64(debug.SetMemoryLimit(-1))) }
+
 // bodyBudget returns the memory budget for request bodies. All ports of the process share it, even if the process
 // runs several nodes. The first call must come after setMemoryLimit.
 var bodyBudget = sync.OnceValue(func() *budget.Budget { return budget.New(debug.SetMemoryLimit(-1)) })
@@ -61,7 +64,7 @@ func (m *memoryMonitor) run(ctx context.Context, requests *budget.Budget) {
 	tick := time.NewTicker(memorySampleInterval)
 	defer tick.Stop()
 	limitBytes := debug.SetMemoryLimit(-1)
-	allowedBytes := maxLiveHeapRatio * float64(limitBytes)
+	allowedBytes := float64(memoryBudgetBytes())
 	var (
 		sampledCollections uint64
 		sampledAt          time.Time

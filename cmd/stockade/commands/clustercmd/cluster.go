@@ -69,8 +69,9 @@ the data that no other node has.
 The remaining nodes must be able to hold all replicas. If they cannot, and the node
 has lost its disk, use "stockade cluster replace" instead.
 
-This cannot be undone. On a terminal, the command shows which replicas will move
-and asks for confirmation.`, http.MethodDelete, ""), previewNodeRemoval),
+This cannot be undone. On a terminal, the command shows which replicas will move,
+how much memory their new nodes will use, and whether the cluster will survive the
+loss of a zone. It then asks for confirmation.`, http.MethodDelete, ""), previewNodeRemoval),
 		newReplaceCommand(),
 		newHandoffCommand(),
 		{Use: "add", Short: "Explain how to add a node", Hidden: true, Args: cobra.ArbitraryArgs, RunE: func(cmd *cobra.Command, _ []string) error {
@@ -101,7 +102,7 @@ func newNodeOperationCommand(use, short, long, method, action string) *cobra.Com
 	}, nil)
 }
 
-// previewNodeRemoval is the cli.PreviewFunc of "stockade cluster remove". It shows which replicas would move.
+// previewNodeRemoval is the cli.PreviewFunc of "stockade cluster remove". It shows what the removal would do and cost.
 func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
 	body, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
 	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.PathNotFound {
@@ -127,12 +128,24 @@ func showNodeRemoval(w io.Writer, node string, pending *api.Operations) {
 	}
 	fmt.Fprintf(w, "Node %s will be removed permanently:\n", node)
 	for _, other := range slices.Sorted(maps.Keys(newReplicas)) {
-		fmt.Fprintf(w, "- node %s will receive a replica of %s\n", other, api.ShardList(newReplicas[other]))
+		fmt.Fprintf(w, "- node %s will receive a replica of %s (estimated memory afterward: %s)\n",
+			other, api.ShardList(newReplicas[other]), formatEstimatedMemory(pending.ReceivingNodes, other))
 	}
 	if pending.FailureTolerance != nil {
 		fmt.Fprintf(w, "- node failures that the cluster can tolerate afterward: %d\n", *pending.FailureTolerance)
 	}
+	fmt.Fprintf(w, "- survives the loss of a zone afterward: %s\n", cmp.Or(pending.SurvivesZoneLoss, api.ZoneSurvivalUnknown))
 	showNewWarnings(w, pending.Warnings, nil)
+}
+
+// formatEstimatedMemory returns the percentage of its memory budget that a receiving node would use, or "unknown".
+func formatEstimatedMemory(receivers []api.ReceivingNode, node string) string {
+	for _, receiver := range receivers {
+		if receiver.Node == node && receiver.EstimatedMemoryUsed != nil {
+			return fmt.Sprintf("%.0f%%", 100**receiver.EstimatedMemoryUsed)
+		}
+	}
+	return "unknown"
 }
 
 // showNewWarnings prints the warnings that are not among the previous ones.
