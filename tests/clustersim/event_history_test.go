@@ -81,7 +81,7 @@ func TestMoveWaitsForBackfill(t *testing.T) {
 	}, func(sim *simulation, _ *rand.Rand) {
 		live, stop := sim.followEvents()
 		defer stop()
-		<-time.After(30 * time.Second)
+		<-time.After(time.Minute)
 		old := sim.hosts[2]
 		setSyncTime(300*time.Millisecond, sim.hosts...)
 		old.setNonMember(true)
