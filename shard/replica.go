@@ -286,7 +286,7 @@ func (r *replica) status() shardrpc.ShardStatus {
 		HistoryEntries:   r.history.StoredEntries(),
 	}
 	if stateBytes := r.fsm.MemoryBytes(); stateBytes != nil {
-		status.MemoryBytes = new(*stateBytes + r.events.MemoryBytes())
+		status.MemoryBytes = new(*stateBytes + r.events.MemoryBytes() + r.group.CachedLogBytes())
 	}
 	// A change that failed with the leader's term is no longer pending, so leadership must be checked again.
 	if servers := r.group.CommittedServers(); status.IsReadyLeader && r.isReadyLeader() {

@@ -42,6 +42,9 @@ func (g *Group) CommitIndex() uint64 { return g.raft.CommitIndex() }
 // SnapshotIndex returns the last index that the latest snapshot includes, or zero. It may be called before Start.
 func (g *Group) SnapshotIndex() uint64 { return g.snapshots.LastEntry().Index }
 
+// CachedLogBytes returns the size of the log entries that this replica keeps in memory.
+func (g *Group) CachedLogBytes() int64 { return g.logStore.CachedBytes() }
+
 // IsRebuilding reports whether this replica withholds its votes because it may lack acknowledged entries.
 func (g *Group) IsRebuilding() bool { return g.transport.filter.votes.isWithheld() }
 

@@ -195,6 +195,16 @@ func (l *Log) appendBoundsRecord() {
 	l.wal.wakeWriter()
 }
 
+// CachedBytes returns the size of the entries that the log keeps in memory.
+func (l *Log) CachedBytes() (bytes int64) {
+	l.wal.mu.Lock()
+	defer l.wal.mu.Unlock()
+	for _, e := range l.cachedEntries {
+		bytes += int64(len(e.Data))
+	}
+	return bytes
+}
+
 // trimCache evicts old entries from the cache once the cache has twice its configured size. It keeps all entries
 // that are not on disk yet.
 func (l *Log) trimCache() {
