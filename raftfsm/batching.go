@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -57,6 +58,7 @@ func (p *Proposer) proposeNext() bool {
 	if f == nil {
 		return false
 	}
+	p.reportLongerReturnWindow(progress.ReturnWindow)
 	p.propose(f)
 	return true
 }
@@ -120,11 +122,26 @@ func (p *Proposer) wantedReturnWindow(current allocator.Millis) allocator.Millis
 	if p.fsm.cfg.Format() < format.Receipts {
 		return current
 	}
-	minimum := p.minReturnWindow
-	if configured := p.fsm.cfg.ReturnWindow; configured != nil && configured() != 0 {
-		minimum = configured()
-	}
+	minimum := cmp.Or(p.clusterReturnWindow(), p.minReturnWindow)
 	return max(min(minimum, placeholder-1), current%placeholder)
+}
+
+// clusterReturnWindow returns the return window that an operator has set for the cluster, or zero if none is set.
+func (p *Proposer) clusterReturnWindow() allocator.Millis {
+	if p.fsm.cfg.ReturnWindow == nil {
+		return 0
+	}
+	return p.fsm.cfg.ReturnWindow()
+}
+
+// reportLongerReturnWindow calls onReturnWindowLengthened if this node's own setting is about to lengthen a window
+// that the shard already has.
+func (p *Proposer) reportLongerReturnWindow(current allocator.Millis) {
+	if p.onReturnWindowLengthened == nil || current == 0 || p.wantedReturnWindow(current) <= current || p.clusterReturnWindow() != 0 {
+		return
+	}
+	p.onReturnWindowLengthened(current)
+	p.onReturnWindowLengthened = nil
 }
 
 // rulesUpgradeCommand returns the command that brings the shard's rules up to the cluster's format. It returns nil

@@ -117,12 +117,14 @@ const tickPollInterval = time.Second
 // ErrClockNotSet is returned by StartLeading if LogClock.JumpForwardOnColdStart must be called first.
 var ErrClockNotSet = errors.New("log clock is not set")
 
-// ProposerConfig configures a Proposer. All fields are required.
+// ProposerConfig configures a Proposer. All fields are required, unless they are marked optional.
 type ProposerConfig struct {
 	Raft         Applier
 	FSM          *FSM // The same replica's FSM. The proposer also uses its clock and metrics.
 	Limits       Limits
 	ReturnWindow allocator.Millis // The minimum return window, unless FSMConfig.ReturnWindow returns one.
+	// OnReturnWindowLengthened is called once if ReturnWindow lengthens the shard's window. Optional.
+	OnReturnWindowLengthened func(from allocator.Millis)
 }
 
 // Proposer implements group commit for one replica. It collects commands for the next log entry while earlier
@@ -142,7 +144,8 @@ type Proposer struct {
 	metrics *Metrics
 	pending *pendingSet
 
-	minReturnWindow allocator.Millis
+	minReturnWindow          allocator.Millis
+	onReturnWindowLengthened func(from allocator.Millis) // Used only by run, which clears it after the call.
 
 	wake    chan struct{}   // Wakes run. Its capacity is 1.
 	ctx     context.Context // Ends with Close.
@@ -186,7 +189,8 @@ func NewProposer(cfg ProposerConfig) (*Proposer, error) {
 		clock:   cfg.FSM.cfg.Clock,
 		metrics: cfg.FSM.cfg.Metrics,
 
-		minReturnWindow: cfg.ReturnWindow,
+		minReturnWindow:          cfg.ReturnWindow,
+		onReturnWindowLengthened: cfg.OnReturnWindowLengthened,
 
 		wake:    make(chan struct{}, 1),
 		runDone: make(chan struct{}),

@@ -165,6 +165,14 @@ func (r *replica) onApplied(uint64) {
 	}
 }
 
+// warnOfLongerReturnWindow logs that this node lengthens the shard's return window. The cause may be a forgotten
+// setting, and a longer window needs more memory.
+func (r *replica) warnOfLongerReturnWindow(from allocator.Millis) {
+	r.log.Warn("lengthening the return window to this node's --returns-for setting or its default; "+
+		"to choose the window for all nodes, run stockade cluster set returns-for",
+		"from", time.Duration(from)*time.Millisecond, "to", r.env.cfg.ReturnWindow)
+}
+
 // start joins the Raft group and starts the replica's goroutines.
 func (r *replica) start() (err error) {
 	r.history.Start()
@@ -175,6 +183,8 @@ func (r *replica) start() (err error) {
 		r.proposer, err = r.group.NewProposer(raftfsm.ProposerConfig{
 			Limits:       raftfsm.DefaultLimits(),
 			ReturnWindow: allocator.Millis(r.env.cfg.ReturnWindow.Milliseconds()),
+
+			OnReturnWindowLengthened: r.warnOfLongerReturnWindow,
 		})
 	}
 	if err != nil {

@@ -169,6 +169,9 @@ func buildNodeConfig(s settings.Values) (shard.Config, error) {
 	if !s.IsSet("retention") && found.Retention > 0 {
 		cfg.Retention = found.Retention
 	}
+	if !s.IsSet("zone") {
+		cfg.Zone = found.Zone
+	}
 	if cfg.NodeID == "" || string(found.NodeID) == s["id"].YAMLNormalizedText {
 		cfg.NodeID = found.NodeID
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,6 +44,9 @@ func Load(flags *pflag.FlagSet, s Scope) (Values, error) {
 		if err := src.mergeInto(merged, s); err != nil {
 			return nil, err
 		}
+	}
+	if s&ForClientCommands != 0 && !merged.IsSet("ops-url") {
+		merged["ops-url"] = Value{Text: defaultAdminURL(all, merged.Text("certs") != ""), Origin: defaultOrigin}
 	}
 	return merged, nil
 }
@@ -144,12 +148,23 @@ func envSource() source {
 		},
 	}
 	for _, variable := range os.Environ() {
-		// STOCKADE_URL is not a setting. Applications often use it for their cluster's address, in the same shell.
-		if name, text, _ := strings.Cut(variable, "="); strings.HasPrefix(name, envPrefix) && name != "STOCKADE_URL" {
+		if name, text, _ := strings.Cut(variable, "="); isSettingVariable(variable) {
 			src.values[strings.ReplaceAll(strings.ToLower(strings.TrimPrefix(name, envPrefix)), "_", "-")] = text
 		}
 	}
 	return src
+}
+
+// serviceLink matches the environment variables that Kubernetes generates for a Service whose name is "stockade" or
+// starts with "stockade-". A name that ends in _PORT matches only with a URL as its value, so that a mistake such as
+// STOCKADE_HTTP_PORT=8400 is still reported.
+var serviceLink = regexp.MustCompile(
+	`^\w+_(SERVICE_HOST=|SERVICE_PORT(_\w+)?=|PORT=(tcp|udp|sctp)://|PORT_\d+_(TCP|UDP|SCTP)(_PROTO|_PORT|_ADDR)?=)`)
+
+// isSettingVariable reports whether an environment variable, given as NAME=VALUE, must be a setting. STOCKADE_URL is
+// not a setting, because applications often use it for their cluster's address, in the same shell.
+func isSettingVariable(variable string) bool {
+	return strings.HasPrefix(variable, envPrefix) && !strings.HasPrefix(variable, "STOCKADE_URL=") && !serviceLink.MatchString(variable)
 }
 
 // flagSource returns the setting flags that the user passed. cobra has already rejected unknown flags. A command's own

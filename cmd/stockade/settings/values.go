@@ -113,14 +113,8 @@ func (s Values) Token() (string, error) {
 	return strings.TrimSpace(text), nil
 }
 
-// AdminURLs returns the base URLs of the admin ports in --ops-url. If --certs is set, the default URL uses https.
-func (s Values) AdminURLs() []string {
-	urls := s.Text("ops-url")
-	if s.Text("certs") != "" && !s.IsSet("ops-url") {
-		urls = strings.Replace(urls, "http:", "https:", 1)
-	}
-	return splitList(urls)
-}
+// AdminURLs returns the base URLs of the admin ports in --ops-url.
+func (s Values) AdminURLs() []string { return s.List("ops-url") }
 
 // ClientTLS returns the TLS configuration for a command's requests. It returns nil, which selects the system's
 // defaults, if --certs is not set.

@@ -14,6 +14,7 @@ import (
 type DirInfo struct {
 	NodeID    shardrpc.NodeID
 	PeerAddr  string // The node's address in the configuration, if the cluster has formed.
+	Zone      string // The node's zone in the configuration, if the cluster has formed.
 	Shards    int
 	Retention time.Duration // 0 until the cluster has formed.
 
@@ -46,6 +47,9 @@ func Inspect(path string) (DirInfo, bool, error) {
 	}
 	self, _ := cluster.Member(id.NodeID)
 	info.PeerAddr = self.Address
+	if self.Incarnation == id.Incarnation { // A replacement can be in another zone than the node that it replaces.
+		info.Zone = self.Zone
+	}
 	info.Retention = cluster.Retention()
 	info.Cluster = &cluster.Cluster
 	return info, true, err

@@ -1,0 +1,80 @@
+package settings
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"stockade/internal/testutil/testfile"
+)
+
+// loadForCommand loads the settings of a CLI command from a file, environment variables and flags.
+func loadForCommand(t *testing.T, file string, environment []string, flags ...string) (Values, error) {
+	t.Helper()
+	t.Setenv("STOCKADE_CONFIG", testfile.Write(t, "node.yaml", file))
+	for _, variable := range environment {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	cmd := new(cobra.Command)
+	AddFlags(cmd, ForClientCommands)
+	if err := cmd.ParseFlags(flags); err != nil {
+		t.Fatal(err)
+	}
+	return Load(cmd.Flags(), ForClientCommands)
+}
+
+func TestDefaultAdminURLFollowsAdminPort(t *testing.T) {
+	for name, tc := range map[string]struct {
+		file               string
+		environment, flags []string
+		want               string
+	}{
+		"no settings":         {want: "http://127.0.0.1:8401"},
+		"only certificates":   {flags: []string{"--certs", "/c"}, want: "https://127.0.0.1:8401"},
+		"node with TLS":       {file: "ops: 10.0.0.1:9401\ncerts: /c", want: "https://10.0.0.1:9401"},
+		"host name":           {file: "ops: a.example:9401", want: "http://a.example:9401"},
+		"IPv6":                {file: `ops: "[fe80::1%eth0]:9401"`, want: "http://[fe80::1%25eth0]:9401"},
+		"IPv4 wildcard":       {file: "ops: 0.0.0.0:9401", want: "http://127.0.0.1:9401"},
+		"IPv6 wildcard":       {file: `ops: "[::]:9401"`, want: "http://127.0.0.1:9401"},
+		"no host":             {file: `ops: ":9401"`, want: "http://127.0.0.1:9401"},
+		"automatic port":      {file: "ops: 10.0.0.1:0", want: "http://127.0.0.1:8401"},
+		"ops in environment":  {file: "ops: a:1", environment: []string{"STOCKADE_OPS=b:2"}, want: "http://b:2"},
+		"URL in file":         {file: "ops-url: http://a:1\ncerts: /c", environment: []string{"STOCKADE_OPS=b:2"}, want: "http://a:1"},
+		"URL in environment":  {file: "ops: a:1", environment: []string{"STOCKADE_OPS_URL=http://b:2"}, want: "http://b:2"},
+		"default URL as flag": {file: "ops: a:1", flags: []string{"--ops-url", "http://127.0.0.1:8401"}, want: "http://127.0.0.1:8401"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, err := loadForCommand(t, tc.file, tc.environment, tc.flags...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Join(s.AdminURLs(), ","); got != tc.want {
+				t.Errorf("AdminURLs returned %s, want %s", got, tc.want)
+			}
+		})
+	}
+}
+
+func TestKubernetesServiceVariablesAreIgnored(t *testing.T) {
+	for variable, wantIgnored := range map[string]bool{
+		"STOCKADE_SERVICE_HOST=10.96.0.7":                true,
+		"STOCKADE_HTTP_SERVICE_PORT=443":                 true,
+		"STOCKADE_OPS_SERVICE_PORT_ADMIN_TLS=443":        true,
+		"STOCKADE_PORT=tcp://10.96.0.7:8400":             true,
+		"STOCKADE_HTTP_PORT_443_TCP=tcp://10.96.0.7:443": true,
+		"STOCKADE_HTTP_PORT_443_TCP_ADDR=10.96.0.7":      true,
+		"STOCKADE_PORT_8403_UDP_PORT=8403":               true,
+		"STOCKADE_PORT_8403_UDP_PROTO=udp":               true,
+		"STOCKADE_HTTP_PORT=8400":                        false,
+		"STOCKADE_HOST=10.96.0.7":                        false,
+		"STOCKADE_LOG_LEVEL=x_SERVICE_HOST=":             false,
+	} {
+		t.Run(variable, func(t *testing.T) {
+			if _, err := loadForCommand(t, "", []string{variable}); (err == nil) != wantIgnored {
+				t.Errorf("Load returned the error %v, want the variable to be ignored: %t", err, wantIgnored)
+			}
+		})
+	}
+}
