@@ -119,6 +119,9 @@ func TestOperations(t *testing.T) {
 	}
 }
 
+// readProfile makes a command start like a login shell on its machine.
+const readProfile = "if [ -f /etc/profile.d/stockade.sh ]; then . /etc/profile.d/stockade.sh; fi\n"
+
 // operator runs the commands from the operations pages.
 type operator struct {
 	t             *testing.T
@@ -132,23 +135,20 @@ type operator struct {
 
 func (o *operator) runLine(line string) {
 	o.t.Helper()
-	text := o.localize(line)
 	switch {
 	case strings.HasPrefix(line, "# on "):
 		o.machine = strings.TrimPrefix(line, "# on ")
-	case strings.HasPrefix(line, "export "):
-		o.env = append(o.env, strings.TrimPrefix(text, "export "))
-	case strings.HasPrefix(line, "stockade node "), strings.HasPrefix(line, "stockade router "):
-		o.startService(text)
 	case line == "systemctl enable --now stockade@node":
 		o.startService(o.localize("stockade node --config /etc/stockade/node.yaml --data-dir /var/lib/stockade"))
+	case line == "systemctl enable --now stockade@router":
+		o.startService(o.localize("stockade router --config /etc/stockade/router.yaml"))
 	case line == "systemctl start stockade-backup":
 		o.runBackupService()
 	case strings.HasPrefix(line, "systemctl "):
 		o.systemctl(strings.Fields(line)[1:])
 	default:
 		o.commandsRun++
-		cmd := exec.Command("sh", "-c", text)
+		cmd := exec.Command("sh", "-c", o.localize(readProfile+line))
 		cmd.Env = o.env
 		if out, err := cmd.CombinedOutput(); err != nil { // An operator would not retry either.
 			o.t.Fatalf("the command %s failed: %v: %s", line, err, out)
@@ -156,11 +156,14 @@ func (o *operator) runLine(line string) {
 	}
 }
 
-// localize replaces the addresses and paths in a command. The machines share all files except node.yaml and the data.
+// localize replaces the addresses and paths in a command. The machines share all files except the settings of
+// their process, the shell profile and the data.
 func (o *operator) localize(command string) string {
 	return strings.NewReplacer(
 		"10.0.0.", o.addressPrefix,
 		"/etc/stockade/node.yaml", filepath.Join(o.root, o.machine+".yaml"),
+		"/etc/stockade/router.yaml", filepath.Join(o.root, o.machine+".yaml"),
+		"/etc/profile.d/stockade.sh", filepath.Join(o.root, o.machine+".sh"),
 		"/etc/stockade", o.root+"/etc",
 		"/var/backups", o.root,
 		"/var/lib/stockade", filepath.Join(o.root, "data", o.machine),
