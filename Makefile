@@ -286,6 +286,7 @@ chaos: deps build ## Inject faults under load for MINUTES (default 60, which cov
 	@scripts/install.sh network
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestMachineFaults$$' -v ./tests/e2e
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./tests/e2e
+	@CHAOS_MINUTES=$$(awk 'BEGIN { print $(MINUTES) / 12 }') $(GO) test -timeout 24h -count 1 -run '^TestChaos$$' -v ./tests/e2e
 
 soak: deps ## Send repeated crowds for MINUTES (default 60) with TLS and exporters, and check that memory, file descriptors and goroutines level off
 	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./tests/e2e

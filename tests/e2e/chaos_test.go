@@ -24,25 +24,44 @@ const (
 	chaosMinutesEnv = "CHAOS_MINUTES"
 )
 
-// TestChaos runs a campaign against a real cluster, while any number of its processes are killed, paused or restarted
-// at random. Clients retry every request until its outcome is known. At the end, their responses must match the
-// state of the cluster exactly, and also that of a new cluster that is recovered from its disks. The seed selects the
-// layout.
+// TestChaos runs campaigns against real clusters, while any number of their processes are killed, paused or restarted
+// at random, and while an impatient operator maintains them. Clients retry every request until its outcome is known. At
+// the end, their responses must match the state of the cluster exactly.
 func TestChaos(t *testing.T) {
 	t.Parallel()
 	seed, duration := chaosSettings(t)
-	l := []layout{grownLayout, sixShardLayout}[seed%2]
-	t.Logf("layout: %s", l.name)
-	cluster := startTestCluster(t, l)
-	cluster.grow(t)
-	c := &chaosTest{t: t, seed: seed, nodes: cluster.nodes, routers: cluster.routers, campaign: newCampaign(t, seed, cluster.nodes, true)}
-	c.campaign.targets = cluster.targets()
-	c.run(duration)
+	t.Run("faults on six shards", func(t *testing.T) {
+		cluster := startTestCluster(t, sixShardLayout)
+		c := &chaosTest{t: t, seed: seed, nodes: cluster.nodes, campaign: newCampaign(t, seed, cluster.nodes, true)}
+		c.run(duration)
+		c.verifyWithRecovery(cluster)
+	})
+	t.Run("maintenance with faults", func(t *testing.T) {
+		m := startMaintenanceRun(t, seed, true)
+		m.runRandomSteps(duration)
+		m.finish()
+		m.verifyWithRecovery(m.cluster)
+	})
+	// A kill may lose the newest audit records, which Raft does not replicate.
+	t.Run("maintenance without kills", func(t *testing.T) {
+		m := startMaintenanceRun(t, seed, false)
+		m.sellOut()
+		began := time.Now()
+		m.runSteps(m.operator.knownTraps())
+		m.runRandomSteps(duration - time.Since(began))
+		m.expectCompleteHistory()
+		m.finish()
+		m.verify()
+	})
+}
+
+// verifyWithRecovery calls verify, and repeats the checks on a new cluster that is recovered from the disks.
+func (c *chaosTest) verifyWithRecovery(cluster *testCluster) {
 	c.verify()
-	if t.Failed() {
+	if c.t.Failed() {
 		return
 	}
-	c.campaign.nodes = recoverIntoNewCluster(t, cluster).nodes
+	c.campaign.nodes = recoverIntoNewCluster(c.t, cluster).nodes
 	c.campaign.verify(c.healedAt)
 }
 
