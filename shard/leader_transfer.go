@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
 )
@@ -50,12 +49,8 @@ func (r *replica) handOverLeadership(ctx context.Context, beforeTransfer func())
 
 // reviewLeadership transfers leadership if another voter should lead, and reports whether it has tried to. It requests
 // the statuses of the followers at most once.
-func (p *placer) reviewLeadership(ctx context.Context, c *clusterconfig.Cluster, replicasAreMoving bool) bool {
+func (p *placer) reviewLeadership(ctx context.Context, facts *placement.Group) bool {
 	r := p.replica
-	facts := r.describeGroup(c)
-	if replicasAreMoving {
-		facts.MarkMoving()
-	}
 	mayRebalance := p.delay.hasPassed(facts.PossibleGain())
 	mayEscape := facts.Leader.SlowDisk && time.Since(r.lastTakeoverRequest) >= minTakeoverInterval
 	mayBeRecovering := func(v placement.Voter) bool { return v.BackedOff && isCaughtUp(v) }

@@ -56,12 +56,17 @@ func (p *placer) applyNextChange(ctx context.Context) bool {
 	have, want := p.describeServers(ctx, cluster)
 	action, server := placement.NextAction(have, want, p.self)
 	changesMembership := action != placement.Wait && action != placement.TransferLeadership
-	awaitsNewReplica := action == placement.Wait && server != ""
-	triedTransfer := p.reviewLeadership(ctx, cluster, changesMembership || awaitsNewReplica)
+	facts := p.replica.describeGroup(cluster)
+	if action == placement.TransferLeadership {
+		facts.AllowOutgoingSuccessors()
+	} else if server != "" {
+		facts.MarkMoving()
+	}
+	triedTransfer := p.reviewLeadership(ctx, facts)
 	if triedTransfer || !changesMembership {
 		return false
 	}
-	if action == placement.Remove && p.awaitsBackfill(ctx, have, want) {
+	if action == placement.Remove && p.awaitsBackfill(ctx, server, have, want) {
 		if !slices.Contains(p.replica.otherVoters(), server) {
 			return false
 		}
@@ -83,7 +88,7 @@ func (p *placer) describeServers(ctx context.Context, c *clusterconfig.Cluster) 
 	describe := func(name string) placement.Server {
 		member, isMember := c.Member(clusterconfig.NodeOf(name))
 		isConnected := isMember && member.ServerID() == name && slices.Contains(connected, member.ID)
-		return placement.Server{Name: name, Zone: member.Zone, Reachable: name == p.self || isConnected}
+		return placement.Server{Name: name, Node: string(clusterconfig.NodeOf(name)), Zone: member.Zone, Reachable: name == p.self || isConnected}
 	}
 	for _, name := range c.ServerIDs(p.replica.shard) {
 		want = append(want, describe(name))
@@ -98,11 +103,11 @@ func (p *placer) describeServers(ctx context.Context, c *clusterconfig.Cluster) 
 }
 
 // awaitsBackfill reports whether an old replica must stay in the group, because a wanted replica may still need its
-// event history. A group with an unreachable server does not wait, because removals precede its repair.
-func (p *placer) awaitsBackfill(ctx context.Context, have, want []placement.Server) bool {
+// event history. A group with an unreachable voter does not wait, because removals precede its repair.
+func (p *placer) awaitsBackfill(ctx context.Context, oldServer string, have, want []placement.Server) bool {
 	var wantedPeers []shardrpc.NodeID
 	for _, s := range have {
-		if !s.Reachable {
+		if !s.Reachable && (s.Voter || s.Name == oldServer) {
 			return false
 		}
 		if s.Voter && s.Name != p.self && placement.HasServer(want, s.Name) {

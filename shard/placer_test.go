@@ -13,6 +13,12 @@ import (
 // splitWithStoppedNodes grows a cluster to six nodes in three zones, stops some of the added nodes, and splits it. Shard 1
 // must then move from n1, n2 and n3 to n4, n5 and n6. The function returns when the move can get no further.
 func splitWithStoppedNodes(t *testing.T, stopped ...string) *testCluster {
+	c := startSplitWithStoppedNodes(t, stopped...)
+	<-time.After(30 * time.Second)
+	return c
+}
+
+func startSplitWithStoppedNodes(t *testing.T, stopped ...string) *testCluster {
 	zones := map[shardrpc.NodeID]string{"n1": "x", "n2": "y", "n3": "z", "n4": "x", "n5": "y", "n6": "z"}
 	c := newTestCluster(t, 3, 2, func(cfg *Config) { cfg.InUse = 1 })
 	c.configureNode = func(cfg *Config) { cfg.Zone = zones[cfg.NodeID] }
@@ -28,7 +34,6 @@ func splitWithStoppedNodes(t *testing.T, stopped ...string) *testCluster {
 	}
 	<-time.After(time.Second)
 	must(t, c.changeCluster(clusterconfig.Split, ""))
-	<-time.After(30 * time.Second)
 	return c
 }
 
@@ -45,6 +50,28 @@ func TestWaitingMoveKeepsZones(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestMoveContinuesWithoutLeadersSuccessor stops a new voter before the leader in its zone can hand over to it. The other
+// newcomers return only afterward, so that it is the only new voter.
+func TestMoveContinuesWithoutLeadersSuccessor(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := startSplitWithStoppedNodes(t, "n4", "n5", "n6")
+		successor := map[shardrpc.NodeID]string{"n1": "n4", "n2": "n5", "n3": "n6"}[c.waitForLeader(1).ID()]
+		voters := func() []shardrpc.NodeID { return slices.Sorted(slices.Values(c.waitForLeader(1).replica(1).Voters())) }
+		c.start(successor)
+		eventually(t, "the first newcomer votes", func() bool { return len(voters()) == 4 })
+		c.stop(successor)
+		for _, name := range []string{"n4", "n5", "n6"} {
+			if name != successor {
+				c.start(name)
+			}
+		}
+		<-time.After(time.Minute)
+		if got, want := voters(), []shardrpc.NodeID{"n4", "n5", "n6"}; !slices.Equal(got, want) {
+			t.Errorf("the voters are %v, want %v", got, want)
+		}
+	})
 }
 
 // TestWaitingMoveDoesNotBlockDrain drains a leader whose followers must all leave the group too.

@@ -8,6 +8,7 @@ import (
 // Server is a current or wanted member of a shard's Raft group.
 type Server struct {
 	Name      string
+	Node      string // A replacement has the same node as its predecessor, and another name.
 	Zone      string // The zone of the server's node, or empty if it is unknown.
 	Reachable bool   // The server is the leader, or is connected to it.
 	Voter     bool
@@ -66,10 +67,14 @@ func NextAction(have, want []Server, leader string) (Action, string) {
 // voter from the most crowded zone, which is normally the newcomer's. There must be more voters than wanted servers.
 func chooseVoterToRemove(voters, want []Server, leader string) string {
 	pairsWithout := func(s Server) int { return countZonePairs(withoutServers(voters, s)) }
+	isReplaced := func(s Server) bool {
+		return slices.ContainsFunc(voters, func(v Server) bool { return v.Node == s.Node && v.Name != s.Name })
+	}
 	return slices.MinFunc(withoutServers(voters, want...), func(a, b Server) int {
 		return cmp.Or(
 			trueFirst(!a.Reachable, !b.Reachable),
 			cmp.Compare(pairsWithout(a), pairsWithout(b)),
+			trueFirst(isReplaced(a), isReplaced(b)), // A replacement is not ready while its predecessor votes.
 			trueFirst(a.Name != leader, b.Name != leader))
 	}).Name
 }

@@ -20,7 +20,7 @@ func TestNextActionConverges(t *testing.T) {
 		zones := rapid.IntRange(1, 4).Draw(t, "zones")
 		var all []Server
 		for i := range 2 * replicas {
-			all = append(all, Server{Name: fmt.Sprint("n", i), Zone: fmt.Sprint("z", i%zones), Reachable: true})
+			all = append(all, Server{Name: fmt.Sprint("n", i), Node: fmt.Sprint("n", i), Zone: fmt.Sprint("z", i%zones), Reachable: true})
 		}
 		have := slices.Clone(rapid.Permutation(all).Draw(t, "have")[:replicas])
 		for i := range have {
@@ -78,10 +78,12 @@ func countInLargestZone(servers []Server) (largest int) {
 }
 
 // parseServers reads servers such as "a1" (server a in zone 1). A "!" marks an unreachable server, and a "?" a non-voter.
+// Server A is the replacement of server a.
 func parseServers(list string) (servers []Server) {
 	for s := range strings.FieldsSeq(list) {
 		servers = append(servers, Server{
-			Name: s[:1], Zone: s[1:2], Reachable: !strings.Contains(s, "!"), Voter: !strings.Contains(s, "?"),
+			Name: s[:1], Node: strings.ToLower(s[:1]), Zone: s[1:2],
+			Reachable: !strings.Contains(s, "!"), Voter: !strings.Contains(s, "?"),
 		})
 	}
 	return servers
@@ -102,6 +104,7 @@ func TestOrderOfMove(t *testing.T) {
 		{"a zone is given up last", "a1 b2 c3", "d1 a1 e2", AddNonvoter, "e"},
 		{"an unreachable newcomer delays no other", "a1 b2 c3 d1!?", "d1! e2 f3", AddNonvoter, "e"},
 		{"an unreachable newcomer delays no removal", "a1 b2 c3 d1!? e2", "d1! e2 f3", Remove, "b"},
+		{"a replacement does not wait for another one", "a1 b1! c1! d1 e1 C1", "a1 B1! C1 d1 e1", Remove, "c"},
 		{"a demoted voter leaves", "a1 b2? c3 e2", "d1 e2 f3", Remove, "b"},
 	} {
 		action, server := NextAction(parseServers(test.have), parseServers(test.want), leader)

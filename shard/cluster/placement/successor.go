@@ -20,17 +20,25 @@ type Group struct {
 
 // MarkMoving records that the shard's replicas are moving. A transfer restarts the copy to a new replica, so only a
 // HealthierNode then counts as a gain. A move can wait indefinitely for a node that is down, so the voters that it will
-// remove may lead meanwhile. They rank as the last hosts.
+// remove may lead meanwhile.
 func (g *Group) MarkMoving() {
 	g.isMoving = true
-	rankAsLastHost := func(v *Voter) {
-		if v.Position == Unassigned {
-			v.Position = math.MaxInt
-		}
-	}
-	rankAsLastHost(&g.Leader)
+	g.Leader.rankAsHost()
+	g.AllowOutgoingSuccessors()
+}
+
+// AllowOutgoingSuccessors lets the followers that a move will remove take over, if no assigned host can. A leader that is
+// the next voter to leave would otherwise stall the move whenever the only new voter is down.
+func (g *Group) AllowOutgoingSuccessors() {
 	for i := range g.Followers {
-		rankAsLastHost(&g.Followers[i])
+		g.Followers[i].rankAsHost()
+	}
+}
+
+// rankAsHost makes an unassigned voter rank as the last host.
+func (v *Voter) rankAsHost() {
+	if v.Position == Unassigned {
+		v.Position = math.MaxInt
 	}
 }
 
