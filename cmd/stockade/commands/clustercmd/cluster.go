@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -22,7 +21,6 @@ import (
 	"stockade/internal/wording"
 	"stockade/router/api"
 	"stockade/router/diagnose"
-	"stockade/router/httpapi/problems"
 )
 
 // NewCommand returns the "stockade cluster" command with its subcommands.
@@ -59,7 +57,7 @@ func newNodeAdminCommands() []*cobra.Command {
 
 This command also cancels "stockade cluster replace" if the replacement node has
 not joined yet.`, http.MethodPost, "/undrain"),
-		cli.WithPreview(newNodeOperationCommand("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes. The
+		withRemovalPreview(newNodeOperationCommand("remove", "Remove a node from the cluster permanently", `Remove a node from the cluster permanently. Its replicas move to other nodes. The
 node then hands over its sales history and audit records, and exits. Delete its
 data directory afterward, because it still contains buyer IDs.
 
@@ -71,7 +69,7 @@ has lost its disk, use "stockade cluster replace" instead.
 
 This cannot be undone. On a terminal, the command shows which replicas will move,
 how much memory their new nodes will use, and whether the cluster will survive the
-loss of a zone. It then asks for confirmation.`, http.MethodDelete, ""), previewNodeRemoval),
+loss of a zone. It then asks for confirmation. A script gets only the warnings.`, http.MethodDelete, "")),
 		newReplaceCommand(),
 		newHandoffCommand(),
 		{Use: "add", Short: "Explain how to add a node", Hidden: true, Args: cobra.ArbitraryArgs, RunE: func(cmd *cobra.Command, _ []string) error {
@@ -100,52 +98,6 @@ func newNodeOperationCommand(use, short, long, method, action string) *cobra.Com
 	return asClusterOperation(&cobra.Command{Use: use + " NODE", Short: short, Long: long}, func(node string) admin.Request {
 		return admin.Request{Method: method, Path: "/v1/cluster/nodes/" + url.PathEscape(node) + action}
 	}, nil)
-}
-
-// previewNodeRemoval is the cli.PreviewFunc of "stockade cluster remove". It shows what the removal would do and cost.
-func previewNodeRemoval(cmd *cobra.Command, w io.Writer, args []string) (cli.Preview, error) {
-	body, err := cli.CallAPI(cmd, admin.Request{Method: http.MethodGet, Path: "/v1/cluster/nodes/" + url.PathEscape(args[0]) + "/removal"})
-	if problem, _ := errors.AsType[*admin.Problem](err); problem != nil && problem.Code == problems.PathNotFound {
-		return cli.Preview{}, fmt.Errorf("cannot preview the removal: the node that received the request runs an older version; pass --yes to remove %s without a preview", args[0])
-	}
-	if err != nil {
-		return cli.Preview{}, err
-	}
-	var pending api.Operations
-	if err = cli.DecodeResponse(body, &pending); err == nil {
-		showNodeRemoval(w, args[0], &pending)
-	}
-	return cli.Preview{Phrase: "remove " + args[0], Document: json.RawMessage(body)}, err
-}
-
-// showNodeRemoval prints the consequences of removing a node.
-func showNodeRemoval(w io.Writer, node string, pending *api.Operations) {
-	newReplicas := make(map[string][]int)
-	for _, o := range pending.Operations {
-		if o.Kind == "fills" && !o.EventHistory && o.Shard != nil {
-			newReplicas[o.Node] = append(newReplicas[o.Node], *o.Shard)
-		}
-	}
-	fmt.Fprintf(w, "Node %s will be removed permanently:\n", node)
-	for _, other := range slices.Sorted(maps.Keys(newReplicas)) {
-		fmt.Fprintf(w, "- node %s will receive a replica of %s (estimated memory afterward: %s)\n",
-			other, api.ShardList(newReplicas[other]), formatEstimatedMemory(pending.ReceivingNodes, other))
-	}
-	if pending.FailureTolerance != nil {
-		fmt.Fprintf(w, "- node failures that the cluster can tolerate afterward: %d\n", *pending.FailureTolerance)
-	}
-	fmt.Fprintf(w, "- survives the loss of a zone afterward: %s\n", cmp.Or(pending.SurvivesZoneLoss, api.ZoneSurvivalUnknown))
-	showNewWarnings(w, pending.Warnings, nil)
-}
-
-// formatEstimatedMemory returns the percentage of its memory budget that a receiving node would use, or "unknown".
-func formatEstimatedMemory(receivers []api.ReceivingNode, node string) string {
-	for _, receiver := range receivers {
-		if receiver.Node == node && receiver.EstimatedMemoryUsed != nil {
-			return fmt.Sprintf("%.0f%%", 100**receiver.EstimatedMemoryUsed)
-		}
-	}
-	return "unknown"
 }
 
 // showNewWarnings prints the warnings that are not among the previous ones.
