@@ -59,8 +59,9 @@ func maintenanceObstacles(config *clusterconfig.Cluster, statuses []shardrpc.Mem
 	}
 	for i := range status.Shards {
 		s := &status.Shards[i]
-		// All nodes respond, so this shard will never have a quorum again. It has no stock, and must not block maintenance.
-		if len(s.Replicas) > 0 && diagnose.IsInactiveWithoutQuorum(status, s) {
+		// If all its replicas are running, this shard will never have a quorum again. It has no stock, and must not block
+		// maintenance.
+		if len(s.Replicas) >= len(config.Hosts[i]) && diagnose.IsInactiveWithoutQuorum(status, s) {
 			continue
 		}
 		if reason := shardObstacle(config, statuses, allocator.ShardID(i)); reason != "" {
@@ -86,6 +87,8 @@ func memberObstacle(config *clusterconfig.Cluster, m clusterconfig.Member, statu
 		return "is being removed"
 	case node == nil:
 		return "does not respond"
+	case node.IsStopping:
+		return "is stopping"
 	case node.LostFiles != "":
 		return "has lost data files"
 	case node.CannotConnect():

@@ -77,6 +77,15 @@ func TestMaintenanceObstacles(t *testing.T) {
 		"a node without replicas is down": {
 			func(c *settledCluster) { c.statuses[3].Err = errors.New("refused") }, "Node d does not respond",
 		},
+		"a node is stopping": {func(c *settledCluster) { c.node("b").IsStopping = true }, "Node b is stopping"},
+		"an inactive shard is still opening": {
+			func(c *settledCluster) {
+				c.node("a").Shards = c.node("a").Shards[:1]
+				c.node("b").Shards = c.node("b").Shards[:1]
+				*c.replica("c", 1) = shardrpc.ShardStatus{Shard: 1, Rebuilding: true}
+			},
+			"Shard 1: no leader is ready",
+		},
 		"a replacement has not joined": {
 			func(c *settledCluster) { c.config.Members[1].State = clusterconfig.DataLost }, "Node b awaits its replacement",
 		},

@@ -153,6 +153,7 @@ kubectl -n stockade rollout status statefulset/stockade --timeout 5m >/dev/null 
 for router in $(pods router .status.podIP); do
   await_sale "$router" || fail "the router at $router sells nothing after all node pods were deleted"
 done
+in_pod health --cluster --wait 2m >/dev/null || fail "the cluster is not healthy after all node pods were deleted"
 expect "the routers' pods and restarts" "$routers_before" "$(router_runs)"
 
 kubectl -n stockade create job --from=cronjob/stockade-backup backup >/dev/null

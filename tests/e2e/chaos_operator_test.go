@@ -81,7 +81,7 @@ type maintenanceStep struct {
 	run  func()
 }
 
-// knownTraps returns a step for each procedure that has once lost data or stranded a router. The replacements alone
+// knownTraps returns a step for each procedure that has once lost data or stalled. The replacements alone
 // would delete every copy of shard 0 and of the audit log.
 func (o *impatientOperator) knownTraps() []maintenanceStep {
 	return []maintenanceStep{
@@ -97,7 +97,9 @@ func (o *impatientOperator) knownTraps() []maintenanceStep {
 				o.remove(o.cluster.nodes[0])
 			}
 		}},
+		{"a node gets a new address", func() { o.readdress(o.cluster.nodes[0]) }},
 		{"a node is added", o.add},
+		{"a node is drained and restarts", func() { o.drainAndRestart(o.cluster.nodes[1]) }},
 	}
 }
 

@@ -153,7 +153,11 @@ func (u *upgradeRun) restart(processes []*proctest.Process, program string) {
 		u.t.Logf("restarting %s with %s", p.ID, cmp.Or(program, "the current version"))
 		p.Stop(u.t)
 		p.StartVersion(u.t, program)
-		proctest.WaitUntilHealthy(u.t, "--ops-url", "http://"+p.Ops)
+		healthFlags := []string{"--ops-url", "http://" + p.Ops}
+		if program == "" { // The releases cannot check the cluster.
+			healthFlags = append(healthFlags, "--cluster")
+		}
+		proctest.WaitUntilHealthy(u.t, healthFlags...)
 		u.healedAt = append(u.healedAt, time.Now())
 		if slices.Contains(u.voters[0], p.ID) {
 			leadEvenShards(u.t, p)

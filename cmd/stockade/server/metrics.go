@@ -137,15 +137,19 @@ func (c *clusterCollector) Collect(ch chan<- prometheus.Metric) {
 		flag(c.shardReachableDesc, reached, strconv.Itoa(shard))
 	}
 	cluster, err := c.readCluster(ctx)
+	survivesZoneLoss := api.ZoneSurvivalUnknown
+	if err == nil {
+		survivesZoneLoss = cluster.SurvivesZoneLoss
+	}
+	for _, result := range []api.ZoneSurvival{api.ZoneSurvivalYes, api.ZoneSurvivalNo, api.ZoneSurvivalUnknown} {
+		flag(c.zoneLossDesc, survivesZoneLoss == result, string(result))
+	}
 	if err != nil { // Without any series, the alerts that depend on the status would resolve unnoticed.
 		ch <- prometheus.MustNewConstMetric(c.failureToleranceDesc, prometheus.GaugeValue, math.NaN())
 		return
 	}
 	for i := range cluster.Shards {
 		flag(c.shardInactiveDesc, cluster.Shards[i].Idle, strconv.Itoa(i))
-	}
-	for _, result := range []api.ZoneSurvival{api.ZoneSurvivalYes, api.ZoneSurvivalNo, api.ZoneSurvivalUnknown} {
-		flag(c.zoneLossDesc, cluster.SurvivesZoneLoss == result, string(result))
 	}
 	for _, n := range cluster.Nodes {
 		flag(c.nodeFaultDesc, n.Fault != nil && n.Fault.Data && !n.Fault.DiskFull, n.ID, "data")

@@ -82,8 +82,8 @@ func WaitUntilHealthy(t *testing.T, flags ...string) {
 		t.Errorf("stockade health exited with code %d, want 0", result.ExitCode)
 	}
 	for line := range strings.Lines(result.Stderr) {
-		if !strings.HasPrefix(line, "Warning: ") {
-			t.Errorf("stockade health printed %q, want only warnings", line)
+		if !strings.HasPrefix(line, "Warning: ") && !strings.HasPrefix(line, "Waiting: ") {
+			t.Errorf("stockade health printed %q, want only warnings and progress", line)
 		}
 	}
 }

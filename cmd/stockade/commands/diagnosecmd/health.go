@@ -30,7 +30,7 @@ const healthProgressInterval = 5 * time.Second
 var (
 	errCopyingHistory = errors.New("the node is still copying the history from other nodes; use --wait to wait for the copy")
 	errNoClusterCheck = errors.New("the process cannot check the cluster, because it runs an older version; " +
-		"set --ops-url to a node or router that is upgraded")
+		`set --ops-url to an upgraded node or router, or run "stockade doctor" before you upgrade the first one`)
 )
 
 // NewHealthCommand returns the "stockade health" command.
