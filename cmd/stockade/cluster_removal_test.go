@@ -21,8 +21,8 @@ func TestScriptedRemovalWarnsAndContinues(t *testing.T) {
 		_, _ = io.WriteString(w, `{"operations":[]}`)
 	}))
 	defer server.Close()
-	runCLI(t, "cluster", "remove", "d", "--yes", "--ops-url", server.URL).ExpectCodeAndStderr(t, exitOK, "Warning: Node a would be full.")
-	if !wasRemoved.Load() {
-		t.Error("the command did not remove the node, want only a warning")
+	result := runCLI(t, "cluster", "remove", "d", "--yes", "--ops-url", server.URL)
+	if result.ExitCode != exitOK || result.Stderr != "Warning: Node a would be full.\n" || !wasRemoved.Load() {
+		t.Errorf("the command returned %+v and removed the node: %v, want the warning and a removal", result, wasRemoved.Load())
 	}
 }

@@ -18,7 +18,7 @@ func zoneFindings(cluster *api.Cluster) []finding {
 		return nil
 	case len(withoutZone) > 0:
 		return []finding{{
-			Check: checkNameZones, Nodes: withoutZone, Command: `echo "zone: NAME" >> /etc/stockade/node.yaml`,
+			Check: checkNameZones, Nodes: withoutZone, Command: "editor /etc/stockade/node.yaml",
 			Condition: "the cluster may not survive the loss of a zone. Some nodes have a zone, but these do not: " + strings.Join(withoutZone, ", "),
 			Do:        "Set a zone on each of these nodes, and restart them one at a time.",
 		}}

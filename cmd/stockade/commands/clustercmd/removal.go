@@ -83,7 +83,7 @@ func showNodeRemoval(w io.Writer, node string, pending *api.Operations) {
 func formatEstimatedMemory(receivers []api.ReceivingNode, node string) string {
 	for _, receiver := range receivers {
 		if receiver.Node == node && receiver.EstimatedMemoryUsed != nil {
-			return fmt.Sprintf("%.0f%%", 100**receiver.EstimatedMemoryUsed)
+			return fmt.Sprintf("%.0f%% of its limit", 100**receiver.EstimatedMemoryUsed)
 		}
 	}
 	return "unknown"

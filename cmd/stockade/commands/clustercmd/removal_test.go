@@ -28,7 +28,7 @@ func TestRemovalPreviewShowsCosts(t *testing.T) {
 		SurvivesZoneLoss: api.ZoneSurvivalNo,
 	})
 	for _, want := range []string{
-		"node a will receive a replica of shard 0 (estimated memory afterward: 116%)",
+		"node a will receive a replica of shard 0 (estimated memory afterward: 116% of its limit)",
 		"node b will receive a replica of shard 1 (estimated memory afterward: unknown)",
 		"survives the loss of a zone afterward: no",
 	} {

@@ -94,7 +94,7 @@ func runSplit(cmd *cobra.Command, to int) error {
 		active := describeShards(cmp.Or(to, len(c.Shards)), len(c.Shards))
 		fmt.Fprintf(w, "%s are active. The console shows how each SKU's stock is rebalanced.\n", active)
 		if len(pending.Operations) > 0 {
-			fmt.Fprintln(w, `Replicas or leaders are still moving. Before the sale, wait until "stockade cluster status" lists no pending operations.`)
+			fmt.Fprintln(w, `Replicas or leaders are still moving. Before the sale, run "stockade health --cluster --wait 10m".`)
 		}
 	})
 }

@@ -30,7 +30,7 @@ const healthProgressInterval = 5 * time.Second
 var (
 	errCopyingHistory = errors.New("the node is still copying the history from other nodes; use --wait to wait for the copy")
 	errNoClusterCheck = errors.New("the process cannot check the cluster, because it runs an older version; " +
-		`set --ops-url to an upgraded node or router, or run "stockade doctor" before you upgrade the first one`)
+		"set --ops-url to an upgraded node or router, or check each node without --cluster")
 )
 
 // NewHealthCommand returns the "stockade health" command.
@@ -74,8 +74,10 @@ for a liveness probe that restarts a container.`,
 		if err != nil {
 			return err
 		}
-		// Do not fail over, because another node's health says nothing about this node.
-		check.client = all.SplitByURL()[0]
+		check.client = all
+		if !check.ofCluster { // Do not fail over, because another node's health says nothing about this node.
+			check.client = all.SplitByURL()[0]
+		}
 		body, err := check.run(cmd.Context(), wait, cmd.ErrOrStderr())
 		if err == nil && !check.onlyLive && !asJSON {
 			return printReadiness(cmd, body)
