@@ -62,6 +62,9 @@ type Config struct {
 	// IsStopping returns shardrpc.Status.IsStopping. It may be nil.
 	IsStopping func() bool
 
+	// UncopiedPeers returns shardrpc.Status.UncopiedPeers. If it is nil, the node has nothing to copy.
+	UncopiedPeers func() []shardrpc.NodeID
+
 	// MemoryUsedRatio returns the size of the live data as a fraction of its limit. At 1 or above, the shards with a
 	// replica on this node reject new reservations. See also CatalogFullRatio. If MemoryUsedRatio is nil, there is no
 	// limit.

@@ -109,6 +109,23 @@ func (s *Store) IsCopying() bool {
 	return false
 }
 
+// UncopiedPeers returns the sorted peers from which the node has yet to pull, whether or not they can serve it. It
+// returns nil until the node has made its first plan.
+func (s *Store) UncopiedPeers() (peers []shardrpc.NodeID) {
+	if s == nil {
+		return nil
+	}
+	if state := s.pulls.Load(); state != nil {
+		for id, p := range state.running {
+			if !p.isDone.Load() {
+				peers = append(peers, id)
+			}
+		}
+	}
+	slices.Sort(peers)
+	return peers
+}
+
 // pullFromPeers keeps one pull running for each peer that the plan lists. It returns when ctx ends.
 func (r *Recorder) pullFromPeers(ctx context.Context) {
 	var workers sync.WaitGroup

@@ -360,6 +360,9 @@ func TestPullFromUnavailablePeer(t *testing.T) {
 			if took := node.awaitCopy(); took > time.Second {
 				t.Errorf("the copy took %v of virtual time, want at most a second", took)
 			}
+			if got := node.store.UncopiedPeers(); !slices.Equal(got, []shardrpc.NodeID{"n3"}) {
+				t.Errorf("the uncopied peers are %v, want n3", got)
+			}
 			node.stop()
 			peer.isDown.Store(false)
 			peer.isReleased.Store(true)
@@ -369,6 +372,9 @@ func TestPullFromUnavailablePeer(t *testing.T) {
 			time.Sleep(2 * handoverRetryInterval)
 			if uses, err := node.store.readTokenUses(); len(uses) != 1 || err != nil {
 				t.Errorf("the new node has the token uses %v (error %v), want those of the peer", uses, err)
+			}
+			if got := node.store.UncopiedPeers(); len(got) > 0 {
+				t.Errorf("the uncopied peers are %v after the copy, want none", got)
 			}
 			expectErasedRecord(t, node.store)
 		})

@@ -124,7 +124,7 @@ func (c *call) checkMaintenance() clusterReport {
 	if err != nil {
 		return clusterReport{obstacles: []string{"The status of the cluster is unavailable: " + err.Error() + "."}}
 	}
-	report := clusterReport{obstacles: check.Obstacles, warnings: latencyWarnings(&check.Status)}
+	report := clusterReport{obstacles: check.Obstacles, warnings: slices.Concat(check.Warnings, latencyWarnings(&check.Status))}
 	if len(check.Obstacles) == 0 && check.Status.FailureTolerance == 0 {
 		report.warnings = append(report.warnings, "The shards have fewer than three replicas, so sales stop while a node is down.")
 	}
