@@ -30,6 +30,8 @@ const (
 	peerFailureTimeout = 2 * handoverPageTimeout
 )
 
+var errPeerHasReopened = errors.New("the node has restarted or replaced its file, so the copy starts over")
+
 // pageQuery requests one page of a share.
 type pageQuery struct {
 	Share  share      `json:"share"`
@@ -42,6 +44,8 @@ type pulledPage struct {
 	Next pageCursor   `json:"next"`
 	// Hold is how long response counts that the page includes can still be on their way to the receiver.
 	Hold time.Duration `json:"hold,omitempty"`
+	// OpenedAt is when the sender opened its file, in Unix nanoseconds. If it changes, the sender may have lost rows.
+	OpenedAt int64 `json:"opened"`
 
 	requestedAt, receivedAt time.Time
 }
@@ -60,7 +64,7 @@ func (s *Store) servePage(ctx context.Context, query *pageQuery) (*pulledPage, e
 	if err != nil {
 		return nil, err
 	}
-	result := &pulledPage{Page: page, Next: next}
+	result := &pulledPage{Page: page, Next: next, OpenedAt: s.openedAt.Load()}
 	if slices.ContainsFunc(page.Batch.Series, hasRecentResponseCounts) {
 		result.Hold = max(0, maxWriteSpread-time.Since(*s.receivedRowsAt.Load()))
 	}
@@ -81,6 +85,10 @@ type pull struct {
 	from     shardrpc.Node
 	share    share
 	stop     context.CancelFunc
+
+	// Only run uses these fields.
+	before *pulledPage // The peer's periods before the first page. It is nil if the pull has to start over.
+	next   pageCursor  // The first page that is not stored yet.
 
 	isDone  atomic.Bool
 	failure atomic.Pointer[peerFailure] // It is nil unless the last request to the connected peer has failed.
@@ -104,8 +112,8 @@ func (p *pull) obstacle() error {
 	return nil
 }
 
-// run returns when the share is stored, or when ctx ends. After an error it starts over, because either node may have
-// lost its file.
+// run returns when the share is stored, or when ctx ends. After an error, it resumes at the first page that is not
+// stored. If this node loses its file, pullFromPeers replaces the pull.
 func (p *pull) run(ctx context.Context) {
 	log := p.recorder.cfg.Log.With("peer", string(p.peer))
 	var lastWarning string
@@ -132,43 +140,71 @@ func (p *pull) run(ctx context.Context) {
 	}
 }
 
-// copyShare stores all pages of the share.
+// copyShare stores the remaining pages of the share.
 func (p *pull) copyShare(ctx context.Context) error {
-	// The peer keeps counting and deleting. Its pages are complete only for what it covers both before and after them.
-	before, err := p.fetch(ctx, pageCursor{Kind: coveragePage})
-	if err != nil {
+	if p.before == nil {
+		before, err := p.fetch(ctx, pageCursor{Kind: coveragePage})
+		if err != nil {
+			return err
+		}
+		p.before, p.next = before, pageCursor{}
+	}
+	if err := p.copyUntilAuditRecords(ctx); err != nil {
 		return err
 	}
-	// A new replica can need a long time to catch up, in which the pages with audit records would expire.
-	if len(before.Page.Counted) > 0 {
-		if err := p.merge(ctx, &handoverPage{Batch: new(Batch), Counted: before.Page.Counted}); err != nil {
+	for !p.next.isAtEnd() { // A page of audit records could expire while it waits behind other pages.
+		pulled, err := p.fetch(ctx, p.next)
+		if err != nil {
+			return err
+		}
+		if err := p.advance(ctx, pulled); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// copyUntilAuditRecords stores the remaining pages that precede the audit records, and reads ahead meanwhile.
+func (p *pull) copyUntilAuditRecords(ctx context.Context) error {
 	var reader sync.WaitGroup
 	defer reader.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	pages := make(chan *pulledPage, maxHeldPages)
+	first := p.next
 	var readErr error
 	reader.Go(func() {
 		defer close(pages)
-		readErr = p.fetchAll(ctx, pages)
+		readErr = p.readAhead(ctx, first, pages)
 	})
 	for pulled := range pages {
-		for shard, periods := range pulled.Page.Covered {
-			pulled.Page.Covered[shard] = intersectAll(periods, before.Page.Covered[shard])
-		}
-		if err := p.store(ctx, pulled); err != nil {
+		if err := p.advance(ctx, pulled); err != nil {
 			return err
 		}
 	}
 	return readErr
 }
 
-// fetchAll sends all pages of the share to a channel.
-func (p *pull) fetchAll(ctx context.Context, pages chan<- *pulledPage) error {
-	for at := (pageCursor{}); !at.isAtEnd(); {
+// advance stores the next page, and moves the cursor.
+func (p *pull) advance(ctx context.Context, pulled *pulledPage) error {
+	if pulled.OpenedAt != p.before.OpenedAt {
+		p.before = nil
+		return errPeerHasReopened
+	}
+	// The peer keeps counting and deleting. Its pages are complete only for what it covers both before and after them.
+	for shard, periods := range pulled.Page.Covered {
+		pulled.Page.Covered[shard] = intersectAll(periods, p.before.Page.Covered[shard])
+	}
+	if err := p.store(ctx, pulled); err != nil {
+		return err
+	}
+	p.next = pulled.Next
+	return nil
+}
+
+// readAhead sends the pages from a cursor up to the audit records to a channel.
+func (p *pull) readAhead(ctx context.Context, at pageCursor, pages chan<- *pulledPage) error {
+	for at.Kind < auditRecordPages {
 		pulled, err := p.fetch(ctx, at)
 		if err != nil {
 			return err
@@ -183,8 +219,7 @@ func (p *pull) fetchAll(ctx context.Context, pages chan<- *pulledPage) error {
 	return nil
 }
 
-// fetch requests a page. It retries until the peer disconnects or has an obstacle, so that one timeout does not waste
-// the earlier pages.
+// fetch requests a page. It retries until the peer disconnects or has an obstacle.
 func (p *pull) fetch(ctx context.Context, at pageCursor) (*pulledPage, error) {
 	for retry := newBackoff(); ; {
 		if !isConnected(p.from) {

@@ -452,3 +452,66 @@ func TestNewClusterDoesNotWait(t *testing.T) {
 		}
 	})
 }
+
+// TestPullOutlastsPageTimeout uses a replica that must keep each page of rows for longer than an audit page is valid.
+func TestPullOutlastsPageTimeout(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	simtime.Test(t, func(t *testing.T) {
+		c := newLiveCluster(t, 2)
+		stopSales := c.startSales()
+		defer stopSales()
+		time.Sleep(2 * time.Second)
+		node := c.replace("n1")
+		node.lag = handoverPageTimeout + 2*time.Second
+		node.start()
+		time.Sleep(node.lag)
+		node.awaitCopy()
+	})
+}
+
+// loseFile replaces the file of a running node, as if it were corrupt.
+func (n *liveNode) loseFile() error {
+	n.store.writeMu.Lock()
+	defer n.store.writeMu.Unlock()
+	n.store.reopenMu.Lock()
+	defer n.store.reopenMu.Unlock()
+	return errors.Join(n.store.db.Load().Close(), n.store.replaceCorruptFile(errors.New("test")))
+}
+
+// TestPullResumes disconnects the peer for a moment, after it has sent its rows.
+func TestPullResumes(t *testing.T) {
+	for name, test := range map[string]struct {
+		losesFile  bool
+		wantStarts int64
+	}{
+		"the peer keeps its file": {false, 1},
+		"the peer loses its file": {true, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simtime.Test(t, func(t *testing.T) {
+				c := newLiveCluster(t, 2)
+				peer, node := c.nodes["n2"], c.replace("n1")
+				var starts atomic.Int64
+				disconnect := sync.OnceFunc(func() { peer.isDown.Store(true) })
+				peer.afterRead.Store(new(func(q request) {
+					if q.Page != nil && q.Page.Cursor.Kind == rowPages && q.Page.Cursor.Hour == 0 {
+						starts.Add(1)
+					}
+					if q.Page != nil && q.Page.Cursor.Kind == tokenUsePage {
+						disconnect()
+					}
+				}))
+				node.start()
+				time.Sleep(500 * time.Millisecond)
+				if test.losesFile {
+					noError(t, peer.loseFile())
+				}
+				peer.isDown.Store(false)
+				node.awaitCopy()
+				if got := starts.Load(); got != test.wantStarts {
+					t.Errorf("the first page was requested %d times, want %d", got, test.wantStarts)
+				}
+			})
+		})
+	}
+}

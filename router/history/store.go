@@ -84,6 +84,7 @@ type Store struct {
 	reopenMu sync.RWMutex             // Readers hold it, so that they never find db closed or a page released. It is acquired after writeMu.
 	db       atomic.Pointer[bbolt.DB] // It is replaced only while writeMu is held.
 	file     *os.File                 // The file that db has opened, and closes. writeMu guards it.
+	openedAt atomic.Int64             // When db was opened, in Unix nanoseconds. It is set before db.
 }
 
 // OpenStore opens or creates the store in a data directory. It replaces a corrupt file with an empty one.
@@ -124,6 +125,7 @@ func (s *Store) open() error {
 		}
 		db, err := bbolt.Open(s.path, 0o600, &bbolt.Options{Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType, OpenFile: openFile})
 		if err == nil {
+			s.openedAt.Store(time.Now().UnixNano())
 			s.db.Store(db)
 			s.file = file
 		}
