@@ -515,3 +515,22 @@ func TestPullResumes(t *testing.T) {
 		})
 	}
 }
+
+// TestPullAfterCorruptionOnIdleShard loses the file of a running node, which then gets no further events.
+func TestPullAfterCorruptionOnIdleShard(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newLiveCluster(t, 2)
+		c.mu.Lock()
+		c.sales = append(c.sales, time.Now())
+		c.mu.Unlock()
+		time.Sleep(2 * flushInterval)
+		node := c.nodes["n1"]
+		noError(t, node.loseFile())
+		time.Sleep(2 * pullPlanInterval)
+		node.awaitCopy()
+		rows, err := node.store.storedRows(&RowQuery{SKU: "hat", To: time.Now().Unix()})
+		if err != nil || len(rows["0"]) != 1 || rows["0"][0].Sold != 1 {
+			t.Errorf("the node has the unit counts %+v (error %v), want one sale", rows["0"], err)
+		}
+	})
+}

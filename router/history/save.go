@@ -31,6 +31,9 @@ func (r *Recorder) saveUnitRows(now time.Time) {
 	if store == nil {
 		return
 	}
+	if store.hasLostProgress.Swap(false) { // Pulled pages wait for the saved progress, even if no more events arrive.
+		r.hasUnsavedProgress = true
+	}
 	var err error
 	if r.hasUnsavedProgress { // An idle node does not write to the disk.
 		err = store.WriteBatch(&Batch{Series: groupIntoSeries(r.unsavedUnitRows)}, r.progress)

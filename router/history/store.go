@@ -77,6 +77,8 @@ type Store struct {
 	pulls          atomic.Pointer[pullState]        // It is nil until the Recorder has planned its pulls.
 	recentErasures recentErasures
 
+	hasLostProgress atomic.Bool // A corrupt file was replaced since the Recorder's last flush.
+
 	receiveMu      sync.RWMutex              // receiveBatch holds it for reading. It is acquired before all other locks.
 	receivedRowsAt atomic.Pointer[time.Time] // No response counts have arrived since then.
 
@@ -214,6 +216,7 @@ func (s *Store) replaceCorruptFile(cause error) error {
 	if err := s.open(); err != nil {
 		return err
 	}
+	s.hasLostProgress.Store(true)
 	return s.db.Load().Update(func(tx *bbolt.Tx) error {
 		return errors.Join(noteDeletedBefore(tx, time.Now().Unix()+1), markStoreAsNew(tx))
 	})
