@@ -35,7 +35,7 @@ func (s *Store) receivePage(ctx context.Context, page *handoverPage) (*handoverR
 	if err != nil {
 		return nil, err
 	}
-	return new(handoverReceipt), s.update(func(tx *bbolt.Tx) error {
+	return new(handoverReceipt), s.updateIfChanged(func(tx *bbolt.Tx) error {
 		if err := ctx.Err(); err != nil { // The page may be older than the erasures that the store remembers.
 			return err
 		}

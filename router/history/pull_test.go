@@ -534,3 +534,24 @@ func TestPullAfterCorruptionOnIdleShard(t *testing.T) {
 		}
 	})
 }
+
+// TestKnownPageIsNotCommitted stores the same page twice, as a node does that pulls from two peers.
+func TestKnownPageIsNotCommitted(t *testing.T) {
+	store := newTestCluster(t, 1).nodes["n1"].store
+	now := time.Now()
+	receive := func() (lastCommit int) {
+		_, err := store.receivePage(t.Context(), &handoverPage{Batch: &Batch{
+			Series:       []Series{{Key{"hat", testRouter}, []Row{{At: now.Unix(), OtherMissedDemand: 1}}}},
+			AuditRecords: []AuditRecord{{ID: "1", At: now.UnixMilli()}},
+		}})
+		noError(t, err)
+		noError(t, store.view(func(tx *bbolt.Tx) error {
+			lastCommit = tx.ID()
+			return nil
+		}))
+		return lastCommit
+	}
+	if first, second := receive(), receive(); second != first {
+		t.Errorf("the second page caused %d commits, want none", second-first)
+	}
+}

@@ -204,6 +204,26 @@ func (s *Store) update(change func(*bbolt.Tx) error) error {
 	return err
 }
 
+// errUnchanged rolls back a transaction of updateIfChanged.
+var errUnchanged = errors.New("the transaction has changed nothing")
+
+// updateIfChanged is like update, but does not commit a transaction without writes, for which bbolt would still fsync.
+func (s *Store) updateIfChanged(change func(*bbolt.Tx) error) error {
+	err := s.update(func(tx *bbolt.Tx) error {
+		if err := change(tx); err != nil {
+			return err
+		}
+		if stats := tx.Stats(); stats.GetNodeCount() == 0 { // bbolt copies a page into a node before it changes the page.
+			return errUnchanged
+		}
+		return nil
+	})
+	if errors.Is(err, errUnchanged) {
+		return nil
+	}
+	return err
+}
+
 // replaceCorruptFile renames a corrupt file, and opens an empty one. This is acceptable because no sale depends on
 // the history, and other nodes have copies.
 //
