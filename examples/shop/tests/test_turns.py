@@ -113,8 +113,14 @@ class TurnTest(unittest.TestCase):
         self.cluster.admin.pause(self.sale.sku)
         self.assertEqual(self.take_turn("ann"), {"outcome": "retry"})
         self.cluster.admin.resume(self.sale.sku)
-        wait_until("the pause has ended", lambda: self.take_turn("ann")["outcome"] != "retry")
-        self.assertEqual(self.take_turn("ann")["outcome"], "checkout")
+        outcomes: list[str] = []
+
+        def is_decided() -> bool:
+            outcomes.append(self.take_turn("ann")["outcome"])
+            return outcomes[-1] != "retry"
+
+        wait_until("the pause has ended", is_decided)
+        self.assertEqual(outcomes[-1], "checkout")
         self.sale.expect("reserved", reserved=1)
 
     def test_viewers_cause_no_reads(self) -> None:
