@@ -34,7 +34,7 @@ type batchingScenario struct {
 	clients []string // The clients that have the feature under test, or nil for all.
 	// The scenario needs a queue in the client. The Go client has one only for the calls that it batches.
 	needsQueue bool
-	// The scenario must finish its steps before a request that the proxy holds times out.
+	// The scenario must finish its steps within attemptTimeout, because the proxy holds a request without wait_ms.
 	holdsRequests bool
 }
 
@@ -67,7 +67,7 @@ var batchingScenarios = []batchingScenario{
 	{name: "failed shard", run: checkFailedShard},
 
 	{name: "slow shard", run: checkSlowShard, holdsRequests: true},
-	{name: "waiting calls", run: checkWaitingCalls, holdsRequests: true},
+	{name: "waiting calls", run: checkWaitingCalls},
 	{name: "rate limit", run: checkRateLimit},
 	{name: "burst", run: checkBurst, needsQueue: true},
 
