@@ -157,7 +157,7 @@ func (s *wholeSale) checkHabitsOccurred(t *testing.T) {
 		}
 		s.playScene(t, habit.name, func(round *rounds.Round) {
 			for _, size := range shoeSizes {
-				s.restock(t, size, 1)
+				s.restock(t, size, pairsPerBuyer+1) // No size may sell out before the buyer exceeds the limit.
 			}
 			s.newVisit(s.newBuyer(), shoeSizes[0], 1).expectSteps(round, habit.name, habit.act)
 		})

@@ -91,10 +91,11 @@ type wholeSale struct {
 	lastOrder, lastBuyer  atomic.Int64
 
 	mu       sync.Mutex
-	supplied map[string]int64    // units, by SKU
-	seen     map[string]int      // how often each habit, scene and fault occurred
-	shown    map[string]string   // the last final state that a buyer saw, by checkout
-	consents map[pricedCart]bool // the carts for which a buyer clicked Pay
+	supplied map[string]int64     // units, by SKU
+	seen     map[string]int       // how often each habit, scene and fault occurred
+	shown    map[string]string    // the last final state that a buyer saw, by checkout
+	expiries map[string]time.Time // when each buyer last saw an expired checkout
+	consents map[pricedCart]bool  // the carts for which a buyer clicked Pay
 }
 
 // startWholeSale starts all processes, creates the SKUs with every protection, and then grows the cluster.
@@ -107,6 +108,7 @@ func startWholeSale(t *testing.T, l layout, buyers int) *wholeSale {
 		supplied: make(map[string]int64),
 		seen:     make(map[string]int),
 		shown:    make(map[string]string),
+		expiries: make(map[string]time.Time),
 		consents: make(map[pricedCart]bool),
 	}
 	s.ctx, s.abort = context.WithCancelCause(t.Context())
@@ -270,6 +272,16 @@ func (s *wholeSale) recordPage(checkout shopCheckout) {
 	if slices.Contains([]string{"paid", "failed", "refunded"}, checkout.State) {
 		s.shown[checkout.ID] = checkout.State
 	}
+	if checkout.hasExpired() {
+		s.expiries[checkout.BuyerID] = time.Now()
+	}
+}
+
+// hasShownExpiry reports whether a buyer has seen an expired checkout in any tab since the given time.
+func (s *wholeSale) hasShownExpiry(buyer string, since time.Time) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.expiries[buyer].After(since)
 }
 
 // recordConsent remembers the cart that a buyer saw when clicking Pay.

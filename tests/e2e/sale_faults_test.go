@@ -44,7 +44,12 @@ func (s *wholeSale) stopSales(t *testing.T, round *rounds.Round) {
 	s.restock(t, shoeSizes[2], 1)
 	early := s.newVisit(s.newBuyer(), shoeSizes[2], 1)
 	began := time.Now()
-	if !round.RequireSetup(early.checkOut(), "the crowd has taken the last unit") {
+	if !early.checkOut() {
+		s.stopIfAborted(t)
+		if !early.failedWith("insufficient-stock") && !early.checkout.hasExpired() {
+			t.Fatalf("before the stop, the checkout is %+v, want it to be reserved, sold out or expired", early.checkout)
+		}
+		round.RequireSetup(false, "the crowd has taken the last unit")
 		return
 	}
 	s.cluster.administer(t, http.MethodPost, "/v1/cluster/stop-sales", nil)

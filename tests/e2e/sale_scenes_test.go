@@ -30,15 +30,28 @@ func (s *wholeSale) playScene(t *testing.T, name string, scene func(*rounds.Roun
 	s.recordSeen(name)
 }
 
-// expectSteps runs steps that must return true, unless they were slow enough to let a reservation expire. It returns
-// their result. The time that the buyer spends in outwaitReservation does not count.
+// expectSteps runs steps that must return true, unless they were so slow that a checkout expired. It returns their
+// result. The time that the buyer spends in outwaitReservation does not count as a delay.
 func (v *shopVisit) expectSteps(round *rounds.Round, behavior string, steps func(*shopVisit) bool) bool {
 	began := time.Now()
 	v.outwaited = 0
 	succeeded := steps(v)
 	round.RecordDelay("the buyer", time.Since(began)-v.outwaited)
-	round.ExpectUnlessStalled(succeeded, "drop %d: the checkout is %+v, want a buyer who %s", v.sale.drop, v.checkout, behavior)
+	if !succeeded {
+		v.reportFailure(round, began, behavior)
+	}
 	return succeeded
+}
+
+// reportFailure reports that the buyer did not show a behavior. A stall excuses that only if the buyer has seen an
+// expired checkout since the given time. Any other failure aborts the sale.
+func (v *shopVisit) reportFailure(round *rounds.Round, since time.Time, behavior string) {
+	failure := fmt.Errorf("drop %d: the checkout is %+v, want a buyer who %s", v.sale.drop, v.checkout, behavior)
+	if v.sale.hasShownExpiry(v.cart.Get("buyer"), since) {
+		round.ExpectUnlessStalled(false, "%v", failure)
+	} else {
+		v.sale.abort(failure)
+	}
 }
 
 // expectRejection checks that the shop rejects a buyer for the given reason.
@@ -152,26 +165,39 @@ func (s *wholeSale) sellOut(t *testing.T, size string) {
 // loseUnitToWaitQueue lets the only unit expire while its buyer is at the bank and another buyer is in the wait queue.
 func (s *wholeSale) loseUnitToWaitQueue(t *testing.T, round *rounds.Round, size string) {
 	const wait = shopWaitMS * time.Millisecond
-	const handOverTime = 300 * time.Millisecond // A request needs this much of its wait to get a unit that was released.
+	const arrivalDelay = time.Second // With this delay, the wait outlasts the reservation by more than minSaleStall.
 	s.restock(t, size, 1)
 	late, waiting := s.newVisit(s.newBuyer(), size, 1), s.newVisit(s.newBuyer(), size, 1)
 	if !late.expectSteps(round, "goes to the bank", (*shopVisit).checkOutAndGoToBank) {
 		return
 	}
-	waitEndsAt := time.Now().Add(wait)
+	time.Sleep(arrivalDelay)
+	arrivedAt := time.Now()
 	reserved := make(chan bool, 1)
 	go func() { reserved <- waiting.checkOut() }()
 	queueErr := s.waitForQueueLength(size, 1, wait)
 	await.Eventually(t, "the reservation expires", late.expectReservationEnded)
 	releasedAt := time.Now()
+	// The waiting buyer's delay is no evidence of a stall, because a buyer who gets no unit always waits until the end.
+	s.cluster.mustGet(t, adminPort, "/v1/skus/"+size+"?consistency=strong", new(api.SKU))
+	round.RecordDelay("the cluster", time.Since(releasedAt))
 	gotUnit := <-reserved
 	hasPaid := gotUnit && waiting.pay("good")
-	round.RecordDelay("the waiting buyer", time.Since(releasedAt))
+	if gotUnit || waiting.checkout.hasExpired() {
+		round.RecordDelay("the waiting buyer", time.Since(releasedAt))
+	}
 	late.approve()
-	wasWaiting := queueErr == nil && (gotUnit || waitEndsAt.Sub(releasedAt) > handOverTime)
-	if round.RequireSetup(wasWaiting, "no buyer was in the wait queue at the expiry") {
-		round.ExpectUnlessStalled(hasPaid && late.failedWith("reservation-expired"),
-			"the checkouts of the waiting buyer and the late payer are %+v and %+v, want paid and expired", waiting.checkout, late.checkout)
+	remainingWait := wait - releasedAt.Sub(arrivedAt)
+	if !round.RequireSetup(queueErr == nil && (gotUnit || remainingWait > minSaleStall), "no buyer was in the wait queue at the expiry") {
+		return
+	}
+	switch {
+	case !gotUnit:
+		round.ExpectUnlessStalled(false, "the checkout of the waiting buyer is %+v, want it to get the unit", waiting.checkout)
+	case !hasPaid:
+		waiting.reportFailure(round, arrivedAt, "pays for the unit from the wait queue")
+	case !late.failedWith("reservation-expired"):
+		t.Errorf("the checkout of the late payer is %+v, want the rejection reservation-expired", late.checkout)
 	}
 }
 
@@ -216,10 +242,10 @@ func (s *wholeSale) loseResponse(t *testing.T, round *rounds.Round, size string)
 	const wait = shopWaitMS * time.Millisecond
 	buyer := s.newBuyer()
 	v := s.newVisit(buyer, size, 1)
+	began := time.Now()
 	reserved := make(chan bool, 1)
 	go func() { reserved <- v.checkOut() }()
 	queueErr := s.waitForQueueLength(size, 1, wait)
-	stoppedAt := time.Now()
 	s.shop.Signal(t, syscall.SIGSTOP)
 	s.restock(t, size, 1)
 	var found []api.Reservation
@@ -232,7 +258,7 @@ func (s *wholeSale) loseResponse(t *testing.T, round *rounds.Round, size string)
 	if <-reserved {
 		v.pay("good")
 	}
-	round.RecordDelay("the restarted shop", time.Since(stoppedAt))
+	round.RecordDelay("the interrupted checkout", time.Since(began))
 	if err := errors.Join(queueErr, reserveErr); !round.RequireSetup(err == nil, "no unit was reserved while the shop was suspended: %v", err) {
 		return
 	}
@@ -241,7 +267,9 @@ func (s *wholeSale) loseResponse(t *testing.T, round *rounds.Round, size string)
 	if v.checkout.ReservationID != lost.ID && lost.Status != api.StatusCanceled {
 		t.Errorf("the reservation %s from before the kill is %s, but the checkout is now %+v", lost.ID, lost.Status, v.checkout)
 	}
-	round.ExpectUnlessStalled(v.checkout.State == "paid", "after the restart, the checkout is %+v, want it to be paid", v.checkout)
+	if v.checkout.State != "paid" {
+		v.reportFailure(round, began, "pays after the restart")
+	}
 }
 
 func (s *wholeSale) waitForQueueLength(size string, want int64, limit time.Duration) error {

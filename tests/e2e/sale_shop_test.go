@@ -56,6 +56,11 @@ type shopCheckout struct {
 	ReservationID string `json:"reservation_id"`
 }
 
+// hasExpired reports whether the checkout ends because its deadline, its reservation or its waitlist offer has expired.
+func (c shopCheckout) hasExpired() bool {
+	return c.Reason == "expired" || c.Reason == "reservation-expired" || c.Reason == "waitlist-ended"
+}
+
 // shopPayment is a row of the mock payment provider's table.
 type shopPayment struct {
 	ID         string `json:"id"`

@@ -77,7 +77,7 @@ func (v *shopVisit) edit(field, value string) bool {
 		return true
 	}
 	before.reload()
-	if !slices.Contains([]string{"expired", "reservation-expired"}, before.checkout.Reason) {
+	if !before.checkout.hasExpired() {
 		v.sale.abort(fmt.Errorf("after an edit, the checkout is %+v, want it to keep its reservation", before.checkout))
 	}
 	return false
