@@ -166,7 +166,7 @@ func (c *agedCluster) roles(t *testing.T) (leader *proctest.Process, followers [
 	return leader, c.nodesExcept(leader)
 }
 
-// proctest.RunCommand runs a command of the cluster's binary, and fails the test if no attempt succeeds.
+// runCommand runs a command of the cluster's binary, and fails the test if no attempt succeeds.
 func (c *agedCluster) runCommand(t *testing.T, args ...string) {
 	t.Helper()
 	for range c.commandAttempts {
@@ -180,10 +180,12 @@ func (c *agedCluster) runCommand(t *testing.T, args ...string) {
 	t.Fatalf("stockade %v failed", args)
 }
 
+// tryCommand runs a command once. It returns a transient error, and fails the test after any other.
 func (c *agedCluster) tryCommand(t *testing.T, args ...string) error {
+	t.Helper()
 	args = append(args, "--ops-url", "http://"+c.runningNodes()[0].Ops)
 	if out, err := exec.CommandContext(t.Context(), c.binary, args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("stockade %v: %w: %s", args, err, out)
+		return requireTransient(t, fmt.Errorf("stockade %v: %w: %s", args, err, out))
 	}
 	return nil
 }

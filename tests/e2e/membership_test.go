@@ -66,12 +66,7 @@ func TestMembersUnderLoad(t *testing.T) {
 		if err := os.RemoveAll(lost.DataDir()); err != nil {
 			t.Fatal(err)
 		}
-		await.Eventually(t, "the cluster accepts the replacement", func() error {
-			if r := proctest.RunCommand(t, "cluster", "replace", lost.ID); r.ExitCode != clitest.ExitOK {
-				return fmt.Errorf("%s", r.Stderr)
-			}
-			return nil
-		})
+		runCommandWithRetries(t, "cluster", "replace", lost.ID)
 		lost.StartWithCleanup(t)
 		lost.WaitUntilReady(t)
 	})
@@ -154,12 +149,7 @@ func (m *membershipLoad) failureCounts() map[int]int {
 
 // runNodeCommand runs a "stockade cluster" command for a node, and waits until the change is complete.
 func (m *membershipLoad) runNodeCommand(command, node string) {
-	await.Eventually(m.t, command+" "+node, func() error {
-		if r := proctest.RunCommand(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.otherRunningNode(node).Ops); r.ExitCode != clitest.ExitOK {
-			return fmt.Errorf("%s", r.Stderr)
-		}
-		return nil
-	})
+	runCommandWithRetries(m.t, "cluster", command, node, "--wait", "--ops-url", "http://"+m.otherRunningNode(node).Ops)
 }
 
 // otherRunningNode returns a running node other than the named one.

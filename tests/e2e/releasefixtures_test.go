@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"archive/zip"
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -212,13 +213,13 @@ func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // expectSameResponses sends recorded requests again. Each response must have all fields of the recorded response, with
-// the same values, except for the ignored fields. A request is repeated while its response differs, because stock can
-// be in transit between shards.
+// the same values, except for the ignored fields. A response with stock levels may match later, because stock can be in
+// transit between shards.
 func expectSameResponses(driver *scenarioDriver, calls []recordedCall, ignored []string) {
 	t := driver.t
 	t.Helper()
 	for _, recorded := range calls {
-		await.Eventually(t, "the response is the recorded one", func() error {
+		compare := func() error {
 			now := driver.send(recorded)
 			var want, got any
 			noError(t, json.Unmarshal(recorded.Response, &want))
@@ -227,8 +228,17 @@ func expectSameResponses(driver *scenarioDriver, calls []recordedCall, ignored [
 				return fmt.Errorf("want status %d, but %v", recorded.Status, now)
 			}
 			return firstDifference(recorded.Method+" "+recorded.Path+": response", want, got, ignored)
-		})
+		}
+		if hasStockLevels(recorded.Response) {
+			await.Eventually(t, "the response is the recorded one", compare)
+		} else {
+			noError(t, compare())
+		}
 	}
+}
+
+func hasStockLevels(response []byte) bool {
+	return bytes.Contains(response, []byte(`"on_hand"`)) || bytes.Contains(response, []byte(`"available"`))
 }
 
 // volatileFields may differ between two responses to the same request. "buckets" and "shards" show how the stock is

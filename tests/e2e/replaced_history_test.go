@@ -38,13 +38,7 @@ func TestReplacedNodesKeepHistory(t *testing.T) {
 		if err := os.RemoveAll(node.DataDir()); err != nil {
 			t.Fatal(err)
 		}
-		await.Eventually(t, "the cluster accepts the replacement", func() error {
-			r := proctest.RunCommand(t, "cluster", "replace", node.ID, "--ops-url", "http://"+c.routers[0].Ops)
-			if r.ExitCode != clitest.ExitOK {
-				return fmt.Errorf("%s", r.Stderr)
-			}
-			return nil
-		})
+		runCommandWithRetries(t, "cluster", "replace", node.ID, "--ops-url", "http://"+c.routers[0].Ops)
 		node.Args = append(node.Args, "--join", strings.Replace(c.nodes[(i+1)%len(c.nodes)].Ops, ":8401", ":8403", 1))
 		node.Start(t)
 		gate()
