@@ -63,8 +63,9 @@ func NextAction(have, want []Server, leader string) (Action, string) {
 	return Wait, newcomer
 }
 
-// chooseVoterToRemove returns the unwanted voter that the group needs least. An unreachable voter comes first, and then a
-// voter from the most crowded zone, which is normally the newcomer's. There must be more voters than wanted servers.
+// chooseVoterToRemove returns the unwanted voter that the group needs least. An unreachable voter comes first, then one
+// whose replacement votes, and then one from the most crowded zone, which is normally the newcomer's. There must be more
+// voters than wanted servers.
 func chooseVoterToRemove(voters, want []Server, leader string) string {
 	pairsWithout := func(s Server) int { return countZonePairs(withoutServers(voters, s)) }
 	isReplaced := func(s Server) bool {
@@ -73,8 +74,8 @@ func chooseVoterToRemove(voters, want []Server, leader string) string {
 	return slices.MinFunc(withoutServers(voters, want...), func(a, b Server) int {
 		return cmp.Or(
 			trueFirst(!a.Reachable, !b.Reachable),
-			cmp.Compare(pairsWithout(a), pairsWithout(b)),
 			trueFirst(isReplaced(a), isReplaced(b)), // A replacement is not ready while its predecessor votes.
+			cmp.Compare(pairsWithout(a), pairsWithout(b)),
 			trueFirst(a.Name != leader, b.Name != leader))
 	}).Name
 }

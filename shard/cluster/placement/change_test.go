@@ -104,7 +104,7 @@ func TestOrderOfMove(t *testing.T) {
 		{"a zone is given up last", "a1 b2 c3", "d1 a1 e2", AddNonvoter, "e"},
 		{"an unreachable newcomer delays no other", "a1 b2 c3 d1!?", "d1! e2 f3", AddNonvoter, "e"},
 		{"an unreachable newcomer delays no removal", "a1 b2 c3 d1!? e2", "d1! e2 f3", Remove, "b"},
-		{"a replacement does not wait for another one", "a1 b1! c1! d1 e1 C1", "a1 B1! C1 d1 e1", Remove, "c"},
+		{"a replacement does not wait for another one", "a1 b1! c3! d1 e2 C3", "a1 B1! C3 d1 e2", Remove, "c"},
 		{"a demoted voter leaves", "a1 b2? c3 e2", "d1 e2 f3", Remove, "b"},
 	} {
 		action, server := NextAction(parseServers(test.have), parseServers(test.want), leader)

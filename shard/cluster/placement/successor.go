@@ -27,8 +27,8 @@ func (g *Group) MarkMoving() {
 	g.AllowOutgoingSuccessors()
 }
 
-// AllowOutgoingSuccessors lets the followers that a move will remove take over, if no assigned host can. A leader that is
-// the next voter to leave would otherwise stall the move whenever the only new voter is down.
+// AllowOutgoingSuccessors lets the followers that a move will remove take over. They rank after equally healthy hosts.
+// A leader that is the next voter to leave would otherwise stall the move whenever the only new voter is down.
 func (g *Group) AllowOutgoingSuccessors() {
 	for i := range g.Followers {
 		g.Followers[i].rankAsHost()
