@@ -67,13 +67,7 @@ func TestNodesJoinAfterAllHaveMoved(t *testing.T) {
 	awaitAllNodes(t, router, append(nodes, added))
 
 	nodes[1].Kill(t)
-	await.Eventually(t, "n2 may be replaced", func() error {
-		resp, err := apitest.Call(http.MethodPost, router.Ops, "/v1/cluster/nodes/n2/replace", "", nil)
-		if err == nil && resp.Status >= http.StatusBadRequest {
-			err = fmt.Errorf("the response is %+v", resp)
-		}
-		return err
-	})
+	runCommandWithRetries(t, "cluster", "replace", "n2", "--ops-url", "http://"+router.Ops)
 	replacement := proctest.NewNode(t.TempDir(), clitest.RandomLoopbackPrefix(), "2")
 	joinOnlyThrough(replacement, added)
 	replacement.StartWithCleanup(t)

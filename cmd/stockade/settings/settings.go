@@ -171,7 +171,7 @@ var All = []Setting{
 	{Name: "token", Scope: ForClientCommands, Kind: textKind("TOKEN|@FILE"),
 		Help: "API token, or @FILE to read the token from a file. Prefer a file, because other users of this machine can see command-line flags"},
 	{Name: "ops-url", Scope: ForClientCommands, Kind: urlListKind, Default: "http://" + defaultAdminAddr, isList: true,
-		Help: "base URL of the admin port. The default follows the ops setting in the configuration file or the environment, and uses https if --certs is set. If you list several URLs, a command tries the next one when a node is unreachable. The bench command, and health without --cluster, do not fail over"},
+		Help: "base URL of the admin port. The default follows the ops setting in the configuration file or the environment, and uses https if --certs is set. If you list several URLs, a command tries the next one when a node is unreachable. The health and bench commands are exceptions, and do not fail over"},
 	{Name: "target", Scope: ForEvents, Kind: textKind("HOST:PORT"), isList: true, DefaultDescription: "all nodes of the cluster",
 		Help: "data port of a node to read events from (repeatable). The other nodes are discovered from it"},
 	{Name: "to", Scope: ForEvents, Kind: textKind("DESTINATION"), DefaultDescription: "print the events",

@@ -74,10 +74,8 @@ for a liveness probe that restarts a container.`,
 		if err != nil {
 			return err
 		}
-		check.client = all
-		if !check.ofCluster { // Do not fail over, because another node's health says nothing about this node.
-			check.client = all.SplitByURL()[0]
-		}
+		// Do not fail over, because another process says nothing about this one. Even --cluster covers no other router.
+		check.client = all.SplitByURL()[0]
 		body, err := check.run(cmd.Context(), wait, cmd.ErrOrStderr())
 		if err == nil && !check.onlyLive && !asJSON {
 			return printReadiness(cmd, body)
