@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"math"
 	"strings"
 	"testing"
 
@@ -13,14 +12,20 @@ import (
 	"stockade/router/api"
 )
 
-// TestUnreadableClusterStatusIsVisible checks that the failure tolerance does not vanish, which would resolve its alert.
+// TestUnreadableClusterStatusIsVisible checks that the tolerances do not vanish, which would resolve their alerts.
 func TestUnreadableClusterStatusIsVisible(t *testing.T) {
 	collector := newClusterCollector(new(health), func(context.Context) (api.Cluster, error) {
 		return api.Cluster{}, errors.New("too many operations")
 	})
 	collector.reachableShards = func(context.Context) []bool { return nil }
-	if got := testutil.ToFloat64(collector); !math.IsNaN(got) {
-		t.Errorf("the failure tolerance is %v, want NaN", got)
+	page, err := testutil.CollectAndFormat(collector, expfmt.TypeTextPlain, "stockade_failure_tolerance", "stockade_survives_zone_loss")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []string{"\nstockade_failure_tolerance NaN", `stockade_survives_zone_loss{result="unknown"} 1`} {
+		if !strings.Contains(string(page), want) {
+			t.Errorf("the metrics are %q, want %q in them", page, want)
+		}
 	}
 }
 
