@@ -90,6 +90,9 @@ sed -n 's/^#   //p' "$manifests" >steps
 sed '$d' steps | sh -eu >/dev/null
 kubectl apply --dry-run=server -f "$manifests" >/dev/null 2>applied || fail "stockade.yaml is rejected: $(cat applied)"
 
+# Kubernetes creates a namespace's service account in the background, and rejects pods until then.
+kubectl -n stockade wait --for create --timeout 2m serviceaccount/default >/dev/null
+
 # The registry is private, so a pod without the pull secret cannot start.
 kubectl -n stockade run no-secret --image "$image" >/dev/null
 kubectl -n stockade wait --for 'jsonpath={..waiting.reason}=ImagePullBackOff' --timeout 2m pod/no-secret >/dev/null ||
