@@ -79,11 +79,8 @@ func WithShedding(ctx context.Context) context.Context {
 // acquirePermits admits a request. It returns an *Unavailable if the request must be shed, too many requests are in
 // progress, or the deadline has passed. After success, the caller must call releasePermits.
 func (r *core) acquirePermits(ctx context.Context, class allocator.Class, n permits) error {
-	if ctx.Value(sheddingKey{}) != nil {
-		return r.rejectAtLimit(overload.CPUQueue, n.requests())
-	}
-	if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !deadline.After(time.Now()) {
-		return &Unavailable{Reason: shardrpc.ReasonDeadline, RejectedByRouter: true}
+	if err := r.CheckTimeToStart(ctx, n.requests()); err != nil {
+		return err
 	}
 	if !r.waitLimiter.tryAcquire(n.waitingCost()) {
 		return r.rejectAtLimit(overload.WaitingRequests, n.requests())
@@ -96,6 +93,18 @@ func (r *core) acquirePermits(ctx context.Context, class allocator.Class, n perm
 	r.metrics.inFlight.Add(float64(n.inFlight))
 	if n.waiting != 0 {
 		r.metrics.waiting.Add(float64(n.waiting))
+	}
+	return nil
+}
+
+// CheckTimeToStart returns an *Unavailable if a request has waited too long for CPU time, or if its deadline has passed.
+// The request has the given number of items, which the metrics count.
+func (r *core) CheckTimeToStart(ctx context.Context, items int) error {
+	if ctx.Value(sheddingKey{}) != nil {
+		return r.rejectAtLimit(overload.CPUQueue, items)
+	}
+	if deadline, ok := ctx.Deadline(); ctx.Err() != nil || ok && !deadline.After(time.Now()) {
+		return &Unavailable{Reason: shardrpc.ReasonDeadline, RejectedByRouter: true}
 	}
 	return nil
 }

@@ -196,7 +196,7 @@ func (m metricRow) metricType(live map[string]string) string {
 
 // maxSeries is the most series that a node with 16 shards may export. It applies to the average over all nodes,
 // because a node exports more series for the shards that it leads. docs/metrics.md states the figure.
-const maxSeries = 1960
+const maxSeries = 2045
 
 // checkSeriesCount checks that the nodes export at most maxSeries series on average.
 func checkSeriesCount(t *testing.T, nodes []*server.Service) {

@@ -59,7 +59,7 @@ type requestSet struct{ single, batched string }
 
 var (
 	reservationRequests = requestSet{`operation="reserve"`, `operation="reserve_batch"`}
-	storefrontRequests  = requestSet{`operation=~"` + storefrontOperations + `"`, `operation=~"reserve_batch|actions_batch"`}
+	storefrontRequests  = requestSet{`operation=~"` + storefrontOperations + `"`, `operation=~"reserve_batch|actions_batch|turns_batch|tokens_batch"`}
 )
 
 // where returns the requests that also satisfy a label matcher.

@@ -144,9 +144,9 @@ func TestRoleOfEveryOperation(t *testing.T) {
 		roleRead: `admission audit availabilities availability check_change check_resume_sales cluster cluster_operations
 			console_draws console_stream events
 			find_reservations get_buyer get_history get_reservation get_sales_summary get_sku get_skus list_availability list_notes
-			list_reservations list_sales list_skus metrics nodes show_removal`,
+			list_reservations list_sales list_skus metrics nodes show_removal turns_batch`,
 		roleSell: `actions_batch cancel cancel_key cancel_shipment change confirm create_purchase_token exchange extend
-			join_waitlist reserve reserve_batch return ship`,
+			join_waitlist reserve reserve_batch return ship tokens_batch`,
 		// The handler of change_skus requires the staff role for every action but sold_before.
 		roleStock: "change_skus count counts_batch move ship_sku",
 		roleStaff: `adjust clear_waitlist delete_sku erase_buyer import_skus patch_sku pause put_sku release reset_buyer

@@ -14,9 +14,7 @@ import (
 func reserveBatch(c *call, body *api.ReserveBatchRequest) error {
 	items := body.Reservations
 	for i := range items {
-		if err := c.authorizeLines(items[i].SKU, items[i].Lines); err != nil && c.decoder.BatchItemErrors[i] == nil {
-			c.decoder.BatchItemErrors[i] = err
-		}
+		c.rejectItem(i, c.authorizeLines(items[i].SKU, items[i].Lines))
 	}
 	valid, indexes := admitValidItems(c, items)
 	response := c.newBatchResponse(len(items), indexes, http.StatusCreated)
@@ -99,9 +97,7 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 	detail := &countBatchAuditDetail{Counts: len(items)}
 	c.record.auditDetail = detail
 	for i := range items {
-		if err := c.authorizeSKU(items[i].SKU); err != nil && c.decoder.BatchItemErrors[i] == nil {
-			c.decoder.BatchItemErrors[i] = err
-		}
+		c.rejectItem(i, c.authorizeSKU(items[i].SKU))
 	}
 	var outcomes []router.CountOutcome
 	if valid, _ := admitValidItems(c, items); len(valid) > 0 {
@@ -137,6 +133,13 @@ func recordCountBatch(c *call, body *api.CountsRequest) error {
 		c.Metrics.countBatchItems(c.route.op, c.recordedCode(code), 1)
 	}
 	return c.writeJSONOrFail(&response, nil)
+}
+
+// rejectItem makes err the result of a batch's item, unless err is nil or the item is invalid.
+func (c *call) rejectItem(index int, err error) {
+	if err != nil && c.decoder.BatchItemErrors[index] == nil {
+		c.decoder.BatchItemErrors[index] = err
+	}
 }
 
 // admitValidItems returns the items of a batch that the decoder or the authorization has not rejected, and their indexes

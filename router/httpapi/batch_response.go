@@ -98,16 +98,20 @@ func (r *batchResponse) write() error {
 	c.out = append(c.out, `]}`...)
 	c.Metrics.countBatchItems(c.route.op, codeOK, r.succeeded)
 	if r.internalErr != nil { // Log only one error, because a batch can have a thousand items.
-		c.Log.Error("internal error in batch item", "operation", c.operationName(), "request_id", c.requestID(), "error", r.internalErr)
+		c.logInternalItemError(r.internalErr)
 	}
 	c.write(http.StatusOK, jsonType)
 	return nil
 }
 
+func (c *call) logInternalItemError(err error) {
+	c.Log.Error("internal error in batch item", "operation", c.operationName(), "request_id", c.requestID(), "error", err)
+}
+
 // typicalResultBytes is a little more than the size of a result with one line.
 const typicalResultBytes = 384
 
-// encodedRejection is the result of a rejected reservation, which later items of the batch can repeat.
+// encodedRejection is the result of a rejected item, which later items of the batch can repeat.
 type encodedRejection struct {
 	rejection *router.Rejection
 	code      string
@@ -192,9 +196,14 @@ func (r *batchResponse) appendResult(b []byte, index int, truncate bool) ([]byte
 	if truncate {
 		truncateProblem(p)
 	}
+	return appendProblemResult(b, p), p
+}
+
+// appendProblemResult appends the result of an item that has failed.
+func appendProblemResult(b []byte, p *api.Problem) []byte {
 	b = strconv.AppendInt(append(b, `{"status":`...), int64(p.Status), 10)
 	b = appendProblem(append(b, `,"problem":`...), p)
-	return append(b, '}'), p
+	return append(b, '}')
 }
 
 // appendSuccess appends the result of an item that succeeded.

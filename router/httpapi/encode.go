@@ -118,6 +118,13 @@ func appendAvailability(b []byte, a *api.Availability) []byte {
 	return append(b, '}')
 }
 
+// appendPurchaseToken appends the JSON of a purchase token.
+func appendPurchaseToken(b []byte, t *api.PurchaseToken) []byte {
+	b = appendString(append(b, `{"token":`...), t.Token)
+	b = appendTime(b, `,"expires_at":`, allocator.Millis(t.ExpiresAt))
+	return append(b, '}')
+}
+
 // appendOptionalTime is like appendTime, but omits a time that is not set.
 func appendOptionalTime(b []byte, name string, at api.Time) []byte {
 	if at == 0 {

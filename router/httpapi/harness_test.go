@@ -346,7 +346,8 @@ func isForDataPort(r *http.Request) bool {
 	if path == "/v1/reservations" && (r.Method == http.MethodGet || r.Method == http.MethodHead) {
 		return false
 	}
-	return path == "/v1/nodes" || path == "/v1/waitlist" || path == "/v1/events" || path == "/v1/tokens" || strings.HasPrefix(path, "/v1/reservations") || strings.HasPrefix(path, "/v1/actions") ||
+	return path == "/v1/nodes" || path == "/v1/waitlist" || path == "/v1/events" || strings.HasPrefix(path, "/v1/tokens") || path == "/v1/turns/batch" ||
+		strings.HasPrefix(path, "/v1/reservations") || strings.HasPrefix(path, "/v1/actions") ||
 		strings.HasSuffix(path, "/availability") || strings.HasSuffix(path, "/admission")
 }
 

@@ -94,7 +94,7 @@ func (m *Metrics) recordRequest(r *endpoint, status int, code string, took time.
 	if r.op == opReserve || r.op == opReserveBatch {
 		m.reserveLatency.observe(took, max(1, batchSize))
 	}
-	isBatch := batchSize > 0 || r.op == opReserveBatch || r.op == opActionsBatch
+	isBatch := batchSize > 0 || r.body == bodyBatch && !r.isAdministrative()
 	if isBatch && code != codeOK {
 		m.countBatchItems(r.op, code, max(1, batchSize)) // The batch has failed as a whole.
 	}

@@ -26,6 +26,10 @@ func (m *Metrics) createStorefrontSeries() {
 			switch {
 			case r.op == opReserve:
 				m.batchItems.WithLabelValues(opReserveBatch, outcome.code)
+			case r.op == opAvailability:
+				m.batchItems.WithLabelValues(opTurnsBatch, outcome.code)
+			case r.op == opCreatePurchaseToken:
+				m.batchItems.WithLabelValues(opTokensBatch, outcome.code)
 			case r.class == classAction:
 				m.batchItems.WithLabelValues(opActionsBatch, outcome.code)
 			}

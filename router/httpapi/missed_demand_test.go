@@ -19,6 +19,7 @@ func TestMissedDemand(t *testing.T) {
 	}{
 		"one SKU":          {"/v1/reservations", `{"sku":"cap","quantity":3}`, counts{"cap": 1}, 1},
 		"a purchase token": {"/v1/tokens", `{"sku":"cap"}`, counts{"cap": 1}, 0},
+		"batched tokens":   {"/v1/tokens/batch", `{"tokens":[{"sku":"cap"},{"sku":"cap"}]}`, counts{"cap": 2}, 0},
 		"an issued token":  {"/v1/tokens", `{"sku":"cap","allow_sold_out":true}`, counts{}, 0},
 		"a cart":           {"/v1/reservations", "{" + cart + "}", counts{"cap": 1, "shoe": 1}, 1},
 		"a batch":          {"/v1/reservations/batch", `{"reservations":[{` + cart + "}]}", counts{"cap": 1, "shoe": 1}, 1},

@@ -25,7 +25,7 @@ func TestRequestClasses(t *testing.T) {
 		classDemand: {"POST /v1/reservations", "POST /v1/reservations/batch", "POST /v1/waitlist"},
 		classRead: {
 			"GET /v1/skus/demo/availability", "POST /v1/availability", "GET /v1/skus/demo/admission", "POST /v1/tokens",
-			"GET /v1/reservations/r-1", "GET /unknown",
+			"POST /v1/turns/batch", "POST /v1/tokens/batch", "GET /v1/reservations/r-1", "GET /unknown",
 		},
 	} {
 		for _, request := range requests {
@@ -60,6 +60,8 @@ func TestDelayedRequests(t *testing.T) {
 		for _, r := range [][3]string{
 			{"GET", "/v1/skus/demo/availability"},
 			{"POST", "/v1/tokens", `{"sku":"demo"}`},
+			{"POST", "/v1/tokens/batch", `{"tokens":[{"sku":"demo"}]}`},
+			{"POST", "/v1/turns/batch", `{"turns":[{"sku":"demo","buyer_id":"ann"}]}`},
 			{"POST", "/v1/reservations", reservation},
 			{"POST", "/v1/reservations/batch", `{"reservations":[` + reservation + `]}`},
 		} {
@@ -76,6 +78,6 @@ func TestDelayedRequests(t *testing.T) {
 				t.Errorf("%s returned %d and had %v left, want success and 600ms", r[1], w.Code, h.lastTimeout)
 			}
 		}
-		overloadtest.ExpectOnly(t, overload.SharedCounter(h.reg), overload.CPUQueue, 8)
+		overloadtest.ExpectOnly(t, overload.SharedCounter(h.reg), overload.CPUQueue, 12)
 	})
 }

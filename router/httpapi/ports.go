@@ -82,27 +82,31 @@ func newPortHandler(c Config, routes []route) *portHandler {
 
 // These operations have a constant because code outside the route tables refers to them.
 const (
-	opReserve           = "reserve"
-	opReserveBatch      = "reserve_batch"
-	opActionsBatch      = "actions_batch"
-	opJoinWaitlist      = "join_waitlist"
-	opGetReservation    = "get_reservation"
-	opConfirm           = "confirm"
-	opCancel            = "cancel"
-	opChangeReservation = "change"
-	opExchange          = "exchange"
-	opReturn            = "return"
-	opShip              = "ship"
-	opShipSKU           = "ship_sku"
-	opDeleteSKU         = "delete_sku"
-	opPutSKU            = "put_sku"
-	opImport            = "import_skus"
-	opStopSales         = "stop_sales"
-	opPause             = "pause"
-	opBulk              = "change_skus"
-	opPprof             = "pprof"
-	opRelease           = "release"
-	opBackup            = "backup"
+	opReserve             = "reserve"
+	opReserveBatch        = "reserve_batch"
+	opActionsBatch        = "actions_batch"
+	opAvailability        = "availability"
+	opTurnsBatch          = "turns_batch"
+	opCreatePurchaseToken = "create_purchase_token"
+	opTokensBatch         = "tokens_batch"
+	opJoinWaitlist        = "join_waitlist"
+	opGetReservation      = "get_reservation"
+	opConfirm             = "confirm"
+	opCancel              = "cancel"
+	opChangeReservation   = "change"
+	opExchange            = "exchange"
+	opReturn              = "return"
+	opShip                = "ship"
+	opShipSKU             = "ship_sku"
+	opDeleteSKU           = "delete_sku"
+	opPutSKU              = "put_sku"
+	opImport              = "import_skus"
+	opStopSales           = "stop_sales"
+	opPause               = "pause"
+	opBulk                = "change_skus"
+	opPprof               = "pprof"
+	opRelease             = "release"
+	opBackup              = "backup"
 )
 
 // These are the roles that a route can require. A route with rolePublic needs no token.
@@ -200,8 +204,13 @@ var dataRoutes = []route{
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, body: bodyBatch, handle: withBody(applyActionBatch),
 	},
 	{
-		method: "GET", path: skuPath + "/availability", op: "availability", class: classRead, role: roleRead,
+		method: "GET", path: skuPath + "/availability", op: opAvailability, class: classRead, role: roleRead,
 		canRunOnEventLoop: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
+	},
+	{
+		method: "POST", path: "/v1/turns/batch", op: opTurnsBatch, class: classRead, role: roleRead,
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyBatch,
+		handle: withBody(readTurnBatch),
 	},
 	{
 		method: "POST", path: "/v1/availability", op: "availabilities", class: classRead, role: roleRead,
@@ -216,8 +225,13 @@ var dataRoutes = []route{
 		canRunOnEventLoop: true, handle: getWaitingRoomAdmission,
 	},
 	{
-		method: "POST", path: "/v1/tokens", op: "create_purchase_token", class: classRead, role: roleSell,
+		method: "POST", path: "/v1/tokens", op: opCreatePurchaseToken, class: classRead, role: roleSell,
 		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, handle: withBody(createPurchaseToken),
+	},
+	{
+		method: "POST", path: "/v1/tokens/batch", op: opTokensBatch, class: classRead, role: roleSell,
+		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyBatch,
+		handle: withBody(createPurchaseTokenBatch),
 	},
 	// Every client needs the node list, even one with a restricted token.
 	{
@@ -311,7 +325,7 @@ var adminRoutes = []route{
 		idempotent: true, body: bodyOptionalJSON, readAuditState: stateOfSKU, handle: withBody(pauseHandler(false)),
 	},
 	{
-		method: "GET", path: skuPath + "/availability", op: "availability", class: classRead, role: roleRead,
+		method: "GET", path: skuPath + "/availability", op: opAvailability, class: classRead, role: roleRead,
 		canRunOnEventLoop: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
 	},
 	{

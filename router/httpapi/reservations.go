@@ -236,19 +236,20 @@ func getWaitingRoomAdmission(c *call) error {
 
 // createPurchaseToken handles POST /v1/tokens.
 func createPurchaseToken(c *call, body *api.PurchaseTokenRequest) error {
-	var err error
-	if body.LimitGroup != "" {
-		err = c.authorizeLimitGroup(body.LimitGroup)
-	} else {
-		err = c.authorizeSKU(body.SKU)
-	}
-	if err != nil {
+	if err := c.authorizePurchaseToken(body); err != nil {
 		return err
 	}
 	c.record.purchaseTokenSKU = body.SKU
 	respond := asyncJSONCallback(c, http.StatusCreated, func(t *api.PurchaseToken) any { return t })
 	c.Router.PurchaseTokenAsync(c.ctx, body, respond)
 	return errResponsePending
+}
+
+func (c *call) authorizePurchaseToken(r *api.PurchaseTokenRequest) error {
+	if r.LimitGroup != "" {
+		return c.authorizeLimitGroup(r.LimitGroup)
+	}
+	return c.authorizeSKU(r.SKU)
 }
 
 // listNodes handles GET /v1/nodes.

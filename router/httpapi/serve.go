@@ -16,7 +16,6 @@ import (
 	"stockade/internal/rejectlog"
 	"stockade/router"
 	"stockade/router/eventloop"
-	"stockade/router/history"
 	"stockade/router/httpapi/problems"
 )
 
@@ -115,9 +114,7 @@ func (c *call) finishRequest() {
 	if !c.outcome.Replayed {
 		c.recordInSalesHistory(c.record.reserveRequest, code, &c.outcome)
 	}
-	if c.record.purchaseTokenSKU != "" && code == history.CodeInsufficientStock {
-		c.History.CountOtherMissedDemand(c.record.purchaseTokenSKU, c.record.startedAt)
-	}
+	c.countMissedPurchaseToken(c.record.purchaseTokenSKU, code)
 	m.recordRequest(c.route, status, code, time.Since(c.record.startedAt), c.record.batchSize)
 	m.inFlight.Dec()
 	if c.record.span != nil {

@@ -77,7 +77,7 @@ func (c *openAPIChecker) send(method, target, body string, headers []string) api
 	addr := c.node.Ops
 	if path, _, _ := strings.Cut(target, "?"); path == "/v1/reservations" && method == http.MethodGet {
 		addr = c.node.Ops
-	} else if path == "/v1/nodes" || path == "/v1/waitlist" || path == "/v1/events" || path == "/v1/tokens" ||
+	} else if path == "/v1/nodes" || path == "/v1/waitlist" || path == "/v1/events" || path == "/v1/turns/batch" || strings.HasPrefix(path, "/v1/tokens") ||
 		strings.HasPrefix(path, "/v1/reservations") || strings.HasPrefix(path, "/v1/actions") ||
 		strings.HasSuffix(path, "/availability") || strings.HasSuffix(path, "/admission") {
 		addr = c.node.HTTP
@@ -534,6 +534,13 @@ func (c *openAPIChecker) checkBatches() {
 		step("extend", id, `,"ttl_seconds":99`), step("confirm", id, ""), step("return", id, ""), step("cancel", unknownReservationID, ""), step("burn", id, ""),
 	}, ",")+`]}`)
 	c.expectItemStatuses(resp, 200, 200, 200, 404, 400)
+	const turns, tokens = "POST /v1/turns/batch", "POST /v1/tokens/batch"
+	resp = c.expect(200, "", turns, "", `{"turns":[{"sku":"plain","buyer_id":"ann"},{"sku":"missing","buyer_id":"ann"},{}]}`)
+	c.expectItemStatuses(resp, 200, 404, 400)
+	resp = c.expect(200, "", tokens, "", `{"tokens":[{"sku":"plain"},{"sku":"missing"},{}]}`)
+	c.expectItemStatuses(resp, 201, 404, 400)
+	c.expect(400, "invalid-request", turns, "", `{"turns":[]}`)
+	c.expect(400, "invalid-request", tokens, "", `{"tokens":[]}`)
 	c.expect(400, "invalid-request", reserve, "", `{"reservations":[]}`)
 	c.expect(400, "invalid-request", actions, "", `{"actions":{}}`)
 }
