@@ -48,6 +48,8 @@ type Config struct {
 	// ConsoleSamples returns the encoded per-second statistics of this process that are newer than after. See
 	// shardrpc.Node. It may be nil.
 	ConsoleSamples func(after int64) []byte
+	// AddConsoleSamples receives the encoded statistics of a standalone router. It may be nil.
+	AddConsoleSamples func(samples []byte) error
 
 	// HandleSalesHistoryRequest handles an encoded request for this node's part of the sales history. See
 	// shardrpc.Node. It is nil if the node stores no sales history.

@@ -48,17 +48,18 @@ func (s tlsNetwork) Dial(ctx context.Context, node, addr string) (net.Conn, erro
 
 // peerRequests maps paths of the peer port to sample requests. Only a node may send /hello.
 var peerRequests = map[string]any{
-	"/hello":       nil,
-	"/cluster":     struct{}{},
-	"/change":      clusterconfig.Change{Op: clusterconfig.Undrain, Node: "n1"},
-	"/status":      struct{}{},
-	"/samples":     0,
-	"/buckets":     shardrpc.BucketsRequest{SKU: "a", Shards: []allocator.ShardID{0}},
-	"/skus":        shardrpc.ListSKUsRequest{Limit: 1},
-	"/exist":       shardrpc.SKULookupRequest{},
-	"/open":        shardrpc.SearchRequest{Limit: 1},
-	"/reservation": shardrpc.ReservationRequest{},
-	"/events":      shardrpc.EventsRequest{},
+	"/hello":          nil,
+	"/cluster":        struct{}{},
+	"/change":         clusterconfig.Change{Op: clusterconfig.Undrain, Node: "n1"},
+	"/status":         struct{}{},
+	"/samples":        0,
+	"/router-samples": []byte("[]"),
+	"/buckets":        shardrpc.BucketsRequest{SKU: "a", Shards: []allocator.ShardID{0}},
+	"/skus":           shardrpc.ListSKUsRequest{Limit: 1},
+	"/exist":          shardrpc.SKULookupRequest{},
+	"/open":           shardrpc.SearchRequest{Limit: 1},
+	"/reservation":    shardrpc.ReservationRequest{},
+	"/events":         shardrpc.EventsRequest{},
 }
 
 // checkPeerPortAuthorization sends each request to target without a certificate, with a router's certificate, and

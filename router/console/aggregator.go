@@ -42,7 +42,8 @@ type Router interface {
 // use.
 type Aggregator struct {
 	Nodes func() map[shardrpc.NodeID]shardrpc.Node
-	// LocalRecorder is the recorder of a standalone router, which no node can provide. It is nil on a node.
+	// LocalRecorder is the recorder of a standalone router. It provides the router's samples even if no node has
+	// accepted them. It is nil on a node.
 	LocalRecorder *Recorder
 
 	draws drawCache
@@ -61,7 +62,8 @@ type clusterSecond struct {
 	api.Second
 	durations       LatencyHistogram
 	skus            []api.BusySKU
-	mayOmitBusySKUs bool // At least one node's sample is partial.
+	mayOmitBusySKUs bool     // At least one node's sample is partial.
+	routers         []string // The standalone routers whose samples are included.
 }
 
 // ViewerState records the updates that one viewer has received. The zero value is a viewer that has received none.
@@ -242,11 +244,17 @@ func (agg *Aggregator) fetchSamples(ctx context.Context) {
 // addSample adds a sample to the sum for its second. It replaces the histogram and the SKU list instead of
 // modifying them, because viewers may still be reading them.
 func (agg *Aggregator) addSample(s *Sample) {
+	for i := range s.RouterSamples {
+		agg.addSample(&s.RouterSamples[i])
+	}
 	at, found := slices.BinarySearchFunc(agg.seconds, s.At, func(s clusterSecond, at int64) int { return int(s.At - at) })
 	if !found {
 		agg.seconds = slices.Insert(agg.seconds, at, clusterSecond{Second: api.Second{At: s.At}})
 	}
 	sum := &agg.seconds[at]
+	if !sum.claim(s) {
+		return
+	}
 	sum.Reserved += s.Requests.Reserved
 	sum.SoldOut += s.Requests.SoldOut
 	sum.Refused += s.Requests.Rejected

@@ -20,6 +20,7 @@ const (
 
 // SampleSource provides the measurements that a Recorder samples.
 type SampleSource struct {
+	Router    string                  // The unique ID of a standalone router's process. It is empty on a node.
 	Requests  func() ReserveOutcomes  // Returns the totals since the process started.
 	Durations func() LatencyHistogram // Returns the reservation latencies since the process started.
 	// BusySKUs returns the SKUs in demand that this process should sample, the busiest first. The field is nil in a
@@ -35,12 +36,14 @@ type Recorder struct {
 	skuSampler *skuSampler // It is nil until Run starts, and in a process that samples no SKUs.
 
 	mu               sync.Mutex
-	samples          []Sample // The oldest is first.
+	samples          []Sample       // The oldest is first.
+	routerSamples    []routerSample // In the order of their arrival.
 	consoleOpenUntil time.Time
 }
 
-// SamplesSince returns, as JSON, the samples that are newer than a time in Unix seconds. The Aggregator of any
-// process may call it. It makes the recorder take full samples for the next openConsoleTimeout.
+// SamplesSince returns, as JSON, the samples that are newer than a time in Unix seconds. The last one carries the samples
+// that routers have sent since then. The Aggregator of any process may call SamplesSince, which makes the recorder take
+// full samples for the next openConsoleTimeout.
 func (r *Recorder) SamplesSince(after int64) []byte {
 	if r.isConsoleOpen() {
 		r.markConsoleOpen()
@@ -48,9 +51,22 @@ func (r *Recorder) SamplesSince(after int64) []byte {
 		r.startFullSampling()
 	}
 	r.mu.Lock()
-	from, _ := slices.BinarySearchFunc(r.samples, after+1, func(s Sample, at int64) int { return int(s.At - at) })
-	samples := slices.Clone(r.samples[from:])
+	samples := slices.Clone(r.ownSamplesAfter(after))
+	if len(samples) > 0 {
+		last := &samples[len(samples)-1]
+		last.RouterSamples = r.routerSamplesDue(after, last.At)
+	}
 	r.mu.Unlock()
+	return encodeSamples(samples)
+}
+
+// ownSamplesAfter returns the part of r.samples that is newer than a time. The caller holds mu.
+func (r *Recorder) ownSamplesAfter(after int64) []Sample {
+	from, _ := slices.BinarySearchFunc(r.samples, after+1, func(s Sample, at int64) int { return int(s.At - at) })
+	return r.samples[from:]
+}
+
+func encodeSamples(samples []Sample) []byte {
 	text, err := json.Marshal(samples)
 	if err != nil {
 		panic(err) // Samples contain only numbers and strings.
@@ -135,6 +151,8 @@ func (r *Recorder) appendSample(s Sample) {
 	if n := len(r.samples) - int(SampleRetention/time.Second); n > 0 {
 		r.samples = slices.Delete(r.samples, 0, n)
 	}
+	oldest := s.At - int64(SampleRetention/time.Second)
+	r.routerSamples = slices.DeleteFunc(r.routerSamples, func(s routerSample) bool { return s.At < oldest })
 }
 
 // counterSnapshot holds the values of the cumulative counters at the last sample.
@@ -149,6 +167,7 @@ func (c *counterSnapshot) nextSample(s *SampleSource, now time.Time) Sample {
 	durations := s.Durations()
 	sample := Sample{
 		At:        now.Round(time.Second).Unix(),
+		Router:    s.Router,
 		Durations: durations.since(c.durations),
 		Requests: ReserveOutcomes{
 			Reserved: requests.Reserved - c.requests.Reserved,

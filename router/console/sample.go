@@ -19,6 +19,11 @@ type Sample struct {
 	SKUs      []api.BusySKU    `json:"skus,omitempty"` // The busiest SKUs whose anchor shard the node leads.
 	// Partial reports that the sample may omit busy SKUs, because no console was open.
 	Partial bool `json:"partial,omitempty"`
+	// Router identifies the standalone router that took the sample. It is empty for a node.
+	Router string `json:"router,omitempty"`
+	// RouterSamples are samples that routers have sent to the node, for any seconds. They are nested because earlier
+	// releases would take their times for the node's own progress.
+	RouterSamples []Sample `json:"router_samples,omitempty"`
 }
 
 // ReserveOutcomes counts reservation requests by their result. Each item of a batch counts separately.

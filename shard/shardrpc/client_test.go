@@ -585,6 +585,9 @@ func TestClientReads(t *testing.T) {
 		if samples, err := c.ReadConsoleSamples(t.Context(), 7); err != nil || string(samples) != "7" {
 			t.Errorf("reading samples returned %s, %v, want 7", samples, err)
 		}
+		if err := c.AddConsoleSamples(t.Context(), []byte("[]")); err != nil {
+			t.Errorf("adding samples returned %v, want success", err)
+		}
 		request := SearchRequest{Shard: 3, Limit: 9, Filter: allocator.ReservationFilter{SKU: "a", BuyerID: "b", Key: allocator.Key{1, 2}, CreatedUntil: 4, AfterSeq: 5}}
 		open, err := c.SearchReservations(t.Context(), request)
 		if err != nil || len(open.Reservations) != 1 || open.Reservations[0].BuyerID != "buyer" || node.lastSearch != request {

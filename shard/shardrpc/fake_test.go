@@ -98,6 +98,8 @@ func (n *fakeNode) ReadConsoleSamples(_ context.Context, after int64) ([]byte, e
 	return fmt.Append(nil, after), nil
 }
 
+func (n *fakeNode) AddConsoleSamples(context.Context, []byte) error { return nil }
+
 func (n *fakeNode) SearchReservations(_ context.Context, r SearchRequest) (SearchResponse, error) {
 	n.lastSearch = r
 	return SearchResponse{Reservations: []allocator.Reservation{fullReservation}}, nil

@@ -22,6 +22,9 @@ func RegisterHTTPHandlers(mux *http.ServeMux, node Node) {
 	peerhttp.Handle(mux, "/reservation", node.ReadReservation)
 	peerhttp.Handle(mux, "/time-advance", node.PreviewTimeAdvance)
 	peerhttp.Handle(mux, "/samples", node.ReadConsoleSamples)
+	peerhttp.Handle(mux, "/router-samples", func(ctx context.Context, samples []byte) (struct{}, error) {
+		return struct{}{}, node.AddConsoleSamples(ctx, samples)
+	})
 	peerhttp.Handle(mux, "/history", node.CallSalesHistory)
 	peerhttp.Handle(mux, "/status", func(ctx context.Context, r statusRequest) (Status, error) {
 		s, err := node.Status(ctx)

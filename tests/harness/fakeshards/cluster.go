@@ -477,6 +477,8 @@ func (n *node) ReadSplitFilter(context.Context) (shardrpc.SplitFilterResponse, e
 
 func (n *node) ReadConsoleSamples(context.Context, int64) ([]byte, error) { return nil, nil }
 
+func (n *node) AddConsoleSamples(context.Context, []byte) error { return nil }
+
 func (n *node) SearchReservations(ctx context.Context, r shardrpc.SearchRequest) (a shardrpc.SearchResponse, err error) {
 	n.cluster.Mu.Lock()
 	defer n.cluster.Mu.Unlock()
