@@ -16,7 +16,7 @@ type History struct {
 	// zero if the SKU did not sell out.
 	SoldOutAt Time `json:"sold_out_at,omitzero"`
 	// EstimatedMissedDemand estimates the units that buyers with a turn after the sellout missed. It is zero unless
-	// the draw in the SKU's current policy sold out in the period.
+	// the SKU sold out during a draw in the period.
 	EstimatedMissedDemand int64 `json:"estimated_missed_demand,omitzero"`
 	// Tracked points to false for an untracked SKU, which never sells out. It is nil for all other SKUs.
 	Tracked *bool `json:"tracked,omitzero"`
@@ -150,7 +150,7 @@ type SKUSale struct {
 	// zero if the SKU did not sell out.
 	SoldOutAt Time `json:"sold_out_at,omitzero"`
 	// EstimatedMissedDemand estimates the units that buyers with a turn after the sellout missed. It is zero unless
-	// the draw in the SKU's current policy sold out in the period.
+	// the SKU sold out during a draw in the period.
 	EstimatedMissedDemand int64 `json:"estimated_missed_demand,omitzero"`
 	// Available is the number of units that are available now. It is nil if the SKU was deleted.
 	Available *int64 `json:"available,omitzero"`

@@ -100,12 +100,17 @@ func (r *Row) format9Numbers() [4]*int64 {
 	return [...]*int64{&r.SoldOutAt, &r.CheckedReserved, &r.PolicyDelta, &r.OtherMissedDemand}
 }
 
+// drawNumbers lists the numbers of the draw, in the order of their encoding.
+func (r *Row) drawNumbers() [2]*int64 {
+	return [...]*int64{&r.Draw.StartMillis, &r.Draw.Seconds}
+}
+
 // format9NumbersMarker precedes the numbers of format 9 in a daily total. No response code starts with this byte.
 const format9NumbersMarker = 1
 
 // encodeDailyTotal returns the unit counts as varints, followed by each response code, a zero byte and its count. The
-// numbers of format 9 come last, unless all are zero. A long report decodes hundreds of totals for each SKU, for which
-// JSON is too slow.
+// numbers of format 9 follow, unless all are zero. A draw comes last, where earlier releases ignore it. A long report
+// decodes hundreds of totals for each SKU, for which JSON is too slow.
 func encodeDailyTotal(total *Row) (b []byte) {
 	counts := total.unitCounts()
 	b = appendVarints(b, counts[:])
@@ -115,8 +120,13 @@ func encodeDailyTotal(total *Row) (b []byte) {
 		b = binary.AppendVarint(b, total.Responses[code])
 	}
 	numbers := total.format9Numbers()
-	if slices.ContainsFunc(numbers[:], func(n *int64) bool { return *n != 0 }) {
+	hasDraw := total.Draw != Draw{}
+	if hasDraw || slices.ContainsFunc(numbers[:], func(n *int64) bool { return *n != 0 }) {
 		b = appendVarints(append(b, format9NumbersMarker), numbers[:])
+	}
+	if hasDraw {
+		draw := total.drawNumbers()
+		b = appendVarints(b, draw[:])
 	}
 	return b
 }
@@ -157,7 +167,11 @@ func decodeDailyTotal(b []byte) (total Row, err error) {
 	}
 	if len(b) > 0 {
 		numbers := total.format9Numbers()
-		_, err = readVarints(b[1:], numbers[:])
+		b, err = readVarints(b[1:], numbers[:])
+	}
+	if len(b) > 0 {
+		draw := total.drawNumbers()
+		_, err = readVarints(b, draw[:])
 	}
 	return total, err
 }

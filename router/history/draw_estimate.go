@@ -1,6 +1,7 @@
 package history
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math"
@@ -13,20 +14,49 @@ import (
 // In a draw, buyers whose turn comes after the sellout see that the SKU is gone, and send no request. Turns are random,
 // so the buyers before the sellout are a sample from which this file estimates the demand of the others.
 
+// Draw is the schedule of a draw. The zero value means no draw.
+type Draw struct {
+	StartMillis int64 `json:"t,omitempty"` // The start in Unix milliseconds.
+	Seconds     int64 `json:"s,omitempty"`
+}
+
+// period returns the seconds that overlap the draw.
+func (d Draw) period() Period {
+	if d.Seconds == 0 {
+		return Period{}
+	}
+	return Period{d.StartMillis / 1000, (d.StartMillis+999)/1000 + d.Seconds}
+}
+
+// laterDraw returns the draw that starts later, or the longer one of two that start together.
+func laterDraw(a, b Draw) Draw {
+	if cmp.Or(cmp.Compare(a.StartMillis, b.StartMillis), cmp.Compare(a.Seconds, b.Seconds)) < 0 {
+		return b
+	}
+	return a
+}
+
+// SellOuts describes the sellouts of a SKU in the period of a report.
+type SellOuts struct {
+	FirstAt  int64 // The Unix second of the first sellout, or 0.
+	LastDraw Draw  // See Row.Draw.
+}
+
 // DrawEstimate describes the sellout of a draw. It is zero if there is no estimate.
 type DrawEstimate struct {
 	SoldOutAt   int64 // The Unix second of the draw's first sellout.
 	MissedUnits int64 // The estimated units that the buyers with a later turn missed.
 }
 
-// EstimateDraw returns the estimate for the draw in a SKU's current policy, if that draw sold out within a period.
-// firstSellOut is the SKU's first sellout in the period, or 0. The estimate does not depend on the period's boundaries.
+// EstimateDraw returns the estimate for the last draw of a SKU that sold out within a period. If the sellouts were stored
+// without a draw, it uses the draw in the SKU's current policy. The estimate does not depend on the period's boundaries.
 // It skips the nodes that the caller found unreachable, because a report would otherwise wait for them once per SKU.
 func (r *Recorder) EstimateDraw(
-	ctx context.Context, sku *api.SKU, period Period, firstSellOut int64, unreachable []string,
+	ctx context.Context, sku *api.SKU, period Period, sellOuts SellOuts, unreachable []string,
 ) DrawEstimate {
-	draw := drawPeriod(&sku.Policy)
-	if sku.DrawSeconds == 0 || firstSellOut == 0 || draw.intersect(Period{firstSellOut, period.To}).isEmpty() {
+	schedule := cmp.Or(sellOuts.LastDraw, Draw{StartMillis: int64(sku.SaleStartsAt), Seconds: sku.DrawSeconds})
+	draw := schedule.period()
+	if sellOuts.FirstAt == 0 || draw.intersect(Period{sellOuts.FirstAt, period.To}).isEmpty() {
 		return DrawEstimate{}
 	}
 	// The caller's query has flushed the counts. The step bounds the rows, so this query claims no memory and cannot fail.
@@ -34,7 +64,7 @@ func (r *Recorder) EstimateDraw(
 		SKU: sku.SKU, From: roundDown(draw.From, secondsPerMinute), To: draw.To,
 		Step: time.Second, SkipFlush: true, SumsOnly: true,
 	}
-	if sku.DrawSeconds > secondsPerHour {
+	if schedule.Seconds > secondsPerHour {
 		query.Step = time.Minute
 	}
 	parts, _, _ := r.fetchInParts(query.period(), func(part Period) ([]response, []string, error) {
@@ -50,21 +80,15 @@ func (r *Recorder) EstimateDraw(
 	for _, series := range mergeParts(parts, query.Step) {
 		rows = append(rows, series...)
 	}
-	if estimate := estimateFromRows(&sku.Policy, rows); period.contains(estimate.SoldOutAt) {
+	if estimate := estimateFromRows(schedule, rows); period.contains(estimate.SoldOutAt) {
 		return estimate
 	}
 	return DrawEstimate{}
 }
 
-// drawPeriod returns the seconds that overlap a draw.
-func drawPeriod(p *api.Policy) Period {
-	startMillis := int64(p.SaleStartsAt)
-	return Period{startMillis / 1000, (startMillis+999)/1000 + p.DrawSeconds}
-}
-
 // estimateFromRows estimates the missed demand of a draw from the rows of all sources, in any order.
-func estimateFromRows(p *api.Policy, rows []Row) DrawEstimate {
-	draw := drawPeriod(p)
+func estimateFromRows(schedule Draw, rows []Row) DrawEstimate {
+	draw := schedule.period()
 	var soldOutAt int64
 	for i := range rows {
 		if draw.contains(rows[i].SoldOutAt) {
@@ -79,8 +103,8 @@ func estimateFromRows(p *api.Policy, rows []Row) DrawEstimate {
 		reserved += reservedIn(rows, Period{firstMinute, draw.From}) // A row per minute can begin before the draw.
 	}
 	// Only the second of the sellout is known, so assume the middle of its part within the draw.
-	length := float64(p.DrawSeconds)
-	elapsed := time.Unix(soldOutAt, 0).Sub(p.SaleStartsAt.Time()).Seconds()
+	length := float64(schedule.Seconds)
+	elapsed := time.Unix(soldOutAt, 0).Sub(time.UnixMilli(schedule.StartMillis)).Seconds()
 	middle := (max(elapsed, 0) + min(elapsed+1, length)) / 2
 	demand := float64(reserved) / shareOfTurns(middle/length)
 	reservedLater := reservedIn(rows, Period{soldOutAt + 1, draw.To}) // These units were restocked or released.

@@ -6,8 +6,10 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"time"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/shard/shardrpc"
 )
@@ -29,7 +31,7 @@ func TestDrawEstimateMatchesTheCrowd(t *testing.T) {
 			rows[i] = Row{At: turns[i], Reserved: 1}
 		}
 		rows[units-1].SoldOutAt = turns[units-1]
-		got := estimateFromRows(&api.Policy{SaleStartsAt: start, DrawSeconds: 60}, rows).MissedUnits
+		got := estimateFromRows(Draw{start, 60}, rows).MissedUnits
 		if want := float64(buyers - units); math.Abs(float64(got)-want) > .15*want {
 			t.Errorf("the estimate for %d units is %d, want %v within 15%%", units, got, want)
 		}
@@ -53,9 +55,55 @@ func TestDrawEstimateWithOtherSales(t *testing.T) {
 		"no sellout":               {[]Row{{At: 650, Reserved: 10}}, 0},
 		"a sellout after the draw": {[]Row{{At: 660, Reserved: 10, SoldOutAt: 680}}, 0},
 	} {
-		if got := estimateFromRows(&api.Policy{SaleStartsAt: 620_000, DrawSeconds: 60}, c.rows); got.MissedUnits != c.want {
+		if got := estimateFromRows(Draw{620_000, 60}, c.rows); got.MissedUnits != c.want {
 			t.Errorf("the estimate with %s is %d, want %d", name, got.MissedUnits, c.want)
 		}
+	}
+}
+
+// TestEstimateSurvivesTheNextDraw sells out in a draw, schedules the next one, and lets the rows become daily totals.
+func TestEstimateSurvivesTheNextDraw(t *testing.T) {
+	for _, shards := range []int{1, 2} {
+		simtime.Test(t, func(t *testing.T) {
+			n := newSteppedNode(t)
+			n.cluster.ActiveShards = shards
+			n.cluster.AnchorShards = shards
+			time.Sleep(time.Hour)
+			start := time.Now()
+			policy := allocator.Policy{SaleStarts: allocator.Millis(start.UnixMilli()), DrawLength: 60_000}
+			n.cfg.ReadStock = func(_ context.Context, q shardrpc.StockRequest) ([]allocator.BucketReport, error) {
+				report := allocator.BucketReport{SKU: "hat", Shard: q.Shard, HasBucket: true, Policy: policy}
+				report.ActiveShards = shards
+				return []allocator.BucketReport{report}, nil
+			}
+			time.Sleep(30 * time.Second)
+			n.reserveLastUnits(10)
+			n.flush()
+
+			next := api.SKU{SKU: "hat", Policy: api.Policy{SaleStartsAt: api.TimeOf(start.Add(30 * day)), DrawSeconds: 10}}
+			period := Period{start.Unix() - week, start.Unix() + week}
+			for _, stage := range []string{"rows", "daily totals"} {
+				page, err := n.QuerySales(t.Context(), period, "", 9)
+				noError(t, err)
+				total := n.Total(t.Context(), &page.Sales[0], &next, period)
+				estimate := n.EstimateDraw(t.Context(), &next, period, SellOuts{total.SoldOutAt, total.Draw}, nil)
+				if estimate.MissedUnits != 580 {
+					t.Errorf("with %d shards, the estimate from %s is %d, want 580", shards, stage, estimate.MissedUnits)
+				}
+				time.Sleep(3 * day)
+				n.flush()
+				buildTotals(t, n.store, 10)
+			}
+		})
+	}
+}
+
+func TestMergedCopiesKeepTheDraw(t *testing.T) {
+	draw := Draw{620_000, 60}
+	moreComplete := []Row{{At: 650, Reserved: 10, SoldOutAt: 650}}
+	withDraw := []Row{{At: 650, Reserved: 9, SoldOutAt: 650, Draw: draw}}
+	if merged := mergeSource([][]Row{moreComplete, withDraw}); merged[0].Reserved != 10 || merged[0].Draw != draw {
+		t.Errorf("the merged rows are %+v, want 10 reserved units and the draw %v", merged, draw)
 	}
 }
 
@@ -74,5 +122,5 @@ func TestDrawEstimateSkipsUnreachableNodes(t *testing.T) {
 	nodes := map[shardrpc.NodeID]shardrpc.Node{"n1": forbiddenNode{t: t}}
 	r := NewRecorder(Config{Nodes: func() map[shardrpc.NodeID]shardrpc.Node { return nodes }})
 	sku := api.SKU{SKU: "shoe", Policy: api.Policy{SaleStartsAt: 620_000, DrawSeconds: 60}}
-	r.EstimateDraw(t.Context(), &sku, Period{0, 1000}, 650, []string{"n1"})
+	r.EstimateDraw(t.Context(), &sku, Period{0, 1000}, SellOuts{FirstAt: 650}, []string{"n1"})
 }

@@ -97,6 +97,7 @@ func keepSellOuts(merged []Row, copies [][]Row) {
 				last--
 			}
 			merged[last].SoldOutAt = earliest(merged[last].SoldOutAt, at)
+			merged[last].Draw = laterDraw(merged[last].Draw, rows[i].Draw)
 		}
 	}
 }

@@ -86,7 +86,8 @@ type Config struct {
 	DiskBytesForSales func() int64
 	// IsCatchingUp reports whether the local replica of a shard is known to lack many log entries.
 	IsCatchingUp func(allocator.ShardID) bool
-	// ReadStock reads from the leader of a shard. Without it, sellouts are recorded only with one active shard.
+	// ReadStock reads from the leader of a shard. Without it, sellouts are recorded only with one active shard, and
+	// without their draws.
 	ReadStock func(context.Context, shardrpc.StockRequest) ([]allocator.BucketReport, error)
 	// LogTime returns the current time of the shards, which can lag behind the clock. The default is time.Now.
 	LogTime func() time.Time
@@ -377,9 +378,10 @@ func (r *Recorder) countShardEvents() {
 						startRow(rowKey{Key{string(m.SKU), source}, at})
 					}
 					sum.addUnitChange(&m)
-					if emptied := m.Marks&allocator.MarkEmptied != 0; emptied && hasOneShard {
-						sum.SoldOutAt = earliest(sum.SoldOutAt, int64(m.At/1000))
-					} else if emptied {
+					if m.Marks&allocator.MarkEmptied != 0 {
+						if hasOneShard {
+							sum.SoldOutAt = earliest(sum.SoldOutAt, int64(m.At/1000))
+						}
 						r.noteSellOutCandidate(last, m.At)
 					}
 					progress.noteUnitChange(int64(m.At / 1000))

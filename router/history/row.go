@@ -42,6 +42,9 @@ type Row struct {
 	PolicyDelta     int64 `json:"p,omitempty"`
 	// OtherMissedDemand is the missed demand that Responses does not count for this SKU. See MissedDemand.
 	OtherMissedDemand int64 `json:"m,omitempty"`
+	// Draw is the last draw in which the SKU sold out, or zero. It is set only together with SoldOutAt. Earlier releases
+	// of formats 9 and 10 drop it from their copies.
+	Draw Draw `json:"d,omitzero"`
 }
 
 // MissedDemand returns how often the SKU had too few units for a line of a reservation request or for a purchase token.
@@ -190,6 +193,7 @@ func (r *Row) add(o *Row) {
 	r.WaitlistSetAsideDelta += o.WaitlistSetAsideDelta
 	r.Replenished += o.Replenished
 	r.SoldOutAt = earliest(r.SoldOutAt, o.SoldOutAt)
+	r.Draw = laterDraw(r.Draw, o.Draw)
 	r.CheckedReserved += o.CheckedReserved
 	r.PolicyDelta += o.PolicyDelta
 	r.OtherMissedDemand += o.OtherMissedDemand

@@ -37,6 +37,10 @@ func appendRows(b []byte, rows []Row) []byte {
 		b = appendField(b, `"k":`, r.CheckedReserved)
 		b = appendField(b, `"p":`, r.PolicyDelta)
 		b = appendField(b, `"m":`, r.OtherMissedDemand)
+		if r.Draw != (Draw{}) {
+			b = appendField(append(b, `,"d":{`...), `"t":`, r.Draw.StartMillis)
+			b = append(appendField(b, `"s":`, r.Draw.Seconds), '}')
+		}
 		b = append(b, '}')
 	}
 	return append(b, ']')

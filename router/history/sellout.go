@@ -11,7 +11,8 @@ import (
 )
 
 // With several active shards, a reservation that empties one shard is a sellout only if the other shards have no units
-// either. This file checks that after each poll of the events.
+// either. This file checks that after each poll of the events. It also reads the draw of each sellout, which the events
+// do not contain.
 
 const (
 	// maxSellOutCandidateAge is how long the current stock can confirm a sellout. It spans a failover and
@@ -79,9 +80,13 @@ func (r *Recorder) confirmSellOuts() {
 	}
 	var emptyAtAnchor []allocator.SKU
 	for sku, anchorOnly := range r.readCuts(ctx, byShard) {
-		if anchorOnly.Available() > 0 {
+		switch {
+		case cluster.ActiveShards == 1: // The sellout is recorded already, and only its draw is missing.
+			r.recordSellOut(r.sellOutCandidates[string(sku)], &anchorOnly[0])
 			delete(r.sellOutCandidates, string(sku))
-		} else {
+		case anchorOnly.Available() > 0:
+			delete(r.sellOutCandidates, string(sku))
+		default:
 			emptyAtAnchor = append(emptyAtAnchor, sku)
 		}
 	}
@@ -102,9 +107,19 @@ func (r *Recorder) decideSellOut(sku string, cut allocator.Cut, anchor *allocato
 	candidate := r.sellOutCandidates[sku]
 	delete(r.sellOutCandidates, sku)
 	if !hasUnits && anchor.HasBucket && candidate.emptiedAt > anchor.EmptiedByRemovalAt {
-		getOrCreateRow(r.unsavedUnitRows, candidate.row).add(&Row{SoldOutAt: int64(candidate.emptiedAt / 1000)})
-		r.hasUnsavedProgress = true
+		r.recordSellOut(candidate, anchor)
 	}
+}
+
+// recordSellOut adds a sellout to its row, with the draw of the anchor's policy if the sellout belongs to that draw.
+func (r *Recorder) recordSellOut(candidate sellOutCandidate, anchor *allocator.BucketReport) {
+	sellOut := Row{SoldOutAt: int64(candidate.emptiedAt / 1000)}
+	draw := Draw{StartMillis: int64(anchor.Policy.SaleStarts), Seconds: int64(anchor.Policy.DrawLength / 1000)}
+	if draw.period().contains(sellOut.SoldOutAt) {
+		sellOut.Draw = draw
+	}
+	getOrCreateRow(r.unsavedUnitRows, candidate.row).add(&sellOut)
+	r.hasUnsavedProgress = true
 }
 
 // readCuts reads the given SKUs from each shard, in parallel. A cut omits the shards that did not respond.

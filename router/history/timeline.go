@@ -23,6 +23,7 @@ const (
 type Timeline struct {
 	Rows      []api.HistoryRow
 	SoldOutAt int64 // The Unix time of the first sellout, or 0.
+	Draw      Draw  // See Row.Draw.
 	Completeness
 
 	bySource map[string][]Row
@@ -43,13 +44,14 @@ func (r *Recorder) QueryTimeline(
 	for _, rows := range timeline.bySource {
 		for i := range rows {
 			timeline.SoldOutAt = earliest(timeline.SoldOutAt, rows[i].SoldOutAt)
+			timeline.Draw = laterDraw(timeline.Draw, rows[i].Draw)
 		}
 	}
 	return timeline, nil
 }
 
-// readTimeline is like QueryTimeline, but does not set SoldOutAt. If needsRewind returns true for the rows, a second query
-// reads all later changes, to derive the SKU's state at the end of the range.
+// readTimeline is like QueryTimeline, but does not set SoldOutAt and Draw. If needsRewind returns true for the rows, a
+// second query reads all later changes, to derive the SKU's state at the end of the range.
 func (r *Recorder) readTimeline(
 	ctx context.Context, query RowQuery, now api.SKU,
 	needsRewind func(*api.SKU, map[string][]Row) bool, claimMemory func(totalBytes int64) error,

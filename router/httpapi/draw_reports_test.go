@@ -73,15 +73,27 @@ func TestConsoleListsDrawsSoonAfterAnOutage(t *testing.T) {
 }
 
 func TestReportsEstimateTheMissedDemandOfADraw(t *testing.T) {
+	t.Run("stored with the sellout", func(t *testing.T) { checkDrawEstimates(t, true) })
+	t.Run("only in the current policy", func(t *testing.T) { checkDrawEstimates(t, false) })
+}
+
+// checkDrawEstimates reads all reports of a draw that sold out. If the draw is stored, the SKU already has its next one.
+func checkDrawEstimates(t *testing.T, isStored bool) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		start := time.Now().Truncate(time.Hour).Add(-20*time.Minute + 15*time.Second)
-		h.createMinuteDraw("shoe", start)
 		soldOutAt := start.Unix() + 30
+		var draw history.Draw
+		if isStored {
+			draw = history.Draw{StartMillis: start.UnixMilli(), Seconds: 60}
+			h.createMinuteDraw("shoe", start.Add(24*time.Hour))
+		} else {
+			h.createMinuteDraw("shoe", start)
+		}
 		h.loadSalesHistory([]history.Series{{
 			Key: history.Key{SKU: "shoe", Source: "0"},
 			Rows: []history.Row{
-				{At: soldOutAt, Reserved: 10, CheckedReserved: 10, SoldOutAt: soldOutAt},
+				{At: soldOutAt, Reserved: 10, CheckedReserved: 10, SoldOutAt: soldOutAt, Draw: draw},
 				{At: soldOutAt + 300, Reserved: 90, CheckedReserved: 90, SoldOutAt: soldOutAt + 300},
 			},
 		}}, 0)

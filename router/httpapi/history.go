@@ -115,7 +115,8 @@ func getSalesHistory(c *call) error {
 		Silent:      append([]string{}, timeline.Unreachable...),
 		Gaps:        toAPIPeriods(timeline.Gaps),
 	}
-	estimate := c.History.EstimateDraw(c.ctx, &current, timeRange, timeline.SoldOutAt, timeline.Unreachable)
+	sellOuts := history.SellOuts{FirstAt: timeline.SoldOutAt, LastDraw: timeline.Draw}
+	estimate := c.History.EstimateDraw(c.ctx, &current, timeRange, sellOuts, timeline.Unreachable)
 	h.EstimatedMissedDemand = estimate.MissedUnits
 	h.Data, h.StockChanges = history.SumByInterval(timeline.Rows, step)
 	if isDeleted {

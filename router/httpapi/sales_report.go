@@ -109,8 +109,11 @@ func (c *call) summarizeSales(sale *history.SKUSales, current *api.SKU, within h
 		s.Name = api.NameIn(current.Metadata)
 		s.Available = &current.Available
 		s.Tracked = current.Tracked
-		s.EstimatedMissedDemand = c.History.EstimateDraw(c.ctx, current, within, total.SoldOutAt, unreachable).MissedUnits
+	} else {
+		current = &api.SKU{SKU: sale.SKU}
 	}
+	sellOuts := history.SellOuts{FirstAt: total.SoldOutAt, LastDraw: total.Draw}
+	s.EstimatedMissedDemand = c.History.EstimateDraw(c.ctx, current, within, sellOuts, unreachable).MissedUnits
 	return s
 }
 

@@ -564,8 +564,8 @@ export interface History {
   /** The length of each interval, in seconds. */
   step_seconds: number
   /**
-   * An estimate of the units that buyers with a turn after the sellout missed. Present only if the draw in the SKU's
-   * current policy sold out in the period.
+   * An estimate of the units that buyers with a turn after the sellout missed. Present only if the SKU sold out during
+   * a draw in the period.
    */
   estimated_missed_demand?: number
   /**
@@ -1228,8 +1228,8 @@ export interface SKUSale {
    */
   missed_demand?: number
   /**
-   * An estimate of the units that buyers with a turn after the sellout missed. Present only if the draw in the SKU's
-   * current policy sold out in the period.
+   * An estimate of the units that buyers with a turn after the sellout missed. Present only if the SKU sold out during
+   * a draw in the period.
    */
   estimated_missed_demand?: number
   /**

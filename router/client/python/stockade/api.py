@@ -604,8 +604,8 @@ class History(TypedDict):
     step_seconds: int
     """The length of each interval, in seconds."""
     estimated_missed_demand: NotRequired[int]
-    """An estimate of the units that buyers with a turn after the sellout missed. Present only if the draw in the SKU's
-    current policy sold out in the period.
+    """An estimate of the units that buyers with a turn after the sellout missed. Present only if the SKU sold out
+    during a draw in the period.
     """
     sold_out_at: NotRequired[str]
     """The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not
@@ -1168,8 +1168,8 @@ class SKUSale(TypedDict):
     cart for only one of its SKUs, and counts no tokens.
     """
     estimated_missed_demand: NotRequired[int]
-    """An estimate of the units that buyers with a turn after the sellout missed. Present only if the draw in the SKU's
-    current policy sold out in the period.
+    """An estimate of the units that buyers with a turn after the sellout missed. Present only if the SKU sold out
+    during a draw in the period.
     """
     sold_out_at: NotRequired[str]
     """The first time in the period at which a reservation took the SKU's last available unit. Absent if the SKU did not
