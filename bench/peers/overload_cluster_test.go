@@ -29,6 +29,7 @@ const (
 // limit, and HAProxy has none.
 type dropCluster struct {
 	limitedCluster
+	program     string   // The binary of the servers, the commands and the crowd with its Go clients.
 	victim      int      // The index of the node that is killed during the peak, or noVictim.
 	target      string   // The address of HAProxy or the router, if there is one.
 	credentials []string // The flags with which commands authenticate.
@@ -37,11 +38,12 @@ type dropCluster struct {
 func (c *dropCluster) start(ctx context.Context, binary build, setup dropSetup) {
 	certs := c.benchmark.certs
 	c.Servers.certs = certs
+	c.program = binary.program
 	c.withGossip = true
 	if setup == behindRouter {
 		c.routers = 1
 	}
-	c.must(c.startNodes(ctx, binary.program, 3))
+	c.must(c.startNodes(ctx, c.program, 3))
 	c.createGroups(c.processes)
 	c.setQuota(overloadQuota, cpuPeriod)
 
@@ -82,9 +84,9 @@ func chooseVictim(setup dropSetup, leader int) int {
 	return 1
 }
 
-// command runs a command of this source tree's build against the first node, and returns its output.
+// command runs a command of the cluster's build against the first node, and returns its output.
 func (c *dropCluster) command(ctx context.Context, args ...string) ([]byte, error) {
-	cmd := exec.CommandContext(ctx, c.builds[0].program, slices.Concat(args, c.credentials, []string{"--ops-url", c.StockadeAdminURLs[0]})...)
+	cmd := exec.CommandContext(ctx, c.program, slices.Concat(args, c.credentials, []string{"--ops-url", c.StockadeAdminURLs[0]})...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

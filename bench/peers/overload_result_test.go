@@ -23,8 +23,9 @@ type crowdResult struct {
 		NormalLatency     float64  `json:"normal_latency_ms"`
 		RecoverySeconds   *float64 `json:"recovery_seconds"`
 		ShopperSeconds    []struct {
-			At  int     `json:"at_seconds"`
-			P50 float64 `json:"p50_ms"`
+			At     int `json:"at_seconds"`
+			Errors int
+			P50    float64 `json:"p50_ms"`
 		} `json:"shopper_seconds"`
 		Groups []callGroup
 	}
@@ -44,11 +45,12 @@ type dropResult struct {
 	crowdResult
 	capacity float64
 
-	elections, activeShardElections       float64
-	overloadedResponses, failedHandshakes float64
-	exitedProcesses, failedProbes         int
-	slowestProbe                          time.Duration
-	stopSales, resumeSales                commandResult
+	elections, activeShardElections      float64
+	overloadedResponses, overloadedItems float64
+	failedHandshakes                     float64
+	exitedProcesses, failedProbes        int
+	slowestProbe                         time.Duration
+	stopSales, resumeSales               commandResult
 }
 
 // commandResult describes a command that ran during the peak.
@@ -92,7 +94,7 @@ func (r *dropResult) printSummary() {
 		recovery = fmt.Sprintf("%.0f s", *c.RecoverySeconds)
 	}
 	row("recovery", "%s (to a median of %.0f ms)", recovery, c.NormalLatency)
-	row("overloaded responses", "%.0f", r.overloadedResponses)
+	row("overloaded responses", "%.0f to requests, and %.0f to items of batches", r.overloadedResponses, r.overloadedItems)
 	row("TLS handshakes", "%d by the crowd, and %.0f abandoned or rejected at the servers", c.Handshakes, r.failedHandshakes)
 	row("slowest /livez probe", "%.2f s, %d failed", r.slowestProbe.Seconds(), r.failedProbes)
 	verdict := "kept up"
@@ -133,11 +135,14 @@ func (r *dropResult) printSeconds() {
 		useful = append(useful, w.Outcomes["accepted"]+w.Outcomes["sold_out"]+w.Outcomes["rejected"])
 	}
 	var latencies []float64
+	var failures []int
 	for _, second := range r.Crowd.ShopperSeconds {
 		if second.At >= 0 {
 			latencies = append(latencies, second.P50)
+			failures = append(failures, second.Errors)
 		}
 	}
 	fmt.Printf("\nuseful responses in each second: %v\n", useful)
-	fmt.Printf("median latency of the connected application in each second, ms: %.0f\n\n", latencies)
+	fmt.Printf("median latency of the connected application in each second, ms: %.0f\n", latencies)
+	fmt.Printf("failed calls of the connected application in each second: %v\n\n", failures)
 }

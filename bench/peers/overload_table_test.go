@@ -18,8 +18,8 @@ type dropRow struct {
 type dropRounds []*dropResult
 
 var dropHeadings = []string{
-	"Setup", "Crowd", "Load", "Useful responses ÷ capacity", "In the first 5 s", "Reservations decided",
-	"Shoppers' confirmations, p95", "Winners' confirmations, p95", "Elections", "`stop-sales`", "Recovery",
+	"Setup", "Crowd", "Sale", "Useful responses ÷ capacity", "In the first 5 s", "Turns or tokens served, p95", "Reservations decided",
+	"Shoppers' failed confirmations, p95", "Winners' failed confirmations, p95", "Elections", "`stop-sales`", "Recovery",
 }
 
 var setupLabels = map[dropSetup]string{
@@ -29,6 +29,8 @@ var setupLabels = map[dropSetup]string{
 	leaderKilled:   "Leader killed",
 	followerKilled: "Follower killed",
 }
+
+var saleLabels = map[dropSale]string{withDraw: "Draw", withTokens: "Tokens"}
 
 func (c dropCrowd) label() string {
 	if c == goClients {
@@ -56,19 +58,20 @@ func (t dropTable) print(builds []build) {
 	fmt.Print("\n† The load generator did not keep up in at least one round.\n\n")
 }
 
-// cells returns a cell for each of dropHeadings. The ratios are medians, and the percentages count the calls of all
-// rounds. The other figures are those of the worst round.
+// cells returns a cell for each of dropHeadings. The ratios are medians, and the percentages and counts cover the
+// calls of all rounds. The other figures are those of the worst round.
 func (runs dropRounds) cells(row dropRow) []string {
-	load := fmt.Sprintf("%v×", row.loadFactor)
+	crowd := row.crowd.label()
 	if slices.ContainsFunc(runs, func(r *dropResult) bool { return r.Driver.Limit != "" }) {
-		load += " †"
+		crowd += " †"
 	}
 	return []string{
 		row.label + setupLabels[row.setup],
-		row.crowd.label(),
-		load,
+		crowd,
+		saleLabels[row.sale],
 		formatRatios(runs.column(func(r *dropResult) float64 { return r.Crowd.UsefulRate / r.capacity })),
 		formatRatios(runs.column(func(r *dropResult) float64 { return r.Crowd.OpeningUsefulRate / r.capacity })),
+		runs.usefulShare(row.sale.operation()) + ", " + runs.worstP95(row.sale.operation()),
 		runs.usefulShare("reserve"),
 		runs.describeConfirmations("shopper_confirm"),
 		runs.describeConfirmations("confirm"),
@@ -85,14 +88,20 @@ func (runs dropRounds) column(figure func(*dropResult) float64) (values samples)
 	return values
 }
 
-// usefulShare describes how many calls of an operation got a useful response. It rounds down, so that no failure is hidden.
-func (runs dropRounds) usefulShare(operation string) string {
-	var useful, calls int
+// count returns how many calls of an operation got a useful response, and how many were due. Calls that were never sent
+// are among the latter.
+func (runs dropRounds) count(operation string) (useful, calls int) {
 	for _, r := range runs {
 		g := r.group(operation)
 		useful += g.Useful
 		calls += g.Calls
 	}
+	return useful, calls
+}
+
+// usefulShare describes how many calls of an operation got a useful response. It rounds down, so that no failure is hidden.
+func (runs dropRounds) usefulShare(operation string) string {
+	useful, calls := runs.count(operation)
 	switch {
 	case calls == 0:
 		return "No calls"
@@ -103,9 +112,15 @@ func (runs dropRounds) usefulShare(operation string) string {
 	return fmt.Sprintf("%.1f%%", float64(perMille)/10)
 }
 
+// describeConfirmations counts every confirmation that did not succeed as failed, including one with an unknown outcome.
 func (runs dropRounds) describeConfirmations(operation string) string {
+	useful, calls := runs.count(operation)
+	return fmt.Sprintf("%d of %d, %s", calls-useful, calls, runs.worstP95(operation))
+}
+
+func (runs dropRounds) worstP95(operation string) string {
 	p95 := runs.column(func(r *dropResult) float64 { return r.group(operation).P95 / 1000 })
-	return fmt.Sprintf("%s, %.1f s", runs.usefulShare(operation), slices.Max(p95))
+	return fmt.Sprintf("%.1f s", slices.Max(p95))
 }
 
 func (runs dropRounds) worstStopSales() (worst commandResult) {

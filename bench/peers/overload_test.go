@@ -18,8 +18,9 @@ var (
 )
 
 const (
-	// A node is killed killDelay into the peak, while winners are paying.
-	killDelay = 5 * time.Second
+	// loadFactor is the crowd's rate as a multiple of the capacity. A higher load would not reach the cluster. All
+	// workers are already busy, and the generator cannot drive the Go clients much faster.
+	loadFactor = 3
 	// Sales are stopped stopSalesLead before the end of the peak.
 	stopSalesLead = 5 * time.Second
 )
@@ -71,28 +72,53 @@ func (c dropCrowd) flags() []string {
 	return []string{"--connections", strconv.Itoa(c.workers())}
 }
 
+// dropSale is the way in which a sale admits its buyers. Its value is the name of a subtest.
+type dropSale string
+
+const (
+	withDraw   dropSale = "draw"
+	withTokens dropSale = "tokens" // The sale opens for everyone at once, and a waiting room requests purchase tokens.
+)
+
+// flags returns the flags of stockade bench crowd that select the sale. A draw lasts for the whole peak, as in the
+// rehearsal of docs/guides/flash-sale.md.
+func (s dropSale) flags() []string {
+	if s == withDraw {
+		return []string{"--draw", peakDuration.String()}
+	}
+	return nil
+}
+
+// operation returns the name of the calls that admit one buyer each.
+func (s dropSale) operation() string {
+	if s == withDraw {
+		return "turn"
+	}
+	return "token"
+}
+
 // dropCase is one case of the overload benchmark.
 type dropCase struct {
-	setup      dropSetup
-	crowd      dropCrowd
-	loadFactor float64
+	setup dropSetup
+	crowd dropCrowd
+	sale  dropSale
 }
 
 func (d dropCase) String() string {
-	return fmt.Sprintf("%s/%s/%vx", d.setup, d.crowd, d.loadFactor)
+	return fmt.Sprintf("%s/%s/%s", d.setup, d.crowd, d.sale)
 }
 
-// dropCases has only one load, because a higher one would not reach the cluster. All workers are already busy, and the
-// generator cannot drive the Go clients much faster.
 var dropCases = []dropCase{
-	{directToNodes, goClients, 3},
-	{behindHAProxy, goClients, 3},
-	{behindRouter, scaledWorkers, 3},
-	{leaderKilled, goClients, 3},
-	{followerKilled, goClients, 3},
-	{leaderKilled, scaledWorkers, 3},
-	{followerKilled, scaledWorkers, 3},
-	{behindRouter, extremeWorkers, 3},
+	{directToNodes, goClients, withDraw},
+	{behindHAProxy, goClients, withDraw},
+	{directToNodes, goClients, withTokens},
+	{behindHAProxy, goClients, withTokens},
+	{leaderKilled, goClients, withDraw},
+	{followerKilled, goClients, withDraw},
+	{behindRouter, scaledWorkers, withDraw},
+	{leaderKilled, scaledWorkers, withDraw},
+	{followerKilled, scaledWorkers, withDraw},
+	{behindRouter, extremeWorkers, withDraw},
 }
 
 // measureOverload runs stockade bench crowd above the capacity of a cluster. It prints each run when it ends, and then
@@ -130,6 +156,7 @@ func (b *benchmark) measureDrop(ctx context.Context, binary build, d dropCase) *
 	elections := c.watchSeries("stockade_shard_elections_won_total", "")
 	activeShardElections := c.watchSeries("stockade_shard_elections_won_total", `shard="0"`)
 	overloaded := c.watchSeries("stockade_http_requests_total", `code="overloaded"`)
+	overloadedItems := c.watchSeries("stockade_http_batch_items_total", `code="overloaded"`)
 	failedHandshakes := c.watchSeries("stockade_tls_refused_total", "")
 
 	c.runDrop(ctx, d, r)
@@ -138,6 +165,7 @@ func (b *benchmark) measureDrop(ctx context.Context, binary build, d dropCase) *
 	r.elections = elections()
 	r.activeShardElections = activeShardElections()
 	r.overloadedResponses = overloaded()
+	r.overloadedItems = overloadedItems()
 	r.failedHandshakes = failedHandshakes()
 	for i, p := range c.processes {
 		if p.hasExited() && i != c.victim {
@@ -164,9 +192,9 @@ func (c *dropCluster) runDrop(ctx context.Context, d dropCase, r *dropResult) {
 			c.Error(err)
 		}
 	})
-	flags := []string{"--rate", fmt.Sprint(d.loadFactor * r.capacity), "--duration", peakDuration.String(), "--warmup", "3s"}
+	flags := []string{"--rate", fmt.Sprint(loadFactor * r.capacity), "--duration", peakDuration.String(), "--warmup", "3s"}
 	flags = append(flags, "--capacity-duration", "0") // That load would add to the counters and the probes.
-	r.crowdResult = c.runCrowd(ctx, append(flags, d.crowd.flags()...)...)
+	r.crowdResult = c.runCrowd(ctx, slices.Concat(flags, d.crowd.flags(), d.sale.flags())...)
 }
 
 // intervene kills a node if the case requires it, and stops and resumes sales near the end of the peak.
@@ -175,7 +203,7 @@ func (c *dropCluster) intervene(ctx context.Context, r *dropResult) error {
 	if err != nil {
 		return err
 	}
-	killAt := peakStart.Add(min(killDelay, peakDuration/3))
+	killAt := peakStart.Add(peakDuration / 2) // Around the middle of a draw, the units sell out and winners are paying.
 	if c.victim != noVictim && sleep(ctx, time.Until(killAt)) {
 		if err := c.processes[c.victim].cmd.Process.Kill(); err != nil {
 			return err
