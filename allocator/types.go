@@ -195,8 +195,8 @@ type Reservation struct {
 	// reservations. See also PreorderReadyToShipAt.
 	PreorderFilledAt Millis `json:"Ready"`
 
-	// WaitlistPosition is the reservation's position on the SKU's waitlist, starting at 1. The home shard does not
-	// know it, so the router fills it in.
+	// WaitlistPosition is the reservation's position on the SKU's waitlist, starting at 1. Only the SKU's anchor
+	// shard knows it, so the router fills it in for the entries of other shards.
 	WaitlistPosition int `json:"Place"`
 
 	// CurrentStatus is set only in the replay of a Reserve, where Status is the status from the original result.

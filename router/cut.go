@@ -88,6 +88,9 @@ func (r *core) requireAllShards(cut shardrpc.SKUReadResult) error {
 	if len(cut.MissingShards) == 0 {
 		return nil
 	}
+	if cut.IsOverloaded {
+		return shardUnavailable(cut.MissingShards[0], shardrpc.ReasonOverloaded, time.Time{})
+	}
 	return r.outageError(cut.MissingShards[0])
 }
 

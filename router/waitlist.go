@@ -53,10 +53,10 @@ const (
 	waitlistPositionRetryInterval = 10 * time.Millisecond
 )
 
-// fillWaitlistPosition sets the position of a reservation that is on a waitlist. The position stays 0 if it cannot
-// be read.
+// fillWaitlistPosition sets the position of a reservation that is on a waitlist, unless its home shard has reported the
+// position. The position stays 0 if it cannot be read.
 func (r *core) fillWaitlistPosition(ctx context.Context, res *allocator.Reservation) {
-	if cmp.Or(res.CurrentStatus, res.Status) != allocator.StatusWaiting {
+	if cmp.Or(res.CurrentStatus, res.Status) != allocator.StatusWaiting || res.WaitlistPosition > 0 {
 		return
 	}
 	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassRead)

@@ -149,6 +149,10 @@ func (p principal) authorizeSKU(sku string) error {
 	if p.token == nil || p.token.AllowsSKU(sku) {
 		return nil
 	}
+	return p.outsidePrefixError()
+}
+
+func (p principal) outsidePrefixError() error {
 	return forbiddenError("token " + p.token.Name + " is restricted to SKUs with the prefix " + p.token.SKUPrefix)
 }
 
@@ -249,50 +253,57 @@ func (p principal) authorizeReservationLines(lines []allocator.Line) error {
 	return nil
 }
 
-// authorizeAction checks that the token covers the SKUs of the action's reservation, any SKUs that a change or an
-// exchange adds, and any SKUs that a return restocks. It blocks while it reads the reservation from its shard.
-//
-// A sale from before format 4 leaves no record once it is purged. For a return of such a sale, authorizeAction
-// checks the lines of the request instead.
+// authorizeAction is rejectUnauthorizedActions for a single action, and returns the rejection.
 func (c *call) authorizeAction(a *api.Action) error {
 	if err := c.authorizeRestockSKUs(a.Lines); err != nil {
 		return err
 	}
-	r, err := c.Router.ReadBeforeAction(c.ctx, a.ID)
-	rejection, _ := errors.AsType[*router.Rejection](err)
-	switch {
-	case err == nil:
-		if err := c.authorizeReservation(&r); err != nil {
-			return err
-		}
-		if (a.Op == api.ActionChange || a.Op == api.ActionExchange) && len(a.Lines) > 0 {
-			return c.authorizeLines("", a.Lines)
-		}
-		return nil
-	case rejection != nil && rejection.Code == allocator.CodeReservationNotFound && a.Op == api.ActionReturn && len(a.Lines) > 0:
-		return c.authorizeLines("", a.Lines)
-	}
-	return err
+	return c.authorizeCheckedAction(a, c.Router.CheckSKUPrefix(c.ctx, c.token.SKUPrefix, []string{a.ID})[0])
 }
 
-// maxParallelReservationReads is the number of a batch's reservations that are read concurrently to authorize the
-// batch.
-const maxParallelReservationReads = 32
-
-// rejectUnauthorizedActions marks each action that the token does not permit as a rejected item of the batch.
+// rejectUnauthorizedActions marks each action that the token does not permit as a rejected item of the batch. The token
+// must cover the SKUs of the action's reservation, any SKUs that a change or an exchange adds, and any SKUs that a return
+// restocks. It blocks while the shards check the reservations.
 func (c *call) rejectUnauthorizedActions(items []api.Action) {
-	denials := make([]error, len(items))
-	_ = router.InParallel(maxParallelReservationReads, len(items), func(i int) error {
-		if c.decoder.BatchItemErrors[i] == nil {
-			denials[i] = c.authorizeAction(&items[i])
+	rejections := c.decoder.BatchItemErrors
+	ids := make([]string, 0, len(items))
+	for i := range items {
+		if rejections[i] != nil {
+			continue
 		}
-		return nil
-	})
-	for i, err := range denials {
-		if err != nil {
-			c.decoder.BatchItemErrors[i] = err
+		if err := c.authorizeRestockSKUs(items[i].Lines); err != nil {
+			rejections[i] = err
+			continue
 		}
+		ids = append(ids, items[i].ID)
 	}
+	results := c.Router.CheckSKUPrefix(c.ctx, c.token.SKUPrefix, ids)
+	for i := range items {
+		if rejections[i] != nil {
+			continue
+		}
+		if err := c.authorizeCheckedAction(&items[i], results[0]); err != nil {
+			rejections[i] = err
+		}
+		results = results[1:]
+	}
+}
+
+// authorizeCheckedAction decides on an action, given the result of Router.CheckSKUPrefix for its reservation.
+//
+// A sale from before format 4 leaves no record once it is purged. For a return of such a sale, only the lines of the
+// request are checked.
+func (p principal) authorizeCheckedAction(a *api.Action, result error) error {
+	rejection, _ := errors.AsType[*router.Rejection](result)
+	switch {
+	case result == nil && (a.Op == api.ActionChange || a.Op == api.ActionExchange) && len(a.Lines) > 0:
+		return p.authorizeLines("", a.Lines)
+	case rejection != nil && rejection.Code == allocator.CodeReservationNotFound && a.Op == api.ActionReturn && len(a.Lines) > 0:
+		return p.authorizeLines("", a.Lines)
+	case errors.Is(result, router.ErrOutsidePrefix):
+		return p.outsidePrefixError()
+	}
+	return result
 }
 
 // isRestrictedToPrefix reports whether the token is valid only for SKUs with a certain prefix.

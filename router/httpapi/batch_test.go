@@ -82,7 +82,33 @@ func TestBatchEndsWhenClientDisconnects(t *testing.T) {
 	}
 }
 
-// TestSlowAuthorizationFailsNoNeighbor uses a token with a SKU prefix, for which each reservation must be read first.
+// TestPrefixCheckSendsOneRequestPerShard also checks that each item gets the verdict of its own reservation.
+func TestPrefixCheckSendsOneRequestPerShard(t *testing.T) {
+	h, headers := newHarnessWithTokens(t)
+	ids := []string{"malformed", unknownReservationID}
+	want := []int{http.StatusNotFound, http.StatusNotFound}
+	for i := range 30 {
+		body, status := reserveOneDemo, http.StatusOK
+		if i%7 == 0 {
+			body, status = `{"lines":[{"sku":"demo","quantity":1},{"sku":"mug","quantity":1}]}`, http.StatusForbidden
+		}
+		key := fmt.Sprint("Idempotency-Key: order-", i)
+		ids = append(ids, h.do("POST", "/v1/reservations", body, headers["boss"], key).wantReservation(http.StatusCreated).ID)
+		want = append(want, status)
+	}
+	var got api.BatchAnswer
+	h.do("POST", "/v1/actions/batch", confirmBatchOf(ids...), headers["own"]).wantStatus(http.StatusOK).decode(&got)
+	for i, status := range want {
+		if got.Results[i].Status != status {
+			t.Errorf("item %d has the status %d, want %d", i, got.Results[i].Status, status)
+		}
+	}
+	if h.shards.PrefixChecks != shardCount {
+		t.Errorf("the batch caused %d checks, want one for each of the %d shards", h.shards.PrefixChecks, shardCount)
+	}
+}
+
+// TestSlowAuthorizationFailsNoNeighbor uses a token with a SKU prefix, for which each reservation must be checked first.
 // A shard without a leader must not use up the time of the actions for other shards.
 func TestSlowAuthorizationFailsNoNeighbor(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {

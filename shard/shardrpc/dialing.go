@@ -7,7 +7,7 @@ import (
 )
 
 // This file detects that a process cannot open connections to a node that is running. Proposals still work in that state,
-// because they use a connection that is already open, or that the node has opened. Statuses and most reads fail.
+// because they use a connection that is already open, or that the node has opened. Statuses and reads over HTTP fail.
 
 // undialableAfter is how long a failed dial must remain without a success. Nodes request a status about that often, so
 // a single failure does not count.

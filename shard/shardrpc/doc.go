@@ -7,7 +7,7 @@
 // The layers, from the bottom up:
 //   - contract.go defines Node and its requests, whose JSON tags are the wire format. limits.go has their limits.
 //   - client.go implements Node for a node in another process. Frequent requests use package peernet
-//     (remote_proposal.go, stockread.go). The others use package peerhttp (server.go).
+//     (remote_proposal.go, stockread.go, short_reads.go). The others use package peerhttp (server.go).
 //   - directory.go and clock.go track the leader of each shard and the log time.
 //   - leader_queue.go holds the requests that wait for a leader, and succession.go takes requests away from a frozen one.
 //   - dispatch.go sends a command to its leader, and retries until the deadline. reads.go and stockread.go do

@@ -3,6 +3,7 @@ package shardrpc
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -21,6 +22,7 @@ type fakeNode struct {
 	tryStock    func(StockRequest) (StockResponse, bool)
 	reservation func(ReservationRequest) (ReservationResponse, error)
 	skus        func(ListSKUsRequest) (ListSKUsResponse, error)
+	prefix      func(context.Context, PrefixRequest) (PrefixResponse, error)
 	statusErr   error
 	onStatus    func() // called by Status, if set
 	events      func(EventsRequest, func([]byte) error) (EventsResponse, error)
@@ -65,6 +67,13 @@ func (n *fakeNode) ReadReservation(_ context.Context, r ReservationRequest) (Res
 		return n.reservation(r)
 	}
 	return ReservationResponse{}, nil
+}
+
+func (n *fakeNode) CheckPrefix(ctx context.Context, r PrefixRequest) (PrefixResponse, error) {
+	if n.prefix != nil {
+		return n.prefix(ctx, r)
+	}
+	return PrefixResponse{Verdicts: slices.Repeat([]PrefixVerdict{PrefixMatches}, len(r.Seqs))}, nil
 }
 
 func (n *fakeNode) ListSKUs(_ context.Context, r ListSKUsRequest) (ListSKUsResponse, error) {

@@ -112,3 +112,30 @@ func extraSKUReports(
 	requests.Wait()
 	return reports, errors.Join(errs...)
 }
+
+// maxParallelPrefixReads limits the concurrent reads of one call of checkPrefixWithReads.
+const maxParallelPrefixReads = 256
+
+// checkPrefixWithReads serves a PrefixRequest for a node that does not announce short reads. Such a node does not know
+// the request, so each reservation is read linearizably.
+func checkPrefixWithReads(ctx context.Context, node Node, r PrefixRequest) (PrefixResponse, error) {
+	verdicts := make([]PrefixVerdict, 0, len(r.Seqs))
+	for seqs := range slices.Chunk(r.Seqs, maxParallelPrefixReads) {
+		responses := make([]ReservationResponse, len(seqs))
+		errs := make([]error, len(seqs))
+		var reads sync.WaitGroup
+		for i, seq := range seqs {
+			request := ReservationRequest{ID: allocator.ReservationID{Shard: r.Shard, Seq: seq}, IncludeReceipts: true}
+			reads.Go(func() { responses[i], errs[i] = node.ReadReservation(ctx, request) })
+		}
+		reads.Wait()
+		for i := range responses {
+			response := &responses[i]
+			if errs[i] != nil || response.Reason != ReasonNone {
+				return PrefixResponse{Reason: response.Reason, Leader: response.Leader}, errs[i]
+			}
+			verdicts = append(verdicts, r.VerdictFor(response.Reservation, response.Found))
+		}
+	}
+	return PrefixResponse{Verdicts: verdicts}, nil
+}

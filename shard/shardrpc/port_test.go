@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"stockade/raftfsm/format"
 	"stockade/shard/transport/peerhttp"
@@ -22,7 +23,11 @@ type testPort struct {
 	peers        *peernet.Endpoint
 	metrics      *Metrics
 	done         sync.WaitGroup
+	resumed      atomic.Pointer[chan struct{}] // see stallWrites
 }
+
+// releasedNode is a node whose port, like that of an older release, closes the connection when it receives a short read.
+type releasedNode struct{ *fakeNode }
 
 func openPort(l net.Listener, node LocalNode) *testPort {
 	self, _ := node.Status(context.Background())
@@ -32,6 +37,9 @@ func openPort(l net.Listener, node LocalNode) *testPort {
 	p.peers = peernet.New(peernet.Config{Cluster: self.ClusterID, Self: string(self.Node), NewestFormat: format.Newest, Log: slog.New(slog.DiscardHandler)})
 	p.metrics = NewMetrics(nil)
 	RegisterPeernetHandlers(p.peers, node, p.metrics, nil)
+	if _, isReleased := node.(releasedNode); isReleased {
+		p.peers.Handle(peernet.KindShortRead, nil)
+	}
 	p.done.Go(func() { _ = p.server.Serve(p) })
 	p.done.Go(p.accept)
 	return p
@@ -51,7 +59,7 @@ func (p *testPort) accept() {
 			continue
 		}
 		if string(magic[:]) == peernet.Magic {
-			p.done.Go(func() { _ = p.peers.Accept(c) })
+			p.done.Go(func() { _ = p.peers.Accept(stallableConn{c, p}) })
 			continue
 		}
 		p.http <- c
@@ -64,6 +72,26 @@ func (p *testPort) Accept() (net.Conn, error) {
 		return c, nil
 	}
 	return nil, net.ErrClosed
+}
+
+// stallWrites blocks the writes to the port's peernet connections until resume is called.
+func (p *testPort) stallWrites() (resume func()) {
+	resumed := make(chan struct{})
+	p.resumed.Store(&resumed)
+	return func() { close(resumed) }
+}
+
+// stallableConn is a connection that obeys stallWrites.
+type stallableConn struct {
+	net.Conn
+	port *testPort
+}
+
+func (c stallableConn) Write(b []byte) (int, error) {
+	if resumed := c.port.resumed.Load(); resumed != nil {
+		<-*resumed
+	}
+	return c.Conn.Write(b)
 }
 
 func (p *testPort) close() {

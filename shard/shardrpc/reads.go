@@ -42,6 +42,7 @@ type SKUReadResult struct {
 	allocator.Cut                        // one report per shard that responded, in shard order
 	WaitQueueLengths []int               // number of requests in the wait queue, for each report
 	MissingShards    []allocator.ShardID // the shards that did not respond
+	IsOverloaded     bool                // A leader has rejected the read, so the missing shards were not retried.
 }
 
 // ReadBuckets reads sku from every active shard, with one concurrent request per leader node. It retries until ctx
@@ -84,14 +85,16 @@ type bucketRead struct {
 
 	mu        sync.Mutex
 	responses []BucketResponse // indexed by shard; a shard without a report is missing
+
+	isOverloaded atomic.Bool // A node has rejected a request.
 }
 
-// run repeats rounds of requests until all shards have responded or ctx ends.
+// run repeats rounds of requests until all shards have responded, a node is overloaded, or ctx ends.
 func (b *bucketRead) run(ctx context.Context) SKUReadResult {
 	for {
 		b.runRound(ctx)
 		all := b.result()
-		if len(all.MissingShards) == 0 || !b.d.waitForAnyLeader(ctx, all.MissingShards...) {
+		if len(all.MissingShards) == 0 || all.IsOverloaded || !b.d.waitForAnyLeader(ctx, all.MissingShards...) {
 			return all
 		}
 	}
@@ -167,6 +170,10 @@ func (b *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 	for _, stop := range stops {
 		stop()
 	}
+	if errors.Is(err, errOverloaded) {
+		b.isOverloaded.Store(true)
+		return
+	}
 	if err != nil {
 		for _, shard := range q.shards {
 			b.d.recordReadError(ctx, shard, q.id, ReasonUnreachable)
@@ -189,6 +196,7 @@ func (b *bucketRead) readFromNode(ctx context.Context, q nodeBatch) {
 func (b *bucketRead) result() (all SKUReadResult) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	all.IsOverloaded = b.isOverloaded.Load()
 	all.Cut = make(allocator.Cut, 0, len(b.responses))
 	all.WaitQueueLengths = make([]int, 0, len(b.responses))
 	for i, a := range b.responses {
@@ -303,14 +311,19 @@ func (d *Dispatcher) SearchReservations(ctx context.Context, r SearchRequest) (a
 // readSender sends one attempt of a read. It returns the Reason and the leader hint from the node's response.
 type readSender func(context.Context, Node) (Reason, NodeID, error)
 
-// readFromLeader calls send with the shard's presumed leader, until the read succeeds or ctx ends.
+// readFromLeader calls send with the shard's presumed leader, until the read succeeds, the leader is overloaded, or ctx
+// ends.
 func (d *Dispatcher) readFromLeader(ctx context.Context, shard allocator.ShardID, send readSender) error {
-	for !d.readOnce(ctx, shard, send) {
-		if !d.waitForAnyLeader(ctx, shard) {
+	for {
+		switch isServed, isOverloaded := d.readOnce(ctx, shard, send); {
+		case isServed:
+			return nil
+		case isOverloaded:
+			return &UnavailableError{Shard: shard, Reason: ReasonOverloaded}
+		case !d.waitForAnyLeader(ctx, shard):
 			return d.unavailableError(shard)
 		}
 	}
-	return nil
 }
 
 // waitingRead is a read in the leaderQueue of one or more shards.
@@ -348,13 +361,13 @@ func (d *Dispatcher) waitForAnyLeader(ctx context.Context, shards ...allocator.S
 	return ctx.Err() == nil
 }
 
-// readOnce makes one attempt of readFromLeader, and reports whether it succeeded.
-func (d *Dispatcher) readOnce(ctx context.Context, shard allocator.ShardID, send readSender) bool {
+// readOnce makes one attempt of readFromLeader, and reports whether the leader has served or rejected the read.
+func (d *Dispatcher) readOnce(ctx context.Context, shard allocator.ShardID, send readSender) (isServed, isOverloaded bool) {
 	d.metrics.readRounds.Inc()
 	id, node, ok := d.dir.Leader(shard)
 	if !ok {
 		d.dir.recordNoLeader(shard)
-		return false
+		return false, false
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -362,13 +375,15 @@ func (d *Dispatcher) readOnce(ctx context.Context, shard allocator.ShardID, send
 	defer stop()
 	reason, leader, err := send(ctx, node)
 	switch {
+	case errors.Is(err, errOverloaded):
+		return false, true
 	case err != nil:
 		d.recordReadError(ctx, shard, id, ReasonUnreachable)
 	case reason != ReasonNone:
 		d.recordReadRejection(shard, id, reason, leader)
 	default:
 		d.dir.RecordSuccess(shard)
-		return true
+		return true, false
 	}
-	return false
+	return false, false
 }

@@ -12,13 +12,14 @@ import (
 var errLimitExceeded = errors.New("the request exceeds a limit")
 
 // RegisterHTTPHandlers adds the handlers through which node serves the reads of other nodes and routers.
-// RegisterPeernetHandlers does the same for proposals and stock reads.
+// RegisterPeernetHandlers does the same for proposals, stock reads and short reads.
 func RegisterHTTPHandlers(mux *http.ServeMux, node Node) {
-	handleValidated(mux, "/buckets", node.ReadBuckets)
-	handleValidated(mux, "/skus", node.ListSKUs)
-	handleValidated(mux, "/exist", node.LookupSKUs)
-	handleValidated(mux, "/open", node.SearchReservations)
-	handleValidated(mux, "/bulk-job", node.ReadBulkJob)
+	peerhttp.Handle(mux, "/buckets", validated(node.ReadBuckets))
+	peerhttp.Handle(mux, "/skus", validated(node.ListSKUs))
+	peerhttp.Handle(mux, "/exist", validated(node.LookupSKUs))
+	peerhttp.Handle(mux, "/open", validated(node.SearchReservations))
+	peerhttp.Handle(mux, "/bulk-job", validated(node.ReadBulkJob))
+	peerhttp.Handle(mux, "/prefix", validated(node.CheckPrefix))
 	peerhttp.Handle(mux, "/reservation", node.ReadReservation)
 	peerhttp.Handle(mux, "/time-advance", node.PreviewTimeAdvance)
 	peerhttp.Handle(mux, "/samples", node.ReadConsoleSamples)
@@ -49,16 +50,14 @@ func RegisterHTTPHandlers(mux *http.ServeMux, node Node) {
 	})
 }
 
-// handleValidated registers a handler for path that only receives requests within the protocol's limits.
-func handleValidated[Q interface{ isValid() bool }, A any](
-	mux *http.ServeMux, path string, handler func(context.Context, Q) (A, error),
-) {
-	peerhttp.Handle(mux, path, func(ctx context.Context, q Q) (a A, err error) {
+// validated returns a handler that passes on only the requests within the protocol's limits.
+func validated[Q interface{ isValid() bool }, A any](handler func(context.Context, Q) (A, error)) func(context.Context, Q) (A, error) {
+	return func(ctx context.Context, q Q) (a A, err error) {
 		if !q.isValid() {
 			return a, errLimitExceeded
 		}
 		return handler(ctx, q)
-	})
+	}
 }
 
 // statusRequest names the node and the cluster that the sender expects, so that an outdated address cannot return

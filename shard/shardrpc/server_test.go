@@ -56,6 +56,8 @@ func TestDocumentFixtures(t *testing.T) {
 		SplitFilter      SplitFilterResponse
 		TimeAdvance      TimeAdvanceRequest
 		TimeAdvanceReply TimeAdvanceResponse
+		Prefix           PrefixRequest
+		PrefixReply      PrefixResponse
 	}
 	formattest.CheckJSONCompatibility[documents](t, "documents")
 	// Format 5 gained fields after its fixture was written. This fixture has all fields of the release.

@@ -23,6 +23,9 @@ const (
 	stockReadTimeout = 5 * time.Second
 	// maxSKUsPerCheapRead is the size up to which a read may delay the proposals that follow it on its connection.
 	maxSKUsPerCheapRead = 128
+	// callExpiryMargin lets a read's context end before the connection gives up on the call. The Dispatcher would otherwise
+	// blame the node for the error, and forget the leader.
+	callExpiryMargin = time.Second
 )
 
 // StockRequest asks a shard's leader for the quantities and transfer totals of several SKUs.
@@ -85,7 +88,7 @@ func (d *Dispatcher) ReadStock(ctx context.Context, r StockRequest) ([]allocator
 	reports := make([]allocator.BucketReport, len(r.SKUs))
 	send := stockSender(r, reports, 1)
 	for attempt := 0; attempt < stockReadAttempts && ctx.Err() == nil; attempt++ {
-		if d.readOnce(ctx, r.Shard, send) {
+		if isServed, _ := d.readOnce(ctx, r.Shard, send); isServed {
 			return reports, nil
 		}
 	}
@@ -170,7 +173,7 @@ func (c *Client) ReadStock(ctx context.Context, r StockRequest) (StockResponse, 
 		return StockResponse{}, c.wrapError("stock", ErrUnreachable)
 	}
 	header := peernet.Header{Kind: peernet.KindStockRead, Shard: uint16(r.Shard)}
-	body, err := callAndWait(ctx, conn, header, encodeStockRequest(r))
+	body, err := callAndWait(ctx, conn, header, encodeStockRequest(r), false)
 	if err != nil {
 		return StockResponse{}, c.wrapError("stock", err)
 	}
@@ -182,9 +185,13 @@ func isInvalidSKU(sku allocator.SKU) bool { return !allocator.ValidSKU(sku) }
 
 // pendingCall receives the response to one call.
 type pendingCall struct {
-	body []byte
-	done chan error // buffered
+	isUrgent bool
+	body     []byte
+	done     chan error // buffered
 }
+
+// IsUrgent implements peernet.UrgencyReporter.
+func (p *pendingCall) IsUrgent() bool { return p.isUrgent }
 
 // HandleResponse implements peernet.ResponseHandler.
 func (p *pendingCall) HandleResponse(body []byte, err error) {
@@ -192,14 +199,15 @@ func (p *pendingCall) HandleResponse(body []byte, err error) {
 	p.done <- err
 }
 
-// callAndWait sends a request, and waits for the body of its response until ctx ends.
-func callAndWait(ctx context.Context, conn *peernet.Conn, header peernet.Header, request []byte) ([]byte, error) {
+// callAndWait sends a request, and waits for the body of its response until ctx ends. An urgent response overtakes the
+// others on the connection.
+func callAndWait(ctx context.Context, conn *peernet.Conn, header peernet.Header, request []byte, isUrgent bool) ([]byte, error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(MaxTimeout)
 	}
-	call := pendingCall{done: make(chan error, 1)}
-	conn.Call(header, peernet.Text(request), deadline, 0, &call)
+	call := pendingCall{isUrgent: isUrgent, done: make(chan error, 1)}
+	conn.Call(header, peernet.Text(request), deadline.Add(callExpiryMargin), 0, &call)
 	select {
 	case err := <-call.done:
 		return call.body, err

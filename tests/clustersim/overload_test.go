@@ -76,8 +76,6 @@ func crowdKinds() []crowdKind {
 	const largeCarts = 2 * overloadFactor * allocator.MaxLines / largeCartLines
 	strongRead := readAvailability("?consistency=strong")
 	const waitMS, reads = 1500, 2000
-	// Each forwarded strong read takes a connection, whose simulated buffers are large.
-	const forwardedStrongReads = 150
 	return []crowdKind{
 		{name: "reservations", request: reserveUnits(0, hot), perSync: commands},
 		{name: "batches", request: reserveBatch, perSync: commands / crowdBatchItems},
@@ -88,7 +86,7 @@ func crowdKinds() []crowdKind {
 		{name: "waitlist entries", request: joinWaitlist, perSync: commands},
 		{name: "strong reads at the leader", request: strongRead, perSync: commands, isOnlyAtLeader: true},
 
-		{name: "strong reads", request: strongRead, perSync: forwardedStrongReads, isBelowCapacity: true},
+		{name: "strong reads", request: strongRead, perSync: reads, isBelowCapacity: true},
 		{name: "reads", request: readAvailability(""), perSync: reads, isBelowCapacity: true},
 		{name: "tokens", request: requestToken, perSync: reads, isBelowCapacity: true},
 		{name: "reservations after the sellout", request: reserveUnits(0, soldOutSKU), perSync: reads, isBelowCapacity: true},

@@ -182,11 +182,6 @@ func CallStreaming[A any](ctx context.Context, c *http.Transport, path string, r
 	if err != nil {
 		return err
 	}
-	return roundTrip(c, r, consume)
-}
-
-// roundTrip sends a request, and calls consume for each document of the response.
-func roundTrip[A any](c *http.Transport, r *http.Request, consume func(A) error) error {
 	response, err := c.RoundTrip(r)
 	if err != nil {
 		return err

@@ -36,6 +36,8 @@ type Conn struct {
 	handledSinceLivenessCheck atomic.Bool  // A message has been handled since the last liveness check.
 	pendingIncomingRequests   atomic.Int64 // the peer's requests that await a response
 
+	announcedKinds [numKinds]atomic.Bool // see PeerHasAnnounced
+
 	measured platform.TCPStats // what the peer's pathMeter has counted; guarded by that meter
 
 	mu            sync.Mutex // guards the following fields
@@ -72,6 +74,13 @@ func (c *Conn) Peer() string { return c.peer }
 // PendingIncomingRequests returns the number of the peer's requests that await a response, including the one being
 // handled. Requests that are still in the inbox do not count.
 func (c *Conn) PendingIncomingRequests() int { return int(c.pendingIncomingRequests.Load()) }
+
+// HasLongWriteQueue reports whether so much data waits for the network that optional messages would delay Raft's.
+func (c *Conn) HasLongWriteQueue() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.queue.frames) > longQueueBytes
+}
 
 // closeWithError closes the connection and fails all pending calls with err. For a call that was still queued, the
 // error also wraps ErrUnsent.
@@ -274,6 +283,10 @@ func (c *Conn) receive(frames *Reader, others *inbox) error {
 	switch h.Kind {
 	case kindPing, kindPong: // They go through the inbox, so that they do not hide stuck handlers.
 	case KindResponse, KindRejection:
+		if h.Kind == KindResponse && h.CallID == announcementCallID {
+			c.recordAnnouncement(body)
+			return nil
+		}
 		call, ok := c.takeCall(h.CallID)
 		if !ok {
 			return nil

@@ -251,6 +251,7 @@ func (e *Endpoint) addConn(c *Conn) (old *Conn, err error) {
 		_ = c.nc.Close()
 		return nil, ErrDuplicateNode
 	}
+	c.announceKinds()
 	e.conns[c] = struct{}{}
 	if p := e.peers[c.peer]; p != nil {
 		old = p.setConn(c)

@@ -41,6 +41,8 @@ const (
 	KindStockRead
 	// KindWithdraw withdraws a waiting proposal, for package shardrpc. Since format 7.
 	KindWithdraw
+	// KindShortRead is a read in JSON, for package shardrpc. It requires Conn.PeerHasAnnounced.
+	KindShortRead
 
 	numKinds
 )
@@ -54,6 +56,9 @@ const (
 	// maxFrameBodyLen limits the body of a frame. It also bounds how much of a long message can be sent ahead of a
 	// heartbeat.
 	maxFrameBodyLen = 32 << 10
+
+	// MaxUnfragmentedLen is the size of the longest message that is sent in one frame.
+	MaxUnfragmentedLen = maxFrameBodyLen
 
 	// maxMessageLen limits a fragmented message. Raft's largest request has 16 entries of slightly more than 1 MiB
 	// each.

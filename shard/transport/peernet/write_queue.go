@@ -7,6 +7,10 @@ const (
 	// frames and to long messages.
 	maxQueuedBytes = 64 << 20
 
+	// longQueueBytes is the size of the short frames from which a queue counts as long. A link of 1 Gbit/s needs about
+	// 35 ms for them.
+	longQueueBytes = maxQueuedBytes / 16
+
 	// maxReusedBufferSize is the capacity of the largest write buffer that is reused.
 	maxReusedBufferSize = 1 << 20
 )

@@ -8,7 +8,7 @@ import (
 	"stockade/internal/certs"
 )
 
-// maxHTTPConns limits the incoming connections for HTTP requests. It allows for the full read pools of ten processes.
+// maxHTTPConns limits the incoming connections for HTTP requests. It allows for the reads of ten processes.
 const maxHTTPConns = 2048
 
 // connSet tracks the open connections of a port, so that they can all be closed at once.

@@ -32,6 +32,7 @@ type Cluster struct {
 	LogTime         allocator.Millis    // The log time.
 	AppliedCommands []allocator.Command // Every command that was applied for a proposal.
 	BucketReads     int                 // The number of ReadBuckets and ReadStock requests that nodes have served.
+	PrefixChecks    int                 // The number of CheckPrefix requests that nodes have served.
 	// chooseFault chooses the fault for each proposal. If it is nil, all proposals are applied.
 	chooseFault func(p *shardrpc.Proposal) Fault
 	// AlterBucketReport, if set, modifies each bucket report before a node returns it.
@@ -413,6 +414,23 @@ func (n *node) ReadReservation(_ context.Context, r shardrpc.ReservationRequest)
 	if a.Reason == shardrpc.ReasonNone {
 		a.Reservation, a.Found = n.cluster.Ledgers[r.ID.Shard].ReservationOrReceipt(r.ID)
 		a.Found = a.Found && (r.IncludeReceipts || a.Reservation.Created != 0)
+	}
+	return a, nil
+}
+
+// CheckPrefix implements shardrpc.Node.
+func (n *node) CheckPrefix(_ context.Context, r shardrpc.PrefixRequest) (a shardrpc.PrefixResponse, err error) {
+	n.cluster.Mu.Lock()
+	defer n.cluster.Mu.Unlock()
+	if n.cluster.down[n.id] {
+		return a, shardrpc.ErrUnreachable
+	}
+	n.cluster.PrefixChecks++
+	a.Reason, a.Leader = n.checkLeader(r.Shard)
+	if a.Reason == shardrpc.ReasonNone {
+		for i := range r.Seqs {
+			a.Verdicts = append(a.Verdicts, r.VerdictFor(n.cluster.Ledgers[r.Shard].ReservationOrReceipt(r.ID(i))))
+		}
 	}
 	return a, nil
 }
