@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"iter"
 	"slices"
 
 	"stockade/allocator"
@@ -34,6 +35,18 @@ func (s *stock) updateLimitGroups(bucketNo uint32, before, after *allocator.Poli
 	if inLimitGroup(after) {
 		at, _ := slices.BinarySearch(s.limitGroups[after.LimitGroup], bucketNo)
 		s.limitGroups[after.LimitGroup] = slices.Insert(s.limitGroups[after.LimitGroup], at, bucketNo)
+	}
+}
+
+// AnchoredSKURowsInGroup iterates over the SKUs of a limit group that this shard anchors, in the order of their
+// creation. The state must not change meanwhile.
+func (s *State) AnchoredSKURowsInGroup(group allocator.LimitGroup) iter.Seq[SKURow] {
+	return func(yield func(SKURow) bool) {
+		for _, member := range s.stock.limitGroups[group] {
+			if b := s.stock.at(member); b.isAnchor && !yield(SKURow{(*View)(&s.persistentState), b}) {
+				return
+			}
+		}
 	}
 }
 

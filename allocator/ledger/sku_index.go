@@ -61,7 +61,7 @@ func (v *View) searchByName(sorted []uint32, name allocator.SKU) int {
 	return at
 }
 
-// SKURow gives access to one SKU while View.AnchoredSKURows iterates. It is valid only until the next iteration.
+// SKURow gives access to one SKU during an iteration. It is valid only until the next step.
 type SKURow struct {
 	view *View
 	*bucket

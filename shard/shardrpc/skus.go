@@ -22,6 +22,9 @@ type ListSKUsRequest struct {
 	// Nodes of earlier releases ignore the following fields.
 	Filter    SKUFilter `json:"Filter,omitzero"`
 	CountOnly bool      `json:"Count,omitzero"` // CountOnly returns the number of matching SKUs instead of their rows.
+	// LimitGroup asks for up to Limit SKUs of a limit group instead, in no particular order. The other conditions do not
+	// apply then.
+	LimitGroup allocator.LimitGroup `json:"Group,omitzero"`
 }
 
 func (r ListSKUsRequest) isValid() bool {
@@ -33,6 +36,9 @@ func (r ListSKUsRequest) isValid() bool {
 func (r ListSKUsRequest) IsUnfiltered() bool {
 	return !r.OnlyBundles && !r.CountOnly && r.Filter.Words == nil && r.Filter.RequiredFlags|r.Filter.ExcludedFlags == 0
 }
+
+// IsForLimitGroup reports whether the request needs EvaluateLimitGroup instead of Evaluate.
+func (r ListSKUsRequest) IsForLimitGroup() bool { return r.LimitGroup != allocator.LimitGroup{} }
 
 // ListSKUsResponse is the response to a ListSKUsRequest.
 type ListSKUsResponse struct {
@@ -128,6 +134,20 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 		}
 		row := s.Summary()
 		row.Name = name()
+		a.SKUs = append(a.SKUs, row)
+	}
+	return a
+}
+
+// EvaluateLimitGroup computes the response to a request for a limit group. It needs the live state, because a view has
+// no index of the groups.
+func (r ListSKUsRequest) EvaluateLimitGroup(state *ledger.State) (a ListSKUsResponse) {
+	for s := range state.AnchoredSKURowsInGroup(r.LimitGroup) {
+		if len(a.SKUs) >= r.Limit {
+			break
+		}
+		row := s.Summary()
+		row.Name = productName(s.Metadata(), s.Policy().IsBundle)
 		a.SKUs = append(a.SKUs, row)
 	}
 	return a

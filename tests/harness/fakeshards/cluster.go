@@ -45,6 +45,8 @@ type Cluster struct {
 	// HoldShardMessages stops the automatic delivery of messages between shards.
 	HoldShardMessages      bool
 	WaitingRequestsByShard map[allocator.ShardID]int // The number of waiting requests that each shard reports.
+	// IgnoresLimitGroupInLists makes the nodes list all SKUs when they are asked for a limit group, as earlier releases do.
+	IgnoresLimitGroupInLists bool
 }
 
 // Fault is a failure that a test injects into a proposal.
@@ -443,11 +445,14 @@ func (n *node) ListSKUs(_ context.Context, r shardrpc.ListSKUsRequest) (a shardr
 		return a, shardrpc.ErrUnreachable
 	}
 	a.Reason, a.Leader = n.checkLeader(r.Shard)
-	if a.Reason == shardrpc.ReasonNone {
-		view := n.cluster.Ledgers[r.Shard].Freeze()
-		a = r.Evaluate(view, ledger.SKUIndex{}.ExtendedTo(view))
+	if a.Reason != shardrpc.ReasonNone {
+		return a, nil
 	}
-	return a, nil
+	if r.IsForLimitGroup() && !n.cluster.IgnoresLimitGroupInLists {
+		return r.EvaluateLimitGroup(n.cluster.Ledgers[r.Shard]), nil
+	}
+	view := n.cluster.Ledgers[r.Shard].Freeze()
+	return r.Evaluate(view, ledger.SKUIndex{}.ExtendedTo(view)), nil
 }
 
 func (n *node) LookupSKUs(_ context.Context, r shardrpc.SKULookupRequest) (a shardrpc.SKULookupResponse, err error) {
