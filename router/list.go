@@ -82,6 +82,12 @@ func (r *stockOps) listRequest(s SKUSelection) shardrpc.ListSKUsRequest {
 	return shardrpc.ListSKUsRequest{Prefix: s.Prefix, Filter: s.SKUFilter}
 }
 
+// FilterSKUs removes the rows that do not pass the filter of a selection. It ignores the selection's prefix.
+func (r *stockOps) FilterSKUs(ctx context.Context, s SKUSelection, rows []allocator.SKUSummary) ([]allocator.SKUSummary, error) {
+	request := r.listRequest(s)
+	return r.applyFilter(ctx, &request.Filter, rows)
+}
+
 // applyFilter removes the rows that do not match a filter. The anchor shards filter too, but nodes of earlier releases
 // ignore filters, and an anchor shard alone cannot determine whether a SKU is sold out.
 func (r *stockOps) applyFilter(

@@ -17,6 +17,12 @@ type Moment struct {
 	Name string `json:"name"`
 	// SKU contains the stock of the selected SKU. It is nil if there is no such SKU, or if Uncounted is set.
 	SKU *SKU `json:"sku"`
+	// Group lists the SKUs of a limit group, if the stream shows the group as one product. SKU, State, GoneAt, Flows and
+	// the stock in Seconds then describe the group's total, and Name is the first SKU of the group.
+	Group []SKU `json:"group,omitempty"`
+	// IsGroupUnlisted reports whether the stream would show a limit group, but cannot list its SKUs. The group is too
+	// large, or the cluster is being upgraded.
+	IsGroupUnlisted bool `json:"group_unlisted,omitzero"`
 	// State describes the state of the selected SKU's sale, for display.
 	State string `json:"state"`
 	// GoneAt is the estimated sell-out time at the current rate. It is zero if there is no estimate.
@@ -81,6 +87,8 @@ type Moved struct {
 type BusySKU struct {
 	// SKU is the name of the SKU.
 	SKU string `json:"sku"`
+	// LimitGroup is the name of the SKU's limit group. It is empty if the SKU is not in a group.
+	LimitGroup string `json:"limit_group,omitempty"`
 	// Rate is the number of units requested per second, averaged over the last ten seconds.
 	Rate float64 `json:"rate"`
 	Sums

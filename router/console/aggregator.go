@@ -46,7 +46,8 @@ type Aggregator struct {
 	// accepted them. It is nil on a node.
 	LocalRecorder *Recorder
 
-	draws drawCache
+	draws  drawCache
+	groups groupReaders
 
 	// mu stays locked while the nodes are queried, so that concurrent viewers wait for the result.
 	mu           sync.Mutex
@@ -72,12 +73,31 @@ type ViewerState struct {
 	SKU          string // The SKU that the last update showed.
 
 	stockBySecond map[int64]*api.Sums // The stock levels of SKU in the earlier updates.
+	groupSKUs     []string            // The SKUs of the limit group that the viewer sees, if any.
+}
+
+// follow records what an update shows, and reports whether the last update showed the same SKU or the same SKUs.
+func (v *ViewerState) follow(m *api.Moment) (isSame bool) {
+	var groupSKUs []string
+	for i := range m.Group {
+		groupSKUs = append(groupSKUs, m.Group[i].SKU)
+	}
+	if m.SKU == nil && v.SKU == m.Name { // A failed read says nothing about the group.
+		groupSKUs = v.groupSKUs
+	}
+	isSame = v.SKU == m.Name && slices.Equal(v.groupSKUs, groupSKUs)
+	if !isSame {
+		v.stockBySecond = nil
+	}
+	v.SKU = m.Name
+	v.groupSKUs = groupSKUs
+	return isSame
 }
 
 // fillStockGaps fills the seconds in which no node sampled the selected SKU with the levels from the viewer's
 // earlier updates. Such gaps occur because nodes sample only their busiest SKUs.
 func (v *ViewerState) fillStockGaps(m *api.Moment) {
-	if v.SKU != m.Name || v.stockBySecond == nil {
+	if v.stockBySecond == nil {
 		v.stockBySecond = make(map[int64]*api.Sums)
 	}
 	if m.SKU == nil || len(m.Seconds) == 0 {
@@ -113,26 +133,38 @@ func secondsWithStock(sku string, seconds []clusterSecond) []api.Second {
 // NextUpdate waits for the next second's samples, and returns an update for a viewer. The first update is returned
 // immediately. The update shows the given SKU, or the busiest SKU if sku is empty.
 func (agg *Aggregator) NextUpdate(ctx context.Context, r Router, sku string, viewer *ViewerState) (*api.Moment, error) {
+	return agg.nextUpdate(ctx, r, viewer, func(m *api.Moment, sampled sampledSeconds) error {
+		return showSKU(ctx, r, cmp.Or(sku, busiestSKU(sampled.seconds)), m, sampled.seconds)
+	})
+}
+
+// sampledSeconds contains the retained seconds, and the Unix second at which they were last refreshed.
+type sampledSeconds struct {
+	at      int64
+	seconds []clusterSecond
+}
+
+// nextUpdate implements NextUpdate. show adds the selected stock and the seconds to the update, and returns the error of
+// its reads.
+func (agg *Aggregator) nextUpdate(
+	ctx context.Context, r Router, viewer *ViewerState, show func(*api.Moment, sampledSeconds) error,
+) (*api.Moment, error) {
 	if viewer.LastUpdateAt != 0 && !sleep.For(ctx, untilNextSecond(sampleCollectionDelay)) {
 		return nil, ctx.Err()
 	}
-	m := &api.Moment{At: api.TimeOf(time.Now()), Name: sku, Flows: []api.Moved{}}
+	m := &api.Moment{At: api.TimeOf(time.Now()), Flows: []api.Moved{}}
 	at, seconds := agg.refresh(ctx, r, m)
-	if sku == "" {
-		m.Name = busiestSKU(seconds)
-	}
-	m.Seconds = secondsWithStock(m.Name, seconds)
 	m.Busy = listBusySKUs(seconds)
 	for i := range m.Busy {
 		if api.IsTracked(m.Busy[i].Tracked) && !m.Busy[i].Drawing {
 			m.Busy[i].GoneAt = forecastSellOutTime(secondsWithStock(m.Busy[i].SKU, seconds), m.At)
 		}
 	}
-	var err error
-	if m.Name != "" {
-		err = readSelectedSKU(ctx, r, m)
+	err := show(m, sampledSeconds{at, seconds})
+	isSameSelection := viewer.follow(m)
+	if m.Group == nil {
+		viewer.fillStockGaps(m)
 	}
-	viewer.fillStockGaps(m)
 	m.Uncounted = explainUncountedSales(m, err)
 	m.Problems = findProblems(m)
 	m.State = describeSaleState(m)
@@ -140,12 +172,21 @@ func (agg *Aggregator) NextUpdate(ctx context.Context, r Router, sku string, vie
 	if m.SKU != nil { // This comes last, because the forecast must use only measured levels.
 		carryStockForward(m.Seconds)
 	}
-	if viewer.SKU == m.Name { // After a change of SKU, the viewer needs all seconds again.
+	if isSameSelection { // Otherwise, the viewer needs all seconds again.
 		m.Seconds = slices.DeleteFunc(m.Seconds, func(s api.Second) bool { return s.At <= viewer.LastUpdateAt-lateSampleToleranceSeconds })
 	}
 	viewer.LastUpdateAt = at
-	viewer.SKU = m.Name
 	return m, nil
+}
+
+// showSKU adds a SKU to an update, unless its name is empty.
+func showSKU(ctx context.Context, r Router, sku string, m *api.Moment, seconds []clusterSecond) error {
+	m.Name = sku
+	m.Seconds = secondsWithStock(sku, seconds)
+	if sku == "" {
+		return nil
+	}
+	return readSelectedSKU(ctx, r, m)
 }
 
 // readSelectedSKU adds the current stock, transfers and wait queue length of the SKU m.Name to the update.
@@ -161,9 +202,7 @@ func readSelectedSKU(ctx context.Context, r Router, m *api.Moment) error {
 	}
 	sku := stock.Document()
 	m.SKU = &sku
-	for _, p := range stock.Reconcile().TransferBalances {
-		m.Flows = append(m.Flows, api.Moved{From: int(p.From), To: int(p.To), Units: int64(p.Received)})
-	}
+	m.Flows = addFlows(m.Flows, &stock)
 	for _, n := range stock.WaitQueueLengths {
 		m.Waiting += n
 	}
@@ -269,24 +308,39 @@ func (agg *Aggregator) addSample(s *Sample) {
 	sum.P99 = float64(durations.Quantile(.99)) / 1000
 }
 
-// busiestSKU returns the SKU with the highest demand in the last busiestWindowSeconds. If there was no demand, it
-// returns the SKU that was in demand most recently, or an empty string.
-func busiestSKU(seconds []clusterSecond) (sku string) {
-	demand := make(map[string]float64)
-	for i := len(seconds) - 1; i >= 0 && (i >= len(seconds)-busiestWindowSeconds || sku == ""); i-- {
+// busiestSKU returns the first SKU of rankByDemand, or an empty string.
+func busiestSKU(seconds []clusterSecond) string {
+	if ranking := rankByDemand(seconds); len(ranking) > 0 {
+		return ranking[0].sku
+	}
+	return ""
+}
+
+// skuDemand is the recent demand for a SKU.
+type skuDemand struct {
+	sku, group string
+	demand     float64
+}
+
+// rankByDemand returns the SKUs with demand in the last busiestWindowSeconds, the busiest first. If there was no demand,
+// it returns the SKUs that were in demand most recently.
+func rankByDemand(seconds []clusterSecond) []skuDemand {
+	bySKU := make(map[string]skuDemand)
+	for i := len(seconds) - 1; i >= 0 && (i >= len(seconds)-busiestWindowSeconds || len(bySKU) == 0); i-- {
 		for _, s := range seconds[i].skus {
 			// A sold-out SKU still gets requests, but ranks below the SKUs that are selling. So does an untracked
 			// SKU, because postage would otherwise outrank every product.
 			if s.Available+s.InTransit == 0 || !api.IsTracked(s.Tracked) {
 				s.Rate = min(s.Rate, 1) / 1e6
 			}
-			demand[s.SKU] += s.Rate
-			if demand[s.SKU] > demand[sku] {
-				sku = s.SKU
+			if s.Rate > 0 {
+				bySKU[s.SKU] = skuDemand{sku: s.SKU, group: s.LimitGroup, demand: bySKU[s.SKU].demand + s.Rate}
 			}
 		}
 	}
-	return sku
+	return slices.SortedFunc(maps.Values(bySKU), func(a, b skuDemand) int {
+		return cmp.Or(cmp.Compare(b.demand, a.demand), cmp.Compare(a.sku, b.sku))
+	})
 }
 
 // listBusySKUs returns the SKUs that were sampled in the last lateSampleToleranceSeconds, the busiest first.

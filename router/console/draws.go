@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"stockade/allocator"
@@ -20,25 +21,34 @@ const (
 	recentDrawAge = 24 * time.Hour
 )
 
-// The search scans the catalog. Its result is reused for drawReuseFactor times as long as it took, within these bounds.
+// The search scans the catalog. The names that it finds are reused for drawReuseFactor times as long as it took, within
+// these bounds.
 const (
 	drawReuseFactor = 100
 	minDrawReuse    = 3 * time.Second
 	maxDrawReuse    = 30 * time.Second
 )
 
-// DrawList lists the SKUs whose draw is scheduled, running or recent, sorted by name.
+// drawStockReuse is how long viewers share the stock and the policies of the SKUs that the search has found.
+const drawStockReuse = time.Second
+
+// DrawList lists the SKUs whose draw is scheduled, running or recent, in the order of their sizes.
 type DrawList struct {
 	Data      []api.SKUSummary `json:"data"`
 	Truncated bool             `json:"truncated"`
 }
 
-// drawCache holds the result of the last search for draws.
+// drawCache holds the results of the last search for draws, and of the last read of their SKUs.
 type drawCache struct {
-	mu        sync.Mutex // It stays locked during a search, so that concurrent viewers wait for the result.
-	list      DrawList
-	err       error
-	expiresAt time.Time
+	featured atomic.Pointer[featuredDraw] // The live stream must not wait for mu.
+
+	mu            sync.Mutex // It stays locked during a read, so that concurrent viewers wait for the result.
+	names         []allocator.SKU
+	isTruncated   bool
+	namesExpireAt time.Time
+	list          DrawList
+	err           error
+	expiresAt     time.Time
 }
 
 // Draws returns a recent list of the draws. All viewers share the list, and must not modify it.
@@ -46,25 +56,52 @@ func (agg *Aggregator) Draws(ctx context.Context, r *router.Router) (DrawList, e
 	cache := &agg.draws
 	cache.mu.Lock()
 	defer cache.mu.Unlock()
-	began := time.Now()
-	if began.Before(cache.expiresAt) {
+	if time.Now().Before(cache.expiresAt) {
 		return cache.list, cache.err
 	}
 	// The other viewers still need the result if this viewer disconnects.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), drawSearchTimeout)
 	defer cancel()
-	cache.list, cache.err = searchDraws(ctx, r)
-	reuse := min(max(drawReuseFactor*time.Since(began), minDrawReuse), maxDrawReuse)
-	if cache.err != nil { // The time was spent waiting for a leader, not scanning.
-		reuse = minDrawReuse
+	cache.list, cache.err = cache.read(ctx, r)
+	if cache.err != nil {
+		cache.expiresAt = time.Now().Add(minDrawReuse)
+		return cache.list, cache.err
 	}
-	cache.expiresAt = time.Now().Add(reuse)
-	return cache.list, cache.err
+	cache.expiresAt = time.Now().Add(drawStockReuse)
+	cache.featured.Store(chooseFeaturedDraw(cache.list.Data, api.TimeOf(r.LogTime())))
+	return cache.list, nil
 }
 
-func searchDraws(ctx context.Context, r *router.Router) (DrawList, error) {
+// read returns the current state of the SKUs with a draw. It repeats the search if the names have expired.
+func (cache *drawCache) read(ctx context.Context, r *router.Router) (DrawList, error) {
+	if began := time.Now(); !began.Before(cache.namesExpireAt) {
+		names, isTruncated, err := searchDraws(ctx, r)
+		if err != nil {
+			return DrawList{}, err
+		}
+		sortBySize(names, func(sku allocator.SKU) string { return string(sku) })
+		cache.names = names
+		cache.isTruncated = isTruncated
+		cache.namesExpireAt = time.Now().Add(min(max(drawReuseFactor*time.Since(began), minDrawReuse), maxDrawReuse))
+	}
+	skus, err := r.SKUDocuments(ctx, cache.names)
+	if err != nil {
+		return DrawList{}, err
+	}
+	list := DrawList{Truncated: cache.isTruncated}
+	for i := range skus {
+		if sku := &skus[i]; sku.DrawSeconds > 0 {
+			list.Data = append(list.Data, api.SKUSummary{
+				SKU: sku.SKU, Paused: sku.Paused, Policy: sku.Policy, Tracked: sku.Tracked, OnHand: sku.OnHand, Available: new(sku.Available),
+			})
+		}
+	}
+	return list, nil
+}
+
+func searchDraws(ctx context.Context, r *router.Router) (names []allocator.SKU, isTruncated bool, err error) {
 	if hasDraws := r.RequireFormat(format.Draws) == nil; !hasDraws {
-		return DrawList{}, nil
+		return nil, false, nil
 	}
 	listEndingAfter := func(at time.Time) ([]allocator.SKUSummary, string, error) {
 		filter := shardrpc.SKUFilter{RequiredFlags: shardrpc.FlagUnfinishedDraw, Now: allocator.Millis(at.UnixMilli())}
@@ -74,17 +111,37 @@ func searchDraws(ctx context.Context, r *router.Router) (DrawList, error) {
 	if next != "" { // Finished draws must not take the places of the others.
 		rows, next, err = listEndingAfter(r.LogTime())
 	}
-	if err != nil || len(rows) == 0 {
-		return DrawList{}, err
+	return router.SKUNames(rows), next != "", err
+}
+
+// featuredDraw is the draw of a limit group that the Sale page shows while nothing else sells.
+type featuredDraw struct {
+	sku       string // A SKU of the group. It is empty if no group has a draw.
+	isRunning bool
+	chosenAt  time.Time
+}
+
+// featuredDraw returns the draw that was chosen from the last list. The Sale page keeps that list current.
+func (cache *drawCache) featuredDraw() featuredDraw {
+	if draw := cache.featured.Load(); draw != nil && time.Since(draw.chosenAt) < maxDrawReuse {
+		return *draw
 	}
-	available, err := r.AvailableUnits(ctx, router.SKUNames(rows))
-	if err != nil {
-		return DrawList{}, err
+	return featuredDraw{}
+}
+
+// chooseFeaturedDraw prefers a running draw, and otherwise the draw that is closest in time, whether it is past or future.
+func chooseFeaturedDraw(skus []api.SKUSummary, now api.Time) *featuredDraw {
+	draw := &featuredDraw{chosenAt: time.Now()}
+	var shortest time.Duration
+	for i := range skus {
+		untilStart := skus[i].SaleStartsAt.Time().Sub(now.Time())
+		sinceEnd := now.Time().Sub(drawEnd(&api.SKU{Policy: skus[i].Policy}))
+		distance := max(0, untilStart, sinceEnd)
+		if skus[i].LimitGroup != "" && (draw.sku == "" || distance < shortest) {
+			draw.sku = skus[i].SKU
+			draw.isRunning = distance == 0
+			shortest = distance
+		}
 	}
-	list := DrawList{Data: make([]api.SKUSummary, len(rows)), Truncated: next != ""}
-	for i := range rows {
-		list.Data[i] = router.SummaryDocument(&rows[i])
-		list.Data[i].Available = new(available[rows[i].SKU])
-	}
-	return list, nil
+	return draw
 }

@@ -76,7 +76,7 @@ func (d LatencyHistogram) since(before LatencyHistogram) LatencyHistogram {
 // summarizeStock sums the stock levels and the demand of a SKU over all shards, and calculates any oversold units.
 func summarizeStock(s *router.Stock) api.BusySKU {
 	document := s.Document()
-	b := api.BusySKU{SKU: document.SKU, Sums: s.TotalLevels(), Drawing: isDrawing(&document)}
+	b := api.BusySKU{SKU: document.SKU, Sums: s.TotalLevels(), Drawing: isDrawing(&document), LimitGroup: document.LimitGroup}
 	b.Oversold = b.OnHand + int64(s.Anchor.NotInWarehouse)
 	for i := range s.Cut {
 		b.Rate += s.Cut[i].DemandRate

@@ -142,7 +142,7 @@ func TestRoleOfEveryOperation(t *testing.T) {
 	operations := map[clusterconfig.Role]string{
 		rolePublic: "console get_problem list_pages list_problems livez openapi readyz startupz",
 		roleRead: `admission audit availabilities availability check_change check_resume_sales cluster cluster_operations
-			console_draws console_stream events
+			console_draws console_group console_stream events
 			find_reservations get_buyer get_history get_reservation get_sales_summary get_sku get_skus list_availability list_notes
 			list_reservations list_sales list_skus metrics nodes show_removal turns_batch`,
 		roleSell: `actions_batch cancel cancel_key cancel_shipment change confirm create_purchase_token exchange extend

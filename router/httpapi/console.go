@@ -10,6 +10,7 @@ import (
 	"stockade/internal/manual"
 	"stockade/router/api"
 	"stockade/router/console"
+	"stockade/router/httpapi/input"
 	"stockade/router/imports"
 )
 
@@ -82,6 +83,22 @@ func listConsoleDraws(c *call) error {
 	return c.writeReport(c.ConsoleAggregator.Draws(c.ctx, c.Router))
 }
 
+// listConsoleGroup handles GET /console/group.
+func listConsoleGroup(c *call) error {
+	selection := input.ParseSelection("", "", c.query.Get("filter"))
+	return c.writeJSONOrFail(console.ListGroup(c.ctx, c.Router, c.query.Get("limit_group"), selection))
+}
+
+// nextConsoleUpdate returns the next update of the stream that the request asks for.
+func (c *call) nextConsoleUpdate(viewer *console.ViewerState) (*api.Moment, error) {
+	query := c.r.URL.Query()
+	selection := console.ProductSelection{SKU: query.Get("sku"), Group: query.Get("limit_group")}
+	if selection.Group == "" && query.Get("show") != "product" {
+		return c.ConsoleAggregator.NextUpdate(c.r.Context(), c.Router, selection.SKU, viewer)
+	}
+	return c.ConsoleAggregator.NextProductUpdate(c.r.Context(), c.Router, selection, viewer)
+}
+
 // serveConsoleStream handles GET /console/stream. It sends one server-sent event with the console's live data per
 // second, until the client disconnects or loses access, or the process stops.
 func serveConsoleStream(c *call) {
@@ -92,9 +109,8 @@ func serveConsoleStream(c *call) {
 	if err := control.SetReadDeadline(time.Time{}); err != nil && !errors.Is(err, http.ErrNotSupported) {
 		return
 	}
-	sku := c.r.URL.Query().Get("sku")
 	for last := new(console.ViewerState); ; {
-		m, err := c.ConsoleAggregator.NextUpdate(c.r.Context(), c.Router, sku, last)
+		m, err := c.nextConsoleUpdate(last)
 		if err != nil || !c.isStillAuthorized() {
 			return
 		}

@@ -117,3 +117,22 @@ func checkDrawEstimates(t *testing.T, isStored bool) {
 		}
 	})
 }
+
+// TestDrawStockIsLiveAfterAFailover lets the search for draws wait for a leader, so that its names are reused for long.
+func TestDrawStockIsLiveAfterAFailover(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.createMinuteDraw("shoe", h.shards.Now())
+		h.shards.SetDown(h.shards.Leader(0), true)
+		time.AfterFunc(time.Second/2, func() { h.shards.SetDown(h.shards.Leader(0), false) })
+		h.do("GET", "/console/draws", "").wantStatus(http.StatusOK)
+		h.do("POST", "/v1/bulk", `{"skus":["shoe"],"delta":1}`, "Idempotency-Key: restock").wantStatus(http.StatusOK)
+		h.do("POST", "/v1/skus/shoe/pause", "").wantStatus(http.StatusOK)
+		time.Sleep(2 * time.Second)
+		var list console.DrawList
+		h.do("GET", "/console/draws", "").wantStatus(http.StatusOK).decode(&list)
+		if sku := list.Data[0]; *sku.Available != 11 || !sku.Paused {
+			t.Errorf("the draw has %d available units (paused: %t), want 11 and a pause", *sku.Available, sku.Paused)
+		}
+	})
+}

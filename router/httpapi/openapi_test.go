@@ -544,6 +544,7 @@ var validRequests = []struct{ method, path, body string }{
 	{"GET", "/v1/sales", ""},
 	{"GET", "/v1/sales/summary", ""},
 	{"GET", "/console/draws", ""},
+	{"GET", "/console/group?limit_group=trail", ""},
 	{"POST", "/v1/stock", `{"skus":["demo"]}`},
 	{"GET", "/v1/nodes", ""},
 	{"GET", "/v1/events", ""},

@@ -483,8 +483,12 @@ var adminRoutes = []route{
 	{method: "GET", path: "/console/*", op: "console", class: classRead, role: rolePublic, handleRaw: serveConsoleFile},
 	{method: "GET", path: "/console/draws", op: "console_draws", class: classRead, role: roleRead, handle: listConsoleDraws},
 	{
+		method: "GET", path: "/console/group", op: "console_group", class: classRead, role: roleRead,
+		queryParams: []string{"limit_group", "filter"}, handle: listConsoleGroup,
+	},
+	{
 		method: "GET", path: "/console/stream", op: "console_stream", class: classRead, role: roleRead,
-		queryParams: []string{"sku"}, handleRaw: serveConsoleStream,
+		queryParams: []string{"sku", "limit_group", "show"}, handleRaw: serveConsoleStream,
 	},
 	{method: "GET", path: "/problems", op: "list_problems", class: classRead, role: rolePublic, handle: listErrorCodes},
 	{

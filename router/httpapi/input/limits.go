@@ -135,6 +135,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"sha256":                    {isValid: isSHA256, errorDetail: "must be the SHA-256 hash of the token, as 64 hexadecimal digits"},
 	"shard":                     {isValid: isShard, errorDetail: "must be a shard number"},
 	"sheet":                     {min: 1, max: maxIdempotencyKeyLen},
+	"show":                      oneOf("product"),
 	"since":                     {isValid: isTime, errorDetail: invalidTimeDetail},
 	"skip":                      {min: 1, max: maxEventCursorLen},
 	"sku":                       {isValid: isSKU, errorDetail: invalidSKUDetail, isSKUName: true},
