@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"net/http"
 	"time"
-
-	"stockade/router/api"
 )
 
 // This file sends a batch, and gives each of its calls the result that the call's own request would have had.
@@ -31,11 +29,15 @@ const (
 type batchRoute struct {
 	path       string
 	bodyPrefix string // The JSON that precedes the first item.
+	// document returns the field of a result that is set on success.
+	document func(*itemResult) any
 }
 
 var (
-	reserveBatchRoute = &batchRoute{path: reservationsPath + "/batch", bodyPrefix: `{"reservations":[`}
-	actionsBatchRoute = &batchRoute{path: actionsBatchPath, bodyPrefix: `{"actions":[`}
+	reserveBatchRoute = &batchRoute{path: reservationsPath + "/batch", bodyPrefix: `{"reservations":[`, document: (*itemResult).reservation}
+	actionsBatchRoute = &batchRoute{path: actionsBatchPath, bodyPrefix: `{"actions":[`, document: (*itemResult).reservation}
+	turnsBatchRoute   = &batchRoute{path: "/v1/turns/batch", bodyPrefix: `{"turns":[`, document: (*itemResult).availability}
+	tokensBatchRoute  = &batchRoute{path: tokensPath + "/batch", bodyPrefix: `{"tokens":[`, document: (*itemResult).token}
 )
 
 // timeoutRange holds the extremes of the timeouts in a batch. The zero value is empty.
@@ -70,11 +72,11 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 	r := &request{method: http.MethodPost, path: route.path, body: route.encode(batch), timeout: c.batchTimeout(deadline)}
 	r.pool = batch[0].call.pool()
 	r.slot = s
-	result, body := c.send(c.lifetime, c.nodes.pickForWrite(time.Now(), nodeToAvoid), r, delay)
+	result, body := c.send(c.lifetime, batch[0].call.pickNode(r, time.Now(), nodeToAvoid), r, delay)
 	if result.outcome == outcomeRejected {
-		c.batchLimits.recordRejection(result.problem.Status, time.Now())
+		c.batchLimits.recordRejection(route, result.problem.Status, time.Now())
 	}
-	setResults(batch, result, body)
+	route.setResults(batch, result, body)
 	s.release()
 	for _, a := range batch {
 		close(a.done)
@@ -107,8 +109,8 @@ func (c *Client) batchTimeout(deadline time.Time) time.Duration {
 }
 
 // setResults gives each attempt its result, from the result and the response body of the whole batch.
-func setResults(batch []*queuedAttempt, result attemptResult, body []byte) {
-	var items []api.BatchResult
+func (route *batchRoute) setResults(batch []*queuedAttempt, result attemptResult, body []byte) {
+	var items []itemResult
 	if result.outcome == outcomeSucceeded {
 		items = decodeBatchResults(&result, body, len(batch))
 	}
@@ -120,7 +122,7 @@ func setResults(batch []*queuedAttempt, result attemptResult, body []byte) {
 		a.result = result
 		switch result.outcome {
 		case outcomeSucceeded:
-			a.setItemResult(&items[i], len(body) > maxUnshortenedResponseBytes)
+			a.setItemResult(&items[i], route.document(&items[i]), len(body) > maxUnshortenedResponseBytes)
 		case outcomeRejected:
 			a.needsOwnRequest = true
 		}
@@ -128,7 +130,7 @@ func setResults(batch []*queuedAttempt, result attemptResult, body []byte) {
 }
 
 // setItemResult sets the result of an attempt from its entry in the response to a batch.
-func (a *queuedAttempt) setItemResult(r *api.BatchResult, isResponseShortened bool) {
+func (a *queuedAttempt) setItemResult(r *itemResult, document any, isResponseShortened bool) {
 	switch {
 	case r.Status/100 != 2 && r.Problem != nil:
 		a.result.outcome = outcomeOfErrorStatus(r.Status)
@@ -139,11 +141,11 @@ func (a *queuedAttempt) setItemResult(r *api.BatchResult, isResponseShortened bo
 		// The error for an invalid item refers to the body of the batch. A shortened error has no marker.
 		isInvalid := r.Status == http.StatusBadRequest || len(r.Problem.Errors) > 0
 		a.needsOwnRequest = a.result.outcome == outcomeRejected && (isInvalid || isResponseShortened)
-	case r.Status/100 != 2 || !hasRequiredFields(r.Reservation):
+	case r.Status/100 != 2 || !hasRequiredFields(document):
 		a.result.outcome = outcomeUnknown
-		a.result.err = fmt.Errorf("invalid batch response: a result with status %d has no reservation or problem", r.Status)
+		a.result.err = fmt.Errorf("invalid batch response: a result with status %d has neither a value nor a problem", r.Status)
 	default:
-		a.reservation = r.Reservation
-		a.needsOwnRequest = r.Reservation.Truncated
+		a.document = document
+		a.needsOwnRequest = r.Reservation != nil && r.Reservation.Truncated
 	}
 }

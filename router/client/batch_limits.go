@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -12,30 +13,32 @@ const (
 	// batchesPerQuota is the number of full batches that fit into the quota of one second. The server accepts a batch
 	// that exceeds the remaining quota, and then rejects all requests until the quota has recovered.
 	batchesPerQuota = 4
-	// blockedRoutePause is how long the client sends no batches after a response that suggests a blocked batch route.
+	// blockedRoutePause is how long the client avoids a batch route that seems to be blocked or missing.
 	blockedRoutePause = time.Minute
 )
 
 // batchLimits holds the limits on batches that the client learns from responses. It is safe for concurrent use.
 type batchLimits struct {
 	maxCalls    atomic.Int64 // It is 0 until a response has shown whether the token has a rate limit.
-	pausedUntil atomic.Pointer[time.Time]
+	pausedUntil sync.Map     // It maps a *batchRoute to the time.Time until which the client does not use the route.
 }
 
-// maxBatchSize returns the number of calls that the next batch may have. It returns 0 if the client sends no batches.
-func (c *Client) maxBatchSize() int {
-	pausedUntil := c.batchLimits.pausedUntil.Load()
-	isPaused := pausedUntil != nil && time.Now().Before(*pausedUntil)
+// maxBatchSize returns the number of calls that the route's next batch may have. It returns 0 if the client does not use
+// the route.
+func (c *Client) maxBatchSize(route *batchRoute) int {
+	pausedUntil, wasPaused := c.batchLimits.pausedUntil.Load(route)
+	isPaused := wasPaused && time.Now().Before(pausedUntil.(time.Time))
 	if c.disableBatching || isPaused || c.lifetime.Err() != nil {
 		return 0
 	}
 	return max(1, int(c.batchLimits.maxCalls.Load()))
 }
 
-// recordRejection pauses batching if the status of a rejected batch suggests that a gateway blocks the batch routes.
-func (l *batchLimits) recordRejection(status int, now time.Time) {
+// recordRejection pauses a route if the status of a rejected batch suggests that a gateway blocks the route, or that
+// the server lacks it.
+func (l *batchLimits) recordRejection(route *batchRoute, status int, now time.Time) {
 	if status == http.StatusForbidden || status == http.StatusNotFound || status == http.StatusMethodNotAllowed {
-		l.pausedUntil.Store(new(now.Add(blockedRoutePause)))
+		l.pausedUntil.Store(route, now.Add(blockedRoutePause))
 	}
 }
 

@@ -16,13 +16,35 @@ import (
 // maxKnownRejections limits the distinct rejections with which each result is compared. It covers a product's sizes.
 const maxKnownRejections = 32
 
+// batchResponse is the response to any batch.
+type batchResponse struct {
+	Results []itemResult `json:"results"`
+}
+
+// itemResult is the result of an item in any batch. The route determines the field that is set on success.
+type itemResult struct {
+	Status       int                `json:"status"`
+	Reservation  *api.Reservation   `json:"reservation"`
+	Availability *api.Availability  `json:"availability"`
+	Token        *api.PurchaseToken `json:"token"`
+	Problem      *api.Problem       `json:"problem"`
+}
+
+func (r *itemResult) reservation() any  { return r.Reservation }
+func (r *itemResult) availability() any { return r.Availability }
+func (r *itemResult) token() any        { return r.Token }
+
+func (r *itemResult) hasOnlyProblem() bool {
+	return r.Reservation == nil && r.Availability == nil && r.Token == nil
+}
+
 // decodeBatchResults returns the results in the response to a batch of count items. It treats an invalid body as
 // decodeResponse does.
-func decodeBatchResults(result *attemptResult, body []byte, count int) []api.BatchResult {
+func decodeBatchResults(result *attemptResult, body []byte, count int) []itemResult {
 	if items := decodeRepeatedResults(body, count); items != nil {
 		return items
 	}
-	response := decodeResponseInto(&api.BatchAnswer{Results: make([]api.BatchResult, 0, count)}, result, body)
+	response := decodeResponseInto(&batchResponse{Results: make([]itemResult, 0, count)}, result, body)
 	if response == nil {
 		return nil
 	}
@@ -31,12 +53,12 @@ func decodeBatchResults(result *attemptResult, body []byte, count int) []api.Bat
 
 // decodeRepeatedResults decodes each distinct rejection only once. It returns nil unless the body has a rejection, and
 // exactly count valid results in the server's own layout.
-func decodeRepeatedResults(body []byte, count int) []api.BatchResult {
+func decodeRepeatedResults(body []byte, count int) []itemResult {
 	if !bytes.Contains(body, []byte(`"problem":`)) {
 		return nil
 	}
 	reader := resultReader{rest: body}
-	items := make([]api.BatchResult, count)
+	items := make([]itemResult, count)
 	separator := `{"results":[`
 	for i := range items {
 		if !reader.skip(separator) || !reader.read(&items[i]) {
@@ -60,7 +82,7 @@ type resultReader struct {
 // knownRejection is an earlier result of the same response.
 type knownRejection struct {
 	text   []byte // It is a whole JSON object, so no other result can start with it.
-	result *api.BatchResult
+	result *itemResult
 }
 
 // skip consumes the given text, and reports whether the text came next.
@@ -70,7 +92,7 @@ func (r *resultReader) skip(text string) (found bool) {
 }
 
 // read stores the next result in item, and reports whether the result is valid.
-func (r *resultReader) read(item *api.BatchResult) bool {
+func (r *resultReader) read(item *itemResult) bool {
 	for _, known := range r.known {
 		if rest, found := bytes.CutPrefix(r.rest, known.text); found {
 			*item = *known.result
@@ -84,7 +106,7 @@ func (r *resultReader) read(item *api.BatchResult) bool {
 		return false
 	}
 	length := r.decoder.InputOffset()
-	if item.Reservation == nil && canCopyProblem(item.Problem) && len(r.known) < maxKnownRejections {
+	if item.hasOnlyProblem() && canCopyProblem(item.Problem) && len(r.known) < maxKnownRejections {
 		r.known = append(r.known, knownRejection{text: r.rest[:length], result: item})
 	}
 	r.rest = r.rest[length:]

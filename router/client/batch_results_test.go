@@ -28,8 +28,8 @@ func TestRepeatedResultsMatchPlainDecoding(t *testing.T) {
 		bodies = append(bodies, valid[:i], valid[:i]+valid[i+1:], valid[:i]+" "+valid[i:], valid[:i]+","+valid[i:])
 	}
 	for _, body := range bodies {
-		var want []api.BatchResult
-		if response := decodeResponse[api.BatchAnswer](new(attemptResult), []byte(body)); response != nil {
+		var want []itemResult
+		if response := decodeResponse[batchResponse](new(attemptResult), []byte(body)); response != nil {
 			want = response.Results
 		}
 		if got := decodeBatchResults(new(attemptResult), []byte(body), len(items)); !reflect.DeepEqual(got, want) {
@@ -41,23 +41,23 @@ func TestRepeatedResultsMatchPlainDecoding(t *testing.T) {
 // TestRepeatedRejectionsShareNoMemory uses reflection, so that it also covers future fields of a problem.
 func TestRepeatedRejectionsShareNoMemory(t *testing.T) {
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[api.Problem]()) {
-		fieldOf := func(r api.BatchResult) reflect.Value {
-			return reflect.ValueOf(r.Problem).Elem().FieldByIndex(field.Index)
+		fieldOf := func(p *api.Problem) reflect.Value {
+			return reflect.ValueOf(p).Elem().FieldByIndex(field.Index)
 		}
 		item := soldOutResult("demo")
 		switch field.Type.Kind() {
 		case reflect.String, reflect.Bool, reflect.Int, reflect.Int64:
 			continue
 		case reflect.Pointer:
-			fieldOf(item).Set(reflect.New(field.Type.Elem()))
+			fieldOf(item.Problem).Set(reflect.New(field.Type.Elem()))
 		case reflect.Slice:
-			fieldOf(item).Set(reflect.MakeSlice(field.Type, 1, 1))
+			fieldOf(item.Problem).Set(reflect.MakeSlice(field.Type, 1, 1))
 		default:
 			t.Fatalf("the field %s has the kind %s, want a kind that this test can fill", field.Name, field.Type.Kind())
 		}
 		body := mustMarshal(t, api.BatchAnswer{Results: slices.Repeat([]api.BatchResult{item}, 2)})
 		got := decodeRepeatedResults(body, 2)
-		if len(got) != 2 || !reflect.DeepEqual(got[0], got[1]) || fieldOf(got[0]).Pointer() == fieldOf(got[1]).Pointer() {
+		if len(got) != 2 || !reflect.DeepEqual(got[0], got[1]) || fieldOf(got[0].Problem).Pointer() == fieldOf(got[1].Problem).Pointer() {
 			t.Errorf("with the field %s, got %+v, want two equal results that share no memory", field.Name, got)
 		}
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"net/http"
 	"net/url"
 
 	"github.com/go-json-experiment/json"
@@ -8,59 +9,59 @@ import (
 	"stockade/router/api"
 )
 
-// batchable is a write that can be sent either in a batch or as its own request.
+// batchable is an operation that can be sent either in a batch or as its own request.
 type batchable interface {
-	// batchItem returns the JSON of the write as an item of a batch. It returns nil if the write is too large to share
-	// a request, or if a batch cannot express the write exactly.
+	// batchItem returns the JSON of the operation as an item of a batch. It returns nil if the operation is too large to
+	// share a request, or if a batch cannot express the operation exactly.
 	batchItem() []byte
-	// ownRequest returns the request that contains only this write.
+	// ownRequest returns the request that contains only this operation.
 	ownRequest() (*request, error)
-	// lineCount returns the number of lines in all lists of the write.
+	// lineCount returns the number of lines in all lists of the operation.
 	lineCount() int
 }
 
-// writeBatchable sends a write with retries, and returns the reservation in the response. An attempt joins a batch
-// of the given lane if it has to wait for a slot.
-func (k *call) writeBatchable(l *lane, write batchable) (*api.Reservation, error) {
+// sendBatchable sends an operation with retries, and returns the document in the response. An attempt joins a batch
+// of the given lane if it has to wait for a slot. T must be the type of the documents of the lane's route.
+func sendBatchable[T any](k *call, l *lane, operation batchable) (*T, error) {
 	var item []byte
 	if !k.client.disableBatching {
-		item = write.batchItem()
+		item = operation.batchItem()
 	}
 	if item != nil {
 		k.client.batchableCalls.Add(1)
 		defer k.client.batchableCalls.Add(-1)
 	}
-	var reservation *api.Reservation
+	var document *T
 	err := k.runWithRetries(func(k *call) (result attemptResult) {
 		var s *slot
-		if item != nil && k.client.maxBatchSize() > 0 {
+		if item != nil && k.client.maxBatchSize(l.route) > 0 {
 			a := l.admit(k.ctx, k, item)
+			document, _ = a.document.(*T)
 			if a.slot == nil && !a.needsOwnRequest {
-				reservation = a.reservation
 				return a.result
 			}
 			if a.needsOwnRequest {
 				item = nil
-				k.hasLargeResponse = a.reservation != nil // The batch has truncated the reservation.
-				k.mayHaveTakenEffect = k.mayHaveTakenEffect || a.reservation != nil || a.result.fromProxy
+				k.hasLargeResponse = document != nil // The batch has truncated the reservation.
+				k.mayHaveTakenEffect = k.mayHaveTakenEffect || k.class != classRead && (document != nil || a.result.fromProxy)
 			}
 			s = a.slot
 		}
-		result, reservation = k.sendOwnRequest(write, s)
+		result, document = sendOwnRequest[T](k, operation, s)
 		return result
 	})
 	if err != nil {
 		return nil, err
 	}
-	return reservation, nil
+	return document, nil
 }
 
-// sendOwnRequest makes one attempt of a write without a batch. It releases the slot s, which can be nil.
-func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, reservation *api.Reservation) {
+// sendOwnRequest makes one attempt of an operation without a batch. It releases the slot s, which can be nil.
+func sendOwnRequest[T any](k *call, operation batchable, s *slot) (result attemptResult, document *T) {
 	if s != nil {
 		defer s.release()
 	}
-	r, err := write.ownRequest()
+	r, err := operation.ownRequest()
 	if err != nil {
 		return attemptResult{outcome: outcomeUnencodable, err: err}, nil
 	}
@@ -69,13 +70,13 @@ func (k *call) sendOwnRequest(write batchable, s *slot) (result attemptResult, r
 		r.slot = s
 		result, body = k.sendUnbatched(r)
 	} else {
-		isLarge := k.hasLargeResponse || write.lineCount() > maxBatchedLines || len(r.body) > maxBatchedBytes
-		result, body = k.sendInLane(r, isLarge)
+		isLarge := k.hasLargeResponse || operation.lineCount() > maxBatchedLines || len(r.body) > maxBatchedBytes
+		result, body = k.sendWithoutBatch(r, isLarge)
 	}
 	if result.outcome == outcomeSucceeded {
-		reservation = decodeResponse[api.Reservation](&result, body)
+		document = decodeResponse[T](&result, body)
 	}
-	return result, reservation
+	return result, document
 }
 
 // encodeBatchItem returns the JSON of an item. It returns nil if the item is too large or cannot be encoded.
@@ -86,6 +87,26 @@ func encodeBatchItem(document any) []byte {
 	}
 	return item
 }
+
+// turnRead is a read of a SKU's availability for one buyer.
+type turnRead api.TurnRequest
+
+func (r *turnRead) lineCount() int { return 0 }
+
+func (r *turnRead) batchItem() []byte { return encodeBatchItem(r) }
+
+func (r *turnRead) ownRequest() (*request, error) {
+	return &request{method: http.MethodGet, path: availabilityPath(r.SKU) + "?buyer_id=" + url.QueryEscape(r.BuyerID)}, nil
+}
+
+// tokenRead is a request for a purchase token, which changes nothing in the cluster.
+type tokenRead api.PurchaseTokenRequest
+
+func (r *tokenRead) lineCount() int { return 0 }
+
+func (r *tokenRead) batchItem() []byte { return encodeBatchItem(r) }
+
+func (r *tokenRead) ownRequest() (*request, error) { return newPost(tokensPath, "", r) }
 
 // reserveWrite is a reserve request with its idempotency key.
 type reserveWrite api.ReserveBatchItem

@@ -166,6 +166,14 @@ func (k *call) isUrgent() bool {
 	return k.class == classAction || k.mayHaveTakenEffect
 }
 
+// sendWithoutBatch is like sendInLane, but lets the calls that read the same path share a request.
+func (k *call) sendWithoutBatch(r *request, isLarge bool) (attemptResult, []byte) {
+	if r.method == http.MethodGet && !k.client.disableBatching {
+		return k.client.sharedReads.send(k, r)
+	}
+	return k.sendInLane(r, isLarge)
+}
+
 // sendInLane is like sendUnbatched, but first waits for a slot in the lane for the call's kind of request.
 func (k *call) sendInLane(r *request, isLarge bool) (attemptResult, []byte) {
 	a := k.client.lanes.forOwnRequest(k, isLarge).admit(k.ctx, k, nil)
@@ -184,7 +192,7 @@ func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
 	}
 	now := time.Now()
 	r.timeout, r.pool = k.attemptTimeoutAt(now), k.pool()
-	return k.client.send(k.ctx, k.pickNode(r, now), r, k.probeDelay)
+	return k.client.send(k.ctx, k.pickNode(r, now, k.lastResult.node), r, k.probeDelay)
 }
 
 // pool returns the connections for the call's requests.
@@ -204,9 +212,9 @@ func (k *call) pool() pool {
 
 // pickNode chooses the node for a request of the call. Requests that wait for units ignore the preferred node, because
 // each node limits their number.
-func (k *call) pickNode(r *request, now time.Time) *node {
+func (k *call) pickNode(r *request, now time.Time, avoid *node) *node {
 	if r.method == http.MethodPost && k.class != classRead && k.waitForUnits == 0 {
-		return k.client.nodes.pickForWrite(now, k.lastResult.node)
+		return k.client.nodes.pickForWrite(now, avoid)
 	}
-	return k.client.nodes.pick(now, k.lastResult.node)
+	return k.client.nodes.pick(now, avoid)
 }

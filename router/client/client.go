@@ -67,7 +67,7 @@ type Config struct {
 	// OnStreamError is called with each error after which [Client.Watch] or [Client.Events] reconnects, on the goroutine
 	// that iterates. Use it to log why a stream delivers nothing. It may be nil.
 	OnStreamError func(error)
-	// DisableBatching gives each call its own request, so that writes form no batches and identical reads share no
+	// DisableBatching gives each call its own request, so that calls form no batches and identical reads share no
 	// request. Set it if a proxy or a tracing library must see each call.
 	DisableBatching bool
 }

@@ -36,15 +36,15 @@ func (n *slowTLSNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	n.lastTimeout.Store(r.Header.Get("X-Timeout-Ms"))
 	body, _ := io.ReadAll(r.Body)
 	var request struct {
-		WaitMS                int64 `json:"wait_ms"`
-		Reservations, Actions []json.RawMessage
+		WaitMS                        int64 `json:"wait_ms"`
+		Reservations, Actions, Tokens []json.RawMessage
 	}
 	_ = json.Unmarshal(body, &request) // Only reservations and batches have these fields.
 	timeout, _ := time.ParseDuration(r.Header.Get("X-Timeout-Ms") + "ms")
 	wait := min(time.Duration(request.WaitMS)*time.Millisecond, timeout-2*n.latency)
 	time.Sleep(n.latency + max(0, wait))
 	reply := replySoldOut(&fakeRequest{path: r.URL.Path, keys: []string{""}})
-	if items := len(request.Reservations) + len(request.Actions); items > 0 {
+	if items := len(request.Reservations) + len(request.Actions) + len(request.Tokens); items > 0 {
 		rejection := api.BatchResult{Status: reply.status, Problem: new(reply.body.(api.Problem))}
 		reply = fakeReply{status: http.StatusOK, body: api.BatchAnswer{Results: slices.Repeat([]api.BatchResult{rejection}, items)}}
 	}

@@ -24,6 +24,7 @@ func TestEachBuyerReadsTheirOwnTurn(t *testing.T) {
 		return fakeReply{status: http.StatusOK, body: api.Availability{SKU: "demo", Status: api.SaleNotOpen, OpensAt: turn}}
 	}}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		c.batchLimits.recordRejection(turnsBatchRoute, http.StatusNotFound, time.Now()) // The server has no batches of turns.
 		var running sync.WaitGroup
 		for range 10 {
 			for buyer, want := range turns {

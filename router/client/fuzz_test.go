@@ -76,7 +76,7 @@ func FuzzAnswer(f *testing.F) {
 		}
 		alone, batch := attempts[0], attempts[1:]
 		fuzzing.CheckAllocationBound(t, body, responseAllocPerByte, responseBaseAlloc, func() {
-			alone.result, alone.reservation = k.sendOwnRequest(write, nil)
+			alone.result, alone.document = sendOwnRequest[api.Reservation](k, write, nil)
 		})
 		fuzzing.CheckAllocationBound(t, body, responseAllocPerByte, responseBaseAlloc, func() {
 			c.sendBatch(actionsBatchRoute, batch, c.lanes.actionBatches.admit(k.ctx, k, nil).slot)
@@ -85,7 +85,8 @@ func FuzzAnswer(f *testing.F) {
 			<-a.done
 		}
 		for _, a := range attempts {
-			checkAttemptResult(t, &a.result, a.reservation, status)
+			reservation, _ := a.document.(*api.Reservation)
+			checkAttemptResult(t, &a.result, reservation, status)
 			if wait := (&call{client: c, attempts: 1}).retryDelay(a.result); wait < 0 || wait < a.result.retryAfter {
 				t.Errorf("Retry-After %q gave a delay of %v, want at least the requested delay", retryAfter, wait)
 			}

@@ -8,8 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"stockade/router/api"
 )
 
 // This file has the client's one kind of queue. The other clients follow the same rules, which DESIGN.md describes.
@@ -49,7 +47,7 @@ type queuedAttempt struct {
 	slot            *slot // It is set if the attempt left the queue alone. The call must then send its own request.
 	needsOwnRequest bool  // A batch cannot give the call the same result as its own request.
 	result          attemptResult
-	reservation     *api.Reservation
+	document        any // The pointer that batchRoute.document has returned, if the item has succeeded.
 }
 
 // admit queues an attempt of a call, and waits until the attempt is done or ctx ends. If the returned attempt has a
@@ -136,7 +134,7 @@ func (l *lane) dispatch() {
 	for len(l.queue) > 0 && l.hasFreeSlot() {
 		maxSize := 1
 		if l.route != nil {
-			maxSize = l.client.maxBatchSize()
+			maxSize = l.client.maxBatchSize(l.route)
 		}
 		if maxSize == 0 {
 			l.redirectQueue()

@@ -14,9 +14,9 @@ const (
 
 	batchSlots         = 2
 	maxBatchesInFlight = 16
-	// maxReservationsInFlight keeps the backlog of a crowd in the client, where it costs the cluster nothing. If that many
-	// reservations wait for a slow shard, the calls for other shards wait too.
-	maxReservationsInFlight = batchSlots * maxBatchCalls
+	// maxCrowdCallsInFlight keeps the backlog of a crowd in the client, where it costs the cluster nothing. If that many
+	// calls of a lane wait for a slow shard, its calls for other shards wait too.
+	maxCrowdCallsInFlight = batchSlots * maxBatchCalls
 
 	// maxRequestsInFlight lets a burst of about 140,000 calls finish within the default timeout at a round trip of 10 ms.
 	maxRequestsInFlight      = 160
@@ -45,6 +45,8 @@ type laneLimits struct {
 // lanes has a lane for each kind of request, so that one kind never waits for another.
 type lanes struct {
 	reserveBatches, actionBatches *lane
+	turnBatches, tokenBatches     *lane
+	groupTokenBatches             *lane // A token for a limit group needs no shard, so it must not wait for one.
 	reads, tokens                 *lane
 	demand, largeDemand, waits    *lane
 	actions, largeActions         *lane
@@ -65,15 +67,18 @@ func newLanes(c *Client) lanes {
 	}
 	waits.limits.ordersByCallStart = true
 	return lanes{
-		reserveBatches: batches(reserveBatchRoute, maxReservationsInFlight),
-		actionBatches:  batches(actionsBatchRoute, unlimited),
-		reads:          singles(maxRequestsInFlight, 0),
-		tokens:         singles(maxRequestsInFlight, 0),
-		demand:         singles(maxRequestsInFlight, 0),
-		largeDemand:    singles(maxLargeRequestsInFlight, 0),
-		waits:          waits,
-		actions:        singles(maxRequestsInFlight, 0),
-		largeActions:   singles(maxLargeRequestsInFlight, 0),
+		reserveBatches:    batches(reserveBatchRoute, maxCrowdCallsInFlight),
+		actionBatches:     batches(actionsBatchRoute, unlimited),
+		turnBatches:       batches(turnsBatchRoute, maxCrowdCallsInFlight),
+		tokenBatches:      batches(tokensBatchRoute, maxCrowdCallsInFlight),
+		groupTokenBatches: batches(tokensBatchRoute, maxCrowdCallsInFlight),
+		reads:             singles(maxRequestsInFlight, 0),
+		tokens:            singles(maxRequestsInFlight, 0),
+		demand:            singles(maxRequestsInFlight, 0),
+		largeDemand:       singles(maxLargeRequestsInFlight, 0),
+		waits:             waits,
+		actions:           singles(maxRequestsInFlight, 0),
+		largeActions:      singles(maxLargeRequestsInFlight, 0),
 	}
 }
 

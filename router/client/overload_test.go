@@ -149,14 +149,14 @@ func TestReservationsInFlightAreLimited(t *testing.T) {
 	f := &fakeNodes{latency: latency, reply: replyReserved}
 	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
 		reserveBurst(t, c, 1, reserveOneUnit)() // The response shows that the token has no rate limit.
-		defer reserveBurst(t, c, 4*maxReservationsInFlight, reserveOneUnit)()
+		defer reserveBurst(t, c, 4*maxCrowdCallsInFlight, reserveOneUnit)()
 		time.Sleep(latency - 1)
 		inFlight := 0
 		for _, q := range f.requests()[1:] {
 			inFlight += len(q.keys)
 		}
-		if inFlight != maxReservationsInFlight {
-			t.Errorf("got %d reservations in flight, want %d", inFlight, maxReservationsInFlight)
+		if inFlight != maxCrowdCallsInFlight {
+			t.Errorf("got %d reservations in flight, want %d", inFlight, maxCrowdCallsInFlight)
 		}
 	})
 }
@@ -176,7 +176,7 @@ func TestLargeConfirmationDoesNotWaitForLargeReservations(t *testing.T) {
 func TestShedItemWaitsBeforeItsRetry(t *testing.T) {
 	var a queuedAttempt
 	problem := &api.Problem{Status: http.StatusServiceUnavailable, Code: "overloaded"}
-	a.setItemResult(&api.BatchResult{Status: problem.Status, Problem: problem}, false)
+	a.setItemResult(&itemResult{Status: problem.Status, Problem: problem}, nil, false)
 	if delay := new(call).retryDelay(a.result); delay < time.Second {
 		t.Errorf("got a retry delay of %v, want at least a second", delay)
 	}

@@ -37,7 +37,7 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 	if r.WaitMS > 0 {
 		return k.reserveWithWait(write)
 	}
-	return k.writeBatchable(c.lanes.reserveBatches, write)
+	return sendBatchable[api.Reservation](k, c.lanes.reserveBatches, write)
 }
 
 // JoinWaitlist adds a buyer to the waitlist of a SKU. It returns a reservation that has no units while its
@@ -69,13 +69,8 @@ func writeUnbatched[T any](ctx context.Context, c *Client, op string, req *reque
 // sendAndDecode sends a request with retries, and returns the decoded response.
 func sendAndDecode[T any](k *call, req *request) (*T, error) {
 	var document *T
-	err := k.runWithRetries(func(k *call) (result attemptResult) {
-		var body []byte
-		if req.method == http.MethodGet && !k.client.disableBatching {
-			result, body = k.client.sharedReads.send(k, req)
-		} else {
-			result, body = k.sendInLane(req, false)
-		}
+	err := k.runWithRetries(func(k *call) attemptResult {
+		result, body := k.sendWithoutBatch(req, false)
 		if result.outcome == outcomeSucceeded {
 			document = decodeResponse[T](&result, body)
 		}
@@ -290,7 +285,7 @@ func (c *Client) CancelShipment(
 func (c *Client) performAction(ctx context.Context, a api.Action) (*api.Reservation, error) {
 	k := c.newCall(ctx, classAction, string(a.Op), a.IdempotencyKey)
 	defer k.cancel()
-	return k.writeBatchable(c.lanes.actionBatches, (*actionWrite)(&a))
+	return sendBatchable[api.Reservation](k, c.lanes.actionBatches, (*actionWrite)(&a))
 }
 
 // Reservation returns the current state of a reservation. The read is strongly consistent: it reflects every
@@ -315,16 +310,18 @@ func (c *Client) StrongAvailability(ctx context.Context, sku string) (*api.Avail
 // AvailabilityFor is like [Client.Availability], but describes the sale for one buyer. If the SKU has a draw, OpensAt
 // is the buyer's turn, and the status is [api.SaleNotOpen] until then. An empty buyerID is not sent.
 func (c *Client) AvailabilityFor(ctx context.Context, sku, buyerID string) (*api.Availability, error) {
-	path := availabilityPath(sku)
-	if buyerID != "" {
-		path += "?buyer_id=" + url.QueryEscape(buyerID)
+	if buyerID == "" {
+		return c.Availability(ctx, sku)
 	}
-	return get[api.Availability](ctx, c, "availability", path)
+	return readBatchable[api.Availability](ctx, c.lanes.turnBatches, "availability", &turnRead{SKU: sku, BuyerID: buyerID})
 }
 
 func availabilityPath(sku string) string { return skuPath(sku) + "/availability" }
 
-const opPurchaseToken = "purchase token"
+const (
+	opPurchaseToken = "purchase token"
+	tokensPath      = "/v1/tokens"
+)
 
 // PurchaseToken issues a purchase token for a visitor whom your waiting room admits. The token permits one
 // reservation of the SKU by the given buyer. If buyerID is empty, the reservation must have no buyer ID
@@ -338,11 +335,11 @@ func (c *Client) PurchaseToken(ctx context.Context, sku, buyerID string) (*api.P
 // PurchaseTokenAs is like [Client.PurchaseToken], but accepts all options of an [api.PurchaseTokenRequest]. Use it to
 // admit a visitor to a limit group, or to the waitlist of a sold-out SKU.
 func (c *Client) PurchaseTokenAs(ctx context.Context, r api.PurchaseTokenRequest) (*api.PurchaseToken, error) {
-	req, err := newPost("/v1/tokens", "", &r)
-	if err != nil {
-		return nil, err
+	l := c.lanes.tokenBatches
+	if r.LimitGroup != "" {
+		l = c.lanes.groupTokenBatches
 	}
-	return sendRead[api.PurchaseToken](ctx, c, opPurchaseToken, req)
+	return readBatchable[api.PurchaseToken](ctx, l, opPurchaseToken, (*tokenRead)(&r))
 }
 
 // Admission returns how many visitors a waiting room can admit to the sale of a SKU. It fails with
@@ -351,16 +348,22 @@ func (c *Client) Admission(ctx context.Context, sku string) (*api.Admission, err
 	return get[api.Admission](ctx, c, "admission", skuPath(sku)+"/admission")
 }
 
+// get sends a GET request with retries. On an error it returns an empty document, because callers may rely on a result
+// that is never nil.
 func get[T any](ctx context.Context, c *Client, op, path string) (*T, error) {
-	return sendRead[T](ctx, c, op, &request{method: http.MethodGet, path: path})
-}
-
-// sendRead sends a request that changes nothing, with retries. On an error it returns an empty document, because
-// callers may rely on a result that is never nil.
-func sendRead[T any](ctx context.Context, c *Client, op string, r *request) (*T, error) {
 	k := c.newCall(ctx, classRead, op, "")
 	defer k.cancel()
-	document, err := sendAndDecode[T](k, r)
+	return orEmpty(sendAndDecode[T](k, &request{method: http.MethodGet, path: path}))
+}
+
+// readBatchable is like get for a read that can join a batch of the given lane.
+func readBatchable[T any](ctx context.Context, l *lane, op string, read batchable) (*T, error) {
+	k := l.client.newCall(ctx, classRead, op, "")
+	defer k.cancel()
+	return orEmpty(sendBatchable[T](k, l, read))
+}
+
+func orEmpty[T any](document *T, err error) (*T, error) {
 	if err != nil {
 		return new(T), err
 	}

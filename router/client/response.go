@@ -37,14 +37,14 @@ func hasRequiredFields(document any) bool {
 	switch d := document.(type) {
 	case *api.Reservation:
 		return d != nil && d.ID != "" && d.Status != ""
-	case *api.BatchAnswer:
+	case *batchResponse:
 		return len(d.Results) > 0
 	case *api.Availability:
-		return d.SKU != "" && d.Status != ""
+		return d != nil && d.SKU != "" && d.Status != ""
 	case *api.Admission:
 		return d.SKU != ""
 	case *api.PurchaseToken:
-		return d.Token != "" && d.ExpiresAt != 0
+		return d != nil && d.Token != "" && d.ExpiresAt != 0
 	case *api.SKU:
 		return d.SKU != ""
 	case *api.SKUVersion:

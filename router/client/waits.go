@@ -21,7 +21,7 @@ func (k *call) reserveWithWait(write *reserveWrite) (*api.Reservation, error) {
 	wait := time.Duration(min(write.WaitMS, maxRequestTimeout.Milliseconds())) * time.Millisecond
 	k.waitForUnits = wait
 	if !isWaitValid(&write.ReserveRequest) { // Shortening or removing the wait would hide the server's error.
-		return k.writeBatchable(k.client.lanes.reserveBatches, write)
+		return sendBatchable[api.Reservation](k, k.client.lanes.reserveBatches, write)
 	}
 	waitEndsAt := k.startedAt.Add(wait)
 	free := k.client.lanes.waits.tryTakeSlot()
@@ -50,7 +50,7 @@ func isWaitValid(r *api.ReserveRequest) bool {
 // reserveWithoutWait continues the call as an ordinary reservation, which needs no connection of its own.
 func (k *call) reserveWithoutWait(write *reserveWrite) (*api.Reservation, error) {
 	k.waitForUnits, write.WaitMS = 0, 0
-	return k.writeBatchable(k.client.lanes.reserveBatches, write)
+	return sendBatchable[api.Reservation](k, k.client.lanes.reserveBatches, write)
 }
 
 // awaitUnits makes attempts that wait until waitEndsAt. The first attempt uses the slot s, unless s is nil. The last
@@ -69,7 +69,7 @@ func (k *call) awaitUnits(write *reserveWrite, waitEndsAt time.Time, s *slot) (h
 			k.waitForUnits = max(time.Until(waitEndsAt), time.Millisecond)
 			write.WaitMS = k.waitForUnits.Milliseconds()
 		}
-		result, held = k.sendOwnRequest(write, s)
+		result, held = sendOwnRequest[api.Reservation](k, write, s)
 		s = nil
 		return result
 	})
