@@ -12,7 +12,7 @@ import (
 	"stockade/router/api"
 )
 
-// TestUnreadableClusterStatusIsVisible checks that the tolerances do not vanish, which would resolve their alerts.
+// TestUnreadableClusterStatusIsVisible checks that both tolerance metrics report an unreadable status instead of vanishing.
 func TestUnreadableClusterStatusIsVisible(t *testing.T) {
 	collector := newClusterCollector(new(health), func(context.Context) (api.Cluster, error) {
 		return api.Cluster{}, errors.New("too many operations")

@@ -74,7 +74,8 @@ for a liveness probe that restarts a container.`,
 		if err != nil {
 			return err
 		}
-		// Do not fail over, because another process says nothing about this one. Even --cluster covers no other router.
+		// Do not fail over, because another process says nothing about this one. The cluster check does not cover
+		// other routers either.
 		check.client = all.SplitByURL()[0]
 		body, err := check.run(cmd.Context(), wait, cmd.ErrOrStderr())
 		if err == nil && !check.onlyLive && !asJSON {
