@@ -24,6 +24,8 @@ const (
 	// responseGracePeriod is how long the client keeps waiting after the server's deadline, so that the server's
 	// own timeout response can arrive.
 	responseGracePeriod = 500 * time.Millisecond
+	// minConnectionWait is how long every request may wait for a connection, unless its deadline is earlier.
+	minConnectionWait = time.Second
 	// maxRequestTimeout is the longest timeout that the API accepts.
 	maxRequestTimeout = 30 * time.Second
 	// maxResponseBytes limits the size of a response body. The largest is the response to a full batch, which has
@@ -39,10 +41,12 @@ type request struct {
 	path           string
 	idempotencyKey string
 	body           []byte
-	timeout        time.Duration // The timeout that the server should apply.
+	timeout        time.Duration // The timeout that the server should apply, unless deadline is earlier.
+	deadline       time.Time     // The latest end of that timeout. If it is zero, the wait for a connection shortens the timeout.
+	connectBy      time.Time     // When the request stops waiting for a connection, unless minConnectionWait ends later.
 	ifMatch        int64         // The revision that the reservation must have, or 0 for any.
 	createOnly     bool          // The request must fail if the resource exists.
-	pool           pool
+	group          groupID
 	slot           *slot // The slot that follows the wait for a connection. It may be nil.
 }
 
@@ -86,7 +90,7 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 	defer abandon(nil)
 	stopWatchingClose := context.AfterFunc(c.lifetime, func() { abandon(ErrClosed) })
 	stopMonitor := c.monitorResponsiveness(attempt, n, probeDelay, abandon)
-	if r.pool != poolWaits {
+	if r.group != groupWaits {
 		c.nodes.recordRequestStart(n)
 		defer c.nodes.recordRequestEnd(n, startedAt)
 	}
@@ -115,25 +119,15 @@ func (c *Client) send(ctx context.Context, n *node, r *request, probeDelay time.
 
 // roundTrip sends an HTTP request to a node and reads the response. It does not update the node's health.
 func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response rawResponse) {
-	startedAt, remaining := time.Now(), *r
-	for _, source := range r.pool.connectionSources() {
-		response = c.roundTripFrom(ctx, n, &remaining, source)
-		remaining.timeout = r.timeout - time.Since(startedAt)
-		lacksConnection := response.certainlyNotSent && errors.Is(response.err, errNoConnection)
-		if !lacksConnection || remaining.timeout <= 0 {
-			break
-		}
+	startedAt, deadline := time.Now(), r.deadline
+	if deadline.IsZero() {
+		deadline = startedAt.Add(r.timeout)
 	}
-	return response
-}
-
-func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source connectionSource) (response rawResponse) {
-	ctx, cancel := context.WithTimeout(ctx, r.timeout+responseGracePeriod)
+	connectBy := earlier(later(r.connectBy, startedAt.Add(minConnectionWait)), deadline)
+	trace := connectionTrace{node: n, group: r.group, connectBy: connectBy}
+	ctx, startTimeout, cancel := c.withResponseTimeout(ctx, r.timeout)
 	defer cancel()
-	ctx, abort := context.WithCancelCause(ctx)
-	defer abort(nil)
-	dial := connectionTrace{node: n, source: source}
-	req, err := http.NewRequestWithContext(dial.attach(ctx), r.method, n.baseURL+r.path, bytes.NewReader(r.body))
+	req, err := http.NewRequestWithContext(trace.attach(ctx, c), r.method, n.baseURL+r.path, bytes.NewReader(r.body))
 	if err != nil {
 		return rawResponse{err: fmt.Errorf("create request: %w", err), certainlyNotSent: true}
 	}
@@ -155,39 +149,34 @@ func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source 
 	timeoutHeader := []string{formatTimeout(r.timeout)}
 	req.Header["X-Timeout-Ms"] = timeoutHeader
 	if !c.hasCustomHTTP { // A custom client may not report its connections, and has its own limits for them.
-		dial.isWaiting.Store(true) // A request that ends before net/http asks for a connection was not sent.
-		startedAt := time.Now()
-		giveUp := time.AfterFunc(min(source.maxWait, r.timeout), func() { abort(errNoConnection) })
-		defer giveUp.Stop()
 		if r.slot != nil {
 			r.slot.connectingTo.Store(n)
 		}
-		dial.onFirstConnection = func() {
-			giveUp.Stop()
+		trace.onFirstConnection = func() {
+			// The node must not execute the request after its caller has given up.
+			timeout := min(r.timeout, time.Until(deadline))
+			timeoutHeader[0] = formatTimeout(timeout)
+			startTimeout(timeout)
+			trace.connectBy = time.Now().Add(minConnectionWait) // A redirect or a resent request needs another connection.
 			if r.slot != nil {
 				r.slot.recordConnection()
 			}
-			// The node must not execute the request after its caller has given up.
-			timeoutHeader[0] = formatTimeout(r.timeout - time.Since(startedAt))
 		}
 	}
-	res, err := c.pools[source.pool].Do(req)
+	res, err := c.http.Do(req)
 	if err != nil {
 		if urlErr, ok := errors.AsType[*url.Error](err); ok { // Callers log errors, and the query can contain a buyer ID.
 			urlErr.URL, _, _ = strings.Cut(urlErr.URL, "?")
 		}
-		return rawResponse{err: err, certainlyNotSent: dial.neverConnected(err)}
+		return rawResponse{err: err, certainlyNotSent: trace.neverConnected(err)}
 	}
 	defer func() { _ = res.Body.Close() }()
-	if res.Close {
-		dial.recordRetirement()
-	}
 	body, err := readBody(res)
 	if err != nil {
 		return rawResponse{err: fmt.Errorf("read response: %w", err)}
 	}
 	response = rawResponse{status: res.StatusCode, body: body, requestID: res.Header.Get("Request-Id")}
-	response.wasResent = dial.connsObtained.Load() > 1
+	response.wasResent = trace.connsObtained.Load() > 1
 	response.nodeIsStarting = res.Header.Get(api.HeaderNodeStarting) != ""
 	response.rateLimitPolicy = res.Header.Get("Ratelimit-Policy")
 	response.preferredNode = res.Header.Get(api.HeaderPreferredNode)
@@ -195,6 +184,42 @@ func (c *Client) roundTripFrom(ctx context.Context, n *node, r *request, source 
 		response.retryAfter = time.Duration(min(seconds, maxRetryAfterSeconds)) * time.Second
 	}
 	return response
+}
+
+// withResponseTimeout returns a context that ends when the response to a request is overdue. With the client's own
+// transport, the time counts only from the call of start, so that the wait for a connection aborts no request.
+func (c *Client) withResponseTimeout(
+	ctx context.Context, timeout time.Duration,
+) (bounded context.Context, start func(timeout time.Duration), cancel func()) {
+	if c.hasCustomHTTP {
+		bounded, cancel = context.WithTimeout(ctx, timeout+responseGracePeriod)
+		return bounded, nil, cancel
+	}
+	bounded, abort := context.WithCancelCause(ctx)
+	var timer *time.Timer
+	start = func(timeout time.Duration) {
+		timer = time.AfterFunc(timeout+responseGracePeriod, func() { abort(context.DeadlineExceeded) })
+	}
+	return bounded, start, func() {
+		if timer != nil {
+			timer.Stop()
+		}
+		abort(nil)
+	}
+}
+
+func earlier(a, b time.Time) time.Time {
+	if b.Before(a) {
+		return b
+	}
+	return a
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
+	}
+	return a
 }
 
 // formatTimeout returns the value of the X-Timeout-Ms header.
@@ -240,7 +265,7 @@ type attemptResult struct {
 	requestID  string
 	// The response came from a proxy, which may have forwarded the request whatever its status says.
 	fromProxy bool
-	// The request was sent more than once. If a reused connection breaks, net/http resends a request that has an
+	// The request was sent more than once. If a reused connection breaks, the transport resends a request that has an
 	// idempotency key, although the first transmission may have taken effect.
 	wasResent bool
 	// The node is still loading its data, so its Retry-After header does not apply to other nodes.

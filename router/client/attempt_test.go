@@ -15,7 +15,7 @@ import (
 func TestDialErrorAfterConnection(t *testing.T) {
 	dialErr := &net.OpError{Op: "dial", Err: errors.New("connection refused")}
 	var d connectionTrace
-	d.isWaiting.Store(true)
+	d.isReported.Store(true)
 	if !d.neverConnected(dialErr) {
 		t.Error("expected a request without a connection to count as unsent")
 	}

@@ -59,19 +59,17 @@ func (r *timeoutRange) include(timeout time.Duration) bool {
 // sendBatch sends the attempts in one request, releases the slot, and completes the attempts.
 func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 	var nodeToAvoid *node
-	deadline, delay := batch[0].call.deadline, maxProbeDelay
+	deadline, connectBy, delay := batch[0].call.deadline, batch[0].connectBy, maxProbeDelay
 	for _, a := range batch {
 		if a.nodeToAvoid != nil {
 			nodeToAvoid = a.nodeToAvoid
 		}
-		if a.call.deadline.Before(deadline) {
-			deadline = a.call.deadline
-		}
+		deadline, connectBy = earlier(deadline, a.call.deadline), earlier(connectBy, a.connectBy)
 		delay = min(delay, a.call.probeDelay)
 	}
-	r := &request{method: http.MethodPost, path: route.path, body: route.encode(batch), timeout: c.batchTimeout(deadline)}
-	r.pool = batch[0].call.pool()
-	r.slot = s
+	r := &request{method: http.MethodPost, path: route.path, body: route.encode(batch), group: batch[0].call.group(), slot: s}
+	r.deadline, r.connectBy = batchDeadline(deadline), connectBy
+	r.timeout = min(time.Until(r.deadline), c.attemptTimeout)
 	result, body := c.send(c.lifetime, batch[0].call.pickNode(r, time.Now(), nodeToAvoid), r, delay)
 	if result.outcome == outcomeRejected {
 		c.batchLimits.recordRejection(route, result.problem.Status, time.Now())
@@ -100,12 +98,10 @@ func (route *batchRoute) encode(batch []*queuedAttempt) []byte {
 	return append(body, bodySuffix...)
 }
 
-// batchTimeout returns the timeout of a batch, given the earliest deadline of its calls. If one shard is slow, the node
-// responds only at this timeout, so the results of the other shards need time to arrive before the deadline.
-func (c *Client) batchTimeout(deadline time.Time) time.Duration {
-	remaining := time.Until(deadline)
-	headroom := min(remaining/headroomDivisor, responseGracePeriod)
-	return min(remaining-headroom, c.attemptTimeout)
+// batchDeadline returns the deadline of a batch, given the earliest deadline of its calls. If one shard is slow, the node
+// responds only at the batch's timeout, so the results of the other shards need time to arrive.
+func batchDeadline(earliest time.Time) time.Time {
+	return earliest.Add(-min(time.Until(earliest)/headroomDivisor, responseGracePeriod))
 }
 
 // setResults gives each attempt its result, from the result and the response body of the whole batch.

@@ -84,7 +84,7 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 			}
 		}
 		wait := k.retryDelay(result)
-		if time.Now().Add(wait).After(k.lastRetryTime()) {
+		if !time.Now().Add(wait).Before(k.lastRetryTime()) {
 			return k.newError(context.DeadlineExceeded)
 		}
 		if !sleep(k.ctx, wait) {
@@ -93,12 +93,19 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 	}
 }
 
-// lastRetryTime returns the latest time at which the call may start its next attempt. A read or new reservation that has
-// waited in vain for a connection stops early. A late attempt would close a scarce connection at its deadline, and could
-// reserve units for a caller who gets an error.
+// connectBy returns the time at which the call stops waiting for a connection. A read or new reservation stops early. A
+// late request would close a scarce connection at its deadline, and could reserve units for a caller who gets an error.
+func (k *call) connectBy() time.Time {
+	if k.isUrgent() {
+		return k.deadline
+	}
+	return k.deadline.Add(-min(k.timeout()/headroomDivisor, k.client.attemptTimeout))
+}
+
+// lastRetryTime returns the latest time at which the call may start its next attempt.
 func (k *call) lastRetryTime() time.Time {
-	if !k.isUrgent() && errors.Is(k.lastResult.err, errNoConnection) {
-		return k.deadline.Add(-min(k.timeout()/headroomDivisor, k.client.attemptTimeout))
+	if errors.Is(k.lastResult.err, errNoConnection) {
+		return k.connectBy()
 	}
 	return k.deadline
 }
@@ -191,23 +198,24 @@ func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
 		return attemptResult{outcome: outcomeNotExecuted, err: err}, nil
 	}
 	now := time.Now()
-	r.timeout, r.pool = k.attemptTimeoutAt(now), k.pool()
+	r.timeout, r.group = k.attemptTimeoutAt(now), k.group()
+	if k.waitForUnits == 0 { // A request with wait_ms returns to its lane instead, because the wait in its body gets outdated.
+		r.deadline, r.connectBy = k.deadline, k.connectBy()
+	}
 	return k.client.send(k.ctx, k.pickNode(r, now, k.lastResult.node), r, k.probeDelay)
 }
 
-// pool returns the connections for the call's requests.
-func (k *call) pool() pool {
+// group returns the connections for the call's requests.
+func (k *call) group() groupID {
 	switch {
-	case k.op == opPurchaseToken:
-		return poolTokens
 	case k.class == classRead:
-		return poolReads
+		return groupReads
 	case k.waitForUnits > 0:
-		return poolWaits
+		return groupWaits
 	case k.class == classDemand:
-		return poolReservations
+		return groupReservations
 	}
-	return poolUrgent
+	return groupUrgent
 }
 
 // pickNode chooses the node for a request of the call. Requests that wait for units ignore the preferred node, because

@@ -36,7 +36,7 @@ func declaredClasses(t *testing.T) (mux *http.ServeMux, classByPattern map[strin
 	return mux, classByPattern
 }
 
-// classTransport stands in for one pool, and reports each request to a function.
+// classTransport reports each request to a function.
 type classTransport func(*http.Request)
 
 // RoundTrip implements http.RoundTripper.
@@ -45,20 +45,19 @@ func (report classTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 	return toHTTPResponse(problemReply(http.StatusNotFound, string(SKUNotFound)))
 }
 
-// TestMethodsUseTheDeclaredClass calls every method that sends one request, and checks the pool of that request.
+// TestMethodsUseTheDeclaredClass calls every method that sends one request, and checks the connection group of that request.
 func TestMethodsUseTheDeclaredClass(t *testing.T) {
 	mux, classByPattern := declaredClasses(t)
-	classOfPool := map[pool]string{poolUrgent: "action", poolReservations: "demand", poolReads: "read", poolTokens: "read"}
+	classOfGroup := map[groupID]string{groupUrgent: "action", groupReservations: "demand", groupReads: "read"}
 	runInVirtualTime(t, Config{}, new(fakeNodes), func(t *testing.T, c *Client) {
 		requests := 0
-		for p := range poolCount {
-			c.pools[p] = &http.Client{Transport: classTransport(func(r *http.Request) {
-				requests++
-				if _, pattern := mux.Handler(r); classByPattern[pattern] != classOfPool[p] {
-					t.Errorf("%s %s was sent with the class %q, want %q", r.Method, r.URL.Path, classOfPool[p], classByPattern[pattern])
-				}
-			})}
-		}
+		c.http = &http.Client{Transport: classTransport(func(r *http.Request) {
+			requests++
+			class := classOfGroup[connectionTraceOf(r.Context()).group]
+			if _, pattern := mux.Handler(r); classByPattern[pattern] != class {
+				t.Errorf("%s %s was sent with the class %q, want %q", r.Method, r.URL.Path, class, classByPattern[pattern])
+			}
+		})}
 		for _, receiver := range []any{c, &Stock{c}} {
 			for method, function := range reflect.ValueOf(receiver).Methods() {
 				if function.Type().NumOut() != 2 { // The method sends no request, several requests or a stream.

@@ -77,7 +77,7 @@ type Config struct {
 type Client struct {
 	defaultCallTimeout time.Duration
 	attemptTimeout     time.Duration
-	pools              [poolCount]*http.Client
+	http               *http.Client
 	hasCustomHTTP      bool
 	authorization      []string // The Authorization header, or nil if there is no token.
 	truncateEvents     bool
@@ -119,7 +119,10 @@ func New(cfg Config) (*Client, error) {
 		c.authorization = []string{"Bearer " + cfg.Token}
 	}
 	c.lifetime, c.endLifetime = context.WithCancel(context.Background())
-	c.pools = newPools(c.lifetime, nodes, &cfg)
+	c.http = cfg.HTTP
+	if c.http == nil {
+		c.http = &http.Client{CheckRedirect: checkRedirect, Transport: newTransport(c.lifetime, nodes, newDialer(cfg.TLS))}
+	}
 	c.lanes = newLanes(c)
 	c.sharedReads.byPath = make(map[string]*pathReads)
 	if cfg.FixedNodes {
@@ -160,9 +163,7 @@ func (c *Config) validateAndSetDefaults() error {
 func (c *Client) Close() {
 	c.endLifetime()
 	<-c.discoveryDone
-	for _, connections := range c.pools {
-		connections.CloseIdleConnections()
-	}
+	c.http.CloseIdleConnections()
 }
 
 // Nodes returns the base URLs of the nodes that the client currently uses. If the client was given standalone routers,

@@ -6,65 +6,51 @@ import (
 	"net"
 	"net/http/httptrace"
 	"sync/atomic"
+	"time"
 )
 
-// connectionTrace follows how one request gets its connections. A redirect or a broken connection makes it need more
-// than one. Without a connection, the request cannot have been sent. A custom Config.HTTP may report nothing.
+// connectionTrace says which connection a request needs, and follows how the request gets it. A redirect or a broken
+// connection makes it need more than one. Without a connection, the request cannot have been sent.
 type connectionTrace struct {
 	node              *node
-	source            connectionSource
-	onFirstConnection func()          // It runs before the request is written, and may be nil.
-	ended             <-chan struct{} // It is closed when the request has ended.
+	group             groupID
+	connectBy         time.Time // When the request stops waiting for a connection.
+	onFirstConnection func()    // It runs before the request is written, and may be nil.
 
-	isWaiting     atomic.Bool
+	isReported    atomic.Bool // The transport reports its connections. A custom Config.HTTP may report nothing.
 	connsObtained atomic.Int32
-	lastConn      atomic.Pointer[watchedConn]
 }
 
 type connectionTraceKey struct{}
 
-// attach returns the context for the request. The caller must cancel ctx when the request has ended.
-func (t *connectionTrace) attach(ctx context.Context) context.Context {
-	t.ended = ctx.Done()
-	return httptrace.WithClientTrace(context.WithValue(ctx, connectionTraceKey{}, t), &httptrace.ClientTrace{
-		GetConn: func(string) { t.isWaiting.Store(true) },
-		GotConn: func(info httptrace.GotConnInfo) {
-			t.lastConn.Store(watchedConnOf(info.Conn))
-			isFirst := t.connsObtained.Add(1) == 1
-			t.isWaiting.Store(false)
-			if isFirst && t.onFirstConnection != nil {
-				t.onFirstConnection()
-			}
-		},
+// attach returns the context for a request of the client.
+func (t *connectionTrace) attach(ctx context.Context, c *Client) context.Context {
+	ctx = context.WithValue(ctx, connectionTraceKey{}, t)
+	if !c.hasCustomHTTP {
+		t.isReported.Store(true)
+		return ctx
+	}
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		GetConn: func(string) { t.isReported.Store(true) },
+		GotConn: func(httptrace.GotConnInfo) { t.recordConnection() },
 	})
 }
 
-// connectionTraceOf returns the trace of the request that caused a dial. Every request of the client has one.
+// connectionTraceOf returns the trace of a request. Every request of the client has one.
 func connectionTraceOf(ctx context.Context) *connectionTrace {
 	return ctx.Value(connectionTraceKey{}).(*connectionTrace)
 }
 
-// recordRetirement records that the response is the last one on its connection. net/http closes the connection in the
-// background, so the caller's next request could otherwise mark the replacement as an additional connection.
-func (t *connectionTrace) recordRetirement() {
-	if conn := t.lastConn.Load(); conn != nil {
-		conn.onClose()
-	}
-}
-
-// stillWaits reports whether the request needs a connection, and has neither obtained one nor ended.
-func (t *connectionTrace) stillWaits() bool {
-	select {
-	case <-t.ended:
-		return false
-	default:
-		return t.isWaiting.Load()
+// recordConnection records that the request is about to be written.
+func (t *connectionTrace) recordConnection() {
+	if t.connsObtained.Add(1) == 1 && t.onFirstConnection != nil {
+		t.onFirstConnection()
 	}
 }
 
 // neverConnected reports whether a request that failed with err certainly had no connection. A dial error alone proves
-// nothing, because net/http dials again if a reused connection breaks after the request was sent.
+// nothing, because the transport dials again if a reused connection breaks after the request was sent.
 func (t *connectionTrace) neverConnected(err error) bool {
 	dial, ok := errors.AsType[*net.OpError](err)
-	return t.connsObtained.Load() == 0 && (t.isWaiting.Load() || ok && dial.Op == "dial")
+	return t.connsObtained.Load() == 0 && (t.isReported.Load() || ok && dial.Op == "dial")
 }

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"stockade/internal/testutil/memnet"
@@ -83,17 +84,16 @@ func (n *slowTLSNode) run(t *testing.T, test func(t *testing.T, c *Client)) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		d := newDialer(c.lifetime, c.nodes, trust)
+		d := dialerOf(c)
+		d.transport.Proxy = nil
 		d.dialTCP = func(ctx context.Context, _, address string) (net.Conn, error) {
 			return network.Host("shop").Dial(ctx, "", address)
-		}
-		for i := range c.pools {
-			c.pools[i] = newDefaultHTTPClient(d)
-			c.pools[i].Transport.(*http.Transport).Proxy = nil
 		}
 		test(t, c)
 	})
 }
+
+func dialerOf(c *Client) *dialer { return c.http.Transport.(*transport).dialer }
 
 // burstOfRejections starts calls that must all be rejected as sold out, and waits for them.
 func burstOfRejections(t *testing.T, calls int, call func() error) {
@@ -199,8 +199,8 @@ func TestStreamDoesNotWaitForStalledHandshake(t *testing.T) {
 	node.run(t, func(t *testing.T, c *Client) {
 		began := time.Now()
 		err := c.readEvents(t.Context(), c.nodes.seeds[0], "", nil)
-		if took := time.Since(began); err == nil || took != maxConnectionWait {
-			t.Errorf("readEvents returned %v after %v, want an error after %v", err, took, maxConnectionWait)
+		if took := time.Since(began); err == nil || took != minConnectionWait {
+			t.Errorf("readEvents returned %v after %v, want an error after %v", err, took, minConnectionWait)
 		}
 	})
 }
@@ -263,7 +263,7 @@ func TestConfirmationNeedsNoNewConnection(t *testing.T) {
 		for range 100 {
 			go func() { _ = crowdCalls["browse"](t.Context(), c) }()
 		}
-		began, want := time.Now(), waitBeforeBorrowing+node.latency
+		began, want := time.Now(), node.latency
 		if _, err := c.Confirm(t.Context(), "r-1"); err != nil || time.Since(began) > want {
 			t.Errorf("Confirm returned %v after %v, want success within %v", err, time.Since(began), want)
 		}
@@ -296,7 +296,7 @@ func TestBurstReportsUntrustedCertificate(t *testing.T) {
 	node := new(slowTLSNode)
 	node.handshakeDelay.Store(int64(100 * time.Millisecond))
 	node.run(t, func(t *testing.T, c *Client) {
-		c.pools[poolReads].Transport.(*http.Transport).TLSClientConfig.ServerName = "wrong.invalid"
+		dialerOf(c).transport.TLSClientConfig.ServerName = "wrong.invalid"
 		var running sync.WaitGroup
 		for range 300 {
 			running.Go(func() {
@@ -315,12 +315,62 @@ func TestBurstPassesOneBadCertificate(t *testing.T) {
 	node.handshakeDelay.Store(int64(10 * time.Millisecond))
 	node.run(t, func(t *testing.T, c *Client) {
 		var handshakes atomic.Int64
-		c.pools[poolReads].Transport.(*http.Transport).TLSClientConfig.VerifyConnection = func(tls.ConnectionState) error {
+		dialerOf(c).transport.TLSClientConfig.VerifyConnection = func(tls.ConnectionState) error {
 			if handshakes.Add(1)%3 == 0 {
 				return &tls.CertificateVerificationError{Err: errors.New("unknown authority")}
 			}
 			return nil
 		}
 		burstOfRejections(t, 60, func() error { return crowdCalls["browse"](t.Context(), c) })
+	})
+}
+
+// TestCallsKeepTheirPlaceUntilAConnectionIsFree leaves the client with one connection to a node that is slow but responds.
+// Each call must get that connection in its first attempt, with its whole timeout.
+func TestCallsKeepTheirPlaceUntilAConnectionIsFree(t *testing.T) {
+	calls := map[string]func(context.Context, *Client) error{
+		"read": crowdCalls["browse"],
+		"cancellation": func(ctx context.Context, c *Client) error {
+			_, err := c.Cancel(ctx, "r-1") // The node rejects it, and the error has the number of attempts.
+			return err
+		},
+	}
+	for name, call := range calls {
+		node := &slowTLSNode{latency: 900 * time.Millisecond}
+		node.run(t, func(t *testing.T, c *Client) {
+			c.disableBatching = true
+			_ = call(t.Context(), c)
+			node.handshakeDelay.Store(int64(time.Minute))
+			var running sync.WaitGroup
+			for range 6 {
+				running.Go(func() {
+					if err, _ := errors.AsType[*Error](call(t.Context(), c)); !errors.Is(err, InsufficientStock) || err.Attempts != 1 {
+						t.Errorf("a %s returned %+v, want a rejection after 1 attempt", name, err)
+					}
+				})
+			}
+			running.Wait()
+			if got := node.lastTimeout.Load(); got != "2000" {
+				t.Errorf("the last %s had a timeout of %v ms, want 2000 ms", name, got)
+			}
+		})
+	}
+}
+
+// TestConfirmationTakesTheNextFreeConnection keeps the only connection busy with a crowd of reads.
+func TestConfirmationTakesTheNextFreeConnection(t *testing.T) {
+	node := &slowTLSNode{latency: 100 * time.Millisecond}
+	node.run(t, func(t *testing.T, c *Client) {
+		browse := func() error { return crowdCalls["browse"](t.Context(), c) }
+		burstOfRejections(t, 1, browse)
+		node.handshakeDelay.Store(int64(time.Minute))
+		for range 50 {
+			go func() { _ = browse() }()
+		}
+		synctest.Wait()
+		began, want := time.Now(), 2*node.latency
+		if _, err := c.Confirm(t.Context(), "r-1"); err != nil || time.Since(began) > want {
+			t.Errorf("Confirm returned %v after %v, want success within %v", err, time.Since(began), want)
+		}
 	})
 }

@@ -165,8 +165,8 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 	defer cancel(nil)
 	idleTimer := time.AfterFunc(streamIdleTimeout, func() { cancel(errUnresponsive) })
 	defer idleTimer.Stop()
-	trace := connectionTrace{node: n, source: connectionSource{pool: poolWaits}}
-	req, err := http.NewRequestWithContext(trace.attach(ctx), http.MethodGet, n.baseURL+"/v1/events?"+query, nil)
+	trace := connectionTrace{node: n, group: groupWaits, connectBy: time.Now().Add(minConnectionWait)}
+	req, err := http.NewRequestWithContext(trace.attach(ctx, c), http.MethodGet, n.baseURL+"/v1/events?"+query, nil)
 	if err != nil {
 		return err
 	}
@@ -184,12 +184,7 @@ func (c *Client) readEvents(ctx context.Context, n *node, query string, consume 
 	startedAt := time.Now()
 	opening, endOpening := context.WithCancel(ctx)
 	stopMonitor := c.monitorResponsiveness(opening, n, probeDelay(c.defaultCallTimeout), cancel)
-	if !c.hasCustomHTTP {
-		giveUp := time.AfterFunc(maxConnectionWait, func() { cancel(errNoConnection) })
-		defer giveUp.Stop()
-		trace.onFirstConnection = func() { giveUp.Stop() }
-	}
-	res, err := c.pools[poolWaits].Do(req)
+	res, err := c.http.Do(req)
 	stopMonitor()
 	endOpening()
 	if err != nil {

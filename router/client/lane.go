@@ -12,8 +12,12 @@ import (
 
 // This file has the client's one kind of queue. The other clients follow the same rules, which DESIGN.md describes.
 
-// maxGatherYields limits how often a call yields to other goroutines while their calls keep joining the queue.
-const maxGatherYields = 4
+const (
+	// maxGatherYields limits how often a call yields to other goroutines while their calls keep joining the queue.
+	maxGatherYields = 4
+	// maxGatherTime ends the yields early in a process that lacks CPU time, where each one waits for the whole crowd.
+	maxGatherTime = 10 * time.Millisecond
+)
 
 // lane limits the requests of one kind. An attempt that finds no free slot waits in the lane's queue. If the lane has
 // a route, the waiting attempts leave together in one batch. A lane is safe for concurrent use.
@@ -37,6 +41,7 @@ type queuedAttempt struct {
 	ctx          context.Context // The attempt leaves the queue when this context ends.
 	item         []byte          // The JSON of the call as an item of a batch.
 	nodeToAvoid  *node
+	connectBy    time.Time
 	isUrgent     bool
 	goesFirst    bool
 	done         chan struct{} // It is closed when the attempt has a slot or a result, or needs its own request.
@@ -54,6 +59,7 @@ type queuedAttempt struct {
 // slot, the caller must release it.
 func (l *lane) admit(ctx context.Context, k *call, item []byte) *queuedAttempt {
 	a := &queuedAttempt{call: k, ctx: ctx, item: item, nodeToAvoid: k.lastResult.node, isUrgent: k.isUrgent(), done: make(chan struct{})}
+	a.connectBy = k.connectBy()
 	a.goesFirst = a.isUrgent || k.standsForMany
 	l.mu.Lock()
 	l.enqueue(a)
@@ -94,12 +100,13 @@ func (l *lane) gather() {
 		return
 	}
 	l.isGathering = true
+	startedAt := time.Now()
 	for range maxGatherYields {
 		queued := len(l.queue)
 		l.mu.Unlock()
 		runtime.Gosched()
 		l.mu.Lock()
-		if len(l.queue) <= queued {
+		if len(l.queue) <= queued || time.Since(startedAt) > maxGatherTime {
 			break
 		}
 	}

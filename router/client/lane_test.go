@@ -64,8 +64,8 @@ func TestUnbatchedCallsInFlight(t *testing.T) {
 		inFlight int
 	}{
 		{"large", api.ReserveRequest{Lines: cartOf(33)}, maxLargeRequestsInFlight},
-		{"waiting", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000}, waitSlots + batchSlots},
-		{"large and waiting", api.ReserveRequest{Lines: cartOf(33), WaitMS: 5000}, waitSlots + maxLargeRequestsInFlight},
+		{"waiting", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000}, connectingSlots + batchSlots},
+		{"large and waiting", api.ReserveRequest{Lines: cartOf(33), WaitMS: 5000}, connectingSlots + maxLargeRequestsInFlight},
 	} {
 		f := &fakeNodes{latency: 10 * time.Millisecond, reply: replyReserved}
 		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {

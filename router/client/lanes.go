@@ -22,8 +22,9 @@ const (
 	maxRequestsInFlight      = 160
 	maxLargeRequestsInFlight = 8
 
-	// waitSlots reservations with wait_ms may look for a connection at a time. Any number may wait for units.
-	waitSlots = 8
+	// connectingSlots limits the unbatched requests of a lane that have no connection yet. The other calls stay in the
+	// lane, where they can still share a request, be dropped, or go to another node.
+	connectingSlots = 8
 	// lastChanceDivisor gives the part of its timeout that a queued reservation with wait_ms keeps for an attempt without
 	// a wait. The part is larger than the one in which a queuePolicy drops attempts.
 	lastChanceDivisor = headroomDivisor - 1
@@ -47,7 +48,7 @@ type lanes struct {
 	reserveBatches, actionBatches *lane
 	turnBatches, tokenBatches     *lane
 	groupTokenBatches             *lane // A token for a limit group needs no shard, so it must not wait for one.
-	reads, tokens                 *lane
+	reads                         *lane
 	demand, largeDemand, waits    *lane
 	actions, largeActions         *lane
 }
@@ -57,13 +58,16 @@ func newLanes(c *Client) lanes {
 		limits := laneLimits{slots: batchSlots, slotTime: lateResponseDelay, maxRequests: maxBatchesInFlight, maxCalls: maxCalls}
 		return &lane{client: c, route: route, limits: limits}
 	}
-	singles := func(slots int, slotTime time.Duration) *lane {
-		return &lane{client: c, limits: laneLimits{slots: slots, slotTime: slotTime, maxRequests: unlimited, maxCalls: unlimited}}
+	singles := func(maxRequests int) *lane {
+		limits := laneLimits{slots: connectingSlots, vacatesOnConnection: true, maxRequests: maxRequests, maxCalls: unlimited}
+		if c.hasCustomHTTP { // A custom HTTP client may not report its connections.
+			limits.slots = maxRequests
+		}
+		return &lane{client: c, limits: limits}
 	}
-	waits := singles(waitSlots, 0)
-	waits.limits.vacatesOnConnection = true
-	if c.hasCustomHTTP { // A custom HTTP client may not report its connections, so a fixed rate limits them instead.
-		waits = singles(waitSlots, 5*time.Millisecond)
+	waits := singles(unlimited)
+	if c.hasCustomHTTP { // A fixed rate limits the new connections instead.
+		waits.limits.slots, waits.limits.slotTime = connectingSlots, 5*time.Millisecond
 	}
 	waits.limits.ordersByCallStart = true
 	return lanes{
@@ -72,21 +76,18 @@ func newLanes(c *Client) lanes {
 		turnBatches:       batches(turnsBatchRoute, maxCrowdCallsInFlight),
 		tokenBatches:      batches(tokensBatchRoute, maxCrowdCallsInFlight),
 		groupTokenBatches: batches(tokensBatchRoute, maxCrowdCallsInFlight),
-		reads:             singles(maxRequestsInFlight, 0),
-		tokens:            singles(maxRequestsInFlight, 0),
-		demand:            singles(maxRequestsInFlight, 0),
-		largeDemand:       singles(maxLargeRequestsInFlight, 0),
+		reads:             singles(maxRequestsInFlight),
+		demand:            singles(maxRequestsInFlight),
+		largeDemand:       singles(maxLargeRequestsInFlight),
 		waits:             waits,
-		actions:           singles(maxRequestsInFlight, 0),
-		largeActions:      singles(maxLargeRequestsInFlight, 0),
+		actions:           singles(maxRequestsInFlight),
+		largeActions:      singles(maxLargeRequestsInFlight),
 	}
 }
 
 // forOwnRequest returns the lane for a request that cannot be part of a batch.
 func (l *lanes) forOwnRequest(k *call, isLarge bool) *lane {
 	switch {
-	case k.op == opPurchaseToken:
-		return l.tokens
 	case k.class == classRead:
 		return l.reads
 	case k.class == classAction && isLarge:

@@ -190,6 +190,13 @@ func (l *nodeList) awaitSilence(ctx context.Context, n *node, silence time.Durat
 	}
 }
 
+// isMisconfigured reports whether an address has proved to be misconfigured.
+func (l *nodeList) isMisconfigured(n *node) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return n.isMisconfigured()
+}
+
 // areAllMisconfigured reports whether every address has proved to be misconfigured.
 func (l *nodeList) areAllMisconfigured() bool {
 	l.mu.Lock()

@@ -19,7 +19,7 @@ func TestRedirectLoopEnds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	client := newDefaultHTTPClient(newDialer(t.Context(), nil, nil))
+	client := *newRealTimeClient(t, server.URL).http
 	client.Transport = server.Client().Transport // This transport has no timeouts.
 	response, err := client.Do(request)
 	if err == nil {

@@ -142,7 +142,7 @@ func (s *sharedReads) sendNext(reads *pathReads, shared *sharedRead, queued call
 	defer a.slot.release()
 	shared.sender.detachContext()
 	defer shared.sender.cancel()
-	shared.result, shared.body = shared.sender.sendUnbatched(&request{method: http.MethodGet, path: reads.path})
+	shared.result, shared.body = shared.sender.sendUnbatched(&request{method: http.MethodGet, path: reads.path, slot: a.slot})
 }
 
 // detachContext gives a copy of a call a context of its own, which ends only at the copy's deadline.

@@ -89,7 +89,7 @@ func TestAllWaitsReachTheNodeInOrder(t *testing.T) {
 			t.Fatalf("the keys %v have time for their whole wait, want %d in ascending order", waiting, calls)
 		}
 		slices.Sort(tried)
-		if !slices.Equal(tried, waiting[waitSlots:]) {
+		if !slices.Equal(tried, waiting[connectingSlots:]) {
 			t.Errorf("the keys %v were tried without a wait, want each queued key once", tried)
 		}
 	})
@@ -108,7 +108,7 @@ func TestQueueDoesNotHideInvalidWait(t *testing.T) {
 			return replyAfterWait(q)
 		}}
 		runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-			defer startWaits(t, c, 2*waitSlots)()
+			defer startWaits(t, c, 2*connectingSlots)()
 			if _, err := c.Reserve(t.Context(), "in-stock", request); !errors.Is(err, Code("invalid-request")) {
 				t.Errorf("%s: Reserve returned %v, want invalid-request", name, err)
 			}
@@ -121,7 +121,7 @@ func TestCanceledWaitIsNotRejected(t *testing.T) {
 	runInVirtualTime(t, Config{}, &fakeNodes{reply: replyAfterWait}, func(t *testing.T, c *Client) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		wait := startWaits(t, c, waitSlots)
+		wait := startWaits(t, c, connectingSlots)
 		time.AfterFunc(time.Millisecond, cancel)
 		for range 2 {
 			if _, err := c.Reserve(ctx, "", waitForSoldOut); !errors.Is(err, ErrNothingDone) || errors.Is(err, InsufficientStock) {

@@ -58,7 +58,7 @@ func TestConfirmationsShareScarceConnection(t *testing.T) {
 	node := &slowTLSNode{latency: 170 * time.Millisecond}
 	node.run(t, func(t *testing.T, c *Client) {
 		confirm := func() {
-			began, limit := time.Now(), maxConnectionWait
+			began, limit := time.Now(), time.Second
 			_, err := c.Confirm(t.Context(), "r-1")
 			isDecided := err == nil || errors.Is(err, InsufficientStock) // The node rejects the items of a batch.
 			if took := time.Since(began); !isDecided || took > limit {
@@ -76,8 +76,8 @@ func TestConfirmationsShareScarceConnection(t *testing.T) {
 	})
 }
 
-// TestHandshakesDescribeTheirConnections also checks that the additional connections of one pool delay neither the first
-// connection of another pool, nor any connection for actions.
+// TestHandshakesDescribeTheirConnections also checks that the additional connections of one group delay neither the first
+// connection of another group, nor any connection for actions.
 func TestHandshakesDescribeTheirConnections(t *testing.T) {
 	var offered atomic.Pointer[[]string]
 	node := &slowTLSNode{latency: 100 * time.Millisecond, onHello: func(hello *tls.ClientHelloInfo) error {
@@ -101,7 +101,7 @@ func TestHandshakesDescribeTheirConnections(t *testing.T) {
 		expect("the first read", read)
 		expect("the second read", read, certs.AdditionalHint)
 		expect("the third read", read, certs.AdditionalHint)
-		expect("the first token", func() { _ = crowdCalls["token"](t.Context(), c) })
+		expect("the first reservation", func() { _ = crowdCalls["reserve"](t.Context(), c) })
 		expect("the first confirmation", confirm, certs.UrgentHint)
 		expect("the second confirmation", confirm, certs.UrgentHint, certs.AdditionalHint)
 		time.Sleep(2 * idleConnTimeout)

@@ -1,0 +1,91 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"golang.org/x/net/idna"
+)
+
+// This file opens one connection. handshakes.go decides when.
+
+const (
+	dialTimeout = time.Second
+	// handshakeTimeout is longer than a busy node lets a handshake wait.
+	handshakeTimeout = 6 * time.Second
+)
+
+// dialer opens HTTP/1.1 connections. It is safe for concurrent use.
+type dialer struct {
+	transport *http.Transport // It keeps no connections.
+	dialTCP   func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// newDialer returns a dialer with the given TLS configuration, which may be nil.
+func newDialer(config *tls.Config) *dialer {
+	tcp := net.Dialer{Timeout: dialTimeout}
+	d := &dialer{dialTCP: tcp.DialContext}
+	d.transport = &http.Transport{
+		Proxy: http.ProxyFromEnvironment,
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			return d.dialTCP(ctx, network, address)
+		},
+		DialTLSContext:  d.dialTLS,
+		TLSClientConfig: offerOnlyHTTP1(config), // net/http performs the handshake itself in a proxy's tunnel.
+	}
+	return d
+}
+
+type hintsKey struct{}
+
+// open returns a new connection. Its TLS handshake offers the given hints.
+func (d *dialer) open(ctx context.Context, to endpoint, hints []string) (*http.ClientConn, error) {
+	ctx, cancel := context.WithTimeout(context.WithValue(ctx, hintsKey{}, hints), handshakeTimeout)
+	defer cancel()
+	return d.transport.NewClientConn(ctx, to.scheme, to.dialAddress())
+}
+
+func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := d.dialTCP(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	config := d.transport.TLSClientConfig.Clone()
+	config.NextProtos = slices.Concat(config.NextProtos, ctx.Value(hintsKey{}).([]string))
+	if config.ServerName == "" {
+		config.ServerName, _, _ = net.SplitHostPort(address) // The dial has validated the address.
+	}
+	secure := tls.Client(conn, config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, err // net/http recognizes a node without TLS only by the unwrapped error.
+	}
+	return secure, nil
+}
+
+// endpoint is the scheme, host and port of a URL. The port may be empty.
+type endpoint struct{ scheme, host, port string }
+
+// dialAddress returns HOST:PORT, with an international host name in its ASCII form.
+func (e endpoint) dialAddress() string {
+	host, err := idna.ToASCII(e.host)
+	if err != nil {
+		host = e.host // The dial reports the error.
+	}
+	return net.JoinHostPort(host, e.port)
+}
+
+// offerOnlyHTTP1 returns a copy of a TLS configuration, which may be nil, that does not offer HTTP/2. Nodes serve
+// HTTP/1.1 faster, and the default transport supports no other protocol.
+func offerOnlyHTTP1(original *tls.Config) *tls.Config {
+	config := new(tls.Config)
+	if original != nil {
+		config = original.Clone()
+	}
+	config.NextProtos = []string{"http/1.1"}
+	return config
+}

@@ -1,0 +1,110 @@
+package client
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"sync"
+)
+
+// This file sends requests on the client's own connections. The pool of net/http cannot replace it, because a request
+// can leave that pool's queue only by being canceled. A cancellation also closes a connection that has just arrived.
+
+// transport is the http.RoundTripper of a client without Config.HTTP. It is safe for concurrent use.
+type transport struct {
+	lifetime context.Context // Its end aborts the handshakes in progress.
+	nodes    *nodeList
+	dialer   *dialer
+
+	mu    sync.Mutex
+	pools map[endpoint]*pool
+}
+
+func newTransport(lifetime context.Context, nodes *nodeList, d *dialer) *transport {
+	return &transport{lifetime: lifetime, nodes: nodes, dialer: d, pools: make(map[endpoint]*pool)}
+}
+
+// RoundTrip implements http.RoundTripper. The request's context must have a connectionTrace.
+func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
+	trace := connectionTraceOf(req.Context())
+	p := t.poolOf(endpoint{scheme: req.URL.Scheme, host: req.URL.Hostname(), port: req.URL.Port()})
+	for {
+		conn, err := p.acquire(req.Context(), trace)
+		if err != nil {
+			return nil, err // The client's request bodies need no Close.
+		}
+		trace.recordConnection()
+		res, err := conn.RoundTrip(req)
+		if err == nil {
+			res.Body = &responseBody{ReadCloser: res.Body, conn: conn, isLast: res.Close}
+			return res, nil
+		}
+		conn.discard()
+		// The server may have closed an idle connection just as the request was sent, which is no failure of the node.
+		if !conn.wasIdle || !canResend(req) {
+			return nil, err
+		}
+		if req, err = withNewBody(req); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// canResend reports whether a request is still wanted, and has no further effect if it is sent twice.
+func canResend(req *http.Request) bool {
+	isIdempotent := req.Method == http.MethodGet || req.Method == http.MethodHead || req.Header["Idempotency-Key"] != nil
+	return isIdempotent && req.Context().Err() == nil
+}
+
+// withNewBody returns a copy of a request whose body has not been read.
+func withNewBody(req *http.Request) (*http.Request, error) {
+	if req.GetBody == nil {
+		return req, nil
+	}
+	body, err := req.GetBody()
+	if err != nil {
+		return nil, err
+	}
+	resent := *req
+	resent.Body = body
+	return &resent, nil
+}
+
+func (t *transport) poolOf(e endpoint) *pool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.pools[e] == nil {
+		t.pools[e] = &pool{transport: t, endpoint: e}
+	}
+	return t.pools[e]
+}
+
+// CloseIdleConnections is called by the method of http.Client with the same name.
+func (t *transport) CloseIdleConnections() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, p := range t.pools {
+		p.closeIdle()
+	}
+}
+
+// responseBody returns its connection to the pool when it is closed.
+type responseBody struct {
+	io.ReadCloser
+	conn   *connection // It is nil after Close.
+	isLast bool        // The server retires the connection with this response.
+}
+
+// Close implements io.Closer.
+func (b *responseBody) Close() error {
+	err := b.ReadCloser.Close()
+	switch {
+	case b.conn == nil:
+	case b.isLast:
+		b.conn.forget()
+	default:
+		b.conn.release()
+	}
+	b.conn = nil
+	return err
+}
