@@ -1,12 +1,14 @@
 package shard
 
 import (
+	"context"
 	"slices"
 	"testing"
 	"time"
 
 	"stockade/internal/testutil/simtime"
 	"stockade/shard/cluster/clusterconfig"
+	"stockade/shard/cluster/placement"
 	"stockade/shard/shardrpc"
 )
 
@@ -70,6 +72,32 @@ func TestMoveContinuesWithoutLeadersSuccessor(t *testing.T) {
 		<-time.After(time.Minute)
 		if got, want := voters(), []shardrpc.NodeID{"n4", "n5", "n6"}; !slices.Equal(got, want) {
 			t.Errorf("the voters are %v, want %v", got, want)
+		}
+	})
+}
+
+func TestOldReplicaAwaitsBackfillDespiteUnreachableNonvoter(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, 1, 1, nil)
+		c.startAll()
+		defer c.stopAll()
+		fetchStatuses := func(context.Context, []shardrpc.NodeID) []shardrpc.Status {
+			return []shardrpc.Status{{Node: "new", Shards: []shardrpc.ShardStatus{{BackfillPercent: new(50)}}}}
+		}
+		backfill := c.waitForLeader(0).replica(0).backfill // The leader's own history is complete.
+		p := &placer{replica: &replica{env: &replicaEnv{fetchStatuses: fetchStatuses}, backfill: backfill}, self: "n1"}
+		want := []placement.Server{{Name: "n1", Voter: true, Reachable: true}, {Name: "new", Voter: true, Reachable: true}}
+		for _, test := range []struct {
+			others []placement.Server
+			want   bool
+		}{
+			{[]placement.Server{{Name: "old", Reachable: true}, {Name: "other"}}, true},
+			{[]placement.Server{{Name: "old", Reachable: true}, {Name: "other", Voter: true}}, false},
+			{[]placement.Server{{Name: "old"}}, false},
+		} {
+			if got := p.awaitsBackfill(t.Context(), "old", slices.Concat(want, test.others), want); got != test.want {
+				t.Errorf("with %+v, awaitsBackfill returned %v, want %v", test.others, got, test.want)
+			}
 		}
 	})
 }
