@@ -111,6 +111,7 @@ func (p *proposal) startCartSearch() bool {
 		p.search.waitUntil = p.WaitQueueDeadline
 	}
 	p.search.command = command
+	p.search.supply.skipsDownShards = p.mayFailEarly
 	return true
 }
 
@@ -133,6 +134,10 @@ func (p *proposal) replan(resp shardrpc.Response, rejection *Rejection) {
 		p.router.readBundles(ctx, c.attempt.lines, &c.supply)
 	}
 	cancel()
+	if err := p.rejectIfComponentsUnreachable(rejection); err != nil {
+		p.fail(err)
+		return
+	}
 
 	plan := cartplan.Best(c.lines, &c.supply.Supply)
 	if c.shouldWait(plan) {

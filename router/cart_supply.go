@@ -34,6 +34,8 @@ type cartSupply struct {
 	buyer *allocator.BuyerHash
 
 	ignoresSaleEnd bool // The request is an exchange within a limit group, which can take units after the sale.
+
+	skipsDownShards bool // The reads do not wait for a shard that is down.
 }
 
 // lowerByRejection restricts the supply to what a rejection has revealed.
@@ -93,12 +95,16 @@ func (r *core) readSupplyOfSKUs(ctx context.Context, skus []allocator.SKU, suppl
 		return cmp.Compare(supply.readCounts[a], supply.readCounts[b])
 	})
 	batches := slices.Collect(slices.Chunk(skus, shardrpc.MaxSKUsPerBucketsRequest))
+	read := r.readCuts
+	if supply.skipsDownShards {
+		read = r.readReachableCuts
+	}
 	var mu sync.Mutex // It guards supply.
 	_ = InParallel(maxConcurrentSupplyReads, len(batches), func(i int) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		cuts := r.readCuts(ctx, batches[i])
+		cuts := read(ctx, batches[i])
 		mu.Lock()
 		defer mu.Unlock()
 		for n, sku := range batches[i] {
@@ -124,6 +130,9 @@ func (r *core) readBundles(ctx context.Context, lines []allocator.Line, supply *
 	var mu sync.Mutex // It guards supply.
 	_ = InParallel(maxAnchorReads, len(skus), func(i int) error {
 		anchor := allocator.AnchorShard(skus[i], r.anchorShardCount)
+		if supply.skipsDownShards && r.dispatcher.IsShardDown(anchor) {
+			return nil
+		}
 		reports, err := r.dispatcher.AwaitStock(ctx, shardrpc.StockRequest{Shard: anchor, SKUs: skus[i : i+1], WithPolicies: true})
 		if err != nil {
 			return err

@@ -16,8 +16,18 @@ import (
 // format 10 on, they also count the waitlist entries.
 func (r *core) readCuts(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
 	r.metrics.allShardReads.Inc()
+	return r.dispatcher.ReadCuts(ctx, r.levelsRequest(skus))
+}
+
+// readReachableCuts is like readCuts, but does not wait for a shard that is down.
+func (r *core) readReachableCuts(ctx context.Context, skus []allocator.SKU) []shardrpc.SKUReadResult {
+	r.metrics.allShardReads.Inc()
+	return r.dispatcher.ReadReachableCuts(ctx, r.levelsRequest(skus))
+}
+
+func (r *core) levelsRequest(skus []allocator.SKU) shardrpc.StockRequest {
 	withWaitlists := r.members.Cluster().Format >= format.WaitlistsInStockReads
-	return r.dispatcher.ReadCuts(ctx, shardrpc.StockRequest{SKUs: skus, WithPolicies: true, WithWaitlists: withWaitlists})
+	return shardrpc.StockRequest{SKUs: skus, WithPolicies: true, WithWaitlists: withWaitlists}
 }
 
 // forEachCut reads any number of SKUs with readCuts and calls visit for each. It stops with an *Unavailable if a shard

@@ -40,6 +40,9 @@ func (r *stockOps) ListSKUs(
 func (r *stockOps) ListSKUsForBuyer(
 	ctx context.Context, prefix, cursor string, limit int,
 ) (rows []allocator.SKUSummary, next string, err error) {
+	if err := r.rejectViewIfShardDown(ctx, r.anchorShardCount); err != nil {
+		return nil, "", err
+	}
 	return r.listSKUs(ctx, allocator.ClassRead, SKUSelection{Prefix: prefix}, cursor, limit)
 }
 

@@ -59,14 +59,18 @@ func (r *core) fillWaitlistPosition(ctx context.Context, res *allocator.Reservat
 	if cmp.Or(res.CurrentStatus, res.Status) != allocator.StatusWaiting || res.WaitlistPosition > 0 {
 		return
 	}
+	sku := res.Lines[0].SKU
+	anchor := allocator.AnchorShard(sku, r.anchorShardCount)
+	if r.mustNotWaitFor(ctx, anchor) {
+		return
+	}
 	ctx, release, err := r.admitSyncOperation(ctx, allocator.ClassRead)
 	if err != nil {
 		return
 	}
 	defer release()
-	sku := res.Lines[0].SKU
 	for range maxWaitlistPositionReads {
-		res.WaitlistPosition, err = r.dispatcher.WaitlistPosition(ctx, allocator.AnchorShard(sku, r.anchorShardCount), sku, res.ID)
+		res.WaitlistPosition, err = r.dispatcher.WaitlistPosition(ctx, anchor, sku, res.ID)
 		if err != nil || res.WaitlistPosition > 0 || !sleep.For(ctx, waitlistPositionRetryInterval) {
 			return
 		}

@@ -38,8 +38,8 @@ const (
 type existenceResult uint8
 
 const (
-	// skuMayExist means that the SKU exists, or that the request to its anchor failed. In the second case, the pull
-	// that follows reports the failure.
+	// skuMayExist means that the SKU exists, or that its anchor is down or has failed to respond. In the second case,
+	// the pull that follows reports the failure.
 	skuMayExist         existenceResult = iota + 1
 	skuAbsent                           // The SKU does not exist.
 	existenceTimedOut                   // The anchor did not respond before the deadline.
@@ -102,16 +102,20 @@ func (c *existenceChecker) check(sku allocator.SKU, deadline time.Time, done fun
 // addWaiter registers done for the anchor's response and returns 0. If the result is already known, or too many
 // checks are pending, it returns the result instead and does not call done.
 func (c *existenceChecker) addWaiter(sku allocator.SKU, deadline time.Time, done func(existenceResult)) existenceResult {
+	anchor := allocator.AnchorShard(sku, c.anchorShards)
+	isAnchorDown := c.cluster.IsShardDown(anchor)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Now().Before(c.absentUntil[sku]) {
 		return skuAbsent
 	}
+	if isAnchorDown {
+		return skuMayExist
+	}
 	if c.waiterCount >= maxExistenceWaiters {
 		return existenceOverloaded
 	}
 	c.waiterCount++
-	anchor := allocator.AnchorShard(sku, c.anchorShards)
 	if c.waiters[anchor] == nil {
 		c.waiters[anchor] = make(map[allocator.SKU][]*existenceWaiter)
 		go c.runAnchorQueries(anchor)

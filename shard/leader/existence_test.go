@@ -81,7 +81,7 @@ func (a *blockingAnchors) requestCount() int {
 // in the meantime share the next one. It also checks the cache of nonexistent SKUs and the limit on pending checks.
 func TestExistenceChecksAreBatched(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
-		a := &blockingAnchors{release: make(chan struct{})}
+		a := &blockingAnchors{Cluster: new(simCluster), release: make(chan struct{})}
 		checker := newExistenceChecker(t.Context(), 1, a)
 		responses, rejected := 0, 0
 		ask := func(sku allocator.SKU) {
@@ -182,7 +182,7 @@ func (a constantAnchors) SKUsExist(_ context.Context, anchor allocator.ShardID, 
 func TestChecksOfAbsentSKUsAreRateLimited(t *testing.T) {
 	for exist, limit := range map[bool]int{false: absentSKUBurst + 2*absentSKUsPerSecond, true: 6000} {
 		simtime.Test(t, func(t *testing.T) {
-			checker := newExistenceChecker(t.Context(), 1, constantAnchors{exist: exist})
+			checker := newExistenceChecker(t.Context(), 1, constantAnchors{Cluster: new(simCluster), exist: exist})
 			var responses atomic.Int64
 			for i := range 6000 {
 				checker.check(allocator.SKU(fmt.Sprint("sku-", i)), time.Now().Add(time.Hour), func(existenceResult) { responses.Add(1) })

@@ -115,7 +115,7 @@ func (pl *puller) execute(a waitqueue.Action) {
 	case waitqueue.ActionReadmit:
 		pl.queues.recordQueueExit(r)
 		pl.admission.readmit(r.Proposal)
-	case waitqueue.ActionTimeOut:
+	case waitqueue.ActionTimeOut, waitqueue.ActionRejectUnreachable:
 		if len(a.MissingShards) > 0 { // An unreachable shard prevented a decision.
 			pl.respondToDequeued(r, shardrpc.Response{
 				Outcome: shardrpc.NotApplied,

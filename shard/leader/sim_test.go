@@ -314,6 +314,9 @@ func (c *simCluster) SKUsExist(ctx context.Context, anchor allocator.ShardID, sk
 	return exist, nil
 }
 
+// IsShardDown implements Cluster. Every outage counts as an election.
+func (c *simCluster) IsShardDown(allocator.ShardID) bool { return false }
+
 // propose proposes a command as a client would.
 func (s *simShard) propose(cmd allocator.Command, timeout, maxWait time.Duration) <-chan shardrpc.Response {
 	response := make(chan shardrpc.Response, 2)

@@ -20,6 +20,9 @@ const (
 
 	// maxAttemptMargin limits how much earlier than its proposal an attempt ends.
 	maxAttemptMargin = 50 * time.Millisecond
+
+	// stockRetryPause is the pause before new demand asks again for the units of a shard that is down.
+	stockRetryPause = 250 * time.Millisecond
 )
 
 // DispatcherConfig configures a Dispatcher.
@@ -36,6 +39,7 @@ type DispatcherConfig struct {
 // The response to an attempt determines what happens next:
 //   - Applied: the result is returned.
 //   - A rejection that another node would repeat, such as overload or an invalid command: it is returned immediately.
+//   - ReasonStockUnreachable: it is returned too, unless the leader should have waited (see mustAwaitStock).
 //   - ReasonHomeShardChanged: the proposal is redirected to the shard that handles it since a split.
 //   - Unknown: the same command is sent again, which is safe unless it is marked NotIdempotent. After one unknown
 //     outcome, the proposal cannot end as NotApplied, whatever later attempts return.
@@ -76,6 +80,9 @@ func NewDispatcher(cfg DispatcherConfig) *Dispatcher {
 // Directory returns the directory of leaders that the dispatcher uses.
 func (d *Dispatcher) Directory() *Directory { return d.dir }
 
+// IsShardDown reports whether a shard is down. See Directory.IsDown.
+func (d *Dispatcher) IsShardDown(shard allocator.ShardID) bool { return d.dir.IsDown(shard) }
+
 // Close aborts all proposals in flight and rejects later ones with ReasonStopping.
 func (d *Dispatcher) Close() {
 	d.mu.Lock()
@@ -102,7 +109,7 @@ func (d *Dispatcher) Propose(p *Proposal) {
 	if f.deadline.IsZero() {
 		f.deadline = now.Add(DefaultTimeout)
 	}
-	f.hasLongTimeout = f.deadline.Sub(now) > DefaultTimeout
+	f.mayFailEarly = p.MayFailEarly(now)
 	if reason := d.admit(f, now); reason != ReasonNone {
 		d.finish(p, f.finalResponse(Response{Outcome: NotApplied, Reason: reason, Shard: p.Shard}))
 		return
@@ -196,7 +203,7 @@ type pendingProposal struct {
 	id           uint64
 	firstAttempt Proposal // storage for the first attempt, which saves an allocation
 
-	hasLongTimeout bool // The caller has chosen to wait for longer than DefaultTimeout.
+	mayFailEarly bool // the result of Proposal.MayFailEarly at the start
 
 	// mu guards the following fields. It is never held while a Node or Done is
 	// called.
@@ -304,6 +311,10 @@ func (f *pendingProposal) handleResponse(attempt int, r Response) {
 	if isRejectionByLeader(r) {
 		f.d.dir.queues[f.p.Shard].recordServed()
 	}
+	if f.mustAwaitStock(r) {
+		f.retryAfterPause()
+		return
+	}
 	switch next := nextAction(r, f.p.NotIdempotent); next {
 	case actionComplete:
 		f.complete(r)
@@ -312,6 +323,34 @@ func (f *pendingProposal) handleResponse(attempt int, r Response) {
 	case actionWait:
 		f.waitForLeader(r)
 	}
+}
+
+// mustAwaitStock reports whether r is a leader's early rejection of new demand that has to wait for a shard that is
+// down. The leader judges by the time that is left, and knows neither the original timeout nor the earlier attempts.
+func (f *pendingProposal) mustAwaitStock(r Response) bool {
+	if r.Reason != ReasonStockUnreachable || allocator.CommandClass(f.p.Command) != allocator.ClassDemand {
+		return false
+	}
+	left := time.Until(f.deadline)
+	mayBeEarly := !IsLongTimeout(left - 2*maxAttemptMargin) // The dispatcher and the connection each take a margin.
+	return mayBeEarly && left > 2*stockRetryPause && !f.failsIfShardDown()
+}
+
+// retryAfterPause starts another attempt after stockRetryPause.
+func (f *pendingProposal) retryAfterPause() {
+	f.mu.Lock()
+	f.lastResponse = Response{} // It concerns another shard, and must not explain a later failure of this one.
+	f.mu.Unlock()
+	time.AfterFunc(stockRetryPause, f.resume)
+}
+
+// failsIfShardDown reports whether the proposal ends at once if it needs a shard that is down. A pull does, because its
+// requests can get their units elsewhere.
+func (f *pendingProposal) failsIfShardDown() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	isPull := len(f.p.WaitingRequests) > 0
+	return (f.mayFailEarly || isPull) && !f.maybeApplied
 }
 
 // followHint retries immediately at the hinted leader. After a second hint in a row it waits instead, because
@@ -340,19 +379,15 @@ func (f *pendingProposal) retryWithoutLeader() {
 	f.waitForLeader(last)
 }
 
-// waitForLeader records the failure r in the directory, and adds the proposal to its shard's queue. New demand fails
-// instead if the shard is down, because it would delay the other items of its batch.
+// waitForLeader records the failure r in the directory, and adds the proposal to its shard's queue, unless the
+// proposal does not wait for a shard that is down.
 func (f *pendingProposal) waitForLeader(r Response) {
 	f.d.dir.RecordFailure(f.p.Shard, r.Reason, r.UnavailableSince)
-	class := allocator.CommandClass(f.p.Command)
 	lane := laneDemand
-	if class.IsUrgent() {
+	if allocator.CommandClass(f.p.Command).IsUrgent() {
 		lane = laneUrgent
 	}
-	f.mu.Lock()
-	mayReject := class == allocator.ClassDemand && !f.maybeApplied && !f.hasLongTimeout
-	f.mu.Unlock()
-	if !f.d.dir.queues[f.p.Shard].add(f, lane, mayReject) {
+	if !f.d.dir.queues[f.p.Shard].add(f, lane, f.failsIfShardDown()) {
 		f.giveUp()
 	}
 }
@@ -446,7 +481,7 @@ const (
 	actionWait                          // wait in the shard's leaderQueue
 )
 
-// nextAction decides whether and how to retry after the response r. It is the only place that makes this decision.
+// nextAction decides whether and how to retry after the response r, unless mustAwaitStock applies.
 func nextAction(r Response, noRetry bool) retryAction {
 	switch {
 	case r.Outcome == Applied:

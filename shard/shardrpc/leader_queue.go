@@ -52,15 +52,15 @@ type leaderQueue struct {
 	shard allocator.ShardID
 	wake  chan struct{} // starts the next round early
 
-	isOpen    atomic.Bool // The goroutine run exists. It changes only under mu.
-	hasServed atomic.Bool // A leader has decided a request since the last round.
+	isOpen      atomic.Bool // The goroutine run exists. It changes only under mu.
+	hasServed   atomic.Bool // A leader has decided a request since the last round.
+	isShardDown atomic.Bool // The verdict of the last round. Only Directory.IsDown reads it.
 
-	mu          sync.Mutex
-	lanes       [laneCount][]waiter // oldest first
-	scoutLane   queueLane           // The lanes take turns, so that a kind of request that always fails blocks no other.
-	usedAt      time.Time
-	prunedAt    time.Time
-	isShardDown bool // See outageTimer.
+	mu        sync.Mutex
+	lanes     [laneCount][]waiter // oldest first
+	scoutLane queueLane           // The lanes take turns, so that a kind of request that always fails blocks no other.
+	usedAt    time.Time
+	prunedAt  time.Time
 	// Every failed attempt clears the following fields.
 	hasScout       bool // A scout has left.
 	hasReadyStatus bool // A node has reported that it is the ready leader.
@@ -69,18 +69,31 @@ type leaderQueue struct {
 // add adds a request whose attempt has failed, or that knows no leader. If mayReject is true and the shard is down, add
 // returns false instead.
 func (q *leaderQueue) add(w waiter, lane queueLane, mayReject bool) bool {
+	isRejected := mayReject && q.dir.IsDown(q.shard)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.usedAt = time.Now()
 	q.hasScout, q.hasReadyStatus = false, false
-	if mayReject && q.isShardDown {
+	if isRejected {
 		return false
 	}
 	q.lanes[lane] = append(q.lanes[lane], w)
+	q.open()
+	return true
+}
+
+// keepSearching opens the queue, or keeps it open, for a request that needs the shard but does not wait for it.
+func (q *leaderQueue) keepSearching() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.open()
+}
+
+// open makes the queue perform rounds for at least queueIdleTimeout. The caller must hold q.mu.
+func (q *leaderQueue) open() {
+	q.usedAt = time.Now()
 	if !q.isOpen.Swap(true) {
 		go q.run()
 	}
-	return true
 }
 
 // recordServed releases the queue, because a leader has decided a request. For a closed queue, it costs one atomic load.
@@ -139,8 +152,8 @@ func resumeAll(waiters []waiter) {
 func (q *leaderQueue) search(outage *outageTimer) {
 	reach := q.dir.reachOf(q.shard)
 	_, _, hasLeader := q.dir.knownLeader(q.shard)
+	q.isShardDown.Store(outage.update(reach, time.Now()))
 	q.mu.Lock()
-	q.isShardDown = outage.update(reach, time.Now())
 	needsStatuses := reach != reachesLeader || !q.isEmpty()
 	q.mu.Unlock()
 	if hasLeader {
@@ -158,7 +171,8 @@ func (q *leaderQueue) takeEvidenceOfLeader() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.hasServed.Swap(false) || q.hasScout && q.hasReadyStatus {
-		q.hasScout, q.isShardDown = false, false
+		q.hasScout = false
+		q.isShardDown.Store(false)
 		return true
 	}
 	return false
@@ -226,7 +240,7 @@ func (q *leaderQueue) closeIfIdle() bool {
 		return false
 	}
 	clear(q.lanes[:])
-	q.isShardDown = false
+	q.isShardDown.Store(false)
 	q.isOpen.Store(false)
 	q.hasServed.Store(false)
 	return true

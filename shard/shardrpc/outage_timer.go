@@ -15,6 +15,26 @@ const (
 	downWithoutQuorum = 2 * time.Second
 )
 
+// IsDown reports whether a shard's outage has outlasted an election. New demand and views do not wait for such a shard.
+// A true result keeps the search for the leader going, because the caller will not send the request that would do so.
+func (d *Directory) IsDown(shard allocator.ShardID) bool {
+	if int(shard) >= len(d.queues) || !d.queues[shard].isShardDown.Load() || d.reachOf(shard) == reachesLeader {
+		return false
+	}
+	d.queues[shard].keepSearching()
+	return true
+}
+
+// IsLongTimeout reports whether a caller with this much time left has chosen to wait even for a shard that is down.
+func IsLongTimeout(left time.Duration) bool { return left > DefaultTimeout }
+
+// MayFailEarly reports whether the proposal is new demand that does not wait for a shard that is down. Waiting would
+// delay the other items of its batch.
+func (p *Proposal) MayFailEarly(now time.Time) bool {
+	waitsForStock := !p.WaitQueueDeadline.IsZero() || p.Caller != nil
+	return allocator.CommandClass(p.Command) == allocator.ClassDemand && !waitsForStock && !IsLongTimeout(p.Deadline.Sub(now))
+}
+
 // shardReach says to which of a shard's nodes this process is connected. A higher value is better.
 type shardReach uint8
 

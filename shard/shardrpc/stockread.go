@@ -83,7 +83,7 @@ type StockResponse struct {
 // Reconcile, which needs outboxes.
 //
 // Unlike ReadBucket, ReadStock does not wait for an election. It returns an *UnavailableError if the shard has no
-// reachable leader.
+// reachable leader. The directory then watches the shard, so that it can tell when the shard is down.
 func (d *Dispatcher) ReadStock(ctx context.Context, r StockRequest) ([]allocator.BucketReport, error) {
 	reports := make([]allocator.BucketReport, len(r.SKUs))
 	send := stockSender(r, reports, 1)
@@ -91,6 +91,9 @@ func (d *Dispatcher) ReadStock(ctx context.Context, r StockRequest) ([]allocator
 		if isServed, _ := d.readOnce(ctx, r.Shard, send); isServed {
 			return reports, nil
 		}
+	}
+	if int(r.Shard) < d.dir.Shards() {
+		d.dir.queues[r.Shard].keepSearching()
 	}
 	return nil, d.unavailableError(r.Shard)
 }
@@ -107,12 +110,25 @@ func (d *Dispatcher) AwaitStock(ctx context.Context, r StockRequest) ([]allocato
 // ReadCuts sends a request to all active shards at once, whatever its Shard, and returns one result per SKU. It retries
 // until ctx ends, and then lists the shards that have not responded. The results have no WaitQueueLengths.
 func (d *Dispatcher) ReadCuts(ctx context.Context, r StockRequest) []SKUReadResult {
+	return d.readCuts(ctx, r, false)
+}
+
+// ReadReachableCuts is like ReadCuts, but lists a shard that is down as missing without waiting for it.
+func (d *Dispatcher) ReadReachableCuts(ctx context.Context, r StockRequest) []SKUReadResult {
+	return d.readCuts(ctx, r, true)
+}
+
+func (d *Dispatcher) readCuts(ctx context.Context, r StockRequest, skipsDownShards bool) []SKUReadResult {
 	shards := d.dir.ActiveShards()
 	reports := make([]allocator.BucketReport, len(r.SKUs)*shards)
 	errs := make([]error, shards)
 	read := func(shard int) {
 		request := r
 		request.Shard = allocator.ShardID(shard)
+		if skipsDownShards && d.dir.IsDown(request.Shard) {
+			errs[shard] = d.unavailableError(request.Shard)
+			return
+		}
 		errs[shard] = d.readFromLeader(ctx, request.Shard, stockSender(request, reports[shard:], shards))
 	}
 	var others sync.WaitGroup

@@ -12,6 +12,7 @@
 //   - If all its units are in this shard, it is proposed.
 //   - If some of its units are in other shards, they are pulled.
 //   - If all shards together have too few units, it is rejected.
+//   - If only shards that are down may have its units, it waits for them or fails at once (down_shards.go).
 //   - If there are too few units but the entry is willing to wait for stock (a long wait), it stays in the queue.
 //     It withholds no units from the entries behind it.
 //

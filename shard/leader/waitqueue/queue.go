@@ -48,6 +48,7 @@ func (q *queue) serve(now time.Time) {
 	local.Available = UsableUnits(&local)
 	q.watchPolicy(&local.Policy, now)
 	q.rejectUnsatisfiable(&local, now)
+	q.rejectUnreachable(&local, now)
 	q.entries = slices.DeleteFunc(q.entries, func(e *entry) bool { return e.removed })
 	if len(q.entries) == 0 {
 		q.reads.fruitlessCount = 0

@@ -36,7 +36,8 @@ const (
 	stockRecordTTL = 2 * MaxViewAgeToReject
 )
 
-// ShardRead is an instruction to read the stock of SKUs from one shard. The caller must then call OnShardRead.
+// ShardRead is an instruction to read the stock of SKUs from one shard. The caller must then call OnShardRead or
+// OnShardDown.
 type ShardRead struct {
 	Shard  allocator.ShardID
 	SKUs   []allocator.SKU
@@ -75,6 +76,7 @@ type shardReader struct {
 
 	backlogIsStrong  bool
 	inFlightIsStrong bool
+	foundDown        bool // The last call has ended with OnShardDown.
 }
 
 // stockRecord is what the scheduler has read about one SKU.
@@ -184,6 +186,7 @@ func (r *shardReader) send(shard allocator.ShardID, now time.Time) ShardRead {
 	r.inFlight = slices.Clone(r.backlog[:count])
 	r.backlog = slices.Delete(r.backlog, 0, count)
 	r.sentAt = now
+	r.foundDown = false
 	r.inFlightIsStrong = r.backlogIsStrong
 	r.backlogIsStrong = r.backlogIsStrong && len(r.backlog) > 0
 	read := ShardRead{Shard: shard, SKUs: make([]allocator.SKU, count), Strong: r.inFlightIsStrong}
