@@ -374,3 +374,35 @@ func TestConfirmationTakesTheNextFreeConnection(t *testing.T) {
 		}
 	})
 }
+
+// TestCrowdLeavesOtherCallsTheirConnection lets the node accept no further connection during a crowd.
+func TestCrowdLeavesOtherCallsTheirConnection(t *testing.T) {
+	wait := func(ctx context.Context, c *Client) error {
+		_, err := c.Reserve(ctx, "", api.ReserveRequest{SKU: "demo", Quantity: 1, WaitMS: 5000})
+		return err
+	}
+	for _, row := range []struct {
+		name         string
+		other, crowd func(context.Context, *Client) error
+	}{
+		{"a reservation among reads", crowdCalls["reserve"], crowdCalls["browse"]},
+		{"a reservation among waits", crowdCalls["reserve"], wait},
+		{"a read among waits", crowdCalls["read"], wait},
+	} {
+		node := &slowTLSNode{latency: 500 * time.Millisecond}
+		node.run(t, func(t *testing.T, c *Client) {
+			call := func() error { return row.other(t.Context(), c) }
+			burstOfRejections(t, 1, call)
+			node.handshakeDelay.Store(int64(time.Minute))
+			for range connectingSlots {
+				go func() { _ = row.crowd(t.Context(), c) }()
+			}
+			synctest.Wait()
+			began := time.Now()
+			burstOfRejections(t, 1, call)
+			if took := time.Since(began); took != node.latency {
+				t.Errorf("%s took %v, want %v", row.name, took, node.latency)
+			}
+		})
+	}
+}

@@ -73,6 +73,23 @@ func TestBurstIsLimitedAndSucceeds(t *testing.T) {
 	}
 }
 
+// TestWaitlistEntryDoesNotWaitForPolls sends more polls than the client can have in flight.
+func TestWaitlistEntryDoesNotWaitForPolls(t *testing.T) {
+	f := &fakeNodes{latency: 300 * time.Millisecond, reply: replyReserved}
+	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
+		var running sync.WaitGroup
+		defer running.Wait()
+		for range 10 * maxRequestsInFlight {
+			running.Go(func() { _, _ = c.Reservation(t.Context(), NewKey()) })
+		}
+		synctest.Wait()
+		began := time.Now()
+		if _, err := c.JoinWaitlist(t.Context(), "", api.WaitlistRequest{SKU: "demo"}); err != nil || time.Since(began) != f.latency {
+			t.Errorf("JoinWaitlist returned %v after %v, want success after %v", err, time.Since(began), f.latency)
+		}
+	})
+}
+
 // TestLastingOverload offers three times the calls that the client can have in flight.
 func TestLastingOverload(t *testing.T) {
 	const latency, peak = 900 * time.Millisecond, 15 * time.Second
