@@ -41,13 +41,19 @@ type request struct {
 	path           string
 	idempotencyKey string
 	body           []byte
-	timeout        time.Duration // The timeout that the server should apply, unless deadline is earlier.
-	deadline       time.Time     // The latest end of that timeout. If it is zero, the wait for a connection shortens the timeout.
-	connectBy      time.Time     // When the request stops waiting for a connection, unless minConnectionWait ends later.
-	ifMatch        int64         // The revision that the reservation must have, or 0 for any.
-	createOnly     bool          // The request must fail if the resource exists.
+	ifMatch        int64 // The revision that the reservation must have, or 0 for any.
+	createOnly     bool  // The request must fail if the resource exists.
 	group          groupID
 	slot           *slot // The slot that follows the wait for a connection. It may be nil.
+
+	// timeout is the time that the server gets. It starts with the connection, but ends by the deadline.
+	timeout time.Duration
+	// deadline is the time at which the caller gives up. If it is zero, the timeout starts at once.
+	deadline time.Time
+	// connectBy extends the wait for a connection beyond minConnectionWait. It may be zero.
+	connectBy time.Time
+	// isAbandoned reports whether all calls of a batch have ended. It is nil for other requests, whose context ends instead.
+	isAbandoned func() bool
 }
 
 // newPost returns a POST request whose body is document as JSON. If document is nil, the request has no body.
@@ -125,6 +131,7 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 	}
 	connectBy := earlier(later(r.connectBy, startedAt.Add(minConnectionWait)), deadline)
 	trace := connectionTrace{node: n, group: r.group, connectBy: connectBy}
+	trace.isTooLate = func() bool { return !time.Now().Before(deadline) || r.isAbandoned != nil && r.isAbandoned() }
 	ctx, startTimeout, cancel := c.withResponseTimeout(ctx, r.timeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(trace.attach(ctx, c), r.method, n.baseURL+r.path, bytes.NewReader(r.body))
@@ -157,7 +164,6 @@ func (c *Client) roundTrip(ctx context.Context, n *node, r *request) (response r
 			timeout := min(r.timeout, time.Until(deadline))
 			timeoutHeader[0] = formatTimeout(timeout)
 			startTimeout(timeout)
-			trace.connectBy = time.Now().Add(minConnectionWait) // A redirect or a resent request needs another connection.
 			if r.slot != nil {
 				r.slot.recordConnection()
 			}

@@ -14,8 +14,9 @@ import (
 type connectionTrace struct {
 	node              *node
 	group             groupID
-	connectBy         time.Time // When the request stops waiting for a connection.
-	onFirstConnection func()    // It runs before the request is written, and may be nil.
+	connectBy         time.Time   // When the request stops waiting for its first connection.
+	isTooLate         func() bool // It reports whether the request must no longer be sent, and may be nil.
+	onFirstConnection func()      // It runs before the request is written, and may be nil.
 
 	isReported    atomic.Bool // The transport reports its connections. A custom Config.HTTP may report nothing.
 	connsObtained atomic.Int32

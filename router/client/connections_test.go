@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -404,5 +405,67 @@ func TestCrowdLeavesOtherCallsTheirConnection(t *testing.T) {
 				t.Errorf("%s took %v, want %v", row.name, took, node.latency)
 			}
 		})
+	}
+}
+
+// TestCallLeavesNodeThatAcceptsNoConnection stalls all new connections to a node that responds on an open one.
+func TestCallLeavesNodeThatAcceptsNoConnection(t *testing.T) {
+	server := &slowTLSNode{latency: 10 * time.Millisecond}
+	server.run(t, func(t *testing.T, c *Client) {
+		burstOfRejections(t, 1, func() error { return crowdCalls["reserve"](t.Context(), c) })
+		stalled, dial := c.nodes.seeds[0], dialerOf(c).dialTCP
+		dialerOf(c).dialTCP = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if address == "example.com:2" {
+				return dial(ctx, network, "example.com:1")
+			}
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		c.nodes.seeds = []*node{stalled, {baseURL: "https://example.com:2"}}
+		go func() {
+			for range 100 {
+				c.nodes.recordResponse(stalled)
+				time.Sleep(100 * time.Millisecond)
+			}
+		}()
+		for range c.nodes.seeds {
+			began := time.Now()
+			burstOfRejections(t, 1, func() error { return crowdCalls["read"](t.Context(), c) })
+			if took, want := time.Since(began), minConnectionWait+server.latency; took > want {
+				t.Errorf("the read took %v, want at most %v", took, want)
+			}
+		}
+	})
+}
+
+func TestBatchOfCanceledCallsIsNotSent(t *testing.T) {
+	node := &slowTLSNode{latency: time.Millisecond}
+	node.handshakeDelay.Store(int64(4 * time.Second))
+	node.run(t, func(t *testing.T, c *Client) {
+		c.batchLimits.maxCalls.Store(maxBatchCalls)
+		ctx, cancel := context.WithCancel(t.Context())
+		for range 50 {
+			go func() { _ = crowdCalls["reserve"](ctx, c) }()
+		}
+		time.Sleep(time.Second)
+		cancel()
+		time.Sleep(DefaultTimeout)
+		if timeout := node.lastTimeout.Load(); timeout != nil {
+			t.Errorf("the node got a request with a timeout of %v ms, want none", timeout)
+		}
+	})
+}
+
+// TestProxyIsChosenByHostAndPort covers a setting such as NO_PROXY=host:8400.
+func TestProxyIsChosenByHostAndPort(t *testing.T) {
+	d := newDialer(nil)
+	var got string
+	d.proxyFor = func(r *http.Request) (*url.URL, error) {
+		got = r.URL.String()
+		return nil, errBrokenConnection
+	}
+	_, err := d.open(t.Context(), endpoint{scheme: "https", host: "::1", port: "8400"}, nil)
+	if want := "https://[::1]:8400"; got != want || !errors.Is(err, errBrokenConnection) {
+		t.Errorf("open chose a proxy for %q and returned %v, want %q and the error of the choice", got, err, want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"net/url"
 	"slices"
 	"time"
 
@@ -23,14 +24,19 @@ const (
 type dialer struct {
 	transport *http.Transport // It keeps no connections.
 	dialTCP   func(ctx context.Context, network, address string) (net.Conn, error)
+	proxyFor  func(*http.Request) (*url.URL, error)
 }
 
 // newDialer returns a dialer with the given TLS configuration, which may be nil.
 func newDialer(config *tls.Config) *dialer {
 	tcp := net.Dialer{Timeout: dialTimeout}
-	d := &dialer{dialTCP: tcp.DialContext}
+	d := &dialer{dialTCP: tcp.DialContext, proxyFor: http.ProxyFromEnvironment}
 	d.transport = &http.Transport{
-		Proxy: http.ProxyFromEnvironment,
+		// NewClientConn would ask without the port, which NO_PROXY can name.
+		Proxy: func(r *http.Request) (*url.URL, error) {
+			to := dialRequestOf(r.Context()).to
+			return d.proxyFor(&http.Request{URL: &url.URL{Scheme: to.scheme, Host: to.dialAddress()}})
+		},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 			return d.dialTCP(ctx, network, address)
 		},
@@ -40,11 +46,20 @@ func newDialer(config *tls.Config) *dialer {
 	return d
 }
 
-type hintsKey struct{}
+// dialRequest has the arguments of open, for the functions that net/http calls.
+type dialRequest struct {
+	to    endpoint
+	hints []string
+}
+
+type dialRequestKey struct{}
+
+func dialRequestOf(ctx context.Context) dialRequest { return ctx.Value(dialRequestKey{}).(dialRequest) }
 
 // open returns a new connection. Its TLS handshake offers the given hints.
 func (d *dialer) open(ctx context.Context, to endpoint, hints []string) (*http.ClientConn, error) {
-	ctx, cancel := context.WithTimeout(context.WithValue(ctx, hintsKey{}, hints), handshakeTimeout)
+	ctx = context.WithValue(ctx, dialRequestKey{}, dialRequest{to: to, hints: hints})
+	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	return d.transport.NewClientConn(ctx, to.scheme, to.dialAddress())
 }
@@ -55,7 +70,7 @@ func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn
 		return nil, err
 	}
 	config := d.transport.TLSClientConfig.Clone()
-	config.NextProtos = slices.Concat(config.NextProtos, ctx.Value(hintsKey{}).([]string))
+	config.NextProtos = slices.Concat(config.NextProtos, dialRequestOf(ctx).hints)
 	if config.ServerName == "" {
 		config.ServerName, _, _ = net.SplitHostPort(address) // The dial has validated the address.
 	}

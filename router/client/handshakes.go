@@ -30,7 +30,7 @@ type handshake struct {
 	groupID      groupID
 	waiter       *waiter // The request that has started the handshake. It takes any connection that is free earlier.
 	isAdditional bool    // The group had a connection already, or was opening one.
-	isLate       bool    // The waiter may start another handshake.
+	isLate       bool    // The handshake has taken stuckHandshakeTime, so its waiter may start another one.
 	isStuck      bool    // The handshake may have reached a frozen node, so it no longer counts for its group.
 }
 

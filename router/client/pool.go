@@ -75,7 +75,7 @@ type waiter struct {
 }
 
 // acquire returns a connection for one request. The caller must release or discard it. acquire returns errNoConnection
-// at the request's connectBy time.
+// if the request should stop waiting.
 func (p *pool) acquire(ctx context.Context, request *connectionTrace) (*connection, error) {
 	for ctx.Err() == nil {
 		conn, w := p.takeOrWait(request)
@@ -88,6 +88,9 @@ func (p *pool) acquire(ctx context.Context, request *connectionTrace) (*connecti
 		switch {
 		case ctx.Err() != nil: // The request would close the connection.
 			conn.release()
+		case request.isTooLate != nil && request.isTooLate():
+			conn.release()
+			return nil, errNoConnection
 		case conn.Available() > 0:
 			return conn, nil
 		case conn.wasIdle: // The server has closed the connection since its last request.
@@ -129,21 +132,35 @@ func (p *pool) lendIdleConnection() {
 
 // await waits until w has a connection, or returns the reason why it has none.
 func (p *pool) await(ctx context.Context, w *waiter, request *connectionTrace) error {
-	giveUp := time.NewTimer(time.Until(request.connectBy))
-	defer giveUp.Stop()
 	var reason error
-	select {
-	case <-w.done:
-		return w.err
-	case <-giveUp.C:
-		reason = errNoConnection
-	case <-ctx.Done():
-		reason = context.Cause(ctx)
+	for reason == nil {
+		select {
+		case <-w.done:
+			return w.err
+		case <-ctx.Done():
+			reason = context.Cause(ctx)
+		case <-time.After(min(minConnectionWait, time.Until(request.connectBy))):
+			if !time.Now().Before(request.connectBy) || p.shouldTryAnotherNode(request) {
+				reason = errNoConnection
+			}
+		}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.groups[request.group].finish(w, nil, reason)
 	return w.err
+}
+
+// shouldTryAnotherNode reports whether a request that has waited for a while depends on a slow handshake, although the
+// client has other nodes. A request stays if it only waits for its turn on an open connection.
+func (p *pool) shouldTryAnotherNode(request *connectionTrace) bool {
+	p.mu.Lock()
+	usable := p.groups[request.group].openConns
+	if request.group == groupUrgent { // The connections of groupWaits can stay busy for a long time.
+		usable += p.groups[groupReservations].openConns + p.groups[groupReads].openConns
+	}
+	p.mu.Unlock()
+	return usable == 0 && p.transport.nodes.hasAlternative(request.node)
 }
 
 // finish gives a waiter its connection or its error, unless the waiter has left the queue.

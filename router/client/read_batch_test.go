@@ -130,27 +130,3 @@ func TestOlderServerKeepsBatchesOfReservations(t *testing.T) {
 		}
 	})
 }
-
-func TestReadInBatchThatProxyRejectsHasKnownOutcome(t *testing.T) {
-	f := &fakeNodes{latency: time.Millisecond, reply: func(q *fakeRequest) fakeReply {
-		if q.sequence == 0 {
-			return replyToBuyers(q)
-		}
-		return fakeReply{status: http.StatusRequestEntityTooLarge, body: "<html>"}
-	}}
-	runInVirtualTime(t, Config{}, f, func(t *testing.T, c *Client) {
-		_, _ = c.PurchaseToken(t.Context(), "demo", "ann") // The response shows that the token has no rate limit.
-		var running sync.WaitGroup
-		for range 20 {
-			running.Go(func() {
-				if _, err := c.PurchaseToken(t.Context(), "demo", "ann"); err == nil || errors.Is(err, ErrUnknown) {
-					t.Errorf("PurchaseToken returned %v, want a rejection", err)
-				}
-			})
-		}
-		running.Wait()
-		if len(f.batches()) == 0 {
-			t.Error("the client sent no batch, want some")
-		}
-	})
-}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"time"
 )
 
 // This file sends requests on the client's own connections. The pool of net/http cannot replace it, because a request
@@ -29,6 +30,9 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	trace := connectionTraceOf(req.Context())
 	p := t.poolOf(endpoint{scheme: req.URL.Scheme, host: req.URL.Hostname(), port: req.URL.Port()})
 	for {
+		if trace.connsObtained.Load() > 0 { // The request has been redirected, or is being resent.
+			trace.connectBy = time.Now().Add(minConnectionWait)
+		}
 		conn, err := p.acquire(req.Context(), trace)
 		if err != nil {
 			return nil, err // The client's request bodies need no Close.
