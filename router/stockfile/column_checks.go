@@ -232,7 +232,11 @@ func (t *table) checkDuplicateColumns(hasAvailable bool) error {
 		if meaning == "on_hand" {
 			meaning = "the quantity"
 		}
-		return t.reportColumnsError("has more than one column that could be "+meaning, options...)
+		reason := "has more than one column that could be " + meaning
+		if c.isQuantity() && t.hasSubheadings {
+			reason += " (if they are variants, such as sizes, each needs its own row and SKU)"
+		}
+		return t.reportColumnsError(reason, options...)
 	}
 	return nil
 }

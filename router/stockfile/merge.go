@@ -23,6 +23,8 @@ func (t *table) mergeRows() error {
 	var options []api.ImportOption // The effect of each value of the rows parameter on an example SKU.
 	anyRejected := false
 	spansLocations := false // The units of some SKU are at several locations.
+	var differing []*column // The columns in which the rows of some SKU differ.
+	descriptive := t.descriptiveColumns()
 	for _, first := range t.Rows {
 		rows := rowsBySKU[first.SKU]
 		if len(rows) < 2 || rows[0] != first {
@@ -35,7 +37,9 @@ func (t *table) mergeRows() error {
 		for _, r := range withQuantity {
 			spansLocations = spansLocations || r.location != withQuantity[0].location
 		}
-		problem := t.checkMergeable(withQuantity)
+		ownDiffering := differingColumns(descriptive, withQuantity)
+		differing = append(differing, filter(ownDiffering, func(c *column) bool { return !slices.Contains(differing, c) })...)
+		problem := t.checkMergeable(withQuantity, ownDiffering)
 		// The example is the first SKU that is rejected, or else the first SKU with several quantities.
 		if (len(withQuantity) > 1 && options == nil) || (problem != nil && !anyRejected) {
 			options = rowsParameterOptions(rows, withQuantity[0])
@@ -53,7 +57,7 @@ func (t *table) mergeRows() error {
 		first.InitialOrRestockUnits = deduct(first.InitialOrRestockUnits, &first.excessReserved)
 		first.Errors = withoutRepeatedErrors(first.Errors)
 	}
-	if err := t.resolveRowsParameter(options, anyRejected, spansLocations); err != nil {
+	if err := t.resolveRowsParameter(options, differing, anyRejected, spansLocations); err != nil {
 		return err
 	}
 	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.LineNumbers == nil }) // mergeFrom has emptied these rows.
@@ -77,25 +81,34 @@ func rowsParameterOptions(rows []*Row, first *Row) []api.ImportOption {
 // resolveRowsParameter adds the rows parameter to File.Reading, if a SKU has several quantities. If they are at
 // different locations, it returns an error unless the caller has said how to treat them, because the other SKUs of a
 // file that omits a location would have too little stock.
-func (t *table) resolveRowsParameter(options []api.ImportOption, anyRejected, spansLocations bool) error {
+func (t *table) resolveRowsParameter(options []api.ImportOption, differing []*column, anyRejected, spansLocations bool) error {
 	if options == nil {
 		return nil
 	}
 	detected, reason := "", "a SKU appears in more than one row"
+	if len(differing) > 0 {
+		reason = "the rows of a SKU " + describeDifference(differing)
+	}
 	if t.ExplicitParameters["locations"] != "" && !anyRejected {
 		detected, reason = "add", "the file includes all locations"
 	}
 	t.resolveAndRecordParameter("rows", detected, reason, options...)
-	if spansLocations && t.ExplicitParameters["rows"] == "" && t.ExplicitParameters["locations"] == "" {
-		return errorf("lists stock by location (column %q). If it includes every location of its SKUs, "+
-			"the quantities can be added up: choose to add up the rows", t.columnFor("place").displayName())
+	if !spansLocations || t.ExplicitParameters["rows"] != "" || t.ExplicitParameters["locations"] != "" {
+		return nil
 	}
-	return nil
+	location := t.columnFor("place").displayName()
+	if len(differing) > 0 {
+		return errorf("lists stock by location (column %q), and must include every location of its SKUs. "+
+			"The rows of a SKU also %s", location, describeDifference(differing))
+	}
+	return errorf("lists stock by location (column %q). If it includes every location of its SKUs, "+
+		"the quantities can be added up: choose to add up the rows", location)
 }
 
 // checkMergeable describes why the rows of a SKU cannot be merged, or returns nil if they can. The locations parameter
-// allows merging only if no two rows have the same location and condition.
-func (t *table) checkMergeable(rows []*Row) *cellProblem {
+// allows merging only if no two rows have the same location and condition. differing contains the columns in which the
+// rows differ.
+func (t *table) checkMergeable(rows []*Row, differing []*column) *cellProblem {
 	if len(rows) < 2 || t.ExplicitParameters["rows"] != "" {
 		return nil
 	}
@@ -109,10 +122,18 @@ func (t *table) checkMergeable(rows []*Row) *cellProblem {
 		return nil
 	}
 	lineList := abbreviate(strings.Join(lines, ", "), 60)
+	rowsHint := api.NewHint("rows", "add", "first")
+	if len(differing) > 0 {
+		return &cellProblem{
+			text:  "which is in more than one row (" + lineList + "). The rows " + describeDifference(differing),
+			cause: "repeated SKU with differences",
+			hint:  &api.Hint{Options: append(api.NewHint("columns", "sku=HEADING").Options, rowsHint.Options...)},
+		}
+	}
 	return &cellProblem{
 		text:  "which is in more than one row (" + lineList + "): choose to add up the rows or to use the first row",
 		cause: "repeated SKU",
-		hint:  api.NewHint("rows", "add", "first"),
+		hint:  rowsHint,
 	}
 }
 

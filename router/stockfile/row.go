@@ -57,6 +57,7 @@ type Row struct {
 
 	table                 *table
 	cellCount             int
+	cellHashes            []uint16 // See hashCells.
 	filledCellCount       int      // The number of cells that are not empty.
 	hasCellBeyondHeadings bool     // A cell to the right of the last heading is not empty.
 	skuIsMarkedAsText     bool     // The SKU cell is marked as text, or the file has Stockade's own format.

@@ -524,6 +524,27 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
+// TestRowsThatDifferAreNotAdvisedToBeAdded checks that the import names the columns in which the rows of a SKU differ.
+func TestRowsThatDifferAreNotAdvisedToBeAdded(t *testing.T) {
+	const advice = ". Each variant, such as a size or a color, needs its own SKU…"
+	const rejected = `A! …The rows differ in "Color" and "Size"` + advice + " [columns=sku=HEADING rows=add rows=first]"
+	checkExamples(t, []example{
+		{
+			"sizes", "sku,Brand,Color,Size,qty\nA,Acme,olive,S,2\nB,Best,red,S,1\nA,,sand,M,4\n", "",
+			rejected + "; B=1; " + rejected + "; rows? …",
+		},
+		{
+			"sizes at several locations", "sku,Size,Location,qty\nA,S,Ulm,2\nA,M,Graz,4\n", "",
+			`the file lists stock by location…also differ in "Size"` + advice + "; rows? …",
+		},
+		{
+			"sizes in columns", "SKU,Stock,\n,S,M\nA,5,6\n", "",
+			"the file …such as sizes, each needs its own row and SKU…; columns? …",
+		},
+		{"a column with a SKU per size", "sku,Barcode,Size,qty\nA,A1,S,2\nA,A2,M,4\n", "columns=sku=Barcode", "A1=2; A2=4"},
+	})
+}
+
 // TestCountAtOneLocation checks that a location without a new count contributes its previous quantity.
 func TestCountAtOneLocation(t *testing.T) {
 	for last, want := range map[string]string{"": "-", "50": "55"} {

@@ -108,6 +108,7 @@ func (t *table) storeRows(examples [][]string, rows rowSource) error {
 // returns an error if there is no memory for the row.
 func (t *table) storeRow(r *Row, cells []string, stored []*column) error {
 	r.cellCount = len(cells)
+	r.cellHashes = hashCells(cells)
 	for i, cell := range cells {
 		if strings.TrimSpace(cell) != "" {
 			r.filledCellCount++
@@ -129,7 +130,7 @@ func (t *table) storeRow(r *Row, cells []string, stored []*column) error {
 			c.sampleNumber = strings.Clone(cell)
 		}
 	}
-	bytes := memoryPerRow + MemoryPerError*len(r.Errors)
+	bytes := memoryPerRow + memoryPerCellHash*len(r.cellHashes) + MemoryPerError*len(r.Errors)
 	for _, c := range stored {
 		cell := cellAt(cells, c.index)
 		c.cells = append(c.cells, strings.Clone(cell))
