@@ -148,13 +148,13 @@ type ImportSummary struct {
 	FirstOpening Time `json:"first_opening,omitzero"`
 	// LastOpening is the latest sale start among the new SKUs that open later.
 	LastOpening Time `json:"last_opening,omitzero"`
-	// New contains a sample of the new SKUs for review. It includes the first SKUs, those with the most units,
+	// New contains the new SKUs for review. Of more than 20, it contains the first SKUs, those with the most units,
 	// and those with the most unusual names.
 	New []ImportNew `json:"new"`
 
 	// Reading describes how Stockade interpreted the file.
 	Reading ImportReading `json:"reading"`
-	// Changes lists up to 10 updated SKUs, those with the largest changes in stock.
+	// Changes lists up to 20 updated SKUs, those with the largest changes in stock.
 	Changes []ImportChange `json:"changes"`
 	// Reasons describes why rows were rejected or skipped, most frequent reason first.
 	Reasons []ImportReason `json:"reasons"`

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -200,6 +201,31 @@ func TestImportPreview(t *testing.T) {
 	p := h.do("POST", "/v1/skus/import", "Indeks;Stan\nA;5\n").wantProblem(http.StatusBadRequest, problems.InvalidRequest)
 	if p.Reading == nil || p.Reading.Columns[1] != (api.ImportColumn{Heading: "Stan", Example: "5"}) {
 		t.Errorf("the rejected file is described as %+v, want the column Stan with its example", p.Reading)
+	}
+}
+
+// TestImportListsSmallFileWhole previews one shoe in ten sizes, and then with more sizes than a summary lists.
+func TestImportListsSmallFileWhole(t *testing.T) {
+	h := newHarness(t)
+	file := "sku,qty\n"
+	var want, shown []string
+	for i, size := range strings.Fields("7 8 8.5 9 9.5 10 10.5 11 12 13") {
+		file += fmt.Sprintf("shoe-%s,%d\n", size, 31+i)
+		want = append(want, "shoe-"+size+" first")
+	}
+	for _, n := range h.importFile("dry_run=1", file).New {
+		shown = append(shown, n.SKU+" "+n.Why)
+	}
+	if !slices.Equal(shown, want) {
+		t.Errorf("the summary lists %q, want %q", shown, want)
+	}
+	for size := range 20 {
+		file += fmt.Sprintf("boot-%d,5\n", size)
+	}
+	for _, n := range h.importFile("dry_run=1", file).New {
+		if n.Why == "strangest" {
+			t.Errorf("the summary calls %s unusual, want no such SKU", n.SKU)
+		}
 	}
 }
 

@@ -130,11 +130,11 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 	return s
 }
 
-// maxListedChanges is the number of changes that a summary lists. It lists the largest, because a mistake in a file
-// usually causes a large change.
-const maxListedChanges = 10
+// maxListedSKUs is the number of new SKUs, and of changed SKUs, up to which a summary lists all of them.
+const maxListedSKUs = 20
 
-// largestChanges returns the changes to existing SKUs that affect the on-hand level most.
+// largestChanges returns the changes to existing SKUs that affect the on-hand level most, because a mistake in a file
+// usually causes a large change.
 func (im *Import) largestChanges(resultOf ResultFunc) []api.ImportChange {
 	all := []api.ImportChange{}
 	for i := range im.File.Rows {
@@ -144,12 +144,12 @@ func (im *Import) largestChanges(resultOf ResultFunc) []api.ImportChange {
 	}
 	magnitude := func(c api.ImportChange) int64 { return max(c.After-c.Before, c.Before-c.After) }
 	slices.SortStableFunc(all, func(a, b api.ImportChange) int { return cmp.Compare(magnitude(b), magnitude(a)) })
-	return all[:min(len(all), maxListedChanges)]
+	return all[:min(len(all), maxListedSKUs)]
 }
 
 // summarizeNewSKUs adds to the summary the total units of the new SKUs, when they go on sale, and some examples.
-// Besides the first SKUs, the examples include those with the most units and those with the most unusual names,
-// because these reveal a misread file.
+// A small file is listed whole. Otherwise, the examples are the first SKUs, those with the most units and those with
+// the most unusual names, because these reveal a misread file.
 func (im *Import) summarizeNewSKUs(s *api.ImportSummary, resultOf ResultFunc) {
 	var candidates []int // The rows of new SKUs that are not among the examples yet.
 	patterns := make([]string, len(im.File.Rows))
@@ -175,6 +175,10 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, resultOf ResultFunc) {
 		}
 	}
 	s.New = []api.ImportNew{}
+	examplesPerKind := newSKUExamplesPerKind
+	if len(candidates) <= maxListedSKUs {
+		examplesPerKind = maxListedSKUs
+	}
 	for _, kind := range []struct {
 		why  string
 		rank func(i int) int64 // The row with the lowest rank is picked first.
@@ -183,7 +187,7 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, resultOf ResultFunc) {
 		{"largest", func(i int) int64 { return -resultOf(i).After }},
 		{"strangest", func(i int) int64 { return int64(patternCounts[patterns[i]]) }},
 	} {
-		for n := 0; len(candidates) > 0 && (n < newSKUExamplesPerKind || len(candidates)+len(s.New) <= 3*newSKUExamplesPerKind); n++ {
+		for n := 0; len(candidates) > 0 && n < examplesPerKind; n++ {
 			i := slices.MinFunc(candidates, func(a, b int) int { return cmp.Compare(kind.rank(a), kind.rank(b)) })
 			if kind.why == "strangest" && 2*patternCounts[patterns[i]] > len(candidates)+len(s.New) {
 				break // Most names have this pattern, so it is not unusual.
@@ -201,10 +205,10 @@ func (im *Import) summarizeNewSKUs(s *api.ImportSummary, resultOf ResultFunc) {
 // new SKUs.
 const newSKUExamplesPerKind = 3
 
-// characterClassPattern reduces a name to its sequence of character classes. For example, TEE-1 and SHIRT-27 both
-// become A-9.
+// characterClassPattern reduces a name to its sequence of character classes. For example, TEE-1, SHIRT-27 and
+// SHOE-10.5 all become A-9.
 func characterClassPattern(name string) string {
-	return string(slices.Compact([]rune(strings.Map(func(r rune) rune {
+	classes := string(slices.Compact([]rune(strings.Map(func(r rune) rune {
 		switch {
 		case r >= '0' && r <= '9':
 			return '9'
@@ -215,6 +219,7 @@ func characterClassPattern(name string) string {
 		}
 		return r
 	}, name))))
+	return strings.ReplaceAll(classes, "9.9", "9")
 }
 
 // findSimilarSKUs returns up to 50 pairs of SKUs whose names differ only in case or Unicode form.

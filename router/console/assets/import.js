@@ -23,12 +23,12 @@ export function importer(/** @type {() => void} */ done) {
     box('booked', 'No stock was received or shipped since the count'), box('policy', 'Update policies and names of existing SKUs'),
   ];
   const fate = el('b');
-  const opening = el('span.opening', {}, box('paused', 'Create as paused'), el('label', {}, `${POLICY_LABELS.sale_starts_at} `, el('input', {name: 'opens_at', type: 'datetime-local'})));
+  const opening = el('p.opening', {}, box('paused', 'Create as paused'), el('label', {}, `${POLICY_LABELS.sale_starts_at} `, el('input', {name: 'opens_at', type: 'datetime-local'})));
   const go = el('button.main', {type: 'button', onclick: () => attempt(go, () => act())});
   const close = el('button', {type: 'button', onclick: () => { element.hidden = true; }}, 'Close');
   const back = el('button', {type: 'button', hidden: true, onclick: () => undoImport(applied.id, `Imported ${file.name}.`)}, 'Undo import');
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
-  const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, el('p.fate', {}, fate), el('p.actions', {}, go, opening, back, close));
+  const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
   const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
   let [file, plan, applied, previewing, latest] = [null, null, null, null, 0];
 
@@ -113,9 +113,6 @@ export function importer(/** @type {() => void} */ done) {
   }};
 }
 
-// SAMPLE_LABELS explain why the preview includes a new SKU when it lists only a sample.
-const SAMPLE_LABELS = {first: 'first rows', largest: 'large quantity', strangest: 'unusual SKU'};
-
 // initialStock describes the stock with which a new SKU starts.
 function initialStock({units: stock, rules}) {
   if (!isTracked(rules)) return '–';
@@ -141,11 +138,11 @@ function warningItem(warning, setMappings) {
 function goods(s, setMappings) {
   const rest = s.changed + (s.partly_applied ?? 0) - s.changes.length;
   const rows = [
-    ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), rulesInWords(n.rules), s.created > s.new.length ? `New (${SAMPLE_LABELS[n.why] ?? n.why})` : 'New']),
+    ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), rulesInWords(n.rules), 'New']),
     ...s.changes.map((c) => [c.sku, '', c.before === c.after ? count(c.after) : `${count(c.before)} → ${count(c.after)}`, rulesInWords(c.rules), 'Updated']),
   ];
   const notes = [
-    s.created > s.new.length && `Showing ${count(s.new.length)} of ${units(s.created, 'new SKU')} (${units(s.units)} in total).`, rest > 0 && `Not shown: ${units(rest, 'SKU')} with smaller changes.`,
+    s.created > s.new.length && `Showing ${count(s.new.length)} of ${units(s.created, 'new SKU')} (${units(s.units)} in total): the first rows, the highest quantities and any rare forms of SKU.`, rest > 0 && `Not shown: ${units(rest, 'SKU')} with smaller changes.`,
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.short && `Total shortfall of the new SKUs: ${units(s.short)}.`, s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);

@@ -112,14 +112,18 @@ func formatSaleOpeningRange(s *api.ImportSummary) string {
 // showImportSamples prints a sample of the new SKUs, and the largest changes to existing SKUs.
 func showImportSamples(w io.Writer, s *api.ImportSummary) {
 	if len(s.New) > 0 {
-		fmt.Fprintln(w, "\nNEW SKU\tUNITS\tSAMPLE\tNAME\tPOLICY")
+		fmt.Fprintln(w, "\nNEW SKU\tUNITS\tNAME\tPOLICY")
 	}
 	for _, n := range s.New {
 		units := strconv.FormatInt(n.Units, 10)
 		if n.Units < 0 {
 			units = fmt.Sprintf("0 (shortfall %d)", -n.Units)
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", n.SKU, units, strings.Replace(n.Why, "strangest", "unusual name", 1), n.Name, formatPolicyPatch(n.Rules))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", n.SKU, units, n.Name, formatPolicyPatch(n.Rules))
+	}
+	if more := s.Created - len(s.New); more > 0 {
+		fmt.Fprintf(w, "and %s (the sample has the first rows, the highest quantities and any rare forms of SKU)\n",
+			wording.Count(more, "other new SKU"))
 	}
 	if len(s.Changes) > 0 {
 		fmt.Fprintln(w)
