@@ -95,6 +95,17 @@ func (e *Unavailable) Error() string {
 	return fmt.Sprintf("not applied: shard %d: %s", e.Shard, e.Reason)
 }
 
+// UnknownToOlderNode is the error for a read that the leader of a shard cannot serve, because it runs an earlier release.
+type UnknownToOlderNode struct {
+	Question string // The subject of the read, such as "which SKUs have a shortfall".
+	Shard    allocator.ShardID
+}
+
+// Error says what is unknown, and why.
+func (e *UnknownToOlderNode) Error() string {
+	return fmt.Sprintf("it is unknown %s, because the leader of shard %d runs an earlier release", e.Question, e.Shard)
+}
+
 // UnknownOutcome means that the request may have been applied. A retry with the same idempotency key returns the
 // outcome.
 type UnknownOutcome struct {

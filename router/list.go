@@ -91,13 +91,24 @@ func (r *stockOps) FilterSKUs(ctx context.Context, s SKUSelection, rows []alloca
 	return r.applyFilter(ctx, &request.Filter, rows)
 }
 
+// listShardSKUs sends a list request to its shard. It fails if the shard's leader cannot filter by shortfalls, because
+// an empty list would claim that there are none.
+func (r *core) listShardSKUs(ctx context.Context, request shardrpc.ListSKUsRequest) (shardrpc.ListSKUsResponse, error) {
+	response, err := r.dispatcher.ListSKUs(ctx, request)
+	asksForShortfalls := (request.Filter.RequiredFlags|request.Filter.ExcludedFlags)&shardrpc.FlagShortfall != 0
+	if err == nil && asksForShortfalls && !response.KnowsShortfallFlag {
+		err = &UnknownToOlderNode{Question: "which SKUs have a shortfall", Shard: request.Shard}
+	}
+	return response, err
+}
+
 // applyFilter removes the rows that do not match a filter. The anchor shards filter too, but nodes of earlier releases
 // ignore filters, and an anchor shard alone cannot determine whether a SKU is sold out.
 func (r *stockOps) applyFilter(
 	ctx context.Context, f *shardrpc.SKUFilter, rows []allocator.SKUSummary,
 ) ([]allocator.SKUSummary, error) {
 	rows = slices.DeleteFunc(rows, func(s allocator.SKUSummary) bool {
-		return !f.Matches(s.SKU, &s.Policy, s.LowStock, func() string { return s.Name })
+		return !f.Matches(s.SKU, &s.Policy, s.LowStock, s.Shortfall > 0, func() string { return s.Name })
 	})
 	if (f.RequiredFlags|f.ExcludedFlags)&shardrpc.FlagSoldOut == 0 || len(rows) == 0 {
 		return rows, nil
@@ -157,7 +168,7 @@ func (r *stockOps) CountSKUs(ctx context.Context, s SKUSelection) (int, error) {
 	err = InParallel(maxParallelShardReads, r.anchorShardCount, func(shard int) error {
 		request := r.listRequest(s)
 		request.Shard, request.CountOnly = allocator.ShardID(shard), true
-		a, err := r.dispatcher.ListSKUs(ctx, request)
+		a, err := r.listShardSKUs(ctx, request)
 		total.Add(int64(a.Count))
 		return err
 	})
@@ -222,7 +233,7 @@ const maxParallelShardReads = 32
 func (m *skuListMerger) fetchRows(ctx context.Context, s *anchorSKUList) error {
 	request := m.request
 	request.Shard, request.After = s.shard, s.after
-	a, err := m.router.dispatcher.ListSKUs(ctx, request)
+	a, err := m.router.listShardSKUs(ctx, request)
 	if err != nil {
 		return err
 	}

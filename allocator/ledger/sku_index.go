@@ -127,6 +127,9 @@ func (l SKURow) IsLowInStock() bool {
 	return l.policy.LowAt > 0 && (l.reportedAlertLevel == alertLevelLow || l.reportedAlertLevel == alertLevelSoldOut)
 }
 
+// HasShortfall reports whether units of the SKU that count as in stock are missing.
+func (l SKURow) HasShortfall() bool { return (*persistentState)(l.view).shortfall(l.bucket) > 0 }
+
 // Metadata returns the SKU's metadata. The caller must not modify it.
 func (l SKURow) Metadata() []byte {
 	if l.metadataRef == 0 {

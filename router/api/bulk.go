@@ -20,8 +20,8 @@ type BulkRequest struct {
 	// in the SKU name or in the product name (see [NameIn]).
 	Search string `json:"search,omitempty"`
 	// Filter selects the SKUs that meet all of these comma-separated conditions: "paused", "sold_out", "low"
-	// (see [SKUSummary.LowStock]), "opens" (the sale opens in the future), "ends" (the sale has an end time) and
-	// "limited" (the SKU has a per-buyer or per-reservation limit). The prefix "not_" negates a condition.
+	// (see [SKUSummary.LowStock]), "shortfall", "opens" (the sale opens in the future), "ends" (the sale has an end time)
+	// and "limited" (the SKU has a per-buyer or per-reservation limit). The prefix "not_" negates a condition.
 	Filter string `json:"filter,omitempty"`
 	// All selects all SKUs.
 	All bool `json:"all,omitzero"`
@@ -116,17 +116,17 @@ type BulkResult struct {
 	Rejected []BulkRejection `json:"rejected,omitempty"`
 	// Deleted is the number of SKUs in Changed that the undo of an import deleted, because the import had created them.
 	Deleted int `json:"deleted,omitzero"`
-	// Shortfall is the number of reserved or sold units that are missing after an undo, because the undone change had
-	// added them.
+	// Shortfall is the number of reserved or sold units that are missing because a negative Delta or an undo has removed
+	// them. A dry run predicts the number.
 	Shortfall int64 `json:"shortfall,omitzero"`
-	// ReadyPreorderSKUs lists up to 100 SKUs that an undo leaves with a shortfall, and that have ready pre-orders. Those
+	// ReadyPreorderSKUs lists up to 100 SKUs that are left with such a shortfall, and that have ready pre-orders. Those
 	// pre-orders stay ready, although their units may be missing. List them with preorders=ready. If the pre-orders
 	// could not be read, the list includes SKUs that have none.
 	ReadyPreorderSKUs []string `json:"ready_preorder_skus,omitempty"`
 	// GoesOnSale describes the units that an undo would put on sale. It is set only in the dry run of an undo.
 	GoesOnSale *GoesOnSale `json:"goes_on_sale,omitzero"`
-	// Warning says that the change or the undo admits waiting buyers, as in [OpeningCheck], or that this could not be
-	// checked. It is set only in a dry run.
+	// Warning says that the change or the undo admits waiting buyers, as in [OpeningCheck], or that an effect could not
+	// be checked. It is set only in a dry run.
 	Warning string `json:"warning,omitempty"`
 	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The
 	// change is durable and reaches them when they are reachable again. It is set only in the response to such a

@@ -63,6 +63,9 @@ type ImportResult struct {
 	Warning *ImportWarning `json:"warning,omitempty"`
 	// Opening is set if the row admits waiting buyers. The summary has one warning for all such rows.
 	Opening *OpeningCheck `json:"opening,omitempty"`
+	// Shortfall is the shortfall of the SKU after a row that creates, counts or restocks it. The summary has one warning
+	// for all such rows.
+	Shortfall int64 `json:"shortfall,omitzero"`
 }
 
 // ImportWarning describes something in a stock file that you should check. It does not cause a row to be rejected.
@@ -108,6 +111,8 @@ const (
 	ImportWarningBuyerNotRequired = "buyer-not-required"
 	// ImportWarningAdmitsWaitingBuyers means that the import admits buyers who are waiting for a sale or for their turn.
 	ImportWarningAdmitsWaitingBuyers = "admits-waiting-buyers"
+	// ImportWarningShortfall means that SKUs have a shortfall after the import.
+	ImportWarningShortfall = "shortfall"
 )
 
 // ImportSummary summarizes the result of an import, or the expected result of a dry run.
@@ -154,7 +159,8 @@ type ImportSummary struct {
 
 	// Reading describes how Stockade interpreted the file.
 	Reading ImportReading `json:"reading"`
-	// Changes lists up to 20 updated SKUs, those with the largest changes in stock.
+	// Changes lists up to 20 updated SKUs, those with the largest shortfalls and then those with the largest changes
+	// in stock.
 	Changes []ImportChange `json:"changes"`
 	// Reasons describes why rows were rejected or skipped, most frequent reason first.
 	Reasons []ImportReason `json:"reasons"`
@@ -180,6 +186,8 @@ type ImportChange struct {
 
 	// Rules is the set of policy fields that the import sets, as a JSON merge patch.
 	Rules MergePatch `json:"rules,omitzero"`
+	// Shortfall is the shortfall of the SKU after a count or a restock.
+	Shortfall int64 `json:"shortfall,omitzero"`
 }
 
 // ImportNew describes a SKU that an import creates.

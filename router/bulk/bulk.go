@@ -85,6 +85,9 @@ func ActionOf(req *api.BulkRequest) Action {
 // CanBeUndone reports whether a change with this action can be undone.
 func (a *Action) CanBeUndone() bool { return a.SoldBefore == 0 && !a.Delete }
 
+// mayCauseShortfall reports whether the action removes units even if buyers have taken them.
+func (a *Action) mayCauseShortfall() bool { return a.Delta < 0 && a.AllowNegative }
+
 // NewID returns a random ID for a change.
 func NewID() string { return strings.ToLower(rand.Text()[:16]) }
 

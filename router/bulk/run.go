@@ -121,9 +121,14 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, pr
 	progress.Begin(j.skus)
 	for _, round := range splitIntoRounds(tasks, bundles) {
 		j.applyRound(ctx, round)
+		short := make(shortfalls)
 		for _, t := range round {
 			j.reportApplied(t, progress)
+			if j.header.mayCauseShortfall() && j.steps[t.index].State == stepChanged {
+				short.set(t.sku, -j.header.Delta)
+			}
 		}
+		short.reportRemaining(ctx, j.router, progress)
 		progress.OnRound()
 	}
 	return nil

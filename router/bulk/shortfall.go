@@ -10,7 +10,7 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// maxListedPreorderSKUs is the number of SKUs with ready pre-orders that the result of an undo names.
+// maxListedPreorderSKUs is the number of SKUs with ready pre-orders that a result names.
 const maxListedPreorderSKUs = 100
 
 // shortfalls contains, for the SKUs of one round, the removed units that buyers had already taken. It omits the SKUs
@@ -24,8 +24,28 @@ func (s shortfalls) set(sku string, units int64) {
 	}
 }
 
+// previewShortfalls adds to the result the shortfall that removing units from each SKU would cause.
+func previewShortfalls(ctx context.Context, r *router.Router, skus []string, removed int64, progress *Progress) error {
+	for round := range slices.Chunk(skus, skusPerRound) {
+		short := make(shortfalls)
+		err := r.ForEachStock(ctx, asSKUNames(round), func(stock *router.Stock) {
+			if policy := &stock.Anchor.Policy; policy.IsBundle || policy.Untracked {
+				return
+			}
+			levels := stock.TotalLevels()
+			spare := max(0, levels.OnHand-router.UnitsNeededOnHand(&levels))
+			short.set(string(stock.Anchor.SKU), removed-spare)
+		})
+		if err != nil {
+			return err
+		}
+		short.report(ctx, r, progress)
+	}
+	return nil
+}
+
 // reportRemaining adds what is left of the shortfalls to the result. A restock, a canceled reservation or a lower safety
-// stock may have covered a shortfall since the undo caused it.
+// stock may have covered a shortfall since the change or the undo caused it.
 func (s shortfalls) reportRemaining(ctx context.Context, r *router.Router, progress *Progress) {
 	remaining := make(shortfalls)
 	err := r.ForEachStock(ctx, slices.Collect(maps.Keys(s)), func(stock *router.Stock) {

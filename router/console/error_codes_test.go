@@ -24,6 +24,7 @@ var otherCodes = []string{
 	"ok", "client-gone", // The sales history counts requests under these outcomes.
 	api.ImportWarningPossibleDeduction, api.ImportWarningPossiblyNotForSale, api.ImportWarningPossiblyNotStock,
 	api.ImportWarningPossiblyUntracked, api.ImportWarningStillTracked, api.ImportWarningAdmitsWaitingBuyers,
+	api.ImportWarningShortfall,
 }
 
 func TestScriptsUseOnlyExistingCodes(t *testing.T) {

@@ -106,6 +106,7 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	if c.boolParam("dry_run") {
 		progress.Begin(skus)
 		progress.Result.Warning = c.openingWarning(detail.Action, skus)
+		bulk.PreviewStock(c.ctx, c.Router, detail.Action, skus, progress)
 		return progress.Finish(), nil
 	}
 	if c.token != nil {

@@ -33,7 +33,7 @@ func TestImportWarnsAboutDoubts(t *testing.T) {
 	if !strings.Contains(string(lines), `"warning":{"code":"possible-deduction","column":"Promis"`) {
 		t.Errorf("the rows are %s, want a warning about the column Promis", lines)
 	}
-	if s := h.importFile("", file); warningCodes(s) != "possible-deduction:Promis ?" || s.Units != 12 || s.Short != 2 {
+	if s := h.importFile("", file); warningCodes(s) != "shortfall: possible-deduction:Promis ?" || s.Units != 12 || s.Short != 2 {
 		t.Errorf("the import returned %+v, want 12 units, a shortfall of 2, a warning and a doubt", s)
 	}
 	if s := h.importFile("existing=policy", file); warningCodes(s) != "" || s.Same != 2 {

@@ -117,6 +117,7 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 			s.count = nil
 			s.applied.Counted = true
 			s.After = outcomes[i].OnHand
+			s.Shortfall = max(0, outcomes[i].Short-s.releasedSafetyStock())
 			shortfallRaisedVersion := outcomes[i].Short > 0 && im.Router.ClusterConfig().Format < format.StablePolicyETags
 			if s.put != nil && shortfallRaisedVersion {
 				s.put.IfMatch = outcomes[i].Version

@@ -56,7 +56,7 @@ func (im *Import) validatePutAfterCount(s *step) error {
 func (s *step) addAppliedPart(rejected *api.ImportResult) {
 	switch {
 	case s.applied.Counted:
-		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.After})
+		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.After, Shortfall: s.Shortfall})
 	case s.applied.PutAt != 0:
 		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.Before, Rules: s.Rules, Opening: s.Opening})
 	}
@@ -69,6 +69,7 @@ func markPartlyApplied(rejected, applied *api.ImportResult) {
 	rejected.After = applied.After
 	rejected.Rules = applied.Rules
 	rejected.Opening = applied.Opening
+	rejected.Shortfall = applied.Shortfall
 	problem := *rejected.Problem
 	cause := problem.Detail
 	if problem.Status == http.StatusServiceUnavailable { // Its detail says that nothing was changed.

@@ -134,6 +134,7 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	}
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil {
+			s.Shortfall = im.plannedShortfall(s)
 			s.err = im.validateSecondCommand(s)
 		}
 	}

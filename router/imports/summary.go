@@ -74,6 +74,7 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 	im.summarizeNewSKUs(s, resultOf)
 	im.summarizeWarnings(s, resultOf)
 	im.summarizeOpenings(s, resultOf)
+	im.summarizeShortfalls(s, resultOf)
 	counts := map[api.ImportOutcome]*int{
 		api.ImportCreated: &s.Created,
 		api.ImportChanged: &s.Changed,
@@ -134,16 +135,18 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 const maxListedSKUs = 20
 
 // largestChanges returns the changes to existing SKUs that affect the on-hand level most, because a mistake in a file
-// usually causes a large change.
+// usually causes a large change. Changes that leave a shortfall come first.
 func (im *Import) largestChanges(resultOf ResultFunc) []api.ImportChange {
 	all := []api.ImportChange{}
 	for i := range im.File.Rows {
 		if r := resultOf(i); r.Outcome == api.ImportChanged || r.PartlyApplied {
-			all = append(all, api.ImportChange{SKU: r.SKU, Before: r.Before, After: r.After, Rules: r.Rules})
+			all = append(all, api.ImportChange{SKU: r.SKU, Before: r.Before, After: r.After, Rules: r.Rules, Shortfall: r.Shortfall})
 		}
 	}
 	magnitude := func(c api.ImportChange) int64 { return max(c.After-c.Before, c.Before-c.After) }
-	slices.SortStableFunc(all, func(a, b api.ImportChange) int { return cmp.Compare(magnitude(b), magnitude(a)) })
+	slices.SortStableFunc(all, func(a, b api.ImportChange) int {
+		return cmp.Or(cmp.Compare(b.Shortfall, a.Shortfall), cmp.Compare(magnitude(b), magnitude(a)))
+	})
 	return all[:min(len(all), maxListedSKUs)]
 }
 

@@ -46,6 +46,9 @@ type ListSKUsResponse struct {
 	Count  int                    `json:"Count,omitzero"`
 	Reason Reason                 `json:"Reason"`
 	Leader NodeID                 `json:"Leader"`
+
+	// KnowsShortfallFlag distinguishes a shard without shortfalls from a node that does not know FlagShortfall.
+	KnowsShortfallFlag bool `json:"Shortfalls,omitzero"`
 }
 
 // SKUFlag is a property by which SKUs can be filtered. Flags can be combined into a bit set.
@@ -63,6 +66,8 @@ const (
 	// FlagUnfinishedDraw means that the SKU has a draw that ends after SKUFilter.Now. The first release of format 10 does not
 	// know this flag, and finds no such SKU.
 	FlagUnfinishedDraw
+	// FlagShortfall means that the SKU has a shortfall. See ListSKUsResponse.KnowsShortfallFlag.
+	FlagShortfall
 )
 
 // SKUFilter selects SKUs. The zero value matches all SKUs.
@@ -76,11 +81,11 @@ type SKUFilter struct {
 
 // Matches reports whether a SKU passes the filter. It ignores FlagSoldOut, which the caller must check. It calls
 // name only if it needs the product name.
-func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock bool, name func() string) bool {
+func (f *SKUFilter) Matches(sku allocator.SKU, p *allocator.Policy, lowStock, hasShortfall bool, name func() string) bool {
 	var has SKUFlag
 	flags := [...]bool{
 		p.Paused, false, p.SaleStarts > f.Now, p.SaleEnds != 0, p.MaxPerBuyer|p.MaxPerReservation != 0, lowStock,
-		p.DrawLength != 0 && p.OpensForAll() > f.Now,
+		p.DrawLength != 0 && p.OpensForAll() > f.Now, hasShortfall && !p.Untracked,
 	}
 	for i, isSet := range flags {
 		if isSet {
@@ -114,6 +119,7 @@ func containsFold(text, word string) bool {
 
 // Evaluate computes the response to the request from a view of the ledger.
 func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a ListSKUsResponse) {
+	a.KnowsShortfallFlag = (r.Filter.RequiredFlags|r.Filter.ExcludedFlags)&FlagShortfall != 0
 	for s := range view.AnchoredSKURows(names, r.Prefix, r.After) {
 		if len(a.SKUs) >= r.Limit && !r.CountOnly {
 			break
@@ -125,7 +131,7 @@ func (r ListSKUsRequest) Evaluate(view *ledger.View, names ledger.SKUIndex) (a L
 		if r.Filter.RequiredFlags&FlagSoldOut != 0 && s.Available() > 0 {
 			continue
 		}
-		if !r.Filter.Matches(s.SKU(), s.Policy(), s.IsLowInStock(), name) {
+		if !r.Filter.Matches(s.SKU(), s.Policy(), s.IsLowInStock(), a.KnowsShortfallFlag && s.HasShortfall(), name) {
 			continue
 		}
 		if r.CountOnly {

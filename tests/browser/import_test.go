@@ -440,7 +440,7 @@ func (b *browser) checkUndoWithShortfall() {
 	b.waitForText("The pre-orders of these SKUs will stay ready to ship")
 	b.checkViewModes("undo-shortfall")
 	b.clickButton("Undo change")
-	b.waitForMessage("The undo left a shortfall of 2 units. Pre-orders of kite are still ready to ship")
+	b.waitForMessage("This left a shortfall of 2 units. Pre-orders of kite are still ready to ship")
 	b.screenshotViewport("light-undone-shortfall")
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"stockade/allocator"
 	"stockade/internal/wording"
@@ -21,6 +22,7 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	default:
 		fmt.Fprintf(w, "%d of %s changed, %d already up to date, %d rejected\n", r.Changed, wording.Count(r.Total, "SKU"), r.Same, r.Refused)
 	}
+	ShowShortfall(w, r, "This change left")
 	ShowBulkProblems(w, r)
 	if req.Paused != nil && *req.Paused {
 		ShowIfStopIsPending(w, r.PendingShards)
@@ -34,6 +36,21 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	}
 	if r.ID != "" && r.Changed > 0 {
 		fmt.Fprintf(w, "To undo this change, run: stockade sku undo %s\n", r.ID)
+	}
+}
+
+// ShowShortfall prints the shortfall that a bulk change or an undo leaves, and the SKUs whose ready pre-orders may lack
+// their units. subject starts the first sentence.
+func ShowShortfall(w io.Writer, r *api.BulkResult, subject string) {
+	if r.Shortfall > 0 {
+		fmt.Fprintf(w, "%s a shortfall of %s, because it removes more units than are available.\n",
+			subject, wording.Count(r.Shortfall, "unit"))
+		fmt.Fprintf(w, "  (%s)\n", adviceByCode[api.ImportWarningShortfall])
+	}
+	if len(r.ReadyPreorderSKUs) > 0 {
+		fmt.Fprintf(w, "The pre-orders of these SKUs stay ready, although their units may be missing: %s\n",
+			strings.Join(r.ReadyPreorderSKUs, ", "))
+		fmt.Fprintln(w, "To list the ready pre-orders of a SKU, run: stockade sku preorders SKU")
 	}
 }
 

@@ -283,12 +283,12 @@ export interface BulkResult {
    */
   deleted?: number
   /**
-   * The number of reserved or sold units that are missing after an undo, because the undone change had added them.
-   * Absent if there are none.
+   * The number of reserved or sold units that are missing because a negative `delta` or an undo has removed them. A dry
+   * run predicts the number. Absent if there are none.
    */
   shortfall?: number
   /**
-   * Up to 100 SKUs that an undo leaves with a shortfall, and that have ready pre-orders. Those pre-orders stay ready,
+   * Up to 100 SKUs that are left with such a shortfall, and that have ready pre-orders. Those pre-orders stay ready,
    * although their units may be missing. List them with `GET /v1/reservations?preorders=ready`. If the pre-orders could
    * not be read, the list includes SKUs that have none.
    */
@@ -296,8 +296,8 @@ export interface BulkResult {
   /** What an undo would put on sale. Present only in the dry run of an undo. */
   goes_on_sale?: GoesOnSale
   /**
-   * Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that this could not be
-   * checked. Present only in a dry run.
+   * Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could not
+   * be checked. Present only in a dry run.
    */
   warning?: string
   /**
@@ -1843,9 +1843,9 @@ export interface ListSkusRequest {
   search?: string | undefined
   /**
    * Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`, `sold_out`, `low` (the
-   * SKU has `low_stock`, which can be up to a minute late), `opens` (the sale opens in the future), `ends` (the sale
-   * has an end time) and `limited` (the SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_`
-   * to negate it.
+   * SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short` is above 0), `opens` (the sale opens
+   * in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or per-reservation limit).
+   * Prefix a condition with `not_` to negate it.
    */
   filter?: string | undefined
   /** The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC. */
@@ -2214,8 +2214,8 @@ export interface MoveRequest {
 
 export interface ChangeSkusRequest {
   /**
-   * Set to `1` to see how many SKUs are selected, and whether waiting buyers would be admitted, without changing
-   * anything.
+   * Set to `1` to see how many SKUs are selected, whether waiting buyers would be admitted, and the effects on the
+   * stock, without changing anything.
    */
   dry_run?: '' | '0' | '1' | 'false' | 'true' | undefined
   /** Selects SKUs by name, up to 100,000. */
@@ -2229,9 +2229,9 @@ export interface ChangeSkusRequest {
   search?: string | undefined
   /**
    * Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`, `sold_out`, `low` (the
-   * SKU has `low_stock`, which can be up to a minute late), `opens` (the sale opens in the future), `ends` (the sale
-   * has an end time) and `limited` (the SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_`
-   * to negate it.
+   * SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short` is above 0), `opens` (the sale opens
+   * in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or per-reservation limit).
+   * Prefix a condition with `not_` to negate it.
    */
   filter?: string | undefined
   /** Set to `true` to select all SKUs. */

@@ -13,7 +13,8 @@ import {confirmChange} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {removeEndOption} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
-import {confirmUndo, describeShortfall} from './undo.js';
+import {confirmShortfall, describeShortfall} from './shortfall.js';
+import {confirmUndo} from './undo.js';
 import {ALLOW_SHORTFALL, throwFailedStop, withSalesWarning} from './wording.js';
 
 export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, select: {skus: [sku.sku]}, one: sku});
@@ -107,6 +108,7 @@ const sendChange = (target, act, done, key) => begin('v1/bulk', {...target.selec
 // SKUs, the user must allow that explicitly.
 function restock(target) {
   const key = newKey();
+  let confirmedLoss; // A retry is not checked again, because the first attempt may have removed the units.
   const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one) && usesFormat6()}), ` ${ALLOW_SHORTFALL}`,
     el('small.note', {}, 'The sale then stops, and the excess is recorded as a shortfall. Incoming stock covers the shortfall first.'));
   const oninput = (event) => { allowShortfall.hidden = !(Number(event.target.value) < 0); };
@@ -121,6 +123,10 @@ function restock(target) {
       if (n === 0) throw new Error('Enter a number other than 0.');
       const act = {delta: n, reference};
       if (shortfall && !allowShortfall.hidden) act.allow_negative = true;
+      if (act.allow_negative && confirmedLoss !== n) {
+        await confirmShortfall({...target.select, ...act});
+        confirmedLoss = n;
+      }
       const action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
       const {ended} = await change(target, act, (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}.`, key);
       if (!await ended) throw new Error(LOST);

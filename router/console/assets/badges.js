@@ -3,9 +3,9 @@ import {drawEnd} from './draw.js';
 import {fulfillmentStatus} from './fulfillment.js';
 import {live} from './live.js';
 import {serverNow} from './server-clock.js';
-import {el, text} from './ui.js';
+import {count, el, text} from './ui.js';
 
-// badge returns a status badge. Its update method takes a label and a tone: success, info, warning, critical or neutral.
+// badge returns a status badge. Its update method takes a label and a tone: success, info, warning, critical, alarm or neutral.
 export function badge() {
   const element = el('span.badge');
   return {
@@ -46,10 +46,17 @@ export function saleStatus(sku) {
 
 const LOW_STOCK = {label: 'Low stock', tone: 'warning'};
 
-// skuBadgeStatus is like saleStatus, but also marks a SKU that is on sale and low in stock. A row of a list has the field
-// low_stock, and a single SKU has its reserved units instead.
+// shortfallStatus returns the badge for missing units. It also names the status of the sale, unless the shortfall implies it.
+export function shortfallStatus(units, status = SALE_STATUS.soldOut) {
+  const label = status === SALE_STATUS.soldOut ? 'Shortfall' : `${status.label}, shortfall`;
+  return {label: `${label} of ${count(units)}`, tone: 'alarm'};
+}
+
+// skuBadgeStatus is like saleStatus, but also marks a SKU that has a shortfall, or is on sale and low in stock. A row of a
+// list has the field low_stock, and a single SKU has its reserved units instead.
 export function skuBadgeStatus(sku) {
   const status = saleStatus(sku);
+  if (sku.short) return shortfallStatus(sku.short, status);
   const isLow = 'reserved' in sku ? sku.available + sku.reserved <= sku.low_at : sku.low_stock;
   return status === SALE_STATUS.onSale && isLow ? LOW_STOCK : status;
 }

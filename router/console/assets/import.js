@@ -1,6 +1,7 @@
 // A file with many SKUs: the first look at what it would do, and then doing it.
 import {attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
 import {undoImport} from './actions.js';
+import {fixedBadge, shortfallStatus} from './badges.js';
 import {confirmImport} from './opening.js';
 import {rulesInWords} from './policy.js';
 import {POLICY_LABELS} from './policy-fields.js';
@@ -86,7 +87,8 @@ export function importer(/** @type {() => void} */ done) {
       throw new Error(`Nothing was imported. ${error.message}`);
     }
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
-    say(`${result}.`, s.partly_applied > 0, s.id ? () => undoImport(s.id, description) : null);
+    const shortfall = shortfallOf(s);
+    say(shortfall ? `${result}. ${shortfall.detail}` : `${result}.`, s.partly_applied > 0 || Boolean(shortfall), s.id ? () => undoImport(s.id, description) : null);
     done();
     if (turn !== latest) return; // the page already shows the preview of something else
     read.keep();
@@ -116,11 +118,16 @@ export function importer(/** @type {() => void} */ done) {
 // initialStock describes the stock with which a new SKU starts.
 function initialStock({units: stock, rules}) {
   if (!isTracked(rules)) return '–';
-  return stock < 0 ? `0 (shortfall ${count(-stock)})` : count(stock);
+  return count(Math.max(0, stock));
 }
+
+// status returns the last cell of a row. A shortfall replaces the outcome.
+const status = (outcome, shortfall) => (shortfall > 0 ? fixedBadge(shortfallStatus(shortfall)) : outcome);
 
 // ASKED_WARNINGS come with a question, which the page shows instead.
 const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale'];
+
+const shortfallOf = (s) => s.warnings?.find((warning) => warning.code === 'shortfall');
 
 // warningItem shows a warning. If setMappings is set, a button confirms the mapping of a tracking column. File settings
 // already shows that mapping, so the user could not select it there.
@@ -138,16 +145,18 @@ function warningItem(warning, setMappings) {
 function goods(s, setMappings) {
   const rest = s.changed + (s.partly_applied ?? 0) - s.changes.length;
   const rows = [
-    ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), rulesInWords(n.rules), 'New']),
-    ...s.changes.map((c) => [c.sku, '', c.before === c.after ? count(c.after) : `${count(c.before)} → ${count(c.after)}`, rulesInWords(c.rules), 'Updated']),
+    ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), rulesInWords(n.rules), status('New', -n.units)]),
+    ...s.changes.map((c) => [c.sku, '', c.before === c.after ? count(c.after) : `${count(c.before)} → ${count(c.after)}`, rulesInWords(c.rules), status('Updated', c.shortfall)]),
   ];
   const notes = [
     s.created > s.new.length && `Showing ${count(s.new.length)} of ${units(s.created, 'new SKU')} (${units(s.units)} in total): the first rows, the highest quantities and any rare forms of SKU.`, rest > 0 && `Not shown: ${units(rest, 'SKU')} with smaller changes.`,
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
-    s.short && `Total shortfall of the new SKUs: ${units(s.short)}.`, s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
+    s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
-  const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code)), s.cannot_undo && {detail: s.cannot_undo}].filter(Boolean);
+  const shortfall = shortfallOf(s);
+  const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code) && w !== shortfall), s.cannot_undo && {detail: s.cannot_undo}].filter(Boolean);
   return [
+    shortfall && el('p.notice.critical', {}, withAdvice(shortfall.detail, shortfall)),
     warnings.length && el('ul.notice.warning.warnings', {}, ...warnings.map((warning) => warningItem(warning, setMappings))),
     rows.length && el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'SKUs in the file'}, el('table.goods', {},
       el('thead', {}, el('tr', {}, ...['SKU', 'Name', 'Units', 'Policy', 'Status'].map((t) => el('th', {scope: 'col'}, t)))), el('tbody', {}, ...rows.map((r) => el('tr', {}, ...r.map((cell) => el('td', {}, cell))))))),

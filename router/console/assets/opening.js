@@ -31,7 +31,7 @@ async function readCheck(response) {
  * @param {(resolve: (suffix: string) => void) => HTMLDialogElement} open
  * @returns {Promise<string>}
  */
-function awaitChoice(open) {
+export function awaitChoice(open) {
   return new Promise((resolve, reject) => {
     open(resolve).addEventListener('close', () => reject(new DOMException('The change was canceled.', 'AbortError')));
   });

@@ -22,7 +22,7 @@ const PACE = 300_000; // milliseconds over which the pace is measured
 const LEAST = 20; // units: with fewer it says too little
 const BUSY = 'busy'; // no filter of the API, but its list of what sells now
 const FILTERS = {
-  '': 'All SKUs', [BUSY]: 'Selling now', 'not_paused,not_opens,not_sold_out': 'Started, in stock, not paused', paused: 'Paused', sold_out: 'Sold out', low: 'Low stock', opens: 'Scheduled', not_opens: 'Already started',
+  '': 'All SKUs', [BUSY]: 'Selling now', 'not_paused,not_opens,not_sold_out': 'Started, in stock, not paused', paused: 'Paused', sold_out: 'Sold out', low: 'Low stock', shortfall: 'Shortfall', opens: 'Scheduled', not_opens: 'Already started',
   ends: 'Has end time', not_ends: 'No end time', limited: 'Has purchase limit', not_limited: 'No purchase limit',
 };
 const COLUMNS = ['SKU', 'Available', 'Status', 'Starts', 'Ends', 'Limit', 'Units/min', 'Est. sell-out'];
@@ -83,7 +83,12 @@ export function skus() {
       if (turn === latest) { list = {...list, total, counted: performance.now()}; show(); }
     } catch (e) {
       pause = pauseAfter(startedAt, REFRESH);
-      if (turn === latest) text(found, e.message);
+      if (turn !== latest) return;
+      if (JSON.stringify(asked) !== JSON.stringify(list.asked)) { // The rows belong to another search.
+        list = {rows: [], asked, total: null, counted: -Infinity, more: false};
+        show();
+      }
+      text(found, e.message);
     } finally { if (turn === latest) nextRead = performance.now() + pause; }
   };
   const changed = (event) => {
@@ -194,7 +199,7 @@ function row(sku, known, chosen) {
     now = s;
     text(name, s.name ?? '');
     text(sale, availableText(s));
-    text(of, isTracked(s) ? `${count(s.on_hand)} on hand${s.short ? `, shortfall ${count(s.short)}` : ''}` : '');
+    text(of, isTracked(s) ? `${count(s.on_hand)} on hand` : '');
     status.update(skuBadgeStatus(s));
     for (const [cell, at] of [[opens, s.sale_starts_at], [ends, s.sale_ends_at]]) {
       text(cell, at ? soon(at) : '–');

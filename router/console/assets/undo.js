@@ -1,6 +1,7 @@
 // The dialog that shows what an undo would do, and asks for confirmation.
 import {live} from './live.js';
 import {openingNotice} from './opening.js';
+import {READY_PREORDERS_ADVICE, shortfallNotice} from './shortfall.js';
 import {ask, count, el, json, units} from './ui.js';
 
 const MAX_LISTED_EXAMPLES = 5;
@@ -53,27 +54,10 @@ function onSaleNotice({skus, units: unitCount, examples}, countsSKUs = true) {
   return listNotice(`${subject} will go on sale ${time}.`, items, skus);
 }
 
-function shortfallNotice({shortfall}) {
-  if (!shortfall) return null;
-  return el('p.notice.warning', {}, el('b', {}, `This will leave a shortfall of ${units(shortfall)}.`),
-    ' Buyers have already reserved or bought some of the stock that the undo removes.');
-}
-
-const READY_PREORDERS_ADVICE = 'Review them under “Pre-orders” on the SKU’s page.';
-
 function preorderNotice({ready_preorder_skus: skus}) {
   if (!skus) return null;
   const heading = `The pre-orders of these SKUs will stay ready to ship, although their units may be missing. ${READY_PREORDERS_ADVICE}`;
   return listNotice(heading, skus, skus.length);
-}
-
-// describeShortfall returns the sentences about the shortfall that an undo has left, or '' if there is none.
-export function describeShortfall({shortfall, ready_preorder_skus: skus}) {
-  if (!shortfall) return '';
-  const sentence = `The undo left a shortfall of ${units(shortfall)}.`;
-  if (!skus) return sentence;
-  const names = skus.slice(0, MAX_LISTED_EXAMPLES).join(', ') + (skus.length > MAX_LISTED_EXAMPLES ? ' and other SKUs' : '');
-  return `${sentence} Pre-orders of ${names} are still ready to ship, although their units may be missing. ${READY_PREORDERS_ADVICE}`;
 }
 
 function rejectionNotice({refused, rejected = []}) {

@@ -9,12 +9,13 @@ import (
 
 // flagsByFilterName maps the words of the filter parameter to properties of a SKU.
 var flagsByFilterName = map[string]shardrpc.SKUFlag{
-	"paused":   shardrpc.FlagPaused,
-	"sold_out": shardrpc.FlagSoldOut,
-	"opens":    shardrpc.FlagSaleNotStarted,
-	"ends":     shardrpc.FlagHasSaleEnd,
-	"limited":  shardrpc.FlagHasPurchaseLimit,
-	"low":      shardrpc.FlagLowStock,
+	"paused":    shardrpc.FlagPaused,
+	"sold_out":  shardrpc.FlagSoldOut,
+	"opens":     shardrpc.FlagSaleNotStarted,
+	"ends":      shardrpc.FlagHasSaleEnd,
+	"limited":   shardrpc.FlagHasPurchaseLimit,
+	"low":       shardrpc.FlagLowStock,
+	"shortfall": shardrpc.FlagShortfall,
 }
 
 func isFilter(text string) bool {

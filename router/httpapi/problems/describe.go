@@ -86,6 +86,7 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 		componentErr   *router.ComponentInUse
 		fileErr        *StockFileError
 		gapErr         *router.EventGap
+		olderNodeErr   *router.UnknownToOlderNode
 	)
 	switch {
 	case errors.As(err, &fileErr):
@@ -104,6 +105,8 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 		coded = &Error{Code: ShipmentsNeverReported, Detail: "cannot apply the count: " + shippingErr.Error() +
 			". Mark its earlier sales as shipped (if nothing has shipped, use a time before the first sale). " +
 			"Then repeat the count. If the count uses a book inventory, read or export that value again first"}
+	case errors.As(err, &olderNodeErr):
+		coded = &Error{Code: NotReady, Detail: olderNodeErr.Error() + ". Retry when all nodes have been upgraded"}
 	case errors.As(err, &componentErr):
 		coded = &Error{Code: SKUIsComponent, Detail: componentErr.Error() + ". Delete SKU " + string(componentErr.Bundle) + " first, or remove this SKU from its components"}
 	case errors.As(err, &changeErr) && changeErr.NotFound:

@@ -42,6 +42,8 @@ type Cluster struct {
 	InterceptEventRead func(shardrpc.EventsRequest) *shardrpc.EventsResponse
 	down               map[shardrpc.NodeID]bool
 	heldProposals      []func() // The proposals that wait for ApplyHeldProposals.
+	// OmitsNewerFields makes the nodes omit the response fields that the first releases of format 10 do not have.
+	OmitsNewerFields bool
 	// HoldShardMessages stops the automatic delivery of messages between shards.
 	HoldShardMessages      bool
 	WaitingRequestsByShard map[allocator.ShardID]int // The number of waiting requests that each shard reports.
@@ -452,7 +454,9 @@ func (n *node) ListSKUs(_ context.Context, r shardrpc.ListSKUsRequest) (a shardr
 		return r.EvaluateLimitGroup(n.cluster.Ledgers[r.Shard]), nil
 	}
 	view := n.cluster.Ledgers[r.Shard].Freeze()
-	return r.Evaluate(view, ledger.SKUIndex{}.ExtendedTo(view)), nil
+	a = r.Evaluate(view, ledger.SKUIndex{}.ExtendedTo(view))
+	a.KnowsShortfallFlag = a.KnowsShortfallFlag && !n.cluster.OmitsNewerFields
+	return a, nil
 }
 
 func (n *node) LookupSKUs(_ context.Context, r shardrpc.SKULookupRequest) (a shardrpc.SKULookupResponse, err error) {

@@ -23,7 +23,7 @@ import (
 func addSKUSelectionFlags(cmd *cobra.Command) func() map[string]string {
 	prefix := cmd.Flags().String("prefix", "", "select SKUs that start with `TEXT`")
 	search := cmd.Flags().String("search", "", "select SKUs whose SKU or product name contains all of these `WORDS`, ignoring case")
-	filter := cmd.Flags().String("filter", "", "select SKUs that match all of these comma-separated `FILTERS`: paused, sold_out, low (the stock is at or below the low-stock threshold), opens (the sale opens later), ends (the sale has an end time), limited (has a per-buyer or per-reservation limit); add the prefix not_ to negate a filter")
+	filter := cmd.Flags().String("filter", "", "select SKUs that match all of these comma-separated `FILTERS`: paused, sold_out, low (the stock is at or below the low-stock threshold), shortfall (reserved or sold units are missing), opens (the sale opens later), ends (the sale has an end time), limited (has a per-buyer or per-reservation limit); add the prefix not_ to negate a filter")
 	return func() map[string]string {
 		return map[string]string{"prefix": *prefix, "search": *search, "filter": *filter}
 	}
@@ -78,7 +78,7 @@ func newSKUBulkCommand() *cobra.Command {
 	cli.AddTimeFlag(cmd, &body.SoldBefore, "sold-before", "mark all units sold before this time as shipped; this cannot be undone")
 	f.BoolVar(&body.Delete, "delete", false, "delete the selected SKUs; this cannot be undone")
 	f.StringVar(&body.Reference, "reference", "", "`TEXT` that explains the change")
-	dryRun := f.Bool("dry-run", false, "show the selected SKUs without changing anything")
+	dryRun := f.Bool("dry-run", false, "show the selected SKUs and any warnings without changing anything")
 	yes := cli.AddYesFlag(cmd)
 	addListRejectedFlag(cmd)
 	cli.MarkFlagsDestructive(cli.MarkDestructive(cmd), "all", "pause", "sold-before", "allow-negative", "delete")
@@ -182,6 +182,7 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 			fmt.Fprintln(w, "Deleting a SKU discards its stock, and cannot be undone.")
 		}
 		cli.ShowBuyerLimitWarning(w, body)
+		cli.ShowShortfall(w, r, "This change would leave")
 		cli.OpeningWarning(r.Warning).Show(w)
 	}
 	if dryRun {

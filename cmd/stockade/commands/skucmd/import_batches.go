@@ -68,6 +68,10 @@ func (im *importer) retryInBatches(name string, content []byte, s *api.ImportSum
 	s.FirstOpening = cmp.Or(s.FirstOpening, retry.FirstOpening)
 	s.LastOpening = max(s.LastOpening, retry.LastOpening)
 	s.Refused, s.PartlyApplied, s.Reasons = retry.Refused, retry.PartlyApplied, retry.Reasons
+	isShortfall := func(warning api.ImportWarning) bool { return warning.Code == api.ImportWarningShortfall }
+	if i := slices.IndexFunc(retry.Warnings, isShortfall); i >= 0 { // It also covers the existing SKUs of the upload.
+		s.Warnings = slices.Insert(slices.DeleteFunc(s.Warnings, isShortfall), 0, retry.Warnings[i])
+	}
 }
 
 // readFile parses a stock file with the current flags, and adapts its rows to the cluster's format.

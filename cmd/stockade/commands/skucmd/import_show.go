@@ -130,7 +130,9 @@ func showImportSamples(w io.Writer, s *api.ImportSummary) {
 	}
 	for _, c := range s.Changes {
 		what := []string{fmt.Sprintf("%d → %d on hand", c.Before, c.After), formatPolicyPatch(c.Rules)}
-		if c.Before == c.After && c.Rules != "" {
+		if c.Shortfall > 0 {
+			what[0] += fmt.Sprintf(", shortfall %d", c.Shortfall)
+		} else if c.Before == c.After && c.Rules != "" {
 			what = what[1:]
 		}
 		fmt.Fprintf(w, "%s: %s\n", c.SKU, strings.TrimSuffix(strings.Join(what, ", "), ", "))

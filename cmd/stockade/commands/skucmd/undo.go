@@ -137,7 +137,7 @@ func showUndoPreview(w io.Writer, r *api.BulkResult) {
 	if r.Deleted > 0 {
 		fmt.Fprintf(w, "It would delete %s that the import created.\n", wording.Count(r.Deleted, "SKU"))
 	}
-	showShortfall(w, r, "It would leave")
+	cli.ShowShortfall(w, r, "It would leave")
 	cli.ShowBulkProblems(w, r)
 	cli.OpeningWarning(r.Warning).Show(w)
 	if r.GoesOnSale == nil || r.GoesOnSale.SKUs == 0 {
@@ -172,22 +172,8 @@ func showUndoResult(w io.Writer, r *api.BulkResult) {
 	if r.Deleted > 0 {
 		fmt.Fprintf(w, "Deleted %s that the import had created.\n", wording.Count(r.Deleted, "SKU"))
 	}
-	showShortfall(w, r, "The undo left")
+	cli.ShowShortfall(w, r, "The undo left")
 	cli.ShowBulkProblems(w, r)
-}
-
-// showShortfall prints the shortfall that an undo leaves, and the SKUs whose ready pre-orders may lack their units.
-// subject starts the first sentence.
-func showShortfall(w io.Writer, r *api.BulkResult, subject string) {
-	if r.Shortfall > 0 {
-		fmt.Fprintf(w, "%s a shortfall of %s, because buyers have taken units that the change added.\n",
-			subject, wording.Count(r.Shortfall, "unit"))
-	}
-	if len(r.ReadyPreorderSKUs) > 0 {
-		fmt.Fprintf(w, "The pre-orders of these SKUs stay ready, although their units may be missing: %s\n",
-			strings.Join(r.ReadyPreorderSKUs, ", "))
-		fmt.Fprintln(w, "To list the ready pre-orders of a SKU, run: stockade sku preorders SKU")
-	}
 }
 
 // importUndo collects what the responses to the requests of one import say about its undo.

@@ -981,9 +981,9 @@ class Stockade extends Client
      * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word
      *     must be a substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
      * @param string|null $filter Selects SKUs that meet all of these comma-separated conditions. The conditions are
-     *     `paused`, `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `opens` (the sale
-     *     opens in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or
-     *     per-reservation limit). Prefix a condition with `not_` to negate it.
+     *     `paused`, `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short`
+     *     is above 0), `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the SKU
+     *     has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
      * @param string|null $time_zone The IANA time zone of the times in an export, such as `Europe/Berlin`. The default
      *     is UTC.
      * @return SKUPage
@@ -1521,16 +1521,16 @@ class Stockade extends Client
      * nothing. Use a new key for each new change. You also need a new key to apply a change again after you have undone
      * it.
      *
-     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, and whether
-     *     waiting buyers would be admitted, without changing anything.
+     * @param '' | '0' | '1' | 'false' | 'true'|null $dry_run Set to `1` to see how many SKUs are selected, whether
+     *     waiting buyers would be admitted, and the effects on the stock, without changing anything.
      * @param list<string>|null $skus Selects SKUs by name, up to 100,000.
      * @param string|null $prefix Selects SKUs whose names start with this prefix.
      * @param string|null $search Selects SKUs that match all of these space-separated words, ignoring case. Each word
      *     must be a substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
      * @param string|null $filter Selects SKUs that meet all of these comma-separated conditions. The conditions are
-     *     `paused`, `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `opens` (the sale
-     *     opens in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or
-     *     per-reservation limit). Prefix a condition with `not_` to negate it.
+     *     `paused`, `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short`
+     *     is above 0), `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the SKU
+     *     has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
      * @param bool|null $all Set to `true` to select all SKUs.
      * @param list<string>|null $without SKUs to exclude from the selection.
      * @param int|null $expect The number of SKUs that you expect to be selected. If the actual number differs, the

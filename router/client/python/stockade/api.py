@@ -333,19 +333,19 @@ class BulkResult(TypedDict):
     there are none.
     """
     shortfall: NotRequired[int]
-    """The number of reserved or sold units that are missing after an undo, because the undone change had added them.
-    Absent if there are none.
+    """The number of reserved or sold units that are missing because a negative `delta` or an undo has removed them. A
+    dry run predicts the number. Absent if there are none.
     """
     ready_preorder_skus: NotRequired[list[str]]
-    """Up to 100 SKUs that an undo leaves with a shortfall, and that have ready pre-orders. Those pre-orders stay ready,
+    """Up to 100 SKUs that are left with such a shortfall, and that have ready pre-orders. Those pre-orders stay ready,
     although their units may be missing. List them with `GET /v1/reservations?preorders=ready`. If the pre-orders could
     not be read, the list includes SKUs that have none.
     """
     goes_on_sale: NotRequired[GoesOnSale]
     """What an undo would put on sale. Present only in the dry run of an undo."""
     warning: NotRequired[str]
-    """Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that this could not be
-    checked. Present only in a dry run.
+    """Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could
+    not be checked. Present only in a dry run.
     """
     pending_shards: NotRequired[list[int]]
     """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
@@ -1796,9 +1796,9 @@ class ListSkusRequest(TypedDict):
     """
     filter: NotRequired[str]
     """Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`, `sold_out`, `low`
-    (the SKU has `low_stock`, which can be up to a minute late), `opens` (the sale opens in the future), `ends` (the
-    sale has an end time) and `limited` (the SKU has a per-buyer or per-reservation limit). Prefix a condition with
-    `not_` to negate it.
+    (the SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short` is above 0), `opens` (the sale
+    opens in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or per-reservation
+    limit). Prefix a condition with `not_` to negate it.
     """
     time_zone: NotRequired[str]
     """The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC."""
@@ -2146,8 +2146,8 @@ class MoveRequest(MoveOptions):
 
 class ChangeSkusRequest(TypedDict):
     dry_run: NotRequired[Literal["", "0", "1", "false", "true"]]
-    """Set to `1` to see how many SKUs are selected, and whether waiting buyers would be admitted, without changing
-    anything.
+    """Set to `1` to see how many SKUs are selected, whether waiting buyers would be admitted, and the effects on the
+    stock, without changing anything.
     """
     skus: NotRequired[list[str]]
     """Selects SKUs by name, up to 100,000."""
@@ -2159,9 +2159,9 @@ class ChangeSkusRequest(TypedDict):
     """
     filter: NotRequired[str]
     """Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`, `sold_out`, `low`
-    (the SKU has `low_stock`, which can be up to a minute late), `opens` (the sale opens in the future), `ends` (the
-    sale has an end time) and `limited` (the SKU has a per-buyer or per-reservation limit). Prefix a condition with
-    `not_` to negate it.
+    (the SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short` is above 0), `opens` (the sale
+    opens in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or per-reservation
+    limit). Prefix a condition with `not_` to negate it.
     """
     all: NotRequired[bool]
     """Set to `true` to select all SKUs."""
@@ -3009,9 +3009,9 @@ class Stockade(Client):
             search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
                 substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
             filter: Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`,
-                `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `opens` (the sale opens
-                in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or
-                per-reservation limit). Prefix a condition with `not_` to negate it.
+                `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short` is
+                above 0), `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the
+                SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
         return self._make(SingleCall(Route("GET", "/v1/skus", "read"), {**request}, ["data", "next_cursor"]))
@@ -3468,16 +3468,16 @@ class Stockade(Client):
         undone it.
 
         Args:
-            dry_run: Set to `1` to see how many SKUs are selected, and whether waiting buyers would be admitted, without
-                changing anything.
+            dry_run: Set to `1` to see how many SKUs are selected, whether waiting buyers would be admitted, and the
+                effects on the stock, without changing anything.
             skus: Selects SKUs by name, up to 100,000.
             prefix: Selects SKUs whose names start with this prefix.
             search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
                 substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
             filter: Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`,
-                `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `opens` (the sale opens
-                in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or
-                per-reservation limit). Prefix a condition with `not_` to negate it.
+                `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short` is
+                above 0), `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the
+                SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
             all: Set to `true` to select all SKUs.
             without: SKUs to exclude from the selection.
             expect: The number of SKUs that you expect to be selected. If the actual number differs, the request fails
@@ -4409,9 +4409,9 @@ class AsyncStockade(AsyncClient):
             search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
                 substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
             filter: Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`,
-                `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `opens` (the sale opens
-                in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or
-                per-reservation limit). Prefix a condition with `not_` to negate it.
+                `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short` is
+                above 0), `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the
+                SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
             time_zone: The IANA time zone of the times in an export, such as `Europe/Berlin`. The default is UTC.
         """
         return await self._make(SingleCall(Route("GET", "/v1/skus", "read"), {**request}, ["data", "next_cursor"]))
@@ -4868,16 +4868,16 @@ class AsyncStockade(AsyncClient):
         undone it.
 
         Args:
-            dry_run: Set to `1` to see how many SKUs are selected, and whether waiting buyers would be admitted, without
-                changing anything.
+            dry_run: Set to `1` to see how many SKUs are selected, whether waiting buyers would be admitted, and the
+                effects on the stock, without changing anything.
             skus: Selects SKUs by name, up to 100,000.
             prefix: Selects SKUs whose names start with this prefix.
             search: Selects SKUs that match all of these space-separated words, ignoring case. Each word must be a
                 substring of the SKU name or of the product name (`name` in the SKU's `metadata`).
             filter: Selects SKUs that meet all of these comma-separated conditions. The conditions are `paused`,
-                `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `opens` (the sale opens
-                in the future), `ends` (the sale has an end time) and `limited` (the SKU has a per-buyer or
-                per-reservation limit). Prefix a condition with `not_` to negate it.
+                `sold_out`, `low` (the SKU has `low_stock`, which can be up to a minute late), `shortfall` (`short` is
+                above 0), `opens` (the sale opens in the future), `ends` (the sale has an end time) and `limited` (the
+                SKU has a per-buyer or per-reservation limit). Prefix a condition with `not_` to negate it.
             all: Set to `true` to select all SKUs.
             without: SKUs to exclude from the selection.
             expect: The number of SKUs that you expect to be selected. If the actual number differs, the request fails

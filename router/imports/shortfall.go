@@ -1,0 +1,53 @@
+package imports
+
+import (
+	"fmt"
+	"slices"
+
+	"stockade/internal/wording"
+	"stockade/router"
+	"stockade/router/api"
+)
+
+// plannedShortfall returns the shortfall that a step leaves. The step must have its planned on-hand level. An import
+// that updates only policies reports no shortfall, because it cannot cause one.
+func (im *Import) plannedShortfall(s *step) int64 {
+	switch {
+	case s.current == nil:
+		return max(0, -s.After)
+	case s.count != nil:
+		return max(0, router.UnitsNeededOnHand(&s.current.levels)-s.releasedSafetyStock()-s.After)
+	case im.RecordsInventoryCounts || im.RestockReference != "":
+		restocked := s.After - s.Before
+		return max(0, s.current.levels.Short-s.releasedSafetyStock()-restocked)
+	}
+	return 0
+}
+
+// releasedSafetyStock returns the units by which the pending PUT of a step lowers the safety stock of an existing SKU.
+func (s *step) releasedSafetyStock() int64 {
+	if s.put == nil {
+		return 0
+	}
+	return max(0, s.current.levels.SafetyStock-s.put.SafetyStock)
+}
+
+// summarizeShortfalls adds one warning for all rows that leave a shortfall.
+func (im *Import) summarizeShortfalls(s *api.ImportSummary, resultOf ResultFunc) {
+	var skus []string
+	var units int64
+	for i, row := range im.File.Rows {
+		if shortfall := resultOf(i).Shortfall; shortfall > 0 {
+			skus = append(skus, row.SKU)
+			units += shortfall
+		}
+	}
+	if len(skus) == 0 {
+		return
+	}
+	s.Warnings = slices.Insert(s.Warnings, 0, api.ImportWarning{
+		Code: api.ImportWarningShortfall,
+		Detail: fmt.Sprintf("The import leaves %s with a shortfall of %s. These units are needed for reservations, orders "+
+			"or safety stock, but are not on hand. No order is canceled.", formatAffectedSKUs(skus), wording.Count(units, "unit")),
+	})
+}
