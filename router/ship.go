@@ -42,6 +42,48 @@ func (r *skuOps) ShipSold(ctx context.Context, sku, key string, req *api.ShipSKU
 	}, err
 }
 
+// PreviewShipments returns the units of each SKU that ShipSold would mark as shipped with the SKU's cutoff. It can fail
+// with an *UnknownToOlderNode.
+func (r *skuOps) PreviewShipments(ctx context.Context, skus []allocator.SKU, cutoffs []allocator.Millis) ([]int64, error) {
+	units := make([]int64, 0, len(skus))
+	for start := 0; start < len(skus); start += maxShipSoldInFlight { // A preview blocks the shard as long as the command.
+		end := min(start+maxShipSoldInFlight, len(skus))
+		part, err := r.previewShipmentsOnAllShards(ctx, skus[start:end], cutoffs[start:end])
+		if err != nil {
+			return nil, asUnavailable(err)
+		}
+		units = append(units, part...)
+	}
+	return units, nil
+}
+
+func (r *skuOps) previewShipmentsOnAllShards(ctx context.Context, skus []allocator.SKU, cutoffs []allocator.Millis) ([]int64, error) {
+	ctx, release, err := r.admitSyncOperation(ctx, administrationClass)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	byShard := make([][]allocator.Quantity, r.activeShardCount())
+	err = InParallel(maxParallelShardReads, len(byShard), func(i int) (err error) {
+		shard := allocator.ShardID(i)
+		byShard[i], err = r.dispatcher.PreviewShipments(ctx, shard, skus, cutoffs)
+		if err == nil && len(byShard[i]) != len(skus) {
+			err = &UnknownToOlderNode{Question: "how many units were sold before that time", Shard: shard}
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	sums := make([]int64, len(skus))
+	for _, units := range byShard {
+		for i := range units {
+			sums[i] += int64(units[i])
+		}
+	}
+	return sums, nil
+}
+
 // proposeShipSold proposes a command to a shard as soon as fewer than maxShipSoldInFlight are pending there. It waits
 // no longer than the request's timeout.
 func (r *skuOps) proposeShipSold(

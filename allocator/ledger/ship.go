@@ -186,7 +186,7 @@ func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSoldBefore) {
 	}
 	s.ensureReceiptsEnabled()
 	before := min(cmd.Before, s.clock.now) // The cutoff must not cover future sales.
-	q := s.countAndUnindexUnshippedSales(bucketNo, before)
+	q := s.countUnshippedSales(bucketNo, before, s.records.FilterSalesIndex)
 	b := s.stock.edit(bucketNo)
 	if before > s.records.Receipts.PurgedSalesUntil {
 		q += b.purgedCommitted
@@ -199,16 +199,33 @@ func (s *State) shipUnitsSoldBefore(cmd *allocator.ShipSoldBefore) {
 	s.reportShippedChangeToAnchor(bucketNo, s.clampToSaleTimeBeforeRules6(before, cmd.At))
 }
 
-// countAndUnindexUnshippedSales returns the number of unshipped units of a bucket that were sold before a time, without
-// those whose receipts were purged. It removes their sales from the sales index, so the caller must mark the units as
+// UnshippedUnitsSoldBefore predicts how many units of a SKU an allocator.ShipSoldBefore would mark as shipped in this
+// shard.
+func (s *State) UnshippedUnitsSoldBefore(sku allocator.SKU, before allocator.Millis) allocator.Quantity {
+	bucketNo, known := s.stock.find(sku)
+	if !known {
+		return 0
+	}
+	units := s.countUnshippedSales(bucketNo, before, s.records.ReadSalesIndex)
+	if before > s.records.Receipts.PurgedSalesUntil {
+		units += s.stock.at(bucketNo).purgedCommitted
+	}
+	return units
+}
+
+// salesIndexScan is records.Table.FilterSalesIndex or records.Table.ReadSalesIndex.
+type salesIndexScan func(bucketNo uint32, before allocator.Millis, keep func(records.SoldLine) bool)
+
+// countUnshippedSales returns the number of unshipped units of a bucket that were sold before a time, without those
+// whose receipts were purged. If scan removes their sales from the sales index, the caller must mark the units as
 // shipped.
 //
 // A pre-order counts as sold when its last unit arrives, an exchanged line when it last grew, and a line whose
 // shipment was canceled at the time of that cancellation.
-func (s *State) countAndUnindexUnshippedSales(bucketNo uint32, before allocator.Millis) allocator.Quantity {
+func (s *State) countUnshippedSales(bucketNo uint32, before allocator.Millis, scan salesIndexScan) allocator.Quantity {
 	b := s.stock.at(bucketNo)
 	units := s.stock.shippableUnits(b) - b.purgedCommitted
-	s.records.FilterSalesIndex(bucketNo, before, func(line records.SoldLine) (keep bool) {
+	scan(bucketNo, before, func(line records.SoldLine) (keep bool) {
 		if max(line.SoldAt, line.Progress.CountsAsSoldAt) < before {
 			return false
 		}

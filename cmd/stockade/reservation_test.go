@@ -85,6 +85,18 @@ func TestWarehouseCommands(t *testing.T) {
 	expect(exitOK, "sku import --existing count "+typo, "100 → 1000 on hand")
 	expect(exitOK, "sku import --existing count "+unedited, `1 unchanged (see the warnings below) Warning: 1 SKU ("fan"): No count`)
 
+	expect(exitOK, "sku put mug --on-hand 10", "10 units on hand")
+	mugs := api.ReserveRequest{SKU: "mug", Quantity: 4}
+	apitest.MustCall(t, http.StatusCreated, http.MethodPost, r.addrs.HTTP, "/v1/reservations", "mugs", mugs).Decode(t, &order)
+	apitest.MustCall(t, http.StatusOK, http.MethodPost, r.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
+	count := "sku import --existing count --booked now " + testfile.Write(t, "count.csv", "sku,on_hand\nmug,3\n")
+	expect(exitError, count, "--shipped none")
+	expect(exitOK, count+" --shipped none --dry-run", "mug 0 3 4 0")
+	expect(exitOK, count+" --shipped none", "10 → 3 on hand, shortfall 1")
+	expect(exitOK, "sku list --filter shortfall", "mug")
+	expect(exitOK, "sku bulk mug --delta -2 --allow-negative --dry-run", "would leave a shortfall of 2 units")
+	expect(exitOK, "sku bulk mug --delta -2 --allow-negative --yes", "left a shortfall of 2 units")
+
 	delivery := expect(exitOK, "sku import --delivery D-2 "+testfile.Write(t, "note.csv", "sku,qty\nrug,10\n"), "1 created")
 	expect(exitOK, "sku restock rug 1", "on hand 11")
 	_, importID, _ := strings.Cut(delivery, "stockade sku undo ")

@@ -125,6 +125,9 @@ type BulkResult struct {
 	ReadyPreorderSKUs []string `json:"ready_preorder_skus,omitempty"`
 	// GoesOnSale describes the units that an undo would put on sale. It is set only in the dry run of an undo.
 	GoesOnSale *GoesOnSale `json:"goes_on_sale,omitzero"`
+	// Shipments describes the stock that SoldBefore would leave. It is set only in a dry run, if any of the SKUs has
+	// committed units.
+	Shipments *ShipmentReport `json:"shipments,omitzero"`
 	// Warning says that the change or the undo admits waiting buyers, as in [OpeningCheck], or that an effect could not
 	// be checked. It is set only in a dry run.
 	Warning string `json:"warning,omitempty"`

@@ -66,6 +66,8 @@ type ImportResult struct {
 	// Shortfall is the shortfall of the SKU after a row that creates, counts or restocks it. The summary has one warning
 	// for all such rows.
 	Shortfall int64 `json:"shortfall,omitzero"`
+	// Shipment is set if the parameter shipped applies to the row, because the row is the first count of a SKU with sales.
+	Shipment *StockAfterShipment `json:"shipment,omitempty"`
 }
 
 // ImportWarning describes something in a stock file that you should check. It does not cause a row to be rejected.
@@ -162,6 +164,8 @@ type ImportSummary struct {
 	// Changes lists up to 20 updated SKUs, those with the largest shortfalls and then those with the largest changes
 	// in stock.
 	Changes []ImportChange `json:"changes"`
+	// Shipments describes the stock of the SKUs to which the parameter shipped applies. It is nil if there are none.
+	Shipments *ShipmentReport `json:"shipments,omitempty"`
 	// Reasons describes why rows were rejected or skipped, most frequent reason first.
 	Reasons []ImportReason `json:"reasons"`
 	// Warnings lists what you should check in the file, although it did not cause rows to be rejected.

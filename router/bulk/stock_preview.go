@@ -1,15 +1,88 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"slices"
 
+	"stockade/allocator"
 	"stockade/router"
+	"stockade/router/api"
 )
 
 // PreviewStock adds to the result of a dry run what an action would do to the stock. A failed read becomes a warning,
 // because the change itself works for the SKUs of the other shards.
 func PreviewStock(ctx context.Context, r *router.Router, action Action, skus []string, progress *Progress) {
-	if action.mayCauseShortfall() && previewShortfalls(ctx, r, skus, -action.Delta, progress) != nil {
-		progress.Result.Warning = "Stockade could not check whether this change leaves a shortfall, because it could not read all SKUs."
+	var question string
+	var err error
+	switch {
+	case action.mayCauseShortfall():
+		question = "whether this change leaves a shortfall"
+		err = previewShortfalls(ctx, r, skus, -action.Delta, progress)
+	case action.SoldBefore != 0:
+		question = "which stock this change leaves"
+		progress.Result.Shipments, err = previewShipments(ctx, r, skus, action.SoldBefore)
 	}
+	if err == nil {
+		return
+	}
+	cause := "it could not read all SKUs"
+	if _, isOlder := errors.AsType[*router.UnknownToOlderNode](err); isOlder {
+		cause = "some nodes run an earlier release"
+	}
+	progress.Result.Warning = "Stockade could not check " + question + ", because " + cause + "."
+}
+
+// previewShipments returns the stock after the units that were sold before a time have been marked as shipped. It
+// returns nil if no SKU has committed units.
+func previewShipments(ctx context.Context, r *router.Router, skus []string, soldBefore api.Time) (*api.ShipmentReport, error) {
+	var report *api.ShipmentReport
+	for round := range slices.Chunk(skus, skusPerRound) {
+		var names []allocator.SKU
+		var levels []api.Sums
+		err := r.ForEachStock(ctx, asSKUNames(round), func(stock *router.Stock) {
+			policy := &stock.Anchor.Policy
+			if total := stock.TotalLevels(); total.Committed > 0 && !policy.Untracked && !policy.IsBundle {
+				names = append(names, stock.Anchor.SKU)
+				levels = append(levels, total)
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		units, err := r.PreviewShipments(ctx, names, slices.Repeat([]allocator.Millis{allocator.Millis(soldBefore)}, len(names)))
+		if err != nil {
+			return nil, err
+		}
+		for i, before := range levels {
+			shipped := min(units[i], before.Committed) // Buyers may have paid between the two reads.
+			report = WithShipment(report, api.StockAfterShipment{
+				SKU:       string(names[i]),
+				Shipped:   shipped,
+				OnHand:    max(0, before.OnHand-shipped),
+				Committed: before.Committed - shipped,
+				Available: before.Available + before.InTransit,
+			})
+		}
+	}
+	return report, nil
+}
+
+// WithShipment adds a SKU to a report, and returns the report. It creates the report if that is nil.
+func WithShipment(report *api.ShipmentReport, stock api.StockAfterShipment) *api.ShipmentReport {
+	if report == nil {
+		report = new(api.ShipmentReport)
+	}
+	report.SKUs++
+	report.Total.Shipped += stock.Shipped
+	report.Total.OnHand += stock.OnHand
+	report.Total.Committed += stock.Committed
+	report.Total.Available += stock.Available
+	report.Examples = append(report.Examples, stock)
+	slices.SortStableFunc(report.Examples, func(a, b api.StockAfterShipment) int { // The cutoff does not affect this order.
+		return cmp.Compare(b.Shipped+b.Committed, a.Shipped+a.Committed)
+	})
+	report.Examples = report.Examples[:min(len(report.Examples), maxListedSKUs)]
+	return report
 }

@@ -189,6 +189,7 @@ type importAuditDetail struct {
 	Changed          int    `json:"changed,omitzero"`
 	Rejected         int    `json:"refused"`
 	RestockReference string `json:"delivery,omitempty"`
+	ShippedUnits     int64  `json:"shipped,omitzero"` // The units that first counts have marked as shipped.
 	changedSKUs
 }
 
@@ -199,6 +200,9 @@ func newImportAuditDetail(im *imports.Import, s *api.ImportSummary) *importAudit
 		Changed:          s.Changed + s.PartlyApplied,
 		Rejected:         s.Refused,
 		RestockReference: im.RestockReference,
+	}
+	if s.Shipments != nil {
+		l.ShippedUnits = s.Shipments.Total.Shipped
 	}
 	for i := range im.File.Rows {
 		l.addImportResult(new(im.Result(i)))

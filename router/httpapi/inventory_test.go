@@ -234,7 +234,7 @@ func TestCountWithLaterMovements(t *testing.T) {
 	h := newHarness(t)
 	shipped, waiting := h.sellUnits("demo", 5, "ann"), h.sellUnits("demo", 2, "bob")
 	p := h.do("POST", "/v1/skus/demo/count", `{"counted":993,"booked":1000}`, "Idempotency-Key: k").wantProblem(http.StatusConflict, "shipping-unknown")
-	if !strings.Contains(p.Detail, "Mark its earlier sales as shipped") {
+	if !strings.Contains(p.Detail, "Mark only the orders as shipped that had left") {
 		t.Errorf("the detail is %q, want it to suggest reporting the shipments", p.Detail)
 	}
 	h.do("POST", shipped+"/ship", "").wantReservation(http.StatusOK)

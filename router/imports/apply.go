@@ -22,8 +22,8 @@ const maxParallelSKUs = 1000
 // Apply executes the steps that Prepare has planned, and retries them after transient errors. It must follow StorePlans.
 // Result reports the outcome.
 //
-// Inventory counts run first, because a rejected count must leave its row's policy unchanged. Bundles run last,
-// because their components must exist.
+// Inventory counts and their shipments run first, because a rejected count must leave its row's policy unchanged.
+// Bundles run last, because their components must exist.
 func (im *Import) Apply(ctx context.Context) {
 	defer im.storeOutcomes(context.WithoutCancel(ctx))
 	router.RetryWhileProgressing(ctx, func() (remaining int) {
@@ -36,6 +36,7 @@ func (im *Import) Apply(ctx context.Context) {
 		}
 		return remaining
 	})
+	im.readRemainingShortfalls(ctx)
 }
 
 // keepUnknownOutcome replaces a transient error with that of an earlier attempt whose outcome is unknown. The later error
@@ -54,6 +55,7 @@ func (im *Import) sendPendingCommands(ctx context.Context, key string) {
 			s.err = nil
 		}
 	}
+	im.sendShipments(ctx)
 	im.recordCounts(ctx, key)
 	for _, bundles := range []bool{false, true} {
 		_ = router.InParallel(maxParallelSKUs, len(im.steps), func(i int) error {
@@ -73,7 +75,7 @@ func (im *Import) sendPendingCommands(ctx context.Context, key string) {
 
 // pendingCommandCount returns the number of the step's commands that have not been applied.
 func (s *step) pendingCommandCount() (count int) {
-	for _, isPending := range []bool{s.count != nil, s.put != nil, s.restock != nil} {
+	for _, isPending := range []bool{s.shipment != nil, s.count != nil, s.put != nil, s.restock != nil} {
 		if isPending {
 			count++
 		}
@@ -117,7 +119,9 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 			s.count = nil
 			s.applied.Counted = true
 			s.After = outcomes[i].OnHand
-			s.Shortfall = max(0, outcomes[i].Short-s.releasedSafetyStock())
+			if s.shippedUnits() == 0 { // Otherwise, the anchor may still lack the shipments of other shards.
+				s.Shortfall = max(0, outcomes[i].Short-s.releasedSafetyStock())
+			}
 			shortfallRaisedVersion := outcomes[i].Short > 0 && im.Router.ClusterConfig().Format < format.StablePolicyETags
 			if s.put != nil && shortfallRaisedVersion {
 				s.put.IfMatch = outcomes[i].Version

@@ -25,7 +25,7 @@ func (im *Import) checkOpening(s *step) *api.OpeningCheck {
 	if cause == opening.None {
 		return nil
 	}
-	freeUnits := s.After - s.current.levels.Reserved - s.current.levels.Committed - s.put.SafetyStock
+	freeUnits := s.After + s.shippedUnits() - s.current.levels.Reserved - s.current.levels.Committed - s.put.SafetyStock
 	var report opening.Report
 	report.Add(cause, s.put.SKU, max(0, freeUnits+s.put.BackorderLimit))
 	return new(report.Document())

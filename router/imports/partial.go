@@ -37,7 +37,7 @@ func (im *Import) validatePutAfterCount(s *step) error {
 	sku := allocator.SKU(s.put.SKU)
 	levels := &s.current.levels
 	needed := s.put.SafetyStock - levels.SafetyStock
-	available := max(0, s.After-levels.Reserved-levels.Committed-levels.SafetyStock)
+	available := max(0, s.After+s.shippedUnits()-levels.Reserved-levels.Committed-levels.SafetyStock)
 	switch {
 	case len(s.put.Components) > 0: // A bundle cannot be counted, and no other SKU can become one.
 		return &router.Rejection{Code: allocator.CodeSKUHasComponents, SKU: sku}
@@ -56,7 +56,9 @@ func (im *Import) validatePutAfterCount(s *step) error {
 func (s *step) addAppliedPart(rejected *api.ImportResult) {
 	switch {
 	case s.applied.Counted:
-		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.After, Shortfall: s.Shortfall})
+		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.After, Shortfall: s.Shortfall, Shipment: s.Shipment})
+	case s.shipment == nil && s.shippedUnits() > 0:
+		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: max(0, s.Before-s.shippedUnits())})
 	case s.applied.PutAt != 0:
 		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.Before, Rules: s.Rules, Opening: s.Opening})
 	}
@@ -70,6 +72,7 @@ func markPartlyApplied(rejected, applied *api.ImportResult) {
 	rejected.Rules = applied.Rules
 	rejected.Opening = applied.Opening
 	rejected.Shortfall = applied.Shortfall
+	rejected.Shipment = applied.Shipment
 	problem := *rejected.Problem
 	cause := problem.Detail
 	if problem.Status == http.StatusServiceUnavailable { // Its detail says that nothing was changed.
@@ -90,6 +93,7 @@ func WithEarlierAttempt(result, earlier api.ImportResult) api.ImportResult {
 		result.Before = earlier.Before
 		result.Rules = cmp.Or(result.Rules, earlier.Rules)
 		result.Opening = cmp.Or(result.Opening, earlier.Opening)
+		result.Shipment = cmp.Or(result.Shipment, earlier.Shipment)
 		if result.Outcome == api.ImportSame {
 			result.Outcome = api.ImportChanged
 		}

@@ -24,7 +24,7 @@ import (
 )
 
 // Parameters lists the query parameters that control what an import does with the rows of a file.
-var Parameters = []string{"dry_run", "existing", "booked", "counted_at", "delivery", "paused", "opens_at"}
+var Parameters = []string{"dry_run", "existing", "booked", "counted_at", "shipped", "delivery", "paused", "opens_at"}
 
 // Import is one import of a stock file, with its options and its plan. Without a Router, as in the CLI, it can only
 // validate rows and summarize results.
@@ -37,6 +37,7 @@ type Import struct {
 	RecordsInventoryCounts bool     // The import records the quantities of existing SKUs as inventory counts.
 	NoMovementsSinceCount  bool     // The user has stated that no stock has moved since the count.
 	DefaultCountedAt       api.Time // The count time for rows without their own. If it is 0, they need the book inventory.
+	ShipmentCutoff         api.Time // At a SKU's first count, the orders before this time had shipped. It is 0 if unknown.
 	RestockReference       string   // If RestockReference is not empty, the import is a restock with this reference.
 	CreatePaused           bool     // New SKUs are created paused.
 	DefaultSaleStart       api.Time // The sale start for new SKUs whose rows have none.
@@ -55,6 +56,7 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 		UpdatesPolicies:        strings.Contains(existing, "policy"),
 		RecordsInventoryCounts: strings.Contains(existing, "count"),
 		NoMovementsSinceCount:  parameter("booked") != "",
+		ShipmentCutoff:         parseShipmentCutoff(parameter("shipped")),
 		RestockReference:       cmp.Or(strings.TrimSpace(parameter("delivery")), parameter("delivery")),
 		CreatePaused:           parameter("paused") == "1" || parameter("paused") == "true",
 	}
@@ -81,6 +83,7 @@ func (im *Import) Read(file io.Reader, parameter func(name string) string, o sto
 // step holds the commands and the result for one row. Each command is set to nil once it has been applied.
 type step struct {
 	api.ImportResult
+	shipment *api.ShipSKURequest   // The shipment that precedes a first count.
 	count    *api.CountItem        // The inventory count of an existing SKU.
 	put      *router.PutSKURequest // The request that creates the SKU or changes its policy.
 	restock  *api.RestockRequest
@@ -129,6 +132,9 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 		}
 	}
 	err = router.Retry(ctx, func() error { return cmp.Or(im.previewCountsWithTime(ctx), im.checkRepeatedRestocks(ctx)) })
+	if err == nil {
+		err = router.Retry(ctx, func() error { return im.previewShipments(ctx) })
+	}
 	if err != nil {
 		return err
 	}
@@ -463,6 +469,9 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 			return err
 		}
 	}
+	if s.count != nil && current.isFirstCount() {
+		s.shipment = im.planShipment(s)
+	}
 	if s.count != nil && s.count.CountedAt == 0 { // previewCountsWithTime handles counts with a time.
 		s.After = s.count.Counted - s.count.Booked + current.levels.Booked
 	}
@@ -541,15 +550,15 @@ func (im *Import) countsAtExportTime(row *stockfile.Row, current *currentSKU) bo
 	return exported && current.asOf-row.ExportedAt <= maxExportAgeForCountTime && im.Router.ClusterConfig().Format >= format.ExactMovementTimes
 }
 
-// validateCount returns an error if a count is negative or too old, or if the SKU has sales but no reported
-// shipments.
+// validateCount returns an error if a count is negative or too old, or if it is unknown which of the SKU's orders have
+// shipped.
 func (im *Import) validateCount(row *stockfile.Row, current *currentSKU, count *api.CountItem) error {
 	switch {
 	case count.Counted < 0:
 		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/on_hand", "must not be negative")})}
 	case count.CountedAt != 0 && count.CountedAt < current.asOf-api.Time(allocator.MaxInventoryCountAge):
 		return &router.Rejection{Code: allocator.CodeCountTooOld, SKU: allocator.SKU(row.SKU)}
-	case current.levels.Committed > 0 && !current.hasShipments:
+	case current.isFirstCount() && im.ShipmentCutoff == 0:
 		return router.NoShipmentsReported(row.SKU)
 	}
 	return nil

@@ -1,9 +1,12 @@
 package imports
 
 import (
+	"context"
 	"fmt"
+	"maps"
 	"slices"
 
+	"stockade/allocator"
 	"stockade/internal/wording"
 	"stockade/router"
 	"stockade/router/api"
@@ -16,7 +19,7 @@ func (im *Import) plannedShortfall(s *step) int64 {
 	case s.current == nil:
 		return max(0, -s.After)
 	case s.count != nil:
-		return max(0, router.UnitsNeededOnHand(&s.current.levels)-s.releasedSafetyStock()-s.After)
+		return max(0, router.UnitsNeededOnHand(&s.current.levels)-s.shippedUnits()-s.releasedSafetyStock()-s.After)
 	case im.RecordsInventoryCounts || im.RestockReference != "":
 		restocked := s.After - s.Before
 		return max(0, s.current.levels.Short-s.releasedSafetyStock()-restocked)
@@ -30,6 +33,20 @@ func (s *step) releasedSafetyStock() int64 {
 		return 0
 	}
 	return max(0, s.current.levels.SafetyStock-s.put.SafetyStock)
+}
+
+// readRemainingShortfalls corrects the shortfalls of the recorded counts. An anchor shard reports too many units until
+// the other shards have returned their available ones. A failed read leaves those numbers.
+func (im *Import) readRemainingShortfalls(ctx context.Context) {
+	steps := make(map[allocator.SKU]*step)
+	for i, row := range im.File.Rows {
+		if s := &im.steps[i]; s.applied.Counted && s.Shortfall > 0 && s.shippedUnits() == 0 {
+			steps[allocator.SKU(row.SKU)] = s
+		}
+	}
+	_ = im.Router.ForEachStock(ctx, slices.Collect(maps.Keys(steps)), func(stock *router.Stock) {
+		steps[stock.Anchor.SKU].Shortfall = stock.TotalLevels().Short
+	})
 }
 
 // summarizeShortfalls adds one warning for all rows that leave a shortfall.

@@ -27,6 +27,9 @@ func (im *Import) PlanHash() string {
 		fmt.Fprintf(digest, "%q %s %d %s %s %s %s %d\n", row.SKU, r.Outcome, r.Status,
 			formatOptional(row.InitialOrRestockUnits), formatOptional(row.Counted), formatOptional(row.Booked),
 			row.AppendPatchMembers(nil), cmp.Or(row.CountedAt, im.DefaultCountedAt))
+		if r.Shipment != nil {
+			fmt.Fprintln(digest, r.Shipment.Shipped)
+		}
 	}
 	plan := hex.EncodeToString(digest.Sum(nil)[:8])
 	if im.assumedBookInventories != nil {
@@ -75,6 +78,7 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 	im.summarizeWarnings(s, resultOf)
 	im.summarizeOpenings(s, resultOf)
 	im.summarizeShortfalls(s, resultOf)
+	im.summarizeShipments(s, resultOf)
 	counts := map[api.ImportOutcome]*int{
 		api.ImportCreated: &s.Created,
 		api.ImportChanged: &s.Changed,

@@ -41,6 +41,15 @@ func (d *Dispatcher) PreviewCounts(
 	return response.OnHandAfterCounts, err
 }
 
+// PreviewShipments returns the unshipped units of each SKU that one shard sold before the SKU's cutoff. The result is
+// empty if the leader runs an earlier release.
+func (d *Dispatcher) PreviewShipments(
+	ctx context.Context, shard allocator.ShardID, skus []allocator.SKU, cutoffs []allocator.Millis,
+) ([]allocator.Quantity, error) {
+	response, err := d.lookupSKUs(ctx, SKULookupRequest{Shard: shard, SKUs: skus, ShipmentCutoffs: cutoffs})
+	return response.UnitsSoldBefore, err
+}
+
 // ReadFingerprints returns the fingerprint of the request that was applied under each idempotency key, or 0 if the
 // key is unused. keys has one element per SKU.
 func (d *Dispatcher) ReadFingerprints(

@@ -64,7 +64,9 @@ func (b *browser) checkShipmentCutoff() {
 	b.waitFor(fmt.Sprintf(`fetch('console/time').then((response) => response.json()).then((now) => Date.parse(now) >= %d)`,
 		order.EndedAt.UnixMilli()))
 	b.chooseFromMenu(".chosen", "Mark as shipped")
-	b.waitForText("All units sold up to")
+	b.waitForText("All orders paid up to")
+	b.click("dialog [value=everything]")
+	b.waitForText("Resulting stock")
 	b.screenshotViewport("light-mark-as-shipped")
 	b.waitForSecondAfter("lamp", b.shardTime("lamp"))
 	late := b.mustBuy(lamp)
@@ -84,8 +86,9 @@ func (b *browser) checkShipmentWithoutServerTime() {
 		window.fetch = (path, how) => (path === 'console/time' ? failure : send(path, how));
 	} 0`)
 	b.chooseFromMenu(".chosen", "Mark as shipped")
+	b.click("dialog [value=everything]")
 	b.clickButton("Mark as shipped")
-	b.waitForText("Nothing was changed because the server’s time is not known")
+	b.waitForText("Nothing was changed. The server’s time is not known")
 	eval[any](b, `failTimeRead(new Error('the connection was lost')); 0`)
 	b.waitForText("The server’s time could not be read")
 	b.clickButton("Mark as shipped")

@@ -171,11 +171,29 @@ func (t *Table) FilterSalesIndex(bucket uint32, before allocator.Millis, keep fu
 	*q = saleQueue{}
 	t.sales.deltaBytes -= len(pending.deltas)
 
+	t.sales.visited += t.visitQueuedLines(pending, bucket, before, func(seq uint64, line SoldLine) {
+		if keep(line) {
+			t.sales.add(bucket, seq)
+		}
+	})
+}
+
+// ReadSalesIndex makes the same calls as FilterSalesIndex, but ignores their results and changes nothing.
+func (t *Table) ReadSalesIndex(bucket uint32, before allocator.Millis, visit func(SoldLine) bool) {
+	if int(bucket) < t.sales.queues.Len() {
+		t.visitQueuedLines(*t.sales.queues.At(bucket), bucket, before, func(_ uint64, line SoldLine) { visit(line) })
+	}
+}
+
+// visitQueuedLines calls visit for the lines that FilterSalesIndex describes. It returns the length of the queue.
+func (t *Table) visitQueuedLines(
+	pending saleQueue, bucket uint32, before allocator.Millis, visit func(seq uint64, line SoldLine),
+) (length uint64) {
 	var page salePage
 	seen := make(map[uint64]bool)
 	for len(pending.deltas) > 0 {
 		seq := pending.pop()
-		t.sales.visited++
+		length++
 		page.seek(t, (seq-1)/RecordsPerPage)
 		if page.soldWhollyBefore(before) {
 			continue
@@ -190,10 +208,9 @@ func (t *Table) FilterSalesIndex(bucket uint32, before allocator.Millis, keep fu
 			}
 			seen[seq] = true
 		}
-		if keep(line) {
-			t.sales.add(bucket, seq)
-		}
+		visit(seq, line)
 	}
+	return length
 }
 
 // SalesIndexEntriesVisited returns the number of index entries that FilterSalesIndex has visited. Tests use it to

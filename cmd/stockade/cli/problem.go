@@ -36,7 +36,7 @@ var argumentByField = map[string]string{"sku": "SKU", "buyer": "BUYER", "quantit
 // adviceByCode names the settings and commands that resolve an error. The word SKU is a placeholder.
 var adviceByCode = map[string]string{
 	problems.Unauthorized:            "to send a token, set STOCKADE_TOKEN or --token",
-	problems.ShipmentsNeverReported:  "to mark sales as shipped, run: stockade sku ship SKU --sold-before TIME",
+	problems.ShipmentsNeverReported:  "to mark sales as shipped, run: stockade sku ship SKU --sold-before TIME --happened-at TIME",
 	api.ImportWarningShortfall:       "to list all shortfalls, run: stockade sku list --filter shortfall",
 	allocator.CodeSKUOnSale.String(): "related command: stockade sku pause SKU",
 	allocator.CodeSKUExists.String(): "related commands: stockade sku set, stockade sku restock, stockade sku count",

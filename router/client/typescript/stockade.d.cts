@@ -295,6 +295,8 @@ export interface BulkResult {
   ready_preorder_skus?: string[]
   /** What an undo would put on sale. Present only in the dry run of an undo. */
   goes_on_sale?: GoesOnSale
+  /** The stock that `sold_before` would leave. Present only in a dry run, if any of the SKUs has committed units. */
+  shipments?: ShipmentReport
   /**
    * Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could not
    * be checked. Present only in a dry run.
@@ -1389,6 +1391,19 @@ export interface ShardReadiness {
   since?: string
 }
 
+/**
+ * The stock after earlier sales have been marked as shipped. The report covers only the tracked SKUs that had committed
+ * units.
+ */
+export interface ShipmentReport {
+  /** The number of SKUs. */
+  skus: number
+  /** The sum over all SKUs. */
+  total: StockAfterShipment
+  /** Up to 10 of the SKUs, those that had the most committed units first. */
+  examples: StockAfterShipment[]
+}
+
 /** A SKU that has too few units for a request. */
 export interface Shortage {
   /** The name of the SKU. */
@@ -1396,6 +1411,23 @@ export interface Shortage {
   /** The number of units requested. */
   requested: number
   /** The number of available units in all shards. */
+  available: number
+}
+
+/**
+ * The stock of a SKU after its earlier sales have been marked as shipped. In an import, the levels also include the
+ * inventory count.
+ */
+export interface StockAfterShipment {
+  /** The name of the SKU. Absent in a total. */
+  sku?: string
+  /** The units that are marked as shipped. */
+  shipped: number
+  /** The units that remain on hand. */
+  on_hand: number
+  /** The sold units that remain unshipped. */
+  committed: number
+  /** The available units. */
   available: number
 }
 

@@ -3,7 +3,7 @@
 // A target is what an act is about: {name, select, one}. name is how buttons and dialogs call it, select has the fields of the request that
 // say the same, and one is the SKU if there is only that. If the target has a function onDone, it is called when a change has ended.
 // A target of several SKUs has their summaries, if the page has loaded them all.
-import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, stamp, text, units, when} from './ui.js';
+import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, text, units, when} from './ui.js';
 import {buyerRequiredOption} from './buyer-required.js';
 import {drawChange, drawField} from './draw.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
@@ -13,6 +13,7 @@ import {confirmChange} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {removeEndOption} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
+import {askWhatShipped} from './shipment-dialog.js';
 import {confirmShortfall, describeShortfall} from './shortfall.js';
 import {confirmUndo} from './undo.js';
 import {ALLOW_SHORTFALL, throwFailedStop, withSalesWarning} from './wording.js';
@@ -202,27 +203,7 @@ const timed = (key, verb, without) => (target) => ask({
   },
 });
 
-// shipped marks the units as shipped that were sold until the dialog opened. Staff have not packed an order that arrives while the
-// dialog is open. The cutoff is the end of the second that the dialog names.
-function shipped(target) {
-  let at; // the time that the dialog names
-  const scope = el('p', {role: 'status'}, 'Reading the server’s time…');
-  readServerTime().then((openedAt) => {
-    at = openedAt;
-    text(scope, `All units sold up to ${stamp(at)} are marked as shipped and no longer count as on hand. Pre-orders that are awaiting stock are skipped. This can’t be undone.`);
-  }, () => text(scope, 'The server’s time could not be read. Close this dialog, and try again.'));
-  ask({
-    title: `Mark ${target.name} as shipped?`, send: 'Mark as shipped',
-    fields: [scope, el('p.note', {}, 'Your other systems are not notified of each order, so a packing list from PostgreSQL will still show these orders as unshipped. ',
-      'If you use such a list, ship each order with the CLI or the API instead.')],
-    async done() {
-      // Waiting for the time would confirm a cutoff that the user has not seen, even if the user cancels meanwhile.
-      if (!at) throw new Error('Nothing was changed because the server’s time is not known yet.');
-      const cutoff = new Date(at - at % 1000 + 1000);
-      await change(target, {sold_before: cutoff.toISOString()}, `marked as shipped: units sold up to ${stamp(at)}`);
-    },
-  });
-}
+const shipped = (target) => askWhatShipped(target, (act, done) => change(target, act, done));
 
 // remove deletes SKUs. Pausing them first is not offered for a filter whose results the pause would change.
 const remove = (target) => ask({

@@ -7,10 +7,15 @@ import {rulesInWords} from './policy.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {reading} from './reading.js';
 import {retryOn} from './retry.js';
+import {PACKING_LIST_NOTE, shipmentQuestion, shipmentTable} from './shipments.js';
 import {needsFileSettings, withAdvice} from './wording.js';
 
 const BUSY_LIMIT_MS = 60_000; // for how long a file is sent again while the node has no memory for it
 const INTERRUPTED = 'The connection was lost during the import, so the import may be partly applied.';
+const FIRST_COUNT = 'Some of these SKUs have paid orders, but no shipment of them was ever reported. Their counts include only the units that were still in the warehouse.';
+const MARKING_IS_FINAL = 'An undo of the import does not revert the shipments. If a marked order is still in the warehouse, its units go on sale again.';
+
+const isFirstCount = (reason) => reason.code === 'shipping-unknown';
 
 // importer shows the plan of an import, and does it. done is called after a change.
 export function importer(/** @type {() => void} */ done) {
@@ -29,9 +34,28 @@ export function importer(/** @type {() => void} */ done) {
   const close = el('button', {type: 'button', onclick: () => { element.hidden = true; }}, 'Close');
   const back = el('button', {type: 'button', hidden: true, onclick: () => undoImport(applied.id, `Imported ${file.name}.`)}, 'Undo import');
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
-  const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
+  const firstCount = el('div.notice.first-count', {hidden: true});
+  const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, firstCount, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
   const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
   let [file, plan, applied, previewing, latest] = [null, null, null, null, 0];
+  let shipped = null; // the question about shipments, once a preview has needed it
+
+  // askAboutShipments shows the question while the file has first counts of SKUs with sales, and the stock that the answer leaves.
+  // It returns the sentence that says what the answer lacks, if anything.
+  const askAboutShipments = (s) => {
+    firstCount.hidden = !s?.shipments && !s?.reasons.some(isFirstCount);
+    if (shipped) shipped.element.disabled = firstCount.hidden;
+    if (firstCount.hidden) return '';
+    if (!shipped) {
+      shipped = shipmentQuestion('What had left the warehouse when you counted?', look);
+      firstCount.replaceChildren(el('p', {}, FIRST_COUNT), shipped.element, el('div', {role: 'status'}));
+    }
+    const answer = shipped.answer();
+    const caution = s.shipments?.total.shipped ? [el('p', {}, el('b', {}, MARKING_IS_FINAL)), el('p.note', {}, PACKING_LIST_NOTE)] : [];
+    firstCount.lastChild.replaceChildren(...(s.shipments ? [shipmentTable(s.shipments, 'Stock after the import'), ...caution] : []));
+    firstCount.classList.toggle('warning', !s.shipments);
+    return typeof answer === 'string' ? answer : '';
+  };
 
   const send = async (more) => {
     const f = Object.fromEntries(new FormData(form));
@@ -40,7 +64,7 @@ export function importer(/** @type {() => void} */ done) {
     const counts = f.numbers === 'count';
     const query = Object.entries({
       ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: counts && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
-      delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
+      shipped: counts && shipped?.answer().cutoff, delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
     }).filter(([, value]) => value);
     const headers = {'Content-Type': 'application/octet-stream', Accept: 'application/json, application/x-ndjson'}; // with NDJSON, Import-Id comes before the changes
     const body = file;
@@ -65,12 +89,13 @@ export function importer(/** @type {() => void} */ done) {
     found.replaceChildren(...(s ? goods(s, read.setMappings) : [el('p.notice.critical', {}, error.message)]));
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     const doubts = read.questions.hasUnanswered();
-    text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : s ? fateOf(s) : '');
-    fate.className = s?.on_sale || lacks || doubts ? 'bad' : '';
+    const unanswered = askAboutShipments(s);
+    text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
+    fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
-    go.hidden = !(s?.created + s?.changed) || lacks || doubts;
+    go.hidden = !(s?.created + s?.changed) || lacks || doubts || Boolean(unanswered);
     if (s) text(go, `Import ${units(s.created + s.changed, 'SKU')}`);
-    if (doubts) text(head, `${file.name}: answer needed`);
+    if (doubts || unanswered) text(head, `${file.name}: answer needed`);
     else text(head, s ? `${file.name}: ${outcome(s, ['to create', 'to update', 'unchanged', 'skipped', 'rejected'])}` : `${file.name} can’t be imported with these settings`);
   };
   const act = async () => {
@@ -95,10 +120,10 @@ export function importer(/** @type {() => void} */ done) {
     read.questions.reset();
     applied = s;
     back.hidden = !s.id;
-    found.replaceChildren(...goods(s));
+    found.replaceChildren(...goods(s), ...(s.shipments ? [shipmentTable(s.shipments, 'Stock after the import')] : []));
     text(fate, fateOf(s));
     fate.className = '';
-    go.hidden = opening.hidden = meaning.hidden = true;
+    go.hidden = opening.hidden = meaning.hidden = firstCount.hidden = true;
     text(head, result);
   };
   const undone = ({detail: {id, isComplete}}) => {
@@ -109,6 +134,8 @@ export function importer(/** @type {() => void} */ done) {
   };
   return {element, undone, plan(/** @type {File} */ chosen) {
     file = chosen;
+    shipped = null;
+    firstCount.hidden = true;
     form.reset();
     read.reset();
     return look();
@@ -153,6 +180,7 @@ function goods(s, setMappings) {
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
+  const reasons = s.reasons.filter((reason) => !s.dry_run || !isFirstCount(reason)); // A preview asks about these rows instead.
   const shortfall = shortfallOf(s);
   const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code) && w !== shortfall), s.cannot_undo && {detail: s.cannot_undo}].filter(Boolean);
   return [
@@ -160,7 +188,7 @@ function goods(s, setMappings) {
     warnings.length && el('ul.notice.warning.warnings', {}, ...warnings.map((warning) => warningItem(warning, setMappings))),
     rows.length && el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'SKUs in the file'}, el('table.goods', {},
       el('thead', {}, el('tr', {}, ...['SKU', 'Name', 'Units', 'Policy', 'Status'].map((t) => el('th', {scope: 'col'}, t)))), el('tbody', {}, ...rows.map((r) => el('tr', {}, ...r.map((cell) => el('td', {}, cell))))))),
-    s.reasons.length && el(s.refused ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...s.reasons.map((r) => el('li', {}, `${r.count === 1 ? 'Line' : 'Lines'} ${r.lines}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${withAdvice(r.detail, r)}`))),
+    reasons.length && el(reasons.some((r) => r.outcome === 'refused') ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...reasons.map((r) => el('li', {}, `${r.count === 1 ? 'Line' : 'Lines'} ${r.lines}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${withAdvice(r.detail, r)}`))),
     notes.length && el('p.note', {}, notes.join(' ')),
   ].filter(Boolean);
 }

@@ -244,6 +244,7 @@ let dialogCount = 0; // A dialog can open above another one, so each heading nee
 // ask opens a dialog with fields. When it is sent, done gets the values by name; what it refuses shows
 // in the dialog, which then stays open. danger marks an action that destroys something or affects buyers at once.
 // alternative is a second, riskier answer: {label, choose}. ask returns the dialog.
+/** @param {{title: string, text?: string, fields?: (Node | null)[], send: string, danger?: boolean, done: (values: any) => unknown, alternative?: {label: string, choose: () => void}}} options */
 export function ask({title, text: why, fields = [], send, danger = false, done, alternative}) {
   const headingID = `asked-${++dialogCount}`;
   const alternativeButton = alternative ? el('button.danger', {type: 'button', onclick: () => attempt(button, () => {

@@ -40,7 +40,6 @@ const CONTROLS = new Map(Object.entries({
 // ADVICE_BY_CODE names the buttons that resolve an error.
 const ADVICE_BY_CODE = new Map([
   ['shortfall', 'After the import, the filter “Shortfall” lists these SKUs.'],
-  ['shipping-unknown', 'To mark the sales, select the SKUs in the list and click “Mark as shipped”.'],
 ]);
 
 /** @typedef {{code?: string, hint?: {options: {name: string, value: string}[]}}} Hinted */

@@ -142,6 +142,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"sku_prefix":                {isValid: isSKUPrefix, errorDetail: invalidSKUDetail, isSKUName: true},
 	"skus":                      {min: 1, max: MaxBatchItems},
 	"BulkRequest.skus":          {min: 1, max: maxBulkSKUs},
+	"shipped":                   {isValid: isShipmentCutoff, errorDetail: "must be none, all, or a time such as 2026-11-27T14:00:00+01:00"},
 	"sold_before":               {},
 	"spelling":                  oneOf("any", "part"),
 	"split":                     {},
@@ -240,6 +241,8 @@ func isBuyerID(s string) bool { return len(s) <= allocator.MaxBuyerIDLen && utf8
 const invalidTimeDetail = "must be an RFC 3339 timestamp, such as 2026-11-27T20:00:00Z"
 
 func isTime(s string) bool { return new(api.Time).UnmarshalText([]byte(s)) == nil }
+
+func isShipmentCutoff(s string) bool { return s == "none" || s == "all" || isTime(s) }
 
 func isTimeZone(s string) bool {
 	_, err := time.LoadLocation(s)

@@ -102,9 +102,7 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 	case errors.As(err, &id):
 		return unknownReservationIDProblem(id, o.BatchItemPointer)
 	case errors.As(err, &shippingErr):
-		coded = &Error{Code: ShipmentsNeverReported, Detail: "cannot apply the count: " + shippingErr.Error() +
-			". Mark its earlier sales as shipped (if nothing has shipped, use a time before the first sale). " +
-			"Then repeat the count. If the count uses a book inventory, read or export that value again first"}
+		return unknownShipmentsProblem(shippingErr, o)
 	case errors.As(err, &olderNodeErr):
 		coded = &Error{Code: NotReady, Detail: olderNodeErr.Error() + ". Retry when all nodes have been upgraded"}
 	case errors.As(err, &componentErr):
@@ -122,6 +120,20 @@ func describeNonRejection(err error, o Origin) *api.Problem {
 		return NewInternalError()
 	}
 	return New(coded.Code, strings.ToUpper(coded.Detail[:1])+coded.Detail[1:]+".")
+}
+
+// unknownShipmentsProblem describes the first count of a SKU that has sales.
+func unknownShipmentsProblem(err router.NoShipmentsReported, o Origin) *api.Problem {
+	cause := "Cannot apply the count: " + err.Error() + ". "
+	if o.Op == "import_skus" {
+		p := New(ShipmentsNeverReported, cause+"State which orders had left the warehouse when you counted: "+
+			"none, those paid before a time, or all.")
+		p.Hint = api.NewHint("shipped", "none", "TIME", "all")
+		return p
+	}
+	return New(ShipmentsNeverReported, cause+"Mark only the orders as shipped that had left when you counted, and date "+
+		"that shipment before the count. If none had left, use a time before the first sale. "+
+		"Then repeat the count with the time at which you counted.")
 }
 
 // eventGapProblem describes a cursor whose events are no longer retained.

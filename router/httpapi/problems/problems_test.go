@@ -107,7 +107,7 @@ func TestOtherErrors(t *testing.T) {
 		{&router.Unavailable{Reason: shardrpc.ReasonDeadline, RejectedByRouter: true}, DeadlineExceeded, "The request timed out before it was sent", false},
 		{&router.UnknownOutcome{Shard: 5}, UnknownOutcome, "The request was sent to shard 5", true},
 		{&router.Invalid{Errors: []api.FieldError{api.FieldAt("/lines", "must be something else")}}, InvalidRequest, "/lines must be something else.", false},
-		{router.NoShipmentsReported("shirt/red"), ShipmentsNeverReported, "Mark its earlier sales as shipped (if nothing has shipped, use a time before the first sale)", false},
+		{router.NoShipmentsReported("shirt/red"), ShipmentsNeverReported, "If none had left, use a time before the first sale", false},
 		{&router.ComponentInUse{SKU: "bulb", Bundle: "set"}, SKUIsComponent, "SKU bulb is a component of SKU set. Delete SKU set first", false},
 		{context.DeadlineExceeded, UnknownOutcome, "a retry may apply it twice", false},
 		{fmt.Errorf("wrapped: %w", context.Canceled), UnknownOutcome, "may or may not have been applied", false},

@@ -471,6 +471,9 @@ func (n *node) LookupSKUs(_ context.Context, r shardrpc.SKULookupRequest) (a sha
 		if r.WaitlistEntryID != nil {
 			a.WaitlistPosition = s.WaitlistPosition(sku, *r.WaitlistEntryID)
 		}
+		if r.ShipmentCutoffs != nil && !n.cluster.OmitsNewerFields {
+			a.UnitsSoldBefore = append(a.UnitsSoldBefore, s.UnshippedUnitsSoldBefore(sku, r.ShipmentCutoffs[i]))
+		}
 		if r.IdempotencyKeys != nil {
 			a.Fingerprints = append(a.Fingerprints, s.SKUOperationFingerprint(r.IdempotencyKeys[i]))
 		}

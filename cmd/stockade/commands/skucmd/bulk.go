@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 
@@ -183,12 +184,17 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 		}
 		cli.ShowBuyerLimitWarning(w, body)
 		cli.ShowShortfall(w, r, "This change would leave")
+		showShipments(w, r.Shipments)
 		cli.OpeningWarning(r.Warning).Show(w)
 	}
 	if dryRun {
 		return cli.PrintDocument(cmd, &selected, show)
 	}
-	show(cmd.ErrOrStderr(), &selected)
+	table := tabwriter.NewWriter(cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)
+	show(table, &selected)
+	if err := table.Flush(); err != nil {
+		return err
+	}
 	if !cli.PromptForPhrase(cmd, cmd.ErrOrStderr(), "yes") {
 		return errors.New("canceled: no SKUs were changed")
 	}

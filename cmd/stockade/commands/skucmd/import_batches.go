@@ -63,6 +63,7 @@ func (im *importer) retryInBatches(name string, content []byte, s *api.ImportSum
 	s.Changed += retry.Changed
 	s.Units += retry.Units
 	s.Short += retry.Short
+	s.Shipments = cmp.Or(s.Shipments, retry.Shipments)
 	s.OnSale += retry.OnSale
 	s.Paused += retry.Paused
 	s.FirstOpening = cmp.Or(s.FirstOpening, retry.FirstOpening)

@@ -60,6 +60,7 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 		fmt.Fprintln(w, "To keep new SKUs from going on sale immediately, pass --paused, or --opens-at with a future time.")
 	}
 	showImportSamples(w, s)
+	showShipments(w, s.Shipments)
 	for _, r := range s.Reasons {
 		lines := "line"
 		if strings.ContainsAny(r.Lines, ",-") {

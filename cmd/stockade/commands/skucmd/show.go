@@ -235,6 +235,23 @@ func showSKUs(w io.Writer, all []api.SKUSummary) {
 	}
 }
 
+// showShipments prints the stock after earlier sales have been marked as shipped. The report may be nil.
+func showShipments(w io.Writer, report *api.ShipmentReport) {
+	if report == nil {
+		return
+	}
+	rows := report.Examples
+	if report.SKUs > 1 {
+		total := report.Total
+		total.SKU = "All " + wording.Count(report.SKUs, "SKU")
+		rows = append(slices.Clone(rows), total)
+	}
+	fmt.Fprintln(w, "\nSKU\tMARKED AS SHIPPED\tON HAND\tCOMMITTED\tAVAILABLE")
+	for _, row := range rows {
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\n", row.SKU, row.Shipped, row.OnHand, row.Committed, row.Available)
+	}
+}
+
 // showBuyerLimitUsage prints how much of a buyer's limit is used.
 func showBuyerLimitUsage(w io.Writer, b *api.Buyer) {
 	fmt.Fprintf(w, "%s: buyer %s has %s counted toward the per-buyer limit (max per buyer: %s)\n", b.SKU, b.BuyerID, wording.Count(b.Counted, "unit"), cli.FormatLimit(b.MaxPerBuyer))

@@ -343,6 +343,8 @@ class BulkResult(TypedDict):
     """
     goes_on_sale: NotRequired[GoesOnSale]
     """What an undo would put on sale. Present only in the dry run of an undo."""
+    shipments: NotRequired[ShipmentReport]
+    """The stock that `sold_before` would leave. Present only in a dry run, if any of the SKUs has committed units."""
     warning: NotRequired[str]
     """Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could
     not be checked. Present only in a dry run.
@@ -1318,6 +1320,19 @@ class ShardReadiness(TypedDict):
     """When the shard stopped being ready."""
 
 
+class ShipmentReport(TypedDict):
+    """The stock after earlier sales have been marked as shipped. The report covers only the tracked SKUs that had
+    committed units.
+    """
+
+    skus: int
+    """The number of SKUs."""
+    total: StockAfterShipment
+    """The sum over all SKUs."""
+    examples: list[StockAfterShipment]
+    """Up to 10 of the SKUs, those that had the most committed units first."""
+
+
 class Shortage(TypedDict):
     """A SKU that has too few units for a request."""
 
@@ -1327,6 +1342,23 @@ class Shortage(TypedDict):
     """The number of units requested."""
     available: int
     """The number of available units in all shards."""
+
+
+class StockAfterShipment(TypedDict):
+    """The stock of a SKU after its earlier sales have been marked as shipped. In an import, the levels also include the
+    inventory count.
+    """
+
+    sku: NotRequired[str]
+    """The name of the SKU. Absent in a total."""
+    shipped: int
+    """The units that are marked as shipped."""
+    on_hand: int
+    """The units that remain on hand."""
+    committed: int
+    """The sold units that remain unshipped."""
+    available: int
+    """The available units."""
 
 
 class UnitsOnSale(TypedDict):
@@ -5192,7 +5224,9 @@ __all__ = [
     "SKUVersion",
     "SalesPage",
     "ShardReadiness",
+    "ShipmentReport",
     "Shortage",
+    "StockAfterShipment",
     "UnitsOnSale",
     "ReserveRequest",
     "FindReservationsRequest",

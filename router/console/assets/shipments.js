@@ -1,0 +1,73 @@
+// @ts-check
+// The question which orders have left the warehouse, and the table with the stock that an answer leaves.
+import {readServerTime} from './server-clock.js';
+import {count, el, field, stamp, text, units, when} from './ui.js';
+
+/** @typedef {{sku?: string, shipped: number, on_hand: number, committed: number, available: number}} Stock */
+/** @typedef {{skus: number, total: Stock, examples: Stock[]}} ShipmentReport */
+/** @typedef {{cutoff: string, orders: string}} Answer The orders before cutoff have left, and orders describes them. */
+
+const BEFORE_ANY_SALE = '2000-01-01T00:00:00Z';
+const HEADINGS = ['SKU', 'Marked as shipped', 'On hand', 'Committed', 'Available'];
+
+export const PACKING_LIST_NOTE = 'Your other systems are not notified of each order, so a packing list from PostgreSQL will still show these orders as unshipped. ' +
+  'If you use such a list, ship each order with the CLI or the API instead.';
+
+/**
+ * shipmentQuestion returns the question's fieldset, which has no preselected answer. "Everything" ends with the second
+ * in which the question was asked, because staff have not packed an order that arrives later.
+ * @param {string} legend
+ * @param {() => void} onChange is called when the result of answer may have changed.
+ */
+export function shipmentQuestion(legend, onChange) {
+  /** @type {number | undefined} */
+  let askedAt;
+  const choice = (/** @type {string} */ value, /** @type {string} */ label, /** @type {string} */ explanation) =>
+    el('label.option', {}, el('input', {type: 'radio', name: 'left', value}), ` ${label}`, el('small.note', {}, explanation));
+  const nothing = choice('nothing', 'Nothing', 'All paid orders are still in the warehouse.');
+  const some = choice('some', 'The orders up to a time', 'If you are unsure, choose an earlier time.');
+  const everything = choice('everything', 'Everything', 'Reading the server’s time…');
+  const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
+  const time = field(`Orders paid before (${zone})`, {name: 'paid_before', type: 'datetime-local', step: 'any', disabled: true}, '');
+  time.hidden = true;
+  const element = el('fieldset.shipped', {}, el('legend', {}, legend), nothing, some, time, everything);
+  element.addEventListener('change', (/** @type {Event} */ event) => {
+    event.stopPropagation();
+    time.hidden = !some.control.checked;
+    time.control.disabled = time.hidden; // An incomplete time must not block the other answers.
+    onChange();
+  });
+  readServerTime().then((now) => {
+    askedAt = now;
+    text(everything.lastChild, `All orders paid up to ${stamp(now)}.`);
+    if (everything.control.checked || some.control.checked) onChange();
+  }, () => text(everything.lastChild, 'The server’s time could not be read. Reload the page, and try again.'));
+
+  /** @returns {Answer | string} the answer, or a sentence that says what is missing. */
+  function answer() {
+    if (nothing.control.checked) return {cutoff: BEFORE_ANY_SALE, orders: ''};
+    if (!some.control.checked && !everything.control.checked) return 'Select what has left the warehouse.';
+    if (!askedAt) return 'The server’s time is not known yet.';
+    if (everything.control.checked) {
+      return {cutoff: new Date(askedAt - askedAt % 1000 + 1000).toISOString(), orders: `units sold up to ${stamp(askedAt)}`};
+    }
+    const paidBefore = new Date(time.control.value).getTime();
+    if (Number.isNaN(paidBefore)) return 'Enter a date and a time.';
+    if (paidBefore > askedAt) return `${when(paidBefore)} is in the future. Enter an earlier time.`;
+    if (paidBefore < Date.parse(BEFORE_ANY_SALE)) return 'Enter a later date, or select “Nothing”.';
+    return {cutoff: new Date(paidBefore).toISOString(), orders: `units sold before ${when(paidBefore)}`};
+  }
+
+  return {element, answer};
+}
+
+// shipmentTable shows the stock after orders have been marked as shipped.
+export function shipmentTable(/** @type {ShipmentReport} */ {skus, total, examples}, /** @type {string} */ caption) {
+  const row = (/** @type {Stock} */ stock) => el('tr', {}, el('th', {scope: 'row'}, stock.sku ?? `All ${units(skus, 'SKU')}`),
+    ...[stock.shipped, stock.on_hand, stock.committed, stock.available].map((level) => el('td', {}, count(level))));
+  return el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: caption}, el('table.shipments', {},
+    el('caption', {}, caption),
+    el('thead', {}, el('tr', {}, ...HEADINGS.map((heading) => el('th', {scope: 'col'}, heading)))),
+    el('tbody', {}, ...examples.map(row)),
+    skus > 1 ? el('tfoot', {}, row(total)) : null));
+}
