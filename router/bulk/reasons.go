@@ -51,7 +51,7 @@ func plainDetail(sku string, err error) string {
 		return "SKU " + sku + " does not exist. It may have been deleted."
 	case allocator.CodeTooFewAvailableToRemove:
 		return fmt.Sprintf("SKU %s has too few available units: %d needed, %d available. Use a smaller quantity. "+
-			"If the units are really gone, repeat the change and choose to remove them even if too few are available.",
+			"If you are recording lost units, select only this SKU, and choose to remove them even if too few are available.",
 			sku, rejection.Requested, rejection.Available)
 	case allocator.CodeSKUUntracked:
 		return "SKU " + sku + " is untracked, so it has no stock to change."

@@ -238,3 +238,21 @@ func TestGroupedReasonAttributesItsValues(t *testing.T) {
 		}
 	}
 }
+
+// TestImportAdviceIsSafeToFollow checks the advice that leads to wrong stock if it omits a case. Counts that are entered
+// in a later export would put the units on sale that have shipped in between.
+func TestImportAdviceIsSafeToFollow(t *testing.T) {
+	h := newHarness(t)
+	h.importFile(asDelivery, "sku,qty\nmug,6\n")
+	for _, test := range []struct{ query, file, want, unwanted string }{
+		{"", "sku,qty\nmug,5\n", "as a restock if it lists received units", "or both"},
+		{"existing=count", "sku,on_hand\nmug,5\n", "Give the time of the count", "export"},
+		{asCount, "sku,qty\nmug,5\n", "If it includes the reserved and sold units", "To use it"},
+		{asDelivery, "sku,qty\nmug,5\n", "undo its import and import this file again", "the difference"},
+	} {
+		detail := h.importFile(test.query, test.file).Reasons[0].Detail
+		if !strings.Contains(detail, test.want) || strings.Contains(detail, test.unwanted) {
+			t.Errorf("the import with %q advises %q, want %q and not %q", test.query, detail, test.want, test.unwanted)
+		}
+	}
+}

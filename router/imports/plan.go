@@ -252,7 +252,7 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 			s.restock = nil
 		case deliveries[i].Restocked:
 			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+
-				"Import the difference under a new reference, or adjust the stock", lines[i].SKU, im.RestockReference, lines[i].Quantity)}
+				"If this is another delivery, use a new reference. To correct the earlier one, undo its import and import this file again", lines[i].SKU, im.RestockReference, lines[i].Quantity)}
 		case s.Outcome != api.ImportCreated:
 			s.Outcome = api.ImportChanged
 			s.After = s.Before + s.restock.Quantity
@@ -532,9 +532,8 @@ func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.Count
 
 // missingCountTimeError returns the error for a count that has neither a time nor a book inventory.
 func missingCountTimeError(row *stockfile.Row) api.FieldError {
-	err := row.MissingColumnError("booked", "is missing, so the time of the count is unknown. Enter the counts in an "+
-		"exported file, which has this column. Otherwise, give the time of the count, or declare that no stock has moved "+
-		"since then")
+	err := row.MissingColumnError("booked", "is missing, so the time of the count is unknown. Give the time of the count, "+
+		"or declare that no stock has moved since then")
 	err.Hint = &api.Hint{Options: []api.HintOption{{Name: "counted_at", Value: "TIME"}, {Name: "booked", Value: "now"}}}
 	return err
 }

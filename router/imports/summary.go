@@ -45,7 +45,7 @@ func OutdatedPlanError(planned, current string) error {
 	detail := "the import no longer matches its plan, because the file or its SKUs have changed. Preview the import again"
 	_, plannedBooked, _ := strings.Cut(planned, "-")
 	if _, booked, counts := strings.Cut(current, "-"); counts && plannedBooked != "" && plannedBooked != booked {
-		detail = "stock was received or shipped after the preview, so the counts may be out of date. Count again, or enter the counts in an exported file, which records the book inventory at the time of the export"
+		detail = "stock was received or shipped after the preview, so the counts may be out of date. Give the time of the count instead, or count again"
 	}
 	return &problems.Error{Code: allocator.CodePreconditionFailed.String(), Detail: detail}
 }

@@ -17,7 +17,7 @@ var (
 	supersededCountWarning = &api.ImportWarning{
 		Code: api.ImportWarningQuantityNotApplied,
 		Detail: "These counts were not applied, because Stockade has newer counts. If your counts are more recent, " +
-			"enter their time in the column counted_at, or enter them in a new export.",
+			"enter their time in the column counted_at.",
 	}
 	ignoredCountWarning = &api.ImportWarning{
 		Code: api.ImportWarningQuantityNotApplied,

@@ -110,7 +110,7 @@ func (t *table) parseInteger(cell string) (digits string, problem *cellProblem) 
 func expandScientific(integer, fraction, exponent string) (digits string, problem *cellProblem) {
 	shift, err := strconv.Atoi(exponent)
 	if err != nil || shift < 0 || shift > len(fraction) || strings.Trim(fraction[shift:], "0") != "" {
-		return "", &cellProblem{text: "which may have been rounded: format the column as a number without decimals"}
+		return "", &cellProblem{text: "which may have been rounded: in the original workbook, format the column as a number without decimals"}
 	}
 	return canonicalizeDecimal(integer+fraction[:shift], "point"), nil
 }

@@ -238,7 +238,7 @@ func (r *Row) CheckUsableAsCount() *api.FieldError {
 	}
 	c := t.columns[i]
 	err := t.cellError(c, "may be the available quantity rather than all units on hand. "+
-		"To use it as an inventory count, map the column to the on-hand quantity")
+		"If it includes the reserved and sold units in the warehouse, map the column to the on-hand quantity")
 	err.Hint = api.NewHint("columns", "on_hand="+c.displayName())
 	return &err
 }

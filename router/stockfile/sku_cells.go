@@ -33,7 +33,7 @@ var skuChecks = []skuCheck{
 	},
 	{
 		pattern:             regexp.MustCompile(`^\d([.,]\d+)?E\+\d\d$`),
-		problem:             "a long number that a spreadsheet converted to scientific notation: format the column as a number without decimals, and save the file again",
+		problem:             "a long number that a spreadsheet converted to scientific notation: in the original workbook, format the column as a number without decimals, or export the file again",
 		appliesToMarkedText: true,
 	},
 	{

@@ -17,7 +17,7 @@ const (
 	maxMappedColumns = 64
 )
 
-var errTooManyRows = errorf("has more than %d rows: split it into smaller files, "+
+var errTooManyRows = errorf("has more than %d rows: split it into smaller files that each have all rows of their SKUs, "+
 	"or use stockade sku import, which sends large files in parts", MaxRows)
 
 // table holds the state of one call to Read. It stores only the cells that it needs, so its memory does not depend

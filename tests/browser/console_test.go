@@ -180,6 +180,7 @@ func TestControls(t *testing.T) {
 		step{"find", b.checkOrderLookup},
 		step{"paid order", b.checkPaidOrderLookup},
 		step{"buyer spellings", b.checkBuyerSpellings},
+		step{"erasure of a waiting buyer", b.checkErasureOfWaitingBuyer},
 		step{"pre-orders", b.checkPreorders},
 		step{"keyboard", b.checkKeyboardAccess},
 		step{"failed stops", b.checkFailedStops},

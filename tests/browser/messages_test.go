@@ -52,5 +52,5 @@ func (b *browser) checkMessageWording() {
 	b.clickButton("Edit policy")
 	b.callAPI("PATCH", b.adminURL+"/v1/skus/bowl", `{"low_at":1}`, nil)
 	b.clickButton("Save")
-	expectIn("dialog[open]", "has changed since you read it. Reload the SKU")
+	expectIn("dialog[open]", "has changed since you opened this dialog")
 }

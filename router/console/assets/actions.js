@@ -24,12 +24,16 @@ export const single = (/** @type {{sku: string}} */ sku) => ({name: sku.sku, sel
 // onDone receives the final result. onInterrupted is called instead if the response ends early, with the last progress, if any.
 async function begin(path, body, key, {onDone, onInterrupted}) {
   const answer = await request('POST', `${path}?list_rejected=true`, {body, headers: {Accept: 'application/x-ndjson', ...key && {'Idempotency-Key': key}}}).catch((error) => {
-    throw new Error(error instanceof Refusal ? error.message : LOST);
+    throw new Error(error instanceof Refusal ? error.message : lostMessage(body));
   });
   return {ended: follow(answer, onDone, onInterrupted)};
 }
 
 const LOST = 'The change was interrupted and may be partly applied. Submit the same change again to finish it. No SKU will be changed twice.';
+const LOST_RESTOCK = 'The change was interrupted and may be partly applied. Click “Update stock” again to finish it. If you close the dialog, check the stock first, because a new dialog would repeat the change.';
+
+// lostMessage returns the message for an interrupted change. Only the dialog of a restock has the key for its retry.
+const lostMessage = (act) => (act.delta ? LOST_RESTOCK : LOST);
 
 async function follow(answer, onDone, onInterrupted) {
   let r;
@@ -101,7 +105,7 @@ const sendChange = (target, act, done, key) => begin('v1/bulk', {...target.selec
     tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused});
   },
   onInterrupted(progress) {
-    say(act.paused ? withSalesWarning(LOST) : LOST, true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);
+    say(act.paused ? withSalesWarning(LOST) : lostMessage(act), true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);
   },
 }).catch((error) => (act.paused ? throwFailedStop(error) : Promise.reject(error)));
 
@@ -130,7 +134,7 @@ function restock(target) {
       }
       const action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
       const {ended} = await change(target, act, (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}.`, key);
-      if (!await ended) throw new Error(LOST);
+      if (!await ended) throw new Error(LOST_RESTOCK);
     },
   });
 }

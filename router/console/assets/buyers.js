@@ -69,7 +69,7 @@ function askErase(buyer, orders, onChange) {
     send: 'Erase permanently',
     danger: true,
     async done() {
-      if (orders.some((order) => order.status === 'reserved')) {
+      if (orders.some((order) => ['reserved', 'waiting'].includes(order.status))) {
         throw new Error('This buyer has open reservations. Release them first.');
       }
       const {erased, silent} = await json('POST', 'v1/buyers/erase', {body: {buyer_id: buyer}});

@@ -113,7 +113,7 @@ function story(r, again) {
     toPack?.length && [null, el('b', {}, 'Left to pack: '), ...lines(toPack)],
     !toPack && hasUnits && [null, 'The units that are left to pack are unknown.'],
   ].filter(Boolean);
-  const free = r.status === 'reserved' && expires > serverNow() ? el('button.as-staff', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
+  const free = r.status === 'waiting' || (r.status === 'reserved' && expires > serverNow()) ? el('button.as-staff', {onclick: () => release(r, r.lines[0].sku, again)}, 'Release') : null;
   const buyer = hasUnknownSpelling(r) ? 'Buyer ID spelled differently' : r.buyer_id;
   const identifiers = [buyer, r.reference && r.id].filter(Boolean).join(' · ');
   return el('section.story.card', {}, el('div.title', {}, el('h2', {}, r.reference ?? r.id), orderBadge(r), free),

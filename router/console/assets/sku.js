@@ -38,7 +38,7 @@ export function sku(name) {
       missing.hidden = !(there.hidden = false);
       for (const part of [figure, open]) part.hidden = Boolean(m.sku.components);
       if (m.sku.backordered) preordered.element.hidden = false;
-      else if (m.sku.backorder_limit || m.sku.expected_at) preordered.reveal();
+      else if (m.sku.backorder_limit || m.sku.expected_at || m.sku.short) preordered.reveal();
       [top, made, through, rules].forEach((part) => { part.update(m.sku); });
       act.update(single(m.sku));
       shards.update(m);
@@ -92,7 +92,10 @@ function rules(name, sku) {
       const body = policyPatch(sku, values);
       await confirmChange({skus: [name], rules: body});
       if (values.name !== named) body.metadata = {name: values.name.trim() || null};
-      await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body});
+      await json('PATCH', skuPath(name), {headers: {'If-Match': `"${sku.version}"`}, body}).catch((error) => {
+        if (error.code !== 'precondition-failed') throw error;
+        throw new Error('Nothing was saved, because the SKU has changed since you opened this dialog. Click “Cancel”, and edit the policy again.');
+      });
       say('Policy saved.');
       dispatchEvent(new Event('changed'));
     },

@@ -121,7 +121,7 @@ export function skus() {
 
 // create asks for a new SKU.
 function create() {
-  const hint = usesFormat6() ? 'Enter a negative number if you have sold more units than you had.' : '';
+  const hint = usesFormat6() ? 'A negative number is a shortfall, which restocks cover first. An inventory count erases it.' : '';
   const stock = field('Units on hand', {name: 'on_hand', type: 'number', min: usesFormat6() ? -1e9 : 0, max: 1e9, required: true}, hint);
   const untrackedBox = el('input', {name: 'untracked', type: 'checkbox', onchange() {
     stock.hidden = untrackedBox.checked;

@@ -311,12 +311,15 @@ var rejectionDefinitions = []definition{
 		resultCode:     allocator.CodeSKUExists,
 		detailTemplate: "SKU {sku} already exists, and the stock on hand can be set only when a SKU is created.",
 		detailTemplateByOp: map[string]string{
-			"import_skus": "SKU {sku} already exists and was not changed. To change existing SKUs, choose to update their policies, to record an inventory count, or both.",
+			"import_skus": "SKU {sku} already exists and was not changed. To change existing SKUs, import the file as a restock if it lists received units, or as an inventory count if it lists all units on hand. You can also choose to update their policies.",
 		},
 		adviceByOp: map[string]string{
 			"put_sku": "To update the policy, omit the stock. To change the stock, record a restock or an inventory count.",
 		},
-		hintByOp: map[string]*api.Hint{"import_skus": api.NewHint("existing", "policy", "count", "policy,count")},
+		hintByOp: map[string]*api.Hint{"import_skus": {Options: []api.HintOption{
+			{Name: "existing", Value: "policy"}, {Name: "existing", Value: "count"}, {Name: "existing", Value: "policy,count"},
+			{Name: "delivery", Value: "REFERENCE"},
+		}}},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "SKU already exists",
