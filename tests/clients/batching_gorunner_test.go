@@ -76,11 +76,16 @@ func (g *goRunner) start(ctx context.Context, c *client.Client, calls []*runnerC
 			defer cancel()
 			args, err := decodeGoArguments(call.With)
 			started.Done()
-			var reservation *api.Reservation
+			var response any
 			if err == nil {
-				reservation, err = invokeGoClient(callCtx, c, call, args)
+				response, err = invokeGoClient(callCtx, c, call, args)
 			}
-			g.report(runnerOutcome{ID: call.ID, Reservation: reservation, Error: describeGoError(err)})
+			outcome := runnerOutcome{ID: call.ID}
+			if err == nil {
+				outcome.Response, err = json.Marshal(response)
+			}
+			outcome.Error = describeGoError(err)
+			g.report(outcome)
 		})
 	}
 	started.Wait()
@@ -89,8 +94,10 @@ func (g *goRunner) start(ctx context.Context, c *client.Client, calls []*runnerC
 // goArguments holds the arguments of any call.
 type goArguments struct {
 	api.ReserveRequest
-	ID, Key string
-	IfMatch string `json:"if_match"`
+	ID, Key      string
+	IfMatch      string `json:"if_match"`
+	LimitGroup   string `json:"limit_group"`
+	AllowSoldOut bool   `json:"allow_sold_out"`
 }
 
 func decodeGoArguments(fields callFields) (args goArguments, err error) {
@@ -105,7 +112,7 @@ func decodeGoArguments(fields callFields) (args goArguments, err error) {
 	return args, err
 }
 
-func invokeGoClient(ctx context.Context, c *client.Client, call *runnerCall, args goArguments) (*api.Reservation, error) {
+func invokeGoClient(ctx context.Context, c *client.Client, call *runnerCall, args goArguments) (any, error) {
 	if call.TimeoutMS > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, time.Duration(call.TimeoutMS)*time.Millisecond)
@@ -127,6 +134,12 @@ func invokeGoClient(ctx context.Context, c *client.Client, call *runnerCall, arg
 		return c.Ship(ctx, args.Key, args.ID, args.Lines...)
 	case "return":
 		return c.Return(ctx, args.Key, args.ID, args.Lines...)
+	case "availability":
+		return c.AvailabilityFor(ctx, args.SKU, args.BuyerID)
+	case "create_purchase_token":
+		return c.PurchaseTokenAs(ctx, api.PurchaseTokenRequest{
+			SKU: args.SKU, LimitGroup: args.LimitGroup, BuyerID: args.BuyerID, AllowSoldOut: args.AllowSoldOut,
+		})
 	}
 	return nil, errUnsupportedCall
 }

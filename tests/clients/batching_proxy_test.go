@@ -125,10 +125,15 @@ func (p *batchingProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func parseProxiedRequest(r *http.Request, body []byte) *proxiedRequest {
 	request := &proxiedRequest{isBatch: strings.HasSuffix(r.URL.Path, "/batch"), original: r, body: body}
 	request.timeoutMS, _ = strconv.ParseInt(r.Header.Get("X-Timeout-Ms"), 10, 64) // A probe has no timeout.
+	type buyer struct {
+		BuyerID string `json:"buyer_id"`
+	}
 	var document struct {
-		Reference    string
-		Reservations []struct{ Reference string }
-		Actions      []struct{ ID string }
+		buyer
+		Turns, Tokens []buyer
+		Reference     string
+		Reservations  []struct{ Reference string }
+		Actions       []struct{ ID string }
 	}
 	_ = json.Unmarshal(body, &document) // Some scenarios send invalid JSON, whose calls have no label.
 	for _, item := range document.Reservations {
@@ -137,8 +142,16 @@ func parseProxiedRequest(r *http.Request, body []byte) *proxiedRequest {
 	for _, item := range document.Actions {
 		request.labels = append(request.labels, item.ID)
 	}
-	if r.URL.Path == "/v1/reservations" {
+	for _, item := range slices.Concat(document.Turns, document.Tokens) {
+		request.labels = append(request.labels, item.BuyerID)
+	}
+	switch {
+	case r.URL.Path == "/v1/reservations":
 		request.labels = []string{document.Reference}
+	case r.URL.Path == "/v1/tokens":
+		request.labels = []string{document.BuyerID}
+	case r.URL.Query().Has("buyer_id"):
+		request.labels = []string{r.URL.Query().Get("buyer_id")}
 	}
 	if id, _, isAction := strings.Cut(strings.TrimPrefix(r.URL.Path, "/v1/reservations/"), "/"); isAction && id != "" {
 		request.labels = []string{id}

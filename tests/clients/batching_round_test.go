@@ -122,6 +122,9 @@ func (r *batchingRound) wait(calls ...*runnerCall) {
 	r.t.Helper()
 	for _, call := range calls {
 		call.outcome = r.runner.waitFor(r.t, call.ID, call)
+		if err := call.outcome.decodeResponse(call.Method); err != nil {
+			r.t.Fatalf("%v had the outcome %v, which is invalid: %v", call, call.outcome, err)
+		}
 	}
 }
 

@@ -45,7 +45,8 @@ type runnerCall struct {
 	With      callFields `json:"with"`
 	TimeoutMS int64      `json:"timeout_ms,omitempty"` // Only Go has a timeout for a single call.
 
-	// label identifies the call in a request. It is the reference of a reserve call, or the reservation ID of an action.
+	// label identifies the call in a request. It is the reference of a reserve call, the reservation ID of an action, or
+	// the buyer of a turn or purchase token.
 	label   string
 	outcome runnerOutcome // It is set when the test has waited for the call.
 }
@@ -54,9 +55,27 @@ func (c *runnerCall) String() string { return fmt.Sprintf("%s %.200s", c.Method,
 
 // runnerOutcome is the outcome of a call, or the acknowledgment of a command.
 type runnerOutcome struct {
-	ID          int64            `json:"id"`
-	Reservation *api.Reservation `json:"answer,omitempty"`
-	Error       *runnerError     `json:"error,omitempty"`
+	ID       int64           `json:"id"`
+	Response json.RawMessage `json:"answer,omitempty"`
+	Error    *runnerError    `json:"error,omitempty"`
+
+	// decodeResponse sets one of these fields if the call has succeeded.
+	Reservation  *api.Reservation   `json:"-"`
+	Availability *api.Availability  `json:"-"`
+	Token        *api.PurchaseToken `json:"-"`
+}
+
+// decodeResponse sets the field for the response of the given method.
+func (o *runnerOutcome) decodeResponse(method string) error {
+	switch {
+	case o.Error != nil:
+		return nil
+	case method == "availability":
+		return json.Unmarshal(o.Response, &o.Availability)
+	case method == "create_purchase_token":
+		return json.Unmarshal(o.Response, &o.Token)
+	}
+	return json.Unmarshal(o.Response, &o.Reservation)
 }
 
 func (o runnerOutcome) String() string {

@@ -54,6 +54,16 @@ var batchingScenarios = []batchingScenario{
 	{name: "unencodable calls", run: checkUnencodableCalls},
 	{name: "large carts", run: checkLargeCarts},
 
+	{name: "lone reads", run: checkLoneReads},
+	{name: "turns", run: checkTurns},
+	{name: "token requests", run: checkTokenRequests},
+	{name: "group tokens", run: checkGroupTokens, holdsRequests: true},
+	{name: "rejected reads", run: checkRejectedReads},
+	{name: "reads with a prefix", run: checkReadsWithPrefix},
+	{name: "lost reads", run: checkLostReads},
+	{name: "no route for turns", run: checkMissingRoute("/v1/turns/batch", "404 as path-not-found", (*batchingRound).turn, (*batchingRound).token)},
+	{name: "no route for tokens", run: checkMissingRoute("/v1/tokens/batch", "405", (*batchingRound).token, (*batchingRound).turn)},
+
 	{name: "batch rejected with 400", run: checkRejectedBatch("400")},
 	{name: "batch rejected with 413", run: checkRejectedBatch("413")},
 	{name: "route blocked with 403", run: checkBlockedRoute("403")},

@@ -111,7 +111,7 @@ func TestPythonPausesAfterOverloadedItem(t *testing.T) {
 call = start_call(RESERVE)
 attempt = call.next_attempt()
 response = b'{"results":[{"status":503,"problem":{"status":503,"code":"overloaded","detail":"a test"}}]}'
-stockade.combine.split_answer(Answer(200, response), [attempt])
+stockade.combine.split_answer(stockade.combine.BATCH_ROUTES["reservations"], Answer(200, response), [attempt])
 call.record(attempt)
 assert call.pause >= 1, f"the pause is {call.pause} seconds, want at least 1"
 `, http.NotFound)
@@ -160,7 +160,7 @@ queue._check_queue()
 assert not waiting.is_queued, "the call still waits for a connection"
 call.record(waiting)
 assert not call.is_over, "the call failed"
-item = call.next_attempt().item
+item = call.next_attempt().item.json
 assert item == b'{"idempotency_key":"order-1","sku": "demo"}', f"the call continues as {item}"
 `, http.NotFound)
 }
@@ -180,7 +180,7 @@ async def main():
     await asyncio.sleep(0)
     now += 2
     client._dispatcher.get()._waiting._check_queue()
-    while not client._dispatcher.get()._reservations._queue:
+    while not client._dispatcher.get()._batches["reservations"]._queue:
         await asyncio.sleep(0)
     task.cancel()
     await asyncio.wait([task])

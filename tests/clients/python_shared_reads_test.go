@@ -101,7 +101,8 @@ request.respond(2)
 expect_versions([other], 2)
 slow.respond(1)`,
 
-	"each buyer reads their own turn": `
+	"each buyer reads their own turn while the batch route is blocked": `
+client._dispatcher.get()._blocked_until["/v1/turns/batch"] = math.inf
 from urllib.parse import parse_qs, urlsplit
 shared_reads.MAX_HOLD = 0.1
 buyers = ["ann", "ann&x=1", "ann+b", "ann b"]

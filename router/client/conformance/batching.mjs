@@ -59,8 +59,9 @@ const report = (outcome) => console.log(JSON.stringify(outcome))
 /** @type {(client: Stockade, call: Call) => Promise<void>} */
 async function run(client, call) {
   const fields = Object.entries(call.with).map(([name, value]) => [name, placeholders.get(value) ?? value])
+  const method = call.method.replace(/_(.)/g, (_, letter) => letter.toUpperCase())
   try {
-    report({ id: call.id, answer: await client[call.method](Object.fromEntries(fields)) })
+    report({ id: call.id, answer: await client[method](Object.fromEntries(fields)) })
   } catch (error) {
     const { problem, unknown, key, requestId } = error
     report({ id: call.id, error: { problem, unknown, key, request_id: requestId, message: String(error) } })

@@ -9,7 +9,7 @@ import { Stockade } from './stockade.cjs'
  * @property {string} url
  * @property {RequestInit} init
  * @property {string | null} timeout The value of X-Timeout-Ms.
- * @property {(body: object, status?: number) => void} respond
+ * @property {(body: object, status?: number, headers?: Record<string, string>) => void} respond
  */
 
 const reservation = { id: 'r-1', status: 'canceled' }
@@ -49,7 +49,7 @@ class Runtime {
     return new Promise((resolve, reject) => {
       init.signal?.addEventListener('abort', () => reject(init.signal?.reason))
       const timeout = /** @type {Headers} */ (init.headers).get('X-Timeout-Ms') // Wrappers of fetch rely on that type.
-      this.requests.push({ url, init, timeout, respond: (body, status = 200) => resolve(Response.json(body, { status })) })
+      this.requests.push({ url, init, timeout, respond: (body, status = 200, headers = {}) => resolve(Response.json(body, { status, headers })) })
     })
   }
 
@@ -89,10 +89,10 @@ class Runtime {
   /**
    * Responds to requests, and lets the client send the next ones.
    *
-   * @type {(requests: HeldRequest[], body: object, status?: number) => Promise<void>}
+   * @type {(requests: HeldRequest[], body: object, status?: number, headers?: Record<string, string>) => Promise<void>}
    */
-  async respond(requests, body, status) {
-    for (const request of requests) request.respond(body, status)
+  async respond(requests, body, status, headers) {
+    for (const request of requests) request.respond(body, status, headers)
     for (let count = 0; count < 3; count++) await settle()
   }
 
@@ -291,10 +291,7 @@ test('a crowd for tokens and the waitlist delays neither a read nor a confirmati
  * @type {(runtime: Runtime) => Promise<Stockade>}
  */
 async function clientWithFullWaitLane(runtime) {
-  const client = new Stockade('stockade.invalid')
-  void client.cancel('r-1')
-  await settle()
-  await runtime.respond(runtime.take('/cancel'), reservation) // The first response enables batching.
+  const client = await batchingClient(runtime)
   for (let count = 0; count < 9; count++) void client.reserve({ sku: 'gone', quantity: 1, wait_ms: 5_000 })
   await settle()
   const waits = runtime.requests.splice(0).map((request) => bodyOf(request).wait_ms)
@@ -382,12 +379,101 @@ test('reads share the next request, and never one that was sent before they bega
   assert.notEqual(results[1].nested, results[2].nested, 'two calls have the same result object')
 })
 
-test('each buyer reads their own turn', async (context) => {
+/**
+ * Returns a client that has had its first response, and so sends batches.
+ *
+ * @type {(runtime: Runtime, nodes?: string[], headers?: Record<string, string>) => Promise<Stockade>}
+ */
+async function batchingClient(runtime, nodes = ['stockade.invalid'], headers = {}) {
+  const client = new Stockade(nodes)
+  void client.cancel('r-1')
+  await settle()
+  await runtime.respond(runtime.take('/cancel'), reservation, 200, headers)
+  return client
+}
+
+const pathNotFound = { status: 404, code: 'path-not-found', detail: 'a test' }
+
+/** @type {(client: Stockade, count: number) => Promise<unknown>[]} */
+const readTurns = (client, count) => Array.from({ length: count }, (_, index) => client.availability('demo', { buyer_id: `buyer-${index}` }))
+
+test('only a plain read for a buyer joins a batch of turns', async (context) => {
   const runtime = new Runtime(context)
-  const client = new Stockade('stockade.invalid')
+  const client = await batchingClient(runtime)
+  const { signal } = new AbortController()
+  for (const fields of [{}, { buyer_id: '' }, { buyer_id: 7 }, { buyer_id: 'ann', consistency: 'strong' }, { buyer_id: 'ann', signal }]) {
+    void client.availability('demo', fields)
+  }
+  void client.availability('~a/b', { buyer_id: 'ann', consistency: undefined })
+  void client.availability('demo', { buyer_id: 'bob' })
+  await settle()
+  assert.equal(runtime.take('/availability').length, 5, 'the number of single requests')
+  assert.deepEqual(runtime.requests.map(bodyOf), [{ turns: [{ sku: '~a/b', buyer_id: 'ann' }, { sku: 'demo', buyer_id: 'bob' }] }])
+})
+
+test('a lone turn or token request has no trace of a batch', async (context) => {
+  const runtime = new Runtime(context)
+  const client = await batchingClient(runtime)
+  void client.availability('demo', { buyer_id: 'ann' })
+  void client.createPurchaseToken({ sku: 'demo' })
+  await settle()
+  assert.deepEqual(runtime.requests.map((request) => [request.url, request.init.body, keyOf(request)]), [
+    ['http://stockade.invalid/v1/skus/demo/availability?buyer_id=ann', undefined, null],
+    ['http://stockade.invalid/v1/tokens', '{"sku":"demo"}', null],
+  ])
+})
+
+test('batches of turns and tokens ignore the preferred node', async (context) => {
+  const runtime = new Runtime(context)
+  const client = await batchingClient(runtime, ['first.invalid:1', 'leader.invalid:1'], { 'X-Preferred-Node': 'leader.invalid:1' })
+  readTurns(client, 2)
+  for (let count = 0; count < 2; count++) {
+    void client.createPurchaseToken({ sku: 'demo' })
+    void client.cancel('r-1')
+  }
+  await settle()
+  assert.deepEqual(runtime.requests.map(({ url }) => url), [
+    'http://first.invalid:1/v1/turns/batch',
+    'http://first.invalid:1/v1/tokens/batch',
+    'http://leader.invalid:1/v1/actions/batch',
+  ])
+})
+
+test('a rejected batch of reads leaves no outcome unknown', async (context) => {
+  const runtime = new Runtime(context)
+  const calls = readTurns(await batchingClient(runtime), 2).map((call) => assert.rejects(call, { unknown: false }))
+  await settle()
+  await runtime.turn(10_000) // No time is left for a request of their own.
+  await runtime.respond(runtime.take('/turns/batch'), {}, 413)
+  await Promise.all(calls)
+})
+
+test('a missing route affects neither other routes nor the size of batches, and is tried again after a minute', async (context) => {
+  const runtime = new Runtime(context)
+  const client = await batchingClient(runtime, undefined, { 'RateLimit-Policy': '"requests";q=8' })
+  readTurns(client, 2)
+  await settle()
+  await runtime.respond(runtime.take('/turns/batch'), pathNotFound, 404, { 'Content-Type': 'application/problem+json' })
+  for (let count = 0; count < 4; count++) void client.cancel('r-1')
+  await settle()
+  assert.deepEqual(runtime.take('/actions/batch').map((batch) => bodyOf(batch).actions.length), [2, 2])
+  await runtime.respond(runtime.take('/availability'), availability)
+  for (const [milliseconds, want] of [[59_000, 0], [1_000, 1]]) {
+    await runtime.turn(milliseconds)
+    readTurns(client, 2)
+    await settle()
+    assert.equal(runtime.take('/turns/batch').length, want, 'the number of batches')
+  }
+})
+
+test('each buyer reads their own turn from a node without batches of turns', async (context) => {
+  const runtime = new Runtime(context)
+  const client = await batchingClient(runtime)
   const buyers = ['ann', 'ann&x=1', 'ann+b', 'ann b', 'ann', 'ann b']
   const calls = [client.availability('demo'), ...buyers.map((buyer_id) => client.availability('demo', { buyer_id }))]
   await settle()
+  await runtime.respond(runtime.take('/turns/batch'), pathNotFound, 404)
+  assert.equal(runtime.requests.length, 5, 'the number of requests, one for each URL')
   while (runtime.requests.length > 0) {
     const requests = runtime.requests.splice(0, 1)
     const buyer = new URL(requests[0].url).searchParams.get('buyer_id')

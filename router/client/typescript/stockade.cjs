@@ -144,8 +144,11 @@ class Client {
       this.#sharedReads = new SharedReads(new Lane(crowdLimits, idleConnections), timeout)
     }
     this.#lanes = {
-      reservations: new Lane(reservationBatchLimits, idleConnections, this.#batcher),
+      reservations: new Lane(crowdBatchLimits, idleConnections, this.#batcher),
       actions: new Lane(actionBatchLimits, idleConnections, this.#batcher),
+      turns: new Lane(crowdBatchLimits, idleConnections, this.#batcher),
+      tokens: new Lane(crowdBatchLimits, idleConnections, this.#batcher),
+      groupTokens: new Lane(crowdBatchLimits, idleConnections, this.#batcher),
       sheddable: new Lane(crowdLimits, idleConnections),
       urgent: new Lane(actionLimits, idleConnections),
       waiting: new Lane(waitingLimits, idleConnections),
@@ -158,7 +161,7 @@ class Client {
    * @type {<T>(operation: Operation, request: object) => Promise<T>}
    */
   async send({ method, path, query, requestClass, fields }, request) {
-    const item = this.#batcher && method === 'POST' ? encodeItem(path, request) : undefined
+    const item = this.#batcher && encodeItem(method, path, request)
     /** @type {ComposedRequest | undefined} */
     let composed = item ? undefined : compose(method, path, request, query)
     const call = this.#startCall(requestClass, composed?.wait ?? 0, Object(request).signal)
@@ -168,17 +171,25 @@ class Client {
       call.deferredWaitEnd = call.start + call.wait
       this.#setWait(call, composed, 0)
     }
+    const ownRequest = () => {
+      composed ??= distributeFields(method, path, decodeItem(/** @type {QueuedItem} */ (item)))
+      return composed
+    }
     /** @type {SendAttempt} */
     const sendAlone = (state) => {
-      composed ??= distributeFields(method, path, decodeItem(/** @type {QueuedItem} */ (item)))
-      if (call.wait > 0 && call.deferredWaitEnd) this.#setWait(call, composed, Math.max(1, remainingWait(call)))
-      return this.#attempt(state, method, composed, fields)
+      if (call.wait > 0 && call.deferredWaitEnd) this.#setWait(call, ownRequest(), Math.max(1, remainingWait(call)))
+      return this.#attempt(state, method, ownRequest(), fields)
+    }
+    const leaveBatches = () => {
+      call.item = undefined
+      if (method === 'GET') call.sharedURL = ownRequest().url
     }
     let unknown = false
     /** @type {Answer | undefined} */
     let failed
     for (;;) {
       call.mayHaveTakenEffect = unknown
+      if (call.item && this.#batcher?.isBlocked(call.item)) leaveBatches()
       const answer = await this.#attemptInTurn(call, sendAlone)
       if ('body' in answer) return /** @type {never} */ (answer.body)
       if (answer.resendWithoutWait && composed) {
@@ -188,8 +199,8 @@ class Client {
       }
       if (answer.resendAlone) {
         if (answer.mayHaveTakenEffect) unknown = true
-        call.item = undefined
-        call.sharedURL = undefined
+        if (call.item) leaveBatches()
+        else call.sharedURL = undefined
         if (!isOverdue(call, Date.now())) continue
         failed ??= expiredAnswer(call, 'before it could be resent in a request of its own')
         break
@@ -221,7 +232,7 @@ class Client {
     request.body = JSON.stringify(fields)
     request.wait = wait
     call.wait = wait
-    if (this.#batcher && !call.signal) call.item = encodeItem(request.url, { ...fields, key: request.headers['Idempotency-Key'] })
+    if (this.#batcher && !call.signal) call.item = encodeItem('POST', request.url, { ...fields, key: request.headers['Idempotency-Key'] })
   }
 
   /**
@@ -331,7 +342,7 @@ class Client {
     Object.assign(headers, this.#credentials, { 'X-Timeout-Ms': `${time}` })
     try {
       const response = await this.#exchange(call, url, limit, { method, headers, body })
-      this.#batcher?.observeRateLimit(response)
+      this.#batcher?.observeRateLimit(url, response)
       if (showsService(url, response)) this.#nodes.recordService(call.node)
       if (method === 'POST') this.#nodes.prefer(response.headers.get('X-Preferred-Node'))
       return answerOf(response, responseFields)
@@ -1053,11 +1064,12 @@ class QueuePolicy {
 
 /** After this many milliseconds, a request without a response lets the next one start, in case only its shard or node is slow. */
 const lateResponseDelay = 100
-const maxReservationsInFlight = 512
+/** The backlog of a crowd beyond this number of calls in each lane stays in the client. */
+const maxCrowdCallsInFlight = 512
 
 /** @type {LaneLimits} */
 const actionBatchLimits = { slots: 2, slotTime: lateResponseDelay, maxRequests: 16, maxCalls: Infinity }
-const reservationBatchLimits = { ...actionBatchLimits, maxCalls: maxReservationsInFlight }
+const crowdBatchLimits = { ...actionBatchLimits, maxCalls: maxCrowdCallsInFlight }
 /** @type {LaneLimits} */
 const actionLimits = { slots: 8, slotTime: lateResponseDelay, maxRequests: 64, maxCalls: Infinity }
 const crowdLimits = { ...actionLimits, slotTime: 1_000, isPatient: true }
@@ -1373,7 +1385,7 @@ const maxItemLines = 32
 const maxItemBytes = 16 * 1024
 /** A batch may use this part of the requests per second that the token permits. */
 const quotaShare = 1 / 4
-/** The statuses with which a gateway may block the batch routes, and the time without batches after such a response. */
+/** The statuses of a batch route that a gateway blocks or an older node lacks, and the time until the client tries it again. */
 const blockedStatuses = [403, 404, 405]
 const blockedTime = 60_000
 /** Nodes shorten the errors in a response of 4 MiB without marking them. A character has up to three bytes. */
@@ -1382,21 +1394,40 @@ const maxCompleteResponseLength = (4 * 1024 * 1024) / 3
 const itemRetryAfter = 1
 
 /**
+ * @typedef {object} BatchRoute
+ * @property {string} itemsField The field of the request that has the items. It also names the route.
+ * @property {string} resultField The field of a successful result that has the item's value.
+ * @property {string[]} valueFields The fields that identify that value.
+ */
+
+const reservationResult = { resultField: 'reservation', valueFields: ['id', 'status'] }
+const tokenRoute = { itemsField: 'tokens', resultField: 'token', valueFields: ['token', 'expires_at'] }
+
+/** The route for each kind of item. A batch has items of one kind. */
+const batchRoutes = {
+  reservations: { itemsField: 'reservations', ...reservationResult },
+  actions: { itemsField: 'actions', ...reservationResult },
+  turns: { itemsField: 'turns', resultField: 'availability', valueFields: ['sku', 'status'] },
+  tokens: tokenRoute,
+  groupTokens: tokenRoute, // A token for a limit group needs no shard, so it must not wait for tokens that do.
+}
+
+/**
  * @typedef {object} QueuedItem A call in the form that a batch needs.
- * @property {'reservations' | 'actions'} kind
+ * @property {keyof typeof batchRoutes} kind
  * @property {string} json The item of the batch.
  * @property {string} fieldsJSON The fields of the call other than its headers, for a request of its own.
- * @property {string} key
- * @property {string | undefined} ifMatch
+ * @property {string} [key] A read has no key.
+ * @property {string | undefined} [ifMatch]
  */
 
 /**
- * The operations that can be batched, by their path. An action in a batch accepts more fields than its own route does,
+ * The writes that can be batched, by their path. An action in a batch accepts more fields than its own route does,
  * so a call with any other field gets its own request.
  *
  * @type {Record<string, { op?: string, fields: string[] }>}
  */
-const batchableOperations = {
+const batchableWrites = {
   '/v1/reservations': {
     fields: ['sku', 'quantity', 'at_least', 'lines', 'ttl_seconds', 'buyer_id', 'reference', 'wait_ms'],
   },
@@ -1413,6 +1444,9 @@ const batchableOperations = {
   '/v1/reservations/{id}/cancel-shipment': { op: 'cancel_shipment', fields: ['id', 'lines', 'happened_at'] },
 }
 
+const turnFields = ['sku', 'buyer_id']
+const tokenFields = ['sku', 'limit_group', 'buyer_id', 'allow_sold_out']
+
 /** These actions accept If-Match, which is the field revision in a batch. */
 const conditionalActions = ['confirm', 'change']
 
@@ -1427,15 +1461,38 @@ function matches(value, pattern) {
 }
 
 /**
- * Encodes a POST request as an item of a batch. Returns undefined if the call needs a request of its own.
+ * Encodes a request as an item of a batch. Returns undefined if the call needs a request of its own.
  *
- * @type {(path: string, request: object) => QueuedItem | undefined}
+ * @type {(method: string, path: string, request: object) => QueuedItem | undefined}
  */
-const encodeItem = (path, request) => {
-  const operation = batchableOperations[path]
+const encodeItem = (method, path, request) => {
+  const given = Object(request)
+  if (path === '/v1/skus/{sku}/availability') return isTurn(given) ? encodeRead('turns', given, turnFields) : undefined
+  if (method !== 'POST') return undefined
+  if (path === '/v1/tokens') return encodeRead(given.limit_group ? 'groupTokens' : 'tokens', given, tokenFields)
+  return encodeWrite(path, given)
+}
+
+/**
+ * Reports whether a read of availability names a SKU and a buyer. Only a string means the same in JSON as in a URL.
+ *
+ * @type {(given: Record<string, unknown>) => boolean}
+ */
+const isTurn = (given) => turnFields.every((name) => typeof given[name] === 'string' && given[name] !== '')
+
+/** @type {(kind: QueuedItem['kind'], given: Record<string, unknown>, allowed: string[]) => QueuedItem | undefined} */
+const encodeRead = (kind, given, allowed) => {
+  const fields = batchableFields(given, allowed)
+  if (!fields || given.key !== undefined || given.if_match !== undefined) return undefined
+  const json = JSON.stringify(fields)
+  return isBatchableJSON(json) ? { kind, json, fieldsJSON: json } : undefined
+}
+
+/** @type {(path: string, given: Record<string, unknown>) => QueuedItem | undefined} */
+const encodeWrite = (path, given) => {
+  const operation = batchableWrites[path]
   if (!operation) return undefined
   const { op } = operation
-  const given = /** @type {Record<string, unknown>} */ (request)
   const { key, if_match: ifMatch } = given
   const fields = batchableFields(given, operation.fields)
   if (!fields || !matches(key, plainKey)) return undefined
@@ -1459,7 +1516,7 @@ const encodeItem = (path, request) => {
  */
 const decodeItem = ({ fieldsJSON, key, ifMatch }) => {
   const request = JSON.parse(fieldsJSON)
-  request.key = key
+  if (key) request.key = key
   if (ifMatch) request.if_match = ifMatch
   return request
 }
@@ -1499,7 +1556,8 @@ class Batcher {
   #post
   /** The size is 1 until a response has shown whether the token has a rate limit. */
   maxSize = 1
-  #blockedUntil = 0
+  /** @type {Map<BatchRoute, number>} */
+  #blockedUntil = new Map()
 
   /** @param {PostBatch} post */
   constructor(post) {
@@ -1507,15 +1565,25 @@ class Batcher {
   }
 
   /**
+   * Reports whether the route for an item has recently been rejected.
+   *
+   * @type {(item: QueuedItem) => boolean}
+   */
+  isBlocked({ kind }) {
+    const blockedUntil = this.#blockedUntil.get(batchRoutes[kind])
+    return blockedUntil !== undefined && performance.now() < blockedUntil
+  }
+
+  /**
    * Adapts the size of batches to the rate limit that a response reports.
    *
-   * @type {(response: CompleteResponse) => void}
+   * @type {(url: string, response: CompleteResponse) => void}
    */
-  observeRateLimit(response) {
+  observeRateLimit(url, response) {
     const limit = response.headers.get('RateLimit-Policy')?.match(/"requests";q=(\d+)/)?.[1]
     if (limit) {
       this.maxSize = Math.max(1, Math.min(Math.floor(Number(limit) * quotaShare), maxBatchSize))
-    } else if (followsRateLimitCheck(response)) {
+    } else if (followsRateLimitCheck(url, response)) {
       this.maxSize = maxBatchSize
     }
   }
@@ -1535,30 +1603,35 @@ class Batcher {
 
   /** @type {(calls: Call[]) => Promise<Answer[]>} */
   async #attempt(calls) {
-    if (performance.now() < this.#blockedUntil) return calls.map(() => resendAlone(false))
+    const first = /** @type {QueuedItem} */ (calls[0]?.item)
+    if (this.isBlocked(first)) return calls.map(() => resendAlone(false)) // The calls were queued before the block.
+    const route = batchRoutes[first.kind]
     const shared = sharedCall(calls)
-    const kind = calls[0]?.item?.kind
     const items = calls.map(({ item }) => item?.json).join(',')
-    const answer = await this.#post(shared, `/v1/${kind}/batch`, `{"${kind}":[${items}]}`)
+    const answer = await this.#post(shared, `/v1/${route.itemsField}/batch`, `{"${route.itemsField}":[${items}]}`)
     for (const call of calls) {
       call.node = shared.node
       call.sentAt = shared.sentAt
     }
-    if (blockedStatuses.includes(answer.status)) this.#blockedUntil = performance.now() + blockedTime
-    if (isRejection(answer)) return calls.map(() => resendAlone(leavesUnknown('POST', answer, false)))
+    if (blockedStatuses.includes(answer.status)) this.#blockedUntil.set(route, performance.now() + blockedTime)
+    if (isRejection(answer)) return calls.map(() => resendAlone(!shared.isRead && leavesUnknown('POST', answer, false)))
     if (answer.status < 200 || answer.status >= 300) return calls.map(() => answer)
     const results = resultsOf(answer, calls.length)
-    return calls.map((_, index) => itemAnswer(results[index] ?? {}, answer))
+    return calls.map((_, index) => itemAnswer(route, results[index] ?? {}, answer))
   }
 }
 
 /**
  * Reports whether a response comes from a node that has recognized the token, and would therefore show its rate limit.
+ * A node that lacks a batch route rejects the request before that.
  *
- * @type {(response: CompleteResponse) => boolean}
+ * @type {(url: string, response: CompleteResponse) => boolean}
  */
-const followsRateLimitCheck = ({ ok, status, headers }) =>
-  ok || (status !== 401 && isRejection({ status }) && headers.get('Content-Type') === 'application/problem+json')
+const followsRateLimitCheck = (url, { ok, status, headers }) => {
+  if (ok) return true
+  if (status === 401 || url.endsWith('/batch')) return false
+  return isRejection({ status }) && headers.get('Content-Type') === 'application/problem+json'
+}
 
 /**
  * Returns the state for an attempt that meets the deadlines of all calls.
@@ -1569,21 +1642,21 @@ const sharedCall = (calls) => {
   const end = Math.min(...calls.map((call) => call.end))
   const endOfGrace = Math.min(...calls.map((call) => call.end + call.grace))
   const grace = end === Infinity ? 0 : endOfGrace - end
-  return { start: Date.now(), end, wait: 0, grace, retries: 0, node: '' }
+  return { start: Date.now(), end, wait: 0, grace, retries: 0, node: '', isRead: calls[0]?.isRead ?? false }
 }
 
 /**
  * Converts a result in a batch to the response that a request of its own would have received.
  *
- * @type {(result: BatchResult, batch: Answer) => Answer}
+ * @type {(route: BatchRoute, result: BatchResult, batch: Answer) => Answer}
  */
-const itemAnswer = ({ status = 0, reservation, problem }, batch) => {
+const itemAnswer = ({ resultField, valueFields }, { status = 0, problem, [resultField]: value }, batch) => {
   const { requestId, text = '' } = batch
-  if ((status === 200 || status === 201) && hasFields(reservation, reservationFields)) {
-    return Object(reservation).truncated ? resendAlone(true) : { status, body: reservation }
+  if ((status === 200 || status === 201) && hasFields(value, valueFields)) {
+    return Object(value).truncated ? resendAlone(true) : { status, body: value }
   }
   if (status < 400 || !isProblem(problem, status)) {
-    // The text of the response stays out of the error, because it can contain the reservations of other buyers.
+    // The text of the response stays out of the error, because it can contain the reservations or tokens of other buyers.
     return { status: batch.status, text: 'the batch response has no valid result for this call', requestId }
   }
   const answer = itemFailure(status, problem, batch)
@@ -1598,8 +1671,6 @@ const itemFailure = (status, problem, { requestId }) => {
   if (isProblem(problem, status)) return { status, problem, requestId, retryAfter }
   return { status, text: JSON.stringify(problem), requestId, retryAfter }
 }
-
-const reservationFields = ['id', 'status']
 
 /** @type {(mayHaveTakenEffect: boolean) => Answer} */
 const resendAlone = (mayHaveTakenEffect) => ({ status: 0, resendAlone: true, mayHaveTakenEffect })

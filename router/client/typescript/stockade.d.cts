@@ -2474,9 +2474,8 @@ export interface Options {
    */
   timeout?: number | undefined
   /**
-   * Whether to combine concurrent reservations and actions into batch requests, and to let identical concurrent reads
-   * share a request. The default is true. Set it to false if a proxy or a tracing library must see each call as its own
-   * request.
+   * Whether to combine concurrent calls into batch requests, and to let identical concurrent reads share a request.
+   * The default is true. Set it to false if a proxy or a tracing library must see each call as its own request.
    */
   batch?: boolean | undefined
   /**

@@ -8,7 +8,7 @@ import math
 import threading
 from collections import deque
 from contextlib import suppress
-from typing import Any, Callable, Optional, Sequence
+from typing import Any, Callable, Literal, NamedTuple, Optional, Sequence
 
 from .protocol import Answer, Request
 
@@ -17,6 +17,16 @@ SLACK = 0.5  # The extra time for a response to arrive.
 MIN_LIMIT = 0.001  # A node accepts time limits in this range, in seconds.
 MAX_LIMIT = 30.0
 WAKE_WINDOW = 16  # This many threads of a batch are woken at once.
+
+# A batch has items of one kind.
+ItemKind = Literal["reservations", "actions", "turns", "tokens", "group_tokens"]
+
+
+class Item(NamedTuple):
+    """A request in the form that a batch needs."""
+
+    kind: ItemKind
+    json: bytes
 
 
 class AbortHandle:
@@ -42,7 +52,7 @@ class Attempt:
 
     # The sender sets the outcome. If it sets nothing, the call has run out of time before its response.
     answer: Optional[Answer] = None  # The response, or the reason why there is none.
-    reservation: Any = None  # The result of the attempt, if it succeeded in a batch.
+    value: Any = None  # The result of the attempt, if it succeeded in a batch.
     error: Optional[BaseException] = None  # An unexpected exception, which the caller must raise.
     node = 0
     sent_at = math.inf
@@ -59,7 +69,7 @@ class Attempt:
     future: Optional[asyncio.Future[None]] = None  # A task waits for this future.
     _unwoken: Optional[deque[Attempt]] = None  # The attempts that finished with this one, and whose callers still sleep.
 
-    def __init__(self, request: Request, item: Optional[bytes], end: float, grace: float, is_retry: bool) -> None:
+    def __init__(self, request: Request, item: Optional[Item], end: float, grace: float, is_retry: bool) -> None:
         self.request = request
         self.item = item  # The request as an item of a batch, if it can be batched.
         self.is_retry = is_retry

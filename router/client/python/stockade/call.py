@@ -8,7 +8,7 @@ import time
 from abc import ABC, abstractmethod
 from typing import Any, Mapping, Optional, Sequence
 
-from .attempt import Attempt
+from .attempt import Attempt, Item
 from .combine import item_of
 from .failover import Failover, UnresponsiveError
 from .process import PerProcess
@@ -63,7 +63,7 @@ class Call(ABC):
     def generated_holds(self) -> dict[str, Optional[str]]:
         """Returns the generated keys of the reservations that the recorded attempts may have created, with their buyers."""
 
-    def _new_attempt(self, request: Request, item: Optional[bytes]) -> Attempt:
+    def _new_attempt(self, request: Request, item: Optional[Item]) -> Attempt:
         attempt = Attempt(request, item, self._end, self._grace, self._retries > 0)
         attempt.timeout = self._timeout
         attempt.may_have_taken_effect = self.is_unknown()
@@ -147,7 +147,7 @@ class SingleCall(Call):
     def _read_success(self, attempt: Attempt, answer: Answer) -> bool:
         """Reports whether an attempt has succeeded, and stores its document."""
         if attempt.was_batched:
-            self._document = attempt.reservation
+            self._document = attempt.value
         elif self._response_fields is None:
             return answer.status == 204
         elif answer.status // 100 == 2:

@@ -4,15 +4,14 @@ from __future__ import annotations
 
 import json
 import re
-from typing import Any, Mapping, Optional, Sequence
+from typing import Any, Mapping, NamedTuple, Optional, Sequence
 
-from .attempt import Attempt
-from .protocol import PLAIN_SEGMENT, Answer, Request, has_fields, parse_document
+from .attempt import Attempt, Item, ItemKind
+from .protocol import PLAIN_SEGMENT, Answer, Request, Route, has_fields, parse_document
 
 MAX_ITEM_LINES = 32
 MAX_ITEM_BYTES = 16 << 10
 MAX_UNTRUNCATED_BYTES = 4 << 20  # A node shortens the errors in a larger response, without marking them.
-RESERVATION_FIELDS = ("id", "status")
 KEYLESS_ACTIONS = ("confirm", "cancel", "extend")  # These actions are idempotent, and accept no key.
 
 # These values mean the same in a header as in JSON, and need no escapes.
@@ -21,8 +20,26 @@ PLAIN_REVISION = re.compile(r'"([1-9][0-9]{0,8})"')
 # Python encodes a lone surrogate, NaN and infinity, but a node rejects the whole batch for them.
 SUSPECT_JSON = re.compile(rb"\\ud|NaN|Infinity")
 
-# The operations that a batch can express, with their arguments. A call with another argument is sent alone, because a
-# batch might interpret it differently.
+
+class BatchRoute(NamedTuple):
+    route: Route
+    items_field: str  # The field of the request that has the items.
+    result_field: str  # The field of a successful result that has the item's value.
+    value_fields: Sequence[str]  # The fields that identify that value.
+
+
+RESERVATION_FIELDS = ("id", "status")
+TOKEN_ROUTE = BatchRoute(Route("POST", "/v1/tokens/batch", "read"), "tokens", "token", ("token", "expires_at"))
+BATCH_ROUTES: dict[ItemKind, BatchRoute] = {
+    "reservations": BatchRoute(Route("POST", "/v1/reservations/batch", "demand"), "reservations", "reservation", RESERVATION_FIELDS),
+    "actions": BatchRoute(Route("POST", "/v1/actions/batch", "action"), "actions", "reservation", RESERVATION_FIELDS),
+    "turns": BatchRoute(Route("POST", "/v1/turns/batch", "read"), "turns", "availability", ("sku", "status")),
+    "tokens": TOKEN_ROUTE,
+    "group_tokens": TOKEN_ROUTE,  # A token for a limit group needs no shard, so it must not wait for tokens that do.
+}
+
+# The POST operations that a batch can express, with their arguments. A call with another argument is sent alone,
+# because a batch might interpret it differently.
 ARGUMENTS = {
     "/v1/reservations": {"key", "sku", "quantity", "at_least", "lines", "ttl_seconds", "buyer_id", "reference", "wait_ms"},
     "/v1/reservations/{id}/confirm": {"key", "id", "lines", "if_match"},
@@ -33,24 +50,41 @@ ARGUMENTS = {
     "/v1/reservations/{id}/return": {"key", "id", "lines", "buyer_id", "from_", "disposition", "happened_at"},
     "/v1/reservations/{id}/ship": {"key", "id", "lines", "happened_at"},
     "/v1/reservations/{id}/cancel-shipment": {"key", "id", "lines", "happened_at"},
+    "/v1/tokens": {"sku", "limit_group", "buyer_id", "allow_sold_out"},
 }
 
 
-def item_of(given: Mapping[str, Any], request: Request) -> Optional[bytes]:
-    """Returns a request as the JSON of a batch item. Returns None if the call needs a request of its own."""
-    arguments = ARGUMENTS.get(request.route.path)
+def item_of(given: Mapping[str, Any], request: Request) -> Optional[Item]:
+    """Returns a request as an item of a batch. Returns None if the call needs a request of its own."""
+    path = request.route.path
+    if path == "/v1/skus/{sku}/availability":
+        return turn_item(given)
+    arguments = ARGUMENTS.get(path)
     body = request.body
-    if not arguments or not body or request.wait or not arguments.issuperset(given):
+    if not arguments or not body or request.wait or not arguments.issuperset(given) or not is_batchable_json(body):
         return None
+    if path == "/v1/tokens":
+        return Item("group_tokens" if given.get("limit_group") else "tokens", body)
     key = request.headers["Idempotency-Key"]
-    if len(body) > MAX_ITEM_BYTES or count_lines(given) > MAX_ITEM_LINES or not PLAIN_KEY.fullmatch(key):
+    if count_lines(given) > MAX_ITEM_LINES or not PLAIN_KEY.fullmatch(key):
         return None
-    if SUSPECT_JSON.search(body) and not is_strict_json(body):
-        return None
-    head = action_fields(request.route.path, given, key) if "id" in arguments else f'"idempotency_key":"{key}"'
+    is_action = "id" in arguments
+    head = action_fields(path, given, key) if is_action else f'"idempotency_key":"{key}"'
     if head is None:
         return None
-    return b"{%b}" % head.encode() if body == b"{}" else b"{%b,%b" % (head.encode(), body[1:])
+    text = b"{%b}" % head.encode() if body == b"{}" else b"{%b,%b" % (head.encode(), body[1:])
+    return Item("actions" if is_action else "reservations", text)
+
+
+def turn_item(given: Mapping[str, Any]) -> Optional[Item]:
+    """Returns a read of availability as an item, or None unless it has exactly a SKU and a buyer."""
+    fields = {name: value for name, value in given.items() if value is not None}  # A query omits None.
+    if fields.keys() != {"sku", "buyer_id"}:
+        return None
+    if not all(type(value) is str and value for value in fields.values()):  # Other values differ in a URL.
+        return None
+    text = json.dumps(fields).encode()
+    return Item("turns", text) if is_batchable_json(text) else None
 
 
 def action_fields(path: str, given: Mapping[str, Any], key: str) -> Optional[str]:
@@ -80,6 +114,10 @@ def count_lines(given: Mapping[str, Any]) -> int:
         return 0
 
 
+def is_batchable_json(text: bytes) -> bool:
+    return len(text) <= MAX_ITEM_BYTES and (not SUSPECT_JSON.search(text) or is_strict_json(text))
+
+
 def is_strict_json(text: bytes) -> bool:
     try:
         json.dumps(json.loads(text), ensure_ascii=False, allow_nan=False).encode()
@@ -88,25 +126,25 @@ def is_strict_json(text: bytes) -> bool:
     return True
 
 
-def batch_request(items_field: str, attempts: Sequence[Attempt]) -> Request:
-    """Returns the request for a batch of reservations or actions."""
-    items = b",".join([attempt.item for attempt in attempts if attempt.item])
-    return Request(attempts[0].request.route, f"/v1/{items_field}/batch", {}, b'{"%b":[%b]}' % (items_field.encode(), items), 0)
+def batch_request(batch: BatchRoute, attempts: Sequence[Attempt]) -> Request:
+    """Returns the request that has the items of the attempts."""
+    items = b",".join([attempt.item.json for attempt in attempts if attempt.item])
+    return Request(batch.route, batch.route.path, {}, b'{"%b":[%b]}' % (batch.items_field.encode(), items), 0)
 
 
-def split_answer(answer: Answer, attempts: Sequence[Attempt]) -> None:
+def split_answer(batch: BatchRoute, answer: Answer, attempts: Sequence[Attempt]) -> None:
     """Sets the outcome of each attempt from the response to their batch."""
     for attempt, result in zip(attempts, results_of(answer, len(attempts))):
         attempt.was_batched = True
         attempt.answer = answer  # Without a result of its own, the attempt shares the failure of the whole request.
         status = result.get("status")
-        reservation: Any = result.get("reservation")
+        value: Any = result.get(batch.result_field)
         problem = result.get("problem")
-        if status in (200, 201) and has_fields(reservation, RESERVATION_FIELDS):
-            if reservation.get("truncated"):
+        if status in (200, 201) and has_fields(value, batch.value_fields):
+            if value.get("truncated"):
                 attempt.must_resend_alone = True
             else:
-                attempt.reservation = reservation
+                attempt.value = value
         elif isinstance(status, int) and status >= 400 and has_fields(problem, ("status", "code")):
             attempt.answer = answer.item_failure(status, problem)
             # The field errors of an item point into the batch, and name fields where a single request has headers.

@@ -8,8 +8,8 @@ from functools import partial
 from operator import attrgetter
 from typing import Callable, Optional
 
-from .attempt import MIN_LIMIT, SLACK, Attempt
-from .combine import batch_request, split_answer
+from .attempt import MIN_LIMIT, SLACK, Attempt, ItemKind
+from .combine import BATCH_ROUTES, BatchRoute, batch_request, split_answer
 from .connection import Use
 from .lane import Capacity, Lane
 from .protocol import Answer, Request
@@ -18,13 +18,13 @@ from .transport import Exchange, Transport
 from .waits import WaitLane
 
 BATCH_CAPACITY = Capacity(slots=2, slot_time=0.1, max_in_flight=16)
-RESERVATION_CAPACITY = BATCH_CAPACITY._replace(max_calls=512)
+CROWD_BATCH_CAPACITY = BATCH_CAPACITY._replace(max_calls=512)  # The further backlog of a crowd stays in the client.
 SINGLE_CAPACITY = Capacity(slots=32, slot_time=0.015, max_in_flight=128)
 WAITING_CAPACITY = Capacity(slots=8, slot_time=0, max_in_flight=math.inf)
 MAX_BATCH_SIZE = 256
 RATE_LIMIT_DIVISOR = 4  # A batch has at most the token's limit per second, divided by this number.
-BLOCKED_STATUSES = (403, 404, 405)  # A gateway that blocks the batch routes returns one of these.
-BLOCKED_TIME = 60.0  # The time without batches after such a status, in seconds.
+BLOCKED_STATUSES = (403, 404, 405)  # The statuses of a batch route that a gateway blocks or an older node lacks.
+BLOCKED_TIME = 60.0  # The time without batches for that route after such a status, in seconds.
 # A node returns these errors only after it has applied the token's rate limit, if there is one.
 ADMITTED_ERROR_STATUSES = (404, 409, 410, 412, 422)
 
@@ -37,15 +37,17 @@ class Dispatcher:
         self._transport = transport
         self._combines_calls = combines_calls
         self._batch_size = 1  # It stays 1 until a response has shown whether the token has a rate limit.
-        self._blocked_until = -math.inf
+        self._blocked_until: dict[str, float] = {}  # The key is the path of a batch route.
 
         def limited(capacity: Capacity) -> Capacity:
             return capacity._replace(max_in_flight=min(capacity.max_in_flight, max_in_flight or math.inf))
 
-        send_reservations = partial(self._send_batch, "reservations", "combined")
-        send_actions = partial(self._send_batch, "actions", "action")
-        self._reservations = Lane(limited(RESERVATION_CAPACITY), send_reservations, lambda: self._batch_size)
-        self._actions = Lane(limited(BATCH_CAPACITY), send_actions, lambda: self._batch_size)
+        def batch_lane(batch: BatchRoute) -> Lane:
+            is_action = batch.route.request_class == "action"
+            send = partial(self._send_batch, batch, "action" if is_action else "combined")
+            return Lane(limited(BATCH_CAPACITY if is_action else CROWD_BATCH_CAPACITY), send, lambda: self._batch_size)
+
+        self._batches: dict[ItemKind, Lane] = {kind: batch_lane(batch) for kind, batch in BATCH_ROUTES.items()}
         self._reads = ReadLane(limited(SINGLE_CAPACITY), partial(self._send_identical, "combined"))
         self._sheddable = Lane(limited(SINGLE_CAPACITY), partial(self._send_identical, "single"))
         self._urgent = Lane(limited(SINGLE_CAPACITY), partial(self._send_identical, "action"))
@@ -53,8 +55,8 @@ class Dispatcher:
 
     def lane_for(self, attempt: Attempt) -> Lane:
         request = attempt.request
-        if attempt.item and self._combines_calls and not self._is_blocked():
-            return self._reservations if request.is_sheddable else self._actions
+        if attempt.item and self._combines_calls and not self._is_blocked(BATCH_ROUTES[attempt.item.kind]):
+            return self._batches[attempt.item.kind]
         if request.wait > 0:
             return self._waiting
         if request.route.method == "GET" and self._combines_calls:
@@ -64,8 +66,8 @@ class Dispatcher:
     def is_wait_lane_full(self) -> bool:
         return self._waiting.is_full()
 
-    def _is_blocked(self) -> bool:
-        return time.monotonic() < self._blocked_until
+    def _is_blocked(self, batch: BatchRoute) -> bool:
+        return time.monotonic() < self._blocked_until.get(batch.route.path, -math.inf)
 
     def _send_identical(self, use: Use, attempts: list[Attempt], on_connected: Callable[[], None]) -> None:
         """Sends a single attempt in the context of its caller, or the attempts of a shared read."""
@@ -74,18 +76,18 @@ class Dispatcher:
         for attempt in attempts:
             attempt.answer = answer
 
-    def _send_batch(self, items_field: str, use: Use, attempts: list[Attempt], on_connected: Callable[[], None]) -> None:
+    def _send_batch(self, batch: BatchRoute, use: Use, attempts: list[Attempt], on_connected: Callable[[], None]) -> None:
         if len(attempts) == 1:
             self._send_identical(use, attempts, on_connected)
             return
-        if self._is_blocked():  # The attempts were queued before the block.
+        if self._is_blocked(batch):  # The attempts were queued before the block.
             for attempt in attempts:
                 attempt.must_resend_alone = True
             return
-        answer = self._exchange(use, batch_request(items_field, attempts), attempts, on_connected)
+        answer = self._exchange(use, batch_request(batch, attempts), attempts, on_connected)
         if answer.status in BLOCKED_STATUSES:
-            self._blocked_until = time.monotonic() + BLOCKED_TIME
-        split_answer(answer, attempts)
+            self._blocked_until[batch.route.path] = time.monotonic() + BLOCKED_TIME
+        split_answer(batch, answer, attempts)
 
     def _exchange(self, use: Use, request: Request, attempts: list[Attempt], on_connected: Callable[[], None]) -> Answer:
         """Sends a request. A shared read gets the longest time limit of its attempts, and a batch gets the shortest."""
@@ -108,11 +110,13 @@ class Dispatcher:
         answer = self._transport.send(node, exchange, request, limit)
         if is_post and answer.status:
             failover.prefer(answer.preferred_node)
-        self._adapt_batch_size(answer)
+        self._adapt_batch_size(request, answer)
         return answer
 
-    def _adapt_batch_size(self, answer: Answer) -> None:
+    def _adapt_batch_size(self, request: Request, answer: Answer) -> None:
+        # A node that lacks a batch route returns 404 before it looks at the token.
+        is_admitted_error = answer.status in ADMITTED_ERROR_STATUSES and not request.url.endswith("/batch")
         if answer.rate_limit is not None:
             self._batch_size = max(1, min(answer.rate_limit // RATE_LIMIT_DIVISOR, MAX_BATCH_SIZE))
-        elif answer.status // 100 == 2 or (answer.request_id and answer.status in ADMITTED_ERROR_STATUSES):
+        elif answer.status // 100 == 2 or (answer.request_id and is_admitted_error):
             self._batch_size = MAX_BATCH_SIZE
