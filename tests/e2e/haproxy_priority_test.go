@@ -33,7 +33,7 @@ func TestHAProxyServesConfirmationsFirst(t *testing.T) {
 	occupySlots(t, front, "occupy", &occupied)
 
 	const (
-		reads        = "/v1/availability /v1/tokens"
+		reads        = "/v1/availability /v1/tokens /v1/tokens/batch /v1/turns/batch"
 		reservations = "/v1/reservations /v1/reservations/batch /v1/waitlist"
 		actions      = "/v1/reservations/r-1/confirm /v1/actions/batch /v1/reservations/cancel"
 	)
