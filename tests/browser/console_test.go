@@ -123,6 +123,7 @@ func TestPagesDuringSale(t *testing.T) {
 	b.visit("/#/", `document.querySelectorAll('.bucket').length === 4 && document.querySelector('.transfers li')`)
 	b.checkPages(consolePages)
 	b.checkNodeFailures()
+	b.checkKillTheLeader()
 }
 
 // checkPages opens each page once, and checks it in each view mode.
@@ -452,6 +453,25 @@ func (b *browser) checkNodeFailures() {
 	b.clickButton("Start n3")
 	b.waitFor(clusterIsHealthy + ` && !document.querySelector('.nodes .bad') &&
 		document.querySelector('.how').textContent.match(/^(Sells|Sold) out/)`)
+}
+
+// checkKillTheLeader causes a failover with the button that a laptop shows without scrolling, and restarts the node.
+func (b *browser) checkKillTheLeader() {
+	b.setViewMode("light", 1440, 800)
+	b.waitFor(`[...document.querySelectorAll('.bucket-name .note')].some((e) => /^Leader: n[23]$/.test(e.textContent))`)
+	b.visit("/#/", consolePages[0].ready)
+	b.expectButtons([]string{"Kill the leader"}, nil)
+	if below := eval[float64](b, `document.querySelector('.buckets button').getBoundingClientRect().bottom + scrollY - innerHeight`); below > 0 {
+		b.t.Errorf("the button ends %v pixels below the window, want it visible without scrolling", below)
+	}
+	b.screenshotViewport("light-kill-the-leader")
+	b.clickButton("Kill the leader")
+	b.waitForText(", the leader of shard ")
+	killed := eval[string](b, `document.body.textContent.match(/Killed (n\d)/)[1]`)
+	b.waitFor(fmt.Sprintf(`[...document.querySelectorAll('.bucket-name .note')].every((e) => /^Leader: (?!%s)/.test(e.textContent))`, killed))
+	b.screenshotViewport("light-leader-killed")
+	b.clickButton("Restart " + killed)
+	b.expectButtons([]string{"Kill the leader"}, nil)
 }
 
 // checkTokenSignIn checks that the console asks for a token as soon as the cluster has one.

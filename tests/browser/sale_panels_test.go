@@ -65,5 +65,6 @@ func (b *browser) checkTransfer() {
 	b.mustReserve(`{"sku":"mug","quantity":400}`)
 	b.waitForText("600 units in total")
 	b.waitFor(`/^(100 from shard \d to (\d)) .*(100 from shard \d to \2 .*){2}/.test(document.querySelector('.transfers ol').textContent)`)
+	b.expectButtons(nil, []string{"Kill the leader"})
 	b.checkViewModes("transfer")
 }

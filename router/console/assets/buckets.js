@@ -1,4 +1,5 @@
 // The buckets of a SKU, and the transfers between them. The Sale page and the SKU page share this panel.
+import {failoverButton} from './demo-failover.js';
 import {parts} from './stock.js';
 import {clock, count, el, isTracked, keyed, text, units} from './ui.js';
 
@@ -27,9 +28,10 @@ export function bucketsPanel() {
   const list = el('ol');
   const total = el('span.note');
   const hint = el('p.note');
+  const failover = failoverButton();
   const element = el('section.buckets', {hidden: true},
     el('div', {},
-      el('div.caption', {}, el('h2', {}, 'Buckets'), el('span.note', {}, 'Each shard sells its own part of the stock.')),
+      el('div.caption', {}, el('h2', {}, 'Buckets'), el('span.note', {}, 'Each shard sells its own part of the stock.'), failover.element),
       el('div.bucket-rows', {}, rows, arrows)),
     el('div.transfers', {}, el('div.caption', {}, el('h2', {}, 'Transfers'), total), list, hint));
   const trackTransfers = transferTracker();
@@ -40,6 +42,7 @@ export function bucketsPanel() {
     element.hidden = Boolean(sku.components) || !isTracked(sku) || sku.buckets.length < 2;
     if (element.hidden) return;
 
+    failover.update(moment);
     const sizes = sku.buckets.map(sizeOf);
     const scale = Math.max(1, ...sizes, SCALE_HEADROOM * sum(sizes) / sizes.length);
     const recent = transfers.filter((transfer) => isRecent(transfer, moment));
@@ -60,11 +63,12 @@ export function bucketsPanel() {
   return {element, update};
 }
 
-// describeUnlisted returns the text below the list of transfers, while the list has room for it.
+// describeUnlisted returns the text below the list of transfers, while the list has room for it. The totals include the
+// initial distribution of the stock.
 function describeUnlisted(/** @type {Transfer[]} */ transfers, /** @type {Flow[]} */ totals) {
   if (transfers.length === 0) return 'When a bucket runs empty, it receives leftover units from another. New transfers appear here.';
   const earlier = unitsIn(totals) - unitsIn(transfers);
-  return earlier > 0 && transfers.length < LISTED_TRANSFERS ? `${count(earlier)} in earlier transfers` : '';
+  return earlier > 0 && transfers.length < LISTED_TRANSFERS ? `${count(earlier)} distributed earlier` : '';
 }
 
 function isRecent(/** @type {Transfer} */ transfer, /** @type {Moment} */ moment) {
