@@ -231,14 +231,7 @@ func TestDescribeSaleState(t *testing.T) {
 		"On sale":                               {api.SKU{Sums: api.Sums{OnHand: 100, Available: 75}}, idle},
 		"Sold out: a component is out of stock": {api.SKU{Components: []api.Component{{}}}, nil},
 		"Sells out in about 15 s":               {api.SKU{Sums: api.Sums{OnHand: 100, Available: 75}}, sale(100, 95, 90, 85, 80, 75)},
-		"Sold out after 3 s. 7 reserved units may be released": {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 7}}, sale(100, 60, 20, 0, 1, 0)},
-		// Staff removed the unsold units.
-		"Sold out. 20 reserved units may be released": {
-			api.SKU{Sums: api.Sums{OnHand: 20, Reserved: 20}},
-			append(sale(100, 80), api.Second{At: 3, Stock: &api.Sums{OnHand: 20, Reserved: 20}}),
-		},
-		// The sale began before the first sample.
-		"Sold out. 3 reserved units may be released": {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 3}}, sale(98, 60, 0)},
+		"Sold out. 7 reserved units may be released": {api.SKU{Sums: api.Sums{OnHand: 100, Reserved: 7}}, sale(100, 60, 20, 0, 1, 0)},
 		"Sold out": {api.SKU{Sums: api.Sums{OnHand: 100, Committed: 100}}, sale(50, 0)},
 	} {
 		c.sku.AsOf = api.TimeOf(now)

@@ -55,9 +55,9 @@ func describeSaleState(m *api.Moment) string {
 	case v.OnHand == 0:
 		return "Out of stock"
 	case v.Reserved > 0:
-		return fmt.Sprintf("Sold out%s. %s may be released", describeSellOutDuration(m.Seconds), wording.Count(v.Reserved, "reserved unit"))
+		return fmt.Sprintf("Sold out. %s may be released", wording.Count(v.Reserved, "reserved unit"))
 	}
-	return "Sold out" + describeSellOutDuration(m.Seconds)
+	return "Sold out"
 }
 
 // explainUncountedSales returns the reason why sales cannot be counted at the moment, or an empty string if they can.
@@ -84,34 +84,6 @@ func explainUncountedSales(m *api.Moment, err error) string {
 		return "the shards did not respond in time"
 	case len(failedRequestProblems(m.Seconds)) > 0:
 		return "reservation requests are failing"
-	}
-	return ""
-}
-
-// describeSellOutDuration returns how long the SKU took to sell out, such as " after 3 s". It returns an empty string
-// unless the seconds cover the whole sale, and reservations took the last units.
-func describeSellOutDuration(seconds []api.Second) string {
-	var began int64
-	var previous *api.Sums
-	for i := range seconds {
-		s := seconds[i].Stock
-		if s == nil {
-			continue
-		}
-		if began == 0 {
-			untouched := s.Available + s.InTransit + s.SafetyStock
-			if untouched < s.OnHand*9/10 || (i == 0 && untouched < s.OnHand) {
-				return "" // The sale began before the first sample.
-			}
-			began = seconds[i].At
-		} else if s.Available+s.InTransit == 0 {
-			taken := s.Reserved + s.Committed - previous.Reserved - previous.Committed
-			if taken <= 0 || taken < previous.Available+previous.InTransit {
-				return "" // The remaining units were taken off sale.
-			}
-			return fmt.Sprintf(" after %d s", seconds[i].At-began)
-		}
-		previous = s
 	}
 	return ""
 }
