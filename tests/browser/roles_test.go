@@ -58,6 +58,7 @@ func (b *browser) checkRoles(adminSecret string) {
 	b.visit("/#/sku/scarf", `document.querySelector('.hero .number')?.textContent`)
 	b.clickButton("Pause scarf")
 	b.waitFor(`/Paused.*token a-staff/.test(document.querySelector('.sku-changes tbody tr')?.textContent)`)
+	b.visit("/#/diary", `document.querySelector('.diary')?.textContent.includes('Created token a-staffRole: staff')`)
 }
 
 // checkRestrictedToken checks that a token with a SKU prefix gets an explanation, and no button except Sign out. The

@@ -1,5 +1,5 @@
 // Who has changed what: as sentences, as a list, and as marks in charts.
-import {count, duration, el, keyed, skuLink, stamp, text, units} from './ui.js';
+import {count, duration, el, keyed, skuLink, stamp, text, units, when} from './ui.js';
 import {undo, undoImport} from './actions.js';
 import {addressParameters, saveInAddress} from './address.js';
 import {exportButton} from './export.js';
@@ -23,7 +23,7 @@ const done = {
   change_skus: (n) => [many(n) + rejectedNote(n.detail)], undo_change: (n) => [`Undo: ${many(n)}${rejectedNote(n.detail)}`],
   stop_sales: (n) => [n.detail ? many(n) : 'Stopped all sales', true], resume_sales: () => ['Resumed all sales'],
   drain_node: (n) => [`Drained node ${n.target.node}`], undrain_node: (n) => [`Undrained node ${n.target.node}`], replace_node: (n) => [`Started replacing node ${n.target.node}`], remove_node: (n) => [`Removed node ${n.target.node}`],
-  handoff_shard: (n) => [`Transferred leadership of shard ${n.target.shard}`], put_token: (n) => [`Created or updated token ${n.target.token}`], revoke_token: (n) => [`Revoked token ${n.target.token}`],
+  handoff_shard: (n) => [`Transferred leadership of shard ${n.target.shard}`], put_token: (n) => [`${n.after?.name ? 'Created' : n.unknown ? 'Created or updated' : 'Updated'} token ${n.target.token}`], revoke_token: (n) => [`Revoked token ${n.target.token}`],
   delete_sku: () => ['Deleted'], erase_buyer: () => ['Erased a buyer’s personal data'], set_returns_for: (n) => [`Set the return window to ${duration(1000 * n.detail.seconds)}`], split_cluster: () => ['Split the cluster'], upgrade_cluster: () => ['Finalized the upgrade'],
   advance_time: (n) => [n.detail?.seconds ? `Moved shard time forward by ${duration(1000 * n.detail.seconds)}` : 'Checked shard time, which did not lag'],
   postpone_upgrade: (n) => [`Postponed the finalizing of the upgrade${n.detail?.way_back_until ? ` until ${stamp(n.detail.way_back_until)}` : ''}`],
@@ -53,10 +53,20 @@ function many({detail: d}) {
   return `${d.paused ? 'Paused' : 'Resumed'}${skus}`;
 }
 
-// ownEffect says what an entry for many SKUs did to the one SKU for which it was read.
+const TOKEN_SETTINGS = {role: ['Role', String], sku_prefix: ['SKU prefix', String], requests_per_second: ['Requests per second', count], expires_at: ['Expires', when]};
+
+// tokenSettings lists the settings that an entry gave a token, or removed from it.
+function tokenSettings({before, after, detail}) {
+  const settings = Object.entries(TOKEN_SETTINGS).filter(([key]) => before?.[key] || after?.[key])
+    .map(([key, [label, format]]) => `${label}: ${after?.[key] ? format(after[key]) : 'none'}`);
+  return [...settings, detail?.new_secret && !after?.name && 'New secret'].filter(Boolean).join(' · ');
+}
+
+// ownEffect says what an entry for many SKUs did to the one SKU for which it was read, or what an entry did to a token.
 function ownEffect(n) {
+  if (n.operation === 'put_token') return n.unknown ? '' : tokenSettings(n);
   if (n.sku_uncertain) return 'May not have included this SKU';
-  if (n.target.sku || !n.after || ['change_skus', 'stop_sales', 'resume_sales'].includes(n.operation)) return ''; // the event says it all
+  if (!n.after || !['import_skus', 'counts_batch', 'undo_change'].includes(n.operation)) return ''; // the event says it all
   const {on_hand: onHand, ...rules} = n.after;
   const was = n.before?.on_hand === undefined || n.before.on_hand === onHand ? '' : `${count(n.before.on_hand)} → `;
   const stock = onHand !== undefined && (n.operation === 'import_skus' && !n.before ? `Created with ${units(onHand)}` : `On hand: ${was}${count(onHand)}`);
