@@ -180,7 +180,7 @@ func (r *PatchSKURequest) Validate() (errs []FieldError) {
 	}
 	if r.SaleEndsAt != 0 && r.SaleStartsAt >= r.SaleEndsAt {
 		errs = append(errs, FieldAt("/sale_ends_at", "must be later than the start of the sale: "+
-			"move or remove the end, or pause the SKU to call off a scheduled sale"))
+			"move or remove the end, or also remove the start and the draw to call off a scheduled sale"))
 	}
 	for _, f := range r.restrictedFields() {
 		switch {

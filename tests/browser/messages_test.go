@@ -26,7 +26,7 @@ func (b *browser) checkMessageWording() {
 	b.fill("dialog [name=at]", "2032-01-01T00:00")
 	b.clickButton("Save")
 	expectIn(".selected-sku", "“Sale ends at” must be later than the start of the sale")
-	expectIn(".selected-sku", "pause the SKU to call off a scheduled sale.")
+	expectIn(".selected-sku", "remove the start and the draw to call off a scheduled sale.")
 
 	b.clickButton("Create SKU")
 	b.fill("dialog [name=sku]", "bowl")

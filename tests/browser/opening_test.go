@@ -19,8 +19,9 @@ func (b *browser) checkWaitingBuyers() {
 	b.checkResumeWithNewDraw()
 	b.checkResumeAllWithNewDraw()
 	b.checkImportShortensDraw()
-	b.checkEndNow()
+	b.checkEndNowOf("racer")
 	b.checkStartAfterEnd()
+	b.checkCallOff()
 }
 
 func (b *browser) expectRacerStatus(want string) {
@@ -116,12 +117,12 @@ func (b *browser) checkImportShortensDraw() {
 	b.waitForMessage("1 SKU updated")
 }
 
-func (b *browser) checkEndNow() {
+func (b *browser) checkEndNowOf(selection string) {
 	b.selectShownSKUs()
 	b.chooseFromMenu(".chosen", "Set end")
 	b.click("dialog [name=now]")
 	b.clickButton("Save")
-	b.waitForMessage("racer updated: the sale has ended")
+	b.waitForMessage(selection + " updated: the sale has ended")
 	b.expectRacerStatus("ended")
 }
 
@@ -135,4 +136,21 @@ func (b *browser) checkStartAfterEnd() {
 	b.clickButton("Save")
 	b.waitForText("The end time was removed.")
 	b.expectRacerStatus("not_open")
+}
+
+// checkCallOff ends a scheduled sale and a running one together. Only the scheduled one may lose its draw.
+func (b *browser) checkCallOff() {
+	const runningPath = racerPath + "-2"
+	b.createDayLongDraw("racer-2", b.shardTime("racer").Add(-time.Minute))
+	b.visit("/#/skus?search=racer", `document.querySelectorAll('.names tbody tr').length === 2`)
+	b.checkEndNowOf("2 SKUs")
+	for path, want := range map[string]int{racerPath: 0, runningPath: 86400} {
+		var sku struct {
+			DrawSeconds int `json:"draw_seconds"`
+		}
+		b.callAPI("GET", b.adminURL+path, "", &sku)
+		if sku.DrawSeconds != want {
+			b.t.Errorf("%s has a draw of %d seconds, want %d", path, sku.DrawSeconds, want)
+		}
+	}
 }

@@ -99,7 +99,8 @@ async function change(/** @type {{select: object}} */ target, /** @type {object}
   return sendChange(target, act, suffix ? done + suffix : done, key);
 }
 
-const sendChange = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, key, {
+// reportChange returns the functions that tell the user how a change has ended.
+const reportChange = (target, act, done) => ({
   onDone(result) {
     target.onDone?.();
     tell(result, done, {wereSelected: Boolean(target.onDone), isPause: act.paused});
@@ -107,7 +108,10 @@ const sendChange = (target, act, done, key) => begin('v1/bulk', {...target.selec
   onInterrupted(progress) {
     say(act.paused ? withSalesWarning(LOST) : lostMessage(act), true, progress?.id ? () => undo(progress.id, 'The change was interrupted and may be partly applied.') : null);
   },
-}).catch((error) => (act.paused ? throwFailedStop(error) : Promise.reject(error)));
+});
+
+const sendChange = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, key, reportChange(target, act, done))
+  .catch((error) => (act.paused ? throwFailedStop(error) : Promise.reject(error)));
 
 // restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several
 // SKUs, the user must allow that explicitly.
@@ -172,11 +176,36 @@ const inputTime = (/** @type {string | undefined} */ at) => (at ? local(at).slic
 
 const endNowOption = () => el('label', {}, el('input', {name: 'now', type: 'checkbox'}), ' End now');
 
-// endNow ends a sale at the server's time. That admits nobody, so it does not wait for a check.
+// A sale that is called off ends this long ago. Without its start, it would otherwise open on a shard whose time lags.
+const CALL_OFF_MARGIN_MS = 60_000;
+
+// endNow ends a sale at the server's time. That admits nobody, so it does not wait for a check. The server rejects the end
+// for the SKUs that start later, and a second request then removes their start and their draw too.
 async function endNow(/** @type {{select: object}} */ target) {
-  const now = new Date(await readServerTime());
-  return sendChange(target, {rules: {sale_ends_at: now.toISOString()}}, 'updated: the sale has ended');
+  const now = await readServerTime();
+  const end = {rules: {sale_ends_at: new Date(now).toISOString()}};
+  const report = reportChange(target, end, 'updated: the sale has ended');
+
+  function callOffScheduled(ended) {
+    const skus = (ended.rejected ?? []).filter(({code}) => code === 'invalid-request').map(({sku}) => sku);
+    if (skus.length === 0 || skus.length < ended.refused) return report.onDone(ended);
+    const rules = {sale_ends_at: new Date(now - CALL_OFF_MARGIN_MS).toISOString(), sale_starts_at: null, draw_seconds: null};
+    const onDone = (calledOff) => report.onDone(addResults(ended, calledOff));
+    return begin('v1/bulk', {skus, rules}, null, {...report, onDone}).catch((error) => say(error.message, true));
+  }
+  return begin('v1/bulk', {...target.select, ...end}, null, {...report, onDone: callOffScheduled});
 }
+
+// addResults returns the result of a change whose rejected SKUs were sent in a second request. If both requests changed
+// SKUs, only the audit log offers their undos.
+const addResults = (first, second) => ({
+  ...second,
+  id: first.changed ? undefined : second.id,
+  total: first.total,
+  changed: first.changed + second.changed,
+  same: first.same + second.same,
+  pending_shards: second.pending_shards ?? first.pending_shards,
+});
 
 // timed sets when a sale opens or ends. To take that away is a choice of its own: half a time must not open a sale.
 // A start can have a draw, and can remove the end.
