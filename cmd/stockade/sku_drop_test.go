@@ -49,6 +49,14 @@ func TestPrepareNextDrop(t *testing.T) {
 	expect("buyer shoe-41 ann", "has 0 units counted")
 	expect("reset-buyers demo --json", `"sku":"demo"`)
 
+	expect("put shoe-42 --on-hand 1 --max-per-buyer 1 --limit-group shoe", "")
+	const divergence = `Warning: This change leaves the SKUs of the limit group "shoe" with different per-buyer limits.`
+	expect("bulk shoe-42 --max-per-buyer 2 --dry-run", divergence)
+	got := runCLI(t, "sku", "set", "shoe-42", "--max-per-buyer", "2", "--ops-url", "http://"+dev.Ops)
+	if got.ExitCode != exitOK || !strings.HasPrefix(got.Stderr, divergence) {
+		t.Errorf("sku set exited with %d and warned %q, want success and %q", got.ExitCode, got.Stderr, divergence)
+	}
+
 	for _, command := range []string{"reset-buyers", "clear-waitlist"} {
 		runCLI(t, "sku", command, "boot", "--ops-url", "http://"+dev.Ops).ExpectCodeAndStderr(t, exitError, "sku-not-found")
 	}

@@ -131,6 +131,8 @@ type BulkResult struct {
 	// Warning says that the change or the undo admits waiting buyers, as in [OpeningCheck], or that an effect could not
 	// be checked. It is set only in a dry run.
 	Warning string `json:"warning,omitempty"`
+	// Divergence is [OpeningCheck.Divergence] for the change or the undo. It is set only in a dry run.
+	Divergence string `json:"divergence,omitempty"`
 	// PendingShards lists the shards that did not acknowledge a policy change, pause or resume in time. The
 	// change is durable and reaches them when they are reachable again. It is set only in the response to such a
 	// change.
@@ -189,4 +191,7 @@ type OpeningCheck struct {
 	// InterruptedDraws lists the SKUs that go back on sale after their draw has started. For a new draw, give them a
 	// start in the future first.
 	InterruptedDraws []string `json:"interrupted_draws,omitempty"`
+	// Divergence warns that the change leaves the SKUs of a limit group with different limits, starts or draw lengths, or
+	// that this could not be checked. It is independent of the other fields.
+	Divergence string `json:"divergence,omitempty"`
 }

@@ -68,6 +68,8 @@ type ImportResult struct {
 	Shortfall int64 `json:"shortfall,omitzero"`
 	// Shipment is set if the parameter shipped applies to the row, because the row is the first count of a SKU with sales.
 	Shipment *StockAfterShipment `json:"shipment,omitempty"`
+	// Divergence is [OpeningCheck.Divergence] for the row's limit group. Only the first changed row of a group has it.
+	Divergence string `json:"divergence,omitempty"`
 }
 
 // ImportWarning describes something in a stock file that you should check. It does not cause a row to be rejected.
@@ -115,6 +117,8 @@ const (
 	ImportWarningAdmitsWaitingBuyers = "admits-waiting-buyers"
 	// ImportWarningShortfall means that SKUs have a shortfall after the import.
 	ImportWarningShortfall = "shortfall"
+	// ImportWarningLimitGroupDiverges means that the SKUs of a limit group get different limits, starts or draw lengths.
+	ImportWarningLimitGroupDiverges = "limit-group-diverges"
 )
 
 // ImportSummary summarizes the result of an import, or the expected result of a dry run.

@@ -15,28 +15,34 @@ import (
 
 // This file passes the forecasts of changes to package opening.
 
-// CheckOpening reports whether an action would admit waiting buyers of the given SKUs. It changes nothing, and ignores
-// the SKUs that the action would reject.
+// CheckOpening reports whether an action would admit waiting buyers of the given SKUs, or make their limit groups
+// diverge. It changes nothing, and ignores the SKUs that the action would reject.
 func CheckOpening(ctx context.Context, r *router.Router, action Action, skus []string) (api.OpeningCheck, error) {
+	applyRules := func(f *forecast) {
+		if policy, err := patchedPolicy(f.stock.Anchor, action.Rules); err == nil {
+			_ = f.setPolicy(policy) // A rejection leaves the forecast unchanged.
+		}
+	}
 	switch {
 	case action.Paused != nil && !*action.Paused:
 		return checkForecasts(ctx, r, skus, func(f *forecast) { f.setPaused(false) })
-	case changesAdmission(action.Rules):
-		return checkForecasts(ctx, r, skus, func(f *forecast) {
-			if policy, err := patchedPolicy(f.stock.Anchor, action.Rules); err == nil {
-				_ = f.setPolicy(policy) // A rejection leaves the forecast unchanged.
-			}
-		})
+	case setsAny(action.Rules, "sale_starts_at", "draw_seconds", "sale_ends_at", "require_token"):
+		return checkForecasts(ctx, r, skus, applyRules)
+	case setsAny(action.Rules, "max_per_buyer", "limit_group"):
+		if check, err := checkForecasts(ctx, r, skus, applyRules); err == nil {
+			return check, nil
+		}
+		return api.OpeningCheck{Divergence: opening.GroupsNotCompared}, nil // These rules admit nobody.
 	}
 	return api.OpeningCheck{}, nil
 }
 
-// changesAdmission reports whether rules contain a field that opening.Check reads. Other rules need no read of the SKUs.
-func changesAdmission(rules api.MergePatch) bool {
+// setsAny reports whether rules contain one of the named fields.
+func setsAny(rules api.MergePatch, names ...string) bool {
 	var fields map[string]json.RawMessage
 	_ = json.Unmarshal([]byte(rules), &fields) // The rules are valid or empty.
 	isChanged := func(name string) bool { return fields[name] != nil }
-	return slices.ContainsFunc([]string{"sale_starts_at", "draw_seconds", "sale_ends_at", "require_token"}, isChanged)
+	return slices.ContainsFunc(names, isChanged)
 }
 
 // CheckResumingAllSales reports whether ending the stop of all sales would admit waiting buyers. It changes nothing.
@@ -77,17 +83,21 @@ func checkForecasts(ctx context.Context, r *router.Router, skus []string, change
 			return api.OpeningCheck{}, err
 		}
 	}
-	return all.report.Document(), nil
+	check := all.report.Document()
+	check.Divergence = all.describeDivergences(ctx, r)
+	return check, nil
 }
 
 // openings adds up the checks of the SKUs of one change.
 type openings struct {
 	report         opening.Report
+	groups         opening.GroupCheck
 	resumedBundles []*forecast // The current state of the bundles whose components are not checked yet.
 }
 
 // add checks the change of one SKU. The report is complete only after finishRound.
 func (o *openings) add(before, after *forecast) {
+	o.groups.Add(after.sku(), before.terms(), after.terms())
 	if after.deleted {
 		return
 	}

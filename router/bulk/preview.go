@@ -110,16 +110,17 @@ func (f *forecast) reservableUnits() int64 {
 
 // undoPreview adds up the forecasts for the SKUs of an undo.
 type undoPreview struct {
-	router   *router.Router
-	progress *Progress
-	openings openings
-	bundles  bundleIndex // The bundles after the rounds so far. It is nil if the undo deletes no SKU.
+	router    *router.Router
+	progress  *Progress
+	openings  openings
+	remaining int         // The number of SKUs in the later rounds.
+	bundles   bundleIndex // The bundles after the rounds so far. It is nil if the undo deletes no SKU.
 }
 
 func newUndoPreview(r *router.Router, skus []string, progress *Progress) *undoPreview {
 	progress.Begin(skus)
 	progress.Result.GoesOnSale = &api.GoesOnSale{Examples: []api.UnitsOnSale{}}
-	return &undoPreview{router: r, progress: progress}
+	return &undoPreview{router: r, progress: progress, remaining: len(skus)}
 }
 
 // addRound reads some SKUs and adds their forecasts to the result. revert changes the forecast for skus[i], which is
@@ -155,6 +156,10 @@ func (p *undoPreview) addRound(ctx context.Context, skus []string, revert func(i
 	short.report(ctx, p.router, p.progress)
 	err = router.Retry(ctx, func() error { return p.openings.finishRound(ctx, p.router) })
 	p.progress.Result.Warning = p.openings.report.Document().Warning
+	p.remaining -= len(skus)
+	if p.remaining == 0 { // A limit group can span several rounds.
+		p.progress.Result.Divergence = p.openings.describeDivergences(ctx, p.router)
+	}
 	return err
 }
 

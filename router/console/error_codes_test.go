@@ -25,6 +25,7 @@ var otherCodes = []string{
 	api.ImportWarningPossibleDeduction, api.ImportWarningPossiblyNotForSale, api.ImportWarningPossiblyNotStock,
 	api.ImportWarningPossiblyUntracked, api.ImportWarningStillTracked, api.ImportWarningAdmitsWaitingBuyers,
 	api.ImportWarningShortfall,
+	api.ImportWarningLimitGroupDiverges,
 }
 
 func TestScriptsUseOnlyExistingCodes(t *testing.T) {

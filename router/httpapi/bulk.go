@@ -105,7 +105,7 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	progress := c.newBulkProgress(detail)
 	if c.boolParam("dry_run") {
 		progress.Begin(skus)
-		progress.Result.Warning = c.openingWarning(detail.Action, skus)
+		c.addOpeningWarnings(&progress.Result, detail.Action, skus)
 		bulk.PreviewStock(c.ctx, c.Router, detail.Action, skus, progress)
 		return progress.Finish(), nil
 	}

@@ -28,13 +28,14 @@ func checkResumeSales(c *call) error {
 	return c.writeJSONOrFail(bulk.CheckResumingAllSales(c.ctx, c.Router, c.newBulkMemory()))
 }
 
-// openingWarning returns the warning for the dry run of a bulk change. The dry run must succeed even if a shard is
+// addOpeningWarnings adds the warnings to the dry run of a bulk change. The dry run must succeed even if a shard is
 // unreachable, because the change itself works for the SKUs of the other shards.
-func (c *call) openingWarning(action bulk.Action, skus []string) string {
+func (c *call) addOpeningWarnings(result *api.BulkResult, action bulk.Action, skus []string) {
 	check, err := bulk.CheckOpening(c.ctx, c.Router, action, skus)
 	if err != nil {
-		return "Stockade could not check whether this change admits waiting buyers, because it could not read all SKUs. " +
+		check.Warning = "Stockade could not check whether this change admits waiting buyers, because it could not read all SKUs. " +
 			"Repeat the dry run."
 	}
-	return check.Warning
+	result.Warning = check.Warning
+	result.Divergence = check.Divergence
 }

@@ -41,6 +41,7 @@ func (im *Import) addWarnings(ctx context.Context) {
 		s.Warning = im.firstWarning(row, &s.ImportResult)
 		s.Opening = im.checkOpening(s)
 	}
+	im.checkLimitGroups(ctx)
 }
 
 // warningsOfRow returns the warning of a result, followed by those of the file's warnings that apply to its outcome.

@@ -1,6 +1,8 @@
 // Package opening decides whether a change admits buyers who are waiting for a sale or for their turn in a draw. The
 // fastest of those buyers would get the units. Every preview of a policy change, a resume, an import or an undo uses this
 // check. The check only warns, because such a change can be intended.
+//
+// The same previews use GroupCheck, which warns if the SKUs of a limit group would differ in their limit, start or draw.
 package opening
 
 import "stockade/router/api"

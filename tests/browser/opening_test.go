@@ -22,6 +22,7 @@ func (b *browser) checkWaitingBuyers() {
 	b.checkEndNowOf("racer")
 	b.checkStartAfterEnd()
 	b.checkCallOff()
+	b.checkDivergingSizes()
 }
 
 func (b *browser) expectRacerStatus(want string) {
@@ -153,4 +154,27 @@ func (b *browser) checkCallOff() {
 			b.t.Errorf("%s has a draw of %d seconds, want %d", path, sku.DrawSeconds, want)
 		}
 	}
+}
+
+// checkDivergingSizes changes the limit of one of two sizes, and then resumes only that size during its draw.
+func (b *browser) checkDivergingSizes() {
+	start := b.shardTime("racer").Add(-time.Minute).Format(time.RFC3339)
+	policy := `{"on_hand":5,"limit_group":"clog","max_per_buyer":2,"sale_starts_at":"` + start + `","draw_seconds":3600}`
+	for _, sku := range []string{"clog-41", "clog-42"} {
+		b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, policy, nil)
+	}
+	b.visit("/#/sku/clog-41", `document.querySelector('.policy dd')`)
+	b.clickButton("Edit policy")
+	b.fill("dialog [name=max_per_buyer]", "1")
+	b.clickButton("Save")
+	b.waitForText(`"clog" with different per-buyer limits`)
+	b.screenshotViewport("light-diverging-limit")
+	b.clickButton("Change anyway")
+	b.waitForMessage("Policy saved.")
+
+	b.clickButton("Pause clog-41")
+	b.clickButton("Resume clog-41")
+	b.waitForText(`"clog" with different start times`)
+	b.screenshotViewport("light-diverging-draw")
+	b.clickButton("Cancel")
 }

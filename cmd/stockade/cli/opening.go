@@ -5,23 +5,31 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"stockade/cmd/stockade/admin"
 )
 
-// OpeningWarning says that a change admits waiting buyers. It is empty if the change does not.
+// OpeningWarning says that a change admits waiting buyers, or makes a limit group diverge. It is empty if the change does
+// neither.
 type OpeningWarning string
+
+// NewOpeningWarning joins the two warnings of a check or a dry run, each of which may be empty.
+func NewOpeningWarning(admission, divergence string) OpeningWarning {
+	return OpeningWarning(strings.TrimSpace(admission + " " + divergence))
+}
 
 // CheckOpening sends a check or a dry run, and returns its warning. Call it before the change. A failed check never
 // prevents the change, so that scripts keep working.
 func CheckOpening(cmd *cobra.Command, request admin.Request) OpeningWarning {
 	check, err := FetchJSON[struct {
-		Warning OpeningWarning `json:"warning"`
+		Warning    string `json:"warning"`
+		Divergence string `json:"divergence"`
 	}](cmd, request)
 	if err == nil {
-		return check.Warning
+		return NewOpeningWarning(check.Warning, check.Divergence)
 	}
 	problem, responded := errors.AsType[*admin.Problem](err)
 	if responded && problem.Status/100 == 4 && problem.Status != http.StatusTooManyRequests {

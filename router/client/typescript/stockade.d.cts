@@ -303,6 +303,11 @@ export interface BulkResult {
    */
   warning?: string
   /**
+   * Says that the change or the undo makes the SKUs of a limit group differ, as `POST /v1/bulk/check` does. Present
+   * only in a dry run.
+   */
+  divergence?: string
+  /**
    * The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
    * them when they are reachable again. Present only in the response to such a change.
    */

@@ -1,9 +1,10 @@
-// The question before a change that admits buyers who are waiting for a sale or for their turn. The server decides
-// which changes do. If the user cancels, the functions here throw an AbortError, which leaves an underlying form open.
-import {readServerTime} from './server-clock.js';
+// The question before a change that admits buyers who are waiting for a sale or for their turn, or that makes the SKUs
+// of a limit group differ. The server decides which changes do. If the user cancels, the functions here throw an
+// AbortError, which leaves an underlying form open.
+import {readServerTime, serverNow} from './server-clock.js';
 import {ask, el, field, json, newKey, units, when} from './ui.js';
 
-/** @typedef {{warning?: string, interrupted_draws?: string[]}} OpeningCheck */
+/** @typedef {{warning?: string, interrupted_draws?: string[], divergence?: string}} OpeningCheck */
 
 // Waiting pages need some time to ask for their new turns.
 const DEFAULT_MINUTES_UNTIL_NEW_DRAW = 2;
@@ -40,15 +41,22 @@ export function awaitChoice(open) {
 export const openingNotice = (/** @type {string} */ warning) => el('p.notice.warning', {}, warning);
 
 // confirmWarnings asks whether to continue, if there are any warnings.
-async function confirmWarnings(/** @type {string[]} */ warnings) {
-  if (warnings.length === 0) return;
+async function confirmWarnings(/** @type {OpeningCheck} */ {warning, divergence}) {
+  if (!warning && !divergence) return;
   await awaitChoice((resolve) => ask({
-    title: 'Admit waiting buyers?',
-    fields: warnings.map(openingNotice),
-    send: 'Admit buyers',
-    danger: true,
+    title: warning ? 'Admit waiting buyers?' : 'Let the SKUs of a limit group differ?',
+    fields: [warning, divergence].filter(Boolean).map(openingNotice),
+    send: warning ? 'Admit buyers' : 'Change anyway',
+    danger: Boolean(warning),
     done: () => resolve(''),
   }));
+}
+
+// checkNewDraw returns the warning for a new draw of only some SKUs of a limit group, if there is one.
+async function checkNewDraw(/** @type {string[]} */ skus) {
+  const start = new Date(serverNow() + 60_000 * DEFAULT_MINUTES_UNTIL_NEW_DRAW).toISOString();
+  const check = await readCheck(json('POST', 'v1/bulk/check', {body: {skus, rules: {sale_starts_at: start}}}));
+  return check.divergence;
 }
 
 // scheduleNewDraw gives SKUs one new start, and returns it. It throws unless the start is in effect for all of them.
@@ -65,12 +73,14 @@ async function scheduleNewDraw(/** @type {string[]} */ skus, /** @type {number} 
 }
 
 // offerNewDraw asks how to resume, and schedules a new draw if the user wants one.
-function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_draws: skus}) {
+async function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_draws: skus}) {
+  const divergence = await checkNewDraw(skus);
   const delay = {name: 'minutes', type: 'number', required: true, min: 1, max: MAX_MINUTES_UNTIL_NEW_DRAW, value: DEFAULT_MINUTES_UNTIL_NEW_DRAW};
   return awaitChoice((resolve) => ask({
     title: 'Resume with a new draw?',
     fields: [
       openingNotice(warning),
+      divergence ? openingNotice(divergence.replace('This change', 'A new draw')) : null,
       field('Minutes until the new draw starts', delay, 'Every buyer gets a new turn. Existing reservations are kept.'),
     ],
     send: 'Resume with a new draw',
@@ -86,7 +96,7 @@ function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_draws: s
 async function confirmCheck(/** @type {Promise<OpeningCheck>} */ response, /** @type {boolean} */ resumes) {
   const check = await readCheck(response);
   if (resumes && check.interrupted_draws) return offerNewDraw(check);
-  await confirmWarnings(check.warning ? [check.warning] : []);
+  await confirmWarnings(check);
   return '';
 }
 
@@ -102,5 +112,6 @@ export const confirmResumingAllSales = () => confirmCheck(json('GET', 'v1/cluste
 
 // confirmImport must precede an import. It gets the summary of the dry run.
 export function confirmImport(/** @type {{warnings?: {code: string, detail: string}[]}} */ {warnings = []}) {
-  return confirmWarnings(warnings.filter(({code}) => code === 'admits-waiting-buyers').map(({detail}) => detail));
+  const detailOf = (/** @type {string} */ wanted) => warnings.find(({code}) => code === wanted)?.detail;
+  return confirmWarnings({warning: detailOf('admits-waiting-buyers'), divergence: detailOf('limit-group-diverges')});
 }

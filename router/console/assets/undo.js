@@ -18,6 +18,7 @@ export async function confirmUndo(id, description, apply) {
     fields: [
       el('p', {}, describeEffect(preview)),
       ...saleNotices(preview),
+      preview.divergence ? openingNotice(preview.divergence) : null,
       shortfallNotice(preview),
       preorderNotice(preview),
       rejectionNotice(preview),

@@ -185,7 +185,7 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 		cli.ShowBuyerLimitWarning(w, body)
 		cli.ShowShortfall(w, r, "This change would leave")
 		showShipments(w, r.Shipments)
-		cli.OpeningWarning(r.Warning).Show(w)
+		cli.NewOpeningWarning(r.Warning, r.Divergence).Show(w)
 	}
 	if dryRun {
 		return cli.PrintDocument(cmd, &selected, show)

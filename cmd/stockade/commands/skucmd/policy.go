@@ -121,7 +121,8 @@ With --draw-seconds, the sale opens for each buyer at a random turn. A new
 start of a SKU that has a draw, also pass --draw-seconds 0.
 
 If the change admits buyers who are waiting for the sale or for their turn, the
-command applies it and prints a warning.
+command applies it and prints a warning. It also warns if the change leaves the
+SKUs of a limit group with different limits, start times or draw lengths.
 
 The object in --metadata is merged into the existing metadata. A null value
 removes that key.`,

@@ -349,6 +349,10 @@ class BulkResult(TypedDict):
     """Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could
     not be checked. Present only in a dry run.
     """
+    divergence: NotRequired[str]
+    """Says that the change or the undo makes the SKUs of a limit group differ, as `POST /v1/bulk/check` does. Present
+    only in a dry run.
+    """
     pending_shards: NotRequired[list[int]]
     """The shards that did not acknowledge a policy change, pause or resume in time. The change is durable and reaches
     them when they are reachable again. Present only in the response to such a change.

@@ -1,0 +1,74 @@
+package httpapi
+
+import (
+	"net/http"
+	"testing"
+
+	"stockade/internal/testutil/simtime"
+	"stockade/router/api"
+	"stockade/router/opening"
+)
+
+// newSizesHarness creates two sizes in the limit group "shoe", with a limit of 2 and a scheduled draw.
+func newSizesHarness(t *testing.T) *harness {
+	h := newHarness(t)
+	for _, sku := range []string{"shoe-41", "shoe-42"} {
+		h.do("PUT", "/v1/skus/"+sku, `{"on_hand":5,"limit_group":"shoe","max_per_buyer":2,"buyer_required":true,
+			"sale_starts_at":"2998-01-01T00:00:00Z","draw_seconds":60}`).wantStatus(http.StatusCreated)
+	}
+	return h
+}
+
+func TestCheckAndDryRunWarnAboutDivergingSizes(t *testing.T) {
+	h := newSizesHarness(t)
+	for rules, want := range map[string]string{
+		`{"max_per_buyer":1}`:                       `"shoe" with different per-buyer limits.`,
+		`{"sale_starts_at":"2999-01-01T00:00:00Z"}`: "different start times.",
+		`{"draw_seconds":90}`:                       "different draw lengths.",
+		`{"max_per_buyer":1,"limit_group":null}`:    "",
+		`{"max_per_reservation":1}`:                 "",
+	} {
+		oneSize := `{"skus":["shoe-41"],"rules":` + rules + `}`
+		check := h.checkChange(oneSize)
+		h.wantWarning("the check of "+rules, check.Divergence, want)
+		h.wantWarning("the field for waiting buyers", check.Warning, "")
+		h.wantWarning("the dry run of "+rules, h.postBulk("?dry_run=1", oneSize).Divergence, want)
+		h.wantWarning("the check of all sizes", h.checkChange(`{"prefix":"shoe-","rules":`+rules+`}`).Divergence, "")
+	}
+}
+
+func TestUndoWarnsAboutDivergingSizes(t *testing.T) {
+	h := newSizesHarness(t)
+	first := h.postBulk("", `{"skus":["shoe-41"],"rules":{"max_per_buyer":1}}`)
+	h.postBulk("", `{"skus":["shoe-42"],"rules":{"max_per_buyer":1}}`)
+	h.wantWarning("the undo", h.previewAndUndo(first, 1, 0, 0).Divergence, "different per-buyer limits.")
+}
+
+func TestImportWarnsAboutDivergingSizes(t *testing.T) {
+	h := newSizesHarness(t)
+	for file, want := range map[string]string{
+		"sku,max_per_buyer\nshoe-41,1\n":                                                "different per-buyer limits.",
+		"sku,max_per_buyer\nshoe-41,1\nshoe-42,1\n":                                     "",
+		"sku,on_hand,max_per_buyer,limit_group,buyer_required\nshoe-43,5,2,shoe,true\n": "different start times and draw lengths.",
+	} {
+		s := h.importFile("existing=policy&dry_run=1", file)
+		var got string
+		for _, warning := range s.Warnings {
+			if warning.Code == api.ImportWarningLimitGroupDiverges {
+				got += warning.Detail
+			}
+		}
+		h.wantWarning("the import of "+file, got, want)
+	}
+}
+
+// TestCheckOfALimitSucceedsDuringAnOutage matters to scripts, because only the comparison of sizes needs to read the SKUs.
+func TestCheckOfALimitSucceedsDuringAnOutage(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newSizesHarness(t)
+		h.shards.SetDown(h.shards.Leader(0), true)
+		check := h.checkChange(`{"skus":["shoe-41"],"rules":{"max_per_buyer":1}}`)
+		h.wantWarning("the check", check.Divergence, opening.GroupsNotCompared)
+		h.wantWarning("the field for waiting buyers", check.Warning, "")
+	})
+}
