@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"stockade/router/api"
 )
 
 const (
@@ -111,11 +113,12 @@ func (c *dropCluster) runCrowd(ctx context.Context, flags ...string) (result cro
 }
 
 // awaitScheduledSale waits until the load generator has created a SKU whose sale starts after the given time, and
-// returns that start.
-func (c *dropCluster) awaitScheduledSale(ctx context.Context, after time.Time) (start time.Time, err error) {
+// returns that SKU and its start.
+func (c *dropCluster) awaitScheduledSale(ctx context.Context, after time.Time) (name string, start time.Time, err error) {
 	err = c.awaitEvery(ctx, 500*time.Millisecond, func(ctx context.Context) error {
 		var skus struct {
 			Data []struct {
+				SKU       string
 				SaleStart time.Time `json:"sale_starts_at"`
 			}
 		}
@@ -124,13 +127,27 @@ func (c *dropCluster) awaitScheduledSale(ctx context.Context, after time.Time) (
 		}
 		for _, sku := range skus.Data {
 			if sku.SaleStart.After(after) {
-				start = sku.SaleStart
+				name, start = sku.SKU, sku.SaleStart
 				return nil
 			}
 		}
 		return errors.New("no sale is scheduled")
 	})
-	return start, err
+	return name, start, err
+}
+
+// awaitHalfSold waits until buyers have reserved half of a SKU's units. The others still compete, and winners are paying.
+func (c *dropCluster) awaitHalfSold(ctx context.Context, name string) error {
+	return c.awaitEvery(ctx, 100*time.Millisecond, func(ctx context.Context) error {
+		var sku api.SKU
+		if err := c.getAdmin(ctx, "/v1/skus/"+name, &sku); err != nil {
+			return err
+		}
+		if 2*sku.Available > sku.OnHand {
+			return fmt.Errorf("%d of %d units are still available", sku.Available, sku.OnHand)
+		}
+		return nil
+	})
 }
 
 // probeLiveness probes admin ports until ctx ends. Like the kubelet, it opens a new connection for each probe.

@@ -199,12 +199,14 @@ func (c *dropCluster) runDrop(ctx context.Context, d dropCase, r *dropResult) {
 
 // intervene kills a node if the case requires it, and stops and resumes sales near the end of the peak.
 func (c *dropCluster) intervene(ctx context.Context, r *dropResult) error {
-	peakStart, err := c.awaitScheduledSale(ctx, time.Now())
+	sku, peakStart, err := c.awaitScheduledSale(ctx, time.Now())
 	if err != nil {
 		return err
 	}
-	killAt := peakStart.Add(peakDuration / 2) // Around the middle of a draw, the units sell out and winners are paying.
-	if c.victim != noVictim && sleep(ctx, time.Until(killAt)) {
+	if c.victim != noVictim && sleep(ctx, time.Until(peakStart)) {
+		if err := c.awaitHalfSold(ctx, sku); err != nil {
+			return err
+		}
 		if err := c.processes[c.victim].cmd.Process.Kill(); err != nil {
 			return err
 		}
