@@ -14,7 +14,7 @@ import (
 type connectionTrace struct {
 	node              *node
 	group             groupID
-	connectBy         time.Time   // When the request stops waiting for its first connection.
+	connectBy         time.Time   // When the request stops waiting for a connection.
 	isTooLate         func() bool // It reports whether the request must no longer be sent, and may be nil.
 	onFirstConnection func()      // It runs before the request is written, and may be nil.
 

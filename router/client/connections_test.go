@@ -469,3 +469,17 @@ func TestProxyIsChosenByHostAndPort(t *testing.T) {
 		t.Errorf("open chose a proxy for %q and returned %v, want %q and the error of the choice", got, err, want)
 	}
 }
+
+func TestCallStaysWithSlowNodeIfTheOtherHasFailed(t *testing.T) {
+	server := &slowTLSNode{latency: 10 * time.Millisecond}
+	server.handshakeDelay.Store(int64(3 * time.Second))
+	server.run(t, func(t *testing.T, c *Client) {
+		dead := &node{baseURL: "https://example.com:2"}
+		c.nodes.seeds = append(c.nodes.seeds, dead)
+		c.nodes.recordFailure(dead, time.Now(), pauseAfterSilence)
+		err, _ := errors.AsType[*Error](crowdCalls["reserve"](t.Context(), c))
+		if !errors.Is(err, InsufficientStock) || err.Attempts != 1 {
+			t.Errorf("Reserve returned %+v, want a rejection after 1 attempt", err)
+		}
+	})
+}

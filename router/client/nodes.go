@@ -166,6 +166,14 @@ func (l *nodeList) hasAlternative(n *node) bool {
 	return l.containsNode(func(other *node) bool { return other.baseURL != n.baseURL })
 }
 
+// hasUnpausedAlternative is like hasAlternative, but ignores the nodes that have failed recently.
+func (l *nodeList) hasUnpausedAlternative(n *node) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	return l.containsNode(func(other *node) bool { return other.baseURL != n.baseURL && !other.isPaused(now) })
+}
+
 // containsNode reports whether a discovered or configured node matches. The caller must hold l.mu.
 func (l *nodeList) containsNode(matches func(*node) bool) bool {
 	return slices.ContainsFunc(l.discovered, matches) || slices.ContainsFunc(l.seeds, matches)

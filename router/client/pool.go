@@ -160,7 +160,7 @@ func (p *pool) shouldTryAnotherNode(request *connectionTrace) bool {
 		usable += p.groups[groupReservations].openConns + p.groups[groupReads].openConns
 	}
 	p.mu.Unlock()
-	return usable == 0 && p.transport.nodes.hasAlternative(request.node)
+	return usable == 0 && p.transport.nodes.hasUnpausedAlternative(request.node)
 }
 
 // finish gives a waiter its connection or its error, unless the waiter has left the queue.
