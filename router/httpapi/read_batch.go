@@ -130,7 +130,9 @@ func (b *readBatch[T]) write() error {
 			out = append(out, ',')
 		}
 		if outcome := &b.outcomes[i]; outcome.err == nil {
-			out = append(b.format.appendValue(append(out, b.format.successPrefix...), &outcome.value), '}')
+			out = append(out, b.format.successPrefix...)
+			out = b.format.appendValue(out, &outcome.value)
+			out = append(out, '}')
 			succeeded++
 			continue
 		}
