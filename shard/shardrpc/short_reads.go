@@ -183,12 +183,10 @@ func (s *shortReadServer) respond(r peernet.Request, read shortRead, document []
 	switch {
 	case err != nil:
 		r.From.Reject(r.CallID, err)
-	case r.From.HasLongWriteQueue():
-		s.turnAway(r, read)
 	case len(document) >= peernet.MaxUnfragmentedLen: // Its fragments would delay Raft's long messages.
 		respondWithStatus(r, shortReadNeedsHTTP)
-	default:
-		r.From.Respond(r.CallID, shortReadResponse{status: shortReadServed, document: document})
+	case !r.From.TryRespond(r.CallID, shortReadResponse{status: shortReadServed, document: document}):
+		s.turnAway(r, read)
 	}
 }
 

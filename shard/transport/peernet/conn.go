@@ -79,7 +79,7 @@ func (c *Conn) PendingIncomingRequests() int { return int(c.pendingIncomingReque
 func (c *Conn) HasLongWriteQueue() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.queue.frames) > longQueueBytes
+	return c.queue.isLong()
 }
 
 // closeWithError closes the connection and fails all pending calls with err. For a call that was still queued, the
@@ -149,6 +149,23 @@ func (c *Conn) Call(h Header, m Message, deadline time.Time, delay time.Duration
 func (c *Conn) Respond(id uint64, m Message) {
 	c.pendingIncomingRequests.Add(-1)
 	c.enqueue(Header{Kind: KindResponse, CallID: id}, m)
+}
+
+// TryRespond is like Respond for a message of at most MaxUnfragmentedLen bytes. If the write queue is long, it returns false
+// instead, and the request still needs a response. The check is atomic with the response, so any number of concurrent calls
+// cannot fill the queue.
+func (c *Conn) TryRespond(id uint64, m Message) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.queue.isLong() {
+		return false
+	}
+	c.pendingIncomingRequests.Add(-1)
+	if c.closed.err == nil {
+		c.queue.add(Header{Kind: KindResponse, CallID: id}, m)
+		signal(c.wake)
+	}
+	return true
 }
 
 // Reject responds with an error to the request with the given call ID.

@@ -34,6 +34,9 @@ func (q *writeQueue) addLongMessage(frame []byte) {
 	q.longMessageBytes += len(frame)
 }
 
+// isLong reports whether the short frames exceed longQueueBytes.
+func (q *writeQueue) isLong() bool { return len(q.frames) > longQueueBytes }
+
 // isFull reports whether the queue exceeds maxQueuedBytes.
 func (q *writeQueue) isFull() bool {
 	return len(q.frames) > maxQueuedBytes || q.longMessageBytes > maxQueuedBytes
