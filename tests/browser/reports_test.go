@@ -209,13 +209,13 @@ func TestSalesReport(t *testing.T) {
 
 	// The wall turns its page every 10 seconds, so the test controls the page's clock.
 	eval[any](b, fmt.Sprintf(`window.now = Math.ceil(performance.now()); performance.now = () => window.now; location.hash = %q`, "#/wall"+wall))
-	b.waitFor(`document.body.innerText.match(/Updated .* page 1 of 7/)`)
+	b.waitFor(`document.body.innerText.match(/Updated .* page 1 of 3/)`)
 	b.screenshotViewport("light-wall-forty")
 	if more := eval[int](b, `document.documentElement.scrollHeight - innerHeight`); more > 0 {
 		t.Errorf("the wall is %d pixels too high", more)
 	}
 	eval[any](b, `window.now += 10_000`)
-	b.waitFor(`document.querySelector('.tiles h1').textContent === 'E-006 Shirt 6'`)
+	b.waitFor(`document.querySelector('.tiles h1').textContent === 'E-016 Shirt 16'`)
 
 	b.setLocale("de-DE", "Asia/Tokyo")
 	b.callAPI("PATCH", b.adminURL+"/v1/skus/demo", `{"sale_ends_at":"2031-03-05T11:00:00Z"}`, nil)

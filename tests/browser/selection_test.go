@@ -194,5 +194,5 @@ func (b *browser) checkRestoreInAuditLog() {
 		location.hash = '#/diary';
 	} 0`)
 	b.waitForText("Restored a backup")
-	b.waitFor(`import('./console/diary.js').then(({marks}) => marks([restore], 'demo').length === 1)`)
+	b.waitFor(`import('./console/diary.js').then(({marks}) => marks([restore], ['demo']).length === 1)`)
 }

@@ -2,7 +2,8 @@
 //
 // A target is what an act is about: {name, select, one}. name is how buttons and dialogs call it, select has the fields of the request that
 // say the same, and one is the SKU if there is only that. If the target has a function onDone, it is called when a change has ended.
-// A target of several SKUs has their summaries, if the page has loaded them all.
+// A target of several SKUs has their summaries, if the page has loaded them all. A limit group also has its SKUs as members, and the
+// settings on which they agree as shared. Its dialogs list the SKUs (sku-choice.js).
 import {Refusal, ask, attempt, count, el, field, isTracked, json, lines, local, newKey, request, say, text, units, when} from './ui.js';
 import {buyerRequiredOption} from './buyer-required.js';
 import {drawChange, drawField} from './draw.js';
@@ -15,6 +16,7 @@ import {removeEndOption} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
 import {askWhatShipped} from './shipment-dialog.js';
 import {confirmShortfall, describeShortfall} from './shortfall.js';
+import {withSKUChoice} from './sku-choice.js';
 import {confirmUndo} from './undo.js';
 import {ALLOW_SHORTFALL, throwFailedStop, withSalesWarning} from './wording.js';
 
@@ -115,7 +117,9 @@ const sendChange = (target, act, done, key) => begin('v1/bulk', {...target.selec
 
 // restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several
 // SKUs, the user must allow that explicitly.
-function restock(target) {
+function restock(whole) {
+  // Units usually arrive for some sizes, and adding them to the others would oversell those.
+  const target = withSKUChoice(whole, 'SKUs to restock', {only: isTracked, isChecked: false});
   const key = newKey();
   let confirmedLoss; // A retry is not checked again, because the first attempt may have removed the units.
   const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one) && usesFormat6()}), ` ${ALLOW_SHORTFALL}`,
@@ -123,6 +127,7 @@ function restock(target) {
   const oninput = (event) => { allowShortfall.hidden = !(Number(event.target.value) < 0); };
   ask({
     title: `Restock ${target.name}`, send: 'Update stock', fields: [
+      target.choice,
       field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true, oninput}, 'Enter a negative number to remove stock, for example -3 for three damaged units.'),
       allowShortfall,
       field('Reference (optional)', {name: 'reference', maxLength: 255}, 'For example, a purchase order number or the reason for an adjustment.'),
@@ -132,9 +137,10 @@ function restock(target) {
       if (n === 0) throw new Error('Enter a number other than 0.');
       const act = {delta: n, reference};
       if (shortfall && !allowShortfall.hidden) act.allow_negative = true;
-      if (act.allow_negative && confirmedLoss !== n) {
+      const loss = JSON.stringify([n, target.select]);
+      if (act.allow_negative && confirmedLoss !== loss) {
         await confirmShortfall({...target.select, ...act});
-        confirmedLoss = n;
+        confirmedLoss = loss;
       }
       const action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
       const {ended} = await change(target, act, (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}.`, key);
@@ -144,21 +150,24 @@ function restock(target) {
 }
 
 // limit sets the per-buyer limit. For several SKUs, a cleared "Require a buyer ID" keeps the setting of each SKU.
-function limit(target) {
-  const wasRequired = Boolean(target.one?.buyer_required);
+function limit(whole) {
+  const target = withSKUChoice(whole, 'SKUs to change');
+  const current = target.one ?? target.shared;
+  const wasRequired = Boolean(current?.buyer_required);
   const noLimit = el('input', {name: 'none', type: 'checkbox'});
   const limitField = el('div.limit', {},
-    field(POLICY_LABELS.max_per_buyer, {name: 'most', type: 'number', min: 1, value: target.one?.max_per_buyer || ''}),
-    el('label', {}, noLimit, ' No limit'));
-  const group = target.one?.limit_group;
+    field(POLICY_LABELS.max_per_buyer, {name: 'most', type: 'number', min: 1, value: current?.max_per_buyer || ''}),
+    el('label', {}, noLimit, target.members ? ' No limit (the SKUs leave the limit group)' : ' No limit'));
+  const group = current?.limit_group;
   const scopeOfOne = group ? `Units of all SKUs in the limit group ${group} count toward it.` : 'Only units of this SKU count toward it.';
   ask({
     title: `Set per-buyer limit for ${target.name}`, send: 'Save',
-    text: `The limit is the most units that one buyer can reserve and buy. ${target.one ? scopeOfOne : ''}`,
+    text: `The limit is the most units that one buyer can reserve and buy. ${current ? scopeOfOne : ''}`,
     fields: [
       limitField,
-      target.one ? null : limitScopeQuestion(noLimit, target.summaries),
-      buyerRequiredOption(limitField, {isChecked: wasRequired, forSeveralSKUs: !target.one}),
+      current ? null : limitScopeQuestion(noLimit, target.summaries),
+      buyerRequiredOption(limitField, {isChecked: wasRequired, forSeveralSKUs: current?.buyer_required === undefined}),
+      target.choice,
     ],
     done({most, none, buyer_required: isRequired, ...answer}) {
       if (!most && !none) throw new Error('Enter a limit, or select “No limit”.');
@@ -209,22 +218,29 @@ const addResults = (first, second) => ({
 
 // timed sets when a sale opens or ends. To take that away is a choice of its own: half a time must not open a sale.
 // A start can have a draw, and can remove the end.
-const timed = (key, verb, without) => (target) => ask({
+const timed = (key, verb, without) => (whole) => {
+  const target = withSKUChoice(whole, 'SKUs to change');
+  return askForTime({key, verb, without}, target, target.one ?? target.shared);
+};
+
+// askForTime opens the dialog of timed. current has the settings that the dialog shows.
+const askForTime = ({key, verb, without}, target, current) => ask({
   title: `Set sale ${verb} for ${target.name}`, send: 'Save', fields: [
-    field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: inputTime(target.one?.[key])}),
-    key === 'sale_starts_at' ? drawField({seconds: target.one?.draw_seconds, forSeveralSKUs: !target.one}) : endNowOption(),
+    field(`Date and time (${Intl.DateTimeFormat().resolvedOptions().timeZone})`, {name: 'at', type: 'datetime-local', value: inputTime(current?.[key])}),
+    key === 'sale_starts_at' ? drawField({seconds: current?.draw_seconds, forSeveralSKUs: !target.one && !current?.draw_seconds}) : endNowOption(),
     key === 'sale_starts_at' ? removeEndOption(target.one ? [target.one] : target.summaries) : null,
     el('label', {}, el('input', {name: 'none', type: 'checkbox'}), ` ${without}`),
+    target.choice,
   ],
   done(values) {
     const {none} = values;
     if (values.now && none) throw new Error('Select either “End now” or “No end time”.');
     if (values.now) return endNow(target);
     // An unedited time keeps its seconds, because even a slightly different start would be a new draw.
-    const stored = target.one?.[key];
+    const stored = current?.[key];
     const at = values.at === inputTime(stored) ? stored : values.at;
     if (!at && !none) throw new Error('Enter a date and a time.');
-    const draw = drawChange(values, target.one);
+    const draw = drawChange(values, current);
     const hasPassed = !none && new Date(at) < serverNow();
     const changesOnlyDraw = at === stored && 'draw_seconds' in draw.rules && !values.remove_end;
     if (hasPassed && !changesOnlyDraw) throw new Error(`${when(at)} is in the past. Enter a future time.`);
@@ -250,6 +266,18 @@ const remove = (target) => ask({
   },
 });
 
+const setPaused = async (target, paused) => (await change(target, {paused}, paused ? 'paused' : 'resumed')).ended;
+
+// pauseGroup pauses or resumes the SKUs of a limit group.
+function pauseGroup(whole, paused) {
+  const verb = paused ? 'Pause' : 'Resume';
+  const target = withSKUChoice(whole, `SKUs to ${verb.toLowerCase()}`, {only: (sku) => sku.paused !== paused});
+  ask({
+    title: `${verb} ${target.name}?`, send: verb, fields: [target.choice], done: () => setPaused(target, paused),
+    text: paused ? 'Nobody can reserve a paused SKU. Buyers can still pay for the units that they have reserved.' : '',
+  });
+}
+
 const DIALOGS = {Restock: restock, Limit: limit, Opens: timed('sale_starts_at', 'start', 'No start time (on sale immediately, without a draw)'), Ends: timed('sale_ends_at', 'end', 'No end time'), Shipped: shipped, Delete: remove};
 const BUTTON_LABELS = {Restock: 'Restock', Limit: 'Set limit', Opens: 'Set start', Ends: 'Set end', Shipped: 'Mark as shipped', Delete: 'Delete'};
 const BUTTON_CLASSES = {Shipped: 'as-stock', Delete: 'as-staff.danger'};
@@ -262,7 +290,7 @@ export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit'], 
   let [target, paused, waits] = [null, false, 0];
   const guarded = (act) => () => (performance.now() < waits ? say(`Nothing was changed because the page just switched to ${target.name}. Check the SKU and try again.`, true) : act());
   const pausing = (wanted) => {
-    const b = el('button.as-staff', {onclick: guarded(() => attempt(b, async () => (await change(target, {paused: wanted()}, wanted() ? 'paused' : 'resumed')).ended))});
+    const b = el('button.as-staff', {onclick: guarded(() => (target.members ? pauseGroup(target, wanted()) : attempt(b, () => setPaused(target, wanted()))))});
     return b;
   };
   const [toggle, resume] = [pausing(() => !paused), pausing(() => false)];
@@ -270,10 +298,13 @@ export function buttons(/** @type {string[]} */ dialogs = ['Restock', 'Limit'], 
   const openers = new Map(dialogs.map((name) => [name, opener(name)]));
   const more = inMenu.length ? menu('More actions', ...inMenu.map((item) => (typeof item === 'string' ? opener(item) : item))) : null;
   const element = el('p.actions.no-print', {}, toggle, resume, ...openers.values(), more);
-  return {element, update(now, turned = false) {
+  return {element, more, update(now, turned = false) {
     if (turned) waits = performance.now() + SETTLE;
-    [target, paused, resume.hidden] = [now, Boolean(now.one?.paused), Boolean(now.one)];
-    openers.get('Restock')?.toggleAttribute('hidden', !isTracked(now.one));
+    const known = now.one ? [now.one] : now.members; // The buttons for a selection do not depend on its SKUs.
+    target = now;
+    paused = known?.every((sku) => sku.paused) ?? false;
+    resume.hidden = Boolean(known) && (paused || !known.some((sku) => sku.paused));
+    openers.get('Restock')?.toggleAttribute('hidden', Boolean(known) && !known.some(isTracked));
     text(toggle, `${paused ? 'Resume' : 'Pause'} ${now.name}`);
     text(resume, `Resume ${now.name}`);
   }};

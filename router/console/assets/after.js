@@ -5,6 +5,7 @@ import {chart, legend} from './charts.js';
 import {concernsSales, notes} from './diary.js';
 import {exportButton} from './export.js';
 import {combineCoverage, incompleteNotice, isIncomplete} from './incomplete.js';
+import {findGroup, groupReportLink} from './limit-group.js';
 import {menu} from './menu.js';
 import {describeMissedDemand, explainEstimate, isEstimate, missedDemand} from './missed-demand.js';
 import {LONG_TIMEOUT, pageReader} from './page-reads.js';
@@ -97,6 +98,10 @@ export function after(name) {
       long ??= await read(new Date(serverNow() - KEPT * DAY).toISOString());
       const end = long.data.length && Date.parse(long.data.at(-1).at) + 1000 * long.step_seconds;
       if (end) h = await read(new Date(end - DAY).toISOString(), new Date(end).toISOString());
+    }
+    if (h.notFound && await findGroup(readPath, name)) {
+      location.replace(groupReportLink(name, range.parameters));
+      return;
     }
     if (h.notFound) {
       text(lead, 'This SKU does not exist, and has no reservation requests on record for this period.');

@@ -20,6 +20,7 @@ import {showUnknownViewer, showViewer} from './who.js';
 
 const pages = [
   [/^$/, sale],
+  [/^group\/(.+)$/, sale],
   [/^skus(?:\?.*)?$/, skus],
   [/^sku\/(.+)$/, sku],
   [/^cluster$/, cluster],
@@ -64,11 +65,12 @@ function show(event) {
   main.replaceChildren(page.element);
   document.title = `${page.title} · Stockade`;
   for (const link of document.querySelectorAll('nav a')) {
-    const here = link.hash.replace(/^#\/?/, '') === path.replace(/^docs\/runbooks\b/, 'cluster').split(/[/?]/)[0].replace(/^(sku|after)$/, 'skus');
+    const here = link.hash.replace(/^#\/?/, '') === path.replace(/^docs\/runbooks\b/, 'cluster').split(/[/?]/)[0].replace(/^(sku|after)$/, 'skus').replace(/^group$/, '');
     if (here) link.setAttribute('aria-current', 'page'); else link.removeAttribute('aria-current');
   }
   if (event) { ((wasInTimeRange && main.querySelector('[name=range]')) || main).focus({preventScroll: true}); scrollTo(0, 0); }
-  if (!event || page.sku !== live.sku || live.needsToken) watch(page.sku);
+  const scope = page.scope ?? '';
+  if (!event || page.sku !== live.sku || scope !== live.scope || live.needsToken) watch(page.sku, scope);
   news();
 }
 

@@ -1,6 +1,6 @@
 // Charts over time, mostly the last five minutes. All show the same time, and the cursor of one is that of all.
 import {clock, day, el, minute, text} from './ui.js';
-import {live} from './live.js';
+import {live, shownSKUs} from './live.js';
 import {marks as marksOf} from './diary.js';
 import {serverNow} from './server-clock.js';
 
@@ -42,7 +42,7 @@ export function chart({layers, height, label, format, incrs = whole, source = li
       ],
       // The highest sum is drawn first, and the lower ones on it.
       series: [{}, ...layers.map(series).reverse()],
-      hooks: {draw: [(u) => marks(u, marksOf(source.notes, source.name, source !== live))], setCursor: [(u) => onPoint(u.cursor.idx === null || u.cursor.idx === undefined ? null : data.seconds[u.cursor.idx])]},
+      hooks: {draw: [(u) => marks(u, marksOf(source.notes, source === live ? shownSKUs(live.moment) : [source.name], source !== live))], setCursor: [(u) => onPoint(u.cursor.idx === null || u.cursor.idx === undefined ? null : data.seconds[u.cursor.idx])]},
     }, data.columns, box);
   };
   let data = {from: 0, to: 1, seconds: [], columns: [[], ...layers.map(() => [])]};
@@ -78,10 +78,12 @@ function columnsOf(layers, source) {
   return {...(source === live ? span() : {from: seconds[0].at, to: seconds.at(-1).at}), seconds, columns: [seconds.map((s) => s.at), ...columns.reverse()]};
 }
 
-// span is the time that all charts show: since the SKU's figures begin.
+// span is the time that all charts show: since the SKU's figures begin. The figures of a limit group can begin after
+// the peak of its sale, so its charts begin with the first request.
 function span() {
   const to = live.seconds.at(-1)?.at ?? serverNow() / 1000;
-  const from = live.seconds.find((s) => s.stock)?.at ?? to;
+  const hasRequests = (s) => s.reserved + s.sold_out + s.refused + s.failed > 0;
+  const from = live.seconds.find((s) => s.stock || (live.moment.group && hasRequests(s)))?.at ?? to;
   return {from, to: Math.max(to, from + SHORTEST)};
 }
 
@@ -125,9 +127,11 @@ function marks(u, all) {
   ctx.font = font.replace('12px', `${12 * scale}px`);
   ctx.textAlign = 'left';
   const named = []; // from where to where there are names, with the lines that they belong to
+  const drawn = []; // A script that changes each size in turn would otherwise draw a solid band.
   for (const mark of all) {
     const x = Math.round(u.valToPos(mark.at, 'x', true));
-    if (x < bbox.left || x > bbox.left + bbox.width) continue;
+    if (x < bbox.left || x > bbox.left + bbox.width || drawn.some((other) => Math.abs(other - x) < 4 * scale)) continue;
+    drawn.push(x);
     ctx.strokeStyle = ctx.fillStyle = color(mark.bad ? 'bad' : 'ink');
     const {width} = ctx.measureText(mark.text);
     const gap = 5 * scale;

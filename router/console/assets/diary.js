@@ -85,10 +85,10 @@ export const told = (n) => [(done[n.operation]?.(n) ?? [n.operation.replaceAll('
 // concernsSales tells whether a note is about more than who may do what.
 export const concernsSales = (n) => !/token$|^demo$/.test(n.operation);
 
-// marks are those of notes that a chart of a SKU shows; without one, those of the cluster and of all. What has most to do
-// with it is first. forSKU says that the server has already chosen the notes for the SKU.
-export const marks = (notes, sku, forSKU) => notes.filter((n) => concernsSales(n) && (!sku || forSKU || (n.target.sku ? n.target.sku === sku : listedSKUs(n)?.includes(sku) ?? true)))
-  .map((n) => ({at: Date.parse(n.at) / 1000, text: skuOf(n) && !sku ? `${skuOf(n)}: ${told(n)}` : told(n), own: Boolean(skuOf(n)), bad: ['node_down', 'pause', 'stop_sales'].includes(n.operation) || n.detail?.paused === true}))
+// marks are those of notes that a chart of some SKUs shows. What has most to do with them is first. forSKU says that the
+// server has already chosen the notes.
+export const marks = (notes, skus, forSKU) => notes.filter((n) => concernsSales(n) && (forSKU || (n.target.sku ? skus.includes(n.target.sku) : listedSKUs(n)?.some((sku) => skus.includes(sku)) ?? true)))
+  .map((n) => ({at: Date.parse(n.at) / 1000, text: skuOf(n) && skus.length > 1 ? `${skuOf(n)}: ${told(n)}` : told(n), own: Boolean(skuOf(n)), bad: ['node_down', 'pause', 'stop_sales'].includes(n.operation) || n.detail?.paused === true}))
   .sort((a, b) => b.bad - a.bad || b.own - a.own || b.at - a.at);
 
 // about names what was changed. Of many SKUs at once not all are named.

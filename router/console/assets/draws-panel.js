@@ -1,16 +1,17 @@
 // The scheduled and running draws on the Sale page.
 import {SALE_STATUS, badge, saleStatus} from './badges.js';
 import {drawEnd, lastTurn} from './draw.js';
+import {groupSaleLink} from './limit-group.js';
 import {pageReader, repeatWhileVisible} from './page-reads.js';
 import {serverNow} from './server-clock.js';
-import {availableText, count, duration, el, isTracked, keyed, skuLink, text, units, when} from './ui.js';
+import {NOT_TRACKED, count, duration, el, isTracked, keyed, skuLink, text, units, when} from './ui.js';
 
-/** @typedef {{sku: string, available: number, sale_starts_at?: string, sale_ends_at?: string, draw_seconds?: number}} SKU */
+/** @typedef {{sku: string, available: number, limit_group?: string, sale_starts_at?: string, sale_ends_at?: string, draw_seconds?: number}} SKU */
 /** @typedef {{key: string, start: number, end: number, skus: SKU[]}} Draw */
 
 const REFRESH_INTERVAL_MS = 2000; // The server shares one list among all viewers.
 const LISTED_DRAWS = 5;
-const LISTED_SKUS = 12;
+const LISTED_PRODUCTS = 12;
 const DOUBLINGS = 12; // drawDoublings in allocator/draw.go
 
 // A draw has the first of these statuses that any of its SKUs has.
@@ -39,6 +40,14 @@ function unfinishedDraws(/** @type {SKU[]} */ skus) {
   return [...draws.values()].sort((a, b) => a.start - b.start);
 }
 
+// listedProducts divides the SKUs of a draw into products. It omits a limit group whose rows are on the page, unless only a
+// part of that group is in the draw.
+function listedProducts(/** @type {Draw} */ draw, /** @type {SKU[]} */ liveSKUs) {
+  const isShownGroup = (skus) => liveSKUs.length > 1 && liveSKUs.every((sku) => skus.includes(sku));
+  const products = [...Map.groupBy(draw.skus, (sku) => sku.limit_group ?? sku).values()];
+  return products.filter((skus) => !isShownGroup(skus));
+}
+
 // drawsPanel returns the panel, which reads the draws until the page closes. It is hidden if there are none.
 export function drawsPanel() {
   const rows = el('ul.card');
@@ -60,7 +69,7 @@ export function drawsPanel() {
     } catch {
       hasFailed = true;
     }
-  });
+  }, {isShared: true});
 
   function describeOmissions() {
     if (hasFailed) return 'The draws can’t be read right now. This page keeps trying.';
@@ -68,10 +77,12 @@ export function drawsPanel() {
     return draws.length > LISTED_DRAWS ? `The SKUs page has ${units(draws.length - LISTED_DRAWS, 'later draw')}.` : '';
   }
 
-  // update takes the SKU of the live stream, whose figures are newer than those in the list.
-  function update(/** @type {SKU | null} */ liveSKU) {
-    draws = unfinishedDraws((list?.data ?? []).map((sku) => (sku.sku === liveSKU?.sku ? liveSKU : sku)));
-    keyed(rows, draws.slice(0, LISTED_DRAWS), (draw) => draw.key, drawRow);
+  // update takes the SKUs of the live stream, whose figures are newer than those in the list.
+  function update(/** @type {SKU[]} */ liveSKUs) {
+    const skus = new Map([...list?.data ?? [], ...liveSKUs].map((sku) => [sku.sku, sku]));
+    draws = unfinishedDraws([...skus.values()]);
+    const views = draws.slice(0, LISTED_DRAWS).map((draw) => ({...draw, products: listedProducts(draw, liveSKUs)}));
+    keyed(rows, views, (draw) => draw.key, drawRow);
     text(remark, describeOmissions());
     for (const part of [rows, explanation]) part.hidden = draws.length === 0;
     element.hidden = rows.hidden && !remark.textContent;
@@ -96,7 +107,7 @@ function drawRow(/** @type {Draw} */ {start, end}) {
   const more = el('p.note');
   const element = el('li.draw', {}, el('div.caption', {}, status.element, progress, timing), meter, skus, more);
 
-  function update(/** @type {Draw} */ draw) {
+  function update(/** @type {Draw & {products: SKU[][]}} */ draw) {
     const statuses = draw.skus.map((sku) => saleStatus(sku));
     status.update(STATUS_ORDER.find((candidate) => statuses.includes(candidate)) ?? statuses[0]);
     meter.hidden = !hasStarted(draw);
@@ -108,16 +119,24 @@ function drawRow(/** @type {Draw} */ {start, end}) {
       text(progress, `Starts in ${timeUntil(start)}`);
       text(timing, `${when(start)}, for ${duration(end - start)}`);
     }
-    keyed(skus, draw.skus.slice(0, LISTED_SKUS), (sku) => sku.sku, skuItem);
-    text(more, draw.skus.length > LISTED_SKUS ? `and ${count(draw.skus.length - LISTED_SKUS)} more` : '');
+    skus.hidden = draw.products.length === 0;
+    keyed(skus, draw.products.slice(0, LISTED_PRODUCTS), productLink, productItem);
+    text(more, draw.products.length > LISTED_PRODUCTS ? `and ${count(draw.products.length - LISTED_PRODUCTS)} more` : '');
   }
   return {element, update};
 }
 
-function skuItem(/** @type {SKU} */ {sku: name}) {
+const productLink = (/** @type {SKU[]} */ skus) => (skus.length > 1 ? groupSaleLink(skus[0].limit_group) : skuLink(skus[0].sku));
+
+function productItem(/** @type {SKU[]} */ product) {
   const stock = el('span.note');
-  function update(/** @type {SKU & {paused: boolean}} */ sku) {
-    text(stock, `${availableText(sku)}${isTracked(sku) ? ' available' : ''}${sku.paused ? ', paused' : ''}`);
+  function update(/** @type {(SKU & {paused: boolean})[]} */ skus) {
+    const tracked = skus.filter(isTracked);
+    const available = tracked.length ? `${count(tracked.reduce((sum, sku) => sum + sku.available, 0))} available` : NOT_TRACKED;
+    const paused = skus.filter((sku) => sku.paused).length;
+    const pause = paused === skus.length ? 'paused' : paused > 0 && `${count(paused)} paused`;
+    text(stock, [skus.length > 1 && units(skus.length, 'SKU'), available, pause].filter(Boolean).join(', '));
   }
-  return {element: el('li', {}, el('a', {href: skuLink(name)}, name), ' ', stock), update};
+  const name = product.length > 1 ? product[0].limit_group : product[0].sku;
+  return {element: el('li', {}, el('a', {href: productLink(product)}, name), ' ', stock), update};
 }

@@ -1,8 +1,7 @@
 // The question whether a per-buyer limit applies to each of several SKUs, or to all of them together.
+import {MAX_GROUP_NAME_BYTES} from './limit-group.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {el, field} from './ui.js';
-
-const MAX_GROUP_NAME_BYTES = 48;
 
 /** @typedef {{sku: string, limit_group?: string}} SKU */
 

@@ -1,4 +1,5 @@
 // The live data: one stream, and five minutes of seconds.
+import {withParameters} from './address.js';
 import {serverNow} from './server-clock.js';
 import {Refusal, json, lines, request} from './ui.js';
 
@@ -7,6 +8,8 @@ const STALE = 3500; // milliseconds without news after which the figures are cal
 const OLD = 3000; // and after which a SKU is that could not be counted
 const MAX_SILENCE_MS = 10_000; // A stream without an update for this long is reopened, because a proxy may have dropped it.
 
+export const PRODUCT_SCOPE = 'show=product'; // widens the stream from a SKU to its limit group
+
 export const live = {
   seconds: [], // the oldest first
   notes: [], // what was changed, and what happened to nodes
@@ -14,6 +17,7 @@ export const live = {
   moment: null, // the newest
   heard: 0, // when it came, by performance.now()
   sku: '', // the one asked for; '': the one that sells most
+  scope: '', // further parameters of the stream, as a query string
   refused: '', // why there is no stream, if the node says so
   needsToken: false, // the stream was rejected with 401
   isRestricted: false, // the stream was rejected because the token has a SKU prefix
@@ -38,30 +42,33 @@ export function age() {
 }
 
 // watch opens the stream for a SKU. A hidden page has none: when it is seen again it gets all it has missed.
-export function watch(sku = live.sku) {
+export function watch(sku = live.sku, scope = live.scope) {
   if (sku && sku !== live.name) live.seconds = live.seconds.map(({stock, ...rest}) => rest);
   live.sku = sku;
+  live.scope = scope;
   stream?.abort();
   if (document.hidden) return;
   stream = new AbortController();
-  read(sku, stream.signal);
+  read(sku, scope, stream.signal);
 }
 
-async function read(sku, signal) {
+async function read(sku, scope, signal) {
+  let isScopeUnknown = false; // A node of an earlier release has rejected the scope, and can show only a SKU.
   for (let pause = 250; !signal.aborted; pause = Math.min(2 * pause, 4000)) {
     const silence = new AbortController();
     const abortIfSilent = () => setTimeout(() => silence.abort(), MAX_SILENCE_MS);
     let timer = abortIfSilent();
     try {
       const options = {signal: AbortSignal.any([signal, silence.signal]), headers: {Accept: 'text/event-stream'}};
-      const answer = await request('GET', `console/stream${sku ? `?sku=${encodeURIComponent(sku)}` : ''}`, options);
+      const answer = await request('GET', withParameters('console/stream', {sku, ...Object.fromEntries(new URLSearchParams(isScopeUnknown ? '' : scope))}), options);
       for await (const moment of lines(answer)) {
         clearTimeout(timer);
         timer = abortIfSilent();
-        take({...moment, asked: sku});
+        take({...moment, asked: sku, scope});
         pause = 250;
       }
     } catch (error) { // it is tried again; that the data are old is said
+      isScopeUnknown = !isScopeUnknown && scope === PRODUCT_SCOPE && error.problem?.status === 400;
       live.refused = error instanceof Refusal ? error.message : '';
       live.needsToken = error.problem?.status === 401;
       if (live.needsToken) live.isRestricted = false;
@@ -75,13 +82,16 @@ async function read(sku, signal) {
   }
 }
 
+// shownSKUs returns the names of the SKUs whose stock an update contains.
+export const shownSKUs = (moment) => moment.group?.map(({sku}) => sku) ?? [moment.name];
+
 function take(moment) {
   const before = live.moment;
   const {sku} = moment;
   if (sku) moment.counted = moment.at;
   // While a shard has no leader a SKU can't be counted: then what was known stays, with its time.
-  else if (moment.uncounted && before?.name === moment.name) Object.assign(moment, {sku: before.sku, state: before.state, counted: before.counted});
-  if (before?.name !== moment.name) live.seconds = live.seconds.map(({stock, ...rest}) => rest);
+  else if (moment.uncounted && before?.name === moment.name && before.scope === moment.scope) Object.assign(moment, {sku: before.sku, group: before.group, state: before.state, counted: before.counted});
+  if (!before || String(shownSKUs(before)) !== String(shownSKUs(moment))) live.seconds = live.seconds.map(({stock, ...rest}) => rest);
   const known = new Map(live.seconds.map((s) => [s.at, s]));
   for (const s of moment.seconds) known.set(s.at, {stock: known.get(s.at)?.stock, ...s});
   live.seconds = [...known.values()].sort((a, b) => a.at - b.at).slice(-KEEP);

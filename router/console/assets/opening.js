@@ -2,13 +2,16 @@
 // of a limit group differ. The server decides which changes do. If the user cancels, the functions here throw an
 // AbortError, which leaves an underlying form open.
 import {readServerTime, serverNow} from './server-clock.js';
-import {ask, el, field, json, newKey, units, when} from './ui.js';
+import {ask, el, field, joinWithAnd, json, newKey, units, when} from './ui.js';
 
 /** @typedef {{warning?: string, interrupted_draws?: string[], divergence?: string}} OpeningCheck */
 
 // Waiting pages need some time to ask for their new turns.
 const DEFAULT_MINUTES_UNTIL_NEW_DRAW = 2;
 const MAX_MINUTES_UNTIL_NEW_DRAW = 24 * 60;
+const MAX_NAMED_SKUS = 100;
+
+const collator = new Intl.Collator(undefined, {numeric: true});
 
 /**
  * readCheck returns the server's check. A failed check becomes a warning, so that the user can still decide.
@@ -81,6 +84,7 @@ async function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_dr
     fields: [
       openingNotice(warning),
       divergence ? openingNotice(divergence.replace('This change', 'A new draw')) : null,
+      skus.length > 1 && skus.length <= MAX_NAMED_SKUS ? el('p.note', {}, `The new draw applies to ${joinWithAnd(skus.toSorted(collator.compare))}.`) : null,
       field('Minutes until the new draw starts', delay, 'Every buyer gets a new turn. Existing reservations are kept.'),
     ],
     send: 'Resume with a new draw',

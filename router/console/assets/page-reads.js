@@ -30,7 +30,8 @@ export const pauseAfter = (/** @type {number} */ startedAt, /** @type {number} *
   Math.max(minimumMs, Math.min(MAX_PAUSE_MS, PAUSE_PER_READ_TIME * (performance.now() - startedAt)));
 
 // repeatWhileVisible calls refresh until the current page closes, except while the tab is hidden. refresh must not throw.
-export async function repeatWhileVisible(/** @type {number} */ minimumPauseMs, /** @type {() => unknown} */ refresh) {
+// With isShared, a slow read does not lengthen the pause, because the server limits the work of all viewers together.
+export async function repeatWhileVisible(/** @type {number} */ minimumPauseMs, /** @type {() => unknown} */ refresh, {isShared = false} = {}) {
   const {signal} = currentPage;
   while (!signal.aborted) {
     if (document.hidden) {
@@ -39,6 +40,6 @@ export async function repeatWhileVisible(/** @type {number} */ minimumPauseMs, /
     }
     const startedAt = performance.now();
     await refresh();
-    await new Promise((resolve) => setTimeout(resolve, pauseAfter(startedAt, minimumPauseMs)));
+    await new Promise((resolve) => setTimeout(resolve, isShared ? minimumPauseMs : pauseAfter(startedAt, minimumPauseMs)));
   }
 }

@@ -1,15 +1,18 @@
-// The first page: the SKU that sells most, what is asked for, how fast it is answered, and whether
-// every unit is accounted for.
+// The first page: the product that sells most, what is asked for, how fast it is answered, and whether
+// every unit is accounted for. A product is a limit group, or a SKU.
 import {attempt, clock, count, duration, el, keyed, rate, request, skuLink, text, units} from './ui.js';
-import {live, watch} from './live.js';
+import {PRODUCT_SCOPE, live, shownSKUs, watch} from './live.js';
 import {chart, legend} from './charts.js';
 import {buttons, single} from './actions.js';
 import {link} from './after.js';
 import {bucketsPanel} from './buckets.js';
 import {drawsPanel} from './draws-panel.js';
+import {groupListLink, groupReportLink, groupSaleLink, groupTarget} from './limit-group.js';
 import {salesSummary} from './sales-summary.js';
 import {stopButton} from './sales.js';
+import {sharedName, sizesTable} from './sizes.js';
 import {curve, hero, list} from './stock.js';
+import {onWall} from './wall.js';
 
 const asked = [
   {color: 'held', name: 'reserved', of: (s) => s.reserved},
@@ -41,10 +44,15 @@ function figure(name, layers, {show, value, unit, format, summary, incrs}) {
 
 const STAY = 30_000; // milliseconds for which the page keeps a SKU, and keeps it after somebody was at its buttons
 
-export function sale() {
-  const name = el('h1');
-  const act = buttons();
-  const top = hero(name, act.element);
+// sale returns the page. It stays with the limit group pinnedGroup, if there is one.
+export function sale(pinnedGroup = '') {
+  const scope = pinnedGroup ? `limit_group=${encodeURIComponent(pinnedGroup)}` : PRODUCT_SCOPE;
+  const name = el('a');
+  const wallboard = el('button', {onclick: () => location.assign(onWall([name.textContent]))}, 'Open wallboard');
+  const act = buttons(['Restock', 'Limit'], ['Opens', 'Ends', wallboard]);
+  const top = hero(el('h1', {}, name), act.element);
+  const sizes = sizesTable();
+  const unlisted = unlistedGroupNotice();
   const whole = el('a', {}, 'View sale report');
   const through = curve();
   const requests = figure('Reservation requests, all SKUs', asked, {show: count, value: (s) => rate(total(s)), unit: 'per second', format: count, summary: (s) => (s ? `${count(total(s))} per second` : 'No requests')});
@@ -55,39 +63,52 @@ export function sale() {
   const also = el('section', {}, el('h2', {}, 'Also selling now'), others.element);
   const buckets = bucketsPanel();
   const draws = drawsPanel();
-  const calm = quiet(draws);
+  const calm = quiet(draws, pinnedGroup);
   const together = el('p.together', {}, salesSummary(draws.ranInLast24Hours), ' ', el('a', {href: '#/totals'}, 'View reports'), stopButton());
-  const heading = el('div', {hidden: true}, top.element);
+  const heading = el('div', {hidden: true}, top.element, unlisted.element);
+  const overview = el('div.overview', {}, heading, calm.element, draws.element, sizes.element);
   const selling = el('div', {hidden: true}, buckets.element,
     el('div.wide-and-side', {}, el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, whole)), el('div.side', {}, promise.element, who.element)),
     el('div.halves', {}, requests.element, times.element), also);
   let [shown, until, touched] = ['', 0, 0]; // the SKU, till when it stays, and when somebody last moved to it
-  for (const event of ['pointermove', 'pointerdown', 'focusin', 'keydown']) top.element.addEventListener(event, () => { touched = performance.now(); });
+  let product = ''; // the address of the product that is shown
+  for (const event of ['pointermove', 'pointerdown', 'focusin', 'keydown']) {
+    for (const part of [top, sizes]) part.element.addEventListener(event, () => { touched = performance.now(); });
+  }
 
   // keeps asks for the SKU that is shown by its name, until it may give way to what sells most. False: the moment is of another one, and comes too early.
   const keeps = (m) => {
     const stays = shown && (performance.now() < Math.max(until, touched + STAY) || act.element.matches(':hover') || act.element.querySelector(':focus-visible') || document.querySelector('dialog[open]'));
-    const wanted = stays ? shown : m.busy[0]?.sku === shown ? live.sku : '';
+    const hasShown = shownSKUs(m).includes(shown);
+    const wanted = stays ? shown : hasShown && shownSKUs(m).includes(m.busy[0]?.sku) ? live.sku : '';
     if (live.sku !== wanted) watch(wanted);
-    return !stays || m.name === shown;
+    return !stays || hasShown;
   };
   return {
-    title: 'Sale', sku: '', element: el('div', {}, together, heading, calm.element, draws.element, selling),
+    title: pinnedGroup ? `Sale of ${pinnedGroup}` : 'Sale', sku: '', scope, element: el('div', {}, together, overview, selling),
     update(m) {
-      if (!shown && m.asked || !keeps(m)) return; // the first may be that of the page before
-      const turned = Boolean(shown) && m.name !== shown;
-      if (m.name !== shown) [shown, until] = [m.name, performance.now() + STAY];
-      draws.update(m.sku);
+      if (m.scope !== scope || !shown && m.asked) return; // the first may be that of the page before
+      if (!pinnedGroup && !keeps(m)) return;
+      const address = m.group ? groupSaleLink(m.sku.sku) : skuLink(m.name);
+      const turned = Boolean(shown) && address !== product;
+      if (address !== product) until = performance.now() + STAY;
+      [shown, product] = [m.name, address];
+      draws.update(m.group ?? (m.sku ? [m.sku] : []));
       heading.hidden = !m.sku;
       selling.hidden = !m.sku;
       calm.element.hidden = !!m.sku;
+      sizes.update(m.group);
       if (!m.sku) return calm.update(m);
-      if (name.textContent !== m.sku.sku) name.replaceChildren(el('a', {href: skuLink(m.sku.sku)}, m.sku.sku));
-      [top, through].forEach((part) => { part.update(m.sku); });
-      act.update(single(m.sku), turned);
-      whole.href = link(m.sku.sku);
+      text(name, m.sku.sku);
+      name.href = address;
+      top.update(m.sku, m.group && sharedName(m.group));
+      through.update(m.sku);
+      unlisted.update(m);
+      act.update(m.group ? groupTarget(m.sku.sku, m.group) : single(m.sku), turned);
+      act.more.hidden = !m.group;
+      whole.href = m.group ? groupReportLink(m.sku.sku) : link(m.sku.sku);
       [buckets, requests, times, promise, who].forEach((part) => part.update(m));
-      const rest = m.busy.filter((s) => s.sku !== m.sku.sku);
+      const rest = m.busy.filter((s) => !shownSKUs(m).includes(s.sku));
       also.hidden = !rest.length;
       others.update(rest);
     },
@@ -95,14 +116,28 @@ export function sale() {
   };
 }
 
+// unlistedGroupNotice says that the page shows one SKU of a limit group, because the server cannot list the group.
+function unlistedGroupNotice() {
+  const [sentence, all] = [el('span'), el('a', {}, 'List the group’s SKUs')];
+  const element = el('p.notice.group-notice', {hidden: true}, sentence, all);
+  return {element, update(m) {
+    element.hidden = !m.group_unlisted || !m.sku.limit_group;
+    if (element.hidden) return;
+    text(sentence, `This page shows and changes only one SKU of the limit group ${m.sku.limit_group}. The group has more than 100 SKUs, or Stockade is being upgraded.`);
+    all.href = groupListLink(m.sku.limit_group);
+  }};
+}
+
 // quiet is what there is to see when nothing sells.
-function quiet(draws) {
+function quiet(draws, pinnedGroup) {
   const [title, why] = [el('h1', {}, 'Loading…'), el('p')];
   return {element: el('section.empty', {}, title, why, el('p', {}, el('a', {href: '#/skus'}, 'View all SKUs'))), update(m) {
     if (m.uncounted) text(title, 'Live data is unavailable');
+    else if (pinnedGroup) text(title, m.group_unlisted ? `The SKUs of ${pinnedGroup} can’t be listed during the upgrade` : `Limit group ${pinnedGroup} was not found`);
     else if (draws.isRunning()) text(title, 'A draw is running');
     else text(title, draws.isScheduled() ? 'A draw is scheduled' : 'No sales activity right now');
-    text(why, m.uncounted ? `Stock levels can’t be read because ${m.uncounted}. This page updates when the cluster recovers.` : 'This page shows the busiest SKU as soon as reservation requests arrive.');
+    why.hidden = Boolean(pinnedGroup) && !m.uncounted;
+    text(why, m.uncounted ? `Stock levels can’t be read because ${m.uncounted}. This page updates when the cluster recovers.` : 'This page shows the busiest product as soon as reservation requests arrive.');
   }};
 }
 

@@ -5,6 +5,7 @@ import {link} from './after.js';
 import {bucketsPanel} from './buckets.js';
 import {BYPASS_WARNING, REQUIRE_BUYER} from './buyer-required.js';
 import {release} from './find.js';
+import {groupSaleLink} from './limit-group.js';
 import {entryCount, nextDropButtons} from './next-drop.js';
 import {confirmChange} from './opening.js';
 import {policyInputs, policyPatch, policyRows} from './policy.js';
@@ -23,7 +24,9 @@ export function sku(name) {
   const rules = policy(name);
   const made = components();
   const missing = el('p.empty', {}, 'Loading…');
-  const figure = el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, el('a', {href: link(name)}, 'View sale report'), ' · ', el('a', {href: onWall([name])}, 'Open wallboard')));
+  const groupLink = el('a');
+  const group = el('span', {}, ' · ', groupLink);
+  const figure = el('section.figure', {}, el('h2', {}, 'Sell-through'), through.element, el('p', {}, el('a', {href: link(name)}, 'View sale report'), ' · ', el('a', {href: onWall([name])}, 'Open wallboard'), group));
   const preordered = preorders(name);
   const changes = skuChanges(name);
   const open = el('div.reservations', {}, skuOrders(name), held(name).element, preordered.element);
@@ -31,6 +34,7 @@ export function sku(name) {
   return {
     title: name, sku: name, element: el('div', {}, there, missing),
     update(m) {
+      if (m.scope) return; // The update was meant for the Sale page.
       if (m.sku?.sku !== name) {
         if (m.name === name) text(missing, m.uncounted ? `Stock levels for ${name} are unavailable because ${m.uncounted}.` : `SKU ${name} was not found.`);
         return;
@@ -42,6 +46,9 @@ export function sku(name) {
       [top, made, through, rules].forEach((part) => { part.update(m.sku); });
       act.update(single(m.sku));
       shards.update(m);
+      group.hidden = !m.sku.limit_group;
+      groupLink.href = groupSaleLink(m.sku.limit_group ?? '');
+      text(groupLink, `Follow the limit group ${m.sku.limit_group ?? ''}`);
     },
     close() { through.close(); changes.close(); },
   };

@@ -6,6 +6,7 @@ import {buyerRequiredOption} from './buyer-required.js';
 import {lastTurn, drawField} from './draw.js';
 import {exportButton} from './export.js';
 import {importer} from './import.js';
+import {findGroup, groupNotice} from './limit-group.js';
 import {live, usesFormat6} from './live.js';
 import {menu} from './menu.js';
 import {LONG_TIMEOUT, pageReader, pauseAfter} from './page-reads.js';
@@ -36,10 +37,11 @@ export function skus() {
   let lastCountMs = 0;
 
   const anew = () => { most = PAGE; chosen.dropAllResults(); saveInAddress({search: search.value.trim(), filter: filter.value}); latest++; text(found, 'Searching…'); choice(); clearTimeout(typing); typing = setTimeout(refresh, 150); };
-  const search = el('input', {type: 'search', name: 'search', value: saved.search ?? '', placeholder: 'Search by SKU or product name', ariaLabel: 'Search SKUs', maxLength: 128, oninput() { if (filter.value === BUSY) filter.value = ''; anew(); }});
+  const search = el('input', {type: 'search', name: 'search', value: saved.search ?? '', placeholder: 'Search by SKU, name or limit group', ariaLabel: 'Search SKUs', maxLength: 128, oninput() { if (filter.value === BUSY) filter.value = ''; anew(); }});
   const filter = el('select', {name: 'filter', ariaLabel: 'Filter SKUs', onchange() { if (filter.value === BUSY) search.value = ''; anew(); }}, ...Object.entries(FILTERS).map(([value, name]) => el('option', {value, selected: value === saved.filter}, name)));
   const selection = () => Object.fromEntries(Object.entries(filter.value === BUSY ? {top: 'rate'} : {search: search.value.trim(), filter: filter.value}).filter(([, v]) => v));
   const found = el('p.note', {role: 'status'}, 'Loading…');
+  const group = groupNotice();
   const rows = el('tbody');
   const every = el('input', {type: 'checkbox', ariaLabel: 'Select all SKUs shown', onchange() { if (!every.checked) chosen.dropAllResults(); chosen.set(list.rows, every.checked); }});
   const table = el('table.names.plans', {hidden: true}, el('thead', {}, el('tr', {}, el('td', {}, every), ...COLUMNS.map((t) => el('th', {scope: 'col'}, t)))), rows);
@@ -51,14 +53,16 @@ export function skus() {
     keyed(rows, list.rows, (s) => s.sku, (s) => row(s.sku, known, chosen));
     every.checked = list.rows.length > 0 && list.rows.every((s) => chosen.has(s.sku));
     every.indeterminate = !every.checked && list.rows.some((s) => chosen.has(s.sku));
-    const hasMore = list.more && list.total && JSON.stringify(selection()) === JSON.stringify(list.asked);
+    const hasMore = list.more && list.total && !list.hasGroupRows && JSON.stringify(selection()) === JSON.stringify(list.asked);
     chosen.update(list.rows, hasMore ? {query: list.asked, total: list.total} : null);
   };
   const show = () => {
     choice();
+    group.update(list.group);
+    save.hidden = list.hasGroupRows;
     [table.hidden, more.hidden] = [!list.rows.length, !list.more];
     const none = list.asked.top ? 'No SKUs are selling right now.' : Object.keys(list.asked).length ? 'No SKUs found.' : 'No SKUs yet. Create a SKU or import a file.';
-    const of = list.more ? `Showing ${count(list.rows.length)}${list.total === null ? ' SKUs. Counting the rest…' : ` of ${units(list.total, 'SKU')}.`}` : `${units(list.rows.length, 'SKU')}.`;
+    const of = list.more ? `Showing ${count(list.rows.length)}${list.hasGroupRows ? ' SKUs.' : list.total === null ? ' SKUs. Counting the rest…' : ` of ${units(list.total, 'SKU')}.`}` : `${units(list.rows.length, 'SKU')}.`;
     text(found, list.rows.length ? of + (list.asked.top ? ' Sorted by estimated sell-out time.' : '') : none);
   };
   const refresh = async () => {
@@ -67,7 +71,7 @@ export function skus() {
     let pause = REFRESH;
     nextRead = Infinity; // the next look waits for this one
     try {
-      const page = await pages(read, asked, most);
+      const page = await pagesWithGroup(read, asked, most);
       pause = pauseAfter(startedAt, REFRESH * Math.ceil(most / 1000));
       if (turn !== latest) return; // an earlier answer must not replace a later one
       for (const s of page.rows) measure(known, s);
@@ -76,7 +80,7 @@ export function skus() {
       list = {...(same ? list : {total: null, counted: -Infinity}), ...page, asked};
       show();
       const slowCountPause = every.checked ? 0 : PAUSE_PER_COUNT_TIME * lastCountMs; // "Select all" needs a recent total.
-      if (!list.more || performance.now() - list.counted < Math.max(RECOUNT, slowCountPause)) return;
+      if (!list.more || list.hasGroupRows || performance.now() - list.counted < Math.max(RECOUNT, slowCountPause)) return;
       const countStartedAt = performance.now();
       const {total} = await read('v1/skus', {...asked, limit: 1, with: 'total'}, LONG_TIMEOUT);
       lastCountMs = performance.now() - countStartedAt;
@@ -110,7 +114,7 @@ export function skus() {
     ondragleave(event) { if (event.target === element) element.classList.remove('over'); },
     ondrop(event) { event.preventDefault(); element.classList.remove('over'); if (event.dataTransfer.files[0] && hasRole('staff')) take(event.dataTransfer.files[0]); },
   }, el('div.headline', {}, el('h1', {}, 'SKUs'), stopButton(), menu('Download', save, el('a.as-staff', {href: 'console/template.xlsx', download: 'skus.xlsx'}, 'Download template')), choose, el('button.main.as-staff', {onclick: create}, 'Create SKU'), file),
-  imported.element, el('div.selectable', {}, chosen.element, el('div.card', {}, el('div.finder', {}, search, filter, found), el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'All SKUs'}, table), more)),
+  imported.element, el('div.selectable', {}, chosen.element, el('div.card', {}, el('div.finder', {}, search, filter, found), group.element, el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'All SKUs'}, table), more)),
   el('p.note.aside.as-staff', {}, 'To import SKUs, drop a CSV, Excel or JSON file on this page. You see a preview before anything changes.'));
   refresh();
   return {
@@ -160,6 +164,14 @@ async function pages(read, asked, most) {
     cursor = page.next_cursor;
   }
   return {rows, more: cursor !== null};
+}
+
+// pagesWithGroup is like pages, but starts with the SKUs of the limit group that the search names. The API's search does not
+// know groups, so its total, "Select all" and the export are wrong for a list with hasGroupRows.
+async function pagesWithGroup(read, asked, most) {
+  const [page, group] = await Promise.all([pages(read, asked, most), findGroup(read, asked.search, asked.filter)]);
+  const rows = [...new Map([...group?.data ?? [], ...page.rows].map((s) => [s.sku, s])).values()];
+  return {rows, more: page.more, group, hasGroupRows: rows.length > page.rows.length};
 }
 
 // measure notes how many units there are, and from that when the last one goes: as the nodes do for what sells most, whose word goes first.

@@ -44,8 +44,8 @@ export function hero(title, actions = null) {
   const shortfall = el('p.shortfall.bad', {hidden: true});
   const element = el('section.hero', {}, el('div.title', {}, title, status.element, product),
     el('p.left-now', {}, number, el('span.beside', {}, unit, how)), actions, all.element, legend, shortfall);
-  return {element, update(sku) {
-    text(product, typeof sku.metadata?.name === 'string' ? sku.metadata.name : '');
+  return {element, update(sku, subtitle = typeof sku.metadata?.name === 'string' ? sku.metadata.name : '') {
+    text(product, subtitle);
     status.update(skuBadgeStatus({...sku, available: sku.available + sku.in_transit}));
     text(number, availableText(sku));
     number.classList.toggle('untracked', !isTracked(sku));

@@ -1,7 +1,9 @@
 // For a screen on the wall: some SKUs, as large as they fit, and nothing to click.
 import {attempt, availableText, clock, count, el, isTracked, json, keyed, newKey, say, soon, text} from './ui.js';
+import {withParameters} from './address.js';
 import {SALE_STATUS, saleStatus} from './badges.js';
 import {lastTurn} from './draw.js';
+import {findGroup} from './limit-group.js';
 import {serverNow} from './server-clock.js';
 import {bar} from './stock.js';
 import {live} from './live.js';
@@ -10,8 +12,18 @@ const EVERY = 2000; // milliseconds from an answer to the next question
 const TURN = 10_000; // after which the next page is shown
 const OLD = 3 * EVERY;
 
+// These are the pixels that a tile needs. Tiles are compact if the large ones don't fit on one page.
+const LARGE_TILE = {width: 380, height: 280};
+const COMPACT_TILE = {width: 280, height: 200};
+
+const readInTime = (path, parameters) => json('GET', withParameters(path, parameters), {signal: AbortSignal.timeout(TURN)});
+
+// wall shows SKUs. A single name can also be that of a limit group.
 export function wall(names) {
-  const skus = names.filter(Boolean).slice(0, 1000);
+  const asked = names.filter(Boolean).slice(0, 1000);
+  let [skus, group] = [asked, null];
+  const maxRows = new Map(); // for each layout that has overflowed the window, because long names take several lines
+  const heading = el('h1.wall-group', {hidden: true});
   const tiles = el('div.tiles');
   const status = el('span.note', {}, 'Loading…');
   const full = el('button', {onclick: () => document.documentElement.requestFullscreen()}, 'Full screen');
@@ -19,8 +31,19 @@ export function wall(names) {
   let [known, read, timer] = [new Map(), 0, 0];
   const show = () => {
     if (!read) return;
-    const columns = Math.max(1, Math.floor(tiles.clientWidth / 380));
-    const fit = columns * Math.max(1, Math.floor((innerHeight - 100) / 280));
+    heading.hidden = !group;
+    if (group) text(heading, describeTotal(group.name, skus.map((sku) => known.get(sku)).filter(Boolean)));
+    const gridOf = (tile) => {
+      const height = innerHeight - Math.round(tiles.offsetTop);
+      const layout = `${tile.width} ${tiles.clientWidth} ${height}`;
+      const rows = Math.min(Math.floor((height - 100) / tile.height), maxRows.get(layout) ?? Infinity);
+      return {layout, columns: Math.max(1, Math.floor(tiles.clientWidth / tile.width)), rows: Math.max(1, rows)};
+    };
+    const large = gridOf(LARGE_TILE);
+    const isCompact = skus.length > large.columns * large.rows;
+    const {layout, columns, rows} = isCompact ? gridOf(COMPACT_TILE) : large;
+    const fit = columns * rows;
+    tiles.classList.toggle('compact', isCompact);
     const pages = Math.ceil(skus.length / fit);
     const page = Math.floor((performance.now() - began) / TURN) % pages;
     const some = skus.slice(page * fit, (page + 1) * fit).map((sku) => known.get(sku) ?? {sku, missing: true});
@@ -32,10 +55,10 @@ export function wall(names) {
     tiles.style.setProperty('--columns', Math.min(columns, skus.length));
     tiles.style.setProperty('--rows', Math.ceil(Math.min(fit, skus.length) / columns));
     keyed(tiles, some, (s) => s.sku, ({sku}) => {
-      const [name, left, state, b] = [el('h1', {title: sku}), el('b.number'), el('p'), bar()];
+      const [name, left, state, b] = [el('small'), el('b.number'), el('p'), bar()];
       const caption = el('span.of');
-      return {element: el('section', {}, name, left, caption, b.element, state), update(s) {
-        text(name, typeof s.metadata?.name === 'string' ? `${sku} ${s.metadata.name}` : sku);
+      return {element: el('section', {}, el('h1', {}, sku, name), left, caption, b.element, state), update(s) {
+        text(name, typeof s.metadata?.name === 'string' ? ` ${s.metadata.name}` : '');
         text(left, s.missing ? '–' : availableText(s));
         left.classList.toggle('untracked', !isTracked(s));
         text(caption, captionOf(s));
@@ -44,11 +67,20 @@ export function wall(names) {
         text(state, stateOf(s));
       }};
     });
+    const shownRows = Math.ceil(some.length / columns);
+    if (shownRows > 1 && document.documentElement.scrollHeight > innerHeight) {
+      maxRows.set(layout, shownRows - 1);
+      show();
+    }
   };
   const refresh = async () => {
     try {
-      const {data} = await json('POST', 'v1/stock', {body: {skus}, signal: AbortSignal.timeout(TURN)});
+      const found = asked.length === 1 ? await findGroup(readInTime, asked[0]) : null;
+      const wanted = [...new Set([...found?.data.map((s) => s.sku) ?? [], ...asked])];
+      const {data} = await json('POST', 'v1/stock', {body: {skus: wanted}, signal: AbortSignal.timeout(TURN)});
       [known, read] = [new Map(data.map((s) => [s.sku, s])), serverNow()];
+      group = found;
+      skus = group ? wanted.filter((sku) => known.has(sku)) : asked;
     } catch (error) { if (!read) text(status, error.message); } // else the age tells
     show();
     if (timer !== null) timer = setTimeout(refresh, EVERY);
@@ -61,7 +93,14 @@ export function wall(names) {
   document.body.classList.add('wall');
   refresh();
   const again = setInterval(show, 1000);
-  return {title: 'Wallboard', sku: live.sku, element: el('div', {}, tiles, el('p.actions', {}, status, full, pass, el('a', {href: '#/skus'}, 'Back to SKUs'))), update() {}, close() { clearInterval(again); clearTimeout(timer); timer = null; document.body.classList.remove('wall'); }};
+  return {title: 'Wallboard', sku: live.sku, element: el('div', {}, heading, tiles, el('p.actions', {}, status, full, pass, el('a', {href: '#/skus'}, 'Back to SKUs'))), update() {}, close() { clearInterval(again); clearTimeout(timer); timer = null; document.body.classList.remove('wall'); }};
+}
+
+// describeTotal returns the heading for the SKUs of a limit group.
+function describeTotal(name, skus) {
+  const members = skus.filter((s) => s.limit_group === name && isTracked(s));
+  const sum = (field) => count(members.reduce((total, s) => total + s[field], 0));
+  return members.length ? `${name}: ${sum('available')} available, ${sum('reserved')} reserved, ${sum('committed')} committed` : name;
 }
 
 // captionOf says what the large number counts.
