@@ -1,6 +1,7 @@
 package console
 
 import (
+	"slices"
 	"time"
 
 	"stockade/router/api"
@@ -61,6 +62,26 @@ func forecastTimeToSellOut(seconds []api.Second) (time.Duration, bool) {
 	}
 	left := float64(last.Stock.Available) * float64(span) / float64(units)
 	return time.Duration(left * float64(time.Second)), left < maxForecastHorizon.Seconds()
+}
+
+// forecastOfShownStock is forecastTimeToSellOut for the SKU or the limit group of an update. A group sells out with its
+// slowest SKU, so each SKU that has units needs a forecast. The rate of the total includes sizes that are already gone.
+func forecastOfShownStock(m *api.Moment) (left time.Duration, ok bool) {
+	if m.Group == nil {
+		return forecastTimeToSellOut(m.Seconds)
+	}
+	counted := countedSKUs(m.Group)
+	for i := range counted {
+		if counted[i].Available == 0 {
+			continue
+		}
+		k := slices.IndexFunc(m.Busy, func(busy api.BusySKU) bool { return busy.SKU == counted[i].SKU })
+		if k < 0 || m.Busy[k].GoneAt == 0 {
+			return 0, false
+		}
+		left = max(left, m.Busy[k].GoneAt.Time().Sub(m.At.Time()))
+	}
+	return left, left > 0
 }
 
 // forecastSellOutTime returns the time at which a SKU is expected to sell out, or 0 if there is no forecast.

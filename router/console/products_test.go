@@ -88,3 +88,25 @@ func TestFeaturedDrawIsTheClosestInTime(t *testing.T) {
 		}
 	}
 }
+
+// TestForecastOfGroup has a total that falls quickly, because a popular size has just sold out.
+func TestForecastOfGroup(t *testing.T) {
+	now := api.TimeOf(time.UnixMilli(1_000_000_000))
+	size := func(name string, available int64) api.SKU {
+		return api.SKU{SKU: name, AsOf: now, Sums: api.Sums{OnHand: 50, Available: available}}
+	}
+	group := []api.SKU{size("shoe-7", 10), size("shoe-9", 0), size("shoe-13", 40)}
+	var seconds []api.Second
+	for i := range int64(11) {
+		seconds = append(seconds, api.Second{At: i + 1, Stock: &api.Sums{OnHand: 150, Available: 150 - 10*i, Reserved: 10 * i}})
+	}
+	for want, busy := range map[string][]api.BusySKU{
+		"On sale":                  {{SKU: "shoe-7", GoneAt: now + 30_000}, {SKU: "shoe-13"}},
+		"Sells out in about 5 min": {{SKU: "shoe-7", GoneAt: now + 30_000}, {SKU: "shoe-13", GoneAt: now + 300_000}},
+	} {
+		m := &api.Moment{At: now, Group: group, SKU: totalOfGroup("trail", group), Seconds: seconds, Busy: busy}
+		if got := describeSaleState(m); got != want {
+			t.Errorf("the state of the group is %q, want %q", got, want)
+		}
+	}
+}

@@ -45,7 +45,7 @@ func describeSaleState(m *api.Moment) string {
 	case !api.IsTracked(v.Tracked):
 		return "On sale"
 	case hasUnits:
-		if left, ok := forecastTimeToSellOut(m.Seconds); ok && (v.SaleEndsAt == 0 || now.Add(left).Before(v.SaleEndsAt.Time())) {
+		if left, ok := forecastOfShownStock(m); ok && (v.SaleEndsAt == 0 || now.Add(left).Before(v.SaleEndsAt.Time())) {
 			m.GoneAt = m.At + api.Time(left.Milliseconds())
 			return "Sells out in " + formatApproximately(left)
 		}
