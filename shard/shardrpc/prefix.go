@@ -14,7 +14,7 @@ import (
 // confirmed reservations of which only the receipt is retained.
 //
 // A match needs only the read lease, because the check is not atomic with the action that follows it anyway. The other
-// verdicts reject an action for good, so they are linearizable.
+// verdicts reject an action permanently, so they are linearizable.
 type PrefixRequest struct {
 	Shard  allocator.ShardID `json:"Shard"`
 	Prefix string            `json:"Prefix"`

@@ -119,6 +119,7 @@ type shortReadServer struct {
 	endpoint *peernet.Endpoint
 	metrics  *Metrics
 	handlers map[string]jsonHandler // by the name of the read
+	pending  pendingReads
 }
 
 // jsonHandler decodes a request, serves it, and encodes the response.
@@ -164,17 +165,24 @@ func (s *shortReadServer) handle(r peernet.Request) error {
 	switch {
 	case handler == nil: // The caller runs a newer release.
 		respondWithStatus(r, shortReadNeedsHTTP)
-	case r.From.PendingIncomingRequests() > maxPending, r.From.HasLongWriteQueue(), !time.Now().Before(deadline):
-		s.turnAway(r, read)
+	case !time.Now().Before(deadline):
+		s.turnAway(r, read, overload.InboxDelay)
+	case s.pending.on(r.From) >= maxPending, r.From.HasLongWriteQueue():
+		s.turnAway(r, read, overload.IncomingCommands)
 	default:
-		return s.endpoint.Go(func(context.Context) {
+		s.pending.add(r.From, 1)
+		err = s.endpoint.Go(func(context.Context) {
+			defer s.pending.add(r.From, -1)
 			ctx, cancel := context.WithDeadline(r.From.Context(), deadline)
 			defer cancel()
 			document, err := handler(ctx, read.document)
 			s.respond(r, read, document, err)
 		})
+		if err != nil {
+			s.pending.add(r.From, -1)
+		}
 	}
-	return nil
+	return err
 }
 
 // respond sends the result of a read. One barrier can release thousands of reads, whose responses must not fill the write
@@ -186,18 +194,18 @@ func (s *shortReadServer) respond(r peernet.Request, read shortRead, document []
 	case len(document) >= peernet.MaxUnfragmentedLen: // Its fragments would delay Raft's long messages.
 		respondWithStatus(r, shortReadNeedsHTTP)
 	case !r.From.TryRespond(r.CallID, shortReadResponse{status: shortReadServed, document: document}):
-		s.turnAway(r, read)
+		s.turnAway(r, read, overload.IncomingCommands)
 	}
 }
 
 // turnAway responds to a read for which the connection has no room or no time. An urgent read moves to HTTP, and any other
-// read is rejected.
-func (s *shortReadServer) turnAway(r peernet.Request, read shortRead) {
+// read is rejected and counted for limit.
+func (s *shortReadServer) turnAway(r peernet.Request, read shortRead, limit overload.Limit) {
 	if read.isUrgent {
 		respondWithStatus(r, shortReadNeedsHTTP)
 		return
 	}
-	s.metrics.overloadRejections.Count(overload.IncomingCommands, 1)
+	s.metrics.overloadRejections.Count(limit, 1)
 	respondWithStatus(r, shortReadOverloaded)
 }
 

@@ -164,18 +164,26 @@ func TestShortReadEndsWithItsDeadline(t *testing.T) {
 }
 
 // TestConfirmationsPassAbandonedReads sends more reads than a connection admits proposals. Their callers give up, so a
-// router would admit any number of them.
+// router would admit any number of them. All but one of the proposals that the connection admits are pending too.
 func TestConfirmationsPassAbandonedReads(t *testing.T) {
 	suite.Require(t, suite.Slow)
 	simtime.Test(t, func(t *testing.T) {
 		barrier := make(chan struct{})
 		defer close(barrier)
 		var accepted atomic.Int64
-		server, c := connectTo(t, &fakeNode{status: leaderStatus("n1", 1, 0), reservation: func(ReservationRequest) (ReservationResponse, error) {
-			accepted.Add(1)
-			<-barrier
-			return ReservationResponse{}, nil
-		}})
+		server, c := connectTo(t, &fakeNode{
+			status: leaderStatus("n1", 1, 0),
+			reservation: func(ReservationRequest) (ReservationResponse, error) {
+				accepted.Add(1)
+				<-barrier
+				return ReservationResponse{}, nil
+			},
+			propose: func(p *Proposal) {
+				if allocator.CommandKind(p.Command) == allocator.KindConfirm {
+					p.Done(applied)
+				}
+			},
+		})
 		crowd := WithClass(t.Context(), allocator.ClassRead)
 		abandoned, cancel := context.WithCancel(crowd)
 		cancel()
@@ -189,6 +197,10 @@ func TestConfirmationsPassAbandonedReads(t *testing.T) {
 		}
 		overloadtest.ExpectOnly(t, server.port.metrics.overloadRejections, overload.IncomingCommands, reads-maxPendingForCrowdRead)
 
+		for range maxPendingPerConn - 1 {
+			c.Propose(&Proposal{Command: []byte{byte(allocator.KindReserve)}, Deadline: time.Now().Add(time.Minute), Done: func(Response) {}})
+		}
+		synctest.Wait()
 		successChecker(t)(c.CheckPrefix(WithClass(t.Context(), allocator.ClassAction), PrefixRequest{Seqs: []uint64{1}}))
 		responses := newResponseCollector(t)
 		c.Propose(responses.proposal(string((&allocator.Confirm{ID: fullReservation.ID}).AppendTo(nil)), time.Second))
@@ -207,7 +219,7 @@ func TestUrgentReadOvertakesCrowd(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		const handlerTime = 10 * time.Millisecond
 		var polls atomic.Int64
-		_, c := connectTo(t, &fakeNode{
+		server, c := connectTo(t, &fakeNode{
 			status: leaderStatus("n1", 1, 0),
 			propose: func(p *Proposal) {
 				time.Sleep(handlerTime)
@@ -236,6 +248,7 @@ func TestUrgentReadOvertakesCrowd(t *testing.T) {
 		if polls.Load() != 0 {
 			t.Error("the node served a read whose deadline had passed, want it rejected")
 		}
+		overloadtest.ExpectOnly(t, server.port.metrics.overloadRejections, overload.InboxDelay, 1)
 	})
 }
 
