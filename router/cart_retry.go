@@ -111,7 +111,7 @@ func (p *proposal) startCartSearch() bool {
 		p.search.waitUntil = p.WaitQueueDeadline
 	}
 	p.search.command = command
-	p.search.supply.skipsDownShards = p.mayFailEarly
+	p.search.supply.skipsDownShards = !p.WaitsForDownShards
 	return true
 }
 
@@ -249,6 +249,7 @@ func (p *proposal) proposalFor(attempt *cartAttempt) *shardrpc.Proposal {
 		Command:            encodeCommand(command),
 		Deadline:           p.Deadline,
 		UnkeyedReservation: p.UnkeyedReservation,
+		WaitsForDownShards: p.WaitsForDownShards,
 		Abandoned:          p.Abandoned,
 		Caller:             p.Caller,
 		Done:               p.Done,

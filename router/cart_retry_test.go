@@ -1,9 +1,12 @@
 package router
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
+	"time"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
@@ -291,5 +294,29 @@ func TestConcurrentRetryTakesLastUnitDuringCartSearch(t *testing.T) {
 	}
 	if got := linesOrRejection(r.Reserve(t.Context(), cartRequest("k", anyOf(1, "none", "last")))); got != "[{last 1}]" {
 		t.Errorf("the request got %s, want the reservation of its copy", got)
+	}
+}
+
+// TestNoAttemptOfWaitingCartFailsEarly asks each attempt what it would do with no time left. The format has no
+// withdrawals, so only the first attempt would otherwise show that the request sets wait_ms.
+func TestNoAttemptOfWaitingCartFailsEarly(t *testing.T) {
+	for name, waitMS := range map[string]int64{"a long timeout": 0, "wait_ms": 100} {
+		c := newFakeClusterInFormat(t, 1, format.WithdrawingProposals-1)
+		r := c.router(t)
+		c.mustStock("gone", 0)
+		c.mustStock("mug", 1)
+		var mayFailEarly []bool
+		c.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+			mayFailEarly = append(mayFailEarly, p.MayFailEarly(p.Deadline))
+			return fakeshards.NoFault
+		})
+		req := cartRequest("k", anyOf(1, "gone", "mug"))
+		req.WaitMS = waitMS
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		_, err := r.Reserve(ctx, req)
+		cancel()
+		if want := []bool{false, false}; err != nil || !slices.Equal(mayFailEarly, want) {
+			t.Errorf("%s: the request returned %v, and its attempts may fail early: %v; want success and %v", name, err, mayFailEarly, want)
+		}
 	}
 }

@@ -36,7 +36,7 @@ func (p *proposal) rejectIfComponentsUnreachable(rejection *Rejection) error {
 	r := p.router
 	lacksComponents := rejection.Code == allocator.CodeSKUHasComponents && !p.search.supply.Of(string(rejection.SKU)).IsBundle()
 	anchor := allocator.AnchorShard(rejection.SKU, r.anchorShardCount)
-	if !p.mayFailEarly || !lacksComponents || !r.dispatcher.IsShardDown(anchor) {
+	if p.WaitsForDownShards || !lacksComponents || !r.dispatcher.IsShardDown(anchor) {
 		return nil
 	}
 	_, since := r.dispatcher.Directory().Outage(anchor)

@@ -23,6 +23,10 @@ const (
 
 	// stockRetryPause is the pause before new demand asks again for the units of a shard that is down.
 	stockRetryPause = 250 * time.Millisecond
+
+	// lastStockRetryLead is how long before its deadline such demand asks for the last time. It covers both margins and
+	// the rounding of the wire format, so that an attempt that has waited until its own deadline is not repeated.
+	lastStockRetryLead = 2*maxAttemptMargin + 5*time.Millisecond
 )
 
 // DispatcherConfig configures a Dispatcher.
@@ -326,22 +330,22 @@ func (f *pendingProposal) handleResponse(attempt int, r Response) {
 }
 
 // mustAwaitStock reports whether r is a leader's early rejection of new demand that has to wait for a shard that is
-// down. The leader judges by the time that is left, and knows neither the original timeout nor the earlier attempts.
+// down. The leader decides from the time that is left, and knows neither the original timeout nor the earlier attempts.
 func (f *pendingProposal) mustAwaitStock(r Response) bool {
 	if r.Reason != ReasonStockUnreachable || allocator.CommandClass(f.p.Command) != allocator.ClassDemand {
 		return false
 	}
 	left := time.Until(f.deadline)
 	mayBeEarly := !IsLongTimeout(left - 2*maxAttemptMargin) // The dispatcher and the connection each take a margin.
-	return mayBeEarly && left > 2*stockRetryPause && !f.failsIfShardDown()
+	return mayBeEarly && left > lastStockRetryLead && !f.failsIfShardDown()
 }
 
-// retryAfterPause starts another attempt after stockRetryPause.
+// retryAfterPause starts another attempt after stockRetryPause, or earlier if the deadline is near.
 func (f *pendingProposal) retryAfterPause() {
 	f.mu.Lock()
 	f.lastResponse = Response{} // It concerns another shard, and must not explain a later failure of this one.
 	f.mu.Unlock()
-	time.AfterFunc(stockRetryPause, f.resume)
+	time.AfterFunc(min(stockRetryPause, time.Until(f.deadline)-lastStockRetryLead), f.resume)
 }
 
 // failsIfShardDown reports whether the proposal ends at once if it needs a shard that is down. A pull does, because its
@@ -447,6 +451,7 @@ func (f *pendingProposal) redirect(to allocator.ShardID) {
 	next.RedirectedFromShard0 = f.p.Shard == 0
 	next.Shard = to
 	next.Deadline = f.deadline
+	next.WaitsForDownShards = !f.mayFailEarly
 	next.maybeAppliedBeforeRedirect = f.maybeApplied
 	next.unknownReasonBeforeRedirect = f.unknownOutcomeReason
 	f.d.Propose(&next)

@@ -79,3 +79,40 @@ func TestEarlyRejectionOfLeaderIsRetriedForDemandThatMustWait(t *testing.T) {
 		})
 	}
 }
+
+func TestDemandThatMustWaitGetsUnitsShortlyBeforeItsDeadline(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const timeout = DefaultTimeout + time.Millisecond
+		recovery := time.Now().Add(timeout - 3*maxAttemptMargin)
+		q := queueTest{Dispatcher: newTestDispatcher(t, map[NodeID]*fakeNode{"n1": {propose: func(p *Proposal) {
+			if time.Now().Before(recovery) {
+				p.Done(Response{Outcome: NotApplied, Reason: ReasonStockUnreachable, Shard: 1})
+				return
+			}
+			p.Done(applied)
+		}}})}
+		if r := <-q.propose(allocator.KindReserve, timeout); r.Outcome != Applied {
+			t.Errorf("got %+v, want Applied", r)
+		}
+	})
+}
+
+// TestRedirectedDemandKeepsWaiting redirects a proposal when the rest of its long timeout is no longer long.
+func TestRedirectedDemandKeepsWaiting(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		home := &scriptedNode{responses: []Response{{Outcome: NotApplied, Reason: ReasonStockUnreachable}, applied}}
+		dir := NewDirectory(DirectoryConfig{Shards: 2})
+		defer dir.Close()
+		dir.SetMember("n1", &fakeNode{status: leaderStatus("n1", 1, 0, 1), propose: func(p *Proposal) {
+			if p.Shard == 0 {
+				time.AfterFunc(DefaultTimeout, func() { p.Done(Response{Outcome: NotApplied, Reason: ReasonHomeShardChanged, Shard: 1}) })
+				return
+			}
+			home.propose(p)
+		}})
+		q := queueTest{Dispatcher: NewDispatcher(DispatcherConfig{Directory: dir})}
+		if r := <-q.propose(allocator.KindReserve, DefaultTimeout+time.Second); r.Outcome != Applied {
+			t.Errorf("got %+v, want Applied", r)
+		}
+	})
+}

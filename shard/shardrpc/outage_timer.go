@@ -31,8 +31,8 @@ func IsLongTimeout(left time.Duration) bool { return left > DefaultTimeout }
 // MayFailEarly reports whether the proposal is new demand that does not wait for a shard that is down. Waiting would
 // delay the other items of its batch.
 func (p *Proposal) MayFailEarly(now time.Time) bool {
-	waitsForStock := !p.WaitQueueDeadline.IsZero() || p.Caller != nil
-	return allocator.CommandClass(p.Command) == allocator.ClassDemand && !waitsForStock && !IsLongTimeout(p.Deadline.Sub(now))
+	waits := p.WaitsForDownShards || !p.WaitQueueDeadline.IsZero() || p.Caller != nil
+	return allocator.CommandClass(p.Command) == allocator.ClassDemand && !waits && !IsLongTimeout(p.Deadline.Sub(now))
 }
 
 // shardReach says to which of a shard's nodes this process is connected. A higher value is better.

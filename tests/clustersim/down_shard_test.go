@@ -177,6 +177,7 @@ func TestOnlyNewDemandAndViewsFailAtOnceWhenShardIsDown(t *testing.T) {
 
 			s.order(`"lines": [{"sku": %q, "quantity": 1}, {"sku": %q, "quantity": 1}]`, mug, gone): noUnits,
 			s.order(`"lines": [{"sku": %q, "quantity": 900, "at_least": 1}]`, mug):                  noUnits,
+			s.order(`"lines": [{"any_of": [%q, %q], "quantity": 1}]`, gone, mug):                    noUnits,
 			s.order(`"lines": [{"any_of": [%q, %q], "quantity": 1}]`, skuAt(0, "paused"), mug):      "201",
 			s.order(`"lines": [{"any_of": [%q, %q], "quantity": 1}]`, skuAt(0, "paused"), gone):     noUnits,
 			{"/v1/waitlist", s.orderOf(skuAt(1, "far"), 1).body}:                                    noUnits,
