@@ -26,6 +26,7 @@ func newTwoNodeDispatcher(n1, n2 *fakeNode) *Dispatcher {
 	dir := NewDirectory(DirectoryConfig{Shards: 100})
 	dir.SetMember("n1", n1)
 	dir.SetMember("n2", n2)
+	synctest.Wait() // The directory learns the leaders in the background.
 	return NewDispatcher(DispatcherConfig{Directory: dir})
 }
 
@@ -42,7 +43,6 @@ func TestReadBucketsSendsOneRequestPerLeader(t *testing.T) {
 		}
 		n1.buckets, n2.buckets = count, count
 		d := newTwoNodeDispatcher(n1, n2)
-		synctest.Wait() // now the directory knows the leaders
 		all := d.ReadBuckets(t.Context(), "a", true)
 		if len(all.MissingShards) != 0 || len(all.Cut) != 100 || asked.Load() != 2 {
 			t.Errorf("got %d reports with %v missing from %d requests, want all 100 from 2", len(all.Cut), all.MissingShards, asked.Load())
