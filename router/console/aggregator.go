@@ -74,6 +74,7 @@ type ViewerState struct {
 
 	stockBySecond map[int64]*api.Sums // The stock levels of SKU in the earlier updates.
 	groupSKUs     []string            // The SKUs of the limit group that the viewer sees, if any.
+	groupName     string              // The name of that group. It is valid only with groupSKUs.
 }
 
 // follow records what an update shows, and reports whether the last update showed the same SKU or the same SKUs.
@@ -81,6 +82,9 @@ func (v *ViewerState) follow(m *api.Moment) (isSame bool) {
 	var groupSKUs []string
 	for i := range m.Group {
 		groupSKUs = append(groupSKUs, m.Group[i].SKU)
+	}
+	if m.Group != nil {
+		v.groupName = m.SKU.SKU
 	}
 	if m.SKU == nil && v.SKU == m.Name { // A failed read says nothing about the group.
 		groupSKUs = v.groupSKUs

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,14 +15,15 @@ import (
 )
 
 const (
-	maxListedDrawSKUs = 1000
-	drawSearchTimeout = 10 * time.Second
+	maxListedDrawSKUs       = 1000
+	drawSearchTimeout       = 10 * time.Second
+	maxParallelGroupLookups = 8
 	// recentDrawAge is how long a finished draw stays in the list. It is the period of the sales summary, which must say
 	// that its missed demand omits the draw.
 	recentDrawAge = 24 * time.Hour
 )
 
-// The search scans the catalog. The names that it finds are reused for drawReuseFactor times as long as it took, within
+// The search scans the catalog. The SKUs that it finds are reused for drawReuseFactor times as long as it took, within
 // these bounds.
 const (
 	drawReuseFactor = 100
@@ -29,26 +31,29 @@ const (
 	maxDrawReuse    = 30 * time.Second
 )
 
-// drawStockReuse is how long viewers share the stock and the policies of the SKUs that the search has found.
+// drawStockReuse is how long viewers share the stock, the pause and the schedule of the SKUs that the search has found.
 const drawStockReuse = time.Second
 
 // DrawList lists the SKUs whose draw is scheduled, running or recent, in the order of their sizes.
 type DrawList struct {
 	Data      []api.SKUSummary `json:"data"`
 	Truncated bool             `json:"truncated"`
+	// UnlistedGroups names the limit groups in Data that the Sale page cannot show as one product.
+	UnlistedGroups []string `json:"unlisted_groups"`
 }
 
 // drawCache holds the results of the last search for draws, and of the last read of their SKUs.
 type drawCache struct {
 	featured atomic.Pointer[featuredDraw] // The live stream must not wait for mu.
 
-	mu            sync.Mutex // It stays locked during a read, so that concurrent viewers wait for the result.
-	names         []allocator.SKU
-	isTruncated   bool
-	namesExpireAt time.Time
-	list          DrawList
-	err           error
-	expiresAt     time.Time
+	mu              sync.Mutex // It stays locked during a read, so that concurrent viewers wait for the result.
+	rows            []allocator.SKUSummary
+	isTruncated     bool
+	unlistedGroups  []string
+	searchExpiresAt time.Time
+	list            DrawList
+	err             error
+	expiresAt       time.Time
 }
 
 // Draws returns a recent list of the draws. All viewers share the list, and must not modify it.
@@ -68,38 +73,59 @@ func (agg *Aggregator) Draws(ctx context.Context, r *router.Router) (DrawList, e
 		return cache.list, cache.err
 	}
 	cache.expiresAt = time.Now().Add(drawStockReuse)
-	cache.featured.Store(chooseFeaturedDraw(cache.list.Data, api.TimeOf(r.LogTime())))
+	cache.featured.Store(chooseFeaturedDraw(cache.list, api.TimeOf(r.LogTime())))
 	return cache.list, nil
 }
 
-// read returns the current state of the SKUs with a draw. It repeats the search if the names have expired.
+// read returns the current state of the SKUs with a draw. It repeats the search if its result has expired.
 func (cache *drawCache) read(ctx context.Context, r *router.Router) (DrawList, error) {
-	if began := time.Now(); !began.Before(cache.namesExpireAt) {
-		names, isTruncated, err := searchDraws(ctx, r)
+	if began := time.Now(); !began.Before(cache.searchExpiresAt) {
+		rows, isTruncated, err := searchDraws(ctx, r)
 		if err != nil {
 			return DrawList{}, err
 		}
-		sortBySize(names, func(sku allocator.SKU) string { return string(sku) })
-		cache.names = names
+		unlistedGroups, err := findUnlistedGroups(ctx, r, rows)
+		if err != nil {
+			return DrawList{}, err
+		}
+		sortBySize(rows, func(row allocator.SKUSummary) string { return string(row.SKU) })
+		cache.rows = rows
 		cache.isTruncated = isTruncated
-		cache.namesExpireAt = time.Now().Add(min(max(drawReuseFactor*time.Since(began), minDrawReuse), maxDrawReuse))
+		cache.unlistedGroups = unlistedGroups
+		cache.searchExpiresAt = time.Now().Add(min(max(drawReuseFactor*time.Since(began), minDrawReuse), maxDrawReuse))
 	}
-	skus, err := r.SKUDocuments(ctx, cache.names)
+	skus, err := r.RefreshSummaries(ctx, cache.rows)
 	if err != nil {
 		return DrawList{}, err
 	}
-	list := DrawList{Truncated: cache.isTruncated}
-	for i := range skus {
-		if sku := &skus[i]; sku.DrawSeconds > 0 {
-			list.Data = append(list.Data, api.SKUSummary{
-				SKU: sku.SKU, Paused: sku.Paused, Policy: sku.Policy, Tracked: sku.Tracked, OnHand: sku.OnHand, Available: new(sku.Available),
-			})
-		}
-	}
-	return list, nil
+	skus = slices.DeleteFunc(skus, func(sku api.SKUSummary) bool { return sku.DrawSeconds == 0 })
+	return DrawList{Data: skus, Truncated: cache.isTruncated, UnlistedGroups: cache.unlistedGroups}, nil
 }
 
-func searchDraws(ctx context.Context, r *router.Router) (names []allocator.SKU, isTruncated bool, err error) {
+// findUnlistedGroups returns the limit groups of the rows that the Sale page cannot list. It looks up each group, because
+// a draw can cover a small part of a large group.
+func findUnlistedGroups(ctx context.Context, r GroupRouter, rows []allocator.SKUSummary) ([]string, error) {
+	var names []string
+	for i := range rows {
+		if name := router.SummaryDocument(&rows[i]).LimitGroup; name != "" && !slices.Contains(names, name) {
+			names = append(names, name)
+		}
+	}
+	isListed := make([]bool, len(names))
+	err := router.InParallel(maxParallelGroupLookups, len(names), func(i int) (err error) {
+		_, isListed[i], err = r.LimitGroupMembers(ctx, names[i], maxShownGroupSize)
+		return err
+	})
+	var unlisted []string
+	for i, name := range names {
+		if !isListed[i] {
+			unlisted = append(unlisted, name)
+		}
+	}
+	return unlisted, err
+}
+
+func searchDraws(ctx context.Context, r *router.Router) (rows []allocator.SKUSummary, isTruncated bool, err error) {
 	if hasDraws := r.RequireFormat(format.Draws) == nil; !hasDraws {
 		return nil, false, nil
 	}
@@ -111,14 +137,14 @@ func searchDraws(ctx context.Context, r *router.Router) (names []allocator.SKU, 
 	if next != "" { // Finished draws must not take the places of the others.
 		rows, next, err = listEndingAfter(r.LogTime())
 	}
-	return router.SKUNames(rows), next != "", err
+	return rows, next != "", err
 }
 
 // featuredDraw is the draw of a limit group that the Sale page shows while nothing else sells.
 type featuredDraw struct {
-	sku       string // A SKU of the group. It is empty if no group has a draw.
-	isRunning bool
-	chosenAt  time.Time
+	sku          string // A SKU of the group. It is empty if no listed group has a draw.
+	isUnfinished bool
+	chosenAt     time.Time
 }
 
 // featuredDraw returns the draw that was chosen from the last list. The Sale page keeps that list current.
@@ -130,16 +156,19 @@ func (cache *drawCache) featuredDraw() featuredDraw {
 }
 
 // chooseFeaturedDraw prefers a running draw, and otherwise the draw that is closest in time, whether it is past or future.
-func chooseFeaturedDraw(skus []api.SKUSummary, now api.Time) *featuredDraw {
+func chooseFeaturedDraw(list DrawList, now api.Time) *featuredDraw {
 	draw := &featuredDraw{chosenAt: time.Now()}
 	var shortest time.Duration
-	for i := range skus {
-		untilStart := skus[i].SaleStartsAt.Time().Sub(now.Time())
-		sinceEnd := now.Time().Sub(drawEnd(&api.SKU{Policy: skus[i].Policy}))
-		distance := max(0, untilStart, sinceEnd)
-		if skus[i].LimitGroup != "" && (draw.sku == "" || distance < shortest) {
-			draw.sku = skus[i].SKU
-			draw.isRunning = distance == 0
+	for i := range list.Data {
+		sku := &list.Data[i]
+		if sku.LimitGroup == "" || slices.Contains(list.UnlistedGroups, sku.LimitGroup) {
+			continue
+		}
+		untilStart := sku.SaleStartsAt.Time().Sub(now.Time())
+		sinceEnd := now.Time().Sub(drawEnd(&api.SKU{Policy: sku.Policy}))
+		if distance := max(0, untilStart, sinceEnd); draw.sku == "" || distance < shortest {
+			draw.sku = sku.SKU
+			draw.isUnfinished = sinceEnd <= 0
 			shortest = distance
 		}
 	}

@@ -20,7 +20,7 @@ func (agg *Aggregator) NextProductUpdate(
 	ctx context.Context, r GroupRouter, selection ProductSelection, viewer *ViewerState,
 ) (*api.Moment, error) {
 	return agg.nextUpdate(ctx, r, viewer, func(m *api.Moment, sampled sampledSeconds) error {
-		err := agg.showProduct(ctx, r, selection, m, sampled)
+		err := agg.showProduct(ctx, r, selection, viewer, m, sampled)
 		// The page keeps its last figures during an outage, but only while the name stays the same.
 		if err != nil && (selection.Group != "" || slices.Contains(viewer.groupSKUs, m.Name)) {
 			m.Name = viewer.SKU
@@ -31,17 +31,24 @@ func (agg *Aggregator) NextProductUpdate(
 }
 
 // showProduct adds the selected product to an update.
-func (agg *Aggregator) showProduct(ctx context.Context, r GroupRouter, selection ProductSelection, m *api.Moment, sampled sampledSeconds) error {
+func (agg *Aggregator) showProduct(
+	ctx context.Context, r GroupRouter, selection ProductSelection, viewer *ViewerState, m *api.Moment, sampled sampledSeconds,
+) error {
 	groupName := selection.Group
 	if groupName == "" {
 		sku := selection.SKU
 		if sku == "" {
 			sku = agg.chooseProduct(m, sampled.seconds)
 		}
-		if err := showSKU(ctx, r, sku, m, sampled.seconds); err != nil || m.SKU == nil || m.SKU.LimitGroup == "" {
-			return err
+		if agg.isInShownGroup(ctx, r, viewer, sku, sampled.at) {
+			m.Name = sku
+			groupName = viewer.groupName
+		} else {
+			if err := showSKU(ctx, r, sku, m, sampled.seconds); err != nil || m.SKU == nil || m.SKU.LimitGroup == "" {
+				return err
+			}
+			groupName = m.SKU.LimitGroup
 		}
-		groupName = m.SKU.LimitGroup
 	}
 	group, err := agg.groups.get(groupName).read(ctx, r, sampled.at)
 	if err != nil {
@@ -67,12 +74,22 @@ func (agg *Aggregator) showProduct(ctx context.Context, r GroupRouter, selection
 	return nil
 }
 
+// isInShownGroup reports whether a SKU is still in the limit group that the viewer sees. It uses the read that all viewers
+// share. If that read fails, the SKU counts as a member.
+func (agg *Aggregator) isInShownGroup(ctx context.Context, r GroupRouter, viewer *ViewerState, sku string, at int64) bool {
+	if !slices.Contains(viewer.groupSKUs, sku) {
+		return false
+	}
+	group, err := agg.groups.get(viewer.groupName).read(ctx, r, at)
+	return err != nil || slices.ContainsFunc(group.skus, func(member api.SKU) bool { return member.SKU == sku })
+}
+
 // chooseProduct returns a SKU of the product for a viewer who has selected none, or an empty string. A draw has little or
 // no demand before its second half, so the product of a draw is shown unless another product is selling.
 func (agg *Aggregator) chooseProduct(m *api.Moment, seconds []clusterSecond) string {
 	busiest := busiestSKUOfBusiestProduct(seconds)
 	draw := agg.draws.featuredDraw()
-	if busiest == "" || draw.isRunning && len(m.Busy) == 0 {
+	if busiest == "" || draw.isUnfinished && len(m.Busy) == 0 {
 		return draw.sku
 	}
 	return busiest

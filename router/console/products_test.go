@@ -82,9 +82,20 @@ func TestFeaturedDrawIsTheClosestInTime(t *testing.T) {
 	}
 	draws := []api.SKUSummary{draw("tomorrow", 24*time.Hour), draw("past", -time.Hour), draw("soon", time.Minute), draw("running", -time.Second)}
 	for i := range draws {
-		got := chooseFeaturedDraw(draws[:i+1], now)
-		if want := draws[i].SKU; got.sku != want || got.isRunning != (want == "running") {
+		got := chooseFeaturedDraw(DrawList{Data: draws[:i+1]}, now)
+		if want := draws[i].SKU; got.sku != want || got.isUnfinished != (want != "past") {
 			t.Errorf("the featured draw is %+v, want %s", got, want)
+		}
+	}
+}
+
+func TestScheduledDrawIsShownOnceNothingSells(t *testing.T) {
+	var agg Aggregator
+	agg.draws.featured.Store(&featuredDraw{sku: "shoe", isUnfinished: true, chosenAt: time.Now()})
+	mug := []api.BusySKU{{SKU: "mug", Rate: 1, Sums: api.Sums{Available: 5}}}
+	for want, busy := range map[string][]api.BusySKU{"mug": mug, "shoe": nil} {
+		if got := agg.chooseProduct(&api.Moment{Busy: busy}, []clusterSecond{{skus: mug}}); got != want {
+			t.Errorf("with %d busy SKUs, the Sale page shows %q, want %q", len(busy), got, want)
 		}
 	}
 }

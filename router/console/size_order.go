@@ -9,8 +9,9 @@ import (
 )
 
 var (
-	// namePartPattern matches a size such as 2XL, a number or a word, in an upper-case name.
-	namePartPattern = regexp.MustCompile(`\dX[SL]\b|\d+(?:[.,]\d+)?|\pL+`)
+	// namePartPattern matches a size such as 2XL, a number or a word, in an upper-case name. Only a number below 100
+	// has decimals, so the size 10 in ART100.10 is a number of its own.
+	namePartPattern = regexp.MustCompile(`\dX[SL]\b|\d{3,}|\d+(?:[.,]\d+)?|\pL+`)
 	// letterSizePattern matches a size other than M. Its groups are the digit of 2XL, the letters X, and S or L.
 	letterSizePattern = regexp.MustCompile(`^(?:(\d)X|(X*))([SL])$`)
 )
@@ -48,7 +49,8 @@ func compareParts(a, b namePart) int {
 }
 
 func splitName(sku string) (parts []namePart) {
-	for _, text := range namePartPattern.FindAllString(strings.ToUpper(sku), -1) {
+	name := strings.ReplaceAll(strings.ToUpper(sku), "_", "-") // An underscore is not a word boundary in a pattern.
+	for _, text := range namePartPattern.FindAllString(name, -1) {
 		parts = append(parts, parsePart(text))
 	}
 	return parts

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/simtime"
+	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/console"
 	"stockade/shard/shardrpc"
@@ -115,6 +117,59 @@ func TestConsoleShowsAProductBeforeItsDraw(t *testing.T) {
 			t.Fatal(err)
 		}
 		expectShownGroup(t, viewer.next(console.ProductSelection{}), trailSizes)
+	})
+}
+
+// TestConsoleDoesNotFeatureALargeGroup has a draw for only one SKU of the group.
+func TestConsoleDoesNotFeatureALargeGroup(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		for i := range 100 {
+			h.createTrail([]string{fmt.Sprint("shoe-", i)}, "")
+		}
+		h.createTrail([]string{"boot"}, fmt.Sprintf(`,"draw_seconds":60,"sale_starts_at":%q`, h.shards.Now().Format(time.RFC3339)))
+		viewer := newProductViewer(h)
+		if _, err := viewer.aggregator.Draws(t.Context(), h.router); err != nil {
+			t.Fatal(err)
+		}
+		if m := viewer.next(console.ProductSelection{}); m.Name != "" {
+			t.Errorf("the idle Sale page shows %s, want no SKU", m.Name)
+		}
+	})
+}
+
+// stockReadCounter counts the reads of single SKUs, which viewers do not share.
+type stockReadCounter struct {
+	*router.Router
+	reads int
+}
+
+func (c *stockReadCounter) Stock(ctx context.Context, sku string, strong bool) (router.Stock, error) {
+	c.reads++
+	return c.Router.Stock(ctx, sku, strong)
+}
+
+func TestViewerOfAGroupReadsItsSKUOnlyOnce(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.createTrail(trailSizes, "")
+		viewer := newProductViewer(h)
+		counter := &stockReadCounter{Router: h.router}
+		for range 3 {
+			m, err := viewer.aggregator.NextProductUpdate(t.Context(), counter, console.ProductSelection{SKU: "shoe-8"}, &viewer.state)
+			if err != nil {
+				t.Fatal(err)
+			}
+			expectShownGroup(t, m, trailSizes)
+		}
+		if counter.reads != 1 {
+			t.Errorf("three updates read the SKU %d times, want once", counter.reads)
+		}
+
+		h.do("PATCH", "/v1/skus/shoe-8", `{"limit_group":"road"}`).wantStatus(http.StatusOK)
+		if m := viewer.next(console.ProductSelection{SKU: "shoe-8"}); m.Group != nil || m.Name != "shoe-8" {
+			t.Errorf("after shoe-8 has left its group, the update shows %s with %d rows, want only shoe-8", m.Name, len(m.Group))
+		}
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/allocator"
 	"stockade/internal/testutil/simtime"
 	"stockade/internal/testutil/suite"
 	"stockade/router/api"
@@ -133,6 +134,27 @@ func TestDrawStockIsLiveAfterAFailover(t *testing.T) {
 		h.do("GET", "/console/draws", "").wantStatus(http.StatusOK).decode(&list)
 		if sku := list.Data[0]; *sku.Available != 11 || !sku.Paused {
 			t.Errorf("the draw has %d available units (paused: %t), want 11 and a pause", *sku.Available, sku.Paused)
+		}
+	})
+}
+
+// TestDrawsAreListedDuringTransfers lets one shard's reports lag behind a transfer, so that no cut is exact.
+func TestDrawsAreListedDuringTransfers(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.createMinuteDraw("shoe", h.shards.Now())
+		h.shards.TransferAllAvailableTo(0, "shoe")
+		beforeTransfer := h.shards.Ledgers[0].FullBucketReport("shoe")
+		h.shards.TransferAllAvailableTo(1, "shoe")
+		h.shards.AlterBucketReport = func(report *allocator.BucketReport) {
+			if report.Shard == 0 {
+				*report = beforeTransfer
+			}
+		}
+		var list console.DrawList
+		h.do("GET", "/console/draws", "").wantStatus(http.StatusOK).decode(&list)
+		if len(list.Data) != 1 || *list.Data[0].Available != 10 {
+			t.Errorf("the list is %+v, want one SKU with 10 available units", list.Data)
 		}
 	})
 }

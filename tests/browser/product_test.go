@@ -23,6 +23,8 @@ func TestProductInSeveralSizes(t *testing.T) {
 		step{"wallboard", b.checkProductWallboard},
 		step{"search and report", b.checkProductSearch},
 		step{"large group", b.checkLargeGroup},
+		step{"large group's draw and search", b.checkLargeGroupDrawAndSearch},
+		step{"wallboard lookups", b.checkWallboardLookups},
 	)
 }
 
@@ -82,6 +84,9 @@ func (b *browser) checkProductDuringDraw() {
 
 func (b *browser) checkProductAfterDraw() {
 	b.startTrailDraw(-2 * time.Hour)
+	eval[any](b, `import(new URL('console/live.js', location)).then(({live}) => setInterval(() => {
+		if (live.moment.busy.some(({sku}) => sku === 'TR1-13')) window.textWhileBusy ??= document.body.innerText;
+	}, 50)); 0`)
 	b.mustBuy(`{"sku":"TR1-9","quantity":30,"buyer_id":"ann"}`)
 	b.mustBuy(`{"sku":"TR1-13","quantity":4,"buyer_id":"bob"}`)
 	b.mustReserve(`{"sku":"TR1-13","quantity":7,"buyer_id":"cat"}`)
@@ -90,7 +95,10 @@ func (b *browser) checkProductAfterDraw() {
 	b.waitForTexts(".sizes .caption > *", "Limit group of 10 SKUs, 30 per buyer", "1 sold out")
 	b.waitFor(`document.querySelector('.chart').ariaLabel.includes('34 committed, 7 reserved, 259 available, 300 on hand')`)
 	b.waitFor(`[...document.querySelectorAll('.bucket-units b')].reduce((sum, e) => sum + Number(e.textContent), 0) === 259`)
-	b.waitFor(`!document.body.innerText.includes('Also selling now')`)
+	b.waitFor(`'textWhileBusy' in window`)
+	if strings.Contains(eval[string](b, `textWhileBusy`), "Also selling now") {
+		b.t.Error("a busy size is listed under \"Also selling now\", want it only in the table of sizes")
+	}
 	b.checkViewModes("product-after")
 }
 
@@ -181,4 +189,38 @@ func (b *browser) checkLargeGroup() {
 	b.waitFor(displayedButtons + `.some((e) => e.textContent.startsWith('Pause pin-')) && !document.querySelector('.sizes tbody tr')`)
 	b.click(".group-notice a")
 	b.waitFor(`document.querySelectorAll('.names tbody tr').length === 101`)
+}
+
+func (b *browser) checkLargeGroupDrawAndSearch() {
+	start := b.shardTime("demo").Add(time.Hour).Format(time.RFC3339)
+	for _, sku := range []string{"pin-1", "pin-2"} {
+		b.callAPI("PATCH", b.adminURL+"/v1/skus/"+sku, `{"draw_seconds":60,"sale_starts_at":"`+start+`"}`, nil)
+	}
+	b.visit("/#/group/trail", `document.querySelector('.draw-skus a')?.hash === '#/skus?search=badges'`)
+
+	// The search finds every SKU of this group, but pin-99 is not on its first page.
+	for _, sku := range []string{"pin-98", "pin-99"} {
+		b.callAPI("PATCH", b.adminURL+"/v1/skus/"+sku, `{"limit_group":"pin"}`, nil)
+	}
+	b.visit("/#/skus?search=pin", `document.body.innerText.includes('Showing 101 of 101 SKUs')`)
+}
+
+// checkWallboardLookups uses a SKU that has the name of a group, a lookup that finds a part of the group, and one that fails.
+func (b *browser) checkWallboardLookups() {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/trail", `{"on_hand":3}`, nil)
+	b.visit("/#/wall/trail", `document.querySelector('.tiles .number')`)
+	if got := eval[string](b, `[...document.querySelectorAll('.tiles h1')].map((e) => e.textContent).join()`); got != "trail" {
+		b.t.Errorf("the wallboard of the SKU trail shows %s, want only that SKU", got)
+	}
+
+	b.visit("/#/group-wall/trail", `document.body.innerText.includes('trail: 264 available')`)
+	eval[any](b, `{ const send = fetch; window.fetch = async (path, how) => {
+		if (!path.includes('console/group')) return send(path, how);
+		if (window.hasLookedUp) return new Response('', {status: 503});
+		window.hasLookedUp = true;
+		return Response.json({...await (await send(path, how)).json(), truncated: true});
+	} } 0`)
+	b.waitForText("Part of trail (10 SKUs): 264 available")
+	b.callAPI("PATCH", b.adminURL+"/v1/skus/TR1-7", `{"metadata":{"name":"Renamed shoe"}}`, nil)
+	b.waitForText("Renamed shoe")
 }

@@ -29,6 +29,7 @@ const pages = [
   [/^docs\/([^?]+)\??(.*)$/, docs],
   [/^diary(?:\?.*)?$/, diary],
   [/^find\/?(.*)$/, find],
+  [/^group-wall\/(.+)$/, (name) => wall([], name)],
   [/^wall\/./, () => wall(location.hash.replace(/^#\/?wall\//, '').split('/').map(decoded))], // split first, because a SKU can contain a slash
 ];
 

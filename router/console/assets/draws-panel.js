@@ -1,13 +1,14 @@
 // The scheduled and running draws on the Sale page.
 import {SALE_STATUS, badge, saleStatus} from './badges.js';
 import {drawEnd, lastTurn} from './draw.js';
-import {groupSaleLink} from './limit-group.js';
+import {groupListLink, groupSaleLink} from './limit-group.js';
 import {pageReader, repeatWhileVisible} from './page-reads.js';
 import {serverNow} from './server-clock.js';
 import {NOT_TRACKED, count, duration, el, isTracked, keyed, skuLink, text, units, when} from './ui.js';
 
 /** @typedef {{sku: string, available: number, limit_group?: string, sale_starts_at?: string, sale_ends_at?: string, draw_seconds?: number}} SKU */
 /** @typedef {{key: string, start: number, end: number, skus: SKU[]}} Draw */
+/** @typedef {{link: string, skus: (SKU & {paused?: boolean})[]}} Product */
 
 const REFRESH_INTERVAL_MS = 2000; // The server shares one list among all viewers.
 const LISTED_DRAWS = 5;
@@ -48,6 +49,13 @@ function listedProducts(/** @type {Draw} */ draw, /** @type {SKU[]} */ liveSKUs)
   return products.filter((skus) => !isShownGroup(skus));
 }
 
+// productLink returns the address of a product. The Sale page cannot show an unlisted group, so the SKUs page does.
+function productLink(/** @type {SKU[]} */ skus, /** @type {string[]} */ unlistedGroups) {
+  const [{sku, limit_group: group}] = skus;
+  if (skus.length === 1) return skuLink(sku);
+  return unlistedGroups.includes(group) ? groupListLink(group) : groupSaleLink(group);
+}
+
 // drawsPanel returns the panel, which reads the draws until the page closes. It is hidden if there are none.
 export function drawsPanel() {
   const rows = el('ul.card');
@@ -56,7 +64,7 @@ export function drawsPanel() {
     'A small crowd therefore buys near the end, and a quiet start is normal.');
   const element = el('section.draws', {hidden: true}, el('h2', {}, 'Draws'), rows, explanation, remark);
   const read = pageReader();
-  /** @type {{data: SKU[], truncated?: boolean} | undefined} */
+  /** @type {{data: SKU[], truncated?: boolean, unlisted_groups?: string[]} | undefined} */
   let list;
   /** @type {Draw[]} */
   let draws = [];
@@ -81,7 +89,8 @@ export function drawsPanel() {
   function update(/** @type {SKU[]} */ liveSKUs) {
     const skus = new Map([...list?.data ?? [], ...liveSKUs].map((sku) => [sku.sku, sku]));
     draws = unfinishedDraws([...skus.values()]);
-    const views = draws.slice(0, LISTED_DRAWS).map((draw) => ({...draw, products: listedProducts(draw, liveSKUs)}));
+    const withLink = (members) => ({link: productLink(members, list?.unlisted_groups ?? []), skus: members});
+    const views = draws.slice(0, LISTED_DRAWS).map((draw) => ({...draw, products: listedProducts(draw, liveSKUs).map(withLink)}));
     keyed(rows, views, (draw) => draw.key, drawRow);
     text(remark, describeOmissions());
     for (const part of [rows, explanation]) part.hidden = draws.length === 0;
@@ -107,7 +116,7 @@ function drawRow(/** @type {Draw} */ {start, end}) {
   const more = el('p.note');
   const element = el('li.draw', {}, el('div.caption', {}, status.element, progress, timing), meter, skus, more);
 
-  function update(/** @type {Draw & {products: SKU[][]}} */ draw) {
+  function update(/** @type {Draw & {products: Product[]}} */ draw) {
     const statuses = draw.skus.map((sku) => saleStatus(sku));
     status.update(STATUS_ORDER.find((candidate) => statuses.includes(candidate)) ?? statuses[0]);
     meter.hidden = !hasStarted(draw);
@@ -120,23 +129,21 @@ function drawRow(/** @type {Draw} */ {start, end}) {
       text(timing, `${when(start)}, for ${duration(end - start)}`);
     }
     skus.hidden = draw.products.length === 0;
-    keyed(skus, draw.products.slice(0, LISTED_PRODUCTS), productLink, productItem);
+    keyed(skus, draw.products.slice(0, LISTED_PRODUCTS), (product) => product.link, productItem);
     text(more, draw.products.length > LISTED_PRODUCTS ? `and ${count(draw.products.length - LISTED_PRODUCTS)} more` : '');
   }
   return {element, update};
 }
 
-const productLink = (/** @type {SKU[]} */ skus) => (skus.length > 1 ? groupSaleLink(skus[0].limit_group) : skuLink(skus[0].sku));
-
-function productItem(/** @type {SKU[]} */ product) {
+function productItem(/** @type {Product} */ {link, skus: members}) {
   const stock = el('span.note');
-  function update(/** @type {(SKU & {paused: boolean})[]} */ skus) {
+  function update(/** @type {Product} */ {skus}) {
     const tracked = skus.filter(isTracked);
     const available = tracked.length ? `${count(tracked.reduce((sum, sku) => sum + sku.available, 0))} available` : NOT_TRACKED;
     const paused = skus.filter((sku) => sku.paused).length;
     const pause = paused === skus.length ? 'paused' : paused > 0 && `${count(paused)} paused`;
     text(stock, [skus.length > 1 && units(skus.length, 'SKU'), available, pause].filter(Boolean).join(', '));
   }
-  const name = product.length > 1 ? product[0].limit_group : product[0].sku;
-  return {element: el('li', {}, el('a', {href: productLink(product)}, name), ' ', stock), update};
+  const name = members.length > 1 ? members[0].limit_group : members[0].sku;
+  return {element: el('li', {}, el('a', {href: link}, name), ' ', stock), update};
 }

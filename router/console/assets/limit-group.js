@@ -18,6 +18,7 @@ const DIALOG_FIELDS = ['max_per_buyer', 'buyer_required', 'sale_starts_at', 'sal
 
 export const groupSaleLink = (/** @type {string} */ name) => `#/group/${encodeURIComponent(name)}`;
 export const groupListLink = (/** @type {string} */ name) => withParameters('#/skus', {search: name});
+export const groupWallLink = (/** @type {string} */ name) => `#/group-wall/${encodeURIComponent(name)}`;
 export const groupReportLink = (/** @type {string} */ name, range = {}) => withParameters('#/totals', {search: name, sort: 'sku', ...range});
 
 /**
@@ -37,6 +38,12 @@ export async function findGroup(read, name, filter = '') {
     if ([400, 403, 404].includes(/** @type {{problem?: {status: number}}} */ (error).problem?.status ?? 0)) return null;
     throw error;
   }
+}
+
+// matchesSearch reports whether the API's search finds a SKU, which it does by the SKU and the product name.
+export function matchesSearch(/** @type {{sku: string, name?: string}} */ {sku, name = ''}, /** @type {string} */ search) {
+  const searched = `${sku} ${name}`.toLowerCase();
+  return search.toLowerCase().split(/\s+/).every((word) => searched.includes(word));
 }
 
 // groupTarget returns the target of the actions for a group. It names every SKU, so no node can select other SKUs.
@@ -60,7 +67,7 @@ export function groupNotice() {
     element.replaceChildren(el('span', {}, sentence),
       el('a', {href: groupSaleLink(group.name)}, 'Follow its sale'),
       el('a', {href: groupReportLink(group.name)}, 'View sale report'),
-      el('a', {href: `#/wall/${encodeURIComponent(group.name)}`}, 'Open wallboard'));
+      el('a', {href: groupWallLink(group.name)}, 'Open wallboard'));
   }
   return {element, update};
 }

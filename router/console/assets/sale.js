@@ -7,12 +7,11 @@ import {buttons, single} from './actions.js';
 import {link} from './after.js';
 import {bucketsPanel} from './buckets.js';
 import {drawsPanel} from './draws-panel.js';
-import {groupListLink, groupReportLink, groupSaleLink, groupTarget} from './limit-group.js';
+import {groupListLink, groupReportLink, groupSaleLink, groupTarget, groupWallLink} from './limit-group.js';
 import {salesSummary} from './sales-summary.js';
 import {stopButton} from './sales.js';
 import {sharedName, sizesTable} from './sizes.js';
 import {curve, hero, list} from './stock.js';
-import {onWall} from './wall.js';
 
 const asked = [
   {color: 'held', name: 'reserved', of: (s) => s.reserved},
@@ -48,7 +47,7 @@ const STAY = 30_000; // milliseconds for which the page keeps a SKU, and keeps i
 export function sale(pinnedGroup = '') {
   const scope = pinnedGroup ? `limit_group=${encodeURIComponent(pinnedGroup)}` : PRODUCT_SCOPE;
   const name = el('a');
-  const wallboard = el('button', {onclick: () => location.assign(onWall([name.textContent]))}, 'Open wallboard');
+  const wallboard = el('button', {onclick: () => location.assign(groupWallLink(name.textContent))}, 'Open wallboard');
   const act = buttons(['Restock', 'Limit'], ['Opens', 'Ends', wallboard]);
   const top = hero(el('h1', {}, name), act.element);
   const sizes = sizesTable();

@@ -4,7 +4,7 @@ import {addressParameters, saveInAddress} from './address.js';
 import {link} from './after.js';
 import {exportButton} from './export.js';
 import {incompleteNotice, isIncomplete} from './incomplete.js';
-import {findGroup, groupSaleLink} from './limit-group.js';
+import {findGroup, groupSaleLink, matchesSearch} from './limit-group.js';
 import {live} from './live.js';
 import {describeMissedDemand, missedDemand} from './missed-demand.js';
 import {pageReader} from './page-reads.js';
@@ -40,8 +40,7 @@ function matchingRows(rows, search, group) {
     const unrequested = {sold: 0, freed: 0, refused_other: 0, missed_demand: 0};
     return group.data.map((s, position) => ({...(bySKU.get(s.sku) ?? {...s, ...unrequested}), position}));
   }
-  const words = search.toLowerCase().split(/\s+/);
-  return rows.filter((s) => words.every((word) => `${s.sku} ${s.name ?? ''}`.toLowerCase().includes(word)));
+  return rows.filter((s) => matchesSearch(s, search));
 }
 
 export function totals() {
@@ -131,6 +130,6 @@ export function totals() {
         'that were rejected for lack of stock. Visitors who stay in a waiting room or join a waitlist are not counted. ' +
         'If a SKU sold out in a draw, the figure is an estimate of the units that buyers with a later turn missed. ' +
         '“Rejected: other” counts requests. “Released” counts units that were reserved but not bought. Returns do not reduce “Units sold”. ' +
-        'Sales of bundles are counted under their components. SKUs without requests, sales or returns are not listed.')),
+        'Sales of bundles are counted under their components. SKUs without requests, sales or returns are listed only in the report of a limit group.')),
   };
 }

@@ -1,5 +1,5 @@
 // For a screen on the wall: some SKUs, as large as they fit, and nothing to click.
-import {attempt, availableText, clock, count, el, isTracked, json, keyed, newKey, say, soon, text} from './ui.js';
+import {attempt, availableText, clock, count, el, isTracked, json, keyed, newKey, say, soon, text, units} from './ui.js';
 import {withParameters} from './address.js';
 import {SALE_STATUS, saleStatus} from './badges.js';
 import {lastTurn} from './draw.js';
@@ -18,8 +18,8 @@ const COMPACT_TILE = {width: 280, height: 200};
 
 const readInTime = (path, parameters) => json('GET', withParameters(path, parameters), {signal: AbortSignal.timeout(TURN)});
 
-// wall shows SKUs. A single name can also be that of a limit group.
-export function wall(names) {
+// wall shows the named SKUs, or those of a limit group.
+export function wall(names, groupName = '') {
   const asked = names.filter(Boolean).slice(0, 1000);
   let [skus, group] = [asked, null];
   const maxRows = new Map(); // for each layout that has overflowed the window, because long names take several lines
@@ -32,7 +32,7 @@ export function wall(names) {
   const show = () => {
     if (!read) return;
     heading.hidden = !group;
-    if (group) text(heading, describeTotal(group.name, skus.map((sku) => known.get(sku)).filter(Boolean)));
+    if (group) text(heading, describeTotal(group, skus.map((sku) => known.get(sku)).filter(Boolean)));
     const gridOf = (tile) => {
       const height = innerHeight - Math.round(tiles.offsetTop);
       const layout = `${tile.width} ${tiles.clientWidth} ${height}`;
@@ -73,14 +73,22 @@ export function wall(names) {
       show();
     }
   };
+  // readMembers returns the SKUs of the group. If the lookup fails, it returns those of the last lookup.
+  const readMembers = async () => {
+    try {
+      group = await findGroup(readInTime, groupName) ?? group;
+    } catch (error) {
+      if (!group) throw error;
+    }
+    if (!group) throw new Error(`Limit group ${groupName} was not found.`);
+    return group.data.map((s) => s.sku);
+  };
   const refresh = async () => {
     try {
-      const found = asked.length === 1 ? await findGroup(readInTime, asked[0]) : null;
-      const wanted = [...new Set([...found?.data.map((s) => s.sku) ?? [], ...asked])];
+      const wanted = groupName ? await readMembers() : asked;
       const {data} = await json('POST', 'v1/stock', {body: {skus: wanted}, signal: AbortSignal.timeout(TURN)});
       [known, read] = [new Map(data.map((s) => [s.sku, s])), serverNow()];
-      group = found;
-      skus = group ? wanted.filter((sku) => known.has(sku)) : asked;
+      skus = wanted;
     } catch (error) { if (!read) text(status, error.message); } // else the age tells
     show();
     if (timer !== null) timer = setTimeout(refresh, EVERY);
@@ -97,10 +105,11 @@ export function wall(names) {
 }
 
 // describeTotal returns the heading for the SKUs of a limit group.
-function describeTotal(name, skus) {
+function describeTotal({name, size, truncated}, skus) {
+  const subject = truncated ? `Part of ${name} (${units(size, 'SKU')})` : name;
   const members = skus.filter((s) => s.limit_group === name && isTracked(s));
   const sum = (field) => count(members.reduce((total, s) => total + s[field], 0));
-  return members.length ? `${name}: ${sum('available')} available, ${sum('reserved')} reserved, ${sum('committed')} committed` : name;
+  return members.length ? `${subject}: ${sum('available')} available, ${sum('reserved')} reserved, ${sum('committed')} committed` : subject;
 }
 
 // captionOf says what the large number counts.
