@@ -545,6 +545,21 @@ func TestRowsThatDifferAreNotAdvisedToBeAdded(t *testing.T) {
 	})
 }
 
+func TestCombinedRowsThatDifferHaveWarning(t *testing.T) {
+	for _, parameters := range []string{"locations=all", "rows=add", "rows=first"} {
+		for size, want := range map[string]bool{"S": false, "M": true} {
+			f, err := readWithParameters("sku,Size,Location,qty\nA,S,Ulm,2\nA,"+size+",Graz,4\n", parameters)
+			if err != nil {
+				t.Fatal(err)
+			}
+			warns := len(f.QuantityWarnings) == 1 && strings.Contains(f.QuantityWarnings[0].Detail, `differ in "Size"`)
+			if warns != want {
+				t.Errorf("with %s, the sizes S and %s have a warning: %t, want %t", parameters, size, warns, want)
+			}
+		}
+	}
+}
+
 // TestCountAtOneLocation checks that a location without a new count contributes its previous quantity.
 func TestCountAtOneLocation(t *testing.T) {
 	for last, want := range map[string]string{"": "-", "50": "55"} {
