@@ -71,15 +71,23 @@ func previewShipments(ctx context.Context, r *router.Router, skus []string, sold
 
 // WithShipment adds a SKU to a report, and returns the report. It creates the report if that is nil.
 func WithShipment(report *api.ShipmentReport, stock api.StockAfterShipment) *api.ShipmentReport {
+	return MergeShipments(report, &api.ShipmentReport{SKUs: 1, Total: stock, Examples: []api.StockAfterShipment{stock}})
+}
+
+// MergeShipments adds the SKUs of other to a report, and returns the report. Either argument may be nil.
+func MergeShipments(report, other *api.ShipmentReport) *api.ShipmentReport {
+	if other == nil {
+		return report
+	}
 	if report == nil {
 		report = new(api.ShipmentReport)
 	}
-	report.SKUs++
-	report.Total.Shipped += stock.Shipped
-	report.Total.OnHand += stock.OnHand
-	report.Total.Committed += stock.Committed
-	report.Total.Available += stock.Available
-	report.Examples = append(report.Examples, stock)
+	report.SKUs += other.SKUs
+	report.Total.Shipped += other.Total.Shipped
+	report.Total.OnHand += other.Total.OnHand
+	report.Total.Committed += other.Total.Committed
+	report.Total.Available += other.Total.Available
+	report.Examples = append(report.Examples, other.Examples...)
 	slices.SortStableFunc(report.Examples, func(a, b api.StockAfterShipment) int { // The cutoff does not affect this order.
 		return cmp.Compare(b.Shipped+b.Committed, a.Shipped+a.Committed)
 	})

@@ -4,10 +4,16 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 
+	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 	"stockade/router/httpapi/problems"
+	"stockade/shard/shardrpc"
+	"stockade/tests/harness/fakeshards"
 )
 
 // sellFourMugs sells one mug and then three, to buyers on several shards. It returns a time between the two.
@@ -21,6 +27,11 @@ func (h *harness) sellFourMugs() (between api.Time) {
 	}
 	h.shards.AdvanceTime(5000)
 	return between
+}
+
+// countAfterAllShipped returns the query of a count that is taken now, after all orders have left.
+func (h *harness) countAfterAllShipped() string {
+	return "existing=count&shipped=all&counted_at=" + api.Time(h.shards.LogTime-1001).String()
 }
 
 // TestFirstCountImport counts 6 of 10 mugs, of which 4 were sold. A fifth is sold between the count and the import, so
@@ -67,7 +78,7 @@ func TestFirstCountImport(t *testing.T) {
 func TestUndoOfFirstCountKeepsItsShipments(t *testing.T) {
 	h := newHarness(t)
 	h.sellFourMugs()
-	h.previewAndUndo(h.importForUndo(asCount+"&shipped=all", "sku,on_hand\nmug,50\n"), 1, 0, 0)
+	h.previewAndUndo(h.importForUndo(h.countAfterAllShipped(), "sku,on_hand\nmug,50\n"), 1, 0, 0)
 	if got := h.stockLevels("mug"); got.OnHand != 6 || got.Committed != 0 {
 		t.Errorf("after the undo, the stock is %+v, want the 6 units that have not shipped", got)
 	}
@@ -80,6 +91,65 @@ func TestFirstCountThatShipsNeedsItsTime(t *testing.T) {
 	if got := h.stockLevels("mug"); s.Refused != 1 || got.Committed != 4 {
 		t.Errorf("the import returned %+v and left %+v, want a rejection and 4 committed units", s, got)
 	}
+	h.do("POST", "/v1/skus/import?shipped=all&"+asCount, "sku,on_hand\nmug,6\n").wantStatus(http.StatusBadRequest)
+}
+
+func TestRepeatedFirstCountCompletesItsShipment(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.sellFourMugs()
+		query := h.countAfterAllShipped()
+		h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+			if allocator.CommandKind(p.Command) == allocator.KindShipSoldBefore && p.Shard != 0 {
+				return fakeshards.Overload
+			}
+			return fakeshards.NoFault
+		})
+		s := h.importFile(query, "sku,on_hand\nmug,6\n")
+		if got := h.stockLevels("mug"); s.Refused != 1 || got.Committed == 0 || got.Committed == 4 {
+			t.Fatalf("the import returned %+v and left %+v, want a rejection and a partial shipment", s, got)
+		}
+		h.shards.InjectFaults(nil)
+		h.importFile(query, "sku,on_hand\nmug,6\n")
+		if got := h.stockLevels("mug"); got.OnHand != 6 || got.Committed != 0 {
+			t.Errorf("the repeated import left %+v, want 6 units on hand and none committed", got)
+		}
+	})
+}
+
+func TestFirstCountWithoutShipmentsWorksWithOlderLeaders(t *testing.T) {
+	h := newHarness(t)
+	h.sellFourMugs()
+	h.shards.OmitsNewerFields = true
+	if s := h.importFile(asCount+"&shipped=none", "sku,on_hand\nmug,6\n"); s.Changed != 1 {
+		t.Errorf("the import returned %+v, want one changed SKU", s)
+	}
+}
+
+// TestFirstCountReportsActualShortfall reserves units after the import has planned a count without a shortfall.
+func TestFirstCountReportsActualShortfall(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.sellFourMugs()
+		query := h.countAfterAllShipped()
+		h.shards.InjectFaults(func(p *shardrpc.Proposal) fakeshards.Fault {
+			if allocator.CommandKind(p.Command) == allocator.KindShipSoldBefore {
+				return fakeshards.HoldProposal
+			}
+			return fakeshards.NoFault
+		})
+		var request sync.WaitGroup
+		request.Go(func() {
+			if s := h.importFile(query, "sku,on_hand\nmug,1\n"); len(s.Changes) != 1 || s.Changes[0].Shortfall != 2 {
+				t.Errorf("the import has the changes %+v, want a shortfall of 2", s.Changes)
+			}
+		})
+		synctest.Wait()
+		h.shards.InjectFaults(nil)
+		h.holdUnits("mug", 3)
+		h.shards.ApplyHeldProposals()
+		request.Wait()
+	})
 }
 
 func TestDryRunOfBulkShipmentShowsStock(t *testing.T) {
@@ -95,7 +165,7 @@ func TestDryRunOfBulkShipmentShowsStock(t *testing.T) {
 	if got := h.postBulk("?dry_run=1", body); got.Shipments != nil || !strings.Contains(got.Warning, "earlier release") {
 		t.Errorf("with older nodes, the dry run returned %+v, want only a warning", got)
 	}
-	h.do("POST", "/v1/skus/import?shipped=all&"+asCount, "sku,on_hand\nmug,6\n").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
+	h.do("POST", "/v1/skus/import?"+h.countAfterAllShipped(), "sku,on_hand\nmug,6\n").wantProblem(http.StatusServiceUnavailable, problems.NotReady)
 	h.postBulk("", body)
 	if got := h.stockLevels("mug"); got.OnHand != want.OnHand || got.Committed != want.Committed {
 		t.Errorf("the change left %+v, want %+v", got, want)

@@ -15,13 +15,19 @@ import (
 // parameter shipped says which orders had left. The import marks those orders as shipped before it records the count.
 // It dates the shipment before the count, which would otherwise subtract the units a second time.
 
+// These constants are the cutoffs for the values none and all of the parameter shipped.
+const (
+	cutoffOfNoOrders  api.Time = 1 // No sale is earlier.
+	cutoffOfAllOrders api.Time = math.MaxInt64
+)
+
 // parseShipmentCutoff returns the cutoff for a valid value of the parameter shipped, or 0 for an empty value.
 func parseShipmentCutoff(value string) (cutoff api.Time) {
 	switch value {
 	case "none":
-		return 1 // No sale is earlier.
+		return cutoffOfNoOrders
 	case "all":
-		return math.MaxInt64
+		return cutoffOfAllOrders
 	}
 	_ = cutoff.UnmarshalText([]byte(value)) // This fails only if the value is empty.
 	return cutoff
@@ -29,6 +35,17 @@ func parseShipmentCutoff(value string) (cutoff api.Time) {
 
 // isFirstCount reports whether a count of the SKU needs to know which of its orders have shipped.
 func (c *currentSKU) isFirstCount() bool { return c.levels.Committed > 0 && !c.hasShipments }
+
+// hasUnreportedSales reports whether a shard has committed units, but no reported shipment.
+func hasUnreportedSales(b allocator.BucketReport) bool {
+	return b.Committed > 0 && !b.ShipmentsReported
+}
+
+// shipsBeforeCount reports whether the parameter shipped applies to a SKU. It also applies if an earlier shipment has
+// reached only some shards, so that a repeated import completes that shipment.
+func (im *Import) shipsBeforeCount(current *currentSKU) bool {
+	return im.ShipmentCutoff != 0 && (current.isFirstCount() || current.hasUnreportedShard)
+}
 
 // planShipment returns the shipment that precedes a first count. An order that was paid after the count cannot have left
 // before it.
@@ -53,9 +70,13 @@ func (im *Import) previewShipments(ctx context.Context) error {
 			cutoffs = append(cutoffs, allocator.Millis(s.shipment.SoldBefore))
 		}
 	}
-	units, err := im.Router.PreviewShipments(ctx, skus, cutoffs)
-	if err != nil {
-		return err
+	units := make([]int64, len(skus))
+	if im.ShipmentCutoff != cutoffOfNoOrders { // Leaders of earlier releases cannot preview a shipment.
+		var err error
+		units, err = im.Router.PreviewShipments(ctx, skus, cutoffs)
+		if err != nil {
+			return err
+		}
 	}
 	for n, i := range rows {
 		s := &im.steps[i]

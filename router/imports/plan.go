@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -66,6 +67,13 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 	if im.RecordsInventoryCounts && im.RestockReference != "" {
 		conflicts = append(conflicts, api.FieldError{Parameter: "delivery", Detail: "cannot be used for an inventory count, because a file is either a restock or a count"})
 	}
+	// booked=now dates a count at the import, so "all" would include the orders that were paid after the real count.
+	if im.ShipmentCutoff == cutoffOfAllOrders && im.NoMovementsSinceCount && im.DefaultCountedAt == 0 {
+		conflicts = append(conflicts, api.FieldError{
+			Parameter: "counted_at",
+			Detail:    "is required if all orders had shipped, because those that were paid after the count must stay unshipped",
+		})
+	}
 	return im, conflicts
 }
 
@@ -106,6 +114,8 @@ type currentSKU struct {
 	levels       api.Sums
 	hasShipments bool     // A shipment of the SKU has been reported.
 	asOf         api.Time // The log time of the read.
+	// hasUnreportedShard is set if a shard has committed units of the SKU, but no reported shipment.
+	hasUnreportedShard bool
 }
 
 // Prepare reads the SKUs of the file and plans a step for each row. It changes nothing.
@@ -316,6 +326,8 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 			levels:       s.TotalLevels(),
 			hasShipments: s.HasShipments(),
 			asOf:         api.TimeOf(s.AsOf),
+
+			hasUnreportedShard: slices.ContainsFunc(s.Cut, hasUnreportedSales),
 		}
 	})
 	return existing, cmp.Or(err, memoryErr)
@@ -469,7 +481,7 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 			return err
 		}
 	}
-	if s.count != nil && current.isFirstCount() {
+	if s.count != nil && im.shipsBeforeCount(current) {
 		s.shipment = im.planShipment(s)
 	}
 	if s.count != nil && s.count.CountedAt == 0 { // previewCountsWithTime handles counts with a time.

@@ -37,15 +37,22 @@ func (s *step) releasedSafetyStock() int64 {
 
 // readRemainingShortfalls corrects the shortfalls of the recorded counts. An anchor shard reports too many units until
 // the other shards have returned their available ones. A failed read leaves those numbers.
+//
+// After a first count, the anchor may also lack the shipments of the other shards. That shortfall is therefore computed
+// from the result of the count.
 func (im *Import) readRemainingShortfalls(ctx context.Context) {
 	steps := make(map[allocator.SKU]*step)
 	for i, row := range im.File.Rows {
-		if s := &im.steps[i]; s.applied.Counted && s.Shortfall > 0 && s.shippedUnits() == 0 {
+		if s := &im.steps[i]; s.applied.Counted && (s.Shortfall > 0 || s.shippedUnits() > 0) {
 			steps[allocator.SKU(row.SKU)] = s
 		}
 	}
 	_ = im.Router.ForEachStock(ctx, slices.Collect(maps.Keys(steps)), func(stock *router.Stock) {
-		steps[stock.Anchor.SKU].Shortfall = stock.TotalLevels().Short
+		s, levels := steps[stock.Anchor.SKU], stock.TotalLevels()
+		s.Shortfall = levels.Short
+		if s.shippedUnits() > 0 {
+			s.Shortfall = max(0, router.UnitsNeededOnHand(&levels)-s.After)
+		}
 	})
 }
 

@@ -17,7 +17,7 @@ const done = {
   adjust: (n) => [`Adjusted stock by ${count(n.detail?.delta ?? 0)}${shortfallNote(n.detail)}`], count: (n) => [`Counted ${units(n.detail?.counted ?? 0)}`],
   move: (n) => [`Moved ${units(n.detail?.quantity ?? 0)} to ${n.detail?.to_sku}`],
   put_sku: (n) => [n.before ? `Updated policy (${changes(n)})` : 'Created'], patch_sku: (n) => [`Updated policy (${changes(n)})`], release: () => ['Released a reservation'],
-  reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [`Imported ${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')}${n.detail?.delivery ? ` (restock ${n.detail.delivery})` : ''}${rejectedNote(n.detail)}`], counts_batch: (n) => [`Counted ${units((n.detail?.counts ?? 0) - (n.detail?.refused ?? 0), 'SKU')}${rejectedNote(n.detail)}`],
+  reset_buyer: () => ['Reset a buyer’s limit'], ship_sku: () => ['Marked as shipped'], import_skus: (n) => [`Imported ${units((n.detail?.created ?? 0) + (n.detail?.changed ?? 0), 'SKU')}${n.detail?.delivery ? ` (restock ${n.detail.delivery})` : ''}${shippedNote(n.detail)}${rejectedNote(n.detail)}`], counts_batch: (n) => [`Counted ${units((n.detail?.counts ?? 0) - (n.detail?.refused ?? 0), 'SKU')}${rejectedNote(n.detail)}`],
   reset_buyers: (n) => [`Reset all buyers’ limits${n.detail?.limit_group ? ` (limit group ${n.detail.limit_group})` : ''}`],
   clear_waitlist: (n) => [`Cleared the waitlist${n.detail?.canceled ? ` (${entryCount(n.detail.canceled)})` : ''}`],
   change_skus: (n) => [many(n) + rejectedNote(n.detail)], undo_change: (n) => [`Undo: ${many(n)}${rejectedNote(n.detail)}`],
@@ -32,6 +32,7 @@ const done = {
 };
 
 const shortfallNote = (detail) => (detail?.allow_negative ? ' (shortfall allowed)' : '');
+const shippedNote = (detail) => (detail?.shipped ? `, ${units(detail.shipped)} marked as shipped` : '');
 
 function rejectedNote(detail) {
   if (!detail?.refused) return '';

@@ -16,6 +16,7 @@ const FIRST_COUNT = 'Some of these SKUs have paid orders, but no shipment of the
 const MARKING_IS_FINAL = 'An undo of the import does not revert the shipments. If a marked order is still in the warehouse, its units go on sale again.';
 
 const isFirstCount = (reason) => reason.code === 'shipping-unknown';
+const lacksCountTime = (reason) => reason.hint?.options.some(({name}) => name === 'counted_at');
 
 // importer shows the plan of an import, and does it. done is called after a change.
 export function importer(/** @type {() => void} */ done) {
@@ -39,21 +40,29 @@ export function importer(/** @type {() => void} */ done) {
   const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
   let [file, plan, applied, previewing, latest] = [null, null, null, null, 0];
   let shipped = null; // the question about shipments, once a preview has needed it
+  const shipmentAnswer = () => (numbers.value === 'count' ? shipped?.answer().shipped : undefined);
+
+  // placeCountTime shows “Counted at” below the answer “Everything”, which covers the orders up to that time.
+  const placeCountTime = () => {
+    const previous = shipmentAnswer() === 'all' ? shipped.element : reference;
+    if (previous.nextSibling !== counted) previous.after(counted);
+  };
 
   // askAboutShipments shows the question while the file has first counts of SKUs with sales, and the stock that the answer leaves.
-  // It returns the sentence that says what the answer lacks, if anything.
+  // The question stays while its answer is sent. It returns the sentence that says what the answer lacks, if anything.
   const askAboutShipments = (s) => {
-    firstCount.hidden = !s?.shipments && !s?.reasons.some(isFirstCount);
+    firstCount.hidden = !shipmentAnswer() && !s?.reasons.some(isFirstCount);
     if (shipped) shipped.element.disabled = firstCount.hidden;
     if (firstCount.hidden) return '';
     if (!shipped) {
-      shipped = shipmentQuestion('What had left the warehouse when you counted?', look);
+      shipped = shipmentQuestion('What had left the warehouse when you counted?', look, 'All orders paid before the time of the count.');
       firstCount.replaceChildren(el('p', {}, FIRST_COUNT), shipped.element, el('div', {role: 'status'}));
     }
     const answer = shipped.answer();
-    const caution = s.shipments?.total.shipped ? [el('p', {}, el('b', {}, MARKING_IS_FINAL)), el('p.note', {}, PACKING_LIST_NOTE)] : [];
-    firstCount.lastChild.replaceChildren(...(s.shipments ? [shipmentTable(s.shipments, 'Stock after the import'), ...caution] : []));
-    firstCount.classList.toggle('warning', !s.shipments);
+    const caution = s?.shipments?.total.shipped ? [el('p', {}, el('b', {}, MARKING_IS_FINAL)), el('p.note', {}, PACKING_LIST_NOTE)] : [];
+    firstCount.lastChild.replaceChildren(...(s?.shipments ? [shipmentTable(s.shipments, 'Stock after the import'), ...caution] : []));
+    firstCount.classList.toggle('warning', !s?.shipments);
+    if (answer.shipped === 'all' && s?.reasons.some(lacksCountTime)) return 'Enter the time of the count.';
     return typeof answer === 'string' ? answer : '';
   };
 
@@ -63,8 +72,8 @@ export function importer(/** @type {() => void} */ done) {
     const wholeSecond = (value) => moment(value)?.replace('.000Z', 'Z'); // The server reads this as the end of the second.
     const counts = f.numbers === 'count';
     const query = Object.entries({
-      ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: counts && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
-      shipped: counts && shipped?.answer().cutoff, delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
+      ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: !booked.hidden && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
+      shipped: shipmentAnswer(), delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
     }).filter(([, value]) => value);
     const headers = {'Content-Type': 'application/octet-stream', Accept: 'application/json, application/x-ndjson'}; // with NDJSON, Import-Id comes before the changes
     const body = file;
@@ -75,7 +84,9 @@ export function importer(/** @type {() => void} */ done) {
     const turn = ++latest;
     [element.hidden, go.hidden, meaning.hidden, reference.hidden] = [false, true, false, numbers.value !== 'delivery'];
     back.hidden = true;
-    counted.hidden = booked.hidden = numbers.value !== 'count';
+    counted.hidden = numbers.value !== 'count';
+    booked.hidden = counted.hidden || shipmentAnswer() === 'all';
+    placeCountTime();
     text(head, `Reading ${file.name}…`);
     let error;
     await previewing; // two previews of a large file would compete for the node's memory
@@ -86,7 +97,7 @@ export function importer(/** @type {() => void} */ done) {
     if (read.recall(s?.reading ?? error.problem?.reading)) { await look(); return; }
     plan = s;
     read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some(needsFileSettings));
-    found.replaceChildren(...(s ? goods(s, read.setMappings) : [el('p.notice.critical', {}, error.message)]));
+    found.replaceChildren(...(s ? goods(s, read.setMappings, shipmentAnswer() === 'all') : [el('p.notice.critical', {}, error.message)]));
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     const doubts = read.questions.hasUnanswered();
     const unanswered = askAboutShipments(s);
@@ -169,7 +180,7 @@ function warningItem(warning, setMappings) {
 }
 
 // goods shows some new SKUs, the largest changes, and what is left out. Only a preview has setMappings.
-function goods(s, setMappings) {
+function goods(s, setMappings, asksForCountTime) {
   const rest = s.changed + (s.partly_applied ?? 0) - s.changes.length;
   const rows = [
     ...s.new.map((n) => [n.sku, n.name ?? '', initialStock(n), rulesInWords(n.rules), status('New', -n.units)]),
@@ -180,7 +191,8 @@ function goods(s, setMappings) {
     s.ignored_columns.length && `Ignored columns: ${s.ignored_columns.join(', ')}.`, s.ignored_sheets.length && `Ignored sheets: ${s.ignored_sheets.join(', ')}.`,
     s.similar_skus.length && `SKUs that differ only in letter case: ${s.similar_skus.join(', ')}.`,
   ].filter(Boolean);
-  const reasons = s.reasons.filter((reason) => !s.dry_run || !isFirstCount(reason)); // A preview asks about these rows instead.
+  const isAsked = (reason) => isFirstCount(reason) || (asksForCountTime && lacksCountTime(reason));
+  const reasons = s.reasons.filter((reason) => !s.dry_run || !isAsked(reason)); // A preview asks about these rows instead.
   const shortfall = shortfallOf(s);
   const warnings = [...(s.warnings ?? []).filter((w) => !ASKED_WARNINGS.includes(w.code) && w !== shortfall), s.cannot_undo && {detail: s.cannot_undo}].filter(Boolean);
   return [

@@ -1,5 +1,5 @@
 // @ts-check
-// The dialog that marks orders as shipped. It accepts an answer only after it has shown the resulting stock.
+// The dialog that marks orders as shipped. It marks orders only after it has shown the resulting stock.
 import {PACKING_LIST_NOTE, shipmentQuestion, shipmentTable} from './shipments.js';
 import {ask, el, json} from './ui.js';
 
@@ -37,6 +37,7 @@ export function askWhatShipped(target, change) {
     try {
       const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: {...target.select, sold_before: answer.cutoff}});
       if (turn !== latestTurn) return;
+      if (dryRun.warning && answer.orders) throw new Error(dryRun.warning);
       result.replaceChildren(describePreview(dryRun));
       previewedCutoff = answer.cutoff;
     } catch (error) {

@@ -5,7 +5,12 @@ import {count, el, field, stamp, text, units, when} from './ui.js';
 
 /** @typedef {{sku?: string, shipped: number, on_hand: number, committed: number, available: number}} Stock */
 /** @typedef {{skus: number, total: Stock, examples: Stock[]}} ShipmentReport */
-/** @typedef {{cutoff: string, orders: string}} Answer The orders before cutoff have left, and orders describes them. */
+/**
+ * @typedef {object} Answer
+ * @property {string} cutoff The orders before this time have left.
+ * @property {string} orders describes those orders.
+ * @property {string} shipped is the answer as the parameter of an import.
+ */
 
 const BEFORE_ANY_SALE = '2000-01-01T00:00:00Z';
 const HEADINGS = ['SKU', 'Marked as shipped', 'On hand', 'Committed', 'Available'];
@@ -18,8 +23,9 @@ export const PACKING_LIST_NOTE = 'Your other systems are not notified of each or
  * in which the question was asked, because staff have not packed an order that arrives later.
  * @param {string} legend
  * @param {() => void} onChange is called when the result of answer may have changed.
+ * @param {string} [everythingMeans] explains “Everything” if it ends at another time.
  */
-export function shipmentQuestion(legend, onChange) {
+export function shipmentQuestion(legend, onChange, everythingMeans) {
   /** @type {number | undefined} */
   let askedAt;
   const choice = (/** @type {string} */ value, /** @type {string} */ label, /** @type {string} */ explanation) =>
@@ -39,23 +45,24 @@ export function shipmentQuestion(legend, onChange) {
   });
   readServerTime().then((now) => {
     askedAt = now;
-    text(everything.lastChild, `All orders paid up to ${stamp(now)}.`);
+    text(everything.lastChild, everythingMeans ?? `All orders paid up to ${stamp(now)}.`);
     if (everything.control.checked || some.control.checked) onChange();
   }, () => text(everything.lastChild, 'The server’s time could not be read. Reload the page, and try again.'));
 
   /** @returns {Answer | string} the answer, or a sentence that says what is missing. */
   function answer() {
-    if (nothing.control.checked) return {cutoff: BEFORE_ANY_SALE, orders: ''};
+    if (nothing.control.checked) return {cutoff: BEFORE_ANY_SALE, orders: '', shipped: 'none'};
     if (!some.control.checked && !everything.control.checked) return 'Select what has left the warehouse.';
     if (!askedAt) return 'The server’s time is not known yet.';
     if (everything.control.checked) {
-      return {cutoff: new Date(askedAt - askedAt % 1000 + 1000).toISOString(), orders: `units sold up to ${stamp(askedAt)}`};
+      return {cutoff: new Date(askedAt - askedAt % 1000 + 1000).toISOString(), orders: `units sold up to ${stamp(askedAt)}`, shipped: 'all'};
     }
     const paidBefore = new Date(time.control.value).getTime();
     if (Number.isNaN(paidBefore)) return 'Enter a date and a time.';
     if (paidBefore > askedAt) return `${when(paidBefore)} is in the future. Enter an earlier time.`;
     if (paidBefore < Date.parse(BEFORE_ANY_SALE)) return 'Enter a later date, or select “Nothing”.';
-    return {cutoff: new Date(paidBefore).toISOString(), orders: `units sold before ${when(paidBefore)}`};
+    const cutoff = new Date(paidBefore).toISOString();
+    return {cutoff, orders: `units sold before ${when(paidBefore)}`, shipped: cutoff};
   }
 
   return {element, answer};

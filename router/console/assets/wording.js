@@ -29,6 +29,7 @@ const CONTROLS = new Map(Object.entries({
   counted_at: '“Counted at”',
   dates: FILE_SETTINGS,
   decimal: FILE_SETTINGS,
+  delivery: '“Restock reference”',
   encoding: FILE_SETTINGS,
   existing: '“Import quantities as”, “Update policies and names of existing SKUs”',
   rows: FILE_SETTINGS,

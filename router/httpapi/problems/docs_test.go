@@ -79,7 +79,7 @@ var codeSpanPattern = regexp.MustCompile(strings.Join([]string{
 }, "|"))
 
 // fieldNamePattern matches a field whose name is an ordinary word.
-var fieldNamePattern = regexp.MustCompile(`\b(errors|detail|kind|shard|since|from|booked|backordered|limit|available|expect|plan) (field|parameter)\b`)
+var fieldNamePattern = regexp.MustCompile(`\b(errors|detail|kind|shard|since|from|booked|backordered|limit|available|expect|plan|shipped) (field|parameter)\b`)
 
 // formatParagraph formats an explanation as a wrapped Markdown paragraph, preceded by an empty line.
 func formatParagraph(text string) string {

@@ -144,7 +144,7 @@ func newImporter(cmd *cobra.Command) (im *importer, err error) {
 	var invalid []api.FieldError
 	im.Import, invalid = imports.New(im.flagValueForParameter)
 	if invalid != nil {
-		return nil, cli.UsageErrorf(cmd, "--%s %s", invalid[0].Parameter, invalid[0].Detail)
+		return nil, cli.UsageErrorf(cmd, "--%s %s", cli.FlagName(invalid[0].Parameter), invalid[0].Detail)
 	}
 	im.client, err = cli.NewAdminClient(cmd)
 	return im, err

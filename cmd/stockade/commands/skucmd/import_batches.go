@@ -18,6 +18,7 @@ import (
 	"stockade/internal/sleep"
 	"stockade/internal/wording"
 	"stockade/router/api"
+	"stockade/router/bulk"
 	"stockade/router/httpapi/problems"
 	"stockade/router/imports"
 	"stockade/router/stockfile"
@@ -63,7 +64,7 @@ func (im *importer) retryInBatches(name string, content []byte, s *api.ImportSum
 	s.Changed += retry.Changed
 	s.Units += retry.Units
 	s.Short += retry.Short
-	s.Shipments = cmp.Or(s.Shipments, retry.Shipments)
+	s.Shipments = bulk.MergeShipments(s.Shipments, retry.Shipments)
 	s.OnSale += retry.OnSale
 	s.Paused += retry.Paused
 	s.FirstOpening = cmp.Or(s.FirstOpening, retry.FirstOpening)
