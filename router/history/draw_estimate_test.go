@@ -98,6 +98,27 @@ func TestEstimateSurvivesTheNextDraw(t *testing.T) {
 	}
 }
 
+func TestSellOutOfOneShardReadsTheLeaderOnlyForADraw(t *testing.T) {
+	for _, hasDraw := range []bool{false, true} {
+		simtime.Test(t, func(t *testing.T) {
+			n := newSteppedNode(t)
+			n.cluster.AnchorShards = 1
+			n.cfg.MayHaveDraw = func(context.Context, allocator.ShardID, allocator.SKU) bool { return hasDraw }
+			isRead := false
+			n.cfg.ReadStock = func(context.Context, shardrpc.StockRequest) ([]allocator.BucketReport, error) {
+				isRead = true
+				return nil, nil
+			}
+			time.Sleep(time.Hour)
+			n.reserveLastUnits(10)
+			n.flush()
+			if isRead != hasDraw {
+				t.Errorf("the leader was read: %t, want %t", isRead, hasDraw)
+			}
+		})
+	}
+}
+
 func TestMergedCopiesKeepTheDraw(t *testing.T) {
 	draw := Draw{620_000, 60}
 	moreComplete := []Row{{At: 650, Reserved: 10, SoldOutAt: 650}}

@@ -89,6 +89,8 @@ type Config struct {
 	// ReadStock reads from the leader of a shard. Without it, sellouts are recorded only with one active shard, and
 	// without their draws.
 	ReadStock func(context.Context, shardrpc.StockRequest) ([]allocator.BucketReport, error)
+	// MayHaveDraw returns false if the local replica of a shard shows that a SKU has no draw.
+	MayHaveDraw func(context.Context, allocator.ShardID, allocator.SKU) bool
 	// LogTime returns the current time of the shards, which can lag behind the clock. The default is time.Now.
 	LogTime func() time.Time
 }

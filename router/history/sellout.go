@@ -58,9 +58,16 @@ func (r *Recorder) confirmSellOuts() {
 		return
 	}
 	oldest := allocator.Millis(r.cfg.LogTime().Add(-maxSellOutCandidateAge).UnixMilli())
+	ctx, cancel := context.WithTimeout(context.Background(), sellOutReadTimeout)
+	defer cancel()
+	cluster := r.cfg.Cluster()
+	// With one shard, the sellout is recorded already, and only a draw can be missing.
+	isComplete := func(sku string) bool {
+		return cluster.ActiveShards == 1 && r.cfg.MayHaveDraw != nil && !r.cfg.MayHaveDraw(ctx, 0, allocator.SKU(sku))
+	}
 	var skus []allocator.SKU
 	for sku, candidate := range r.sellOutCandidates {
-		if candidate.emptiedAt < oldest || r.cfg.ReadStock == nil {
+		if candidate.emptiedAt < oldest || r.cfg.ReadStock == nil || isComplete(sku) {
 			delete(r.sellOutCandidates, sku)
 		} else {
 			skus = append(skus, allocator.SKU(sku))
@@ -69,9 +76,6 @@ func (r *Recorder) confirmSellOuts() {
 	if len(skus) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), sellOutReadTimeout)
-	defer cancel()
-	cluster := r.cfg.Cluster()
 	// In a large catalog, most reservations empty their shard, while the anchor has units. One read settles those SKUs.
 	byShard := make([][]allocator.SKU, cluster.ActiveShards)
 	for _, sku := range skus {
@@ -81,7 +85,7 @@ func (r *Recorder) confirmSellOuts() {
 	var emptyAtAnchor []allocator.SKU
 	for sku, anchorOnly := range r.readCuts(ctx, byShard) {
 		switch {
-		case cluster.ActiveShards == 1: // The sellout is recorded already, and only its draw is missing.
+		case cluster.ActiveShards == 1:
 			r.recordSellOut(r.sellOutCandidates[string(sku)], &anchorOnly[0])
 			delete(r.sellOutCandidates, string(sku))
 		case anchorOnly.Available() > 0:
