@@ -52,9 +52,11 @@ func TestPrepareNextDrop(t *testing.T) {
 	expect("put shoe-42 --on-hand 1 --max-per-buyer 1 --limit-group shoe", "")
 	const divergence = `Warning: This change leaves the SKUs of the limit group "shoe" with different per-buyer limits.`
 	expect("bulk shoe-42 --max-per-buyer 2 --dry-run", divergence)
-	got := runCLI(t, "sku", "set", "shoe-42", "--max-per-buyer", "2", "--ops-url", "http://"+dev.Ops)
-	if got.ExitCode != exitOK || !strings.HasPrefix(got.Stderr, divergence) {
-		t.Errorf("sku set exited with %d and warned %q, want success and %q", got.ExitCode, got.Stderr, divergence)
+	for _, command := range []string{"set shoe-42 --max-per-buyer 2", "put shoe-43 --on-hand 1 --max-per-buyer 3 --limit-group shoe"} {
+		got := runCLI(t, append(strings.Fields("sku "+command), "--ops-url", "http://"+dev.Ops)...)
+		if got.ExitCode != exitOK || !strings.HasPrefix(got.Stderr, divergence) {
+			t.Errorf("sku %s exited with %d and warned %q, want success and %q", command, got.ExitCode, got.Stderr, divergence)
+		}
 	}
 
 	for _, command := range []string{"reset-buyers", "clear-waitlist"} {

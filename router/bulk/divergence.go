@@ -24,6 +24,25 @@ func FindDivergences(ctx context.Context, r *router.Router, check *opening.Group
 	return check.Find(ctx, read, api.TimeOf(r.LogTime()))
 }
 
+// CheckCreation returns the warning about the limit group that a SKU would join if it were created with the given rules.
+// It returns "" if the SKU exists.
+func CheckCreation(ctx context.Context, r *router.Router, sku string, rules api.MergePatch) string {
+	var created api.PatchSKURequest
+	if !setsAny(rules, "limit_group") || ApplyRules(rules, &created) != nil || created.LimitGroup == "" {
+		return ""
+	}
+	exists := false
+	if err := r.ForEachStock(ctx, asSKUNames([]string{sku}), func(*router.Stock) { exists = true }); err != nil {
+		return opening.GroupsNotCompared
+	}
+	if exists {
+		return ""
+	}
+	var check opening.GroupCheck
+	check.Add(sku, opening.Terms{}, opening.TermsOf(&created.PolicyRequest))
+	return opening.SummarizeDivergences(FindDivergences(ctx, r, &check))
+}
+
 // terms returns the terms that the SKU would have.
 func (f *forecast) terms() opening.Terms {
 	if f.deleted {

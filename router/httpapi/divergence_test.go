@@ -37,6 +37,18 @@ func TestCheckAndDryRunWarnAboutDivergingSizes(t *testing.T) {
 	}
 }
 
+func TestCheckWarnsAboutANewSize(t *testing.T) {
+	h := newSizesHarness(t)
+	const limit = `"limit_group":"shoe","max_per_buyer":2`
+	for change, want := range map[string]string{
+		`{"skus":["shoe-43"],"rules":{` + limit + `}}`:                                                           "different start times and draw lengths.",
+		`{"skus":["shoe-43"],"rules":{` + limit + `,"sale_starts_at":"2998-01-01T00:00:00Z","draw_seconds":60}}`: "",
+		`{"skus":["shoe-41"],"rules":{` + limit + `}}`:                                                           "",
+	} {
+		h.wantWarning("the check of "+change, h.checkChange(change).Divergence, want)
+	}
+}
+
 func TestUndoWarnsAboutDivergingSizes(t *testing.T) {
 	h := newSizesHarness(t)
 	first := h.postBulk("", `{"skus":["shoe-41"],"rules":{"max_per_buyer":1}}`)

@@ -8,7 +8,7 @@ import (
 // This file contains the handlers that say whether a change would admit waiting buyers.
 
 // checkChange handles POST /v1/bulk/check. Unlike a bulk change, it accepts a start in the past, so that it can also
-// check the PATCH or PUT of one SKU.
+// check the PATCH or PUT of one SKU, including a PUT that creates the SKU.
 func checkChange(c *call, body *api.BulkRequest) error {
 	action := bulk.ActionOf(body)
 	if body.Rules != nil {
@@ -20,7 +20,12 @@ func checkChange(c *call, body *api.BulkRequest) error {
 	if err != nil {
 		return err
 	}
-	return c.writeJSONOrFail(bulk.CheckOpening(c.ctx, c.Router, action, bulk.ApplyExclusions(body, skus)))
+	skus = bulk.ApplyExclusions(body, skus)
+	check, err := bulk.CheckOpening(c.ctx, c.Router, action, skus)
+	if err == nil && len(skus) == 1 && check.Divergence == "" {
+		check.Divergence = bulk.CheckCreation(c.ctx, c.Router, skus[0], action.Rules)
+	}
+	return c.writeJSONOrFail(check, err)
 }
 
 // checkResumeSales handles GET /v1/cluster/resume-sales/check.

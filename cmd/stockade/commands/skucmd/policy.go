@@ -93,6 +93,8 @@ To see all stock levels and settings of the SKU, use "stockade sku get".`,
 		if replace {
 			verb = "Saved" // The SKU may or may not have existed.
 			warning = checkReplacement(cmd, args[0], body)
+		} else if body["limit_group"] != nil {
+			warning = checkPatch(cmd, args[0], body)
 		}
 		show := func(w io.Writer, sku *api.SKU, sales clusterSales) { showSavedSKU(w, verb, sku, sales) }
 		err = cli.FetchAndPrint(cmd, request, withClusterSales(cmd, show))
