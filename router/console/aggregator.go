@@ -65,6 +65,7 @@ type clusterSecond struct {
 	skus            []api.BusySKU
 	mayOmitBusySKUs bool     // At least one node's sample is partial.
 	routers         []string // The standalone routers whose samples are included.
+	changedAt       int64    // The Unix second of the last refresh that added a sample.
 }
 
 // ViewerState records the updates that one viewer has received. The zero value is a viewer that has received none.
@@ -112,6 +113,16 @@ func (v *ViewerState) fillStockGaps(m *api.Moment) {
 	for i := range m.Seconds {
 		m.Seconds[i].Stock = cmp.Or(m.Seconds[i].Stock, v.stockBySecond[m.Seconds[i].At])
 	}
+}
+
+// firstSecondToSend returns the second at which the viewer's next update begins. An update has no gaps, because
+// "stockade top" replaces all its seconds from that one on.
+func (v *ViewerState) firstSecondToSend(seconds []clusterSecond) int64 {
+	first := v.LastUpdateAt - lateSampleToleranceSeconds + 1
+	if i := slices.IndexFunc(seconds, func(s clusterSecond) bool { return s.changedAt > v.LastUpdateAt }); i >= 0 {
+		return min(first, seconds[i].At)
+	}
+	return first
 }
 
 // carryStockForward gives each second without stock levels those of the second before it. Nodes stop sampling a SKU
@@ -177,7 +188,8 @@ func (agg *Aggregator) nextUpdate(
 		carryStockForward(m.Seconds)
 	}
 	if isSameSelection { // Otherwise, the viewer needs all seconds again.
-		m.Seconds = slices.DeleteFunc(m.Seconds, func(s api.Second) bool { return s.At <= viewer.LastUpdateAt-lateSampleToleranceSeconds })
+		first := viewer.firstSecondToSend(seconds)
+		m.Seconds = slices.DeleteFunc(m.Seconds, func(s api.Second) bool { return s.At < first })
 	}
 	viewer.LastUpdateAt = at
 	return m, nil
@@ -298,6 +310,7 @@ func (agg *Aggregator) addSample(s *Sample) {
 	if !sum.claim(s) {
 		return
 	}
+	sum.changedAt = agg.refreshedAt
 	sum.Reserved += s.Requests.Reserved
 	sum.SoldOut += s.Requests.SoldOut
 	sum.Refused += s.Requests.Rejected

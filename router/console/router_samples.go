@@ -38,9 +38,10 @@ type routerSample struct {
 }
 
 // SendToNodes sends the samples of a standalone router to one node, every second until stop is closed. It sends nothing
-// while the router gets no reservation requests. After a failure, it sends the same samples to the next node.
+// while the router gets no reservation requests. After a failure, it sends all retained samples to the next node,
+// because the failed node may have lost them.
 func (r *Recorder) SendToNodes(nodes func() map[shardrpc.NodeID]shardrpc.Node, stop <-chan struct{}) {
-	var sentThrough int64
+	isSent := make(map[int64]bool) // By the time of the sample.
 	var failures uint32
 	for {
 		select {
@@ -48,26 +49,31 @@ func (r *Recorder) SendToNodes(nodes func() map[shardrpc.NodeID]shardrpc.Node, s
 		case <-stop:
 			return
 		}
-		samples := r.samplesToSend(sentThrough)
+		samples := r.samplesToSend(isSent)
 		if len(samples) == 0 {
 			continue
 		}
 		position := crc32.ChecksumIEEE([]byte(samples[0].Router)) + failures // The hash spreads the routers over the nodes.
 		if err := sendSamples(nodes(), position, samples); err != nil {
 			failures++
+			clear(isSent)
 			continue
 		}
-		sentThrough = samples[len(samples)-1].At
+		for i := range samples {
+			isSent[samples[i].At] = true
+		}
+		oldest := time.Now().Add(-2 * SampleRetention).Unix() // A sample is retained longer if seconds were skipped.
+		maps.DeleteFunc(isSent, func(at int64, _ bool) bool { return at < oldest })
 	}
 }
 
-// samplesToSend returns the first samples after a time that count any requests.
-func (r *Recorder) samplesToSend(after int64) (samples []Sample) {
+// samplesToSend returns the newest unsent samples that count any requests, so that a backlog does not delay the charts.
+func (r *Recorder) samplesToSend(isSent map[int64]bool) (samples []Sample) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, s := range r.ownSamplesAfter(after) {
+	for _, s := range slices.Backward(r.samples) {
 		hasRequests := s.Requests != ReserveOutcomes{} || len(s.Durations) > 0
-		if hasRequests && len(samples) < maxSamplesPerSend {
+		if hasRequests && !isSent[s.At] && len(samples) < maxSamplesPerSend {
 			samples = append(samples, s)
 		}
 	}
@@ -95,6 +101,9 @@ func (r *Recorder) AddRouterSamples(encoded []byte) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, s := range samples {
+		if r.hasRouterSample(s.Router, s.At) { // Repeated samples must not displace those of other routers.
+			continue
+		}
 		requestsOnly := Sample{At: s.At, Router: s.Router, Requests: s.Requests, Durations: s.Durations}
 		r.routerSamples = append(r.routerSamples, routerSample{requestsOnly, max(s.At, now)})
 	}
@@ -102,6 +111,11 @@ func (r *Recorder) AddRouterSamples(encoded []byte) error {
 		r.routerSamples = slices.Delete(r.routerSamples, 0, excess)
 	}
 	return nil
+}
+
+// hasRouterSample reports whether the node keeps the sample of a router for a second. The caller holds mu.
+func (r *Recorder) hasRouterSample(router string, at int64) bool {
+	return slices.ContainsFunc(r.routerSamples, func(s routerSample) bool { return s.At == at && s.Router == router })
 }
 
 // routerSamplesDue returns the samples of routers that became due from one second through another. The first second is

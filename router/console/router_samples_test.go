@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"errors"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -51,14 +52,28 @@ func startRouter(t *testing.T, id string, nodes func() map[shardrpc.NodeID]shard
 }
 
 // countReserved refreshes an Aggregator, and returns the successful reservations of all its seconds.
-func countReserved(t *testing.T, agg *Aggregator) (total uint64) {
+func countReserved(t *testing.T, agg *Aggregator) uint64 {
 	t.Helper()
-	update, err := agg.NextUpdate(t.Context(), new(fakeRouter), "", new(ViewerState))
-	if err != nil {
-		t.Fatal(err)
+	return watchReserved(t, agg, 1)
+}
+
+// watchReserved merges the updates of one viewer, as a chart does, and returns the successful reservations.
+func watchReserved(t *testing.T, agg *Aggregator, updates int) (total uint64) {
+	t.Helper()
+	var viewer ViewerState
+	bySecond := make(map[int64]uint64)
+	for range updates {
+		update, err := agg.NextUpdate(t.Context(), new(fakeRouter), "", &viewer)
+		if err != nil {
+			t.Error(err)
+			return 0
+		}
+		for _, second := range update.Seconds {
+			bySecond[second.At] = second.Reserved
+		}
 	}
-	for _, second := range update.Seconds {
-		total += second.Reserved
+	for _, reserved := range bySecond {
+		total += reserved
 	}
 	return total
 }
@@ -90,23 +105,56 @@ func TestEveryConsoleCountsEachRouterOnce(t *testing.T) {
 				_, second := startRouter(t, "second", nodes)
 				consoles := map[string]*Aggregator{"a node": {Nodes: nodes}, "a router": {Nodes: nodes, LocalRecorder: firstRouter}}
 				time.Sleep(time.Second / 2)
+				var viewers sync.WaitGroup
+				for process, agg := range consoles {
+					viewers.Go(func() {
+						if got := watchReserved(t, agg, 12); got != 160 {
+							t.Errorf("the open console of %s counts %d reservations, want 160", process, got)
+						}
+					})
+				}
 				for range 8 {
 					first.sell(0)
 					second.sell(0)
 					time.Sleep(time.Second)
-					for _, agg := range consoles {
-						countReserved(t, agg)
-					}
 				}
-				consoles["a node that is opened later"] = &Aggregator{Nodes: nodes}
-				for process, agg := range consoles {
-					if got := countReserved(t, agg); got != 160 {
-						t.Errorf("the console of %s counts %d reservations, want 160", process, got)
-					}
+				viewers.Wait()
+				if got := countReserved(t, &Aggregator{Nodes: nodes}); got != 160 {
+					t.Errorf("a console that is opened later counts %d reservations, want 160", got)
 				}
 			})
 		})
 	}
+}
+
+func TestRouterResendsTheSamplesOfAFailedNode(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		const seconds = 2 * maxSamplesPerSend
+		failsAt := time.Now().Add(seconds * time.Second)
+		var firstNode *Recorder
+		nodes := startIdleNodes(t, func(node *Recorder, samples []byte) error {
+			if firstNode == nil {
+				firstNode = node
+			}
+			if node != firstNode || time.Now().Before(failsAt) {
+				return node.AddRouterSamples(samples)
+			}
+			node.mu.Lock()
+			defer node.mu.Unlock()
+			node.routerSamples = nil
+			return errors.New("the node has restarted")
+		})
+		_, counters := startRouter(t, "router", nodes)
+		time.Sleep(time.Second / 2)
+		for range seconds {
+			counters.sell(0)
+			time.Sleep(time.Second)
+		}
+		time.Sleep(5 * time.Second)
+		if got := countReserved(t, &Aggregator{Nodes: nodes}); got != 10*seconds {
+			t.Errorf("the console counts %d reservations, want %d", got, 10*seconds)
+		}
+	})
 }
 
 func TestIdleRouterSendsNoSamples(t *testing.T) {
