@@ -22,6 +22,7 @@ func (b *browser) checkWaitingBuyers() {
 	b.checkEndNowOf("racer")
 	b.checkStartAfterEnd()
 	b.checkCallOff()
+	b.checkReopeningAfterCallOff()
 	b.checkDivergingSizes()
 }
 
@@ -139,12 +140,23 @@ func (b *browser) checkStartAfterEnd() {
 	b.expectRacerStatus("not_open")
 }
 
-// checkCallOff ends a scheduled sale and a running one together. Only the scheduled one may lose its draw.
+// checkCallOff ends a scheduled sale and a running one together with a SKU that is rejected, because it does not exist.
+// Only the scheduled sale may lose its draw.
 func (b *browser) checkCallOff() {
 	const runningPath = racerPath + "-2"
 	b.createDayLongDraw("racer-2", b.shardTime("racer").Add(-time.Minute))
 	b.visit("/#/skus?search=racer", `document.querySelectorAll('.names tbody tr').length === 2`)
+	eval[any](b, `{
+		const send = fetch;
+		window.fetch = (path, options) => {
+			if (!String(path).startsWith('v1/bulk?')) return send(path, options);
+			window.fetch = send;
+			const body = {skus: ['racer', 'racer-2', 'racer-deleted'], rules: JSON.parse(options.body).rules};
+			return send(path, {...options, body: JSON.stringify(body)});
+		};
+	} 0`)
 	b.checkEndNowOf("2 SKUs")
+	b.waitForText("removed from 1 SKU that had not started. To undo the two changes, use the audit log. 1 SKU ")
 	for path, want := range map[string]int{racerPath: 0, runningPath: 86400} {
 		var sku struct {
 			DrawSeconds int `json:"draw_seconds"`
@@ -154,6 +166,29 @@ func (b *browser) checkCallOff() {
 			b.t.Errorf("%s has a draw of %d seconds, want %d", path, sku.DrawSeconds, want)
 		}
 	}
+}
+
+// checkReopeningAfterCallOff removes the end of a sale that has lost its start and its draw.
+func (b *browser) checkReopeningAfterCallOff() {
+	b.visit("/#/sku/racer", `document.querySelector('.policy dd')`)
+	b.clickButton("Edit policy")
+	b.fill("dialog [name=sale_ends_at]", "2099-01-05T20:00")
+	b.clickButton("Save")
+	b.waitForText("reopens the ended sale of 1 SKU at once")
+	b.clickButton("Cancel")
+	b.expectRacerStatus("ended")
+	b.clickButton("Cancel")
+
+	b.visit("/#/skus?search=racer", `document.querySelectorAll('.names tbody tr').length === 2`)
+	b.callAPI("PATCH", b.adminURL+racerPath+"-2", `{"draw_seconds":null}`, nil) // The server would warn about the draw.
+	b.selectShownSKUs()
+	b.chooseFromMenu(".chosen", "Set end")
+	b.click("dialog [name=none]")
+	b.clickButton("Save")
+	b.waitForText("reopens the ended sale of 2 SKUs at once")
+	b.clickButton("Admit buyers")
+	b.waitForMessage("no end time")
+	b.expectRacerStatus("on_sale")
 }
 
 // checkDivergingSizes changes the limit of one of two sizes, and then resumes only that size during its draw.

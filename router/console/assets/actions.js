@@ -95,9 +95,15 @@ export function undo(id, description, done = 'reverted') {
 // undoImport does the same for an import.
 export const undoImport = (id, description) => undo(id, description, (skus) => `The import was undone for ${skus}.`);
 
+// knownSKUs returns the summaries of the selected SKUs, or undefined if the page has not loaded them all.
+function knownSKUs(target) {
+  if (target.one) return [target.one];
+  return target.members?.filter(({sku}) => target.select.skus.includes(sku)) ?? target.summaries;
+}
+
 // change applies a bulk change, after a question if it admits waiting buyers.
 async function change(/** @type {{select: object}} */ target, /** @type {object} */ act, /** @type {string | Function} */ done, /** @type {string} */ key) {
-  const suffix = await confirmChange({...target.select, ...act});
+  const suffix = await confirmChange({...target.select, ...act}, knownSKUs(target));
   return sendChange(target, act, suffix ? done + suffix : done, key);
 }
 
@@ -183,36 +189,51 @@ function limit(whole) {
 // inputTime formats a time, which may be absent, for an input that has no seconds.
 const inputTime = (/** @type {string | undefined} */ at) => (at ? local(at).slice(0, 16) : '');
 
-const endNowOption = () => el('label', {}, el('input', {name: 'now', type: 'checkbox'}), ' End now');
+const endNowOption = () => el('label.option', {}, el('input', {name: 'now', type: 'checkbox'}), ' End now',
+  el('small.note', {}, 'A sale that has not started also loses its start and its draw.'));
 
 // A sale that is called off ends this long ago. Without its start, it would otherwise open on a shard whose time lags.
 const CALL_OFF_MARGIN_MS = 60_000;
+
+const isEndBeforeStart = (/** @type {{code: string}} */ {code}) => code === 'invalid-request';
+
+const ENDED = 'updated: the sale has ended';
 
 // endNow ends a sale at the server's time. That admits nobody, so it does not wait for a check. The server rejects the end
 // for the SKUs that start later, and a second request then removes their start and their draw too.
 async function endNow(/** @type {{select: object}} */ target) {
   const now = await readServerTime();
   const end = {rules: {sale_ends_at: new Date(now).toISOString()}};
-  const report = reportChange(target, end, 'updated: the sale has ended');
+  const report = reportChange(target, end, ENDED);
 
   function callOffScheduled(ended) {
-    const skus = (ended.rejected ?? []).filter(({code}) => code === 'invalid-request').map(({sku}) => sku);
-    if (skus.length === 0 || skus.length < ended.refused) return report.onDone(ended);
+    const skus = (ended.rejected ?? []).filter(isEndBeforeStart).map(({sku}) => sku);
+    if (skus.length === 0) return report.onDone(ended);
     const rules = {sale_ends_at: new Date(now - CALL_OFF_MARGIN_MS).toISOString(), sale_starts_at: null, draw_seconds: null};
-    const onDone = (calledOff) => report.onDone(addResults(ended, calledOff));
+    const onDone = (calledOff) => reportChange(target, end, describeCallOff(ended, calledOff)).onDone(addResults(ended, calledOff));
     return begin('v1/bulk', {skus, rules}, null, {...report, onDone}).catch((error) => say(error.message, true));
   }
   return begin('v1/bulk', {...target.select, ...end}, null, {...report, onDone: callOffScheduled});
 }
 
-// addResults returns the result of a change whose rejected SKUs were sent in a second request. If both requests changed
-// SKUs, only the audit log offers their undos.
+// describeCallOff returns the words after the changed SKUs, for the results of the two requests of endNow.
+function describeCallOff(ended, calledOff) {
+  if (!calledOff.changed) return ENDED;
+  if (!ended.changed) return `${ENDED}. The start and any draw were removed`;
+  return `${ENDED}. The start and any draw were removed from ${units(calledOff.changed, 'SKU')} that had not started. To undo the two changes, use the audit log`;
+}
+
+// addResults adds the results of the two requests of endNow. It omits the rejections that the second request has retried.
+// If both requests changed SKUs, only the audit log offers their undos.
 const addResults = (first, second) => ({
-  ...second,
-  id: first.changed ? undefined : second.id,
-  total: first.total,
+  ...first,
+  id: first.changed && second.changed ? undefined : (first.changed ? first : second).id,
   changed: first.changed + second.changed,
   same: first.same + second.same,
+  refused: first.refused - second.total + second.refused,
+  retryable: (first.retryable ?? 0) + (second.retryable ?? 0),
+  reasons: [...first.reasons.filter((reason) => !isEndBeforeStart(reason)), ...second.reasons],
+  rejected: [...first.rejected.filter((rejection) => !isEndBeforeStart(rejection)), ...second.rejected ?? []],
   pending_shards: second.pending_shards ?? first.pending_shards,
 });
 

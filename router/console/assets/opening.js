@@ -1,6 +1,7 @@
 // The question before a change that admits buyers who are waiting for a sale or for their turn, or that makes the SKUs
-// of a limit group differ. The server decides which changes do. If the user cancels, the functions here throw an
-// AbortError, which leaves an underlying form open.
+// of a limit group differ. The server decides which changes do, and the console adds the reopening of an ended sale.
+// If the user cancels, the functions here throw an AbortError, which leaves an underlying form open.
+import {reopeningWarning} from './sale-end.js';
 import {readServerTime, serverNow} from './server-clock.js';
 import {ask, el, field, joinWithAnd, json, newKey, units, when} from './ui.js';
 
@@ -97,18 +98,20 @@ async function offerNewDraw(/** @type {OpeningCheck} */ {warning, interrupted_dr
 }
 
 // confirmCheck asks the question that a check needs. It returns the end of the change's success message.
-async function confirmCheck(/** @type {Promise<OpeningCheck>} */ response, /** @type {boolean} */ resumes) {
+// ownWarning applies if the server has none.
+async function confirmCheck(/** @type {Promise<OpeningCheck>} */ response, /** @type {boolean} */ resumes, ownWarning = '') {
   const check = await readCheck(response);
   if (resumes && check.interrupted_draws) return offerNewDraw(check);
-  await confirmWarnings(check);
+  await confirmWarnings({...check, warning: check.warning || ownWarning});
   return '';
 }
 
 // confirmChange must precede a change, which has the form of a bulk request. It returns the end of the success message.
-export async function confirmChange(/** @type {{paused?: boolean, rules?: object}} */ change) {
+// skus are the selected SKUs, if the page has loaded them all.
+export async function confirmChange(/** @type {{paused?: boolean, rules?: object}} */ change, /** @type {object[] | undefined} */ skus) {
   const resumes = change.paused === false;
   if (!resumes && !change.rules) return '';
-  return await confirmCheck(json('POST', 'v1/bulk/check', {body: change}), resumes);
+  return await confirmCheck(json('POST', 'v1/bulk/check', {body: change}), resumes, reopeningWarning(change.rules ?? {}, skus));
 }
 
 // confirmResumingAllSales is confirmChange for the end of a stop of all sales.
