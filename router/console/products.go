@@ -20,7 +20,14 @@ func (agg *Aggregator) NextProductUpdate(
 	ctx context.Context, r GroupRouter, selection ProductSelection, viewer *ViewerState,
 ) (*api.Moment, error) {
 	return agg.nextUpdate(ctx, r, viewer, func(m *api.Moment, sampled sampledSeconds) error {
-		err := agg.showProduct(ctx, r, selection, viewer, m, sampled)
+		if selection == (ProductSelection{}) {
+			selection.SKU = agg.chooseProduct(m, sampled.seconds)
+		}
+		if selection.Group == "" && agg.isInShownGroup(ctx, r, viewer, selection.SKU, sampled.at) {
+			m.Name = selection.SKU
+			selection.Group = viewer.groupName
+		}
+		err := agg.showProduct(ctx, r, selection, m, sampled)
 		// The page keeps its last figures during an outage, but only while the name stays the same.
 		if err != nil && (selection.Group != "" || slices.Contains(viewer.groupSKUs, m.Name)) {
 			m.Name = viewer.SKU
@@ -31,24 +38,13 @@ func (agg *Aggregator) NextProductUpdate(
 }
 
 // showProduct adds the selected product to an update.
-func (agg *Aggregator) showProduct(
-	ctx context.Context, r GroupRouter, selection ProductSelection, viewer *ViewerState, m *api.Moment, sampled sampledSeconds,
-) error {
+func (agg *Aggregator) showProduct(ctx context.Context, r GroupRouter, selection ProductSelection, m *api.Moment, sampled sampledSeconds) error {
 	groupName := selection.Group
 	if groupName == "" {
-		sku := selection.SKU
-		if sku == "" {
-			sku = agg.chooseProduct(m, sampled.seconds)
+		if err := showSKU(ctx, r, selection.SKU, m, sampled.seconds); err != nil || m.SKU == nil || m.SKU.LimitGroup == "" {
+			return err
 		}
-		if agg.isInShownGroup(ctx, r, viewer, sku, sampled.at) {
-			m.Name = sku
-			groupName = viewer.groupName
-		} else {
-			if err := showSKU(ctx, r, sku, m, sampled.seconds); err != nil || m.SKU == nil || m.SKU.LimitGroup == "" {
-				return err
-			}
-			groupName = m.SKU.LimitGroup
-		}
+		groupName = m.SKU.LimitGroup
 	}
 	group, err := agg.groups.get(groupName).read(ctx, r, sampled.at)
 	if err != nil {
