@@ -150,7 +150,8 @@ func (b *readBatch[T]) write() error {
 	for code, count := range countByCode {
 		c.Metrics.countBatchItems(c.route.op, c.recordedCode(code), count)
 	}
-	c.out = append(out, `]}`...)
+	out = append(out, `]}`...)
+	c.out = out
 	c.write(http.StatusOK, jsonType)
 	return nil
 }
