@@ -94,7 +94,8 @@ func TestFirstCountThatShipsNeedsItsTime(t *testing.T) {
 	h.do("POST", "/v1/skus/import?shipped=all&"+asCount, "sku,on_hand\nmug,6\n").wantStatus(http.StatusBadRequest)
 }
 
-func TestRepeatedFirstCountCompletesItsShipment(t *testing.T) {
+// TestCountShipsNothingAfterAShipmentOnOneShard creates the state of a SKU that ships order by order, on several shards.
+func TestCountShipsNothingAfterAShipmentOnOneShard(t *testing.T) {
 	simtime.Test(t, func(t *testing.T) {
 		h := newHarness(t)
 		h.sellFourMugs()
@@ -110,9 +111,10 @@ func TestRepeatedFirstCountCompletesItsShipment(t *testing.T) {
 			t.Fatalf("the import returned %+v and left %+v, want a rejection and a partial shipment", s, got)
 		}
 		h.shards.InjectFaults(nil)
+		unshipped := h.stockLevels("mug").Committed
 		h.importFile(query, "sku,on_hand\nmug,6\n")
-		if got := h.stockLevels("mug"); got.OnHand != 6 || got.Committed != 0 {
-			t.Errorf("the repeated import left %+v, want 6 units on hand and none committed", got)
+		if got := h.stockLevels("mug"); got.OnHand != 6 || got.Committed != unshipped {
+			t.Errorf("the import left %+v, want 6 units on hand and %d committed", got, unshipped)
 		}
 	})
 }

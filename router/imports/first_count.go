@@ -36,15 +36,10 @@ func parseShipmentCutoff(value string) (cutoff api.Time) {
 // isFirstCount reports whether a count of the SKU needs to know which of its orders have shipped.
 func (c *currentSKU) isFirstCount() bool { return c.levels.Committed > 0 && !c.hasShipments }
 
-// hasUnreportedSales reports whether a shard has committed units, but no reported shipment.
-func hasUnreportedSales(b allocator.BucketReport) bool {
-	return b.Committed > 0 && !b.ShipmentsReported
-}
-
-// shipsBeforeCount reports whether the parameter shipped applies to a SKU. It also applies if an earlier shipment has
-// reached only some shards, so that a repeated import completes that shipment.
+// shipsBeforeCount reports whether the parameter shipped applies to a SKU. It does not apply if any shard has a reported
+// shipment. The SKU may then ship order by order, so its other orders are still in the warehouse.
 func (im *Import) shipsBeforeCount(current *currentSKU) bool {
-	return im.ShipmentCutoff != 0 && (current.isFirstCount() || current.hasUnreportedShard)
+	return im.ShipmentCutoff != 0 && current.isFirstCount()
 }
 
 // planShipment returns the shipment that precedes a first count. An order that was paid after the count cannot have left

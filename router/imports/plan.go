@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
@@ -114,8 +113,6 @@ type currentSKU struct {
 	levels       api.Sums
 	hasShipments bool     // A shipment of the SKU has been reported.
 	asOf         api.Time // The log time of the read.
-	// hasUnreportedShard is set if a shard has committed units of the SKU, but no reported shipment.
-	hasUnreportedShard bool
 }
 
 // Prepare reads the SKUs of the file and plans a step for each row. It changes nothing.
@@ -326,8 +323,6 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 			levels:       s.TotalLevels(),
 			hasShipments: s.HasShipments(),
 			asOf:         api.TimeOf(s.AsOf),
-
-			hasUnreportedShard: slices.ContainsFunc(s.Cut, hasUnreportedSales),
 		}
 	})
 	return existing, cmp.Or(err, memoryErr)

@@ -73,6 +73,9 @@ func (im *Import) warningsOfRow(row *stockfile.Row, result *api.ImportResult) (w
 	if result.Outcome == api.ImportCreated && createsLimitWithoutBuyerRequired(result.Rules) {
 		warnings = append(warnings, buyerNotRequiredWarning)
 	}
+	if row.MergeWarning != nil && (result.Outcome == api.ImportCreated || changesStock) {
+		warnings = append(warnings, row.MergeWarning)
+	}
 	return warnings
 }
 
@@ -162,7 +165,7 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, resultOf ResultFunc) {
 // codesThatListSKUs are the codes of the warnings that a summary introduces with the affected SKUs.
 var codesThatListSKUs = []string{
 	api.ImportWarningUntracked, api.ImportWarningStillTracked, api.ImportWarningQuantityNotApplied,
-	api.ImportWarningBuyerNotRequired, api.ImportWarningPossiblyAlteredSKU,
+	api.ImportWarningBuyerNotRequired, api.ImportWarningPossiblyAlteredSKU, api.ImportWarningRowsDiffer,
 }
 
 // formatAffectedSKUs returns the number of SKUs and the first names, such as `2 SKUs ("cap", "mug")`.

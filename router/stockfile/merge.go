@@ -24,7 +24,6 @@ func (t *table) mergeRows() error {
 	anyRejected := false
 	spansLocations := false // The units of some SKU are at several locations.
 	var differing []*column // The columns in which the rows of some SKU differ.
-	mergesDifferingRows := false
 	descriptive := t.descriptiveColumns()
 	for _, first := range t.Rows {
 		rows := rowsBySKU[first.SKU]
@@ -52,7 +51,12 @@ func (t *table) mergeRows() error {
 			}
 			continue
 		}
-		mergesDifferingRows = mergesDifferingRows || len(ownDiffering) > 0
+		if len(ownDiffering) > 0 {
+			first.MergeWarning = &api.ImportWarning{
+				Code:   api.ImportWarningRowsDiffer,
+				Detail: "The import combines rows that " + describeDifference(ownDiffering) + ".",
+			}
+		}
 		for _, r := range rows[1:] {
 			first.mergeFrom(r, t.ExplicitParameters["rows"] == "first")
 		}
@@ -61,12 +65,6 @@ func (t *table) mergeRows() error {
 	}
 	if err := t.resolveRowsParameter(options, differing, anyRejected, spansLocations); err != nil {
 		return err
-	}
-	if mergesDifferingRows {
-		t.QuantityWarnings = append(t.QuantityWarnings, &api.ImportWarning{
-			Code:   api.ImportWarningRowsDiffer,
-			Detail: "The import combines rows of a SKU that " + describeDifference(differing) + ".",
-		})
 	}
 	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.LineNumbers == nil }) // mergeFrom has emptied these rows.
 	return nil

@@ -55,6 +55,9 @@ type Row struct {
 	// adds to its stock.
 	NotForSaleWarning *api.ImportWarning
 
+	// MergeWarning is set if the row combines rows that differ in a column such as the size.
+	MergeWarning *api.ImportWarning
+
 	table                 *table
 	cellCount             int
 	cellHashes            []uint16 // See hashCells.

@@ -552,7 +552,8 @@ func TestCombinedRowsThatDifferHaveWarning(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			warns := len(f.QuantityWarnings) == 1 && strings.Contains(f.QuantityWarnings[0].Detail, `differ in "Size"`)
+			warning := f.Rows[0].MergeWarning
+			warns := warning != nil && strings.Contains(warning.Detail, `differ in "Size"`)
 			if warns != want {
 				t.Errorf("with %s, the sizes S and %s have a warning: %t, want %t", parameters, size, warns, want)
 			}
