@@ -17,7 +17,7 @@ const responseCountCopies = 3
 
 // placement names the nodes that store the response counts of one process.
 type placement struct {
-	// source is the Key.Source of the rows.
+	// source is the Key.Source of the rows, to which sendBatch may append a generation.
 	//
 	// Readers add up the rows of different sources, and choose the most complete copy within one source. If two sets
 	// of nodes stored different parts of a minute under one source, readers would drop one part. The source therefore

@@ -313,3 +313,22 @@ func TestAuditRecordsAndTokenUsesReachAllNodes(t *testing.T) {
 		}
 	}
 }
+
+// TestReportsIncludeRowsThatOnlySparesStore uses targets that have joined together, and that are connected before their
+// stores are open.
+func TestReportsIncludeRowsThatOnlySparesStore(t *testing.T) {
+	c := newTestCluster(t, 6)
+	router := NewRecorder(Config{ProcessName: testRouter, Nodes: c.members})
+	targets := router.placeOnRemainingNodes(c.members()).targets
+	for _, isStarting := range []bool{true, true, false} {
+		for _, id := range targets {
+			c.nodes[id].rejects = isStarting
+		}
+		for sku := range testSKUs {
+			router.CountResponse(fmt.Sprint("sku-", sku), codeOK, time.Unix(testMinute+1, 0))
+		}
+		router.sendBatch(router.takeBatch())
+		c.sold++
+	}
+	c.expectCompleteReports()
+}

@@ -153,7 +153,8 @@ type Recorder struct {
 	sellOutCandidates   map[string]sellOutCandidate // By SKU.
 	sellOutsPausedUntil time.Time
 
-	responses responseCounters
+	responses        responseCounters
+	sourceGeneration atomic.Uint64 // It is a part of the source of the response counts. See sendBatch.
 
 	mu           sync.Mutex
 	auditRecords []AuditRecord

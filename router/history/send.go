@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 
@@ -18,8 +19,12 @@ func (r *Recorder) sendBatch(batch *Batch) {
 	}
 	nodes := r.cfg.Nodes()
 	chosen := r.placeOnRemainingNodes(nodes)
+	source := chosen.source
+	if generation := r.sourceGeneration.Load(); generation > 0 {
+		source += "." + strconv.FormatUint(generation, 36)
+	}
 	for i := range batch.Series {
-		batch.Series[i].Source = chosen.source
+		batch.Series[i].Source = source
 	}
 	if len(chosen.targets) == len(nodes) {
 		sendInParts(batch, nodes, chosen.targets, nil)
@@ -29,7 +34,10 @@ func (r *Recorder) sendBatch(batch *Batch) {
 	sending.Go(func() {
 		sendInParts(batch.withoutSeries(), nodes, slices.Collect(maps.Keys(nodes)), nil)
 	})
-	sendInParts(&Batch{Series: batch.Series}, nodes, chosen.targets, chosen.spares)
+	if missedAllTargets := sendInParts(&Batch{Series: batch.Series}, nodes, chosen.targets, chosen.spares); missedAllTargets {
+		// Only the spares may have these rows. If the targets stored further rows of the source, no copy would be complete.
+		r.sourceGeneration.Add(1)
+	}
 	sending.Wait()
 }
 
@@ -48,25 +56,26 @@ func (r *Recorder) placeOnRemainingNodes(nodes map[shardrpc.NodeID]shardrpc.Node
 }
 
 // sendInParts sends a batch to the targets, and splits it if it is too long for one request. For each target that
-// fails to acknowledge a part, one spare receives that part.
+// fails to acknowledge a part, one spare receives that part. It returns true if no target acknowledged some part.
 //
 // No node receives a part twice. A request that timed out may have been stored, and a retry would add its rows
 // again. An additional copy on a spare is harmless, because readers count only one copy of a source's rows.
-func sendInParts(batch *Batch, nodes map[shardrpc.NodeID]shardrpc.Node, targets, spares []shardrpc.NodeID) {
+func sendInParts(batch *Batch, nodes map[shardrpc.NodeID]shardrpc.Node, targets, spares []shardrpc.NodeID) (missedAllTargets bool) {
 	if batch.isEmpty() {
-		return
+		return false
 	}
 	request := encodeMessage(request{Write: batch})
 	if len(request) > shardrpc.MaxSalesHistoryRequestSize && batch.itemCount() > 1 {
 		first, second := batch.halves()
-		sendInParts(first, nodes, targets, spares)
-		sendInParts(second, nodes, targets, spares)
-		return
+		firstMissed := sendInParts(first, nodes, targets, spares)
+		secondMissed := sendInParts(second, nodes, targets, spares)
+		return firstMissed || secondMissed
 	}
 	failed := sendToNodes(request, nodes, targets)
 	if failed > 0 {
 		sendToNodes(request, nodes, spares[:min(failed, len(spares))])
 	}
+	return failed == len(targets)
 }
 
 // halves splits a batch of at least two items. SKU lists come before audit records, so that a reader does not see a
