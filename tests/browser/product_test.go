@@ -95,6 +95,11 @@ func (b *browser) checkProductAfterDraw() {
 	b.waitForTexts(".sizes .caption > *", "Limit group of 10 SKUs, 30 per buyer", "1 sold out")
 	b.waitFor(`document.querySelector('.chart').ariaLabel.includes('34 committed, 7 reserved, 259 available, 300 on hand')`)
 	b.waitFor(`[...document.querySelectorAll('.bucket-units b')].reduce((sum, e) => sum + Number(e.textContent), 0) === 259`)
+	// Only demand at its anchor shard makes a SKU busy, and a buyer's shard depends on the cluster's random secret.
+	for i := range 30 {
+		id := b.mustReserve(fmt.Sprintf(`{"sku":"TR1-13","quantity":1,"buyer_id":"visitor-%d"}`, i))
+		b.callAPI("POST", b.dataURL+"/v1/reservations/"+id+"/cancel", "", nil)
+	}
 	b.waitFor(`'textWhileBusy' in window`)
 	if strings.Contains(eval[string](b, `textWhileBusy`), "Also selling now") {
 		b.t.Error("a busy size is listed under \"Also selling now\", want it only in the table of sizes")
