@@ -23,7 +23,7 @@ import "embed"
 //go:embed docs/*.md docs/*/*.md docs/*/*.svg docs/console-light.png CHANGELOG.md SECURITY.md
 //go:embed bench/*.md tests/README.md tests/model/README.md router/OVERLOAD.md router/httpapi/openapi.json
 //go:embed router/client/README.md router/client/php/README.md router/client/python/README.md router/client/typescript/README.md
-//go:embed deploy/container/compose.yml deploy/haproxy/haproxy.cfg deploy/systemd/*.service deploy/systemd/*.timer
+//go:embed deploy/container/compose.yml deploy/haproxy/haproxy.cfg deploy/nginx/stockade.conf deploy/systemd/*.service deploy/systemd/*.timer
 //go:embed deploy/prometheus/alerts.yml deploy/prometheus/prometheus.yml deploy/prometheus/rules.yml deploy/prometheus/targets
 //go:embed deploy/grafana/dashboards deploy/grafana/provisioning
 //go:embed examples/drop/compare.go examples/drop/handover.go examples/drop/schema.sql

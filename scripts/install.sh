@@ -126,6 +126,7 @@ need_check_tools() {
   for tool in chromium composer curl flake8 haproxy jq logrotate pgbouncer shellcheck spin strace; do
     need $tool $tool
   done
+  [ -x /usr/sbin/nginx ] || need nginx nginx
   need promtool prometheus
   need systemd-analyze systemd
   need_php_tools

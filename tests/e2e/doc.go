@@ -1,5 +1,5 @@
 // Package e2e tests the stockade binary end to end. The tests start real nodes and routers, inject faults, and use the
-// cluster through the command line, the HTTP API and the Go client. Some of them also need HAProxy, Prometheus or
+// cluster through the command line, the HTTP API and the Go client. Some of them also need HAProxy, nginx, Prometheus or
 // PostgreSQL, which "make deps" installs. The tests of the client libraries themselves are in tests/clients.
 //
 // The first test that needs the binary builds it. Outside the full suite, all such tests but TestSaleWithFailover are skipped.
