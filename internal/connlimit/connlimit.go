@@ -30,7 +30,8 @@ func (c *Conn) Close() error {
 	return c.Socket.Close()
 }
 
-type listener struct {
+// Listener is a listener with a limit on its open connections.
+type Listener struct {
 	net.Listener
 	slots     chan struct{} // It has one element for each open connection.
 	closed    chan struct{}
@@ -39,12 +40,12 @@ type listener struct {
 
 // Listen returns a listener that has at most maxConns open connections, each of which is a *Conn. Further clients wait
 // to be accepted. l must accept sockets.
-func Listen(l net.Listener, maxConns int) net.Listener {
-	return &listener{Listener: l, slots: make(chan struct{}, maxConns), closed: make(chan struct{})}
+func Listen(l net.Listener, maxConns int) *Listener {
+	return &Listener{Listener: l, slots: make(chan struct{}, maxConns), closed: make(chan struct{})}
 }
 
 // Accept implements net.Listener.
-func (l *listener) Accept() (net.Conn, error) {
+func (l *Listener) Accept() (net.Conn, error) {
 	select {
 	case l.slots <- struct{}{}:
 	case <-l.closed:
@@ -64,8 +65,11 @@ func (l *listener) Accept() (net.Conn, error) {
 	return &Conn{Socket: socket, Release: release}, nil
 }
 
+// HasOpenConns reports whether a connection is open, or a call of Accept is waiting for one.
+func (l *Listener) HasOpenConns() bool { return len(l.slots) > 0 }
+
 // Close implements net.Listener.
-func (l *listener) Close() error {
+func (l *Listener) Close() error {
 	l.closeOnce.Do(func() { close(l.closed) })
 	return l.Listener.Close()
 }

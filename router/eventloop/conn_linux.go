@@ -327,9 +327,9 @@ func (c *conn) sendResponse() {
 	if cap(c.exchange.Request.Header) > maxReusedHeaderFields {
 		c.exchange.Request.Header = nil
 	}
-	c.closeAfterResponse = c.closeAfterResponse || c.socket.hungUp || l.server.draining.Load() || response.Close
+	c.closeAfterResponse = c.closeAfterResponse || c.socket.hungUp || l.server.shuttingDown.Load() || response.Close
 	if !c.closeAfterResponse && len(c.input) == 0 { // A pipelined request would get no response.
-		c.closeAfterResponse = l.server.retirer.countRequest(&c.usage, l.now)
+		c.closeAfterResponse = l.server.countRequest(&c.usage, l.now)
 	}
 	response.Close = c.closeAfterResponse
 	if l.server.keepAlive != "" {
@@ -367,15 +367,21 @@ func (c *conn) flush() {
 
 // onResponseSent closes the connection or starts on the next request, after a response was sent completely.
 func (c *conn) onResponseSent() {
+	server := c.loop.server
 	if c.closeAfterResponse {
-		if c.usage.isRetired {
+		if c.usage.isRetired || server.drain.hasStarted() {
 			c.linger()
 		} else {
 			c.close()
 		}
 		return
 	}
-	c.state, c.deadline = stateReading, c.loop.deadlineAfter(c.loop.server.http.IdleTimeout)
+	if len(c.input) == 0 && server.shuttingDown.Load() { // The client was still receiving when the drain ended.
+		c.linger()
+		return
+	}
+	server.drain.extendGrace()
+	c.state, c.deadline = stateReading, c.loop.deadlineAfter(server.http.IdleTimeout)
 	if in := c.input; len(in) > 0 {
 		c.input = nil
 		c.consume(in)

@@ -24,9 +24,9 @@ func keepAliveValue(server *http.Server) string {
 	return "timeout=" + strconv.Itoa(seconds)
 }
 
-// AnnounceIdleTimeout wraps the handler of server, so that HTTP/1.1 responses have a Keep-Alive header with a little
-// less than its IdleTimeout. The servers that New returns already send that header.
-func AnnounceIdleTimeout(server *http.Server) {
+// announceIdleTimeout wraps the handler of server, so that HTTP/1.1 responses have a Keep-Alive header with a little
+// less than its IdleTimeout.
+func announceIdleTimeout(server *http.Server) {
 	value := keepAliveValue(server)
 	if value == "" {
 		return

@@ -34,7 +34,7 @@ func (c *conn) lendToNetHTTP(data []byte, head requestHead) {
 		delay:              c.exchange.Request.Delay,
 	}
 	if !lent.hasPipelinedInput() {
-		lent.isLast = l.server.retirer.countRequest(&c.usage, l.now)
+		lent.isLast = l.server.countRequest(&c.usage, l.now)
 	}
 	c.state = stateLentToNetHTTP
 	c.input = nil
@@ -60,7 +60,7 @@ func (c *conn) takeBackFromNetHTTP(input []byte) {
 	}
 	c.registerWithPoller(c.loop.server.http.IdleTimeout)
 	switch {
-	case c.loop.stopping, len(input) == 0 && c.loop.server.draining.Load():
+	case c.loop.stopping, len(input) == 0 && c.loop.server.shuttingDown.Load():
 		c.close()
 	case len(input) > 0 && c.state == stateReading:
 		c.consume(input)
@@ -84,7 +84,7 @@ type lentConn struct {
 	chunked            bool
 	chunks             chunkScanner
 	delay              Delay
-	isLast             bool // The connection is retired after this request.
+	isLast             bool // The connection closes after this request.
 
 	idle      atomic.Bool // net/http has responded, and the connection can be reused.
 	reusable  atomic.Bool // net/http read the whole request, and got EOF instead of another.
@@ -223,7 +223,7 @@ func (c *lentConn) Close() error {
 			c.conn.loop.post(task{do: func() { c.conn.takeBackFromNetHTTP(c.buffered) }})
 			return
 		}
-		if c.isLast && !c.conn.loop.server.draining.Load() { // Closing the server must not block.
+		if c.isLast && !c.conn.loop.server.shuttingDown.Load() { // Closing the server must not block.
 			c.linger()
 		}
 		err = c.conn.stream.Close()

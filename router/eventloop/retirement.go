@@ -1,11 +1,8 @@
 package eventloop
 
 import (
-	"context"
 	"net"
 	"net/http"
-	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -72,47 +69,13 @@ func (r *retirer) tryTakeTurn(now time.Time) bool {
 	return r.handshakes == nil || !r.handshakes.HasWaitingHandshakes()
 }
 
-// manage retires the connections of a server that does not share them with a loop.
-func (r *retirer) manage(server *http.Server) {
-	server.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
-		var mu sync.Mutex // It guards usage, because the requests of an HTTP/2 connection are concurrent.
-		var usage connUsage
-		return context.WithValue(ctx, lastRequestKey{}, func() bool {
-			mu.Lock()
-			defer mu.Unlock()
-			return r.countRequest(&usage, time.Now())
-		})
-	}
-	announceRetirement(server)
-}
-
 // lastRequestKey is the context key of a function that reports whether a request is the last one of its connection.
 type lastRequestKey struct{}
 
-// announceRetirement wraps the handler of server, so that the last response of a connection closes it. With HTTP/2,
-// net/http sends GOAWAY instead of the header, and completes the requests in progress.
+// announceRetirement wraps the handler of server, so that the last response of an HTTP/1 connection closes it.
 func announceRetirement(server *http.Server) {
-	handler := server.Handler
-	server.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if isLast, ok := r.Context().Value(lastRequestKey{}).(func() bool); ok && toleratesRetirement(r) && isLast() {
-			w.Header().Set("Connection", "close")
-		}
-		handler.ServeHTTP(w, r)
+	closeAfterResponseIf(server, func(r *http.Request) bool {
+		isLast, ok := r.Context().Value(lastRequestKey{}).(func() bool)
+		return ok && r.ProtoMajor == 1 && isLast()
 	})
-}
-
-// toleratesRetirement reports whether the client of a request is known to move to a new connection without failing a call.
-// With HTTP/2, the client must resend the requests that cross GOAWAY on the network, which many libraries do not do.
-func toleratesRetirement(r *http.Request) bool {
-	if r.ProtoMajor == 1 {
-		return true
-	}
-	product, _, _ := strings.Cut(r.UserAgent(), "/")
-	switch product {
-	case "Go-http-client", "curl":
-		return true
-	case "", "node": // Stockade's PHP and TypeScript clients have no name of their own, but always send this header.
-		return r.Header.Get("X-Timeout-Ms") != ""
-	}
-	return false
 }

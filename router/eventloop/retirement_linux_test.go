@@ -50,19 +50,12 @@ func TestRetireHTTP1(t *testing.T) {
 	})
 }
 
-// TestRetireHTTP2 checks that the client moves to a new connection, while a request completes on the old one.
-func TestRetireHTTP2(t *testing.T) {
+// TestHTTP2IsNotRetired matters for proxies, which cannot resend a request that crosses GOAWAY.
+func TestHTTP2IsNotRetired(t *testing.T) {
 	tr, _ := newTLSTransport(t, false)
-	e := newEchoHandler()
-	url := "https://" + tr.serveWithoutLifetime(t, e).addr
+	url := "https://" + tr.serveWithoutLifetime(t, newEchoHandler()).addr
 	client := httpClient(tr.client, true)
 	defer client.CloseIdleConnections()
-	waited := make(chan error, 1)
-	go func() {
-		_, err := get(client, url+"/wait")
-		waited <- err
-	}()
-	<-e.started
 
 	connections := make(map[string]bool)
 	ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
@@ -79,8 +72,7 @@ func TestRetireHTTP2(t *testing.T) {
 		}
 		response.Body.Close()
 	}
-	close(e.release)
-	if err := <-waited; err != nil || len(connections) != 2 {
-		t.Errorf("the long request returned %v and the client used %d connections, want success and 2", err, len(connections))
+	if len(connections) != 1 {
+		t.Errorf("the client used %d connections, want 1", len(connections))
 	}
 }

@@ -94,32 +94,19 @@ func TestAddedRoutersGetTheirShare(t *testing.T) {
 	}
 }
 
-func TestOnlyKnownClientsGetGoAway(t *testing.T) {
+// TestOnlyHTTP1IsRetired covers the platforms on which one net/http server has the connections of both protocols.
+func TestOnlyHTTP1IsRetired(t *testing.T) {
 	server := &http.Server{Handler: http.NotFoundHandler()}
 	announceRetirement(server)
 	ctx := context.WithValue(t.Context(), lastRequestKey{}, func() bool { return true })
-	for name, c := range map[string]struct {
-		protoMajor         int
-		userAgent, timeout string
-		want               string
-	}{
-		"any client with HTTP/1.1":  {1, "shop/1.0", "", "close"},
-		"Go":                        {2, "Go-http-client/2.0", "", "close"},
-		"curl":                      {2, "curl/8.5.0", "", "close"},
-		"the PHP client":            {2, "", "2000", "close"},
-		"the TypeScript client":     {2, "node", "2000", "close"},
-		"Java":                      {2, "Java-http-client/17.0.15", "2000", ""},
-		"node:http2":                {2, "", "", ""},
-		"an application's own name": {2, "shop/1.0", "2000", ""},
-	} {
+	for protoMajor, want := range map[int]string{1: "close", 2: ""} {
 		request := httptest.NewRequestWithContext(ctx, http.MethodGet, "/", nil)
-		request.ProtoMajor = c.protoMajor
-		request.Header.Set("User-Agent", c.userAgent)
-		request.Header.Set("X-Timeout-Ms", c.timeout)
+		request.ProtoMajor = protoMajor
+		request.Header.Set("User-Agent", "Go-http-client/2.0")
 		response := httptest.NewRecorder()
 		server.Handler.ServeHTTP(response, request)
-		if got := response.Header().Get("Connection"); got != c.want {
-			t.Errorf("%s: the Connection header is %q, want %q", name, got, c.want)
+		if got := response.Header().Get("Connection"); got != want {
+			t.Errorf("HTTP/%d: the Connection header is %q, want %q", protoMajor, got, want)
 		}
 	}
 }

@@ -20,7 +20,8 @@ type Handler interface {
 	Class(method, path string) allocator.Class
 }
 
-// Server has the methods of *http.Server that a program needs, with the same meaning.
+// Server has the methods of *http.Server that a program needs, with the same meaning. However, Shutdown first
+// gives each open connection the time to send one more request, whose response closes the connection.
 type Server interface {
 	Serve(l net.Listener) error
 	Shutdown(ctx context.Context) error

@@ -43,16 +43,18 @@ func New(server *http.Server, cfg Config) Server {
 		s.http2.Handler = http.HandlerFunc(s.serveHTTP2)
 	}
 	s.retirer = newRetirer()
-	s.retirer.manage(s.http2.Server)
+	s.drain = newDrain()
+	s.drain.manage(s.http2.Server)
 	announceRetirement(server)
 	s.keepAlive = keepAliveValue(server)
-	AnnounceIdleTimeout(server)
+	announceIdleTimeout(server)
 	server.ConnContext = func(ctx context.Context, c net.Conn) context.Context {
 		return c.(lentRequest).withRequestValues(ctx)
 	}
 	server.ConnState = func(c net.Conn, state http.ConnState) {
 		if state == http.StateIdle {
 			c.(lentRequest).markIdle()
+			s.drain.extendGrace()
 		}
 	}
 	return s
@@ -67,6 +69,7 @@ type loopServer struct {
 	http2        http2Server
 	tlsWrapper   TLSWrapper
 	retirer      *retirer
+	drain        *drain
 	maxConns     int
 	loopCount    int
 	mustYield    bool // The loop shares the only core with replicas.
@@ -74,8 +77,8 @@ type loopServer struct {
 	keepAlive    string         // The value of keepAliveHeader, or empty.
 	openConns    sync.WaitGroup // It counts the connections that belong to a loop.
 
-	draining atomic.Bool   // Connections close when they are idle, or after their response.
-	closed   chan struct{} // Closing this channel closes the listener.
+	shuttingDown atomic.Bool   // The drain is over. Connections close when they are idle, or after their response.
+	closed       chan struct{} // Closing this channel closes the listener.
 
 	mu    sync.Mutex
 	loops []*loop // It is empty before Serve.
@@ -83,7 +86,7 @@ type loopServer struct {
 
 // Serve implements Server. l must accept sockets.
 func (s *loopServer) Serve(l net.Listener) error {
-	l = s.tlsWrapper.apply(newSocketListener(l, s.maxConns))
+	l = s.tlsWrapper.apply(socketListener{s.drain.listen(l, s.maxConns)})
 	defer l.Close()
 	s.retirer.watchHandshakes(l)
 	if err := s.startLoops(); err != nil {
@@ -120,7 +123,7 @@ func (s *loopServer) serveLent() {
 func (s *loopServer) startLoops() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.draining.Load() {
+	if s.shuttingDown.Load() {
 		return http.ErrServerClosed
 	}
 	for range s.loopCount {
@@ -152,7 +155,7 @@ func (s *loopServer) accept(listener net.Listener) error {
 		}
 		var temporary interface{ Temporary() bool }
 		switch {
-		case s.draining.Load():
+		case s.shuttingDown.Load():
 			return http.ErrServerClosed
 		case !errors.As(err, &temporary) || !temporary.Temporary():
 			return err
@@ -170,7 +173,7 @@ func (s *loopServer) accept(listener net.Listener) error {
 func (s *loopServer) assignConn(stream net.Conn, l *loop) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.draining.Load() {
+	if s.shuttingDown.Load() {
 		return false
 	}
 	tlsState := tlsStateOf(stream)
@@ -184,8 +187,14 @@ func (s *loopServer) assignConn(stream net.Conn, l *loop) bool {
 	}
 	c := &conn{loop: l, stream: stream, socket: socket, tlsState: tlsState}
 	s.openConns.Add(1)
+	s.drain.extendGrace()
 	l.post(task{do: c.onOpen})
 	return true
+}
+
+// countRequest counts an HTTP/1 request of a connection, and reports whether its response must close the connection.
+func (s *loopServer) countRequest(usage *connUsage, now time.Time) (isLast bool) {
+	return s.drain.hasStarted() || s.retirer.countRequest(usage, now)
 }
 
 // allConnsClosed returns a channel that is closed once all connections of the loops are closed. The server must
@@ -201,6 +210,7 @@ func (s *loopServer) allConnsClosed() <-chan struct{} {
 
 // Shutdown implements Server.
 func (s *loopServer) Shutdown(ctx context.Context) error {
+	s.drain.run(ctx)
 	s.stopAccepting((*loop).closeIdleConns)
 	if err := s.http2.Shutdown(ctx); err != nil {
 		return err
@@ -223,7 +233,7 @@ func (s *loopServer) Close() error {
 func (s *loopServer) stopAccepting(onEachLoop func(*loop)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.draining.Swap(true) {
+	if !s.shuttingDown.Swap(true) {
 		close(s.closed)
 		s.http.SetKeepAlivesEnabled(false)
 	}

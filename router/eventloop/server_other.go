@@ -3,31 +3,20 @@
 package eventloop
 
 import (
+	"context"
 	"net"
 	"net/http"
-
-	"stockade/internal/connlimit"
+	"time"
 )
 
 // New returns a server with the handler and the limits of server.
 func New(server *http.Server, cfg Config) Server {
-	AnnounceIdleTimeout(server)
-	s := &limitedServer{server, cfg.MaxConns, cfg.Secure, newRetirer()}
-	s.retirer.manage(server)
+	s := newNetHTTPServer(server, cfg)
+	s.retirer = newRetirer()
+	server.ConnContext = func(ctx context.Context, _ net.Conn) context.Context {
+		var usage connUsage // Only HTTP/1 requests are counted, and those of one connection are never concurrent.
+		return context.WithValue(ctx, lastRequestKey{}, func() bool { return s.retirer.countRequest(&usage, time.Now()) })
+	}
+	announceRetirement(server)
 	return s
-}
-
-// limitedServer is a net/http server with a limit on its connections.
-type limitedServer struct {
-	*http.Server
-	maxConns int
-	secure   TLSWrapper
-	retirer  *retirer
-}
-
-// Serve implements Server.
-func (s *limitedServer) Serve(l net.Listener) error {
-	l = s.secure.apply(connlimit.Listen(l, s.maxConns))
-	s.retirer.watchHandshakes(l)
-	return s.Server.Serve(l)
 }

@@ -214,12 +214,8 @@ func (s *socket) SetWriteDeadline(at time.Time) error {
 	return s.blocking.SetWriteDeadline(at)
 }
 
-// socketListener accepts a limited number of connections at a time, as sockets. Further clients wait to be accepted.
+// socketListener accepts the connections of a connlimit.Listener as sockets.
 type socketListener struct{ net.Listener }
-
-func newSocketListener(l net.Listener, maxConns int) socketListener {
-	return socketListener{connlimit.Listen(l, maxConns)}
-}
 
 // Accept implements net.Listener.
 func (l socketListener) Accept() (net.Conn, error) {

@@ -82,7 +82,7 @@ func (tr transport) serve(t testing.TB, server *http.Server, maxConns int) *test
 // serveNetHTTP starts net/http alone.
 func (tr transport) serveNetHTTP(t testing.TB, server *http.Server) *testServer {
 	t.Helper()
-	AnnounceIdleTimeout(server)
+	announceIdleTimeout(server)
 	return tr.start(t, server, tr.secure)
 }
 

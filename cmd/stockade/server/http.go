@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"time"
 
-	"stockade/internal/connlimit"
 	"stockade/router"
 	"stockade/router/eventloop"
 	"stockade/router/httpapi"
@@ -79,12 +78,13 @@ func newDataServer(l net.Listener, sec *portSecurity, isNode bool) *httpServer {
 func newAdminServer(l net.Listener, sec *portSecurity) *httpServer {
 	g := new(startupGate)
 	server := newHTTPServerWithTimeouts(g, adminWriteTimeout, sec.log)
-	eventloop.AnnounceIdleTimeout(server)
+	const name = "ops"
+	secure := func(l net.Listener) net.Listener { return sec.wrapHTTPListener(name, l) }
 	return &httpServer{
-		name:     "ops",
+		name:     name,
 		gate:     g,
-		server:   server,
-		listener: sec.wrapHTTPListener("ops", connlimit.Listen(l, maxAdminConns)),
+		server:   eventloop.NewWithoutLoops(server, eventloop.Config{MaxConns: maxAdminConns, Secure: secure}),
+		listener: l,
 		failed:   make(chan error, 1),
 	}
 }
@@ -115,7 +115,7 @@ func (s *httpServer) start() {
 	}()
 }
 
-// stop closes the listener and waits for the requests in flight. When ctx is canceled, it aborts the remaining
+// stop closes the listener and ends each connection with a response. When ctx is canceled, it aborts the remaining
 // requests, whose outcome is then unknown to their clients.
 func (s *httpServer) stop(ctx context.Context) error {
 	err := s.server.Shutdown(ctx)

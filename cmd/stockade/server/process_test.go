@@ -166,7 +166,7 @@ func TestStopOrder(t *testing.T) {
 }
 
 // TestStoppingServiceStillResponds checks that a service that is marked as stopping still serves requests, and
-// closes their connections. markStopping must ask for a delay only if a load balancer has probed the service.
+// keeps their connections. markStopping must ask for a delay only if a load balancer has probed the service.
 func TestStoppingServiceStillResponds(t *testing.T) {
 	s := newServiceWithoutBackend(t, NewProcess(nodeSettings(t), "test", io.Discard))
 	s.dataServer.gate.open(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
@@ -178,8 +178,8 @@ func TestStoppingServiceStillResponds(t *testing.T) {
 		t.Error("markStopping returned false after a load balancer probe, want true")
 	}
 	response, err := http.Get("http://" + s.Addresses.HTTP + "/")
-	if err != nil || response.StatusCode != http.StatusOK || !response.Close {
-		t.Errorf("a request to the stopping service returned %+v, %v; want status 200 and a closed connection", response, err)
+	if err != nil || response.StatusCode != http.StatusOK || response.Close {
+		t.Errorf("a request to the stopping service returned %+v, %v; want status 200 and an open connection", response, err)
 	}
 	if err := errors.Join(s.drainDataPort(t.Context()), s.close(t.Context())); err != nil {
 		t.Error(err)

@@ -15,8 +15,7 @@ import (
 // startupGate is an HTTP handler that responds with "not ready" until open is called. It lets a port listen
 // before the API exists, because a new node may have to wait for other nodes. It is safe for concurrent use.
 type startupGate struct {
-	handler                atomic.Pointer[http.Handler]
-	closeAfterEachResponse atomic.Bool // Set at shutdown, so that clients reconnect to another process.
+	handler atomic.Pointer[http.Handler]
 }
 
 // open makes the gate pass all requests to h.
@@ -24,7 +23,6 @@ func (g *startupGate) open(h http.Handler) { g.handler.Store(&h) }
 
 // ServeAsync implements eventloop.Handler.
 func (g *startupGate) ServeAsync(x *eventloop.Exchange) bool {
-	x.Response.Close = g.closeAfterEachResponse.Load() // See closeConnectionIfStopping.
 	if h := g.handler.Load(); h != nil {
 		if h, ok := (*h).(eventloop.Handler); ok {
 			return h.ServeAsync(x)
@@ -43,17 +41,8 @@ func (g *startupGate) Class(method, path string) allocator.Class {
 	return allocator.ClassInternal // The client must learn at once that it needs another node.
 }
 
-// closeConnectionIfStopping makes the response close its connection if the process is shutting down. Otherwise, the
-// shutdown could close a reused connection while the client's next request is in flight.
-func (g *startupGate) closeConnectionIfStopping(w http.ResponseWriter) {
-	if g.closeAfterEachResponse.Load() {
-		w.Header().Set("Connection", "close")
-	}
-}
-
 // ServeHTTP implements http.Handler.
 func (g *startupGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	g.closeConnectionIfStopping(w)
 	if h := g.handler.Load(); h != nil {
 		(*h).ServeHTTP(w, r)
 		return
