@@ -101,10 +101,13 @@ func (c *EventCursor) String() string {
 	return string(text)
 }
 
+// ClusterChecksumOf returns the value that identifies a cluster in cursors and in the IDs of events.
+func ClusterChecksumOf(clusterID string) uint32 { return crc32.ChecksumIEEE([]byte(clusterID)) }
+
 // newCursor returns a cursor that has the same start in every shard.
 func (f *eventFeed) newCursor(start shardCursor) *EventCursor {
 	return &EventCursor{
-		ClusterChecksum: crc32.ChecksumIEEE([]byte(f.members.Cluster().ID)),
+		ClusterChecksum: ClusterChecksumOf(f.members.Cluster().ID),
 		shards:          slices.Repeat([]shardCursor{start}, f.shardCount),
 	}
 }
@@ -181,6 +184,15 @@ func DecodeEventCursor(text string) *EventCursor {
 		return nil
 	}
 	return c
+}
+
+// Positions returns the position of the next event of each shard. It is zero for a shard whose first snapshot is incomplete.
+func (c *EventCursor) Positions() []events.Position {
+	positions := make([]events.Position, len(c.shards))
+	for i, s := range c.shards {
+		positions[i] = s.position
+	}
+	return positions
 }
 
 // AwaitsSnapshot reports whether the stream has yet to complete a snapshot of any shard.

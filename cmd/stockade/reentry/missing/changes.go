@@ -21,8 +21,8 @@ type Changes struct {
 	StockChanges []StockChange
 	// Erasures lists each erased buyer once. No order in Orders has such a buyer.
 	Erasures []Erasure
-	// Totals has the last known stock of each tracked SKU that the other fields name, sorted by SKU. It lacks a SKU
-	// whose stock no source states.
+	// Totals has the last known stock of each tracked SKU that the other fields name or whose stock has changed, sorted
+	// by SKU. It lacks a SKU whose stock no source states.
 	Totals []Total
 	// Listed has everything that cannot be re-entered, sorted by file and line.
 	Listed []Listed
@@ -70,7 +70,7 @@ type OrderLine struct {
 type StockChange struct {
 	Origin Origin
 	// ID is the ID of the event, or the ID that a shop has chosen. It is unique, is the same in every run, and has at most
-	// 128 printable ASCII characters.
+	// 120 visible ASCII characters.
 	ID        string
 	Kind      Kind // KindRestock or KindAdjust.
 	At        api.Time

@@ -1,0 +1,206 @@
+package missing
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"stockade/allocator"
+	"stockade/raftfsm"
+	"stockade/router/api"
+)
+
+const (
+	// maxLineBytes fits the largest event, even if the exporter has escaped every character of its SKUs.
+	maxLineBytes = 32 << 20
+	bufferBytes  = 64 << 10
+
+	gzipMagic     = "\x1f\x8b"
+	byteOrderMark = "\ufeff"
+)
+
+// Read compares a backup with files of events or list items. The files can be compressed with gzip, can overlap, and can
+// come in any order. An error in a file names the line. progress may be nil, and receives numbers of bytes.
+//
+// Read keeps the backup and the result in memory, but not the files.
+func Read(ctx context.Context, backupPath string, paths []string, progress func(done, total int64)) (*Changes, error) {
+	meter := &readMeter{report: progress}
+	for _, path := range append([]string{backupPath}, paths...) {
+		info, err := os.Stat(path)
+		if err != nil {
+			return nil, err
+		}
+		if info.IsDir() {
+			return nil, fmt.Errorf("%s is a directory: pass the files in it", path)
+		}
+		meter.total += info.Size()
+	}
+	var c *collector
+	err := meter.readFile(ctx, backupPath, func(content io.Reader) error {
+		b, err := readBackup(backupPath, bufio.NewReaderSize(content, bufferBytes))
+		if err != nil {
+			return fmt.Errorf("cannot read the backup %s: %w", backupPath, err)
+		}
+		c = newCollector(b)
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, path := range paths {
+		if err := meter.readFile(ctx, path, func(content io.Reader) error { return c.addFile(path, content) }); err != nil {
+			return nil, err
+		}
+	}
+	return c.finish(), nil
+}
+
+// readMeter counts the bytes that are read from all files.
+type readMeter struct {
+	done, total int64
+	report      func(done, total int64)
+}
+
+// readFile passes the content of a file to read. The content ends with an error as soon as ctx does.
+func (m *readMeter) readFile(ctx context.Context, path string, read func(io.Reader) error) error {
+	file, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // The file is only read.
+	err = read(readerFunc(func(p []byte) (int, error) {
+		if err := ctx.Err(); err != nil {
+			return 0, err
+		}
+		n, err := file.Read(p)
+		m.done += int64(n)
+		if m.report != nil {
+			m.report(m.done, max(m.done, m.total)) // A pipe has no size.
+		}
+		return n, err
+	}))
+	return cmp.Or(ctx.Err(), err)
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
+
+// collector gathers the lines of all sources that are newer than the backup.
+type collector struct {
+	backup *backup
+	result Changes
+
+	orders       map[allocator.ReservationID]*orderSources
+	stockChanges map[string]StockChange // By ID. It includes the changes that are only listed.
+	totals       map[string]statedTotal // By SKU.
+	erasures     map[string]timedErasure
+	eventsStart  map[allocator.ShardID]streamStart
+}
+
+func newCollector(b *backup) *collector {
+	return &collector{
+		backup:       b,
+		result:       Changes{Backup: b.header},
+		orders:       make(map[allocator.ReservationID]*orderSources),
+		stockChanges: make(map[string]StockChange),
+		totals:       make(map[string]statedTotal),
+		erasures:     make(map[string]timedErasure),
+		eventsStart:  make(map[allocator.ShardID]streamStart),
+	}
+}
+
+// addFile adds the lines of a file.
+func (c *collector) addFile(path string, content io.Reader) error {
+	reader, err := decompress(content)
+	if err != nil {
+		return fmt.Errorf("cannot read %s: %w", path, err)
+	}
+	if start, _ := reader.Peek(len("STKDBACK")); raftfsm.IsBackup(start) {
+		return fmt.Errorf("%s is a backup, not a file of events or a list: pass only one backup, as the first argument", path)
+	}
+	file := eventFile{collector: c}
+	var line []byte
+	for origin := (Origin{File: path, Line: 1}); ; origin.Line++ {
+		line, err = readLine(reader, line[:0])
+		isLast := errors.Is(err, io.EOF)
+		if err != nil && !isLast {
+			return fmt.Errorf("%s: %w", origin, err)
+		}
+		text := bytes.TrimSpace(bytes.TrimPrefix(line, []byte(byteOrderMark)))
+		switch {
+		case len(text) == 0:
+		case isLast && file.canEndWith(text) && !jsontext.Value(text).IsValid():
+			c.result.TornLines = append(c.result.TornLines, origin)
+		default:
+			if err := c.addLine(&file, origin, text); err != nil {
+				return fmt.Errorf("%s: %w", origin, err)
+			}
+		}
+		if isLast {
+			return file.checkCluster()
+		}
+	}
+}
+
+// decompress returns the content of a file that a log rotation may have compressed.
+func decompress(content io.Reader) (*bufio.Reader, error) {
+	reader := bufio.NewReaderSize(content, bufferBytes)
+	start, err := reader.Peek(len(gzipMagic))
+	if err != nil && !errors.Is(err, io.EOF) {
+		return nil, err
+	}
+	if string(start) != gzipMagic {
+		return reader, nil
+	}
+	plain, err := gzip.NewReader(reader)
+	if err != nil {
+		return nil, err
+	}
+	return bufio.NewReaderSize(plain, bufferBytes), nil
+}
+
+// readLine appends the next line to b. It returns io.EOF together with the text after the last newline.
+func readLine(r *bufio.Reader, b []byte) ([]byte, error) {
+	for {
+		part, err := r.ReadSlice('\n')
+		b = append(b, part...)
+		if len(b) > maxLineBytes {
+			return nil, fmt.Errorf("the line is longer than %d MiB: write one JSON object per line", maxLineBytes>>20)
+		}
+		if !errors.Is(err, bufio.ErrBufferFull) {
+			return b, err
+		}
+	}
+}
+
+// noteTime records that the sources reach up to a time.
+func (c *collector) noteTime(at api.Time) { c.result.EndsAt = max(c.result.EndsAt, at) }
+
+func (c *collector) list(l Listed) { c.result.Listed = append(c.result.Listed, l) }
+
+// finish compares the collected lines with the backup.
+func (c *collector) finish() *Changes {
+	c.finishErasures()
+	c.finishOrders()
+	c.finishStockChanges()
+	c.finishTotals()
+	c.listLateStart()
+	slices.SortFunc(c.result.Listed, func(a, b Listed) int {
+		return cmp.Or(compareOrigins(a.Origin, b.Origin), cmp.Compare(a.Kind, b.Kind))
+	})
+	return &c.result
+}
+
+func compareOrigins(a, b Origin) int {
+	return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line))
+}

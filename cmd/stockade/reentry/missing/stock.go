@@ -1,0 +1,139 @@
+package missing
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"stockade/allocator"
+	"stockade/internal/wording"
+	"stockade/raftfsm/events"
+)
+
+// afterAllEvents is the position of a total that a shop has stated.
+var afterAllEvents = events.EndOfLog
+
+// canBeRepeated reports whether the change has the same effect after a restore as it had at first.
+func (s *StockChange) canBeRepeated() bool { return s.Kind == KindRestock || s.Kind == KindAdjust }
+
+func (c *collector) addStockChange(change StockChange) error {
+	if err := change.validate(); err != nil {
+		return err
+	}
+	known, ok := c.stockChanges[change.ID]
+	if !ok {
+		c.stockChanges[change.ID] = change
+	} else if known.Kind != change.Kind || known.SKU != change.SKU || known.Units != change.Units {
+		return fmt.Errorf("the ID %q already belongs to another stock change, at %s: give each change its own ID", change.ID, known.Origin)
+	}
+	return nil
+}
+
+func (c *collector) finishStockChanges() {
+	for _, change := range c.stockChanges {
+		if change.canBeRepeated() {
+			c.result.StockChanges = append(c.result.StockChanges, change)
+			continue
+		}
+		listed := Listed{Origin: change.Origin, Kind: change.Kind, At: change.At, SKUs: []string{change.SKU}, Description: change.describe()}
+		if change.Kind == KindMove && checkSKU(change.Reference) == nil {
+			listed.SKUs = append(listed.SKUs, change.Reference)
+		}
+		c.list(listed)
+	}
+	slices.SortFunc(c.result.StockChanges, func(a, b StockChange) int {
+		return cmp.Or(cmp.Compare(a.At, b.At), compareOrigins(a.Origin, b.Origin))
+	})
+}
+
+// describe returns the description of a change that cannot be repeated.
+func (s *StockChange) describe() string {
+	switch s.Kind {
+	case KindCount:
+		return fmt.Sprintf("an inventory count changed the stock of %s by %+d", s.SKU, s.Units)
+	case KindMove:
+		return fmt.Sprintf("%s moved from %s to %s", countUnits(max(s.Units, -s.Units)), s.SKU, cmp.Or(s.Reference, "another SKU"))
+	case KindCreate:
+		return fmt.Sprintf("%s was created with %s", s.SKU, countUnits(s.Units))
+	case KindDelete:
+		return s.SKU + " was deleted"
+	}
+	return s.SKU + " was changed, paused or resumed"
+}
+
+func countUnits(n int64) string { return wording.Count(n, "unit") }
+
+// statedTotal is the stock of a SKU at a position in the log of its anchor shard.
+type statedTotal struct {
+	Total
+	position   events.Position
+	hasNoStock bool // The SKU is deleted or untracked.
+}
+
+func (c *collector) addTotal(total statedTotal) error {
+	if err := checkSKU(total.SKU); err != nil {
+		return err
+	}
+	known, ok := c.totals[total.SKU]
+	switch {
+	case total.OnHand < 0 || total.OnHand > allocator.MaxOnHand:
+		return fmt.Errorf(`"on_hand" must be from 0 to %d`, int64(allocator.MaxOnHand))
+	case !ok || known.position.Before(total.position):
+		c.totals[total.SKU] = total
+	case total.position == afterAllEvents && total.OnHand != known.OnHand:
+		return fmt.Errorf("%s has another stock on hand at %s: list each SKU once", total.SKU, known.Origin)
+	}
+	return nil
+}
+
+// finishTotals adds the totals of the SKUs that have changed, and lists the losses that no other change explains. It must
+// run after the orders and the stock changes are complete.
+func (c *collector) finishTotals() {
+	changeBySKU, hasListedChange := c.sumChanges()
+	if len(c.eventsStart) > 0 {
+		// A write-off of shipped units emits no SKU event, so the lack of events is a statement too.
+		for sku := range changeBySKU {
+			_, isStated := c.totals[sku]
+			if onHand, ok := c.backup.onHand(sku); ok && !isStated {
+				c.totals[sku] = statedTotal{Total: Total{Origin: Origin{File: c.backup.path}, SKU: sku, OnHand: onHand}}
+			}
+		}
+	}
+	for _, sku := range slices.Sorted(maps.Keys(c.totals)) {
+		total := c.totals[sku]
+		before, isInBackup := c.backup.onHand(sku)
+		change, hasChanged := changeBySKU[sku]
+		if total.hasNoStock || !hasChanged && isInBackup && total.OnHand == before {
+			continue
+		}
+		c.result.Totals = append(c.result.Totals, total.Total)
+		if loss := before + change - total.OnHand; loss > 0 && isInBackup && !hasListedChange[sku] {
+			c.list(Listed{Origin: total.Origin, Kind: KindUnexplainedLoss, SKUs: []string{sku}, Description: fmt.Sprintf(
+				"%s lost %s through a write-off, a shipment by time, or a change that the files lack", sku, countUnits(loss))})
+		}
+	}
+}
+
+// sumChanges returns by how much a re-entry changes the stock on hand of each SKU that the result names. It also returns the
+// SKUs whose stock has changed in a way that is only listed.
+func (c *collector) sumChanges() (changeBySKU map[string]int64, hasListedChange map[string]bool) {
+	changeBySKU, hasListedChange = make(map[string]int64), make(map[string]bool)
+	for _, change := range c.result.StockChanges {
+		changeBySKU[change.SKU] += change.Units
+	}
+	for _, order := range c.result.Orders {
+		for _, line := range order.Lines {
+			changeBySKU[line.SKU] += line.ReturnedShipped - line.Shipped
+		}
+	}
+	for _, listed := range c.result.Listed {
+		for _, sku := range listed.SKUs {
+			if _, ok := changeBySKU[sku]; !ok {
+				changeBySKU[sku] = 0
+			}
+			hasListedChange[sku] = hasListedChange[sku] || listed.Kind != KindUpdate
+		}
+	}
+	return changeBySKU, hasListedChange
+}
