@@ -57,6 +57,7 @@ var kindClasses = [len(commandFactories)]Class{
 	KindClearWaitlist:    ClassAction,
 	KindSetSalesState:    ClassAction,
 	KindSetReturnWindow:  ClassAction,
+	KindReenterOrder:     ClassAction,
 
 	KindTransferOut:           ClassInternal,
 	KindTransferIn:            ClassInternal,

@@ -45,6 +45,8 @@ const (
 	KindClearWaitlist
 	// Since format 10.
 	KindActivateShard
+	// Since format 11.
+	KindReenterOrder
 )
 
 // Command is an input to a shard's state machine. The process that creates a command encodes it once, and the same

@@ -38,6 +38,7 @@ var kindNames = [len(commandFactories)]string{
 	KindResetBuyerCounts:      "ResetBuyerCounts",
 	KindClearWaitlist:         "ClearWaitlist",
 	KindActivateShard:         "ActivateShard",
+	KindReenterOrder:          "ReenterOrder",
 }
 
 // Name returns the name under which "stockade inspect" lists commands of this kind. It returns an empty string for an

@@ -43,6 +43,7 @@ var commandFactories = [...]func(old Command) Command{
 	KindResetBuyerCounts:      zeroCommand[ResetBuyerCounts],
 	KindClearWaitlist:         zeroCommand[ClearWaitlist],
 	KindActivateShard:         zeroCommand[ActivateShard],
+	KindReenterOrder:          zeroCommand[ReenterOrder],
 }
 
 // zeroCommand returns a zeroed command of type T. It reuses the memory of old if old has that type.

@@ -14,10 +14,16 @@ func CommandKind(encoded []byte) Kind {
 	return Kind(encoded[0])
 }
 
-// ReserveOrWaitlistKey returns the idempotency key of an encoded Reserve or JoinWaitlist, without validating the
-// command. It returns false for other commands.
+// CreatesReservation reports whether commands of this kind create a reservation. Their encodings start with the same
+// fields, and their rejections are not stored under the idempotency key.
+func (k Kind) CreatesReservation() bool {
+	return k == KindReserve || k == KindJoinWaitlist || k == KindReenterOrder
+}
+
+// ReserveOrWaitlistKey returns the idempotency key of an encoded command that creates a reservation, without validating
+// the command. It returns false for other commands.
 func ReserveOrWaitlistKey(cmd []byte) (key Key, ok bool) {
-	if k := CommandKind(cmd); k != KindReserve && k != KindJoinWaitlist || len(cmd) < 1+len(key) {
+	if !CommandKind(cmd).CreatesReservation() || len(cmd) < 1+len(key) {
 		return key, false
 	}
 	return Key(cmd[1 : 1+len(key)]), true
@@ -61,15 +67,15 @@ func SameRequest(a, b []byte) bool {
 // HomeDependsOnActiveShards reports whether a split of the cluster can route the encoded command to another home shard.
 func HomeDependsOnActiveShards(cmd []byte) bool {
 	kind := CommandKind(cmd)
-	return kind == KindReserve || kind == KindJoinWaitlist || kind == KindCountBuyerUnits
+	return kind.CreatesReservation() || kind == KindCountBuyerUnits
 }
 
-// KeyAndBuyerOf returns the key and the buyer that determine the home shard of an encoded Reserve, JoinWaitlist or
-// CountBuyerUnits. It returns false for other commands and for malformed input.
+// KeyAndBuyerOf returns the key and the buyer that determine the home shard of an encoded Reserve, JoinWaitlist,
+// ReenterOrder or CountBuyerUnits. It returns false for other commands and for malformed input.
 func KeyAndBuyerOf(cmd []byte) (key Key, buyer BuyerHash, ok bool) {
 	c := byteReader{buf: cmd}
 	switch Kind(c.u8()) {
-	case KindReserve, KindJoinWaitlist:
+	case KindReserve, KindJoinWaitlist, KindReenterOrder:
 		key = c.bytes16()
 		c.u64() // Skip the fingerprint.
 		flags := c.u8()
@@ -102,7 +108,7 @@ func IdempotencyKeyOf(cmd []byte) *Key {
 
 func (k Kind) hasIdempotencyKey() bool {
 	switch k {
-	case KindReserve, KindReturn, KindShip, KindCancelShipment, KindChange, KindExchange,
+	case KindReserve, KindReenterOrder, KindReturn, KindShip, KindCancelShipment, KindChange, KindExchange,
 		KindInventoryCount, KindMoveStock, KindPutSKU, KindRestock, KindAdjust, KindResetBuyerCounts, KindClearWaitlist:
 		return true
 	}

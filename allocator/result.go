@@ -15,6 +15,8 @@ const (
 	// CodeKeyExpired means that the time embedded in the idempotency key is older than the retained keys or than a
 	// restore. The shard cannot know whether the key was used before.
 	CodeKeyExpired
+	// CodeSalesNotStopped means that an order cannot be re-entered, because sales are not stopped.
+	CodeSalesNotStopped
 	// CodeReservationNotFound means that the reservation does not exist or has been purged.
 	CodeReservationNotFound
 	// CodeReservationCanceled means that the reservation is already canceled.
@@ -119,6 +121,7 @@ var codeNames = [codeCount]string{
 	CodeKeyReused:                 "idempotency-key-reused",
 	CodeHomeShardChanged:          "moved",
 	CodeKeyExpired:                "idempotency-key-expired",
+	CodeSalesNotStopped:           "sales-not-stopped",
 	CodeReservationNotFound:       "reservation-not-found",
 	CodeReservationCanceled:       "reservation-canceled",
 	CodeReservationConfirmed:      "reservation-confirmed",
@@ -171,7 +174,7 @@ var codeByByte = [codeCount]Code{
 	CodeHomeShardChanged, CodeReservationWaiting, CodeWaitlistFull, CodeBuyerHasOpenReservations, CodeSKUHasComponents,
 	CodeBookedTooHigh, CodeCountTooOld, CodeBuyerCountedElsewhere,
 	CodeReservationBackordered, CodeWouldBackorder, CodeReservationShipped, CodeExchangeExceedsCartLimits,
-	CodeSKUUntracked, CodeTrackingFixed, CodeWouldSucceed, CodeNotWithinLimitGroup,
+	CodeSKUUntracked, CodeTrackingFixed, CodeWouldSucceed, CodeNotWithinLimitGroup, CodeSalesNotStopped,
 }
 
 // byteByCode is the inverse of codeByByte.

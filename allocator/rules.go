@@ -14,7 +14,7 @@ const (
 	Rules7 RulesVersion = 7
 	// Rules9 is the rules version of format 9. Format 8 has the rules of format 7.
 	Rules9 RulesVersion = 9
-	// Rules10 is the rules version of format 10.
+	// Rules10 is the rules version of format 10. Format 11 has the same rules.
 	Rules10 RulesVersion = 10
 	// NewestRules is the highest version that this release can apply.
 	NewestRules = Rules10

@@ -192,6 +192,9 @@ func TestEntryFixtures(t *testing.T) {
 		(&allocator.TransferIn{From: 1, FirstSeq: 3, Messages: []allocator.Message{
 			{Kind: allocator.MessageUnits, SKU: "tee-blue-m", Quantity: 1, Policy: draw},
 		}}).AppendTo(nil),
+		(&allocator.ReenterOrder{
+			Key: testKey(15), Fingerprint: 1, Buyer: allocator.BuyerHash{1}, BuyerID: "ann", Reference: "order-7", Lines: cartLines(2),
+		}).AppendTo(nil),
 	}
 	formattest.ForEachVersionFixture(t, "entry", func() []byte { return encodeEntry(stamp, all...) }, func(t *testing.T, written format.Version, b []byte) {
 		commands := all
@@ -204,6 +207,8 @@ func TestEntryFixtures(t *testing.T) {
 			commands = all[:17]
 		case written < format.Version10:
 			commands = all[:22]
+		case written < format.Version11:
+			commands = all[:26]
 		}
 		got, decoded := decodeAll(t, b)
 		if got != stamp || len(decoded) != len(commands) {

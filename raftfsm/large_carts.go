@@ -53,6 +53,8 @@ func cartOf(command allocator.Command) (lines int, id allocator.ReservationID) {
 	switch c := command.(type) {
 	case *allocator.Reserve:
 		return max(len(c.Lines), len(c.Bundles)), id
+	case *allocator.ReenterOrder:
+		return len(c.Lines), id
 	case *allocator.Change:
 		return max(len(c.Lines), len(c.Bundles)), c.ID
 	case *allocator.Exchange:

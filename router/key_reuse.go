@@ -13,8 +13,11 @@ import (
 func (p *proposal) explainKeyReuse(err error) {
 	rejection, ok := errors.AsType[*Rejection](err)
 	command, _ := allocator.DecodeCommand(p.Command) // This router encoded the command, so it is valid.
-	if wait, ok := command.(*allocator.JoinWaitlist); ok {
-		command = (*allocator.Reserve)(wait)
+	switch variant := command.(type) {
+	case *allocator.JoinWaitlist:
+		command = (*allocator.Reserve)(variant)
+	case *allocator.ReenterOrder:
+		command = (*allocator.Reserve)(variant)
 	}
 	requested, isReserve := command.(*allocator.Reserve)
 	if !ok || !isReserve {
@@ -44,6 +47,9 @@ func (p *proposal) explainKeyReuse(err error) {
 	rejection.DifferingFields = lines
 	if requested.Reference != first.Reference {
 		rejection.DifferingFields = append(rejection.DifferingFields, "/reference")
+	}
+	if allocator.CommandKind(p.Command) == allocator.KindReenterOrder { // The request has no ttl_seconds.
+		return
 	}
 	// A request without ttl_seconds uses the SKU's default. Its TTL is blamed only if nothing else differs.
 	if requested.TTL != 0 && requested.TTL != first.Expires-first.Created || certain && len(rejection.DifferingFields) == 0 {

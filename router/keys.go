@@ -35,6 +35,7 @@ const (
 	domainShipSold                             // The key of a shipment by time, scoped to its SKU and cutoff.
 	domainResetBuyers                          // The key of a reset of all buyers, scoped to its SKU.
 	domainClearWaitlist                        // The key of a request that clears a waitlist, scoped to its SKU.
+	domainReenter                              // A re-entered order's body. Its key uses domainReserve.
 )
 
 // hasher computes the cluster's keyed hashes with SipHash-2-4 and 128 bits of output. Without the secret, a client

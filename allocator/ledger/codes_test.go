@@ -318,6 +318,9 @@ var codeCases = []struct {
 		p.IsBundle = true
 		return &allocator.Restock{SKU: s.createSKU("a", 0, p), Quantity: 1}
 	}},
+	{allocator.CodeSalesNotStopped, "re-enter an order", func(s *shardFixture) allocator.Command {
+		return &allocator.ReenterOrder{Key: s.nextKey(), Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}}
+	}},
 	{allocator.CodeSKUOnSale, "delete", func(s *shardFixture) allocator.Command {
 		return &allocator.DeleteSKU{SKU: s.createSKU("a", 5, unrestrictedPolicy())}
 	}},

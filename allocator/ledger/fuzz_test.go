@@ -123,6 +123,11 @@ func sampleCommands() []allocator.Command {
 		&allocator.ResetBuyerCounts{Key: allocator.Key{3}, SKU: "a"},
 		&allocator.ResetBuyerCounts{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, SKU: "a", LimitGroup: scope.LimitGroup},
 		&allocator.ActivateShard{ActiveShards: 2},
+		&allocator.ReenterOrder{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}},
+		&allocator.ReenterOrder{
+			Key: allocator.Key{2}, Fingerprint: 3, Buyer: allocator.BuyerHash{4}, BuyerID: "ann", Reference: "order-7",
+			Lines: []allocator.Line{{SKU: "a", Quantity: 1}, {SKU: "b", Quantity: 2}},
+		},
 		&allocator.ClearWaitlist{Key: allocator.Key{3}, SKU: "a"},
 		&allocator.ClearWaitlist{Key: allocator.Key{3}, Fingerprint: 4, KeyTime: 5, SKU: "a", CanceledBefore: 6},
 		&allocator.MoveStock{SKU: "a", To: "b", Quantity: 1, KeyTime: 9},
@@ -216,8 +221,8 @@ func TestCommandRoundTrip(t *testing.T) {
 		}
 		checkCommand(t, append(bytes.Clone(wire), 0))
 	}
-	if len(kinds) != int(allocator.KindActivateShard) {
-		t.Errorf("the samples cover %d kinds of commands, want %d", len(kinds), allocator.KindActivateShard)
+	if len(kinds) != int(allocator.KindReenterOrder) {
+		t.Errorf("the samples cover %d kinds of commands, want %d", len(kinds), allocator.KindReenterOrder)
 	}
 }
 

@@ -11,11 +11,11 @@ import "stockade/allocator"
 type Preview struct {
 	decoder        allocator.CommandDecoder
 	decodedReserve *allocator.Reserve // The command that was decoded last.
-	joinsWaitlist  bool               // That command is a JoinWaitlist.
+	decodedKind    allocator.Kind     // The kind of that command.
 	linePlanBuf    []linePlan
 }
 
-// Prediction is the expected outcome of a Reserve or JoinWaitlist command.
+// Prediction is the expected outcome of a command that creates a reservation.
 type Prediction struct {
 	// KeySeen is true if the idempotency key was used before, so that the command would replay its original result.
 	KeySeen bool
@@ -30,15 +30,20 @@ type Prediction struct {
 	Turn allocator.Millis
 }
 
-// DecodeReserve decodes a reserve command for Predict, Lines and Bundles. The caller must not modify cmd while it
-// uses those methods. DecodeReserve returns false for other commands and for invalid bytes.
+// DecodeReserve decodes a Reserve or ReenterOrder command for Predict, Lines and Bundles. The caller must not modify cmd
+// while it uses those methods. DecodeReserve returns false for other commands and for invalid bytes.
 func (p *Preview) DecodeReserve(cmd []byte) bool {
-	if allocator.CommandKind(cmd) != allocator.KindReserve {
+	p.decodedKind = allocator.CommandKind(cmd)
+	if p.decodedKind != allocator.KindReserve && p.decodedKind != allocator.KindReenterOrder {
 		return false
 	}
 	c, err := p.decoder.Decode(cmd)
-	p.decodedReserve, _ = c.(*allocator.Reserve)
-	p.joinsWaitlist = false
+	switch c := c.(type) {
+	case *allocator.Reserve:
+		p.decodedReserve = c
+	case *allocator.ReenterOrder:
+		p.decodedReserve = (*allocator.Reserve)(c)
+	}
 	return err == nil
 }
 
@@ -51,7 +56,7 @@ func (p *Preview) DecodeJoinWaitlist(cmd []byte) bool {
 	}
 	join.TTL = 0 // The policy's TTL limits do not apply to an offer.
 	p.decodedReserve = (*allocator.Reserve)(join)
-	p.joinsWaitlist = true
+	p.decodedKind = allocator.KindJoinWaitlist
 	return true
 }
 
@@ -72,6 +77,14 @@ func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction
 		return prediction
 	}
 	lines := resize(&p.linePlanBuf, len(cmd.Lines))
+	if p.decodedKind == allocator.KindReenterOrder {
+		code, lineIndex := s.planReenteredOrder(cmd, lines)
+		prediction.Code = code
+		if code == allocator.CodeSKUHasComponents {
+			prediction.BundleSKU = lines[lineIndex].SKU.Clone()
+		}
+		return prediction
+	}
 	for i := range lines {
 		l := &lines[i]
 		l.Line = cmd.Lines[i]
@@ -85,7 +98,7 @@ func (p *Preview) Predict(s *State, now allocator.Millis) (prediction Prediction
 	if bundleCode, bundle := s.validateBundles(cmd, &waivers{}, now); outranks(bundleCode, code) {
 		code, rejected = bundleCode, &bundle
 	}
-	if p.joinsWaitlist {
+	if p.decodedKind == allocator.KindJoinWaitlist {
 		code = s.validateWaitlistEntry(&lines[0], code)
 	}
 	prediction.Code = code

@@ -303,6 +303,8 @@ func (s *State) dispatch(c allocator.Command) error {
 		offerTTL := c.TTL
 		c.TTL = 0 // The policy's TTL limits must not reject the TTL of an offer.
 		return s.reserve((*allocator.Reserve)(c), offerTTL)
+	case *allocator.ReenterOrder:
+		return s.reenterOrder((*allocator.Reserve)(c))
 	case *allocator.ActivateWaitlistEntry:
 		s.unblockWaitlistEntry(c.ID)
 	case *allocator.Confirm:

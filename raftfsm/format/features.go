@@ -16,6 +16,7 @@ const (
 	Version8  Version = 8
 	Version9  Version = 9
 	Version10 Version = 10
+	Version11 Version = 11
 )
 
 // These are the features of format 4.
@@ -120,4 +121,9 @@ const (
 const (
 	TimeAdvances         = Version10 // The cluster configuration can move log time forward.
 	UpgradePostponements = Version10 // The cluster configuration can postpone the automatic switch to a newer format.
+)
+
+// These are the features of format 11. Its ledger rules are those of format 10.
+const (
+	ReenteringOrders = Version11 // An order that a restored backup lacks can be entered while sales are stopped.
 )

@@ -15,7 +15,7 @@ import (
 type Version uint8
 
 // Newest is the newest format that this release knows. features.go lists what each format introduced.
-const Newest Version = 10
+const Newest Version = 11
 
 // OldestReleased is the oldest format that was released. Every release can read it, so a process uses it when it
 // does not know its cluster's format.

@@ -70,7 +70,7 @@ func TestAdminRequestsAreLogged(t *testing.T) {
 // for the audit log. The listed exceptions log their own details, and an erased buyer must not be logged at all.
 func TestAdminWriteRoutesReadAuditState(t *testing.T) {
 	for _, r := range adminRoutes {
-		if changes := r.role.Includes(clusterconfig.RoleStaff) && r.method != http.MethodGet && r.handle != nil; changes && r.readAuditState == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer", "set_returns_for", "advance_time", "postpone_upgrade", "reset_buyers", "clear_waitlist"}, r.op) {
+		if changes := r.role.Includes(clusterconfig.RoleStaff) && r.method != http.MethodGet && r.handle != nil; changes && r.readAuditState == nil && !slices.Contains([]string{opImport, opBulk, "undo_change", "erase_buyer", "set_returns_for", "advance_time", "postpone_upgrade", "reset_buyers", "clear_waitlist", opReenter}, r.op) {
 			t.Errorf("route %s changes something, but has no readAuditState function", r.op)
 		}
 	}

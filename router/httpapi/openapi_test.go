@@ -121,6 +121,9 @@ func documentedCodes(response any) (codes []string) {
 func TestOpenAPIListsErrorCodes(t *testing.T) {
 	listed := make(map[string]bool)
 	for _, op := range documentedOperations() {
+		if op.fields["operationId"] == opReenter { // Only its items can have this code, so no response lists it.
+			listed["sales-not-stopped"] = strings.Contains(op.fields["description"].(string), "`sales-not-stopped`")
+		}
 		for status, response := range op.fields["responses"].(map[string]any) {
 			if status[0] == '2' {
 				continue
@@ -451,6 +454,7 @@ func TestOpenAPIIsServed(t *testing.T) {
 // is required in the schema unless its JSON tag makes it optional.
 func TestOpenAPIHasEveryField(t *testing.T) {
 	for name, v := range map[string]any{
+		"ReenterRequest": api.ReenterRequest{}, "ReenterOrder": api.ReenterOrder{},
 		"ActionLine": api.Line{}, "CancelShipmentRequest": api.CancelShipmentRequest{},
 		"ReserveBatchRequest": api.ReserveBatchRequest{}, "ConfirmRequest": api.ConfirmRequest{},
 		"ExtendRequest": api.ExtendRequest{}, "ReturnRequest": api.ReturnRequest{}, "ShipRequest": api.ShipRequest{}, "ShipSKURequest": api.ShipSKURequest{}, "CountRequest": api.CountRequest{}, "MoveRequest": api.MoveRequest{}, "CountItem": api.CountItem{}, "CountsRequest": api.CountsRequest{},
@@ -532,6 +536,7 @@ var validRequests = []struct{ method, path, body string }{
 	{"POST", "/v1/skus/demo/ship", `{"sold_before":"2026-11-27T18:00:00Z"}`},
 	{"POST", "/v1/skus/demo/count", `{"counted":1,"booked":1}`},
 	{"POST", "/v1/counts/batch", `{"counts":[{"sku":"demo","idempotency_key":"k","counted":1,"booked":1}]}`},
+	{"POST", "/v1/cluster/reenter", `{"orders":[{"idempotency_key":"k","lines":[{"sku":"demo","quantity":1}]}]}`},
 	{"POST", "/v1/skus/demo/pause", ""},
 	{"POST", "/v1/skus/demo/resume", ""},
 	{"GET", "/v1/skus/demo/buyers/ann", ""},
@@ -591,7 +596,7 @@ func TestEveryOperationDocumentsItsErrors(t *testing.T) {
 		for _, err := range []error{nil, &router.Unavailable{Shard: 1}, &router.UnknownOutcome{Shard: 1}, errors.New("a bug")} {
 			h.injectedErr = err
 			headers := []string{"Idempotency-Key: k"}
-			if strings.HasSuffix(row.path, "/batch") || strings.HasSuffix(row.path, "/import") {
+			if strings.HasSuffix(row.path, "/batch") || strings.HasSuffix(row.path, "/import") || strings.HasSuffix(row.path, "/reenter") {
 				headers, h.injectedErr = nil, nil // A batch fails item by item.
 			}
 			h.do(row.method, row.path, row.body, headers...)

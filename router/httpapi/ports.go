@@ -107,6 +107,7 @@ const (
 	opPprof               = "pprof"
 	opRelease             = "release"
 	opBackup              = "backup"
+	opReenter             = "reenter"
 )
 
 // These are the roles that a route can require. A route with rolePublic needs no token.
@@ -349,6 +350,10 @@ var adminRoutes = []route{
 		idempotent: true, handle: withBody(eraseBuyer),
 	},
 	{
+		method: "POST", path: "/v1/actions/batch", op: opActionsBatch, class: classAction, role: roleSell,
+		handlerChecksSKUPrefix: true, body: bodyBatch, handle: withBody(applyActionBatch),
+	},
+	{
 		method: "GET", path: reservationPath, op: opGetReservation, class: classRead, role: roleRead,
 		handlerChecksSKUPrefix: true, handle: getReservation,
 	},
@@ -437,6 +442,10 @@ var adminRoutes = []route{
 	{
 		method: "GET", path: "/v1/cluster/resume-sales/check", op: "check_resume_sales", class: classRead, role: roleRead,
 		noDefaultTimeout: true, handle: checkResumeSales,
+	},
+	{
+		method: "POST", path: "/v1/cluster/reenter", op: opReenter, class: classAction, role: roleAdmin,
+		idempotent: true, body: bodyBatch, handle: withBody(reenterOrders),
 	},
 	{
 		method: "POST", path: "/v1/cluster/upgrade", op: "upgrade_cluster", class: classInternal, role: roleAdmin,

@@ -16,7 +16,7 @@ type admission struct {
 	existence *existenceChecker
 }
 
-// tryHandleDemand rejects, queues or proposes a command of allocator.ClassDemand that needs more than an ordinary
+// tryHandleDemand rejects, queues or proposes a command that creates a reservation and needs more than an ordinary
 // proposal. It returns false, and does nothing, if the caller must propose the command.
 //
 // hasWaited is true if the command has already been here, and has then waited for a read (see closed_sale.go).

@@ -155,6 +155,8 @@ func (c *openAPIChecker) checkBulkChanges() {
 	c.expect(400, "invalid-request", "POST /v1/stock", "", `{}`)
 	var sales api.Sales
 	c.expect(200, "", "POST /v1/cluster/stop-sales", "", "")
+	c.expect(200, "", "POST /v1/cluster/reenter", "", `{"orders":[{"idempotency_key":"lost","lines":[{"sku":"no-such-sku","quantity":1}]}]}`)
+	c.expect(400, "invalid-request", "POST /v1/cluster/reenter", "", `{"orders":[]}`)
 	c.expect(200, "", "POST /v1/cluster/resume-sales", "", "").Decode(c.t, &sales)
 	headers := map[string][]string{ // A stop uses its key only together with If-Match.
 		"stop":   {"Idempotency-Key: stop", fmt.Sprintf(`If-Match: "%d"`, sales.Version)},

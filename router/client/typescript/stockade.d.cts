@@ -833,6 +833,7 @@ export interface Problem {
 export type ProblemCode =
   | 'idempotency-key-reused'
   | 'idempotency-key-expired'
+  | 'sales-not-stopped'
   | 'reservation-not-found'
   | 'reservation-canceled'
   | 'reservation-confirmed'

@@ -25,6 +25,7 @@ const done = {
   drain_node: (n) => [`Drained node ${n.target.node}`], undrain_node: (n) => [`Undrained node ${n.target.node}`], replace_node: (n) => [`Started replacing node ${n.target.node}`], remove_node: (n) => [`Removed node ${n.target.node}`],
   handoff_shard: (n) => [`Transferred leadership of shard ${n.target.shard}`], put_token: (n) => [`${n.after?.name ? 'Created' : n.unknown ? 'Created or updated' : 'Updated'} token ${n.target.token}`], revoke_token: (n) => [`Revoked token ${n.target.token}`],
   delete_sku: () => ['Deleted'], erase_buyer: () => ['Erased a buyer’s personal data'], set_returns_for: (n) => [`Set the return window to ${duration(1000 * n.detail.seconds)}`], split_cluster: () => ['Split the cluster'], upgrade_cluster: () => ['Finalized the upgrade'],
+  reenter: (n) => [`Submitted ${units(n.detail?.orders ?? 0, 'order')} for re-entry`],
   advance_time: (n) => [n.detail?.seconds ? `Moved shard time forward by ${duration(1000 * n.detail.seconds)}` : 'Checked shard time, which did not lag'],
   postpone_upgrade: (n) => [`Postponed the finalizing of the upgrade${n.detail?.way_back_until ? ` until ${stamp(n.detail.way_back_until)}` : ''}`],
   demo: (n) => [`Demo: ${n.target.what} node ${n.target.node}`],

@@ -23,6 +23,7 @@ var operationNames = map[string]string{
 	"patch_sku":       "Policy change",
 	"put_sku":         "Policy change",
 	"put_token":       "Create or update token",
+	"reenter":         "Re-enter orders",
 	"release":         "Release reservation",
 	"reset_buyer":     "Reset buyer's limit",
 	"reset_buyers":    "Reset all buyers' limits",

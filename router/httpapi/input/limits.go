@@ -112,6 +112,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"op": oneOf(api.ActionConfirm, api.ActionCancel, api.ActionExtend, api.ActionChange, api.ActionExchange,
 		api.ActionReturn, api.ActionShip, api.ActionCancelShipment),
 	"opens_at":                  {isValid: isTime, errorDetail: invalidTimeDetail},
+	"orders":                    {min: 1, max: MaxBatchItems, isBatch: true},
 	"paused":                    boolConstraint,
 	"plan":                      {max: maxIdempotencyKeyLen},
 	"preorders":                 oneOf("ready", "waiting"),

@@ -18,7 +18,7 @@ func TestEveryCodeHasItsKind(t *testing.T) {
 			precondition-failed purchase-token-required quantity-limit-exceeded reservation-backordered
 			reservation-canceled reservation-confirmed reservation-expired reservation-full reservation-not-confirmed
 			reservation-not-found reservation-shipped reservation-waiting return-period-over sale-not-open
-			sale-start-dropped shipping-unknown sku-exists sku-has-components sku-is-component sku-on-sale
+			sale-start-dropped sales-not-stopped shipping-unknown sku-exists sku-has-components sku-is-component sku-on-sale
 			sku-tracking-fixed sku-untracked waitlist-full`,
 		api.KindTemporary: `backup-incomplete deadline-exceeded memory-full not-live not-ready overloaded rate-limited
 			shard-unavailable sku-paused stock-unreachable`,

@@ -31,6 +31,7 @@ const (
 	rejectedRestockAdvice     = "Fix the cause, and retry with the same key and happened_at. Do not use a new key, and do not restock the units yourself."
 	awaitTurnAdvice           = "Retry at that time, unless the buyer's availability says that the sale has ended. Calling earlier or more often does not change the turn. A request without buyer_id gets the last turn."
 	awaitTurnWithNewKeyAdvice = "The reservation is unchanged. Retry at that time with a new Idempotency-Key, unless the buyer's availability says that the sale has ended."
+	reenterShortageAdvice     = "Repeat the missing restocks and returns, and then retry with the same key."
 	restockInsteadAdvice      = "If the returned units can be sold again, add them with /restock on the admin port."
 )
 
@@ -44,6 +45,7 @@ var rejectionDefinitions = []definition{
 			anyOp:     useNewKeyAdvice,
 			"reserve": useNewKeyAdvice + " To modify the existing reservation, use /change.",
 			"restock": reusedMovementKeyAdvice, "adjust": reusedMovementKeyAdvice,
+			"reenter": "Compare that reservation with the order. Another key would enter the order a second time.",
 		},
 		Explanation: api.Explanation{
 			Status: http.StatusUnprocessableEntity,
@@ -66,6 +68,16 @@ var rejectionDefinitions = []definition{
 			What:   "The key is a UUIDv7 or ULID, and its timestamp is too old for Stockade to know whether the key was already used. A /change request gets this error if its key is older than the retention period. After a restore from a backup, a key that was generated before the restore also gets this error. That check applies to reserve, waitlist, change, exchange, cancel-shipment and count requests, to shipments and returns that list their lines, and to resetting all buyers or clearing a waitlist. Any of these requests, and also a restock, adjustment or move, gets this error if its key may have been purged before the cluster was upgraded to format version 5.",
 			Done:   "This request changed nothing. An earlier request with the same key may have been applied.",
 			Do:     "Look up the original request in your own records, by reservation ID or reference. If you still need to send this request, use a new key. GET /v1/cluster reports the retention period as retention_seconds.",
+		},
+	},
+	{
+		resultCode:     allocator.CodeSalesNotStopped,
+		detailTemplate: "Cannot re-enter the order, because sales are not stopped.",
+		Explanation: api.Explanation{
+			Status: http.StatusConflict,
+			Title:  "Sales not stopped",
+			What:   "An order can be re-entered only while all sales in the cluster are stopped.",
+			Do:     "Run stockade cluster stop-sales, and retry with the same idempotency key.",
 		},
 	},
 	{
@@ -494,8 +506,8 @@ var rejectionDefinitions = []definition{
 			"change":   "Not enough stock of SKU {sku} for the change: {requested} more needed, {available} available. The reservation is unchanged. To try again later, use a new Idempotency-Key.",
 		},
 		// A shard rejects without counting the open reservations, so the advice cannot promise that units will return.
-		adviceByOp:           map[string]string{anyOp: "Request fewer units."},
-		adviceIfNoneLeftByOp: map[string]string{anyOp: "Check may_return in the SKU's availability."},
+		adviceByOp:           map[string]string{anyOp: "Request fewer units.", "reenter": reenterShortageAdvice},
+		adviceIfNoneLeftByOp: map[string]string{anyOp: "Check may_return in the SKU's availability.", "reenter": reenterShortageAdvice},
 		Explanation: api.Explanation{
 			Status: http.StatusConflict,
 			Title:  "Insufficient stock",

@@ -86,6 +86,8 @@ func linesTakenBy(command []byte, result *allocator.Result) (lines, bundles []al
 	switch cmd := cmd.(type) {
 	case *allocator.Reserve:
 		return cmd.Lines, cmd.Bundles
+	case *allocator.ReenterOrder:
+		return cmd.Lines, nil
 	case *allocator.Exchange:
 		return cmd.Lines, cmd.Bundles
 	case *allocator.Change:

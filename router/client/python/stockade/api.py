@@ -26,6 +26,7 @@ else:
 ProblemCode = Literal[
     "idempotency-key-reused",
     "idempotency-key-expired",
+    "sales-not-stopped",
     "reservation-not-found",
     "reservation-canceled",
     "reservation-confirmed",

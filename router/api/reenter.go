@@ -1,0 +1,41 @@
+package api
+
+import "strconv"
+
+// ReenterRequest re-enters 1 to 1,000 orders that a restored backup lacks. Each one succeeds or fails separately. The
+// response is a [BatchAnswer].
+type ReenterRequest struct {
+	// Orders lists the orders to re-enter, from 1 to 1,000.
+	Orders []ReenterOrder `json:"orders"`
+}
+
+// Validate checks that the orders have at most [MaxBatchLines] lines in total.
+func (r *ReenterRequest) Validate() []FieldError {
+	lines := 0
+	for i := range r.Orders {
+		lines += len(r.Orders[i].Lines)
+	}
+	return validateBatchLines("/orders", lines)
+}
+
+// ReenterOrder is one order in a [ReenterRequest].
+type ReenterOrder struct {
+	// IdempotencyKey identifies the order for the return window. It is scoped to the buyer.
+	IdempotencyKey string `json:"idempotency_key"`
+	// Lines lists the SKUs and quantities that were sold. For a bundle, list its components.
+	Lines []Line `json:"lines"`
+	// BuyerID is your identifier for the buyer, up to 128 bytes.
+	BuyerID string `json:"buyer_id,omitempty"`
+	// Reference is your own reference, such as an order number, up to 255 bytes.
+	Reference string `json:"reference,omitempty"`
+}
+
+// Validate checks that each line has only a SKU and a quantity.
+func (o *ReenterOrder) Validate() []FieldError {
+	for i := range o.Lines {
+		if line := &o.Lines[i]; line.AnyOf != nil || line.InParts() || line.RestockSKU != "" {
+			return []FieldError{FieldAt("/lines/"+strconv.Itoa(i), "must have only sku and quantity")}
+		}
+	}
+	return nil
+}
