@@ -57,6 +57,9 @@ type BackupHeader struct {
 	SplitTo             int               `json:"split_to,omitempty"` // The number of active shards, if the split was partial.
 	Shards              []ShardBackupInfo `json:"shards"`
 	SalesStopped        bool              `json:"sales_stopped,omitempty"` // All sales were stopped. See VerifyBackup.
+	// ReturnWindowMS is the return window that an operator had set for the cluster. It is zero if the nodes' settings
+	// applied, and in backups of older releases.
+	ReturnWindowMS int64 `json:"returns_ms,omitempty"`
 	// MayBeIncomplete is true if a shard had no leader, and too few of its replicas responded to prove that its state
 	// has every acknowledged write. TakenAt is then the time from which writes may be missing.
 	MayBeIncomplete bool `json:"may_be_incomplete,omitempty"`
@@ -150,7 +153,8 @@ func (h *BackupHeader) validate() error {
 	}
 	bad := n == 0 || n > allocator.MaxShards || h.BackupID == 0 ||
 		len(h.HashSecret) != hashSecretLen || h.InitialActiveShards < 0 || h.InitialActiveShards > n ||
-		h.SplitTo != 0 && (!h.WasSplit || h.SplitTo < 2 || h.SplitTo >= n)
+		h.SplitTo != 0 && (!h.WasSplit || h.SplitTo < 2 || h.SplitTo >= n) ||
+		h.ReturnWindowMS < 0 || h.ReturnWindowMS > int64(allocator.MaxReturnWindow)
 	for _, s := range h.Shards {
 		bad = bad || len(s.Vector.LastSentSeq) != n || len(s.Vector.LastAckedSeq) != n || len(s.Vector.LastReceivedSeq) != n
 	}

@@ -339,7 +339,7 @@ func TestRestoreReportsSales(t *testing.T) {
 			run("cluster", "stop-sales")
 		}
 		if !stopped {
-			if got := declinePrompt(t, "restore", file); !strings.Contains(got, "first run: stockade cluster stop-sales") {
+			if got := declinePrompt(t, "restore", file); !strings.Contains(got, "restore with --stop-sales") {
 				t.Errorf("on a terminal, restore prints %q, want advice to stop sales", got)
 			}
 		}

@@ -543,7 +543,7 @@ var backupRoutes = []route{
 	},
 	{
 		method: "POST", path: "/v1/cluster/restore", op: "restore", class: classInternal, role: roleAdmin,
-		noDefaultTimeout: true, handle: restoreBackup,
+		queryParams: []string{"stop_sales"}, noDefaultTimeout: true, handle: restoreBackup,
 	},
 }
 

@@ -71,6 +71,7 @@ func (s *Service) writeBackup(ctx context.Context, w io.Writer, allowIncomplete 
 		SplitTo:             cut.splitTo(),
 		Shards:              cut.states(),
 		SalesStopped:        cluster.Sales.Generation.Stopped(),
+		ReturnWindowMS:      cluster.ReturnWindowMS,
 		MayBeIncomplete:     mayBeIncomplete,
 	})
 	if err != nil {

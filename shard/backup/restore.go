@@ -22,7 +22,8 @@ import (
 //   - The coordinator verifies the backup's contents, and closes all shards.
 //   - The cluster configuration takes over the backup's active shards and hash secret. Without the secret,
 //     idempotency keys and IDs would no longer match. The active shards get their nodes, and move there once they are open.
-//   - If sales were stopped in the backup, the configuration stops them too. A restore never resumes sales.
+//   - The configuration takes over the backup's return window, unless an operator has already set one.
+//   - If sales were stopped in the backup, or on request, the configuration stops them. A restore never resumes sales.
 //   - Each shard loads its state through its own Raft log (raftfsm.ShardRestore).
 //   - All nodes adopt the new configuration, and only then are the shards opened.
 //
@@ -72,6 +73,16 @@ type RestoreResult struct {
 
 // Restore loads a backup into the cluster. The cluster must be empty, and all its nodes must be running.
 func (s *Service) Restore(ctx context.Context, backup io.Reader) (RestoreResult, error) {
+	return s.restore(ctx, backup, false)
+}
+
+// RestoreWithSalesStopped is like Restore, but stops all sales before it opens the shards. A cluster that rejects the
+// backup keeps selling.
+func (s *Service) RestoreWithSalesStopped(ctx context.Context, backup io.Reader) (RestoreResult, error) {
+	return s.restore(ctx, backup, true)
+}
+
+func (s *Service) restore(ctx context.Context, backup io.Reader, stopsSales bool) (RestoreResult, error) {
 	file, err := s.spoolToTempFile(backup)
 	if err != nil {
 		return RestoreResult{}, err
@@ -93,7 +104,7 @@ func (s *Service) Restore(ctx context.Context, backup io.Reader) (RestoreResult,
 		return RestoreResult{}, errRestoreRunning
 	}
 	defer s.runningRestore.Store(nil)
-	r := &restoreRun{service: s, ctx: ctx, header: header, progress: progress}
+	r := &restoreRun{service: s, ctx: ctx, header: header, stopsSales: stopsSales, progress: progress}
 	defer r.closeSessions()
 	if err := r.run(); err != nil {
 		return RestoreResult{}, err
@@ -142,6 +153,7 @@ type restoreRun struct {
 	service        *Service
 	ctx            context.Context // The context of the client's request.
 	header         raftfsm.BackupHeader
+	stopsSales     bool // The client has asked for a stop of all sales.
 	progress       *progressTracker
 	leaderSessions []*session // Indexed by shard.
 	nodeSessions   map[shardrpc.NodeID]*session
@@ -176,6 +188,11 @@ func (r *restoreRun) run() error {
 		// An earlier attempt may have closed some shards before it found one that is not empty, so reopen them.
 		return errors.Join(ErrClusterNotEmpty, r.reopenShards(states))
 	case planFinishOpening:
+		if r.stopsSales {
+			if _, err := r.stopSales(); err != nil {
+				return &IncompleteRestoreError{err}
+			}
+		}
 		return r.reopenShards(states)
 	}
 	if err := r.restoreAllShards(); err != nil {
@@ -361,13 +378,31 @@ func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 		SplitTo:      r.header.SplitTo,
 		BackupAt:     r.header.EarliestLogTime(),
 	})
-	if err != nil || !r.header.SalesStopped {
-		return changed.Cluster, err
+	if err != nil {
+		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, leaderWaitTimeout)
-	defer cancel()
+	config, err := clusterconfig.Parse(changed.Cluster, "the cluster configuration from the leader of shard 0")
+	if err != nil {
+		return nil, err
+	}
+	if r.header.ReturnWindowMS != 0 && config.ReturnWindowMS == 0 {
+		change := clusterconfig.Change{Op: clusterconfig.SetReturnWindow, ReturnWindow: allocator.Millis(r.header.ReturnWindowMS)}
+		if config, err = r.requestChange(change); err != nil {
+			return nil, fmt.Errorf("set the return window: %w", err)
+		}
+	}
+	if r.header.SalesStopped || r.stopsSales {
+		if config, err = r.stopSales(); err != nil {
+			return nil, err
+		}
+	}
+	return config.Encode(), nil
+}
+
+// stopSales stops all sales, and returns the new configuration.
+func (r *restoreRun) stopSales() (*clusterconfig.Cluster, error) {
 	now := r.service.cfg.Clock.Wall().UTC().Truncate(time.Millisecond)
-	stopped, err := r.service.cfg.RequestChange(ctx, clusterconfig.Change{
+	config, err := r.requestChange(clusterconfig.Change{
 		Op:        clusterconfig.StopOrResumeSales,
 		StopSales: true,
 		Sales:     clusterconfig.SalesState{Since: now, ChangedBy: "restore"},
@@ -375,7 +410,13 @@ func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("stop all sales: %w", err)
 	}
-	return stopped.Encode(), nil
+	return config, nil
+}
+
+func (r *restoreRun) requestChange(change clusterconfig.Change) (*clusterconfig.Cluster, error) {
+	ctx, cancel := context.WithTimeout(r.ctx, leaderWaitTimeout)
+	defer cancel()
+	return r.service.cfg.RequestChange(ctx, change)
 }
 
 // loadShard streams a snapshot to the leader of a shard, and waits until the shard has loaded it. It returns a

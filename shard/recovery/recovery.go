@@ -161,6 +161,7 @@ func (r *Recovery) describeCut() *raftfsm.BackupHeader {
 		WasSplit:            r.Cluster.WasSplit,
 		SplitTo:             r.Cluster.SplitTo,
 		SalesStopped:        r.Cluster.Sales.Generation.Stopped(),
+		ReturnWindowMS:      r.Cluster.ReturnWindowMS,
 	}
 	for _, s := range r.Shards {
 		state := s.inBackup.ledger

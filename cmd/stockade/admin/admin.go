@@ -35,6 +35,9 @@ const (
 	maxResponseBytes = 16 << 20
 )
 
+// MaxConcurrentRequests is the number of concurrent requests for which a client keeps its connections open.
+const MaxConcurrentRequests = 16
+
 // Client calls the admin API. It has one or more base URLs, and sends each request to the first one that is
 // reachable.
 type Client struct {
@@ -95,6 +98,7 @@ func NewHTTPClient(s settings.Values) (*http.Client, error) {
 	}
 	transport := keepalive.NewTransport(dialTimeout, keepalive.NodeTimeout)
 	transport.TLSClientConfig = t
+	transport.MaxIdleConnsPerHost = MaxConcurrentRequests
 	return newClientWithToken(s, transport)
 }
 

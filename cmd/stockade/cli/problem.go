@@ -46,7 +46,7 @@ var adviceByCode = map[string]string{
 func (t errorTranslator) formatProblem(p *admin.Problem) string {
 	advice := FormatAdvice(p.Code, p.Hint)
 	if t.sku != "" && p.Hint == nil {
-		advice = strings.Replace(advice, "SKU", quoteForShell(t.sku), 1)
+		advice = strings.Replace(advice, "SKU", QuoteForShell(t.sku), 1)
 	}
 	if t.generatedIdempotencyKey != "" {
 		advice = t.retryAdvice()
@@ -57,8 +57,8 @@ func (t errorTranslator) formatProblem(p *admin.Problem) string {
 // plainShellWord matches the arguments that need no quotes in a shell.
 var plainShellWord = regexp.MustCompile(`^[\w./:@+-]+$`)
 
-// quoteForShell returns an argument as the user must type it.
-func quoteForShell(argument string) string {
+// QuoteForShell returns an argument as the user must type it.
+func QuoteForShell(argument string) string {
 	if plainShellWord.MatchString(argument) {
 		return argument
 	}

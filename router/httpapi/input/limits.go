@@ -148,6 +148,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"spelling":                  oneOf("any", "part"),
 	"split":                     {},
 	"step":                      {isValid: isHistoryStep, errorDetail: "must be from 1 to 3600 seconds"},
+	"stop_sales":                boolConstraint,
 	"strict":                    boolConstraint,
 	"sums":                      oneOf("skip", "goods"),
 	"to":                        {min: 1, max: shardrpc.MaxNodeIDLen},

@@ -6,14 +6,15 @@ import (
 	"io"
 	"time"
 
-	"github.com/spf13/cobra"
-
 	"stockade/cmd/stockade/cli"
 	"stockade/raftfsm"
 )
 
-// restoreConfirmationPhrase is what the user must type to restore although sales are not stopped.
-const restoreConfirmationPhrase = "restore"
+// These are the answers to the prompt that appears if sales are not stopped.
+const (
+	stopSalesPhrase  = "stop"    // It has the effect of --stop-sales.
+	sellAtOncePhrase = "restore" // The cluster sells as soon as the restore completes.
+)
 
 // peekHeader returns the header of a backup, and a reader for the whole backup. The file may be a pipe, so it is read only
 // once. The header is nil if it is unreadable, which the cluster then reports.
@@ -27,10 +28,11 @@ func peekHeader(file io.Reader) (*raftfsm.BackupHeader, io.Reader) {
 	return &backup.Header, whole
 }
 
-// confirmIfSalesRun warns if a restore could lead to units being sold twice. It asks for confirmation on a terminal, unless
-// sales stay stopped in the new cluster. header may be nil.
-func confirmIfSalesRun(cmd *cobra.Command, header *raftfsm.BackupHeader) error {
-	if cli.HasYesFlag(cmd) || header != nil && header.SalesStopped {
+// confirmIfSalesRun warns if a restore could lead to units being sold twice. On a terminal, it then offers --stop-sales,
+// unless sales stay stopped anyway.
+func (r *restore) confirmIfSalesRun() error {
+	cmd := r.cmd
+	if cli.HasYesFlag(cmd) || r.header != nil && r.header.SalesStopped {
 		return nil
 	}
 	asks := !cli.IsUnconfirmed(cmd)
@@ -38,10 +40,13 @@ func confirmIfSalesRun(cmd *cobra.Command, header *raftfsm.BackupHeader) error {
 		return nil // Scripts parse standard error as one problem document.
 	}
 	w := cmd.ErrOrStderr()
-	if header != nil {
+	if r.header != nil {
 		fmt.Fprintf(w, "Warning: cluster %s was selling when this backup was taken at %s.\n"+
 			"Make sure that it no longer sells, and re-enter any later orders before you reconnect your applications.\n",
-			header.ClusterID, header.TakenAt.Format(time.RFC3339))
+			r.header.ClusterID, r.header.TakenAt.Format(time.RFC3339))
+	}
+	if r.stopsSales {
+		return nil
 	}
 	switch cluster, err := cli.FetchClusterSettings(cmd); {
 	case err != nil:
@@ -52,9 +57,15 @@ func confirmIfSalesRun(cmd *cobra.Command, header *raftfsm.BackupHeader) error {
 		return nil
 	}
 	fmt.Fprintln(w, "A cluster that sells as soon as the restore completes can sell the units of missing orders a second time.\n"+
-		"To prevent that, first run: stockade cluster stop-sales")
-	if asks && !cli.PromptForPhrase(cmd, w, restoreConfirmationPhrase) {
-		return fmt.Errorf("canceled: the input did not match %q", restoreConfirmationPhrase)
+		"To prevent that, restore with --stop-sales.")
+	if !asks {
+		return nil
 	}
+	question := fmt.Sprintf("Type %q to restore with --stop-sales (recommended), or %q to sell at once: ", stopSalesPhrase, sellAtOncePhrase)
+	answer := cli.Prompt(cmd, w, question)
+	if answer != stopSalesPhrase && answer != sellAtOncePhrase {
+		return fmt.Errorf("canceled: the input did not match %q or %q", stopSalesPhrase, sellAtOncePhrase)
+	}
+	r.stopsSales = answer == stopSalesPhrase
 	return nil
 }

@@ -1,0 +1,216 @@
+package backupcmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/settings"
+	"stockade/internal/sleep"
+	"stockade/internal/wording"
+	"stockade/router/api"
+)
+
+// This file has the checks that follow a restore with --stop-sales.
+
+const (
+	// placementTimeout limits the wait for the shards to reach their nodes. The command can be repeated to wait longer.
+	placementTimeout = 10 * time.Minute
+	// routerTimeout limits the wait for the routers. A connected router learns of a restore within a second.
+	routerTimeout = 30 * time.Second
+	// reconcileTimeoutMs is the timeout for the reconciliation of one SKU. It is longer than the default, because the
+	// cluster may still be expiring the reservations of the backup.
+	reconcileTimeoutMs = "10000"
+
+	checkRetryInterval    = 200 * time.Millisecond
+	checkProgressInterval = 5 * time.Second
+)
+
+// restoreReport is the result of a restore with --stop-sales.
+type restoreReport struct {
+	*api.Restored // It is nil if an earlier run has loaded the backup.
+
+	// UnconfirmedRouters has the reason for each router that may not know the restore, by ID.
+	UnconfirmedRouters map[string]string `json:"unconfirmed_routers,omitempty"`
+	// ReconciledSKUs is the number of SKUs whose stock balances.
+	ReconciledSKUs int `json:"reconciled_skus"`
+	// UnbalancedSKUs has the discrepancies of each other SKU.
+	UnbalancedSKUs map[string][]string `json:"unbalanced_skus,omitempty"`
+}
+
+// checkCluster waits until the restored cluster is ready, and reconciles its stock. It records the results in report.
+func (r *restore) checkCluster(report *restoreReport) error {
+	err := r.waitForPlacement()
+	if err == nil {
+		report.UnconfirmedRouters, err = r.waitForRouters()
+	}
+	if err == nil {
+		err = r.reconcileAllSKUs(report)
+	}
+	if err != nil {
+		return fmt.Errorf("the backup is restored and sales are stopped, but the checks did not finish: %w; "+
+			"run the same command again to repeat them", err)
+	}
+	if len(report.UnbalancedSKUs) > 0 {
+		return fmt.Errorf("the stock of %s does not balance; pause each of them before you resume sales, "+
+			"keep the backup, and report this as a bug", wording.Count(len(report.UnbalancedSKUs), "SKU"))
+	}
+	return nil
+}
+
+// newProgressPrinter returns a function that prints a line of progress, but at most one per checkProgressInterval.
+func (r *restore) newProgressPrinter() func(line string) {
+	printedAt := time.Now()
+	return func(line string) {
+		if !cli.WantsJSON(r.cmd) && time.Since(printedAt) >= checkProgressInterval {
+			printedAt = time.Now()
+			fmt.Fprintln(r.cmd.OutOrStdout(), line)
+		}
+	}
+}
+
+// waitForPlacement waits for the check of "stockade health --cluster", which requires every replica to be on its node.
+func (r *restore) waitForPlacement() error {
+	waiting, cancel := context.WithTimeout(r.cmd.Context(), placementTimeout)
+	defer cancel()
+	printProgress := r.newProgressPrinter()
+	request := admin.Request{Method: http.MethodGet, Path: "/readyz", Query: map[string]string{"cluster": "1", "verbose": "1"}}
+	for {
+		_, err := r.node.Do(r.cmd.Context(), request)
+		if problem, ok := errors.AsType[*admin.Problem](err); ok {
+			err = errors.New(strings.TrimSuffix(problem.Detail, "."))
+		}
+		if err == nil || !sleep.For(waiting, checkRetryInterval) {
+			return err
+		}
+		printProgress("Waiting: " + err.Error())
+	}
+}
+
+// waitForRouters waits until the standalone routers have the backup's hash secret, without which they would not
+// recognize a retry. It returns the reason for each router that has not confirmed that. Such a router is no error,
+// because this machine may be unable to reach a router that works.
+func (r *restore) waitForRouters() (unconfirmed map[string]string, err error) {
+	cluster, err := r.node.FetchCluster(r.cmd.Context())
+	if err != nil {
+		return nil, err
+	}
+	loaded, err := settings.Load(r.cmd.Flags(), settings.ForClientCommands)
+	if err != nil {
+		return nil, err
+	}
+	errs := make([]error, len(cluster.Routers))
+	var waits sync.WaitGroup
+	for i, router := range cluster.Routers {
+		waits.Go(func() { errs[i] = waitForRouter(r.cmd.Context(), loaded, &cluster, router) })
+	}
+	stop := cli.ShowElapsed(r.cmd, "Waiting for the routers")
+	waits.Wait()
+	stop()
+	unconfirmed = make(map[string]string)
+	for i, err := range errs {
+		if err != nil {
+			unconfirmed[cluster.Routers[i].ID] = err.Error()
+		}
+	}
+	return unconfirmed, r.cmd.Context().Err()
+}
+
+// waitForRouter waits until a router reports the same restore as the cluster's status.
+func waitForRouter(ctx context.Context, s settings.Values, cluster *api.Cluster, router api.Router) error {
+	if router.HTTP == "" {
+		return errors.New("it runs an older release, which does not report its address")
+	}
+	client, err := admin.NewForDataPorts(s, []string{router.HTTP})
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, routerTimeout)
+	defer cancel()
+	reason := fmt.Errorf("it does not respond at %s", router.HTTP)
+	for {
+		var list api.NodeList
+		body, err := client.Do(ctx, admin.Request{Method: http.MethodGet, Path: "/v1/nodes"})
+		if err == nil && cli.DecodeResponse(body, &list) == nil {
+			// A router can advertise an address that leads elsewhere from this machine, such as a loopback address.
+			if !list.FromRouter || list.ClusterID != cluster.ClusterID {
+				return fmt.Errorf("another process responds at its address %s", router.HTTP)
+			}
+			if list.RestoredBackupAt == cluster.RestoredBackupAt {
+				return nil
+			}
+			reason = errors.New("it has not received the restore from the nodes")
+		}
+		if !sleep.For(ctx, checkRetryInterval) {
+			return reason
+		}
+	}
+}
+
+// reconcileAllSKUs runs the stock reconciliation of every SKU.
+func (r *restore) reconcileAllSKUs(report *restoreReport) error {
+	report.UnbalancedSKUs = make(map[string][]string)
+	printProgress := r.newProgressPrinter()
+	query := map[string]string{"limit": strconv.Itoa(cli.ListPageSize)}
+	return cli.FetchAllPages(r.cmd, "/v1/skus", query, func(page *api.SKUPage) (*string, error) {
+		for skus := range slices.Chunk(page.Data, admin.MaxConcurrentRequests) {
+			audits, err := r.reconcile(skus)
+			if err != nil {
+				return nil, err
+			}
+			for _, audit := range audits {
+				if audit.Balanced {
+					report.ReconciledSKUs++
+				} else {
+					report.UnbalancedSKUs[audit.SKU] = audit.Problems
+				}
+			}
+			printProgress("Reconciling the stock: " + wording.Count(report.ReconciledSKUs, "SKU") + " so far")
+		}
+		return page.NextCursor, nil
+	})
+}
+
+// reconcile requests the stock reconciliations of some SKUs concurrently.
+func (r *restore) reconcile(skus []api.SKUSummary) ([]api.Audit, error) {
+	audits := make([]api.Audit, len(skus))
+	errs := make([]error, len(skus))
+	header := map[string]string{"X-Timeout-Ms": reconcileTimeoutMs}
+	var requests sync.WaitGroup
+	for i := range skus {
+		requests.Go(func() {
+			body, err := r.node.Do(r.cmd.Context(), admin.Request{Method: http.MethodGet, Path: cli.SKUPath(skus[i].SKU, "/audit"), Header: header})
+			if err == nil {
+				err = cli.DecodeResponse(body, &audits[i])
+			}
+			if err != nil {
+				errs[i] = fmt.Errorf("cannot reconcile SKU %s: %w", skus[i].SKU, err)
+			}
+		})
+	}
+	requests.Wait()
+	return audits, cmp.Or(errs...)
+}
+
+// showChecks prints the results of checkCluster.
+func showChecks(w io.Writer, report *restoreReport) {
+	for _, id := range slices.Sorted(maps.Keys(report.UnconfirmedRouters)) {
+		fmt.Fprintf(w, "Warning: cannot confirm that router %s knows the restore, because %s. Restart that router before you resume sales.\n",
+			id, report.UnconfirmedRouters[id])
+	}
+	for _, sku := range slices.Sorted(maps.Keys(report.UnbalancedSKUs)) {
+		fmt.Fprintf(w, "NOT BALANCED: SKU %s: %s\n", sku, strings.Join(report.UnbalancedSKUs[sku], "; "))
+	}
+	fmt.Fprintf(w, "Reconciled the stock of %s.\n", wording.Count(report.ReconciledSKUs, "SKU"))
+}

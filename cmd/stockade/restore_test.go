@@ -1,0 +1,236 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testfile"
+	"stockade/router/httpapi/problems"
+	"stockade/tests/harness/apitest"
+)
+
+// useNewDevCluster starts an empty cluster of one node, to which the test's commands then go.
+func useNewDevCluster(t *testing.T, flags ...string) *runningCommand {
+	t.Helper()
+	args := append([]string{"dev", "--seed", "none", "--nodes", "1"}, flags...)
+	cluster := startCLI(t, clitest.WithFreePortFlags(args...)...)
+	t.Setenv("STOCKADE_OPS_URL", "http://"+cluster.addrs.Ops)
+	return cluster
+}
+
+// startNodeAndRouter starts an empty cluster of one node, and a router that the node knows through gossip.
+func startNodeAndRouter(t *testing.T) (node, router addresses) {
+	t.Helper()
+	const free = "127.0.0.1:0"
+	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", free)
+	if err != nil {
+		t.Fatal(err)
+	}
+	members := "a=" + listener.Addr().String()
+	_ = listener.Close()
+	ports := []string{"--http", free, "--ops", free, "--gossip", free}
+	nodeArgs := []string{"node", "--id", "a", "--initial-cluster", members, "--shards", "2", "--data-dir", t.TempDir()}
+	node = startCLI(t, append(nodeArgs, ports...)...).addrs
+	return node, startCLI(t, append([]string{"router", "--join", node.Gossip}, ports...)...).addrs
+}
+
+// expectPrinted checks that a command has exited with the given code, and has printed all parts on standard output.
+func expectPrinted(t *testing.T, got clitest.Result, code int, parts ...string) {
+	t.Helper()
+	got.ExpectCodeAndStderr(t, code)
+	for _, part := range parts {
+		if !strings.Contains(got.Stdout, part) {
+			t.Errorf("the command printed %q, want it to contain %q", got.Stdout, part)
+		}
+	}
+}
+
+func TestRestoreWithStopSales(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	backup := filepath.Join(t.TempDir(), "a.backup")
+	old := useNewDevCluster(t).addrs
+	expectPrinted(t, runCLI(t, "sku", "put", "shirt", "--on-hand", "10"), exitOK)
+	expectPrinted(t, runCLI(t, "sku", "put", "mugs/blue", "--on-hand", "3"), exitOK)
+	inBackup := apitest.ReserveOne(t, old.HTTP, "shirt", "order-0")
+	expectPrinted(t, runCLI(t, "backup", backup), exitOK)
+
+	// The command goes to the live cluster by mistake, which must keep selling.
+	runCLI(t, "restore", backup, "--stop-sales", "--yes").ExpectCodeAndStderr(t, exitError, problems.ClusterNotEmpty)
+	apitest.ReserveOne(t, old.HTTP, "shirt", "order-1")
+
+	restored, router := startNodeAndRouter(t)
+	t.Setenv("STOCKADE_OPS_URL", "http://"+restored.Ops)
+	got := runCLI(t, "restore", backup, "--stop-sales", "--yes")
+	expectPrinted(t, got, exitOK,
+		"Reconciled the stock of 2 SKUs.", "MISSING: all changes since", "ALL SALES ARE STOPPED", "  stockade reenter "+backup)
+	if strings.Contains(got.Stdout, "Warning") {
+		t.Errorf("the command printed %q, want no warning about the router", got.Stdout)
+	}
+	apitest.MustCall(t, http.StatusOK, http.MethodGet, router.HTTP, "/v1/reservations/"+inBackup.ID, "", nil)
+	order := map[string]any{"sku": "shirt", "quantity": 1}
+	apitest.MustCall(t, http.StatusConflict, http.MethodPost, restored.HTTP, "/v1/reservations", "order-2", order)
+
+	expectPrinted(t, runCLI(t, "restore", backup, "--stop-sales", "--yes"), exitOK, "already restored", "Reconciled the stock of 2 SKUs.")
+	runCLI(t, "restore", backup, "--yes").ExpectCodeAndStderr(t, exitError, problems.ClusterNotEmpty)
+	expectPrinted(t, runCLI(t, "cluster", "resume-sales"), exitOK)
+	runCLI(t, "restore", backup, "--stop-sales", "--yes").ExpectCodeAndStderr(t, exitError, problems.ClusterNotEmpty)
+	apitest.ReserveOne(t, restored.HTTP, "shirt", "order-3")
+}
+
+func TestRestoreKeepsReturnWindow(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	dir, out := t.TempDir(), t.TempDir()
+	taken, recovered := filepath.Join(out, "taken.backup"), filepath.Join(out, "recovered.backup")
+	old := useNewDevCluster(t, "--data-dir", dir)
+	expectPrinted(t, runCLI(t, "cluster", "set", "returns-for", "14d", "--yes"), exitOK)
+	expectPrinted(t, runCLI(t, "backup", taken), exitOK)
+	old.stop(t, exitOK)
+	expectPrinted(t, runCLI(t, "cluster", "recover", filepath.Join(dir, "n1"), "--to", recovered, "--give-up"), exitOK)
+
+	for _, c := range []struct{ backup, setBefore, want string }{
+		{backup: taken, want: "14 days"},
+		{backup: recovered, want: "14 days"},
+		{backup: taken, setBefore: "90d", want: "90 days"},
+	} {
+		restored := useNewDevCluster(t)
+		if c.setBefore != "" {
+			expectPrinted(t, runCLI(t, "cluster", "set", "returns-for", c.setBefore, "--yes"), exitOK)
+		}
+		expectPrinted(t, runCLI(t, "restore", c.backup, "--yes"), exitOK)
+		// A leader would lengthen the window together with the next write.
+		expectPrinted(t, runCLI(t, "sku", "put", "shirt", "--on-hand", "1"), exitOK)
+		expectPrinted(t, runCLI(t, "cluster", "status"), exitOK, "Return window: "+c.want)
+		restored.stop(t, exitOK)
+	}
+}
+
+// fakeRestoredCluster is a node that has one router and two pages of SKUs. The node becomes ready, and the router learns
+// of the restore, only at the third request.
+type fakeRestoredCluster struct {
+	url           string
+	routerList    string // The router's response after it has learned of the restore.
+	unbalancedSKU string
+
+	stopWasRequested             atomic.Bool
+	readinessChecks, routerPolls atomic.Int32
+}
+
+const fakeRestoredAt = `"restored_backup_at":"2026-01-02T03:04:05.000Z"`
+
+func startFakeRestoredCluster(t *testing.T) *fakeRestoredCluster {
+	c := &fakeRestoredCluster{routerList: `{"cluster_id":"new","from_router":true,` + fakeRestoredAt + `}`}
+	router := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if c.routerPolls.Add(1) < 3 {
+			fmt.Fprint(w, `{"cluster_id":"new","from_router":true}`)
+			return
+		}
+		fmt.Fprint(w, c.routerList)
+	}))
+	t.Cleanup(router.Close)
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /v1/cluster/restore", func(w http.ResponseWriter, r *http.Request) {
+		c.stopWasRequested.Store(r.URL.Query().Get("stop_sales") == "1")
+		fmt.Fprint(w, `{"cluster_id":"old","skus":2}`)
+	})
+	mux.HandleFunc("GET /v1/cluster", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"cluster_id":"new","routers":[{"id":"r1","http":%q}],%s}`, router.Listener.Addr(), fakeRestoredAt)
+	})
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("cluster") != "1" || c.readinessChecks.Add(1) < 3 {
+			http.Error(w, `{"status":503,"code":"not-ready","detail":"Shard 1 is moving."}`, http.StatusServiceUnavailable)
+			return
+		}
+		fmt.Fprint(w, `{"ready":true}`)
+	})
+	mux.HandleFunc("GET /v1/skus", func(w http.ResponseWriter, r *http.Request) {
+		if r.FormValue("cursor") == "" {
+			fmt.Fprint(w, `{"data":[{"sku":"mug"}],"next_cursor":"mug"}`)
+			return
+		}
+		fmt.Fprint(w, `{"data":[{"sku":"shirt"}],"next_cursor":null}`)
+	})
+	mux.HandleFunc("GET /v1/skus/{sku}/audit", func(w http.ResponseWriter, r *http.Request) {
+		sku := r.PathValue("sku")
+		fmt.Fprintf(w, `{"sku":%q,"balanced":%t,"problems":["1 unit is lost"]}`, sku, sku != c.unbalancedSKU)
+	})
+	node := httptest.NewServer(mux)
+	t.Cleanup(node.Close)
+	c.url = node.URL
+	return c
+}
+
+func TestRestoreChecks(t *testing.T) {
+	backup := testfile.Write(t, "a.backup", string(emptyBackup(t, "old")))
+	restore := func(t *testing.T, c *fakeRestoredCluster, flags ...string) clitest.Result {
+		return runCLI(t, append([]string{"restore", backup, "--stop-sales", "--yes", "--ops-url", c.url}, flags...)...)
+	}
+	t.Run("it waits for the placement and the routers", func(t *testing.T) {
+		t.Parallel()
+		c := startFakeRestoredCluster(t)
+		got := restore(t, c, "--json")
+		got.ExpectCodeAndStderr(t, exitOK)
+		var report struct {
+			ClusterID          string            `json:"cluster_id"`
+			ReconciledSKUs     int               `json:"reconciled_skus"`
+			UnconfirmedRouters map[string]string `json:"unconfirmed_routers"`
+		}
+		err := json.Unmarshal([]byte(got.Stdout), &report)
+		if err != nil || report.ClusterID != "old" || report.ReconciledSKUs != 2 || report.UnconfirmedRouters != nil {
+			t.Errorf("the command printed %q (error %v), want the restored cluster, two SKUs and no router", got.Stdout, err)
+		}
+		if checks, polls := c.readinessChecks.Load(), c.routerPolls.Load(); checks != 3 || polls != 3 {
+			t.Errorf("the command checked the node %d times and the router %d times, want 3 times each", checks, polls)
+		}
+	})
+	t.Run("a SKU does not balance", func(t *testing.T) {
+		t.Parallel()
+		c := startFakeRestoredCluster(t)
+		c.unbalancedSKU = "shirt"
+		got := restore(t, c)
+		expectPrinted(t, got, exitError, "NOT BALANCED: SKU shirt: 1 unit is lost", "MISSING")
+		got.ExpectCodeAndStderr(t, exitError, "the stock of 1 SKU does not balance")
+	})
+	t.Run("a router's address leads to a node", func(t *testing.T) {
+		t.Parallel()
+		c := startFakeRestoredCluster(t)
+		c.routerList = `{"cluster_id":"new",` + fakeRestoredAt + `}`
+		expectPrinted(t, restore(t, c), exitOK, "cannot confirm that router r1 knows the restore")
+	})
+	for answer, wantStop := range map[string]bool{"stop": true, "restore": false} {
+		t.Run("the user types "+answer, func(t *testing.T) {
+			t.Parallel()
+			c := startFakeRestoredCluster(t)
+			var output strings.Builder
+			root := newRootCommand()
+			root.SetArgs([]string{"restore", backup, "--ops-url", c.url})
+			root.SetIn(typedInput{strings.NewReader(answer + "\n")})
+			root.SetOut(&output)
+			root.SetErr(&output)
+			if err := root.ExecuteContext(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if stopped, waited := c.stopWasRequested.Load(), c.readinessChecks.Load() > 0; stopped != wantStop || waited != wantStop {
+				t.Errorf("the command stopped sales: %t, and waited: %t, want %t for both", stopped, waited, wantStop)
+			}
+		})
+	}
+}
+
+func TestStopSalesOnOlderNode(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"status":400,"code":"invalid-request","errors":[{"parameter":"stop_sales","detail":"is unknown"}]}`, http.StatusBadRequest)
+	}))
+	defer node.Close()
+	backup := testfile.Write(t, "a.backup", string(emptyBackup(t, "old")))
+	runCLI(t, "restore", backup, "--stop-sales", "--yes", "--ops-url", node.URL).
+		ExpectCodeAndStderr(t, exitError, "nothing was restored", "stockade cluster stop-sales")
+}
