@@ -7,7 +7,9 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/hex"
+	"fmt"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -30,6 +32,24 @@ func GenerateToken(name string) (token string, hash []byte) {
 	token = tokenPrefix + name + "_" + rand.Text()
 	sum := sha256.Sum256([]byte(token))
 	return token, sum[:]
+}
+
+// secretPattern matches the secret of a token, as the API's description of tokens defines it.
+var secretPattern = regexp.MustCompile(`^[0-9A-Za-z]{26,}$`)
+
+// HashExistingToken validates the full text of a token with the given name, and returns the hash that the cluster
+// stores. Its errors contain no part of the text.
+func HashExistingToken(name, token string) ([]byte, error) {
+	prefix := tokenPrefix + name + "_"
+	secret, hasPrefix := strings.CutPrefix(token, prefix)
+	if !hasPrefix {
+		return nil, fmt.Errorf("the token does not start with %s, and works only under its original name", prefix)
+	}
+	if !secretPattern.MatchString(secret) {
+		return nil, fmt.Errorf("the token must have at least 26 letters and digits after %s, and nothing else", prefix)
+	}
+	sum := sha256.Sum256([]byte(token))
+	return sum[:], nil
 }
 
 // Authenticator looks up the API tokens of a cluster. It is safe for concurrent use.

@@ -102,15 +102,21 @@ func (s Values) Token() (string, error) {
 	if !inFile {
 		return text, nil
 	}
+	token, err := ReadTokenFile(path)
+	if err != nil {
+		return "", fmt.Errorf("read the token (%s): %w", s["token"].Origin, err)
+	}
+	return token, nil
+}
+
+// ReadTokenFile returns the text of a file that holds an API token, without surrounding white space.
+func ReadTokenFile(path string) (string, error) {
 	b, err := os.ReadFile(path)
 	if err != nil {
-		return "", fmt.Errorf("read the token (%s): %w", s["token"].Origin, err)
+		return "", err
 	}
-	text, _, err = transform.String(unicode.BOMOverride(transform.Nop), string(b)) // PowerShell writes UTF-16.
-	if err != nil {
-		return "", fmt.Errorf("read the token (%s): %w", s["token"].Origin, err)
-	}
-	return strings.TrimSpace(text), nil
+	text, _, err := transform.String(unicode.BOMOverride(transform.Nop), string(b)) // PowerShell writes UTF-16.
+	return strings.TrimSpace(text), err
 }
 
 // AdminURLs returns the base URLs of the admin ports in --ops-url.

@@ -3,8 +3,10 @@ package securitycmd
 import (
 	"cmp"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"os"
@@ -143,15 +145,50 @@ it cannot be shown again.
 
 If you redirect the output to a file, the command makes the file readable only by
 its owner. Do not redirect to a file that contains a token that you still need. The
-shell empties the file even if the command fails.`,
+shell empties the file even if the command fails.
+
+With --from-file, the command registers a token that an application already has,
+for example after a restore. NAME must be the token's original name. The file holds
+no role or limits, so pass those again. The command does not print that token.`,
+		Example: `  stockade token create shop --role sell > shop.token
+  stockade token create shop --role sell --from-file shop.token`,
 	}
+	path := cmd.Flags().String("from-file", "", "use the existing token in `FILE` instead of generating one")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if want.Role == "" {
 			return cli.UsageErrorf(cmd, "--role is required: read, sell, stock, staff or admin")
 		}
-		return putToken(cmd, args[0], want, true, map[string]string{"If-None-Match": "*"})
+		isExisting := cmd.Flags().Changed("from-file")
+		if isExisting {
+			hash, err := hashTokenInFile(args[0], *path)
+			if err != nil {
+				return err
+			}
+			want.SHA256 = hex.EncodeToString(hash)
+		}
+		return putToken(cmd, args[0], want, !isExisting, map[string]string{"If-None-Match": "*"})
 	}
 	return withTokenFlags(cmd, &want)
+}
+
+// hashTokenInFile returns the hash of the token in a file. Its errors omit the path until the file has been read,
+// because a user may pass the token itself by mistake.
+func hashTokenInFile(name, path string) ([]byte, error) {
+	token, err := settings.ReadTokenFile(path)
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
+		err = pathErr.Err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the file in --from-file: %w; pass the path of a file that contains the token", err)
+	}
+	if token == "" {
+		return nil, fmt.Errorf("cannot use %s, because it is empty; copy the token from your application, and do not redirect the output to that file", path)
+	}
+	hash, err := access.HashExistingToken(name, token)
+	if err != nil {
+		return nil, fmt.Errorf("cannot use %s: %w; check the name and the file, or omit --from-file to generate a new token", path, err)
+	}
+	return hash, nil
 }
 
 func newTokenChangeCommand() *cobra.Command {

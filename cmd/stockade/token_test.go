@@ -1,0 +1,58 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testfile"
+)
+
+// TestTokenSurvivesRestore registers a token of the old cluster in the restored one.
+func TestTokenSurvivesRestore(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	backup := filepath.Join(t.TempDir(), "a.backup")
+	useNewDevCluster(t)
+	token := runCLI(t, "token", "create", "night_shift", "--role", "admin").Stdout
+	file := testfile.Write(t, "ops.token", token)
+	t.Setenv("STOCKADE_TOKEN", "@"+file)
+	expectPrinted(t, runCLI(t, "backup", backup), exitOK)
+
+	restored := useNewDevCluster(t)
+	t.Setenv("STOCKADE_TOKEN", "")
+	expectPrinted(t, runCLI(t, "restore", backup, "--yes"), exitOK)
+	expectPrinted(t, runCLI(t, "token", "list", "--json"), exitOK, `"tokens":[]`)
+	created := runCLI(t, "token", "create", "night_shift", "--role", "admin", "--from-file", file)
+	expectPrinted(t, created, exitOK, "night_shift  admin")
+	runCLI(t, "token", "list").ExpectCodeAndStderr(t, exitError)
+
+	t.Setenv("STOCKADE_TOKEN", "@"+file)
+	repeated := runCLI(t, "token", "create", "night_shift", "--role", "admin", "--from-file", file, "--json")
+	expectPrinted(t, repeated, exitOK, `"name":"night_shift"`)
+	secret := strings.TrimSpace(strings.TrimPrefix(token, "stk_night_shift_"))
+	if output := created.Stdout + created.Stderr + repeated.Stdout + restored.stderr.String(); strings.Contains(output, secret) {
+		t.Errorf("the output or the log contains the token: %s", output)
+	}
+}
+
+func TestInvalidTokenFile(t *testing.T) {
+	expectNoRequests(t)
+	const secret = "ABCDEFGHIJKLMNOPQRSTUVWXYZ"
+	file := func(content string) string { return testfile.Write(t, "shop.token", content) }
+	for _, c := range []struct{ path, want string }{
+		{file("\n"), "it is empty"},
+		{file("stk_till_" + secret), "does not start with stk_shop_"},
+		{file("stk_shop_eu_" + secret), "letters and digits"},
+		{file("stk_shop_" + secret[:25]), "at least 26"},
+		{file("stk_shop_" + secret + "\nstk_shop_" + secret), "nothing else"},
+		{"stk_shop_" + secret, "pass the path of a file"},
+		{"", "pass the path of a file"},
+	} {
+		got := runCLI(t, "token", "create", "shop", "--role", "sell", "--from-file", c.path)
+		got.ExpectCodeAndStderr(t, exitError, c.want)
+		if strings.Contains(got.Stdout+got.Stderr, secret[:10]) {
+			t.Errorf("the error %q contains the secret", got.Stderr)
+		}
+	}
+}
