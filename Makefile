@@ -168,6 +168,10 @@ SHELL_UNLINTED = .ci/run .ci/time-step bench/mutants.sh bench/peers/install.sh e
 	tests/model/run.sh $(patsubst %,deploy/%.sh,container/test kubernetes/cluster kubernetes/test systemd/test) \
 	$(patsubst %,deploy/release/%.sh,clients list notices postinstall postremove preremove release test)
 
+# The compiler's warnings are the lint check for Java. Jackson comes from Debian.
+JACKSON = /usr/share/java/jackson-databind.jar:/usr/share/java/jackson-core.jar:/usr/share/java/jackson-annotations.jar
+COMPILE_JAVA = javac --release 17 -Xlint:all -Werror -classpath $(JACKSON) -d bin/java $(call source_files,*.java)
+
 lint-clients: deps ## Lint the other languages, and type-check TypeScript, Python and JavaScript, apart from older console scripts; PHP gets only a style check
 	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings --vcs-enabled=true --vcs-client-kind=git --vcs-use-ignore-file=true \
 	  router/client examples/shop $(DRIVERS)/node $(CONSOLE_LINTED)
@@ -183,6 +187,7 @@ lint-clients: deps ## Lint the other languages, and type-check TypeScript, Pytho
 	@npx --yes pyright@1.1.414 -p examples/shop
 	@flake8 $(filter-out $(PYTHON_UNLINTED),$(call source_files,*.py))
 	@phpcs --standard=PSR12 -n router/client/php $(DRIVERS)/php
+	@$(COMPILE_JAVA)
 	@shellcheck $(filter-out $(SHELL_UNLINTED),$(call source_files,*.sh .ci/*))
 	@$(GO) run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 
@@ -246,10 +251,10 @@ manifests: ## Validate the Kubernetes manifests and the Grafana dashboards again
 	@cd deploy/grafana/schema && $(GO) test -count 1 -gcflags='github.com/grafana/...=$(UNOPTIMIZED)' ./...
 
 ##@ Longer tests
-.PHONY: long-tests sale launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag
+.PHONY: long-tests sale launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag test-java
 
 # The longest tests come last, so that most failures show early.
-LONG_TESTS = vulnerabilities test-nswag test-runtimes test-systemd test-kubernetes members failover sale launch upgrades \
+LONG_TESTS = vulnerabilities test-java test-nswag test-runtimes test-systemd test-kubernetes members failover sale launch upgrades \
 	alerts aged model test-paused mutants sim fuzz chaos soak
 
 long-tests: ## Run all long tests with a random seed, and print a summary (several hours); ONLY="chaos soak" runs some of them
@@ -320,6 +325,11 @@ test-runtimes: deps ## Test the clients on the newest Python and Node.js, or on 
 test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test sale (requires micromamba)
 	@scripts/install.sh conda dotnet dotnet=10
 	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' -v ./tests/clients
+
+test-java: ## Compile the Java example, and run it through a leader kill, a rolling restart and a proxy's errors (2 minutes)
+	@scripts/install.sh java
+	@$(COMPILE_JAVA)
+	@JAVA_EXAMPLE=1 CLASSPATH='$(JACKSON):$(CURDIR)/bin/java' $(TEST) -count 1 -run '^TestJavaExample' -v ./tests/e2e
 
 ##@ Benchmarks
 .PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports growth failover members

@@ -115,6 +115,11 @@ need_php_tools() {
   need phpcs php-codesniffer
 }
 
+need_java_tools() {
+  need javac default-jdk-headless
+  [ -e /usr/share/java/jackson-databind.jar ] || mark_missing Jackson libjackson2-databind-java
+}
+
 need_check_tools() {
   need_compiler
   need_release_tools
@@ -130,6 +135,7 @@ need_check_tools() {
   need promtool prometheus
   need systemd-analyze systemd
   need_php_tools
+  need_java_tools
   need uwsgi_python3 uwsgi-plugin-python3
   need /usr/bin/gunicorn gunicorn
   /usr/bin/python3 -c 'import gevent' 2>/dev/null || mark_missing gevent python3-gevent
@@ -148,6 +154,7 @@ case ${1:-} in
   compiler) need_compiler ;;
   containers) need_container_tools ;;
   image) need_podman ;;
+  java) need_java_tools ;;
   kubernetes) need_kubernetes_tools ;;
   network) need_network_tools ;;
   packages) need_package_tools ;;
