@@ -215,7 +215,7 @@ test-state: ## Run the long tests of the state machine, of stock files, of place
 
 SHOP_TEST = env PYTHONPATH='$(CURDIR)/router/client/python' python3 -B -W ignore::ResourceWarning -m unittest
 
-# The test files run in parallel, because one of them waits a minute for Stockade to purge a reservation.
+# The test files run in parallel, because each starts its own processes and often waits for them.
 test-shop: build ## Run the example shop's checkout through crashes, outages, configuration mistakes and a small launch (1 minute)
 	@cd examples/shop && ls tests/test_*.py | xargs -n 1 -P 6 $(SHOP_TEST)
 

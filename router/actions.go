@@ -98,7 +98,7 @@ func (r *reservationOps) changeCommand(
 	}
 	cmd := &allocator.Change{
 		Key:             r.hasher.commandKey(domainChange, id.String(), a.IdempotencyKey),
-		KeyTime:         keyTime(a.IdempotencyKey),
+		KeyTime:         r.changeKeyTime(a.IdempotencyKey),
 		ID:              id,
 		IfMatch:         uint64(a.Revision),
 		TTL:             allocator.Millis(a.TTLSeconds) * 1000,

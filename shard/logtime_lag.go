@@ -81,6 +81,26 @@ func (m *clusterManager) applyMinLogTime() {
 	}
 }
 
+// HasAdoptedLogTime reports whether the node has received a lower bound of at least logTime, and its router follows it.
+func (n *Node) HasAdoptedLogTime(logTime allocator.Millis) bool {
+	estimate := n.dispatcher.Directory().EstimatedLogTime()
+	return n.Cluster().MinLogTime >= logTime && allocator.Millis(estimate.UnixMilli()) >= logTime
+}
+
+// LedShardsCaughtUpTo returns the shards that the node leads, that have applied an entry of at least logTime, and that
+// have no overdue work, such as reservations to expire.
+func (n *Node) LedShardsCaughtUpTo(logTime allocator.Millis) (shards []allocator.ShardID) {
+	for _, r := range n.replicas.all() {
+		progress := r.fsm.Progress()
+		// The ledger limits its work per timestamp, and schedules the remainder for the next one.
+		hasOverdueWork := progress.HasScheduledWork && progress.NextScheduledWorkAt <= progress.LogTime+1
+		if r.isReadyLeader() && progress.LogTime >= logTime && !hasOverdueWork {
+			shards = append(shards, r.shard)
+		}
+	}
+	return shards
+}
+
 // PreviewTimeAdvance implements shardrpc.Node. It reads a frozen view of the state, so that it does not block the state
 // machine.
 func (srv rpcServer) PreviewTimeAdvance(

@@ -120,6 +120,12 @@ func TestDev(t *testing.T) {
 	suite.Require(t, suite.Full)    // doctor has real-time deadlines.
 	t.Setenv("TMPDIR", t.TempDir()) // Hide the directories of other runs.
 	r := startCLI(t, clitest.WithFreePortFlags("dev")...)
+	await.Eventually(t, "the banner", func() error {
+		if r.stdout.String() == "" {
+			return errors.New("there is no output")
+		}
+		return nil
+	})
 	banner := regexp.MustCompile(`(?m)^  (?:id=|curl ).*$`).FindAllString(r.stdout.String(), -1)
 	if len(banner) != 3 {
 		t.Fatalf("the banner has %d commands to paste, want 3: %s", len(banner), r.stdout)

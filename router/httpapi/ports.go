@@ -54,6 +54,9 @@ func New(c Config) (data, admin http.Handler) {
 	if c.Backups != nil {
 		routes = append(routes[:len(routes):len(routes)], backupRoutes...)
 	}
+	if c.Router != nil && c.Router.HasDevClock() {
+		routes = append(routes[:len(routes):len(routes)], devClockRoute)
+	}
 	if c.Demo != nil {
 		routes = append(routes[:len(routes):len(routes)], route{
 			method: "POST", path: "/v1/demo/{node}/{what}", op: "demo", class: classInternal, role: roleAdmin,

@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"stockade/cmd/stockade/admin"
@@ -41,6 +42,8 @@ type cluster struct {
 	nodes          []node
 	initialPeers   []clusterconfig.Peer
 	firstNodeAdmin *admin.Client // A client for the first node's admin port.
+	clock          *clock        // The nodes use it only if dir is temporary.
+	isSeeded       atomic.Bool
 }
 
 // node is one node of the development cluster.
@@ -69,21 +72,21 @@ func Run(ctx context.Context, s settings.Values, version string, out, log io.Wri
 	if s.Bool("demo") && !s.IsSet("in-use") {
 		s = s.With("in-use", s.Text("shards")) // The demo shows transfers between shards.
 	}
-	c := &cluster{Process: server.NewProcess(s, version, log), settings: s, dir: dir}
+	c := &cluster{Process: server.NewProcess(s, version, log), settings: s, dir: dir, clock: newClock()}
 	if removed := removeAbandonedTempDirs(); len(removed) > 0 {
 		// This is a warning because data was deleted, and because dev hides the info level by default.
 		c.Log.Warn("removed temporary directories left by killed runs", "directories", removed)
 	}
+	c.Announce = func() error { return c.printBanner(out, version, advice) }
 	return c.Run(ctx, c.start, func(starting context.Context) error {
 		if err := c.createSeedSKUs(starting); err != nil {
 			return err
 		}
+		c.isSeeded.Store(true)
 		if s.Bool("demo") {
-			if err := c.startDemo(ctx); err != nil {
-				return err
-			}
+			return c.startDemo(ctx)
 		}
-		return c.printBanner(out, version, advice)
+		return nil
 	})
 }
 
@@ -159,8 +162,12 @@ func (c *cluster) openNodePorts(ctx context.Context, i int) error {
 	if err != nil {
 		return err
 	}
+	s.Dev.IsSeeded = c.isSeeded.Load
+	if c.dir.temporary {
+		s.Dev.Clock = c.clock
+	}
 	if c.settings.Bool("demo") {
-		s.DemoNodeControlHandler = c.nodeControlHandler(i)
+		s.Dev.NodeControlHandler = c.nodeControlHandler(i)
 	}
 	c.nodes[i].service = s
 	return nil
@@ -173,7 +180,7 @@ func (c *cluster) startNodes(ctx context.Context) error {
 	var all sync.WaitGroup
 	for i := range c.nodes {
 		all.Go(func() {
-			errs[i] = c.nodes[i].service.StartNode(ctx, c.initialPeers...)
+			errs[i] = c.startNode(ctx, i)
 			if errs[i] != nil {
 				cancel() // The other nodes must stop waiting for this one.
 			}
@@ -186,6 +193,16 @@ func (c *cluster) startNodes(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// startNode starts node i, whose ports must be open.
+func (c *cluster) startNode(ctx context.Context, i int) error {
+	service := c.nodes[i].service
+	if err := service.StartNode(ctx, c.initialPeers...); err != nil {
+		return err
+	}
+	c.clock.addNode(i, service.Node())
+	return nil
 }
 
 func nodeID(i int) string { return "n" + strconv.Itoa(i+1) }

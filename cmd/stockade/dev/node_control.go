@@ -36,6 +36,7 @@ func (c *cluster) nodeControlHandler(self int) http.Handler {
 
 func (c *cluster) killNode(i int) error {
 	if n := &c.nodes[i]; n.service != nil {
+		c.clock.removeNode(i)
 		c.KillService(n.service)
 		n.service = nil
 	}
@@ -52,7 +53,7 @@ func (c *cluster) restartNode(i int) error {
 	if err := c.openNodePorts(ctx, i); err != nil {
 		return err
 	}
-	err := c.nodes[i].service.StartNode(ctx, c.initialPeers...)
+	err := c.startNode(ctx, i)
 	if err != nil {
 		_ = c.killNode(i) // The start error matters more.
 	}

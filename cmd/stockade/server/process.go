@@ -40,7 +40,10 @@ var ErrAlreadyLogged = errors.New("logged")
 // Process manages the startup and shutdown of the services in one operating system process. It has one service,
 // except in "stockade dev", which has one for each node.
 type Process struct {
-	Log              *slog.Logger
+	Log *slog.Logger
+	// Announce is the last step of the startup, so a script that waits for its output finds the address file. It may be nil.
+	Announce func() error
+
 	logLevel         slog.LevelVar
 	settings         settings.Values
 	version          string
@@ -129,7 +132,7 @@ func (p *Process) logFatal(err error) error {
 }
 
 // startUntilReady calls the start function, waits until all services are ready, and calls whenReady. It then notifies
-// systemd and writes the address file.
+// systemd, writes the address file and calls Announce.
 func (p *Process) startUntilReady(ctx context.Context, start, whenReady func(context.Context) error) error {
 	if err := start(ctx); err != nil {
 		return err
@@ -144,7 +147,12 @@ func (p *Process) startUntilReady(ctx context.Context, start, whenReady func(con
 	}
 	p.notifySystemd(daemon.SdNotifyReady)
 	if path := p.settings.Text("addr-file"); path != "" {
-		return p.services[0].Addresses.writeFile(path)
+		if err := p.services[0].Addresses.writeFile(path); err != nil {
+			return err
+		}
+	}
+	if p.Announce != nil {
+		return p.Announce()
 	}
 	return nil
 }

@@ -11,13 +11,16 @@ import time
 import uuid
 from collections.abc import Callable
 from contextlib import ExitStack
+from datetime import datetime, timezone
 from pathlib import Path
+from urllib.request import ProxyHandler, Request, build_opener
 
 from stockade import Stockade, StockadeError
 
 ROOT = Path(__file__).resolve().parents[3]
 BINARY = os.environ.get("TEST_STOCKADE_BINARY", str(ROOT / "bin/stockade"))
 TIMEOUT_SECONDS = 60  # A passing test never reaches this limit, even on a busy machine.
+RETENTION_SECONDS = 60
 
 
 def wait_until(what: str, condition: Callable[[], object], seconds: float = TIMEOUT_SECONDS) -> None:
@@ -65,17 +68,20 @@ class Cluster:
         self.seller = Stockade(self.urls, token=self.sell_token, timeout=TIMEOUT_SECONDS)
 
     def start(self, *nodes: int) -> None:
-        members = ",".join(f"n{node}={peer}" for node, peer in enumerate(self.peers))
         for node in nodes:
             (self.path / f"n{node}.json").unlink(missing_ok=True)
             self.processes[node] = subprocess.Popen([
-                BINARY, "node", "--id", f"n{node}", "--initial-cluster", members, "--data-dir", self.path / f"n{node}",
+                BINARY, *self.command(node),
                 "--http", self.urls[node], "--ops", self.admin_urls[node], "--peer", self.peers[node],
-                "--shards", self.shards, "--in-use", self.shards, "--retention", "1m", "--log-level", "error",
-                "--addr-file", self.path / f"n{node}.json",
-            ])
+                "--shards", self.shards, "--in-use", self.shards, "--retention", f"{RETENTION_SECONDS}s",
+                "--log-level", "error", "--addr-file", self.path / f"n{node}.json",
+            ], stdout=subprocess.DEVNULL, env=os.environ | {"TMPDIR": str(self.path)})
         for node in nodes:
             wait_until(f"node {node} is ready", (self.path / f"n{node}.json").exists)
+
+    def command(self, node: int) -> list[str]:
+        members = ",".join(f"n{number}={peer}" for number, peer in enumerate(self.peers))
+        return ["node", "--id", f"n{node}", "--initial-cluster", members, "--data-dir", str(self.path / f"n{node}")]
 
     def kill(self, node: int) -> None:
         self.processes[node].kill()
@@ -108,3 +114,16 @@ class Cluster:
 
     def has_waiting_request(self, sku: str) -> bool:
         return any(shard["waiting"] for shard in self.seller.availability(sku, consistency="strong").get("shards", []))
+
+
+class DevCluster(Cluster):
+    """A cluster of one node whose clock can be advanced. Its data does not survive a restart."""
+
+    def command(self, node: int) -> list[str]:
+        return ["dev", "--nodes", "1", "--seed", "none"]
+
+    def advance_clock(self, to: float) -> None:
+        body = {"to": datetime.fromtimestamp(to, timezone.utc).isoformat()}
+        headers = {"Content-Type": "application/json", "Authorization": "Bearer " + self.admin_token}
+        request = Request(f"http://{self.admin_urls[0]}/v1/dev/advance-clock", json.dumps(body).encode(), headers)
+        build_opener(ProxyHandler({})).open(request).close()

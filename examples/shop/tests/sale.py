@@ -8,11 +8,11 @@ from datetime import datetime
 from sqlite3 import Row
 from typing import TypeVar
 
-from checkout import SCHEMA, deadline
+from checkout import SCHEMA, deadline, expiry
 from database import Database
 from payments import Payments
 from stockade import Line, Stockade
-from tests.cluster import Cluster, wait_until
+from tests.cluster import Cluster, DevCluster
 from web import ShopCheckouts
 
 T = TypeVar("T")
@@ -90,12 +90,12 @@ class Sale:
         token = self.cluster.seller.create_purchase_token(sku=self.sku, buyer_id="rival")["token"]
         return self.cluster.seller.reserve(sku=self.sku, quantity=5, buyer_id="rival", key=token)["id"]
 
-    def wait_for_expiry(self) -> None:
-        """Waits until the reservation has expired. Later reservations get a long TTL."""
+    def expire(self) -> None:
+        """Advances Stockade's clock to the expiry of the reservation. The shop's clock stays behind."""
+        assert isinstance(self.cluster, DevCluster)
         reservation_id = self.row()["reservation_id"]
-        wait_until("the reservation has expired",
-                   lambda: self.cluster.seller.get_reservation(reservation_id)["status"] == "expired")
-        self.ttl_seconds = 600
+        self.cluster.advance_clock(expiry(self.cluster.seller.get_reservation(reservation_id)))
+        expect_equal(self.cluster.seller.get_reservation(reservation_id)["status"], "expired")
 
     def expect_state(self, state: str, reason: str | None = None) -> None:
         expect_equal((self.row()["state"], self.row()["reason"]), (state, reason))

@@ -12,15 +12,15 @@ from unittest import mock
 from checkout import Checkouts, OrderBusy, deadline, expiry
 from flash_sale import OFFER_SECONDS
 from stockade import Stockade
-from tests.cluster import TIMEOUT_SECONDS, Cluster, error_code, wait_until
+from tests.cluster import TIMEOUT_SECONDS, Cluster, DevCluster, error_code, wait_until
 from tests.faults import Crash, failing_proxy, intercept
 from tests.sale import Sale, concurrently
 from web import ShopCheckouts
 
 
 @cache
-def shared_cluster() -> Cluster:
-    return Cluster(unittest.addModuleCleanup)
+def shared_cluster() -> DevCluster:
+    return DevCluster(unittest.addModuleCleanup)
 
 
 class SaleTest(unittest.TestCase):
@@ -249,9 +249,8 @@ class DeadlineTest(SaleTest):
         self.sale.expect("failed", ["voided"], reason="expired")
 
     def test_waitlist_after_the_deadline(self) -> None:
-        self.sale.ttl_seconds = 1
         self.sale.start()
-        self.sale.wait_for_expiry()
+        self.sale.expire()
         self.sale.reach_deadline()
         self.sale.sell_out()
         self.assertEqual(self.sale.start(waitlist=True)["state"], "waiting")
@@ -308,10 +307,9 @@ class WaitlistTest(SaleTest):
         self.sale.expect("waiting", reserved=5)
 
     def test_offer_expires_unseen(self) -> None:
-        self.sale.ttl_seconds = 1
         self.sale.start(waitlist=True)
         self.cluster.seller.cancel(self.rival)
-        self.sale.wait_for_expiry()
+        self.sale.expire()
         self.sale.expect("failed", reason="waitlist-ended")
 
 
@@ -465,30 +463,27 @@ class CrashTest(SaleTest):
 
 class ExpiryTest(SaleTest):
     def expire_at_the_bank(self) -> None:
-        self.sale.ttl_seconds = 1
         self.sale.buy("bank")
-        self.sale.wait_for_expiry()
+        self.sale.expire()
         self.sale.approve()
 
     def test_shop_that_is_slower_than_the_ttl(self) -> None:
         calls: list[str] = []
 
-        def outwait_reservation(point: str) -> None:
+        def outlast_reservation(point: str) -> None:
             if point in calls:
                 raise Crash(f"the shop repeats a step: {point}")
             calls.append(point)
             if point == "before extend":
-                self.sale.wait_for_expiry()
+                self.sale.expire()
                 self.sale.now = self.sale.row()["expires_at"] + 1
 
-        self.sale.ttl_seconds = 1
-        self.sale.buy(shop=intercepted_shop(self.sale, outwait_reservation))
+        self.sale.buy(shop=intercepted_shop(self.sale, outlast_reservation))
         self.sale.expect_paid()
 
     def test_edit_replaces_an_expired_reservation(self) -> None:
-        self.sale.ttl_seconds = 1
         self.sale.start()
-        self.sale.wait_for_expiry()
+        self.sale.expire()
         self.sale.start(quantity=2)
         self.sale.expect("reserved", reserved=2)
 
@@ -545,7 +540,8 @@ class ConfigurationTest(SaleTest):
         self.expect_order_waits(self.sale.client(token="stk_wrong"))
 
     def test_expired_token(self) -> None:
-        stockade = self.sale.client(token=self.cluster.create_token("sell", "--valid-for", "1s"))
+        self.sale = Sale(Cluster(self.addCleanup))  # API tokens do not follow the shared cluster's clock.
+        stockade = self.sale.client(token=self.sale.cluster.create_token("sell", "--valid-for", "1s"))
         wait_until("the token expires",
                    lambda: error_code(lambda: stockade.availability(self.sale.sku)) == "unauthorized")
         self.expect_order_waits(stockade)

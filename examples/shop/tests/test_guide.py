@@ -1,10 +1,15 @@
-"""Checks that the guide shows the shop's code."""
+"""Checks that the manual shows the shop's code, and runs the tests that the manual shows."""
 
+import os
 import re
+import subprocess
+import sys
+import tempfile
 import textwrap
 import unittest
+from pathlib import Path
 
-from tests.cluster import ROOT
+from tests.cluster import BINARY, ROOT
 
 
 class GuideTest(unittest.TestCase):
@@ -25,3 +30,16 @@ class GuideTest(unittest.TestCase):
                 # A block must be followed by the end of the file or a blank line, so that it omits no last lines.
                 self.assertTrue("\n" + textwrap.indent(block, indent) + "\n" in f"\n{source}\n",
                                 f"This block of the manual differs from {file}. Copy it again:\n{block}")
+
+    def test_page_on_testing_is_a_passing_test_file(self) -> None:
+        page = (ROOT / "docs/selling/test-your-checkout.md").read_text()
+        code = "\n".join(re.findall("```python\n(.*?)```", page, re.DOTALL))
+        self.assertNotIn("sleep", code)
+        with tempfile.TemporaryDirectory() as directory:
+            Path(directory, "test_page.py").write_text(code)
+            Path(directory, "stockade").symlink_to(Path(BINARY).resolve())
+            environment = os.environ | {"PATH": directory, "no_proxy": "127.0.0.1"}
+            result = subprocess.run([sys.executable, "-B", "-m", "unittest", "test_page"],
+                                    cwd=directory, env=environment, text=True, capture_output=True)
+        self.assertEqual(result.returncode, 0, result.stderr)
+        self.assertIn(f"Ran {code.count('def test_')} tests", result.stderr)

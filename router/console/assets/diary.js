@@ -28,6 +28,7 @@ const done = {
   reenter: (n) => [`Submitted ${units(n.detail?.orders ?? 0, 'order')} for re-entry`],
   advance_time: (n) => [n.detail?.seconds ? `Moved shard time forward by ${duration(1000 * n.detail.seconds)}` : 'Checked shard time, which did not lag'],
   postpone_upgrade: (n) => [`Postponed the finalizing of the upgrade${n.detail?.way_back_until ? ` until ${stamp(n.detail.way_back_until)}` : ''}`],
+  advance_clock: (n) => [`Advanced the test clock to ${stamp(n.detail.to)}`],
   demo: (n) => [`Demo: ${n.target.what} node ${n.target.node}`],
   backup: () => ['Created a backup'], restore: () => ['Restored a backup'],
 };

@@ -13,6 +13,7 @@ import (
 // operationNames contains the operations whose names in the API are not clear without explanation.
 var operationNames = map[string]string{
 	"adjust":          "Stock adjustment",
+	"advance_clock":   "Advance the test clock",
 	"advance_time":    "Advance shard time",
 	"count":           "Inventory count",
 	"counts_batch":    "Inventory count",

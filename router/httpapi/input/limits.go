@@ -120,6 +120,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"quantity":                  {min: 1, max: maxQuantity},
 	"reason":                    {min: 1, max: allocator.MaxReferenceLen},
 	"reference":                 {min: 0, max: allocator.MaxReferenceLen},
+	"devClockRequest.to":        {},
 	"SplitRequest.to":           {min: 2, max: allocator.MaxShards},
 	"ReturnsForRequest.seconds": {min: 60, max: int64(allocator.MaxReturnWindow / 1000)},
 	"way_back_until":            {},

@@ -24,6 +24,8 @@ a simulated flash sale that you can watch in the console.
 
 Without --data-dir, the data is stored in a temporary directory that is deleted
 on exit. If the process is killed, the next "stockade dev" deletes the directory.
+With temporary data, a test can advance the cluster's clock: send {"to": TIME} to
+POST /v1/dev/advance-clock on the admin port.
 
 The address flags apply to the first node. Each additional node listens on ports
 that are 10 higher than those of the previous node. Without --peer, the peer port
