@@ -20,6 +20,7 @@ type netHTTPServer struct {
 
 func newNetHTTPServer(server *http.Server, cfg Config) *netHTTPServer {
 	s := &netHTTPServer{Server: server, cfg: cfg, drain: newDrain()}
+	rejectInvalidTargets(server)
 	announceIdleTimeout(server)
 	s.drain.manage(server)
 	return s

@@ -3,7 +3,6 @@ package eventloop
 import (
 	"bytes"
 	"errors"
-	"net/http"
 	"net/textproto"
 	"net/url"
 	"strings"
@@ -31,8 +30,10 @@ type requestHead struct {
 //
 // It rejects everything that other servers or proxies might interpret differently, even if net/http accepts it: lines
 // that don't end with CR LF, folded headers, space before a colon, several lengths or hosts, a length together with
-// chunks, encodings other than chunked, targets other than a path or an HTTP URL, and characters that are invalid in
-// URIs. net/http must interpret whatever it accepts in the same way; FuzzParse compares them.
+// chunks, encodings other than chunked, and targets other than a path or an HTTP URL. A target may have characters that
+// are invalid in URIs, because ordinary software leaves them unescaped and they cannot change the framing.
+//
+// net/http must interpret whatever parseHead accepts in the same way; FuzzParse compares them.
 func parseHead(b []byte, r *Request, limit int) (requestHead, error) {
 	n, err := headLength(b)
 	switch {
@@ -112,18 +113,13 @@ func (h *requestHead) parseRequestLine(line string, r *Request) error {
 		return errRequestLine
 	}
 	u, err := url.ParseRequestURI(target)
-	if err != nil || target[0] != '/' && !isAbsoluteURL(u) && (target != "*" || method != http.MethodOptions) {
+	if err != nil || !isValidTarget(method, target, u) {
 		return errRequestLine
 	}
 	r.Path = u.EscapedPath()
 	r.RawQuery = u.RawQuery
 	r.Host = u.Host
 	return nil
-}
-
-// isAbsoluteURL reports whether a target is an HTTP URL with a host, as clients send it to proxies.
-func isAbsoluteURL(u *url.URL) bool {
-	return (u.Scheme == "http" || u.Scheme == "https") && u.User == nil && consistsOf(u.Host, hostChar)
 }
 
 // parseFields reads the header lines.
@@ -189,7 +185,7 @@ type charClass uint8
 
 const (
 	tokenChar         charClass = 1 << iota // Methods and header names.
-	requestTargetChar                       // Paths with queries (RFC 3986).
+	requestTargetChar                       // Everything but spaces and control characters, as in net/http.
 	plainPathChar                           // Paths that need no decoding.
 	hostChar
 	digitChar
@@ -204,14 +200,16 @@ var charClasses = func() (table [256]charClass) {
 		}
 	}
 	add("0123456789", digitChar)
-	add("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-._~", tokenChar|requestTargetChar|plainPathChar|hostChar)
+	add("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz-._~", tokenChar|plainPathChar|hostChar)
 	add("!#$%&'*+^`|", tokenChar)
-	add("/:", requestTargetChar|plainPathChar)
-	add("?%@!$&'()*+,;=", requestTargetChar)
+	add("/:", plainPathChar)
 	add(":[]%", hostChar)
 	for char := range table {
 		if char >= ' ' && char != 0x7f || char == '\t' {
 			table[char] |= headerValueChar
+		}
+		if char > ' ' && char != 0x7f {
+			table[char] |= requestTargetChar
 		}
 	}
 	return table

@@ -42,6 +42,7 @@ func New(server *http.Server, cfg Config) Server {
 	if s.handler != nil {
 		s.http2.Handler = http.HandlerFunc(s.serveHTTP2)
 	}
+	rejectInvalidTargets(s.http2.Server)
 	s.retirer = newRetirer()
 	s.drain = newDrain()
 	s.drain.manage(s.http2.Server)
