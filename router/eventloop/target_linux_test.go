@@ -161,7 +161,7 @@ func TestAllServersAcceptTheSameTargets(t *testing.T) {
 				continue // HTTP/2 sends the scheme and the host of a URL in other fields.
 			}
 			if got, err := seenBy(other.server, other.usesHTTP2, target); err != nil || got != want {
-				t.Errorf("%s: the target %q gave %s and error %v, want %s as on a loop", other.name, target, got, err, want)
+				t.Fatalf("%s: the target %q gave %s and error %v, want %s as on a loop", other.name, target, got, err, want)
 			}
 		}
 		return want
@@ -174,7 +174,7 @@ func TestAllServersAcceptTheSameTargets(t *testing.T) {
 		"ftp://a/skus":          rejectedTarget,
 	} {
 		if got := compare(t, target); got != want {
-			t.Errorf("the target %q gave %s, want %s", target, got, want)
+			t.Fatalf("the target %q gave %s, want %s", target, got, want)
 		}
 	}
 	testseed.Check(t, func(t *rapid.T) { compare(t, requestTargets().Draw(t, "target")) })
