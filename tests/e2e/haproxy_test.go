@@ -297,8 +297,9 @@ func expectCount(got, want int64) error {
 }
 
 // TestHAProxy sends reservations through HAProxy, with the shipped configuration, to two routers with TLS. It first
-// restarts a router gracefully, as in an upgrade. No request may fail, and waiting requests must get a response. It
-// then kills and restarts a router and a node. Clients that retry correctly must see no failure.
+// restarts both routers in turn, as in an upgrade. No request may fail in any backend, although the callers never retry,
+// and waiting requests must get a response. It then kills and restarts a router and a node. Clients that retry
+// correctly must see no failure.
 func TestHAProxy(t *testing.T) {
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		t.Skip("haproxy is not installed: make deps installs it")
@@ -314,9 +315,10 @@ func TestHAProxy(t *testing.T) {
 			"--certs", filepath.Join(dir, "r"+n), "--accept-plain", "--gossip-key-file", ""))
 	}
 	front := startHAProxy(t, at+"3", filepath.Join(dir, "ca.crt"), routers)
-	for sku, units := range map[string]int{"haproxy": 1_000_000, "haproxy-none": 0} {
+	for sku, units := range map[string]int{"haproxy": 1_000_000, "haproxy-checkout": 1_000_000, "haproxy-none": 0} {
 		apitest.MustCall(t, http.StatusCreated, http.MethodPut, nodes[0].Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": units})
 	}
+	var checkouts int64
 	sold := reserveWithoutRetries(t, front, "haproxy", func() {
 		var waiting sync.WaitGroup
 		for range 4 { // Some of these requests wait at the router that restarts.
@@ -327,9 +329,16 @@ func TestHAProxy(t *testing.T) {
 				}
 			})
 		}
-		routers[0].Restart(t)
+		checkouts = checkOutWithoutRetries(t, front, "haproxy-checkout", func() {
+			for _, router := range routers {
+				router.Restart(t)
+			}
+		})
 		waiting.Wait()
 	})
+	if got := reconcileStock(t, nodes[1].Addresses, "haproxy-checkout"); checkouts == 0 || got.Committed != checkouts {
+		t.Errorf("%d checkouts succeeded, want at least one, and as many committed units in %+v", checkouts, got.Sums)
+	}
 	sold += reserveWithClient(t, client.Config{Nodes: []string{front}, FixedNodes: true}, "haproxy", func(sold *atomic.Int64) {
 		for _, p := range []*proctest.Process{routers[0], nodes[0]} {
 			waitForReservations(t, sold, sold.Load()+200)

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -33,7 +34,34 @@ func reserveWithoutRetries(t *testing.T, addr, sku string, during func()) int64 
 	return int64(run.succeeded)
 }
 
-// reservePause is how long a caller waits after a rejection, or between requests in reserveWithoutRetries.
+// checkOutWithoutRetries is like reserveWithoutRetries, but confirms each reservation. Its requests have no idempotency
+// key, with which net/http would resend them after a broken connection.
+func checkOutWithoutRetries(t *testing.T, addr, sku string, during func()) int64 {
+	t.Helper()
+	post := func(path string, body any, wantStatus int) (reservation api.Reservation, err error) {
+		resp, err := apitest.CallWith(apitest.PatientClient, http.MethodPost, addr, path, "", body)
+		if err != nil {
+			return reservation, err
+		}
+		if resp.Status != wantStatus {
+			return reservation, fmt.Errorf("%s returned %d %s, want %d", path, resp.Status, resp.Body, wantStatus)
+		}
+		err = json.Unmarshal(resp.Body, &reservation)
+		return reservation, err
+	}
+	run := startLoad(fromCallers(8, reservePause), func(int) error {
+		reservation, err := post("/v1/reservations", map[string]any{"sku": sku, "quantity": 1}, http.StatusCreated)
+		if err == nil {
+			_, err = post("/v1/reservations/"+reservation.ID+"/confirm", nil, http.StatusOK)
+		}
+		return err
+	})
+	defer run.expectNoFailures(t, "checkouts") // The failures can explain a t.Fatal in during.
+	run.stopAfter(during)
+	return int64(run.succeeded)
+}
+
+// reservePause is how long a caller waits after a rejection, or between its calls if it never retries.
 const reservePause = 10 * time.Millisecond
 
 // reserveWithClient reserves single units with the Go client until during returns, and returns their number. The
