@@ -331,13 +331,14 @@ func testPanic(t *testing.T, tr transport) {
 	}
 }
 
-// TestShutdown checks that requests in flight complete, on loops and with net/http, and that idle connections are
-// closed.
+// TestShutdown checks that requests that outlast the drain complete, on loops and with net/http, and that idle
+// connections are closed.
 func TestShutdown(t *testing.T) { eachTransport(t, testShutdown) }
 
 func testShutdown(t *testing.T, tr transport) {
 	e := newEchoHandler()
 	s := tr.serve(t, newHTTPServer(e), 100)
+	s.Server.(*loopServer).drain.grace = time.Millisecond
 	idle := s.dial(t)
 	send(t, idle, "GET /async HTTP/1.1\r\nHost: a\r\n\r\n")
 	response := bufio.NewReader(idle)
@@ -365,6 +366,7 @@ func testShutdown(t *testing.T, tr transport) {
 		if got := readUntilClosed(t, c); !strings.HasPrefix(got, "HTTP/1.1 202") || !strings.Contains(got, "Connection: close") {
 			t.Errorf("a request in flight got %q, want status 202 with Connection: close", got)
 		}
+		_ = c.Close()
 	}
 	if err := <-ended; err != nil {
 		t.Error(err)
