@@ -345,6 +345,10 @@ func (w *modelCluster) retryOneOfLast(last int) {
 		again := *c
 		again.Fingerprint += allocator.Fingerprint(other)
 		w.applyAndCheck(w.pick(len(w.shards), "shard"), &again)
+	case *allocator.ReenterOrder:
+		again := *c
+		again.Fingerprint += allocator.Fingerprint(other)
+		w.retryReenteredOrder(&again)
 	case *allocator.Change:
 		again := *c
 		again.Fingerprint += allocator.Fingerprint(other)

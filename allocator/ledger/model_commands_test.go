@@ -92,7 +92,7 @@ func (m *model) validatePolicy(v *rejectionSet, buyer allocator.BuyerHash, l all
 	if p.BuyerRequired && buyer == (allocator.BuyerHash{}) {
 		v.reject(allocator.Result{Code: allocator.CodeBuyerRequired, SKU: l.SKU})
 	}
-	if p.Paused {
+	if m.isPaused(&p) {
 		v.reject(allocator.Result{Code: allocator.CodeSKUPaused, SKU: l.SKU})
 	}
 	m.validateTurn(v, buyer, l.SKU, p)
@@ -263,10 +263,10 @@ func (m *model) confirmExpired(h *modelReservation, sold map[allocator.SKU]alloc
 		if sold[l.SKU] == 0 {
 			continue
 		}
-		if p.Paused && (m.format5Since == 0 || p.Deleted) || p.LateConfirm != allocator.LateConfirmIfAvailable {
+		if m.isPaused(&p) && (m.format5Since == 0 || p.Deleted) || p.LateConfirm != allocator.LateConfirmIfAvailable {
 			return &refusal
 		}
-		if p.Paused {
+		if m.isPaused(&p) {
 			paused = cmp.Or(paused, l.SKU)
 		}
 		want := allocator.Line{SKU: l.SKU, Quantity: sold[l.SKU]}

@@ -130,6 +130,7 @@ func (w *modelCluster) actions() map[string]func(*rapid.T) {
 	add(1, "keep receipts", w.setReturnWindow)
 	add(1, "upgrade", w.upgrade)
 	add(1, "put", w.putSKU)
+	add(2, "re-enter", w.reenterOrders)
 	add(1, "pause", w.pause)
 	add(1, "restock", w.restock)
 	add(1, "supply", w.updateStockAlerts)
@@ -167,7 +168,7 @@ func (w *modelCluster) applyAndCompare(shard int, cmd allocator.Command) allocat
 	return got
 }
 
-// apply encodes a command and applies it to a state. It also checks the prediction for new demand.
+// apply encodes a command and applies it to a state. It also checks the prediction for a new reservation.
 func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.Result {
 	wire := cmd.AppendTo(nil)
 	if err := ledger.ValidateCommand(wire); err != nil {
@@ -195,8 +196,7 @@ func (w *modelCluster) apply(s *ledger.State, cmd allocator.Command) allocator.R
 	if err := allocator.DecodeResult(out[len(prefix):], &r); err != nil {
 		w.Fatalf("DecodeResult of %T%+v: %v", cmd, cmd, err)
 	}
-	isDemand := cmd.Kind().Class() == allocator.ClassDemand
-	if isDemand != previewed || isDemand && !predictionMatches(outlook, r) {
+	if cmd.Kind().CreatesReservation() != previewed || previewed && !predictionMatches(outlook, r) {
 		w.Fatalf("the prediction for %+v was %+v (decoded: %v), want it to match the result %+v",
 			cmd, outlook, previewed, r)
 	}
@@ -216,7 +216,7 @@ func predictionMatches(o ledger.Prediction, r allocator.Result) bool {
 
 // checkID checks that the ID of a new reservation has the shard's number and a higher sequence number than before.
 func (w *modelCluster) checkID(shard int, cmd allocator.Command, got allocator.Result) {
-	if k := cmd.Kind(); k != allocator.KindReserve && k != allocator.KindJoinWaitlist || got.Code != allocator.CodeOK || got.Replayed {
+	if !cmd.Kind().CreatesReservation() || got.Code != allocator.CodeOK || got.Replayed {
 		return
 	}
 	id := got.Reservation.ID

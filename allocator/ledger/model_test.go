@@ -128,6 +128,7 @@ type model struct {
 	outbox                  [][]modelMessage // Indexed by destination.
 	format5Since            allocator.Millis // Zero until format 5 is enabled.
 	rules                   allocator.RulesVersion
+	salesGeneration         allocator.SalesGeneration
 	keysUncertainUntil      allocator.Millis // Keys up to this time may have been used.
 	vector                  allocator.TransferVector
 	applied                 uint64
@@ -288,6 +289,10 @@ func (m *model) dispatch(cmd allocator.Command, got allocator.Result) allocator.
 		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.reserve(c, got.Reservation.ID) })
 	case *allocator.JoinWaitlist:
 		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.joinWaitlist(c, got.Reservation.ID) })
+	case *allocator.ReenterOrder:
+		return m.reenterOrder(c, got)
+	case *allocator.SetSalesState:
+		m.setSalesState(c)
 	case *allocator.Return:
 		return m.applyIdempotently(newModelOp(c, c.Key, c.Fingerprint), got, func() allocator.Result { return m.applyReturn(c, got) })
 	case *allocator.Change:
@@ -428,7 +433,7 @@ func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() all
 	switch k.kind {
 	case allocator.KindReturn:
 		keep = keep || k.fromShipped && r.Code == allocator.CodeLinesExceedReservation
-	case allocator.KindReserve, allocator.KindJoinWaitlist, allocator.KindShip:
+	case allocator.KindReserve, allocator.KindJoinWaitlist, allocator.KindReenterOrder, allocator.KindShip:
 	case allocator.KindChange: // Store the rejections that a later attempt might not get.
 		keep = r.Code == allocator.CodeOK || r.Code >= allocator.CodeSKUNotFound && r.Code != allocator.CodePreconditionFailed && r.Code != allocator.CodeSKUHasComponents && len(r.Shortages) == 0 && !k.hasAlternatives
 	default:
@@ -441,7 +446,7 @@ func (m *model) applyIdempotently(k modelOp, got allocator.Result, do func() all
 		if m.returnWindow != 0 && k.kind != allocator.KindShipSoldBefore {
 			rec.bucket = m.buckets[k.sku]
 		}
-		if k.kind == allocator.KindReserve || k.kind == allocator.KindJoinWaitlist {
+		if k.kind.CreatesReservation() {
 			rec.reservation = m.reservations[len(m.reservations)-1]
 		}
 		m.keys[k.key] = rec

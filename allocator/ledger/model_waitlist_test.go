@@ -116,7 +116,7 @@ func (m *model) endUnlistedEntry(h *modelReservation, s allocator.Status) {
 // the SKU is sold out are set aside for the very first entry for up to an hour.
 func (m *model) serveWaitlist(b *modelBucket) {
 	p := &b.Policy
-	if p.Paused || m.now < p.SaleStarts || p.SaleEnds != 0 && m.now >= p.SaleEnds {
+	if m.isPaused(p) || m.now < p.SaleStarts || p.SaleEnds != 0 && m.now >= p.SaleEnds {
 		return
 	}
 	list, inLine := b.waitlist, false

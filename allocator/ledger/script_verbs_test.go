@@ -54,6 +54,12 @@ var scriptCommands = map[string]func(sc *script, a *arguments) allocator.Command
 		c.Lines = a.lines()
 		return c
 	},
+	"reenter": func(_ *script, a *arguments) allocator.Command { // key= body= buyer= ref= SKU=quantity...
+		return &allocator.ReenterOrder{
+			Key: key16(a.text("key")), Fingerprint: allocator.Fingerprint(a.number("body")),
+			Buyer: key16(a.text("buyer")), BuyerID: a.text("buyer"), Reference: a.text("ref"), Lines: a.lines(),
+		}
+	},
 	"turn": func(sc *script, a *arguments) allocator.Command {
 		return &allocator.ActivateWaitlistEntry{ID: a.id(sc)}
 	},

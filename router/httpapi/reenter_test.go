@@ -1,0 +1,93 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+)
+
+const reenterPath = "/v1/cluster/reenter"
+
+// reenter sends orders, and returns their results.
+func (h *harness) reenter(orders ...string) []api.BatchResult {
+	var response api.BatchAnswer
+	h.do("POST", reenterPath, `{"orders":[`+strings.Join(orders, ",")+`]}`).wantStatus(http.StatusOK).decode(&response)
+	return response.Results
+}
+
+func TestReenterOrder(t *testing.T) {
+	const order = `{"idempotency_key":"restore-1","buyer_id":"ann","reference":"1042","lines":[{"sku":"mug","quantity":1},{"sku":"mug","quantity":2}]}`
+	h := newHarness(t)
+	if got := h.reenter(order)[0]; got.Problem == nil || got.Problem.Code != "sales-not-stopped" {
+		t.Fatalf("got %+v while sales are open, want sales-not-stopped", got)
+	}
+	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+	first := h.reenter(order)[0]
+	if first.Status != http.StatusCreated || first.Replayed || first.Reservation.Status != api.StatusConfirmed || first.Reservation.BuyerID != "ann" {
+		t.Fatalf("got %+v, want a new confirmed order of ann", first)
+	}
+	again := h.reenter(order)[0]
+	if !again.Replayed || again.Reservation.ID != first.Reservation.ID || again.Reservation.Status != api.StatusConfirmed {
+		t.Errorf("the retry returned %+v, want a replay of %s", again, first.Reservation.ID)
+	}
+	if got := h.stockLevels("mug").Available; got != 7 {
+		t.Errorf("%d mugs are available, want 7", got)
+	}
+	if log := h.log.String(); !strings.Contains(log, "operation=reenter") || strings.Contains(log, "ann") {
+		t.Errorf("the log is %s, want the requests without their buyer", log)
+	}
+}
+
+func TestReenteredOrdersFailSeparately(t *testing.T) {
+	h := newHarness(t)
+	h.do("POST", "/v1/reservations", `{"sku":"mug","quantity":1}`, "Idempotency-Key: replaced").wantStatus(http.StatusCreated)
+	h.do("PUT", "/v1/skus/set", `{"components":[{"sku":"mug","quantity":1}]}`).wantStatus(http.StatusCreated)
+	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+	cases := []struct{ order, wantCode string }{
+		{`{"lines":[{"sku":"mug","quantity":1}]}`, problems.InvalidRequest},
+		{`{"idempotency_key":"a"}`, problems.InvalidRequest},
+		{`{"idempotency_key":"b","lines":[{"sku":"mug","quantity":0}]}`, problems.InvalidRequest},
+		{`{"idempotency_key":"c","lines":[{"any_of":["mug"],"quantity":1}]}`, problems.InvalidRequest},
+		{`{"idempotency_key":"d","lines":[{"sku":"mug","quantity":2,"at_least":1}]}`, problems.InvalidRequest},
+		{`{"idempotency_key":"e","lines":[{"sku":"mug","quantity":11}]}`, "insufficient-stock"},
+		{`{"idempotency_key":"f","lines":[{"sku":"set","quantity":1}]}`, "sku-has-components"},
+		{`{"idempotency_key":"g","lines":[{"sku":"unknown","quantity":1}]}`, "sku-not-found"},
+		{`{"idempotency_key":"replaced","lines":[{"sku":"mug","quantity":1}]}`, "idempotency-key-reused"},
+		{`{"idempotency_key":"h","lines":[{"sku":"mug","quantity":1}]}`, ""},
+	}
+	var orders []string
+	for _, c := range cases {
+		orders = append(orders, c.order)
+	}
+	for i, result := range h.reenter(orders...) {
+		code := ""
+		if result.Problem != nil {
+			code = result.Problem.Code
+		}
+		if code != cases[i].wantCode {
+			t.Errorf("%s failed with %+v, want the code %q", cases[i].order, result.Problem, cases[i].wantCode)
+		}
+	}
+	if got := h.stockLevels("mug").Available; got != 8 {
+		t.Errorf("%d mugs are available, want 8", got)
+	}
+}
+
+func TestReenteringNeedsFinalizedUpgrade(t *testing.T) {
+	const order = `{"idempotency_key":"restore-1","lines":[{"sku":"mug","quantity":1}]}`
+	h := newHarnessInFormat(t, format.Version10)
+	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
+	before := h.shardRequestCount()
+	h.do("POST", reenterPath, `{"orders":[`+order+`]}`).wantProblem(http.StatusServiceUnavailable, problems.NotReady)
+	if h.shardRequestCount() != before {
+		t.Error("the order reached a shard of format 10")
+	}
+	h.upgrade()
+	if got := h.reenter(order)[0]; got.Status != http.StatusCreated {
+		t.Errorf("got %+v after the upgrade, want a new order", got)
+	}
+}
