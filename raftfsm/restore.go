@@ -22,7 +22,8 @@ import (
 //	6   step       1 byte, see below
 //	7   backup ID  8 bytes; entries with another ID than that of the current restore are rejected
 //	15  part       4 bytes, the number of the part, from 0
-//	19  content    the data of a part, or the time of the restore (8 bytes) for restoreStepLoadSnapshot
+//	19  content    the data of a part, or the time of the restore (8 bytes) for restoreStepLoadSnapshot, or
+//	               the sales generation (8 bytes) for restoreStepOpenShard if sales are stopped, since format 11
 const restoreHeaderLen = 19
 
 const (
@@ -63,6 +64,8 @@ type ShardRestore struct {
 	BackupID uint64         // The ID from the backup's header. It must not be zero.
 	// Now is the current log time. Changes between the backup and this time are lost.
 	Now allocator.Millis
+	// SalesGeneration is the cluster's current sales generation.
+	SalesGeneration allocator.SalesGeneration
 }
 
 // RestoreState describes the progress of a restore in one shard.
@@ -74,7 +77,7 @@ type RestoreState struct {
 
 // CloseShard stops the shard from applying commands. It returns ErrShardNotEmpty if a restore would destroy data.
 func (r ShardRestore) CloseShard(ctx context.Context) error {
-	return r.runStep(ctx, restoreStepCloseShard)
+	return r.runStep(ctx, restoreStepCloseShard, nil)
 }
 
 // Load replaces the shard's state with a snapshot in the format of WriteCompressedSnapshot.
@@ -103,12 +106,19 @@ func (r ShardRestore) Load(ctx context.Context, snapshot io.Reader) error {
 }
 
 // OpenShard makes the shard apply commands again.
+//
+// If sales are stopped, the same entry stops them in the shard. The leader's next entry would be too late. It first
+// expires the reservations in the backup, and would offer their units to the waitlists.
 func (r ShardRestore) OpenShard(ctx context.Context) error {
-	return r.runStep(ctx, restoreStepOpenShard)
+	var content []byte
+	if r.SalesGeneration.Stopped() && r.Format >= format.StoppedRestores {
+		content = binary.LittleEndian.AppendUint64(nil, uint64(r.SalesGeneration))
+	}
+	return r.runStep(ctx, restoreStepOpenShard, content)
 }
 
-func (r ShardRestore) runStep(ctx context.Context, step byte) error {
-	return awaitRestoreStep(ctx, r.proposeStep(step, 0, nil))
+func (r ShardRestore) runStep(ctx context.Context, step byte, content []byte) error {
+	return awaitRestoreStep(ctx, r.proposeStep(step, 0, content))
 }
 
 func (r ShardRestore) proposeStep(step byte, part uint32, content []byte) PendingEntry {
@@ -202,6 +212,12 @@ func (r *activeRestore) applyStep(
 		}
 		return r.load(state, allocator.Millis(binary.LittleEndian.Uint64(content)))
 	case restoreStepOpenShard:
+		if r.loaded && len(content) == 8 {
+			stop := allocator.SetSalesState{Generation: allocator.SalesGeneration(binary.LittleEndian.Uint64(content))}
+			if _, err := state.Apply(stop.AppendTo(nil), nil); err != nil {
+				return nil, fmt.Errorf("stop the sales of the restored shard: %w", err)
+			}
+		}
 		*r = activeRestore{}
 	default:
 		return nil, fmt.Errorf("unknown restore step %d", step)

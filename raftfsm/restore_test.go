@@ -103,7 +103,7 @@ func TestRestore(t *testing.T) {
 		return <-done
 	}
 	now := millis(time.Now())
-	abandoned, restore := ShardRestore{log, format.Newest, 1, now}, ShardRestore{log, format.Newest, 2, now}
+	abandoned, restore := ShardRestore{log, format.Newest, 1, now, 0}, ShardRestore{log, format.Newest, 2, now, 0}
 	for i, step := range []struct {
 		do   func(context.Context) error
 		want error
@@ -204,7 +204,7 @@ func TestOnlyLoadedBackupDiscardsEvents(t *testing.T) {
 	}
 	buffer := events.NewLog(1 << 20)
 	m := newTestFSM(t, func(cfg *FSMConfig) { cfg.Events = buffer })
-	restore := ShardRestore{&fakeRaft{fsm: m.FSM, term: 3, autoCommit: true}, format.Newest, 1, millis(time.Now())}
+	restore := ShardRestore{&fakeRaft{fsm: m.FSM, term: 3, autoCommit: true}, format.Newest, 1, millis(time.Now()), 0}
 	if err := errors.Join(restore.CloseShard(t.Context()), restore.Load(t.Context(), &snapshot)); err != nil {
 		t.Fatal(err)
 	}
@@ -217,5 +217,26 @@ func TestOnlyLoadedBackupDiscardsEvents(t *testing.T) {
 	}
 	if start, first := buffer.StartIndex(), buffer.Retained().First; start != want || first != want {
 		t.Errorf("the events start at %d and are retained from %d, want %d for both", start, first, want)
+	}
+}
+
+// TestRestoreStopsSalesBeforeFirstEntry checks that a restored shard knows of a stop before log time advances. An older
+// format must not record the stop, because replicas of older releases would ignore it.
+func TestRestoreStopsSalesBeforeFirstEntry(t *testing.T) {
+	const stopped allocator.SalesGeneration = 3
+	for version, want := range map[format.Version]allocator.SalesGeneration{format.Version10: 0, format.Version11: stopped} {
+		var snapshot bytes.Buffer
+		header, view, _ := fsmWithReservations(t, 3).Freeze(t.Context())
+		if err := WriteCompressedSnapshot(&snapshot, header, view); err != nil {
+			t.Fatal(err)
+		}
+		m := newTestFSM(t, nil)
+		restore := ShardRestore{&fakeRaft{fsm: m.FSM, term: 3, autoCommit: true}, version, 1, millis(time.Now()), stopped}
+		if err := errors.Join(restore.CloseShard(t.Context()), restore.Load(t.Context(), &snapshot), restore.OpenShard(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		if got := m.Progress().SalesGeneration; got != want {
+			t.Errorf("in format %d, the opened shard has the sales generation %d, want %d", version, got, want)
+		}
 	}
 }

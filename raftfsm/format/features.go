@@ -126,4 +126,5 @@ const (
 // These are the features of format 11. Its ledger rules are those of format 10.
 const (
 	ReenteringOrders = Version11 // An order that a restored backup lacks can be entered while sales are stopped.
+	StoppedRestores  = Version11 // The entry that opens a restored shard can stop its sales.
 )

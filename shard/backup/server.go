@@ -169,7 +169,10 @@ func (s *server) declineRestoreStep(r *Replica, sess *session, req request) erro
 
 // runRestoreStep executes one restore request on the local leader of a shard.
 func (s *server) runRestoreStep(r *Replica, sess *session, req request) error {
-	restore := raftfsm.ShardRestore{Leader: r.Group, Format: s.cfg.Cluster().Format, BackupID: req.RestoreID, Now: r.LogTime()}
+	cluster := s.cfg.Cluster()
+	restore := raftfsm.ShardRestore{
+		Leader: r.Group, Format: cluster.Format, BackupID: req.RestoreID, Now: r.LogTime(), SalesGeneration: cluster.Sales.Generation,
+	}
 	ctx := s.cfg.Streams.Context()
 	switch req.Op {
 	case opGetRestoreState:

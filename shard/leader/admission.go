@@ -28,6 +28,11 @@ func (a *admission) tryHandleDemand(p *shardrpc.Proposal, hasWaited bool) bool {
 		return false // The proposer rejects an invalid command.
 	}
 	fullReason := a.Replica.CapacityRejection()
+	if allocator.CommandKind(p.Command) == allocator.KindReenterOrder {
+		// The order is paid, so it must not be shed, or be rejected from a view that predates its arrival. If the log
+		// finds too few units, the order waits like any urgent command.
+		return fullReason != shardrpc.ReasonNone && a.rejectNewRecordIfFull(p, request.predict(a.Replica, a.demand).outcome, fullReason)
+	}
 	if isReserve && !hasWaited && a.countDemandAndExpectSuccess(request) && fullReason == shardrpc.ReasonNone {
 		return false
 	}
@@ -38,7 +43,7 @@ func (a *admission) tryHandleDemand(p *shardrpc.Proposal, hasWaited bool) bool {
 	case isReserve:
 		return a.tryBypassLog(p, request, &predicted, fullReason)
 	}
-	return a.rejectWaitlistEntryIfFull(p, predicted.outcome, fullReason) || a.proposeWaitlistBehindQueue(p)
+	return a.rejectNewRecordIfFull(p, predicted.outcome, fullReason) || a.proposeWaitlistBehindQueue(p)
 }
 
 // countDemandAndExpectSuccess counts a reservation as demand. It reports whether the reservation will probably succeed,

@@ -11,12 +11,12 @@ import (
 	"stockade/shard/shardrpc"
 )
 
-// rejectWaitlistEntryIfFull rejects a JoinWaitlist command that could store an entry in a shard without memory for it,
-// and reports whether it did. A retry of a stored entry and a command that the ledger would reject need no memory, and
+// rejectNewRecordIfFull rejects a JoinWaitlist or ReenterOrder command that could store a record in a shard without
+// memory for it, and reports whether it did. A replay and a command that the ledger would reject need no memory, and
 // get their results from the log.
-func (a *admission) rejectWaitlistEntryIfFull(p *shardrpc.Proposal, outcome ledger.Prediction, fullReason shardrpc.Reason) bool {
-	// A shard without a bucket would fetch one from the anchor, and then store the entry.
-	mayStore := outcome.Code == allocator.CodeOK || waitqueue.Decide(outcome, false) == waitqueue.DecisionAskAnchor
+func (a *admission) rejectNewRecordIfFull(p *shardrpc.Proposal, outcome ledger.Prediction, fullReason shardrpc.Reason) bool {
+	// A shard that lacks a bucket or units would fetch them, and then store the record.
+	mayStore := outcome.Code == allocator.CodeOK || waitqueue.Decide(outcome, false) != waitqueue.DecisionPropose
 	if fullReason == shardrpc.ReasonNone || outcome.KeySeen || !mayStore {
 		return false
 	}

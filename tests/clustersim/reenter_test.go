@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 )
@@ -100,6 +101,9 @@ func TestReenterAfterRestore(t *testing.T) {
 	seed := testseed.Seed(t)
 	for _, l := range []layout{grown, threeNodes} {
 		t.Run(string(l), func(t *testing.T) {
+			if l != grown {
+				suite.Require(t, suite.Full)
+			}
 			inVirtualTime(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 11))
 				backup, waiting := backUpSoldOutDrop(t, seed, l)
