@@ -16,8 +16,8 @@ import (
 	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
-	"stockade/shard/cluster/clusterconfig"
 	"stockade/tests/harness/apitest"
+	"stockade/tests/harness/datadirtest"
 )
 
 // TestRecoverWritesLists loses every replica of one active shard, and checks the files that account for the other shard.
@@ -44,9 +44,7 @@ func TestRecoverWritesLists(t *testing.T) {
 	runCLI(t, "cluster", "split", "--yes").ExpectCodeAndStderr(t, exitOK)
 	r.stop(t, exitOK)
 	node := filepath.Join(dir, "n1")
-	if err := os.MkdirAll(filepath.Join(clusterconfig.ReplicaDir(node, 1), "snapshots", "99-9999-1"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	datadirtest.RemoveReplica(t, node, 1)
 	read := func(path string) []byte {
 		content, err := os.ReadFile(path)
 		if err != nil {

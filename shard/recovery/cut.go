@@ -8,7 +8,6 @@ import (
 
 	"stockade/allocator"
 	"stockade/shard/backup"
-	"stockade/shard/storage/snapshots"
 )
 
 var errNoCut = errors.New("the shards end at different times, and their logs do not reach back to a state on which they agree")
@@ -16,7 +15,7 @@ var errNoCut = errors.New("the shards end at different times, and their logs do 
 // cutPoint is a state to which a shard can be rewound.
 type cutPoint struct {
 	replica *replica // It is nil for an inactive shard without a usable replica.
-	base    snapshots.Info
+	base    base
 	index   uint64 // The index of the last included entry.
 	vector  allocator.TransferVector
 }
@@ -84,23 +83,46 @@ func newestCut(points [][]cutPoint) (cut []cutPoint, ok bool) {
 
 // olderPoints returns the points that any replica has before the base of the shard's newest state, oldest first.
 func (r *Recovery) olderPoints(s *Shard) (points []cutPoint) {
+	// Each base is replayed once, with the replica that has the most committed entries after it.
+	type olderReplay struct {
+		replica   *replica
+		lastIndex uint64
+	}
+	var bases []base
+	best := make(map[base]olderReplay)
 	for _, stored := range s.replicas {
-		lastIndex := s.newest.base.Index
-		if stored.isLogReplacedBy(s.newest.base.LastEntry) {
-			// The entries after a lagging replica's own snapshot may never have been committed.
-			lastIndex = min(lastIndex, stored.bases[0].Index)
-		}
-		for _, base := range stored.bases {
-			isUseful := base.Index > 0 || stored.logContinues(base) && lastIndex > 0 // The empty state alone is no backup.
-			if !isUseful || base.Index >= s.newest.base.Index {
+		lastIndex := stored.lastCommittedUpTo(s.newest.base)
+		for _, b := range stored.bases {
+			isUseful := b.Index > 0 || lastIndex > 0 // The empty state alone is no backup.
+			if !isUseful || b.Index >= s.newest.base.Index || !stored.canStartAt(b) {
 				continue
 			}
-			// An older base that is corrupt only offers no points.
-			if older, err := stored.replay(r.Cluster, base, lastIndex); err == nil {
-				points = append(points, older.points...)
+			known, ok := best[b]
+			if !ok {
+				bases = append(bases, b)
 			}
+			if !ok || lastIndex > known.lastIndex {
+				best[b] = olderReplay{stored, lastIndex}
+			}
+		}
+	}
+	for _, b := range bases {
+		// An older base that is corrupt only offers no points.
+		if older, err := best[b].replica.replay(r.Cluster, b, best[b].lastIndex); err == nil {
+			points = append(points, older.points...)
 		}
 	}
 	slices.SortStableFunc(points, func(a, b cutPoint) int { return cmp.Compare(a.index, b.index) })
 	return points
+}
+
+// lastCommittedUpTo returns the index up to which the replica's entries are known to be committed, but at most that of a
+// snapshot. The entries after a lagging replica's last snapshot may never have been committed.
+func (r *replica) lastCommittedUpTo(limit base) (index uint64) {
+	for _, b := range r.bases {
+		if r.canStartAt(b) {
+			index = max(index, b.Index)
+		}
+	}
+	return min(index, limit.Index)
 }

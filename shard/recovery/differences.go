@@ -3,18 +3,30 @@ package recovery
 import (
 	"cmp"
 	"iter"
+	"maps"
 	"slices"
-	"time"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
 	"stockade/raftfsm/events"
-	"stockade/shard/cluster/clusterconfig"
-	"stockade/shard/storage/eventstore"
 )
 
-// clockMargin is how far before the backup time the events are read. The operator compares the stock changes with
-// records that have wall-clock times, which are ahead of a lagging log time.
-const clockMargin = time.Hour
+// newestState returns the replayed state of the shard, or its state in the backup if that is newer. It is zero if neither
+// exists.
+func (s *Shard) newestState() shardState {
+	if s.newest != nil && s.Newest.Index > s.inBackup.header.Index {
+		return s.newest.state()
+	}
+	return s.inBackup
+}
+
+// find returns a reservation, or the zero value.
+func (s shardState) find(id allocator.ReservationID) (found allocator.Reservation) {
+	if s.ledger != nil {
+		found, _ = s.ledger.ReservationOrReceipt(id)
+	}
+	return found
+}
 
 // Order is a confirmed reservation that the backup lacks, or has in an older state.
 type Order struct {
@@ -22,36 +34,82 @@ type Order struct {
 	StatusInBackup allocator.Status // It is zero if the backup does not have the reservation.
 }
 
-// OrdersToReenter returns the orders by which the newest states differ from the backup, in the order of their
+// OrdersToReenter returns the orders by which the surviving data differs from the backup, in the order of their
 // confirmation. Without a backup, it returns all orders.
 func (r *Recovery) OrdersToReenter() (all []Order) {
 	for _, s := range r.Shards {
-		if s.newest == nil {
-			continue
+		var orders []Order
+		for sale := range s.possiblyChangedSales() {
+			if saved := s.inBackup.find(sale.ID); saved.Status != allocator.StatusConfirmed || !haveSameUnits(&saved, &sale) {
+				orders = append(orders, Order{Reservation: sale, StatusInBackup: saved.Status})
+			}
 		}
-		orders := compareOrders(s.newest.state(), s.inBackup)
-		addPurgedTexts(orders, s.eventsSince(r.startOfLists()))
+		addPurgedTexts(orders, s.eventsSince(r.startOfLists(), func(events.Range) {}))
 		all = append(all, orders...)
 	}
-	slices.SortStableFunc(all, func(a, b Order) int { return cmp.Compare(a.Ended, b.Ended) })
+	slices.SortFunc(all, func(a, b Order) int {
+		return cmp.Or(cmp.Compare(a.Ended, b.Ended), cmp.Compare(a.ID.Shard, b.ID.Shard), cmp.Compare(a.ID.Seq, b.ID.Seq))
+	})
 	return all
 }
 
-// compareOrders returns the orders of newest that differ in backup, which may be zero.
-func compareOrders(newest, backup shardState) (orders []Order) {
-	if backup.header.Index >= newest.header.Index {
-		return nil
-	}
-	for sale := range newest.ledger.ConfirmedReservations() {
-		var saved allocator.Reservation
-		if backup.ledger != nil {
-			saved, _ = backup.ledger.ReservationOrReceipt(sale.ID)
+// possiblyChangedSales iterates over the newest version of each sale that can differ from the backup.
+func (s *Shard) possiblyChangedSales() iter.Seq[allocator.Reservation] {
+	return func(yield func(allocator.Reservation) bool) {
+		state := s.newestState()
+		changedLater := applyOrderEvents(state, s.eventsAfterState)
+		if state.header.Index > s.inBackup.header.Index {
+			for sale := range state.ledger.ConfirmedReservations() {
+				if _, ok := changedLater[sale.ID]; !ok && !yield(sale) {
+					return
+				}
+			}
 		}
-		if saved.Status != allocator.StatusConfirmed || !haveSameUnits(&saved, &sale) {
-			orders = append(orders, Order{Reservation: sale, StatusInBackup: saved.Status})
+		maps.Values(changedLater)(yield)
+	}
+}
+
+// applyOrderEvents returns the newest version of the sales that the events after a state have changed.
+func applyOrderEvents(state shardState, later []events.Event) map[allocator.ReservationID]allocator.Reservation {
+	sales := make(map[allocator.ReservationID]allocator.Reservation)
+	for _, e := range later {
+		sale := e.Reservation
+		switch e.Kind {
+		case allocator.EventConfirmed, allocator.EventShipped, allocator.EventReturned, allocator.EventExchanged:
+			before := sales[sale.ID]
+			sale.BuyerID = cmp.Or(sale.BuyerID, before.BuyerID) // The exchange of a receipt has no texts.
+			sale.Reference = cmp.Or(sale.Reference, before.Reference)
+			sales[sale.ID] = sale
+		case allocator.EventShippedAfterPurge, allocator.EventReturnedAfterPurge, allocator.EventShipmentCanceled:
+			before, ok := sales[sale.ID]
+			if !ok {
+				before = state.find(sale.ID)
+			}
+			if before.Status == allocator.StatusConfirmed {
+				sales[sale.ID] = withTotals(before, &sale)
+			}
 		}
 	}
-	return orders
+	return sales
+}
+
+// withTotals returns a sale after an event that has only the totals of its shipments and returns.
+func withTotals(sale allocator.Reservation, totals *allocator.Reservation) allocator.Reservation {
+	newlyReturned := make(map[allocator.SKU]allocator.Quantity)
+	for _, l := range totals.Returned {
+		newlyReturned[l.SKU] += l.Quantity
+	}
+	for _, l := range sale.Returned {
+		newlyReturned[l.SKU] -= l.Quantity
+	}
+	sale.Lines = slices.Clone(sale.Lines)
+	for i := range sale.Lines {
+		sale.Lines[i].Quantity -= newlyReturned[sale.Lines[i].SKU]
+	}
+	sale.Shipped, sale.Returned = totals.Shipped, totals.Returned
+	sale.Unshipped, sale.UnshippedKnown = totals.Unshipped, totals.UnshippedKnown
+	sale.Backordered = totals.Backordered
+	return sale
 }
 
 func haveSameUnits(a, b *allocator.Reservation) bool {
@@ -72,14 +130,16 @@ func addPurgedTexts(orders []Order, shardEvents iter.Seq[events.Event]) {
 	}
 	for e := range shardEvents {
 		if order := purged[e.Reservation.ID]; order != nil && e.Kind == allocator.EventConfirmed {
-			order.BuyerID, order.Reference = e.Reservation.BuyerID, e.Reservation.Reference
+			order.BuyerID = cmp.Or(order.BuyerID, e.Reservation.BuyerID)
+			order.Reference = e.Reservation.Reference
 		}
 	}
 }
 
 // StockChange is a change of a SKU or its stock, of a kind that the operator must repeat if the backup lacks it.
 type StockChange struct {
-	allocator.Event
+	events.Event
+	Shard    allocator.ShardID
 	InBackup bool
 }
 
@@ -103,24 +163,15 @@ func (r *Recovery) StockChanges() (all []StockChange) {
 	if r.Header == nil {
 		return nil
 	}
-	for _, s := range r.Shards[:r.Cluster.AnchorShards()] {
-		var found []events.Event
-		for e := range s.eventsSince(r.startOfLists()) {
+	for i, s := range r.Shards {
+		for _, e := range slices.Concat(s.eventsInState, s.eventsAfterState) {
 			if isStockChange(&e.Event) {
-				found = append(found, e)
+				all = append(all, StockChange{Event: e, Shard: allocator.ShardID(i), InBackup: e.Position.Index <= s.inBackup.header.Index})
 			}
-		}
-		slices.SortFunc(found, comparePositions)
-		for _, e := range slices.CompactFunc(found, func(a, b events.Event) bool { return a.Position == b.Position }) {
-			all = append(all, StockChange{Event: e.Event, InBackup: e.Position.Index <= s.inBackup.header.Index})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b StockChange) int { return cmp.Compare(a.At, b.At) })
 	return all
-}
-
-func comparePositions(a, b events.Event) int {
-	return cmp.Or(cmp.Compare(a.Position.Index, b.Position.Index), cmp.Compare(a.Position.NumberInEntry, b.Position.NumberInEntry))
 }
 
 func isStockChange(e *allocator.Event) bool {
@@ -129,48 +180,72 @@ func isStockChange(e *allocator.Event) bool {
 	return stockOperations[e.Kind] != "" && !isArrivalOfMove
 }
 
-// startOfLists returns the time from which events are needed.
-func (r *Recovery) startOfLists() time.Time {
-	if r.Header == nil {
-		return time.Time{}
-	}
-	return r.Header.TakenAt.Add(-clockMargin)
+// Erasure is the erasure of a buyer's personal data.
+type Erasure struct {
+	BuyerID string
+	At      allocator.Millis
 }
 
-// eventsSince iterates over the shard's surviving events, without the IDs of erased buyers. The events come in no
-// particular order, and can repeat.
-func (s *Shard) eventsSince(since time.Time) iter.Seq[events.Event] {
-	return func(yield func(events.Event) bool) {
-		if s.newest == nil {
-			return
+// Erasures returns the last erasure of each buyer that any shard of the backup lacks, oldest first.
+func (r *Recovery) Erasures() (all []Erasure) {
+	lastErasure := make(map[string]allocator.Millis)
+	for _, s := range r.Shards {
+		for _, e := range slices.Concat(s.eventsInState, s.eventsAfterState) {
+			if buyerID := e.Reservation.BuyerID; e.Kind == allocator.EventBuyerErased && e.Position.Index > s.inBackup.header.Index {
+				lastErasure[buyerID] = max(lastErasure[buyerID], e.At)
+			}
 		}
-		for entries := range s.newest.encodedEvents(since) {
-			for e, err := range events.Decode(entries, events.Position{}) {
-				if err == nil && int64(e.At) >= since.UnixMilli() && !yield(e) {
-					return
+	}
+	for buyerID, at := range lastErasure {
+		all = append(all, Erasure{buyerID, at})
+	}
+	slices.SortFunc(all, func(a, b Erasure) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.BuyerID, b.BuyerID)) })
+	return all
+}
+
+// Total is the stock on hand of a SKU after the last surviving change.
+type Total struct {
+	SKU    allocator.SKU
+	OnHand allocator.Quantity
+	Anchor allocator.ShardID
+	Index  uint64 // The last entry of the anchor's log that OnHand includes.
+}
+
+// Totals returns the stock of the tracked SKUs, sorted by SKU. It omits the SKUs whose anchor shard has no surviving data
+// from the backup on.
+func (r *Recovery) Totals() (all []Total) {
+	var ledgers []*ledger.State
+	for _, s := range r.Shards {
+		ledgers = append(ledgers, s.newestState().ledger)
+	}
+	// The states lack the shipments in later events, but an anchor may have been told of them.
+	trustsOnlyAnchor := slices.ContainsFunc(r.Shards, func(s Shard) bool { return len(s.eventsAfterState) > 0 })
+	for i, s := range r.Shards[:r.Cluster.AnchorShards()] {
+		anchor, state := allocator.ShardID(i), s.newestState()
+		totals := make(map[allocator.SKU]Total)
+		hasSurvived := s.newest != nil && s.Newest.Index >= s.inBackup.header.Index || len(s.eventsAfterState) > 0
+		if hasSurvived && state.ledger != nil {
+			for _, sku := range state.ledger.SKUs() {
+				onHand, isTracked := ledger.SettledOnHand(ledgers, anchor, sku)
+				if !isTracked || allocator.AnchorShard(sku, r.Cluster.AnchorShards()) != anchor {
+					continue
 				}
+				if trustsOnlyAnchor {
+					report := state.ledger.BriefBucketReport(sku)
+					onHand = max(0, report.NetInflow()-report.ShippedElsewhere-report.NotInWarehouse)
+				}
+				totals[sku] = Total{SKU: sku, OnHand: onHand, Anchor: anchor, Index: state.header.Index}
 			}
 		}
+		for _, e := range s.eventsAfterState {
+			if sku := e.SKU.SKU; e.Kind == allocator.EventSKUDeleted || e.SKU.Policy.Untracked {
+				delete(totals, sku)
+			} else if e.Kind.IsSKUEvent() {
+				totals[sku] = Total{SKU: sku, OnHand: e.SKU.OnHand, Anchor: anchor, Index: e.Position.Index}
+			}
+		}
+		all = slices.AppendSeq(all, maps.Values(totals))
 	}
-}
-
-// encodedEvents iterates over the replica's event history since a time, and then over the events of the replay.
-func (p *replay) encodedEvents(since time.Time) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		replayed := p.events.Retained()
-		dir := clusterconfig.EventHistoryDir(p.replica.node.dir, int(p.replica.shard))
-		for entries := range eventstore.ReadOffline(dir, since) {
-			earlier := events.Range{Next: replayed.First}.Select(entries)
-			if !yield(p.events.Erasures.Filter(earlier)) {
-				return
-			}
-		}
-		for at := (events.Position{Index: replayed.First}); at.Index < replayed.Next; {
-			var entries []byte
-			entries, at, _ = p.events.EntriesFrom(at) // A retained position causes no error.
-			if !yield(entries) {
-				return
-			}
-		}
-	}
+	slices.SortFunc(all, func(a, b Total) int { return cmp.Compare(a.SKU, b.SKU) })
+	return all
 }

@@ -5,10 +5,12 @@
 // newest states then disagree on which transfers have happened. Recovery never edits a ledger to make them agree, because
 // messages also carry policies, waitlists and shipments. Instead, it takes these steps:
 //
-//  1. It replays the newest state of each shard (replica.go).
+//  1. It replays the newest state of each shard (replica.go). If files are damaged, it combines the readable snapshots and
+//     log entries of all directories (log.go).
 //  2. It rewinds the shards to the newest consistent cut, which becomes the backup (cut.go). The operator's last backup takes
 //     the place of a cut that does not exist or is older (last_backup.go).
-//  3. It lists the orders and stock changes by which the newest states differ from the backup (differences.go).
+//  3. It lists the orders and stock changes by which the newest states differ from the backup (differences.go). The event
+//     history adds the changes that follow a hole in the logs (events.go).
 package recovery
 
 import (
@@ -16,11 +18,13 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"stockade/allocator"
 	"stockade/allocator/ledger"
 	"stockade/raftfsm"
+	"stockade/raftfsm/events"
 	"stockade/raftfsm/format"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardfsm"
@@ -35,7 +39,7 @@ type Recovery struct {
 	Header *raftfsm.BackupHeader
 	// CutProblem says why the directories do not provide the backup. It is nil if they do.
 	CutProblem error
-	// Damage describes the files that could not be replayed. They can contain newer data than the others.
+	// Damage describes the data that could not be read or replayed. It can be newer than the data that could.
 	Damage []error
 
 	lastBackupPath string // It is set if the last backup replaces the cut.
@@ -44,12 +48,17 @@ type Recovery struct {
 // Shard describes the surviving data of one shard.
 type Shard struct {
 	SourceNode    shardrpc.NodeID  // The node with the most up-to-date replica. It is empty if no replica is usable.
-	ReplicasFound int              // The number of the shard's hosts that have a replica without known damage.
+	ReplicasFound int              // The number of the shard's hosts that have a replica, and no known damage.
 	Newest        raftfsm.Progress // The end of the source node's log.
 
 	replicas []*replica // The most up-to-date replica is first.
 	newest   *replay    // It is nil if no replica is usable.
 	inBackup shardState // It is zero if there is no backup.
+
+	historyDirs []string // The event histories of all directories.
+	// eventsInState has the stock changes and erasures that newestState includes, and eventsAfterState has the later
+	// events of stock, orders and erasures. Both are in the order of the log.
+	eventsInState, eventsAfterState []events.Event
 }
 
 // shardState is a state of a shard that no longer changes.
@@ -66,13 +75,16 @@ func (s *Shard) OmittedEntries() uint64 {
 // Recover reconstructs the cluster's data from the data directories of stopped nodes. lastBackupPath is optional. The
 // lack of a consistent cut is not an error, because the result still lists the surviving orders.
 func Recover(dirs []string, lastBackupPath string) (*Recovery, error) {
-	nodes, err := openNodes(dirs)
-	defer closeNodes(nodes)
+	r := new(Recovery)
+	nodes, err := r.identifyNodes(dirs)
 	if err != nil {
 		return nil, err
 	}
-	r := &Recovery{Cluster: newestConfig(nodes)}
 	if err := r.Cluster.Format.CheckReadable(format.Newest); err != nil {
+		return nil, err
+	}
+	defer closeLogs(nodes)
+	if err := r.openLogs(nodes); err != nil {
 		return nil, err
 	}
 	for shard := range allocator.ShardID(r.Cluster.Shards) {
@@ -80,25 +92,33 @@ func Recover(dirs []string, lastBackupPath string) (*Recovery, error) {
 			return nil, err
 		}
 	}
+	r.countReplicas(nodes)
 	r.CutProblem = r.rewindToCut()
 	if lastBackupPath != "" {
 		if err := r.useLastBackupIfBetter(lastBackupPath); err != nil {
 			return nil, fmt.Errorf("cannot use the last backup %s: %w", lastBackupPath, err)
 		}
 	}
+	r.readEvents(nodes)
 	return r, nil
 }
 
 // addShard replays the most up-to-date usable replica of a shard, and appends the result to r.Shards.
 func (r *Recovery) addShard(nodes []*node, shard allocator.ShardID) error {
-	s := Shard{replicas: findReplicas(nodes, shard)}
-	for len(s.replicas) > 0 {
-		var err error
-		if s.newest, err = s.replicas[0].replayToEnd(r.Cluster); err == nil {
+	replicas, err := r.findReplicas(nodes, shard)
+	if err != nil {
+		return err
+	}
+	s := Shard{replicas: replicas}
+	hasFailed := make(map[*node]bool)
+	for _, candidate := range replicas {
+		if s.newest, err = candidate.replayToEnd(r.Cluster); err == nil {
 			break
 		}
-		r.Damage = append(r.Damage, err)
-		s.replicas = s.replicas[1:]
+		if !hasFailed[candidate.node] { // The node's older replicas usually fail for the same reason.
+			r.addDamage(candidate.node, err)
+		}
+		hasFailed[candidate.node] = true
 	}
 	if s.newest != nil {
 		s.SourceNode = s.newest.replica.node.NodeID
@@ -107,13 +127,20 @@ func (r *Recovery) addShard(nodes []*node, shard allocator.ShardID) error {
 			return err
 		}
 	}
-	for _, found := range s.replicas {
-		if found.isAssignedIn(r.Cluster) {
-			s.ReplicasFound++
-		}
-	}
 	r.Shards = append(r.Shards, s)
 	return nil
+}
+
+// countReplicas sets ReplicasFound. It needs the damage of all shards, because any damage keeps a node from starting.
+func (r *Recovery) countReplicas(nodes []*node) {
+	for shard := range r.Shards {
+		s := &r.Shards[shard]
+		for _, n := range nodes {
+			if n.canServe(r.Cluster, shard) && slices.ContainsFunc(s.replicas, func(found *replica) bool { return found.node == n }) {
+				s.ReplicasFound++
+			}
+		}
+	}
 }
 
 // adoptIfNewer adopts the configuration in the log of shard 0, which can be ahead of every cluster.json.

@@ -22,97 +22,128 @@ import (
 	"stockade/shard/storage/wal"
 )
 
-// replica is the stored data of one shard on one node.
+// replica is a history of a shard that ends on one node's disk, either with a run of the log or with a snapshot. A disk has
+// several of them, so that an older one remains if the newest is damaged.
 type replica struct {
 	node  *node
 	shard allocator.ShardID
-	// bases lists the states from which a replay can start, newest first. They are the snapshots, followed by the zero
-	// value for the empty state.
-	bases []snapshots.Info
-	log   wal.ShardSummary    // It is zero if the log does not belong to the newest snapshot.
-	last  snapshots.LastEntry // The last entry of the log or of the newest snapshot.
+	log   joinedLog
+	last  snapshots.LastEntry
+	// bases lists the states from which a replay can start. They are the node's snapshots, newest first, then those of the
+	// other nodes, and then the zero value for the empty state.
+	bases []base
+	// rankTerm is the term of last, unless the node has replaced this log with a snapshot of an earlier term.
+	rankTerm uint64
+}
+
+// base is a snapshot on a node's disk. Its content may be corrupt.
+type base struct {
+	snapshots.Info
+	node *node
 }
 
 // findReplicas returns the replicas of a shard. It orders them by the rule of a Raft election, most up-to-date first.
-func findReplicas(nodes []*node, shard allocator.ShardID) (found []*replica) {
+func (r *Recovery) findReplicas(nodes []*node, shard allocator.ShardID) (found []*replica, err error) {
+	var bases []base
+	var runs []*wal.Run
 	for _, n := range nodes {
-		if r := openReplica(n, shard); r.last.Index > 0 {
-			found = append(found, r)
+		stored, err := r.findSnapshots(n, shard)
+		if err != nil {
+			return nil, err
+		}
+		bases = append(bases, stored...)
+		runs = append(runs, n.log.Runs[shard]...)
+	}
+	for _, n := range nodes {
+		own := slices.DeleteFunc(slices.Clone(bases), func(b base) bool { return b.node != n })
+		others := slices.DeleteFunc(slices.Clone(bases), func(b base) bool { return b.node == n })
+		slices.SortStableFunc(others, func(a, b base) int { return cmp.Compare(b.Index, a.Index) })
+		for _, run := range n.log.Runs[shard] {
+			log := joinRuns(run, runs)
+			last := snapshots.LastEntry{Index: run.Last, Term: log.termAt(run.Last)}
+			if len(own) > 0 && log.conflictsWith(own[0].LastEntry) {
+				continue // The node has received a snapshot instead of these entries, which were never committed.
+			}
+			withLog := &replica{node: n, shard: shard, log: log, last: last, bases: slices.Concat(own, others, []base{{}}), rankTerm: last.Term}
+			if len(own) > 0 && last.Index < own[0].Index {
+				withLog.rankTerm = min(last.Term, own[0].Term)
+			}
+			found = append(found, withLog)
+		}
+		for _, b := range own {
+			found = append(found, &replica{node: n, shard: shard, last: b.LastEntry, bases: []base{b}, rankTerm: b.Term})
 		}
 	}
 	slices.SortStableFunc(found, func(a, b *replica) int {
-		return cmp.Or(cmp.Compare(b.last.Term, a.last.Term), cmp.Compare(b.last.Index, a.last.Index))
+		return cmp.Or(cmp.Compare(b.rankTerm, a.rankTerm), cmp.Compare(b.last.Index, a.last.Index))
 	})
-	return found
+	return found, nil
 }
 
-func openReplica(n *node, shard allocator.ShardID) *replica {
-	r := &replica{node: n, shard: shard, log: n.log.Shards[shard]}
-	stored, err := snapshots.Find(r.dir())
-	r.bases = slices.Concat(stored, []snapshots.Info{{Err: err}})
-	r.last = snapshots.LastEntry{Index: r.log.LastIndex, Term: r.log.LastTerm}
-	if newest := r.bases[0].LastEntry; r.isLogReplacedBy(newest) {
-		r.log = wal.ShardSummary{}
-		r.last = newest
+// findSnapshots returns a node's snapshots of a shard, newest first, and records their damage.
+func (r *Recovery) findSnapshots(n *node, shard allocator.ShardID) (usable []base, err error) {
+	stored, err := snapshots.Find(clusterconfig.ReplicaDir(n.dir, int(shard)))
+	if wal.IsAccessError(err) {
+		return nil, err
 	}
-	return r
-}
-
-// isLogReplacedBy reports whether the log ends before a snapshot or conflicts with it. Such a log can have entries
-// that were never committed.
-func (r *replica) isLogReplacedBy(snapshot snapshots.LastEntry) bool {
-	if r.log.LastIndex == 0 || r.log.LastIndex < snapshot.Index {
-		return true
+	if err != nil {
+		r.addDamage(n, err)
 	}
-	if r.log.FirstIndex > snapshot.Index {
-		return false
+	for i, snapshot := range stored {
+		if i == 0 || snapshot.Err != nil { // A node checks the same files when it starts.
+			err := snapshot.Verify()
+			if wal.IsAccessError(err) {
+				return nil, err
+			}
+			if err != nil {
+				r.addDamage(n, err)
+			}
+		}
+		// The content has checksums of its own, so a replay can use it even if the metadata is damaged.
+		if _, err := os.Stat(snapshot.StatePath); err == nil {
+			usable = append(usable, base{snapshot, n})
+		}
 	}
-	var entry raft.Log
-	err := r.node.log.Entry(int(r.shard), snapshot.Index, &entry)
-	return err == nil && entry.Term != snapshot.Term
+	return usable, nil
 }
 
-func (r *replica) dir() string { return clusterconfig.ReplicaDir(r.node.dir, int(r.shard)) }
-
-// isAssignedIn reports whether a configuration places the shard on the replica's node.
-func (r *replica) isAssignedIn(cluster *clusterconfig.Cluster) bool {
-	member, ok := cluster.Member(r.node.NodeID)
-	return ok && member.ShortIncarnation() == r.node.Incarnation && slices.Contains(cluster.Hosts[r.shard], string(member.ID))
+// canStartAt reports whether the replica's history includes a base, and has all entries after it.
+func (r *replica) canStartAt(b base) bool {
+	// An intact log starts directly after its own snapshot, whatever the terms are.
+	isOwnStart := b.node == r.node && r.node.log.Damage == nil && len(r.log) > 0 && r.log[0].First == b.Index+1
+	return b.LastEntry == r.last || isOwnStart || r.log.follows(b.LastEntry)
 }
 
-// logContinues reports whether the log has the entry that follows a base.
-func (r *replica) logContinues(base snapshots.Info) bool {
-	return r.log.FirstIndex <= base.Index+1 && base.Index < r.log.LastIndex
-}
-
-// replayToEnd returns the newest state of the replica. If the newest snapshot is corrupt, it tries the older bases.
+// replayToEnd returns the newest state of the replica. If a snapshot is corrupt, it tries the other bases.
 func (r *replica) replayToEnd(cluster *clusterconfig.Cluster) (*replay, error) {
 	var firstErr error
-	for _, base := range r.bases {
-		if base.Index < r.last.Index && !r.logContinues(base) {
-			break
+	for _, b := range r.bases {
+		if !r.canStartAt(b) {
+			continue
 		}
-		p, err := r.replay(cluster, base, r.last.Index)
+		p, err := r.replay(cluster, b, r.last.Index)
 		if err == nil {
 			return p, nil
 		}
 		firstErr = cmp.Or(firstErr, err)
 	}
-	gap := fmt.Errorf("the log starts at entry %d, but the latest snapshot ends at entry %d", r.log.FirstIndex, r.bases[0].Index)
-	return nil, fmt.Errorf("cannot replay shard %d from %s: %w", r.shard, r.node.dir, cmp.Or(firstErr, r.bases[0].Err, gap))
+	if firstErr == nil {
+		firstErr = fmt.Errorf("no directory has the entry or the snapshot before entry %d", r.log.first())
+	}
+	return nil, fmt.Errorf("cannot replay shard %d from %s up to entry %d: %w", r.shard, r.node.dir, r.last.Index, firstErr)
 }
 
 // replay is a state of a replica, rebuilt from a base and the log.
 type replay struct {
 	replica *replica
-	base    snapshots.Info
+	base    base
 	fsm     *raftfsm.FSM
 	events  *events.Log // It has all events since the base.
 	points  []cutPoint  // The last point is the replayed state.
 }
 
 // replay loads a base, and applies the log entries that follow it, at most up to lastIndex.
-func (r *replica) replay(cluster *clusterconfig.Cluster, base snapshots.Info, lastIndex uint64) (p *replay, err error) {
+func (r *replica) replay(cluster *clusterconfig.Cluster, base base, lastIndex uint64) (p *replay, err error) {
 	p = &replay{replica: r, base: base, events: events.NewLog(math.MaxInt)}
 	var applyErr error
 	p.fsm, err = shardfsm.New(func() *clusterconfig.Cluster { return cluster }, r.shard, raftfsm.FSMConfig{
@@ -129,12 +160,9 @@ func (r *replica) replay(cluster *clusterconfig.Cluster, base snapshots.Info, la
 		return nil, err
 	}
 	p.recordPoint(base.Index)
-	if !r.logContinues(base) {
-		return p, nil
-	}
-	for index := base.Index + 1; index <= min(lastIndex, r.log.LastIndex); index++ {
+	for index := base.Index + 1; index <= min(lastIndex, r.last.Index); index++ {
 		var entry raft.Log
-		if err := r.node.log.Entry(int(r.shard), index, &entry); err != nil {
+		if err := r.log.entry(index, &entry); err != nil {
 			return nil, fmt.Errorf("entry %d: %w", index, err)
 		}
 		if entry.Type != raft.LogCommand && entry.Type != raft.LogConfiguration {
@@ -153,8 +181,8 @@ func (r *replica) replay(cluster *clusterconfig.Cluster, base snapshots.Info, la
 }
 
 func (p *replay) loadBase() error {
-	if p.base.Err != nil || p.base.Index == 0 {
-		return p.base.Err
+	if p.base.Index == 0 {
+		return nil
 	}
 	file, err := os.Open(p.base.StatePath)
 	if err != nil {

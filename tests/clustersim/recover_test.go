@@ -21,6 +21,7 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/recovery"
 	"stockade/shard/storage/snapshots"
+	"stockade/tests/harness/datadirtest"
 )
 
 // TestRecoverAfterQuorumLoss destroys two disks of one shard of a grown cluster under load. The shard's third node was
@@ -62,11 +63,7 @@ func TestRecoverFromOlderSnapshot(t *testing.T) {
 		d.sellUntilSnapshots(1)
 	})
 	for _, dir := range d.dirs {
-		// A snapshot directory without files makes the replica unusable.
-		unreadable := filepath.Join(clusterconfig.ReplicaDir(dir, grownActiveShards), "snapshots", "99-9999-1")
-		if err := os.MkdirAll(unreadable, 0o700); err != nil {
-			t.Fatal(err)
-		}
+		datadirtest.RemoveReplica(t, dir, grownActiveShards)
 	}
 	found := d.recover(t, d.lastBackup)
 	if found.CutProblem != nil || found.Shards[0].OmittedEntries() == 0 || found.Shards[grownActiveShards].SourceNode != "" {

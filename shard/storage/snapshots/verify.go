@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"hash/crc64"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -71,6 +73,33 @@ type Info struct {
 	LastEntry
 	StatePath string // path of the state file, which Find does not verify
 	Err       error  // damage in the metadata, if any
+}
+
+// Verify returns an error if the metadata of a snapshot is damaged, or if the state file does not match its checksum. Unlike
+// Err, the error has no advice on repairing the node.
+func (f Info) Verify() error {
+	snapshot := filepath.Dir(f.StatePath)
+	if err := checkMeta(snapshot); err != nil {
+		return fmt.Errorf("the metadata of the snapshot %s is damaged: %w", snapshot, err)
+	}
+	data, err := atomicfile.ReadFile(filepath.Join(snapshot, metaFile))
+	if err != nil {
+		return err
+	}
+	var meta struct{ CRC []byte } // Raft does not export the checksum.
+	if err := json.Unmarshal(data, &meta); err != nil {
+		return err
+	}
+	state, err := os.Open(f.StatePath)
+	if err != nil {
+		return err
+	}
+	checksum := crc64.New(crc64.MakeTable(crc64.ECMA))
+	_, err = io.Copy(checksum, state)
+	if err == nil && !bytes.Equal(checksum.Sum(nil), meta.CRC) {
+		err = fmt.Errorf("%s is corrupt: checksum mismatch", f.StatePath)
+	}
+	return errors.Join(err, state.Close())
 }
 
 // Find lists the snapshots of a replica, newest first. It omits the incomplete snapshots that crashes have left,

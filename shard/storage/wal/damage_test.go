@@ -171,7 +171,8 @@ func TestHungSegmentStopsTheNode(t *testing.T) {
 	check(t, j.Close())
 }
 
-// FuzzSegment opens a WAL with arbitrary content in one segment. If Open succeeds, the WAL must be usable.
+// FuzzSegment opens a WAL with arbitrary content in one segment. Salvage must succeed. If Open succeeds, the WAL must be
+// usable.
 func FuzzSegment(f *testing.F) {
 	dir, _ := createTestWAL(f)
 	path := filepath.Join(dir, "journal", "000001.log")
@@ -187,6 +188,11 @@ func FuzzSegment(f *testing.F) {
 			segment[at%len(segment)] ^= flip
 		}
 		check(t, os.WriteFile(filepath.Join(own, "journal", "000001.log"), segment, 0o600))
+		fuzzing.CheckAllocationBound(t, segment, 32, 8<<20, func() {
+			salvaged, err := wal.Salvage(filepath.Join(own, "journal"), testShards)
+			check(t, err)
+			check(t, salvaged.Close())
+		})
 		var j *wal.WAL
 		var err error
 		fuzzing.CheckAllocationBound(t, segment, 8, 8<<20, func() { j, err = wal.Open(testConfig(own, nil)) })

@@ -33,7 +33,7 @@
 // A write starts only after the previous write was fsynced, so a crash can tear only the last frame. That frame was
 // never acknowledged, and is dropped. The position field distinguishes current frames from those of a file's
 // earlier use. An unreadable frame that is followed by valid frames means corruption, and the node does not start
-// (see [DamageError]).
+// (see [DamageError]). [Salvage] reads the remaining frames for a recovery.
 //
 // # Trade-offs
 //

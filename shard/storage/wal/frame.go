@@ -76,7 +76,7 @@ func decodeFrame(b, id []byte) (frame []byte, position uint64, ok bool) {
 		return nil, 0, false
 	}
 	length := int64(binary.LittleEndian.Uint32(b[4:]))
-	size := (frameHeaderLen + length + frameAlign - 1) / frameAlign * frameAlign
+	size := paddedFrameSize(length)
 	if length > maxFrameLen || size > int64(len(b)) {
 		return nil, 0, false
 	}
@@ -85,6 +85,11 @@ func decodeFrame(b, id []byte) (frame []byte, position uint64, ok bool) {
 		return nil, 0, false
 	}
 	return frame, binary.LittleEndian.Uint64(frame[8:]), true
+}
+
+// paddedFrameSize returns the size of a frame whose records have the given length.
+func paddedFrameSize(length int64) int64 {
+	return (frameHeaderLen + length + frameAlign - 1) / frameAlign * frameAlign
 }
 
 // frameRecords returns the records of a frame, without the header and the padding.

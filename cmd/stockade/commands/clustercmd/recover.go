@@ -1,7 +1,6 @@
 package clustercmd
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -41,14 +40,19 @@ quorum of nodes for every active shard, start them instead, and no data is lost.
   4. Run this command with all of the directories, and with your newest backup.
      The command does not modify them.
   5. Restore the new backup into a new cluster with "stockade restore".
-  6. Re-enter the stock changes and orders that the backup lacks.
+  6. Re-enter what the backup lacks with "stockade reenter".
+
+Pass damaged directories too. The command uses every readable snapshot, log
+entry and event, and reports the rest as damage.
 
 The backup has the newest state on which all shards agree. If there is no such
 state, or if it is older than --last-backup, the backup is a copy of that file.
-The command writes two lists beside the backup, with one JSON object per line:
+The command writes four lists beside the backup, with one JSON object per line:
 
   FILE.orders.jsonl         the surviving orders that the backup lacks
   FILE.stock-changes.jsonl  recent stock changes, and which the backup has
+  FILE.on-hand.jsonl        the last surviving stock of each SKU
+  FILE.erasures.jsonl       the erasures of buyers that the backup lacks
 
 Writes that were stored only on the lost disks cannot be recovered. The command
 shows the time from which data may be missing, and asks for confirmation.`,
@@ -89,7 +93,7 @@ func (o *recoverOptions) run(cmd *cobra.Command, dirs []string) error {
 		}
 		return fmt.Errorf("no backup was written, because %w. %s lists all surviving orders (%d). "+
 			"Add the data directories of more nodes, or pass your newest backup with --last-backup to list only the orders that it lacks",
-			found.CutProblem, lists.ordersPath, len(lists.orders))
+			found.CutProblem, o.to+ordersSuffix, len(lists.orders))
 	}
 	showDataLoss(cmd.OutOrStdout(), found, lists)
 	if !o.lossAccepted && !cli.PromptForPhrase(cmd, cmd.OutOrStdout(), dataLossConfirmationPhrase) {
@@ -116,8 +120,11 @@ func showSurvivingData(w io.Writer, r *recovery.Recovery) {
 		entryTime := time.UnixMilli(int64(s.Newest.LogTime)).UTC().Format(time.RFC3339)
 		fmt.Fprintf(w, "%s\t%d\t%s\t%d\n", s.SourceNode, s.Newest.Index, entryTime, s.OmittedEntries())
 	}
+	if len(r.Damage) > 0 {
+		fmt.Fprintln(w, "\nDAMAGE: the recovery uses the readable data. The rest may have had newer writes.")
+	}
 	for _, damage := range r.Damage {
-		fmt.Fprintf(w, "\nWarning: skipped a replica that may have newer data: %v\n", damage)
+		fmt.Fprintf(w, "  %v\n", damage)
 	}
 	if r.HasQuorum() {
 		fmt.Fprintln(w, "\nRECOVERY IS NOT NEEDED if the nodes of these directories can still start. They\nform a quorum for every active shard. Start them instead, and no data is lost.")
@@ -130,7 +137,7 @@ func showDataLoss(w io.Writer, r *recovery.Recovery, lists *recoveryLists) {
 		fmt.Fprintf(w, "\nThe backup will be a copy of the last backup, because %v.\n", r.CutProblem)
 	}
 	fmt.Fprintf(w, `
-DATA LOSS: writes that were stored only on the lost nodes cannot be recovered.
+DATA LOSS: writes that were stored only in lost or damaged files cannot be recovered.
 %s
 Of the data on these disks, the backup lacks %s and %s.
 Never start a node of cluster %s again.
@@ -154,16 +161,24 @@ func saveRecovery(cmd *cobra.Command, r *recovery.Recovery, lists *recoveryLists
 	if err != nil {
 		return fmt.Errorf("the backup was not saved: %w", err)
 	}
-	if err := errors.Join(lists.saveOrders(), lists.saveStockChanges()); err != nil {
+	if err := lists.saveAll(); err != nil {
 		return fmt.Errorf("the backup was saved without its lists, so run the command again before you restore it: %w", err)
 	}
 	return cli.PrintDocument(cmd, summary, func(w io.Writer, summary *inspect.Backup) {
 		fmt.Fprintf(w, "\nfile\t%s\n", path)
 		backupcmd.ShowSummary(w, summary)
-		fmt.Fprintf(w, "orders\tat least %d to re-enter, listed in %s\n", len(lists.orders), lists.ordersPath)
-		fmt.Fprintf(w, "stock changes\tat least %d to repeat, marked in %s\n", lists.countMissingStockChanges(), lists.stockChangesPath)
-		fmt.Fprintln(w, "\nThe lists lack the writes that were only on the lost disks. Take those from your own records.")
-		fmt.Fprintln(w, "Next, restore the backup as docs/operations/restore.md describes.")
+		fmt.Fprintf(w, "orders\tat least %d to re-enter, listed in %s\n", len(lists.orders), path+ordersSuffix)
+		fmt.Fprintf(w, "stock changes\tat least %d to repeat, marked in %s\n", lists.countMissingStockChanges(), path+stockChangesSuffix)
+		fmt.Fprintf(w, "erasures\tat least %d to repeat, listed in %s\n", len(lists.erasures), path+erasuresSuffix)
+		fmt.Fprintf(w, "stock on hand\t%s, listed in %s\n", wording.Count(len(lists.totals), "SKU"), path+totalsSuffix)
+		fmt.Fprintf(w, `
+The lists lack the writes that were only on the lost disks. Take those from an
+event exporter's file, or from your own records.
+
+Next, start a new cluster (docs/operations/restore.md), and run:
+  stockade restore --stop-sales %[1]s
+  stockade reenter %[1]s %[1]s.*.jsonl
+`, cli.QuoteForShell(path))
 	})
 }
 

@@ -3,33 +3,54 @@ package clustercmd
 import (
 	"bufio"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"strconv"
 
 	"stockade/allocator"
+	"stockade/cmd/stockade/reentry/missing"
+	"stockade/raftfsm/events"
 	"stockade/router"
 	"stockade/router/api"
 	"stockade/shard/recovery"
 )
 
-// recoveryLists holds the lists that "cluster recover" writes beside its backup. docs/operations/backups.md describes
-// their fields.
+// These suffixes follow the name of the backup in the names of the lists.
+const (
+	ordersSuffix       = ".orders.jsonl"
+	stockChangesSuffix = ".stock-changes.jsonl"
+	totalsSuffix       = ".on-hand.jsonl"
+	erasuresSuffix     = ".erasures.jsonl"
+)
+
+// recoveryLists holds the lists that "cluster recover" writes beside its backup. Package missing defines their items.
 type recoveryLists struct {
-	idSalt           allocator.IDSalt
-	orders           []recovery.Order
-	ordersPath       string
-	stockChanges     []recovery.StockChange
-	stockChangesPath string
+	backupPath string
+	common     missing.ListItem
+	idSalt     allocator.IDSalt
+	cluster    uint32 // The first part of an event's ID.
+
+	orders       []recovery.Order
+	stockChanges []recovery.StockChange
+	totals       []recovery.Total
+	erasures     []recovery.Erasure
 }
 
 func newRecoveryLists(r *recovery.Recovery, backupPath string) *recoveryLists {
-	return &recoveryLists{
-		idSalt:           router.IDSaltOf(r.Cluster.HashSecretKey()),
-		orders:           r.OrdersToReenter(),
-		ordersPath:       backupPath + ".orders.jsonl",
-		stockChanges:     r.StockChanges(),
-		stockChangesPath: backupPath + ".stock-changes.jsonl",
+	l := &recoveryLists{
+		backupPath:   backupPath,
+		idSalt:       router.IDSaltOf(r.Cluster.HashSecretKey()),
+		cluster:      router.ClusterChecksumOf(r.Cluster.ID),
+		orders:       r.OrdersToReenter(),
+		stockChanges: r.StockChanges(),
+		totals:       r.Totals(),
+		erasures:     r.Erasures(),
 	}
+	if r.Header != nil {
+		l.common.BackupID = strconv.FormatUint(r.Header.BackupID, 10)
+	}
+	return l
 }
 
 func (l *recoveryLists) countMissingStockChanges() (count int) {
@@ -41,33 +62,25 @@ func (l *recoveryLists) countMissingStockChanges() (count int) {
 	return count
 }
 
-type listedOrder struct {
-	api.Reservation
-	StatusInBackup string `json:"status_in_backup"`
+func (l *recoveryLists) saveAll() error {
+	return errors.Join(l.saveOrders(), l.saveStockChanges(), l.saveTotals(), l.saveErasures())
 }
 
 func (l *recoveryLists) saveOrders() error {
-	return saveJSONLines(l.ordersPath, l.orders, func(o *recovery.Order) any {
-		listed := listedOrder{Reservation: router.ReservationDocument(l.idSalt, &o.Reservation), StatusInBackup: "missing"}
+	return saveJSONLines(l.backupPath+ordersSuffix, l.orders, func(o *recovery.Order) any {
+		item := missing.OrderItem{ListItem: l.common, Reservation: router.ReservationDocument(l.idSalt, &o.Reservation), StatusInBackup: "missing"}
 		if o.StatusInBackup != 0 {
-			listed.StatusInBackup = o.StatusInBackup.String()
+			item.StatusInBackup = o.StatusInBackup.String()
 		}
-		return listed
+		return item
 	})
 }
 
-type listedStockChange struct {
-	At        api.Time `json:"at"`
-	Change    string   `json:"change"`
-	SKU       string   `json:"sku"`
-	Units     int64    `json:"units"`
-	Reference string   `json:"reference,omitempty"`
-	InBackup  bool     `json:"in_backup"`
-}
-
 func (l *recoveryLists) saveStockChanges() error {
-	return saveJSONLines(l.stockChangesPath, l.stockChanges, func(c *recovery.StockChange) any {
-		return listedStockChange{
+	return saveJSONLines(l.backupPath+stockChangesSuffix, l.stockChanges, func(c *recovery.StockChange) any {
+		return missing.StockChangeItem{
+			ListItem:  l.common,
+			ID:        missing.EventID{Cluster: l.cluster, Shard: c.Shard, Position: c.Position}.String(),
 			At:        api.Time(c.At),
 			Change:    c.Operation(),
 			SKU:       string(c.SKU.SKU),
@@ -75,6 +88,19 @@ func (l *recoveryLists) saveStockChanges() error {
 			Reference: c.Reference,
 			InBackup:  c.InBackup,
 		}
+	})
+}
+
+func (l *recoveryLists) saveTotals() error {
+	return saveJSONLines(l.backupPath+totalsSuffix, l.totals, func(t *recovery.Total) any {
+		asOf := missing.EventID{Cluster: l.cluster, Shard: t.Anchor, Position: events.Position{Index: t.Index}, IsSnapshot: true}
+		return missing.TotalItem{ListItem: l.common, SKU: string(t.SKU), OnHand: new(int64(t.OnHand)), AsOf: asOf.String()}
+	})
+}
+
+func (l *recoveryLists) saveErasures() error {
+	return saveJSONLines(l.backupPath+erasuresSuffix, l.erasures, func(e *recovery.Erasure) any {
+		return missing.ErasureItem{ListItem: l.common, At: api.Time(e.At), BuyerID: e.BuyerID}
 	})
 }
 
