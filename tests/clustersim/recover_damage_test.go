@@ -3,6 +3,7 @@ package clustersim
 import (
 	"bytes"
 	"io/fs"
+	"iter"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,6 +39,9 @@ func TestRecoverFromDamagedDisks(t *testing.T) {
 	otherHosts := slices.DeleteFunc(slices.Clone(d.dirs), func(dir string) bool { return slices.Contains(hosts, dir) })
 	oneDisk := append([]string{hosts[0]}, otherHosts...)
 	intact := d.recoverAllOrders(t, d.dirs)
+	if len(intact.Damage) > 0 || !intact.HasQuorum() {
+		t.Fatalf("the intact disks have the damage %v, want none and a quorum", intact.Damage)
+	}
 	expectNewestState := func(t *testing.T, found *recovery.Recovery) {
 		t.Helper()
 		if got, want := found.Shards[0].Newest.StateHash, intact.Shards[0].Newest.StateHash; got != want || len(found.Damage) == 0 {
@@ -180,8 +184,8 @@ func findInLog(t *testing.T, dir, text string) (path string, offset int64) {
 	return "", 0
 }
 
-// fileSizes iterates over the files below a directory that are not empty.
-func fileSizes(t *testing.T, dir string) func(yield func(path string, size int64) bool) {
+// fileSizes iterates over the path and size of the files below a directory that are not empty.
+func fileSizes(t *testing.T, dir string) iter.Seq2[string, int64] {
 	return func(yield func(string, int64) bool) {
 		err := filepath.Walk(dir, func(path string, info fs.FileInfo, err error) error {
 			if err == nil && info.Mode().IsRegular() && info.Size() > 0 && !yield(path, info.Size()) {

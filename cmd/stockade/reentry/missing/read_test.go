@@ -1,0 +1,258 @@
+package missing
+
+import (
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"stockade/internal/testutil/fuzzing"
+)
+
+const twoTees = `"lines":[{"sku":"tee","quantity":2}]`
+
+// readCases lists sources with their results. An order's lines are {SKU, sold, shipped, returned after shipment, returned unshipped}.
+var readCases = map[string]struct {
+	files []string
+	want  string
+}{
+	"a backup that lacks nothing": {[]string{lastEventInBackup, ""}, ``},
+	"overlapping files in the wrong order": {
+		[]string{
+			teeEvent(12, "adjusted", -2, 102) + orderEvent(14, "shipped", "$new1", teeUnits(2, 2, 0, 0)) + teeEvent(15, "shipped", -2, 100),
+			lastEventInBackup + teeEvent(11, "restocked", 5, 104) + teeEvent(12, "adjusted", -2, 102) + orderEvent(13, "confirmed", "$new1", twoTees),
+		}, `
+a:2 order $new1 "ann" "" was: unchanged:false [{tee 2 2 0 0}]
+a:1 adjust $cluster-0-12-0 tee -2
+b:2 restock $cluster-0-11-0 tee 5
+a:3 total tee 100`},
+	"open reservations of the backup": {
+		[]string{orderEvent(11, "confirmed", "$open", twoTees) + orderEvent(12, "confirmed", "$canceled", twoTees)}, `
+a:1 order $open "ann" "" was:reserved unchanged:true [{tee 2 0 0 0}]
+a:2 order $canceled "ann" "" was:canceled unchanged:false [{tee 2 0 0 0}]
+backup:0 total tee 99`},
+	"a partial confirmation": {[]string{`{"id":"$open","lines":[{"sku":"tee","quantity":1}]}`}, `
+a:1 order $open "" "" was:reserved unchanged:false [{tee 1 0 0 0}]`},
+	"a changed buyer": {[]string{`{"id":"$open","buyer_id":"bob",` + twoTees + `}`}, `
+a:1 order $open "bob" "" was:reserved unchanged:false [{tee 2 0 0 0}]`},
+	"returned units were sold too": {[]string{`{"id":"$new1",` + teeUnits(2, 2, 3, 1) + `}`}, `
+a:1 order $new1 "" "" was: unchanged:false [{tee 5 2 1 2}]`},
+	"later progress of a backed-up order": {
+		[]string{receiptEvent(11, "shipped_late", "$sold", teeUnits(1, 2, 0, 1)) + receiptEvent(12, "returned_late", "$sold", teeUnits(1, 2, 1, 1))}, `
+a:2 order $sold "" "" was:confirmed unchanged:false [{tee 3 1 1 0}]
+backup:0 total tee 99`},
+	"a write-off without a SKU event": {[]string{orderEvent(11, "returned", "$sold", teeUnits(2, 1, 1, 2))}, `
+a:1 order $sold "ann" "" was:confirmed unchanged:false [{tee 3 0 1 0}]
+backup:0 total tee 99
+backup:0 listed unexplained_loss [tee]`},
+	"a shipment by time": {[]string{teeEvent(11, "shipped", -2, 97)}, `
+a:1 total tee 97
+a:1 listed unexplained_loss [tee]`},
+	"an exchange and a canceled shipment of a missing order": {
+		[]string{orderEvent(11, "confirmed", "$new1", twoTees) +
+			receiptEvent(12, "exchanged", "$new1", `"lines":[{"sku":"cap","quantity":1},{"sku":"tee","quantity":1}],"returned":[{"sku":"tee","quantity":1}]`) +
+			receiptEvent(13, "shipment_canceled", "$new1", `"lines":[{"sku":"cap","quantity":1}],"returned":[{"sku":"tee","quantity":1}]`)}, `
+a:3 order $new1 "ann" "" was: unchanged:false [{cap 1 0 0 0} {tee 2 0 0 1}]
+backup:0 total cap 100
+backup:0 total tee 99`},
+	"an exchange of a backed-up order": {[]string{receiptEvent(11, "exchanged", "$sold", teeUnits(4, 1, 0, 3))}, `
+backup:0 total tee 99
+a:1 listed exchange [tee]`},
+	"a canceled shipment of the backup": {[]string{receiptEvent(11, "shipment_canceled", "$sold", teeUnits(1, 0, 0, 3))}, `
+backup:0 total tee 99
+a:1 listed canceled_shipment [tee]`},
+	"changes that are only listed": {
+		[]string{teeEvent(11, "counted", -9, 90) + teeEvent(12, "changed", 0, 90) + teeEvent(13, "moved", 1, 91) +
+			event(14, "sku.moved", `"sku":{"sku":"tee","on_hand":90},"change":-1,"reference":"cap"`) + teeEvent(15, "deleted", 0, 0)}, `
+backup:0 total cap 100
+a:1 listed count [tee]
+a:2 listed update [tee]
+a:4 listed move [tee cap]
+a:5 listed delete [tee]`},
+	"an erased buyer": {
+		[]string{orderEvent(11, "confirmed", "$open", twoTees) + strings.Repeat(event(12, "buyer.erased", `"buyer_id":"ann"`), 2) +
+			orderEvent(13, "confirmed", "$new1", twoTees+`,"ended_at":"2027-01-02T00:00:00Z"`)}, `
+a:1 order $open "" "" was:reserved unchanged:true [{tee 2 0 0 0}]
+a:4 order $new1 "" "" was: unchanged:false [{tee 2 0 0 0}]
+a:2 erase ann
+backup:0 total tee 99
+a:4 listed erased_buyer []`},
+	"a snapshot in the backup": {[]string{teeEvent(backupIndex, "present", 0, 99)}, ``},
+	"a later snapshot": {
+		[]string{lastEventInBackup + orderEvent(20, "present", "$sold", teeUnits(3, 1, 0, 2)) + orderEvent(20, "present", "$new1", twoTees)}, `
+a:3 order $new1 "ann" "" was: unchanged:false [{tee 2 0 0 0}]
+backup:0 total tee 99
+a:2 listed gap []`},
+	"a file that starts too late": {[]string{receiptEvent(12, "shipped_late", "$new1", teeUnits(1, 1, 0, 1))}, `
+backup:0 total tee 99
+a:1 listed gap []
+a:1 listed unclear_order [tee]`},
+	"a truncated event": {[]string{strings.Replace(orderEvent(11, "confirmed", "$new1", twoTees), `"data"`, `"truncated":true,"data"`, 1)}, `
+backup:0 total tee 99
+a:1 listed unclear_order [tee]`},
+	"events of earlier and later clusters": {
+		[]string{foreignEvent + lastEventInBackup + foreignEvent + foreignEvent}, `
+a:3 listed other_cluster []`},
+	"a torn last line": {[]string{lastEventInBackup + `{"cursor":"x","id":"`, `{"cursor":"x`}, `
+a:2 torn
+b:1 torn`},
+	"a shop's list from Windows": {
+		[]string{byteOrderMark + `{"id":"$sold","lines":[{"sku":"tee","quantity":3}],"buyer_id":null}` + "\r\n\r\n" +
+			`{"id":"d-1","change":"restock","sku":"cap","units":5}` + "\r\n" + `{"sku":"cap","on_hand":105}` + "\r\n" + `{"erased_buyer_id":"bob"}`}, `
+a:3 restock d-1 cap 5
+a:5 erase bob
+a:4 total cap 105`},
+	"an order that the backup has purged": {[]string{`{"id":"$purged",` + twoTees + `}`}, `
+a:1 listed unclear_order [tee]`},
+	"a list and events": {
+		[]string{
+			`{"id":"$new1","reference":"o-1",` + teeUnits(2, 2, 0, 0) + "}\n" + `{"id":"${cluster}-0-12-0","change":"restock","sku":"tee","units":5}` + "\n" +
+				`{"id":"${cluster}-0-10-0","change":"restock","sku":"tee","units":5}` + "\n" + `{"sku":"tee","on_hand":102,"as_of":"present-${cluster}-0-12-0"}`,
+			orderEvent(11, "confirmed", "$new1", twoTees) + teeEvent(12, "restocked", 5, 104),
+		}, `
+a:1 order $new1 "ann" "o-1" was: unchanged:false [{tee 2 2 0 0}]
+a:2 restock $cluster-0-12-0 tee 5
+a:4 total tee 102`},
+	"sources that contradict each other": {
+		[]string{
+			`{"id":"$new1","buyer_id":"ann",` + twoTees + "}\n" + `{"id":"$new2",` + twoTees + "}",
+			`{"id":"$new1","buyer_id":"bob",` + twoTees + "}\n" + `{"id":"$new2","lines":[{"sku":"cap","quantity":1}]}`,
+		}, `
+a:2 listed unclear_order [cap tee]
+b:1 listed unclear_order [tee]`},
+	"the lists of release 041913fe": {
+		[]string{
+			`{"id":"$new1","status":"confirmed",` + twoTees + `,"created_at":"2027-01-01T00:00:00.000Z","expires_at":"2027-01-01T00:10:00.000Z",` +
+				`"ended_at":"2027-01-01T00:01:00.000Z","unshipped":[{"sku":"tee","quantity":2}],"status_in_backup":"missing"}`,
+			`{"at":"2027-01-01T00:00:00.000Z","change":"restock","sku":"tee","units":5,"in_backup":true}` + "\n" +
+				`{"at":"2027-01-01T00:00:00.000Z","change":"count","sku":"tee","units":-1,"in_backup":false}`,
+		}, `
+a:1 order $new1 "" "" was: unchanged:false [{tee 2 0 0 0}]
+b:2 listed count [tee]`},
+}
+
+var foreignEvent = strings.Replace(teeEvent(11, "restocked", 5, 5), "${cluster}", "0000abcd", 1)
+
+func TestRead(t *testing.T) {
+	f := newFixture(t)
+	for name, c := range readCases {
+		t.Run(name, func(t *testing.T) {
+			changes, err := f.read(t, c.files...)
+			check(t, err)
+			if got, want := strings.TrimSpace(f.describe(changes)), strings.TrimSpace(c.want); got != want {
+				t.Errorf("Read returned\n%s\nwant\n%s", got, want)
+			}
+		})
+	}
+}
+
+func TestMalformedFiles(t *testing.T) {
+	f := newFixture(t)
+	const order = `{"id":"$new1",` + twoTees + "}\n"
+	const restock = `{"id":"d-1","change":"restock","sku":"tee","units":5}` + "\n"
+	for _, c := range []struct{ content, want string }{
+		{lastEventInBackup + `{"cursor":"x","id` + "\n" + lastEventInBackup, "a:2: invalid JSON"},
+		{order + `{"id":"$new2","li`, "a:2: invalid JSON"}, // Only an exporter may leave a torn line.
+		{"id,sku,quantity\n", "a:1: invalid JSON"},
+		{"[" + strings.TrimSpace(order) + "]", "a:1: the line is not a JSON object"},
+		{`{"old_id":"x"}`, "a:1: the line is neither an event nor an item"},
+		{foreignEvent, "a:1: no event in this file is from cluster test-cluster"},
+		{`{"cursor":"x","id":"7","type":"sku.low"}`, `a:1: "7" is not the ID of an event`},
+		{event(11, "sku.restocked", ""), `a:1: the event has no "data.sku"`},
+		{event(11, "reservation.confirmed", ""), `a:1: the event has no "data.reservation"`},
+		{`{"id":"r-0000000000000000",` + twoTees + `}`, "is not the ID of a reservation of cluster test-cluster"},
+		{`{"id":"$new1","buyer":"ann",` + twoTees + `}`, `a:1: the field "buyer" is unknown`},
+		{`{"id":"$new1","lines":[{"sku":"tee","quantity":"2"}]}`, `the field "lines/0/quantity" must be an integer`},
+		{`{"id":"$new1","ended_at":"2027-01-01 10:00",` + twoTees + `}`, `the field "ended_at" must be a time with a zone`},
+		{`{"id":"$new1","status":"canceled",` + twoTees + `}`, "list only confirmed orders"},
+		{`{"id":"$new1","lines":[]}`, "has no units"},
+		{`{"id":"$new1","lines":[{"sku":"tee","quantity":-1}]}`, "negative"},
+		{`{"id":"$new1","lines":[{"sku":"\u001b[2J","quantity":1}]}`, `"\x1b[2J" is not a valid SKU`},
+		{`{"id":"$new1",` + teeUnits(1, 2, 0, 0) + `}`, `"shipped" has more units`},
+		{`{"id":"$new1",` + teeUnits(2, 1, 0, 2) + `}`, `"unshipped" units of tee do not match`},
+		{order + `{"id":"$new1","lines":[{"sku":"cap","quantity":1}]}`, "a:2: line 1 has the same order with other units"},
+		{`{"backup_id":"8","id":"$new1",` + twoTees + `}`, "does not belong to the backup"},
+		{`{"change":"restock","sku":"tee","units":5,"in_backup":false}`, `has no "id"`},
+		{strings.Replace(restock, "d-1", "d 1", 1), "without spaces"},
+		{strings.Replace(restock, "5", "-5", 1), `use "adjust" for a loss`},
+		{strings.Replace(restock, "restock", "ship", 1), `"change" is "ship"`},
+		{restock + strings.Replace(restock, "tee", "cap", 1), "a:2: the ID \"d-1\" already belongs to another stock change, at a:1"},
+		{`{"sku":"tee","on_hand":null}`, `"on_hand" must be an integer`},
+		{`{"sku":"tee","on_hand":1}` + "\n" + `{"sku":"tee","on_hand":2}`, "a:2: tee has another stock on hand at a:1"},
+		{`{"erased_buyer_id":""}`, "is empty"},
+		{gzipMagic + "x", "cannot read a"},
+		{"STKDBACK", "a is a backup"},
+		{strings.Repeat("x", maxLineBytes+1), "a:1: the line is longer than 32 MiB"},
+	} {
+		if _, err := f.read(t, c.content); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("reading %.200q returned the error %v, want %q", c.content, err, c.want)
+		}
+	}
+}
+
+func TestCompressedFile(t *testing.T) {
+	f := newFixture(t)
+	var compressed bytes.Buffer
+	w := gzip.NewWriter(&compressed)
+	_, err := w.Write([]byte(f.expand(teeEvent(11, "restocked", 5, 104))))
+	check(t, errors.Join(err, w.Close()))
+	path := filepath.Join(t.TempDir(), "events.jsonl.2.gz")
+	check(t, os.WriteFile(path, compressed.Bytes(), 0o600))
+
+	var done, total int64
+	changes, err := Read(t.Context(), f.path, []string{path}, func(d, all int64) { done, total = d, all })
+	check(t, err)
+	if len(changes.StockChanges) != 1 || done != total || total == 0 {
+		t.Errorf("Read returned %v after %d of %d bytes, want one restock after all bytes", changes.StockChanges, done, total)
+	}
+
+	check(t, os.WriteFile(path, compressed.Bytes()[:compressed.Len()/2], 0o600))
+	if _, err := Read(t.Context(), f.path, []string{path}, nil); err == nil {
+		t.Error("Read accepted half of a compressed file, want an error")
+	}
+}
+
+func TestCanceledRead(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := Read(ctx, newFixture(t).path, nil, nil); !errors.Is(err, context.Canceled) {
+		t.Errorf("Read returned %v, want %v", err, context.Canceled)
+	}
+}
+
+// FuzzFile reads arbitrary content. An error must name the file, and a result must be fit for a re-entry.
+func FuzzFile(f *testing.F) {
+	fixture := newFixture(f)
+	content, err := os.ReadFile(fixture.path)
+	check(f, err)
+	saved, err := readBackup(fixture.path, bytes.NewReader(content))
+	check(f, err)
+	for _, c := range readCases {
+		f.Add([]byte(fixture.expand(strings.Join(c.files, "\n"))))
+	}
+	f.Fuzz(func(t *testing.T, content []byte) {
+		if bytes.HasPrefix(content, []byte(gzipMagic)) {
+			t.Skip("the memory is not proportional to a compressed file")
+		}
+		c := newCollector(saved)
+		var err error
+		fuzzing.CheckAllocationBound(t, content, 256, 4<<20, func() { err = c.addFile("source", bytes.NewReader(content)) })
+		if err != nil {
+			if !strings.HasPrefix(err.Error(), "source") {
+				t.Errorf("the error is %q, want it to name the file", err)
+			}
+			return
+		}
+		for _, order := range c.finish().Orders {
+			for _, l := range order.Lines {
+				if min(l.Sold-1, l.Shipped, l.ReturnedShipped, l.ReturnedUnshipped) < 0 || l.Shipped+l.ReturnedUnshipped > l.Sold {
+					t.Errorf("order %s has the impossible line %+v", order.ID, l)
+				}
+			}
+		}
+	})
+}
