@@ -283,6 +283,11 @@ func (result *attemptResult) isShed() bool {
 	return result.problem != nil && (result.problem.Code == "overloaded" || result.problem.Status == http.StatusTooManyRequests)
 }
 
+// isDeadRoute reports whether a proxy has responded with 404, as some do for an address without a working backend.
+func (result *attemptResult) isDeadRoute() bool {
+	return result.fromProxy && result.problem.Status == http.StatusNotFound
+}
+
 // leavesCallOutcomeUnknown reports whether the outcome of a call is unknown after this attempt, given whether it was
 // unknown before.
 func (result *attemptResult) leavesCallOutcomeUnknown(unknownBefore bool) bool {

@@ -75,7 +75,8 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 	}
 	r.timeout = min(time.Until(r.deadline), c.attemptTimeout)
 	result, body := c.send(c.lifetime, batch[0].call.pickNode(r, time.Now(), nodeToAvoid), r, delay)
-	if result.outcome == outcomeRejected {
+	// The proxy of a failing node returns 404 for every route, so that status does not show that batches are blocked.
+	if result.outcome == outcomeRejected && (!result.isDeadRoute() || !c.nodes.isFailing(result.node)) {
 		c.batchLimits.recordRejection(route, result.problem.Status, time.Now())
 	}
 	route.setResults(batch, result, body)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 )
 
@@ -36,6 +37,7 @@ type call struct {
 	mayHaveTakenEffect bool // An earlier attempt may have taken effect.
 	hasLargeResponse   bool // The reservation is too large for the response to a batch.
 	lastResult         attemptResult
+	deadRoutes         []string // The base URLs at which a proxy has returned 404.
 }
 
 // newCall starts a call. The caller must call its cancel function.
@@ -68,6 +70,9 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 		if result.outcome == outcomeUnsendable && (k.mayHaveTakenEffect || !k.client.nodes.areAllMisconfigured()) {
 			result.outcome = outcomeNodeUnreachable
 		}
+		if result.isDeadRoute() && k.recordDeadRoute(result.node) {
+			result.outcome = outcomeUnknown
+		}
 		k.attempts++
 		k.lastResult = result
 		k.mayHaveTakenEffect = (k.class != classRead && result.leavesCallOutcomeUnknown(k.mayHaveTakenEffect)) ||
@@ -91,6 +96,12 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 			return k.newError(k.ctx.Err())
 		}
 	}
+}
+
+// recordDeadRoute records a proxy's 404, and reports whether another configured address may still lead to Stockade.
+func (k *call) recordDeadRoute(n *node) bool {
+	k.deadRoutes = append(k.deadRoutes, n.baseURL)
+	return slices.ContainsFunc(k.client.nodes.seeds, func(seed *node) bool { return !slices.Contains(k.deadRoutes, seed.baseURL) })
 }
 
 // connectBy returns the time at which the call stops waiting for a connection. A read or new reservation stops early. A

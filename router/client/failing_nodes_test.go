@@ -2,6 +2,7 @@ package client
 
 import (
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -46,6 +47,58 @@ func TestCutOffNodeIsLastChoice(t *testing.T) {
 			time.Sleep(failureMemory)
 			if n := countRequestsTo(t, c, f, "n1:1", 30); n < 10 {
 				t.Errorf("%s: the recovered node got %d of 30 calls, want at least 10", code, n)
+			}
+		})
+	}
+}
+
+// replyAsProxy returns nodes at which the host n1 returns a proxy's error with the given status.
+func replyAsProxy(status int) *fakeNodes {
+	return &fakeNodes{reply: func(q *fakeRequest) fakeReply {
+		if q.host == "n1:1" {
+			return fakeReply{status: status, body: "a proxy"}
+		}
+		return replyReserved(q)
+	}}
+}
+
+func TestDeadRouteFailsNoCall(t *testing.T) {
+	f := replyAsProxy(http.StatusNotFound)
+	runInVirtualTime(t, Config{Nodes: []string{"n1:1", "n2:1"}}, f, func(t *testing.T, c *Client) {
+		if n := countRequestsTo(t, c, f, "n1:1", 1500); n > 6 {
+			t.Errorf("the dead route got %d of 1500 calls, want at most 6, which is one after each pause", n)
+		}
+	})
+}
+
+func TestDeadRouteDoesNotStopBatches(t *testing.T) {
+	f := replyAsProxy(http.StatusNotFound)
+	runInVirtualTime(t, Config{Nodes: []string{"n1:1"}}, f, func(t *testing.T, c *Client) {
+		c.nodes.recordFailure(c.nodes.seeds[0], time.Now(), pauseAfterError)
+		c.batchLimits.maxCalls.Store(maxBatchCalls)
+		f.latency = time.Millisecond
+		c.ReserveAll(t.Context(), slices.Repeat([]api.ReserveBatchItem{{ReserveRequest: reserveOneUnit}}, 50))
+		if !slices.ContainsFunc(f.requests(), func(q *fakeRequest) bool { return q.path == reserveBatchRoute.path }) {
+			t.Fatal("the client sent no batch")
+		}
+		if c.maxBatchSize(reserveBatchRoute) == 0 {
+			t.Error("the client has stopped batching because of an address that had already failed")
+		}
+	})
+}
+
+func TestRejectionByProxyEndsNoPause(t *testing.T) {
+	for _, status := range []int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound} {
+		runInVirtualTime(t, Config{Nodes: []string{"n1:1"}}, replyAsProxy(status), func(t *testing.T, c *Client) {
+			n := c.nodes.seeds[0]
+			c.nodes.recordFailure(n, time.Now(), pauseAfterSilence)
+			if _, err := c.Reserve(t.Context(), "", reserveOneUnit); err == nil {
+				t.Fatalf("status %d: the call succeeded", status)
+			}
+			c.nodes.mu.Lock()
+			defer c.nodes.mu.Unlock()
+			if !n.isPaused(time.Now()) {
+				t.Errorf("a proxy's %d has ended the pause", status)
 			}
 		})
 	}

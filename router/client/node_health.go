@@ -71,6 +71,9 @@ func (k *call) recordResult(result *attemptResult) {
 	c, n := k.client, result.node
 	switch {
 	case n == nil || result.isShed():
+	case result.isDeadRoute():
+		c.recordFailure(n, result.startedAt, pauseAfterError)
+	case result.outcome == outcomeRejected && result.fromProxy: // The response says nothing about the node.
 	case result.outcome == outcomeSucceeded || result.outcome == outcomeRejected:
 		if k.op != opPurchaseToken { // A node that is cut off from the leaders can still sign a token.
 			c.nodes.recordService(n)
@@ -118,6 +121,13 @@ func (l *nodeList) recordService(n *node) {
 	n.servedAt = time.Now()
 	n.pause, n.backlog = 0, 0
 	n.isDown = false
+}
+
+// isFailing reports whether a node has failed, and has not decided a call since.
+func (l *nodeList) isFailing(n *node) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return n.pause > 0
 }
 
 // recordResponse records that a node has sent a response, whatever its status.

@@ -14,8 +14,12 @@ import (
 	"stockade/tests/harness/proctest"
 )
 
+// failedChecks are the responses to a recovery check after which a client must not return. All but the first come from a
+// proxy. They are written like the faults of faultyProxy.
+var failedChecks = []string{"503 as shard-unavailable", "404", "late 404 as no-route", "late 401", "403", "late 429", "302", "200"}
+
 // recoveringNodes serves two nodes under the paths /start and /other, which respond with their name as the reservation's
-// ID. The node "start" has no leader until it has failed one recovery check.
+// ID. The node "start" fails all calls until it has responded to recovery checks with all of failedChecks.
 type recoveringNodes struct {
 	checks      atomic.Int64
 	failedCalls atomic.Int64
@@ -29,16 +33,24 @@ func (n *recoveringNodes) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	case r.Header.Get("Authorization") != "Bearer secret":
 		writeErrorResponse(w, "401", false)
-	case r.Method == http.MethodGet && n.checks.Add(1) == 1:
-		writeErrorResponse(w, "503 as shard-unavailable", false)
 	case r.Method == http.MethodGet:
-		writeErrorResponse(w, "404 as sku-not-found", false)
-	case name == "start" && n.checks.Load() < 2:
+		n.serveCheck(w)
+	case name == "start" && int(n.checks.Load()) <= len(failedChecks):
 		n.failedCalls.Add(1)
 		writeErrorResponse(w, "503 as shard-unavailable", false)
 	default:
 		fmt.Fprintf(w, `{"id":%q,"status":"canceled"}`, name)
 	}
+}
+
+func (n *recoveringNodes) serveCheck(w http.ResponseWriter) {
+	earlier := int(n.checks.Add(1)) - 1
+	if earlier >= len(failedChecks) {
+		writeErrorResponse(w, "404 as sku-not-found", false)
+		return
+	}
+	fault, byProxy := strings.CutPrefix(failedChecks[earlier], "late ")
+	writeErrorResponse(w, fault, byProxy)
 }
 
 func (n *recoveringNodes) expectOneFailedCall(t *testing.T) {
@@ -52,7 +64,7 @@ func (n *recoveringNodes) expectOneFailedCall(t *testing.T) {
 func TestPythonReturnsToStartingAddress(t *testing.T) {
 	t.Parallel()
 	nodes := &recoveringNodes{}
-	runPython(t, `
+	runPython(t, fmt.Sprintf("failed_checks = %d", len(failedChecks))+`
 import os, time, stockade
 now = 0.0
 time.monotonic = lambda: now
@@ -65,7 +77,7 @@ def expect(node, pending_checks):
     assert got == (node, pending_checks), f"the node and the checks at {now} s are {got}, want {node} and {pending_checks}"
 
 expect("other", 0)
-for node_after_check in "other", "start":
+for node_after_check in ["other"] * failed_checks + ["start"]:
     now += 59
     expect("other", 0)
     now += 1
@@ -116,7 +128,8 @@ func TestPHPScriptReturnsToStartingAddress(t *testing.T) {
 	t.Parallel()
 	needClients(t)
 	nodes, env := startRecoveringNodes(t)
-	nodes.checks.Store(1) // The next check passes.
+	earlierChecks := int64(len(failedChecks))
+	nodes.checks.Store(earlierChecks) // The next check passes.
 	const script = phpRecoveryPrelude + `
 cancel('r', newClient());
 passMinute();
@@ -127,10 +140,37 @@ for ($calls = 0; $calls < 3000 && cancel('r', $client) !== 'start'; $calls++) {
 echo cancel('r', $client);`
 	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: env}
 	got := string(shell.Run("php -d apc.enable_cli=1", []byte(script)))
-	if checks := nodes.checks.Load() - 1; got != "start" || checks != 1 {
+	if checks := nodes.checks.Load() - earlierChecks; got != "start" || checks != 1 {
 		t.Errorf("the client uses the node %q after %d checks, want start after 1", got, checks)
 	}
 	nodes.expectOneFailedCall(t)
+}
+
+// TestPHPFailureEndsOnlyWithResponseOfStockade counts the failures that the workers share. Without curl_multi_exec, a
+// client cannot check its starting address, and tries it with a call.
+func TestPHPFailureEndsOnlyWithResponseOfStockade(t *testing.T) {
+	t.Parallel()
+	needClients(t)
+	const script = phpRecoveryPrelude + `
+require "$source/NodeSelector.php";
+$worker = new Stockade\NodeSelector([getenv('NODE') . '/start', getenv('NODE') . '/other'], false);
+$worker->leave($worker->current());
+passMinute();
+try {
+    newClient()->cancel('r');
+} catch (Stockade\StockadeError) {
+}
+echo count(array_filter(array_column(iterator_to_array(new APCUIterator('/:failed:.*start$/')), 'value')));`
+	for response, want := range map[string]string{"403": "1", "404 as reservation-not-found": "0"} {
+		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			writeErrorResponse(w, response, false)
+		}))
+		t.Cleanup(server.Close)
+		shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: phpEnvironment(&phpNode{Server: server})}
+		if got := string(shell.Run("php -d apc.enable_cli=1 -d disable_functions=curl_multi_exec", []byte(script))); got != want {
+			t.Errorf("after the response %q, the workers remember %s failures, want %s", response, got, want)
+		}
+	}
 }
 
 // TestPHPWorkersShareOneRecoveryCheck uses two workers that have both read the failure before a check was due. The
@@ -201,7 +241,7 @@ while ($result === null) {
 }
 echo json_encode($result);`
 	shell := proctest.ShellDir{T: t, Dir: t.TempDir(), Env: env}
-	if got, want := string(shell.Run("php", []byte(script))), "[0,true]"; got != want {
+	if got, want := string(shell.Run("php", []byte(script))), `[0,"",true]`; got != want {
 		t.Errorf("the check ended with %s, want %s, which blames the script's pause", got, want)
 	}
 }

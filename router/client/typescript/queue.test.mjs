@@ -603,7 +603,14 @@ test('a client returns to its starting address only after a check, for which no 
   void client.cancel('r-1')
   await runtime.leaveFrozenNode(500)
   await runtime.respond(runtime.requests.splice(0), reservation)
-  for (const [status, wantHost] of [[0, 'healthy.invalid'], [503, 'healthy.invalid'], [404, 'start.invalid']]) {
+  const fromProxy = [200, 302, 401, 403, 404, 429].map((status) => ({ status, body: { message: 'a gateway' }, wantHost: 'healthy.invalid' }))
+  const responses = [
+    { status: 0, body: {}, wantHost: 'healthy.invalid' },
+    { status: 503, body: { status: 503, code: 'shard-unavailable', detail: 'a test' }, wantHost: 'healthy.invalid' },
+    ...fromProxy,
+    { status: 404, body: { status: 404, code: 'sku-not-found', detail: 'a test' }, wantHost: 'start.invalid' },
+  ]
+  for (const { status, body, wantHost } of responses) {
     await runtime.turn(59_000)
     await hostOfNextCall()
     assert.equal(runtime.requests.length, 0, 'the number of checks within a minute')
@@ -611,7 +618,7 @@ test('a client returns to its starting address only after a check, for which no 
     assert.deepEqual([await hostOfNextCall(), await hostOfNextCall()], ['healthy.invalid', 'healthy.invalid'])
     const checks = runtime.take('start.invalid')
     assert.equal(checks.length, 1, 'the number of checks after a minute')
-    await (status ? runtime.respond(checks, {}, status) : runtime.fire(2_000))
+    await (status ? runtime.respond(checks, body, status) : runtime.fire(2_000))
     assert.equal(await hostOfNextCall(), wantHost, `the host after a check with the status ${status}`)
   }
 })

@@ -67,6 +67,7 @@ const recoveryCheckPath = '/v1/skus/stockade-probe/availability?consistency=stro
  * @property {string} node The node of the latest attempt.
  * @property {number} [sentAt] When the latest attempt started, on the clock of performance.now.
  * @property {boolean} [hasExcusedNode] Whether the call has stayed with a busy node after an error response other than overload.
+ * @property {Set<string>} [deadRoutes] The nodes at which a proxy has returned 404.
  * @property {QueuedItem | undefined} [item] It is defined while the attempts of the call can join a batch.
  * @property {string | undefined} [sharedURL] It is defined while the attempts of the call can share a read.
  * @property {AbortSignal | undefined} [signal] The caller's signal. Such a call never joins a batch.
@@ -216,7 +217,7 @@ class Client {
         this.#setWait(call, composed, remainingWait(call))
         continue
       }
-      if (isRejection(answer) || !(await this.#prepareRetry(call, answer))) break
+      if (this.#isFinal(call, answer) || !(await this.#prepareRetry(call, answer))) break
     }
     // Most calls of a drop end here, and a throw statement costs more CPU time than a rejected promise.
     return Promise.reject(failure(failed, { unknown, key: item?.key ?? composed?.headers['Idempotency-Key'] }))
@@ -280,7 +281,7 @@ class Client {
         const failed = problem ? itemFailure(status, problem, answer) : answer
         const unknown = leavesUnknown('POST', failed, outcomes[index]?.error?.unknown ?? false)
         outcomes[index] = { error: failure(failed, { unknown, key }), key, replayed: false }
-        if (isRejection(failed)) continue
+        if (this.#isFinal(call, failed)) continue
         pending.push({ item, index })
         failures.push(failed)
       }
@@ -359,8 +360,7 @@ class Client {
     const timer = setTimeout(() => exchange?.abort(), checkTimeout)
     try {
       exchange = this.#transport(this.#nodes.start + recoveryCheckPath, { method: 'GET', headers: this.#credentials })
-      const { ok, status } = await exchange.response
-      if (!ok && !isRejection({ status })) return
+      if (!passesRecoveryCheck(await exchange.response)) return
       this.#nodes.returnToStart()
       this.#idleConnections.count = 0 // They lead to the other node.
     } catch {
@@ -368,6 +368,18 @@ class Client {
     } finally {
       clearTimeout(timer)
     }
+  }
+
+  /**
+   * Reports whether a failure ends a call. A proxy's 404 does so only once every address has returned one.
+   *
+   * @type {(call: Call, answer: Answer) => boolean}
+   */
+  #isFinal(call, answer) {
+    if (!isDeadRoute(answer)) return isRejection(answer)
+    call.deadRoutes ??= new Set()
+    call.deadRoutes.add(call.node)
+    return call.deadRoutes.size === this.#nodes.all.length
   }
 
   /**
@@ -2212,6 +2224,21 @@ const showsService = (url, { ok, status, text }) =>
 
 /** @type {(answer: Answer) => boolean} */
 const isRejection = ({ status, unbuildable }) => unbuildable || (status >= 300 && status < 500 && !retryLaterStatuses.includes(status))
+
+/**
+ * Reports whether a proxy has responded with 404, as some do for an address without a working backend.
+ *
+ * @type {(answer: Answer) => boolean}
+ */
+const isDeadRoute = (answer) => answer.status === 404 && !problemOf(answer)
+
+/**
+ * Reports whether Stockade itself has served or rejected a recovery check. A proxy's response proves nothing.
+ *
+ * @type {(response: CompleteResponse) => boolean}
+ */
+const passesRecoveryCheck = ({ status, text }) =>
+  status === 200 ? Boolean(parseDocument(text, ['sku', 'status'])) : isRejection({ status }) && Boolean(problemOf({ status, text }))
 
 /**
  * Reports whether the outcome of a write is unknown after a failed attempt, given whether it was unknown before.

@@ -9,13 +9,14 @@ namespace Stockade;
  *
  * A Call is the retry state of one call: its deadline, how long a request may wait for units, the time beyond the
  * deadline that retries can use, the number of retries, the node and the start of the latest attempt, whether the call
- * is a read, and whether it has stayed with a busy node after a failure other than overload. Times are in seconds.
+ * is a read, whether it has stayed with a busy node after a failure other than overload, and the nodes at which a proxy
+ * has returned 404. Times are in seconds.
  *
  * The client writes global functions and constants with a leading backslash. PHP would otherwise look for each of them
  * in this namespace first, and do so again in every web request.
  *
  * @phpstan-type Call array{end: float, wait: float, grace: float, retries: int, node: int, isRead: bool,
- *     isAction: bool, sentAt?: float, hasExcusedNode?: bool}
+ *     isAction: bool, sentAt?: float, hasExcusedNode?: bool, deadRoutes?: array<int, true>}
  * @phpstan-type Answer array{status: int, text: string, body: mixed, retryAfter: int, unsent: bool,
  *     unresponsive?: bool, unbuildable?: bool, id?: ?string}
  */
@@ -193,11 +194,14 @@ abstract class Client
             $succeeded = $answer['status'] === 204
                 ? !$responseFields
                 : \intdiv($answer['status'], 100) === 2 && $hasDocument;
+            if ($succeeded || self::isRejectionByStockade($answer)) {
+                $this->selector->recordSuccess($call['node']);
+            }
             if ($succeeded) {
                 return $answer['body'];
             }
             $unknown = !$call['isRead'] && self::leavesUnknown($method, $answer, $unknown);
-            if (self::isRejection($answer) || !$this->prepareRetry($call, $answer)) {
+            if ($this->isFinal($call, $answer) || !$this->prepareRetry($call, $answer)) {
                 throw self::error($answer, $unknown, $given['key'] ?? null);
             }
         }
@@ -226,6 +230,9 @@ abstract class Client
             $request = $this->compose('POST', $path, [$itemsField => \array_values($pending)]);
             $answer = $this->attempt($call, 'POST', $request);
             $results = self::resultsOf($answer, \count($pending));
+            if ($results || self::isRejectionByStockade($answer)) {
+                $this->selector->recordSuccess($call['node']);
+            }
             $overloads = [];
             foreach (\array_keys($pending) as $position => $index) {
                 $result = $results[$position] ?? [];
@@ -245,7 +252,7 @@ abstract class Client
                 }
                 $unknown = self::leavesUnknown('POST', $failure, $outcomes[$index]->error->unknown ?? false);
                 $outcomes[$index] = new BatchOutcome(error: self::error($failure, $unknown, $key), key: $key);
-                if (self::isRejection($failure)) {
+                if ($this->isFinal($call, $failure)) {
                     unset($pending[$index]);
                 }
             }
@@ -336,9 +343,6 @@ abstract class Client
                 'unbuildable' => $error->malformedAddress && $this->recordMalformed($node),
             ];
         }
-        if ($answer['status'] < 300 || self::isRejection($answer)) {
-            $this->selector->recordSuccess($node);
-        }
         if (self::showsService($url, $answer)) {
             // A node signs some purchase tokens without asking a leader.
             $this->selector->recordService($node, hasReachedLeader: !\str_ends_with($url, '/v1/tokens'));
@@ -359,17 +363,47 @@ abstract class Client
     private function startRecoveryCheck(int $node): void
     {
         if (!RecoveryCheck::isSupported()) {
-            $this->selector->returnTo($node);
+            $this->selector->tryAgain($node);
             return;
         }
         [$url, $headers] = $this->compose('GET', self::RECOVERY_CHECK_PATH, ['consistency' => 'strong']);
         $options = $this->options($node, $url) + [\CURLOPT_HTTPHEADER => $headers];
-        RecoveryCheck::start($options, function (int $status, bool $wasTooSlow) use ($node): void {
-            // A script that calls rarely cannot finish a TLS handshake in time, but learns that the node is running.
-            if ($wasTooSlow || \intdiv($status, 100) === 2 || self::isRejection(self::answer($status, [], ''))) {
+        RecoveryCheck::start($options, function (int $status, string $text, bool $wasTooSlow) use ($node): void {
+            if (self::passesRecoveryCheck(self::answer($status, [], $text))) {
                 $this->selector->returnTo($node);
+            } elseif ($wasTooSlow) { // A script that calls rarely cannot finish a TLS handshake in time.
+                $this->selector->tryAgain($node);
             }
         });
+    }
+
+    /**
+     * Reports whether Stockade itself has served or rejected a recovery check. A proxy's response proves nothing.
+     *
+     * @param Answer $answer
+     */
+    private static function passesRecoveryCheck(array $answer): bool
+    {
+        if ($answer['status'] === 200) {
+            return self::hasFields($answer['body'], ['sku', 'status']);
+        }
+        return self::isRejectionByStockade($answer);
+    }
+
+    /**
+     * Reports whether a failure ends a call. Some proxies return 404 for an address without a working backend, so that
+     * response ends the call only once every address has returned it.
+     *
+     * @param Call $call
+     * @param Answer $answer
+     */
+    private function isFinal(array &$call, array $answer): bool
+    {
+        if ($answer['status'] !== 404 || self::problem($answer) !== null) {
+            return self::isRejection($answer);
+        }
+        $call['deadRoutes'][$call['node']] = true;
+        return \count($call['deadRoutes']) === \count($this->nodes);
     }
 
     /**
@@ -445,6 +479,12 @@ abstract class Client
         }
         $status = $answer['status'];
         return $status >= 300 && $status < 500 && !\in_array($status, self::RETRY_LATER_STATUSES, true);
+    }
+
+    /** @param Answer $answer */
+    private static function isRejectionByStockade(array $answer): bool
+    {
+        return self::isRejection($answer) && self::problem($answer) !== null;
     }
 
     /**

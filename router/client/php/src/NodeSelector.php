@@ -105,6 +105,12 @@ final class NodeSelector
         $this->current = $node;
     }
 
+    /** Sends the next call to a node that cannot be checked. Other workers avoid the node until that call succeeds. */
+    public function tryAgain(int $node): void
+    {
+        $this->current = $node;
+    }
+
     /** Returns the preferred node, or the current node if no preferred node is usable. */
     public function preferred(): int
     {

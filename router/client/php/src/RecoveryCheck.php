@@ -32,7 +32,7 @@ final class RecoveryCheck
     private bool $hasEnded = false;
     private ?float $advancedAt = null;
 
-    /** @param \Closure(int, bool): void $onEnd */
+    /** @param \Closure(int, string, bool): void $onEnd */
     private function __construct(private readonly \CurlHandle $request, private readonly \Closure $onEnd)
     {
         $this->process = self::currentProcess();
@@ -48,8 +48,9 @@ final class RecoveryCheck
 
     /**
      * @param array<int, mixed> $curlOptions The options of the request.
-     * @param \Closure(int, bool): void $onEnd Receives the status of the response, or 0 if the request has failed.
-     *     The second argument is true if the node has closed the connection after a long pause of this script.
+     * @param \Closure(int, string, bool): void $onEnd Receives the status and the body of the response. The status is 0
+     *     if the request has failed. The third argument is true if the node has closed the connection after a long pause
+     *     of this script.
      */
     public static function start(array $curlOptions, \Closure $onEnd): void
     {
@@ -99,7 +100,8 @@ final class RecoveryCheck
             $this->hasEnded = true;
             $result = \curl_multi_info_read($this->transfer)['result'] ?? null;
             $wasTooSlow = $pause >= self::LONG_PAUSE && \in_array($result, self::CLOSED, true);
-            ($this->onEnd)(\curl_getinfo($this->request, \CURLINFO_RESPONSE_CODE), $wasTooSlow);
+            $status = \curl_getinfo($this->request, \CURLINFO_RESPONSE_CODE);
+            ($this->onEnd)($status, (string) \curl_multi_getcontent($this->request), $wasTooSlow);
         }
     }
 }

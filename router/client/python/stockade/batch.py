@@ -63,15 +63,15 @@ class Batch(Call):
             raise attempt.error
         if attempt.answer is None:
             if not self._retries:  # Otherwise, the items keep the errors of the previous attempt.
-                self._record_items(queue_timeout())
+                self._record_items(attempt.node, queue_timeout())
             self.is_over = True
-        elif failures := self._record_items(attempt.answer):
+        elif failures := self._record_items(attempt.node, attempt.answer):
             is_overload = all(failure.is_overload() for failure in failures)
             self._prepare_retry(attempt, failures[0] if is_overload else attempt.answer)
         else:
             self.is_over = True
 
-    def _record_items(self, answer: Answer) -> list[Answer]:
+    def _record_items(self, node: int, answer: Answer) -> list[Answer]:
         """Sets the outcomes of the pending items. The items that need a retry stay pending, and it returns their failures."""
         failures: list[Answer] = []
         sent = self._pending
@@ -89,7 +89,7 @@ class Batch(Call):
             error = failure.error(failure.leaves_unknown(self.route, earlier is not None and earlier.unknown), key)
             error.__cause__ = failure.cause
             self._outcomes[index] = BatchOutcome(error=error, key=key)
-            if not failure.is_rejection():
+            if not self._is_final(node, failure):
                 self._pending.append(index)
                 failures.append(failure)
         return failures

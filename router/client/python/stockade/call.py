@@ -30,6 +30,7 @@ class Call(ABC):
     _grace = 0.0  # The time beyond the deadline that retries can use.
     _retries = 0
     _has_excused_node = False  # Whether the call has stayed with a busy node after an error response other than overload.
+    _dead_routes: frozenset[int] = frozenset()  # The nodes at which a proxy has returned 404.
 
     def __init__(self, route: Route, wait: float) -> None:
         self.route = route
@@ -68,6 +69,13 @@ class Call(ABC):
         attempt.timeout = self._timeout
         attempt.may_have_taken_effect = self.is_unknown()
         return attempt
+
+    def _is_final(self, node: int, failure: Answer) -> bool:
+        """Reports whether a failure ends the call. A proxy's 404 does so only once every address has returned one."""
+        if not failure.is_dead_route():
+            return failure.is_rejection()
+        self._dead_routes |= {node}
+        return len(self._dead_routes) == self._failover.get().node_count
 
     def _leave_unless_busy(self, attempt: Attempt, answer: Answer) -> None:
         """Excuses only one error response of a busy node, because it may lack just the leader of this call's shard."""
@@ -139,7 +147,7 @@ class SingleCall(Call):
             if self._must_start_waiting(answer):
                 self._failure = None
                 self._set_wait(self.deferred_wait)
-            elif answer.is_rejection():
+            elif self._is_final(attempt.node, answer):
                 self.is_over = True
             else:
                 self._prepare_retry(attempt, answer)

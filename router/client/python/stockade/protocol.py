@@ -172,6 +172,10 @@ class Answer(NamedTuple):
             return True
         return 300 <= self.status < 500 and self.status not in RETRY_LATER_STATUSES
 
+    def is_dead_route(self) -> bool:
+        """Reports whether a proxy has responded with 404, as some do for an address without a working backend."""
+        return self.status == 404 and self.problem() is None
+
     def is_overload(self) -> bool:
         """Reports whether a working node asks for fewer requests."""
         return self.status == 429 or (self.status == 503 and self.error().code == "overloaded")

@@ -18,7 +18,7 @@ from .connection import Connection, SecureConnection, Trust, Use
 from .failover import CHECK_TIMEOUT, Failover, UnresponsiveError, Watch
 from .pool import Claim, Pool
 from .process import PerProcess
-from .protocol import Answer, Request, Route, unbuildable
+from .protocol import Answer, Request, Route, parse_document, unbuildable
 from .workers import start_job
 
 PROBE_PATH = "/problems/overloaded"  # Both ports serve this small static page without a token.
@@ -139,7 +139,7 @@ class Transport:
                 answer = read_answer(response)
         except NETWORK_ERRORS:
             return
-        if answer.status // 100 == 2 or answer.is_rejection():
+        if passes_recovery_check(answer):
             failover.return_to_start()
 
     def _probe(self, at: int, timeout: float) -> bool:
@@ -174,6 +174,13 @@ def valid_addresses(nodes: Sequence[str]) -> list[Address]:
         else:
             logging.getLogger("stockade").warning("ignoring the malformed node address %r; %s", node, ADDRESS_ADVICE)
     return addresses
+
+
+def passes_recovery_check(answer: Answer) -> bool:
+    """Reports whether Stockade itself has served or rejected the check. A proxy's response proves nothing."""
+    if answer.status == 200:
+        return parse_document(answer.text, ("sku", "status")) is not None
+    return answer.is_rejection() and answer.problem() is not None
 
 
 def read_answer(response: HTTPResponse) -> Answer:
