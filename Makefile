@@ -251,10 +251,10 @@ manifests: ## Validate the Kubernetes manifests and the Grafana dashboards again
 	@cd deploy/grafana/schema && $(GO) test -count 1 -gcflags='github.com/grafana/...=$(UNOPTIMIZED)' ./...
 
 ##@ Longer tests
-.PHONY: long-tests sale launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag test-java
+.PHONY: long-tests sale launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag test-java test-mysql
 
 # The longest tests come last, so that most failures show early.
-LONG_TESTS = vulnerabilities test-java test-nswag test-runtimes test-systemd test-kubernetes members failover sale launch upgrades \
+LONG_TESTS = vulnerabilities test-mysql test-java test-nswag test-runtimes test-systemd test-kubernetes members failover sale launch upgrades \
 	alerts aged model test-paused mutants sim fuzz chaos soak
 
 long-tests: ## Run all long tests with a random seed, and print a summary (several hours); ONLY="chaos soak" runs some of them
@@ -330,6 +330,11 @@ test-java: ## Compile the Java example, and run it through a leader kill, a roll
 	@scripts/install.sh java
 	@$(COMPILE_JAVA)
 	@JAVA_EXAMPLE=1 CLASSPATH='$(JACKSON):$(CURDIR)/bin/java' $(TEST) -count 1 -run '^TestJavaExample' -v ./tests/e2e
+
+# Debian installs PyMySQL only for its own Python.
+test-mysql: build ## Run the example shop's checkout with its MySQL schema on MariaDB (requires Debian)
+	@scripts/install.sh mysql
+	@cd examples/shop && PATH="/usr/bin:$$PATH" $(SHOP_TEST) tests/mysql_checkout.py
 
 ##@ Benchmarks
 .PHONY: bench bench-go bench-peers bench-tls bench-aged bench-reports growth failover members

@@ -105,6 +105,11 @@ need_network_tools() {
   need iptables iptables
 }
 
+need_mysql_tools() {
+  need mariadb-install-db mariadb-server
+  /usr/bin/python3 -c 'import pymysql' 2>/dev/null || mark_missing PyMySQL python3-pymysql
+}
+
 need_php_tools() {
   need php php-cli
   for extension in apcu curl zip; do
@@ -156,6 +161,7 @@ case ${1:-} in
   image) need_podman ;;
   java) need_java_tools ;;
   kubernetes) need_kubernetes_tools ;;
+  mysql) need_mysql_tools ;;
   network) need_network_tools ;;
   packages) need_package_tools ;;
   release) need_release_tools ;;
