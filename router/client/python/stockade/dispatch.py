@@ -1,4 +1,4 @@
-"""Assigns attempts to lanes, and sends them alone or in batches. docs/clients.md has the rules."""
+"""Assigns attempts to lanes, and sends them alone or in batches. router/client/DESIGN.md has the rules."""
 
 from __future__ import annotations
 
