@@ -213,10 +213,13 @@ func TestPHPTreatsTokenAsRead(t *testing.T) {
 		}
 	}))
 	defer preferred.Close()
-	// The node has no route for tokens. Its 404 is no problem document, which leaves the outcome of a write unknown.
 	node := startPHPNode(t, "http", func(w http.ResponseWriter, _ *http.Request) bool {
 		w.Header().Set(api.HeaderPreferredNode, preferred.Listener.Addr().String())
 		return false
+	})
+	// This 403 is no problem document, which leaves the outcome of a write unknown. Unlike a 404, it causes no failover.
+	node.Config.Handler.(*http.ServeMux).HandleFunc("POST /v1/tokens", func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(http.StatusForbidden)
 	})
 	const script = phpPrelude + `
 $client = new Stockade\Stockade([getenv('NODE'), getenv('PREFERRED')], timeout: 60);
