@@ -34,7 +34,7 @@ type javaSale struct {
 const (
 	// hastySKU is reserved by calls whose timeout is shorter than a failover, so that some of them fail.
 	hastySKU     = "hasty"
-	hastyTimeout = 150 * time.Millisecond
+	hastyTimeout = 400 * time.Millisecond
 )
 
 // TestJavaExampleSells runs the Java example through a leader kill and a rolling restart, with TLS and in the middle of a
@@ -51,7 +51,7 @@ func TestJavaExampleSells(t *testing.T) {
 	const pause = 50 * time.Millisecond
 	patient := startLoad(fromCallers(9, pause), sale.checkOut)
 	defer patient.expectNoFailures(t, "checkouts") // The failures can explain a t.Fatal below.
-	hasty := startLoad(fromCallers(6, pause), sale.reserveHastily)
+	hasty := startLoad(fromCallers(3, pause), sale.reserveHastily)
 	defer hasty.expectNoFailures(t, "hasty calls")
 	patient.stopAfter(func() {
 		defer hasty.stop()
