@@ -26,7 +26,7 @@ import "embed"
 //go:embed deploy/container/compose.yml deploy/haproxy/haproxy.cfg deploy/nginx/stockade.conf deploy/systemd/*.service deploy/systemd/*.timer
 //go:embed deploy/prometheus/alerts.yml deploy/prometheus/prometheus.yml deploy/prometheus/rules.yml deploy/prometheus/targets
 //go:embed deploy/grafana/dashboards deploy/grafana/provisioning
-//go:embed examples/drop/compare.go examples/drop/handover.go examples/drop/schema.sql
+//go:embed examples/drop/README.md examples/drop/compare.go examples/drop/handover.go examples/drop/schema.sql
 //go:embed examples/java/Stockade.java
 //go:embed examples/shop/README.md examples/shop/*.py examples/shop/*.sql examples/shop/static/*.js
 var ManualSources embed.FS
