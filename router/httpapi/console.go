@@ -4,10 +4,12 @@ import (
 	"errors"
 	"net/http"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"stockade/internal/manual"
+	"stockade/internal/manual/search"
 	"stockade/router/api"
 	"stockade/router/console"
 	"stockade/router/httpapi/input"
@@ -39,10 +41,15 @@ func serveFrontPage(c *call) error {
 }
 
 // serveConsoleFile handles GET /console/*. It serves the console's assets, the import template and the manual.
-// /console/time is the shard time, as a JSON string.
+// /console/time is the shard time, as a JSON string, and /console/search returns sections of the manual.
 func serveConsoleFile(c *call) {
 	if c.r.URL.Path == "/console/time" {
 		c.out = appendJSON(c.out[:0], api.TimeOf(c.Router.LogTime()))
+		c.write(http.StatusOK, jsonType)
+		return
+	}
+	if c.r.URL.Path == "/console/search" {
+		c.out = appendJSON(c.out[:0], search.Find(c.r.URL.Query().Get("q")))
 		c.write(http.StatusOK, jsonType)
 		return
 	}
@@ -76,6 +83,23 @@ func readManualFile(name string) (content []byte, contentType string, err error)
 		return content, "image/png", err
 	}
 	return content, "text/plain; charset=utf-8", err
+}
+
+// isManualPath reports whether a path is /docs or below it. People type such paths, and alerts name runbooks by them.
+func isManualPath(urlPath string) bool { return strings.HasPrefix(urlPath+"/", "/docs/") }
+
+// redirectToManual sends a browser from /docs/NAME to that page in the console, or to the contents if there is no such page.
+// The location is relative, so that it also works behind a proxy that adds a prefix.
+func redirectToManual(c *call) {
+	page := strings.TrimSuffix(strings.TrimPrefix(c.r.URL.Path, "/docs/"), ".md")
+	if !slices.Contains(manual.Names(), page+".md") {
+		page = "README"
+	}
+	root := "./" + strings.Repeat("../", strings.Count(c.r.URL.EscapedPath(), "/")-1)
+	c.w.Header().Set("Location", root+"#/docs/"+page)
+	c.w.Header().Set("Vary", "Accept")
+	c.out = c.out[:0]
+	c.write(http.StatusFound, htmlUTF8Type)
 }
 
 // listConsoleDraws handles GET /console/draws.

@@ -3,10 +3,13 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 
 	"stockade/internal/manual"
+	"stockade/internal/manual/search"
 	"stockade/internal/testutil/linktest"
 )
 
@@ -41,5 +44,36 @@ func TestManualFilesAreTextOrImages(t *testing.T) {
 		if got := h.do("GET", "/console/"+name, "").wantStatus(http.StatusOK).Header.Get("Content-Type"); got != want {
 			t.Errorf("%s has the content type %q, want %q", name, got, want)
 		}
+	}
+}
+
+func TestDocsRedirectsBrowsersToTheManual(t *testing.T) {
+	h := newHarness(t)
+	for path, want := range map[string]string{
+		"/docs":                          "README",
+		"/docs/":                         "README",
+		"/docs/guides/deploy":            "guides/deploy",
+		"/docs/runbooks/StockadeDown.md": "runbooks/StockadeDown",
+		"/docs//example.com/a%2Fb":       "README",
+	} {
+		response := httptest.NewRecorder()
+		h.admin.ServeHTTP(response, newRequest("GET", path, "", "Accept: text/html"))
+		behindProxy, _ := url.Parse("https://proxy/stockade" + path)
+		target, err := behindProxy.Parse(response.Header().Get("Location"))
+		if response.Code != http.StatusFound || err != nil || target.String() != "https://proxy/stockade/#/docs/"+want {
+			t.Errorf("%s returned %d and led to %v (error %v), want a redirect to the page %s", path, response.Code, target, err, want)
+		}
+	}
+}
+
+func TestSearchOfManualNeedsNoToken(t *testing.T) {
+	h, _ := newHarnessWithTokens(t)
+	var results []search.Result
+	h.do("GET", "/console/search?q=insufficient-stock", "").wantStatus(http.StatusOK).decode(&results)
+	if len(results) == 0 || results[0].Anchor != "insufficient-stock" {
+		t.Errorf("the search returned %v, want the section of the error code first", results)
+	}
+	if body := h.do("GET", "/console/search?q=", "").wantStatus(http.StatusOK).body; strings.TrimSpace(string(body)) != "[]" {
+		t.Errorf("an empty search returned %s, want an empty list", body)
 	}
 }

@@ -66,6 +66,7 @@ func New(c Config) (data, admin http.Handler) {
 	dataHandler, adminHandler := newPortHandler(c, dataRoutes), newPortHandler(c, routes)
 	dataHandler.portName, dataHandler.otherPort = "data port", adminHandler
 	adminHandler.portName, adminHandler.otherPort = "admin port", dataHandler
+	adminHandler.servesManual = true
 	dataHandler.namesPreferredNode = c.Node != ""
 	return dataHandler, adminHandler
 }
@@ -492,7 +493,10 @@ var adminRoutes = []route{
 	},
 
 	{method: "GET", path: "/", op: "list_pages", class: classRead, role: rolePublic, handle: serveFrontPage},
-	{method: "GET", path: "/console/*", op: "console", class: classRead, role: rolePublic, handleRaw: serveConsoleFile},
+	{
+		method: "GET", path: "/console/*", op: "console", class: classRead, role: rolePublic,
+		queryParams: []string{"q"}, handleRaw: serveConsoleFile,
+	},
 	{method: "GET", path: "/console/draws", op: "console_draws", class: classRead, role: roleRead, handle: listConsoleDraws},
 	{
 		method: "GET", path: "/console/group", op: "console_group", class: classRead, role: roleRead,

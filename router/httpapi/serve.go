@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"runtime/debug"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -33,8 +32,9 @@ type portHandler struct {
 	originGuard *http.CrossOriginProtection
 	callPool    sync.Pool // callPool holds calls and their buffers for reuse.
 
-	portName  string       // portName is "data port" or "admin port", for error messages.
-	otherPort *portHandler // otherPort is nil in some tests.
+	portName     string       // portName is "data port" or "admin port", for error messages.
+	servesManual bool         // servesManual is true for the admin port.
+	otherPort    *portHandler // otherPort is nil in some tests.
 
 	namesPreferredNode bool // It is true for the data port of a node. The clients of a standalone router stay there.
 
@@ -149,6 +149,10 @@ func (c *call) finishTrace() {
 // handler.
 func (c *call) dispatch() error {
 	if c.route == nil {
+		if c.servesManual && c.head.Method == http.MethodGet && isManualPath(c.r.URL.Path) && c.wantsHTML() {
+			redirectToManual(c)
+			return nil
+		}
 		return noRouteError(c)
 	}
 	if err := c.checkOrigin(); err != nil {
@@ -233,8 +237,8 @@ func noRouteError(c *call) error {
 			"GET /v1/cluster lists the addresses"
 	}
 	if c.allowedMethods == "" {
-		if strings.HasPrefix(c.r.URL.Path+"/", "/docs/") {
-			advice = ". To read the manual, open /#/docs/README on the admin port in a browser. " +
+		if isManualPath(c.r.URL.Path) {
+			advice = ". To read the manual, open /docs on the admin port in a browser. " +
 				"For the text of a runbook, request /console/runbooks/NAME.md from that port"
 		}
 		advice = cmp.Or(advice, ". /openapi.json on the admin port describes every endpoint")

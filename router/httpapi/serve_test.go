@@ -160,7 +160,7 @@ func TestNoRoute(t *testing.T) {
 		}
 	}
 	for _, path := range []string{"/docs", "/docs/", "/docs/guides/deploy.md"} {
-		if p := h.do("GET", path, "").wantProblem(http.StatusNotFound, problems.PathNotFound); !strings.Contains(p.Detail, "/#/docs/README") {
+		if p := h.do("GET", path, "").wantProblem(http.StatusNotFound, problems.PathNotFound); !strings.Contains(p.Detail, "open /docs on the admin port") {
 			t.Errorf("%s returned the detail %q, want it to refer to the manual", path, p.Detail)
 		}
 	}

@@ -65,7 +65,7 @@ function show(event) {
   page = isPageRestricted ? restricted() : make(...(pattern.exec(path) ?? []).slice(1).map(decoded));
   main.replaceChildren(page.element);
   document.title = `${page.title} · Stockade`;
-  for (const link of document.querySelectorAll('nav a')) {
+  for (const link of document.querySelectorAll('header nav a')) {
     const here = link.hash.replace(/^#\/?/, '') === path.replace(/^docs\/runbooks\b/, 'cluster').split(/[/?]/)[0].replace(/^(sku|after)$/, 'skus').replace(/^group$/, '');
     if (here) link.setAttribute('aria-current', 'page'); else link.removeAttribute('aria-current');
   }

@@ -1,12 +1,12 @@
 // Shows a page of the manual. Runbooks get the addresses of this cluster. Only the node that served the console is needed.
-import {el, request, text} from './ui.js';
+import {el, text} from './ui.js';
 import {live} from './live.js';
+import {contents, linkHeadings} from './manual-navigation.js';
+import {ANCHOR_PREFIX, loadPage, pageAddress} from './manual-pages.js';
+import {restorePosition, trackPosition} from './manual-position.js';
+import {SEARCH_PAGE, searchForm, searchResults, showChosenPassage} from './manual-search.js';
 
-const SHOWN = /^([a-z]+\/)*[\w-]+$/;
-// ANCHOR_PREFIX keeps a heading such as "Token" from taking the ID of one of the console's own elements.
-const ANCHOR_PREFIX = 'docs-';
-
-// labelCells gives each cell of a wide table its column heading, so that phones can show a row as a list.
+// labelCells gives each cell of a wide table its column heading, so that a row can be shown as a list.
 function labelCells(/** @type {HTMLTableElement} */ table) {
   const headings = [...table.rows[0].cells].map((cell) => cell.textContent);
   if (headings.length < 3) return;
@@ -16,40 +16,94 @@ function labelCells(/** @type {HTMLTableElement} */ table) {
   }
 }
 
+// stackWideTables shows the rows of wide tables as lists on a phone, and wherever a table does not fit.
+function stackWideTables(/** @type {HTMLElement} */ page) {
+  const tables = [...page.querySelectorAll('.wide')];
+  const isPhone = matchMedia('(max-width: 720px)').matches;
+  for (const table of tables) table.classList.toggle('stacked', isPhone);
+  for (const table of tables.filter((t) => t.scrollWidth > t.clientWidth)) table.classList.add('stacked');
+}
+
+// docs shows a page at a section. For the page of search results, section is the query.
 export function docs(/** @type {string} */ name, /** @type {string} */ section = '') {
   const page = el('article.docs', {}, el('h1', {}, 'Loading…'));
+  const outline = el('div.manual-outline');
+  const footer = el('p.note');
+  const closed = new AbortController();
   let commands = [];
+  let query = name === SEARCH_PAGE ? section : null;
   // Runbooks call the first three nodes 10.0.0.1 to 3. Those that answer come first.
   const address = () => {
     const nodes = [...live.moment?.cluster.nodes ?? []].sort((a, b) => b.alive - a.alive);
     const real = (list) => list.split(',').map((_, i) => `${location.protocol}//${nodes[i % nodes.length]?.ops ?? location.host}`).join(',');
     for (const [code, written] of commands) text(code, written.replace(/(,?https:\/\/10\.0\.0\.\d:8401)+/g, real));
   };
-  const load = async () => {
-    if (!SHOWN.test(name)) throw new Error('Page not found');
-    const template = el('template'); // A template does not request its images.
-    template.innerHTML = await (await request('GET', `console/${name}.html`)).text(); // the program's own text
-    const resolve = (link) => new URL(link, `https://manual/${name}.md`);
-    for (const image of template.content.querySelectorAll('img')) image.src = `console${resolve(image.getAttribute('src')).pathname}`;
-    page.replaceChildren(template.content);
-    for (const a of page.querySelectorAll('a:not([href^=http])')) {
-      const {pathname, hash} = resolve(a.getAttribute('href'));
-      const isPage = pathname.endsWith('.md');
-      a.href = isPage ? `#/docs${pathname.replace(/\.md$/, '')}${hash.replace('#', '?')}` : `console${pathname}`;
-    }
-    for (const diagram of page.querySelectorAll('.language-mermaid')) diagram.parentElement.remove();
-    for (const heading of page.querySelectorAll('[id]')) heading.id = ANCHOR_PREFIX + heading.id;
+  const showError = (e) => page.replaceChildren(el('h1', {}, e.message));
+
+  const showPage = async () => {
+    const content = await loadPage(name);
+    if (closed.signal.aborted || query !== null) return; // The reader has moved on.
+    page.replaceChildren(content);
+    outline.replaceChildren(linkHeadings(name, page) ?? '');
     for (const table of page.querySelectorAll('table')) labelCells(table);
+    stackWideTables(page);
+    addEventListener('resize', () => stackWideTables(page), {signal: closed.signal});
     for (const wide of page.querySelectorAll('pre, table')) wide.tabIndex = 0;
-    commands = name.startsWith('runbooks/') ? [...page.querySelectorAll('code')].map((code) => [code, code.textContent]) : [];
+    const runbook = name.startsWith('runbooks/');
+    commands = runbook ? [...page.querySelectorAll('code')].map((code) => [code, code.textContent]) : [];
     address();
+    footer.replaceChildren(runbook ? el('a', {href: '#/cluster'}, 'Back to the cluster') : 'The names and addresses in this manual are examples.');
     const title = page.querySelector('h1')?.textContent;
-    if (title && page.isConnected) document.title = `${title} · Stockade`; // the reader may have left the page meanwhile
-    document.getElementById(ANCHOR_PREFIX + section)?.scrollIntoView();
+    if (title) document.title = `${title} · Stockade`;
+
+    await Promise.allSettled([listed, ...[...page.querySelectorAll('img')].map((image) => image.decode())]); // Both move the text.
+    if (closed.signal.aborted || query !== null) return;
+    const heading = document.getElementById(ANCHOR_PREFIX + section);
+    if (heading && document.activeElement?.id === 'main') { // Tab then continues in the section.
+      heading.tabIndex = -1;
+      heading.focus({preventScroll: true});
+    }
+    if (!restorePosition() && heading) {
+      if (!heading.matches('h1')) heading.scrollIntoView();
+      showChosenPassage(heading);
+    }
+    trackPosition(closed.signal);
   };
-  load().catch((e) => text(page.firstChild, e.message));
-  const runbook = name.startsWith('runbooks/');
-  const note = runbook ? null : el('p.note.aside', {}, 'The names and addresses in this manual are examples.');
-  const back = runbook ? el('a', {href: '#/cluster'}, 'Back to the cluster') : el('a', {href: '#/docs/README'}, 'Manual contents');
-  return {title: runbook ? name.replace(/^runbooks\//, '') : 'Manual', sku: live.sku, element: el('div', {}, note, page, el('p.aside', {}, back)), update: address};
+
+  const showResults = async () => {
+    const asked = query;
+    const results = await searchResults(asked);
+    if (closed.signal.aborted || asked !== query) return;
+    page.replaceChildren(...results);
+    outline.replaceChildren();
+    footer.replaceChildren();
+    document.title = 'Search · Stockade';
+  };
+
+  // search shows results without reloading the page, so that the field keeps its focus. All queries share one history entry.
+  const search = async (typed) => {
+    const target = pageAddress(SEARCH_PAGE, encodeURIComponent(typed));
+    if (query === null) {
+      history.pushState(null, '', target);
+      trackPosition(closed.signal);
+    } else {
+      history.replaceState(history.state, '', target);
+    }
+    query = typed;
+    await showResults().catch(showError);
+    if (!closed.signal.aborted) scrollTo(0, 0);
+  };
+
+  const returnToResults = async () => {
+    await Promise.all([showResults(), listed]);
+    if (closed.signal.aborted) return;
+    restorePosition();
+    trackPosition(closed.signal);
+  };
+
+  const side = el('div.manual-side', {}, searchForm(query ?? '', search, closed.signal));
+  const listed = contents(name).then((list) => side.append(list), () => {}); // The page itself reports an unreachable node.
+  (query === null ? showPage() : returnToResults()).catch(showError);
+  const element = el('div.manual', {}, side, outline, el('div.manual-text', {}, page, footer));
+  return {title: name.startsWith('runbooks/') ? name.replace(/^runbooks\//, '') : 'Manual', sku: live.sku, element, update: address, close: () => closed.abort()};
 }

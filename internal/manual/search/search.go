@@ -1,0 +1,161 @@
+// Package search finds sections of the manual. It ranks them with BM25F, in an index that the first search builds.
+package search
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+
+	"stockade/internal/manual"
+)
+
+const (
+	maxResults     = 12
+	maxCandidates  = 30
+	maxQueryTokens = 20
+	maxCompletions = 10
+)
+
+// passageWeight is the share that a section's best passage adds to the score of the section.
+const passageWeight = 0.3
+
+// Result is a section that matches a query.
+type Result struct {
+	Page    string `json:"page"` // Page is a name in the manual, such as runbooks/StockadeDown.md.
+	Title   string `json:"title"`
+	Anchor  string `json:"anchor"`
+	Heading string `json:"heading"`
+	// Passage is the paragraph, table row or code block that matches best. It is empty if the section has only a heading.
+	Passage string `json:"passage"`
+	// Matches lists the words and names in Passage that match the query.
+	Matches []string `json:"matches"`
+}
+
+var manualIndex = sync.OnceValue(func() *index {
+	pages := make(map[string][]byte)
+	for _, name := range manual.Names() {
+		if path.Ext(name) == ".md" {
+			pages[name], _ = manual.ReadFile(name) // Reading a listed file cannot fail.
+		}
+	}
+	return newIndex(pages)
+})
+
+// Find returns the sections of the manual that match a query best, starting with the best one.
+func Find(query string) []Result { return manualIndex().find(query) }
+
+// candidate is a result with its score.
+type candidate struct {
+	Result
+	score float64
+}
+
+func (x *index) find(query string) []Result {
+	terms := x.queryTerms(query)
+	scores := make(map[int]float64)
+	for _, term := range terms {
+		rarity := x.rarity(term)
+		for _, p := range x.postings[term] {
+			scores[p.entry] += rarity * p.score
+		}
+	}
+	ranked := slices.SortedFunc(maps.Keys(scores), func(a, b int) int {
+		return cmp.Or(cmp.Compare(scores[b], scores[a]), cmp.Compare(a, b))
+	})
+
+	// A section is more likely to answer the query if one of its passages has the terms together.
+	var candidates []candidate
+	cache := termCache{}
+	for _, i := range ranked[:min(maxCandidates, len(ranked))] {
+		e := x.entries[i]
+		passage, passageScore := x.bestPassage(e, terms, cache)
+		result := Result{Page: e.page, Title: e.title, Anchor: e.Anchor, Heading: e.Heading, Passage: passage}
+		result.Matches = matchingTokens(passage, terms, cache)
+		candidates = append(candidates, candidate{result, scores[i] + passageWeight*pageWeight(e.page)*passageScore})
+	}
+	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.score, a.score) })
+
+	var results []Result
+	for _, c := range candidates[:min(maxResults, len(candidates))] {
+		results = append(results, c.Result)
+	}
+	return results
+}
+
+// queryTerms returns the distinct terms of a query. The reader may still be typing, so a last token that is not in the
+// manual also stands for the tokens that start with it.
+func (x *index) queryTerms(query string) []string {
+	tokens := tokenPattern.FindAllString(strings.ToLower(query), maxQueryTokens)
+	if len(tokens) == 0 {
+		return nil
+	}
+	terms := []string{definitionTerm(strings.Join(tokens, " "))}
+	for _, token := range tokens {
+		terms = append(terms, termsOfToken(token)...)
+		for synonym := range strings.FieldsSeq(synonyms[strings.TrimSuffix(token, "s")]) {
+			terms = append(terms, termsOfToken(synonym)...)
+		}
+	}
+	last := tokens[len(tokens)-1]
+	if lastTerms := termsOfToken(last); len(lastTerms) > 0 && x.postings[lastTerms[0]] == nil {
+		for _, completion := range x.completions(last) {
+			terms = append(terms, termsOfToken(completion)...)
+		}
+	}
+	slices.Sort(terms)
+	return slices.Compact(terms)
+}
+
+// completions returns the tokens of the manual that start with a prefix. It omits a name, such as "restore-foo", that
+// only extends another completion.
+func (x *index) completions(prefix string) []string {
+	var found []string
+	first, _ := slices.BinarySearch(x.tokens, prefix)
+	for _, token := range x.tokens[first:] {
+		if !strings.HasPrefix(token, prefix) || len(found) == maxCompletions {
+			break
+		}
+		if !strings.ContainsAny(token[len(prefix):], "-_") {
+			found = append(found, token)
+		}
+	}
+	return found
+}
+
+// bestPassage returns the passage of an entry that has the rarest terms of the query, and its score. The first passage wins a tie.
+func (x *index) bestPassage(e entry, terms []string, cache termCache) (text string, score float64) {
+	headingTerms := append(cache.termsOf(e.Heading), definitionTerm(e.Heading))
+	for i, passage := range e.Passages {
+		present := slices.Concat(cache.termsOf(passage.Text), headingTerms, []string{definitionTerm(passage.Subject)})
+		if sum := x.sumRarities(terms, present); i == 0 || sum > score {
+			text, score = passage.Text, sum
+		}
+	}
+	return text, score
+}
+
+// matchingTokens returns the distinct tokens of a text that have one of the terms.
+func matchingTokens(text string, terms []string, cache termCache) []string {
+	var matches []string
+	isWanted := func(term string) bool { return slices.Contains(terms, term) }
+	for _, token := range tokenPattern.FindAllString(text, -1) {
+		if slices.ContainsFunc(cache.termsOfToken(token), isWanted) && !slices.Contains(matches, token) {
+			matches = append(matches, token)
+		}
+	}
+	return matches
+}
+
+// sumRarities adds up the rarities of the wanted terms that are present.
+func (x *index) sumRarities(wanted, present []string) float64 {
+	sum := 0.0
+	for _, term := range wanted {
+		if slices.Contains(present, term) {
+			sum += x.rarity(term)
+		}
+	}
+	return sum
+}

@@ -1,0 +1,104 @@
+package search
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"stockade/internal/manual"
+)
+
+// namesOnPage returns the first group of each match of a pattern on a page of the manual.
+func namesOnPage(t *testing.T, page, pattern string) []string {
+	t.Helper()
+	markdown, err := manual.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, match := range regexp.MustCompile(pattern).FindAllSubmatch(markdown, -1) {
+		names = append(names, string(match[1]))
+	}
+	if len(names) < 20 {
+		t.Fatalf("%s has %d matches of %s, want at least 20", page, len(names), pattern)
+	}
+	return names
+}
+
+// expectAmongFirst checks that one of the first results of a query is the wanted one.
+func expectAmongFirst(t *testing.T, count int, query string, isWanted func(Result) bool) {
+	t.Helper()
+	results := Find(query)
+	results = results[:min(count, len(results))]
+	if !slices.ContainsFunc(results, isWanted) {
+		var found []string
+		for _, r := range results {
+			found = append(found, r.Page+"#"+r.Anchor)
+		}
+		t.Errorf("the first results for %q are %v, which lack the wanted section", query, found)
+	}
+}
+
+func TestEveryErrorCodeFindsItsSection(t *testing.T) {
+	for _, code := range namesOnPage(t, "errors.md", "(?m)^\\| \\d+ \\| \\[`([a-z-]+)`\\]") {
+		expectAmongFirst(t, 1, code, func(r Result) bool { return r.Page == "errors.md" && r.Anchor == code })
+	}
+}
+
+func TestEveryFlagFindsItsRow(t *testing.T) {
+	for _, flag := range namesOnPage(t, "configuration.md", "(?m)^\\| `(--[a-z-]+)[^|]*\\| `STOCKADE_") {
+		expectAmongFirst(t, 2, flag, func(r Result) bool { return r.Page == "configuration.md" && strings.HasPrefix(r.Passage, flag+" ") })
+	}
+}
+
+func TestEveryAlertFindsItsRunbook(t *testing.T) {
+	for _, alert := range namesOnPage(t, "operations/monitoring.md", `runbooks/(\w+)\.md`) {
+		expectAmongFirst(t, 1, alert, func(r Result) bool { return r.Page == "runbooks/"+alert+".md" })
+	}
+}
+
+func TestEverydayPhrases(t *testing.T) {
+	for query, page := range map[string]string{
+		"How do I restore a backup?":      "operations/restore.md",
+		"rolling restart":                 "guides/operate.md",
+		"my reserve request timed out":    "guides/checkout.md",
+		"renew certificates":              "operations/security.md",
+		"erasing a customer's data":       "operations/data-retention.md",
+		"import a spreadsheet":            "staff/imports.md",
+		"sell from more than 1 warehouse": "selling/locations.md",
+		"kuberne":                         "operations/kubernetes.md",
+	} {
+		expectAmongFirst(t, 3, query, func(r Result) bool { return r.Page == page })
+	}
+}
+
+func TestResultHasTheMatchingPassage(t *testing.T) {
+	x := newIndex(map[string][]byte{"a.md": []byte("# Mugs\n\nAbout mugs.\n\n## Sizes\n\nFirst.\n\n- Large `mug_size` values\n  are *rejected*.\n\n## Sizes\n\nLast.\n")})
+	results := x.find("rejecting")
+	if len(results) != 1 {
+		t.Fatalf("the search returned %v, want one result", results)
+	}
+	r := results[0]
+	if r.Title != "Mugs" || r.Anchor != "sizes" || r.Passage != "Large mug_size values are rejected." || !slices.Equal(r.Matches, []string{"rejected"}) {
+		t.Errorf("the result is %+v, want the list item in the first section Sizes", r)
+	}
+	if results := x.find("last"); len(results) != 1 || results[0].Anchor != "sizes-1" {
+		t.Errorf("the search returned %v, want the anchor that the repeated heading has on the page", results)
+	}
+}
+
+func FuzzFind(f *testing.F) {
+	for _, query := range []string{"", "the", "--", "a_", "\xff", "İ--ǅ_x", "<b>", strings.Repeat("sale ", 1000)} {
+		f.Add(query)
+	}
+	f.Fuzz(func(t *testing.T, query string) {
+		for _, r := range Find(query) {
+			for _, match := range r.Matches {
+				if !strings.Contains(r.Passage, match) {
+					t.Errorf("the passage %q lacks its match %q", r.Passage, match)
+				}
+			}
+		}
+	})
+}

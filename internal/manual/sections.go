@@ -1,0 +1,88 @@
+package manual
+
+import (
+	"strings"
+
+	"github.com/yuin/goldmark/ast"
+	tableast "github.com/yuin/goldmark/extension/ast"
+	"github.com/yuin/goldmark/parser"
+	"github.com/yuin/goldmark/text"
+)
+
+// Section is the part of a page from one heading to the next, as plain text.
+type Section struct {
+	Heading  string
+	Anchor   string
+	Passages []Passage
+}
+
+// Passage is a paragraph, a list item, a table row or a code block.
+type Passage struct {
+	Text string
+	// Subject is the first cell of a table row, such as the flag or the term that the row explains.
+	Subject string
+}
+
+// Sections returns the sections of a page in order. The heading of the first section is the page's title.
+func Sections(markdown []byte) []Section {
+	context := parser.NewContext(parser.WithIDs(anchorCounts{}))
+	page := newConverter().Parser().Parse(text.NewReader(markdown), parser.WithContext(context))
+
+	var sections []Section
+	addPassage := func(passage Passage) {
+		if len(sections) > 0 {
+			last := &sections[len(sections)-1]
+			last.Passages = append(last.Passages, passage)
+		}
+	}
+	_ = ast.Walk(page, func(node ast.Node, isEntering bool) (ast.WalkStatus, error) { // The visitor returns no error.
+		if !isEntering {
+			return ast.WalkContinue, nil
+		}
+		switch node := node.(type) {
+		case *ast.Heading:
+			id, _ := node.AttributeString("id")
+			anchor, _ := id.([]byte)
+			sections = append(sections, Section{Heading: plainText(node, markdown), Anchor: string(anchor)})
+		case *ast.Paragraph, *ast.TextBlock:
+			addPassage(Passage{Text: plainText(node, markdown)})
+		case *tableast.TableRow:
+			addPassage(Passage{Text: plainText(node, markdown), Subject: plainText(node.FirstChild(), markdown)})
+		case *ast.FencedCodeBlock:
+			if isShown := string(node.Language(markdown)) != "mermaid"; isShown {
+				addPassage(Passage{Text: collapseSpaces(string(node.Lines().Value(markdown)))})
+			}
+		default:
+			return ast.WalkContinue, nil
+		}
+		return ast.WalkSkipChildren, nil
+	})
+	return sections
+}
+
+// plainText returns the text that a reader sees in a node, on one line. A middle dot separates the cells of a row.
+func plainText(root ast.Node, markdown []byte) string {
+	var plain strings.Builder
+	_ = ast.Walk(root, func(node ast.Node, isEntering bool) (ast.WalkStatus, error) { // The visitor returns no error.
+		if !isEntering {
+			return ast.WalkContinue, nil
+		}
+		switch node := node.(type) {
+		case *ast.Image:
+			return ast.WalkSkipChildren, nil
+		case *tableast.TableCell:
+			if node.PreviousSibling() != nil && node.HasChildren() {
+				plain.WriteString(" · ")
+			}
+		case *ast.Text:
+			plain.Write(node.Value(markdown))
+			if node.SoftLineBreak() || node.HardLineBreak() {
+				plain.WriteByte(' ')
+			}
+		}
+		return ast.WalkContinue, nil
+	})
+	return collapseSpaces(plain.String())
+}
+
+func collapseSpaces(s string) string { return strings.Join(strings.Fields(s), " ") }

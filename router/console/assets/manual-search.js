@@ -1,0 +1,107 @@
+// @ts-check
+// The search of the manual. The node ranks the sections, and the results have an address, so that Back returns to them.
+import {withParameters} from './address.js';
+import {pageAddress} from './manual-pages.js';
+import {el, json, units} from './ui.js';
+
+/** @typedef {{page: string, title: string, anchor: string, heading: string, passage: string, matches: string[]}} Result */
+
+export const SEARCH_PAGE = 'search';
+
+const TYPING_PAUSE_MS = 200;
+const MAX_QUERY_LENGTH = 200;
+const EXCERPT_LENGTH = 240;
+const EXCERPT_LEAD = 60; // This many characters precede the first match in a shortened passage.
+
+/** @type {{address: string, passage: string} | null} The result that the reader has just chosen. */
+let chosenResult = null;
+
+const resultLinks = () => /** @type {HTMLElement[]} */ ([...document.querySelectorAll('.manual-results a')]);
+
+/**
+ * searchForm returns the search field. It calls search when the reader pauses or presses Enter, which then opens the first
+ * result. The key "/" focuses the field, and the arrow keys move through the results.
+ * @param {string} query
+ * @param {(query: string) => Promise<void>} search
+ * @param {AbortSignal} signal ends the form's work when its page closes.
+ */
+export function searchForm(query, search, signal) {
+  const label = 'Search the manual';
+  const field = el('input', {type: 'search', value: query, placeholder: label, maxLength: MAX_QUERY_LENGTH, 'aria-label': label, 'aria-keyshortcuts': '/'});
+  let timer = 0;
+  signal.addEventListener('abort', () => clearTimeout(timer));
+  field.addEventListener('input', () => {
+    clearTimeout(timer);
+    timer = setTimeout(() => search(field.value), TYPING_PAUSE_MS);
+  });
+
+  async function openFirstResult(/** @type {Event} */ event) {
+    event.preventDefault();
+    clearTimeout(timer);
+    await search(field.value);
+    if (!signal.aborted) resultLinks()[0]?.click();
+  }
+
+  function moveFocus(/** @type {KeyboardEvent} */ event) {
+    const target = /** @type {HTMLElement} */ (event.target);
+    if (event.ctrlKey || event.metaKey || event.altKey) return;
+    if (event.key === '/' && !target.matches('input, dialog *')) {
+      event.preventDefault();
+      field.focus();
+      field.select();
+    }
+    const stops = [field, ...resultLinks()];
+    const step = {ArrowDown: 1, ArrowUp: -1}[event.key];
+    if (step && stops.includes(target)) {
+      event.preventDefault();
+      stops[stops.indexOf(target) + step]?.focus();
+    }
+  }
+
+  addEventListener('keydown', moveFocus, {signal});
+  return el('form.manual-search', {role: 'search', onsubmit: openFirstResult}, field);
+}
+
+/** searchResults returns the elements of the page of results. */
+export async function searchResults(/** @type {string} */ query) {
+  const title = el('h1', {}, 'Search');
+  const advice = 'Enter an error code, a flag, or a few English words.';
+  if (!query.trim()) return [title, el('p', {role: 'status'}, advice)];
+  /** @type {Result[]} */
+  const results = await json('GET', withParameters('console/search', {q: query}));
+  if (results.length === 0) return [title, el('p', {role: 'status'}, `No section matches “${query}”. ${advice}`)];
+  const summary = el('p.note', {role: 'status'}, `${units(results.length, 'section')} for “${query}”`);
+  return [title, summary, el('ol.manual-results', {}, ...results.map(resultItem))];
+}
+
+function resultItem(/** @type {Result} */ result) {
+  const address = pageAddress(result.page.replace(/\.md$/, ''), result.anchor);
+  const choose = () => { chosenResult = {address, passage: result.passage}; };
+  const place = result.heading === result.title ? null : el('span.note', {}, result.title);
+  return el('li', {}, el('a', {href: address, onclick: choose}, result.heading), ' ', place, el('p', {}, ...excerpt(result)));
+}
+
+/** excerpt returns the part of a result's passage around its first match, with the matches marked. */
+function excerpt(/** @type {Result} */ {passage, matches}) {
+  const firstMatch = passage.indexOf(matches[0] ?? '');
+  const start = firstMatch > EXCERPT_LENGTH - EXCERPT_LEAD ? passage.indexOf(' ', firstMatch - EXCERPT_LEAD) + 1 : 0;
+  const isCut = passage.length > start + EXCERPT_LENGTH;
+  const shown = isCut ? passage.slice(start, start + EXCERPT_LENGTH).replace(/ \S*$/, ' …') : passage.slice(start);
+  const parts = `${start > 0 ? '… ' : ''}${shown}`.split(/([\p{L}\p{N}_-]+)/u);
+  return parts.map((part) => (matches.includes(part) ? el('mark', {}, part) : part));
+}
+
+/** showChosenPassage marks the passage of the result that the reader chose, and scrolls to it if it is not visible. */
+export function showChosenPassage(/** @type {Element} */ heading) {
+  const chosen = chosenResult;
+  chosenResult = null;
+  if (!chosen?.passage || encodeURI(chosen.address) !== location.hash) return;
+  const withoutSeparators = (/** @type {string | null} */ text) => (text ?? '').replace(/[\s·]/g, '');
+  const wanted = withoutSeparators(chosen.passage);
+  const candidates = [...heading.parentElement?.querySelectorAll('p, li, tr, pre') ?? []];
+  const passage = candidates.find((candidate) =>
+    heading.compareDocumentPosition(candidate) & Node.DOCUMENT_POSITION_FOLLOWING && withoutSeparators(candidate.textContent).startsWith(wanted));
+  if (!passage) return;
+  passage.classList.add('found');
+  if (passage.getBoundingClientRect().bottom > innerHeight) passage.scrollIntoView({block: 'center'});
+}
