@@ -199,3 +199,9 @@ func (c *Config) validateSizes(w *Workload) error {
 	}
 	return nil
 }
+
+// reservationTTL returns the TTL of all reservations that are not left to expire during the run. It outlasts the run, so
+// that they can be counted at its end.
+func (c *Config) reservationTTL() time.Duration {
+	return c.Warmup + c.Duration + saleEndDelayAfterRun
+}

@@ -199,7 +199,7 @@ func (c *crowd) runShoppers(ctx context.Context) {
 // to pay.
 func (c *crowd) perform(ctx context.Context, send sendFunc, k call) {
 	k.sku = c.skus[k.skuIndex]
-	k.ttl = c.reservationTTL()
+	k.ttl = c.cfg.reservationTTL()
 	if k.buyer == "" {
 		k.buyer = c.buyerPrefix + strconv.FormatInt(c.buyers.Add(1), 36)
 	}
@@ -216,12 +216,6 @@ func (c *crowd) perform(ctx context.Context, send sendFunc, k call) {
 	if result.outcome == Accepted {
 		c.calls.Go(func() { c.payAndConfirm(ctx, k.skuIndex, result.reservationID) })
 	}
-}
-
-// reservationTTL outlasts the run, so that the reservations can be counted at its end. If the cleanup fails, they expire
-// soon afterward.
-func (c *crowd) reservationTTL() time.Duration {
-	return c.cfg.Warmup + c.cfg.Duration + saleEndDelayAfterRun
 }
 
 // payAndConfirm confirms a reservation after the time that a payment takes. If the run ends before the payment, the

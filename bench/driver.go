@@ -129,7 +129,7 @@ const stopPollInterval = 100 * time.Millisecond
 func (w *worker) sendSingle(a arrival) {
 	picked := w.workload.pickSKUs(w.rand, &w.skuPool)
 	action, think := w.workload.pickAction(w.rand)
-	ttl := keptReservationTTL
+	ttl := w.cfg.reservationTTL()
 	if action == LetExpire {
 		ttl = abandonedReservationTTL
 	}
@@ -226,7 +226,7 @@ func (w *worker) sendBatch(a arrival) {
 		w.batchSKUs = append(w.batchSKUs, w.workload.pickSKUs(w.rand, &w.skuPool))
 	}
 	item := func(i int) (string, []api.Line) { return w.idempotencyKey(a.sequence, i), w.linesOf(w.batchSKUs[i]) }
-	w.conn.encodeBatch(w.batchSize, item, keptReservationTTL)
+	w.conn.encodeBatch(w.batchSize, item, w.cfg.reservationTTL())
 	sent := time.Now()
 	r := w.conn.post(pathReservations+"/batch", "", w.batchSize, w.remainingTimeout(a))
 	took := time.Since(w.startedAt) - a.due

@@ -29,6 +29,7 @@ type fakeCluster struct {
 	byID             map[string]*api.Reservation
 	reservationCount int
 	minTimeout       time.Duration // The shortest timeout of any request so far, or 0.
+	longestTTL       time.Duration // The longest TTL of any reservation so far.
 	stall            chan struct{} // If set, single reserve requests block until it is closed.
 }
 
@@ -259,6 +260,7 @@ func (f *fakeCluster) reserve(key string, q *api.ReserveRequest) api.BatchResult
 		}
 	}
 	f.reservationCount++
+	f.longestTTL = max(f.longestTTL, time.Duration(q.TTLSeconds)*time.Second)
 	for _, l := range lines {
 		if sku := f.skus[l.SKU]; f.fault != "forget" || f.reservationCount%10 != 0 {
 			sku.Available -= l.Quantity

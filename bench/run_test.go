@@ -38,6 +38,11 @@ func TestEveryWorkload(t *testing.T) {
 			if (w.Name == "mix") != (names["confirm accepted"] > 0 && names["cancel accepted"] > 0) {
 				t.Errorf("got the outcomes %v, want confirms and cancels in exactly the mix workload", names)
 			}
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			if f.longestTTL != 10*time.Minute {
+				t.Errorf("the longest TTL is %v, want the ten minutes by which it outlasts a short run", f.longestTTL)
+			}
 			if w.defaultBatchSize == 0 && w.Name != "sellout" && r.Proof.AcceptedRetries == 0 {
 				t.Error("no reservation was retried, want some")
 			}

@@ -13,9 +13,6 @@ const (
 	maxCartLines   = 32             // the API's limit
 	unlimitedStock = maxUnitsPerSKU // more units than any run requests
 
-	// keptReservationTTL is the TTL of all reservations that are not left to expire. It outlasts a run, so that the
-	// reservations can be counted at the end.
-	keptReservationTTL = 24 * time.Hour
 	// abandonedReservationTTL is the TTL of reservations that are left to expire.
 	abandonedReservationTTL = 2 * time.Second
 )
