@@ -63,6 +63,10 @@ func TestLinksOfReleases(t *testing.T) {
 		"runbooks/StockadeFollowerStuck.md", "selling/events.md#webhooks",
 		"clients.md", "guides/deploy.md", "guides/flash-sale.md", "operations/exporter.md",
 		"operations/recovery.md#replace-a-node", "staff/console.md",
+		"glossary.md", "evaluating/performance.md", "operations/restore.md", "operations/launch.md", "operations/shards.md",
+		"operations/kubernetes.md#restore-a-backup", "operations/sizing.md#connections", "operations/security.md#roles",
+		"operations/deployment.md#keep-requests-away-from-the-leader", "operations/troubleshooting.md#create-a-support-bundle",
+		"selling/carts.md", "selling/crash-safe-checkout.md", "selling/one-drop.md", "selling/waiting-room.md", "selling/waitlists.md",
 	} {
 		name, anchor, _ := strings.Cut(link, "#")
 		if html, exists := pages["docs/"+name]; !exists || anchor != "" && !linktest.HasSection(html, anchor) {
