@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -89,6 +90,9 @@ func (r *clusterOps) mergeStatuses(statuses []shardrpc.MemberStatus) api.Cluster
 	status.WayBackUntil = upgradeDeadline(config, statuses, r.logTime())
 	status.UpgradePostponed = status.WayBackUntil != 0 && status.WayBackUntil == api.Time(config.UpgradePostponedUntil)
 	status.RestoredBackupAt = r.RestoredBackupAt()
+	if config.RestoredBackupID != 0 {
+		status.RestoredBackupID = strconv.FormatUint(config.RestoredBackupID, 10)
+	}
 	status.SalesVersion = SalesState(config).Version
 	if config.Sales.Generation.Stopped() {
 		status.SalesStopped = new(SalesState(config))

@@ -127,4 +127,5 @@ const (
 const (
 	ReenteringOrders = Version11 // An order that a restored backup lacks can be entered while sales are stopped.
 	StoppedRestores  = Version11 // The entry that opens a restored shard can stop its sales.
+	RestoredBackupID = Version11 // The cluster configuration identifies the restored backup.
 )

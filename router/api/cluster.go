@@ -45,6 +45,9 @@ type Cluster struct {
 	// RestoredBackupAt is the time from which changes may be missing, because the cluster was restored from a backup.
 	// It is zero if the cluster was not restored.
 	RestoredBackupAt Time `json:"restored_backup_at,omitzero"`
+	// RestoredBackupID identifies the restored backup. It is empty if the cluster was not restored, or was restored before
+	// format 11.
+	RestoredBackupID string `json:"restored_backup_id,omitempty"`
 
 	// SalesStopped describes the cluster-wide stop of all sales. It is nil unless sales are stopped.
 	SalesStopped *Sales `json:"sales_stopped,omitempty"`

@@ -376,6 +376,7 @@ func (r *restoreRun) applyBackupSettings() ([]byte, error) {
 		AnchorShards: r.header.AnchorShards(),
 		WasSplit:     r.header.WasSplit,
 		SplitTo:      r.header.SplitTo,
+		RestoreID:    r.header.BackupID,
 		BackupAt:     r.header.EarliestLogTime(),
 	})
 	if err != nil {

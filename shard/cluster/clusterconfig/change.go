@@ -67,6 +67,7 @@ type Change struct {
 	anchorShards int
 	wasSplit     bool
 	backupAt     allocator.Millis
+	backupID     uint64
 	// See AutomaticUpgradeChange for the following ones.
 	isAutomatic bool
 	now         allocator.Millis
@@ -90,6 +91,12 @@ func BackupSettingsChange(secret [hashSecretBytes]byte, inUse int, split bool, s
 		Op: AdoptBackupSettings, hashSecret: hex.EncodeToString(secret[:]),
 		anchorShards: inUse, wasSplit: split, SplitTo: splitTo, backupAt: backupAt,
 	}
+}
+
+// WithBackupID returns a BackupSettingsChange that also records the ID of the backup.
+func (c Change) WithBackupID(id uint64) Change {
+	c.backupID = id
+	return c
 }
 
 // RejectedError reports that a request is invalid and must not be retried unchanged. Reason says why, and what to
@@ -192,12 +199,16 @@ func (c *Cluster) withBackupSettings(change Change) *Cluster {
 	if c.Format < format.RestoredBackupTime {
 		change.backupAt = 0
 	}
-	if change.hashSecret == "" || unchanged && change.backupAt == c.RestoredBackupAt {
+	if c.Format < format.RestoredBackupID {
+		change.backupID = 0
+	}
+	isSameBackup := change.backupAt == c.RestoredBackupAt && change.backupID == c.RestoredBackupID
+	if change.hashSecret == "" || unchanged && isSameBackup {
 		return c
 	}
 	next := c.nextRevision(c.Members)
 	next.HashSecret, next.WasSplit, next.SplitTo = change.hashSecret, change.wasSplit, change.SplitTo
-	next.RestoredBackupAt = change.backupAt
+	next.RestoredBackupAt, next.RestoredBackupID = change.backupAt, change.backupID
 	if inUse != c.AnchorShards() {
 		next.ConfiguredAnchorShards, next.AnchorShardsBeforeRestore = inUse, c.InitialAnchorShards()
 	}

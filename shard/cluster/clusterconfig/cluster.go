@@ -122,6 +122,9 @@ type Cluster struct {
 	// RestoredBackupAt is the log time from which the restored backup may lack changes, or 0 if no backup was restored.
 	// It is used from format 7 on.
 	RestoredBackupAt allocator.Millis `json:"restored_backup_at,omitzero"`
+	// RestoredBackupID identifies that backup. RestoredBackupAt does not, because the log time of an idle shard stands
+	// still. It is used from format 11 on.
+	RestoredBackupID uint64 `json:"restored_backup_id,omitzero"`
 
 	// The following fields are used in every format. Releases before format 10 ignore them, and drop them when they change
 	// the configuration.
