@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -32,7 +33,9 @@ func TestCommonFlags(t *testing.T) {
 		"cluster recover", // It only writes a backup, and fails without confirmation.
 		"cluster replace", "cluster stop-sales", "reservation cancel-shipment", "reservation ship", "sku pause",
 	}
+	restoredNode, reenterArgs := serveRestoredCluster(t)
 	cases := map[string]struct {
+		node       *httptest.Server // It replaces the default node.
 		args       []string
 		setUp      func(*testing.T) []string // Returns the arguments for one run, instead of args.
 		promptArgs []string                  // The arguments that cause a prompt, if args do not.
@@ -47,6 +50,7 @@ func TestCommonFlags(t *testing.T) {
 		"cluster set":            {args: []string{"returns-for", "90d"}, promptArgs: []string{"returns-for", "1d"}, reversible: true},
 		"cluster split":          {},
 		"cluster upgrade":        {},
+		"reenter":                {args: reenterArgs, node: restoredNode},
 		"reservation return":     {args: []string{"r-1", "--all", "--target", node.Listener.Addr().String()}},
 		"restore":                {args: []string{testfile.Write(t, "backup", "content")}},
 		"sku bulk":               {args: []string{"mug", "--delete"}},
@@ -77,6 +81,7 @@ func TestCommonFlags(t *testing.T) {
 			if !ok {
 				t.Fatal("the command has --dry-run or --yes, so add it to the cases of this test")
 			}
+			node := cmp.Or(test.node, node)
 			runWith := func(flags ...string) clitest.Result {
 				if test.setUp != nil {
 					test.args = test.setUp(t)

@@ -66,6 +66,7 @@ func newRootCommand() *cobra.Command {
 		securitycmd.NewCertsCommand(),
 		backupcmd.NewBackupCommand(),
 		backupcmd.NewRestoreCommand(),
+		backupcmd.NewReenterCommand(),
 		eventscmd.NewCommand(),
 		benchcmd.NewCommand(),
 		lookupcmd.NewConfigCommand(),

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"stockade/cmd/stockade/admin"
@@ -107,22 +105,3 @@ func (c *APICluster) LacksSKU(ctx context.Context, sku string) (bool, error) {
 
 // maxConcurrentReads limits the load that the sink's reads put on the cluster.
 const maxConcurrentReads = 16
-
-// readConcurrently calls read with each index below n. It stops at the first error, and returns that error.
-func readConcurrently(ctx context.Context, n int, read func(ctx context.Context, i int) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var taken atomic.Int64
-	var readers sync.WaitGroup
-	for range min(n, maxConcurrentReads) {
-		readers.Go(func() {
-			for i := int(taken.Add(1)) - 1; i < n && ctx.Err() == nil; i = int(taken.Add(1)) - 1 {
-				if err := read(ctx, i); err != nil {
-					cancel(err)
-				}
-			}
-		})
-	}
-	readers.Wait()
-	return context.Cause(ctx)
-}

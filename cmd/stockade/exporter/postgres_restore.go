@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"stockade/internal/concurrent"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -162,7 +163,7 @@ func (p *Postgres) correctOrders(ctx context.Context, orders []changedOrder, ret
 func (p *Postgres) readOrders(ctx context.Context, orders []changedOrder) (found []*api.Reservation, missing []changedOrder, err error) {
 	states := make([]*api.Reservation, len(orders))
 	isMissing := make([]bool, len(orders))
-	err = readConcurrently(ctx, len(orders), func(ctx context.Context, i int) (err error) {
+	err = concurrent.ForEach(ctx, maxConcurrentReads, len(orders), func(ctx context.Context, i int) (err error) {
 		states[i], err = p.Cluster.Reservation(ctx, orders[i].ID)
 		isMissing[i] = states[i] == nil && err == nil
 		if isForbidden(err) { // The event stream omits this order too.

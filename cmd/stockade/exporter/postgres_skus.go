@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"stockade/internal/concurrent"
 	"stockade/router"
 	"stockade/router/api"
 )
@@ -110,7 +111,7 @@ func (p *Postgres) findOmittedSKUs(ctx context.Context, events []api.Event, afte
 	}
 	p.snapshotSKUs = nil
 	isDeleted := make([]bool, len(unseen))
-	err = readConcurrently(ctx, len(unseen), func(ctx context.Context, i int) (err error) {
+	err = concurrent.ForEach(ctx, maxConcurrentReads, len(unseen), func(ctx context.Context, i int) (err error) {
 		sku := unseen[i]
 		if p.charset != nil {
 			sku = unescapeSKU(sku)

@@ -1,2 +1,2 @@
-// Package backupcmd implements "stockade backup" and "stockade restore".
+// Package backupcmd implements "stockade backup", "stockade restore" and "stockade reenter".
 package backupcmd

@@ -1,0 +1,154 @@
+package backupcmd
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/reentry"
+	"stockade/cmd/stockade/reentry/missing"
+	"stockade/internal/wording"
+	"stockade/router/api"
+)
+
+// maxPreviewedItems limits each list in the text of a preview. The JSON document has all items.
+const maxPreviewedItems = 10
+
+// sourceEnd says from where on the files of a re-entry know nothing.
+type sourceEnd struct {
+	EndsAt    api.Time         `json:"source_ends_at,omitzero"`
+	TornLines []missing.Origin `json:"incomplete_last_lines,omitempty"`
+}
+
+func (s sourceEnd) show(w io.Writer) {
+	for _, origin := range s.TornLines {
+		fmt.Fprintf(w, "The incomplete last line %s is skipped.\n", onOneLine(origin.String()))
+	}
+	if s.EndsAt != 0 {
+		fmt.Fprintf(w, "The files end at %s. If your own records have later changes, list them in another file.\n", s.EndsAt)
+	}
+}
+
+// reenterPreview is the output of "stockade reenter --dry-run". It includes the changes that an earlier run has applied.
+type reenterPreview struct {
+	MissingOrders int `json:"missing_orders"`
+	// UpdatedOrders counts the orders of the backup that were shipped or returned later.
+	UpdatedOrders int              `json:"updated_orders"`
+	StockChanges  int              `json:"stock_changes"`
+	Erasures      int              `json:"erasures"`
+	MayCancel     []unpaidCart     `json:"may_cancel"`
+	Unresolved    []missing.Listed `json:"unresolved"`
+	sourceEnd
+}
+
+// unpaidCart is an open reservation that a re-entry may cancel.
+type unpaidCart struct {
+	ID    string     `json:"id"`
+	Lines []api.Line `json:"lines"`
+}
+
+func newReenterPreview(plan *reentry.Plan) *reenterPreview {
+	p := &reenterPreview{
+		StockChanges: len(plan.StockChanges),
+		Erasures:     len(plan.Erasures),
+		MayCancel:    []unpaidCart{},
+		Unresolved:   append([]missing.Listed{}, plan.Listed...),
+		sourceEnd:    sourceEnd{plan.EndsAt, plan.TornLines},
+	}
+	for i := range plan.Orders {
+		if plan.Orders[i].StatusInBackup == api.StatusConfirmed {
+			p.UpdatedOrders++
+		} else {
+			p.MissingOrders++
+		}
+	}
+	for i := range plan.Unpaid {
+		p.MayCancel = append(p.MayCancel, unpaidCart{plan.Unpaid[i].ID, plan.Unpaid[i].Lines})
+	}
+	return p
+}
+
+func (p *reenterPreview) show(w io.Writer) {
+	fmt.Fprintf(w, "The backup lacks %s, shipments or returns of %s, %s and %s.\n",
+		wording.Count(p.MissingOrders, "order"), wording.Count(p.UpdatedOrders, "other order"),
+		wording.Count(p.StockChanges, "stock change"), wording.Count(p.Erasures, "erasure"))
+	fmt.Fprintln(w, "The command re-enters those that the cluster does not have yet. Sales stay stopped.")
+	if p.Erasures > 0 {
+		fmt.Fprintln(w, "It cancels the open reservations and waitlist entries of the erased buyers.")
+	}
+	if len(p.MayCancel) > 0 {
+		fmt.Fprintf(w, "\nIf the orders need their units, it cancels up to %s:\n", wording.Count(len(p.MayCancel), "unpaid reservation"))
+		showFirstItems(w, p.MayCancel, func(r *unpaidCart) string { return r.ID + ": " + cli.FormatCartLines(r.Lines) })
+	}
+	if len(p.Unresolved) > 0 {
+		fmt.Fprintf(w, "\nIt cannot re-enter %s, and pauses the affected SKUs:\n", wording.Count(len(p.Unresolved), "line"))
+		showFirstItems(w, p.Unresolved, describeListedLine)
+	}
+	fmt.Fprintln(w)
+	p.sourceEnd.show(w)
+}
+
+func showFirstItems[T any](w io.Writer, items []T, describe func(*T) string) {
+	for i := range min(len(items), maxPreviewedItems) {
+		fmt.Fprintf(w, "- %s\n", onOneLine(describe(&items[i])))
+	}
+	if len(items) > maxPreviewedItems {
+		fmt.Fprintf(w, "- %d more, which --dry-run --json lists\n", len(items)-maxPreviewedItems)
+	}
+}
+
+func describeListedLine(l *missing.Listed) string { return l.Origin.String() + ": " + l.Description }
+
+var lineBreakEscaper = strings.NewReplacer("\n", `\n`, "\t", `\t`)
+
+// onOneLine escapes a text from a source, so that it cannot pass for another line of the output.
+func onOneLine(text string) string { return lineBreakEscaper.Replace(cli.EscapeControls(text)) }
+
+// reenterResult is the output of "stockade reenter".
+type reenterResult struct {
+	IsComplete bool `json:"complete"` // No line is unresolved, and no SKU is paused.
+	*reentry.Report
+	IDFile string `json:"id_file"`
+	sourceEnd
+}
+
+func newReenterResult(report *reentry.Report, changes *missing.Changes, idFile string) *reenterResult {
+	return &reenterResult{
+		IsComplete: len(report.Unresolved) == 0 && len(report.Paused) == 0,
+		Report:     report,
+		IDFile:     idFile,
+		sourceEnd:  sourceEnd{changes.EndsAt, changes.TornLines},
+	}
+}
+
+func showReenterResult(w io.Writer, r *reenterResult) {
+	fmt.Fprintf(w, "Re-entered %s (%d with a new ID), %s and %s.\n", wording.Count(r.OrdersWithOldID+r.OrdersWithNewID, "order"),
+		r.OrdersWithNewID, wording.Count(r.StockChanges, "stock change"), wording.Count(r.Erasures, "erasure"))
+	if len(r.Canceled) > 0 {
+		fmt.Fprintf(w, "This run canceled %s.\n", wording.Count(len(r.Canceled), "unpaid reservation"))
+	}
+	fmt.Fprintf(w, "The old and new order IDs are in %s. Store the new IDs in your order system.\n", r.IDFile)
+	r.sourceEnd.show(w)
+	if len(r.Unresolved) > 0 {
+		fmt.Fprintf(w, "\nUNRESOLVED: %s\n", wording.Count(len(r.Unresolved), "line"))
+	}
+	for i := range r.Unresolved {
+		fmt.Fprintf(w, "- %s\n", onOneLine(describeListedLine(&r.Unresolved[i].Listed)))
+	}
+	if len(r.Paused) > 0 {
+		fmt.Fprintf(w, "\nPAUSED: %s\n", wording.Count(len(r.Paused), "SKU"))
+	}
+	for _, sku := range r.Paused {
+		fmt.Fprintf(w, "- %s\n", onOneLine(sku.SKU+": "+strings.Join(sku.Reasons, " ")))
+	}
+	fmt.Fprintln(w)
+	if slices.ContainsFunc(r.Unresolved, func(u reentry.Unresolved) bool { return u.Kind == missing.KindGap }) {
+		fmt.Fprintln(w, "THE FILES HAVE A GAP, so any SKU may lack orders. List those orders in another file, and run the command again with all files.")
+	}
+	if len(r.Paused) > 0 {
+		fmt.Fprintln(w, "Correct each paused SKU, and then run: stockade sku resume SKU")
+	}
+	fmt.Fprintln(w, "All sales are still stopped. When your applications are ready, run: stockade cluster resume-sales")
+}

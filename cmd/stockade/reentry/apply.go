@@ -1,0 +1,229 @@
+package reentry
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"stockade/allocator"
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/reentry/missing"
+	"stockade/internal/concurrent"
+	"stockade/router/api"
+)
+
+// keyPrefix starts each idempotency key. The rest of a key comes from the source.
+const keyPrefix = "restore-"
+
+var (
+	codeBuyerHasReservations = allocator.CodeBuyerHasOpenReservations.String()
+	codeInsufficientStock    = allocator.CodeInsufficientStock.String()
+	codeReservationConfirmed = allocator.CodeReservationConfirmed.String()
+	codeReservationNotFound  = allocator.CodeReservationNotFound.String()
+	codeSalesNotStopped      = allocator.CodeSalesNotStopped.String()
+)
+
+// Report describes the cluster after a complete run. Except for Canceled, it includes the work of earlier runs.
+type Report struct {
+	// OrdersWithOldID and OrdersWithNewID count the orders that exist with all of their shipments and returns.
+	OrdersWithOldID int `json:"orders_with_old_id"`
+	OrdersWithNewID int `json:"orders_with_new_id"`
+	StockChanges    int `json:"stock_changes"`
+	Erasures        int `json:"erasures"`
+	// Canceled has the IDs of the unpaid reservations that this run has canceled.
+	Canceled []string `json:"canceled"`
+	// Unresolved is sorted by file and line.
+	Unresolved []Unresolved `json:"unresolved"`
+	// Paused is sorted by SKU.
+	Paused []PausedSKU `json:"paused"`
+}
+
+// These kinds of unresolved lines were rejected by the cluster.
+const (
+	kindOrder   missing.Kind = "order"
+	kindErasure missing.Kind = "erasure"
+)
+
+// Unresolved is a line of the source that was not re-entered, or only in part.
+type Unresolved struct {
+	missing.Listed
+	Code string `json:"code,omitempty"` // The error code, if the cluster has rejected the line.
+}
+
+// run is the state of one call to Plan.Apply. Concurrent requests write only to their own elements of a slice.
+type run struct {
+	*Plan
+	orders     []*order
+	unpaidLeft map[string][]int // The part of Plan.unpaidBySKU that selectUnpaid has not examined.
+	isSelected []bool           // For each element of Plan.Unpaid, whether selectUnpaid has returned it.
+	report     Report
+}
+
+// Apply re-enters the changes. earlierIDs has the orders that earlier runs have entered into this cluster. Apply returns
+// them together with the orders of this run, even if it fails.
+func (p *Plan) Apply(ctx context.Context, earlierIDs []OrderIDs) (*Report, []OrderIDs, error) {
+	ctx, cancel := context.WithDeadlineCause(ctx, p.keysExpireAt, errBackupTooOld)
+	defer cancel()
+	r := &run{
+		Plan:       p,
+		orders:     newOrders(p.Orders, earlierIDs),
+		unpaidLeft: maps.Clone(p.unpaidBySKU),
+		isSelected: make([]bool, len(p.Unpaid)),
+		report:     Report{Canceled: []string{}, Unresolved: []Unresolved{}, Paused: []PausedSKU{}},
+	}
+	for _, listed := range p.Listed {
+		r.report.Unresolved = append(r.report.Unresolved, Unresolved{Listed: listed})
+	}
+	steps := []func(context.Context) error{
+		r.increaseStock, r.reenterOrders, r.decreaseStock, r.eraseBuyers, r.pauseDoubtfulSKUs, r.checkSalesAreStopped,
+	}
+	for _, step := range steps {
+		if err := step(ctx); err != nil {
+			return nil, r.mergeIDs(earlierIDs), explainInterruption(err)
+		}
+	}
+	slices.SortStableFunc(r.report.Unresolved, func(a, b Unresolved) int {
+		return cmp.Or(strings.Compare(a.Origin.File, b.Origin.File), cmp.Compare(a.Origin.Line, b.Origin.Line))
+	})
+	return &r.report, r.mergeIDs(earlierIDs), nil
+}
+
+// explainInterruption adds the next step to the error that has ended a run. The result wraps no problem document, which
+// --json would print instead of the next step.
+func explainInterruption(err error) error {
+	if problem, ok := errors.AsType[*admin.Problem](err); ok && problem.Code == codeSalesNotStopped {
+		err = errSalesNotStopped
+	}
+	return errors.New("the re-entry is incomplete: " + err.Error() +
+		"; keep sales stopped and run the same command again, which applies nothing twice")
+}
+
+func (r *run) checkSalesAreStopped(ctx context.Context) error {
+	status, err := readStatus(ctx, r.cluster)
+	if err == nil && status.SalesStopped == nil {
+		return errSalesNotStopped
+	}
+	return err
+}
+
+// addRejection lists a line that the cluster has rejected. The description of the line says what was attempted.
+func (r *run) addRejection(line missing.Listed, rejection *api.Problem) {
+	line.Description += ": " + rejection.Detail
+	for _, field := range rejection.Errors {
+		if field.Detail != rejection.Detail {
+			line.Description += fmt.Sprintf(" (%s %s)", admin.APIFieldName(field), field.Detail)
+		}
+	}
+	r.report.Unresolved = append(r.report.Unresolved, Unresolved{Listed: line, Code: rejection.Code})
+}
+
+func (r *run) increaseStock(ctx context.Context) error {
+	return r.changeStock(ctx, "Repeating the stock increases", func(units int64) bool { return units > 0 })
+}
+
+func (r *run) decreaseStock(ctx context.Context) error {
+	return r.changeStock(ctx, "Repeating the stock decreases", func(units int64) bool { return units < 0 })
+}
+
+// changeStock repeats the selected stock changes. Changes in one direction can be applied in any order.
+func (r *run) changeStock(ctx context.Context, step string, isSelected func(units int64) bool) error {
+	changes := slices.DeleteFunc(slices.Clone(r.StockChanges), func(c missing.StockChange) bool { return !isSelected(c.Units) })
+	rejections := make([]*api.Problem, len(changes))
+	r.progress.Start(step, len(changes))
+	err := concurrent.ForEach(ctx, admin.MaxConcurrentRequests, len(changes), func(ctx context.Context, i int) (err error) {
+		defer r.progress.Add(1)
+		rejections[i], err = send(ctx, r.cluster, stockChangeRequest(&changes[i]), new(api.SKUVersion))
+		return err
+	})
+	for i, c := range changes {
+		if rejections[i] == nil {
+			r.report.StockChanges++
+			continue
+		}
+		attempt := fmt.Sprintf("Cannot change the stock of %q by %+d", c.SKU, c.Units)
+		r.addRejection(missing.Listed{Origin: c.Origin, Kind: c.Kind, At: c.At, SKUs: []string{c.SKU}, Description: attempt}, rejections[i])
+	}
+	return err
+}
+
+func stockChangeRequest(c *missing.StockChange) admin.Request {
+	key := keyPrefix + c.ID
+	if c.Kind == missing.KindRestock {
+		return post(skuPath(c.SKU, "/restock"), key, api.RestockRequest{Quantity: c.Units, Reference: c.Reference})
+	}
+	reason := cmp.Or(c.Reference, "Re-entered after a restore")
+	return post(skuPath(c.SKU, "/adjust"), key, api.AdjustRequest{Delta: c.Units, Reason: reason, AllowNegative: true})
+}
+
+// eraseBuyers repeats the erasures one at a time, because each of them scans all shards.
+func (r *run) eraseBuyers(ctx context.Context) error {
+	r.progress.Start("Repeating the erasures", len(r.Erasures))
+	for _, erasure := range r.Erasures {
+		rejection, err := r.eraseBuyer(ctx, erasure.BuyerID)
+		switch {
+		case err != nil:
+			return err
+		case rejection != nil:
+			r.addRejection(missing.Listed{Origin: erasure.Origin, Kind: kindErasure, Description: "Cannot erase the buyer"}, rejection)
+		default:
+			r.report.Erasures++
+		}
+		r.progress.Add(1)
+	}
+	return nil
+}
+
+// eraseBuyer erases a buyer. It cancels the buyer's open reservations if necessary. They had ended in the old cluster,
+// which would otherwise have rejected the erasure.
+func (r *run) eraseBuyer(ctx context.Context, buyer string) (*api.Problem, error) {
+	request := post("/v1/buyers/erase", "", api.EraseBuyerRequest{BuyerID: buyer})
+	var erased api.ErasedBuyer
+	rejection, err := send(ctx, r.cluster, request, &erased)
+	if rejection != nil && rejection.Code == codeBuyerHasReservations {
+		if err := r.cancelOpenReservationsOf(ctx, buyer); err != nil {
+			return nil, err
+		}
+		rejection, err = send(ctx, r.cluster, request, &erased)
+	}
+	if len(erased.Silent) > 0 {
+		detail := "The audit logs of these nodes may still contain the ID, because they did not respond: " + strings.Join(erased.Silent, ", ")
+		return &api.Problem{Detail: detail}, nil
+	}
+	return rejection, err
+}
+
+func (r *run) cancelOpenReservationsOf(ctx context.Context, buyer string) error {
+	all, err := listReservations(ctx, r.cluster, "/v1/reservations", buyer)
+	if err != nil {
+		return err
+	}
+	var ids []string
+	for i := range all {
+		if all[i].Status != api.StatusConfirmed {
+			ids = append(ids, all[i].ID)
+		}
+	}
+	return r.cancelUnpaid(ctx, ids)
+}
+
+// cancelUnpaid cancels reservations, and adds them to the report. It skips those that were confirmed or purged.
+func (r *run) cancelUnpaid(ctx context.Context, ids []string) error {
+	actions := make([]api.Action, len(ids))
+	for i, id := range ids {
+		actions[i] = api.Action{Op: api.ActionCancel, ID: id}
+	}
+	isCanceled := make([]bool, len(ids))
+	err := actionsRoute.sendAll(ctx, r.cluster, actions, func(i int, result *api.BatchResult) {
+		isCanceled[i] = result.Problem == nil
+	})
+	for i, id := range ids {
+		if isCanceled[i] {
+			r.report.Canceled = append(r.report.Canceled, id)
+		}
+	}
+	return err
+}

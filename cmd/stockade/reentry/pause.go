@@ -1,0 +1,120 @@
+package reentry
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/reentry/missing"
+	"stockade/internal/concurrent"
+	"stockade/internal/wording"
+	"stockade/router/api"
+)
+
+// PausedSKU is a SKU that must not be sold until an operator has corrected it.
+type PausedSKU struct {
+	SKU     string   `json:"sku"`
+	Reasons []string `json:"reasons"`
+	OnHand  int64    `json:"on_hand"`
+	// SourceOnHand is nil if no source states the SKU's stock.
+	SourceOnHand *int64 `json:"source_on_hand,omitempty"`
+}
+
+// skuEvidence is what the source and the run say about one SKU.
+type skuEvidence struct {
+	total      *missing.Total
+	returned   int64 // The units that were re-entered as returns. They may have been written off.
+	unresolved []*Unresolved
+}
+
+// pauseDoubtfulSKUs pauses each SKU that may sell units which do not exist. It does not resume any SKU.
+func (r *run) pauseDoubtfulSKUs(ctx context.Context) error {
+	evidence := r.collectEvidence()
+	skus := slices.Sorted(maps.Keys(evidence))
+	paused := make([]*PausedSKU, len(skus))
+	r.progress.Start("Comparing the stock with the source", len(skus))
+	err := concurrent.ForEach(ctx, admin.MaxConcurrentRequests, len(skus), func(ctx context.Context, i int) error {
+		defer r.progress.Add(1)
+		stock, err := readSKU(ctx, r.cluster, skus[i])
+		if err != nil || stock == nil { // A SKU that does not exist sells nothing.
+			return err
+		}
+		e := evidence[skus[i]]
+		reasons := e.reasonsToPause(stock)
+		if len(reasons) == 0 {
+			return nil
+		}
+		paused[i] = &PausedSKU{SKU: skus[i], Reasons: reasons, OnHand: stock.OnHand}
+		if e.total != nil {
+			paused[i].SourceOnHand = &e.total.OnHand
+		}
+		return r.pause(ctx, skus[i])
+	})
+	for _, sku := range paused {
+		if sku != nil {
+			r.report.Paused = append(r.report.Paused, *sku)
+		}
+	}
+	return err
+}
+
+func (r *run) collectEvidence() map[string]*skuEvidence {
+	evidence := make(map[string]*skuEvidence)
+	of := func(sku string) *skuEvidence {
+		if evidence[sku] == nil {
+			evidence[sku] = new(skuEvidence)
+		}
+		return evidence[sku]
+	}
+	for i := range r.Totals {
+		of(r.Totals[i].SKU).total = &r.Totals[i]
+	}
+	for _, o := range selectOrders(r.orders, (*order).exists) {
+		for _, l := range o.lines(returnedUnits) {
+			of(l.SKU).returned += l.Quantity
+		}
+	}
+	for i := range r.report.Unresolved {
+		line := &r.report.Unresolved[i]
+		for _, sku := range line.SKUs {
+			of(sku).unresolved = append(of(sku).unresolved, line)
+		}
+	}
+	return evidence
+}
+
+// reasonsToPause returns nothing if the SKU can be sold.
+func (e *skuEvidence) reasonsToPause(stock *api.SKU) (reasons []string) {
+	isTracked := api.IsTracked(stock.Tracked)
+	// An untracked SKU, such as postage, cannot oversell. Pausing it for an order would block all other orders.
+	lines := slices.DeleteFunc(slices.Clone(e.unresolved), func(u *Unresolved) bool { return !isTracked && u.OrderID != "" })
+	if len(lines) > 0 {
+		reasons = append(reasons, fmt.Sprintf("It has %s, such as %s.", wording.Count(len(lines), "unresolved line"), lines[0].Origin))
+	}
+	switch {
+	case !isTracked:
+	case e.total == nil && e.returned > 0:
+		reasons = append(reasons, fmt.Sprintf("No source states its stock, so the return of %s may have been a write-off.",
+			wording.Count(e.returned, "unit")))
+	case e.total != nil && stock.OnHand != e.total.OnHand:
+		reasons = append(reasons, fmt.Sprintf("It has %s on hand, but the source has %d.", wording.Count(stock.OnHand, "unit"), e.total.OnHand))
+		if stock.OnHand > e.total.OnHand && e.returned > 0 {
+			reasons = append(reasons, fmt.Sprintf("The return of %s may include a write-off.", wording.Count(e.returned, "unit")))
+		}
+	}
+	return reasons
+}
+
+// pause pauses a SKU in all shards. A pending shard could sell the SKU if it learned first that sales have resumed.
+func (r *run) pause(ctx context.Context, sku string) error {
+	return retry(ctx, func() error {
+		var paused api.SKUVersion
+		err := sendOnce(ctx, r.cluster, post(skuPath(sku, "/pause"), "", nil), &paused)
+		if err == nil && len(paused.PendingShards) > 0 {
+			return fmt.Errorf("%w: the pause of %q has not reached %s", errUnavailable, sku, api.ShardList(paused.PendingShards))
+		}
+		return err
+	})
+}

@@ -1,0 +1,160 @@
+package reentry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"stockade/cmd/stockade/admin"
+	"stockade/cmd/stockade/reentry/missing"
+	"stockade/internal/concurrent"
+	"stockade/raftfsm"
+	"stockade/router/api"
+)
+
+// These errors say why a cluster does not accept a re-entry.
+var (
+	errSalesNotStopped = errors.New("sales are not stopped, so the cluster can sell the units of the missing orders again: " +
+		`run "stockade cluster stop-sales" first`)
+	errBackupTooOld = errors.New("the backup is older than the return window, so the cluster may have purged the idempotency " +
+		`keys of an earlier re-entry: if there was none, lengthen the window with "stockade cluster set returns-for"`)
+)
+
+// Plan is a re-entry that was checked against a cluster, and has not changed anything yet.
+type Plan struct {
+	*missing.Changes
+	ClusterID string
+	// Unpaid lists the open reservations that Apply may cancel to free their units.
+	Unpaid []api.Reservation
+
+	cluster      API
+	keysExpireAt time.Time // By the local clock. Until then, the cluster has the keys of all earlier runs.
+	progress     *Progress
+	// unpaidBySKU has indexes of Unpaid, oldest first.
+	unpaidBySKU map[string][]int
+}
+
+// NewPlan checks that the changes can be applied to a cluster. now is the cluster's current time.
+func NewPlan(ctx context.Context, cluster API, changes *missing.Changes, now time.Time, progress *Progress) (*Plan, error) {
+	startedAt := time.Now()
+	status, err := readStatus(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkCluster(status, &changes.Backup); err != nil {
+		return nil, err
+	}
+	returnWindow := time.Duration(status.ReturnsForSeconds) * time.Second
+	timeLeft := returnWindow - now.Sub(status.RestoredBackupAt.Time())
+	if timeLeft <= 0 {
+		return nil, errBackupTooOld
+	}
+	p := &Plan{
+		Changes:      changes,
+		ClusterID:    status.ClusterID,
+		cluster:      cluster,
+		keysExpireAt: startedAt.Add(timeLeft),
+		progress:     progress,
+	}
+	return p, p.findUnpaid(ctx)
+}
+
+func readStatus(ctx context.Context, cluster API) (*api.Cluster, error) {
+	status := new(api.Cluster)
+	return status, retry(ctx, func() error {
+		return sendOnce(ctx, cluster, admin.Request{Method: http.MethodGet, Path: "/v1/cluster"}, status)
+	})
+}
+
+// checkCluster returns an error unless the cluster was restored from the backup, and sells nothing.
+func checkCluster(status *api.Cluster, backup *raftfsm.BackupHeader) error {
+	isSameBackup := status.RestoredBackupID == strconv.FormatUint(backup.BackupID, 10)
+	switch {
+	case status.RestoredBackupAt == 0:
+		return fmt.Errorf(`cluster %s was not restored from a backup: check --ops-url, or run "stockade restore --stop-sales" first`,
+			status.ClusterID)
+	case status.RestoredBackupID == "":
+		return fmt.Errorf("cluster %s was restored before format 11, so it cannot identify its backup: "+
+			"restore the backup into a new cluster of this release", status.ClusterID)
+	case !isSameBackup:
+		return fmt.Errorf("cluster %s was restored from another backup, so it may have some of these changes already: "+
+			"pass the file that you restored", status.ClusterID)
+	case status.SalesStatus == api.SalesRestoring:
+		return errors.New(`the restore has not completed: run "stockade restore --stop-sales" again`)
+	case status.SalesStopped == nil:
+		return errSalesNotStopped
+	case status.ReturnsForSeconds == 0:
+		return errors.New(`the cluster has not reported its return window: run "stockade health --cluster --wait 10m", and try again`)
+	}
+	return nil
+}
+
+// findUnpaid lists the unpaid reservations of each SKU that may lack units for the missing orders.
+func (p *Plan) findUnpaid(ctx context.Context) error {
+	needed, isPaid := make(map[string]int64), make(map[string]bool)
+	for i := range p.Orders {
+		if o := &p.Orders[i]; o.StatusInBackup != api.StatusConfirmed {
+			isPaid[o.ID] = true
+			addSoldUnits(needed, o)
+		}
+	}
+	skus := slices.Sorted(maps.Keys(needed))
+	open := make([][]api.Reservation, len(skus))
+	p.progress.Start("Checking the stock", len(skus))
+	err := concurrent.ForEach(ctx, admin.MaxConcurrentRequests, len(skus), func(ctx context.Context, i int) error {
+		defer p.progress.Add(1)
+		stock, err := readSKU(ctx, p.cluster, skus[i])
+		if err != nil || stock == nil || stock.Reserved == 0 || stock.Available >= needed[skus[i]] {
+			return err
+		}
+		open[i], err = listReservations(ctx, p.cluster, skuPath(skus[i], "/reservations"), "")
+		return err
+	})
+	p.unpaidBySKU = make(map[string][]int)
+	indexByID := make(map[string]int)
+	for i, sku := range skus {
+		for _, r := range open[i] {
+			if r.Status != api.StatusReserved || isPaid[r.ID] {
+				continue
+			}
+			if _, isListed := indexByID[r.ID]; !isListed {
+				indexByID[r.ID] = len(p.Unpaid)
+				p.Unpaid = append(p.Unpaid, r)
+			}
+			p.unpaidBySKU[sku] = append(p.unpaidBySKU[sku], indexByID[r.ID])
+		}
+	}
+	return err
+}
+
+// readSKU returns the current state of a SKU, or nil if the SKU does not exist.
+func readSKU(ctx context.Context, cluster API, sku string) (*api.SKU, error) {
+	request := admin.Request{Method: http.MethodGet, Path: skuPath(sku, ""), Query: map[string]string{"consistency": "strong"}}
+	stock := new(api.SKU)
+	if rejection, err := send(ctx, cluster, request, stock); rejection != nil || err != nil {
+		return nil, err
+	}
+	return stock, nil
+}
+
+// listReservations reads all pages of a list of reservations. The buyer can be empty.
+func listReservations(ctx context.Context, cluster API, path, buyer string) (all []api.Reservation, err error) {
+	for cursor := new(""); cursor != nil; {
+		query := map[string]string{"buyer": buyer, "limit": "1000", "cursor": *cursor}
+		var page api.ReservationPage
+		err := retry(ctx, func() error {
+			return sendOnce(ctx, cluster, admin.Request{Method: http.MethodGet, Path: path, Query: query}, &page)
+		})
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page.Data...)
+		cursor = page.NextCursor
+	}
+	return all, nil
+}
