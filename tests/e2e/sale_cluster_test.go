@@ -36,9 +36,9 @@ type secureCluster struct {
 	asShop     *http.Client
 }
 
-// startSecureCluster starts a cluster that has not grown yet, and creates a token for each role in the sale. The flags
-// override the usual settings of the nodes.
-func startSecureCluster(t *testing.T, l layout, flags ...string) *secureCluster {
+// startClusterWithoutTokens starts a cluster with TLS that has not grown yet. The flags override the usual settings of
+// the nodes.
+func startClusterWithoutTokens(t *testing.T, l layout, flags ...string) *secureCluster {
 	t.Helper()
 	// The retention period outlasts the longest run, because the final checks read every reservation.
 	flags = append([]string{"--in-use", strconv.Itoa(l.initialShards()), "--retention", "2h"}, flags...)
@@ -57,6 +57,13 @@ func startSecureCluster(t *testing.T, l layout, flags ...string) *secureCluster 
 	if c.tls, err = certs.ClientTLSConfig(filepath.Dir(c.caFile)); err != nil {
 		t.Fatal(err)
 	}
+	return c
+}
+
+// startSecureCluster is like startClusterWithoutTokens, and creates a token for each role in the sale.
+func startSecureCluster(t *testing.T, l layout, flags ...string) *secureCluster {
+	t.Helper()
+	c := startClusterWithoutTokens(t, l, flags...)
 	createToken := func(args ...string) string {
 		return c.runCommand(t, append([]string{"token", "create"}, args...)...)
 	}
