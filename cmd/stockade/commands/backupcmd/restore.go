@@ -154,7 +154,7 @@ func (r *restore) wasRestoredBefore(err error) bool {
 		return false
 	}
 	cluster, err := r.node.FetchCluster(r.cmd.Context())
-	return err == nil && cluster.SalesStopped != nil && cluster.RestoredBackupAt == api.Time(r.header.EarliestLogTime())
+	return err == nil && cluster.SalesStopped != nil && cluster.RestoredBackupID == fmt.Sprint(r.header.BackupID)
 }
 
 // explainError returns the error of an upload in the terms of the command.
