@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -26,9 +27,11 @@ import (
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm/format"
 	"stockade/router"
+	"stockade/router/api"
 	"stockade/router/history"
 	"stockade/router/httpapi"
 	"stockade/shard"
+	"stockade/shard/backup"
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 	"stockade/tests/harness/proctest"
@@ -85,16 +88,7 @@ func TestReleaseFixtures(t *testing.T) {
 		t.Run(r.commit+"/backup", func(t *testing.T) {
 			withFixture(t, r.fixturePath(), func(t *testing.T, dir string, manifest *releaseManifest) {
 				node := openVirtualNode(t, r, filepath.Join(dir, "restored"))
-				backup, err := os.Open(filepath.Join(dir, fixtureBackup))
-				noError(t, err)
-				defer backup.Close()
-				_, err = node.Restore(t.Context(), backup)
-				noError(t, err)
-				// A bulk job cannot be undone after a backup with several active shards was restored.
-				runs := slices.DeleteFunc(manifest.Runs, func(run *scenarioRun) bool {
-					return run.Scenario == bulkScenario || run.Scenario == importScenario
-				})
-				driver := node.serve(t, runs)
+				driver := node.serve(t, restoreFixtureBackup(t, dir, manifest, node.Restore))
 				// The restored cluster uses the newest format, in which a replay shows the current lines of a sale.
 				reads := slices.DeleteFunc(manifest.Calls, func(c recordedCall) bool { return c.Method != http.MethodGet })
 				expectSameResponses(driver, reads, slices.Concat(changedFields[r.format], convertedFields[r.format]))
@@ -102,7 +96,45 @@ func TestReleaseFixtures(t *testing.T) {
 				driver.retryAll()
 			})
 		})
+		t.Run(r.commit+"/backup with stopped sales", func(t *testing.T) {
+			withFixture(t, r.fixturePath(), func(t *testing.T, dir string, manifest *releaseManifest) {
+				node := openVirtualNode(t, r, filepath.Join(dir, "restored"))
+				driver := node.serve(t, restoreFixtureBackup(t, dir, manifest, node.RestoreWithSalesStopped))
+				reenterOrderAndResumeSales(t, driver)
+				driver.finish()
+			})
+		})
 	}
+}
+
+// restoreFixtureBackup restores the backup of an unpacked fixture, and returns the runs that can continue.
+func restoreFixtureBackup(
+	t *testing.T, dir string, manifest *releaseManifest, restore func(context.Context, io.Reader) (backup.RestoreResult, error),
+) []*scenarioRun {
+	t.Helper()
+	file, err := os.Open(filepath.Join(dir, fixtureBackup))
+	noError(t, err)
+	defer file.Close()
+	_, err = restore(t.Context(), file)
+	noError(t, err)
+	// A bulk job cannot be undone after a backup with several active shards was restored.
+	return slices.DeleteFunc(manifest.Runs, func(run *scenarioRun) bool {
+		return run.Scenario == bulkScenario || run.Scenario == importScenario
+	})
+}
+
+// reenterOrderAndResumeSales checks that a cluster with stopped sales enters an order, and then resumes sales.
+func reenterOrderAndResumeSales(t *testing.T, driver *scenarioDriver) {
+	t.Helper()
+	run := &scenarioRun{Scenario: "re-entry", Prefix: "reentered-", driver: driver}
+	run.create("@shoe", `{"on_hand":1}`)
+	call := run.mustSucceed("POST /v1/cluster/reenter", "", `{"orders":[{"idempotency_key":"@1","lines":[{"sku":"@shoe","quantity":1}]}]}`)
+	var response api.BatchAnswer
+	noError(t, json.Unmarshal(call.Response, &response))
+	if len(response.Results) != 1 || response.Results[0].Status != http.StatusCreated {
+		t.Errorf("%v, want one new order", call)
+	}
+	run.mustSucceed("POST /v1/cluster/resume-sales", "", "")
 }
 
 // withFixture unpacks a fixture, and calls f in virtual time at the moment when the release stopped.

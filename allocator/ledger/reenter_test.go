@@ -1,0 +1,36 @@
+package ledger_test
+
+import (
+	"slices"
+	"testing"
+
+	"stockade/allocator"
+)
+
+// TestReenteredOrderIsReportedAsSale checks what exporters and sales reports read. A replay must report nothing.
+func TestReenteredOrderIsReportedAsSale(t *testing.T) {
+	s := newFixture(t)
+	order := &allocator.ReenterOrder{
+		Key: s.nextKey(), Buyer: allocator.BuyerHash{1}, BuyerID: "ann", Reference: "order-7",
+		Lines: []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 2}},
+	}
+	s.mustApply(&allocator.SetSalesState{Generation: 1})
+	s.begin(s.LogTime() + 1)
+	s.mustApply(order)
+	s.mustApply(order)
+
+	var kinds []allocator.EventKind
+	for e, err := range allocator.DecodeEvents(s.EncodedEventsOfBatch()) {
+		if r := &e.Reservation; err != nil || r.BuyerID != "ann" || r.Reference != "order-7" || !slices.Equal(r.Lines, order.Lines) {
+			t.Fatalf("got the event %+v and the error %v, want the order's buyer, reference and lines", e, err)
+		}
+		kinds = append(kinds, e.Kind)
+	}
+	if want := []allocator.EventKind{allocator.EventReserved, allocator.EventConfirmed}; !slices.Equal(kinds, want) {
+		t.Errorf("got the events %v, want %v", kinds, want)
+	}
+	changes := slices.Collect(allocator.UnitChanges(s.EncodedEventsOfBatch()))
+	if len(changes) != 1 || changes[0].Reserved != 2 || changes[0].Sold != 2 {
+		t.Errorf("got the unit changes %+v, want two reserved and sold units", changes)
+	}
+}
