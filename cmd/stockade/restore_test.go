@@ -117,7 +117,7 @@ func TestRestoreKeepsReturnWindow(t *testing.T) {
 // of the restore, only at the third request.
 type fakeRestoredCluster struct {
 	url           string
-	routerList    string // The router's response after it has learned of the restore.
+	routerStatus  string // The router's status after it has learned of the restore.
 	unbalancedSKU string
 
 	stopWasRequested             atomic.Bool
@@ -127,13 +127,15 @@ type fakeRestoredCluster struct {
 const fakeRestoredAt = `"restored_backup_at":"2026-01-02T03:04:05.000Z"`
 
 func startFakeRestoredCluster(t *testing.T) *fakeRestoredCluster {
-	c := &fakeRestoredCluster{routerList: `{"cluster_id":"new","from_router":true,` + fakeRestoredAt + `}`}
-	router := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		if c.routerPolls.Add(1) < 3 {
-			fmt.Fprint(w, `{"cluster_id":"new","from_router":true}`)
-			return
+	c := &fakeRestoredCluster{routerStatus: `{"cluster_id":"new",` + fakeRestoredAt + `}`}
+	router := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/metrics":
+		case r.URL.Path == "/v1/cluster" && c.routerPolls.Add(1) >= 3:
+			fmt.Fprint(w, c.routerStatus)
+		default:
+			fmt.Fprint(w, `{"cluster_id":"new"}`)
 		}
-		fmt.Fprint(w, c.routerList)
 	}))
 	t.Cleanup(router.Close)
 	mux := http.NewServeMux()
@@ -142,7 +144,7 @@ func startFakeRestoredCluster(t *testing.T) *fakeRestoredCluster {
 		fmt.Fprint(w, `{"cluster_id":"old","skus":2}`)
 	})
 	mux.HandleFunc("GET /v1/cluster", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"cluster_id":"new","routers":[{"id":"r1","http":%q}],%s}`, router.Listener.Addr(), fakeRestoredAt)
+		fmt.Fprintf(w, `{"cluster_id":"new","nodes":[{"id":"a"}],"routers":[{"id":"r1","alive":true,"ops":%q}],%s}`, router.Listener.Addr(), fakeRestoredAt)
 	})
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
 		if r.FormValue("cluster") != "1" || c.readinessChecks.Add(1) < 3 {
@@ -199,10 +201,10 @@ func TestRestoreChecks(t *testing.T) {
 		expectPrinted(t, got, exitError, "NOT BALANCED: SKU shirt: 1 unit is lost", "MISSING")
 		got.ExpectCodeAndStderr(t, exitError, "the stock of 1 SKU does not balance")
 	})
-	t.Run("a router's address leads to a node", func(t *testing.T) {
+	t.Run("a router's address leads to another cluster", func(t *testing.T) {
 		t.Parallel()
 		c := startFakeRestoredCluster(t)
-		c.routerList = `{"cluster_id":"new",` + fakeRestoredAt + `}`
+		c.routerStatus = `{"cluster_id":"other",` + fakeRestoredAt + `}`
 		expectPrinted(t, restore(t, c), exitOK, "cannot confirm that router r1 knows the restore")
 	})
 	for answer, wantStop := range map[string]bool{"stop": true, "restore": false} {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -203,5 +204,9 @@ func (r *restore) showSalesAndNextCommand(w io.Writer, restored *api.Restored) {
 	if cluster.SalesStopped == nil {
 		fmt.Fprintln(w, "  stockade cluster stop-sales")
 	}
-	fmt.Fprintf(w, "  stockade reenter %s FILE...\n", cli.QuoteForShell(r.path))
+	backup := cli.QuoteForShell(r.path)
+	if strings.HasPrefix(r.path, "/dev/") { // A pipe cannot be read again.
+		backup = "BACKUP"
+	}
+	fmt.Fprintf(w, "  stockade reenter %s FILE...\n", backup)
 }

@@ -16,6 +16,7 @@ import (
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
+	"stockade/cmd/stockade/doctor"
 	"stockade/cmd/stockade/settings"
 	"stockade/internal/sleep"
 	"stockade/internal/wording"
@@ -102,58 +103,67 @@ func (r *restore) waitForPlacement() error {
 // recognize a retry. It returns the reason for each router that has not confirmed that. Such a router is no error,
 // because this machine may be unable to reach a router that works.
 func (r *restore) waitForRouters() (unconfirmed map[string]string, err error) {
-	cluster, err := r.node.FetchCluster(r.cmd.Context())
+	ctx := r.cmd.Context()
+	cluster, err := r.node.FetchCluster(ctx)
+	if err != nil || len(cluster.Routers) == 0 {
+		return nil, err
+	}
+	defer cli.ShowElapsed(r.cmd, "Waiting for the routers")()
+	routers, err := r.findRouters()
 	if err != nil {
 		return nil, err
 	}
+	unconfirmed = make(map[string]string)
+	for _, router := range cluster.Routers {
+		unconfirmed[router.ID] = "the nodes no longer list it"
+	}
+	errs := make([]error, len(routers))
+	var waits sync.WaitGroup
+	for i, router := range routers {
+		errs[i] = router.Err
+		if router.Err == nil {
+			waits.Go(func() { errs[i] = waitForRouter(ctx, router.Client, &cluster) })
+		}
+	}
+	waits.Wait()
+	for i, router := range routers {
+		if errs[i] == nil {
+			delete(unconfirmed, router.ID)
+		} else {
+			unconfirmed[router.ID] = errs[i].Error()
+		}
+	}
+	return unconfirmed, ctx.Err()
+}
+
+// findRouters returns a client for each router that this machine can reach.
+func (r *restore) findRouters() ([]doctor.RouterAccess, error) {
 	loaded, err := settings.Load(r.cmd.Flags(), settings.ForClientCommands)
 	if err != nil {
 		return nil, err
 	}
-	errs := make([]error, len(cluster.Routers))
-	var waits sync.WaitGroup
-	for i, router := range cluster.Routers {
-		waits.Go(func() { errs[i] = waitForRouter(r.cmd.Context(), loaded, &cluster, router) })
+	client, err := admin.NewHTTPClient(loaded)
+	if err != nil {
+		return nil, err
 	}
-	stop := cli.ShowElapsed(r.cmd, "Waiting for the routers")
-	waits.Wait()
-	stop()
-	unconfirmed = make(map[string]string)
-	for i, err := range errs {
-		if err != nil {
-			unconfirmed[cluster.Routers[i].ID] = err.Error()
-		}
-	}
-	return unconfirmed, r.cmd.Context().Err()
+	return doctor.FindRouters(r.cmd.Context(), client, loaded.AdminURLs()), nil
 }
 
-// waitForRouter waits until a router reports the same restore as the cluster's status.
-func waitForRouter(ctx context.Context, s settings.Values, cluster *api.Cluster, router api.Router) error {
-	if router.HTTP == "" {
-		return errors.New("it runs an older release, which does not report its address")
-	}
-	client, err := admin.NewForDataPorts(s, []string{router.HTTP})
-	if err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, routerTimeout)
+// waitForRouter waits until a router reports the same cluster and the same restore as a node.
+func waitForRouter(ctx context.Context, router *admin.Client, ofNode *api.Cluster) error {
+	waiting, cancel := context.WithTimeout(ctx, routerTimeout)
 	defer cancel()
-	reason := fmt.Errorf("it does not respond at %s", router.HTTP)
 	for {
-		var list api.NodeList
-		body, err := client.Do(ctx, admin.Request{Method: http.MethodGet, Path: "/v1/nodes"})
-		if err == nil && cli.DecodeResponse(body, &list) == nil {
-			// A router can advertise an address that leads elsewhere from this machine, such as a loopback address.
-			if !list.FromRouter || list.ClusterID != cluster.ClusterID {
-				return fmt.Errorf("another process responds at its address %s", router.HTTP)
-			}
-			if list.RestoredBackupAt == cluster.RestoredBackupAt {
-				return nil
-			}
-			reason = errors.New("it has not received the restore from the nodes")
+		ofRouter, err := router.FetchCluster(ctx)
+		switch {
+		case err != nil:
+		case ofRouter.ClusterID != ofNode.ClusterID:
+			return fmt.Errorf("its address belongs to cluster %s", ofRouter.ClusterID)
+		case ofRouter.RestoredBackupAt != ofNode.RestoredBackupAt:
+			err = errors.New("it has not received the restore from the nodes")
 		}
-		if !sleep.For(ctx, checkRetryInterval) {
-			return reason
+		if err == nil || !sleep.For(waiting, checkRetryInterval) {
+			return err
 		}
 	}
 }
@@ -206,7 +216,7 @@ func (r *restore) reconcile(skus []api.SKUSummary) ([]api.Audit, error) {
 // showChecks prints the results of checkCluster.
 func showChecks(w io.Writer, report *restoreReport) {
 	for _, id := range slices.Sorted(maps.Keys(report.UnconfirmedRouters)) {
-		fmt.Fprintf(w, "Warning: cannot confirm that router %s knows the restore, because %s. Restart that router before you resume sales.\n",
+		fmt.Fprintf(w, "Warning: cannot confirm that router %s knows the restore (%s). Restart that router before you resume sales.\n",
 			id, report.UnconfirmedRouters[id])
 	}
 	for _, sku := range slices.Sorted(maps.Keys(report.UnbalancedSKUs)) {
