@@ -411,7 +411,7 @@ test-containers: image ## Start the nodes and routers of compose.yml with Podman
 	@scripts/install.sh containers
 	@deploy/container/test.sh dist
 
-test-kubernetes: image ## Start a Kubernetes cluster, and install, upgrade and scale with Helm under load; the first run downloads Kubernetes (4 minutes, requires root)
+test-kubernetes: image ## Start a Kubernetes cluster, and install, upgrade, scale and restore with Helm; the first run downloads Kubernetes (5 minutes, requires root)
 	@scripts/require.sh root
 	@scripts/install.sh kubernetes
 	@deploy/kubernetes/cluster.sh dist deploy/kubernetes/test.sh dist

@@ -133,7 +133,7 @@ need_check_tools() {
   need /usr/bin/pip3 python3-pip
   /usr/bin/python3 -c 'import ensurepip' 2>/dev/null || mark_missing venv python3-venv
   compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || mark_missing PostgreSQL postgresql
-  for tool in chromium composer curl flake8 haproxy jq logrotate pgbouncer shellcheck spin strace; do
+  for tool in chromium composer curl flake8 haproxy jq logrotate pgbouncer rclone shellcheck spin strace; do
     need $tool $tool
   done
   [ -x /usr/sbin/nginx ] || need nginx nginx
@@ -151,6 +151,7 @@ need_kubernetes_tools() {
   for tool in conntrack containerd curl docker-registry openssl runc skopeo; do
     need $tool $tool
   done
+  dpkg -s busybox-static >/dev/null 2>&1 || mark_missing "a static BusyBox" busybox-static
   need /usr/lib/cni/ptp containernetworking-plugins
 }
 

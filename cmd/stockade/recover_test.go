@@ -5,9 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -84,37 +82,25 @@ func TestRecoverWritesLists(t *testing.T) {
 			t.Errorf("the list of stock changes is %s, want one line with %s", changes, want)
 		}
 	}
-	if suite.Includes(suite.Full) { // The script needs curl and jq.
-		checkReentryScript(t, file, open, changed)
-	}
+	checkReentryOfLists(t, file, open, changed)
 }
 
-// checkReentryScript restores a recovered backup that lacks three orders, and runs the manual's script twice. The backup has
-// two of them as open reservations, of which one was changed later.
-func checkReentryScript(t *testing.T, backup, open, changed string) {
-	restored := startCLI(t, clitest.WithFreePortFlags("dev", "--nodes", "1", "--seed", "none")...).addrs
-	t.Setenv("STOCKADE_OPS_URL", "http://"+restored.Ops)
-	runCLI(t, "restore", "--yes", backup).ExpectCodeAndStderr(t, exitOK)
-	script := regexp.MustCompile("(?s)```bash\n(.*?)```").FindStringSubmatch(testfile.Read(t, "../../docs/operations/backups.md"))[1]
-	script = regexp.MustCompile(`--cacert .*`).ReplaceAllString(script, "")
-	script = strings.NewReplacer("https://10.0.0.1:8400", "http://"+restored.HTTP, "/var/backups/recovered.backup", backup).Replace(script)
-	if !strings.Contains(script, restored.HTTP) {
-		t.Fatalf("the script does not call the expected address: %s", script)
+// checkReentryOfLists restores a recovered backup that lacks three orders, and re-enters its lists twice. The backup has two of
+// the orders as open reservations, of which one was changed later.
+func checkReentryOfLists(t *testing.T, backup, open, changed string) {
+	useNewDevCluster(t)
+	runCLI(t, "restore", "--stop-sales", "--yes", backup).ExpectCodeAndStderr(t, exitOK)
+	lists, err := filepath.Glob(backup + ".*.jsonl")
+	if err != nil {
+		t.Fatal(err)
 	}
 	for range 2 {
-		out, err := exec.Command("bash", "-c", script).CombinedOutput()
-		if err != nil {
-			t.Fatalf("the script failed: %v: %s", err, out)
+		if got := runCLI(t, append([]string{"reenter", "--yes", backup}, lists...)...); got.ExitCode != exitOK {
+			t.Fatalf("reenter exited with %d: %s%s", got.ExitCode, got.Stdout, got.Stderr)
 		}
-		// A needless cancellation could give the units to a waitlist.
-		if ids := string(out); strings.Count(ids, open) != 2 || strings.Count(ids, changed) != 1 {
+		if ids := testfile.Read(t, backup+"-ids.jsonl"); strings.Count(ids, open) != 2 || strings.Count(ids, changed) != 1 {
 			t.Errorf("the old and new IDs are %s, want %s to be kept and %s to be replaced", ids, open, changed)
 		}
-		if audit := runCLI(t, "sku", "audit", "demo").Stdout; !strings.Contains(audit, "0 reserved + 3 committed") {
-			t.Errorf("the stock after the script is %s, want three committed units and none reserved", audit)
-		}
-	}
-	if exec.Command("bash", "-c", strings.ReplaceAll(script, backup, backup+".absent")).Run() == nil {
-		t.Error("the script succeeded without the list of orders, want it to fail")
+		expectPrinted(t, runCLI(t, "sku", "audit", "demo"), exitOK, "0 reserved + 3 committed")
 	}
 }

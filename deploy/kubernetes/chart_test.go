@@ -30,6 +30,8 @@ func TestValuesSchema(t *testing.T) {
 		"exporter: {destination: kafka}": false, "exporter: {to: a}": false,
 		"{replicas: 5, nodes: 5}": true, "{replicas: 5, nodes: 4}": false, "{replicas: 4, nodes: 5}": false,
 		"{cpu: 4, routerCPU: 1500m, strictZones: true}": true, "cpu: 0": false, "routerCPU: 2Gi": false, "strictZones: a": false,
+		"backupSchedule: '*/5 * * * *'": true, "backupSchedule: '@daily'": true, "backupSchedule: 5m": false,
+		"backupUpload: {image: a, command: [b], secret: c}": true, "backupUpload: {command: [b]}": false,
 		"imagePullSecrets: [a]": false, "nodeSelector: {a: true}": false,
 	} {
 		if err := schema.Validate(chartValues(t, change)); valid != (err == nil) {

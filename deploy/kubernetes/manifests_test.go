@@ -4,6 +4,7 @@ import (
 	"flag"
 	"maps"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -170,6 +171,43 @@ func TestExporterWithReusedValues(t *testing.T) {
 	want := render(t, "exporter.yaml", "exporter: {destination: postgres}")
 	if text, err := executeTemplate("exporter.yaml", values, nil); err != nil || text != want {
 		t.Errorf("with only a destination, the template renders (%v)\n%s\nwant the defaults:\n%s", err, text, want)
+	}
+}
+
+func TestBackupSchedule(t *testing.T) {
+	for changes, want := range map[string]string{
+		"backupSchedule: '*/5 * * * *'":              `schedule: "*/5 * * * *"`,
+		"{backupSchedule: null, backupUpload: null}": `schedule: "7 * * * *"`, // An upgrade reuses the values of an earlier chart.
+	} {
+		if !strings.Contains(render(t, "stockade.yaml", changes), want) {
+			t.Errorf("with %s, the CronJob lacks %s", changes, want)
+		}
+	}
+}
+
+// TestBackupUpload renders the values in the manual. TestOperations in tests/e2e runs the same command of rclone.
+func TestBackupUpload(t *testing.T) {
+	page, err := os.ReadFile("../../docs/operations/backups.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, values, _ := strings.Cut(string(page), "```yaml\n")
+	values, _, _ = strings.Cut(values, "```")
+	pod := podsByKind(renderObjects(t, values))["CronJob"]
+	if len(pod.InitContainers) != 1 || pod.InitContainers[0].Args[0] != "backup" || len(pod.Containers) != 1 {
+		t.Fatalf("the pod has the init containers %+v and the containers %+v, want the backup before the upload", pod.InitContainers, pod.Containers)
+	}
+	upload := pod.Containers[0]
+	command := strings.Replace(strings.Join(upload.Command, " "), " /backups ", " /var/lib/stockade-backups ", 1)
+	if len(upload.Command) == 0 || !strings.Contains(string(page), "ExecStartPost="+command+"\n") {
+		t.Errorf("the upload's command is %q, want the one that the manual gives for systemd", upload.Command)
+	}
+	if len(upload.EnvFrom) != 1 || !strings.Contains(string(page), "create secret generic "+upload.EnvFrom[0].SecretRef.Name+" ") {
+		t.Errorf("the upload's environment is %+v, want the secret that the manual creates", upload.EnvFrom)
+	}
+	wantMounts := []corev1.VolumeMount{{Name: "backups", MountPath: "/backups", ReadOnly: true}, {Name: "tmp", MountPath: "/tmp"}}
+	if !reflect.DeepEqual(upload.VolumeMounts, wantMounts) || len(pod.Volumes) != 3 {
+		t.Errorf("the upload mounts %+v of the volumes %+v, want %+v and no certificate", upload.VolumeMounts, pod.Volumes, wantMounts)
 	}
 }
 

@@ -198,7 +198,7 @@ spec:
       volumes:
         - {name: certs, secret: {secretName: stockade-router, defaultMode: 0400}}
 ---
-# The CronJob below writes a backup to this volume every hour, and keeps the last 100.
+# The CronJob below writes its backups to this volume, and keeps the last 100.
 # Use storage that does not share a failure domain with the nodes' volumes.
 apiVersion: v1
 kind: PersistentVolumeClaim

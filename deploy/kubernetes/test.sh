@@ -1,6 +1,7 @@
 #!/bin/sh
 # test.sh DIR installs the chart of the release in DIR. It then upgrades and scales the cluster with Helm during a sale,
-# as docs/operations/kubernetes.md describes, and deletes all node pods at once. Run it in the Kubernetes cluster of cluster.sh.
+# as docs/operations/kubernetes.md describes, and deletes all node pods at once. Finally, it restores the cluster from one
+# surviving volume, with the commands in docs/operations/restore.md. Run it in the Kubernetes cluster of cluster.sh.
 set -eu
 # The commands under test must not inherit the developer's settings.
 for setting in $(env | grep -o '^STOCKADE_[A-Z0-9_]*'); do unset "$setting"; done
@@ -74,12 +75,65 @@ await_sale() {
 
 count_members() { in_pod cluster status | grep -c '^stockade-[0-9].* serving '; }
 
+# restore_commands FIRST LAST prints a range of the manual's blocks for a restore on Kubernetes.
+restore_commands() {
+  awk -v first="$1" -v last="$2" '/```$/ { inside = 0 } inside && block >= first && block <= last; /```bash$/ { inside = 1; block++ }' \
+    "$repository/docs/operations/restore.md" |
+    sed -e 's/^   //' -e "s,dist/stockade-chart-VERSION.tgz,$chart," -e "s,image: busybox,image: \"$busybox\","
+}
+
+# push_busybox builds an image from this system's BusyBox, and lets all pods pull it and run on any worker.
+push_busybox() {
+  mkdir -p busybox/bin
+  cp "$(command -v busybox)" busybox/bin
+  for program in ls sleep tar; do ln -s busybox busybox/bin/$program; done
+  tar -C busybox -cf busybox.tar bin
+  skopeo copy --quiet --dest-tls-verify=false --dest-creds test:test tarball:busybox.tar "docker://$busybox"
+  kubectl -n stockade patch serviceaccount default -p '{"imagePullSecrets":[{"name":"registry"}]}' >/dev/null
+  kubectl taint nodes --all dedicated- >/dev/null
+}
+
+# supply_empty_volumes erases the nodes' volumes, and lets new claims use them.
+supply_empty_volumes() {
+  find "${dir:?}"/n*/var/lib/volumes/disks -mindepth 1 -delete
+  for n in 1 2 3 4; do
+    kubectl patch pv "n$n-disks" -p '{"spec":{"claimRef":null}}' >/dev/null
+  done
+}
+
+# check_restore confirms an order after the last backup, and then follows the manual. The order must survive.
+check_restore() {
+  curl -fsS --cacert certs/ca.crt -H "Authorization: Bearer $token" -H 'Content-Type: application/json' -H 'Idempotency-Key: late' \
+    -d '{"sku":"tee-black","quantity":2}' https://stockade-http.stockade/v1/reservations >late
+  order=https://stockade-http.stockade/v1/reservations/$(grep -o 'r-[0-9a-z]\{16\}' late | head -n 1)
+  curl -fsS --cacert certs/ca.crt -H "Authorization: Bearer $token" -X POST "$order/confirm" >/dev/null
+  echo "$token" >shop.token
+  push_busybox
+  kubectl -n stockade delete jobs --all --cascade=foreground >/dev/null
+  restore_commands 1 3 >collect
+  sh -eu collect >/dev/null || fail "the data was not collected"
+  restore_commands 4 4 >start
+  head -n 1 start | sh -eu >/dev/null
+  supply_empty_volumes
+  sed 1d start | sh -eu >/dev/null || fail "the empty cluster did not start"
+  restore_commands 5 5 | sh -eu >restored || fail "the backup was not loaded"
+  ! grep 'cannot confirm that router' restored || fail "the restore did not reach all routers"
+  kubectl -n stockade port-forward pod/stockade-0 8401 >/dev/null &
+  forwarding=$!
+  stockade health --wait 1m --ops-url https://localhost:8401 --certs certs/nodes >/dev/null
+  restore_commands 6 7 | sh -eu >/dev/null || fail "the last steps of the restore failed"
+  kill $forwarding
+  curl -fsS --cacert certs/ca.crt -H "Authorization: Bearer $token" "$order" | grep -q '"status":"confirmed"' ||
+    fail "the old token cannot read the order from after the backup"
+}
+
 version=$(basename "$release"/stockade-image-*.tar .tar | sed 's/stockade-image-//')
 tar -xf "$release/stockade-$version-linux-$(go env GOARCH).tar.gz" --strip-components 1
 PATH=$work:$PATH
 CGO_ENABLED=0 go build -C "$repository" -buildvcs=false -o "$work/application" ./tests/kubernetes
 image=${registry:?run this script with cluster.sh}/stockade:$version
 next_image=$registry/stockade:next
+busybox=$registry/busybox:1
 
 chart=$release/stockade-chart-$version.tgz
 helm lint --strict --quiet "$chart"
@@ -112,6 +166,8 @@ tolerations: [{key: dedicated, value: stockade, effect: NoSchedule}]
 strictZones: true
 storageClass: disks
 backupStorageClass: archive
+backupSchedule: "@yearly"
+backupUpload: {image: $image, command: [/stockade, backup, verify, /backups]}
 END
 helm install stockade "$chart" -n stockade --values values.yaml --wait >/dev/null || fail "the installation failed"
 
@@ -161,4 +217,6 @@ expect "the routers' pods and restarts" "$routers_before" "$(router_runs)"
 
 kubectl -n stockade create job --from=cronjob/stockade-backup backup >/dev/null
 kubectl -n stockade wait --for condition=Complete job/backup --timeout 1m >/dev/null || fail "no backup was created"
-kubectl -n stockade logs job/backup
+kubectl -n stockade logs job/backup -c upload | grep 'intact and balanced' || fail "the upload container cannot read the backup"
+
+check_restore

@@ -28,8 +28,8 @@ var operationsPages = []string{
 	"operations/recovery.md",
 	"operations/troubleshooting.md",
 	"guides/operate.md",
+	"operations/backups.md",
 	"operations/restore.md", // replaces the cluster with a restored one
-	"operations/backups.md", // reads the old cluster's data directory
 	"operations/security.md",
 }
 
@@ -99,7 +99,10 @@ func TestOperations(t *testing.T) {
 		addressPrefix: clitest.RandomLoopbackPrefix(),
 		env:           append(os.Environ(), "PATH="+filepath.Dir(proctest.CurrentBinary(t))+":"+os.Getenv("PATH")),
 		services:      make(map[string]*proctest.Process),
+		storageURL:    startObjectStorage(t, "shop-backups").URL,
 	}
+	// Older versions of rclone fail if this variable is set.
+	o.env = slices.DeleteFunc(o.env, func(v string) bool { return strings.HasPrefix(v, "AWS_CA_BUNDLE=") })
 	for _, line := range operationsCommands(t) {
 		o.runLine(line)
 	}
@@ -127,6 +130,7 @@ type operator struct {
 	t             *testing.T
 	root          string   // replaces the root directory of the machines
 	addressPrefix string   // replaces "10.0.0."
+	storageURL    string   // replaces the address of the object storage
 	env           []string // the environment of the operator's shell, which services do not inherit
 	machine       string   // the machine on which commands run
 	services      map[string]*proctest.Process
@@ -144,14 +148,19 @@ func (o *operator) runLine(line string) {
 		o.startService(o.localize("stockade router --config /etc/stockade/router.yaml"))
 	case line == "systemctl start stockade-backup":
 		o.runBackupService()
+	case line == "systemctl daemon-reload": // runBackupService reads the unit's files on every run.
 	case strings.HasPrefix(line, "systemctl "):
 		o.systemctl(strings.Fields(line)[1:])
 	default:
 		o.commandsRun++
 		cmd := exec.Command("sh", "-c", o.localize(readProfile+line))
 		cmd.Env = o.env
-		if out, err := cmd.CombinedOutput(); err != nil { // An operator would not retry either.
+		out, err := cmd.CombinedOutput()
+		if err != nil { // An operator would not retry either.
 			o.t.Fatalf("the command %s failed: %v: %s", line, err, out)
+		}
+		if strings.Contains(string(out), "cannot confirm that router") {
+			o.t.Errorf("the command %s did not reach all routers: %s", line, out)
 		}
 	}
 }
@@ -161,6 +170,8 @@ func (o *operator) runLine(line string) {
 func (o *operator) localize(command string) string {
 	return strings.NewReplacer(
 		"10.0.0.", o.addressPrefix,
+		"https://s3.example.com", o.storageURL,
+		"/etc/systemd", o.root+"/systemd",
 		"/etc/stockade/node.yaml", filepath.Join(o.root, o.machine+".yaml"),
 		"/etc/stockade/router.yaml", filepath.Join(o.root, o.machine+".yaml"),
 		"/etc/profile.d/stockade.sh", filepath.Join(o.root, o.machine+".sh"),
@@ -178,18 +189,36 @@ func (o *operator) startService(command string) {
 	o.services[o.machine] = p
 }
 
-// runBackupService runs the command of the supplied backup unit. Like systemd, it first creates the state directory.
+// runBackupService runs the commands of the supplied backup unit, and of the file that the manual adds to it. Like systemd,
+// it first creates the state directory. The directory also gets the remains of an interrupted backup.
 func (o *operator) runBackupService() {
 	o.t.Helper()
-	unit := testfile.Read(o.t, "../../deploy/systemd/stockade-backup.service")
-	_, command, _ := strings.Cut(unit, "\nExecStart=")
-	command, _, _ = strings.Cut(command, "\n")
-	if err := os.MkdirAll(o.localize("/var/lib/stockade-backups"), 0o700); err != nil {
+	unit := o.localize(testfile.Read(o.t, "../../deploy/systemd/stockade-backup.service"))
+	addition, err := os.ReadFile(o.localize("/etc/systemd/system/stockade-backup.service.d/upload.conf"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		o.t.Fatal(err)
 	}
-	args := strings.Fields(o.localize(command))[1:]
-	if out, err := exec.Command(proctest.CurrentBinary(o.t), args...).CombinedOutput(); err != nil {
-		o.t.Fatalf("the backup service failed: %v: %s", err, out)
+	dir := o.localize("/var/lib/stockade-backups")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		o.t.Fatal(err)
+	}
+	env := slices.Clone(o.env)
+	for line := range strings.Lines(unit + string(addition)) {
+		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
+		switch key {
+		case "EnvironmentFile":
+			env = append(env, strings.Fields(testfile.Read(o.t, value))...)
+		case "ExecStart", "ExecStartPost":
+			if err := os.WriteFile(filepath.Join(dir, "stockade-unfinished-1.part"), []byte("STKDBACK"), 0o600); err != nil {
+				o.t.Fatal(err)
+			}
+			args := strings.Fields(strings.Replace(value, "/usr/local/bin/stockade", proctest.CurrentBinary(o.t), 1))
+			cmd := exec.Command(args[0], args[1:]...)
+			cmd.Env = env
+			if out, err := cmd.CombinedOutput(); err != nil {
+				o.t.Fatalf("the backup service's command %s failed: %v: %s", value, err, out)
+			}
+		}
 	}
 }
 

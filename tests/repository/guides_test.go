@@ -15,6 +15,7 @@ import (
 var blockTests = map[string][]string{
 	"cmd/stockade/guide_test.go":        {"sh", "json"},
 	"tests/e2e/operations_test.go":      {"sh", "python"},
+	"deploy/kubernetes/test.sh":         {"bash"},
 	"examples/shop/tests/test_guide.py": {"sql", "python"},
 }
 

@@ -40,6 +40,17 @@ storage: 20Gi
 # If it is empty, an existing volume keeps its size. A new volume gets 100Gi, or the value of storage if you changed that.
 backupStorage: ""
 
+# When the CronJob creates a backup, in cron syntax. The volume keeps the last 100 backups.
+backupSchedule: "7 * * * *"
+
+# A container that runs after each backup, to copy the files in /backups to other storage. See docs/operations/backups.md.
+backupUpload:
+  # If it is empty, the chart runs no such container.
+  image: ""
+  command: []
+  # Name of a secret whose keys become the container's environment variables.
+  secret: ""
+
 # Storage class of all volumes. If it is empty, Kubernetes uses its default class.
 storageClass: ""
 

@@ -1,5 +1,5 @@
 # Most storage classes bind a claim only when a pod uses it. Without this Job, the backup claim would stay pending until
-# the first hourly backup, and "helm install --wait" would time out.
+# the first scheduled backup, and "helm install --wait" would time out.
 apiVersion: batch/v1
 kind: Job
 metadata:

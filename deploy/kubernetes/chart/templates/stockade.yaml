@@ -242,7 +242,7 @@ spec:
       volumes:
         - {name: certs, secret: {secretName: stockade-router, defaultMode: 0400}}
 ---
-# The CronJob below writes a backup to this volume every hour, and keeps the last 100.
+# The CronJob below writes its backups to this volume, and keeps the last 100.
 # Use storage that does not share a failure domain with the nodes' volumes.
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -269,7 +269,7 @@ apiVersion: batch/v1
 kind: CronJob
 metadata: {name: stockade-backup, namespace: {{ .Release.Namespace }}, labels: {app: stockade}}
 spec:
-  schedule: "7 * * * *"
+  schedule: {{ or .Values.backupSchedule "7 * * * *" | toJson }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:
@@ -292,7 +292,12 @@ spec:
           tolerations: {{ toJson . }}
           {{- end }}
           securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+          {{- $upload := and .Values.backupUpload .Values.backupUpload.image }}
+          {{- if $upload }}
+          initContainers: # The upload starts only after the backup has succeeded.
+          {{- else }}
           containers:
+          {{- end }}
             - name: stockade
               image: {{ .Values.image }}
               args:
@@ -309,7 +314,29 @@ spec:
               volumeMounts:
                 - {name: backups, mountPath: /backups}
                 - {name: certs, mountPath: /certs, readOnly: true}
+          {{- if $upload }}
+          containers:
+            - name: upload
+              image: {{ toJson .Values.backupUpload.image }}
+              {{- with .Values.backupUpload.command }}
+              command: {{ toJson . }}
+              {{- end }}
+              {{- with .Values.backupUpload.secret }}
+              envFrom: [{secretRef: {name: {{ toJson . }}}}]
+              {{- end }}
+              terminationMessagePolicy: FallbackToLogsOnError
+              resources:
+                requests: {cpu: 100m, memory: 128Mi, ephemeral-storage: 10Mi}
+                limits: {memory: 1Gi, ephemeral-storage: 100Mi}
+              securityContext: {readOnlyRootFilesystem: true, allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+              volumeMounts:
+                - {name: backups, mountPath: /backups, readOnly: true}
+                - {name: tmp, mountPath: /tmp}
+          {{- end }}
           volumes:
+            {{- if $upload }}
+            - {name: tmp, emptyDir: {}}
+            {{- end }}
             - {name: backups, persistentVolumeClaim: {claimName: stockade-backups}}
             - {name: certs, secret: {secretName: stockade-router, defaultMode: 0400}}
 ---
