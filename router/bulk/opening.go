@@ -32,7 +32,7 @@ func CheckOpening(ctx context.Context, r *router.Router, action Action, skus []s
 		if check, err := checkForecasts(ctx, r, skus, applyRules); err == nil {
 			return check, nil
 		}
-		return api.OpeningCheck{Divergence: opening.GroupsNotCompared}, nil // These rules admit nobody.
+		return api.OpeningCheck{Divergence: opening.GroupsNotCompared}, nil // These rules let no buyer reserve.
 	}
 	return api.OpeningCheck{}, nil
 }

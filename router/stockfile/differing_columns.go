@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// The rows of one SKU may be lots of one item, or variants that each need their own SKU. Only the user can tell, so the
+// The rows of one SKU may be lots of one item, or variants that each need their own SKU. Only the user knows which, so the
 // import names the columns in which such rows differ. The table does not store the cells of unknown columns, so each
 // row keeps their hashes instead.
 

@@ -83,7 +83,7 @@ type StockResponse struct {
 // Reconcile, which needs outboxes.
 //
 // Unlike ReadBucket, ReadStock does not wait for an election. It returns an *UnavailableError if the shard has no
-// reachable leader. The directory then watches the shard, so that it can tell when the shard is down.
+// reachable leader. The directory then watches the shard, so that it detects when the shard is down.
 func (d *Dispatcher) ReadStock(ctx context.Context, r StockRequest) ([]allocator.BucketReport, error) {
 	reports := make([]allocator.BucketReport, len(r.SKUs))
 	send := stockSender(r, reports, 1)

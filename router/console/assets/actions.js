@@ -107,7 +107,7 @@ async function change(/** @type {{select: object}} */ target, /** @type {object}
   return sendChange(target, act, suffix ? done + suffix : done, key);
 }
 
-// reportChange returns the functions that tell the user how a change has ended.
+// reportChange returns the functions that report the result of a change.
 const reportChange = (target, act, done) => ({
   onDone(result) {
     target.onDone?.();
@@ -199,7 +199,7 @@ const isEndBeforeStart = (/** @type {{code: string}} */ {code}) => code === 'inv
 
 const ENDED = 'updated: the sale has ended';
 
-// endNow ends a sale at the server's time. That admits nobody, so it does not wait for a check. The server rejects the end
+// endNow ends a sale at the server's time. That opens no sale, so it does not wait for a check. The server rejects the end
 // for the SKUs that start later, and a second request then removes their start and their draw too.
 async function endNow(/** @type {{select: object}} */ target) {
   const now = await readServerTime();
