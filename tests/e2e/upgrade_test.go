@@ -68,7 +68,11 @@ func upgradeFrom(t *testing.T, from *release, l layout) {
 	u.restart(u.replicaHosts(2), "")
 	early := proctest.RunCommand(t, "cluster", "upgrade", "--ops-url", "http://"+u.nodes[0].Ops)
 	if changesFormat {
-		early.ExpectCodeAndStderr(t, clitest.ExitError, "(waiting for "+u.replicaHosts(1)[0].ID+")")
+		var rolledBack []string
+		for _, node := range u.replicaHosts(1) {
+			rolledBack = append(rolledBack, node.ID)
+		}
+		early.ExpectCodeAndStderr(t, clitest.ExitError, "(waiting for "+strings.Join(rolledBack, "; ")+")")
 	} else {
 		early.ExpectCodeAndStderr(t, clitest.ExitOK)
 	}
