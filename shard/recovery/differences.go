@@ -218,7 +218,7 @@ func (r *Recovery) Totals() (all []Total) {
 	for _, s := range r.Shards {
 		ledgers = append(ledgers, s.newestState().ledger)
 	}
-	// The states lack the shipments in later events, but an anchor may have been told of them.
+	// The states lack the shipments in later events, but an anchor may have received their messages.
 	trustsOnlyAnchor := slices.ContainsFunc(r.Shards, func(s Shard) bool { return len(s.eventsAfterState) > 0 })
 	for i, s := range r.Shards[:r.Cluster.AnchorShards()] {
 		anchor, state := allocator.ShardID(i), s.newestState()

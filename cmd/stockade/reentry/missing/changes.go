@@ -119,7 +119,7 @@ const (
 
 	KindExchange         Kind = "exchange"          // An order of the backup gained units.
 	KindCanceledShipment Kind = "canceled_shipment" // A shipment of the backup was canceled.
-	// KindUnexplainedLoss stands for shipments by time and for write-offs, which no source can tell apart.
+	// KindUnexplainedLoss stands for shipments by time and for write-offs, which no source distinguishes.
 	KindUnexplainedLoss Kind = "unexplained_loss"
 	KindUnclearOrder    Kind = "unclear_order" // The sources describe an order incompletely, or contradict each other.
 	KindErasedBuyer     Kind = "erased_buyer"  // An order loses its buyer, although it is newer than the erasure.
