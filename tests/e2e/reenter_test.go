@@ -222,7 +222,7 @@ func describeUnits(r *api.Reservation) string {
 }
 
 // recoverFirstShard runs "cluster recover" on the disks of the first shard, of which one is damaged. The shop lists the
-// orders of the other shard.
+// orders of the other shard, and the final stock of the drop.
 func (d *lostDrop) recoverFirstShard(t *testing.T) (backup string, lists []string) {
 	backup = filepath.Join(t.TempDir(), "recovered.backup")
 	var dirs []string
@@ -238,7 +238,7 @@ func (d *lostDrop) recoverFirstShard(t *testing.T) (backup string, lists []strin
 		t.Fatalf("cluster recover exited with code %d, want 0 and a report of the damage: %s%s", result.ExitCode, result.Stdout, result.Stderr)
 	}
 	recovered := testfile.Read(t, backup+".orders.jsonl")
-	var shopList []byte
+	shopList := fmt.Appendf(nil, `{"sku":"tee","on_hand":%d}`+"\n", d.stock["tee"].OnHand)
 	for _, id := range d.orderIDs {
 		if !strings.Contains(recovered, id) {
 			line, err := json.Marshal(d.orders[id])

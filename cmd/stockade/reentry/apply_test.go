@@ -288,6 +288,16 @@ func TestUnresolvedLinesPauseTheirSKUs(t *testing.T) {
 	}
 }
 
+// TestOlderTotalCannotRuleOutWriteOff has a shipment and a return that are newer than the total, and cancel each other out.
+func TestOlderTotalCannotRuleOutWriteOff(t *testing.T) {
+	s := newScenario(map[string]int64{"cap": 5})
+	s.order("a", "", missing.OrderLine{SKU: "cap", Sold: 1, Shipped: 1, ReturnedShipped: 1})
+	s.Totals = []missing.Total{{SKU: "cap", OnHand: 5, MayLackReturns: true}}
+	report, _ := s.mustApply(t)
+	expectLines(t, "the problems", describeProblems(report),
+		"cap: Your list has a return but not the SKU's final stock, so the return may have been a write-off.")
+}
+
 // TestRunWithOtherSources runs again with a source that disagrees with the first one, and lacks one of its orders.
 func TestRunWithOtherSources(t *testing.T) {
 	s := newScenario(map[string]int64{"tee": 10})

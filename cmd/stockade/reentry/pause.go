@@ -103,6 +103,8 @@ func (e *skuEvidence) reasonsToPause(stock *api.SKU) (reasons []string) {
 		if stock.OnHand > e.total.OnHand && e.returned > 0 {
 			reasons = append(reasons, fmt.Sprintf("The return of %s may include a write-off.", wording.Count(e.returned, "unit")))
 		}
+	case e.total != nil && e.total.MayLackReturns:
+		reasons = append(reasons, "Your list has a return but not the SKU's final stock, so the return may have been a write-off.")
 	}
 	return reasons
 }

@@ -90,6 +90,9 @@ type Total struct {
 	Origin Origin // If the SKU's stock has not changed since the backup, File is the backup and Line is zero.
 	SKU    string
 	OnHand int64
+	// MayLackReturns is true if a shop has listed a return of the SKU, but not its stock. OnHand can then be older than the
+	// return, so it does not show whether the return was a write-off.
+	MayLackReturns bool
 }
 
 // Listed is a change that cannot be re-entered, or a part of the history that the sources lack.

@@ -69,6 +69,9 @@ func (c *collector) addOrderItem(origin Origin, item *OrderItem) error {
 	if err := c.checkBackupID(item.ListItem); err != nil {
 		return err
 	}
+	if item.BackupID == "" {
+		c.isShopList[origin.File] = true
+	}
 	r := &item.Reservation
 	if r.Status != "" && r.Status != api.StatusConfirmed {
 		return fmt.Errorf(`the order has the status %.20q: list only confirmed orders, and put canceled units in "returned"`, r.Status)

@@ -97,8 +97,9 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // collector gathers the lines of all sources that are newer than the backup.
 type collector struct {
-	backup *backup
-	result Changes
+	isShopList map[string]bool // The files with orders that "cluster recover" has not written.
+	backup     *backup
+	result     Changes
 
 	orders       map[allocator.ReservationID]*orderSources
 	stockChanges map[string]StockChange // By ID. It includes the changes that are only listed.
@@ -109,6 +110,7 @@ type collector struct {
 
 func newCollector(b *backup) *collector {
 	return &collector{
+		isShopList:   make(map[string]bool),
 		backup:       b,
 		result:       Changes{Backup: b.header},
 		orders:       make(map[allocator.ReservationID]*orderSources),

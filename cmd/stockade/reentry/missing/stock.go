@@ -100,6 +100,7 @@ func (c *collector) finishTotals() {
 			}
 		}
 	}
+	hasShopReturn := c.findShopReturns()
 	for _, sku := range slices.Sorted(maps.Keys(c.totals)) {
 		total := c.totals[sku]
 		before, isInBackup := c.backup.onHand(sku)
@@ -107,12 +108,26 @@ func (c *collector) finishTotals() {
 		if total.hasNoStock || !hasChanged && isInBackup && total.OnHand == before {
 			continue
 		}
+		total.MayLackReturns = hasShopReturn[sku] && total.position != afterAllEvents
 		c.result.Totals = append(c.result.Totals, total.Total)
 		if loss := before + change - total.OnHand; loss > 0 && isInBackup && !hasListedChange[sku] {
 			c.list(Listed{Origin: total.Origin, Kind: KindUnexplainedLoss, SKUs: []string{sku}, Description: fmt.Sprintf(
 				"%s lost %s through a write-off, a shipment by time, or a change that the files lack", sku, countUnits(loss))})
 		}
 	}
+}
+
+// findShopReturns returns the SKUs with returns in the orders that a shop has listed.
+func (c *collector) findShopReturns() map[string]bool {
+	hasReturn := make(map[string]bool)
+	for _, order := range c.result.Orders {
+		for _, line := range order.Lines {
+			if c.isShopList[order.Origin.File] && line.ReturnedShipped+line.ReturnedUnshipped > 0 {
+				hasReturn[line.SKU] = true
+			}
+		}
+	}
+	return hasReturn
 }
 
 // sumChanges returns by how much a re-entry changes the stock on hand of each SKU that the result names. It also returns the
