@@ -66,6 +66,10 @@ func sellAndDestroy(t *testing.T) *lostDrop {
 	d.grow(t)
 	d.firstShard = d.waitForPlacement(t, d.activeShards)[0]
 	exporter := d.startExporter(t, "exporter", "--to", d.eventFile)
+	await.Eventually(t, "the exporter has its first position", func() error {
+		_, err := os.Stat(d.eventFile + ".cursor")
+		return err
+	})
 	d.sell(t)
 
 	for _, id := range d.orderIDs {

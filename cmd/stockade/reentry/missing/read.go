@@ -97,15 +97,15 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 
 // collector gathers the lines of all sources that are newer than the backup.
 type collector struct {
-	isShopList map[string]bool // The files with orders that "cluster recover" has not written.
-	backup     *backup
-	result     Changes
+	backup *backup
+	result Changes
 
 	orders       map[allocator.ReservationID]*orderSources
 	stockChanges map[string]StockChange // By ID. It includes the changes that are only listed.
 	totals       map[string]statedTotal // By SKU.
 	erasures     map[string]timedErasure
 	eventsStart  map[allocator.ShardID]streamStart
+	isShopList   map[string]bool // The files with orders that "cluster recover" has not written.
 }
 
 func newCollector(b *backup) *collector {

@@ -150,6 +150,18 @@ func TestRead(t *testing.T) {
 	}
 }
 
+func TestOnlyShopTotalCoversShopReturn(t *testing.T) {
+	f := newFixture(t)
+	returned := `{"id":"$new1",` + teeUnits(1, 2, 1, 0) + "}\n"
+	for list, want := range map[string]bool{returned: true, returned + `{"sku":"tee","on_hand":98}`: false} {
+		changes, err := f.read(t, lastEventInBackup, list)
+		check(t, err)
+		if len(changes.Totals) != 1 || changes.Totals[0].MayLackReturns != want {
+			t.Errorf("the totals for %s are %+v, want one with MayLackReturns=%t", list, changes.Totals, want)
+		}
+	}
+}
+
 func TestMalformedFiles(t *testing.T) {
 	f := newFixture(t)
 	const order = `{"id":"$new1",` + twoTees + "}\n"
