@@ -79,7 +79,8 @@ func (c *reenterCommand) prepare(cmd *cobra.Command, args []string) error {
 	if _, err := cli.FetchClusterSettings(cmd); err != nil {
 		return err
 	}
-	defer c.showProgress(cmd)()
+	stopProgress := c.showProgress(cmd)
+	defer stopProgress()
 	changes, err := missing.Read(cmd.Context(), args[0], args[1:], func(done, total int64) {
 		c.progress.Set("Reading the files", done, total)
 	})

@@ -145,7 +145,8 @@ func showReenterResult(w io.Writer, r *reenterResult) {
 	}
 	fmt.Fprintln(w)
 	if slices.ContainsFunc(r.Unresolved, func(u reentry.Unresolved) bool { return u.Kind == missing.KindGap }) {
-		fmt.Fprintln(w, "THE FILES HAVE A GAP, so any SKU may lack orders. List those orders in another file, and run the command again with all files.")
+		fmt.Fprintln(w, "THE FILES HAVE A GAP, so any SKU may lack orders. "+
+			"List those orders in another file, and run the command again with all files.")
 	}
 	if len(r.Paused) > 0 {
 		fmt.Fprintln(w, "Correct each paused SKU, and then run: stockade sku resume SKU")
