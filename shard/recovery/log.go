@@ -70,3 +70,21 @@ func joinRuns(newest *wal.Run, others []*wal.Run) joinedLog {
 		l = append(l, others[i])
 	}
 }
+
+// lastValidEntry returns the last entry of a run that no other run or snapshot proves to be replaced. That proof holds even
+// if the other data cannot be replayed. It returns false if the whole run was replaced.
+func lastValidEntry(run *wal.Run, runs []*wal.Run, bases []base) (e snapshots.LastEntry, ok bool) {
+	// The terms in a log never decrease, and a snapshot has only committed entries.
+	hasLaterTerm := func(other *wal.Run) bool { return joinedLog{other}.termAt(min(other.Last, e.Index)) > e.Term }
+	contradicts := func(b base) bool {
+		return b.Index <= e.Index && b.Term > e.Term || b.Index >= e.Index && b.Term < e.Term
+	}
+	for e.Index = run.Last; e.Index >= run.First; e.Index-- {
+		e.Term = joinedLog{run}.termAt(e.Index)
+		isUnreadable := e.Term == 0 // The replay reports this damage.
+		if isUnreadable || !slices.ContainsFunc(runs, hasLaterTerm) && !slices.ContainsFunc(bases, contradicts) {
+			return e, true
+		}
+	}
+	return e, false
+}

@@ -32,8 +32,6 @@ type replica struct {
 	// bases lists the states from which a replay can start. They are the node's snapshots, newest first, then those of the
 	// other nodes, and then the zero value for the empty state.
 	bases []base
-	// rankTerm is the term of last, unless the node has replaced this log with a snapshot of an earlier term.
-	rankTerm uint64
 }
 
 // base is a snapshot on a node's disk. Its content may be corrupt.
@@ -60,22 +58,19 @@ func (r *Recovery) findReplicas(nodes []*node, shard allocator.ShardID) (found [
 		slices.SortStableFunc(others, func(a, b base) int { return cmp.Compare(b.Index, a.Index) })
 		for _, run := range n.log.Runs[shard] {
 			log := joinRuns(run, runs)
-			last := snapshots.LastEntry{Index: run.Last, Term: log.termAt(run.Last)}
 			if len(own) > 0 && log.conflictsWith(own[0].LastEntry) {
 				continue // The node has received a snapshot instead of these entries, which were never committed.
 			}
-			withLog := &replica{node: n, shard: shard, log: log, last: last, bases: slices.Concat(own, others, []base{{}}), rankTerm: last.Term}
-			if len(own) > 0 && last.Index < own[0].Index {
-				withLog.rankTerm = min(last.Term, own[0].Term)
+			if last, ok := lastValidEntry(run, runs, bases); ok {
+				found = append(found, &replica{node: n, shard: shard, log: log, last: last, bases: slices.Concat(own, others, []base{{}})})
 			}
-			found = append(found, withLog)
 		}
 		for _, b := range own {
-			found = append(found, &replica{node: n, shard: shard, last: b.LastEntry, bases: []base{b}, rankTerm: b.Term})
+			found = append(found, &replica{node: n, shard: shard, last: b.LastEntry, bases: []base{b}})
 		}
 	}
 	slices.SortStableFunc(found, func(a, b *replica) int {
-		return cmp.Or(cmp.Compare(b.rankTerm, a.rankTerm), cmp.Compare(b.last.Index, a.last.Index))
+		return cmp.Or(cmp.Compare(b.last.Term, a.last.Term), cmp.Compare(b.last.Index, a.last.Index))
 	})
 	return found, nil
 }
