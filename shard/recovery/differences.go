@@ -186,18 +186,29 @@ type Erasure struct {
 	At      allocator.Millis
 }
 
-// Erasures returns the last erasure of each buyer that any shard of the backup lacks, oldest first.
+// Erasures returns the last erasure of each buyer that any shard of the backup may lack, oldest first. If a shard's
+// surviving log ends before an erasure, only the other shards have an event for it.
 func (r *Recovery) Erasures() (all []Erasure) {
 	lastErasure := make(map[string]allocator.Millis)
-	for _, s := range r.Shards {
+	shardsWithErasure := make(map[string]int) // The active shards whose part of the backup has the buyer's last erasure.
+	for i, s := range r.Shards {
+		lastIndex := make(map[string]uint64)
 		for _, e := range slices.Concat(s.eventsInState, s.eventsAfterState) {
-			if buyerID := e.Reservation.BuyerID; e.Kind == allocator.EventBuyerErased && e.Position.Index > s.inBackup.header.Index {
+			if buyerID := e.Reservation.BuyerID; e.Kind == allocator.EventBuyerErased {
 				lastErasure[buyerID] = max(lastErasure[buyerID], e.At)
+				lastIndex[buyerID] = e.Position.Index
+			}
+		}
+		for buyerID, index := range lastIndex {
+			if i < r.Cluster.ActiveShards() && index <= s.inBackup.header.Index {
+				shardsWithErasure[buyerID]++
 			}
 		}
 	}
 	for buyerID, at := range lastErasure {
-		all = append(all, Erasure{buyerID, at})
+		if shardsWithErasure[buyerID] < r.Cluster.ActiveShards() {
+			all = append(all, Erasure{buyerID, at})
+		}
 	}
 	slices.SortFunc(all, func(a, b Erasure) int { return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(a.BuyerID, b.BuyerID)) })
 	return all
