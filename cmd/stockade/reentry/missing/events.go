@@ -35,6 +35,14 @@ type eventFile struct {
 	firstOwn, firstForeign Origin // The first events of the backup's cluster and of another one, or zero.
 	hasListedSnapshot      bool
 	hasListedForeign       bool
+	last                   lastEvent
+}
+
+// lastEvent describes the last event of a file that the backup lacks.
+type lastEvent struct {
+	origin Origin
+	at     api.Time
+	cursor string
 }
 
 // canEndWith reports whether a crash of the exporter can explain an incomplete last line.
@@ -79,12 +87,22 @@ func (f *eventFile) addEventLine(origin Origin, text []byte) error {
 	if f.backup.contains(id) {
 		return nil
 	}
+	f.last = lastEvent{origin, e.Timestamp, e.Cursor}
 	if id.IsSnapshot && !f.hasListedSnapshot {
 		f.hasListedSnapshot = true
 		f.list(Listed{Origin: origin, Kind: KindGap, At: e.Timestamp, Description: "the exporter wrote a snapshot that is newer " +
 			"than the backup, so it has missed events: orders, stock changes and erasures from before this line may be missing"})
 	}
 	return f.addEvent(origin, id, &e)
+}
+
+// listPendingSnapshot lists a gap if the file ends before the snapshot that would reveal it. After a gap, an exporter first
+// writes all retained events.
+func (f *eventFile) listPendingSnapshot() {
+	if cursor := router.DecodeEventCursor(f.last.cursor); cursor != nil && cursor.AwaitsSnapshot() && !f.hasListedSnapshot {
+		f.list(Listed{Origin: f.last.origin, Kind: KindGap, At: f.last.at, Description: "the exporter was waiting for a snapshot, " +
+			"so it has missed events: orders, stock changes and erasures from before this line may be missing"})
+	}
 }
 
 func (f *eventFile) skipForeignEvent(origin Origin, at api.Time) {

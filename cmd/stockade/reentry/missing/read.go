@@ -149,6 +149,7 @@ func (c *collector) addFile(path string, content io.Reader) error {
 			}
 		}
 		if isLast {
+			file.listPendingSnapshot()
 			return file.checkCluster()
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"context"
+	"encoding/base64"
 	"errors"
 	"os"
 	"path/filepath"
@@ -87,6 +88,11 @@ a:4 listed erased_buyer []`},
 a:3 order $new1 "ann" "" was: unchanged:false [{tee 2 0 0 0}]
 backup:0 total tee 99
 a:2 listed gap []`},
+	"a file that ends between a gap and its snapshot": {
+		[]string{lastEventInBackup + strings.Replace(teeEvent(20, "restocked", 5, 104), `"x"`, `"`+cursorAfterGap+`"`, 1)}, `
+a:2 restock $cluster-0-20-0 tee 5
+a:2 total tee 104
+a:2 listed gap []`},
 	"a file that starts too late": {[]string{receiptEvent(12, "shipped_late", "$new1", teeUnits(1, 1, 0, 1))}, `
 backup:0 total tee 99
 a:1 listed gap []
@@ -134,6 +140,9 @@ b:1 listed unclear_order [tee]`},
 a:1 order $new1 "" "" was: unchanged:false [{tee 2 0 0 0}]
 b:2 listed count [tee]`},
 }
+
+// cursorAfterGap is at entry 20 of one shard, and awaits the snapshot that follows a gap.
+var cursorAfterGap = base64.RawURLEncoding.EncodeToString([]byte{2, 0, 0, 0, 0, 20, 1, 2})
 
 var foreignEvent = strings.Replace(teeEvent(11, "restocked", 5, 5), "${cluster}", "0000abcd", 1)
 
