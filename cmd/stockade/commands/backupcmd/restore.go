@@ -138,7 +138,8 @@ func (r *restore) sendBackup() ([]byte, error) {
 		request.Query = map[string]string{stopSalesParameter: "1"}
 	}
 	if !cli.WantsJSON(r.cmd) {
-		defer showRestoreProgress(ctx, r.cmd.OutOrStdout(), r.node)()
+		stopProgress := showRestoreProgress(ctx, r.cmd.OutOrStdout(), r.node)
+		defer stopProgress()
 	}
 	body, err := r.node.Do(ctx, request)
 	if err == nil {

@@ -108,7 +108,8 @@ func (r *restore) waitForRouters() (unconfirmed map[string]string, err error) {
 	if err != nil || len(cluster.Routers) == 0 {
 		return nil, err
 	}
-	defer cli.ShowElapsed(r.cmd, "Waiting for the routers")()
+	stopProgress := cli.ShowElapsed(r.cmd, "Waiting for the routers")
+	defer stopProgress()
 	routers, err := r.findRouters()
 	if err != nil {
 		return nil, err
