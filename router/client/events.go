@@ -249,7 +249,8 @@ func streamRequestError(n *node, res *http.Response) error {
 		err = json.Unmarshal(text, e.Problem)
 	}
 	isRetryable := outcomeOfErrorStatus(res.StatusCode).isRetryable()
-	if err != nil {
+	_, fromProxy := decodeProblem(res.StatusCode, text)
+	if isDeadRoute := fromProxy && res.StatusCode == http.StatusNotFound; err != nil || isDeadRoute {
 		cause := fmt.Errorf("%s returned %s: %.200q", n.baseURL, res.Status, bytes.TrimSpace(text))
 		return &streamError{cause: cause, isRetryable: isRetryable}
 	}

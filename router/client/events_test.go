@@ -110,6 +110,24 @@ func TestStreamLeavesNodeThatEndsIt(t *testing.T) {
 	}
 }
 
+// TestStreamLeavesDeadRoute covers proxies whose error pages are text, and gateways whose error pages are JSON.
+func TestStreamLeavesDeadRoute(t *testing.T) {
+	for _, page := range []string{"not found", `{"message":"no route"}`} {
+		f := &fakeNodes{reply: failFirst(
+			fakeReply{status: http.StatusNotFound, body: page},
+			fakeReply{status: http.StatusOK, body: `{"cursor":"c1"}` + "\n"},
+		)}
+		runInVirtualTime(t, Config{Nodes: threeNodes}, f, func(t *testing.T, c *Client) {
+			for _, err := range c.Events(t.Context(), "c0") {
+				if err != nil {
+					t.Errorf("after the page %s, Events yielded the error %v, want it to try another address", page, err)
+				}
+				break
+			}
+		})
+	}
+}
+
 // snapshotNode serves a snapshot of snapshotEvents events, and closes the connection if a line is not read within
 // writeTimeout.
 type snapshotNode struct {
