@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 	"time"
 )
 
@@ -98,10 +97,10 @@ func (k *call) runWithRetries(attempt func(*call) attemptResult) error {
 	}
 }
 
-// recordDeadRoute records a proxy's 404, and reports whether another configured address may still lead to Stockade.
+// recordDeadRoute records a proxy's 404, and reports whether another address may still lead to Stockade.
 func (k *call) recordDeadRoute(n *node) bool {
 	k.deadRoutes = append(k.deadRoutes, n.baseURL)
-	return slices.ContainsFunc(k.client.nodes.seeds, func(seed *node) bool { return !slices.Contains(k.deadRoutes, seed.baseURL) })
+	return k.client.nodes.hasUntriedRoute(n, k.deadRoutes)
 }
 
 // connectBy returns the time at which the call stops waiting for a connection. A read or new reservation stops early. A

@@ -71,6 +71,26 @@ func TestDeadRouteFailsNoCall(t *testing.T) {
 	})
 }
 
+// TestDeadRouteOfOnlyRouterFailsNoLaterCall lets a client fall back to a discovered node. The client keeps trying its
+// only configured address.
+func TestDeadRouteOfOnlyRouterFailsNoLaterCall(t *testing.T) {
+	f := replyAsProxy(http.StatusNotFound)
+	list := newNodeListResponse("c", "n2:1")
+	f.nodeLists = map[string]api.NodeList{"n1:1": list, "n2:1": list}
+	runInVirtualTime(t, Config{Nodes: []string{"n1:1"}}, f, func(t *testing.T, c *Client) {
+		synctest.Wait()
+		c.nodes.recordRouter(c.nodes.seeds[0])
+		// The proxy may block just this route, so the client does not bypass the proxy at once.
+		if _, err := c.Reserve(t.Context(), "", reserveOneUnit); KindOf(err) != api.KindInvalid {
+			t.Fatalf("the first call returned %v, want an error of the kind invalid", err)
+		}
+		time.Sleep(pauseAfterError.downAfter)
+		if n := countRequestsTo(t, c, f, "n1:1", 1500); n == 0 || n > 6 {
+			t.Errorf("the dead route got %d of 1500 calls, want 1 to 6, which is one after each pause", n)
+		}
+	})
+}
+
 func TestDeadRouteDoesNotStopBatches(t *testing.T) {
 	f := replyAsProxy(http.StatusNotFound)
 	runInVirtualTime(t, Config{Nodes: []string{"n1:1"}}, f, func(t *testing.T, c *Client) {

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 )
 
@@ -128,6 +129,17 @@ func (l *nodeList) isFailing(n *node) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return n.pause > 0
+}
+
+// hasUntriedRoute reports whether a call that has failed at n can go to an address other than the tried ones. Discovered
+// nodes count only if n is down, because the client does not bypass a proxy that blocks just one route.
+func (l *nodeList) hasUntriedRoute(n *node, triedURLs []string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	isUntried := func(other *node) bool { return !slices.Contains(triedURLs, other.baseURL) }
+	isFallback := func(other *node) bool { return isUntried(other) && !other.isPaused(now) }
+	return slices.ContainsFunc(l.seeds, isUntried) || n.isDown && slices.ContainsFunc(l.discovered, isFallback)
 }
 
 // recordResponse records that a node has sent a response, whatever its status.
