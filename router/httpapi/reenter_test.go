@@ -20,14 +20,16 @@ func (h *harness) reenter(orders ...string) []api.BatchResult {
 }
 
 func TestReenterOrder(t *testing.T) {
-	const order = `{"idempotency_key":"restore-1","buyer_id":"ann","reference":"1042","lines":[{"sku":"mug","quantity":1},{"sku":"mug","quantity":2}]}`
+	const order = `{"idempotency_key":"restore-1","buyer_id":"ann@example.com","reference":"1042",` +
+		`"lines":[{"sku":"mug","quantity":1},{"sku":"mug","quantity":2}]}`
 	h := newHarness(t)
 	if got := h.reenter(order)[0]; got.Problem == nil || got.Problem.Code != "sales-not-stopped" {
 		t.Fatalf("got %+v while sales are open, want sales-not-stopped", got)
 	}
 	h.do("POST", "/v1/cluster/stop-sales", "").wantStatus(http.StatusOK)
 	first := h.reenter(order)[0]
-	if first.Status != http.StatusCreated || first.Replayed || first.Reservation.Status != api.StatusConfirmed || first.Reservation.BuyerID != "ann" {
+	if first.Status != http.StatusCreated || first.Replayed || first.Reservation.Status != api.StatusConfirmed ||
+		first.Reservation.BuyerID != "ann@example.com" {
 		t.Fatalf("got %+v, want a new confirmed order of ann", first)
 	}
 	again := h.reenter(order)[0]
@@ -37,7 +39,7 @@ func TestReenterOrder(t *testing.T) {
 	if got := h.stockLevels("mug").Available; got != 7 {
 		t.Errorf("%d mugs are available, want 7", got)
 	}
-	if log := h.log.String(); !strings.Contains(log, "operation=reenter") || strings.Contains(log, "ann") {
+	if log := h.log.String(); !strings.Contains(log, "operation=reenter") || strings.Contains(log, "ann@") {
 		t.Errorf("the log is %s, want the requests without their buyer", log)
 	}
 }
