@@ -16,6 +16,11 @@ import (
 // maxPreviewedItems limits each list in the text of a preview. The JSON document has all items.
 const maxPreviewedItems = 10
 
+// gapWarning explains a missing.KindGap. A lost order that has not shipped leaves the stock on hand unchanged, so no
+// comparison can find its SKU.
+const gapWarning = "THE FILES HAVE A GAP, so any SKU may lack orders. A gap pauses no SKU, so resuming sales can oversell.\n" +
+	"First list the changes of that time in another file, and run the command with all files."
+
 // sourceEnd says from where on the files of a re-entry know nothing.
 type sourceEnd struct {
 	EndsAt    api.Time         `json:"source_ends_at,omitzero"`
@@ -83,10 +88,13 @@ func (p *reenterPreview) show(w io.Writer) {
 		showFirstItems(w, p.MayCancel, func(r *unpaidCart) string { return r.ID + ": " + cli.FormatCartLines(r.Lines) })
 	}
 	if len(p.Unresolved) > 0 {
-		fmt.Fprintf(w, "\nIt cannot re-enter %s, and pauses the affected SKUs:\n", wording.Count(len(p.Unresolved), "line"))
+		fmt.Fprintf(w, "\nIt cannot re-enter %s, and pauses each SKU that is named:\n", wording.Count(len(p.Unresolved), "line"))
 		showFirstItems(w, p.Unresolved, describeListedLine)
 	}
 	fmt.Fprintln(w)
+	if slices.ContainsFunc(p.Unresolved, func(l missing.Listed) bool { return l.Kind == missing.KindGap }) {
+		fmt.Fprintln(w, gapWarning)
+	}
 	p.sourceEnd.show(w)
 }
 
@@ -145,8 +153,7 @@ func showReenterResult(w io.Writer, r *reenterResult) {
 	}
 	fmt.Fprintln(w)
 	if slices.ContainsFunc(r.Unresolved, func(u reentry.Unresolved) bool { return u.Kind == missing.KindGap }) {
-		fmt.Fprintln(w, "THE FILES HAVE A GAP, so any SKU may lack orders. "+
-			"List those orders in another file, and run the command again with all files.")
+		fmt.Fprintln(w, gapWarning)
 	}
 	if len(r.Paused) > 0 {
 		fmt.Fprintln(w, "Correct each paused SKU, and then run: stockade sku resume SKU")
