@@ -22,6 +22,7 @@ const keyPrefix = "restore-"
 var (
 	codeBuyerHasReservations = allocator.CodeBuyerHasOpenReservations.String()
 	codeInsufficientStock    = allocator.CodeInsufficientStock.String()
+	codeKeyReused            = allocator.CodeKeyReused.String()
 	codeReservationConfirmed = allocator.CodeReservationConfirmed.String()
 	codeReservationNotFound  = allocator.CodeReservationNotFound.String()
 	codeSalesNotStopped      = allocator.CodeSalesNotStopped.String()
@@ -121,6 +122,18 @@ func (r *run) addRejection(line missing.Listed, rejection *api.Problem) {
 	r.report.Unresolved = append(r.report.Unresolved, Unresolved{Listed: line, Code: rejection.Code})
 }
 
+// explainKeyReuse replaces the advice to use a new key, which would apply the units of an earlier run again. It returns
+// other rejections of a stock change, a shipment or a return unchanged.
+func explainKeyReuse(rejection *api.Problem) *api.Problem {
+	if rejection.Code != codeKeyReused {
+		return rejection
+	}
+	return &api.Problem{
+		Code:   rejection.Code,
+		Detail: "An earlier run has applied another version of this line. Apply only the difference yourself.",
+	}
+}
+
 func (r *run) increaseStock(ctx context.Context) error {
 	return r.changeStock(ctx, "Repeating the stock increases", func(units int64) bool { return units > 0 })
 }
@@ -145,7 +158,8 @@ func (r *run) changeStock(ctx context.Context, step string, isSelected func(unit
 			continue
 		}
 		attempt := fmt.Sprintf("Cannot change the stock of %q by %+d", c.SKU, c.Units)
-		r.addRejection(missing.Listed{Origin: c.Origin, Kind: c.Kind, At: c.At, SKUs: []string{c.SKU}, Description: attempt}, rejections[i])
+		line := missing.Listed{Origin: c.Origin, Kind: c.Kind, At: c.At, SKUs: []string{c.SKU}, Description: attempt}
+		r.addRejection(line, explainKeyReuse(rejections[i]))
 	}
 	return err
 }

@@ -321,6 +321,35 @@ func TestRunWithOtherSources(t *testing.T) {
 		"events:2: Cannot re-enter order b: It already exists as new-b, but with other lines.", "tee: It has 1 unresolved line, such as events:2.")
 }
 
+// TestChangedLineIsNotAppliedAgain checks that the report omits the API's advice to use a new key, which would repeat the
+// units of the first run.
+func TestChangedLineIsNotAppliedAgain(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 10})
+	s.order("a", "", missing.OrderLine{SKU: "tee", Sold: 3, Shipped: 1})
+	s.stockChange(missing.KindRestock, "tee", 1)
+	_, ids := s.mustApply(t)
+	s.Orders[0].Lines[0].Shipped = 2
+	s.StockChanges[0].Units = 2
+	report, _ := s.mustApply(t, ids...)
+	const reason = "An earlier run has applied another version of this line. Apply only the difference yourself."
+	expectLines(t, "the problems", describeProblems(report),
+		"events:1: Cannot ship order a: "+reason,
+		`events:2: Cannot change the stock of "tee" by +2: `+reason,
+		"tee: It has 2 unresolved lines, such as events:2.")
+	expectLines(t, "the cluster", s.describe(), "new-a: confirmed, shipped [tee:1], returned []", "tee: 10 on hand, paused=true")
+}
+
+// TestListedOrderIsNotUnpaid has an order that cannot be re-entered, and whose reservation is still open.
+func TestListedOrderIsNotUnpaid(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 2})
+	s.add("unpaid", "", api.StatusReserved, api.Line{SKU: "tee", Quantity: 1})
+	s.add("paid", "", api.StatusReserved, api.Line{SKU: "tee", Quantity: 1})
+	s.Listed = []missing.Listed{{Origin: s.origin(), Kind: missing.KindUnclearOrder, SKUs: []string{"tee"}, OrderID: "paid"}}
+	s.order("a", "", one("tee"))
+	s.mustApply(t)
+	expectLines(t, "the cluster", s.describe(), "new-a: confirmed", "paid: reserved", "tee: 2 on hand, paused=true", "unpaid: canceled")
+}
+
 func TestForeignIDFilesAreRejected(t *testing.T) {
 	for content, want := range map[string]string{
 		`{"old_id":"a","new_id":"b","cluster_id":"practice"}`: "into cluster practice",

@@ -219,7 +219,7 @@ func (r *run) shipAndReturn(ctx context.Context, orders []*order) error {
 		}
 		err := actionsRoute.sendAll(ctx, r.cluster, actions, func(i int, result *api.BatchResult) {
 			if result.Problem != nil {
-				moved[i].reject(m.attempt, result.Problem)
+				moved[i].reject(m.attempt, explainKeyReuse(result.Problem))
 			}
 		})
 		if err != nil {

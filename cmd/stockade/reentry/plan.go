@@ -103,6 +103,9 @@ func (p *Plan) findUnpaid(ctx context.Context) error {
 			addSoldUnits(needed, o)
 		}
 	}
+	for i := range p.Listed {
+		isPaid[p.Listed[i].OrderID] = true // An order that cannot be re-entered was paid too.
+	}
 	skus := slices.Sorted(maps.Keys(needed))
 	open := make([][]api.Reservation, len(skus))
 	p.progress.Start("Checking the stock", len(skus))
