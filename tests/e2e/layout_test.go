@@ -129,13 +129,18 @@ func (c *testCluster) grow(t *testing.T) {
 	c.waitForPlacement(t, c.activeShards)
 }
 
-// addNodes lets the spare nodes join.
+// addNodes lets the spare nodes join, and waits for the placement.
 func (c *testCluster) addNodes(t *testing.T) {
+	t.Helper()
+	c.joinSpareNodes(t)
+	c.waitForPlacement(t, c.initialShards())
+}
+
+func (c *testCluster) joinSpareNodes(t *testing.T) {
 	t.Helper()
 	startTogether(t, c.spareNodes)
 	c.nodes = slices.Concat(c.nodes, c.spareNodes)
 	c.spareNodes = nil
-	c.waitForPlacement(t, c.initialShards())
 }
 
 // shrink removes the added nodes one at a time.

@@ -33,7 +33,7 @@ type lostDrop struct {
 	*secureCluster
 	backup     string
 	eventFile  string
-	endsAt     time.Time
+	soldOutAt  time.Time
 	firstShard []string // The IDs of the nodes with the first shard, which anchors all SKUs.
 	orderIDs   []string
 	orders     map[string]api.Reservation // By old ID.
@@ -116,7 +116,10 @@ func (d *lostDrop) createSKU(t *testing.T, sku string, body any) {
 
 func (d *lostDrop) sell(t *testing.T) {
 	const tees = 16
-	d.createSKU(t, "tee", map[string]any{"on_hand": tees, "max_per_buyer": 1, "sale_starts_at": time.Now(), "draw_seconds": 1})
+	d.createSKU(t, "tee", map[string]any{
+		"on_hand": tees, "max_per_buyer": 1, "sale_starts_at": time.Now(), "draw_seconds": 1,
+		"default_ttl_seconds": 24 * 60 * 60, // The open reservations of the backup outlast the test.
+	})
 	d.createSKU(t, "cap", map[string]any{"on_hand": 5})
 	d.createSKU(t, "mug", map[string]any{"on_hand": 1})
 	waitForStatus := func(path, field, want string) {
@@ -153,8 +156,6 @@ func (d *lostDrop) sell(t *testing.T) {
 		waitlist = append(waitlist, request("/v1/waitlist", "tee"))
 	}
 	early := confirm(open[0])
-	d.endsAt = time.Now().Add(clitest.Timeout / 2) // The drop ends before the re-entry.
-	d.administer(t, http.MethodPatch, "/v1/skus/tee", map[string]any{"sale_ends_at": d.endsAt})
 	d.runCommand(t, "backup", "--to", d.backup)
 
 	// The waitlist gets the units of six abandoned carts, which the backup still has, and two returned units.
@@ -173,6 +174,7 @@ func (d *lostDrop) sell(t *testing.T) {
 	}
 	d.waiting = waitlist[8]
 	act(waitlist[0], "ship", nil)
+	d.soldOutAt = time.Now()
 
 	damaged := confirm(reserve("cap"))
 	act(damaged, "ship", nil)
@@ -278,19 +280,22 @@ func damageLog(t *testing.T, dataDir string) {
 
 // restoreAndCheck follows docs/operations/restore.md, and kills the first re-entry.
 func (d *lostDrop) restoreAndCheck(t *testing.T, backup string, sources ...string) {
-	c := startClusterWithoutTokens(t, layout{name: "restored", activeShards: 1})
+	c := startClusterWithoutTokens(t, grownLayout)
+	c.joinSpareNodes(t)
 	c.runCommand(t, "restore", backup, "--stop-sales")
 	c.runCommand(t, "token", "create", "shop", "--role", "sell", "--from-file", testfile.Write(t, "shop.token", d.shopToken))
 	c.asAdmin = c.newHTTPClient(t, c.runCommand(t, "token", "create", "operator", "--role", "admin"))
 	c.asStaff = c.asAdmin
-	time.Sleep(time.Until(d.endsAt))
+	c.waitForStaffToken(t)
+	// An end time in the backup would be a deadline for the sales. Ending the old drop by hand would pause its SKU.
+	c.administer(t, http.MethodPatch, "/v1/skus/tee", map[string]any{"sale_ends_at": d.soldOutAt})
 
 	args := slices.Concat([]string{"reenter", backup}, sources)
 	if preview := c.runCommand(t, append(args, "--dry-run")...); !strings.Contains(preview, "cancels up to 6 unpaid reservations") {
 		t.Errorf("the preview is %q, want the six abandoned carts", preview)
 	}
 	c.killAfterFirstOrders(t, args)
-	result := proctest.RunCommand(t, slices.Concat(args, []string{"--json", "--ops-url", "https://" + c.nodes[0].Ops}, c.adminFlags)...)
+	result := proctest.RunCommand(t, slices.Concat(args, []string{"--json", "--ops-url", "https://" + c.targets()[0].Ops}, c.adminFlags)...)
 	var report reentry.Report
 	if err := json.Unmarshal([]byte(result.Stdout), &report); err != nil || result.ExitCode != clitest.ExitError {
 		t.Fatalf("reenter exited with code %d, want 1 and a report: %s%s", result.ExitCode, result.Stdout, result.Stderr)
@@ -310,7 +315,7 @@ func (d *lostDrop) restoreAndCheck(t *testing.T, backup string, sources ...strin
 // killAfterFirstOrders runs a re-entry, and kills it before it learns that the cluster has entered its first orders.
 func (c *secureCluster) killAfterFirstOrders(t *testing.T, args []string) {
 	wasEntered, wasKilled := make(chan struct{}, 1), make(chan struct{})
-	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: c.nodes[0].Ops})
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "https", Host: c.targets()[0].Ops})
 	proxy.Transport = c.asAdmin.Transport
 	proxy.ModifyResponse = func(response *http.Response) error {
 		if response.Request.URL.Path == "/v1/cluster/reenter" {
@@ -360,7 +365,7 @@ func (d *lostDrop) checkShop(t *testing.T, c *secureCluster) {
 	shop := c.newHTTPClient(t, d.shopToken)
 	expect := func(sku, buyer, wantCode string) {
 		t.Helper()
-		resp, err := sendWithRetries(c.nodes, 0, clitest.Timeout, func(node *proctest.Process) (apitest.Response, error) {
+		resp, err := sendWithRetries(c.targets(), 0, clitest.Timeout, func(node *proctest.Process) (apitest.Response, error) {
 			return apitest.CallWith(shop, http.MethodPost, node.HTTP, "/v1/reservations", sku, map[string]any{"sku": sku, "quantity": 1, "buyer_id": buyer})
 		})
 		if err != nil {

@@ -73,13 +73,19 @@ func startSecureCluster(t *testing.T, l layout, flags ...string) *secureCluster 
 	c.staffToken = createToken("staff", "--role", "staff")
 	c.asStaff = c.newHTTPClient(t, c.staffToken)
 	c.asShop = c.newHTTPClient(t, c.shopToken)
-	for _, p := range slices.Concat(c.nodes, c.routers) { // A process that has the last token also has the earlier ones.
+	c.waitForStaffToken(t)
+	return c
+}
+
+// waitForStaffToken waits until all processes accept the staff's token. They then also have all earlier tokens.
+func (c *secureCluster) waitForStaffToken(t *testing.T) {
+	t.Helper()
+	for _, p := range slices.Concat(c.nodes, c.routers) {
 		await.Eventually(t, p.ID+" accepts the staff's token", func() error {
 			resp, err := apitest.CallWith(c.asStaff, http.MethodGet, p.Ops, "/v1/cluster", "", nil)
 			return decodeSuccess(resp, err, new(api.Cluster))
 		})
 	}
-	return c
 }
 
 // secureTransport sends every request over TLS and with an API token.
