@@ -43,7 +43,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Stock is stuck in transit between shards
-          description: "{{ $value }} units have been in transit from shard {{ $labels.shard }} to other shards for more than 2 minutes. They cannot be sold until they arrive."
+          description: "Shard {{ $labels.shard }} has had units in transit to other shards for about 3 minutes, and has sent no other transfer in that time. {{ $value }} units cannot be sold until they arrive."
           runbook: docs/runbooks/StockadeStockStranded.md
       - alert: StockadeShardWithoutLeader
         # Fires in four cases:

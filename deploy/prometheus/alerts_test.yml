@@ -54,7 +54,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {shard: "1", severity: critical}
-            exp_annotations: {"summary": "Stock is stuck in transit between shards", "description": "2 units have been in transit from shard 1 to other shards for more than 2 minutes. They cannot be sold until they arrive.", "runbook": "docs/runbooks/StockadeStockStranded.md"}
+            exp_annotations: {"summary": "Stock is stuck in transit between shards", "description": "Shard 1 has had units in transit to other shards for about 3 minutes, and has sent no other transfer in that time. 2 units cannot be sold until they arrive.", "runbook": "docs/runbooks/StockadeStockStranded.md"}
   - name: A shard that is not in use
     interval: 15s
     input_series:
