@@ -163,7 +163,8 @@ func (h *modelReservation) giveUpUnits(sku allocator.SKU, units allocator.Quanti
 	return units - older
 }
 
-// replayedStatus returns the status in the replay of the request that created a reservation (docs/api.md).
+// replayedStatus returns the status in the replay of the request that created a reservation
+// (docs/reference/waitlist.md).
 func (h *modelReservation) replayedStatus() allocator.Status {
 	showsOffer := h.offered && h.m.usesRules6()
 	if h.waited && !showsOffer {
@@ -182,7 +183,8 @@ func (h *modelReservation) statusNow() allocator.Status {
 	return h.Status
 }
 
-// replaysCurrentState reports whether that replay shows the current lines instead of the original ones (docs/api.md).
+// replaysCurrentState reports whether that replay shows the current lines instead of the original ones
+// (docs/reference/reservations.md).
 func (h *modelReservation) replaysCurrentState() bool {
 	return h.Revision > 0 || h.hadAlternatives || h.waited || h.m.usesRules6() && h.Status == allocator.StatusConfirmed
 }

@@ -2537,6 +2537,14 @@ export class Stockade {
    * the same key.
    *
    * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
+   *
+   * **Replays.** A replay normally has the original response plus `status_now`. If the reservation has been changed
+   * with `/change`, the replay has the current cart and buyer. If the reservation has been confirmed, the replay has
+   * the current lines, after any partial confirmation, exchange or return.
+   *
+   * If the request fails with `idempotency-key-reused`, the error's `reservation` field is the reservation that the
+   * first request created. The `errors` field lists the differences between the two requests, as long as Stockade has
+   * the full record of the reservation.
    */
   reserve(request: ReserveRequest & Abortable): Promise<Reservation>
 
@@ -2652,6 +2660,9 @@ export class Stockade {
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
    * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
    * the **same** key.
+   *
+   * **Replays.** A replay has the original response. If the reservation has more than 32 lines, a replay shows the
+   * current reservation instead, and the retry returns 404 once that reservation has been purged.
    */
   change(id: string, request?: Omit<ChangeRequest, 'id'>): Promise<Reservation>
   /**
@@ -2684,6 +2695,9 @@ export class Stockade {
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
    * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
    * the **same** key.
+   *
+   * **Replays.** A replay has the original response. If the reservation has more than 32 lines, a replay shows the
+   * current reservation instead, and the retry returns 404 once that reservation has been purged.
    */
   change(request: ChangeRequest): Promise<Reservation>
 
@@ -2869,6 +2883,9 @@ export class Stockade {
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
    * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
    * the **same** key.
+   *
+   * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
+   * It shows the current reservation after that period, or if the reservation has more than 32 lines.
    */
   exchange(id: string, request?: Omit<ExchangeRequest, 'id'>): Promise<Reservation>
   /**
@@ -2893,6 +2910,9 @@ export class Stockade {
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
    * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
    * the **same** key.
+   *
+   * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
+   * It shows the current reservation after that period, or if the reservation has more than 32 lines.
    */
   exchange(request: ExchangeRequest): Promise<Reservation>
 
@@ -2917,6 +2937,9 @@ export class Stockade {
    *
    * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without `lines`,
    * retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
+   *
+   * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
+   * It shows the current reservation after that period, or if the reservation has more than 32 lines.
    */
   ship(id: string, request?: Omit<ShipRequest, 'id'>): Promise<Reservation | LateReturn>
   /**
@@ -2940,6 +2963,9 @@ export class Stockade {
    *
    * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without `lines`,
    * retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
+   *
+   * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
+   * It shows the current reservation after that period, or if the reservation has more than 32 lines.
    */
   ship(request: ShipRequest): Promise<Reservation | LateReturn>
 
@@ -2960,6 +2986,9 @@ export class Stockade {
    *
    * **Idempotency.** An `Idempotency-Key` is required. After a rejection, you can fix the cause and retry with the same
    * key.
+   *
+   * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
+   * It shows the current reservation after that period, or if the reservation has more than 32 lines.
    */
   cancelShipment(id: string, request: Omit<CancelShipmentRequest, 'id'>): Promise<Reservation | LateReturn>
   /**
@@ -2979,6 +3008,9 @@ export class Stockade {
    *
    * **Idempotency.** An `Idempotency-Key` is required. After a rejection, you can fix the cause and retry with the same
    * key.
+   *
+   * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
+   * It shows the current reservation after that period, or if the reservation has more than 32 lines.
    */
   cancelShipment(request: CancelShipmentRequest): Promise<Reservation | LateReturn>
 
@@ -3003,6 +3035,9 @@ export class Stockade {
    * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
    * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
    * nothing. After a rejection, you can fix the cause and retry with the same key.
+   *
+   * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
+   * It shows the current reservation after that period, or if the reservation has more than 32 lines.
    */
   return(id: string, request?: Omit<ReturnRequest, 'id'>): Promise<Reservation | LateReturn>
   /**
@@ -3026,6 +3061,9 @@ export class Stockade {
    * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
    * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
    * nothing. After a rejection, you can fix the cause and retry with the same key.
+   *
+   * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the request.
+   * It shows the current reservation after that period, or if the reservation has more than 32 lines.
    */
   return(request: ReturnRequest): Promise<Reservation | LateReturn>
 
@@ -3044,6 +3082,8 @@ export class Stockade {
    *
    * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
    * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
+   *
+   * **Replays.** A replay shows the current state of the SKU.
    */
   shipSku(sku: string, request: Omit<ShipSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3061,6 +3101,8 @@ export class Stockade {
    *
    * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
    * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
+   *
+   * **Replays.** A replay shows the current state of the SKU.
    */
   shipSku(request: ShipSkuRequest): Promise<SKU | SKUVersion>
 
@@ -3090,6 +3132,8 @@ export class Stockade {
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry creates a second entry. Keys are scoped
    * to `buyer_id`. In a replay, `status` is `waiting` until the entry has received its offer, and `reserved` afterward.
    * Read `status_now` for the current state. If the request is rejected, you can try again with the same key.
+   *
+   * **Replays.** A replay shows the current entry.
    */
   joinWaitlist(request: JoinWaitlistRequest): Promise<Reservation>
 
@@ -3257,6 +3301,9 @@ export class Stockade {
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
    * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
    * the **same** key.
+   *
+   * **Replays.** A replay shows the current state of the SKU. If the request created the SKU, a replay returns 201
+   * during the retention period (15 minutes by default), and 200 afterward.
    */
   putSku(sku: string, request?: Omit<PutSkuRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3286,6 +3333,9 @@ export class Stockade {
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
    * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
    * the **same** key.
+   *
+   * **Replays.** A replay shows the current state of the SKU. If the request created the SKU, a replay returns 201
+   * during the retention period (15 minutes by default), and 200 afterward.
    */
   putSku(request: PutSkuRequest): Promise<SKU | SKUVersion>
 
@@ -3443,6 +3493,8 @@ export class Stockade {
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
    * the same key.
+   *
+   * **Replays.** A replay shows the current state of the SKU.
    */
   restock(sku: string, request: Omit<RestockRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3459,6 +3511,8 @@ export class Stockade {
    * **Idempotency.** An `Idempotency-Key` is required. The delivery number is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
    * the same key.
+   *
+   * **Replays.** A replay shows the current state of the SKU.
    */
   restock(request: RestockRequest): Promise<SKU | SKUVersion>
 
@@ -3483,6 +3537,8 @@ export class Stockade {
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
    * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can fix
    * the cause and retry with the same key.
+   *
+   * **Replays.** A replay shows the current state of the SKU.
    */
   adjust(sku: string, request: Omit<AdjustRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3506,6 +3562,8 @@ export class Stockade {
    * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
    * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can fix
    * the cause and retry with the same key.
+   *
+   * **Replays.** A replay shows the current state of the SKU.
    */
   adjust(request: AdjustRequest): Promise<SKU | SKUVersion>
 
@@ -3539,6 +3597,8 @@ export class Stockade {
    * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
    * the same key.
+   *
+   * **Replays.** A replay shows the current state of the SKU.
    */
   count(sku: string, request: Omit<CountRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3571,6 +3631,8 @@ export class Stockade {
    * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the SKU,
    * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
    * the same key.
+   *
+   * **Replays.** A replay shows the current state of the SKU.
    */
   count(request: CountRequest): Promise<SKU | SKUVersion>
 
@@ -3611,6 +3673,8 @@ export class Stockade {
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
    * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
    * the **same** key.
+   *
+   * **Replays.** A replay shows the current state of the source SKU.
    */
   move(sku: string, request: Omit<MoveRequest, 'sku'>): Promise<SKU | SKUVersion>
   /**
@@ -3639,6 +3703,8 @@ export class Stockade {
    * its key, so the old key returns the same error even after you fix the cause. Validation errors and a few others are
    * not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no response, keep
    * the **same** key.
+   *
+   * **Replays.** A replay shows the current state of the source SKU.
    */
   move(request: MoveRequest): Promise<SKU | SKUVersion>
 

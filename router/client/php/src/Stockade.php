@@ -154,6 +154,14 @@ class Stockade extends Client
      *
      * For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
      *
+     * **Replays.** A replay normally has the original response plus `status_now`. If the reservation has been changed
+     * with `/change`, the replay has the current cart and buyer. If the reservation has been confirmed, the replay has
+     * the current lines, after any partial confirmation, exchange or return.
+     *
+     * If the request fails with `idempotency-key-reused`, the error's `reservation` field is the reservation that the
+     * first request created. The `errors` field lists the differences between the two requests, as long as Stockade has
+     * the full record of the reservation.
+     *
      * @param string|null $sku The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be
      *     combined with `lines`.
      * @param int|null $quantity The number of units of `sku` to reserve.
@@ -322,6 +330,9 @@ class Stockade extends Client
      * under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
      * others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
      * response, keep the **same** key.
+     *
+     * **Replays.** A replay has the original response. If the reservation has more than 32 lines, a replay shows the
+     * current reservation instead, and the retry returns 404 once that reservation has been purged.
      *
      * @param string $id The ID of the reservation.
      * @param string|null $if_match Applies the request only if the current version matches this `ETag` value. `*`
@@ -564,6 +575,9 @@ class Stockade extends Client
      * others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
      * response, keep the **same** key.
      *
+     * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+     * request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
+     *
      * @param string $id The ID of the reservation.
      * @param list<CartLine>|null $lines The units to add to the order.
      * @param list<Line>|null $instead_of The unshipped units to remove from the order. They count as returned. For a
@@ -608,6 +622,9 @@ class Stockade extends Client
      * **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without
      * `lines`, retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
      *
+     * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+     * request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
+     *
      * @param string $id The ID of the reservation.
      * @param list<Line>|null $lines The units that were shipped. By default, all units that have not shipped yet.
      *     Requires an `Idempotency-Key`.
@@ -644,6 +661,9 @@ class Stockade extends Client
      *
      * **Idempotency.** An `Idempotency-Key` is required. After a rejection, you can fix the cause and retry with the
      * same key.
+     *
+     * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+     * request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
      *
      * @param string $id The ID of the reservation.
      * @param string $happened_at Since when the units are in the warehouse. For a shipment that never left, use the
@@ -685,6 +705,9 @@ class Stockade extends Client
      * **Idempotency.** Always send an `Idempotency-Key` with `lines`, because a retry without a key returns the units a
      * second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and changes
      * nothing. After a rejection, you can fix the cause and retry with the same key.
+     *
+     * **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+     * request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
      *
      * @param string $id The ID of the reservation.
      * @param list<ReturnLine>|null $lines The units to return. By default, all units that have not been returned yet.
@@ -729,6 +752,8 @@ class Stockade extends Client
      *
      * **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
      * `sold_before` is a new request. No key is needed if `sold_before` is in the past.
+     *
+     * **Replays.** A replay shows the current state of the SKU.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -777,6 +802,8 @@ class Stockade extends Client
      * scoped to `buyer_id`. In a replay, `status` is `waiting` until the entry has received its offer, and `reserved`
      * afterward. Read `status_now` for the current state. If the request is rejected, you can try again with the same
      * key.
+     *
+     * **Replays.** A replay shows the current entry.
      *
      * @param string $sku The SKU to wait for.
      * @param int $quantity The number of units to wait for. They count toward the SKU's `max_per_buyer` while the buyer
@@ -1053,6 +1080,9 @@ class Stockade extends Client
      * others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
      * response, keep the **same** key.
      *
+     * **Replays.** A replay shows the current state of the SKU. If the request created the SKU, a replay returns 201
+     * during the retention period (15 minutes by default), and 200 afterward.
+     *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
@@ -1293,6 +1323,8 @@ class Stockade extends Client
      * and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry with
      * the same key.
      *
+     * **Replays.** A replay shows the current state of the SKU.
+     *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
      *     base64url, so that `a/b` becomes `~YS9i`. The base64url padding is optional.
@@ -1336,6 +1368,8 @@ class Stockade extends Client
      * **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
      * Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
      * fix the cause and retry with the same key.
+     *
+     * **Replays.** A replay shows the current state of the SKU.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -1392,6 +1426,8 @@ class Stockade extends Client
      * **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
      * SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
      * with the same key.
+     *
+     * **Replays.** A replay shows the current state of the SKU.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -1462,6 +1498,8 @@ class Stockade extends Client
      * under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
      * others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
      * response, keep the **same** key.
+     *
+     * **Replays.** A replay shows the current state of the source SKU.
      *
      * @param string $sku The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name
      *     that contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in

@@ -2404,6 +2404,14 @@ class Stockade(Client):
 
         For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
 
+        **Replays.** A replay normally has the original response plus `status_now`. If the reservation has been changed
+        with `/change`, the replay has the current cart and buyer. If the reservation has been confirmed, the replay has
+        the current lines, after any partial confirmation, exchange or return.
+
+        If the request fails with `idempotency-key-reused`, the error's `reservation` field is the reservation that the
+        first request created. The `errors` field lists the differences between the two requests, as long as Stockade
+        has the full record of the reservation.
+
         Args:
             sku: The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be combined with
                 `lines`.
@@ -2534,6 +2542,9 @@ class Stockade(Client):
         under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
         others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
         response, keep the **same** key.
+
+        **Replays.** A replay has the original response. If the reservation has more than 32 lines, a replay shows the
+        current reservation instead, and the retry returns 404 once that reservation has been purged.
 
         Args:
             id: The ID of the reservation.
@@ -2717,6 +2728,9 @@ class Stockade(Client):
         others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
         response, keep the **same** key.
 
+        **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+        request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
+
         Args:
             id: The ID of the reservation.
             lines: The units to add to the order.
@@ -2752,6 +2766,9 @@ class Stockade(Client):
         **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without
         `lines`, retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
 
+        **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+        request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
+
         Args:
             id: The ID of the reservation.
             lines: The units that were shipped. By default, all units that have not shipped yet. Requires an
@@ -2780,6 +2797,9 @@ class Stockade(Client):
 
         **Idempotency.** An `Idempotency-Key` is required. After a rejection, you can fix the cause and retry with the
         same key.
+
+        **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+        request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
 
         Args:
             id: The ID of the reservation.
@@ -2813,6 +2833,9 @@ class Stockade(Client):
         a second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and
         changes nothing. After a rejection, you can fix the cause and retry with the same key.
 
+        **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+        request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
+
         Args:
             id: The ID of the reservation.
             lines: The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key`
@@ -2844,6 +2867,8 @@ class Stockade(Client):
 
         **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
         `sold_before` is a new request. No key is needed if `sold_before` is in the past.
+
+        **Replays.** A replay shows the current state of the SKU.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -2884,6 +2909,8 @@ class Stockade(Client):
         scoped to `buyer_id`. In a replay, `status` is `waiting` until the entry has received its offer, and `reserved`
         afterward. Read `status_now` for the current state. If the request is rejected, you can try again with the same
         key.
+
+        **Replays.** A replay shows the current entry.
 
         Args:
             sku: The SKU to wait for.
@@ -3097,6 +3124,9 @@ class Stockade(Client):
         under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
         others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
         response, keep the **same** key.
+
+        **Replays.** A replay shows the current state of the SKU. If the request created the SKU, a replay returns 201
+        during the retention period (15 minutes by default), and 200 afterward.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -3316,6 +3346,8 @@ class Stockade(Client):
         SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
         with the same key.
 
+        **Replays.** A replay shows the current state of the SKU.
+
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -3350,6 +3382,8 @@ class Stockade(Client):
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
         Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
         fix the cause and retry with the same key.
+
+        **Replays.** A replay shows the current state of the SKU.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -3396,6 +3430,8 @@ class Stockade(Client):
         **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
         SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
         with the same key.
+
+        **Replays.** A replay shows the current state of the SKU.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -3452,6 +3488,8 @@ class Stockade(Client):
         under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
         others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
         response, keep the **same** key.
+
+        **Replays.** A replay shows the current state of the source SKU.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -3804,6 +3842,14 @@ class AsyncStockade(AsyncClient):
 
         For a SKU with `require_token`, send a purchase token as the `Idempotency-Key`.
 
+        **Replays.** A replay normally has the original response plus `status_now`. If the reservation has been changed
+        with `/change`, the replay has the current cart and buyer. If the reservation has been confirmed, the replay has
+        the current lines, after any partial confirmation, exchange or return.
+
+        If the request fails with `idempotency-key-reused`, the error's `reservation` field is the reservation that the
+        first request created. The `errors` field lists the differences between the two requests, as long as Stockade
+        has the full record of the reservation.
+
         Args:
             sku: The SKU to reserve, for a reservation with one line. Requires `quantity`, and cannot be combined with
                 `lines`.
@@ -3934,6 +3980,9 @@ class AsyncStockade(AsyncClient):
         under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
         others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
         response, keep the **same** key.
+
+        **Replays.** A replay has the original response. If the reservation has more than 32 lines, a replay shows the
+        current reservation instead, and the retry returns 404 once that reservation has been purged.
 
         Args:
             id: The ID of the reservation.
@@ -4117,6 +4166,9 @@ class AsyncStockade(AsyncClient):
         others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
         response, keep the **same** key.
 
+        **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+        request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
+
         Args:
             id: The ID of the reservation.
             lines: The units to add to the order.
@@ -4152,6 +4204,9 @@ class AsyncStockade(AsyncClient):
         **Idempotency.** An `Idempotency-Key` is required with `lines`. The shipment number is a good key. Without
         `lines`, retries are safe without a key. After a rejection, you can fix the cause and retry with the same key.
 
+        **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+        request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
+
         Args:
             id: The ID of the reservation.
             lines: The units that were shipped. By default, all units that have not shipped yet. Requires an
@@ -4180,6 +4235,9 @@ class AsyncStockade(AsyncClient):
 
         **Idempotency.** An `Idempotency-Key` is required. After a rejection, you can fix the cause and retry with the
         same key.
+
+        **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+        request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
 
         Args:
             id: The ID of the reservation.
@@ -4213,6 +4271,9 @@ class AsyncStockade(AsyncClient):
         a second time. The refund number is a good key. Without `lines`, a retry finds nothing left to return and
         changes nothing. After a rejection, you can fix the cause and retry with the same key.
 
+        **Replays.** A replay has the original response for the retention period (15 minutes by default) after the
+        request. It shows the current reservation after that period, or if the reservation has more than 32 lines.
+
         Args:
             id: The ID of the reservation.
             lines: The units to return. By default, all units that have not been returned yet. Send an `Idempotency-Key`
@@ -4244,6 +4305,8 @@ class AsyncStockade(AsyncClient):
 
         **Idempotency.** A retry with the same key and `sold_before` changes nothing. The same key with another
         `sold_before` is a new request. No key is needed if `sold_before` is in the past.
+
+        **Replays.** A replay shows the current state of the SKU.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -4284,6 +4347,8 @@ class AsyncStockade(AsyncClient):
         scoped to `buyer_id`. In a replay, `status` is `waiting` until the entry has received its offer, and `reserved`
         afterward. Read `status_now` for the current state. If the request is rejected, you can try again with the same
         key.
+
+        **Replays.** A replay shows the current entry.
 
         Args:
             sku: The SKU to wait for.
@@ -4497,6 +4562,9 @@ class AsyncStockade(AsyncClient):
         under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
         others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
         response, keep the **same** key.
+
+        **Replays.** A replay shows the current state of the SKU. If the request created the SKU, a replay returns 201
+        during the retention period (15 minutes by default), and 200 afterward.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -4716,6 +4784,8 @@ class AsyncStockade(AsyncClient):
         SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
         with the same key.
 
+        **Replays.** A replay shows the current state of the SKU.
+
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
                 contains a slash, starts with a tilde, or consists of one or two dots. Send `~` followed by the name in
@@ -4750,6 +4820,8 @@ class AsyncStockade(AsyncClient):
         **Idempotency.** An `Idempotency-Key` is optional, but without one a retry applies the adjustment a second time.
         Keys are scoped to the SKU, and are kept for the return window (60 days by default). After a rejection, you can
         fix the cause and retry with the same key.
+
+        **Replays.** A replay shows the current state of the SKU.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -4796,6 +4868,8 @@ class AsyncStockade(AsyncClient):
         **Idempotency.** An `Idempotency-Key` is required. The date of the count is a good key. Keys are scoped to the
         SKU, and are kept for the return window (60 days by default). After a rejection, you can fix the cause and retry
         with the same key.
+
+        **Replays.** A replay shows the current state of the SKU.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
@@ -4852,6 +4926,8 @@ class AsyncStockade(AsyncClient):
         under its key, so the old key returns the same error even after you fix the cause. Validation errors and a few
         others are not saved, but a new key works after those too. After status 401, 403, 429 or 5xx, or if you get no
         response, keep the **same** key.
+
+        **Replays.** A replay shows the current state of the source SKU.
 
         Args:
             sku: The name of the SKU, which is case-sensitive and up to 128 bytes long. You must encode a name that
