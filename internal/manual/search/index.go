@@ -100,7 +100,7 @@ func termFrequencies(e entry, text []string, averageLength float64, cache termCa
 	return frequencies
 }
 
-// pageWeight ranks the pages that explain today's product above those that list its details or its history.
+// pageWeight ranks the pages that explain today's product above those for one alert, its details or its history.
 func pageWeight(name string) float64 {
 	folder, _, _ := strings.Cut(path.Dir(name), "/")
 	switch {
@@ -108,6 +108,8 @@ func pageWeight(name string) float64 {
 		return 0.5
 	case folder == "reference", folder == "bench", folder == "tests", folder == "router", folder == "examples":
 		return 0.7
+	case folder == "runbooks":
+		return 0.85
 	}
 	return 1
 }

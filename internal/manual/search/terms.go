@@ -57,6 +57,7 @@ var synonyms = map[string]string{
 	"item":        "sku",
 	"lottery":     "draw",
 	"machine":     "node",
+	"max":         "limit",
 	"password":    "token",
 	"preorder":    "pre-order",
 	"product":     "sku",
