@@ -86,10 +86,12 @@ func healthPanel() Panel {
 	}
 	return Panel{
 		Title: "Health",
-		Description: "Unreachable: Prometheus cannot scrape any node or router. Outage: an active shard has no reachable leader. " +
+		Description: "The tile shows the first state that applies. Unreachable: Prometheus cannot scrape any node or router. " +
+			"Outage: an active shard has no leader, or no standalone router can reach its leader. " +
 			"Failing: more than 5% of the last minute's reservation requests got a server error or were rejected because of overload. " +
 			"Sales stopped: an operator has stopped all sales. Critical alert: see the firing alerts. " +
-			"Degraded: a warning is firing, a process has failed or is cut off, or the cluster cannot tolerate another node failure. " +
+			"Degraded: a warning is firing, a process has failed or is cut off, a node has lost data files, " +
+			"a measurement is failing, or the cluster cannot tolerate another node failure. " +
 			"For details, run stockade doctor.",
 		Kind:    SingleStat,
 		Unit:    Exact,

@@ -35,11 +35,13 @@ func demandRow() Row {
 	return Row{"Demand", []Panel{
 		{"Reservation requests", "Reservation requests per second for all SKUs, including batch items, by error code. The code is ok for success.", Graph, PerSecond,
 			countingErrors(queryOrZero(reservationRequests.sumBy("code", rate), "code", "no requests")), nil},
-		{"Total reservation requests", "Reservation requests in the selected time range, by error code. Each retry counts.", Totals, Exact,
+		{"Total reservation requests", "Reservation requests in the selected time range, by error code. Each retry counts. " +
+			"Requests that a process serves before its first scrape or after its last one do not count.", Totals, Exact,
 			countingErrors(queryOrZero(reservationRequests.sumBy("code", total), "code", "no requests")), nil},
 		latencyPanel(),
 		overallLatencyPanel(),
-		{"Units by state", "Units of the shown SKUs, by state. Reserved units become available again if their reservation is canceled or expires.", Graph, Exact,
+		{"Units by state", "Units of the shown SKUs, by state. Reserved units become available again if their reservation is canceled or expires. " +
+			"Prometheus scrapes the leaders at different moments, so a total can be wrong for one scrape interval after a transfer, or after you start to watch a SKU.", Graph, Exact,
 			stockQuery(`sum by (state) `+saleUnits(".+"), "{{state}}"), nil},
 		{"Watched SKUs", "Available units of each SKU that has watch set in its policy.", Graph, Exact,
 			stockQuery(orNamedZero(`sum by (sku) (`+watchedBuckets+`)`, "sku", "no SKU is watched"), "{{sku}}"), nil},
@@ -86,7 +88,8 @@ func latencyPanel() Panel {
 }
 
 func overallLatencyPanel() Panel {
-	return Panel{"Overall latency", "Latency of all reservation requests in the selected time range.", Totals, Seconds, latencyQueries(total), nil}
+	return Panel{"Overall latency", "Latency of all reservation requests in the selected time range. " +
+		"Percentiles are estimated from histograms, so they can exceed the slowest request.", Totals, Seconds, latencyQueries(total), nil}
 }
 
 func memoryLimitPanel() Panel {

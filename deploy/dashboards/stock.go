@@ -41,7 +41,8 @@ func shownSKUsPanel() Panel {
 	return Panel{
 		Title: "SKUs shown",
 		Description: "Number of SKUs that have watch set in their policy. The stock panels show only those SKUs, or all SKUs if none is watched. " +
-			"They show no data if a shard has more than 1,000 watched SKUs.",
+			"A partial total would look like a sellout, so they show no data while an active shard has no leader that Prometheus can scrape. " +
+			"They also show no data if a shard has more than 1,000 watched SKUs, or until Prometheus has scraped both nodes after a change of leader.",
 		Kind:       SingleStat,
 		Unit:       Exact,
 		Queries:    totalQuery(`-1 * group`+tooManyWatched+` or count(group by (sku) (`+watchedBuckets+`)) or vector(0)`, ""),

@@ -715,7 +715,7 @@ export interface Note {
   at: string
   /** The name of the operation, such as `pause` or `restock`. */
   operation: string
-  /** The object that was changed, identified by path parameters such as `sku` or `node`. */
+  /** The object that was changed: a `sku`, `buyer`, reservation (`id`), `token`, `node` or `shard`. */
   target: Record<string, unknown>
   /**
    * The caller that made the change: `token NAME` for an API token, or `certificate NAME` for a client certificate. The
@@ -725,22 +725,28 @@ export interface Note {
   /** The `Request-Id` of the request. */
   request_id: string
   /**
-   * The previous values of the fields that changed. For a request that changed many SKUs, `before` and `after` are
-   * present only in a list for one SKU, and contain that SKU's values where they are known.
+   * The previous values of the fields that changed. Absent if the object was created. For a request that changed many
+   * SKUs, `before` and `after` are present only in a list for one SKU, and contain that SKU's values where they are
+   * known.
    */
   before?: Record<string, unknown>
-  /** The new values of the fields that changed. */
+  /** The new values of the fields that changed. Absent if the object was deleted. */
   after?: Record<string, unknown>
-  /** Additional information about the change, such as the reason for an adjustment. */
+  /**
+   * Additional information about the change, such as a quantity, a reference or a reason. `GET /v1/diary` describes the
+   * details of a request for many SKUs.
+   */
   detail?: Record<string, unknown>
   /**
    * `true` if the request timed out, so its outcome is unknown. In a list for one SKU, also `true` if only the change
-   * of that SKU timed out. Repeated timeouts with the same idempotency key produce only one entry.
+   * of that SKU timed out. Repeated timeouts with the same idempotency key produce only one entry. A retry that
+   * succeeds has its own entry.
    */
   unknown?: boolean
   /**
    * `true` if the entry may not concern the SKU that you asked for. The request changed more than 100 SKUs, and their
-   * complete list is not available.
+   * complete list is not available. Releases before format 6 wrote no lists, and a node whose history file is full can
+   * delete its oldest lists.
    */
   sku_uncertain?: boolean
 }
@@ -3921,8 +3927,9 @@ export class Stockade {
    * `returned`.
    *
    * To export the whole report as an Excel workbook, send `Accept:
-   * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`, and
-   * slows down during a large sale. If the report is incomplete, its last row is a warning.
+   * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`, and can
+   * take up to 16 times as long while a node reserves 100 or more units per second. If the report is incomplete, its
+   * last row is a warning.
    */
   listSales(request?: ListSalesRequest): Promise<SalesPage>
 
@@ -3975,6 +3982,21 @@ export class Stockade {
    *
    * The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does not
    * cover rejected requests or ordinary reservation requests.
+   *
+   * In a list for one SKU, an import has the old and the new `on_hand`, and the settings that it applied. A batch of
+   * counts has only the new `on_hand`. If that value is missing, the count timed out and may not have been applied. An
+   * inventory count that you send through the API is also listed if it confirms the stock, or if it is a retry.
+   *
+   * The `detail` of a request for many SKUs describes the whole request, such as its `delta`. It also has these fields:
+   *
+   * - `changed` is the number of changed SKUs, and `skus` names the first 100. An import also gives the number of
+   *   created SKUs.
+   * - `refused` is the number of rejected SKUs. It omits the rows that `stockade sku import` rejected without sending
+   *   them.
+   * - `outcome_unknown` is the number of SKUs that timed out, and may or may not have been changed. They count in
+   *   `refused`. In the list for such a SKU, the entry has `unknown`, and no `before` or `after`.
+   * - `id` is the ID for an undo. Entries with the same ID are attempts of one change, which was applied to each SKU
+   *   only once.
    *
    * An API token with a SKU prefix cannot use this operation.
    *

@@ -1813,7 +1813,8 @@ class Stockade extends Client
      *
      * To export the whole report as an Excel workbook, send `Accept:
      * application/vnd.openxmlformats-officedocument.spreadsheetml.sheet`. An export ignores `limit` and `cursor`, and
-     * slows down during a large sale. If the report is incomplete, its last row is a warning.
+     * can take up to 16 times as long while a node reserves 100 or more units per second. If the report is incomplete,
+     * its last row is a warning.
      *
      * @param string|null $since The start of the period. The default is 24 hours before `until`.
      * @param string|null $until The end of the period. The default is now.
@@ -1881,6 +1882,22 @@ class Stockade extends Client
      *
      * The audit log covers changes that require the `stock`, `staff` or `admin` role, and backup downloads. It does not
      * cover rejected requests or ordinary reservation requests.
+     *
+     * In a list for one SKU, an import has the old and the new `on_hand`, and the settings that it applied. A batch of
+     * counts has only the new `on_hand`. If that value is missing, the count timed out and may not have been applied.
+     * An inventory count that you send through the API is also listed if it confirms the stock, or if it is a retry.
+     *
+     * The `detail` of a request for many SKUs describes the whole request, such as its `delta`. It also has these
+     * fields:
+     *
+     * - `changed` is the number of changed SKUs, and `skus` names the first 100. An import also gives the number of
+     *   created SKUs.
+     * - `refused` is the number of rejected SKUs. It omits the rows that `stockade sku import` rejected without sending
+     *   them.
+     * - `outcome_unknown` is the number of SKUs that timed out, and may or may not have been changed. They count in
+     *   `refused`. In the list for such a SKU, the entry has `unknown`, and no `before` or `after`.
+     * - `id` is the ID for an undo. Entries with the same ID are attempts of one change, which was applied to each SKU
+     *   only once.
      *
      * An API token with a SKU prefix cannot use this operation.
      *
