@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -179,7 +180,10 @@ func TestDevRoutes(t *testing.T) {
 			addrs := startCLI(t, tc.args...).addrs
 			apitest.MustCall(t, tc.wantKill, http.MethodPost, addrs.Ops, "/v1/demo/n2/kill", "", nil)
 			body := map[string]any{"to": api.TimeOf(time.Now().Add(time.Hour))}
-			apitest.MustCall(t, tc.wantClock, http.MethodPost, addrs.Ops, advanceClockPath, "", body)
+			response := apitest.MustCall(t, tc.wantClock, http.MethodPost, addrs.Ops, advanceClockPath, "", body)
+			if tc.wantClock == http.StatusNotFound && !strings.Contains(string(response.Body), "without --data-dir") {
+				t.Errorf("the response is %s, want it to say which command has the route", response.Body)
+			}
 			apitest.MustCall(t, http.StatusNotFound, http.MethodPost, addrs.HTTP, advanceClockPath, "", body)
 		})
 	}

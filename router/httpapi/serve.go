@@ -241,6 +241,9 @@ func noRouteError(c *call) error {
 			advice = ". To read the manual, open /docs on the admin port in a browser. " +
 				"For the text of a runbook, request /console/runbooks/NAME.md from that port"
 		}
+		if c.r.URL.Path == devClockRoute.path {
+			advice = cmp.Or(advice, `. Only "stockade dev" without --data-dir can advance its clock`)
+		}
 		advice = cmp.Or(advice, ". /openapi.json on the admin port describes every endpoint")
 		return &problems.Error{Code: problems.PathNotFound, Detail: "there is no endpoint at " + strconv.Quote(c.r.URL.Path) + " on the " + c.portName + advice}
 	}

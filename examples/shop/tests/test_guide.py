@@ -11,6 +11,14 @@ from pathlib import Path
 
 from tests.cluster import BINARY, ROOT
 
+# The page's helper must pass on the server's explanation of an error.
+ERROR_TEST = """
+class HelperTest(unittest.TestCase):
+    def test_error_is_explained(self):
+        with self.assertRaisesRegex(RuntimeError, "must be before 2100"):
+            advance_clock("2200-01-01T00:00:00Z")
+"""
+
 
 class GuideTest(unittest.TestCase):
     def test_code_blocks_are_excerpts_of_the_shop(self) -> None:
@@ -33,13 +41,14 @@ class GuideTest(unittest.TestCase):
 
     def test_page_on_testing_is_a_passing_test_file(self) -> None:
         page = (ROOT / "docs/selling/test-your-checkout.md").read_text()
-        code = "\n".join(re.findall("```python\n(.*?)```", page, re.DOTALL))
+        code = "\n".join(re.findall("```python\n(.*?)```", page, re.DOTALL)) + ERROR_TEST
+        self.assertIn("`python3 -m unittest test_checkout`", page)
         self.assertNotIn("sleep", code)
         with tempfile.TemporaryDirectory() as directory:
-            Path(directory, "test_page.py").write_text(code)
+            Path(directory, "test_checkout.py").write_text(code)
             Path(directory, "stockade").symlink_to(Path(BINARY).resolve())
             environment = os.environ | {"PATH": directory, "no_proxy": "127.0.0.1"}
-            result = subprocess.run([sys.executable, "-B", "-m", "unittest", "test_page"],
+            result = subprocess.run([sys.executable, "-B", "-m", "unittest", "test_checkout"],
                                     cwd=directory, env=environment, text=True, capture_output=True)
         self.assertEqual(result.returncode, 0, result.stderr)
         self.assertIn(f"Ran {code.count('def test_')} tests", result.stderr)
