@@ -68,7 +68,7 @@ func TestReenterShopList(t *testing.T) {
 	runCLI(t, "reenter", backup, malformed).ExpectCodeAndStderr(t, exitError, "nothing was re-entered", "malformed.jsonl:4")
 	runCLI(t, "reenter", backup, list, "--ids", list).ExpectCodeAndStderr(t, exitError, "not a line of an ID file", "--ids")
 	runCLI(t, "reenter", backup, list, "--ids", filepath.Join(dir, "absent", "ids")).ExpectCodeAndStderr(t, exitError, "cannot save", "--ids")
-	if preview := declinePrompt(t, "reenter", backup, list); !strings.Contains(preview, "The backup lacks 2 orders") {
+	if preview := declinePrompt(t, "reenter", backup, list); !strings.Contains(preview, "- 2 orders (2 missing") {
 		t.Errorf("the preview is %q, want the number of orders", preview)
 	}
 	expectStock := func(want api.Sums, wantPaused bool) {
@@ -90,10 +90,10 @@ func TestReenterShopList(t *testing.T) {
 			}
 		}
 	}
-	expectRun(exitError, "Re-entered 1 order (0 with a new ID)", "shop.jsonl:3: Cannot enter order "+lost, "PAUSED: 1 SKU\n- mug: ")
+	expectRun(exitError, "- 1 order (0 with a new ID)", "shop.jsonl:3: Cannot enter order "+lost, "PAUSED: 1 SKU\n- mug: ")
 	expectStock(api.Sums{Booked: 3, OnHand: 3, Available: 2, Committed: 1}, true)
 	runCLI(t, "sku", "restock", "mug", "1").ExpectCodeAndStderr(t, exitOK)
-	expectRun(exitOK, "Re-entered 2 orders (1 with a new ID)")
+	expectRun(exitOK, "- 2 orders (1 with a new ID)")
 	expectStock(api.Sums{Booked: 4, OnHand: 4, Committed: 4}, true)
 	if ids := testfile.Read(t, backup+"-ids.jsonl"); strings.Count(ids, open) != 2 || strings.Count(ids, lost) != 1 {
 		t.Errorf("the ID file has %s, want %s to be kept and %s to be replaced", ids, open, lost)

@@ -39,6 +39,7 @@ type lostDrop struct {
 	orders     map[string]api.Reservation // By old ID.
 	stock      map[string]api.Sums
 	waiting    string // A waitlist entry of the backup that never got an offer.
+	lateEntry  string // A waitlist entry that is newer than the backup.
 }
 
 // TestReenterAfterLostCluster restores a backup from the middle of a drop, and re-enters the rest of the drop from each
@@ -174,6 +175,7 @@ func (d *lostDrop) sell(t *testing.T) {
 	}
 	d.waiting = waitlist[8]
 	act(waitlist[0], "ship", nil)
+	d.lateEntry = request("/v1/waitlist", "tee")
 	d.soldOutAt = time.Now()
 
 	damaged := confirm(reserve("cap"))
@@ -217,8 +219,8 @@ func (d *lostDrop) checkEventFile() error {
 			return fmt.Errorf("%s has %d on hand, want %d", sku, onHand[sku], want.OnHand)
 		}
 	}
-	if !hasErasure {
-		return errors.New("the erasure is missing")
+	if !hasErasure || orders[d.lateEntry] == "" {
+		return errors.New("the erasure or the late waitlist entry is missing")
 	}
 	return nil
 }
@@ -296,12 +298,18 @@ func (d *lostDrop) restoreAndCheck(t *testing.T, backup string, sources ...strin
 	}
 	c.killAfterFirstOrders(t, args)
 	result := proctest.RunCommand(t, slices.Concat(args, []string{"--json", "--ops-url", "https://" + c.targets()[0].Ops}, c.adminFlags)...)
-	var report reentry.Report
+	var report struct {
+		reentry.Report
+		LostWaitlist []struct{ ID string } `json:"lost_waitlist_entries"`
+	}
 	if err := json.Unmarshal([]byte(result.Stdout), &report); err != nil || result.ExitCode != clitest.ExitError {
 		t.Fatalf("reenter exited with code %d, want 1 and a report: %s%s", result.ExitCode, result.Stdout, result.Stderr)
 	}
 	if len(report.Paused) != 1 || report.Paused[0].SKU != "cap" || !strings.Contains(fmt.Sprint(report.Paused[0].Reasons), "write-off") {
 		t.Errorf("the report is %s, want only cap to be paused, for its write-off", result.Stdout)
+	}
+	if lost := report.LostWaitlist; slices.Contains(sources, d.eventFile) && (len(lost) != 1 || lost[0].ID != d.lateEntry) {
+		t.Errorf("the lost waitlist entries are %v, want only %s", lost, d.lateEntry)
 	}
 	d.checkOrders(t, c, backup+"-ids.jsonl")
 	for _, sku := range []string{"mug", "tee"} {

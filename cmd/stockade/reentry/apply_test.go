@@ -364,12 +364,13 @@ func TestForeignIDFilesAreRejected(t *testing.T) {
 
 func TestUnfitClusterIsNotChanged(t *testing.T) {
 	for want, spoil := range map[string]func(*scenario){
-		"was not restored from a backup":   func(s *scenario) { s.status.RestoredBackupAt = 0 },
-		"was restored from another backup": func(s *scenario) { s.Backup.BackupID++ },
-		"the restore has not completed":    func(s *scenario) { s.status.SalesStatus = api.SalesRestoring },
-		"was restored before format 11":    func(s *scenario) { s.status.RestoredBackupID = "" },
-		"stockade cluster stop-sales":      func(s *scenario) { s.status.SalesStopped = nil },
-		"older than the return window":     func(s *scenario) { s.now = backupTime.AddDate(0, 0, 14) },
+		"was not restored from a backup": func(s *scenario) { s.status.RestoredBackupAt = 0 },
+		"the restore has not completed":  func(s *scenario) { s.status.SalesStatus = api.SalesRestoring },
+		"was restored before format 11":  func(s *scenario) { s.status.RestoredBackupID = "" },
+		"stockade cluster stop-sales":    func(s *scenario) { s.status.SalesStopped = nil },
+		"older than the return window":   func(s *scenario) { s.now = backupTime.AddDate(0, 0, 14) },
+
+		"another backup, which was taken at 2026-11-27T08:00:00.000Z or within the next hour": func(s *scenario) { s.Backup.BackupID++ },
 	} {
 		s := soldOutDrop()
 		spoil(s)

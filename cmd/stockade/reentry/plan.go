@@ -81,9 +81,9 @@ func checkCluster(status *api.Cluster, backup *raftfsm.BackupHeader) error {
 	case status.RestoredBackupID == "":
 		return fmt.Errorf("cluster %s was restored before format 11, so it cannot identify its backup: "+
 			"restore the backup into a new cluster of this release", status.ClusterID)
-	case !isSameBackup:
-		return fmt.Errorf("cluster %s was restored from another backup, so it may have some of these changes already: "+
-			"pass the file that you restored", status.ClusterID)
+	case !isSameBackup: // The cluster keeps only the backup's log time, which stands still while a shard is idle.
+		return fmt.Errorf("cluster %s was restored from another backup, which was taken at %s or within the next hour, "+
+			"so it may have some of these changes already: pass the file that you restored", status.ClusterID, status.RestoredBackupAt)
 	case status.SalesStatus == api.SalesRestoring:
 		return errors.New(`the restore has not completed: run "stockade restore --stop-sales" again`)
 	case status.SalesStopped == nil:

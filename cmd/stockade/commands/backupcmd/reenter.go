@@ -35,7 +35,8 @@ func NewReenterCommand() *cobra.Command {
 		Short:   "Re-enter the changes that a restored backup lacks",
 		GroupID: "use",
 		Long: `Re-enter the orders, shipments, returns, restocks, adjustments and erasures that a
-restored backup lacks. Other changes are only listed.
+restored backup lacks. Other changes of orders and SKUs are only listed, as are open
+waitlist entries and offers. Other unpaid reservations are lost, and are not listed.
 
 BACKUP is the file that you restored. Each FILE is the file of an event exporter, a
 list from "stockade cluster recover", or your own list in the same format. Sales

@@ -36,15 +36,41 @@ func (s sourceEnd) show(w io.Writer) {
 	}
 }
 
+// showLostWaitlist lists the buyers who still expect an offer, or have one, that the cluster does not know.
+func showLostWaitlist(w io.Writer, entries []missing.WaitlistEntry) {
+	if len(entries) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "\nLOST: %d open %s, which cannot be re-entered. Notify the buyers.\n",
+		len(entries), wording.ByCount(len(entries), "waitlist entry or offer", "waitlist entries or offers"))
+	showFirstItems(w, entries, describeWaitlistEntry)
+}
+
+func describeWaitlistEntry(e *missing.WaitlistEntry) string {
+	text := e.ID + ": waitlist entry for "
+	if e.HasOffer {
+		text = e.ID + ": offer of "
+	}
+	text += cli.FormatCartLines(e.Lines)
+	if e.BuyerID != "" {
+		text += fmt.Sprintf(", buyer %q", e.BuyerID)
+	}
+	if e.Reference != "" {
+		text += fmt.Sprintf(", reference %q", e.Reference)
+	}
+	return text
+}
+
 // reenterPreview is the output of "stockade reenter --dry-run". It includes the changes that an earlier run has applied.
 type reenterPreview struct {
 	MissingOrders int `json:"missing_orders"`
 	// UpdatedOrders counts the orders of the backup that were shipped or returned later.
-	UpdatedOrders int              `json:"updated_orders"`
-	StockChanges  int              `json:"stock_changes"`
-	Erasures      int              `json:"erasures"`
-	MayCancel     []unpaidCart     `json:"may_cancel"`
-	Unresolved    []missing.Listed `json:"unresolved"`
+	UpdatedOrders int                     `json:"updated_orders"`
+	StockChanges  int                     `json:"stock_changes"`
+	Erasures      int                     `json:"erasures"`
+	MayCancel     []unpaidCart            `json:"may_cancel"`
+	Unresolved    []missing.Listed        `json:"unresolved"`
+	LostWaitlist  []missing.WaitlistEntry `json:"lost_waitlist_entries"`
 	sourceEnd
 }
 
@@ -60,6 +86,7 @@ func newReenterPreview(plan *reentry.Plan) *reenterPreview {
 		Erasures:     len(plan.Erasures),
 		MayCancel:    []unpaidCart{},
 		Unresolved:   append([]missing.Listed{}, plan.Listed...),
+		LostWaitlist: append([]missing.WaitlistEntry{}, plan.LostWaitlist...),
 		sourceEnd:    sourceEnd{plan.EndsAt, plan.TornLines},
 	}
 	for i := range plan.Orders {
@@ -76,9 +103,10 @@ func newReenterPreview(plan *reentry.Plan) *reenterPreview {
 }
 
 func (p *reenterPreview) show(w io.Writer) {
-	fmt.Fprintf(w, "The backup lacks %s, shipments or returns of %s, %s and %s.\n",
-		wording.Count(p.MissingOrders, "order"), wording.Count(p.UpdatedOrders, "other order"),
-		wording.Count(p.StockChanges, "stock change"), wording.Count(p.Erasures, "erasure"))
+	fmt.Fprintln(w, "The files have these changes that the backup lacks:")
+	fmt.Fprintf(w, "- %s (%d missing, %d with later shipments or returns)\n",
+		wording.Count(p.MissingOrders+p.UpdatedOrders, "order"), p.MissingOrders, p.UpdatedOrders)
+	fmt.Fprintf(w, "- %s\n- %s\n", wording.Count(p.StockChanges, "stock change"), wording.Count(p.Erasures, "erasure"))
 	fmt.Fprintln(w, "The command re-enters those that the cluster does not have yet. Sales stay stopped.")
 	if p.Erasures > 0 {
 		fmt.Fprintln(w, "It cancels the open reservations and waitlist entries of the erased buyers.")
@@ -91,6 +119,7 @@ func (p *reenterPreview) show(w io.Writer) {
 		fmt.Fprintf(w, "\nIt cannot re-enter %s, and pauses each SKU that is named:\n", wording.Count(len(p.Unresolved), "line"))
 		showFirstItems(w, p.Unresolved, describeListedLine)
 	}
+	showLostWaitlist(w, p.LostWaitlist)
 	fmt.Fprintln(w)
 	if slices.ContainsFunc(p.Unresolved, func(l missing.Listed) bool { return l.Kind == missing.KindGap }) {
 		fmt.Fprintln(w, gapWarning)
@@ -118,27 +147,31 @@ func onOneLine(text string) string { return lineBreakEscaper.Replace(cli.EscapeC
 type reenterResult struct {
 	IsComplete bool `json:"complete"` // No line is unresolved, and no SKU is paused.
 	*reentry.Report
-	IDFile string `json:"id_file"`
+	LostWaitlist []missing.WaitlistEntry `json:"lost_waitlist_entries"`
+	IDFile       string                  `json:"id_file"`
 	sourceEnd
 }
 
 func newReenterResult(report *reentry.Report, changes *missing.Changes, idFile string) *reenterResult {
 	return &reenterResult{
-		IsComplete: len(report.Unresolved) == 0 && len(report.Paused) == 0,
-		Report:     report,
-		IDFile:     idFile,
-		sourceEnd:  sourceEnd{changes.EndsAt, changes.TornLines},
+		IsComplete:   len(report.Unresolved) == 0 && len(report.Paused) == 0,
+		Report:       report,
+		LostWaitlist: append([]missing.WaitlistEntry{}, changes.LostWaitlist...),
+		IDFile:       idFile,
+		sourceEnd:    sourceEnd{changes.EndsAt, changes.TornLines},
 	}
 }
 
 func showReenterResult(w io.Writer, r *reenterResult) {
-	fmt.Fprintf(w, "Re-entered %s (%d with a new ID), %s and %s.\n", wording.Count(r.OrdersWithOldID+r.OrdersWithNewID, "order"),
-		r.OrdersWithNewID, wording.Count(r.StockChanges, "stock change"), wording.Count(r.Erasures, "erasure"))
+	fmt.Fprintln(w, "The cluster now has these changes from the files, including those that an earlier run has applied:")
+	fmt.Fprintf(w, "- %s (%d with a new ID)\n", wording.Count(r.OrdersWithOldID+r.OrdersWithNewID, "order"), r.OrdersWithNewID)
+	fmt.Fprintf(w, "- %s\n- %s\n", wording.Count(r.StockChanges, "stock change"), wording.Count(r.Erasures, "erasure"))
 	if len(r.Canceled) > 0 {
 		fmt.Fprintf(w, "This run canceled %s.\n", wording.Count(len(r.Canceled), "unpaid reservation"))
 	}
 	fmt.Fprintf(w, "The old and new order IDs are in %s. Store the new IDs in your order system.\n", r.IDFile)
 	r.sourceEnd.show(w)
+	showLostWaitlist(w, r.LostWaitlist)
 	if len(r.Unresolved) > 0 {
 		fmt.Fprintf(w, "\nUNRESOLVED: %s\n", wording.Count(len(r.Unresolved), "line"))
 	}

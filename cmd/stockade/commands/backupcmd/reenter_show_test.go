@@ -6,6 +6,7 @@ import (
 
 	"stockade/cmd/stockade/reentry"
 	"stockade/cmd/stockade/reentry/missing"
+	"stockade/router/api"
 )
 
 // TestGapWarnsOfOverselling checks that nobody can mistake a gap for a line whose SKUs are paused.
@@ -21,5 +22,35 @@ func TestGapWarnsOfOverselling(t *testing.T) {
 				t.Errorf("the output for a %s is %q, want a warning only for a gap", kind, output)
 			}
 		}
+	}
+}
+
+func TestLostWaitlistIsShownInPart(t *testing.T) {
+	changes := &missing.Changes{LostWaitlist: make([]missing.WaitlistEntry, maxPreviewedItems+3)}
+	tees := []api.Line{{SKU: "tee", Quantity: 2}}
+	changes.LostWaitlist[0] = missing.WaitlistEntry{ID: "r-1", BuyerID: "ann\n", Lines: tees, HasOffer: true}
+	var preview, result strings.Builder
+	newReenterPreview(&reentry.Plan{Changes: changes}).show(&preview)
+	showReenterResult(&result, newReenterResult(new(reentry.Report), changes, "ids.jsonl"))
+	for _, output := range []string{preview.String(), result.String()} {
+		for _, want := range []string{"LOST: 13 open waitlist entries or offers", `- r-1: offer of 2 × tee, buyer "ann\n"`, "- 3 more"} {
+			if !strings.Contains(output, want) {
+				t.Errorf("the output is %q, want it to contain %q", output, want)
+			}
+		}
+	}
+}
+
+// TestPreviewAndResultCountSameOrders also checks that the result does not attribute the work of an earlier run to this one.
+func TestPreviewAndResultCountSameOrders(t *testing.T) {
+	changes := &missing.Changes{Orders: []missing.Order{{}, {}, {StatusInBackup: api.StatusConfirmed}}}
+	var preview, result strings.Builder
+	newReenterPreview(&reentry.Plan{Changes: changes}).show(&preview)
+	showReenterResult(&result, newReenterResult(&reentry.Report{OrdersWithOldID: 1, OrdersWithNewID: 2}, changes, "ids.jsonl"))
+	if want := "- 3 orders (2 missing, 1 with later shipments or returns)\n"; !strings.Contains(preview.String(), want) {
+		t.Errorf("the preview is %q, want it to contain %q", preview.String(), want)
+	}
+	if want := "an earlier run has applied:\n- 3 orders (2 with a new ID)\n"; !strings.Contains(result.String(), want) {
+		t.Errorf("the result is %q, want it to contain %q", result.String(), want)
 	}
 }

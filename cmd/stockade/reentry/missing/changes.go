@@ -24,8 +24,11 @@ type Changes struct {
 	// Totals has the last known stock of each tracked SKU that the other fields name or whose stock has changed, sorted
 	// by SKU. It lacks a SKU whose stock no source states.
 	Totals []Total
-	// Listed has everything that cannot be re-entered, sorted by file and line.
+	// Listed has the changes of orders and SKUs that cannot be re-entered, and the gaps, sorted by file and line.
 	Listed []Listed
+	// LostWaitlist has the waitlist entries and offers that the backup lacks and that are open at the end of the event
+	// files, sorted by file and line. Their loss leaves the stock correct.
+	LostWaitlist []WaitlistEntry
 	// TornLines lists the incomplete last lines of event files, which were skipped.
 	TornLines []Origin
 	// EndsAt is the newest time in any source, or zero. The sources say nothing about later changes.
@@ -93,6 +96,16 @@ type Total struct {
 	// MayLackReturns is true if a shop has listed a return of the SKU, but not its stock. OnHand can then be older than the
 	// return, so it does not show whether the return was a write-off.
 	MayLackReturns bool
+}
+
+// WaitlistEntry is an open waitlist entry of the old cluster.
+type WaitlistEntry struct {
+	Origin    Origin     `json:"origin"` // The line with the newest state.
+	ID        string     `json:"id"`
+	BuyerID   string     `json:"buyer_id,omitempty"` // It is empty if the buyer was erased.
+	Reference string     `json:"reference,omitempty"`
+	Lines     []api.Line `json:"lines"`
+	HasOffer  bool       `json:"has_offer"`
 }
 
 // Listed is a change that cannot be re-entered, or a part of the history that the sources lack.

@@ -121,6 +121,8 @@ func (c *collector) addEvent(origin Origin, id EventID, e *api.Event) error {
 		return c.addErasure(origin, e.Data.BuyerID, e.Timestamp)
 	case api.EventConfirmed, api.EventShipped, api.EventReturned, api.EventReservation:
 		return c.addReservationEvent(origin, id, e)
+	case api.EventWaiting, api.EventOffered, api.EventUnlisted, api.EventExtended, api.EventChanged, api.EventCanceled, api.EventExpired:
+		return c.addUnpaidEvent(origin, id, e)
 	case api.EventExchanged, api.EventShippedLate, api.EventReturnedLate, api.EventShipmentCanceled:
 		return c.addReceiptEvent(origin, id, e)
 	}
@@ -136,7 +138,7 @@ func (c *collector) addReservationEvent(origin Origin, id EventID, e *api.Event)
 		return errors.New(`the event has no "data.reservation"`)
 	}
 	if r.Status != api.StatusConfirmed {
-		return nil // A snapshot also has open and canceled reservations.
+		return c.addUnpaidEvent(origin, id, e) // A snapshot also has open and canceled reservations.
 	}
 	order, err := c.sourcesOf(r)
 	if err != nil {

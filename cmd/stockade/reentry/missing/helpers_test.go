@@ -31,6 +31,7 @@ var testSecret = [16]byte{1}
 //	$open      2 tees, reserved
 //	$sold      3 tees, confirmed, of which 1 has shipped
 //	$canceled  1 tee
+//	$waiting   a waitlist entry for 200 caps
 //	$purged    an ID that is no longer retained
 //
 // Lines can use these variables. $new1 and $new2 are later reservations, and $cluster starts the ID of an event.
@@ -72,11 +73,14 @@ func newFixture(t testing.TB) *fixture {
 	apply(&allocator.Confirm{ID: sold})
 	apply(&allocator.Ship{Key: nextKey(), ID: sold, Lines: tees(1)})
 	apply(&allocator.Cancel{ID: canceled})
+	caps := []allocator.Line{{SKU: "cap", Quantity: 200}}
+	waiting := apply(&allocator.JoinWaitlist{Key: nextKey(), Lines: caps, TTL: allocator.MaxTTL, BuyerID: "ann", Buyer: allocator.BuyerHash{1}})
 
 	f := &fixture{path: filepath.Join(t.TempDir(), "backup"), variables: make(map[string]string)}
 	f.variables["cluster"] = fmt.Sprintf("%08x", router.ClusterChecksumOf(testCluster))
 	for name, id := range map[string]allocator.ReservationID{
-		"open": open, "sold": sold, "canceled": canceled, "purged": {Seq: 1}, "new1": {Seq: open.Seq + 1000}, "new2": {Seq: open.Seq + 1001},
+		"open": open, "sold": sold, "canceled": canceled, "waiting": waiting,
+		"purged": {Seq: 1}, "new1": {Seq: open.Seq + 1000}, "new2": {Seq: open.Seq + 1001},
 	} {
 		f.variables[name] = router.IDSaltOf(testSecret).Format(id)
 	}
@@ -138,6 +142,9 @@ func (f *fixture) describe(c *Changes) string {
 	for _, l := range c.Listed {
 		fmt.Fprintf(&b, "%s listed %s %v\n", l.Origin, l.Kind, l.SKUs)
 	}
+	for _, e := range c.LostWaitlist {
+		fmt.Fprintf(&b, "%s lost %s %q offer:%t\n", e.Origin, e.ID, e.BuyerID, e.HasOffer)
+	}
 	for _, origin := range c.TornLines {
 		fmt.Fprintf(&b, "%s torn\n", origin)
 	}
@@ -161,6 +168,12 @@ func event(index int, eventType, data string) string {
 // orderEvent returns an event about a confirmed reservation of "ann".
 func orderEvent(index int, eventType, id, fields string) string {
 	return event(index, "reservation."+eventType, fmt.Sprintf(`"reservation":{"id":%q,"status":"confirmed","buyer_id":"ann",%s}`, id, fields))
+}
+
+// unpaidEvent returns an event about a reservation of "ann" that is not confirmed.
+func unpaidEvent(index int, eventType, id, status string) string {
+	data := fmt.Sprintf(`"reservation":{"id":%q,"status":%q,"buyer_id":"ann",%s}`, id, status, twoTees)
+	return event(index, "reservation."+eventType, data)
 }
 
 func receiptEvent(index int, eventType, id, fields string) string {

@@ -76,6 +76,10 @@ func (c *collector) addOrderItem(origin Origin, item *OrderItem) error {
 	if r.Status != "" && r.Status != api.StatusConfirmed {
 		return fmt.Errorf(`the order has the status %.20q: list only confirmed orders, and put canceled units in "returned"`, r.Status)
 	}
+	if _, err := c.backup.parseReservationID(r.ID); err != nil {
+		return fmt.Errorf(`%w: use the ID that Stockade returned, or, if you never stored it and the backup lacks the order, `+
+			`list the order's units as a negative "adjust" (see docs/operations/restore.md#lists-of-missing-changes)`, err)
+	}
 	order, err := c.sourcesOf(r)
 	if err != nil {
 		return err

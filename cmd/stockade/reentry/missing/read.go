@@ -24,18 +24,22 @@ const (
 	maxLineBytes = 32 << 20
 	bufferBytes  = 64 << 10
 
-	gzipMagic     = "\x1f\x8b"
-	byteOrderMark = "\ufeff"
+	backupMagicLen = len("STKDBACK")
+	gzipMagic      = "\x1f\x8b"
+	byteOrderMark  = "\ufeff"
 )
 
 // Read compares a backup with files of events or list items. The files can be compressed with gzip, can overlap, and can
 // come in any order. An error in a file names the line. progress may be nil, and receives numbers of bytes.
 //
-// Read keeps the backup and the result in memory, but not the files.
+// Read keeps the backup and the newest state of each reservation in memory, but not the files.
 func Read(ctx context.Context, backupPath string, paths []string, progress func(done, total int64)) (*Changes, error) {
 	meter := &readMeter{report: progress}
-	for _, path := range append([]string{backupPath}, paths...) {
+	for i, path := range append([]string{backupPath}, paths...) {
 		info, err := os.Stat(path)
+		if errors.Is(err, os.ErrNotExist) {
+			return nil, explainAbsentFile(path, i == 0)
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -46,7 +50,12 @@ func Read(ctx context.Context, backupPath string, paths []string, progress func(
 	}
 	var c *collector
 	err := meter.readFile(ctx, backupPath, func(content io.Reader) error {
-		b, err := readBackup(backupPath, bufio.NewReaderSize(content, bufferBytes))
+		reader := bufio.NewReaderSize(content, bufferBytes)
+		if start, err := reader.Peek(backupMagicLen); (err == nil || errors.Is(err, io.EOF)) && !raftfsm.IsBackup(start) {
+			return fmt.Errorf("the first argument, %s, is not a backup: pass the backup that you restored first, and then the other files",
+				backupPath)
+		}
+		b, err := readBackup(backupPath, reader)
 		if err != nil {
 			return fmt.Errorf("cannot read the backup %s: %w", backupPath, err)
 		}
@@ -62,6 +71,15 @@ func Read(ctx context.Context, backupPath string, paths []string, progress func(
 		}
 	}
 	return c.finish(), nil
+}
+
+// explainAbsentFile returns the error for a path that does not exist. A shell passes on a pattern that matches no file.
+func explainAbsentFile(path string, isBackup bool) error {
+	if isBackup {
+		return fmt.Errorf("the backup %s does not exist: pass the file that you restored", path)
+	}
+	return fmt.Errorf(`no file matches %s: correct or omit that argument, and pass the sources that you have: an exporter's files, `+
+		`the lists of "stockade cluster recover", or your own list`, path)
 }
 
 // readMeter counts the bytes that are read from all files.
@@ -101,6 +119,7 @@ type collector struct {
 	result Changes
 
 	orders       map[allocator.ReservationID]*orderSources
+	unpaid       map[allocator.ReservationID]unpaidState
 	stockChanges map[string]StockChange // By ID. It includes the changes that are only listed.
 	totals       map[string]statedTotal // By SKU.
 	erasures     map[string]timedErasure
@@ -114,6 +133,7 @@ func newCollector(b *backup) *collector {
 		backup:       b,
 		result:       Changes{Backup: b.header},
 		orders:       make(map[allocator.ReservationID]*orderSources),
+		unpaid:       make(map[allocator.ReservationID]unpaidState),
 		stockChanges: make(map[string]StockChange),
 		totals:       make(map[string]statedTotal),
 		erasures:     make(map[string]timedErasure),
@@ -127,7 +147,7 @@ func (c *collector) addFile(path string, content io.Reader) error {
 	if err != nil {
 		return fmt.Errorf("cannot read %s: %w", path, err)
 	}
-	if start, _ := reader.Peek(len("STKDBACK")); raftfsm.IsBackup(start) {
+	if start, _ := reader.Peek(backupMagicLen); raftfsm.IsBackup(start) {
 		return fmt.Errorf("%s is a backup, not a file of events or a list: pass only one backup, as the first argument", path)
 	}
 	file := eventFile{collector: c}
@@ -195,6 +215,7 @@ func (c *collector) list(l Listed) { c.result.Listed = append(c.result.Listed, l
 func (c *collector) finish() *Changes {
 	c.finishErasures()
 	c.finishOrders()
+	c.finishWaitlist()
 	c.finishStockChanges()
 	c.finishTotals()
 	c.listLateStart()

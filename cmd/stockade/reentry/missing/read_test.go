@@ -82,6 +82,38 @@ a:4 order $new1 "" "" was: unchanged:false [{tee 2 0 0 0}]
 a:2 erase ann
 backup:0 total tee 99
 a:4 listed erased_buyer []`},
+	"a later waitlist entry and a later offer, in the wrong order": {
+		[]string{
+			unpaidEvent(14, "extended", "$new1", "reserved"),
+			unpaidEvent(11, "waiting", "$new1", "waiting") + unpaidEvent(12, "waiting", "$new2", "waiting") +
+				unpaidEvent(13, "offered", "$new1", "reserved"),
+		}, `
+a:1 lost $new1 "ann" offer:true
+b:2 lost $new2 "ann" offer:false`},
+	"an offer for a waitlist entry of the backup": {[]string{unpaidEvent(11, "offered", "$waiting", "reserved")}, `
+a:1 lost $waiting "ann" offer:true`},
+	"waitlist entries that have ended": {
+		[]string{
+			unpaidEvent(15, "expired", "$new1", "expired") + unpaidEvent(16, "unlisted", "$new2", "canceled") +
+				unpaidEvent(17, "canceled", "$waiting", "canceled"),
+			unpaidEvent(11, "offered", "$new1", "reserved") + unpaidEvent(12, "waiting", "$new2", "waiting") +
+				unpaidEvent(13, "offered", "$waiting", "reserved"),
+		}, ``},
+	"an offer that only the shop knows to be paid": {
+		[]string{unpaidEvent(11, "offered", "$new1", "reserved"), `{"id":"$new1",` + twoTees + `}`}, `
+b:1 order $new1 "" "" was: unchanged:false [{tee 2 0 0 0}]
+backup:0 total tee 99`},
+	"abandoned reservations": {
+		[]string{unpaidEvent(11, "reserved", "$new1", "reserved") + unpaidEvent(12, "extended", "$new1", "reserved") +
+			unpaidEvent(13, "extended", "$open", "reserved")}, ``},
+	"a waitlist in a snapshot": {
+		[]string{lastEventInBackup + unpaidEvent(20, "present", "$waiting", "waiting") + unpaidEvent(20, "present", "$new1", "waiting")}, `
+a:2 listed gap []
+a:3 lost $new1 "ann" offer:false`},
+	"a waitlist entry of an erased buyer": {
+		[]string{event(11, "buyer.erased", `"buyer_id":"ann"`) + unpaidEvent(12, "waiting", "$new1", "waiting")}, `
+a:1 erase ann
+a:2 lost $new1 "" offer:false`},
 	"a snapshot in the backup": {[]string{teeEvent(backupIndex, "present", 0, 99)}, ``},
 	"a later snapshot": {
 		[]string{lastEventInBackup + orderEvent(20, "present", "$sold", teeUnits(3, 1, 0, 2)) + orderEvent(20, "present", "$new1", twoTees)}, `
@@ -186,6 +218,7 @@ func TestMalformedFiles(t *testing.T) {
 		{event(11, "sku.restocked", ""), `a:1: the event has no "data.sku"`},
 		{event(11, "reservation.confirmed", ""), `a:1: the event has no "data.reservation"`},
 		{`{"id":"r-0000000000000000",` + twoTees + `}`, "is not the ID of a reservation of cluster test-cluster"},
+		{`{"id":"order-9",` + twoTees + `}`, `list the order's units as a negative "adjust"`},
 		{`{"id":"$new1","buyer":"ann",` + twoTees + `}`, `a:1: the field "buyer" is unknown`},
 		{`{"id":"$new1","lines":[{"sku":"tee","quantity":"2"}]}`, `the field "lines/0/quantity" must be an integer`},
 		{`{"id":"$new1","ended_at":"2027-01-01 10:00",` + twoTees + `}`, `the field "ended_at" must be a time with a zone`},
@@ -211,6 +244,23 @@ func TestMalformedFiles(t *testing.T) {
 	} {
 		if _, err := f.read(t, c.content); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("reading %.200q returned the error %v, want %q", c.content, err, c.want)
+		}
+	}
+}
+
+func TestWrongArguments(t *testing.T) {
+	f := newFixture(t)
+	t.Chdir(t.TempDir())
+	check(t, os.WriteFile("events.jsonl", []byte(f.expand(lastEventInBackup)), 0o600))
+	check(t, os.WriteFile("empty.jsonl", nil, 0o600))
+	for _, c := range []struct{ backup, source, want string }{
+		{"events.jsonl", f.path, "the first argument, events.jsonl, is not a backup"},
+		{"empty.jsonl", f.path, "the first argument, empty.jsonl, is not a backup"},
+		{"recovered.backup", "events.jsonl", "the backup recovered.backup does not exist: pass the file that you restored"},
+		{f.path, "events.jsonl*.gz", "no file matches events.jsonl*.gz: correct or omit that argument"},
+	} {
+		if _, err := Read(t.Context(), c.backup, []string{c.source}, nil); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("reading %s and %s returned the error %v, want %q", c.backup, c.source, err, c.want)
 		}
 	}
 }
