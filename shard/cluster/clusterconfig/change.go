@@ -94,9 +94,9 @@ func BackupSettingsChange(secret [hashSecretBytes]byte, inUse int, split bool, s
 }
 
 // WithBackupID returns a BackupSettingsChange that also records the ID of the backup.
-func (c Change) WithBackupID(id uint64) Change {
-	c.backupID = id
-	return c
+func (change Change) WithBackupID(id uint64) Change {
+	change.backupID = id
+	return change
 }
 
 // RejectedError reports that a request is invalid and must not be retried unchanged. Reason says why, and what to
