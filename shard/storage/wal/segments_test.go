@@ -13,10 +13,12 @@ import (
 // TestSegmentsKeepTheirSize fills segments with entries of many sizes. A segment that grows would fail on a full disk.
 func TestSegmentsKeepTheirSize(t *testing.T) {
 	cfg := testConfig(t.TempDir(), wal.OS{})
-	cfg.SegmentSize = 1 << 10
+	// The first frame of a segment lists all live segments. As in production, that list must leave room for the next frame,
+	// which may also carry the copies from a sparse segment.
+	cfg.SegmentSize = 4 << 10
 	w, err := wal.Open(cfg)
 	check(t, err)
-	for i := range 200 {
+	for i := range 800 {
 		check(t, w.Log(0).StoreLog(&raft.Log{Index: uint64(i + 1), Term: 1, Data: make([]byte, i%50)}))
 	}
 	check(t, w.Close())
