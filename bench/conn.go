@@ -27,6 +27,9 @@ type conn struct {
 	responseBody  []byte    // The body of the last response, unless it was a successful batch.
 	outcomes      []Outcome // The outcomes in the last response.
 
+	sockets    []net.Conn // The connection that each client opened last, or nil.
+	lastSentAt time.Time
+
 	preferredClientCount int // The first clients belong to preferred nodes, and the rest to fallback nodes.
 	consecutiveFailures  int // The number of consecutive requests without a response.
 }
@@ -39,16 +42,26 @@ const (
 	// idleConnectionTimeout is just below a node's own. With the default of fasthttp, all workers of a crowd would
 	// disconnect at once, ten seconds after the peak.
 	idleConnectionTimeout = 10 * time.Minute
+	// minIdleTimeToCheck is half the time after which a stopping process closes an idle connection. A busy connection
+	// thus needs no check.
+	minIdleTimeToCheck = 500 * time.Millisecond
 )
 
 func newConn(cfg *Config, worker int) *conn {
 	c := &conn{currentClient: worker % len(cfg.Nodes), token: cfg.Token, preferredClientCount: len(cfg.Nodes)}
-	for _, addr := range slices.Concat(cfg.Nodes, cfg.fallbackNodes) {
+	addrs := slices.Concat(cfg.Nodes, cfg.fallbackNodes)
+	c.sockets = make([]net.Conn, len(addrs))
+	for i, addr := range addrs {
+		dial := func(addr string, timeout time.Duration) (net.Conn, error) {
+			opened, err := cfg.dial(addr, timeout)
+			c.sockets[i] = opened
+			return opened, err
+		}
 		c.clients = append(c.clients, &fasthttp.HostClient{
 			Addr:                     addr,
 			IsTLS:                    cfg.urlScheme() == "https://",
 			TLSConfig:                cfg.TLS,
-			DialTimeout:              cfg.dial,
+			DialTimeout:              dial,
 			MaxConns:                 1,
 			MaxIdleConnDuration:      idleConnectionTimeout,
 			MaxResponseBodySize:      maxResponseBytes,
@@ -88,6 +101,17 @@ func (c *conn) failOver() {
 		c.currentClient = (c.currentClient + 1) % c.preferredClientCount
 	} else {
 		c.currentClient = position
+	}
+}
+
+// discardIfClosed discards the current connection if the server has closed it during a pause. Unlike other HTTP clients,
+// fasthttp would send the next request into it, and that request would have an unknown outcome.
+func (c *conn) discardIfClosed() {
+	now := time.Now()
+	wasIdle := now.Sub(c.lastSentAt) >= minIdleTimeToCheck
+	c.lastSentAt = now
+	if wasIdle && isClosedByServer(c.sockets[c.currentClient]) {
+		c.clients[c.currentClient].CloseIdleConnections()
 	}
 }
 
@@ -144,6 +168,7 @@ func (c *conn) send(method, path, key string, n int, timeout time.Duration) (r r
 		req.Header.Set("Authorization", "Bearer "+c.token)
 	}
 	req.SetBodyRaw(c.requestBody)
+	c.discardIfClosed()
 	if err := client.DoTimeout(req, res, timeout+responseGracePeriod); err != nil {
 		c.failOver()
 		r = c.uniformResponse(n, Unknown)

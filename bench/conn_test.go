@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"testing"
 	"time"
 
@@ -42,5 +43,34 @@ func TestConnTakesFastPath(t *testing.T) {
 	}
 	if first, second := <-remotes, <-remotes; first != second {
 		t.Errorf("the requests came from %s and %s, want one connection", first, second)
+	}
+}
+
+// TestConnReplacesClosedIdleConnection lets the server close an idle connection, as a stopping process does.
+func TestConnReplacesClosedIdleConnection(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("the driver cannot inspect a connection on Windows")
+	}
+	node := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer node.Close()
+	roots := x509.NewCertPool()
+	roots.AddCert(node.Certificate())
+	cfg := new(Config)
+	cfg.AdminURL = node.URL
+	cfg.Nodes = []string{node.Listener.Addr().String()}
+	cfg.TLS = &tls.Config{RootCAs: roots}
+	c := newConn(cfg, 0)
+	defer c.close()
+
+	c.encodeReserve([]api.Line{{SKU: "x", Quantity: 1}}, time.Minute)
+	for range 2 {
+		if r := c.post(pathReservations, "key", 1, time.Minute); r.outcomes[0] != Accepted {
+			t.Fatalf("got the outcome %v (%v), want %v", r.outcomes[0], r.err, Accepted)
+		}
+		node.CloseClientConnections()
+		for !isClosedByServer(c.sockets[0]) { // The test's timeout ends this wait.
+			runtime.Gosched()
+		}
+		c.lastSentAt = time.Time{}
 	}
 }
