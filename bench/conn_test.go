@@ -12,6 +12,17 @@ import (
 	"stockade/router/api"
 )
 
+// newConnTo returns a connection of the driver to a TLS server.
+func newConnTo(node *httptest.Server) *conn {
+	roots := x509.NewCertPool()
+	roots.AddCert(node.Certificate())
+	cfg := new(Config)
+	cfg.AdminURL = node.URL
+	cfg.Nodes = []string{node.Listener.Addr().String()}
+	cfg.TLS = &tls.Config{RootCAs: roots}
+	return newConn(cfg, 0)
+}
+
 // TestConnTakesFastPath checks that the driver sends requests that the event loop can serve, although the server
 // prefers HTTP/2.
 func TestConnTakesFastPath(t *testing.T) {
@@ -26,13 +37,7 @@ func TestConnTakesFastPath(t *testing.T) {
 	node.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
 	node.StartTLS()
 	defer node.Close()
-	roots := x509.NewCertPool()
-	roots.AddCert(node.Certificate())
-	cfg := new(Config)
-	cfg.AdminURL = node.URL
-	cfg.Nodes = []string{node.Listener.Addr().String()}
-	cfg.TLS = &tls.Config{RootCAs: roots}
-	c := newConn(cfg, 0)
+	c := newConnTo(node)
 	defer c.close()
 
 	c.encodeReserve([]api.Line{{SKU: "x", Quantity: 1}}, time.Minute)
@@ -53,13 +58,7 @@ func TestConnReplacesClosedIdleConnection(t *testing.T) {
 	}
 	node := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer node.Close()
-	roots := x509.NewCertPool()
-	roots.AddCert(node.Certificate())
-	cfg := new(Config)
-	cfg.AdminURL = node.URL
-	cfg.Nodes = []string{node.Listener.Addr().String()}
-	cfg.TLS = &tls.Config{RootCAs: roots}
-	c := newConn(cfg, 0)
+	c := newConnTo(node)
 	defer c.close()
 
 	c.encodeReserve([]api.Line{{SKU: "x", Quantity: 1}}, time.Minute)
