@@ -66,7 +66,7 @@ func (x *index) find(query string) []Result {
 		return cmp.Or(cmp.Compare(scores[b], scores[a]), cmp.Compare(a, b))
 	})
 
-	// A section is more likely to answer the query if one of its passages has the terms together.
+	// A section is more likely to be relevant if one of its passages has the terms together.
 	var candidates []candidate
 	cache := termCache{}
 	for _, i := range ranked[:min(maxCandidates, len(ranked))] {

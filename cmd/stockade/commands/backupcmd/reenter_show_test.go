@@ -9,7 +9,7 @@ import (
 	"stockade/router/api"
 )
 
-// TestGapWarnsOfOverselling checks that nobody can mistake a gap for a line whose SKUs are paused.
+// TestGapWarnsOfOverselling checks that an operator cannot mistake a gap for a line whose SKUs are paused.
 func TestGapWarnsOfOverselling(t *testing.T) {
 	for kind, wantWarning := range map[missing.Kind]bool{missing.KindGap: true, missing.KindCount: false} {
 		changes := &missing.Changes{Listed: []missing.Listed{{Kind: kind}}}
