@@ -48,6 +48,7 @@ groups:
       - alert: StockadeShardWithoutLeader
         # Fires in four cases:
         # - An active shard has no scraped leader. This case is suppressed if all scraped replicas reach a leader.
+        #   StockadeDown then fires instead, and only the alerts on errors show whether that leader serves requests.
         # - An active shard has no scraped replica, and no process can reach its leader.
         # - No standalone router can reach the leader of an active shard. A router has no replica and no data directory.
         # - The cluster was seen in the last day, but none of its nodes can be scraped now. This case is suppressed if a
@@ -106,6 +107,7 @@ groups:
           description: "{{ $value | humanizePercentage }} of storefront requests failed with a server error in the last minute."
           runbook: docs/runbooks/StockadeErrorsNow.md
       - alert: StockadeErrorBudgetBurnsFast
+        # The threshold is 14.4 times the error rate that an objective of 99.9% allows.
         expr: stockade:request_error_ratio:rate1h > 0.0144 and stockade:request_error_ratio:rate5m > 0.0144
         labels: {severity: critical}
         annotations:
@@ -113,6 +115,7 @@ groups:
           description: "{{ $value | humanizePercentage }} of storefront requests failed in the last hour, against an objective of 0.1%. At this rate, a month's error budget lasts about 2 days or less."
           runbook: docs/runbooks/StockadeErrorBudgetBurnsFast.md
       - alert: StockadeErrorBudgetBurnsSlowly
+        # The threshold is six times the error rate that an objective of 99.9% allows.
         expr: stockade:request_error_ratio:rate6h > 0.006 and stockade:request_error_ratio:rate30m > 0.006
         labels: {severity: warning}
         annotations:
@@ -156,6 +159,9 @@ groups:
           runbook: docs/runbooks/StockadeSlowSync.md
       - alert: StockadeSlowNetwork
         # The lower limit applies if several shards are active.
+        # If one node is far from the others, the alert names only that node.
+        # A reservation takes at least one round trip from the leader to a quorum, and another one if it arrives at a
+        # different node. Above the limit, an out-of-stock response can take several round trips instead of at most one.
         expr: |-
           stockade_majority_round_trip_seconds > 0.02
           or stockade_majority_round_trip_seconds > 0.01 and on (cluster, instance) count by (cluster, instance) (stockade_shard_idle == 0) > 1
@@ -167,6 +173,7 @@ groups:
           description: "{{ with $labels.instance }}A round trip from {{ . }} to a majority of the nodes takes {{ $value | humanizeDuration }}.{{ else }}The network link of node {{ $labels.node }} loses packets or goes down repeatedly. Nodes with better links lead its shards.{{ end }} Reservations and sold-out responses can be slow."
           runbook: docs/runbooks/StockadeSlowNetwork.md
       - alert: StockadeSalesStopped
+        # Responses with 409 sku-paused do not count as errors, so no other alert reports a stop.
         # Only recent leaders count, because a replica that is cut off does not learn that sales have resumed.
         expr: max by (cluster) (stockade_shard_sales_stopped and on (cluster, instance, shard) max_over_time(stockade_shard_ready[1m]) == 1) == 1
         for: 15m
@@ -198,6 +205,7 @@ groups:
           description: "{{ $labels.instance }} has permanently deleted its oldest sales history or audit records to keep its disk from filling."
           runbook: docs/runbooks/StockadeSalesHistoryShortened.md
       - alert: StockadeEventHistoryIncomplete
+        # A write times out after five seconds, but leaves no hole if it completes later.
         # The offset ignores a hole until the node has had 15 minutes to fill it.
         expr: |-
           max by (cluster, instance) (increase(stockade_event_history_write_failures_total[15m])) > 0
@@ -289,6 +297,7 @@ groups:
           description: "The API token {{ $labels.token }} {{ if gt $value 0.0 }}expires in {{ $value | humanizeDuration }}. After that, its requests will return 401.{{ else }}has expired. Its requests return 401.{{ end }}"
           runbook: docs/runbooks/StockadeTokenExpires.md
       - alert: StockadeClockSkew
+        # Each node compares its clock with every other node's, so one wrong clock triggers several alerts.
         expr: abs(stockade_peer_clock_offset_seconds) > 0.5
         for: 2m
         labels: {severity: warning}
