@@ -73,6 +73,12 @@ func TestEverydayPhrases(t *testing.T) {
 	}
 }
 
+func TestEverydayWordsFindHowToReserve(t *testing.T) {
+	expectAmongFirst(t, 1, "hold item while customer pays", func(r Result) bool {
+		return r.Page == "guides/checkout.md" && r.Anchor == "reserve-units-and-confirm-after-payment"
+	})
+}
+
 func TestResultHasTheMatchingPassage(t *testing.T) {
 	x := newIndex(map[string][]byte{"a.md": []byte("# Mugs\n\nAbout mugs.\n\n## Sizes\n\nFirst.\n\n- Large `mug_size` values\n  are *rejected*.\n\n## Sizes\n\nLast.\n")})
 	results := x.find("rejecting")
