@@ -185,8 +185,7 @@ func TestReplayedBytesChangeNothing(t *testing.T) {
 			if packets < 1000 || streams < 200 {
 				t.Errorf("%d packets and %d connections were replayed, want at least 1,000 and 200", packets, streams)
 			}
-			b.AnnounceLeadership(LeaderClaim{Shard: 2, Term: 1})
-			a.waitForView("a claim that b sends after the replay", func(v *View) bool { return len(v.Leaders) == 2 })
+			waitUntilHeard(t, b, a)
 			if v := a.View(); !leads(v) || !nodeInState("c", Dead)(v) || !nodeInState("b", Alive)(v) {
 				t.Errorf("a sees %+v, want b alive and leading, and c dead", v)
 			}
@@ -203,6 +202,21 @@ func TestReplayedBytesChangeNothing(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// waitUntilHeard waits until the receiver has read the packets that were sent to it before the call. A member drops packets
+// while its queue is full, so the sender announces new terms of shard 2 until one of them arrives.
+func waitUntilHeard(t *testing.T, sender, receiver *testMember) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
+	defer cancel()
+	isMarker := func(claim LeaderClaim) bool { return claim.Shard == 2 }
+	for claim := (LeaderClaim{Shard: 2, Term: 1}); !slices.ContainsFunc(receiver.View().Leaders, isMarker); claim.Term++ {
+		sender.AnnounceLeadership(claim)
+		if !sleep.For(ctx, testTiming.GossipInterval) {
+			t.Fatalf("%s sees no new claim of %s; its log:\n%s", receiver.memberlistName, sender.memberlistName, receiver.log)
+		}
 	}
 }
 
