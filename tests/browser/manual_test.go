@@ -62,6 +62,11 @@ func (b *browser) checkManualSearch() {
 	b.searchManual("<b>xyzzy</b>?%")
 	b.waitForText("“<b>xyzzy</b>?%”")
 	b.fill(".manual-search input", "")
+	b.do(chromedp.KeyEvent("backup" + kb.ArrowDown)) // The key arrives before the pause that starts a search.
+	b.waitFor(`document.querySelector('.docs [role=status]').textContent.includes('“backup”') && document.activeElement.matches('.manual-results a')`)
+	b.do(chromedp.KeyEvent(kb.ArrowUp))
+	b.waitFor(`document.activeElement.matches('.manual-search input')`)
+	b.fill(".manual-search input", "")
 	b.do(chromedp.KeyEvent("insufficient-stock" + kb.Enter))
 	b.waitFor(`document.activeElement.id === 'docs-insufficient-stock' && ` + isInWindow("#docs-insufficient-stock"))
 

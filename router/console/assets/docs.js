@@ -24,6 +24,34 @@ function stackWideTables(/** @type {HTMLElement} */ page) {
   for (const table of tables.filter((t) => t.scrollWidth > t.clientWidth)) table.classList.add('stacked');
 }
 
+// prepareWideContent fits the tables to the window until signal ends, and lets the keyboard scroll tables and code.
+function prepareWideContent(/** @type {HTMLElement} */ page, /** @type {AbortSignal} */ signal) {
+  for (const table of page.querySelectorAll('table')) labelCells(table);
+  stackWideTables(page);
+  addEventListener('resize', () => stackWideTables(page), {signal});
+  for (const wide of page.querySelectorAll('pre, table')) wide.tabIndex = 0;
+}
+
+// showClusterAddresses replaces the example addresses 10.0.0.1 to 3 in a runbook's commands. Nodes that respond come first.
+function showClusterAddresses(/** @type {[HTMLElement, string][]} */ commands) {
+  const nodes = [...live.moment?.cluster.nodes ?? []].sort((a, b) => b.alive - a.alive);
+  const real = (list) => list.split(',').map((_, i) => `${location.protocol}//${nodes[i % nodes.length]?.ops ?? location.host}`).join(',');
+  for (const [code, written] of commands) text(code, written.replace(/(,?https:\/\/10\.0\.0\.\d:8401)+/g, real));
+}
+
+// goToSection scrolls to a section, unless the reader has returned to a position on the page.
+function goToSection(/** @type {string} */ section) {
+  const heading = document.getElementById(ANCHOR_PREFIX + section);
+  if (heading && document.activeElement?.id === 'main') { // Tab then continues in the section.
+    heading.tabIndex = -1;
+    heading.focus({preventScroll: true});
+  }
+  if (!restorePosition() && heading) {
+    if (!heading.matches('h1')) heading.scrollIntoView();
+    showChosenPassage(heading);
+  }
+}
+
 // docs shows a page at a section. For the page of search results, section is the query.
 export function docs(/** @type {string} */ name, /** @type {string} */ section = '') {
   const page = el('article.docs', {}, el('h1', {}, 'Loading…'));
@@ -32,12 +60,7 @@ export function docs(/** @type {string} */ name, /** @type {string} */ section =
   const closed = new AbortController();
   let commands = [];
   let query = name === SEARCH_PAGE ? section : null;
-  // Runbooks call the first three nodes 10.0.0.1 to 3. Those that answer come first.
-  const address = () => {
-    const nodes = [...live.moment?.cluster.nodes ?? []].sort((a, b) => b.alive - a.alive);
-    const real = (list) => list.split(',').map((_, i) => `${location.protocol}//${nodes[i % nodes.length]?.ops ?? location.host}`).join(',');
-    for (const [code, written] of commands) text(code, written.replace(/(,?https:\/\/10\.0\.0\.\d:8401)+/g, real));
-  };
+  const address = () => showClusterAddresses(commands);
   const showError = (e) => page.replaceChildren(el('h1', {}, e.message));
 
   const showPage = async () => {
@@ -45,10 +68,7 @@ export function docs(/** @type {string} */ name, /** @type {string} */ section =
     if (closed.signal.aborted || query !== null) return; // The reader has moved on.
     page.replaceChildren(content);
     outline.replaceChildren(linkHeadings(name, page) ?? '');
-    for (const table of page.querySelectorAll('table')) labelCells(table);
-    stackWideTables(page);
-    addEventListener('resize', () => stackWideTables(page), {signal: closed.signal});
-    for (const wide of page.querySelectorAll('pre, table')) wide.tabIndex = 0;
+    prepareWideContent(page, closed.signal);
     const runbook = name.startsWith('runbooks/');
     commands = runbook ? [...page.querySelectorAll('code')].map((code) => [code, code.textContent]) : [];
     address();
@@ -58,15 +78,7 @@ export function docs(/** @type {string} */ name, /** @type {string} */ section =
 
     await Promise.allSettled([listed, ...[...page.querySelectorAll('img')].map((image) => image.decode())]); // Both move the text.
     if (closed.signal.aborted || query !== null) return;
-    const heading = document.getElementById(ANCHOR_PREFIX + section);
-    if (heading && document.activeElement?.id === 'main') { // Tab then continues in the section.
-      heading.tabIndex = -1;
-      heading.focus({preventScroll: true});
-    }
-    if (!restorePosition() && heading) {
-      if (!heading.matches('h1')) heading.scrollIntoView();
-      showChosenPassage(heading);
-    }
+    goToSection(section);
     trackPosition(closed.signal);
   };
 

@@ -29,20 +29,27 @@ export function searchForm(query, search, signal) {
   const label = 'Search the manual';
   const field = el('input', {type: 'search', value: query, placeholder: label, maxLength: MAX_QUERY_LENGTH, 'aria-label': label, 'aria-keyshortcuts': '/'});
   let timer = 0;
+  let lastSearch = Promise.resolve();
   signal.addEventListener('abort', () => clearTimeout(timer));
   field.addEventListener('input', () => {
     clearTimeout(timer);
-    timer = setTimeout(() => search(field.value), TYPING_PAUSE_MS);
+    timer = setTimeout(searchNow, TYPING_PAUSE_MS);
   });
+
+  function searchNow() {
+    clearTimeout(timer);
+    timer = 0;
+    lastSearch = search(field.value);
+    return lastSearch;
+  }
 
   async function openFirstResult(/** @type {Event} */ event) {
     event.preventDefault();
-    clearTimeout(timer);
-    await search(field.value);
+    await searchNow();
     if (!signal.aborted) resultLinks()[0]?.click();
   }
 
-  function moveFocus(/** @type {KeyboardEvent} */ event) {
+  async function moveFocus(/** @type {KeyboardEvent} */ event) {
     const target = /** @type {HTMLElement} */ (event.target);
     if (event.ctrlKey || event.metaKey || event.altKey) return;
     if (event.key === '/' && !target.matches('input, dialog *')) {
@@ -50,12 +57,12 @@ export function searchForm(query, search, signal) {
       field.focus();
       field.select();
     }
-    const stops = [field, ...resultLinks()];
     const step = {ArrowDown: 1, ArrowUp: -1}[event.key];
-    if (step && stops.includes(target)) {
-      event.preventDefault();
-      stops[stops.indexOf(target) + step]?.focus();
-    }
+    if (!step || ![field, ...resultLinks()].includes(target)) return;
+    event.preventDefault();
+    await (timer ? searchNow() : lastSearch); // Later results would replace the link that has the focus.
+    const stops = [field, ...resultLinks()];
+    if (!signal.aborted) stops[stops.indexOf(target) + step]?.focus();
   }
 
   addEventListener('keydown', moveFocus, {signal});
