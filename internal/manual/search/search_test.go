@@ -67,6 +67,7 @@ func TestEverydayPhrases(t *testing.T) {
 		"erasing a customer's data":       "operations/data-retention.md",
 		"import a spreadsheet":            "staff/imports.md",
 		"sell from more than 1 warehouse": "selling/locations.md",
+		"multiple items in a cart":        "selling/carts.md",
 		"kuberne":                         "operations/kubernetes.md",
 	} {
 		expectAmongFirst(t, 3, query, func(r Result) bool { return r.Page == page })
