@@ -5,10 +5,10 @@ import (
 	"crypto/x509"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
 	"testing"
 	"time"
 
+	"stockade/internal/testutil/await"
 	"stockade/router/api"
 )
 
@@ -67,9 +67,7 @@ func TestConnReplacesClosedIdleConnection(t *testing.T) {
 			t.Fatalf("got the outcome %v (%v), want %v", r.outcomes[0], r.err, Accepted)
 		}
 		node.CloseClientConnections()
-		for !isClosedByServer(c.sockets[0]) { // The test's timeout ends this wait.
-			runtime.Gosched()
-		}
+		await.Until(t, "the connection is closed", func() bool { return isClosedByServer(c.sockets[0]) })
 		c.lastSentAt = time.Time{}
 	}
 }
