@@ -61,8 +61,9 @@ export function searchForm(query, search, signal) {
     if (!step || ![field, ...resultLinks()].includes(target)) return;
     event.preventDefault();
     await (timer ? searchNow() : lastSearch); // Later results would replace the link that has the focus.
+    if (signal.aborted || timer || document.activeElement !== target) return; // The reader has moved on.
     const stops = [field, ...resultLinks()];
-    if (!signal.aborted) stops[stops.indexOf(target) + step]?.focus();
+    stops[stops.indexOf(target) + step]?.focus();
   }
 
   addEventListener('keydown', moveFocus, {signal});
