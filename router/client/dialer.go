@@ -38,7 +38,9 @@ func newDialer(config *tls.Config) *dialer {
 			return d.proxyFor(&http.Request{URL: &url.URL{Scheme: to.scheme, Host: to.dialAddress()}})
 		},
 		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-			return d.dialTCP(ctx, network, address)
+			conn, err := d.dialTCP(ctx, network, address)
+			dialRequestOf(ctx).socket = conn
+			return conn, err
 		},
 		DialTLSContext:  d.dialTLS,
 		TLSClientConfig: offerOnlyHTTP1(config), // net/http performs the handshake itself in a proxy's tunnel.
@@ -46,22 +48,30 @@ func newDialer(config *tls.Config) *dialer {
 	return d
 }
 
-// dialRequest has the arguments of open, for the functions that net/http calls.
+// dialRequest connects open with the functions that net/http calls on its behalf.
 type dialRequest struct {
-	to    endpoint
-	hints []string
+	to     endpoint
+	hints  []string
+	socket net.Conn // The result of the dial, which http.ClientConn does not expose.
 }
 
 type dialRequestKey struct{}
 
-func dialRequestOf(ctx context.Context) dialRequest { return ctx.Value(dialRequestKey{}).(dialRequest) }
+func dialRequestOf(ctx context.Context) *dialRequest {
+	return ctx.Value(dialRequestKey{}).(*dialRequest)
+}
 
-// open returns a new connection. Its TLS handshake offers the given hints.
-func (d *dialer) open(ctx context.Context, to endpoint, hints []string) (*http.ClientConn, error) {
-	ctx = context.WithValue(ctx, dialRequestKey{}, dialRequest{to: to, hints: hints})
+// open returns a new connection, which belongs to no pool yet. Its TLS handshake offers the given hints.
+func (d *dialer) open(ctx context.Context, to endpoint, hints []string) (*connection, error) {
+	request := &dialRequest{to: to, hints: hints}
+	ctx = context.WithValue(ctx, dialRequestKey{}, request)
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	return d.transport.NewClientConn(ctx, to.scheme, to.dialAddress())
+	opened, err := d.transport.NewClientConn(ctx, to.scheme, to.dialAddress())
+	if err != nil {
+		return nil, err
+	}
+	return &connection{ClientConn: opened, socket: request.socket}, nil
 }
 
 func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
@@ -79,6 +89,7 @@ func (d *dialer) dialTLS(ctx context.Context, network, address string) (net.Conn
 		_ = conn.Close()
 		return nil, err // net/http recognizes a node without TLS only by the unwrapped error.
 	}
+	dialRequestOf(ctx).socket = secure
 	return secure, nil
 }
 

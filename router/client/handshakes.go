@@ -104,7 +104,8 @@ func (p *pool) open(h *handshake) {
 	}
 	if err == nil {
 		g.openConns++
-		p.offer(&connection{ClientConn: opened, pool: p, group: g})
+		opened.pool, opened.group = p, g
+		p.offer(opened)
 	}
 	for failsAllWaiters && len(g.waiters) > 0 {
 		g.finish(g.waiters[0], nil, err)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"slices"
 	"sync"
@@ -58,6 +59,7 @@ type group struct {
 // connection is an open connection. It returns to its group after each request, even if another group has borrowed it.
 type connection struct {
 	*http.ClientConn
+	socket    net.Conn // Only the caller's trace uses it.
 	pool      *pool
 	group     *group
 	idleTimer *time.Timer // It is nil until the connection is first idle.

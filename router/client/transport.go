@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"net/http/httptrace"
 	"sync"
 	"time"
 )
@@ -33,7 +34,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if trace.connsObtained.Load() > 0 { // The request has been redirected, or is being resent.
 			trace.connectBy = time.Now().Add(minConnectionWait)
 		}
-		conn, err := p.acquire(req.Context(), trace)
+		conn, err := acquireWithHooks(req.Context(), p, trace)
 		if err != nil {
 			return nil, err // The client's request bodies need no Close.
 		}
@@ -52,6 +53,19 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
+}
+
+// acquireWithHooks acquires a connection. Like the transport of net/http, it reports that to the caller's httptrace hooks.
+func acquireWithHooks(ctx context.Context, p *pool, trace *connectionTrace) (*connection, error) {
+	hooks := httptrace.ContextClientTrace(ctx)
+	if hooks != nil && hooks.GetConn != nil {
+		hooks.GetConn(p.endpoint.dialAddress())
+	}
+	conn, err := p.acquire(ctx, trace)
+	if err == nil && hooks != nil && hooks.GotConn != nil {
+		hooks.GotConn(httptrace.GotConnInfo{Conn: conn.socket, Reused: conn.wasIdle, WasIdle: conn.wasIdle})
+	}
+	return conn, err
 }
 
 // canResend reports whether a request is still wanted, and has no further effect if it is sent twice.
