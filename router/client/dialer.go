@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -102,7 +103,11 @@ func (e endpoint) dialAddress() string {
 	if err != nil {
 		host = e.host // The dial reports the error.
 	}
-	return net.JoinHostPort(host, e.port)
+	defaultPort := "80"
+	if e.scheme == "https" {
+		defaultPort = "443"
+	}
+	return net.JoinHostPort(host, cmp.Or(e.port, defaultPort))
 }
 
 // offerOnlyHTTP1 returns a copy of a TLS configuration, which may be nil, that does not offer HTTP/2. Nodes serve

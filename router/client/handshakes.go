@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"net/http/httptrace"
 	"slices"
 	"time"
 )
@@ -84,6 +85,9 @@ func (p *pool) mayOpenAdditional(id groupID) bool {
 func (p *pool) open(h *handshake) {
 	t := p.transport
 	ctx, cancel := context.WithCancel(t.lifetime)
+	if h.waiter.hooks != nil {
+		ctx = httptrace.WithClientTrace(ctx, h.waiter.hooks)
+	}
 	go p.watch(ctx, h) // It ends with ctx.
 	opened, err := t.dialer.open(ctx, p.endpoint, h.hints())
 	cancel()

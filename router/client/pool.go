@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 	"slices"
 	"sync"
 	"time"
@@ -69,7 +70,8 @@ type connection struct {
 // waiter is a request that waits for a connection. pool.mu guards it.
 type waiter struct {
 	node      *node
-	handshake *handshake // The latest handshake that the waiter has started, or nil.
+	hooks     *httptrace.ClientTrace // The caller's hooks follow the handshakes that the waiter starts. They may be nil.
+	handshake *handshake             // The latest handshake that the waiter has started, or nil.
 
 	done chan struct{} // It is closed when the waiter has left its queue with either conn or err.
 	conn *connection
@@ -80,7 +82,7 @@ type waiter struct {
 // if the request should stop waiting.
 func (p *pool) acquire(ctx context.Context, request *connectionTrace) (*connection, error) {
 	for ctx.Err() == nil {
-		conn, w := p.takeOrWait(request)
+		conn, w := p.takeOrWait(ctx, request)
 		if conn == nil {
 			if err := p.await(ctx, w, request); err != nil {
 				return nil, err
@@ -106,14 +108,14 @@ func (p *pool) acquire(ctx context.Context, request *connectionTrace) (*connecti
 }
 
 // takeOrWait returns an idle connection of the request's group, or else queues the request.
-func (p *pool) takeOrWait(request *connectionTrace) (*connection, *waiter) {
+func (p *pool) takeOrWait(ctx context.Context, request *connectionTrace) (*connection, *waiter) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	g := &p.groups[request.group]
 	if conn := g.takeIdle(); conn != nil {
 		return conn, nil
 	}
-	w := &waiter{node: request.node, done: make(chan struct{})}
+	w := &waiter{node: request.node, hooks: httptrace.ContextClientTrace(ctx), done: make(chan struct{})}
 	g.waiters = append(g.waiters, w)
 	p.startHandshakes() // An urgent request opens a connection for its successors even if it can borrow one.
 	if request.group == groupUrgent {

@@ -14,7 +14,8 @@ func TestTransportReportsConnectionsToTheCallersTrace(t *testing.T) {
 	new(slowTLSNode).run(t, func(t *testing.T, c *Client) {
 		var got []string
 		ctx := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{
-			GetConn: func(address string) { got = append(got, "get "+address) },
+			TLSHandshakeStart: func() { got = append(got, "handshake") },
+			GetConn:           func(address string) { got = append(got, "get "+address) },
 			GotConn: func(info httptrace.GotConnInfo) {
 				got = append(got, fmt.Sprintf("got %v, reused: %t", info.Conn.RemoteAddr(), info.Reused))
 			},
@@ -23,11 +24,19 @@ func TestTransportReportsConnectionsToTheCallersTrace(t *testing.T) {
 			_, _ = c.Reserve(ctx, "", api.ReserveRequest{SKU: "mug", Quantity: 1}) // The node is sold out.
 		}
 		want := []string{
-			"get example.com:1", "got example.com:1, reused: false",
+			"get example.com:1", "handshake", "got example.com:1, reused: false",
 			"get example.com:1", "got example.com:1, reused: true",
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("the trace has %q, want %q", got, want)
 		}
 	})
+}
+
+func TestDialAddressHasThePortOfItsScheme(t *testing.T) {
+	for scheme, want := range map[string]string{"http": "example.com:80", "https": "example.com:443"} {
+		if got := (endpoint{scheme: scheme, host: "example.com"}).dialAddress(); got != want {
+			t.Errorf("the address for %s is %q, want %q", scheme, got, want)
+		}
+	}
 }
