@@ -64,8 +64,10 @@ type connection struct {
 	pool      *pool
 	group     *group
 	idleTimer *time.Timer // It is nil until the connection is first idle.
-	wasIdle   bool        // The connection has waited for a request, or has served an earlier one.
+	idleSince time.Time   // It is zero until the connection has waited for a request, or has served one.
 }
+
+func (c *connection) wasIdle() bool { return !c.idleSince.IsZero() }
 
 // waiter is a request that waits for a connection. pool.mu guards it.
 type waiter struct {
@@ -97,7 +99,7 @@ func (p *pool) acquire(ctx context.Context, request *connectionTrace) (*connecti
 			return nil, errNoConnection
 		case conn.Available() > 0:
 			return conn, nil
-		case conn.wasIdle: // The server has closed the connection since its last request.
+		case conn.wasIdle(): // The server has closed the connection since its last request.
 			conn.discard()
 		default:
 			conn.discard()
@@ -200,7 +202,7 @@ func (p *pool) offer(conn *connection) {
 		p.remove(conn)
 		return
 	}
-	conn.wasIdle = true
+	conn.idleSince = time.Now()
 	conn.group.idle = append(conn.group.idle, conn)
 	if conn.idleTimer == nil {
 		conn.idleTimer = time.AfterFunc(idleConnTimeout, conn.closeIfIdle)
@@ -240,7 +242,7 @@ func (c *connection) release() {
 	}
 	c.pool.mu.Lock()
 	defer c.pool.mu.Unlock()
-	c.wasIdle = true
+	c.idleSince = time.Now()
 	c.pool.offer(c)
 }
 

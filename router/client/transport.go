@@ -46,7 +46,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		conn.discard()
 		// The server may have closed an idle connection just as the request was sent, which is no failure of the node.
-		if !conn.wasIdle || !canResend(req) {
+		if !conn.wasIdle() || !canResend(req) {
 			return nil, err
 		}
 		if req, err = withNewBody(req); err != nil {
@@ -63,7 +63,11 @@ func acquireWithHooks(ctx context.Context, p *pool, trace *connectionTrace) (*co
 	}
 	conn, err := p.acquire(ctx, trace)
 	if err == nil && hooks != nil && hooks.GotConn != nil {
-		hooks.GotConn(httptrace.GotConnInfo{Conn: conn.socket, Reused: conn.wasIdle, WasIdle: conn.wasIdle})
+		info := httptrace.GotConnInfo{Conn: conn.socket}
+		if conn.wasIdle() {
+			info.Reused, info.WasIdle, info.IdleTime = true, true, time.Since(conn.idleSince)
+		}
+		hooks.GotConn(info)
 	}
 	return conn, err
 }

@@ -5,6 +5,7 @@ import (
 	"net/http/httptrace"
 	"slices"
 	"testing"
+	"time"
 
 	"stockade/router/api"
 )
@@ -17,15 +18,16 @@ func TestTransportReportsConnectionsToTheCallersTrace(t *testing.T) {
 			TLSHandshakeStart: func() { got = append(got, "handshake") },
 			GetConn:           func(address string) { got = append(got, "get "+address) },
 			GotConn: func(info httptrace.GotConnInfo) {
-				got = append(got, fmt.Sprintf("got %v, reused: %t", info.Conn.RemoteAddr(), info.Reused))
+				got = append(got, fmt.Sprintf("got %v, reused: %t, idle: %v", info.Conn.RemoteAddr(), info.Reused, info.IdleTime))
 			},
 		})
 		for range 2 {
 			_, _ = c.Reserve(ctx, "", api.ReserveRequest{SKU: "mug", Quantity: 1}) // The node is sold out.
+			time.Sleep(time.Second)
 		}
 		want := []string{
-			"get example.com:1", "handshake", "got example.com:1, reused: false",
-			"get example.com:1", "got example.com:1, reused: true",
+			"get example.com:1", "handshake", "got example.com:1, reused: false, idle: 0s",
+			"get example.com:1", "got example.com:1, reused: true, idle: 1s",
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("the trace has %q, want %q", got, want)
