@@ -80,6 +80,17 @@ func TestEverydayWordsFindHowToReserve(t *testing.T) {
 	})
 }
 
+func TestEverySynonymFindsTheWordsOfTheManual(t *testing.T) {
+	for everyday, words := range synonyms {
+		for word := range strings.FieldsSeq(words) {
+			x := newIndex(map[string][]byte{"a.md": []byte("# Mugs\n\n" + word + "\n")})
+			if results := x.find(everyday); len(results) != 1 {
+				t.Errorf("%q finds %v, want the section that has %q", everyday, results, word)
+			}
+		}
+	}
+}
+
 func TestResultHasTheMatchingPassage(t *testing.T) {
 	x := newIndex(map[string][]byte{"a.md": []byte("# Mugs\n\nAbout mugs.\n\n## Sizes\n\nFirst.\n\n- Large `mug_size` values\n  are *rejected*.\n\n## Sizes\n\nLast.\n")})
 	results := x.find("rejecting")

@@ -35,8 +35,10 @@ function prepareWideContent(/** @type {HTMLElement} */ page, /** @type {AbortSig
 // showClusterAddresses replaces the example addresses 10.0.0.1 to 3 in a runbook's commands. Nodes that respond come first.
 function showClusterAddresses(/** @type {[HTMLElement, string][]} */ commands) {
   const nodes = [...live.moment?.cluster.nodes ?? []].sort((a, b) => b.alive - a.alive);
-  const real = (list) => list.split(',').map((_, i) => `${location.protocol}//${nodes[i % nodes.length]?.ops ?? location.host}`).join(',');
-  for (const [code, written] of commands) text(code, written.replace(/(,?https:\/\/10\.0\.0\.\d:8401)+/g, real));
+  const hosts = nodes.map((node) => node.ops);
+  const addressAt = (index) => `${location.protocol}//${hosts[index % hosts.length] ?? location.host}`;
+  const realList = (exampleList) => exampleList.split(',').map((_, index) => addressAt(index)).join(',');
+  for (const [code, written] of commands) text(code, written.replace(/(,?https:\/\/10\.0\.0\.\d:8401)+/g, realList));
 }
 
 // goToSection scrolls to a section, unless the reader has returned to a position on the page.

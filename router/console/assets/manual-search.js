@@ -29,16 +29,18 @@ export function searchForm(query, search, signal) {
   const label = 'Search the manual';
   const field = el('input', {type: 'search', value: query, placeholder: label, maxLength: MAX_QUERY_LENGTH, 'aria-label': label, 'aria-keyshortcuts': '/'});
   let timer = 0;
+  let isTyping = false; // The field has text that has not been searched for yet.
   let lastSearch = Promise.resolve();
   signal.addEventListener('abort', () => clearTimeout(timer));
   field.addEventListener('input', () => {
     clearTimeout(timer);
+    isTyping = true;
     timer = setTimeout(searchNow, TYPING_PAUSE_MS);
   });
 
   function searchNow() {
     clearTimeout(timer);
-    timer = 0;
+    isTyping = false;
     lastSearch = search(field.value);
     return lastSearch;
   }
@@ -60,8 +62,8 @@ export function searchForm(query, search, signal) {
     const step = {ArrowDown: 1, ArrowUp: -1}[event.key];
     if (!step || ![field, ...resultLinks()].includes(target)) return;
     event.preventDefault();
-    await (timer ? searchNow() : lastSearch); // Later results would replace the link that has the focus.
-    if (signal.aborted || timer || document.activeElement !== target) return; // The reader has moved on.
+    await (isTyping ? searchNow() : lastSearch); // Later results would replace the link that has the focus.
+    if (signal.aborted || isTyping || document.activeElement !== target) return; // The reader has moved on.
     const stops = [field, ...resultLinks()];
     stops[stops.indexOf(target) + step]?.focus();
   }
