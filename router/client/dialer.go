@@ -49,11 +49,11 @@ func newDialer(config *tls.Config) *dialer {
 	return d
 }
 
-// dialRequest connects open with the functions that net/http calls on its behalf.
+// dialRequest has the arguments of open for the functions that net/http calls, and receives their socket.
 type dialRequest struct {
 	to     endpoint
 	hints  []string
-	socket net.Conn // The result of the dial, which http.ClientConn does not expose.
+	socket net.Conn // http.ClientConn does not expose it. With a proxy, it is the connection to the proxy.
 }
 
 type dialRequestKey struct{}

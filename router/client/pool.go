@@ -60,19 +60,18 @@ type group struct {
 // connection is an open connection. It returns to its group after each request, even if another group has borrowed it.
 type connection struct {
 	*http.ClientConn
-	socket    net.Conn // Only the caller's trace uses it.
+	socket    net.Conn // Only the caller's GotConn hook uses it.
 	pool      *pool
 	group     *group
 	idleTimer *time.Timer // It is nil until the connection is first idle.
-	idleSince time.Time   // It is zero until the connection has waited for a request, or has served one.
+	idleSince time.Time   // When the connection joined the idle list. It is zero if it went straight to a waiter.
+	isReused  bool        // The connection has waited for a request, or has served an earlier one.
 }
-
-func (c *connection) wasIdle() bool { return !c.idleSince.IsZero() }
 
 // waiter is a request that waits for a connection. pool.mu guards it.
 type waiter struct {
 	node      *node
-	hooks     *httptrace.ClientTrace // The caller's hooks follow the handshakes that the waiter starts. They may be nil.
+	hooks     *httptrace.ClientTrace // The caller's hooks, or nil. The dials that the waiter starts call them.
 	handshake *handshake             // The latest handshake that the waiter has started, or nil.
 
 	done chan struct{} // It is closed when the waiter has left its queue with either conn or err.
@@ -99,7 +98,7 @@ func (p *pool) acquire(ctx context.Context, request *connectionTrace) (*connecti
 			return nil, errNoConnection
 		case conn.Available() > 0:
 			return conn, nil
-		case conn.wasIdle(): // The server has closed the connection since its last request.
+		case conn.isReused: // The server has closed the connection since its last request.
 			conn.discard()
 		default:
 			conn.discard()
@@ -202,7 +201,7 @@ func (p *pool) offer(conn *connection) {
 		p.remove(conn)
 		return
 	}
-	conn.idleSince = time.Now()
+	conn.isReused, conn.idleSince = true, time.Now()
 	conn.group.idle = append(conn.group.idle, conn)
 	if conn.idleTimer == nil {
 		conn.idleTimer = time.AfterFunc(idleConnTimeout, conn.closeIfIdle)
@@ -242,7 +241,7 @@ func (c *connection) release() {
 	}
 	c.pool.mu.Lock()
 	defer c.pool.mu.Unlock()
-	c.idleSince = time.Now()
+	c.isReused, c.idleSince = true, time.Time{}
 	c.pool.offer(c)
 }
 

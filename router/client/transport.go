@@ -38,7 +38,6 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		if err != nil {
 			return nil, err // The client's request bodies need no Close.
 		}
-		trace.recordConnection()
 		res, err := conn.RoundTrip(req)
 		if err == nil {
 			res.Body = &responseBody{ReadCloser: res.Body, conn: conn, isLast: res.Close}
@@ -46,7 +45,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		}
 		conn.discard()
 		// The server may have closed an idle connection just as the request was sent, which is no failure of the node.
-		if !conn.wasIdle() || !canResend(req) {
+		if !conn.isReused || !canResend(req) {
 			return nil, err
 		}
 		if req, err = withNewBody(req); err != nil {
@@ -55,21 +54,26 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 }
 
-// acquireWithHooks acquires a connection. Like the transport of net/http, it reports that to the caller's httptrace hooks.
+// acquireWithHooks acquires a connection, and records it in the trace. Like the transport of net/http, it calls the
+// caller's httptrace hooks GetConn and GotConn.
 func acquireWithHooks(ctx context.Context, p *pool, trace *connectionTrace) (*connection, error) {
 	hooks := httptrace.ContextClientTrace(ctx)
 	if hooks != nil && hooks.GetConn != nil {
 		hooks.GetConn(p.endpoint.dialAddress())
 	}
 	conn, err := p.acquire(ctx, trace)
-	if err == nil && hooks != nil && hooks.GotConn != nil {
-		info := httptrace.GotConnInfo{Conn: conn.socket}
-		if conn.wasIdle() {
-			info.Reused, info.WasIdle, info.IdleTime = true, true, time.Since(conn.idleSince)
+	if err != nil {
+		return nil, err
+	}
+	trace.recordConnection() // The caller's hook may be slow, so this comes first.
+	if hooks != nil && hooks.GotConn != nil {
+		info := httptrace.GotConnInfo{Conn: conn.socket, Reused: conn.isReused}
+		if !conn.idleSince.IsZero() {
+			info.WasIdle, info.IdleTime = true, time.Since(conn.idleSince)
 		}
 		hooks.GotConn(info)
 	}
-	return conn, err
+	return conn, nil
 }
 
 // canResend reports whether a request is still wanted, and has no further effect if it is sent twice.

@@ -18,7 +18,7 @@ func TestTransportReportsConnectionsToTheCallersTrace(t *testing.T) {
 			TLSHandshakeStart: func() { got = append(got, "handshake") },
 			GetConn:           func(address string) { got = append(got, "get "+address) },
 			GotConn: func(info httptrace.GotConnInfo) {
-				got = append(got, fmt.Sprintf("got %v, reused: %t, idle: %v", info.Conn.RemoteAddr(), info.Reused, info.IdleTime))
+				got = append(got, fmt.Sprintf("got %v, reused: %t, idle: %t for %v", info.Conn.RemoteAddr(), info.Reused, info.WasIdle, info.IdleTime))
 			},
 		})
 		for range 2 {
@@ -26,8 +26,8 @@ func TestTransportReportsConnectionsToTheCallersTrace(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		want := []string{
-			"get example.com:1", "handshake", "got example.com:1, reused: false, idle: 0s",
-			"get example.com:1", "got example.com:1, reused: true, idle: 1s",
+			"get example.com:1", "handshake", "got example.com:1, reused: false, idle: false for 0s",
+			"get example.com:1", "got example.com:1, reused: true, idle: true for 1s",
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("the trace has %q, want %q", got, want)

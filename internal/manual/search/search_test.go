@@ -80,7 +80,7 @@ func TestEverydayWordsFindHowToReserve(t *testing.T) {
 	})
 }
 
-func TestEverySynonymFindsTheWordsOfTheManual(t *testing.T) {
+func TestEverySynonymFindsItsWords(t *testing.T) {
 	for everyday, words := range synonyms {
 		for word := range strings.FieldsSeq(words) {
 			x := newIndex(map[string][]byte{"a.md": []byte("# Mugs\n\n" + word + "\n")})
