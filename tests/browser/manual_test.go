@@ -58,7 +58,7 @@ func (b *browser) checkManualSearch() {
 	b.screenshotViewport("light-manual-found")
 
 	eval[any](b, `history.back()`)
-	b.waitFor(`document.querySelector('.manual-search input').value === '--stop-timeout' && document.querySelector('.manual-results')`)
+	b.waitFor(`document.querySelector('.manual-search input').value === '--stop-timeout' && document.activeElement === document.querySelector('.manual-results a')`)
 	b.searchManual("<b>xyzzy</b>?%")
 	b.waitForText("“<b>xyzzy</b>?%”")
 	b.fill(".manual-search input", "")

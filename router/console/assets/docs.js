@@ -4,7 +4,7 @@ import {live} from './live.js';
 import {contents, linkHeadings} from './manual-navigation.js';
 import {ANCHOR_PREFIX, loadPage, pageAddress} from './manual-pages.js';
 import {restorePosition, trackPosition} from './manual-position.js';
-import {SEARCH_PAGE, searchForm, searchResults, showChosenPassage} from './manual-search.js';
+import {SEARCH_PAGE, focusLastChosenResult, searchForm, searchResults, showChosenPassage} from './manual-search.js';
 
 // labelCells gives each cell of a wide table its column heading, so that a row can be shown as a list.
 function labelCells(/** @type {HTMLTableElement} */ table) {
@@ -112,6 +112,7 @@ export function docs(/** @type {string} */ name, /** @type {string} */ section =
     await Promise.all([showResults(), listed]);
     if (closed.signal.aborted) return;
     restorePosition();
+    focusLastChosenResult();
     trackPosition(closed.signal);
   };
 

@@ -15,6 +15,7 @@ const EXCERPT_LEAD = 60; // This many characters precede the first match in a sh
 
 /** @type {{address: string, passage: string} | null} The result that the reader has just chosen. */
 let chosenResult = null;
+let lastChosenAddress = '';
 
 const resultLinks = () => /** @type {HTMLElement[]} */ ([...document.querySelectorAll('.manual-results a')]);
 
@@ -84,9 +85,18 @@ export async function searchResults(/** @type {string} */ query) {
   return [title, summary, el('ol.manual-results', {}, ...results.map(resultItem))];
 }
 
+/** focusLastChosenResult lets a reader who has returned to the results continue from the one that they opened. */
+export function focusLastChosenResult() {
+  if (document.activeElement?.id !== 'main') return; // The reader has moved on.
+  resultLinks().find((link) => link.getAttribute('href') === lastChosenAddress)?.focus({preventScroll: true});
+}
+
 function resultItem(/** @type {Result} */ result) {
   const address = pageAddress(result.page.replace(/\.md$/, ''), result.anchor);
-  const choose = () => { chosenResult = {address, passage: result.passage}; };
+  const choose = () => {
+    chosenResult = {address, passage: result.passage};
+    lastChosenAddress = address;
+  };
   const place = result.heading === result.title ? null : el('span.note', {}, result.title);
   return el('li', {}, el('a', {href: address, onclick: choose}, result.heading), ' ', place, el('p', {}, ...excerpt(result)));
 }
