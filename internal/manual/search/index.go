@@ -100,13 +100,13 @@ func termFrequencies(e entry, text []string, averageLength float64, cache termCa
 	return frequencies
 }
 
-// pageWeight ranks the pages that explain today's product above those for one alert, its details or its history.
+// pageWeight ranks the pages that explain today's product above those for one alert, its details, its history or its tests.
 func pageWeight(name string) float64 {
 	folder, _, _ := strings.Cut(path.Dir(name), "/")
 	switch {
-	case name == "CHANGELOG.md", name == "README.md", folder == "upgrades":
+	case name == "CHANGELOG.md", name == "README.md", folder == "upgrades", folder == "bench", folder == "tests":
 		return 0.5
-	case folder == "reference", folder == "bench", folder == "tests", folder == "router", folder == "examples":
+	case folder == "reference", folder == "router", folder == "examples":
 		return 0.7
 	case folder == "runbooks":
 		return 0.85

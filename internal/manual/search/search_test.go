@@ -68,6 +68,8 @@ func TestEverydayPhrases(t *testing.T) {
 		"import a spreadsheet":            "staff/imports.md",
 		"sell from more than 1 warehouse": "selling/locations.md",
 		"multiple items in a cart":        "selling/carts.md",
+		"who changed stock":               "staff/console.md",
+		"raffle pick winners":             "staff/console.md",
 		"kuberne":                         "operations/kubernetes.md",
 	} {
 		expectAmongFirst(t, 3, query, func(r Result) bool { return r.Page == page })

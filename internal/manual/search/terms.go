@@ -10,8 +10,8 @@ import (
 // tokenPattern matches a word, or a name that consists of several words, such as --stop-timeout or wait_ms.
 var tokenPattern = regexp.MustCompile(`(?:--)?[\pL\pN]+(?:[-_][\pL\pN]+)*`)
 
-// negations are stop words that carry meaning in this manual, as in "sold out" and "node down".
-var negations = map[string]bool{"down": true, "no": true, "not": true, "off": true, "out": true}
+// keptStopWords carry meaning in this manual, as in "sold out", "node down" and "who changed a SKU".
+var keptStopWords = map[string]bool{"down": true, "no": true, "not": true, "off": true, "out": true, "who": true}
 
 // termsOfToken returns the stems of a token's words, without stop words. A name is also a term as a whole, so a section
 // that contains the name ranks above one that has only its words. A flag is a term with and without its dashes.
@@ -27,7 +27,7 @@ func termsOfToken(token string) []string {
 		terms = append(terms, strings.Join(words, "-"))
 	}
 	for _, word := range words {
-		if !english.IsStopWord(word) || negations[word] {
+		if !english.IsStopWord(word) || keptStopWords[word] {
 			terms = append(terms, english.Stem(word, true))
 		}
 	}
