@@ -243,7 +243,7 @@ var rejectionDefinitions = []definition{
 			Status: http.StatusGone,
 			Title:  "Reservation expired",
 			What:   "The reservation expired, and its units were released. A confirm request gets this error if the SKU's late_confirm policy is \"reject\", or if Stockade cannot reserve the units again, for example because other buyers have taken them.",
-			Do:     "Create a new reservation if the buyer still wants the units. To avoid this error, extend reservations earlier or request a longer ttl_seconds.",
+			Do:     "If the buyer has already paid, void the payment. Otherwise, create a new reservation if the buyer still wants the units. To avoid this error, extend reservations earlier or request a longer ttl_seconds.",
 		},
 	},
 	{
