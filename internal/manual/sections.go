@@ -13,6 +13,8 @@ import (
 type Section struct {
 	Heading  string
 	Anchor   string
+	// Summary is a bold paragraph directly below the heading. In the reference, it names the operation of a route.
+	Summary string
 	Passages []Passage
 }
 
@@ -43,7 +45,7 @@ func Sections(markdown []byte) []Section {
 		case *ast.Heading:
 			id, _ := node.AttributeString("id")
 			anchor, _ := id.([]byte)
-			sections = append(sections, Section{Heading: plainText(node, markdown), Anchor: string(anchor)})
+			sections = append(sections, Section{Heading: plainText(node, markdown), Anchor: string(anchor), Summary: summaryOf(node, markdown)})
 		case *ast.Paragraph, *ast.TextBlock:
 			addPassage(Passage{Text: plainText(node, markdown)})
 		case *tableast.TableRow:
@@ -58,6 +60,14 @@ func Sections(markdown []byte) []Section {
 		return ast.WalkSkipChildren, nil
 	})
 	return sections
+}
+
+func summaryOf(heading *ast.Heading, markdown []byte) string {
+	paragraph, isParagraph := heading.NextSibling().(*ast.Paragraph)
+	if !isParagraph || paragraph.ChildCount() != 1 || paragraph.FirstChild().Kind() != ast.KindEmphasis {
+		return ""
+	}
+	return plainText(paragraph, markdown)
 }
 
 // plainText returns the text that a reader sees in a node, on one line. A middle dot separates the cells of a row.

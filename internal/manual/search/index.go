@@ -89,10 +89,10 @@ func termFrequencies(e entry, text []string, averageLength float64, cache termCa
 			frequencies[term] += weight
 		}
 	}
-	addOnce(cache.termsOf(e.Heading), headingWeight)
+	addOnce(cache.termsOf(e.Heading+" "+e.Summary), headingWeight)
 	addOnce(cache.termsOf(e.title), titleWeight)
 
-	definitions := []string{definitionTerm(e.Heading)}
+	definitions := []string{definitionTerm(e.Heading), definitionTerm(e.Summary)}
 	for _, passage := range e.Passages {
 		definitions = append(definitions, definitionTerm(passage.Subject))
 	}
@@ -106,9 +106,9 @@ func pageWeight(name string) float64 {
 	switch {
 	case name == "CHANGELOG.md", name == "README.md", folder == "upgrades", folder == "bench", folder == "tests":
 		return 0.5
-	case folder == "reference", folder == "router", folder == "examples":
+	case folder == "router", folder == "examples":
 		return 0.7
-	case folder == "runbooks":
+	case folder == "reference", folder == "runbooks":
 		return 0.85
 	}
 	return 1

@@ -127,7 +127,7 @@ func (x *index) completions(prefix string) []string {
 
 // bestPassage returns the passage of an entry that has the rarest terms of the query, and its score. The first passage wins a tie.
 func (x *index) bestPassage(e entry, terms []string, cache termCache) (text string, score float64) {
-	headingTerms := append(cache.termsOf(e.Heading), definitionTerm(e.Heading))
+	headingTerms := append(cache.termsOf(e.Heading), definitionTerm(e.Heading), definitionTerm(e.Summary))
 	for i, passage := range e.Passages {
 		present := slices.Concat(cache.termsOf(passage.Text), headingTerms, []string{definitionTerm(passage.Subject)})
 		if sum := x.sumRarities(terms, present); i == 0 || sum > score {

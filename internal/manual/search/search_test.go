@@ -82,6 +82,10 @@ func TestEverydayWordsFindHowToReserve(t *testing.T) {
 	})
 }
 
+func TestNameOfAnOperationFindsItsRoute(t *testing.T) {
+	expectAmongFirst(t, 3, "cancel reservation", func(r Result) bool { return r.Anchor == "post-v1reservationsidcancel" })
+}
+
 func TestEverySynonymFindsItsWords(t *testing.T) {
 	for everyday, words := range synonyms {
 		for word := range strings.FieldsSeq(words) {

@@ -2,6 +2,7 @@ package search
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/kljensen/snowball/english"
@@ -38,13 +39,16 @@ func termsOfToken(token string) []string {
 var leadingName = regexp.MustCompile(`^(--[\w-]+|\w+:) [A-Z]`)
 
 // definitionTerm returns the term for a whole heading, for the subject of a table row, or for a whole query. A query that is
-// exactly a flag, a code or a term thus finds its definition before the sections that only mention it.
+// exactly a flag, a code or a term thus finds its definition before the sections that only mention it. People omit articles.
 func definitionTerm(text string) string {
 	if name := leadingName.FindStringSubmatch(text); name != nil {
 		text = name[1]
 	}
-	return "=" + strings.ToLower(strings.Join(tokenPattern.FindAllString(text, -1), " "))
+	tokens := tokenPattern.FindAllString(strings.ToLower(text), -1)
+	return "=" + strings.Join(slices.DeleteFunc(tokens, isArticle), " ")
 }
+
+func isArticle(token string) bool { return token == "a" || token == "an" || token == "the" }
 
 // synonyms maps everyday words to the words that the manual uses. A query looks for both.
 var synonyms = map[string]string{
