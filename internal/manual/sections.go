@@ -84,6 +84,8 @@ func plainText(root ast.Node, markdown []byte) string {
 			if node.PreviousSibling() != nil && node.HasChildren() {
 				plain.WriteString(" · ")
 			}
+		case *ast.AutoLink:
+			plain.Write(node.Label(markdown))
 		case *ast.Text:
 			plain.Write(node.Value(markdown))
 			if node.SoftLineBreak() || node.HardLineBreak() {

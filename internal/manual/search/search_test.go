@@ -70,6 +70,7 @@ func TestEverydayPhrases(t *testing.T) {
 		"multiple items in a cart":        "selling/carts.md",
 		"who changed stock":               "staff/console.md",
 		"raffle pick winners":             "staff/console.md",
+		"delete SKU":                      "staff/console.md",
 		"kuberne":                         "operations/kubernetes.md",
 	} {
 		expectAmongFirst(t, 3, query, func(r Result) bool { return r.Page == page })
@@ -109,6 +110,13 @@ func TestResultHasTheMatchingPassage(t *testing.T) {
 	}
 	if results := x.find("last"); len(results) != 1 || results[0].Anchor != "sizes-1" {
 		t.Errorf("the search returned %v, want the anchor that the repeated heading has on the page", results)
+	}
+}
+
+func TestPassageHasItsAddresses(t *testing.T) {
+	x := newIndex(map[string][]byte{"a.md": []byte("# Mugs\n\nOpen <https://example.com/mugs>.\n")})
+	if results := x.find("open"); len(results) != 1 || results[0].Passage != "Open https://example.com/mugs." {
+		t.Errorf("the search returned %v, want the whole sentence", results)
 	}
 }
 

@@ -2,7 +2,6 @@ package search
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/kljensen/snowball/english"
@@ -39,13 +38,19 @@ func termsOfToken(token string) []string {
 var leadingName = regexp.MustCompile(`^(--[\w-]+|\w+:) [A-Z]`)
 
 // definitionTerm returns the term for a whole heading, for the subject of a table row, or for a whole query. A query that is
-// exactly a flag, a code or a term thus finds its definition before the sections that only mention it. People omit articles.
+// exactly a flag, a code or a term thus finds its definition before the sections that only mention it.
+// Articles and a plural's "s" do not count.
 func definitionTerm(text string) string {
 	if name := leadingName.FindStringSubmatch(text); name != nil {
 		text = name[1]
 	}
-	tokens := tokenPattern.FindAllString(strings.ToLower(text), -1)
-	return "=" + strings.Join(slices.DeleteFunc(tokens, isArticle), " ")
+	var tokens []string
+	for _, token := range tokenPattern.FindAllString(strings.ToLower(text), -1) {
+		if !isArticle(token) {
+			tokens = append(tokens, strings.TrimSuffix(token, "s"))
+		}
+	}
+	return "=" + strings.Join(tokens, " ")
 }
 
 func isArticle(token string) bool { return token == "a" || token == "an" || token == "the" }
