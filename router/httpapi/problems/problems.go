@@ -215,7 +215,7 @@ var nonRejectionDefinitions = []definition{
 		Code: RateLimited, Status: http.StatusTooManyRequests,
 		Title: "Rate limit exceeded",
 		What:  "The API token exceeded its limit of requests per second. The limit applies to each node and router separately. Each item in a batch counts as one request.",
-		Do:    "Wait for the seconds in the Retry-After header, and retry with the same key. Then reduce the request rate. The RateLimit header shows how many more requests you can send right now. An administrator can raise the limit with stockade token change.",
+		Do:    "Wait for the time in the Retry-After header, and retry with the same Idempotency-Key. Then reduce the request rate. The RateLimit header shows how many more requests you can send right now. An administrator can raise the limit with stockade token change.",
 	}},
 	{Explanation: api.Explanation{
 		Code: TokenNotFound, Status: http.StatusNotFound,

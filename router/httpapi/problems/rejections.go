@@ -15,6 +15,8 @@ const purgedDetailPrefix = "The reservation ID is valid, but the reservation no 
 // purgedDetail is the whole detail for operations that need no further action after the purge.
 const purgedDetail = purgedDetailPrefix + "It no longer reserves any units. Create a new reservation if the buyer still wants them."
 
+const lateConfirmAdvice = "If the buyer has already paid, void or refund the payment. Otherwise, create a new reservation if the buyer still wants the units."
+
 // These texts are used by several definitions, or outside the definitions.
 const (
 	perReservationLimitDetail = "SKU {sku} has a limit of {limit} per reservation, but the request is for {requested}. Request fewer units."
@@ -231,10 +233,11 @@ var rejectionDefinitions = []definition{
 		detailTemplate: "Reservation {reservation} expired at {expires}.",
 		fallbackDetail: "The reservation expired, and its units were released.",
 		detailTemplateByOp: map[string]string{
-			"confirm": "Reservation {reservation} expired at {expires}, and SKU {sku} no longer has enough stock: {requested} needed, {available} available. Create a new reservation if the buyer still wants the units.",
+			"confirm": "Reservation {reservation} expired at {expires}, and SKU {sku} no longer has enough stock: {requested} needed, {available} available. " + lateConfirmAdvice,
 		},
 		adviceByOp: map[string]string{
 			anyOp:             "Create a new reservation if the buyer still wants the units.",
+			"confirm":         lateConfirmAdvice,
 			"return":          "Its units were already released, so there is nothing to return.",
 			"ship":            "Only a confirmed reservation can be shipped.",
 			"cancel_shipment": "It has no shipment to cancel.",
@@ -243,7 +246,7 @@ var rejectionDefinitions = []definition{
 			Status: http.StatusGone,
 			Title:  "Reservation expired",
 			What:   "The reservation expired, and its units were released. A confirm request gets this error if the SKU's late_confirm policy is \"reject\", or if Stockade cannot reserve the units again, for example because other buyers have taken them.",
-			Do:     "If the buyer has already paid, void the payment. Otherwise, create a new reservation if the buyer still wants the units. To avoid this error, extend reservations earlier or request a longer ttl_seconds.",
+			Do:     lateConfirmAdvice + " To avoid this error, extend reservations earlier or request a longer ttl_seconds.",
 		},
 	},
 	{
