@@ -35,6 +35,23 @@ func TestTransportReportsConnectionsToTheCallersTrace(t *testing.T) {
 	})
 }
 
+func TestConnectionThatGoesStraightToAWaiterWasNotIdle(t *testing.T) {
+	node := &slowTLSNode{latency: 10 * time.Millisecond}
+	node.run(t, func(t *testing.T, c *Client) {
+		_, _ = c.Reservation(t.Context(), "r-1") // It leaves one idle connection.
+		node.handshakeDelay.Store(int64(time.Second))
+		go func() { _, _ = c.Reservation(t.Context(), "r-2") }()
+		time.Sleep(node.latency / 2)
+
+		var got httptrace.GotConnInfo
+		hooks := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) { got = info }}
+		_, _ = c.Reservation(httptrace.WithClientTrace(t.Context(), hooks), "r-3")
+		if !got.Reused || got.WasIdle {
+			t.Errorf("the trace has %+v, want a reused connection that was not idle", got)
+		}
+	})
+}
+
 func TestDialAddressHasThePortOfItsScheme(t *testing.T) {
 	for scheme, want := range map[string]string{"http": "example.com:80", "https": "example.com:443"} {
 		if got := (endpoint{scheme: scheme, host: "example.com"}).dialAddress(); got != want {
