@@ -11,10 +11,10 @@ import (
 
 // Section is the part of a page from one heading to the next, as plain text.
 type Section struct {
-	Heading  string
-	Anchor   string
-	// Summary is a bold paragraph directly below the heading. In the reference, it names the operation of a route.
-	Summary string
+	Heading string
+	Anchor  string
+	// Summary is an emphasized paragraph directly below the heading. In the reference, it names the operation of a route.
+	Summary  string
 	Passages []Passage
 }
 

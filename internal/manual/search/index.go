@@ -68,6 +68,8 @@ func newIndex(pages map[string][]byte) *index {
 		}
 	}
 
+	delete(x.postings, definitionTerm("")) // Most sections have no summary, and most passages no subject.
+
 	for token := range cache {
 		x.tokens = append(x.tokens, strings.ToLower(token))
 	}

@@ -94,6 +94,9 @@ func TestEverySynonymFindsItsWords(t *testing.T) {
 			if results := x.find(everyday); len(results) != 1 {
 				t.Errorf("%q finds %v, want the section that has %q", everyday, results, word)
 			}
+			if manualIndex().postings[termsOfToken(word)[0]] == nil {
+				t.Errorf("the manual does not have %q, the synonym of %q", word, everyday)
+			}
 		}
 	}
 }
@@ -110,6 +113,16 @@ func TestResultHasTheMatchingPassage(t *testing.T) {
 	}
 	if results := x.find("last"); len(results) != 1 || results[0].Anchor != "sizes-1" {
 		t.Errorf("the search returned %v, want the anchor that the repeated heading has on the page", results)
+	}
+}
+
+func TestDefinitionIgnoresArticlesAndPlurals(t *testing.T) {
+	if heading, query := definitionTerm("Delete SKUs"), definitionTerm("delete a SKU"); heading != query {
+		t.Errorf("the heading has the term %q and the query %q, want the same", heading, query)
+	}
+	x := newIndex(map[string][]byte{"a.md": []byte("# Mugs\n\nAbout mugs.\n")})
+	if results := x.find("the"); len(results) != 0 {
+		t.Errorf("an article finds %v, want nothing", results)
 	}
 }
 

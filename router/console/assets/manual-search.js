@@ -15,7 +15,7 @@ const EXCERPT_LEAD = 60; // This many characters precede the first match in a sh
 
 /** @type {{address: string, passage: string} | null} The result that the reader has just chosen. */
 let chosenResult = null;
-let lastChosenAddress = '';
+let lastChosenAddress = ''; // It lasts until the reader returns to a page of results.
 
 const resultLinks = () => /** @type {HTMLElement[]} */ ([...document.querySelectorAll('.manual-results a')]);
 
@@ -87,8 +87,10 @@ export async function searchResults(/** @type {string} */ query) {
 
 /** focusLastChosenResult lets a reader who has returned to the results continue from the one that they opened. */
 export function focusLastChosenResult() {
-  if (document.activeElement?.id !== 'main') return; // The reader has moved on.
-  resultLinks().find((link) => link.getAttribute('href') === lastChosenAddress)?.focus({preventScroll: true});
+  const chosenLink = resultLinks().find((link) => link.getAttribute('href') === lastChosenAddress);
+  lastChosenAddress = '';
+  const hasMovedOn = document.activeElement?.id !== 'main';
+  if (!hasMovedOn) chosenLink?.focus({preventScroll: true});
 }
 
 function resultItem(/** @type {Result} */ result) {
