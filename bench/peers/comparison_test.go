@@ -59,8 +59,8 @@ func (s simulator) startQuietCluster(ctx context.Context, w traffic, l layout) *
 	}
 	c := s.newSimulatedCluster(l)
 	s.must(c.start(ctx, program))
+	c.awaitStableLeaders() // A change of leader could leave the outcome of a write unknown.
 	c.createStock(ctx, w)
-	c.awaitStableLeaders()
 	c.awaitQuiet()
 	c.slowDown(warmUpSlowdown)
 	c.confine(s.cores.machines)
