@@ -1,7 +1,8 @@
-# Reads the log that internal/testutil/suite writes during "make check". It fails if a test was skipped for its suite in
-# one step, and ran in no other step. Each line has the decision, the suite, the package and the test.
+# Reads the logs that internal/testutil/suite writes in the parts of CI. It fails if a test was skipped in one part, for its
+# suite or for a missing program, and ran in no other part. Each line has the decision, the requirement, the package and
+# the test.
 
-{ test = $4 " in " $3 " (suite " $2 ")" }
+{ test = $4 " in " $3 " (requires " $2 ")" }
 $1 == "skipped" { skipped[test] = 1 }
 $1 == "ran" { ran[test] = 1 }
 
@@ -12,7 +13,7 @@ END {
   }
   for (test in skipped) {
     if (!(test in ran)) {
-      print "No step of make check ran " test ". Add the test to a target under \"Parts of check\" in the Makefile."
+      print "No part of CI ran " test ". Add the test or its tool to a target under \"Parts of check\" in the Makefile."
       status = 1
     }
   }

@@ -12,7 +12,8 @@ func TestForgottenTestsFailTheCheck(t *testing.T) {
 	for _, c := range []struct{ log, wantError string }{
 		{complete, ""},
 		{complete + "skipped full ./router TestA\n", "TestA in ./router"},
-		{complete + "skipped full ./shard TestB\n", "TestB in ./shard (suite full)"},
+		{complete + "skipped full ./shard TestB\n", "TestB in ./shard (requires full)"},
+		{complete + "skipped strace ./shard TestA\n", "TestA in ./shard (requires strace)"},
 		{"", "is empty"},
 	} {
 		r.write("log", c.log)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -33,9 +34,7 @@ func newRepository(t *testing.T, files ...string) repository {
 func needTools(t *testing.T, names ...string) {
 	t.Helper()
 	for _, name := range names {
-		if _, err := exec.LookPath(name); err != nil {
-			t.Skipf("%s is not installed", name)
-		}
+		suite.RequireProgram(t, name)
 	}
 }
 

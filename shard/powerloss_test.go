@@ -180,9 +180,7 @@ func (p *powerLoss) writeCrashImage(disk *crashdisk.Disk, dir string) (what stri
 // record runs this test's workload in a child process, and returns a recording of its system calls.
 func (p *powerLoss) record(root string) *crashdisk.Recording {
 	suite.Require(p.t, suite.Full) // It records processes.
-	if _, err := exec.LookPath("strace"); err != nil {
-		p.t.Skipf("NOT TESTED: nothing can be recorded here: %v", err)
-	}
+	suite.RequireProgram(p.t, "strace")
 	ctx, cancel := context.WithTimeout(p.t.Context(), 2*time.Minute)
 	defer cancel()
 	trace := filepath.Join(p.t.TempDir(), "trace")

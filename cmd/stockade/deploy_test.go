@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -129,9 +130,7 @@ func TestKubernetesCertificatesCoverHostNames(t *testing.T) {
 
 // TestSystemdUnits runs systemd-analyze on the units for a node, a router, an exporter and backups.
 func TestSystemdUnits(t *testing.T) {
-	if _, err := exec.LookPath("systemd-analyze"); err != nil {
-		t.Skip("systemd-analyze is not installed: make deps installs it")
-	}
+	suite.RequireProgram(t, "systemd-analyze")
 	executable, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)

@@ -27,9 +27,7 @@ import (
 // runShell runs lines in a shell, as if a user had pasted them, and returns the output.
 func runShell(t *testing.T, lines []string) string {
 	t.Helper()
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("needs curl; make deps installs it")
-	}
+	suite.RequireProgram(t, "curl")
 	out, err := exec.CommandContext(t.Context(), "sh", "-e", "-c", strings.Join(lines, "\n")).CombinedOutput()
 	if err != nil {
 		t.Fatalf("the shell commands failed with %v: %s", err, out)

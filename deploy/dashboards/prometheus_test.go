@@ -237,9 +237,7 @@ func TestBalancerAlertCoversAllBackends(t *testing.T) {
 // keeps listing.
 func TestEndedPodsAreNotScraped(t *testing.T) {
 	suite.Require(t, suite.Full)
-	if _, err := exec.LookPath("promtool"); err != nil {
-		t.Skip("needs promtool: make deps installs it")
-	}
+	suite.RequireProgram(t, "promtool")
 	text, err := os.ReadFile("../kubernetes/prometheus.yml")
 	if err != nil {
 		t.Fatal(err)

@@ -31,9 +31,7 @@ type samples map[string]float64
 func checkQueries(t *testing.T, input map[string]string, want map[string]samples) {
 	t.Helper()
 	suite.Require(t, suite.Full)
-	if _, err := exec.LookPath("promtool"); err != nil {
-		t.Skip("needs promtool: make deps installs it")
-	}
+	suite.RequireProgram(t, "promtool")
 	var series, queries []jsonObject
 	for name, values := range input {
 		series = append(series, jsonObject{"series": name, "values": values})

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/router/api"
 )
 
@@ -145,9 +146,7 @@ func (r *callRunner) waitFor(t *testing.T, id int64, subject any) (outcome runne
 // program uses the client's source files, because TestClientConformance already tests the packages.
 func startRunnerProcess(t *testing.T, program string, args ...string) *callRunner {
 	t.Helper()
-	if _, err := exec.LookPath(program); err != nil {
-		t.Skipf("%s is not installed: make deps installs it", program)
-	}
+	suite.RequireProgram(t, program)
 	r := &callRunner{stopped: make(chan struct{})}
 	cmd := exec.CommandContext(t.Context(), program, args...)
 	cmd.Dir = filepath.Join(clientsDir, "conformance")

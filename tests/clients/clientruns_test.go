@@ -84,9 +84,7 @@ func needClients(t *testing.T) {
 	t.Helper()
 	suite.Require(t, suite.Full)
 	for _, tool := range []string{"npm", "python3", "php", "composer"} {
-		if _, err := exec.LookPath(tool); err != nil {
-			t.Skipf("%s is not installed: make deps installs it", tool)
-		}
+		suite.RequireProgram(t, tool)
 	}
 }
 

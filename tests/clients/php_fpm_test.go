@@ -17,6 +17,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/rounds"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 	"stockade/tests/harness/proctest"
@@ -31,15 +32,13 @@ type phpFPM struct {
 func startPHPFPM(t *testing.T, setting string) *phpFPM {
 	t.Helper()
 	needClients(t)
-	programs, _ := filepath.Glob("/usr/sbin/php-fpm*")
-	if _, err := exec.LookPath("cgi-fcgi"); err != nil || len(programs) == 0 {
-		t.Skip("PHP-FPM or cgi-fcgi is not installed: make deps installs them")
-	}
+	program := suite.RequireProgram(t, "/usr/sbin/php-fpm*")
+	suite.RequireProgram(t, "cgi-fcgi")
 	dir := t.TempDir()
 	pool := &phpFPM{t: t, socket: filepath.Join(dir, "s")}
 	const config = "[global]\nerror_log=%s/log\n[shop]\nlisten=%s\npm=static\npm.max_children=2\npm.max_requests=1\n"
 	configFile := testfile.Write(t, "fpm.conf", fmt.Sprintf(config, dir, pool.socket))
-	cmd := exec.CommandContext(t.Context(), programs[len(programs)-1], "-F", "-R", "-y", configFile, "-d", setting)
+	cmd := exec.CommandContext(t.Context(), program, "-F", "-R", "-y", configFile, "-d", setting)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) } // This stops the workers too.
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -4,13 +4,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
 
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/tests/harness/proctest"
 )
@@ -19,9 +19,7 @@ import (
 // time does. The client must keep the connection, and must still verify the server.
 func TestPHPContinuesSlowHandshake(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("strace"); err != nil {
-		t.Skip("strace is not installed: make deps installs it")
-	}
+	suite.RequireProgram(t, "strace")
 	const (
 		slowPHP = "strace -y -o trace -e trace=write -e inject=write:delay_exit=300000:when=1..2 php"
 		script  = phpPrelude + `echo cancel('r', client(timeout: (float) getenv('TIMEOUT')));`

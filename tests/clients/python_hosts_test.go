@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/tests/harness/apitest"
 	"stockade/tests/harness/proctest"
@@ -55,9 +56,7 @@ func startWSGIServer(t *testing.T, command string) string {
 	t.Helper()
 	address := clitest.RandomLoopbackPrefix() + "1:8000"
 	args := strings.Fields(strings.Replace(command, "ADDRESS", address, 1))
-	if _, err := exec.LookPath(args[0]); err != nil {
-		t.Skipf("%s is not installed: make deps installs it", args[0])
-	}
+	suite.RequireProgram(t, args[0])
 	network := newClientNetwork(t, "https")
 	cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
 	cmd.Dir = filepath.Dir(testfile.Write(t, "app.py", wsgiApplication))

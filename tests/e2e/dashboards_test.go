@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os/exec"
 	"strconv"
 	"strings"
 	"testing"
@@ -74,9 +73,7 @@ func TestDashboardsDuringOutage(t *testing.T) {
 func skipWithoutPrometheus(t *testing.T) {
 	t.Helper()
 	suite.Require(t, suite.Full)
-	if _, err := exec.LookPath("prometheus"); err != nil {
-		t.Skip("prometheus is not installed: make deps installs it")
-	}
+	suite.RequireProgram(t, "prometheus")
 }
 
 // scrapeWithoutTLS starts Prometheus with the shipped rules, and waits until it has scraped all processes.

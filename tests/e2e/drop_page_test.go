@@ -17,6 +17,7 @@ import (
 
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
+	"stockade/internal/testutil/pgtest"
 	"stockade/internal/testutil/testfile"
 	"stockade/tests/harness/proctest"
 )
@@ -25,9 +26,7 @@ import (
 func TestDropPage(t *testing.T) {
 	t.Parallel()
 	dropBinary(t)
-	if found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb"); len(found) == 0 {
-		t.Skip("no PostgreSQL: make deps installs it")
-	}
+	pgtest.RequireInstallation(t)
 	var output clitest.SyncBuffer
 	script := exec.Command(proctest.RepositoryRoot+"/examples/drop/run.sh", proctest.BinDir)
 	script.Env = append(os.Environ(), "STOCKADE_HTTP=127.0.0.1:0", "STOCKADE_OPS=127.0.0.1:0", "SHOP_LISTEN=127.0.0.1:0")

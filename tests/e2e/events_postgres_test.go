@@ -101,10 +101,7 @@ func TestPostgresSinkOnRealDatabases(t *testing.T) {
 // startPooler runs PgBouncer in front of the server, with its socket in the subdirectory "pooler".
 func (p *postgres) startPooler(t *testing.T, databases string) {
 	t.Helper()
-	program, err := exec.LookPath("pgbouncer")
-	if err != nil {
-		t.Skip("no PgBouncer: make deps installs it")
-	}
+	program := suite.RequireProgram(t, "pgbouncer")
 	dir := filepath.Join(p.Dir, "pooler")
 	config := filepath.Join(p.Dir, "pooler.ini")
 	text := "[databases]" + fmt.Sprintf(databases, p.Dir) + "\n[pgbouncer]\nauth_type = any\nlisten_port = 5432\nunix_socket_dir = " + dir + "\n"

@@ -213,9 +213,7 @@ func expectResponders(front, path, want string) error {
 func needHAProxy(t *testing.T) {
 	t.Helper()
 	suite.Require(t, suite.Full)
-	if _, err := exec.LookPath("haproxy"); err != nil {
-		t.Skip("haproxy is not installed: make deps installs it")
-	}
+	suite.RequireProgram(t, "haproxy")
 }
 
 // startTLSRouters starts two routers with certificates, which join the cluster of a node that has none. It returns the
@@ -301,9 +299,7 @@ func expectCount(got, want int64) error {
 // and waiting requests must get a response. It then kills and restarts a router and a node. Clients that retry
 // correctly must see no failure.
 func TestHAProxy(t *testing.T) {
-	if _, err := exec.LookPath("haproxy"); err != nil {
-		t.Skip("haproxy is not installed: make deps installs it")
-	}
+	needHAProxy(t)
 	nodes := proctest.StartCluster(t)
 	at := clitest.RandomLoopbackPrefix()
 	dir := filepath.Join(t.TempDir(), "certs")

@@ -165,19 +165,13 @@ func TestNginxForwardsRequests(t *testing.T) {
 func needNginx(t *testing.T) {
 	t.Helper()
 	suite.Require(t, suite.Full)
-	if nginxProgram() == "" {
-		t.Skip("nginx is not installed: make deps installs it")
-	}
+	nginxProgram(t)
 }
 
-// nginxProgram returns the path of nginx, or "" if it is not installed. Debian keeps it outside a user's PATH.
-func nginxProgram() string {
-	for _, name := range []string{"nginx", "/usr/sbin/nginx"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path
-		}
-	}
-	return ""
+// nginxProgram returns the path of nginx, or skips the test. Debian keeps the program outside a user's PATH.
+func nginxProgram(t *testing.T) string {
+	t.Helper()
+	return suite.RequireProgram(t, "nginx", "/usr/sbin/nginx")
 }
 
 // nginxMainConfig includes the repository's configuration. It runs nginx as one process, which a test can kill, and
@@ -215,6 +209,6 @@ func startNginx(t *testing.T, authority string, routers []*proctest.Process, edi
 	}
 	included := testfile.Write(t, "stockade.conf", strings.NewReplacer(edits...).Replace(config))
 	path := testfile.Write(t, "nginx.conf", fmt.Sprintf(nginxMainConfig, included))
-	proctest.StartServer(t, exec.Command(nginxProgram(), "-e", "stderr", "-p", filepath.Dir(path), "-c", path), front, "/v1/nodes")
+	proctest.StartServer(t, exec.Command(nginxProgram(t), "-e", "stderr", "-p", filepath.Dir(path), "-c", path), front, "/v1/nodes")
 	return front
 }

@@ -35,9 +35,7 @@ import (
 func TestPrometheusFiles(t *testing.T) {
 	t.Parallel()
 	suite.Require(t, suite.Full)
-	if _, err := exec.LookPath("promtool"); err != nil {
-		t.Skip("promtool is not installed: make deps installs it")
-	}
+	suite.RequireProgram(t, "promtool")
 	runPromtool(t, nil, "check", "config", "--syntax-only", "prometheus.yml")
 	runPromtool(t, nil, "check", "config", "--syntax-only", writeKubernetesJobConfig(t))
 	runPromtool(t, nil, "test", "rules", "alerts_test.yml")

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net/http"
-	"os/exec"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -16,6 +15,7 @@ import (
 	"stockade/internal/testutil/await"
 	"stockade/internal/testutil/clitest"
 	"stockade/internal/testutil/rounds"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testseed"
 	"stockade/router/api"
 	"stockade/tests/harness/proctest"
@@ -35,9 +35,7 @@ const (
 func TestWholeSale(t *testing.T) {
 	t.Parallel()
 	proctest.CurrentBinary(t)
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("python3 is not installed: make deps installs it")
-	}
+	suite.RequireProgram(t, "python3")
 	buyers := int(numberFromEnv(t, saleBuyersEnv, minSaleBuyers))
 	if buyers < minSaleBuyers {
 		t.Fatalf("%s is %d, want at least %d", saleBuyersEnv, buyers, minSaleBuyers)

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 	"stockade/router/api"
 )
@@ -47,10 +48,7 @@ func expectCursors(t *testing.T, path, want string) {
 
 // TestLogrotate rotates the file once while the exporter runs, and once while it is stopped.
 func TestLogrotate(t *testing.T) {
-	const logrotate = "/usr/sbin/logrotate"
-	if _, err := os.Stat(logrotate); err != nil {
-		t.Skip("no logrotate: make deps installs it")
-	}
+	logrotate := suite.RequireProgram(t, "/usr/sbin/logrotate")
 	for _, method := range []string{"nocreate", "create", "copytruncate"} {
 		t.Run(method, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "events.jsonl")

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"syscall"
 	"testing"
+
+	"stockade/internal/testutil/suite"
 )
 
 // Server is a PostgreSQL server that belongs to one test, which may kill it.
@@ -22,20 +24,23 @@ type Server struct {
 	cmd *exec.Cmd
 }
 
+// RequireInstallation returns the directory of PostgreSQL's programs. It skips the test if they are not installed.
+func RequireInstallation(t *testing.T) string {
+	t.Helper()
+	return filepath.Dir(suite.RequireProgram(t, "/usr/lib/postgresql/*/bin/initdb"))
+}
+
 // Start starts a server in a temporary directory, without waiting until it accepts connections. It skips the test if
 // PostgreSQL is not installed.
 func Start(t *testing.T) *Server {
 	t.Helper()
-	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
-	if len(found) == 0 {
-		t.Skip("no PostgreSQL: make deps installs it")
-	}
+	bin := RequireInstallation(t)
 	dir, err := os.MkdirTemp("/tmp", "pg-*") // The socket path must be short, and reachable by the server's user.
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
-	p := &Server{Dir: dir, bin: filepath.Dir(found[0]), URL: "postgres:///postgres?user=postgres&host=" + dir}
+	p := &Server{Dir: dir, bin: bin, URL: "postgres:///postgres?user=postgres&host=" + dir}
 	if os.Getuid() == 0 {
 		owner, err := user.Lookup("postgres")
 		if err != nil {

@@ -9,26 +9,35 @@ import (
 	"testing"
 )
 
-// logEnv names a file to which all test binaries of "make check" append the decisions of Require. At the end,
-// scripts/forgotten-tests.awk finds the tests that every step has skipped.
+// logEnv names a file to which all test binaries of one part of CI append the decisions of Require and RequireProgram.
+// At the end, scripts/forgotten-tests.awk finds the tests that every part has skipped.
 const logEnv = "TEST_SUITE_LOG"
 
-// logDecision appends a line such as "skipped full ./shard TestPowerLoss" to the log, if there is one.
-func logDecision(t testing.TB, required Suite, runs bool) error {
+// logDecision appends a line such as "skipped full ./shard TestPowerLoss" to the log, if there is one. The requirement
+// is the name of a suite or of a program.
+func logDecision(t testing.TB, requirement string, isMet bool) {
+	t.Helper()
 	path := os.Getenv(logEnv)
 	if path == "" {
-		return nil
+		return
 	}
 	decision := "skipped"
-	if runs {
+	if isMet {
 		decision = "ran"
 	}
+	directory, name := Locate(t)
+	if err := appendLine(path, decision, requirement, directory, name); err != nil {
+		t.Fatalf("cannot write to %s: %v", logEnv, err)
+	}
+}
+
+// appendLine uses a single write, which does not mix with the writes of other processes.
+func appendLine(path string, fields ...any) error {
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	directory, name := Locate(t)
-	_, err = fmt.Fprintln(file, decision, required, directory, name) // A single write does not mix with other writes.
+	_, err = fmt.Fprintln(file, fields...)
 	return errors.Join(err, file.Close())
 }
 

@@ -1,4 +1,4 @@
-// Package suite lets a test declare that it is too slow for "go test ./...".
+// Package suite lets a test declare that it is too slow for "go test ./...", or that it needs another program.
 //
 // The variable TEST_SUITE selects a suite by its name. Without it, a test binary runs the quick suite, unless -run selects
 // tests by name. A test that you ask for is therefore never skipped for being slow.
@@ -37,9 +37,7 @@ func (s Suite) String() string { return names[s] }
 func Require(t testing.TB, s Suite) {
 	t.Helper()
 	runs := Includes(s)
-	if err := logDecision(t, s, runs); err != nil {
-		t.Fatalf("cannot write to %s: %v", logEnv, err)
-	}
+	logDecision(t, s.String(), runs)
 	if !runs {
 		t.Skipf("to run this test, set %s=%v", Env, s)
 	}

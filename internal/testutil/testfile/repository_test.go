@@ -3,16 +3,15 @@ package testfile
 import (
 	"maps"
 	"os"
-	"os/exec"
 	"slices"
 	"testing"
 	"testing/fstest"
+
+	"stockade/internal/testutil/suite"
 )
 
 func TestReadRepositoryOmitsIgnoredFiles(t *testing.T) {
-	if _, err := exec.LookPath("git"); err != nil {
-		t.Skip("git is not installed")
-	}
+	suite.RequireProgram(t, "git")
 	root := t.TempDir()
 	err := os.CopyFS(root, fstest.MapFS{
 		"go.mod":               {Data: []byte("module shop\n")},

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"stockade/internal/testutil/crashdisk"
+	"stockade/internal/testutil/suite"
 	"stockade/internal/testutil/testfile"
 )
 
@@ -25,9 +26,7 @@ func TestWrittenKeysSurvivePowerFailure(t *testing.T) {
 		}
 		return
 	}
-	if _, err := exec.LookPath("strace"); err != nil {
-		t.Skipf("NOT TESTED: nothing can be recorded here: %v", err)
-	}
+	suite.RequireProgram(t, "strace")
 	dir := t.TempDir()
 	trace := filepath.Join(t.TempDir(), "trace")
 	args := crashdisk.StraceCommand(trace, os.Args[0], "-test.run", "^"+t.Name()+"$")
