@@ -45,11 +45,6 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # These compiler flags halve the compile time.
 UNOPTIMIZED = -N -l -dwarf=false
 
-# If STEP_TIMES names a file, the duration of every recipe line is appended to it. .ci/run prints the sum for each target.
-ifdef STEP_TIMES
-SHELL = .ci/time-step $@
-endif
-
 # Tests skip go vet, because the lint target runs it.
 TEST = $(GO) test -vet=off
 
@@ -88,15 +83,8 @@ fmt: ## Format the Go files
 
 lint: lint-clients lint-go ## Run all linters
 
-# The tests record in this file which of them ran, so that check can find a test that all its steps have skipped.
-ifneq ($(filter check,$(MAKECMDGOALS)),)
-export TEST_SUITE_LOG := $(shell mktemp)
-endif
-
-# An error in one of the prerequisites ends the run. The first two need only Go.
-check: lint-go test deps lint-clients ## Run everything that CI runs (half an hour)
-	@scripts/check.sh
-	@awk -f scripts/forgotten-tests.awk "$$TEST_SUITE_LOG" && rm "$$TEST_SUITE_LOG"
+check: ## Run everything that CI runs (40 minutes on two cores); ".ci/run --help" lists its parts
+	@.ci/run
 
 clean: ## Remove bin and dist
 	@rm -rf bin dist
@@ -112,10 +100,21 @@ drop: build ## Start the example shop with a temporary PostgreSQL stock table, f
 	@examples/drop/run.sh bin
 
 ##@ Parts of check
-.PHONY: deps lint-go lint-clients test-race test-e2e test-commands test-state test-shop console sim model systems manifests
+.PHONY: deps lint-go lint-clients test-race test-e2e test-clients test-commands test-state test-shop console sim model changed-models systems manifests
 
-deps: ## Install any missing tools for check (requires root and Debian)
-	@scripts/install.sh check
+# Each target installs only its own tools. A test that lacks its tool in every part fails the check.
+LINT_TOOLS      = git npm python3 flake8 phpcs java shellcheck
+RACE_TOOLS      = compiler curl logrotate strace systemd
+E2E_TOOLS       = git python3 curl jq haproxy nginx postgresql pgbouncer prometheus rclone
+CLIENT_TOOLS    = release curl composer php python-hosts postgresql strace
+COMMAND_TOOLS   = curl prometheus
+BROWSER_TOOLS   = chromium python3
+PACKAGE_TOOLS   = ip rpm
+CONTAINER_TOOLS = compose curl
+
+deps: ## Install any missing tools for all parts of check (requires root and Debian)
+	@scripts/install.sh $(LINT_TOOLS) $(RACE_TOOLS) $(E2E_TOOLS) $(CLIENT_TOOLS) $(COMMAND_TOOLS) $(BROWSER_TOOLS) \
+	  $(PACKAGE_TOOLS) $(CONTAINER_TOOLS)
 
 # source_files lists the files that match Git patterns, including those that are not committed yet.
 source_files = $(wildcard $(shell git ls-files --cached --others --exclude-standard $(foreach pattern,$1,'$(pattern)')))
@@ -164,7 +163,7 @@ PYTHON_UNLINTED = \
 		dispatch failover keys lane legacy process protocol spool timers transport workers) \
 	$(patsubst %,router/client/conformance/%.py,batching run) \
 	$(patsubst %,$(DRIVERS)/python/%.py,asyncio_driver asyncio_redis protocol redis_steps threads_driver threads_redis)
-SHELL_UNLINTED = .ci/run .ci/time-step bench/mutants.sh bench/peers/install.sh examples/drop/run.sh examples/shop/run.sh \
+SHELL_UNLINTED = bench/mutants.sh bench/peers/install.sh examples/drop/run.sh examples/shop/run.sh \
 	tests/model/run.sh $(patsubst %,deploy/%.sh,container/test kubernetes/cluster kubernetes/test systemd/test) \
 	$(patsubst %,deploy/release/%.sh,clients list notices postinstall postremove preremove release test)
 
@@ -172,7 +171,8 @@ SHELL_UNLINTED = .ci/run .ci/time-step bench/mutants.sh bench/peers/install.sh e
 JACKSON = /usr/share/java/jackson-databind.jar:/usr/share/java/jackson-core.jar:/usr/share/java/jackson-annotations.jar
 COMPILE_JAVA = javac --release 17 -Xlint:all -Werror -classpath $(JACKSON) -d bin/java $(call source_files,*.java)
 
-lint-clients: deps ## Lint the other languages, and type-check TypeScript, Python and JavaScript, apart from older console scripts; PHP gets only a style check
+lint-clients: ## Lint the other languages, and type-check TypeScript, Python and JavaScript, apart from older console scripts; PHP gets only a style check
+	@scripts/install.sh $(LINT_TOOLS)
 	@npx --yes @biomejs/biome@2.6.9 lint --error-on-warnings --vcs-enabled=true --vcs-client-kind=git --vcs-use-ignore-file=true \
 	  router/client examples/shop $(DRIVERS)/node $(CONSOLE_LINTED)
 	@cd router/client/typescript && npm install --silent --no-audit --no-fund --prefix worker && worker/node_modules/.bin/tsc
@@ -197,16 +197,26 @@ SEQUENTIAL_PACKAGES = ^stockade/(allocator|deploy|internal/manual|router/stockfi
 
 test-race: TEST_SUITE = slow
 test-race: ## Run the quick and the slow tests with the race detector, which needs a C compiler
-	@scripts/install.sh compiler
+	@scripts/install.sh $(RACE_TOOLS)
 	@CGO_ENABLED=1 $(PARALLEL_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
 	@CGO_ENABLED=1 $(TEST) -race -run '^(TestViewsWithConcurrentApply|TestModelOneShard|TestModelCluster)$$' ./allocator/ledger
 
-# The packages run in turn, because some of their tests need the CPU alone.
-test-e2e: deps ## Run the tests with real processes, and those of the client libraries
-	@$(TEST) -timeout 1h -p 1 -parallel $$((2 * $(CORES))) ./tests/e2e ./tests/clients
+# Do not run these two targets in parallel, because some of their tests need the CPU alone.
+PROCESS_TEST = $(TEST) -timeout 1h -parallel $$((2 * $(CORES)))
 
-test-commands: deps ## Run all tests of the command line, the load generator and the dashboards
-	@$(TEST) ./cmd/stockade ./bench ./deploy/dashboards
+test-e2e: ## Run the tests with real processes
+	@scripts/install.sh $(E2E_TOOLS)
+	@$(PROCESS_TEST) ./tests/e2e
+
+test-clients: ## Run the tests of the client libraries
+	@scripts/install.sh $(CLIENT_TOOLS)
+	@$(PROCESS_TEST) ./tests/clients
+
+# test-race runs the other tests of cmd/stockade and bench.
+test-commands: ## Run the full suite's tests of the command line, the load generator and the dashboards
+	@scripts/install.sh $(COMMAND_TOOLS)
+	@$(TEST) -run '^(TestDev|TestFreshClone|TestRehearsalOfDrop)$$' ./cmd/stockade
+	@$(TEST) ./bench ./deploy/dashboards
 	@cd bench/peers && $(TEST) -run '^Test(LoadClientReconnects|RemainingUnits|Simulation.*)$$' . && $(TEST) ./internal/slowclock
 
 test-state: ## Run the long tests of the state machine, of stock files, of placement, and of a node's memory use
@@ -217,14 +227,17 @@ SHOP_TEST = env PYTHONPATH='$(CURDIR)/router/client/python' python3 -B -W ignore
 
 # The test files run in parallel, because each starts its own processes and often waits for them.
 test-shop: build ## Run the example shop's checkout through crashes, outages, configuration mistakes and a small launch (1 minute)
+	@scripts/install.sh python3
 	@cd examples/shop && ls tests/test_*.py | xargs -n 1 -P 6 $(SHOP_TEST)
 
-console: deps ## Test the console during a demo sale, and the launch page of the example shop, in a browser (2 minutes); set PICTURES to a directory to save screenshots
+console: ## Test the console during a demo sale, and the launch page of the example shop, in a browser (2 minutes); set PICTURES to a directory to save screenshots
+	@scripts/install.sh $(BROWSER_TOOLS)
 	@mkdir -p '$(or $(PICTURES),.)' && cd tests/browser && CONSOLE_PICTURES='$(abspath $(PICTURES))' $(TEST) -count 1 -timeout 10m .
 
 # Simulated disks never call fsync, but the simulators also write real files. They run twice as fast on an in-memory
 # file system.
 sim: ## Run the simulators: SEEDS protocol runs (default 10000), ELECTIONS runs of a Raft group (default 2000), MOMENTS power failures (default 500), CLUSTERS whole clusters (default 50) with FAULTS faults each (default 60), bulk jobs of BULK_SKUS SKUs (default 20000) and fixed scenarios (several minutes)
+	@scripts/install.sh strace
 	@STOCKADE_SIM_SEEDS=$(SEEDS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./shard/leader/waitqueue
 	@[ ! -w /dev/shm ] || export TMPDIR=/dev/shm; \
 	  RAFT_FAULT_SEEDS=$(ELECTIONS) $(TEST) -timeout $(TIMEOUT) -count 1 -run '^TestAnyQuorumElectsAfterRandomFaults$$' ./shard/raftgroup && \
@@ -233,9 +246,14 @@ sim: ## Run the simulators: SEEDS protocol runs (default 10000), ELECTIONS runs 
 	  CLUSTERSIM_SEEDS=$(CLUSTERS) CLUSTERSIM_FAULTS=$(FAULTS) CLUSTERSIM_BULK_SKUS=$(BULK_SKUS) $(TEST) -timeout $(TIMEOUT) -count 1 -v ./tests/clustersim
 
 # Spin explores all states of transfers, rejections and pulls (see tests/model/README.md).
-model: deps ## Check the protocol models with Spin (5 minutes)
+model: ## Check the protocol models with Spin (5 minutes)
+	@scripts/install.sh compiler spin
 	@tests/model/run.sh
 	@cd tests/model && sha256sum run.sh *.pml >checked
+
+# The result of the models depends only on their files.
+changed-models:
+	@(cd tests/model && sha256sum --quiet --check checked 2>/dev/null) || $(MAKE) model
 
 # This code is never run, so it is compiled without optimization. The tests in cmd/stockade, tests/e2e and tests/clients
 # use Unix system calls, and do not compile for Windows.
@@ -260,10 +278,12 @@ LONG_TESTS = vulnerabilities test-mysql test-java test-nswag test-runtimes test-
 long-tests: ## Run all long tests with a random seed, and print a summary (several hours); ONLY="chaos soak" runs some of them
 	@ONLY='$(ONLY)' scripts/long-tests.sh $(LONG_TESTS)
 
-sale: deps ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one active shard, on six, and on a cluster that grows and shrinks; BUYERS per drop (default 400)
+sale: ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one active shard, on six, and on a cluster that grows and shrinks; BUYERS per drop (default 400)
+	@scripts/install.sh python3 postgresql
 	@SALE_BUYERS=$(or $(BUYERS),400) $(GO) test -timeout 1h -count 1 -run '^TestWholeSale$$' -v ./tests/e2e
 
-launch: deps build ## Send 3,000 visitors through a draw and two processes of the example shop: on one shard, on three, and with a failover; then test its page in a tab that stays hidden (6 minutes)
+launch: build ## Send 3,000 visitors through a draw and two processes of the example shop: on one shard, on three, and with a failover; then test its page in a tab that stays hidden (6 minutes)
+	@scripts/install.sh $(BROWSER_TOOLS)
 	@cd examples/shop && $(SHOP_TEST) tests/full_launch.py
 	@cd tests/browser && LAUNCH_LONG_HIDDEN=1 $(TEST) -count 1 -run '^TestShopLaunch$$' -v .
 
@@ -278,22 +298,25 @@ aged: ## Restart, kill and replace the nodes of a cluster with ORDERS orders (de
 
 upgrades: ## Upgrade a cluster under load from every release; check covers only the oldest and the newest (requires the Git history)
 	@scripts/require.sh history
+	@scripts/install.sh postgresql
 	@ALL_UPGRADES=1 $(GO) test -timeout 1h -count 1 -v ./tests/e2e \
 	  -run '^(TestUpgradeFromRelease|TestSaleSellsOutDuringUpgrade|TestDistributionWithFormat5Nodes|TestExportsOfReleasesContinue|TestPostgresBesideReleasedExporters)$$'
 
-alerts: deps ## Check with Prometheus that each fault triggers its alert, and that a rolling restart triggers none (9 minutes)
+alerts: ## Check with Prometheus that each fault triggers its alert, and that a rolling restart triggers none (9 minutes)
+	@scripts/install.sh prometheus
 	@ALERTS=1 $(GO) test -timeout 30m -count 1 -run '^(TestPrometheus|TestRareAlerts|TestUnsafeStates)$$' -v ./tests/e2e
 
 # TestMachineFaults runs in its own network and mount namespaces, so its networks and disks disappear when it ends. It
 # cannot download modules there, so the build target runs first.
-chaos: deps build ## Inject faults under load for MINUTES (default 60, which covers every fault) and check responses and alerts (requires root)
+chaos: build ## Inject faults under load for MINUTES (default 60, which covers every fault) and check responses and alerts (requires root)
 	@scripts/require.sh root
-	@scripts/install.sh network
+	@scripts/install.sh ip iptables haproxy prometheus strace
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -exec 'unshare --net --mount' -run '^TestMachineFaults$$' -v ./tests/e2e
 	@CHAOS_MINUTES=$(MINUTES) $(GO) test -count 1 -run '^TestOutage$$' -v ./tests/e2e
 	@CHAOS_MINUTES=$$(awk 'BEGIN { print $(MINUTES) / 12 }') $(GO) test -timeout 24h -count 1 -run '^TestChaos$$' -v ./tests/e2e
 
-soak: deps ## Send repeated crowds for MINUTES (default 60) with TLS and exporters, and check that memory, file descriptors and goroutines level off
+soak: ## Send repeated crowds for MINUTES (default 60) with TLS and exporters, and check that memory, file descriptors and goroutines level off
+	@scripts/install.sh postgresql
 	@SOAK_MINUTES=$(MINUTES) $(GO) test -timeout 24h -count 1 -run '^TestSoak$$' -v ./tests/e2e
 
 # By default, Go spends up to a minute minimizing each new input, which can use up a target's whole time.
@@ -308,6 +331,7 @@ fuzz: ## Run every fuzz target for FUZZTIME (default 30s)
 
 mutants: ## Inject known bugs one at a time and check that a test catches each
 	@scripts/require.sh committed
+	@scripts/install.sh strace
 	@bench/mutants.sh
 
 # A paused process uses no CPU, so many packages are tested at once.
@@ -317,12 +341,14 @@ test-paused: ## Run the unit tests, and pause their processes at random for thre
 	@$(TEST) -timeout 30m -p 12 -count 1 -v -exec "'$(CURDIR)/bin/pausetest' -pauses $(PAUSES)" $(PACKAGES)
 
 test-runtimes: RUNTIMES = python nodejs
-test-runtimes: deps ## Test the clients on the newest Python and Node.js, or on RUNTIMES such as "python=3.13 nodejs=22" (requires micromamba)
+test-runtimes: ## Test the clients on the newest Python and Node.js, or on RUNTIMES such as "python=3.13 nodejs=22" (requires micromamba)
+	@scripts/install.sh $(CLIENT_TOOLS)
 	@scripts/install.sh conda runtimes $(RUNTIMES)
 	@export PATH="$(CURDIR)/bin/runtimes/bin:$$PATH" && python3 --version && node --version && \
 	  $(TEST) -timeout 30m -count 1 -v ./tests/clients -run '^TestPython|^TestClientConformance$$/(typescript|node-http|python|asyncio)'
 
-test-nswag: deps ## Generate a C# client with NSwag, compile it and run a test sale (requires micromamba)
+test-nswag: ## Generate a C# client with NSwag, compile it and run a test sale (requires micromamba)
+	@scripts/install.sh npm curl
 	@scripts/install.sh conda dotnet dotnet=10
 	@NSWAG=1 micromamba run --prefix '$(CURDIR)/bin/dotnet' $(TEST) -count 1 -run '^TestNSwagClient$$' -v ./tests/clients
 
@@ -397,18 +423,18 @@ release: ## Build the release in dist: binaries for PLATFORMS, packages, Helm ch
 	@VERSION='$(VERSION)' PLATFORMS='$(PLATFORMS)' deploy/release/release.sh dist
 
 image: release ## Build the release, and add its container image (requires Podman)
-	@scripts/install.sh image
+	@scripts/install.sh podman
 	@VERSION='$(VERSION)' deploy/release/image.sh dist
 
 # These targets need the release packages only for this machine's platform.
 test-packages test-containers test-kubernetes: PLATFORMS = $(shell $(GO) env GOOS)/$(shell $(GO) env GOARCH)
 
 test-packages: release ## Install the release packages in copies of this system and run a test sale (requires root)
-	@scripts/install.sh packages
+	@scripts/install.sh $(PACKAGE_TOOLS)
 	@deploy/release/test.sh dist
 
 test-containers: image ## Start the nodes and routers of compose.yml with Podman and run a test sale
-	@scripts/install.sh containers
+	@scripts/install.sh $(CONTAINER_TOOLS)
 	@deploy/container/test.sh dist
 
 test-kubernetes: image ## Start a Kubernetes cluster, and install, upgrade, scale and restore with Helm; the first run downloads Kubernetes (5 minutes, requires root)
@@ -418,7 +444,7 @@ test-kubernetes: image ## Start a Kubernetes cluster, and install, upgrade, scal
 
 test-systemd: ## Test the package under systemd in a container; the first run downloads Debian (requires root)
 	@scripts/require.sh root
-	@scripts/install.sh systemd
+	@scripts/install.sh podman runc debootstrap
 	@deploy/systemd/test.sh
 
 # This target is not part of check, because it needs the network and its result changes without a change to the code.

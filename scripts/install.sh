@@ -2,7 +2,7 @@
 # Installs the tools of the Makefile's tasks. It starts no service, because tests start their own servers.
 #
 # Usage:
-#   install.sh GROUP                  installs the missing Debian packages of a group in this file
+#   install.sh TOOL...                installs the Debian packages of the tools that are missing (see need_tool)
 #   install.sh debian PACKAGE...      installs Debian packages
 #   install.sh conda NAME PACKAGE...  installs packages from conda-forge into bin/NAME, and replaces its contents
 set -euo pipefail
@@ -18,8 +18,12 @@ cannot_run() {
   fail "Cannot run: $1" "${@:2}"
 }
 
+can_install() {
+  [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null
+}
+
 install_from_debian() {
-  if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
+  if ! can_install; then
     cannot_run "required tools are missing: ${missing_tools[*]:-$*}." \
       "Install them with your package manager. On Debian, run as root: apt-get install $*"
   fi
@@ -32,7 +36,8 @@ install_from_debian() {
     chmod +x $policy
   fi
   apt-get update -qq >/dev/null || cannot_run "$failure"
-  DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "$@" >/dev/null || cannot_run "$failure"
+  # A process that a package starts must not inherit the lock of wait_for_other_installations.
+  DEBIAN_FRONTEND=noninteractive apt-get install -qq -y --no-install-recommends "$@" >/dev/null 9<&- || cannot_run "$failure"
 }
 
 install_from_conda() {
@@ -51,6 +56,7 @@ missing_packages=()
 
 # mark_missing TOOL PACKAGE... records a missing tool, and the Debian packages that provide it.
 mark_missing() {
+  [[ " ${missing_tools[*]:-} " != *" $1 "* ]] || return 0
   missing_tools+=("$1")
   missing_packages+=("${@:2}")
 }
@@ -60,49 +66,53 @@ need() {
   command -v "$1" >/dev/null || mark_missing "$@"
 }
 
-need_compiler() {
-  local compiler=${CC:-cc}
-  need "${compiler%% *}" gcc libc6-dev
+# need_tool NAME marks the packages of a tool, or of a group of tools, as missing if they are not installed.
+need_tool() {
+  case $1 in
+    chromium | composer | curl | debootstrap | flake8 | git | haproxy | iptables | jq | pgbouncer | python3 | rclone | runc | shellcheck | spin | strace)
+      need "$1" "$1"
+      ;;
+    compiler)
+      local compiler=${CC:-cc}
+      need "${compiler%% *}" gcc libc6-dev
+      ;;
+    ip) need ip iproute2 ;;
+    logrotate) need /usr/sbin/logrotate logrotate ;;
+    nginx) [ -x /usr/sbin/nginx ] || need nginx nginx ;;
+    npm) need npm nodejs npm ;;
+    phpcs) need phpcs php-codesniffer ;;
+    # Podman chooses its network backend permanently on first use, so its network tools must be installed with it.
+    podman) need podman podman iptables runc netavark aardvark-dns ;;
+    postgresql) compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || mark_missing PostgreSQL postgresql ;;
+    prometheus) need promtool prometheus ;;
+    rpm) need rpm rpm && need dnf dnf ;;
+    systemd) need systemd-analyze systemd ;;
+    compose) need_compose_tools ;;
+    java) need_java_tools ;;
+    kubernetes) need_kubernetes_tools ;;
+    mysql) need_mysql_tools ;;
+    php) need_php_tools ;;
+    python-hosts) need_python_hosts ;;
+    release) need_release_tools ;;
+    *) fail "Unknown tool \"$1\". See need_tool in $0." ;;
+  esac
 }
 
 need_release_tools() {
-  need git git
+  need_tool git
+  need_tool npm
   need gzip gzip
-  need npm nodejs npm
   python3 -m pip --version >/dev/null 2>&1 || mark_missing pip python3-pip
   [[ $(tar --version 2>/dev/null) == *GNU* ]] || mark_missing 'GNU tar' tar
 }
 
-# Podman chooses its network backend permanently on first use, so its network tools must be installed with it.
-need_podman() {
-  need podman podman iptables runc netavark aardvark-dns
-}
-
-need_container_tools() {
-  need_podman
-  for tool in curl podman-compose runc; do
-    need $tool $tool
-  done
+need_compose_tools() {
+  need_tool podman
+  need_tool runc
+  need podman-compose podman-compose
   for helper in aardvark-dns netavark; do
     [ -x /usr/lib/podman/$helper ] || [ -x /usr/libexec/podman/$helper ] || mark_missing $helper $helper
   done
-}
-
-need_systemd_tools() {
-  need_podman
-  need runc runc
-  need debootstrap debootstrap
-}
-
-need_package_tools() {
-  need rpm rpm
-  need dnf dnf
-  need ip iproute2
-}
-
-need_network_tools() {
-  need ip iproute2
-  need iptables iptables
 }
 
 need_mysql_tools() {
@@ -117,7 +127,6 @@ need_php_tools() {
   done
   compgen -G '/usr/sbin/php-fpm*' >/dev/null || mark_missing PHP-FPM php-fpm
   need cgi-fcgi libfcgi-bin
-  need phpcs php-codesniffer
 }
 
 need_java_tools() {
@@ -125,51 +134,45 @@ need_java_tools() {
   [ -e /usr/share/java/jackson-databind.jar ] || mark_missing Jackson libjackson2-databind-java
 }
 
-need_check_tools() {
-  need_compiler
-  need_release_tools
-  need_container_tools
-  need_package_tools
+# need_python_hosts covers the environments and the servers in which the tests run the Python client.
+need_python_hosts() {
   need /usr/bin/pip3 python3-pip
   /usr/bin/python3 -c 'import ensurepip' 2>/dev/null || mark_missing venv python3-venv
-  compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || mark_missing PostgreSQL postgresql
-  for tool in chromium composer curl flake8 haproxy jq logrotate pgbouncer rclone shellcheck spin strace; do
-    need $tool $tool
-  done
-  [ -x /usr/sbin/nginx ] || need nginx nginx
-  need promtool prometheus
-  need systemd-analyze systemd
-  need_php_tools
-  need_java_tools
   need uwsgi_python3 uwsgi-plugin-python3
   need /usr/bin/gunicorn gunicorn
   /usr/bin/python3 -c 'import gevent' 2>/dev/null || mark_missing gevent python3-gevent
 }
 
 need_kubernetes_tools() {
-  need_network_tools
-  for tool in conntrack containerd curl docker-registry openssl runc skopeo; do
-    need $tool $tool
+  need_tool ip
+  for program in conntrack containerd curl docker-registry iptables openssl runc skopeo; do
+    need $program $program
   done
   dpkg -s busybox-static >/dev/null 2>&1 || mark_missing "a static BusyBox" busybox-static
   need /usr/lib/cni/ptp containernetworking-plugins
 }
 
+# wait_for_other_installations takes a lock until the script exits. Targets run in parallel, but apt-get fails while
+# another one runs, and a tool can be in PATH before it works.
+wait_for_other_installations() {
+  if can_install; then
+    exec 9</var/lib/dpkg
+    flock 9
+  fi
+}
+
 case ${1:-} in
-  check) need_check_tools ;;
-  compiler) need_compiler ;;
-  containers) need_container_tools ;;
-  image) need_podman ;;
-  java) need_java_tools ;;
-  kubernetes) need_kubernetes_tools ;;
-  mysql) need_mysql_tools ;;
-  network) need_network_tools ;;
-  packages) need_package_tools ;;
-  release) need_release_tools ;;
-  strace) need strace strace ;;
-  systemd) need_systemd_tools ;;
-  debian) missing_packages=("${@:2}") ;;
+  '') fail "Name a tool. See the usage at the top of $0." ;;
   conda) install_from_conda "${@:2}" ;;
-  *) fail "Unknown group \"${1:-}\". See the usage at the top of $0." ;;
+  debian)
+    wait_for_other_installations
+    missing_packages=("${@:2}")
+    ;;
+  *)
+    wait_for_other_installations
+    for tool in "$@"; do
+      need_tool "$tool"
+    done
+    ;;
 esac
 [ ${#missing_packages[@]} = 0 ] || install_from_debian "${missing_packages[@]}"

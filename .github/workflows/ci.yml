@@ -15,8 +15,51 @@ concurrency:
   cancel-in-progress: true
 
 jobs:
-  check:
+  list:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      parts: ${{ steps.list.outputs.parts }}
+    steps:
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - name: Read the parts from .ci/run
+        id: list
+        shell: bash
+        run: |
+          parts=$(.ci/run --list | jq --raw-input --null-input --compact-output '[inputs]')
+          echo "parts=$parts" >>"$GITHUB_OUTPUT"
+
+  part:
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        part: ${{ fromJSON(needs.list.outputs.parts) }}
     uses: ./.github/workflows/debian.yml
     with:
-      command: .ci/run
-      timeout-minutes: 120
+      command: .ci/run ${{ matrix.part }}
+      timeout-minutes: 60
+      ci-part: ${{ matrix.part }}
+
+  # This is the job to require for a merge. It also runs after a failure, because a skipped job would count as passed.
+  check:
+    needs: part
+    if: always()
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    steps:
+      - name: Fail unless all parts have passed
+        if: needs.part.result != 'success'
+        run: exit 1
+      - uses: actions/checkout@de0fac2e4500dabe0009e67214ff5f5447ce83dd # v6.0.2
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          pattern: ci-*
+          merge-multiple: true
+          path: bin/ci
+      - name: Find tests that no part ran
+        run: awk -f scripts/forgotten-tests.awk bin/ci/*.tests

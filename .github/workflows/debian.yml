@@ -12,6 +12,9 @@ on:
         description: The limit for the command. Stay below the job's 360 minutes, so that the logs are kept after a timeout.
         type: number
         required: true
+      ci-part:
+        description: The name of the part of .ci/run that the command runs, if any.
+        type: string
       long-test:
         description: The name of the long test that the command runs, if any.
         type: string
@@ -43,10 +46,23 @@ jobs:
         # Git rejects a repository of another user, and Podman rejects such a home directory.
         run: chown root:root "$GITHUB_WORKSPACE" "$HOME"
       - uses: actions/setup-go@4a3601121dd01d1626a1e23e37211e3254c1c06c # v6.4.0
+        id: go
         with:
           go-version: '1.26'
           check-latest: true
-          cache: false # The cache would include the results of tests.
+          cache: false # This action has one cache for all jobs, but each part compiles different code.
+      - name: Cache the part's modules and builds
+        if: inputs.ci-part
+        uses: actions/cache@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
+        with:
+          path: |
+            ~/go/pkg/mod
+            ~/.cache/go-build
+            ~/.cache/golangci-lint
+            ~/.npm
+          key: ${{ inputs.ci-part }}-go${{ steps.go.outputs.go-version }}-${{ hashFiles('**/*.sum', 'Makefile', '.ci/run') }}
+      - name: Discard the cached results of tests
+        run: go clean -testcache
       - if: inputs.long-test
         uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with:
@@ -63,4 +79,13 @@ jobs:
         with:
           name: ${{ inputs.long-test }}-attempt-${{ github.run_attempt }}
           path: bin/long-tests
+          retention-days: 30
+      - name: Keep the part's logs
+        if: always() && inputs.ci-part
+        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: ci-${{ inputs.ci-part }}
+          path: bin/ci
+          if-no-files-found: error
+          overwrite: true # The last job must read the logs of the latest attempt.
           retention-days: 30

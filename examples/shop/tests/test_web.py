@@ -20,9 +20,9 @@ from tests.shop_process import SHOP, ShopProcess, find, start_shop
 
 class RunScriptTest(unittest.TestCase):
     def start(self, command: Sequence[str], data_dir: str) -> ShopProcess:
-        # The last two variables would pass the options of the make that runs this test on to the command.
+        # The last variable would pass the options of the make that runs this test on to the command.
         return ShopProcess(self, command, SHOP_DATA_DIR=data_dir,
-                           STOCKADE_HTTP="127.0.0.1:0", STOCKADE_OPS="127.0.0.1:0", MAKEFLAGS="", STEP_TIMES="")
+                           STOCKADE_HTTP="127.0.0.1:0", STOCKADE_OPS="127.0.0.1:0", MAKEFLAGS="")
 
     def test_sale_survives_ctrl_c(self) -> None:
         directory = tempfile.TemporaryDirectory()
