@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/allocator/ledger"
+	"stockade/tests/harness/ledgertest"
 )
 
 // TestReenteredOrderIsReportedAsSale checks what exporters and sales reports read. A replay must report nothing.
@@ -32,5 +34,30 @@ func TestReenteredOrderIsReportedAsSale(t *testing.T) {
 	changes := slices.Collect(allocator.UnitChanges(s.EncodedEventsOfBatch()))
 	if len(changes) != 1 || changes[0].Reserved != 2 || changes[0].Sold != 2 {
 		t.Errorf("got the unit changes %+v, want two reserved and sold units", changes)
+	}
+}
+
+// TestOldHomeShardRejectsReenteredOrder checks that two shards cannot both enter an order after a split.
+func TestOldHomeShardRejectsReenteredOrder(t *testing.T) {
+	s := newFixture(t)
+	s.resetToSplitCluster()
+	lines := []allocator.Line{{SKU: s.createSKU("a", 5, unrestrictedPolicy()), Quantity: 1}}
+	s.mustApply(&allocator.SetSalesState{Generation: 1})
+	s.expectCode(&allocator.ReenterOrder{Key: ledgertest.KeyForShard(s.nextKey(), 1, 2), Lines: lines}, allocator.CodeHomeShardChanged)
+	s.mustApply(&allocator.ReenterOrder{Key: ledgertest.KeyForShard(s.nextKey(), 0, 2), Lines: lines})
+}
+
+func TestReenteredOrderHasNoOptionsOfReservation(t *testing.T) {
+	for name, order := range map[string]allocator.ReenterOrder{
+		"a key time":       {KeyTime: 1},
+		"a TTL":            {TTL: 1},
+		"a purchase token": {HasPurchaseToken: true},
+		"alternatives":     {HasAlternatives: true},
+		"no backorder":     {NoBackorder: allocator.NewLineSet(0)},
+	} {
+		order.Key, order.Lines = allocator.Key{1}, []allocator.Line{{SKU: "a", Quantity: 1}}
+		if err := ledger.ValidateCommand(order.AppendTo(nil)); err == nil {
+			t.Errorf("ValidateCommand accepted an order with %s, want an error", name)
+		}
 	}
 }

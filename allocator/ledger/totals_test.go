@@ -131,6 +131,9 @@ func TestExhaustedSKUOnlyCompletesItsOrders(t *testing.T) {
 	} {
 		s.expectCode(cmd, allocator.CodeQuantityLimitExceeded)
 	}
+	s.mustApply(&allocator.SetSalesState{Generation: 1})
+	s.expectCode(&allocator.ReenterOrder{Key: s.nextKey(), Lines: []allocator.Line{{SKU: sku, Quantity: 1}}}, allocator.CodeQuantityLimitExceeded)
+	s.mustApply(&allocator.SetSalesState{Generation: 2})
 	s.mustApply(&allocator.Confirm{ID: open})
 	s.mustApply(&allocator.Ship{ID: open})
 	s.mustApply(&allocator.Return{Key: s.nextKey(), ID: open})

@@ -39,8 +39,8 @@ func TestReenterOrder(t *testing.T) {
 	if got := h.stockLevels("mug").Available; got != 7 {
 		t.Errorf("%d mugs are available, want 7", got)
 	}
-	if log := h.log.String(); !strings.Contains(log, "operation=reenter") || strings.Contains(log, "ann@") {
-		t.Errorf("the log is %s, want the requests without their buyer", log)
+	if log := h.log.String(); !strings.Contains(log, "operation=reenter") || !strings.Contains(log, `\"orders\":1`) || strings.Contains(log, "ann@") {
+		t.Errorf("the log is %s, want the requests with their number of orders, and without their buyer", log)
 	}
 }
 
@@ -55,6 +55,7 @@ func TestReenteredOrdersFailSeparately(t *testing.T) {
 		{`{"idempotency_key":"b","lines":[{"sku":"mug","quantity":0}]}`, problems.InvalidRequest},
 		{`{"idempotency_key":"c","lines":[{"any_of":["mug"],"quantity":1}]}`, problems.InvalidRequest},
 		{`{"idempotency_key":"d","lines":[{"sku":"mug","quantity":2,"at_least":1}]}`, problems.InvalidRequest},
+		{`{"idempotency_key":"i","lines":[{"sku":"mug","quantity":1,"restock_sku":"mug"}]}`, problems.InvalidRequest},
 		{`{"idempotency_key":"e","lines":[{"sku":"mug","quantity":11}]}`, "insufficient-stock"},
 		{`{"idempotency_key":"f","lines":[{"sku":"set","quantity":1}]}`, "sku-has-components"},
 		{`{"idempotency_key":"g","lines":[{"sku":"unknown","quantity":1}]}`, "sku-not-found"},
@@ -76,6 +77,20 @@ func TestReenteredOrdersFailSeparately(t *testing.T) {
 	}
 	if got := h.stockLevels("mug").Available; got != 8 {
 		t.Errorf("%d mugs are available, want 8", got)
+	}
+}
+
+func TestReenterOnlyInvalidOrders(t *testing.T) {
+	if got := newHarness(t).reenter(`{"idempotency_key":"a"}`); len(got) != 1 || got[0].Status != http.StatusBadRequest {
+		t.Errorf("got %+v, want the rejection of the order", got)
+	}
+}
+
+func TestReenterRequestLimitsItsLines(t *testing.T) {
+	half := api.ReenterOrder{Lines: make([]api.Line, api.MaxBatchLines/2+1)}
+	request := api.ReenterRequest{Orders: []api.ReenterOrder{half, half}}
+	if got := request.Validate(); len(got) != 1 {
+		t.Errorf("Validate returned %+v, want an error about the number of lines", got)
 	}
 }
 
