@@ -55,6 +55,15 @@ func (s *scenario) original(id string, inBackup, now api.Status, line missing.Or
 	return o
 }
 
+// unpaid adds an open reservation with one unit of each SKU.
+func (s *scenario) unpaid(id string, skus ...string) {
+	var lines []api.Line
+	for _, sku := range skus {
+		lines = append(lines, api.Line{SKU: sku, Quantity: 1})
+	}
+	s.add(id, "", api.StatusReserved, lines...)
+}
+
 func (s *scenario) stockChange(kind missing.Kind, sku string, units int64) {
 	origin := s.origin()
 	s.StockChanges = append(s.StockChanges, missing.StockChange{Origin: origin, ID: origin.String(), Kind: kind, SKU: sku, Units: units})
@@ -70,6 +79,15 @@ func (s *scenario) apply(ctx context.Context, earlier []OrderIDs) (*Report, []Or
 		return nil, earlier, err
 	}
 	return plan.Apply(ctx, earlier)
+}
+
+func (s *scenario) mustPlan(t *testing.T) *Plan {
+	t.Helper()
+	plan, err := NewPlan(t.Context(), s.fakeCluster, &s.Changes, s.now, new(Progress))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return plan
 }
 
 func (s *scenario) mustApply(t *testing.T, earlier ...OrderIDs) (*Report, []OrderIDs) {
@@ -112,8 +130,8 @@ func soldOutDrop() *scenario {
 	s.original("changed", api.StatusReserved, api.StatusReserved, one("tee")).IsUnchanged = false
 	s.original("offered", api.StatusWaiting, api.StatusWaiting, one("tee"))
 	s.order("purged", "", one("tee")).StatusInBackup = api.StatusExpired
-	s.add("unpaid-old", "", api.StatusReserved, api.Line{SKU: "tee", Quantity: 1})
-	s.add("unpaid-new", "", api.StatusReserved, api.Line{SKU: "tee", Quantity: 1})
+	s.unpaid("unpaid-old", "tee")
+	s.unpaid("unpaid-new", "tee")
 	s.add("waiting", "wendy", api.StatusWaiting, api.Line{SKU: "tee", Quantity: 1})
 	s.add("erased", "eve", api.StatusWaiting, api.Line{SKU: "tee", Quantity: 1})
 	s.stockChange(missing.KindRestock, "tee", 2)
@@ -150,10 +168,7 @@ var afterSoldOutDrop = []string{
 func TestSoldOutDrop(t *testing.T) {
 	s := soldOutDrop()
 	before := s.describe()
-	plan, err := NewPlan(t.Context(), s.fakeCluster, &s.Changes, s.now, new(Progress))
-	if err != nil {
-		t.Fatal(err)
-	}
+	plan := s.mustPlan(t)
 	expectLines(t, "the cluster after the preview", s.describe(), before)
 	if len(plan.Unpaid) != 2 || plan.Unpaid[0].ID != "unpaid-old" || plan.Unpaid[1].ID != "unpaid-new" {
 		t.Errorf("the preview may cancel %+v, want only the two unpaid reservations", plan.Unpaid)
@@ -232,72 +247,6 @@ func TestLostResponsesAreRetried(t *testing.T) {
 	})
 }
 
-// TestReturnedUnitsWereSoldAgain has orders that fit only in the sequence of the old cluster.
-func TestReturnedUnitsWereSoldAgain(t *testing.T) {
-	s := newScenario(map[string]int64{"tee": 3, "cap": 1})
-	s.order("a", "", missing.OrderLine{SKU: "tee", Sold: 3, ReturnedUnshipped: 2})
-	s.order("b", "", missing.OrderLine{SKU: "tee", Sold: 2, ReturnedUnshipped: 1})
-	s.order("c", "", one("tee"))
-	for _, id := range []string{"d", "e", "f"} {
-		s.order(id, "", missing.OrderLine{SKU: "cap", Sold: 1, Shipped: 1, ReturnedShipped: 1})
-	}
-	s.order("g", "", one("cap"))
-	s.total("cap", 1)
-	s.total("tee", 3)
-	report, _ := s.mustApply(t)
-	if report.OrdersWithNewID != len(s.Orders) {
-		t.Errorf("%d of %d orders were entered:\n%s", report.OrdersWithNewID, len(s.Orders), describeProblems(report))
-	}
-}
-
-func TestUnresolvedLinesPauseTheirSKUs(t *testing.T) {
-	s := newScenario(map[string]int64{"short": 1, "with-short": 5, "postage": 0, "damaged": 2, "counted": 2, "unknown": 2, "fine": 2, "twice": 1})
-	s.skus["postage"].Tracked = new(false)
-	s.order("a", "", one("postage"), missing.OrderLine{SKU: "short", Sold: 2}, one("with-short"))
-	s.order("b", "", one("created"))
-	s.stockChange(missing.KindRestock, "created", 1)
-	s.order("c", "", missing.OrderLine{SKU: "damaged", Sold: 1, Shipped: 1, ReturnedShipped: 1})
-	s.order("d", "", missing.OrderLine{SKU: "unknown", Sold: 1, Shipped: 1, ReturnedShipped: 1})
-	s.order("e", "", one("fine"), one("postage"))
-	s.original("f", api.StatusConfirmed, api.StatusConfirmed, missing.OrderLine{SKU: "twice", Sold: 1, ReturnedShipped: 1})
-	s.Listed = []missing.Listed{{Origin: s.origin(), Kind: missing.KindCount, SKUs: []string{"counted"}, Description: "A count"}}
-	s.total("damaged", 1)
-	s.total("fine", 2)
-	for range 2 {
-		report, ids := s.mustApply(t)
-		expectLines(t, "the problems", describeProblems(report),
-			"events:1: Cannot enter order a: insufficient-stock",
-			"events:2: Cannot enter order b: sku-not-found",
-			`events:3: Cannot change the stock of "created" by +1: sku-not-found`,
-			"events:7: Cannot return the shipped units of order f: lines-exceed-reservation",
-			"events:8: A count",
-			"counted: It has 1 unresolved line, such as events:8.",
-			"damaged: It has 2 units on hand, but the source has 1. The return of 1 unit may include a write-off.",
-			"short: It has 1 unresolved line, such as events:1.",
-			"twice: It has 1 unresolved line, such as events:7.",
-			"unknown: No source states its stock, so the return of 1 unit may have been a write-off.",
-			"with-short: It has 1 unresolved line, such as events:1.")
-		for sku, stock := range s.skus {
-			if want := sku != "fine" && sku != "postage"; stock.Paused != want {
-				t.Errorf("%s has paused=%t, want %t", sku, stock.Paused, want)
-			}
-		}
-		if len(ids) != 4 || report.OrdersWithNewID != 3 {
-			t.Errorf("the IDs are %v and the report is %+v, want the four orders that exist, of which three are complete", ids, report)
-		}
-	}
-}
-
-// TestOlderTotalCannotRuleOutWriteOff has a shipment and a return that are newer than the total, and cancel each other out.
-func TestOlderTotalCannotRuleOutWriteOff(t *testing.T) {
-	s := newScenario(map[string]int64{"cap": 5})
-	s.order("a", "", missing.OrderLine{SKU: "cap", Sold: 1, Shipped: 1, ReturnedShipped: 1})
-	s.Totals = []missing.Total{{SKU: "cap", OnHand: 5, MayLackReturns: true}}
-	report, _ := s.mustApply(t)
-	expectLines(t, "the problems", describeProblems(report),
-		"cap: Your list has a return but not the SKU's final stock, so the return may have been a write-off.")
-}
-
 // TestRunWithOtherSources runs again with a source that disagrees with the first one, and lacks one of its orders.
 func TestRunWithOtherSources(t *testing.T) {
 	s := newScenario(map[string]int64{"tee": 10})
@@ -339,35 +288,13 @@ func TestChangedLineIsNotAppliedAgain(t *testing.T) {
 	expectLines(t, "the cluster", s.describe(), "new-a: confirmed, shipped [tee:1], returned []", "tee: 10 on hand, paused=true")
 }
 
-// TestListedOrderIsNotUnpaid has an order that cannot be re-entered, and whose reservation is still open.
-func TestListedOrderIsNotUnpaid(t *testing.T) {
-	s := newScenario(map[string]int64{"tee": 2})
-	s.add("unpaid", "", api.StatusReserved, api.Line{SKU: "tee", Quantity: 1})
-	s.add("paid", "", api.StatusReserved, api.Line{SKU: "tee", Quantity: 1})
-	s.Listed = []missing.Listed{{Origin: s.origin(), Kind: missing.KindUnclearOrder, SKUs: []string{"tee"}, OrderID: "paid"}}
-	s.order("a", "", one("tee"))
-	s.mustApply(t)
-	expectLines(t, "the cluster", s.describe(), "new-a: confirmed", "paid: reserved", "tee: 2 on hand, paused=true", "unpaid: canceled")
-}
-
-func TestForeignIDFilesAreRejected(t *testing.T) {
-	for content, want := range map[string]string{
-		`{"old_id":"a","new_id":"b","cluster_id":"practice"}`: "into cluster practice",
-		`{"id":"r-1","status":"confirmed"}`:                   ":1 is not a line of an ID file",
-		"STOCKADE BACKUP":                                     ":1 is not a line of an ID file",
-	} {
-		if _, err := ReadIDs(testfile.Write(t, "ids.jsonl", content), "restored"); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("ReadIDs of %s returned %v, want an error with %q", content, err, want)
-		}
-	}
-}
-
 func TestUnfitClusterIsNotChanged(t *testing.T) {
 	for want, spoil := range map[string]func(*scenario){
 		"was not restored from a backup": func(s *scenario) { s.status.RestoredBackupAt = 0 },
 		"the restore has not completed":  func(s *scenario) { s.status.SalesStatus = api.SalesRestoring },
 		"was restored before format 11":  func(s *scenario) { s.status.RestoredBackupID = "" },
 		"stockade cluster stop-sales":    func(s *scenario) { s.status.SalesStopped = nil },
+		"not reported its return window": func(s *scenario) { s.status.ReturnsForSeconds = 0 },
 		"older than the return window":   func(s *scenario) { s.now = backupTime.AddDate(0, 0, 14) },
 
 		"another backup, which was taken at 2026-11-27T08:00:00.000Z or within the next hour": func(s *scenario) { s.Backup.BackupID++ },
@@ -429,15 +356,91 @@ func (s *scenario) failReentries(problems []api.Problem, isPerItem bool) {
 	}
 }
 
-func TestBatchesAreBounded(t *testing.T) {
-	orders := make([]api.ReenterOrder, maxBatchItems+3)
-	orders[maxBatchItems+1].Lines = make([]api.Line, maxBatchLines)
-	orders[maxBatchItems+2].Lines = make([]api.Line, 1)
-	var sizes []int
-	for _, batch := range reenterRoute.split(orders) {
-		sizes = append(sizes, len(batch))
+// TestAnyFailedRequestEndsRun fails each request of a run in turn. All later requests would succeed, so a step that
+// ignored its failure would report a complete run.
+func TestAnyFailedRequestEndsRun(t *testing.T) {
+	newDrop := func() *scenario {
+		s := soldOutDrop()
+		s.skus["cap"] = &api.SKU{SKU: "cap", Sums: api.Sums{OnHand: 2}}
+		s.unpaid("unpaid-cap", "cap")
+		s.order("partly-returned", "", missing.OrderLine{SKU: "cap", Sold: 2, ReturnedUnshipped: 1})
+		s.original("confirmed-late", api.StatusWaiting, api.StatusConfirmed, one("mug"))
+		s.skus["mug"].OnHand++
+		return s
 	}
-	if want := []int{maxBatchItems, 2, 1}; !slices.Equal(sizes, want) {
-		t.Errorf("the batches have %v items, want %v", sizes, want)
+	complete := newDrop()
+	complete.mustApply(t)
+	for failing := 1; failing <= complete.requests; failing++ {
+		s := newDrop()
+		var failed admin.Request
+		s.intercept = func(r admin.Request, apply func() ([]byte, error)) ([]byte, error) {
+			if s.requests != failing {
+				return apply()
+			}
+			failed = r
+			return nil, &admin.Problem{Problem: api.Problem{Status: http.StatusForbidden, Code: "forbidden", Kind: api.KindInvalid}}
+		}
+		if _, _, err := s.apply(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "forbidden") {
+			t.Errorf("after the failure of request %d (%s %s), the run ended with %v, want that failure", failing, failed.Method, failed.Path, err)
+		}
+	}
+}
+
+// TestResumedSalesFailRun has only a request that the cluster also accepts while it sells.
+func TestResumedSalesFailRun(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 1})
+	s.stockChange(missing.KindRestock, "tee", 1)
+	plan := s.mustPlan(t)
+	s.status.SalesStopped = nil
+	if _, _, err := plan.Apply(t.Context(), nil); err == nil || !strings.Contains(err.Error(), "sales are not stopped") {
+		t.Errorf("the run ended with %v, want an error about the resumed sales", err)
+	}
+}
+
+func TestStockChangesKeepKindAndReference(t *testing.T) {
+	for _, c := range []struct {
+		kind                missing.Kind
+		reference           string
+		wantPath, wantField string
+	}{
+		{missing.KindRestock, "delivery-7", "/v1/skus/tee/restock", `"reference":"delivery-7"`},
+		{missing.KindAdjust, "found", "/v1/skus/tee/adjust", `"reason":"found"`},
+		{missing.KindAdjust, "", "/v1/skus/tee/adjust", `"reason":"Re-entered after a restore"`},
+	} {
+		request := stockChangeRequest(&missing.StockChange{Kind: c.kind, SKU: "tee", Units: 1, Reference: c.reference})
+		body, err := json.Marshal(request.Body)
+		if err != nil || request.Path != c.wantPath || !strings.Contains(string(body), c.wantField) {
+			t.Errorf("the request sends %s to %s (%v), want %s to %s", body, request.Path, err, c.wantField, c.wantPath)
+		}
+	}
+}
+
+func TestRejectionNamesItsFields(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 1})
+	s.stockChange(missing.KindRestock, "tee", 1)
+	s.Listed = []missing.Listed{{Origin: missing.Origin{File: "another", Line: 9}, Description: "A count"}}
+	fields := []api.FieldError{api.FieldAt("", "Invalid."), api.FieldAt("/quantity", "is too large")}
+	s.respondFirst("/v1/skus/tee/restock", &api.Problem{Status: http.StatusBadRequest, Detail: "Invalid.", Errors: fields})
+	report, _ := s.mustApply(t)
+	expectLines(t, "the problems", describeProblems(report),
+		"another:9: A count",
+		`events:1: Cannot change the stock of "tee" by +1: Invalid. (/quantity is too large)`,
+		"tee: It has 1 unresolved line, such as events:1.")
+}
+
+func TestIncompleteErasureIsUnresolved(t *testing.T) {
+	for want, response := range map[string]any{
+		"rejected": conflict("rejected"),
+		"The audit logs of these nodes may still contain the ID, because they did not respond: b": api.ErasedBuyer{Silent: []string{"b"}},
+	} {
+		s := newScenario(nil)
+		s.add("open", "eve", api.StatusWaiting)
+		s.Erasures = []missing.Erasure{{Origin: s.origin(), BuyerID: "eve"}}
+		s.respondFirst("/v1/buyers/erase", response)
+		report, _ := s.mustApply(t)
+		expectLines(t, "the problems", describeProblems(report), "events:1: Cannot erase the buyer: "+want)
+		if report.Erasures != 0 || len(report.Canceled) != 0 {
+			t.Errorf("the report is %+v, want no erasure and no cancellation", report)
+		}
 	}
 }

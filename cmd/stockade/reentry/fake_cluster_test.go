@@ -149,6 +149,21 @@ func (c *fakeCluster) Do(ctx context.Context, r admin.Request) ([]byte, error) {
 	return apply()
 }
 
+// respondFirst replaces the next requests to a path with one response each. A response is a problem or a document.
+func (c *fakeCluster) respondFirst(path string, responses ...any) {
+	c.intercept = func(r admin.Request, apply func() ([]byte, error)) ([]byte, error) {
+		if r.Path != path || len(responses) == 0 {
+			return apply()
+		}
+		response := responses[0]
+		responses = responses[1:]
+		if problem, ok := response.(*api.Problem); ok {
+			return nil, &admin.Problem{Problem: *problem}
+		}
+		return json.Marshal(response)
+	}
+}
+
 func (c *fakeCluster) serve(r admin.Request) (any, *api.Problem) {
 	switch body := r.Body.(type) {
 	case api.ActionsRequest:
@@ -164,6 +179,8 @@ func (c *fakeCluster) serve(r admin.Request) (any, *api.Problem) {
 		return c.status, nil
 	case r.Path == "/v1/reservations":
 		return c.listOpen(func(open *fakeReservation) bool { return open.buyer == r.Query["buyer"] }), nil
+	case path[0] == "reservations" && c.find(path[1]) == nil:
+		return nil, conflict("reservation-not-found")
 	case path[0] == "reservations":
 		return c.find(path[1]).document(), nil
 	case c.skus[path[1]] == nil:
@@ -208,7 +225,10 @@ func serveBatch[Item any](items []Item, apply func(*Item) (string, *api.Problem)
 	results := make([]api.BatchResult, len(items))
 	for i := range slices.Backward(items) {
 		id, problem := apply(&items[i])
-		results[i] = api.BatchResult{Reservation: &api.Reservation{ID: id}, Problem: problem}
+		results[i].Problem = problem
+		if problem == nil {
+			results[i].Reservation = &api.Reservation{ID: id}
+		}
 	}
 	return api.BatchAnswer{Results: results}
 }
