@@ -16,11 +16,8 @@ import (
 
 const twoTees = `"lines":[{"sku":"tee","quantity":2}]`
 
-// readCases lists sources with their results. An order's lines are {SKU, sold, shipped, returned after shipment, returned unshipped}.
-var readCases = map[string]struct {
-	files []string
-	want  string
-}{
+// readCases also seeds FuzzFile.
+var readCases = map[string]readCase{
 	"a backup that lacks nothing": {[]string{lastEventInBackup, ""}, ``},
 	"overlapping files in the wrong order": {
 		[]string{
@@ -90,6 +87,9 @@ a:4 listed erased_buyer []`},
 		}, `
 a:1 lost $new1 "ann" offer:true
 b:2 lost $new2 "ann" offer:false`},
+	"a changed offer": {[]string{unpaidEvent(11, "offered", "$new1", "reserved") + unpaidEvent(12, "changed", "$new1", "reserved")}, `
+a:2 lost $new1 "ann" offer:true`},
+	"an offer of the backup": {[]string{unpaidEvent(11, "offered", "$open", "reserved")}, ``},
 	"an offer for a waitlist entry of the backup": {[]string{unpaidEvent(11, "offered", "$waiting", "reserved")}, `
 a:1 lost $waiting "ann" offer:true`},
 	"waitlist entries that have ended": {
@@ -125,11 +125,15 @@ a:2 listed gap []`},
 a:2 restock $cluster-0-20-0 tee 5
 a:2 total tee 104
 a:2 listed gap []`},
+	"a file that ends with an ordinary cursor": {
+		[]string{lastEventInBackup + strings.Replace(teeEvent(20, "restocked", 5, 104), `"x"`, `"`+ordinaryCursor+`"`, 1)}, `
+a:2 restock $cluster-0-20-0 tee 5
+a:2 total tee 104`},
 	"a file that starts too late": {[]string{receiptEvent(12, "shipped_late", "$new1", teeUnits(1, 1, 0, 1))}, `
 backup:0 total tee 99
 a:1 listed gap []
 a:1 listed unclear_order [tee]`},
-	"a truncated event": {[]string{strings.Replace(orderEvent(11, "confirmed", "$new1", twoTees), `"data"`, `"truncated":true,"data"`, 1)}, `
+	"a truncated event": {[]string{truncated(orderEvent(11, "confirmed", "$new1", twoTees))}, `
 backup:0 total tee 99
 a:1 listed unclear_order [tee]`},
 	"events of earlier and later clusters": {
@@ -176,25 +180,22 @@ b:2 listed count [tee]`},
 // cursorAfterGap is at entry 20 of one shard, and awaits the snapshot that follows a gap.
 var cursorAfterGap = base64.RawURLEncoding.EncodeToString([]byte{2, 0, 0, 0, 0, 20, 1, 2})
 
+// ordinaryCursor is at the same entry, and awaits nothing.
+var ordinaryCursor = base64.RawURLEncoding.EncodeToString([]byte{1, 0, 0, 0, 0, 20, 1})
+
 var foreignEvent = strings.Replace(teeEvent(11, "restocked", 5, 5), "${cluster}", "0000abcd", 1)
 
-func TestRead(t *testing.T) {
-	f := newFixture(t)
-	for name, c := range readCases {
-		t.Run(name, func(t *testing.T) {
-			changes, err := f.read(t, c.files...)
-			check(t, err)
-			if got, want := strings.TrimSpace(f.describe(changes)), strings.TrimSpace(c.want); got != want {
-				t.Errorf("Read returned\n%s\nwant\n%s", got, want)
-			}
-		})
-	}
-}
+func TestRead(t *testing.T) { newFixture(t).expectResults(t, readCases) }
 
 func TestOnlyShopTotalCoversShopReturn(t *testing.T) {
 	f := newFixture(t)
 	returned := `{"id":"$new1",` + teeUnits(1, 2, 1, 0) + "}\n"
-	for list, want := range map[string]bool{returned: true, returned + `{"sku":"tee","on_hand":98}`: false} {
+	for list, want := range map[string]bool{
+		returned:                                true,
+		returned + `{"sku":"tee","on_hand":98}`: false,
+		`{"backup_id":"7","id":"$new1",` + teeUnits(1, 2, 1, 0) + "}": false,
+		`{"id":"$new1",` + teeUnits(2, 2, 0, 0) + "}":                 false,
+	} {
 		changes, err := f.read(t, lastEventInBackup, list)
 		check(t, err)
 		if len(changes.Totals) != 1 || changes.Totals[0].MayLackReturns != want {
@@ -207,6 +208,7 @@ func TestMalformedFiles(t *testing.T) {
 	f := newFixture(t)
 	const order = `{"id":"$new1",` + twoTees + "}\n"
 	const restock = `{"id":"d-1","change":"restock","sku":"tee","units":5}` + "\n"
+	tooLong := strings.Repeat("x", 300)
 	for _, c := range []struct{ content, want string }{
 		{lastEventInBackup + `{"cursor":"x","id` + "\n" + lastEventInBackup, "a:2: invalid JSON"},
 		{order + `{"id":"$new2","li`, "a:2: invalid JSON"}, // Only an exporter may leave a torn line.
@@ -238,6 +240,44 @@ func TestMalformedFiles(t *testing.T) {
 		{`{"sku":"tee","on_hand":null}`, `"on_hand" must be an integer`},
 		{`{"sku":"tee","on_hand":1}` + "\n" + `{"sku":"tee","on_hand":2}`, "a:2: tee has another stock on hand at a:1"},
 		{`{"erased_buyer_id":""}`, "is empty"},
+		{`{"erased_buyer_id":"` + tooLong + `"}`, `"erased_buyer_id" is longer than`},
+		{`{"id":"$new1","buyer_id":"` + tooLong + `",` + twoTees + `}`, `"buyer_id" is longer than`},
+		{`{"id":"$new1","reference":"` + tooLong + `",` + twoTees + `}`, `"reference" is longer than`},
+		{`{"id":"$new1","reference":7,` + twoTees + `}`, `the field "reference" must be a string`},
+		{`{"id":"$new1","lines":"tee"}`, `the field "lines" must be an array`},
+		{`{"id":"$new1","lines":[{"sku":"tee","quantity":9000000000000000000}]}`, "too large"},
+		{`{"id":"$new1",` + teeUnits(2, 1, 2, 0) + `}`, `"unshipped" units of tee do not match`},
+		{`{"id":"$new1",` + teeUnits(1, 1, 2, 2) + `}`, `"unshipped" units of tee do not match`},
+		{`{"id":"$foreign",` + twoTees + `}`, "is not the ID of a reservation"},
+		{`{"change":"count","sku":"tee","in_backup":"no"}`, `the field "in_backup" must be true or false`},
+		{`{"change":"count","sku":""}`, "is not a valid SKU"},
+		{`{"change":"count","sku":"tee","reference":"` + tooLong + `"}`, `"reference" is longer than`},
+		{strings.Replace(restock, "d-1", tooLong, 1), "at most 120 ASCII characters"},
+		{strings.Replace(restock, "d-1", "é", 1), "at most 120 ASCII characters"},
+		{strings.Replace(restock, "5", "9000000000000000000", 1), `the "units" of a restock`},
+		{`{"id":"d-1","change":"adjust","sku":"tee","units":0}`, `the "units" of an adjustment`},
+		{`{"id":"d-1","change":"adjust","sku":"tee","units":9000000000000000000}`, `the "units" of an adjustment`},
+		{`{"id":"d-1","change":"adjust","sku":"tee","units":-9000000000000000000}`, `the "units" of an adjustment`},
+		{restock + strings.Replace(restock, "5", "6", 1), "already belongs to another stock change"},
+		{restock + strings.Replace(restock, "restock", "adjust", 1), "already belongs to another stock change"},
+		{`{"sku":"","on_hand":1}`, "is not a valid SKU"},
+		{`{"sku":"tee","on_hand":9000000000000000000}`, `"on_hand" must be from 0`},
+		{`{"sku":"tee","on_hand":1,"as_of":"today"}`, `"as_of" is not the ID of an event`},
+		{`{"backup_id":"8","change":"count","sku":"tee"}`, "does not belong to the backup"},
+		{`{"backup_id":"8","sku":"tee","on_hand":1}`, "does not belong to the backup"},
+		{`{"backup_id":"8","erased_buyer_id":"ann"}`, "does not belong to the backup"},
+		{`{"cursor":""}`, `"" is not the ID of an event`},
+		{`{"cursor":"x","type":"sku.low"}`, `"" is not the ID of an event`},
+		{`{"cursor":"x","id":"${cluster}-0-11-0"}`, `the event has no "type"`},
+		{onShard1(teeEvent(11, "restocked", 5, 104)), "no event in this file is from cluster"},
+		{teeEvent(11, "restocked", 5, -1), `"on_hand" must be from 0`},
+		{teeEvent(11, "restocked", 0, 99), `the "units" of a restock`},
+		{event(11, "reservation.exchanged", ""), `the event has no "data.receipt"`},
+		{event(11, "reservation.waiting", ""), `the event has no "data.reservation"`},
+		{orderEvent(11, "confirmed", "$foreign", twoTees), "is not the ID of a reservation"},
+		{receiptEvent(11, "exchanged", "$foreign", twoTees), "is not the ID of a reservation"},
+		{unpaidEvent(11, "waiting", "$foreign", "waiting"), "is not the ID of a reservation"},
+		{orderEvent(11, "confirmed", "$new1", `"lines":[]`), "has no units"},
 		{gzipMagic + "x", "cannot read a"},
 		{"STKDBACK", "a is a backup"},
 		{strings.Repeat("x", maxLineBytes+1), "a:1: the line is longer than 32 MiB"},
@@ -253,7 +293,15 @@ func TestWrongArguments(t *testing.T) {
 	t.Chdir(t.TempDir())
 	check(t, os.WriteFile("events.jsonl", []byte(f.expand(lastEventInBackup)), 0o600))
 	check(t, os.WriteFile("empty.jsonl", nil, 0o600))
+	backup, err := os.ReadFile(f.path)
+	check(t, err)
+	check(t, os.WriteFile("half.backup", backup[:len(backup)/2], 0o600))
+	check(t, os.WriteFile("cut.backup", backup[:len(backup)-1], 0o600))
 	for _, c := range []struct{ backup, source, want string }{
+		{"half.backup", "events.jsonl", "cannot read the backup half.backup"},
+		{"cut.backup", "events.jsonl", "cannot read the backup cut.backup"},
+		{f.path, ".", ". is a directory: pass the files in it"},
+		{f.path, "events.jsonl/old", "not a directory"},
 		{"events.jsonl", f.path, "the first argument, events.jsonl, is not a backup"},
 		{"empty.jsonl", f.path, "the first argument, empty.jsonl, is not a backup"},
 		{"recovered.backup", "events.jsonl", "the backup recovered.backup does not exist: pass the file that you restored"},
