@@ -100,9 +100,6 @@ type savedOrder struct {
 func (b *backup) findOrder(id allocator.ReservationID) (saved savedOrder) {
 	if r, ok := b.ledgers[id.Shard].ReservationOrReceipt(id); ok {
 		saved.Reservation = router.ReservationDocument(b.idSalt, &r)
-		if r.Status != allocator.StatusConfirmed {
-			saved.Unshipped = nil
-		}
 		saved.units, _ = unitsOf(&saved.Reservation) // A reservation without units differs from every order.
 	}
 	return saved
