@@ -184,6 +184,10 @@ plant "lines of one cart are not summed for a shared limit" allocator/ledger/lim
 plant "an earlier SKU-wide shipment includes units added by an exchange" allocator/ledger/exchange.go \
 	'l.detachFromShipmentCutoff(max(s.clock.now, 1))' 'l.detachFromShipmentCutoff(bugIf(s.newest(), 0, max(s.clock.now, 1)))' ./allocator/ledger 'TestDays$'
 
+# The re-entry after a restore.
+plant "re-entry: a repeated run ships an order again" cmd/stockade/reentry/orders.go \
+	'IdempotencyKey: keyPrefix + o.ID + m.keySuffix' 'IdempotencyKey: ""' ./cmd/stockade/reentry 'TestSecondRunCompletesFirst$'
+
 # Overload.
 plant "the write queue is not fair across SKUs" raftfsm/queue.go \
 	'% flowCount)' '% 1)' ./raftfsm '(TestHotSKUDoesNotDelayOthers|TestFlows)$'
