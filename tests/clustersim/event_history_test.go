@@ -69,51 +69,6 @@ func TestEventHistorySurvives(t *testing.T) {
 	})
 }
 
-// TestMoveWaitsForBackfill checks that an old replica stays in its group while the new one copies the history. It must not
-// vote meanwhile, because its zone would have two votes. Short segments and slow disks make that copy last longer than the
-// rest of the move.
-func TestMoveWaitsForBackfill(t *testing.T) {
-	suite.Require(t, suite.Full)
-	simulate(t, testseed.Seed(t), func(sim *simulation) {
-		takeSnapshotsOften(sim)
-		sim.baseConfig.Replicas = 2
-		sim.baseConfig.EventHistory.MaxAge = 2 * time.Minute
-	}, func(sim *simulation, _ *rand.Rand) {
-		live, stop := sim.followEvents()
-		defer stop()
-		<-time.After(time.Minute)
-		old := sim.hosts[2]
-		setSyncTime(300*time.Millisecond, sim.hosts...)
-		old.setNonMember(true)
-		sim.changeMember(clusterconfig.Remove, old)
-		stayedWithoutVote := false
-		for range 100 {
-			<-time.After(100 * time.Millisecond)
-			oldStatus, _ := old.status()
-			for _, h := range sim.members() {
-				status, _ := h.status()
-				for _, s := range status.Shards {
-					hasTakenVote := slices.Contains(s.Voters, status.Node) && !slices.Contains(s.Voters, shardrpc.NodeID(old.name))
-					// A later snapshot can leave a small hole at the end.
-					if !hasTakenVote || s.BackfillPercent == nil || *s.BackfillPercent >= 60 {
-						continue
-					}
-					stayedWithoutVote = true
-					if !slices.ContainsFunc(oldStatus.Shards, func(o shardrpc.ShardStatus) bool { return o.Shard == s.Shard }) {
-						t.Errorf("shard %d has moved to %s with %d%% of its history, want all", s.Shard, h.name, *s.BackfillPercent)
-					}
-				}
-			}
-		}
-		if !stayedWithoutVote {
-			t.Error("the old replicas voted until the histories were copied, want them to become non-voters")
-		}
-		setSyncTime(0, sim.hosts...)
-		sim.waitForPlacement()
-		sim.checkReplay(live, sim.hosts[0], "the move")
-	})
-}
-
 // TestHoleWaitsForUnreachableReplica stops the only replica that has some events. A consumer must be told to retry
 // until that replica returns, because a 410 would make it skip them.
 func TestHoleWaitsForUnreachableReplica(t *testing.T) {

@@ -25,6 +25,7 @@ import (
 	"stockade/shard/cluster/clusterconfig"
 	"stockade/shard/shardrpc"
 	"stockade/shard/storage/simdisk"
+	"stockade/shard/storage/wal"
 )
 
 // openTimeout bounds the startup of a node, in virtual time.
@@ -39,6 +40,7 @@ type host struct {
 	clock        *hostClock
 	newestFormat format.Version            // the newest format that the host's version supports
 	slowSync     atomic.Int64              // the duration of each fsync while the disk is slow, and otherwise 0
+	stalledDirs  sync.Map                  // maps a directory to a channel that must be closed before a file can be created there
 	router       *server.ClusterConnection // set if the host runs a standalone router instead of a node
 
 	mu            sync.Mutex // guards the following fields
@@ -79,6 +81,20 @@ func setSyncTime(duration time.Duration, hosts ...*host) {
 	}
 }
 
+// stallingFiles is a disk that delays the creation of files in a host's stalled directories.
+type stallingFiles struct {
+	wal.Files
+	stalledDirs *sync.Map
+}
+
+// Create implements wal.Files.
+func (f stallingFiles) Create(path string, size int64) error {
+	if resumed, isStalled := f.stalledDirs.Load(filepath.Dir(path)); isStalled {
+		<-resumed.(chan struct{})
+	}
+	return f.Files.Create(path, size)
+}
+
 // dir returns the current data directory of the node.
 func (h *host) dir() string {
 	return filepath.Join(h.cluster.dir, fmt.Sprintf("%s-%d", h.name, h.dirGeneration))
@@ -90,7 +106,7 @@ func (h *host) config() shard.Config {
 	cfg.NodeID = shardrpc.NodeID(h.name)
 	cfg.DataDir, cfg.Listen = h.dir(), h.name
 	cfg.Network = h.cluster.net.Host(h.name)
-	cfg.Files = h.disk
+	cfg.Files = stallingFiles{Files: h.disk, stalledDirs: &h.stalledDirs}
 	cfg.Clock = h.clock
 	cfg.NewestFormat = h.newestFormat
 	cfg.FindPeers = func(context.Context) (all []clusterconfig.Peer, _ error) { // This replaces gossip.
