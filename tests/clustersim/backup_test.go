@@ -42,7 +42,7 @@ func TestBackupAndRestoreUnderFaults(t *testing.T) {
 		size := []int{1, 2, 3, 5}[i]
 		t.Run(fmt.Sprintf("%d nodes", size), func(t *testing.T) {
 			inVirtualTime(t, func(t *testing.T) {
-				c := newCluster(t, seed, size, defaultShards)
+				c := newCluster(t, restoreSeed(seed), size, defaultShards)
 				c.baseConfig.Replicas = max(size, defaultHosts) // A restore is the way from three replicas to five.
 				s.restoreAndVerify(t, c, sim.skus)
 			})

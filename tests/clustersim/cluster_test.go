@@ -31,6 +31,7 @@ const (
 // cluster is a group of simulated hosts with their network.
 type cluster struct {
 	t           *testing.T
+	seed        uint64
 	dir         string
 	baseConfig  shard.Config
 	net         *memnet.Network
@@ -47,6 +48,7 @@ type cluster struct {
 func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
 	c := &cluster{
 		t:               t,
+		seed:            seed,
 		dir:             t.TempDir(),
 		baseConfig:      shard.DefaultConfig(),
 		rand:            rand.New(rand.NewPCG(seed, 7)),
@@ -64,6 +66,10 @@ func newCluster(t *testing.T, seed uint64, hosts, shards int) *cluster {
 	c.addInitialHosts(hosts)
 	return c
 }
+
+// restoreSeed returns the seed for a cluster that restores a backup. With the seed of the original cluster, it could have
+// the same ID and secret, and the restore would not have to replace the secret.
+func restoreSeed(original uint64) uint64 { return original + 1 }
 
 // addInitialHosts adds hosts whose nodes take part in forming the cluster.
 func (c *cluster) addInitialHosts(count int) {

@@ -2,6 +2,8 @@ package clustersim
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -40,6 +42,7 @@ type host struct {
 	clock        *hostClock
 	newestFormat format.Version            // the newest format that the host's version supports
 	slowSync     atomic.Int64              // the duration of each fsync while the disk is slow, and otherwise 0
+	incarnations atomic.Uint64             // the number of incarnations that the host has generated
 	stalledDirs  sync.Map                  // maps a directory to a channel that must be closed before a file can be created there
 	router       *server.ClusterConnection // set if the host runs a standalone router instead of a node
 
@@ -100,7 +103,15 @@ func (h *host) dir() string {
 	return filepath.Join(h.cluster.dir, fmt.Sprintf("%s-%d", h.name, h.dirGeneration))
 }
 
-// config returns the configuration of the node.
+// nextIncarnation returns an incarnation that depends only on the seed, the host and the number of earlier calls. The
+// first incarnations of the hosts determine the cluster's secret, and thus the home shards. Each start gets another
+// value, so a node with an empty data directory differs from the node that it replaces.
+func (h *host) nextIncarnation() string {
+	hash := sha256.Sum256(fmt.Appendf(nil, "%d %s %d", h.cluster.seed, h.name, h.incarnations.Add(1)))
+	return hex.EncodeToString(hash[:16])
+}
+
+// config returns the configuration for the next start of the node.
 func (h *host) config() shard.Config {
 	cfg := h.cluster.baseConfig
 	cfg.NodeID = shardrpc.NodeID(h.name)
@@ -108,6 +119,7 @@ func (h *host) config() shard.Config {
 	cfg.Network = h.cluster.net.Host(h.name)
 	cfg.Files = stallingFiles{Files: h.disk, stalledDirs: &h.stalledDirs}
 	cfg.Clock = h.clock
+	cfg.Incarnation = h.nextIncarnation()
 	cfg.NewestFormat = h.newestFormat
 	cfg.FindPeers = func(context.Context) (all []clusterconfig.Peer, _ error) { // This replaces gossip.
 		for _, other := range h.cluster.members() {

@@ -66,7 +66,7 @@ func TestLargeCartsSurviveKills(t *testing.T) {
 				return
 			}
 			inVirtualTime(t, func(t *testing.T) {
-				w := openWholesaler(t, seed, 1, activeShards)
+				w := openWholesaler(t, restoreSeed(seed), 1, activeShards)
 				defer w.closeAndDrain()
 				w.eventually("the backup is restored", startTimeout, func() error {
 					_, err := w.hosts[0].runningNode().Restore(context.Background(), bytes.NewReader(saved.backup))

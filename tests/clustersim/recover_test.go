@@ -324,7 +324,7 @@ func (d *disaster) checkRestore(t *testing.T, found *recovery.Recovery, otherSKU
 		d.checkRestocks(restored, found)
 	}
 	inVirtualTime(t, func(t *testing.T) {
-		c := newCluster(t, d.sim.seed, 1, defaultShards)
+		c := newCluster(t, restoreSeed(d.sim.seed), 1, defaultShards)
 		c.baseConfig.Retention = d.sim.baseConfig.Retention
 		saved.restoreAndVerify(t, c, append(otherSKUs, disasterSKU))
 	})

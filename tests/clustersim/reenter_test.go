@@ -109,7 +109,7 @@ func TestReenterAfterRestore(t *testing.T) {
 				backup, waiting := backUpSoldOutDrop(t, seed, l)
 				time.Sleep(2 * time.Minute) // The reservations in the backup expire.
 
-				sim := newSimulation(t, seed)
+				sim := newSimulation(t, restoreSeed(seed))
 				defer sim.close()
 				sim.waitUntilHealthy()
 				sim.mustCallAdmin(rng, "POST", "/v1/cluster/stop-sales", nil, &api.Sales{})

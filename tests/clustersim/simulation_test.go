@@ -147,7 +147,6 @@ func uintFromEnv(t *testing.T, env string, fallback uint64) uint64 {
 // own goroutine.
 type simulation struct {
 	*cluster
-	seed           uint64
 	layout         layout
 	faultCount     int
 	scarce         bool
@@ -181,7 +180,7 @@ func newSimulation(t *testing.T, seed uint64) *simulation {
 		stock = ampleStock
 	}
 	sim := &simulation{
-		cluster: newCluster(t, seed, defaultHosts, defaultShards), seed: seed, scarce: scarce, initialStock: stock, skus: []string{"a", "b", longTTLSKU, keylessSKU},
+		cluster: newCluster(t, seed, defaultHosts, defaultShards), scarce: scarce, initialStock: stock, skus: []string{"a", "b", longTTLSKU, keylessSKU},
 		maxOrderPause: 150 * time.Millisecond, startedAt: time.Now(), deadline: time.Now().Add(maxVirtualTime), faultCounts: map[string]int{},
 		recorder:    checker.NewRecorder(),
 		finalState:  checker.FinalState{StatusByReservationID: map[string]checker.Outcome{}, ReservationUnits: map[string]int{}, ReservedOrCommitted: map[string]int{}, OnHand: map[string]int{}},

@@ -47,7 +47,7 @@ func simulateSplit(t *testing.T, seed uint64, activeShards int) {
 		return
 	}
 	inVirtualTime(t, func(t *testing.T) {
-		restored := newCluster(t, seed, 1, defaultShards)
+		restored := newCluster(t, restoreSeed(seed), 1, defaultShards)
 		saved.restoreAndVerify(t, restored, finished.skus)
 	})
 }

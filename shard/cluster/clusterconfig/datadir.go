@@ -127,8 +127,8 @@ func (d *dataDir) restrictPermissions() error {
 	return err
 }
 
-// loadIdentity reads node.json and checks it against want. If the file does not exist, it writes want with a new
-// incarnation.
+// loadIdentity reads node.json and checks it against want. If the file does not exist, it writes want, with a
+// random incarnation unless want has one.
 func (d *dataDir) loadIdentity(want identity) error {
 	found, err := readJSON(d.filePath(nodeFile), &d.id)
 	if err != nil {
@@ -137,7 +137,10 @@ func (d *dataDir) loadIdentity(want identity) error {
 	if found {
 		return d.id.checkMatches(want, d.path)
 	}
-	want.Format, want.Incarnation = identityFormat, newIncarnation()
+	want.Format = identityFormat
+	if want.Incarnation == "" {
+		want.Incarnation = newIncarnation()
+	}
 	d.id = want
 	return d.saveIdentity()
 }

@@ -60,6 +60,10 @@ type Config struct {
 
 	// NewestFormat is the newest format that the node supports. It is format.Newest, except in upgrade tests.
 	NewestFormat format.Version
+
+	// Incarnation is the incarnation of the node if its data directory is new. Only simulations set it. If it is empty,
+	// the incarnation comes from crypto/rand, because the cluster's secret is derived from the incarnations.
+	Incarnation string
 }
 
 // Validate returns an error if the configuration is not usable. It changes nothing.
@@ -172,7 +176,8 @@ type clusterJSON struct {
 // Open locks the data directory, and reads the node's identity and cluster configuration. If they conflict with
 // cfg, the error says what differs and what to do.
 func Open(cfg Config, d Dialer, log *slog.Logger) (*Manager, error) {
-	dir, err := openDataDir(cfg.DataDir, identity{NodeID: cfg.NodeID, Shards: cfg.Shards, Created: time.Now().UTC()})
+	want := identity{NodeID: cfg.NodeID, Incarnation: cfg.Incarnation, Shards: cfg.Shards, Created: time.Now().UTC()}
+	dir, err := openDataDir(cfg.DataDir, want)
 	if err != nil {
 		return nil, err
 	}
