@@ -52,18 +52,40 @@ func TestWriteReleaseFixtures(t *testing.T) {
 				writeFiveReplicaFixture(t, r)
 			})
 		}
+		if r.canRestoreWithSalesStopped() {
+			t.Run(r.commit+"-restored", func(t *testing.T) {
+				t.Parallel()
+				writeRestoredFixture(t, r)
+			})
+		}
+	}
+}
+
+// startFixtureNode starts the only node of a release's cluster, and returns it with a driver. The flags are for the node.
+func startFixtureNode(t *testing.T, r *release, flags ...string) (*proctest.Process, *scenarioDriver) {
+	t.Helper()
+	host := clitest.RandomLoopbackPrefix() + "1"
+	node := &proctest.Process{ID: "n1", Dir: t.TempDir(), Program: r.binaryPath(t)}
+	node.Args = slices.Concat([]string{
+		"node", "--id", node.ID, "--initial-cluster", node.ID + "=" + host + ":8402",
+		"--http", host + ":8400", "--ops", host + ":8401", "--data-dir", node.DataDir(), "--retention", fixtureRetention.String(),
+	}, r.shardFlags(r.fixtureShards()), flags)
+	node.StartWithCleanup(t)
+	node.WaitUntilReady(t)
+	return node, &scenarioDriver{t: t, client: apitest.Client, servers: []proctest.Addresses{node.Addresses}}
+}
+
+// runOwnCommand runs a command with the binary of a node's release, against that node. The command must succeed.
+func runOwnCommand(t *testing.T, node *proctest.Process, args ...string) {
+	t.Helper()
+	command := exec.Command(node.Program, append(args, "--ops-url", "http://"+node.Ops)...)
+	if out, err := command.CombinedOutput(); err != nil {
+		t.Fatalf("the release's command %v failed: %v: %s", args, err, out)
 	}
 }
 
 func writeReleaseFixture(t *testing.T, r *release) {
-	host := clitest.RandomLoopbackPrefix() + "1"
-	node := &proctest.Process{ID: "n1", Dir: t.TempDir(), Program: r.binaryPath(t)}
-	args := append(r.shardFlags(r.fixtureShards()), "--id", node.ID, "--initial-cluster", node.ID+"="+host+":8402",
-		"--http", host+":8400", "--ops", host+":8401", "--data-dir", node.DataDir(), "--retention", fixtureRetention.String())
-	node.Args = slices.Concat([]string{"node", "--snapshot-entries", "100"}, args)
-	node.StartWithCleanup(t)
-	node.WaitUntilReady(t)
-	driver := &scenarioDriver{t: t, client: apitest.Client, servers: []proctest.Addresses{node.Addresses}}
+	node, driver := startFixtureNode(t, r, "--snapshot-entries", "100")
 	apitest.MustCall(t, http.StatusCreated, http.MethodPut, node.Ops, "/v1/skus/"+fillerSKU, "", map[string]any{"on_hand": 10_000})
 
 	// The first runs become older than the retention period, so that their records can be purged.
@@ -105,7 +127,7 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	filler = reserveFiller(t, node)
 	waitForSnapshots(t, node, since, fixtureActiveShards)
 	node.Stop(t)
-	node.Args = slices.Concat([]string{"node", "--snapshot-entries", "1000000"}, args)
+	node.Args[slices.Index(node.Args, "--snapshot-entries")+1] = "1000000"
 	node.StartVersion(t, node.Program)
 
 	// The log tail contains every step of every scenario, followed by a state hash.
@@ -118,10 +140,7 @@ func writeReleaseFixture(t *testing.T, r *release) {
 	manifest := releaseManifest{Calls: append(reads, recordResponses(driver)...), Runs: driver.runs}
 	expectSameResponses(driver, manifest.Calls, nil) // This fails if stock was in transit during the recording.
 	dir := t.TempDir()
-	backup := exec.Command(node.Program, "backup", "--to", filepath.Join(dir, fixtureBackup), "--ops-url", "http://"+node.Ops)
-	if out, err := backup.CombinedOutput(); err != nil {
-		t.Fatalf("the backup with the release failed: %v: %s", err, out)
-	}
+	runOwnCommand(t, node, "backup", "--to", filepath.Join(dir, fixtureBackup))
 	node.Stop(t)
 	manifest.StoppedAt = time.Now().UTC()
 	expectLogTails(t, r, node.DataDir())

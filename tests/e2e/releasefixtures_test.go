@@ -27,7 +27,6 @@ import (
 	"stockade/internal/testutil/testfile"
 	"stockade/raftfsm/format"
 	"stockade/router"
-	"stockade/router/api"
 	"stockade/router/history"
 	"stockade/router/httpapi"
 	"stockade/shard"
@@ -126,14 +125,9 @@ func restoreFixtureBackup(
 // reenterOrderAndResumeSales checks that a cluster with stopped sales enters an order, and then resumes sales.
 func reenterOrderAndResumeSales(t *testing.T, driver *scenarioDriver) {
 	t.Helper()
-	run := &scenarioRun{Scenario: "re-entry", Prefix: "reentered-", driver: driver}
+	run := &scenarioRun{Scenario: "re-entry", Prefix: "reentered-", Values: map[string]string{}, driver: driver}
 	run.create("@shoe", `{"on_hand":1}`)
-	call := run.mustSucceed("POST /v1/cluster/reenter", "", `{"orders":[{"idempotency_key":"@1","lines":[{"sku":"@shoe","quantity":1}]}]}`)
-	var response api.BatchAnswer
-	noError(t, json.Unmarshal(call.Response, &response))
-	if len(response.Results) != 1 || response.Results[0].Status != http.StatusCreated {
-		t.Errorf("%v, want one new order", call)
-	}
+	run.reenter("@1", `"lines":[{"sku":"@shoe","quantity":1}]`)
 	run.mustSucceed("POST /v1/cluster/resume-sales", "", "")
 }
 
@@ -236,6 +230,8 @@ func (n *virtualNode) serve(t *testing.T, runs []*scenarioRun) *scenarioDriver {
 type handlerTransport map[string]http.Handler
 
 func (h handlerTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	// Without a delay, a leader could not tell that its view of the stock is older than the request.
+	time.Sleep(time.Microsecond)
 	request := httptest.NewRequestWithContext(r.Context(), r.Method, r.URL.String(), r.Body)
 	request.Header = r.Header
 	request.ContentLength = r.ContentLength

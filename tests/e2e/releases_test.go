@@ -37,6 +37,7 @@ var releases = []*release{
 	{commit: "2c161c35", format: 9},
 	{commit: "66caeb21", format: 10},
 	{commit: "041913fe", format: 10, fiveReplicas: true},
+	{commit: "ab294340", format: 11, fiveReplicas: true},
 }
 
 var (
@@ -70,6 +71,12 @@ func (r *release) binaryPath(t *testing.T) string {
 
 // canSplitPartially reports whether a split by the release can leave some shards inactive.
 func (r *release) canSplitPartially() bool { return r.format >= format.PartialSplits }
+
+// canRestoreWithSalesStopped reports whether the release has "restore --stop-sales", and can re-enter orders.
+func (r *release) canRestoreWithSalesStopped() bool { return r.format >= format.StoppedRestores }
+
+// canCheckCluster reports whether the processes of the release support "health --cluster".
+func (r *release) canCheckCluster() bool { return r.format >= format.Version11 }
 
 // shardFlags returns the flags for a cluster that starts with the given numbers of shards and active shards.
 func (r *release) shardFlags(shards, active int) []string {

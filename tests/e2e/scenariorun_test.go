@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -24,6 +25,9 @@ type scenarioDriver struct {
 	servers []proctest.Addresses // receive the requests in turn
 	sent    int
 	runs    []*scenarioRun
+
+	// otherClients is locked while a scenario stops all sales. It is nil if the cluster has no other clients.
+	otherClients sync.Locker
 }
 
 // scenarioRun is one run of a scenario, with its own SKUs. The exported fields are stored in the release fixtures.
@@ -61,6 +65,8 @@ type recordedCall struct {
 
 // scenarioPrefix starts the name of every SKU of a scenario.
 const scenarioPrefix = "scenario-"
+
+const reenterPath = "/v1/cluster/reenter"
 
 // advance starts a new run of each scenario that the format supports, and then runs the next step of every run.
 // After a few calls, each call therefore runs every step of every scenario.
@@ -114,7 +120,7 @@ func (d *scenarioDriver) retryAll() {
 }
 
 // send sends a request to one server after another until it has a final response, and returns the call with that
-// response.
+// response. For a re-entry, the call has the result of its only order.
 func (d *scenarioDriver) send(c recordedCall) recordedCall {
 	d.t.Helper()
 	var body any
@@ -132,13 +138,37 @@ func (d *scenarioDriver) send(c recordedCall) recordedCall {
 		c.Status = got.Status
 		c.Response = got.Body
 		c.header = got.Header
-		switch got.Status {
+		if err == nil && c.Path == reenterPath && c.Status == http.StatusOK {
+			c.Status, c.Response = onlyBatchResult(d.t, got.Body)
+		}
+		switch c.Status {
 		case http.StatusTooManyRequests, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
 			return fmt.Errorf("%d %s", got.Status, got.Body)
 		}
 		return err
 	})
 	return c
+}
+
+// onlyBatchResult returns the status and the body that the only item of a batch would have received as a single request.
+func onlyBatchResult(t *testing.T, response []byte) (status int, body json.RawMessage) {
+	t.Helper()
+	var batch struct {
+		Results []struct {
+			Status      int             `json:"status"`
+			Reservation json.RawMessage `json:"reservation"`
+			Problem     json.RawMessage `json:"problem"`
+		} `json:"results"`
+	}
+	noError(t, json.Unmarshal(response, &batch))
+	if len(batch.Results) != 1 {
+		t.Fatalf("the batch returned %s, want one result", response)
+	}
+	result := batch.Results[0]
+	if result.Problem != nil {
+		return result.Status, result.Problem
+	}
+	return result.Status, result.Reservation
 }
 
 // field returns a top-level field of the response as text, or "<nil>" if the response has no such field.
@@ -214,6 +244,54 @@ func (r *scenarioRun) confirm() recordedCall {
 func (r *scenarioRun) expectRejection(body, code string) {
 	r.driver.t.Helper()
 	if c := r.request("POST /v1/reservations", "", body); c.field("code") != code {
+		r.driver.t.Errorf("%v: want the error %s, but %v", r, code, c)
+	}
+}
+
+// whileSalesStopped stops all sales in the cluster, calls f, and resumes them.
+func (r *scenarioRun) whileSalesStopped(f func()) {
+	r.driver.t.Helper()
+	if clients := r.driver.otherClients; clients != nil {
+		clients.Lock()
+		defer clients.Unlock()
+	}
+	r.switchSales("stop-sales")
+	f()
+	r.switchSales("resume-sales")
+}
+
+// switchSales stops or resumes sales, and waits until the change is in effect on all shards.
+func (r *scenarioRun) switchSales(action string) {
+	r.driver.t.Helper()
+	await.Eventually(r.driver.t, fmt.Sprintf("%v: %s reaches all shards", r, action), func() error {
+		if c := r.mustSucceed("POST /v1/cluster/"+action, "", ""); c.field("pending_shards") != "<nil>" {
+			return fmt.Errorf("%v", c)
+		}
+		return nil
+	})
+}
+
+// requestReentry sends a request to re-enter one order.
+func (r *scenarioRun) requestReentry(key, fields string) recordedCall {
+	r.driver.t.Helper()
+	return r.request("POST "+reenterPath, "", `{"orders":[{"idempotency_key":"`+key+`",`+fields+`}]}`)
+}
+
+// reenter re-enters an order, whose ID then replaces "$id". The request is retried before each later step.
+func (r *scenarioRun) reenter(key, fields string) {
+	r.driver.t.Helper()
+	c := r.requestReentry(key, fields)
+	if c.Status != http.StatusCreated || c.field("status") != string(api.StatusConfirmed) {
+		r.driver.t.Fatalf("%v: want a confirmed order, but %v", r, c)
+	}
+	r.Keyed = append(r.Keyed, c)
+	r.Values["id"] = c.field("id")
+}
+
+// expectReentryRejection checks that the re-entry of an order fails with an error code.
+func (r *scenarioRun) expectReentryRejection(key, fields, code string) {
+	r.driver.t.Helper()
+	if c := r.requestReentry(key, fields); c.field("code") != code {
 		r.driver.t.Errorf("%v: want the error %s, but %v", r, code, c)
 	}
 }

@@ -400,7 +400,38 @@ var scenarios = []scenario{
 			r.expect("@shoe", stockTotals{OnHand: 1, Committed: 1})
 		},
 	}},
+	{"re-entered orders", format.Version11, []func(*scenarioRun){
+		func(r *scenarioRun) {
+			r.create("@coat", `{"on_hand":4,"safety_stock":1,"max_per_buyer":1}`)
+			r.create("@belt", `{"on_hand":0,"backorder_limit":1}`)
+			r.mustSucceed("POST /v1/skus/@coat/pause", "", "")
+			r.whileSalesStopped(func() { // The order ignores the pause and the buyer's limit.
+				r.reenter("@first", `"lines":[{"sku":"@coat","quantity":2},{"sku":"@belt","quantity":1}],"buyer_id":"@ann","reference":"A1"`)
+			})
+			r.expect("@coat", stockTotals{OnHand: 4, Committed: 2})
+			r.expect("@belt", stockTotals{Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.expectReentryRejection("@second", twoCoats, "sales-not-stopped")
+			r.mustSucceed("POST /v1/skus/@coat/resume", "", "")
+			r.expectRejection(`{"sku":"@coat","quantity":1,"buyer_id":"@ann"}`, "buyer-limit-exceeded")
+			r.post("/v1/reservations/$id/ship", `{"lines":[{"sku":"@coat","quantity":1}]}`)
+			r.expect("@coat", stockTotals{OnHand: 3, Committed: 1})
+		},
+		func(r *scenarioRun) {
+			r.whileSalesStopped(func() {
+				r.expectReentryRejection("@first", twoCoats+`,"buyer_id":"@ann"`, "idempotency-key-reused")
+				r.expectReentryRejection("@second", twoCoats, "insufficient-stock") // One of the two units is safety stock.
+				r.post("/v1/reservations/$id/return", `{"lines":[{"sku":"@coat","quantity":1}],"from":"shipped"}`)
+				r.reenter("@second", twoCoats)
+			})
+			r.expect("@coat", stockTotals{OnHand: 4, Committed: 3})
+		},
+	}},
 }
+
+// twoCoats is the content of an order in the scenario "re-entered orders".
+const twoCoats = `"lines":[{"sku":"@coat","quantity":2}]`
 
 // expectUnshipped checks how many units are left to ship in a response that contains an order with one line.
 func (r *scenarioRun) expectUnshipped(c recordedCall, want int64) {

@@ -32,7 +32,8 @@ import (
 // starts from every release, because users may skip versions. The cluster has the grown layout if the release supports
 // it, and six active shards otherwise. The checks after each step are described at [upgradeRun.check].
 //
-// A release with the newest format has nothing to finalize, so the whole cluster is rolled back to it at the end.
+// A release with the newest format has nothing to finalize, so the whole cluster is rolled back to it at the end. While the
+// newest release has that format, only "make upgrades" finalizes a grown cluster, or a cluster whose sales are stopped.
 func TestUpgradeFromRelease(t *testing.T) {
 	t.Parallel()
 	for _, from := range releases {
@@ -127,6 +128,7 @@ func expectRollbackFails(t *testing.T, node *proctest.Process, from *release) {
 type upgradeRun struct {
 	*testCluster
 	t         *testing.T
+	from      *release
 	format    format.Version // the format that the cluster uses
 	voters    [][]string     // of each active shard, before the upgrade
 	shop      *replayShop
@@ -138,12 +140,12 @@ type upgradeRun struct {
 // startReleased starts a cluster of a release, and prepares its clients.
 func startReleased(t *testing.T, from *release, l layout) *upgradeRun {
 	t.Helper()
-	u := &upgradeRun{testCluster: from.startCluster(t, l, "--snapshot-entries", "100"), t: t, format: from.format}
+	u := &upgradeRun{testCluster: from.startCluster(t, l, "--snapshot-entries", "100"), t: t, from: from, format: from.format}
 	u.voters = u.waitForPlacement(t, u.activeShards)
 	u.shop = &replayShop{t: t, format: from.format, processes: u.processes()}
 	u.campaign = newCampaign(t, 1, u.nodes, from.format >= format.Version4)
 	u.campaign.targets = u.targets()
-	u.scenarios = &scenarioDriver{t: t, client: apitest.Client}
+	u.scenarios = &scenarioDriver{t: t, client: apitest.Client, otherClients: &u.campaign.requestGate}
 	for _, p := range u.shop.processes {
 		u.scenarios.servers = append(u.scenarios.servers, p.Addresses)
 	}
@@ -158,7 +160,7 @@ func (u *upgradeRun) restart(processes []*proctest.Process, program string) {
 		p.Stop(u.t)
 		p.StartVersion(u.t, program)
 		healthFlags := []string{"--ops-url", "http://" + p.Ops}
-		if program == "" { // The releases cannot check the cluster.
+		if program == "" || u.from.canCheckCluster() {
 			healthFlags = append(healthFlags, "--cluster")
 		}
 		proctest.WaitUntilHealthy(u.t, healthFlags...)
