@@ -69,3 +69,14 @@ func TestReservationPaidAfterPreviewIsNotCanceled(t *testing.T) {
 	}
 	expectLines(t, "the cluster", s.describe(), "new-a: confirmed", "newer: confirmed", "older: canceled", "tee: 2 on hand, paused=false")
 }
+
+func TestRunContinuesIfSKUCannotBeRead(t *testing.T) {
+	s := newScenario(map[string]int64{"tee": 1})
+	s.unpaid("older", "tee")
+	s.order("a", "", one("tee"))
+	plan := s.mustPlan(t)
+	s.respondFirst(skuPath("tee", ""), conflict("sku-not-found"))
+	if report, _, err := plan.Apply(t.Context(), nil); err != nil || !slices.Equal(report.Canceled, []string{"older"}) {
+		t.Errorf("Apply returned %+v and %v, want it to continue without the SKU's stock", report, err)
+	}
+}
