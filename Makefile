@@ -195,10 +195,13 @@ lint-clients: ## Lint the other languages, and type-check TypeScript, Python and
 # and run several ledgers at once, so the ledger's tests of those two cases get the detector.
 SEQUENTIAL_PACKAGES = ^stockade/(allocator|deploy|internal/manual|router/stockfile|shard/leader/waitqueue|tests/repository)(/|$$)
 
+# The race detector needs cgo. The tests get the original setting, or the binary that they build would be compiled once more.
+RACE = -race -exec "env CGO_ENABLED=$$($(GO) env CGO_ENABLED)"
+
 test-race: TEST_SUITE = slow
 test-race: ## Run the quick and the slow tests with the race detector, which needs a C compiler
 	@scripts/install.sh $(RACE_TOOLS)
-	@CGO_ENABLED=1 $(PARALLEL_TEST) -race $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
+	@CGO_ENABLED=1 $(PARALLEL_TEST) $(RACE) $$($(GO) list ./... | grep -Ev '$(SEQUENTIAL_PACKAGES)')
 	@CGO_ENABLED=1 $(TEST) -race -run '^(TestViewsWithConcurrentApply|TestModelOneShard|TestModelCluster)$$' ./allocator/ledger
 
 # Do not run these two targets in parallel, because some of their tests need the CPU alone.
