@@ -301,7 +301,7 @@ aged: ## Restart, kill and replace the nodes of a cluster with ORDERS orders (de
 
 upgrades: ## Upgrade a cluster under load from every release; check covers only the oldest and the newest (requires the Git history)
 	@scripts/require.sh history
-	@scripts/install.sh postgresql
+	@scripts/install.sh postgresql pgbouncer
 	@ALL_UPGRADES=1 $(GO) test -timeout 1h -count 1 -v ./tests/e2e \
 	  -run '^(TestUpgradeFromRelease|TestSaleSellsOutDuringUpgrade|TestDistributionWithFormat5Nodes|TestExportsOfReleasesContinue|TestPostgresBesideReleasedExporters)$$'
 
