@@ -105,7 +105,7 @@ drop: build ## Start the example shop with a temporary PostgreSQL stock table, f
 # Each target installs only its own tools. A test that lacks its tool in every part fails the check.
 LINT_TOOLS      = git npm python3 flake8 phpcs java shellcheck
 RACE_TOOLS      = compiler curl logrotate strace systemd
-E2E_TOOLS       = git python3 curl jq haproxy nginx postgresql pgbouncer prometheus rclone
+E2E_TOOLS       = git python3 curl haproxy nginx postgresql pgbouncer prometheus rclone
 CLIENT_TOOLS    = release curl composer php python-hosts postgresql strace
 COMMAND_TOOLS   = curl prometheus
 BROWSER_TOOLS   = chromium python3
@@ -195,8 +195,9 @@ lint-clients: ## Lint the other languages, and type-check TypeScript, Python and
 # and run several ledgers at once, so the ledger's tests of those two cases get the detector.
 SEQUENTIAL_PACKAGES = ^stockade/(allocator|deploy|internal/manual|router/stockfile|shard/leader/waitqueue|tests/repository)(/|$$)
 
-# The race detector needs cgo. The tests get the original setting, or the binary that they build would be compiled once more.
-RACE = -race -exec "env CGO_ENABLED=$$($(GO) env CGO_ENABLED)"
+# The race detector needs cgo. If cgo is off, it stays off for the tests, or the program that they build would be compiled
+# once more.
+RACE = -race $(if $(filter 0,$(CGO_ENABLED)),-exec 'env CGO_ENABLED=0')
 
 test-race: TEST_SUITE = slow
 test-race: ## Run the quick and the slow tests with the race detector, which needs a C compiler
@@ -215,7 +216,7 @@ test-clients: ## Run the tests of the client libraries
 	@scripts/install.sh $(CLIENT_TOOLS)
 	@$(PROCESS_TEST) ./tests/clients
 
-# test-race runs the other tests of cmd/stockade and bench.
+# test-race runs the other tests of cmd/stockade.
 test-commands: ## Run the full suite's tests of the command line, the load generator and the dashboards
 	@scripts/install.sh $(COMMAND_TOOLS)
 	@$(TEST) -run '^(TestDev|TestFreshClone|TestRehearsalOfDrop)$$' ./cmd/stockade
@@ -266,10 +267,11 @@ systems: ## Compile and vet for macOS and Windows
 	@GOOS=windows GOARCH=amd64 $(GO) vet $(OTHER) $$($(GO) list ./... | grep -v -e '/cmd/stockade$$' -e '/tests/e2e$$' -e '/tests/clients$$')
 	@GOOS=windows GOARCH=amd64 $(GO) build $(OTHER) -o /dev/null ./cmd/stockade
 
-# The packages of Kubernetes and Grafana are large and hardly run, so they are compiled without optimization.
+# The packages of Kubernetes are large and hardly run, so they are compiled without optimization. Those of Grafana are
+# compiled as for the linter.
 manifests: ## Validate the Kubernetes manifests and the Grafana dashboards against their schemas
 	@cd deploy/kubernetes && $(GO) test -gcflags='k8s.io/...=$(UNOPTIMIZED)' ./...
-	@cd deploy/grafana/schema && $(GO) test -count 1 -gcflags='github.com/grafana/...=$(UNOPTIMIZED)' ./...
+	@cd deploy/grafana/schema && $(TEST) -count 1 ./...
 
 ##@ Longer tests
 .PHONY: long-tests sale launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag test-java test-mysql

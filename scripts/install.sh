@@ -69,7 +69,7 @@ need() {
 # need_tool NAME marks the packages of a tool, or of a group of tools, as missing if they are not installed.
 need_tool() {
   case $1 in
-    chromium | composer | curl | debootstrap | flake8 | git | haproxy | iptables | jq | pgbouncer | python3 | rclone | runc | shellcheck | spin | strace)
+    chromium | composer | curl | debootstrap | flake8 | git | haproxy | iptables | pgbouncer | python3 | rclone | runc | shellcheck | spin | strace)
       need "$1" "$1"
       ;;
     compiler)

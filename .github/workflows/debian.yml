@@ -61,6 +61,7 @@ jobs:
             ~/.cache/golangci-lint
             ~/.npm
           key: ${{ inputs.ci-part }}-go${{ steps.go.outputs.go-version }}-${{ hashFiles('**/*.sum', 'Makefile', '.ci/run') }}
+          restore-keys: ${{ inputs.ci-part }}-go${{ steps.go.outputs.go-version }}-
       - name: Discard the cached results of tests
         run: go clean -testcache
       - if: inputs.long-test

@@ -48,6 +48,10 @@ func TestOldHomeShardRejectsReenteredOrder(t *testing.T) {
 }
 
 func TestReenteredOrderHasNoOptionsOfReservation(t *testing.T) {
+	valid := allocator.ReenterOrder{Key: allocator.Key{1}, Lines: []allocator.Line{{SKU: "a", Quantity: 1}}}
+	if err := ledger.ValidateCommand(valid.AppendTo(nil)); err != nil {
+		t.Fatalf("ValidateCommand rejected an order without options: %v", err)
+	}
 	for name, order := range map[string]allocator.ReenterOrder{
 		"a key time":       {KeyTime: 1},
 		"a TTL":            {TTL: 1},
@@ -55,7 +59,7 @@ func TestReenteredOrderHasNoOptionsOfReservation(t *testing.T) {
 		"alternatives":     {HasAlternatives: true},
 		"no backorder":     {NoBackorder: allocator.NewLineSet(0)},
 	} {
-		order.Key, order.Lines = allocator.Key{1}, []allocator.Line{{SKU: "a", Quantity: 1}}
+		order.Key, order.Lines = valid.Key, valid.Lines
 		if err := ledger.ValidateCommand(order.AppendTo(nil)); err == nil {
 			t.Errorf("ValidateCommand accepted an order with %s, want an error", name)
 		}
