@@ -206,6 +206,8 @@ func (s *Stock) Document() api.SKU {
 		CreatedAt: api.Time(a.Created),
 		UpdatedAt: api.Time(a.Updated),
 		AsOf:      api.TimeOf(s.AsOf),
+
+		LastCountedAt: api.Time(a.Counts.TimedAt),
 	}
 	v.Components, v.Metadata = ComponentsAndMetadata(a)
 	if a.Policy.IsBundle {

@@ -51,6 +51,9 @@ type BulkRequest struct {
 
 	// Reference is the reason for the change or the delivery number, up to 255 bytes.
 	Reference string `json:"reference,omitempty"`
+	// HappenedAt is the time when the units of Delta arrived or were lost, or when those of SoldBefore left the warehouse.
+	// The default is now. A retry uses the time of the first attempt.
+	HappenedAt Time `json:"happened_at,omitzero"`
 }
 
 // Validate checks that the request has exactly one selection and one action.
@@ -63,6 +66,9 @@ func (r *BulkRequest) Validate() (errs []FieldError) {
 	}
 	if r.AllowNegative && r.Delta == 0 {
 		errs = append(errs, FieldAt("/allow_negative", "requires delta"))
+	}
+	if r.HappenedAt != 0 && r.Delta == 0 && r.SoldBefore == 0 {
+		errs = append(errs, FieldAt("/happened_at", "requires delta or sold_before"))
 	}
 	return errs
 }
@@ -128,6 +134,9 @@ type BulkResult struct {
 	// Shipments describes the stock that SoldBefore would leave. It is set only in a dry run, if any of the SKUs has
 	// committed units.
 	Shipments *ShipmentReport `json:"shipments,omitzero"`
+	// RecentCounts warns that a Delta or a SoldBefore without HappenedAt affects SKUs that were counted in the last 24
+	// hours. It is nil in a retry.
+	RecentCounts *RecentCounts `json:"recent_counts,omitzero"`
 	// Warning says that the change or the undo admits waiting buyers, as in [OpeningCheck], or that an effect could not
 	// be checked. It is set only in a dry run.
 	Warning string `json:"warning,omitempty"`

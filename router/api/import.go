@@ -68,6 +68,14 @@ type ImportResult struct {
 	Shortfall int64 `json:"shortfall,omitzero"`
 	// Shipment is set if the parameter shipped applies to the row, because the row is the first count of a SKU with sales.
 	Shipment *StockAfterShipment `json:"shipment,omitempty"`
+	// RecountShipment is set if the row counts a SKU that has both reported shipments and committed units. Its Shipped is 0
+	// unless the parameter recount_shipped marks orders as shipped.
+	RecountShipment *StockAfterShipment `json:"recount_shipment,omitempty"`
+	// CountDifference is set if stock has moved since the row's count, so that After differs from the counted quantity.
+	CountDifference *CountDifference `json:"count_difference,omitempty"`
+	// RecentCountAt is the time of the SKU's last count. It is set only if the row is a restock without a time, and if
+	// that count was in the last 24 hours.
+	RecentCountAt Time `json:"recent_count_at,omitzero"`
 	// Divergence is [OpeningCheck.Divergence] for the row's limit group. Only the first changed row of a group has it.
 	Divergence string `json:"divergence,omitempty"`
 }
@@ -121,6 +129,16 @@ const (
 	ImportWarningShortfall = "shortfall"
 	// ImportWarningLimitGroupDiverges means that the SKUs of a limit group get different limits, starts or draw lengths.
 	ImportWarningLimitGroupDiverges = "limit-group-diverges"
+	// ImportWarningSimilarLimitGroup means that the name of a row's limit group differs from another one only in case.
+	ImportWarningSimilarLimitGroup = "similar-limit-group"
+	// ImportWarningRecentCount means that a restock has no time, although its SKU was counted in the last 24 hours.
+	ImportWarningRecentCount = "recent-count"
+	// ImportWarningIncludedInCount means that a restock leaves the stock on hand unchanged, because a later count has
+	// already included its units.
+	ImportWarningIncludedInCount = "included-in-count"
+	// ImportWarningShippedIgnored means that the parameter shipped does not apply to a SKU with committed units, because
+	// the SKU has reported shipments.
+	ImportWarningShippedIgnored = "shipped-ignored"
 )
 
 // ImportSummary summarizes the result of an import, or the expected result of a dry run.
@@ -172,6 +190,13 @@ type ImportSummary struct {
 	Changes []ImportChange `json:"changes"`
 	// Shipments describes the stock of the SKUs to which the parameter shipped applies. It is nil if there are none.
 	Shipments *ShipmentReport `json:"shipments,omitempty"`
+	// RecountShipments describes the stock of the SKUs to which the parameter recount_shipped applies, or would apply if
+	// it were set. It is nil if there are none.
+	RecountShipments *ShipmentReport `json:"recount_shipments,omitempty"`
+	// CountDifferences explains the counts that leave another quantity than the file has. It is nil if there are none.
+	CountDifferences *CountDifferences `json:"count_differences,omitempty"`
+	// RecentCounts describes the rows that have the warning [ImportWarningRecentCount]. It is nil if there are none.
+	RecentCounts *RecentCounts `json:"recent_counts,omitempty"`
 	// Reasons describes why rows were rejected or skipped, most frequent reason first.
 	Reasons []ImportReason `json:"reasons"`
 	// Warnings lists what you should check in the file, although it did not cause rows to be rejected.

@@ -263,6 +263,9 @@ type SKU struct {
 	CreatedAt Time `json:"created_at"`
 	// UpdatedAt is the time when the policy was last changed.
 	UpdatedAt Time `json:"updated_at"`
+	// LastCountedAt is the time of the last inventory count that had a time, or zero if there is none. That count includes
+	// every stock movement up to this time, even one that is reported later.
+	LastCountedAt Time `json:"last_counted_at,omitzero"`
 	// AsOf is the time when the data was read.
 	AsOf Time `json:"as_of"`
 	Effect

@@ -19,6 +19,7 @@ type Row struct {
 	Counted               *int64   // The units on hand according to an inventory count.
 	Booked                *int64   // The book inventory at the time of the export (see api.SKU).
 	CountedAt             api.Time // The time of the count, or zero if the row has none.
+	HappenedAt            api.Time // The time at which the units of a restock arrived, or zero if the row has none.
 
 	// CountedFromOnHandColumn reports that Counted comes from the on_hand column. In an export without
 	// exported_on_hand, that column still has the old value in rows that were not edited.

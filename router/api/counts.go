@@ -1,0 +1,33 @@
+package api
+
+// RecentCounts describes the SKUs of an undated stock movement that were counted in the last 24 hours. If the movement
+// came before such a count, the count already includes its units, so the request needs happened_at.
+type RecentCounts struct {
+	// SKUs is the number of SKUs.
+	SKUs int `json:"skus"`
+	// SKU is the SKU with the latest count.
+	SKU string `json:"sku"`
+	// CountedAt is the time of that count.
+	CountedAt Time `json:"counted_at"`
+}
+
+// CountDifference explains why an inventory count leaves another quantity on hand than was counted.
+type CountDifference struct {
+	// SKU is the name of the SKU.
+	SKU string `json:"sku"`
+	// Counted is the quantity in the file.
+	Counted int64 `json:"counted"`
+	// Movements is the sum of the restocks, shipments and other stock movements since the count. The quantity on hand is
+	// Counted plus Movements.
+	Movements int64 `json:"movements"`
+	// CountedAt is the time of the count. It is zero if the count has only a book inventory.
+	CountedAt Time `json:"counted_at,omitzero"`
+}
+
+// CountDifferences describes the inventory counts of an import that leave another quantity on hand than was counted.
+type CountDifferences struct {
+	// SKUs is the number of SKUs.
+	SKUs int `json:"skus"`
+	// Examples lists up to 20 of the SKUs, those with the largest differences first.
+	Examples []CountDifference `json:"examples"`
+}
