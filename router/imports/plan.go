@@ -80,6 +80,7 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 func (im *Import) Read(file io.Reader, parameter func(name string) string, o stockfile.Options) (err error) {
 	o.ExplicitParameters = make(map[string]string)
 	o.IsRestock = im.RestockReference != ""
+	o.IsCount = im.RecordsInventoryCounts
 	for _, name := range stockfile.Parameters {
 		o.ExplicitParameters[name] = parameter(name)
 	}
@@ -350,6 +351,7 @@ func (im *Import) validateRow(row *stockfile.Row) error {
 // planCreate fills in the step that creates the SKU of a row.
 func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 	initial := *row
+	initial.HappenedAt = 0 // The time belongs to the restock, and is not a field of a SKU.
 	if row.Untracked {
 		initial.Untracked = false // The mark is not a field of a SKU.
 		initial.InitialOrRestockUnits = new(int64(0))

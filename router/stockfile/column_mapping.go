@@ -44,6 +44,10 @@ func (t *table) fieldForColumn(heading, ordinal string) (field string, rank int)
 		field = "stock"
 		rank = rankKnownHeading
 	}
+	if t.IsRestock && normalizeForMatching(heading) == happenedAtHeading {
+		field = "happened_at"
+		rank = rankKnownHeading
+	}
 	for _, mapping := range ParseColumns(t.ExplicitParameters["columns"]) {
 		mappedField, name := mapping[0], mapping[1]
 		if refersToColumn(name, heading, ordinal) {
@@ -59,7 +63,7 @@ func (t *table) fieldForColumn(heading, ordinal string) (field string, rank int)
 		}
 	}
 	switch {
-	case field == ignoreField:
+	case field == ignoreField, field == "happened_at" && !t.IsRestock:
 		return "", rank
 	case t.IsRestock && t.isMainQuantityField(field):
 		return "stock", rank

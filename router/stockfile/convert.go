@@ -137,10 +137,12 @@ func (t *table) convertRow(r *Row, rowIndex int, columns []*column) {
 		case c.Field == "metadata":
 			r.metadata = value.(jsontext.Value).String()
 		case c.Field == "counted_at":
-			_ = r.CountedAt.UnmarshalText([]byte(value.(string))) // parseCell has returned a valid time.
-			if !fractionalSeconds.MatchString(cell) {
-				r.CountedAt += endOfSecondMillis
+			r.CountedAt, problem = toMovementTime(value.(string), cell)
+			if !t.IsCount { // The time is not used, and some systems write 1900 for an item that was never counted.
+				problem = nil
 			}
+		case c.Field == "happened_at":
+			r.HappenedAt, problem = toMovementTime(value.(string), cell)
 		case c.Field == "exported_at":
 			// A time that a spreadsheet has reformatted is ignored, because the booked column can replace it.
 			_ = r.ExportedAt.UnmarshalText([]byte(cell))

@@ -12,8 +12,8 @@ import (
 	"stockade/router/api"
 )
 
-// endOfSecondMillis is added to a count time that has no fractional seconds, because such a time means the end of its
-// second.
+// endOfSecondMillis is added to the time of a count or a restock that has no fractional seconds, because such a time
+// means the end of its second.
 const endOfSecondMillis = 999
 
 // canonicalDateLayout is the layout of the dates that canonicalizeDate returns. Error messages show dates in this
@@ -82,6 +82,9 @@ func (t *table) parseTime(cell, field string) (value string, problem *cellProble
 		timeOfDay = "0:00"
 	}
 	if date != "" && timeOfDay == "" {
+		if field == "counted_at" || field == "happened_at" { // Midnight could put a count and a restock in the wrong order.
+			return "", &cellProblem{text: "a date without a time: add the time of day"}
+		}
 		return "", &cellProblem{text: "a date without a time: add a time, such as 00:00"}
 	}
 	for _, layout := range timeOfDayLayouts {
@@ -98,6 +101,19 @@ func (t *table) parseTime(cell, field string) (value string, problem *cellProble
 		return "", &cellProblem{text: "which is not a valid date and time"}
 	}
 	return "", &cellProblem{text: "but must be a date and time such as 2026-11-27 18:00"}
+}
+
+// toMovementTime returns the time of a count or a restock, given its cell and the result of parseTime. It reports a
+// problem if the time is too early to be stored.
+func toMovementTime(value, cell string) (at api.Time, problem *cellProblem) {
+	_ = at.UnmarshalText([]byte(value)) // A time that cannot be represented stays 0.
+	if at <= 0 {
+		problem = &cellProblem{text: "but must be a time after 1970"}
+	}
+	if !fractionalSeconds.MatchString(cell) {
+		at += endOfSecondMillis
+	}
+	return at, problem
 }
 
 // applyTimeZone interprets a wall-clock time in the zone of the time_zone parameter, and returns it in RFC 3339 format.

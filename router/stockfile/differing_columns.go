@@ -22,7 +22,10 @@ const (
 
 // variantAdvice follows the names of the columns in which the rows of a SKU differ.
 const variantAdvice = "Each variant, such as a size or a color, needs its own SKU: choose a column that has one, " +
-	"or enter the SKUs in the file. Combine only the rows of one variant, such as its lots or locations"
+	"or enter the SKUs in the file"
+
+// combineAdvice follows variantAdvice, unless the rows have the same quantity.
+const combineAdvice = "Combine only the rows of one variant, such as its lots or locations"
 
 // hashCells returns a hash of each cell of a row, which is 0 for an empty cell.
 func hashCells(cells []string) []uint16 {

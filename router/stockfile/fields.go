@@ -38,7 +38,7 @@ var fieldsByKind = map[fieldKind][]string{
 	kindText:                {"sku", "name", "exported_at", "exported_available", "exported_on_hand"},
 	kindLocationOrCondition: {"place", "condition"},
 	kindBoolean:             {"tracked", "untracked"},
-	kindTime:                {"counted_at"},
+	kindTime:                {"counted_at", "happened_at"},
 	kindJSON:                {"components", "metadata"},
 }
 

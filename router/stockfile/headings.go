@@ -61,6 +61,10 @@ var knownHeadings = map[string][]string{
 	},
 }
 
+// happenedAtHeading is the only heading of the time of a restock, in normalized form. A heading such as "Date" could also
+// be the date of the order or of the document.
+const happenedAtHeading = "happenedat"
+
 // fieldsByHeading maps each known heading, in normalized form, to its field.
 var fieldsByHeading = func() map[string]string {
 	fields := make(map[string]string)
@@ -76,6 +80,7 @@ var fieldsByHeading = func() map[string]string {
 			fields[heading] = f.Name
 		}
 	}
+	delete(fields, happenedAtHeading) // Only fieldForColumn knows whether the file is a restock.
 	return fields
 }()
 

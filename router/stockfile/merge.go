@@ -11,6 +11,16 @@ import (
 	"stockade/router/api"
 )
 
+// repeatedSKUs describes the SKUs of a file that have a quantity in several rows.
+type repeatedSKUs struct {
+	count             int
+	sameQuantityCount int                // The number of SKUs that have the same quantity in all their rows.
+	options           []api.ImportOption // The effect of each value of the rows parameter on an example SKU.
+	differing         []*column          // The columns in which the rows of some SKU differ.
+	spansLocations    bool               // The units of some SKU are at several locations.
+	anyRejected       bool
+}
+
 // mergeRows combines the rows of each SKU into the first one. If several rows of a SKU have a quantity, they are
 // rejected unless the rows parameter or the locations parameter says how to combine them, or all ways agree.
 func (t *table) mergeRows() error {
@@ -20,10 +30,7 @@ func (t *table) mergeRows() error {
 			rowsBySKU[r.SKU] = append(rowsBySKU[r.SKU], r)
 		}
 	}
-	var options []api.ImportOption // The effect of each value of the rows parameter on an example SKU.
-	anyRejected := false
-	spansLocations := false // The units of some SKU are at several locations.
-	var differing []*column // The columns in which the rows of some SKU differ.
+	var repeated repeatedSKUs
 	descriptive := t.descriptiveColumns()
 	for _, first := range t.Rows {
 		rows := rowsBySKU[first.SKU]
@@ -35,26 +42,36 @@ func (t *table) mergeRows() error {
 			withQuantity = withQuantity[:1] // The sum equals the first quantity.
 		}
 		for _, r := range withQuantity {
-			spansLocations = spansLocations || r.location != withQuantity[0].location
+			repeated.spansLocations = repeated.spansLocations || r.location != withQuantity[0].location
 		}
 		ownDiffering := differingColumns(descriptive, withQuantity)
-		differing = append(differing, filter(ownDiffering, func(c *column) bool { return !slices.Contains(differing, c) })...)
+		isNew := func(c *column) bool { return !slices.Contains(repeated.differing, c) }
+		repeated.differing = append(repeated.differing, filter(ownDiffering, isNew)...)
+		if len(withQuantity) > 1 {
+			repeated.count++
+		}
+		isSame := haveSameQuantity(withQuantity)
+		if isSame {
+			repeated.sameQuantityCount++
+		}
 		problem := t.checkMergeable(withQuantity, ownDiffering)
 		// The example is the first SKU that is rejected, or else the first SKU with several quantities.
-		if (len(withQuantity) > 1 && options == nil) || (problem != nil && !anyRejected) {
-			options = rowsParameterOptions(rows, withQuantity[0])
+		if (len(withQuantity) > 1 && repeated.options == nil) || (problem != nil && !repeated.anyRejected) {
+			repeated.options = rowsParameterOptions(rows, withQuantity[0], isSame)
 		}
 		if problem != nil {
-			anyRejected = true
+			repeated.anyRejected = true
 			for _, r := range rows {
 				r.addSKUProblem(problem)
 			}
 			continue
 		}
-		if len(ownDiffering) > 0 {
+		if isSame && t.ExplicitParameters["rows"] != "first" {
+			first.MergeWarning = sameQuantityWarning(ownDiffering)
+		} else if len(ownDiffering) > 0 {
 			first.MergeWarning = &api.ImportWarning{
 				Code:   api.ImportWarningRowsDiffer,
-				Detail: "The import combines rows that " + describeDifference(ownDiffering) + ".",
+				Detail: "The import combines rows that " + describeDifference(ownDiffering) + ". " + combineAdvice + ".",
 			}
 		}
 		for _, r := range rows[1:] {
@@ -63,7 +80,7 @@ func (t *table) mergeRows() error {
 		first.InitialOrRestockUnits = deduct(first.InitialOrRestockUnits, &first.excessReserved)
 		first.Errors = withoutRepeatedErrors(first.Errors)
 	}
-	if err := t.resolveRowsParameter(options, differing, anyRejected, spansLocations); err != nil {
+	if err := t.resolveRowsParameter(&repeated); err != nil {
 		return err
 	}
 	t.Rows = slices.DeleteFunc(t.Rows, func(r *Row) bool { return r.LineNumbers == nil }) // mergeFrom has emptied these rows.
@@ -71,41 +88,56 @@ func (t *table) mergeRows() error {
 }
 
 // rowsParameterOptions returns the values of the rows parameter, each with the quantity that it yields for the rows of
-// one SKU. first is the first of those rows that has a quantity.
-func rowsParameterOptions(rows []*Row, first *Row) []api.ImportOption {
+// one SKU. first is the first of those rows that has a quantity. isSame says that the quantities are all the same.
+func rowsParameterOptions(rows []*Row, first *Row, isSame bool) []api.ImportOption {
 	var sum Row
 	for _, r := range rows {
 		sum.addUnitsOf(r)
 	}
 	total := deduct(sum.InitialOrRestockUnits, &sum.excessReserved)
-	return []api.ImportOption{
-		{Value: "add", Result: fmt.Sprint(first.SKU, " has ", *total)},
-		{Value: "first", Result: fmt.Sprint(first.SKU, " has ", *first.InitialOrRestockUnits)},
+	addRows := api.ImportOption{Value: "add", Result: fmt.Sprint(first.SKU, " has ", *total)}
+	useFirst := api.ImportOption{Value: "first", Result: fmt.Sprint(first.SKU, " has ", *first.InitialOrRestockUnits)}
+	if isSame { // The option stays, because two bins can hold equal quantities.
+		addRows.Result += ", which is too many if each row repeats the total"
+		return []api.ImportOption{useFirst, addRows}
 	}
+	return []api.ImportOption{addRows, useFirst}
 }
 
 // resolveRowsParameter adds the rows parameter to File.Reading, if a SKU has several quantities. If they are at
 // different locations, it returns an error unless the caller has said how to treat them, because the other SKUs of a
 // file that omits a location would have too little stock.
-func (t *table) resolveRowsParameter(options []api.ImportOption, differing []*column, anyRejected, spansLocations bool) error {
-	if options == nil {
+func (t *table) resolveRowsParameter(repeated *repeatedSKUs) error {
+	if repeated.options == nil {
 		return nil
 	}
 	detected, reason := "", "a SKU appears in more than one row"
-	if len(differing) > 0 {
-		reason = "the rows of a SKU " + describeDifference(differing)
+	if len(repeated.differing) > 0 {
+		reason = "the rows of a SKU " + describeDifference(repeated.differing)
 	}
-	if t.ExplicitParameters["locations"] != "" && !anyRejected {
+	if repeated.sameQuantityCount > 0 {
+		reason += ". " + repeated.describeSameQuantities()
+	} else if len(repeated.differing) > 0 {
+		reason += ". " + combineAdvice
+	}
+	if t.ExplicitParameters["locations"] != "" && !repeated.anyRejected {
 		detected, reason = "add", "the file includes all locations"
 	}
-	t.resolveAndRecordParameter("rows", detected, reason, options...)
-	if !spansLocations || t.ExplicitParameters["rows"] != "" || t.ExplicitParameters["locations"] != "" {
+	t.resolveAndRecordParameter("rows", detected, reason, repeated.options...)
+	if !repeated.spansLocations || t.ExplicitParameters["rows"] != "" || t.ExplicitParameters["locations"] != "" {
 		return nil
 	}
 	location := t.columnFor("place").displayName()
-	if len(differing) > 0 {
-		return errorf("lists stock by location (column %q), and must include every location of its SKUs. "+
-			"The rows of a SKU also %s", location, describeDifference(differing))
+	var cautions []string
+	if len(repeated.differing) > 0 {
+		cautions = append(cautions, "The rows of a SKU also "+describeDifference(repeated.differing))
+	}
+	if repeated.sameQuantityCount > 0 {
+		cautions = append(cautions, repeated.describeSameQuantities())
+	}
+	if cautions != nil {
+		return errorf("lists stock by location (column %q), and must include every location of its SKUs. %s",
+			location, strings.Join(cautions, ". "))
 	}
 	return errorf("lists stock by location (column %q). If it includes every location of its SKUs, "+
 		"the quantities can be added up: choose to add up the rows", location)
@@ -128,10 +160,13 @@ func (t *table) checkMergeable(rows []*Row, differing []*column) *cellProblem {
 		return nil
 	}
 	lineList := abbreviate(strings.Join(lines, ", "), 60)
+	if haveSameQuantity(rows) {
+		return sameQuantityProblem(lineList, differing)
+	}
 	rowsHint := api.NewHint("rows", "add", "first")
 	if len(differing) > 0 {
 		return &cellProblem{
-			text:  "which is in more than one row (" + lineList + "). The rows " + describeDifference(differing),
+			text:  "which is in more than one row (" + lineList + "). The rows " + describeDifference(differing) + ". " + combineAdvice,
 			cause: "repeated SKU with differences",
 			hint:  &api.Hint{Options: append(api.NewHint("columns", "sku=HEADING").Options, rowsHint.Options...)},
 		}
@@ -179,7 +214,11 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 		r.addSKUProblem(&cellProblem{text: "whose rows have different policy fields, metadata, or count times: " +
 			"use the same values in every row"})
 	}
+	if bothSetAndDifferent(r.HappenedAt, other.HappenedAt) {
+		r.addSKUProblem(&cellProblem{text: "whose rows arrived at different times: use one restock reference for each time"})
+	}
 	r.CountedAt = cmp.Or(r.CountedAt, other.CountedAt)
+	r.HappenedAt = cmp.Or(r.HappenedAt, other.HappenedAt)
 	if r.Policy == nil {
 		r.Policy = other.Policy
 	}

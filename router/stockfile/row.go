@@ -56,7 +56,8 @@ type Row struct {
 	// adds to its stock.
 	NotForSaleWarning *api.ImportWarning
 
-	// MergeWarning is set if the row combines rows that differ in a column such as the size.
+	// MergeWarning is set if the row combines rows that differ in a column such as the size, or adds up rows that
+	// all have the same quantity.
 	MergeWarning *api.ImportWarning
 
 	table                 *table
@@ -136,8 +137,8 @@ func (r *Row) safetyStock() int64 {
 }
 
 // AppendJSON appends the row as a line of JSON. Read parses that line to the same row regardless of the other lines, so
-// a large file can be sent in parts. Without withCounts, the line has only the fields that are needed to create the
-// SKU.
+// a large file can be sent in parts. Without withCounts, the line has only the fields that are needed to create or
+// restock the SKU.
 func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
 	b = r.AppendPatchMembers(append(b, `{"sku":`+quoteJSON(r.SKU)...))
 	if r.Untracked {
@@ -145,6 +146,9 @@ func (r *Row) AppendJSON(b []byte, withCounts bool) []byte {
 	}
 	if !withCounts {
 		b = appendMember(b, "on_hand", r.InitialOrRestockUnits)
+		if r.HappenedAt != 0 {
+			b = appendMember(b, "happened_at", r.HappenedAt)
+		}
 		return append(b, "}\n"...)
 	}
 	var available *int64

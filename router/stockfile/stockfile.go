@@ -32,6 +32,7 @@ type Options struct {
 	Language           string                // The client's language, such as pl-PL. It helps to guess the encoding.
 	SKUExists          func(sku string) bool // Reports whether a SKU exists, to choose an encoding. It may be nil.
 	IsRestock          bool                  // The quantities are units received, rather than stock levels.
+	IsCount            bool                  // The quantities of existing SKUs are inventory counts.
 	NoRowLimit         bool                  // The file may have more than MaxRows rows.
 
 	// FindUntracked returns those of the given SKUs that exist and are untracked. It may be nil.

@@ -20,7 +20,7 @@ import (
 )
 
 // readWithParameters parses a file with parameters in the form of a URL query. The names charset, language,
-// delivery and exists set the other options.
+// delivery, existing and exists set the other options.
 func readWithParameters(data, parameters string) (*File, error) {
 	o := Options{ExplicitParameters: make(map[string]string)}
 	for pair := range strings.SplitSeq(parameters, "&") {
@@ -28,6 +28,7 @@ func readWithParameters(data, parameters string) (*File, error) {
 		o.ExplicitParameters[name] = value
 	}
 	o.Charset, o.Language, o.IsRestock = o.ExplicitParameters["charset"], o.ExplicitParameters["language"], o.ExplicitParameters["delivery"] != ""
+	o.IsCount = o.ExplicitParameters["existing"] == "count"
 	o.SKUExists = func(sku string) bool { return sku == o.ExplicitParameters["exists"] }
 	o.FindUntracked = func(skus []string) []string { return filter(skus, o.SKUExists) }
 	return Read(strings.NewReader(data), o)
