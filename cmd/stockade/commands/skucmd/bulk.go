@@ -77,6 +77,7 @@ func newSKUBulkCommand() *cobra.Command {
 	f.Int64Var(&body.Delta, "delta", 0, "`UNITS` to add to each SKU; a negative number removes units")
 	f.BoolVar(&body.AllowNegative, "allow-negative", false, allowNegativeUsage)
 	cli.AddTimeFlag(cmd, &body.SoldBefore, "sold-before", "mark all units sold before this time as shipped; this cannot be undone")
+	cli.AddMovementTimeFlag(cmd, &body.HappenedAt, "happened-at", "when the units of --delta arrived or were lost, or when those of --sold-before left (default: now)")
 	f.BoolVar(&body.Delete, "delete", false, "delete the selected SKUs; this cannot be undone")
 	f.StringVar(&body.Reference, "reference", "", "`TEXT` that explains the change")
 	dryRun := f.Bool("dry-run", false, "show the selected SKUs and any warnings without changing anything")
@@ -110,6 +111,9 @@ func newSKUBulkCommand() *cobra.Command {
 		}
 		if body.AllowNegative && body.Delta >= 0 {
 			return cli.UsageErrorf(cmd, "--allow-negative requires a negative --delta")
+		}
+		if body.HappenedAt != 0 && body.Delta == 0 && body.SoldBefore == 0 {
+			return cli.UsageErrorf(cmd, "--happened-at requires --delta or --sold-before")
 		}
 		if body.Validate() != nil || len(header) > 0 {
 			return cli.UsageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, --delete, or policy flags)")
