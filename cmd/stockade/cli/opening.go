@@ -12,18 +12,18 @@ import (
 	"stockade/cmd/stockade/admin"
 )
 
-// OpeningWarning says that a change admits waiting buyers, or makes a limit group diverge. It is empty if the change does
-// neither.
-type OpeningWarning string
+// ChangeWarning describes an effect of a change that the user may not intend, such as admitting waiting buyers. It is
+// empty if there is none.
+type ChangeWarning string
 
 // NewOpeningWarning joins the two warnings of a check or a dry run, each of which may be empty.
-func NewOpeningWarning(admission, divergence string) OpeningWarning {
-	return OpeningWarning(strings.TrimSpace(admission + " " + divergence))
+func NewOpeningWarning(admission, divergence string) ChangeWarning {
+	return ChangeWarning(strings.TrimSpace(admission + " " + divergence))
 }
 
 // CheckOpening sends a check or a dry run, and returns its warning. Call it before the change. A failed check never
 // prevents the change, so that scripts keep working.
-func CheckOpening(cmd *cobra.Command, request admin.Request) OpeningWarning {
+func CheckOpening(cmd *cobra.Command, request admin.Request) ChangeWarning {
 	check, err := FetchJSON[struct {
 		Warning    string `json:"warning"`
 		Divergence string `json:"divergence"`
@@ -39,7 +39,7 @@ func CheckOpening(cmd *cobra.Command, request admin.Request) OpeningWarning {
 }
 
 // Show prints the warning, if there is one.
-func (warning OpeningWarning) Show(w io.Writer) {
+func (warning ChangeWarning) Show(w io.Writer) {
 	if warning != "" {
 		fmt.Fprintf(w, "Warning: %s\n", warning)
 	}
@@ -47,7 +47,7 @@ func (warning OpeningWarning) Show(w io.Writer) {
 
 // Report reports the warning for a change that was applied, in part if err is not nil. It then adds the warning to the
 // returned error, because scripts parse standard error as one problem document.
-func (warning OpeningWarning) Report(cmd *cobra.Command, err error) error {
+func (warning ChangeWarning) Report(cmd *cobra.Command, err error) error {
 	if err != nil && warning != "" {
 		return fmt.Errorf("%w (warning: %s)", err, warning)
 	}
@@ -56,7 +56,7 @@ func (warning OpeningWarning) Report(cmd *cobra.Command, err error) error {
 }
 
 // ReportOnSuccess reports the warning for an atomic change that ended with err, unless it failed. It returns err.
-func (warning OpeningWarning) ReportOnSuccess(cmd *cobra.Command, err error) error {
+func (warning ChangeWarning) ReportOnSuccess(cmd *cobra.Command, err error) error {
 	if err == nil {
 		warning.Show(cmd.ErrOrStderr())
 	}

@@ -42,6 +42,10 @@ Select the SKUs in one of these ways:
 A negative --delta is rejected for a SKU that has too few available units. To
 record a shortfall for such a SKU instead, pass --allow-negative.
 
+If you report a --delta or a --sold-before late, pass --happened-at. Otherwise, an
+inventory count that was taken in between already includes the units, and they apply
+twice. Without that flag, the command warns about counts of the last 24 hours.
+
 --delete has the same conditions as "stockade sku delete", so pause the SKUs
 first. It deletes the selected bundles before their components. It cannot be
 undone.
@@ -118,8 +122,9 @@ func newSKUBulkCommand() *cobra.Command {
 		if body.Validate() != nil || len(header) > 0 {
 			return cli.UsageErrorf(cmd, "invalid bulk change: select SKUs in exactly one way (by name, with --all, or with --prefix, --search and --filter), and pass exactly one kind of change (--pause, --resume, --delta, --sold-before, --delete, or policy flags)")
 		}
-		var warning cli.OpeningWarning
-		if *dryRun || !*yes && cli.IsTerminal(cmd.InOrStdin()) {
+		var warning cli.ChangeWarning
+		hasPreview := *dryRun || !*yes && cli.IsTerminal(cmd.InOrStdin())
+		if hasPreview {
 			if err := previewAndConfirmBulkSelection(cmd, &body, key, *dryRun); err != nil || *dryRun {
 				return err
 			}
@@ -135,22 +140,30 @@ func newSKUBulkCommand() *cobra.Command {
 				key = "" // Repeating the change is harmless, and "now" would be a different request under the same key.
 			}
 		}
-		return runBulkChange(cmd, &body, key, warning)
+		return runBulkChange(cmd, &body, key, warning, hasPreview)
 	}
 	return cmd
 }
 
 // runBulkChange applies a bulk change. It warns if even a part of an irreversible change ran without confirmation.
-func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, warning cli.OpeningWarning) error {
+// hasPreview says that the user has already seen the warnings of a dry run.
+func runBulkChange(cmd *cobra.Command, body *api.BulkRequest, key string, warning cli.ChangeWarning, hasPreview bool) error {
 	show := func(w io.Writer, r *api.BulkResult) {
 		cli.ShowBulkResult(w, r, body)
 		if body.Paused != nil && !*body.Paused {
 			cli.ShowIfSalesStopped(cmd, w)
 		}
 	}
-	mayHaveChanged, err := runBulkJob(cmd, "/v1/bulk", body, key, show)
+	recentCounts, mayHaveChanged, err := runBulkJob(cmd, "/v1/bulk", body, key, show)
 	if mayHaveChanged {
 		err = warning.Report(cmd, err)
+	}
+	if mayHaveChanged && !hasPreview {
+		advice := adviceAfterMovement
+		if body.SoldBefore != 0 {
+			advice = adviceAfterShipment
+		}
+		err = recentCountsWarning(recentCounts, advice).Report(cmd, err)
 	}
 	isIrreversible := body.Delete || body.SoldBefore != 0
 	if isIrreversible && mayHaveChanged {
@@ -191,11 +204,13 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 		showShipments(w, r.Shipments)
 		cli.NewOpeningWarning(r.Warning, r.Divergence).Show(w)
 	}
+	countsWarning := recentCountsWarning(selected.RecentCounts, adviceBeforeMovement)
 	if dryRun {
-		return cli.PrintDocument(cmd, &selected, show)
+		return countsWarning.ReportOnSuccess(cmd, cli.PrintDocument(cmd, &selected, show))
 	}
 	table := tabwriter.NewWriter(cmd.ErrOrStderr(), 0, 0, 2, ' ', 0)
 	show(table, &selected)
+	countsWarning.Show(table)
 	if err := table.Flush(); err != nil {
 		return err
 	}
@@ -219,13 +234,13 @@ func listRejectedParameter(cmd *cobra.Command) string {
 }
 
 // runBulkJob sends a bulk change or an undo, prints the progress that the node streams back, and prints the result
-// with show. It returns an error if any SKU was rejected.
+// with show. It returns the recent counts that the node has reported, and an error if any SKU was rejected.
 func runBulkJob(
 	cmd *cobra.Command, path string, body any, key string, show func(io.Writer, *api.BulkResult),
-) (mayHaveChanged bool, err error) {
+) (recentCounts *api.RecentCounts, mayHaveChanged bool, err error) {
 	client, err := cli.NewAdminClient(cmd)
 	if err != nil {
-		return false, err
+		return nil, false, err
 	}
 	response, err := client.Stream(cmd.Context(), admin.Request{
 		Method: http.MethodPost,
@@ -235,7 +250,7 @@ func runBulkJob(
 		Body:   body,
 	})
 	if err != nil {
-		return false, cli.TranslateError(cmd, key, err)
+		return nil, false, cli.TranslateError(cmd, key, err)
 	}
 	defer func() { _ = response.Close() }()
 	retry := "run the command again"
@@ -245,7 +260,7 @@ func runBulkJob(
 	var r api.BulkResult
 	for lines := json.NewDecoder(response); !r.Done; {
 		if err := lines.Decode(&r); err != nil {
-			return true, fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, %s", err, retry)
+			return r.RecentCounts, true, fmt.Errorf("the response ended early (%w); the node completes the change if it is still running; otherwise, %s", err, retry)
 		}
 		if done := r.Changed + r.Same + r.Refused; done > 0 && done < r.Total {
 			fmt.Fprintf(cmd.ErrOrStderr(), "Processed %d of %d SKUs\n", done, r.Total)
@@ -253,14 +268,14 @@ func runBulkJob(
 	}
 	mayHaveChanged = r.Changed > 0 || r.Retryable > 0
 	if err := cli.PrintDocument(cmd, &r, show); err != nil || r.Refused == 0 {
-		return mayHaveChanged, err
+		return r.RecentCounts, mayHaveChanged, err
 	}
 	total := wording.Count(r.Total, "SKU")
 	if r.Retryable > 0 {
-		return mayHaveChanged, fmt.Errorf("%d of %s failed with a temporary error; to continue, %s", r.Retryable, total, retry)
+		return r.RecentCounts, mayHaveChanged, fmt.Errorf("%d of %s failed with a temporary error; to continue, %s", r.Retryable, total, retry)
 	}
 	if path == undoPath {
-		return mayHaveChanged, fmt.Errorf("%d of %s %s not fully reverted", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
+		return r.RecentCounts, mayHaveChanged, fmt.Errorf("%d of %s %s not fully reverted", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
 	}
-	return mayHaveChanged, fmt.Errorf("%d of %s %s rejected", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
+	return r.RecentCounts, mayHaveChanged, fmt.Errorf("%d of %s %s rejected", r.Refused, total, wording.ByCount(r.Refused, "was", "were"))
 }

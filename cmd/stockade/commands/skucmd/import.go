@@ -65,11 +65,18 @@ input or output, it only warns.
 A negative quantity creates the SKU with a shortfall. A column such as "tracked"
 or "Never out of stock" marks the SKUs that never sell out.
 
+If you enter a delivery late, pass --happened-at, or add a column "happened_at".
+Otherwise, an inventory count that was taken in between already includes the units,
+and they are added twice.
+
+If you do not report each shipment, a count must say which orders had left. Use
+--shipped for the first count of a SKU, and --recount-shipped for later counts.
+
 An invalid row is rejected without affecting the other rows. It is safe to repeat
 an import: existing SKUs are not changed unless you pass --existing or --delivery.`,
 		Example: `  stockade sku import inventory.csv --dry-run
   stockade sku import tonight.xlsx --opens-at 2026-11-27T20:00:00+01:00
-  stockade sku import note.csv --delivery DN-4711
+  stockade sku import note.csv --delivery DN-4711 --happened-at 2026-11-27T09:30:00+01:00
   stockade sku import edited-export.csv --existing policy,count`,
 		Args: cobra.ExactArgs(1),
 	})
@@ -96,16 +103,21 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 			return err
 		}
 		show := func(w io.Writer, s *api.ImportSummary) {
-			showImportSummary(w, s)
+			showImportSummary(w, s, im.flagValueForParameter("recount_shipped") != "")
 			if s.OnSale > 0 {
 				cli.ShowIfSalesStopped(cmd, w)
 			}
 		}
-		if err := cli.PrintDocument(cmd, s, show); err != nil || s.Refused == 0 {
-			return err
+		err = cli.PrintDocument(cmd, s, show)
+		if err == nil && s.Refused > 0 {
+			rows := wording.Count(s.Created+s.Changed+s.Same+s.Refused, "row")
+			err = fmt.Errorf("%d of %s in %s %s rejected", s.Refused, rows, args[0], wording.ByCount(s.Refused, "was", "were"))
 		}
-		rows := wording.Count(s.Created+s.Changed+s.Same+s.Refused, "row")
-		return fmt.Errorf("%d of %s in %s %s rejected", s.Refused, rows, args[0], wording.ByCount(s.Refused, "was", "were"))
+		advice := adviceAfterMovement
+		if im.dryRun {
+			advice = adviceBeforeMovement
+		}
+		return recentCountsWarning(s.RecentCounts, advice).Report(cmd, err)
 	}
 	return cmd
 }
@@ -198,14 +210,14 @@ func (im *importer) importPath(name string, mayAsk bool) (*api.ImportSummary, er
 }
 
 // importFile uploads a file unchanged, and returns the node's summary. It sends the rows in batches instead if the file
-// is too large to send or to undo, the cluster runs an older release, or the upload fails. Batches need less of the
+// is too large to send or to undo, an older release could misread it, or the upload fails. Batches need less of the
 // node's memory, and can be retried.
 func (im *importer) importFile(name string, file io.Reader) (*api.ImportSummary, error) {
 	content, err := io.ReadAll(io.LimitReader(file, stockfile.MaxBytes+1))
 	if err != nil {
 		return nil, err
 	}
-	if len(content) <= stockfile.MaxBytes && im.nodesReadCurrentFiles() && im.canUndoUpload(content) {
+	if len(content) <= stockfile.MaxBytes && im.nodesReadCurrentFiles() && !im.hasRestockTimes(content) && im.canUndoUpload(content) {
 		sentAt := im.timeOfAttempt()
 		summary, err := im.upload(content)
 		if err == nil {

@@ -65,6 +65,7 @@ func (im *importer) retryInBatches(name string, content []byte, s *api.ImportSum
 	s.Units += retry.Units
 	s.Short += retry.Short
 	s.Shipments = bulk.MergeShipments(s.Shipments, retry.Shipments)
+	im.addRetriedCounts(s, retry)
 	s.OnSale += retry.OnSale
 	s.Paused += retry.Paused
 	s.FirstOpening = cmp.Or(s.FirstOpening, retry.FirstOpening)
@@ -73,6 +74,33 @@ func (im *importer) retryInBatches(name string, content []byte, s *api.ImportSum
 	isShortfall := func(warning api.ImportWarning) bool { return warning.Code == api.ImportWarningShortfall }
 	if i := slices.IndexFunc(retry.Warnings, isShortfall); i >= 0 { // It also covers the existing SKUs of the upload.
 		s.Warnings = slices.Insert(slices.DeleteFunc(s.Warnings, isShortfall), 0, retry.Warnings[i])
+	}
+}
+
+// addRetriedCounts updates the parts of an upload's summary that concern inventory counts. The retry has also sent the
+// rows that the upload had applied, which must not be listed twice.
+func (im *importer) addRetriedCounts(s, retry *api.ImportSummary) {
+	for i := range im.results {
+		if stock := im.results[i].RecountShipment; stock != nil && stock.Shipped > 0 {
+			s.RecountShipments = bulk.WithShipment(s.RecountShipments, *stock)
+		}
+	}
+	if retry.CountDifferences != nil && (s.CountDifferences == nil || retry.CountDifferences.SKUs > s.CountDifferences.SKUs) {
+		s.CountDifferences = retry.CountDifferences
+	}
+	if uploaded := s.RecentCounts; retry.RecentCounts != nil { // A repeated restock has no warning.
+		s.RecentCounts = retry.RecentCounts
+		if uploaded != nil {
+			s.RecentCounts.SKUs += uploaded.SKUs
+		}
+		if uploaded != nil && uploaded.CountedAt > s.RecentCounts.CountedAt {
+			s.RecentCounts.SKU, s.RecentCounts.CountedAt = uploaded.SKU, uploaded.CountedAt
+		}
+	}
+	for _, warning := range retry.Warnings {
+		if warning.Code == api.ImportWarningRecentCount || warning.Code == api.ImportWarningIncludedInCount {
+			s.Warnings = append(s.Warnings, warning)
+		}
 	}
 }
 
@@ -254,6 +282,7 @@ func (im *importer) postRows(rows []int, countedAt api.Time) error {
 		if err := lines.Decode(&result); err != nil {
 			return fmt.Errorf("cannot read the response: %w", err)
 		}
+		explainUnknownRestockTime(&result)
 		im.results[i] = imports.WithEarlierAttempt(im.MapRemoteResult(i, result), im.results[i])
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"stockade/cmd/stockade/cli"
 	"stockade/internal/wording"
 	"stockade/router/api"
+	"stockade/router/bulk"
 )
 
 // formatPolicyPatch lists the fields that a JSON merge patch sets in a SKU policy. It omits long values.
@@ -30,8 +31,9 @@ func formatPolicyPatch(patch api.MergePatch) string {
 	return strings.Join(all, ", ")
 }
 
-// showImportSummary prints what an import did or, for a dry run, what it would do.
-func showImportSummary(w io.Writer, s *api.ImportSummary) {
+// showImportSummary prints what an import did or, for a dry run, what it would do. hasRecountCutoff says that the user
+// has passed --recount-shipped.
+func showImportSummary(w io.Writer, s *api.ImportSummary, hasRecountCutoff bool) {
 	if s.DryRun {
 		fmt.Fprintf(w, "Dry run: nothing was changed. The import would have this result:\n")
 	}
@@ -60,7 +62,8 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 		fmt.Fprintln(w, "To keep new SKUs from going on sale immediately, pass --paused, or --opens-at with a future time.")
 	}
 	showImportSamples(w, s)
-	showShipments(w, s.Shipments)
+	showCountDifferences(w, s.CountDifferences)
+	showImportShipments(w, s, hasRecountCutoff)
 	for _, r := range s.Reasons {
 		lines := "line"
 		if strings.ContainsAny(r.Lines, ",-") {
@@ -81,12 +84,30 @@ func showImportSummary(w io.Writer, s *api.ImportSummary) {
 	showImportUndo(w, s)
 }
 
+// showImportShipments prints the stock of the SKUs for which the user has said what had shipped. It points out
+// --recount-shipped if that flag could matter, unless a warning already does.
+func showImportShipments(w io.Writer, s *api.ImportSummary, hasRecountCutoff bool) {
+	report := bulk.MergeShipments(nil, s.Shipments)
+	if hasRecountCutoff {
+		report = bulk.MergeShipments(report, s.RecountShipments)
+	}
+	showShipments(w, report)
+	isShippedIgnored := func(warning api.ImportWarning) bool { return warning.Code == api.ImportWarningShippedIgnored }
+	if s.RecountShipments != nil && !hasRecountCutoff && !slices.ContainsFunc(s.Warnings, isShippedIgnored) {
+		fmt.Fprintf(w, "\nThe stock on hand of %s includes %s. If some had left before the count, "+
+			"and you do not report each shipment, pass --recount-shipped.\n",
+			wording.Count(s.RecountShipments.SKUs, "SKU"), wording.Count(s.RecountShipments.Total.Committed, "committed unit"))
+	}
+}
+
 // mayLeaveStockOutOfDate reports whether a warning is about a quantity that the import did not use.
 func mayLeaveStockOutOfDate(warning api.ImportWarning) bool {
 	return warning.Code == api.ImportWarningQuantityNotApplied || warning.Code == api.ImportWarningAvailableEdited
 }
 
 func showImportWarnings(w io.Writer, warnings []api.ImportWarning) {
+	isOnStandardError := func(warning api.ImportWarning) bool { return warning.Code == api.ImportWarningRecentCount }
+	warnings = slices.DeleteFunc(slices.Clone(warnings), isOnStandardError)
 	if len(warnings) > 0 {
 		fmt.Fprintln(w)
 	}

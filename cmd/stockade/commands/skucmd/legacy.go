@@ -1,8 +1,10 @@
 package skucmd
 
 import (
+	"bytes"
 	"net/http"
 	"slices"
+	"strings"
 
 	"stockade/cmd/stockade/admin"
 	"stockade/cmd/stockade/cli"
@@ -33,4 +35,28 @@ func (im *importer) dropUnsupportedFields() error {
 		}
 	}
 	return nil
+}
+
+// hasRestockTimes reports whether a file has the column happened_at. An older node would ignore that column and add the
+// units twice, and the cluster's format does not show whether there is such a node. Every release rejects an unknown
+// field in a batch.
+func (im *importer) hasRestockTimes(content []byte) bool {
+	if im.RestockReference == "" {
+		return false
+	}
+	_ = im.Read(bytes.NewReader(content), im.flagValueForParameter, stockfile.Options{Language: userLanguage()}) // The import reports errors.
+	return slices.ContainsFunc(im.File.Reading.Columns, func(c api.ImportColumn) bool { return c.Field == "happened_at" })
+}
+
+// explainUnknownRestockTime replaces an older node's advice to remove the field happened_at, which would oversell.
+func explainUnknownRestockTime(result *api.ImportResult) {
+	if result.Problem == nil {
+		return
+	}
+	for i := range result.Problem.Errors {
+		e := &result.Problem.Errors[i]
+		if e.Pointer != nil && *e.Pointer == "/happened_at" && strings.Contains(e.Detail, "not a known field") {
+			e.Detail = "is not supported by the node's release: upgrade all nodes and routers, or use stockade sku restock --happened-at"
+		}
+	}
 }

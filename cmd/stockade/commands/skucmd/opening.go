@@ -14,7 +14,7 @@ import (
 )
 
 // checkChange asks the cluster whether a resume or a policy change would admit waiting buyers.
-func checkChange(cmd *cobra.Command, change *api.BulkRequest) cli.OpeningWarning {
+func checkChange(cmd *cobra.Command, change *api.BulkRequest) cli.ChangeWarning {
 	resumes := change.Paused != nil && !*change.Paused
 	if !resumes && change.Rules == nil {
 		return ""
@@ -23,7 +23,7 @@ func checkChange(cmd *cobra.Command, change *api.BulkRequest) cli.OpeningWarning
 }
 
 // checkPatch is checkChange for the body of a PATCH request.
-func checkPatch(cmd *cobra.Command, sku string, body map[string]json.RawMessage) cli.OpeningWarning {
+func checkPatch(cmd *cobra.Command, sku string, body map[string]json.RawMessage) cli.ChangeWarning {
 	rules := maps.Clone(body)
 	maps.DeleteFunc(rules, func(name string, _ json.RawMessage) bool {
 		_, isRule := policy.ByName[name]
@@ -37,7 +37,7 @@ func checkPatch(cmd *cobra.Command, sku string, body map[string]json.RawMessage)
 }
 
 // checkReplacement is checkChange for the body of a PUT request, which resets the fields that it omits.
-func checkReplacement(cmd *cobra.Command, sku string, body map[string]json.RawMessage) cli.OpeningWarning {
+func checkReplacement(cmd *cobra.Command, sku string, body map[string]json.RawMessage) cli.ChangeWarning {
 	patch := make(map[string]json.RawMessage)
 	for _, field := range policy.Fields {
 		patch[field.Name] = body[field.Name]

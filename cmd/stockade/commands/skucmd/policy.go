@@ -89,7 +89,7 @@ To see all stock levels and settings of the SKU, use "stockade sku get".`,
 		}
 		request := admin.Request{Method: http.MethodPut, Path: cli.SKUPath(args[0], ""), Header: header, Body: body}
 		verb := "Created"
-		var warning cli.OpeningWarning
+		var warning cli.ChangeWarning
 		if replace {
 			verb = "Saved" // The SKU may or may not have existed.
 			warning = checkReplacement(cmd, args[0], body)

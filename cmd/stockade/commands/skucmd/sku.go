@@ -224,6 +224,9 @@ units that are sold but not yet shipped.
 If you counted earlier, pass the time of the count with --counted-at. Stockade
 then adds the stock movements that have happened since.
 
+If you do not report each shipment, use "stockade sku ship" to mark the orders that
+had left before the count. Pass the time of the count as its --happened-at.
+
 If the count is lower than the reserved and committed units together, the SKU has
 a shortfall. Incoming stock covers the shortfall first.`,
 		Example: "  stockade sku count demo 97 --counted-at 2026-11-27T20:00:00+01:00",
@@ -265,7 +268,10 @@ a shortfall. Incoming stock covers the shortfall first.`,
 		return cli.FetchAndPrint(cmd, admin.Request{
 			Method: http.MethodPost, Path: cli.SKUPath(args[0], "/count"),
 			Header: map[string]string{"Idempotency-Key": cmp.Or(key, client.NewKey())}, Body: request,
-		}, withClusterSales(cmd, showSKU))
+		}, withClusterSales(cmd, func(w io.Writer, sku *api.SKU, sales clusterSales) {
+			showSKU(w, sku, sales)
+			showCountNotes(w, &body, sku)
+		}))
 	}
 	return cmd
 }
@@ -278,7 +284,10 @@ func newSKUShipCommand() *cobra.Command {
 		Short: "Mark all units sold before a given time as shipped",
 		Long: `Mark all units of a SKU that were sold before a given time as shipped. Shipped
 units no longer count as on hand. Use this command if you do not report individual
-shipments. It cannot be undone.`,
+shipments. It cannot be undone.
+
+If the units left before an inventory count, pass --happened-at. Otherwise, they are
+subtracted from a count that already excludes them.`,
 		Example: "  stockade sku ship demo --sold-before 2026-11-27T18:00:00+01:00",
 		Args:    cobra.ExactArgs(1),
 	})

@@ -68,7 +68,7 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 				errs = append(errs, printUndoPreview(cmd, id))
 				continue
 			}
-			var warning cli.OpeningWarning
+			var warning cli.ChangeWarning
 			if !*yes && cli.IsTerminal(cmd.InOrStdin()) {
 				if err := confirmUndo(cmd, id); err != nil {
 					return errors.Join(append(errs, err)...)
@@ -76,7 +76,7 @@ It is safe to repeat the command. It skips SKUs that were already reverted.`,
 			} else {
 				warning = cli.CheckOpening(cmd, undoPreviewRequest(cmd, id))
 			}
-			mayHaveChanged, err := runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult)
+			_, mayHaveChanged, err := runBulkJob(cmd, undoPath, api.UndoRequest{ID: id}, "", showUndoResult)
 			if mayHaveChanged {
 				err = warning.Report(cmd, err)
 			}

@@ -1,0 +1,134 @@
+package skucmd
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+	"stockade/router/imports"
+)
+
+// runAgainstStub runs a command against a node of the current format, which passes all POST requests to the handler.
+func runAgainstStub(t *testing.T, cmd *cobra.Command, args, stdin string, post http.HandlerFunc) (stdout, stderr string, err error) {
+	t.Helper()
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			post(w, r)
+			return
+		}
+		fmt.Fprintf(w, `{"format":%d}`, format.CurrentStockFiles)
+	}))
+	defer node.Close()
+	var out, errOut strings.Builder
+	cmd.SilenceErrors, cmd.SilenceUsage = true, true
+	cmd.SetIn(strings.NewReader(stdin))
+	cmd.SetOut(&out)
+	cmd.SetErr(&errOut)
+	cmd.SetArgs(append(strings.Fields(args), "--ops-url", node.URL))
+	err = cmd.ExecuteContext(t.Context())
+	return out.String(), errOut.String(), err
+}
+
+func TestRecentCountsCauseOneWarning(t *testing.T) {
+	const response = `{"done":true,"total":1,"changed":1,"warnings":[{"code":"recent-count","detail":"It was counted."}],
+		"recent_counts":{"skus":1,"sku":"mug","counted_at":"2026-11-27T18:00:00Z"}}`
+	for args, newCommand := range map[string]func() *cobra.Command{
+		"mug --delta 20":              newSKUBulkCommand,
+		"mug --delta 20 --dry-run":    newSKUBulkCommand,
+		"mug --delta 20 --json":       newSKUBulkCommand,
+		"- --delivery DN-1":           newSKUImportCommand,
+		"- --delivery DN-1 --json":    newSKUImportCommand,
+		"- --delivery DN-1 --dry-run": newSKUImportCommand,
+	} {
+		stdout, stderr, err := runAgainstStub(t, newCommand(), args, "sku,qty\nmug,20\n", func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprint(w, response)
+		})
+		if err != nil || strings.Contains(stdout, "Warning") || strings.Count(stderr, "Warning") != 1 || !strings.Contains(stderr, "--happened-at") {
+			t.Errorf("%s printed %q and %q with the error %v, want only one warning on standard error that names --happened-at",
+				args, stdout, stderr, err)
+		}
+	}
+}
+
+// TestOlderNodeCannotIgnoreRestockTimes checks that the column is sent as a field, which an older node rejects.
+func TestOlderNodeCannotIgnoreRestockTimes(t *testing.T) {
+	const file = "sku,qty,Happened at\nmug,20,2026-11-27T18:00:00Z\n"
+	stdout, _, err := runAgainstStub(t, newSKUImportCommand(), "- --delivery DN-1", file, func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); !strings.Contains(string(body), `"happened_at":"2026-11-27T18:00:00.999Z"`) {
+			t.Errorf("the command sent %q, want a line of JSON with the time", body)
+		}
+		fmt.Fprint(w, `{"sku":"mug","outcome":"refused","status":400,"problem":{"code":"invalid-request",
+			"errors":[{"pointer":"/happened_at","detail":"is not a known field: remove it"}]}}`)
+	})
+	if err == nil || !strings.Contains(stdout, "upgrade") || strings.Contains(stdout, "remove it") {
+		t.Errorf("the command printed %q with the error %v, want a rejection that advises an upgrade", stdout, err)
+	}
+}
+
+func TestSingleCountExplainsItsResult(t *testing.T) {
+	const at = api.Time(1_800_000_000_000)
+	timed := api.CountRequest{Counted: 30, CountedAt: at}
+	for _, c := range []struct {
+		name              string
+		count             api.CountRequest
+		onHand, committed int64
+		lastCountedAt     api.Time
+		want              string
+	}{
+		{"no movement", timed, 30, 0, at, ""},
+		{"a restock", timed, 50, 0, at, "30 counted, +20 from restocks, shipments and other movements since " + formatCountTime(at)},
+		{"a book inventory", api.CountRequest{Counted: 30}, 25, 0, at, "-5 from restocks, shipments and other movements since the book"},
+		{"a result of 0", timed, 0, 0, at, ""},
+		{"a later count", timed, 50, 2, at + 1, "not in effect"},
+		{"an older node", timed, 50, 2, 0, ""},
+		{"unshipped orders", timed, 30, 2, at, "stockade sku ship 'R&D' --sold-before TIME --happened-at " + at.String()},
+	} {
+		sku := api.SKU{SKU: "R&D", AsOf: at + 2, LastCountedAt: c.lastCountedAt}
+		sku.OnHand, sku.Committed = c.onHand, c.committed
+		var out strings.Builder
+		showCountNotes(&out, &c.count, &sku)
+		if got := out.String(); !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("with %s, the notes are %q, want %q", c.name, got, c.want)
+		}
+	}
+}
+
+func TestImportExplainsLaterCounts(t *testing.T) {
+	stock := api.StockAfterShipment{SKU: "mug", OnHand: 50, Committed: 6, Available: 44}
+	summary := api.ImportSummary{
+		RecountShipments: &api.ShipmentReport{SKUs: 1, Total: stock, Examples: []api.StockAfterShipment{stock}},
+		CountDifferences: &api.CountDifferences{SKUs: 1, Examples: []api.CountDifference{{SKU: "mug", Counted: 30, Movements: 20}}},
+	}
+	for hasCutoff, want := range map[bool]string{false: "pass --recount-shipped", true: "mug\t0\t50\t6\t44"} {
+		var out strings.Builder
+		showImportSummary(&out, &summary, hasCutoff)
+		if got := out.String(); !strings.Contains(got, want) || !strings.Contains(got, "mug: 30 counted, +20 from") {
+			t.Errorf("the summary is %q, want the difference and %q", got, want)
+		}
+	}
+}
+
+func TestRetryAddsOnlyItsOwnCounts(t *testing.T) {
+	im := importer{Import: new(imports.Import), results: []api.ImportResult{
+		{RecountShipment: &api.StockAfterShipment{SKU: "uploaded", Committed: 1}},
+		{RecountShipment: &api.StockAfterShipment{SKU: "retried", Shipped: 2}},
+	}}
+	upload := api.ImportSummary{
+		RecountShipments: &api.ShipmentReport{SKUs: 1, Total: api.StockAfterShipment{Shipped: 3, Committed: 1}},
+		RecentCounts:     &api.RecentCounts{SKUs: 2, SKU: "uploaded", CountedAt: 9},
+	}
+	im.addRetriedCounts(&upload, &api.ImportSummary{RecentCounts: &api.RecentCounts{SKUs: 1, SKU: "retried", CountedAt: 5}})
+	if got := upload.RecountShipments; got.SKUs != 2 || got.Total.Shipped != 5 || got.Total.Committed != 1 {
+		t.Errorf("the shipments are %+v, want 2 SKUs with 5 shipped units and 1 committed unit", got)
+	}
+	if got, want := *upload.RecentCounts, (api.RecentCounts{SKUs: 3, SKU: "uploaded", CountedAt: 9}); got != want {
+		t.Errorf("the recent counts are %+v, want %+v", got, want)
+	}
+}
