@@ -78,7 +78,7 @@ func (r *reservationOps) actionProposal(a *api.Action) (*proposal, error) {
 		cmd, err = r.cancelShipmentCommand(a, id, lines), r.requireFormat(format.CanceledShipments)
 	}
 	if err == nil {
-		err = r.checkMovementTime("/happened_at", a.HappenedAt)
+		err = r.CheckMovementTime("/happened_at", a.HappenedAt)
 	}
 	if err != nil {
 		return nil, err

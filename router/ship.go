@@ -21,7 +21,7 @@ const maxShipSoldInFlight = 64
 // means now, so its retry is idempotent only with a key. The key may be empty. ShipSold can be rejected with
 // CodeSKUNotFound.
 func (r *skuOps) ShipSold(ctx context.Context, sku, key string, req *api.ShipSKURequest) (SKUChangeResult, error) {
-	if err := cmp.Or(r.requireFormat(format.Shipments), r.checkMovementTime("/happened_at", req.HappenedAt)); err != nil {
+	if err := cmp.Or(r.requireFormat(format.Shipments), r.CheckMovementTime("/happened_at", req.HappenedAt)); err != nil {
 		return SKUChangeResult{}, err
 	}
 	anchor, err := r.ReadAtAnchor(ctx, sku)

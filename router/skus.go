@@ -230,7 +230,7 @@ func (r *skuOps) PatchSKU(
 // Restock adds units to a SKU on its anchor shard. It can be rejected with CodeKeyReused, CodeSKUNotFound,
 // CodeSKUUntracked or CodeQuantityLimitExceeded.
 func (r *skuOps) Restock(ctx context.Context, sku, key string, req *api.RestockRequest) (SKUChangeResult, error) {
-	if err := r.checkMovementTime("/happened_at", req.HappenedAt); err != nil {
+	if err := r.CheckMovementTime("/happened_at", req.HappenedAt); err != nil {
 		return SKUChangeResult{}, err
 	}
 	res, err := r.proposeAtAnchor(ctx, sku, r.restockCommand(sku, key, req))
@@ -252,22 +252,6 @@ func (r *skuOps) restockCommand(sku, key string, req *api.RestockRequest) *alloc
 	}
 }
 
-// maxClientClockSkew is how far ahead a client's clock may be. A later time is a mistake, such as a local time
-// written with a Z.
-const maxClientClockSkew = 10 * time.Minute
-
-// checkMovementTime validates a field that states when something happened, such as happened_at. A time slightly in the
-// future is accepted, and counts as now. Such fields require format 5.
-func (r *core) checkMovementTime(field string, at api.Time) error {
-	switch {
-	case at == 0:
-		return nil
-	case at.Time().After(r.logTime().Add(maxClientClockSkew)):
-		return invalidField(api.FieldAt(field, "must not be in the future: the server time is "+api.TimeOf(r.logTime()).String()))
-	}
-	return r.requireFormat(format.MovementTimes)
-}
-
 // waitForReusedReadsToExpire sleeps until no read from before a change can be reused. Leaders reuse reads for
 // rejections, and routers for the availability of hot SKUs. A request that is sent after the response therefore finds
 // the new units or the new policy.
@@ -282,7 +266,7 @@ func (r *skuOps) Adjust(ctx context.Context, sku, key string, req *api.AdjustReq
 	if req.Delta == 0 {
 		return SKUChangeResult{}, invalidField(api.FieldAt("/delta", "must not be 0"))
 	}
-	if err := r.checkMovementTime("/happened_at", req.HappenedAt); err != nil {
+	if err := r.CheckMovementTime("/happened_at", req.HappenedAt); err != nil {
 		return SKUChangeResult{}, err
 	}
 	cmd := r.adjustCommand(sku, key, req)

@@ -45,7 +45,7 @@ type undoableAction interface {
 func (j *job) actionRunner(ctx context.Context, round []*skuTask) actionRunner {
 	switch a := &j.header.Action; {
 	case a.SoldBefore != 0:
-		return shipAction{j.router, min(a.SoldBefore, j.startedAt)}
+		return shipAction{j.router, min(a.SoldBefore, j.startedAt), a.HappenedAt}
 	case a.Delete:
 		return deleteAction{j.newDeleter(ctx, round)}
 	default:
@@ -72,6 +72,7 @@ func (j *job) undoableAction() undoableAction {
 			delta:         a.Delta,
 			allowNegative: a.AllowNegative,
 			reference:     a.Reference,
+			happenedAt:    a.HappenedAt,
 			undoStartedAt: j.undoStartedAt,
 		}
 	default:
@@ -83,6 +84,7 @@ func (j *job) undoableAction() undoableAction {
 type shipAction struct {
 	router     *router.Router
 	soldBefore api.Time // It is not in the future, because a repeated command would then include newer sales.
+	happenedAt api.Time
 }
 
 func (shipAction) plan(_ context.Context, t *skuTask) error {
@@ -91,7 +93,7 @@ func (shipAction) plan(_ context.Context, t *skuTask) error {
 }
 
 func (a shipAction) apply(ctx context.Context, t *skuTask) error {
-	_, err := a.router.ShipSold(ctx, t.sku, "", &api.ShipSKURequest{SoldBefore: a.soldBefore})
+	_, err := a.router.ShipSold(ctx, t.sku, "", &api.ShipSKURequest{SoldBefore: a.soldBefore, HappenedAt: a.happenedAt})
 	if err == nil {
 		t.step.State = stepChanged
 	}

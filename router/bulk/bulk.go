@@ -46,6 +46,8 @@ type Change interface {
 	// SelectSKUs returns the sorted SKUs to which a request applies. It calls match if it needs the SKUs that currently
 	// match the request's selectors, sorted and without duplicates.
 	SelectSKUs(ctx context.Context, req *api.BulkRequest, match func() ([]string, error)) ([]string, error)
+	// StoredAction returns the action with which an earlier attempt has started the change, or nil.
+	StoredAction() *Action
 	// IsFinished reports whether an earlier attempt has completed the change.
 	IsFinished() bool
 	// Apply starts or continues the change, for the SKUs that SelectSKUs returned. If it returns an error, it has
@@ -72,13 +74,15 @@ type Action struct {
 	Reference  string         `json:"reference,omitempty"`
 
 	AllowNegative bool `json:"allow_negative,omitzero"` // A negative Delta may cause a shortfall.
+
+	HappenedAt api.Time `json:"happened_at,omitzero"` // The time of a Delta or of a shipment. Zero means now.
 }
 
 // ActionOf returns the action of a request.
 func ActionOf(req *api.BulkRequest) Action {
 	return Action{
 		Paused: req.Paused, Rules: api.MergePatch(req.Rules), Delta: req.Delta, SoldBefore: req.SoldBefore,
-		Delete: req.Delete, Reference: req.Reference, AllowNegative: req.AllowNegative,
+		Delete: req.Delete, Reference: req.Reference, AllowNegative: req.AllowNegative, HappenedAt: req.HappenedAt,
 	}
 }
 
@@ -115,9 +119,11 @@ func Load(ctx context.Context, r *router.Router, audit *history.Recorder, id str
 	return stored, nil
 }
 
-// requestFingerprint returns a hash of what a request selects and does. It ignores expect, which a retry may omit.
+// requestFingerprint returns a hash of what a request selects and does. It ignores expect, which a retry may omit. Like
+// the single routes, it also ignores happened_at, which a client may compute again for each attempt.
 func requestFingerprint(req api.BulkRequest) string {
 	req.Expect = nil
+	req.HappenedAt = 0
 	text, _ := json.Marshal(req) // The request was decoded from JSON.
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:8])

@@ -24,6 +24,7 @@ type deltaAction struct {
 	delta         int64
 	allowNegative bool
 	reference     string
+	happenedAt    api.Time
 	undoStartedAt api.Time
 }
 
@@ -82,7 +83,7 @@ func (a deltaAction) cancelPlan(ctx context.Context, t *skuTask) error {
 		t.step.State = stepPending
 	default:
 		t.step.State = stepChanged
-		t.step.At = appliedAt
+		t.step.At = movementTime(a.happenedAt, appliedAt)
 	}
 	return nil
 }
@@ -101,15 +102,15 @@ func (a deltaAction) revert(ctx context.Context, t *skuTask) error {
 }
 
 func (a deltaAction) forecastRevert(f *forecast, s *step) error {
-	return a.opposite(s.At).forecast(f)
+	return a.opposite(movementTime(a.happenedAt, s.At)).forecast(f) // A planned step has the time of its plan.
 }
 
 // send restocks a SKU if delta is positive, and adjusts it otherwise.
 func (a deltaAction) send(ctx context.Context, sku, key string) (router.SKUChangeResult, error) {
 	if a.delta > 0 {
-		return a.router.Restock(ctx, sku, key, &api.RestockRequest{Quantity: a.delta, Reference: a.reference})
+		return a.router.Restock(ctx, sku, key, &api.RestockRequest{Quantity: a.delta, Reference: a.reference, HappenedAt: a.happenedAt})
 	}
 	return a.router.Adjust(ctx, sku, key, &api.AdjustRequest{
-		Delta: a.delta, Reason: cmp.Or(a.reference, "corrected"), AllowNegative: a.allowNegative,
+		Delta: a.delta, Reason: cmp.Or(a.reference, "corrected"), AllowNegative: a.allowNegative, HappenedAt: a.happenedAt,
 	})
 }

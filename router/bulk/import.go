@@ -34,6 +34,8 @@ type importedRow struct {
 	DeliveryRevision int   `json:"revision,omitzero"`  // See router.Delivery.
 	// DeliveredAt is the time of the restock of a created SKU. Earlier releases do not store it.
 	DeliveredAt api.Time `json:"delivered_at,omitzero"`
+	// HappenedAt is the stated time of the restock of an existing SKU, or zero.
+	HappenedAt api.Time `json:"happened_at,omitzero"`
 
 	Counts       bool                 `json:"counts,omitzero"` // The row records an inventory count.
 	CountsBefore allocator.CountState `json:"counts_before,omitzero"`
@@ -60,6 +62,7 @@ type RowPlan struct {
 	Counts           bool                  // The row records an inventory count.
 	Delivered        int64                 // The units that the row restocks.
 	DeliveryRevision int
+	HappenedAt       api.Time // The stated time of the restock, or zero. It must be zero for a new SKU.
 }
 
 // RowOutcome says which commands of a RowPlan took effect.
@@ -103,6 +106,7 @@ func (p *RowPlan) toStep() step {
 		return s
 	}
 	s.Incarnation = p.Current.Incarnation
+	s.Row.HappenedAt = p.HappenedAt
 	if p.Counts {
 		s.Row.Counts = true
 		s.Row.CountsBefore = p.Current.Counts
@@ -180,7 +184,7 @@ func (s *step) keepAppliedParts(outcome RowOutcome) {
 	}
 	s.Row.Counts = s.Row.Counts && outcome.Counted
 	s.State = stepChanged
-	s.At = outcome.RestockedAt
+	s.At = movementTime(s.Row.HappenedAt, outcome.RestockedAt)
 	if s.Row.Creates {
 		s.At = outcome.PutAt
 		s.Row.DeliveredAt = outcome.RestockedAt

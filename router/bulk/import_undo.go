@@ -34,7 +34,7 @@ func (r importReverter) oppositeOfDelivery(s *step) oppositeMovement {
 	return oppositeMovement{
 		key:           r.delivery(s).UndoKey(),
 		originalDelta: s.Row.Delivered,
-		originalAt:    cmp.Or(s.Row.DeliveredAt, s.At),
+		originalAt:    cmp.Or(s.Row.DeliveredAt, movementTime(s.Row.HappenedAt, s.At)), // A planned row has the time of its plan.
 		undoStartedAt: r.job.undoStartedAt,
 	}
 }

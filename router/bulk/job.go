@@ -75,7 +75,7 @@ type step struct {
 	Incarnation allocator.Millis `json:"born,omitzero"`   // Incarnation distinguishes a re-created SKU from a deleted one.
 	Before      api.MergePatch   `json:"before,omitzero"` // The previous values of the policy fields that change.
 	After       api.MergePatch   `json:"after,omitzero"`  // The new values of those fields.
-	At          api.Time         `json:"at,omitzero"`     // When the plan was stored, or when a stock change was applied.
+	At          api.Time         `json:"at,omitzero"`     // When the plan was stored, or the time of an applied movement.
 	Row         importedRow      `json:"row,omitzero"`    // What an import does besides changing policy fields.
 
 	// Shortfall is the number of units that the undo has removed although buyers had taken them. It is stored so that a

@@ -117,6 +117,9 @@ func (c *legacyChange) SelectSKUs(_ context.Context, req *api.BulkRequest, match
 	return applyExclusionsAndCheckCount(req, skus)
 }
 
+// StoredAction implements Change. A legacy change takes its action from each attempt.
+func (*legacyChange) StoredAction() *Action { return nil }
+
 // IsFinished implements Change. It returns false, because the chunks do not show whether a change is complete.
 func (*legacyChange) IsFinished() bool { return false }
 
@@ -186,7 +189,7 @@ func (c *legacyChange) Undo(ctx context.Context, progress *Progress) error {
 			outcomes[i].data = undoData{Shortfall: outcomes[i].shortfall}
 			short.set(sku, max(outcomes[i].shortfall, chunks[sku].Shortfall))
 		}
-		short.reportRemaining(ctx, c.router, progress)
+		short.reportRemaining(ctx, c.router, 0, progress)
 		c.storeUndoChunks(undoChunk{Undone: true}, round, outcomes)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package bulk
 
 import (
+	"cmp"
 	"context"
 
 	"stockade/allocator"
@@ -16,6 +17,12 @@ type oppositeMovement struct {
 	originalDelta int64    // The units that the original movement added.
 	originalAt    api.Time // The time of the original movement.
 	undoStartedAt api.Time
+}
+
+// movementTime returns the time at which the ledger has recorded a movement, given its stated time, which may be zero. The
+// undo must use this time. Otherwise, it would revert a dated movement that a count has already included.
+func movementTime(happenedAt, appliedAt api.Time) api.Time {
+	return min(cmp.Or(happenedAt, appliedAt), appliedAt)
 }
 
 // send applies the adjustment with the time of the original movement. A count that is reported afterward then includes

@@ -103,8 +103,8 @@ func fieldsModifiedError(sku string) error {
 
 // countedAfterChangeError returns the error for a SKU whose stock was replaced after a change.
 func countedAfterChangeError(sku string) error {
-	return preconditionError("SKU " + sku + " was counted or created again after this change, so the undo leaves its " +
-		"stock as it is. Check the stock, and correct it if necessary")
+	return preconditionError("SKU " + sku + " was counted or created after the time of this stock movement, so the undo " +
+		"leaves its stock as it is. Check the stock, and correct it if necessary")
 }
 
 // countSupersededError returns the error for an imported count that the ledger can no longer undo.

@@ -95,6 +95,14 @@ func (j *job) checkRequestMayContinue(req *api.BulkRequest) error {
 	return nil
 }
 
+// StoredAction implements Change.
+func (j *job) StoredAction() *Action {
+	if j.header == nil {
+		return nil
+	}
+	return &j.header.Action
+}
+
 // IsFinished implements Change.
 func (j *job) IsFinished() bool {
 	return j.header != nil && !slices.ContainsFunc(j.steps, func(s step) bool { return s.isUnfinished() })
@@ -128,7 +136,7 @@ func (j *job) Apply(ctx context.Context, req *api.BulkRequest, skus []string, pr
 				short.set(t.sku, -j.header.Delta)
 			}
 		}
-		short.reportRemaining(ctx, j.router, progress)
+		short.reportRemaining(ctx, j.router, j.header.HappenedAt, progress)
 		progress.OnRound()
 	}
 	return nil

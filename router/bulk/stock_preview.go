@@ -19,10 +19,10 @@ func PreviewStock(ctx context.Context, r *router.Router, action Action, skus []s
 	switch {
 	case action.mayCauseShortfall():
 		question = "whether this change leaves a shortfall"
-		err = previewShortfalls(ctx, r, skus, -action.Delta, progress)
+		err = previewShortfalls(ctx, r, skus, &action, progress)
 	case action.SoldBefore != 0:
 		question = "which stock this change leaves"
-		progress.Result.Shipments, err = previewShipments(ctx, r, skus, action.SoldBefore)
+		progress.Result.Shipments, err = previewShipments(ctx, r, skus, &action)
 	}
 	if err == nil {
 		return
@@ -36,34 +36,42 @@ func PreviewStock(ctx context.Context, r *router.Router, action Action, skus []s
 
 // previewShipments returns the stock after the units that were sold before a time have been marked as shipped. It
 // returns nil if no SKU has committed units.
-func previewShipments(ctx context.Context, r *router.Router, skus []string, soldBefore api.Time) (*api.ShipmentReport, error) {
+func previewShipments(ctx context.Context, r *router.Router, skus []string, shipment *Action) (*api.ShipmentReport, error) {
 	var report *api.ShipmentReport
 	for round := range slices.Chunk(skus, skusPerRound) {
 		var names []allocator.SKU
 		var levels []api.Sums
+		var counts []allocator.CountState
 		err := r.ForEachStock(ctx, asSKUNames(round), func(stock *router.Stock) {
 			policy := &stock.Anchor.Policy
 			if total := stock.TotalLevels(); total.Committed > 0 && !policy.Untracked && !policy.IsBundle {
 				names = append(names, stock.Anchor.SKU)
 				levels = append(levels, total)
+				counts = append(counts, stock.Anchor.Counts)
 			}
 		})
 		if err != nil {
 			return nil, err
 		}
-		units, err := r.PreviewShipments(ctx, names, slices.Repeat([]allocator.Millis{allocator.Millis(soldBefore)}, len(names)))
+		cutoffs := slices.Repeat([]allocator.Millis{allocator.Millis(shipment.SoldBefore)}, len(names))
+		units, err := r.PreviewShipments(ctx, names, cutoffs)
 		if err != nil {
 			return nil, err
 		}
 		for i, before := range levels {
 			shipped := min(units[i], before.Committed) // Buyers may have paid between the two reads.
-			report = WithShipment(report, api.StockAfterShipment{
+			after := api.StockAfterShipment{
 				SKU:       string(names[i]),
 				Shipped:   shipped,
 				OnHand:    max(0, before.OnHand-shipped),
 				Committed: before.Committed - shipped,
 				Available: before.Available + before.InTransit,
-			})
+			}
+			if router.IsIncludedInCount(shipment.HappenedAt, counts[i]) { // The counted units are no longer needed for these orders.
+				after.OnHand = before.OnHand
+				after.Available += max(0, shipped-before.Short)
+			}
+			report = WithShipment(report, after)
 		}
 	}
 	return report, nil

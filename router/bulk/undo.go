@@ -66,7 +66,7 @@ func (j *job) Undo(ctx context.Context, progress *Progress) error {
 			j.reportReverted(t, progress)
 			short.set(t.sku, max(t.shortfall, j.steps[t.index].Shortfall))
 		}
-		short.reportRemaining(ctx, j.router, progress)
+		short.reportRemaining(ctx, j.router, 0, progress)
 		progress.OnRound()
 	}
 	return nil

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -65,8 +66,10 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		since = format.ConditionalDeletion
 	case body.AllowNegative && body.Delta < 0:
 		since = format.NegativeStock
+	case body.HappenedAt != 0: // Only a stored job can keep the time for a retry and for the undo.
+		since = format.BulkJobs
 	}
-	if err := c.Router.RequireFormat(since); err != nil {
+	if err := cmp.Or(c.Router.RequireFormat(since), c.Router.CheckMovementTime("/happened_at", body.HappenedAt)); err != nil {
 		return nil, err
 	}
 	var rules api.PatchSKURequest
@@ -84,7 +87,7 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	skus, err := change.SelectSKUs(ctx, body, func() ([]string, error) {
 		// From format 6 on, only a new change is checked, so that a retry still works after the sale has started.
 		// A start in the past is probably a typo, such as the wrong year.
-		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.record.startedAt.Add(-time.Minute)) {
+		if at := rules.SaleStartsAt; at != 0 && at.Time().Before(c.Router.LogTime().Add(-time.Minute)) {
 			return nil, &router.Invalid{Errors: []api.FieldError{api.FieldAt("/rules/sale_starts_at", "is in the past, so the SKUs would go on sale immediately: if that is intended, choose no start time")}}
 		}
 		return c.selectSKUs(ctx, body, memory)
@@ -102,7 +105,13 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		return nil, err
 	}
 	detail := &bulkAuditDetail{Action: bulk.ActionOf(body)}
+	if stored := change.StoredAction(); stored != nil { // A retry can state another time, which has no effect.
+		detail.Action = *stored
+	}
 	progress := c.newBulkProgress(detail)
+	if change.StoredAction() == nil {
+		progress.Result.RecentCounts = bulk.FindRecentCounts(c.ctx, c.Router, detail.Action, skus)
+	}
 	if c.boolParam("dry_run") {
 		progress.Begin(skus)
 		c.addOpeningWarnings(&progress.Result, detail.Action, skus)
@@ -199,8 +208,9 @@ func undoBulkChange(c *call, body *api.UndoRequest) error {
 	if err := c.claimListedRejections(memory, skus); err != nil {
 		return err
 	}
-	// These two fields apply only to the original change.
+	// These fields apply only to the original change.
 	action.Reference = ""
+	action.HappenedAt = 0
 	action.AllowNegative = false
 	progress := c.newBulkProgress(&bulkAuditDetail{UndoneID: body.ID, Action: action})
 	if c.boolParam("dry_run") {

@@ -189,7 +189,9 @@ type importAuditDetail struct {
 	Changed          int    `json:"changed,omitzero"`
 	Rejected         int    `json:"refused"`
 	RestockReference string `json:"delivery,omitempty"`
-	ShippedUnits     int64  `json:"shipped,omitzero"` // The units that first counts have marked as shipped.
+	ShippedUnits     int64  `json:"shipped,omitzero"` // The units that counts have marked as shipped.
+
+	HappenedAt api.Time `json:"happened_at,omitzero"` // The time of a delivery, for the rows without their own.
 	changedSKUs
 }
 
@@ -200,9 +202,12 @@ func newImportAuditDetail(im *imports.Import, s *api.ImportSummary) *importAudit
 		Changed:          s.Changed + s.PartlyApplied,
 		Rejected:         s.Refused,
 		RestockReference: im.RestockReference,
+		HappenedAt:       im.DefaultHappenedAt,
 	}
-	if s.Shipments != nil {
-		l.ShippedUnits = s.Shipments.Total.Shipped
+	for _, report := range []*api.ShipmentReport{s.Shipments, s.RecountShipments} {
+		if report != nil {
+			l.ShippedUnits += report.Total.Shipped
+		}
 	}
 	for i := range im.File.Rows {
 		l.addImportResult(new(im.Result(i)))

@@ -455,6 +455,7 @@ func TestOpenAPIIsServed(t *testing.T) {
 func TestOpenAPIHasEveryField(t *testing.T) {
 	for name, v := range map[string]any{
 		"ReenterRequest": api.ReenterRequest{}, "ReenterOrder": api.ReenterOrder{},
+		"RecentCounts": api.RecentCounts{}, "CountDifference": api.CountDifference{}, "CountDifferences": api.CountDifferences{},
 		"ActionLine": api.Line{}, "CancelShipmentRequest": api.CancelShipmentRequest{},
 		"ReserveBatchRequest": api.ReserveBatchRequest{}, "ConfirmRequest": api.ConfirmRequest{},
 		"ExtendRequest": api.ExtendRequest{}, "ReturnRequest": api.ReturnRequest{}, "ShipRequest": api.ShipRequest{}, "ShipSKURequest": api.ShipSKURequest{}, "CountRequest": api.CountRequest{}, "MoveRequest": api.MoveRequest{}, "CountItem": api.CountItem{}, "CountsRequest": api.CountsRequest{},

@@ -44,7 +44,7 @@ func (c *call) checkSaleStartNotDropped(body *api.PutSKURequest) error {
 		return nil
 	}
 	openToAllAt := current.SaleStartsAt + api.Time(current.DrawSeconds*1000)
-	if openToAllAt <= api.TimeOf(c.record.startedAt) {
+	if openToAllAt <= api.TimeOf(c.Router.LogTime()) {
 		return nil
 	}
 	var mistake string

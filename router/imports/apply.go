@@ -116,9 +116,10 @@ func (im *Import) recordCounts(ctx context.Context, key string) {
 			if s.err != nil {
 				continue
 			}
-			s.count = nil
 			s.applied.Counted = true
 			s.After = outcomes[i].OnHand
+			s.CountDifference = s.explainCount()
+			s.count = nil
 			if s.shippedUnits() == 0 { // Otherwise, the anchor may still lack the shipments of other shards.
 				s.Shortfall = max(0, outcomes[i].Short-s.releasedSafetyStock())
 			}

@@ -1,6 +1,7 @@
 package imports
 
 import (
+	"cmp"
 	"context"
 	"math"
 
@@ -14,14 +15,26 @@ import (
 // A count includes the sold units that are still in the warehouse. If a SKU has sales but no reported shipment, the
 // parameter shipped says which orders had left. The import marks those orders as shipped before it records the count.
 // It dates the shipment before the count, which would otherwise subtract the units a second time.
+//
+// Any other count of a SKU with committed units is a recount. Such a SKU may ship order by order, so its orders are still in
+// the warehouse unless the parameter recount_shipped says otherwise. The parameters are separate, because a nightly script
+// may pass shipped=all, which would then ship the waiting orders, and the count would put their units on sale again.
 
-// These constants are the cutoffs for the values none and all of the parameter shipped.
+// shippedIgnoredWarning is the warning for a recount if only the parameter shipped says that orders have left.
+var shippedIgnoredWarning = &api.ImportWarning{
+	Code: api.ImportWarningShippedIgnored,
+	Detail: "No orders are marked as shipped, because the statement on what has shipped applies only to SKUs without a " +
+		"reported shipment. If these SKUs also have orders that left without a report, say so separately.",
+	Hint: &api.Hint{Options: []api.HintOption{{Name: "recount_shipped", Value: "all"}, {Name: "recount_shipped", Value: "none"}}},
+}
+
+// These constants are the cutoffs for the values none and all of the parameters shipped and recount_shipped.
 const (
 	cutoffOfNoOrders  api.Time = 1 // No sale is earlier.
 	cutoffOfAllOrders api.Time = math.MaxInt64
 )
 
-// parseShipmentCutoff returns the cutoff for a valid value of the parameter shipped, or 0 for an empty value.
+// parseShipmentCutoff returns the cutoff for a valid value of shipped or recount_shipped, or 0 for an empty value.
 func parseShipmentCutoff(value string) (cutoff api.Time) {
 	switch value {
 	case "none":
@@ -36,52 +49,85 @@ func parseShipmentCutoff(value string) (cutoff api.Time) {
 // isFirstCount reports whether a count of the SKU needs to know which of its orders have shipped.
 func (c *currentSKU) isFirstCount() bool { return c.levels.Committed > 0 && !c.hasShipments }
 
-// shipsBeforeCount reports whether the parameter shipped applies to a SKU. It does not apply if any shard has a reported
-// shipment. The SKU may then ship order by order, so its other orders are still in the warehouse.
-func (im *Import) shipsBeforeCount(current *currentSKU) bool {
-	return im.ShipmentCutoff != 0 && current.isFirstCount()
+// shipmentCutoffOf returns the cutoff of the shipment that precedes the count of a SKU, or 0 if there is no shipment. A first
+// count has one even if no order has left, because the ledger accepts a count only after a reported shipment.
+func (im *Import) shipmentCutoffOf(current *currentSKU) api.Time {
+	switch {
+	case current.isFirstCount():
+		return im.ShipmentCutoff
+	case current.levels.Committed > 0 && im.RecountCutoff > cutoffOfNoOrders:
+		return im.RecountCutoff
+	}
+	return 0
 }
 
-// planShipment returns the shipment that precedes a first count. An order that was paid after the count cannot have left
-// before it.
+// ignoresShipped reports whether the parameter shipped says that orders have left, but does not apply to a row that has some.
+func (im *Import) ignoresShipped(result *api.ImportResult) bool {
+	return result.RecountShipment != nil && im.ShipmentCutoff > cutoffOfNoOrders && im.RecountCutoff == 0
+}
+
+// planShipment returns the shipment that precedes the count of a step, or nil. An order that was paid after the count
+// cannot have left before it.
 func (im *Import) planShipment(s *step) *api.ShipSKURequest {
-	cutoff := min(im.ShipmentCutoff, s.current.asOf)
+	cutoff := min(im.shipmentCutoffOf(s.current), s.current.asOf)
+	if cutoff == 0 {
+		return nil
+	}
 	if s.count.CountedAt != 0 {
 		cutoff = min(cutoff, s.count.CountedAt)
 	}
 	return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: cutoff}
 }
 
-// previewShipments sets the units that each first count marks as shipped, and the stock that it leaves. The steps must
-// have their planned on-hand levels.
+// previewShipments sets the units that each count of a SKU with committed units marks as shipped, and the stock that it
+// leaves. The steps must have their planned on-hand levels.
 func (im *Import) previewShipments(ctx context.Context) error {
+	shippedByRow, err := im.readUnitsToShip(ctx)
+	if err != nil {
+		return err
+	}
+	for i := range im.steps {
+		s := &im.steps[i]
+		if s.err != nil || s.count == nil || s.current.levels.Committed == 0 {
+			continue
+		}
+		stock := s.stockAfterShipment(min(shippedByRow[i], s.current.levels.Committed))
+		if s.current.isFirstCount() {
+			s.Shipment = stock
+		} else {
+			s.RecountShipment = stock
+		}
+		switch {
+		case stock.Shipped > 0 && s.count.CountedAt == 0:
+			s.err = undatedCountError(im.File.Rows[i])
+		case stock.Shipped > 0 || s.current.isFirstCount():
+			s.Outcome = api.ImportChanged
+		default:
+			s.shipment = nil
+		}
+	}
+	return nil
+}
+
+// readUnitsToShip returns the units that the shipments of the steps would mark as shipped, by row.
+func (im *Import) readUnitsToShip(ctx context.Context) (map[int]int64, error) {
 	var rows []int
 	var skus []allocator.SKU
 	var cutoffs []allocator.Millis
 	for i := range im.steps {
-		if s := &im.steps[i]; s.err == nil && s.shipment != nil {
+		// Leaders of earlier releases cannot preview a shipment, so do not ask them if the answer is certain.
+		if s := &im.steps[i]; s.err == nil && s.shipment != nil && s.shipment.SoldBefore != cutoffOfNoOrders {
 			rows = append(rows, i)
-			skus = append(skus, allocator.SKU(s.count.SKU))
+			skus = append(skus, s.current.sku)
 			cutoffs = append(cutoffs, allocator.Millis(s.shipment.SoldBefore))
 		}
 	}
-	units := make([]int64, len(skus))
-	if im.ShipmentCutoff != cutoffOfNoOrders { // Leaders of earlier releases cannot preview a shipment.
-		var err error
-		units, err = im.Router.PreviewShipments(ctx, skus, cutoffs)
-		if err != nil {
-			return err
-		}
+	units, err := im.Router.PreviewShipments(ctx, skus, cutoffs)
+	byRow := make(map[int]int64, len(units))
+	for n := range units {
+		byRow[rows[n]] = units[n]
 	}
-	for n, i := range rows {
-		s := &im.steps[i]
-		s.Outcome = api.ImportChanged
-		s.Shipment = s.stockAfterShipment(min(units[n], s.current.levels.Committed))
-		if s.Shipment.Shipped > 0 && s.count.CountedAt == 0 {
-			s.err = undatedFirstCountError(im.File.Rows[i])
-		}
-	}
-	return nil
+	return byRow, err
 }
 
 // stockAfterShipment returns the stock that a step leaves if it marks the given units as shipped.
@@ -100,9 +146,9 @@ func (s *step) stockAfterShipment(shipped int64) *api.StockAfterShipment {
 	}
 }
 
-// undatedFirstCountError returns the error for a first count that has only a book inventory, which still includes the
+// undatedCountError returns the error for a count that has only a book inventory, which still includes the
 // shipped units.
-func undatedFirstCountError(row *stockfile.Row) error {
+func undatedCountError(row *stockfile.Row) error {
 	err := row.MissingColumnError("counted_at", "is missing, but a count that marks orders as shipped needs its time. "+
 		"Give the time of the count. If that is more than three days ago, count again")
 	err.Hint = api.NewHint("counted_at", "TIME")
@@ -111,10 +157,10 @@ func undatedFirstCountError(row *stockfile.Row) error {
 
 // shippedUnits returns the units that a step marks as shipped.
 func (s *step) shippedUnits() int64 {
-	if s.Shipment == nil {
-		return 0
+	if stock := cmp.Or(s.Shipment, s.RecountShipment); stock != nil {
+		return stock.Shipped
 	}
-	return s.Shipment.Shipped
+	return 0
 }
 
 // sendShipments sends the pending shipments, and records each outcome in its step. A repeated shipment has no effect.
@@ -138,11 +184,15 @@ func (im *Import) sendShipments(ctx context.Context) {
 // maxParallelShipments is as many shipments as the router proposes to a shard at a time.
 const maxParallelShipments = 64
 
-// summarizeShipments adds the stock that the first counts leave to a summary.
+// summarizeShipments adds the stock that the counts of SKUs with committed units leave to a summary.
 func (im *Import) summarizeShipments(s *api.ImportSummary, resultOf ResultFunc) {
 	for i := range im.File.Rows {
-		if stock := resultOf(i).Shipment; stock != nil {
-			s.Shipments = bulk.WithShipment(s.Shipments, *stock)
+		result := resultOf(i)
+		if result.Shipment != nil {
+			s.Shipments = bulk.WithShipment(s.Shipments, *result.Shipment)
+		}
+		if result.RecountShipment != nil {
+			s.RecountShipments = bulk.WithShipment(s.RecountShipments, *result.RecountShipment)
 		}
 	}
 }

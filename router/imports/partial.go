@@ -9,37 +9,49 @@ import (
 	"stockade/router/api"
 )
 
-// A row can need two commands: a count and then a PUT, or a PUT and then a restock. The import validates the second
-// command before it sends the first. A concurrent change or an outage can still separate them.
+// A row can need several commands: a shipment, a count and then a PUT, or a PUT and then a restock. The import validates
+// all of them before it sends the first. A concurrent change or an outage can still separate them.
 
-// validateSecondCommand returns the error with which the second command of a step would be rejected after the first has
-// been applied. The step must have its planned on-hand level.
-func (im *Import) validateSecondCommand(s *step) error {
+// validateOnHand returns an error if the count or the restock of a step would exceed the largest stock. The step must have
+// its planned on-hand level.
+func (s *step) validateOnHand() error {
+	var added int64
 	switch {
-	case s.put == nil:
+	case s.current == nil:
 		return nil
+	case s.restock != nil:
+		added = s.restock.Quantity
 	case s.count != nil:
-		return im.validatePutAfterCount(s)
-	case s.restock != nil && s.After > allocator.MaxOnHand:
-		return &router.Rejection{
-			Code:      allocator.CodeQuantityLimitExceeded,
-			SKU:       allocator.SKU(s.put.SKU),
-			Requested: allocator.Quantity(s.restock.Quantity),
-			Available: allocator.Quantity(allocator.MaxOnHand - s.Before),
-			Limit:     allocator.MaxOnHand,
-		}
+		added = s.After - s.Before
 	}
-	return nil
+	if added <= 0 || s.Before+added <= allocator.MaxOnHand {
+		return nil
+	}
+	return &router.Rejection{
+		Code:      allocator.CodeQuantityLimitExceeded,
+		SKU:       s.current.sku,
+		Requested: allocator.Quantity(added),
+		Available: allocator.Quantity(allocator.MaxOnHand - s.Before),
+		Limit:     allocator.MaxOnHand,
+	}
 }
 
-// validatePutAfterCount checks the policy of a step against the stock that its count leaves.
-func (im *Import) validatePutAfterCount(s *step) error {
-	sku := allocator.SKU(s.put.SKU)
+// validatePutOfExistingSKU checks the new policy of a step against the stock that the SKU has at its PUT. The step must
+// have its planned on-hand level.
+func (im *Import) validatePutOfExistingSKU(s *step) error {
+	if s.current == nil || s.put == nil {
+		return nil
+	}
+	onHand := s.Before // A restock follows the PUT.
+	if s.count != nil {
+		onHand = s.After
+	}
+	sku := s.current.sku
 	levels := &s.current.levels
 	needed := s.put.SafetyStock - levels.SafetyStock
-	available := max(0, s.After+s.shippedUnits()-levels.Reserved-levels.Committed-levels.SafetyStock)
+	available := max(0, onHand+s.shippedUnits()-levels.Reserved-levels.Committed-levels.SafetyStock)
 	switch {
-	case len(s.put.Components) > 0: // A bundle cannot be counted, and no other SKU can become one.
+	case s.count != nil && len(s.put.Components) > 0: // A bundle cannot be counted, and no other SKU can become one.
 		return &router.Rejection{Code: allocator.CodeSKUHasComponents, SKU: sku}
 	case needed > available:
 		return &router.Rejection{
@@ -56,7 +68,10 @@ func (im *Import) validatePutAfterCount(s *step) error {
 func (s *step) addAppliedPart(rejected *api.ImportResult) {
 	switch {
 	case s.applied.Counted:
-		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: s.After, Shortfall: s.Shortfall, Shipment: s.Shipment})
+		markPartlyApplied(rejected, &api.ImportResult{
+			Before: s.Before, After: s.After, Shortfall: s.Shortfall, CountDifference: s.CountDifference,
+			Shipment: s.Shipment, RecountShipment: s.RecountShipment,
+		})
 	case s.shipment == nil && s.shippedUnits() > 0:
 		markPartlyApplied(rejected, &api.ImportResult{Before: s.Before, After: max(0, s.Before-s.shippedUnits())})
 	case s.applied.PutAt != 0:
@@ -73,6 +88,8 @@ func markPartlyApplied(rejected, applied *api.ImportResult) {
 	rejected.Opening = applied.Opening
 	rejected.Shortfall = applied.Shortfall
 	rejected.Shipment = applied.Shipment
+	rejected.RecountShipment = applied.RecountShipment
+	rejected.CountDifference = applied.CountDifference
 	problem := *rejected.Problem
 	cause := problem.Detail
 	if problem.Status == http.StatusServiceUnavailable { // Its detail says that nothing was changed.
@@ -94,6 +111,9 @@ func WithEarlierAttempt(result, earlier api.ImportResult) api.ImportResult {
 		result.Rules = cmp.Or(result.Rules, earlier.Rules)
 		result.Opening = cmp.Or(result.Opening, earlier.Opening)
 		result.Shipment = cmp.Or(result.Shipment, earlier.Shipment)
+		if earlier.Shipment != nil || earlier.RecountShipment != nil { // This attempt has found the shipment already reported.
+			result.RecountShipment = earlier.RecountShipment
+		}
 		if result.Outcome == api.ImportSame {
 			result.Outcome = api.ImportChanged
 		}

@@ -7,10 +7,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"stockade/allocator"
 	"stockade/raftfsm/format"
@@ -18,13 +16,14 @@ import (
 	"stockade/router/api"
 	"stockade/router/bulk"
 	"stockade/router/httpapi/input"
-	"stockade/router/httpapi/problems"
 	"stockade/router/policy"
 	"stockade/router/stockfile"
 )
 
 // Parameters lists the query parameters that control what an import does with the rows of a file.
-var Parameters = []string{"dry_run", "existing", "booked", "counted_at", "shipped", "delivery", "paused", "opens_at"}
+var Parameters = []string{
+	"dry_run", "existing", "booked", "counted_at", "shipped", "recount_shipped", "delivery", "happened_at", "paused", "opens_at",
+}
 
 // Import is one import of a stock file, with its options and its plan. Without a Router, as in the CLI, it can only
 // validate rows and summarize results.
@@ -38,13 +37,16 @@ type Import struct {
 	NoMovementsSinceCount  bool     // The user has stated that no stock has moved since the count.
 	DefaultCountedAt       api.Time // The count time for rows without their own. If it is 0, they need the book inventory.
 	ShipmentCutoff         api.Time // At a SKU's first count, the orders before this time had shipped. It is 0 if unknown.
+	RecountCutoff          api.Time // This is ShipmentCutoff for the SKUs that have a reported shipment.
 	RestockReference       string   // If RestockReference is not empty, the import is a restock with this reference.
+	DefaultHappenedAt      api.Time // The time of the restock for rows without their own. If it is 0, the time is now.
 	CreatePaused           bool     // New SKUs are created paused.
 	DefaultSaleStart       api.Time // The sale start for new SKUs whose rows have none.
 
 	// The book inventory that NoMovementsSinceCount supplied for each count. It is part of the plan hash.
 	assumedBookInventories []int64
-	steps                  []step // One step for each row.
+	plannedAt              api.Time // The log time at which Prepare planned the steps. It is 0 without a Router.
+	steps                  []step   // One step for each row.
 	undo                   undoRecord
 }
 
@@ -57,23 +59,34 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 		RecordsInventoryCounts: strings.Contains(existing, "count"),
 		NoMovementsSinceCount:  parameter("booked") != "",
 		ShipmentCutoff:         parseShipmentCutoff(parameter("shipped")),
+		RecountCutoff:          parseShipmentCutoff(parameter("recount_shipped")),
+		DefaultCountedAt:       parseMovementTime(parameter("counted_at")),
+		DefaultHappenedAt:      parseMovementTime(parameter("happened_at")),
 		RestockReference:       cmp.Or(strings.TrimSpace(parameter("delivery")), parameter("delivery")),
 		CreatePaused:           parameter("paused") == "1" || parameter("paused") == "true",
 	}
-	_ = im.DefaultCountedAt.UnmarshalText([]byte(parameter("counted_at"))) // This fails only if the parameter is missing.
-	im.DefaultCountedAt = input.RoundUpMovementTime(im.DefaultCountedAt, parameter("counted_at"))
-	_ = im.DefaultSaleStart.UnmarshalText([]byte(parameter("opens_at")))
+	_ = im.DefaultSaleStart.UnmarshalText([]byte(parameter("opens_at"))) // This fails only if the parameter is missing.
+	if im.DefaultHappenedAt != 0 && im.RestockReference == "" {
+		conflicts = append(conflicts, api.FieldError{Parameter: "happened_at", Detail: "can be used only for a delivery. For an inventory count, give the time of the count instead"})
+	}
 	if im.RecordsInventoryCounts && im.RestockReference != "" {
 		conflicts = append(conflicts, api.FieldError{Parameter: "delivery", Detail: "cannot be used for an inventory count, because a file is either a restock or a count"})
 	}
 	// booked=now dates a count at the import, so "all" would include the orders that were paid after the real count.
-	if im.ShipmentCutoff == cutoffOfAllOrders && im.NoMovementsSinceCount && im.DefaultCountedAt == 0 {
+	shipsAllOrders := im.ShipmentCutoff == cutoffOfAllOrders || im.RecountCutoff == cutoffOfAllOrders
+	if shipsAllOrders && im.NoMovementsSinceCount && im.DefaultCountedAt == 0 {
 		conflicts = append(conflicts, api.FieldError{
 			Parameter: "counted_at",
 			Detail:    "is required if all orders had shipped, because those that were paid after the count must stay unshipped",
 		})
 	}
 	return im, conflicts
+}
+
+// parseMovementTime returns the time in a valid parameter, or 0 for an empty value.
+func parseMovementTime(value string) (at api.Time) {
+	_ = at.UnmarshalText([]byte(value)) // This fails only if the value is empty.
+	return input.RoundUpMovementTime(at, value)
 }
 
 // Read parses the stock file into im.File, with the format options that the parameters specify. See stockfile.Read.
@@ -91,7 +104,7 @@ func (im *Import) Read(file io.Reader, parameter func(name string) string, o sto
 // step holds the commands and the result for one row. Each command is set to nil once it has been applied.
 type step struct {
 	api.ImportResult
-	shipment *api.ShipSKURequest   // The shipment that precedes a first count.
+	shipment *api.ShipSKURequest   // The shipment that precedes a count.
 	count    *api.CountItem        // The inventory count of an existing SKU.
 	put      *router.PutSKURequest // The request that creates the SKU or changes its policy.
 	restock  *api.RestockRequest
@@ -105,6 +118,7 @@ type step struct {
 
 // currentSKU is the state of an existing SKU before the import.
 type currentSKU struct {
+	sku          allocator.SKU
 	policy       api.PatchSKURequest
 	version      uint64
 	incarnation  allocator.Millis
@@ -131,6 +145,7 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	if im.Router.ClusterConfig().Format < format.UntrackedSKUs {
 		im.File.KeepAllTracked()
 	}
+	im.plannedAt = api.TimeOf(im.Router.LogTime())
 	im.steps = make([]step, len(im.File.Rows))
 	for i := range im.steps {
 		row, s := im.File.Rows[i], &im.steps[i]
@@ -148,12 +163,22 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	}
 	for i := range im.steps {
 		if s := &im.steps[i]; s.err == nil {
-			s.Shortfall = im.plannedShortfall(s)
-			s.err = im.validateSecondCommand(s)
+			s.err = im.finishStep(s)
 		}
 	}
 	im.addWarnings(ctx)
 	return nil
+}
+
+// finishStep derives the rest of a step's result from its planned on-hand level. It returns the rejection that one of
+// the step's commands would get at that level.
+func (im *Import) finishStep(s *step) error {
+	s.Shortfall = im.plannedShortfall(s)
+	if s.count != nil {
+		s.After = max(0, s.After)
+		s.CountDifference = s.explainCount()
+	}
+	return cmp.Or(s.validateOnHand(), im.validatePutOfExistingSKU(s))
 }
 
 // planStep fills in the step of a row. current is nil for a new SKU.
@@ -210,95 +235,6 @@ func (im *Import) updatesExisting() bool {
 	return im.UpdatesPolicies || im.RecordsInventoryCounts || im.RestockReference != ""
 }
 
-// planRestock adds a restock of the row's quantity to its step. current is nil for a new SKU. A new SKU is created
-// without stock and then restocked, so that a repeated import recognizes the restock for it too.
-func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) error {
-	switch {
-	case ignoresStock(row, current):
-		return nil
-	case row.InitialOrRestockUnits == nil:
-		return &router.Invalid{Errors: []api.FieldError{row.MissingQuantityError()}}
-	case *row.InitialOrRestockUnits < 0 || *row.InitialOrRestockUnits > int64(allocator.MaxQuantity):
-		problem := api.FieldAtf("/on_hand", "is %d, but a restock quantity must be 0 to %d", *row.InitialOrRestockUnits, allocator.MaxQuantity)
-		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{problem})}
-	case *row.InitialOrRestockUnits == 0:
-		return nil
-	case current != nil && !api.IsTracked(current.policy.Tracked):
-		return &router.Rejection{Code: allocator.CodeSKUUntracked, SKU: allocator.SKU(row.SKU)}
-	case current == nil && s.put.SafetyStock > 0:
-		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/safety_stock", "cannot be set by a restock that creates the SKU: leave it empty, and set it after the import")})}
-	case current == nil:
-		*s.put.OnHand = 0
-	case len(current.policy.Components) > 0:
-		return &router.Rejection{Code: allocator.CodeSKUHasComponents, SKU: allocator.SKU(row.SKU)}
-	}
-	s.restock = &api.RestockRequest{Quantity: *row.InitialOrRestockUnits, Reference: im.RestockReference}
-	return nil
-}
-
-// checkRepeatedRestocks finds the SKUs that were already restocked under the import's reference. It drops such a
-// restock if the quantity is the same, and rejects the row otherwise. For the other rows, it sets the planned
-// result.
-func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
-	var lines []allocator.Line
-	var steps []*step
-	for i := range im.steps {
-		if s := &im.steps[i]; s.err == nil && s.restock != nil {
-			sku := allocator.SKU(im.File.Rows[i].SKU)
-			lines = append(lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(s.restock.Quantity)})
-			steps = append(steps, s)
-		}
-	}
-	if lines == nil {
-		return nil
-	}
-	deliveries, err := im.Router.FindDeliveries(ctx, im.RestockReference, lines)
-	for i := 0; i < len(steps) && err == nil; i++ {
-		steps[i].delivery = deliveries[i].Delivery
-		switch s := steps[i]; {
-		case deliveries[i].SameQuantity:
-			s.restock = nil
-		case deliveries[i].Restocked:
-			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+
-				"If this is another delivery, use a new reference. To correct the earlier one, undo its import and import this file again", lines[i].SKU, im.RestockReference, lines[i].Quantity)}
-		case s.Outcome != api.ImportCreated:
-			s.Outcome = api.ImportChanged
-			s.After = s.Before + s.restock.Quantity
-		}
-	}
-	return err
-}
-
-// previewCountsWithTime sets the planned on-hand level for counts that have a time. It must ask the shards, because
-// stock may have moved since that time.
-func (im *Import) previewCountsWithTime(ctx context.Context) error {
-	var counts []*api.CountItem
-	var steps []*step
-	for i := range im.steps {
-		if s := &im.steps[i]; s.err == nil && s.count != nil && s.count.CountedAt != 0 {
-			counts = append(counts, s.count)
-			steps = append(steps, s)
-		}
-	}
-	if counts == nil {
-		return nil
-	}
-	after, err := im.Router.PreviewCounts(ctx, counts)
-	if err != nil {
-		return err
-	}
-	for i, s := range steps {
-		s.After = after[i]
-		if s.hasSupersededCount() {
-			s.Warning = supersededCountWarning
-		}
-		if s.After == s.Before && s.put == nil {
-			s.Outcome = api.ImportSame
-		}
-	}
-	return nil
-}
-
 // readExistingSKUs returns the current state of the file's SKUs that exist, by name.
 func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU, error) {
 	var names []allocator.SKU
@@ -315,6 +251,7 @@ func (im *Import) readExistingSKUs(ctx context.Context) (map[string]*currentSKU,
 		}
 		p := &s.Anchor.Policy
 		existing[string(s.Anchor.SKU)] = &currentSKU{
+			sku:          s.Anchor.SKU,
 			policy:       router.SettingsAsPatch(s.Anchor),
 			version:      p.PublicVersion(),
 			incarnation:  p.Incarnation,
@@ -382,7 +319,7 @@ func (im *Import) planCreate(s *step, row *stockfile.Row) error {
 		Paused:  im.CreatePaused,
 		Rules:   router.PolicyDiff(new(api.PatchSKURequest), &want.PatchSKURequest),
 	}
-	if want.SaleStartsAt > api.TimeOf(time.Now()) {
+	if want.SaleStartsAt > im.plannedAt {
 		s.OpensAt = want.SaleStartsAt
 	}
 	return nil
@@ -394,6 +331,14 @@ func (im *Import) validatePut(put *api.PutSKURequest) []api.FieldError {
 		return put.Validate()
 	}
 	return append(put.Validate(), im.Router.ValidateSaleEnd(&put.PolicyRequest)...)
+}
+
+// validateTime returns the errors that the single routes report for the time of a count or a restock.
+func (im *Import) validateTime(field string, at api.Time) []api.FieldError {
+	if im.Router == nil { // The CLI does not have the cluster's clock.
+		return nil
+	}
+	return router.ValidateMovementTime(field, at, im.plannedAt)
 }
 
 // checkClusterFormat returns an error if the cluster's format does not support a new SKU or a new policy. The router
@@ -478,7 +423,7 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 			return err
 		}
 	}
-	if s.count != nil && im.shipsBeforeCount(current) {
+	if s.count != nil {
 		s.shipment = im.planShipment(s)
 	}
 	if s.count != nil && s.count.CountedAt == 0 { // previewCountsWithTime handles counts with a time.
@@ -486,88 +431,6 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 	}
 	if s.put != nil || s.count != nil {
 		s.Outcome = api.ImportChanged
-	}
-	return nil
-}
-
-// planCount returns the inventory count for a row. It returns nil if the row has no count, or if the count would
-// change nothing.
-func (im *Import) planCount(row *stockfile.Row, current *currentSKU) (*api.CountItem, error) {
-	if !api.IsTracked(current.policy.Tracked) {
-		if row.Counted == nil || *row.Counted == 0 { // An export lists untracked SKUs with 0 units.
-			return nil, nil
-		}
-		return nil, &router.Rejection{Code: allocator.CodeSKUUntracked, SKU: allocator.SKU(row.SKU)}
-	}
-	var errs []api.FieldError // Report all errors together, so that the user can fix them at once.
-	if row.Counted == nil {
-		uncounted := row.CheckUsableAsCount()
-		if uncounted == nil {
-			return nil, nil
-		}
-		errs = append(errs, *uncounted)
-	}
-	at := cmp.Or(row.CountedAt, im.DefaultCountedAt)
-	if row.Booked == nil && !im.NoMovementsSinceCount && at == 0 {
-		errs = append(errs, missingCountTimeError(row))
-	}
-	if len(errs) > 0 {
-		return nil, &router.Invalid{Errors: errs}
-	}
-	count := api.CountItem{SKU: row.SKU, CountRequest: api.CountRequest{Counted: *row.Counted, Booked: current.levels.Booked}}
-	if row.Booked != nil {
-		count.Booked = *row.Booked
-	} else if at == 0 {
-		im.assumedBookInventories = append(im.assumedBookInventories, count.Booked)
-	}
-	same := count.Counted >= 0 && count.Counted-count.Booked == current.levels.OnHand-current.levels.Booked
-	// A count with a time is recorded even if its numbers match, unless it looks like an unedited row of an
-	// export without exported_on_hand. Other unedited rows have no count.
-	if same && (at == 0 || row.CountedAt == 0 && row.CountedFromOnHandColumn && row.Booked != nil) {
-		return nil, nil
-	}
-	if at == 0 && im.countsAtExportTime(row, current) {
-		at = row.ExportedAt
-	}
-	if at == 0 && row.Booked == nil && im.Router.ClusterConfig().Format >= format.MovementTimes {
-		at = current.asOf
-	}
-	if at != 0 {
-		count.Booked = 0
-		count.CountedAt = at
-	}
-	return &count, im.validateCount(row, current, &count)
-}
-
-// missingCountTimeError returns the error for a count that has neither a time nor a book inventory.
-func missingCountTimeError(row *stockfile.Row) api.FieldError {
-	err := row.MissingColumnError("booked", "is missing, so the time of the count is unknown. Give the time of the count, "+
-		"or declare that no stock has moved since then")
-	err.Hint = &api.Hint{Options: []api.HintOption{{Name: "counted_at", Value: "TIME"}, {Name: "booked", Value: "now"}}}
-	return err
-}
-
-// maxExportAgeForCountTime is the age up to which the time of an export is the time of its counts. It leaves the import
-// a minute to finish before the counts are too old.
-const maxExportAgeForCountTime = api.Time(allocator.MaxInventoryCountAge) - api.Time(time.Minute/time.Millisecond)
-
-// countsAtExportTime reports whether the count of a row is recorded with the time of its export. Otherwise the count is
-// recorded with the exported book inventory, which does not expire.
-func (im *Import) countsAtExportTime(row *stockfile.Row, current *currentSKU) bool {
-	exported := row.Booked != nil && row.ExportedAt != 0
-	return exported && current.asOf-row.ExportedAt <= maxExportAgeForCountTime && im.Router.ClusterConfig().Format >= format.ExactMovementTimes
-}
-
-// validateCount returns an error if a count is negative or too old, or if it is unknown which of the SKU's orders have
-// shipped.
-func (im *Import) validateCount(row *stockfile.Row, current *currentSKU, count *api.CountItem) error {
-	switch {
-	case count.Counted < 0:
-		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/on_hand", "must not be negative")})}
-	case count.CountedAt != 0 && count.CountedAt < current.asOf-api.Time(allocator.MaxInventoryCountAge):
-		return &router.Rejection{Code: allocator.CodeCountTooOld, SKU: allocator.SKU(row.SKU)}
-	case current.isFirstCount() && im.ShipmentCutoff == 0:
-		return router.NoShipmentsReported(row.SKU)
 	}
 	return nil
 }

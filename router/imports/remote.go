@@ -30,6 +30,9 @@ func (im *Import) MapRemoteResult(index int, remote api.ImportResult) api.Import
 	if remote.Warning != nil && remote.Warning.Code == api.ImportWarningStillTracked && row.Untracked {
 		remote.Warning = stillTrackedWarning(row) // The node does not know the heading of the column.
 	}
+	if remote.Warning != nil && slices.Contains(codesDerivedFromResults, remote.Warning.Code) {
+		remote.Warning = nil // A summary would list the node's copy beside this process's own.
+	}
 	remote.Warning = im.firstWarning(row, &remote)
 	return remote
 }

@@ -38,7 +38,7 @@ func (s *step) releasedSafetyStock() int64 {
 // readRemainingShortfalls corrects the shortfalls of the recorded counts. An anchor shard reports too many units until
 // the other shards have returned their available ones. A failed read leaves those numbers.
 //
-// After a first count, the anchor may also lack the shipments of the other shards. That shortfall is therefore computed
+// After a count that marks orders as shipped, the anchor may also lack the shipments of the other shards. That shortfall is therefore computed
 // from the result of the count.
 func (im *Import) readRemainingShortfalls(ctx context.Context) {
 	steps := make(map[allocator.SKU]*step)

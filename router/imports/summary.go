@@ -30,6 +30,13 @@ func (im *Import) PlanHash() string {
 		if r.Shipment != nil {
 			fmt.Fprintln(digest, r.Shipment.Shipped)
 		}
+		// These lines are conditional, so that nodes of earlier releases compute the same hash for the imports that they know.
+		if r.RecountShipment != nil && r.RecountShipment.Shipped > 0 {
+			fmt.Fprintln(digest, r.RecountShipment.Shipped)
+		}
+		if happenedAt := cmp.Or(row.HappenedAt, im.DefaultHappenedAt); happenedAt != 0 {
+			fmt.Fprintln(digest, happenedAt)
+		}
 	}
 	plan := hex.EncodeToString(digest.Sum(nil)[:8])
 	if im.assumedBookInventories != nil {
@@ -80,6 +87,7 @@ func (im *Import) Summary(resultOf ResultFunc) *api.ImportSummary {
 	im.summarizeOpenings(s, resultOf)
 	im.summarizeShortfalls(s, resultOf)
 	im.summarizeShipments(s, resultOf)
+	im.summarizeCounts(s, resultOf)
 	counts := map[api.ImportOutcome]*int{
 		api.ImportCreated: &s.Created,
 		api.ImportChanged: &s.Changed,

@@ -59,9 +59,3 @@ func addsUnits(row *stockfile.Row) bool {
 func hasEditedCount(row *stockfile.Row) bool {
 	return row.Counted != nil && *row.Counted != *row.ExportedOnHand
 }
-
-// hasSupersededCount reports whether a step's count differs from the stock, but is ignored in favor of a newer one. The
-// step must have a count with a time, and its planned on-hand level.
-func (s *step) hasSupersededCount() bool {
-	return s.count.CountedAt < api.Time(s.current.counts.TimedAt) && s.After == s.Before && s.count.Counted != s.Before
-}

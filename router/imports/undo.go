@@ -67,6 +67,7 @@ func (s *step) rowPlan(sku string) bulk.RowPlan {
 	}
 	if s.restock != nil {
 		plan.Delivered = s.restock.Quantity
+		plan.HappenedAt = s.restock.HappenedAt
 		plan.DeliveryRevision = s.delivery.Revision
 	}
 	return plan

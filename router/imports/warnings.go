@@ -3,31 +3,23 @@ package imports
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
-	"golang.org/x/text/unicode/norm"
-
 	"stockade/allocator"
 	"stockade/internal/wording"
-	"stockade/router"
 	"stockade/router/api"
 	"stockade/router/stockfile"
 )
 
-const (
-	// maxWarningsPerCode is the number of different warnings with one code that a summary lists.
-	maxWarningsPerCode = 10
-	// maxSKUsComparedByCase is the number of existing SKUs whose names an import reads to find those that differ from a
-	// new SKU only in case. In a larger catalog, it also looks up each new name in upper and in lower case.
-	maxSKUsComparedByCase = 20_000
-)
+// maxWarningsPerCode is the number of different warnings with one code that a summary lists.
+const maxWarningsPerCode = 10
 
 // addWarnings gives each planned step its first warning, and checks whether the step admits waiting buyers.
 func (im *Import) addWarnings(ctx context.Context) {
+	im.warnAboutSimilarGroups(ctx)
 	similar := im.findExistingSKUsInOtherCase(ctx)
 	for i := range im.steps {
 		row, s := im.File.Rows[i], &im.steps[i]
@@ -51,6 +43,12 @@ func (im *Import) warningsOfRow(row *stockfile.Row, result *api.ImportResult) (w
 	}
 	if warning := im.unappliedQuantityWarning(row, result); warning != nil {
 		warnings = append(warnings, warning)
+	}
+	if result.RecentCountAt != 0 {
+		warnings = append(warnings, recentCountWarning)
+	}
+	if im.ignoresShipped(result) {
+		warnings = append(warnings, shippedIgnoredWarning)
 	}
 	changesStock := result.Outcome == api.ImportChanged && result.Before != result.After
 	if result.Outcome == api.ImportCreated || changesStock {
@@ -166,7 +164,12 @@ func (im *Import) summarizeWarnings(s *api.ImportSummary, resultOf ResultFunc) {
 var codesThatListSKUs = []string{
 	api.ImportWarningUntracked, api.ImportWarningStillTracked, api.ImportWarningQuantityNotApplied,
 	api.ImportWarningBuyerNotRequired, api.ImportWarningPossiblyAlteredSKU, api.ImportWarningRowsDiffer,
+	api.ImportWarningRecentCount, api.ImportWarningIncludedInCount, api.ImportWarningShippedIgnored,
+	api.ImportWarningSimilarLimitGroup,
 }
+
+// codesDerivedFromResults are the codes of the warnings with a hint that warningsOfRow derives from a result.
+var codesDerivedFromResults = []string{api.ImportWarningRecentCount, api.ImportWarningShippedIgnored}
 
 // formatAffectedSKUs returns the number of SKUs and the first names, such as `2 SKUs ("cap", "mug")`.
 func formatAffectedSKUs(skus []string) string {
@@ -180,52 +183,3 @@ func formatAffectedSKUs(skus []string) string {
 	}
 	return fmt.Sprintf("%s (%s)", wording.Count(len(skus), "SKU"), strings.Join(names, ", "))
 }
-
-// errEnoughSKUsCompared stops the listing of SKUs at maxSKUsComparedByCase.
-var errEnoughSKUsCompared = errors.New("enough SKUs were compared")
-
-// findExistingSKUsInOtherCase returns the existing SKUs that resemble the new ones, by their folded names. The result
-// only supplies warnings, so a failed read is not an error and leaves it incomplete.
-func (im *Import) findExistingSKUsInOtherCase(ctx context.Context) map[string]string {
-	similar := make(map[string]string)
-	var otherSpellings []allocator.SKU
-	for i := range im.steps {
-		if s := &im.steps[i]; s.err != nil || s.Outcome != api.ImportCreated {
-			continue
-		}
-		sku := im.File.Rows[i].SKU
-		for _, spelling := range []string{strings.ToUpper(sku), strings.ToLower(sku)} {
-			if spelling != sku && allocator.ValidSKU(allocator.SKU(spelling)) {
-				similar[foldCase(sku)] = ""
-				otherSpellings = append(otherSpellings, allocator.SKU(spelling))
-			}
-		}
-	}
-	if otherSpellings == nil {
-		return nil
-	}
-	compare := func(existing allocator.SKU) {
-		folded := foldCase(string(existing))
-		if _, isWanted := similar[folded]; isWanted {
-			similar[folded] = string(existing)
-		}
-	}
-	compared := 0
-	err := im.Router.ForEachSKUPage(ctx, router.SKUSelection{}, func(page []allocator.SKUSummary) error {
-		for i := range page {
-			compare(page[i].SKU)
-		}
-		compared += len(page)
-		if compared >= maxSKUsComparedByCase {
-			return errEnoughSKUsCompared
-		}
-		return nil
-	})
-	if errors.Is(err, errEnoughSKUsCompared) {
-		_ = im.Router.ForEachStock(ctx, otherSpellings, func(s *router.Stock) { compare(s.Anchor.SKU) })
-	}
-	return similar
-}
-
-// foldCase returns a text that is equal for names that differ only in case or Unicode form.
-func foldCase(sku string) string { return strings.ToLower(norm.NFKC.String(sku)) }

@@ -298,6 +298,11 @@ export interface BulkResult {
   /** The stock that `sold_before` would leave. Present only in a dry run, if any of the SKUs has committed units. */
   shipments?: ShipmentReport
   /**
+   * Present if a `delta` or a `sold_before` without `happened_at` affects SKUs that were counted in the last 24 hours.
+   * Absent in a retry.
+   */
+  recent_counts?: RecentCounts
+  /**
    * Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could not
    * be checked. Present only in a dry run.
    */
@@ -909,6 +914,19 @@ export interface PurchaseToken {
   expires_at: string
 }
 
+/**
+ * The SKUs of an undated stock movement that were counted in the last 24 hours. If the movement came before such a
+ * count, the count already includes its units, so the request needs `happened_at`.
+ */
+export interface RecentCounts {
+  /** The number of SKUs. */
+  skus: number
+  /** The SKU with the latest count. */
+  sku: string
+  /** The time of that count. */
+  counted_at: string
+}
+
 /** Units that are set aside for a buyer, or sold to a buyer after confirmation. */
 export interface Reservation {
   /** The ID of the reservation. */
@@ -1172,6 +1190,11 @@ export interface SKU {
   created_at: string
   /** When the policy was last changed. */
   updated_at: string
+  /**
+   * The time of the last inventory count that had a time. That count includes every stock movement up to this time,
+   * even one that is reported later. Absent if there is no such count.
+   */
+  last_counted_at?: string
   /** When the data was read. */
   as_of: string
   /**
@@ -2317,6 +2340,12 @@ export interface ChangeSkusRequest {
    * before their components. This action cannot be undone.
    */
   delete?: boolean | undefined
+  /**
+   * When the units of `delta` arrived or were lost, or when those of `sold_before` left the warehouse. The default is
+   * now. If a SKU has been counted since that time, its stock on hand does not change. A retry uses the time of the
+   * first attempt.
+   */
+  happened_at?: string | undefined
 }
 
 export interface UndoChangeRequest {
@@ -3765,7 +3794,7 @@ export class Stockade {
    *
    * - The bulk change updated a policy field, and someone changed that field again afterward.
    * - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
-   * - The bulk change added or removed units, and the SKU has been counted since.
+   * - The bulk change added or removed units, and the SKU has been counted since the time of that movement.
    * - The SKU was deleted and created again.
    *
    * An undo removes added units even if buyers have taken some of them. Those units become a shortfall, which the

@@ -446,7 +446,7 @@ func (d *Decoder) readInteger(l *constraint) int64 {
 	switch {
 	case err != nil && bytes.ContainsAny(raw, ".eE"):
 		d.addError("", "must be a whole number from "+l.rangeText())
-	case err != nil || n < l.min || n > l.max:
+	case err != nil || !l.hasInRange(n):
 		d.addError("", "must be "+l.rangeText())
 	}
 	return n
@@ -462,14 +462,15 @@ func (d *Decoder) readBool() bool {
 
 var timeType = reflect.TypeFor[api.Time]()
 
-func (d *Decoder) readTime(f *fieldSchema) (at api.Time) {
+func (d *Decoder) readTime(f *fieldSchema) api.Time {
 	raw := d.readValueOfKind(jsontext.KindString, "an RFC 3339 timestamp")
 	if raw == nil {
 		return 0
 	}
 	text := d.unquote(raw)
-	if at.UnmarshalText(text) != nil || at <= 0 {
-		d.addError("", "must be an RFC 3339 timestamp after 1970, such as 2026-11-27T18:00:00.000Z")
+	at, ok := parseStoredTime(text)
+	if !ok {
+		d.addError("", invalidStoredTimeDetail)
 		return at
 	}
 	if isMovementTimeField(f.name) {

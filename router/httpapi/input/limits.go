@@ -76,7 +76,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"components":       {max: allocator.MaxCandidates},
 	"consistency":      oneOf("strong"),
 	"counted":          {min: 0, max: int64(allocator.MaxOnHand)},
-	"counted_at":       {isValid: isTime, errorDetail: invalidTimeDetail},
+	"counted_at":       storedTimeConstraint,
 	"counts":           {min: 1, max: MaxBatchItems, isBatch: true},
 	"cursor":           {max: allocator.MaxReferenceLen},
 	"dates":            oneOf("dmy", "mdy"),
@@ -94,7 +94,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"filter":           {max: maxIdempotencyKeyLen, isValid: isFilter, errorDetail: "must be a comma-separated list of paused, sold_out, low, shortfall, opens, ends, and limited, each with an optional not_ prefix"},
 	"from":             oneOf(api.FromUnshipped, api.FromShipped),
 	"full":             boolConstraint,
-	"happened_at":      {},
+	"happened_at":      storedTimeConstraint,
 	"heading":          {isValid: isHeadingLineNumber, errorDetail: "must be a line number up to 1000, or 0 if the file has no heading row"},
 	"id":               {min: 1, max: allocator.MaxReferenceLen},
 	"idempotency_key":  {isValid: IsValidIdempotencyKey, errorDetail: InvalidIdempotencyKeyDetail},
@@ -111,7 +111,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"on_hand":          {min: -maxQuantity, max: maxQuantity},
 	"op": oneOf(api.ActionConfirm, api.ActionCancel, api.ActionExtend, api.ActionChange, api.ActionExchange,
 		api.ActionReturn, api.ActionShip, api.ActionCancelShipment),
-	"opens_at":                  {isValid: isTime, errorDetail: invalidTimeDetail},
+	"opens_at":                  storedTimeConstraint,
 	"orders":                    {min: 1, max: MaxBatchItems, isBatch: true},
 	"paused":                    boolConstraint,
 	"plan":                      {max: maxIdempotencyKeyLen},
@@ -119,6 +119,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"prefix":                    {isValid: isSKUPrefix, errorDetail: invalidSKUDetail, isSKUName: true},
 	"quantity":                  {min: 1, max: maxQuantity},
 	"reason":                    {min: 1, max: allocator.MaxReferenceLen},
+	"recount_shipped":           shipmentCutoffConstraint,
 	"reference":                 {min: 0, max: allocator.MaxReferenceLen},
 	"devClockRequest.to":        {},
 	"SplitRequest.to":           {min: 2, max: allocator.MaxShards},
@@ -144,7 +145,7 @@ var constraints = withPolicyFields(map[string]constraint{
 	"sku_prefix":                {isValid: isSKUPrefix, errorDetail: invalidSKUDetail, isSKUName: true},
 	"skus":                      {min: 1, max: MaxBatchItems},
 	"BulkRequest.skus":          {min: 1, max: maxBulkSKUs},
-	"shipped":                   {isValid: isShipmentCutoff, errorDetail: "must be none, all, or a time such as 2026-11-27T14:00:00+01:00"},
+	"shipped":                   shipmentCutoffConstraint,
 	"sold_before":               {},
 	"spelling":                  oneOf("any", "part"),
 	"split":                     {},
@@ -215,6 +216,16 @@ func (l *constraint) checkText(text string, format3SKUs bool) string {
 	return ""
 }
 
+// CheckNumber validates the value of a numeric body field. It returns the error detail, or "" if the value is valid.
+func CheckNumber(name string, n int64) string {
+	if l := constraints[name]; !l.hasInRange(n) {
+		return "must be " + l.rangeText()
+	}
+	return ""
+}
+
+func (l *constraint) hasInRange(n int64) bool { return n >= l.min && n <= l.max }
+
 // rangeText returns the constraint's range for error messages, such as "1 to 1000".
 func (l *constraint) rangeText() string {
 	return strconv.FormatInt(l.min, 10) + " to " + strconv.FormatInt(l.max, 10)
@@ -240,12 +251,6 @@ func isSKUPrefix(s string) bool { return s == "" || isSKU(strings.TrimRight(s, "
 func isLimitGroup(s string) bool { return s == "" || len(s) <= allocator.MaxLimitGroupLen && isSKU(s) }
 
 func isBuyerID(s string) bool { return len(s) <= allocator.MaxBuyerIDLen && utf8.ValidString(s) }
-
-const invalidTimeDetail = "must be an RFC 3339 timestamp, such as 2026-11-27T20:00:00Z"
-
-func isTime(s string) bool { return new(api.Time).UnmarshalText([]byte(s)) == nil }
-
-func isShipmentCutoff(s string) bool { return s == "none" || s == "all" || isTime(s) }
 
 func isTimeZone(s string) bool {
 	_, err := time.LoadLocation(s)

@@ -6,6 +6,36 @@ import (
 	"stockade/router/api"
 )
 
+const (
+	invalidTimeDetail       = "must be an RFC 3339 timestamp, such as 2026-11-27T20:00:00Z"
+	invalidStoredTimeDetail = "must be an RFC 3339 timestamp after 1970, such as 2026-11-27T18:00:00.000Z"
+)
+
+// These are the constraints of the parameters whose times become part of a command.
+var (
+	storedTimeConstraint     = constraint{isValid: isStoredTime, errorDetail: invalidStoredTimeDetail}
+	shipmentCutoffConstraint = constraint{
+		isValid:     isShipmentCutoff,
+		errorDetail: "must be none, all, or a time after 1970, such as 2026-11-27T14:00:00+01:00",
+	}
+)
+
+// isTime reports whether s is a valid time for a query, which can have any year.
+func isTime(s string) bool { return new(api.Time).UnmarshalText([]byte(s)) == nil }
+
+// parseStoredTime parses a time that becomes part of a command, which has no negative times and uses zero for "not set".
+func parseStoredTime(text []byte) (at api.Time, ok bool) {
+	err := at.UnmarshalText(text)
+	return at, err == nil && at > 0
+}
+
+func isStoredTime(s string) bool {
+	_, ok := parseStoredTime([]byte(s))
+	return ok
+}
+
+func isShipmentCutoff(s string) bool { return s == "none" || s == "all" || isStoredTime(s) }
+
 // RoundUpMovementTime returns the time of an inventory count or stock movement, given its parsed value and its RFC 3339
 // text. A time that is written without a fraction means the end of its second.
 func RoundUpMovementTime(parsed api.Time, text string) api.Time {

@@ -346,6 +346,10 @@ class BulkResult(TypedDict):
     """What an undo would put on sale. Present only in the dry run of an undo."""
     shipments: NotRequired[ShipmentReport]
     """The stock that `sold_before` would leave. Present only in a dry run, if any of the SKUs has committed units."""
+    recent_counts: NotRequired[RecentCounts]
+    """Present if a `delta` or a `sold_before` without `happened_at` affects SKUs that were counted in the last 24
+    hours. Absent in a retry.
+    """
     warning: NotRequired[str]
     """Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could
     not be checked. Present only in a dry run.
@@ -874,6 +878,19 @@ class PurchaseToken(TypedDict):
     """When the token expires. Its lifetime is two thirds of the retention period."""
 
 
+class RecentCounts(TypedDict):
+    """The SKUs of an undated stock movement that were counted in the last 24 hours. If the movement came before such a
+    count, the count already includes its units, so the request needs `happened_at`.
+    """
+
+    skus: int
+    """The number of SKUs."""
+    sku: str
+    """The SKU with the latest count."""
+    counted_at: str
+    """The time of that count."""
+
+
 class Reservation(TypedDict):
     """Units that are set aside for a buyer, or sold to a buyer after confirmation."""
 
@@ -1115,6 +1132,10 @@ class SKU(TypedDict):
     """When the SKU was created."""
     updated_at: str
     """When the policy was last changed."""
+    last_counted_at: NotRequired[str]
+    """The time of the last inventory count that had a time. That count includes every stock movement up to this time,
+    even one that is reported later. Absent if there is no such count.
+    """
     as_of: str
     """When the data was read."""
     effective_at: NotRequired[str]
@@ -2238,6 +2259,11 @@ class ChangeSkusRequest(TypedDict):
     delete: NotRequired[bool]
     """Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles are deleted
     before their components. This action cannot be undone.
+    """
+    happened_at: NotRequired[str]
+    """When the units of `delta` arrived or were lost, or when those of `sold_before` left the warehouse. The default is
+    now. If a SKU has been counted since that time, its stock on hand does not change. A retry uses the time of the
+    first attempt.
     """
 
 
@@ -3577,6 +3603,9 @@ class Stockade(Client):
                 becomes a shortfall. Requires `delta`.
             delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
                 are deleted before their components. This action cannot be undone.
+            happened_at: When the units of `delta` arrived or were lost, or when those of `sold_before` left the
+                warehouse. The default is now. If a SKU has been counted since that time, its stock on hand does not
+                change. A retry uses the time of the first attempt.
         """
         return self._make(SingleCall(Route("POST", "/v1/bulk", "action", keyed=True, query=["dry_run", "list_rejected"]), {**request}, ["done", "total"]))
 
@@ -3592,7 +3621,7 @@ class Stockade(Client):
 
         - The bulk change updated a policy field, and someone changed that field again afterward.
         - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
-        - The bulk change added or removed units, and the SKU has been counted since.
+        - The bulk change added or removed units, and the SKU has been counted since the time of that movement.
         - The SKU was deleted and created again.
 
         An undo removes added units even if buyers have taken some of them. Those units become a shortfall, which the
@@ -5032,6 +5061,9 @@ class AsyncStockade(AsyncClient):
                 becomes a shortfall. Requires `delta`.
             delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
                 are deleted before their components. This action cannot be undone.
+            happened_at: When the units of `delta` arrived or were lost, or when those of `sold_before` left the
+                warehouse. The default is now. If a SKU has been counted since that time, its stock on hand does not
+                change. A retry uses the time of the first attempt.
         """
         return await self._make(SingleCall(Route("POST", "/v1/bulk", "action", keyed=True, query=["dry_run", "list_rejected"]), {**request}, ["done", "total"]))
 
@@ -5047,7 +5079,7 @@ class AsyncStockade(AsyncClient):
 
         - The bulk change updated a policy field, and someone changed that field again afterward.
         - The bulk change paused or resumed the SKU, and someone paused or resumed it again afterward.
-        - The bulk change added or removed units, and the SKU has been counted since.
+        - The bulk change added or removed units, and the SKU has been counted since the time of that movement.
         - The SKU was deleted and created again.
 
         An undo removes added units even if buyers have taken some of them. Those units become a shortfall, which the
@@ -5331,6 +5363,7 @@ __all__ = [
     "Problem",
     "ProblemCode",
     "PurchaseToken",
+    "RecentCounts",
     "Reservation",
     "ReservationPage",
     "ReserveBatchItem",

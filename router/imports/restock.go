@@ -1,0 +1,105 @@
+package imports
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"stockade/allocator"
+	"stockade/router"
+	"stockade/router/api"
+	"stockade/router/httpapi/problems"
+	"stockade/router/stockfile"
+)
+
+// These are the warnings for a restock that a count includes, or may include.
+var (
+	recentCountWarning = &api.ImportWarning{
+		Code: api.ImportWarningRecentCount,
+		Detail: "A count from the last 24 hours may already include these units. If the delivery arrived before that count, " +
+			"give the time of the delivery, or its units are added a second time. If the import has already run, undo it first.",
+		Hint: api.NewHint("happened_at", "TIME"),
+	}
+	includedInCountWarning = &api.ImportWarning{
+		Code:   api.ImportWarningIncludedInCount,
+		Detail: "The stock on hand does not change, because a count after the delivery has already included these units.",
+	}
+)
+
+// planRestock adds a restock of the row's quantity to its step. current is nil for a new SKU. A new SKU is created
+// without stock and then restocked, so that a repeated import recognizes the restock for it too.
+func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) error {
+	switch {
+	case ignoresStock(row, current):
+		return nil
+	case row.InitialOrRestockUnits == nil:
+		return &router.Invalid{Errors: []api.FieldError{row.MissingQuantityError()}}
+	case *row.InitialOrRestockUnits < 0 || *row.InitialOrRestockUnits > int64(allocator.MaxQuantity):
+		problem := api.FieldAtf("/on_hand", "is %d, but a restock quantity must be 0 to %d", *row.InitialOrRestockUnits, allocator.MaxQuantity)
+		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{problem})}
+	case *row.InitialOrRestockUnits == 0:
+		return nil
+	case current != nil && !api.IsTracked(current.policy.Tracked):
+		return &router.Rejection{Code: allocator.CodeSKUUntracked, SKU: allocator.SKU(row.SKU)}
+	case current == nil && s.put.SafetyStock > 0:
+		return &router.Invalid{Errors: row.AddColumnNames([]api.FieldError{api.FieldAt("/safety_stock", "cannot be set by a restock that creates the SKU: leave it empty, and set it after the import")})}
+	case current == nil:
+		*s.put.OnHand = 0
+	case len(current.policy.Components) > 0:
+		return &router.Rejection{Code: allocator.CodeSKUHasComponents, SKU: allocator.SKU(row.SKU)}
+	}
+	happenedAt := cmp.Or(row.HappenedAt, im.DefaultHappenedAt)
+	if errs := im.validateTime("/happened_at", happenedAt); errs != nil {
+		return &router.Invalid{Errors: row.AddColumnNames(errs)}
+	}
+	s.restock = &api.RestockRequest{Quantity: *row.InitialOrRestockUnits, Reference: im.RestockReference}
+	if current != nil { // A new SKU has no count, and the ledger cannot undo a movement from before the SKU's creation.
+		s.restock.HappenedAt = happenedAt
+	}
+	return nil
+}
+
+// checkRepeatedRestocks finds the SKUs that were already restocked under the import's reference. It drops such a
+// restock if the quantity is the same, and rejects the row otherwise. For the other rows, it sets the planned
+// result.
+func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
+	var lines []allocator.Line
+	var steps []*step
+	for i := range im.steps {
+		if s := &im.steps[i]; s.err == nil && s.restock != nil {
+			sku := allocator.SKU(im.File.Rows[i].SKU)
+			lines = append(lines, allocator.Line{SKU: sku, Quantity: allocator.Quantity(s.restock.Quantity)})
+			steps = append(steps, s)
+		}
+	}
+	if lines == nil {
+		return nil
+	}
+	deliveries, err := im.Router.FindDeliveries(ctx, im.RestockReference, lines)
+	for i := 0; i < len(steps) && err == nil; i++ {
+		steps[i].delivery = deliveries[i].Delivery
+		switch s := steps[i]; {
+		case deliveries[i].SameQuantity:
+			s.restock = nil
+		case deliveries[i].Restocked:
+			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+
+				"If this is another delivery, use a new reference. To correct the earlier one, undo its import and import this file again", lines[i].SKU, im.RestockReference, lines[i].Quantity)}
+		case s.Outcome != api.ImportCreated:
+			s.planStockAfterRestock()
+		}
+	}
+	return err
+}
+
+// planStockAfterRestock sets the planned result of a step that restocks an existing SKU.
+func (s *step) planStockAfterRestock() {
+	s.Outcome = api.ImportChanged
+	if router.IsIncludedInCount(s.restock.HappenedAt, s.current.counts) {
+		s.Warning = includedInCountWarning
+		return
+	}
+	s.After = s.Before + s.restock.Quantity
+	if s.restock.HappenedAt == 0 {
+		s.RecentCountAt = router.RecentCountTime(s.current.counts, s.current.asOf)
+	}
+}

@@ -1,0 +1,56 @@
+package router
+
+import (
+	"time"
+
+	"stockade/allocator"
+	"stockade/raftfsm/format"
+	"stockade/router/api"
+)
+
+// This file has the rules for the times of stock movements and inventory counts. The single routes, bulk changes and
+// imports all use them.
+
+const (
+	// maxClientClockSkew is how far ahead a client's clock may be. A later time is a mistake, such as a local time
+	// written with a Z.
+	maxClientClockSkew = 10 * time.Minute
+	// recentCountAge is how long after a count an undated movement gets a warning. Paperwork is rarely later.
+	recentCountAge = 24 * time.Hour
+)
+
+// ValidateMovementTime checks a field that states when something happened, such as happened_at. A time slightly in the
+// future is accepted, and counts as now.
+func ValidateMovementTime(field string, at, now api.Time) []api.FieldError {
+	if at.Time().After(now.Time().Add(maxClientClockSkew)) {
+		return []api.FieldError{api.FieldAtf(field, "must not be in the future: the server time is %v", now)}
+	}
+	return nil
+}
+
+// CheckMovementTime applies ValidateMovementTime at the current log time. Such fields also require format 5.
+func (r *core) CheckMovementTime(field string, at api.Time) error {
+	if at == 0 {
+		return nil
+	}
+	if errs := ValidateMovementTime(field, at, api.TimeOf(r.logTime())); errs != nil {
+		return &Invalid{errs}
+	}
+	return r.requireFormat(format.MovementTimes)
+}
+
+// IsIncludedInCount predicts whether a movement leaves the stock on hand unchanged, because the SKU's last count has
+// already included it. A zero time means now.
+func IsIncludedInCount(happenedAt api.Time, counts allocator.CountState) bool {
+	return happenedAt != 0 && happenedAt <= api.Time(counts.TimedAt)
+}
+
+// RecentCountTime returns the time of a SKU's last count, if an undated movement could well have come before it.
+// Otherwise, it returns zero. A count without a time is ignored, because it includes no movement that is reported later.
+func RecentCountTime(counts allocator.CountState, now api.Time) api.Time {
+	countedAt := api.Time(counts.TimedAt)
+	if countedAt == 0 || now.Time().Sub(countedAt.Time()) > recentCountAge {
+		return 0
+	}
+	return countedAt
+}
