@@ -103,7 +103,7 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 			return err
 		}
 		show := func(w io.Writer, s *api.ImportSummary) {
-			showImportSummary(w, s, im.flagValueForParameter("recount_shipped") != "")
+			showImportSummary(w, s, im.RecountCutoff != 0)
 			if s.OnSale > 0 {
 				cli.ShowIfSalesStopped(cmd, w)
 			}
@@ -112,6 +112,9 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 		if err == nil && s.Refused > 0 {
 			rows := wording.Count(s.Created+s.Changed+s.Same+s.Refused, "row")
 			err = fmt.Errorf("%d of %s in %s %s rejected", s.Refused, rows, args[0], wording.ByCount(s.Refused, "was", "were"))
+		}
+		if im.limitsRecounts {
+			err = limitedRecountsWarning.Report(cmd, err)
 		}
 		advice := adviceAfterMovement
 		if im.dryRun {
@@ -132,6 +135,9 @@ type importer struct {
 
 	// unknownOutcomeAt is the time of the upload if batches repeat rows that it may have applied, and otherwise 0.
 	unknownOutcomeAt api.Time
+
+	// limitsRecounts is set once a retry has replaced --recount-shipped. See parametersOfBatch.
+	limitsRecounts bool
 
 	results  []api.ImportResult // One result for each row of a file that is sent in batches.
 	rowsSent int                // The number of rows in completed batches.
