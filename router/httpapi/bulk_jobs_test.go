@@ -244,13 +244,11 @@ func TestEditDuringBulkPolicyChange(t *testing.T) {
 }
 
 func TestBulkRetryAfterTheSaleHasStarted(t *testing.T) {
-	simtime.Test(t, func(t *testing.T) {
-		h := newHarness(t)
-		body := fmt.Sprintf(`{"skus":["mug"],"rules":{"sale_starts_at":"%s"}}`, api.TimeOf(time.Now().Add(time.Minute)))
-		h.postBulk("", body, jobKey)
-		<-time.After(3 * time.Minute)
-		h.wantCounts("replay", bulkCounts(h.postBulk("", body, jobKey)), 1, 0, 0)
-	})
+	h := newHarness(t)
+	body := fmt.Sprintf(`{"skus":["mug"],"rules":{"sale_starts_at":"%s"}}`, api.TimeOf(h.shards.Now().Add(time.Minute)))
+	h.postBulk("", body, jobKey)
+	h.shards.AdvanceTime(3 * 60 * 1000)
+	h.wantCounts("replay", bulkCounts(h.postBulk("", body, jobKey)), 1, 0, 0)
 }
 
 // TestBulkChangeDuringOutage checks that SKUs are reported as unfinished while a command cannot be applied, both by the

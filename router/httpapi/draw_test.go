@@ -370,9 +370,9 @@ func TestBulkChangeOfADraw(t *testing.T) {
 func TestPutDoesNotEndARunningDraw(t *testing.T) {
 	h := newHarness(t)
 	const policy = `{"on_hand":5,"sale_starts_at":"%s","draw_seconds":86400}`
-	h.do("PUT", "/v1/skus/shoe", fmt.Sprintf(policy, api.TimeOf(time.Now().Add(-time.Hour)))).wantStatus(http.StatusCreated)
+	h.do("PUT", "/v1/skus/shoe", fmt.Sprintf(policy, api.TimeOf(h.shards.Now().Add(-time.Hour)))).wantStatus(http.StatusCreated)
 	h.do("PUT", "/v1/skus/shoe", `{"max_per_buyer":2}`).wantProblem(http.StatusConflict, "sale-start-dropped")
-	h.do("PUT", "/v1/skus/boot", fmt.Sprintf(policy, api.TimeOf(time.Now().Add(-25*time.Hour)))).wantStatus(http.StatusCreated)
+	h.do("PUT", "/v1/skus/boot", fmt.Sprintf(policy, api.TimeOf(h.shards.Now().Add(-25*time.Hour)))).wantStatus(http.StatusCreated)
 	h.do("PUT", "/v1/skus/boot", `{"max_per_buyer":2}`).wantStatus(http.StatusOK)
 }
 
@@ -381,7 +381,7 @@ func TestPutDoesNotDropADraw(t *testing.T) {
 	h := newHarness(t)
 	for sku, untilStart := range map[string]time.Duration{"scheduled": time.Hour, "running": -time.Hour, "ended": -25 * time.Hour} {
 		path := "/v1/skus/" + sku
-		start := fmt.Sprintf(`"sale_starts_at":"%s"`, api.TimeOf(time.Now().Add(untilStart)))
+		start := fmt.Sprintf(`"sale_starts_at":"%s"`, api.TimeOf(h.shards.Now().Add(untilStart)))
 		h.do("PUT", path, `{"on_hand":5,"draw_seconds":86400,`+start+`}`).wantStatus(http.StatusCreated)
 		h.do("PUT", path, `{"max_per_buyer":2,"draw_seconds":86400,`+start+`}`).wantStatus(http.StatusOK)
 		if sku == "ended" {

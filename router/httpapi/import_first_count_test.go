@@ -61,7 +61,8 @@ func TestFirstCountImport(t *testing.T) {
 			if preview.Shipments == nil || preview.Shipments.Examples[0] != want || h.stockLevels("mug") != before {
 				t.Fatalf("the dry run returned %+v with %+v, want %+v and no change", preview, preview.Shipments, want)
 			}
-			for _, query := range []string{query + "&plan=" + preview.Plan, query} {
+			// The repeated import is a recount, to which shipped does not apply.
+			for _, query := range []string{query + "&plan=" + preview.Plan, query + "&recount_shipped=none"} {
 				if s := h.importFile(query, file); s.Refused != 0 || len(s.Warnings) != 0 {
 					t.Errorf("the import returned %+v, want no rejection or warning", s)
 				}

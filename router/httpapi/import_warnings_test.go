@@ -198,6 +198,9 @@ func TestImportWarnsAboutUnappliedQuantities(t *testing.T) {
 		{"delivery=4&rows=add", "sku,on_hand,exported_on_hand\ntea,100,100\ntea,5,100\n", "", 190},
 	} {
 		h.shards.AdvanceTime(5000)
+		if strings.HasPrefix(step.query, "delivery") { // An undated delivery after a count has a warning of its own.
+			step.query += "&happened_at=" + h.moment()
+		}
 		s := h.importFile(step.query, step.file)
 		isExpected := len(s.Warnings) == 0
 		if step.warning != "" {

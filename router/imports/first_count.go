@@ -23,8 +23,8 @@ import (
 // shippedIgnoredWarning is the warning for a recount if only the parameter shipped says that orders have left.
 var shippedIgnoredWarning = &api.ImportWarning{
 	Code: api.ImportWarningShippedIgnored,
-	Detail: "No orders are marked as shipped, because the statement on what has shipped applies only to SKUs without a " +
-		"reported shipment. If these SKUs also have orders that left without a report, say so separately.",
+	Detail: "These SKUs already have a reported shipment, so your answer for first counts does not apply, and this import marks " +
+		"none of their orders as shipped. If some of those orders have left without a report, say so separately.",
 	Hint: &api.Hint{Options: []api.HintOption{{Name: "recount_shipped", Value: "all"}, {Name: "recount_shipped", Value: "none"}}},
 }
 
