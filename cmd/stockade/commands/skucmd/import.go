@@ -76,7 +76,7 @@ An invalid row is rejected without affecting the other rows. It is safe to repea
 an import: existing SKUs are not changed unless you pass --existing or --delivery.`,
 		Example: `  stockade sku import inventory.csv --dry-run
   stockade sku import tonight.xlsx --opens-at 2026-11-27T20:00:00+01:00
-  stockade sku import note.csv --delivery DN-4711 --happened-at 2026-11-27T09:30:00+01:00
+  stockade sku import dn.csv --delivery DN-47 --happened-at 2026-11-27T09:30:00Z
   stockade sku import edited-export.csv --existing policy,count`,
 		Args: cobra.ExactArgs(1),
 	})
