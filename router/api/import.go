@@ -104,7 +104,8 @@ const (
 	// ImportWarningPossiblyNotForSale means that units go on sale although the file marks their rows, for example as
 	// drafts or as expired.
 	ImportWarningPossiblyNotForSale = "possibly-not-for-sale"
-	// ImportWarningRowsDiffer means that the import combines rows of a SKU that differ in a column such as the size.
+	// ImportWarningRowsDiffer means that the import combines rows of a SKU that differ in a column such as the size,
+	// or adds up rows that all have the same quantity.
 	ImportWarningRowsDiffer = "rows-differ"
 	// ImportWarningUntracked means that new SKUs never sell out, because a column marks them as not tracked.
 	ImportWarningUntracked = "untracked"

@@ -60,6 +60,18 @@ func TestRecountImport(t *testing.T) {
 	}
 }
 
+func TestRepeatedFirstCountShipsNoMore(t *testing.T) {
+	h := newHarness(t)
+	h.sellFourMugs()
+	query := "existing=count&shipped=none&recount_shipped=all&counted_at=" + h.moment()
+	for range 2 {
+		h.importFile(query, "sku,on_hand\nmug,9\n")
+		if got := h.stockLevels("mug"); got.OnHand != 9 || got.Committed != 4 {
+			t.Errorf("the stock is %+v, want 9 mugs on hand, of which 4 are committed", got)
+		}
+	}
+}
+
 // TestUnchangedCountStillShips counts as many mugs as are on hand, although orders have left.
 func TestUnchangedCountStillShips(t *testing.T) {
 	h := newHarness(t)

@@ -76,6 +76,11 @@ func (im *Import) planShipment(s *step) *api.ShipSKURequest {
 	if s.count.CountedAt != 0 {
 		cutoff = min(cutoff, s.count.CountedAt)
 	}
+	// A repeated import finds that its first counts have become recounts. It must not ship more of their orders than it did.
+	isRepeated := s.count.CountedAt != 0 && s.count.CountedAt == api.Time(s.current.counts.TimedAt)
+	if isRepeated && im.ShipmentCutoff != 0 {
+		cutoff = min(cutoff, im.ShipmentCutoff)
+	}
 	return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: cutoff}
 }
 
