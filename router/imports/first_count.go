@@ -69,19 +69,22 @@ func (im *Import) ignoresShipped(result *api.ImportResult) bool {
 // planShipment returns the shipment that precedes the count of a step, or nil. An order that was paid after the count
 // cannot have left before it.
 func (im *Import) planShipment(s *step) *api.ShipSKURequest {
-	cutoff := min(im.shipmentCutoffOf(s.current), s.current.asOf)
-	if cutoff == 0 {
+	countedAt := min(cmp.Or(s.count.CountedAt, s.current.asOf), s.current.asOf)
+	cutoff := min(im.shipmentCutoffOf(s.current), countedAt)
+	switch {
+	case cutoff == 0:
 		return nil
-	}
-	if s.count.CountedAt != 0 {
-		cutoff = min(cutoff, s.count.CountedAt)
+	case s.current.isFirstCount():
+		return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: cutoff}
 	}
 	// A repeated import finds that its first counts have become recounts. It must not ship more of their orders than it did.
 	isRepeated := s.count.CountedAt != 0 && s.count.CountedAt == api.Time(s.current.counts.TimedAt)
 	if isRepeated && im.ShipmentCutoff != 0 {
 		cutoff = min(cutoff, im.ShipmentCutoff)
 	}
-	return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: cutoff}
+	// The cutoff of a recount may precede the previous count, which found the units in the warehouse. A shipment with that
+	// time would put them on sale until the recount is recorded, and would prevent the undo of the recount.
+	return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: countedAt}
 }
 
 // previewShipments sets the units that each count of a SKU with committed units marks as shipped, and the stock that it
