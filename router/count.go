@@ -55,7 +55,7 @@ func (r *skuOps) RecordCounts(ctx context.Context, items []CountItem) ([]CountOu
 }
 
 // PreviewCounts returns the on-hand level that each SKU would have after its count. Each item must have the time of
-// the count.
+// the count. A level is negative if more units have left than were there.
 func (r *skuOps) PreviewCounts(ctx context.Context, items []*api.CountItem) ([]int64, error) {
 	after := make([]int64, len(items))
 	skuAt := func(i int) allocator.SKU { return allocator.SKU(items[i].SKU) }

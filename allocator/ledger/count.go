@@ -67,6 +67,7 @@ func (s *State) recallPulledUnitsIfShort(bucketNo uint32) {
 }
 
 // OnHandAfterCount predicts how many units of a SKU would be on hand after an inventory count that states its time.
+// The result is negative if more units have left than were there. Those units are part of the shortfall.
 func (s *persistentState) OnHandAfterCount(sku allocator.SKU, c allocator.CountedStock) allocator.Quantity {
 	bucketNo, known := s.stock.find(sku)
 	if !known {
@@ -74,9 +75,9 @@ func (s *persistentState) OnHandAfterCount(sku allocator.SKU, c allocator.Counte
 	}
 	b, at := s.stock.at(bucketNo), s.recordedCountTime(bucketNo, c.At)
 	if at < b.lastTimedCountAt {
-		return b.onHand()
+		return b.bookInventory() + b.countCorrection
 	}
-	return max(0, c.Units+b.bookInventory()-s.bookInventoryAt(bucketNo, at))
+	return c.Units + b.bookInventory() - s.bookInventoryAt(bucketNo, at)
 }
 
 // setStockLevelsResult adds the version and the stock levels of a SKU to the result.

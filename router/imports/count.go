@@ -130,10 +130,11 @@ func (im *Import) previewCountsWithTime(ctx context.Context) error {
 	}
 	for i, s := range steps {
 		s.After = after[i]
-		if s.isSupersededCount() && s.After == s.Before && s.count.Counted != s.Before {
+		isUnchanged := max(0, s.After) == s.Before
+		if s.isSupersededCount() && isUnchanged && s.count.Counted != s.Before {
 			s.Warning = supersededCountWarning
 		}
-		if s.After == s.Before && s.put == nil {
+		if isUnchanged && s.put == nil {
 			s.Outcome = api.ImportSame
 		}
 	}

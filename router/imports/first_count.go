@@ -148,7 +148,7 @@ func (s *step) stockAfterShipment(shipped int64) *api.StockAfterShipment {
 	return &api.StockAfterShipment{
 		SKU:       s.count.SKU,
 		Shipped:   shipped,
-		OnHand:    s.After,
+		OnHand:    max(0, s.After),
 		Committed: committed,
 		Available: max(0, s.After-s.current.levels.Reserved-committed-policy.SafetyStock+policy.BackorderLimit),
 	}

@@ -114,6 +114,8 @@ type step struct {
 	err      error           // The reason why the row is rejected or skipped.
 	// unknownOutcome is the error of an attempt that may have applied a command, or nil.
 	unknownOutcome error
+	// unitsBelowZero is the number of units by which the movements since the count exceed it. After is then 0.
+	unitsBelowZero int64
 }
 
 // currentSKU is the state of an existing SKU before the import.
@@ -175,6 +177,7 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 func (im *Import) finishStep(s *step) error {
 	s.Shortfall = im.plannedShortfall(s)
 	if s.count != nil {
+		s.unitsBelowZero = max(0, -s.After)
 		s.After = max(0, s.After)
 		s.CountDifference = s.explainCount()
 	}

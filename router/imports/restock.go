@@ -98,7 +98,8 @@ func (s *step) planStockAfterRestock() {
 		s.Warning = includedInCountWarning
 		return
 	}
-	s.After = s.Before + s.restock.Quantity
+	onHand := s.current.levels.Booked + int64(s.current.counts.Correction) // Unlike Before, this level can be negative.
+	s.After = max(0, onHand+s.restock.Quantity)
 	if s.restock.HappenedAt == 0 {
 		s.RecentCountAt = router.RecentCountTime(s.current.counts, s.current.asOf)
 	}

@@ -21,7 +21,10 @@ func (im *Import) plannedShortfall(s *step) int64 {
 	case s.count != nil:
 		return max(0, router.UnitsNeededOnHand(&s.current.levels)-s.shippedUnits()-s.releasedSafetyStock()-s.After)
 	case im.RecordsInventoryCounts || im.RestockReference != "":
-		restocked := s.After - s.Before
+		var restocked int64
+		if s.restock != nil && !router.IsIncludedInCount(s.restock.HappenedAt, s.current.counts) {
+			restocked = s.restock.Quantity
+		}
 		return max(0, s.current.levels.Short-s.releasedSafetyStock()-restocked)
 	}
 	return 0
@@ -51,7 +54,7 @@ func (im *Import) readRemainingShortfalls(ctx context.Context) {
 		s, levels := steps[stock.Anchor.SKU], stock.TotalLevels()
 		s.Shortfall = levels.Short
 		if s.shippedUnits() > 0 {
-			s.Shortfall = max(0, router.UnitsNeededOnHand(&levels)-s.After)
+			s.Shortfall = max(0, router.UnitsNeededOnHand(&levels)-s.After+s.unitsBelowZero)
 		}
 	})
 }
