@@ -1,0 +1,93 @@
+package main
+
+// This part of the shelf test starts the cluster, sells, and reads the stock.
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/await"
+	"stockade/internal/testutil/clitest"
+	"stockade/router/api"
+	"stockade/tests/harness/apitest"
+)
+
+// shelfLevels contains some or all stock levels of a SKU, under their names in the API.
+type shelfLevels map[string]int64
+
+type shelfCluster struct {
+	t      *testing.T
+	addrs  addresses
+	levels map[string]shelfLevels // The last result of readLevels for each SKU.
+}
+
+// twinOf returns the SKU that gets the documents of another SKU through the single routes.
+func twinOf(sku string) string { return sku + "-twin" }
+
+func startShelfCluster(t *testing.T, activeShards int) *shelfCluster {
+	args := clitest.WithFreePortFlags("dev", "--nodes", "1", "--shards", "2", "--in-use", strconv.Itoa(activeShards))
+	return &shelfCluster{t: t, addrs: startCLI(t, args...).addrs, levels: map[string]shelfLevels{}}
+}
+
+func (c *shelfCluster) advanceClock(to time.Time) {
+	advanceDevClock(c.t, c.addrs, api.TimeOf(to))
+}
+
+// create creates the SKU of a product, and its twin.
+func (c *shelfCluster) create(product *shelfProduct) {
+	for _, sku := range []string{product.sku, twinOf(product.sku)} {
+		apitest.MustCall(c.t, http.StatusCreated, http.MethodPut, c.addrs.Ops, "/v1/skus/"+sku, "", map[string]any{"on_hand": product.units})
+	}
+	c.readLevels(product.sku)
+}
+
+// sell sells units of a SKU and of its twin in one order, and returns the order's ID.
+func (c *shelfCluster) sell(buyer, sku string, units int64) string {
+	cart := api.ReserveRequest{BuyerID: buyer, Lines: []api.Line{{SKU: sku, Quantity: units}, {SKU: twinOf(sku), Quantity: units}}}
+	var order api.Reservation
+	apitest.MustCall(c.t, http.StatusCreated, http.MethodPost, c.addrs.HTTP, "/v1/reservations", buyer, cart).Decode(c.t, &order)
+	apitest.MustCall(c.t, http.StatusOK, http.MethodPost, c.addrs.HTTP, "/v1/reservations/"+order.ID+"/confirm", "", nil)
+	c.readLevels(sku)
+	return order.ID
+}
+
+// readLevels waits until the shards have settled, and then reads the given SKUs and their twins into c.levels.
+func (c *shelfCluster) readLevels(skus ...string) {
+	c.waitUntilSettled(skus[0])
+	for _, original := range skus {
+		for _, sku := range []string{original, twinOf(original)} {
+			var got api.SKU
+			apitest.MustCall(c.t, http.StatusOK, http.MethodGet, c.addrs.Ops, "/v1/skus/"+sku+"?consistency=strong", "", nil).Decode(c.t, &got)
+			c.levels[sku] = shelfLevels{
+				"on_hand":   got.OnHand,
+				"booked":    got.Booked,
+				"committed": got.Committed,
+				"short":     got.Short,
+				"available": got.Available + got.InTransit, // The shards may rebalance their units at any time.
+
+				"last_counted_at": int64(got.LastCountedAt),
+			}
+		}
+	}
+}
+
+// waitUntilSettled waits until all messages between the shards are acknowledged. The reconciliation of any SKU shows that.
+func (c *shelfCluster) waitUntilSettled(sku string) {
+	await.Eventually(c.t, "the shards have settled", func() error {
+		var audit api.Audit
+		apitest.MustCall(c.t, http.StatusOK, http.MethodGet, c.addrs.Ops, "/v1/skus/"+sku+"/audit", "", nil).Decode(c.t, &audit)
+		if !audit.Balanced {
+			c.t.Fatalf("the reconciliation of %s found %q, want no problems", sku, audit.Problems)
+		}
+		for _, shard := range audit.Shards {
+			if !slices.Equal(shard.Vector.Sent, shard.Vector.Acked) {
+				return fmt.Errorf("shard %d has unacknowledged messages: %+v", shard.Shard, shard.Vector)
+			}
+		}
+		return nil
+	})
+}

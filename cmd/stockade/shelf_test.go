@@ -1,0 +1,141 @@
+package main
+
+// The shelf test compares the stock with physical shelves, whichever tool records it. TestDays in allocator/ledger does
+// the same for the ledger alone.
+//
+//	shelf_model_test.go    moves the goods, and writes the paperwork
+//	shelf_office_test.go   decides when and how each document is entered
+//	shelf_tools_test.go    sends a document through the single routes, a bulk change, an import or the command line
+//	shelf_checks_test.go   has the rules
+//	shelf_cluster_test.go  starts the cluster, sells, and reads the stock
+//
+// Each SKU has a twin, which has the same orders, and gets every document through the single routes.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"stockade/internal/testutil/suite"
+	"stockade/internal/testutil/testseed"
+)
+
+const (
+	shelfDaysEnv     = "SHELF_DAYS"
+	defaultShelfDays = "21"
+
+	// The warehouses work during a shift. At its end, the office enters documents, and buyers order.
+	shiftDuration = 12 * time.Hour
+	shiftsPerDay  = 2
+	shiftsPerWeek = 7 * shiftsPerDay
+
+	// officeDuration is the time after each shift in which nothing happens in a warehouse. The test clock keeps running,
+	// so this margin makes the order of all times independent of the machine's speed.
+	officeDuration = time.Hour
+)
+
+// shelfSimulation is one run of the shelf test.
+type shelfSimulation struct {
+	t       *testing.T
+	rnd     *rand.Rand
+	now     time.Time // The end of the last shift.
+	shops   []*shelfShop
+	cluster *shelfCluster
+	office  shelfOffice
+
+	trace []string
+	tally map[string]int // How often each situation has occurred.
+}
+
+// TestShelf runs three shops for some weeks. SHELF_DAYS sets the number of days.
+func TestShelf(t *testing.T) {
+	suite.Require(t, suite.Slow)
+	days, err := strconv.Atoi(cmp.Or(os.Getenv(shelfDaysEnv), defaultShelfDays))
+	if err != nil || days < 1 {
+		t.Fatalf("%s is %q, want a positive number", shelfDaysEnv, os.Getenv(shelfDaysEnv))
+	}
+	for _, activeShards := range []int{1, 2} {
+		t.Run(fmt.Sprintf("active shards %d", activeShards), func(t *testing.T) {
+			t.Parallel()
+			rnd := rand.New(rand.NewPCG(testseed.Seed(t, shelfDaysEnv), uint64(activeShards)))
+			s := newShelfSimulation(t, rnd, startShelfCluster(t, activeShards))
+			for shift := 1; shift <= days*shiftsPerDay; shift++ {
+				s.runShift(shift%shiftsPerWeek == 0 || shift == days*shiftsPerDay)
+			}
+			for _, situation := range slices.Sorted(maps.Keys(s.tally)) {
+				t.Logf("%5d %s", s.tally[situation], situation)
+			}
+		})
+	}
+}
+
+func newShelfSimulation(t *testing.T, rnd *rand.Rand, cluster *shelfCluster) *shelfSimulation {
+	s := &shelfSimulation{
+		t: t, rnd: rnd, cluster: cluster, office: newShelfOffice(), tally: map[string]int{},
+		now: time.Now().UTC().Truncate(24*time.Hour).AddDate(0, 0, 2),
+	}
+	cluster.advanceClock(s.now)
+	for _, habit := range []shippingHabit{reportsEachOrder, reportsPickups, reportsNothing} {
+		shop := &shelfShop{habit: habit, rnd: rnd}
+		s.shops = append(s.shops, shop)
+		for range productsPerShop {
+			cluster.create(shop.addProduct())
+		}
+	}
+	return s
+}
+
+// runShift simulates one shift. A closing shift completes the paperwork, so that every shelf is compared. Each shop then
+// replaces a product, because a SKU has only one first count.
+func (s *shelfSimulation) runShift(isClosing bool) {
+	start := s.now.Add(officeDuration)
+	s.now = s.now.Add(shiftDuration)
+	s.cluster.advanceClock(s.now)
+	for _, shop := range s.shops {
+		shop.work(start)
+		if isClosing {
+			shop.countUnexplainedShelves()
+		}
+		s.collectPaperwork(shop)
+	}
+	s.doOfficeWork(isClosing)
+	for _, shop := range s.shops {
+		s.checkShelves(shop)
+		if isClosing {
+			shop.discontinueProduct()
+			s.cluster.create(shop.addProduct())
+		}
+		s.sell(shop)
+	}
+}
+
+// sell lets a buyer order some of the units that the storefront shows as available.
+func (s *shelfSimulation) sell(shop *shelfShop) {
+	product := shop.someProducts()[0]
+	units := min(s.rnd.Int64N(4), s.cluster.levels[product.sku]["available"])
+	if units == 0 {
+		return
+	}
+	s.tracef("sale of %d %s", units, product.sku)
+	id := s.cluster.sell(shop.nextName("buyer"), product.sku, units)
+	shop.unshipped = append(shop.unshipped, &shelfOrder{id: id, product: product, units: units, soldAt: s.now})
+	s.tally["sales"]++
+}
+
+func (s *shelfSimulation) tracef(format string, args ...any) {
+	s.trace = append(s.trace, formatPaperTime(s.now)+" "+fmt.Sprintf(format, args...))
+}
+
+// failf fails the test, and prints the last lines of the trace that mention a SKU.
+func (s *shelfSimulation) failf(sku, format string, args ...any) {
+	s.t.Helper()
+	story := slices.DeleteFunc(s.trace, func(line string) bool { return !strings.Contains(line, sku) })
+	s.t.Fatalf("%s: %s\n%s", sku, fmt.Sprintf(format, args...), strings.Join(story[max(0, len(story)-40):], "\n"))
+}
