@@ -194,6 +194,23 @@ plant "the write queue is not fair across SKUs" raftfsm/queue.go \
 plant "reads can use up a router's entire request capacity" router/admission.go \
 	'r.inFlightLimit - r.inFlightLimit/2' 'r.inFlightLimit' ./router 'TestReadsAreRejectedFirst$'
 
+# The tools that record stock.
+shelf=(./cmd/stockade 'TestShelf$')
+plant "tools: the restock route ignores the time of a delivery" router/skus.go \
+	'At:          allocator.Millis(req.HappenedAt),' '' "${shelf[@]}"
+plant "tools: a bulk change ignores the time of a delivery" router/bulk/delta.go \
+	'Reference: a.reference, HappenedAt: a.happenedAt}' 'Reference: a.reference}' "${shelf[@]}"
+plant "tools: a bulk change ignores the time of a pickup" router/bulk/action.go \
+	'SoldBefore: a.soldBefore, HappenedAt: a.happenedAt}' 'SoldBefore: a.soldBefore}' "${shelf[@]}"
+plant "tools: an undo reverts a movement that a count has included" router/bulk/opposite_movement.go \
+	'min(cmp.Or(happenedAt, appliedAt), appliedAt)' 'cmp.Or(appliedAt, happenedAt)' "${shelf[@]}"
+plant "tools: an import ignores the column happened_at" router/imports/restock.go \
+	'cmp.Or(row.HappenedAt, im.DefaultHappenedAt)' 'cmp.Or(im.DefaultHappenedAt)' "${shelf[@]}"
+plant "tools: an import's preview accepts a count in the future" router/imports/count.go \
+	'im.validateTime("/counted_at", count.CountedAt)' 'im.validateTime("/counted_at", 0)' "${shelf[@]}"
+plant "tools: the command line does not send the time of a bulk change" cmd/stockade/commands/skucmd/bulk.go \
+	'cli.AddMovementTimeFlag(cmd, &body.HappenedAt,' 'cli.AddMovementTimeFlag(cmd, new(api.Time),' "${shelf[@]}"
+
 if [[ $selected == 0 ]]; then
 	echo "No bug's description contains \"$only\"." >&2
 	exit 2
