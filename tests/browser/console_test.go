@@ -357,7 +357,7 @@ func (b *browser) checkSKUAndNodeChanges() {
 	// Lose the first response. The page must retry, and the restock must take effect once.
 	eval[any](b, `(() => { const send = fetch; window.fetch = async (path, how) => {
 		const answer = await send(path, how);
-		if (!path.startsWith('v1/bulk')) return answer;
+		if (!path.startsWith('v1/bulk?list_rejected')) return answer;
 		await answer.text();
 		window.lostResponse = true;
 		window.fetch = send;

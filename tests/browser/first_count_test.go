@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// TestFirstCount counts SKUs that have paid orders, but no reported shipment.
+// TestFirstCount counts SKUs that have paid orders, but no reported shipment. It then enters late paperwork, and counts again.
 func TestFirstCount(t *testing.T) {
 	t.Parallel()
 	b := openBrowser(t, startDevCluster(t, "--nodes", "1"))
@@ -14,6 +14,8 @@ func TestFirstCount(t *testing.T) {
 		step{"import", b.checkFirstCountImport},
 		step{"dialog", b.checkShipmentDialog},
 		step{"shortfall", b.checkCountWithShortfall},
+		step{"late movements", b.checkLateMovements},
+		step{"later count", b.checkLaterCount},
 	)
 }
 
@@ -25,7 +27,7 @@ func (b *browser) sellFourOfTen(sku string) string {
 	between := b.shardTime(sku).Add(2 * time.Second).Truncate(time.Second)
 	b.waitForSecondAfter(sku, between)
 	b.mustBuy(fmt.Sprintf(`{"sku":%q,"quantity":3}`, sku))
-	return eval[string](b, fmt.Sprintf(`import('./console/ui.js').then(({local}) => local(%d))`, between.UnixMilli()))
+	return b.fieldTime(between)
 }
 
 // expectResultingStock waits for the shipped, on-hand, committed and available units in the first row of the preview.

@@ -10,6 +10,7 @@ import {drawChange, drawField} from './draw.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
+import {describeCountsSince, movementTimeQuestion} from './movement-time.js';
 import {confirmChange} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {removeEndOption} from './sale-end.js';
@@ -121,6 +122,8 @@ const reportChange = (target, act, done) => ({
 const sendChange = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, key, reportChange(target, act, done))
   .catch((error) => (act.paused ? throwFailedStop(error) : Promise.reject(error)));
 
+const RESTOCK_TIME = {label: 'Happened at', hint: 'When the units arrived or were lost. Leave this empty if that was just now.', question: 'Did this happen'};
+
 // restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several
 // SKUs, the user must allow that explicitly.
 function restock(whole) {
@@ -131,25 +134,41 @@ function restock(whole) {
   const allowShortfall = el('label.option', {hidden: true}, el('input', {name: 'shortfall', type: 'checkbox', checked: Boolean(target.one) && usesFormat6()}), ` ${ALLOW_SHORTFALL}`,
     el('small.note', {}, 'The sale then stops, and the excess is recorded as a shortfall. Incoming stock covers the shortfall first.'));
   const oninput = (event) => { allowShortfall.hidden = !(Number(event.target.value) < 0); };
+  const time = movementTimeQuestion(RESTOCK_TIME);
+  let sentSelection; // Nor are the counts of a retry checked again, because the first attempt may have changed the results of a filter.
+  const checkCounts = () => time.checkCounts({...target.select, delta: 1});
+  // The question appears early if it can. The check before the change reports any error.
+  const checkEarly = () => (target.select.skus?.length === 0 ? time.showCounts(undefined) : checkCounts().catch(() => {}));
+  target.choice?.addEventListener('change', checkEarly);
+  checkEarly();
   ask({
     title: `Restock ${target.name}`, send: 'Update stock', fields: [
       target.choice,
       field(target.one ? 'Units to add' : 'Units to add to each SKU', {name: 'quantity', type: 'number', min: -1e9, max: 1e9, required: true, oninput}, 'Enter a negative number to remove stock, for example -3 for three damaged units.'),
       allowShortfall,
+      time.element,
       field('Reference (optional)', {name: 'reference', maxLength: 255}, 'For example, a purchase order number or the reason for an adjustment.'),
     ],
     async done({quantity, reference, shortfall}) { // the dialog has the key, so it stays until the end is known
       const n = Number(quantity);
       if (n === 0) throw new Error('Enter a number other than 0.');
-      const act = {delta: n, reference};
+      const selection = JSON.stringify(target.select);
+      if (!time.hasTypedTime() && sentSelection !== selection) await checkCounts();
+      if (selection !== JSON.stringify(target.select)) throw new Error('The selection has changed. Click “Update stock” again.');
+      const movement = time.answer();
+      if (typeof movement === 'string') throw new Error(movement);
+      const act = {delta: n, reference, ...movement};
       if (shortfall && !allowShortfall.hidden) act.allow_negative = true;
-      const loss = JSON.stringify([n, target.select]);
+      const loss = JSON.stringify([n, target.select, movement]);
       if (act.allow_negative && confirmedLoss !== loss) {
         await confirmShortfall({...target.select, ...act});
         confirmedLoss = loss;
       }
-      const action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
-      const {ended} = await change(target, act, (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}.`, key);
+      const counts = await describeCountsSince(movement, target.select);
+      let action = n < 0 ? `Removed ${units(-n)} from` : `Added ${units(n)} to`;
+      if (counts) action = `Recorded a ${n < 0 ? 'loss' : 'restock'} of ${units(Math.abs(n))} for`;
+      sentSelection = selection;
+      const {ended} = await change(target, act, (skus, changed) => `${action} ${changed > 1 ? 'each of ' : ''}${skus}. ${counts}`.trim(), key);
       if (!await ended) throw new Error(LOST_RESTOCK);
     },
   });

@@ -35,6 +35,7 @@ const done = {
 
 const shortfallNote = (detail) => (detail?.allow_negative ? ' (shortfall allowed)' : '');
 const shippedNote = (detail) => (detail?.shipped ? `, ${units(detail.shipped)} marked as shipped` : '');
+const movementTime = ({detail}) => (detail?.happened_at ? `Happened at ${stamp(detail.happened_at)}` : '');
 
 function rejectedNote(detail) {
   if (!detail?.refused) return '';
@@ -108,7 +109,7 @@ export function notes() {
     const undos = new Map(known.filter((n) => n.detail?.undo && !n.detail.refused).map((n) => [n.detail.undo, n.at]));
     element.hidden = !all.length;
     const undone = (n) => n.detail?.id && undos.get(n.detail.id);
-    keyed(rows, all, (n) => id(n) + undone(n), (n) => ({element: el('tr', {}, el('td', {}, stamp(n.at)), el('td', {}, undone(n) ? null : back(n), told(n), undone(n) ? el('span.note', {}, ` (undone at ${stamp(undone(n))})`) : null, el('small.note', {}, ownEffect(n))),
+    keyed(rows, all, (n) => id(n) + undone(n), (n) => ({element: el('tr', {}, el('td', {}, stamp(n.at)), el('td', {}, undone(n) ? null : back(n), told(n), undone(n) ? el('span.note', {}, ` (undone at ${stamp(undone(n))})`) : null, el('small.note', {}, [movementTime(n), ownEffect(n)].filter(Boolean).join(' · '))),
       el('td', {}, ...named(n)), el('td', {}, !n.who || n.who === 'unknown' ? '' : n.who))}));
   }};
 }

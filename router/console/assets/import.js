@@ -1,19 +1,19 @@
 // A file with many SKUs: the first look at what it would do, and then doing it.
-import {attempt, count, el, field, isTracked, request, say, text, units, when} from './ui.js';
+import {attempt, count, el, field, isTracked, request, say, soon, text, units, when} from './ui.js';
 import {undoImport} from './actions.js';
 import {fixedBadge, shortfallStatus} from './badges.js';
+import {FIRST_COUNT, RECOUNT, countDifferenceNotice, countShipments, shipmentResults} from './import-counts.js';
+import {movementTimeQuestion} from './movement-time.js';
 import {confirmImport} from './opening.js';
 import {rulesInWords} from './policy.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {reading} from './reading.js';
 import {retryOn} from './retry.js';
-import {PACKING_LIST_NOTE, shipmentQuestion, shipmentTable} from './shipments.js';
 import {needsFileSettings, withAdvice} from './wording.js';
 
 const BUSY_LIMIT_MS = 60_000; // for how long a file is sent again while the node has no memory for it
 const INTERRUPTED = 'The connection was lost during the import, so the import may be partly applied.';
-const FIRST_COUNT = 'Some of these SKUs have paid orders, but no shipment of them was ever reported. Their counts include only the units that were still in the warehouse.';
-const MARKING_IS_FINAL = 'An undo of the import does not revert the shipments. If a marked order is still in the warehouse, its units go on sale again.';
+const ARRIVAL_TIME = {label: 'Happened at', hint: 'When the units arrived. Leave this empty if that was just now, or if the file has the times.', question: 'Did the units arrive'};
 
 const isFirstCount = (reason) => reason.code === 'shipping-unknown';
 const lacksCountTime = (reason) => reason.hint?.options.some(({name}) => name === 'counted_at');
@@ -35,34 +35,36 @@ export function importer(/** @type {() => void} */ done) {
   const close = el('button', {type: 'button', onclick: () => { element.hidden = true; }}, 'Close');
   const back = el('button', {type: 'button', hidden: true, onclick: () => undoImport(applied.id, `Imported ${file.name}.`)}, 'Undo import');
   const meaning = el('div.parts', {}, el('label.field', {}, el('span', {}, 'Import quantities as'), numbers), reference, counted, el('span.choices', {}, booked, policy));
-  const firstCount = el('div.notice.first-count', {hidden: true});
-  const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, firstCount, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
+  const [firstCount, recount] = [FIRST_COUNT, RECOUNT].map((kind) => countShipments(kind, () => look()));
+  const arrival = movementTimeQuestion(ARRIVAL_TIME, () => look());
+  const form = el('form', {onchange: () => look(), onsubmit: (event) => event.preventDefault()}, meaning, arrival.element, firstCount.element, recount.element, opening, el('p.fate', {}, fate), el('p.actions', {}, go, back, close));
   const element = el('section.result.card', {hidden: true}, head, read.questions.element, found, read.element, form);
   let [file, plan, applied, previewing, latest] = [null, null, null, null, 0];
-  let shipped = null; // the question about shipments, once a preview has needed it
-  const shipmentAnswer = () => (numbers.value === 'count' ? shipped?.answer().shipped : undefined);
+  const shipmentAnswer = (section) => (numbers.value === 'count' ? section.parameter() : undefined);
+  const sectionWithEverything = () => [firstCount, recount].find((section) => shipmentAnswer(section) === 'all');
+  const arrivalAnswer = () => (numbers.value === 'delivery' ? arrival.answer() : {});
 
   // placeCountTime shows “Counted at” below the answer “Everything”, which covers the orders up to that time.
   const placeCountTime = () => {
-    const previous = shipmentAnswer() === 'all' ? shipped.element : reference;
+    const previous = sectionWithEverything()?.questionElement() ?? reference;
     if (previous.nextSibling !== counted) previous.after(counted);
   };
 
-  // askAboutShipments shows the question while the file has first counts of SKUs with sales, and the stock that the answer leaves.
-  // The question stays while its answer is sent. It returns the sentence that says what the answer lacks, if anything.
+  // askAboutShipments shows the questions while the file counts SKUs with unshipped orders, and the stock that the answers leave.
+  // A question stays while its answer is sent. It returns the sentence that says what an answer lacks, if anything.
   const askAboutShipments = (s) => {
-    firstCount.hidden = !shipmentAnswer() && !s?.reasons.some(isFirstCount);
-    if (shipped) shipped.element.disabled = firstCount.hidden;
-    if (firstCount.hidden) return '';
-    if (!shipped) {
-      shipped = shipmentQuestion('What had left the warehouse when you counted?', look, 'All orders paid before the time of the count.');
-      firstCount.replaceChildren(el('p', {}, FIRST_COUNT), shipped.element, el('div', {role: 'status'}));
-    }
-    const answer = shipped.answer();
-    const caution = s?.shipments?.total.shipped ? [el('p', {}, el('b', {}, MARKING_IS_FINAL)), el('p.note', {}, PACKING_LIST_NOTE)] : [];
-    firstCount.lastChild.replaceChildren(...(s?.shipments ? [shipmentTable(s.shipments, 'Stock after the import'), ...caution] : []));
-    firstCount.classList.toggle('warning', !s?.shipments);
-    if (answer.shipped === 'all' && s?.reasons.some(lacksCountTime)) return 'Enter the time of the count.';
+    const lacking = [
+      firstCount.update(Boolean(shipmentAnswer(firstCount) || s?.reasons.some(isFirstCount)), s?.shipments),
+      recount.update(Boolean(s?.recount_shipments) || (shipmentAnswer(recount) ?? 'none') !== 'none', s?.recount_shipments),
+      sectionWithEverything() && s?.reasons.some(lacksCountTime) && 'Enter the time of the count.',
+    ];
+    return lacking.find(Boolean) ?? '';
+  };
+
+  // askAboutArrival does the same for a restock of SKUs that were counted recently.
+  const askAboutArrival = (s) => {
+    if (s && !arrivalAnswer().happened_at) arrival.showCounts(s.recent_counts);
+    const answer = arrivalAnswer();
     return typeof answer === 'string' ? answer : '';
   };
 
@@ -73,7 +75,8 @@ export function importer(/** @type {() => void} */ done) {
     const counts = f.numbers === 'count';
     const query = Object.entries({
       ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: !booked.hidden && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
-      shipped: shipmentAnswer(), delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
+      shipped: shipmentAnswer(firstCount), recount_shipped: counts && (shipmentAnswer(recount) ?? 'none'), happened_at: arrivalAnswer().happened_at,
+      delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
     }).filter(([, value]) => value);
     const headers = {'Content-Type': 'application/octet-stream', Accept: 'application/json, application/x-ndjson'}; // with NDJSON, Import-Id comes before the changes
     const body = file;
@@ -85,7 +88,8 @@ export function importer(/** @type {() => void} */ done) {
     [element.hidden, go.hidden, meaning.hidden, reference.hidden] = [false, true, false, numbers.value !== 'delivery'];
     back.hidden = true;
     counted.hidden = numbers.value !== 'count';
-    booked.hidden = counted.hidden || shipmentAnswer() === 'all';
+    booked.hidden = counted.hidden || Boolean(sectionWithEverything());
+    arrival.show(!reference.hidden);
     placeCountTime();
     text(head, `Reading ${file.name}…`);
     let error;
@@ -97,10 +101,10 @@ export function importer(/** @type {() => void} */ done) {
     if (read.recall(s?.reading ?? error.problem?.reading)) { await look(); return; }
     plan = s;
     read.show(s?.reading ?? error.problem?.reading, !s || s.reasons.some(needsFileSettings));
-    found.replaceChildren(...(s ? goods(s, read.setMappings, shipmentAnswer() === 'all') : [el('p.notice.critical', {}, error.message)]));
+    found.replaceChildren(...(s ? goods(s, read.setMappings, Boolean(sectionWithEverything())) : [el('p.notice.critical', {}, error.message)]));
     const lacks = !reference.hidden && !form.elements.delivery.value.trim();
     const doubts = read.questions.hasUnanswered();
-    const unanswered = askAboutShipments(s);
+    const unanswered = [askAboutShipments(s), askAboutArrival(s)].find(Boolean);
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
@@ -124,17 +128,19 @@ export function importer(/** @type {() => void} */ done) {
     }
     const result = outcome(s, ['created', 'updated', 'unchanged', 'skipped', 'rejected']);
     const shortfall = shortfallOf(s);
-    say(shortfall ? `${result}. ${shortfall.detail}` : `${result}.`, s.partly_applied > 0 || Boolean(shortfall), s.id ? () => undoImport(s.id, description) : null);
+    const included = s.warnings?.find((warning) => warning.code === 'included-in-count');
+    say([`${result}.`, included?.detail, shortfall?.detail].filter(Boolean).join(' '), s.partly_applied > 0 || Boolean(shortfall), s.id ? () => undoImport(s.id, description) : null);
     done();
     if (turn !== latest) return; // the page already shows the preview of something else
     read.keep();
     read.questions.reset();
     applied = s;
     back.hidden = !s.id;
-    found.replaceChildren(...goods(s), ...(s.shipments ? [shipmentTable(s.shipments, 'Stock after the import')] : []));
+    found.replaceChildren(...[unaskedCountNotice(s, plan), ...goods(s), ...shipmentResults(s)].filter(Boolean));
     text(fate, fateOf(s));
     fate.className = '';
-    go.hidden = opening.hidden = meaning.hidden = firstCount.hidden = true;
+    go.hidden = opening.hidden = meaning.hidden = firstCount.element.hidden = recount.element.hidden = true;
+    arrival.show(false);
     text(head, result);
   };
   const undone = ({detail: {id, isComplete}}) => {
@@ -145,8 +151,9 @@ export function importer(/** @type {() => void} */ done) {
   };
   return {element, undone, plan(/** @type {File} */ chosen) {
     file = chosen;
-    shipped = null;
-    firstCount.hidden = true;
+    firstCount.reset();
+    recount.reset();
+    arrival.showCounts(undefined);
     form.reset();
     read.reset();
     return look();
@@ -163,7 +170,13 @@ function initialStock({units: stock, rules}) {
 const status = (outcome, shortfall) => (shortfall > 0 ? fixedBadge(shortfallStatus(shortfall)) : outcome);
 
 // ASKED_WARNINGS come with a question, which the page shows instead.
-const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale'];
+const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale', 'recent-count'];
+
+// unaskedCountNotice warns about a count that was recorded between the preview of a restock and its import.
+function unaskedCountNotice({recent_counts: counts}, preview) {
+  if (!counts || counts.counted_at === preview.recent_counts?.counted_at) return null;
+  return el('p.notice.warning', {}, `${counts.sku} was counted at ${soon(counts.counted_at)}. If the units arrived before that count, undo the import, and import the file again.`);
+}
 
 const shortfallOf = (s) => s.warnings?.find((warning) => warning.code === 'shortfall');
 
@@ -198,6 +211,7 @@ function goods(s, setMappings, asksForCountTime) {
   return [
     shortfall && el('p.notice.critical', {}, withAdvice(shortfall.detail, shortfall)),
     warnings.length && el('ul.notice.warning.warnings', {}, ...warnings.map((warning) => warningItem(warning, setMappings))),
+    countDifferenceNotice(s),
     rows.length && el('div.scroll', {tabIndex: 0, role: 'group', ariaLabel: 'SKUs in the file'}, el('table.goods', {},
       el('thead', {}, el('tr', {}, ...['SKU', 'Name', 'Units', 'Policy', 'Status'].map((t) => el('th', {scope: 'col'}, t)))), el('tbody', {}, ...rows.map((r) => el('tr', {}, ...r.map((cell) => el('td', {}, cell))))))),
     reasons.length && el(reasons.some((r) => r.outcome === 'refused') ? 'ul.wrong.notice.critical' : 'ul.wrong.notice', {}, ...reasons.map((r) => el('li', {}, `${r.count === 1 ? 'Line' : 'Lines'} ${r.lines}${r.outcome === 'skipped' ? ' (skipped)' : ''}: ${withAdvice(r.detail, r)}`))),

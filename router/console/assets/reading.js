@@ -5,7 +5,7 @@ import {POLICY_LABELS} from './policy-fields.js';
 
 const FIELDS = {
   '': 'Ignore', sku: 'SKU', name: 'Name', on_hand: 'On hand', available: 'Available', stock: 'Quantity', reserved: 'Reserved or committed', unsellable: 'Unsellable',
-  place: 'Location', condition: 'Condition', tracked: 'Tracked (yes or no)', untracked: 'Never sells out (yes or no)', ...POLICY_LABELS,
+  place: 'Location', condition: 'Condition', tracked: 'Tracked (yes or no)', untracked: 'Never sells out (yes or no)', happened_at: 'Happened at (restock)', ...POLICY_LABELS,
 };
 const ADDED = ['on_hand', 'available', 'stock', 'reserved', 'unsellable', 'place', 'condition']; // several columns can have these
 const PARTS = {

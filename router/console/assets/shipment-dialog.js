@@ -1,11 +1,19 @@
 // @ts-check
 // The dialog that marks orders as shipped. It marks orders only after it has shown the resulting stock.
+import {describeCountsSince, movementTimeQuestion} from './movement-time.js';
 import {PACKING_LIST_NOTE, shipmentQuestion, shipmentTable} from './shipments.js';
-import {ask, el, json} from './ui.js';
+import {ask, el, json, when} from './ui.js';
 
-/** @typedef {import('./shipments.js').Answer} Answer */
+/** @typedef {{sold_before: string, happened_at?: string}} Shipment */
 
 const CONSEQUENCES = 'This can’t be undone. If an order that you mark is still in the warehouse, the next inventory count puts its units on sale again.';
+
+const TIME_WORDING = {
+  label: 'Left the warehouse at',
+  hint: 'Leave this empty if the orders have just left. Orders that were paid after this time are not marked.',
+  question: 'Did the orders leave',
+  afterMeans: 'The units are subtracted from the stock on hand. If some of the orders left before the count, mark those first.',
+};
 
 // describePreview returns the element for the result of a dry run.
 function describePreview(/** @type {{shipments?: import('./shipments.js').ShipmentReport, warning?: string}} */ {shipments, warning}) {
@@ -16,30 +24,51 @@ function describePreview(/** @type {{shipments?: import('./shipments.js').Shipme
 /**
  * askWhatShipped opens the dialog.
  * @param {{name: string, select: object}} target
- * @param {(act: {sold_before: string}, done: string) => Promise<unknown>} change applies the bulk change.
+ * @param {(act: Shipment, done: (skus: string) => string) => Promise<unknown>} change applies the bulk change.
  */
 export function askWhatShipped(target, change) {
   /** @type {string | undefined} */
-  let previewedCutoff;
+  let previewedShipment;
   let latestTurn = 0;
   const result = el('div', {role: 'status'});
   const caution = el('div.caution', {hidden: true}, el('p.notice.warning', {}, CONSEQUENCES), el('p.note', {}, PACKING_LIST_NOTE));
   const question = shipmentQuestion('What has left the warehouse?', preview);
+  const time = movementTimeQuestion(TIME_WORDING, preview);
+
+  /** @returns {{shipment: Shipment, orders: string} | string} both answers, or a sentence that says what is missing. */
+  function readAnswers() {
+    const answer = question.answer();
+    if (typeof answer === 'string') return answer;
+    const {cutoff, orders} = answer;
+    const movement = orders ? time.answer() : {};
+    if (typeof movement === 'string') return movement;
+    const leftAt = movement.happened_at;
+    if (!leftAt || Date.parse(cutoff) <= Date.parse(leftAt)) return {shipment: {sold_before: cutoff, ...movement}, orders};
+    // An order that was paid later cannot have left by then.
+    return {shipment: {sold_before: leftAt, ...movement}, orders: `units sold up to ${when(leftAt)}`};
+  }
 
   async function preview() {
     const turn = ++latestTurn;
-    const answer = question.answer();
-    previewedCutoff = undefined;
+    const whatLeft = question.answer();
+    time.show(typeof whatLeft === 'string' || Boolean(whatLeft.orders));
+    const answer = readAnswers();
+    previewedShipment = undefined;
     dialog.querySelector('[role=alert]').replaceChildren();
     caution.hidden = typeof answer === 'string' || !answer.orders;
     result.replaceChildren(el('p.note', {}, typeof answer === 'string' ? answer : 'Calculating the resulting stock…'));
     if (typeof answer === 'string') return;
     try {
-      const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: {...target.select, sold_before: answer.cutoff}});
+      const dryRun = await json('POST', 'v1/bulk?dry_run=true', {body: {...target.select, ...answer.shipment}});
       if (turn !== latestTurn) return;
       if (dryRun.warning && answer.orders) throw new Error(dryRun.warning);
+      if (answer.orders && !answer.shipment.happened_at) time.showCounts(dryRun.recent_counts);
+      if (typeof readAnswers() === 'string') {
+        await preview();
+        return;
+      }
       result.replaceChildren(describePreview(dryRun));
-      previewedCutoff = answer.cutoff;
+      previewedShipment = JSON.stringify(answer.shipment);
     } catch (error) {
       const retry = el('button', {type: 'button', onclick: preview}, 'Try again');
       if (turn === latestTurn) result.replaceChildren(el('p.notice.critical', {}, /** @type {Error} */ (error).message, ' ', retry));
@@ -49,12 +78,20 @@ export function askWhatShipped(target, change) {
   const dialog = ask({
     title: `Mark orders of ${target.name} as shipped`,
     send: 'Mark as shipped',
-    fields: [question.element, result, caution],
+    fields: [question.element, time.element, result, caution],
     async done() {
-      const answer = question.answer();
+      const previewed = previewedShipment;
+      // A count may have been recorded since the preview.
+      if (previewed && !JSON.parse(previewed).happened_at) await preview();
+      const answer = readAnswers();
       if (typeof answer === 'string') throw new Error(`Nothing was changed. ${answer}`);
-      if (answer.cutoff !== previewedCutoff) throw new Error('Nothing was changed, because the resulting stock is not known yet.');
-      await change({sold_before: answer.cutoff}, answer.orders ? `marked as shipped: ${answer.orders}` : 'updated: no orders have shipped');
+      const {shipment, orders} = answer;
+      if (JSON.stringify(shipment) !== previewed || previewed !== previewedShipment) {
+        throw new Error('Nothing was changed, because the resulting stock is not known yet.');
+      }
+      const counts = await describeCountsSince(shipment, target.select);
+      const outcome = orders ? `marked as shipped: ${orders}` : 'updated: no orders have shipped';
+      await change(shipment, (skus) => `${skus} ${outcome}. ${counts}`.trim());
     },
   });
 }

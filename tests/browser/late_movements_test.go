@@ -1,0 +1,103 @@
+package browser
+
+import (
+	"fmt"
+	"time"
+)
+
+// sellAndCount sells four of ten units, and counts the given number without marking any order as shipped. It returns a
+// time between the sales and the count, in the form of a date field.
+func (b *browser) sellAndCount(sku string, counted int) string {
+	b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, `{"on_hand":10}`, nil)
+	b.mustBuy(fmt.Sprintf(`{"sku":%q,"quantity":4}`, sku))
+	between := b.shardTime(sku).Add(time.Second).Truncate(time.Second)
+	b.waitForSecondAfter(sku, between)
+	countedAt := between.Add(time.Second).UTC().Format(time.RFC3339)
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?existing=count&shipped=none&counted_at="+countedAt,
+		fmt.Sprintf("sku,on_hand\n%s,%d\n", sku, counted), nil)
+	return b.fieldTime(between)
+}
+
+// fieldTime returns a time in the form of a date field.
+func (b *browser) fieldTime(at time.Time) string {
+	return eval[string](b, fmt.Sprintf(`import('./console/ui.js').then(({local}) => local(%d))`, at.UnixMilli()))
+}
+
+// checkLateMovements enters two deliveries and a shipment that a count already includes, and one delivery that it does not.
+func (b *browser) checkLateMovements() {
+	beforeCount := b.sellAndCount("cup", 30)
+	b.visit("/#/skus?search=cup", skuListReady+` && document.querySelector('.names tbody tr')`)
+	submitRestock := func() {
+		b.selectShownSKUs()
+		b.clickButton("Restock")
+		b.fill("dialog [name=quantity]", "20")
+		b.clickButton("Update stock")
+		b.waitForText("Select “Before the count” or “After the count”.")
+	}
+	submitRestock()
+	b.checkViewModes("restock-after-count")
+	b.click("dialog [value=before]")
+	b.clickButton("Update stock")
+	b.waitForMessage("Recorded a restock of 20 units for cup. The stock on hand of cup is unchanged")
+	b.expectStock("cup", "30 4 26")
+	b.waitFor(`!document.querySelector('dialog[open]')`)
+	submitRestock()
+	b.click("dialog [value=after]")
+	b.fill("dialog [name=happened_at]", beforeCount)
+	b.clickButton("Update stock")
+	b.waitForText("is not after the count")
+	b.fill("dialog [name=happened_at]", "")
+	b.clickButton("Update stock")
+	b.waitForMessage("Added 20 units to cup.")
+	b.expectStock("cup", "50 4 46")
+	b.waitFor(`!document.querySelector('dialog[open]')`)
+
+	b.selectShownSKUs()
+	b.chooseFromMenu(".chosen", "Mark as shipped")
+	b.click("dialog [value=everything]")
+	b.waitForText("Did the orders leave before the count?")
+	b.mustBuy(`{"sku":"cup","quantity":1}`)
+	b.fill("dialog [name=happened_at]", beforeCount)
+	b.expectResultingStock("dialog", "4 50 1 49")
+	b.checkViewModes("shipment-before-count")
+	b.clickButton("Mark as shipped")
+	b.waitForMessage("The stock on hand of cup is unchanged")
+	b.expectStock("cup", "50 1 49")
+
+	b.uploadFile("note.csv", "sku,quantity\ncup,4\n")
+	b.setImportOption("numbers", "delivery")
+	b.setImportOption("delivery", "DN-7")
+	b.waitForText("Did the units arrive before the count?")
+	b.expectButtons(nil, []string{"Import 1 SKU"})
+	b.checkViewModes("import-after-count")
+	b.click(".result [value=before]")
+	b.clickButton("Import 1 SKU")
+	b.waitForMessage("1 SKU updated")
+	b.screenshotPage("light-import-included")
+	b.expectStock("cup", "50 1 49")
+	b.visit("/#/diary?search=cup", `document.body.innerText.match(/Happened at/g)?.length === 3`)
+	b.screenshotPage("light-dated-changes")
+}
+
+// checkLaterCount counts a SKU that has a reported shipment, and that was restocked since the count.
+func (b *browser) checkLaterCount() {
+	b.sellAndCount("pot", 10)
+	countedAt := b.shardTime("pot")
+	b.waitForSecondAfter("pot", countedAt)
+	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-8", "sku,quantity\npot,20\n", nil)
+	b.visit("/#/skus?search=pot", skuListReady)
+	b.uploadFile("recount.csv", "sku,on_hand\npot,6\n")
+	b.setImportOption("numbers", "count")
+	b.setImportOption("counted_at", b.fieldTime(countedAt))
+	b.waitFor(`document.querySelector('.recount [value=nothing]').checked`)
+	b.expectResultingStock(".recount", "0 26 4 22")
+	b.click(".recount [value=everything]")
+	b.expectResultingStock(".recount", "4 26 0 26")
+	const explanation = "pot: 6 counted, +20 from restocks, shipments and other movements since"
+	b.waitForText(explanation)
+	b.checkViewModes("later-count")
+	b.clickButton("Import 1 SKU")
+	b.waitForText("The stock on hand of 1 SKU differs from the file.")
+	b.waitForText(explanation)
+	b.expectStock("pot", "26 0 26")
+}
