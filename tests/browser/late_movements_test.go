@@ -100,4 +100,11 @@ func (b *browser) checkLaterCount() {
 	b.waitForText("The stock on hand of 1 SKU differs from the file.")
 	b.waitForText(explanation)
 	b.expectStock("pot", "26 0 26")
+
+	// A count that matches the stock is recorded too, because it may include a late movement.
+	b.previewCount("same.csv", "pot,26\n")
+	b.clickButton("Record count")
+	b.waitForMessage("1 SKU unchanged")
+	b.waitFor(fmt.Sprintf(`fetch('v1/skus/pot').then((response) => response.json())
+		.then((sku) => Date.parse(sku.last_counted_at) >= %d)`, 1000*(countedAt.Unix()+1)))
 }

@@ -108,8 +108,9 @@ export function importer(/** @type {() => void} */ done) {
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
-    go.hidden = !(s?.created + s?.changed) || lacks || doubts || Boolean(unanswered);
-    if (s) text(go, `Import ${units(s.created + s.changed, 'SKU')}`);
+    const confirmsStock = numbers.value === 'count' && s?.same > 0; // A count that matches the stock still includes the movements before it.
+    go.hidden = !(s?.created + s?.changed || confirmsStock) || lacks || doubts || Boolean(unanswered);
+    if (s) text(go, s.created + s.changed ? `Import ${units(s.created + s.changed, 'SKU')}` : 'Record count');
     if (doubts || unanswered) text(head, `${file.name}: answer needed`);
     else text(head, s ? `${file.name}: ${outcome(s, ['to create', 'to update', 'unchanged', 'skipped', 'rejected'])}` : `${file.name} can’t be imported with these settings`);
   };
