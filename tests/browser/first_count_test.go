@@ -91,6 +91,8 @@ func (b *browser) checkShipmentDialog() {
 	b.fill("dialog [name=paid_before]", "2131-01-01T00:00")
 	b.waitForText("is in the future")
 	b.fill("dialog [name=paid_before]", between)
+	b.waitForText("Did the orders leave before the count?")
+	b.click("dialog [value=after]")
 	b.expectResultingStock("dialog", "1 9 3 6")
 	b.checkViewModes("mark-as-shipped")
 	b.expectStock("jug", "10 4 6")

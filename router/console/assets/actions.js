@@ -122,7 +122,7 @@ const reportChange = (target, act, done) => ({
 const sendChange = (target, act, done, key) => begin('v1/bulk', {...target.select, ...act}, key, reportChange(target, act, done))
   .catch((error) => (act.paused ? throwFailedStop(error) : Promise.reject(error)));
 
-const RESTOCK_TIME = {label: 'Happened at', hint: 'When the units arrived or were lost. Leave this empty if that was just now.', question: 'Did this happen'};
+const RESTOCK_TIME = {label: 'Happened at', hint: 'When the units arrived or were lost. Leave this empty if that was just now.', question: 'Did the delivery or the loss happen'};
 
 // restock adds or removes units. Removing units from one SKU records a loss, which may leave a shortfall. For several
 // SKUs, the user must allow that explicitly.

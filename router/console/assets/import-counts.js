@@ -98,6 +98,6 @@ export function countDifferenceNotice(/** @type {{dry_run: boolean, count_differ
   const items = examples.map((example) => el('li', {}, describeDifference(example)));
   if (skus > items.length) items.push(el('li', {}, `and ${count(skus - items.length)} more`));
   const heading = `The stock on hand of ${units(skus, 'SKU')} ${summary.dry_run ? 'will differ' : 'differs'} from the file.`;
-  const advice = summary.dry_run ? el('p', {}, 'If your count already reflects these movements, correct the time of the count.') : null;
+  const advice = summary.dry_run ? el('p', {}, 'If your count already includes these movements, correct the time of the count.') : null;
   return el('div.notice.count-differences', {}, el('b', {}, heading), el('ul', {}, ...items), advice);
 }

@@ -26,7 +26,7 @@ export function importer(/** @type {() => void} */ done) {
   const box = (name, words) => el('label', {}, el('input', {name, type: 'checkbox'}), ` ${words}`);
   const numbers = el('select', {name: 'numbers'}, ...[['', 'Initial stock for new SKUs'], ['count', 'Inventory count (sets on hand)'], ['delivery', 'Restock (adds to on hand)']].map(([value, t]) => el('option', {value}, t)));
   const [reference, counted, booked, policy] = [
-    field('Restock reference', {name: 'delivery', maxLength: 255}, 'Importing the same reference again does not add the stock twice.'), field('Counted at', {name: 'counted_at', type: 'datetime-local'}, 'Not needed if the file was exported from Stockade just before the count.'),
+    field('Restock reference', {name: 'delivery', maxLength: 255}, 'Importing the same reference again does not add the stock twice.'), field('Counted at', {name: 'counted_at', type: 'datetime-local', step: 'any'}, 'Not needed if the file was exported from Stockade just before the count.'),
     box('booked', 'No stock was received or shipped since the count'), box('policy', 'Update policies and names of existing SKUs'),
   ];
   const fate = el('b');

@@ -61,7 +61,7 @@ export function movementTimeQuestion({label, hint, question, afterMeans = 'The s
     const isOne = counts.skus === 1;
     const counted = isOne ? `${counts.sku} was counted` : `${units(counts.skus, 'SKU')} were counted recently, the last one`;
     text(legend, `${counted} at ${soon(counts.counted_at)}. ${question} before ${isOne ? 'the' : 'that'} count?`);
-    text(before.lastChild, isOne ? 'The count already reflects this, so the SKU’s stock on hand stays as it is.'
+    text(before.lastChild, isOne ? 'The count already includes the change, so the SKU’s stock on hand stays as it is.'
       : 'Enter the time below. SKUs that were counted after that time keep their stock on hand.');
     highlightIfUnanswered();
   }
@@ -128,5 +128,5 @@ export async function describeCountsSince({happened_at: happenedAt}, {skus}) {
   const counted = current.filter((sku) => Date.parse(sku.last_counted_at ?? '') >= Date.parse(happenedAt)).map(({sku}) => sku);
   if (counted.length === 0) return '';
   const names = counted.length > MAX_NAMED_SKUS ? units(counted.length, 'SKU') : joinWithAnd(counted);
-  return `The stock on hand of ${names} is unchanged, because a count already reflects this.`;
+  return `The stock on hand of ${names} is unchanged, because a count already includes the change.`;
 }
