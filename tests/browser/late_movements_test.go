@@ -8,6 +8,7 @@ import (
 // sellAndCount sells four of ten units, and counts the given number without marking any order as shipped. It returns a
 // time between the sales and the count, in the form of a date field.
 func (b *browser) sellAndCount(sku string, counted int) string {
+	b.visit("/#/skus", skuListReady) // The waits run in a page of the console.
 	b.callAPI("PUT", b.adminURL+"/v1/skus/"+sku, `{"on_hand":10}`, nil)
 	b.mustBuy(fmt.Sprintf(`{"sku":%q,"quantity":4}`, sku))
 	between := b.shardTime(sku).Add(time.Second).Truncate(time.Second)
@@ -85,7 +86,6 @@ func (b *browser) checkLaterCount() {
 	countedAt := b.shardTime("pot")
 	b.waitForSecondAfter("pot", countedAt)
 	b.callAPI("POST", b.adminURL+"/v1/skus/import?delivery=DN-8", "sku,quantity\npot,20\n", nil)
-	b.visit("/#/skus?search=pot", skuListReady)
 	b.uploadFile("recount.csv", "sku,on_hand\npot,6\n")
 	b.setImportOption("numbers", "count")
 	b.setImportOption("counted_at", b.fieldTime(countedAt))
@@ -102,7 +102,9 @@ func (b *browser) checkLaterCount() {
 	b.expectStock("pot", "26 0 26")
 
 	// A count that matches the stock is recorded too, because it may include a late movement.
-	b.previewCount("same.csv", "pot,26\n")
+	b.uploadFile("same.csv", "sku,on_hand\npot,26\n")
+	b.setImportOption("numbers", "count")
+	b.setImportOption("counted_at", b.fieldTime(b.shardTime("pot")))
 	b.clickButton("Record count")
 	b.waitForMessage("1 SKU unchanged")
 	b.waitFor(fmt.Sprintf(`fetch('v1/skus/pot').then((response) => response.json())

@@ -108,7 +108,9 @@ export function importer(/** @type {() => void} */ done) {
     text(fate, doubts ? 'Answer the question above to continue.' : lacks ? 'Enter a restock reference.' : unanswered || (s ? fateOf(s) : ''));
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
-    const confirmsStock = numbers.value === 'count' && s?.same > 0; // A count that matches the stock still includes the movements before it.
+    // A count with a time is recorded even if it matches the stock, because it includes the movements before that time.
+    const hasCountTime = form.elements.counted_at.value || s?.reading.columns?.some((column) => column.field === 'counted_at');
+    const confirmsStock = !counted.hidden && hasCountTime && s?.same > 0;
     go.hidden = !(s?.created + s?.changed || confirmsStock) || lacks || doubts || Boolean(unanswered);
     if (s) text(go, s.created + s.changed ? `Import ${units(s.created + s.changed, 'SKU')}` : 'Record count');
     if (doubts || unanswered) text(head, `${file.name}: answer needed`);
