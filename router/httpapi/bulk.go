@@ -109,13 +109,17 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 		detail.Action = *stored
 	}
 	progress := c.newBulkProgress(detail)
+	var countsErr error // The change itself works for the SKUs of the other shards, so only a dry run reports this.
 	if change.StoredAction() == nil {
-		progress.Result.RecentCounts = bulk.FindRecentCounts(c.ctx, c.Router, detail.Action, skus)
+		progress.Result.RecentCounts, countsErr = bulk.FindRecentCounts(c.ctx, c.Router, detail.Action, skus)
 	}
 	if c.boolParam("dry_run") {
 		progress.Begin(skus)
 		c.addOpeningWarnings(&progress.Result, detail.Action, skus)
 		bulk.PreviewStock(c.ctx, c.Router, detail.Action, skus, progress)
+		if countsErr != nil && progress.Result.Warning == "" {
+			progress.Result.Warning = "Stockade could not check whether these SKUs were counted recently, because it could not read all SKUs."
+		}
 		return progress.Finish(), nil
 	}
 	if c.token != nil {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"stockade/allocator"
+	"stockade/internal/testutil/simtime"
 	"stockade/router/api"
 )
 
@@ -178,6 +179,14 @@ func TestUndatedMovementWarnsOfRecentCount(t *testing.T) {
 	if got := h.postBulk("", body, "Idempotency-Key: later").RecentCounts; got != nil {
 		t.Errorf("a day later, the bulk change reports %+v, want no recent count", got)
 	}
+}
+
+func TestDryRunSaysIfCountsAreUnknown(t *testing.T) {
+	simtime.Test(t, func(t *testing.T) {
+		h := newHarness(t)
+		h.shards.SetDown(h.shards.Leader(1), true)
+		h.wantWarning("the dry run", h.postBulk("?dry_run=1", `{"skus":["mug"],"delta":1}`, jobKey).Warning, "counted recently")
+	})
 }
 
 func TestInvalidMovementTimes(t *testing.T) {
