@@ -137,6 +137,9 @@ type BulkResult struct {
 	// RecentCounts warns that a Delta or a SoldBefore without HappenedAt affects SKUs that were counted in the last 24
 	// hours. It is nil in a retry.
 	RecentCounts *RecentCounts `json:"recent_counts,omitzero"`
+	// IncludedInCount is the number of SKUs whose stock on hand does not change, because they were counted at or after
+	// HappenedAt. It is 0 in a retry.
+	IncludedInCount int `json:"included_in_count,omitzero"`
 	// Warning says that the change or the undo admits waiting buyers, as in [OpeningCheck], or that an effect could not
 	// be checked. It is set only in a dry run.
 	Warning string `json:"warning,omitempty"`

@@ -111,7 +111,7 @@ func (c *call) runBulkChange(body *api.BulkRequest) (*api.BulkResult, error) {
 	progress := c.newBulkProgress(detail)
 	var countsErr error // The change itself works for the SKUs of the other shards, so only a dry run reports this.
 	if change.StoredAction() == nil {
-		progress.Result.RecentCounts, countsErr = bulk.FindRecentCounts(c.ctx, c.Router, detail.Action, skus)
+		countsErr = bulk.CheckCounts(c.ctx, c.Router, detail.Action, skus, &progress.Result)
 	}
 	if c.boolParam("dry_run") {
 		progress.Begin(skus)

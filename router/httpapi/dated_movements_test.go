@@ -118,6 +118,16 @@ func TestPreviewOfDatedDelivery(t *testing.T) {
 	}
 }
 
+func TestRepeatedDeliverySaysThatItKeepsItsTime(t *testing.T) {
+	h := newHarness(t)
+	const file = "sku,on_hand\nmug,20\n"
+	h.importForUndo(asDelivery, file)
+	s := h.importFile(asDelivery+"&happened_at="+h.moment(), file)
+	if s.Same != 1 || len(s.Warnings) != 1 || !strings.Contains(s.Warnings[0].Detail, "keeps the time") {
+		t.Errorf("the import returned %+v, want an unchanged row with a warning about its time", s)
+	}
+}
+
 // TestDatedBulkShipment marks orders as shipped after the count that has missed their units.
 func TestDatedBulkShipment(t *testing.T) {
 	h := newHarness(t)
@@ -144,8 +154,8 @@ func TestIncludedLossCausesNoShortfall(t *testing.T) {
 	h.countMugs(6, h.moment())
 	body := `{"skus":["mug"],"delta":-4,"allow_negative":true,"happened_at":"` + lostAt + `"}`
 	for _, query := range []string{"?dry_run=1", ""} {
-		if result := h.postBulk(query, body, jobKey); result.Shortfall != 0 {
-			t.Errorf("the request with the query %q reports a shortfall of %d, which the count has caused", query, result.Shortfall)
+		if result := h.postBulk(query, body, jobKey); result.Shortfall != 0 || result.IncludedInCount != 1 {
+			t.Errorf("the request with the query %q returned %+v, want one SKU whose count includes the loss, and no shortfall", query, result)
 		}
 	}
 }
@@ -202,6 +212,8 @@ func TestInvalidMovementTimes(t *testing.T) {
 	const file = "sku,on_hand\nmug,20\ncap,1\n"
 	for _, query := range []string{
 		"existing=count&booked=now&happened_at=" + h.moment(),
+		"delivery=DN-1&happened_at=" + future,
+		"existing=count&booked=now&recount_shipped=" + future,
 		"opens_at=1900-01-01T00:00:00Z",
 		"delivery=DN-1&happened_at=1900-01-01T00:00:00Z",
 		"existing=count&counted_at=1970-01-01T00:00:00Z",
@@ -210,7 +222,8 @@ func TestInvalidMovementTimes(t *testing.T) {
 	} {
 		h.do("POST", "/v1/skus/import?"+query, file).wantStatus(http.StatusBadRequest)
 	}
-	if s := h.importFile(asDelivery+"&dry_run=1&happened_at="+future, file); s.Refused != 2 || len(s.Reasons) != 1 {
+	futureRows := fmt.Sprintf("sku,on_hand,happened_at\nmug,20,%s\ncap,1,%[1]s\n", future)
+	if s := h.importFile(asDelivery+"&dry_run=1", futureRows); s.Refused != 2 || len(s.Reasons) != 1 {
 		t.Errorf("the dry run of a future delivery returned %+v, want both rows rejected for one reason", s)
 	}
 }

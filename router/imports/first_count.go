@@ -25,7 +25,7 @@ var shippedIgnoredWarning = &api.ImportWarning{
 	Code: api.ImportWarningShippedIgnored,
 	Detail: "These SKUs already have a reported shipment, so your answer for first counts does not apply, and this import marks " +
 		"none of their orders as shipped. If some of those orders have left without a report, say so separately.",
-	Hint: &api.Hint{Options: []api.HintOption{{Name: "recount_shipped", Value: "all"}, {Name: "recount_shipped", Value: "none"}}},
+	Hint: api.NewHint("recount_shipped", "none", "TIME", "all"),
 }
 
 // These constants are the cutoffs for the values none and all of the parameters shipped and recount_shipped.

@@ -134,6 +134,9 @@ type currentSKU struct {
 
 // Prepare reads the SKUs of the file and plans a step for each row. It changes nothing.
 func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
+	if errs := im.validateTimeParameters(api.TimeOf(im.Router.LogTime())); errs != nil {
+		return &router.Invalid{Errors: errs}
+	}
 	var existing map[string]*currentSKU
 	err := router.Retry(ctx, func() (err error) {
 		existing, err = im.readExistingSKUs(ctx)
@@ -170,6 +173,21 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 	}
 	im.addWarnings(ctx)
 	return nil
+}
+
+// validateTimeParameters returns an error for each parameter whose time is in the future. Released scripts may pass
+// such a time for shipped, and expect counted_at to reject only the rows that use it.
+func (im *Import) validateTimeParameters(now api.Time) (errs []api.FieldError) {
+	check := func(parameter string, at api.Time) {
+		for _, err := range router.ValidateMovementTime("", at, now) {
+			errs = append(errs, api.FieldError{Parameter: parameter, Detail: err.Detail})
+		}
+	}
+	check("happened_at", im.DefaultHappenedAt)
+	if im.RecountCutoff != cutoffOfAllOrders {
+		check("recount_shipped", im.RecountCutoff)
+	}
+	return errs
 }
 
 // finishStep derives the rest of a step's result from its planned on-hand level. It returns the rejection that one of

@@ -12,7 +12,7 @@ import (
 	"stockade/router/stockfile"
 )
 
-// These are the warnings for a restock that a count includes, or may include.
+// These are the warnings for the time of a restock.
 var (
 	recentCountWarning = &api.ImportWarning{
 		Code: api.ImportWarningRecentCount,
@@ -21,8 +21,14 @@ var (
 		Hint: api.NewHint("happened_at", "TIME"),
 	}
 	includedInCountWarning = &api.ImportWarning{
-		Code:   api.ImportWarningIncludedInCount,
-		Detail: "The stock on hand does not change, because a count after the delivery has already included these units.",
+		Code: api.ImportWarningIncludedInCount,
+		Detail: "The stock on hand does not change, because a count after the delivery has already included these units. " +
+			"If the delivery arrived after that count, import it again with the right time and a new reference.",
+	}
+	repeatedDatedRestockWarning = &api.ImportWarning{
+		Code: api.ImportWarningQuantityNotApplied,
+		Detail: "This delivery was already recorded under its reference, and keeps the time that it had then. " +
+			"To correct that time, undo the earlier import, and import the file again with a new reference.",
 	}
 )
 
@@ -80,6 +86,9 @@ func (im *Import) checkRepeatedRestocks(ctx context.Context) error {
 		steps[i].delivery = deliveries[i].Delivery
 		switch s := steps[i]; {
 		case deliveries[i].SameQuantity:
+			if s.restock.HappenedAt != 0 {
+				s.Warning = repeatedDatedRestockWarning
+			}
 			s.restock = nil
 		case deliveries[i].Restocked:
 			s.err = &problems.Error{Code: allocator.CodeKeyReused.String(), Detail: fmt.Sprintf("SKU %s was already restocked under the reference %q with a quantity other than %d. "+

@@ -22,6 +22,7 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	default:
 		fmt.Fprintf(w, "%d of %s changed, %d already up to date, %d rejected\n", r.Changed, wording.Count(r.Total, "SKU"), r.Same, r.Refused)
 	}
+	ShowIncludedInCount(w, r)
 	ShowShortfall(w, r, "This change left")
 	ShowBulkProblems(w, r)
 	if req.Paused != nil && *req.Paused {
@@ -34,7 +35,7 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	if r.Changed+r.Same > 0 {
 		ShowBuyerLimitWarning(w, req)
 	}
-	if r.ID != "" && r.Changed > 0 {
+	if r.ID != "" && r.Changed > r.IncludedInCount { // An undo skips the SKUs whose count includes the change.
 		fmt.Fprintf(w, "To undo this change, run: stockade sku undo %s\n", r.ID)
 	}
 }
@@ -85,5 +86,13 @@ func ShowBulkProblems(w io.Writer, r *api.BulkResult) {
 	}
 	if r.PendingShards != nil {
 		fmt.Fprintf(w, "No response from %s. Each shard applies the change as soon as it is reachable.\n", api.ShardList(r.PendingShards))
+	}
+}
+
+// ShowIncludedInCount prints for how many SKUs a dated bulk change leaves the stock on hand as it is.
+func ShowIncludedInCount(w io.Writer, r *api.BulkResult) {
+	if r.IncludedInCount > 0 {
+		fmt.Fprintf(w, "The stock on hand of %s does not change, because a count after --happened-at already includes these units.\n",
+			wording.Count(r.IncludedInCount, "SKU"))
 	}
 }

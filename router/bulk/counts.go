@@ -1,0 +1,41 @@
+package bulk
+
+import (
+	"context"
+
+	"stockade/router"
+	"stockade/router/api"
+)
+
+// CheckCounts adds to a result the SKUs whose last count includes the movement of an action, or may include it if the
+// action has no time. After a failed read, the result has the SKUs that were found so far.
+func CheckCounts(ctx context.Context, r *router.Router, action Action, skus []string, result *api.BulkResult) error {
+	if action.Delta == 0 && action.SoldBefore == 0 {
+		return nil
+	}
+	return r.ForEachStock(ctx, asSKUNames(skus), func(stock *router.Stock) {
+		if action.SoldBefore != 0 && stock.TotalLevels().Committed == 0 {
+			return
+		}
+		counts := stock.Anchor.Counts
+		if router.IsIncludedInCount(action.HappenedAt, counts) {
+			result.IncludedInCount++
+		}
+		if countedAt := router.RecentCountTime(counts, api.TimeOf(stock.AsOf)); countedAt != 0 && action.HappenedAt == 0 {
+			result.RecentCounts = WithRecentCount(result.RecentCounts, string(stock.Anchor.SKU), countedAt)
+		}
+	})
+}
+
+// WithRecentCount adds a SKU to a report, and returns the report. It creates the report if that is nil.
+func WithRecentCount(report *api.RecentCounts, sku string, countedAt api.Time) *api.RecentCounts {
+	if report == nil {
+		report = new(api.RecentCounts)
+	}
+	report.SKUs++
+	if countedAt > report.CountedAt {
+		report.SKU = sku
+		report.CountedAt = countedAt
+	}
+	return report
+}
