@@ -219,7 +219,7 @@ test-clients: ## Run the tests of the client libraries
 # test-race runs the other tests of cmd/stockade.
 test-commands: ## Run the full suite's tests of the command line, the load generator and the dashboards
 	@scripts/install.sh $(COMMAND_TOOLS)
-	@$(TEST) -run '^(TestDev|TestFreshClone|TestRehearsalOfDrop)$$' ./cmd/stockade
+	@$(TEST) -run '^(TestDev|TestFreshClone|TestRehearsalOfDrop|TestShelf)$$' ./cmd/stockade
 	@$(TEST) ./bench ./deploy/dashboards
 	@cd bench/peers && $(TEST) -run '^Test(LoadClientReconnects|RemainingUnits|Simulation.*)$$' . && $(TEST) ./internal/slowclock
 
@@ -274,10 +274,10 @@ manifests: ## Validate the Kubernetes manifests and the Grafana dashboards again
 	@cd deploy/grafana/schema && $(TEST) -count 1 ./...
 
 ##@ Longer tests
-.PHONY: long-tests sale launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag test-java test-mysql
+.PHONY: long-tests sale shelf launch aged upgrades alerts chaos soak fuzz mutants test-paused test-runtimes test-nswag test-java test-mysql
 
 # The longest tests come last, so that most failures show early.
-LONG_TESTS = vulnerabilities test-mysql test-java test-nswag test-runtimes test-systemd test-kubernetes members failover sale launch upgrades \
+LONG_TESTS = vulnerabilities test-mysql test-java test-nswag test-runtimes test-systemd test-kubernetes members failover shelf sale launch upgrades \
 	alerts aged model test-paused mutants sim fuzz chaos soak
 
 long-tests: ## Run all long tests with a random seed, and print a summary (several hours); ONLY="chaos soak" runs some of them
@@ -286,6 +286,9 @@ long-tests: ## Run all long tests with a random seed, and print a summary (sever
 sale: ## Run two drops with the example shop, TLS and the exporter while processes are killed, on one active shard, on six, and on a cluster that grows and shrinks; BUYERS per drop (default 400)
 	@scripts/install.sh python3 postgresql
 	@SALE_BUYERS=$(or $(BUYERS),400) $(GO) test -timeout 1h -count 1 -run '^TestWholeSale$$' -v ./tests/e2e
+
+shelf: ## Enter the paperwork of DAYS days (default 400) through every tool, and compare the stock with a simulated shelf
+	@SHELF_DAYS=$(or $(DAYS),400) $(TEST) -timeout 1h -count 1 -run '^TestShelf$$' -v ./cmd/stockade
 
 launch: build ## Send 3,000 visitors through a draw and two processes of the example shop: on one shard, on three, and with a failover; then test its page in a tab that stays hidden (6 minutes)
 	@scripts/install.sh $(BROWSER_TOOLS)

@@ -56,7 +56,7 @@ type shelfSimulation struct {
 
 // TestShelf runs three shops for some weeks. SHELF_DAYS sets the number of days.
 func TestShelf(t *testing.T) {
-	suite.Require(t, suite.Slow)
+	suite.Require(t, suite.Full) // It is too slow for the race detector.
 	days, err := strconv.Atoi(cmp.Or(os.Getenv(shelfDaysEnv), defaultShelfDays))
 	if err != nil || days < 1 {
 		t.Fatalf("%s is %q, want a positive number", shelfDaysEnv, os.Getenv(shelfDaysEnv))

@@ -303,6 +303,11 @@ export interface BulkResult {
    */
   recent_counts?: RecentCounts
   /**
+   * The number of SKUs whose stock on hand does not change, because they were counted at or after `happened_at`. Absent
+   * in a retry.
+   */
+  included_in_count?: number
+  /**
    * Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could not
    * be checked. Present only in a dry run.
    */

@@ -350,6 +350,10 @@ class BulkResult(TypedDict):
     """Present if a `delta` or a `sold_before` without `happened_at` affects SKUs that were counted in the last 24
     hours. Absent in a retry.
     """
+    included_in_count: NotRequired[int]
+    """The number of SKUs whose stock on hand does not change, because they were counted at or after `happened_at`.
+    Absent in a retry.
+    """
     warning: NotRequired[str]
     """Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could
     not be checked. Present only in a dry run.
