@@ -1,6 +1,7 @@
 package router
 
 import (
+	"cmp"
 	"time"
 
 	"stockade/allocator"
@@ -46,11 +47,21 @@ func IsIncludedInCount(happenedAt api.Time, counts allocator.CountState) bool {
 }
 
 // RecentCountTime returns the time of a SKU's last count, if an undated movement could well have come before it.
-// Otherwise, it returns zero. A count without a time is ignored, because it includes no movement that is reported later.
+// Otherwise, it returns zero. For a count without a time, see MayBeInUntimedCount.
 func RecentCountTime(counts allocator.CountState, now api.Time) api.Time {
 	countedAt := api.Time(counts.TimedAt)
 	if countedAt == 0 || now.Time().Sub(countedAt.Time()) > recentCountAge {
 		return 0
 	}
 	return countedAt
+}
+
+// MayBeInUntimedCount reports whether a movement may have come before a count that had only a book inventory. Such a
+// count includes no movement that is reported later, so the stock then changes twice, whatever the movement's time.
+func MayBeInUntimedCount(happenedAt api.Time, counts allocator.CountState, now api.Time) bool {
+	if counts.UntimedAt == 0 || IsIncludedInCount(happenedAt, counts) {
+		return false
+	}
+	earliest := cmp.Or(happenedAt, api.TimeOf(now.Time().Add(-recentCountAge)))
+	return earliest <= api.Time(counts.UntimedAt)
 }

@@ -140,6 +140,9 @@ type BulkResult struct {
 	// IncludedInCount is the number of SKUs whose stock on hand does not change, because they were counted at or after
 	// HappenedAt. It is 0 in a retry.
 	IncludedInCount int `json:"included_in_count,omitzero"`
+	// UntimedCounts is the number of SKUs whose stock may change twice, because the movement may have come before a count
+	// that had only a book inventory. It is 0 in a retry.
+	UntimedCounts int `json:"untimed_counts,omitzero"`
 	// Warning says that the change or the undo admits waiting buyers, as in [OpeningCheck], or that an effect could not
 	// be checked. It is set only in a dry run.
 	Warning string `json:"warning,omitempty"`

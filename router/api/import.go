@@ -137,6 +137,9 @@ const (
 	// ImportWarningIncludedInCount means that a restock leaves the stock on hand unchanged, because a later count has
 	// already included its units.
 	ImportWarningIncludedInCount = "included-in-count"
+	// ImportWarningUntimedCount means that a restock may have come before a count that had only a book inventory. Such a
+	// count cannot include a restock that is reported later.
+	ImportWarningUntimedCount = "untimed-count"
 	// ImportWarningShippedIgnored means that the parameter shipped does not apply to a SKU with committed units, because
 	// the SKU has reported shipments.
 	ImportWarningShippedIgnored = "shipped-ignored"

@@ -73,6 +73,7 @@ func (j *job) undoableAction() undoableAction {
 			allowNegative: a.AllowNegative,
 			reference:     a.Reference,
 			happenedAt:    a.HappenedAt,
+			startedAt:     j.startedAt,
 			undoStartedAt: j.undoStartedAt,
 		}
 	default:

@@ -17,11 +17,14 @@ func CheckCounts(ctx context.Context, r *router.Router, action Action, skus []st
 		if action.SoldBefore != 0 && stock.TotalLevels().Committed == 0 {
 			return
 		}
-		counts := stock.Anchor.Counts
+		counts, now := stock.Anchor.Counts, api.TimeOf(stock.AsOf)
 		if router.IsIncludedInCount(action.HappenedAt, counts) {
 			result.IncludedInCount++
 		}
-		if countedAt := router.RecentCountTime(counts, api.TimeOf(stock.AsOf)); countedAt != 0 && action.HappenedAt == 0 {
+		if router.MayBeInUntimedCount(action.HappenedAt, counts, now) {
+			result.UntimedCounts++
+		}
+		if countedAt := router.RecentCountTime(counts, now); countedAt != 0 && action.HappenedAt == 0 {
 			result.RecentCounts = WithRecentCount(result.RecentCounts, string(stock.Anchor.SKU), countedAt)
 		}
 	})

@@ -25,6 +25,7 @@ type deltaAction struct {
 	allowNegative bool
 	reference     string
 	happenedAt    api.Time
+	startedAt     api.Time
 	undoStartedAt api.Time
 }
 
@@ -90,7 +91,9 @@ func (a deltaAction) cancelPlan(ctx context.Context, t *skuTask) error {
 
 // opposite returns the adjustment that reverts the movement at the given time.
 func (a deltaAction) opposite(at api.Time) oppositeMovement {
-	return oppositeMovement{key: "undo " + a.jobID, originalDelta: a.delta, originalAt: at, undoStartedAt: a.undoStartedAt}
+	return oppositeMovement{
+		key: "undo " + a.jobID, originalDelta: a.delta, originalAt: at, skuExistedAt: a.startedAt, undoStartedAt: a.undoStartedAt,
+	}
 }
 
 func (a deltaAction) revert(ctx context.Context, t *skuTask) error {

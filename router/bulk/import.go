@@ -34,7 +34,7 @@ type importedRow struct {
 	DeliveryRevision int   `json:"revision,omitzero"`  // See router.Delivery.
 	// DeliveredAt is the time of the restock of a created SKU. Earlier releases do not store it.
 	DeliveredAt api.Time `json:"delivered_at,omitzero"`
-	// HappenedAt is the stated time of the restock of an existing SKU, or zero.
+	// HappenedAt is the stated time of the restock, or zero.
 	HappenedAt api.Time `json:"happened_at,omitzero"`
 
 	Counts       bool                 `json:"counts,omitzero"` // The row records an inventory count.
@@ -62,7 +62,7 @@ type RowPlan struct {
 	Counts           bool                  // The row records an inventory count.
 	Delivered        int64                 // The units that the row restocks.
 	DeliveryRevision int
-	HappenedAt       api.Time // The stated time of the restock, or zero. It must be zero for a new SKU.
+	HappenedAt       api.Time // The stated time of the restock, or zero.
 }
 
 // RowOutcome says which commands of a RowPlan took effect.
@@ -100,13 +100,13 @@ func NewImportJob(r *router.Router, rows []RowPlan) *ImportJob {
 
 func (p *RowPlan) toStep() step {
 	s := step{State: stepPlanned, Row: importedRow{Delivered: p.Delivered, DeliveryRevision: p.DeliveryRevision}}
+	s.Row.HappenedAt = p.HappenedAt
 	if p.Current == nil {
 		s.Row.Creates = true
 		s.Row.InitialUnits = *p.Put.OnHand
 		return s
 	}
 	s.Incarnation = p.Current.Incarnation
-	s.Row.HappenedAt = p.HappenedAt
 	if p.Counts {
 		s.Row.Counts = true
 		s.Row.CountsBefore = p.Current.Counts

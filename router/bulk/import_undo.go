@@ -31,12 +31,17 @@ func (r importReverter) delivery(s *step) router.Delivery {
 
 // oppositeOfDelivery returns the adjustment that reverts the restock of a row.
 func (r importReverter) oppositeOfDelivery(s *step) oppositeMovement {
-	return oppositeMovement{
+	opposite := oppositeMovement{
 		key:           r.delivery(s).UndoKey(),
 		originalDelta: s.Row.Delivered,
-		originalAt:    cmp.Or(s.Row.DeliveredAt, movementTime(s.Row.HappenedAt, s.At)), // A planned row has the time of its plan.
+		originalAt:    movementTime(s.Row.HappenedAt, cmp.Or(s.Row.DeliveredAt, s.At)),
+		skuExistedAt:  r.job.startedAt,
 		undoStartedAt: r.job.undoStartedAt,
 	}
+	if s.Row.Creates {
+		opposite.skuExistedAt = s.At
+	}
+	return opposite
 }
 
 func (r importReverter) policyEdit() editAction {
@@ -305,8 +310,8 @@ func (r importReverter) forecastDeleteOrKeep(f *forecast, s *step) error {
 	f.deleted = err == nil
 	if !f.deleted && !s.Row.Kept && s.Row.Delivered != 0 {
 		opposite := r.oppositeOfDelivery(s)
-		opposite.originalAt = max(opposite.originalAt, api.Time(f.stock.Anchor.Created)) // A planned row has an earlier time.
-		_ = opposite.forecast(f)                                                         // Like keep, ignore a rejection.
+		opposite.skuExistedAt = api.Time(f.stock.Anchor.Created) // A planned row has an earlier time.
+		_ = opposite.forecast(f)                                 // Like keep, ignore a rejection.
 	}
 	return err
 }

@@ -16,6 +16,7 @@ type oppositeMovement struct {
 	key           string   // The idempotency key.
 	originalDelta int64    // The units that the original movement added.
 	originalAt    api.Time // The time of the original movement.
+	skuExistedAt  api.Time // A time at which the SKU of the original movement existed, or zero if none is known.
 	undoStartedAt api.Time
 }
 
@@ -25,10 +26,34 @@ func movementTime(happenedAt, appliedAt api.Time) api.Time {
 	return min(cmp.Or(happenedAt, appliedAt), appliedAt)
 }
 
+// timeFor returns the time of the adjustment, which is normally that of the original movement. The ledger undoes nothing
+// from before a SKU's creation, so such a delivery is undone at the creation instead. A count from in between then leaves
+// too little stock. For a loss, it would leave too much, so the ledger's rejection stays.
+func (m oppositeMovement) timeFor(anchor *allocator.BucketReport) api.Time {
+	created := api.Time(anchor.Created)
+	isSameSKU := created <= m.skuExistedAt
+	if m.originalDelta > 0 && isSameSKU && lastCountTime(anchor) < m.originalAt {
+		return max(m.originalAt, created)
+	}
+	return m.originalAt
+}
+
+// lastCountTime returns the time of a SKU's last count, or the time of its arrival if it stated none.
+func lastCountTime(anchor *allocator.BucketReport) api.Time {
+	return api.Time(max(anchor.Counts.TimedAt, anchor.Counts.UntimedAt))
+}
+
 // send applies the adjustment with the time of the original movement. A count that is reported afterward then includes
 // either both movements or neither.
 func (m oppositeMovement) send(ctx context.Context, r *router.Router, sku string, effects *commandEffects) error {
 	request := api.AdjustRequest{Delta: -m.originalDelta, Reason: "undone", HappenedAt: m.originalAt, AllowNegative: true}
+	if m.originalAt < m.skuExistedAt { // The movement was dated, so it may precede the SKU.
+		anchor, err := r.ReadAtAnchor(ctx, sku)
+		if err != nil {
+			return err
+		}
+		request.HappenedAt = m.timeFor(&anchor)
+	}
 	result, err := r.UndoMovement(ctx, sku, m.key, &request, m.undoStartedAt)
 	if hasCode(err, allocator.CodeKeyReused) {
 		// Earlier releases undid a bulk change without AllowNegative. Only the same request replays such an undo.
@@ -49,8 +74,7 @@ func (m oppositeMovement) send(ctx context.Context, r *router.Router, sku string
 // forecast applies to a forecast what send would do, and returns the rejection that send would return.
 func (m oppositeMovement) forecast(f *forecast) error {
 	anchor := f.stock.Anchor
-	at := allocator.Millis(m.originalAt)
-	if max(anchor.Counts.TimedAt, anchor.Counts.UntimedAt) >= at || anchor.Created > at {
+	if at := m.timeFor(anchor); lastCountTime(anchor) >= at || api.Time(anchor.Created) > at {
 		return countedAfterChangeError(f.sku())
 	}
 	f.addUnits(-m.originalDelta)

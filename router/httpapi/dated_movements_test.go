@@ -3,6 +3,7 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -92,6 +93,57 @@ func TestUndoOfInterruptedDatedImport(t *testing.T) {
 	h.previewAndUndo(api.BulkResult{ID: id}, 0, 0, 1)
 	resume()
 	h.wantMugsOnHand("after the undo", 30)
+}
+
+// TestUndoOfInterruptedDatedLoss is the same for a bulk change. Its undo would put units on sale that do not exist.
+func TestUndoOfInterruptedDatedLoss(t *testing.T) {
+	h := newHarness(t)
+	body := `{"skus":["mug"],"delta":-4,"happened_at":"` + h.moment() + `"}`
+	h.countMugs(6, h.moment())
+	resume := h.startStalledBulkChange(body, allocator.KindAppendBulkEntry, outcomeEntry)
+	h.previewAndUndo(keyedJob, 0, 0, 1)
+	resume()
+	h.wantMugsOnHand("after the undo", 6)
+}
+
+// TestUndoOfMovementBeforeCreation dates a movement before its SKU was created. Only a delivery can be undone safely.
+func TestUndoOfMovementBeforeCreation(t *testing.T) {
+	for name, tool := range datedTools {
+		t.Run(name, func(t *testing.T) {
+			h := newHarness(t)
+			change := tool.report(h, api.Time(fakeNow-3_600_000).String())
+			if tool.delta > 0 {
+				h.previewAndUndo(change, 1, 0, 0)
+			} else {
+				h.previewAndUndo(change, 0, 0, 1)
+			}
+			h.wantMugsOnHand("after the undo", 10+min(0, tool.delta))
+		})
+	}
+}
+
+// TestDatedDeliveryOfNewSKU enters the count of a new SKU after the delivery note that creates the SKU.
+func TestDatedDeliveryOfNewSKU(t *testing.T) {
+	h := newHarness(t)
+	arrivedAt, countedAt := h.moment(), h.moment()
+	h.importForUndo(asDelivery+"&happened_at="+arrivedAt, "sku,on_hand\ncap,20\n")
+	h.importFile("existing=count&counted_at="+countedAt, "sku,on_hand\ncap,20\n")
+	if got := h.stockLevels("cap").OnHand; got != 20 {
+		t.Errorf("%d caps are on hand, want 20", got)
+	}
+}
+
+func TestMovementWarnsOfUntimedCount(t *testing.T) {
+	h := newHarness(t)
+	before := h.moment()
+	h.recordCount("mug", "count", 30, 10)
+	for at, warns := range map[string]bool{before: true, h.moment(): false} {
+		s := h.importFile(asDelivery+"&dry_run=1&happened_at="+at, "sku,on_hand\nmug,20\n")
+		result := h.postBulk("?dry_run=1", `{"skus":["mug"],"delta":20,"happened_at":"`+at+`"}`, jobKey)
+		if slices.Contains(codesOfWarnings(&s), api.ImportWarningUntimedCount) != warns || (result.UntimedCounts == 1) != warns {
+			t.Errorf("for %s, the dry runs returned %+v and %+v, want a warning to be %t", at, s.Warnings, result, warns)
+		}
+	}
 }
 
 func TestBulkRetryKeepsItsTime(t *testing.T) {

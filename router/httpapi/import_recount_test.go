@@ -1,11 +1,13 @@
 package httpapi
 
 import (
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"testing"
 
+	"stockade/allocator"
 	"stockade/router/api"
 )
 
@@ -60,29 +62,19 @@ func TestRecountImport(t *testing.T) {
 	}
 }
 
-func TestRepeatedFirstCountShipsNoMore(t *testing.T) {
+// TestRecountCutoffCannotExceedFirstOne checks the combination with which a repeated import would ship waiting orders.
+func TestRecountCutoffCannotExceedFirstOne(t *testing.T) {
 	h := newHarness(t)
-	h.sellFourMugs()
-	query := "existing=count&shipped=none&recount_shipped=all&counted_at=" + h.moment()
-	for range 2 {
-		h.importFile(query, "sku,on_hand\nmug,9\n")
-		if got := h.stockLevels("mug"); got.OnHand != 9 || got.Committed != 4 {
-			t.Errorf("the stock is %+v, want 9 mugs on hand, of which 4 are committed", got)
-		}
-	}
+	query := "/v1/skus/import?existing=count&counted_at=" + h.moment()
+	h.do("POST", query+"&shipped=none&recount_shipped=all", "sku,on_hand\nmug,9\n").wantStatus(http.StatusBadRequest)
+	h.do("POST", query+"&shipped=all&recount_shipped=none", "sku,on_hand\nmug,9\n").wantStatus(http.StatusOK)
 }
 
-// TestUndoOfRecountWithEarlierCutoff marks 4 mugs as shipped that were sold before the previous count, and left after it.
-// That count found them in the warehouse, so it must not include their shipment.
-func TestUndoOfRecountWithEarlierCutoff(t *testing.T) {
+func TestMatchingRecountIsAskedAbout(t *testing.T) {
 	h := newHarness(t)
-	h.sellFourMugs()
-	deadline := h.moment()
-	h.importForUndo("existing=count&shipped=none&counted_at="+h.moment(), "sku,counted\nmug,10\n")
-	recount := h.importFile("existing=count&recount_shipped="+deadline+"&counted_at="+h.moment(), "sku,counted\nmug,60\n")
-	h.do("POST", "/v1/bulk/undo", `{"id":"`+recount.ID+`"}`).wantStatus(http.StatusOK)
-	if got := h.stockLevels("mug"); got.OnHand != 6 || got.Available != 6 {
-		t.Errorf("the stock is %+v, want 6 mugs on hand and available", got)
+	h.sellAfterFirstCount()
+	if s := h.importFile(asCount+"&dry_run=1", "sku,on_hand\nmug,6\n"); s.Same != 1 || s.RecountShipments == nil {
+		t.Errorf("the dry run returned %+v, want an unchanged row whose committed units are reported", s)
 	}
 }
 
@@ -117,17 +109,24 @@ func TestRejectedCountShipsNothing(t *testing.T) {
 	}
 }
 
-func TestPreviewRejectsWhatTheLedgerRejects(t *testing.T) {
+func TestPreviewRejectsWhatTheRoutesReject(t *testing.T) {
 	h := newHarness(t)
 	h.do("PUT", "/v1/skus/pair", `{"components":[{"sku":"mug","quantity":2}]}`).wantStatus(http.StatusCreated)
-	for query, file := range map[string]string{
-		"existing=count&counted_at=" + h.moment(): "sku,on_hand\npair,3\n",
-		asPolicy:                    "sku,safety_stock\nmug,11\n",
-		asPolicy + "&" + asDelivery: "sku,on_hand,safety_stock\nmug,5,11\n",
+	h.createSKU("full", 0)
+	now, old := h.moment(), api.Time(h.shards.LogTime-allocator.MaxInventoryCountAge-1000).String()
+	h.do("POST", "/v1/skus/full/count", fmt.Sprintf(`{"counted":%d,"counted_at":%q}`, allocator.MaxOnHand, now), jobKey).wantStatus(http.StatusOK)
+	for _, c := range []struct{ query, file, method, path, body string }{
+		{"existing=count&counted_at=" + now, "sku,on_hand\npair,3", "POST", "pair/count", `{"counted":3,"counted_at":"` + now + `"}`},
+		{"existing=count&counted_at=" + old, "sku,on_hand\nmug,3", "POST", "mug/count", `{"counted":3,"counted_at":"` + old + `"}`},
+		{"existing=count", "sku,on_hand,booked\nmug,3,999", "POST", "mug/count", `{"counted":3,"booked":999}`},
+		{asDelivery, "sku,on_hand\nfull,1", "POST", "full/restock", `{"quantity":1}`},
+		{asPolicy, "sku,safety_stock\nmug,11", "PATCH", "mug", `{"safety_stock":11}`},
+		{asPolicy + "&" + asDelivery, "sku,on_hand,safety_stock\nmug,5,11", "PATCH", "mug", `{"safety_stock":11}`},
 	} {
-		preview, result := h.importFile(query+"&dry_run=1", file), h.importFile(query, file)
-		if preview.Refused != 1 || !slices.Equal(preview.Reasons, result.Reasons) {
-			t.Errorf("the dry run of %q returned %+v, want the rejection %+v", file, preview.Reasons, result.Reasons)
+		var want api.Problem
+		h.do(c.method, "/v1/skus/"+c.path, c.body, "Idempotency-Key: rejected").decode(&want)
+		if got := h.importFile(c.query+"&dry_run=1", c.file+"\n").Reasons; len(got) != 1 || got[0].Code != want.Code {
+			t.Errorf("the dry run of %q returned %+v, want the route's rejection %q", c.file, got, want.Code)
 		}
 	}
 }

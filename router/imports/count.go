@@ -99,7 +99,7 @@ func (im *Import) validateCount(row *stockfile.Row, current *currentSKU, count *
 	switch {
 	case errs != nil:
 		return &router.Invalid{Errors: row.AddColumnNames(errs)}
-	// The other rejections come from the ledger, which a router cannot ask in advance.
+	// The other rejections come from the ledger. TestPreviewRejectsWhatTheRoutesReject keeps the two in step.
 	case len(current.policy.Components) > 0:
 		return &router.Rejection{Code: allocator.CodeSKUHasComponents, SKU: allocator.SKU(row.SKU)}
 	case count.CountedAt != 0 && count.CountedAt < current.asOf-api.Time(allocator.MaxInventoryCountAge):
@@ -137,6 +137,29 @@ func (im *Import) previewCountsWithTime(ctx context.Context) error {
 		if isUnchanged && s.put == nil {
 			s.Outcome = api.ImportSame
 		}
+	}
+	return nil
+}
+
+// checkBookInventories rejects the counts that state a book inventory that their SKU has never had.
+func (im *Import) checkBookInventories(ctx context.Context) error {
+	var counts []*api.CountItem
+	var steps []*step
+	for i := range im.steps {
+		if s := &im.steps[i]; s.err == nil && s.count != nil && s.count.CountedAt == 0 && s.count.Booked > s.current.levels.Booked {
+			counts = append(counts, s.count)
+			steps = append(steps, s)
+		}
+	}
+	if counts == nil || im.Router.ClusterConfig().Format < format.AnchorQueries { // Older formats accept any value.
+		return nil
+	}
+	rejections, err := im.Router.CheckBookInventories(ctx, counts)
+	if err != nil {
+		return err
+	}
+	for i, s := range steps {
+		s.err = rejections[i]
 	}
 	return nil
 }

@@ -23,8 +23,8 @@ import (
 // shippedIgnoredWarning is the warning for a recount if only the parameter shipped says that orders have left.
 var shippedIgnoredWarning = &api.ImportWarning{
 	Code: api.ImportWarningShippedIgnored,
-	Detail: "These SKUs already have a reported shipment, so your answer for first counts does not apply, and this import marks " +
-		"none of their orders as shipped. If some of those orders have left without a report, say so separately.",
+	Detail: "No orders are marked as shipped, because shipped applies only until a SKU has a reported shipment. " +
+		"To say which orders have left since then without a report, set recount_shipped.",
 	Hint: api.NewHint("recount_shipped", "none", "TIME", "all"),
 }
 
@@ -77,11 +77,6 @@ func (im *Import) planShipment(s *step) *api.ShipSKURequest {
 	case s.current.isFirstCount():
 		return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: cutoff}
 	}
-	// A repeated import finds that its first counts have become recounts. It must not ship more of their orders than it did.
-	isRepeated := s.count.CountedAt != 0 && s.count.CountedAt == api.Time(s.current.counts.TimedAt)
-	if isRepeated && im.ShipmentCutoff != 0 {
-		cutoff = min(cutoff, im.ShipmentCutoff)
-	}
 	// The cutoff of a recount may precede the previous count, which found the units in the warehouse. A shipment with that
 	// time would put them on sale until the recount is recorded, and would prevent the undo of the recount.
 	return &api.ShipSKURequest{SoldBefore: cutoff, HappenedAt: countedAt}
@@ -96,7 +91,7 @@ func (im *Import) previewShipments(ctx context.Context) error {
 	}
 	for i := range im.steps {
 		s := &im.steps[i]
-		if s.err != nil || s.count == nil || s.current.levels.Committed == 0 {
+		if s.err != nil || !s.isCounted || s.current.levels.Committed == 0 || s.count == nil && s.current.isFirstCount() {
 			continue
 		}
 		stock := s.stockAfterShipment(min(shippedByRow[i], s.current.levels.Committed))
@@ -146,7 +141,7 @@ func (s *step) stockAfterShipment(shipped int64) *api.StockAfterShipment {
 	}
 	committed := s.current.levels.Committed - shipped
 	return &api.StockAfterShipment{
-		SKU:       s.count.SKU,
+		SKU:       string(s.current.sku),
 		Shipped:   shipped,
 		OnHand:    max(0, s.After),
 		Committed: committed,

@@ -72,6 +72,14 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 	if im.RecordsInventoryCounts && im.RestockReference != "" {
 		conflicts = append(conflicts, api.FieldError{Parameter: "delivery", Detail: "cannot be used for an inventory count, because a file is either a restock or a count"})
 	}
+	// After its shipment, a first count is a recount for every later import, such as a retry or a corrected file.
+	if im.ShipmentCutoff != 0 && im.RecountCutoff > im.ShipmentCutoff {
+		conflicts = append(conflicts, api.FieldError{
+			Parameter: "recount_shipped",
+			Detail: "must not cover later orders than those of the first counts, because a repeated import would mark " +
+				"too many orders as shipped. Import the SKUs without a reported shipment in a file of their own",
+		})
+	}
 	// booked=now dates a count at the import, so "all" would include the orders that were paid after the real count.
 	shipsAllOrders := im.ShipmentCutoff == cutoffOfAllOrders || im.RecountCutoff == cutoffOfAllOrders
 	if shipsAllOrders && im.NoMovementsSinceCount && im.DefaultCountedAt == 0 {
@@ -112,6 +120,8 @@ type step struct {
 	current  *currentSKU     // The SKU before the import, or nil for a new SKU.
 	applied  bulk.RowOutcome // The commands that have taken effect.
 	err      error           // The reason why the row is rejected or skipped.
+	// isCounted reports that the row has a count. count can still be nil, if the count would change nothing.
+	isCounted bool
 	// unknownOutcome is the error of an attempt that may have applied a command, or nil.
 	unknownOutcome error
 	// unitsBelowZero is the number of units by which the movements since the count exceed it. After is then 0.
@@ -159,7 +169,9 @@ func (im *Import) Prepare(ctx context.Context, dryRun bool) error {
 			return err
 		}
 	}
-	err = router.Retry(ctx, func() error { return cmp.Or(im.previewCountsWithTime(ctx), im.checkRepeatedRestocks(ctx)) })
+	err = router.Retry(ctx, func() error {
+		return cmp.Or(im.previewCountsWithTime(ctx), im.checkBookInventories(ctx), im.checkRepeatedRestocks(ctx))
+	})
 	if err == nil {
 		err = router.Retry(ctx, func() error { return im.previewShipments(ctx) })
 	}
@@ -443,6 +455,8 @@ func (im *Import) planUpdate(s *step, row *stockfile.Row, current *currentSKU) (
 		if err != nil {
 			return err
 		}
+		// A matching row with a book inventory may be an unedited row of an export.
+		s.isCounted = s.count != nil || row.Counted != nil && row.Booked == nil && api.IsTracked(current.policy.Tracked)
 	}
 	if s.count != nil {
 		s.shipment = im.planShipment(s)

@@ -25,6 +25,11 @@ var (
 		Detail: "The stock on hand does not change, because a count after the delivery has already included these units. " +
 			"If the delivery arrived after that count, import it again with the right time and a new reference.",
 	}
+	untimedCountWarning = &api.ImportWarning{
+		Code: api.ImportWarningUntimedCount,
+		Detail: "The last count had no time, so Stockade cannot know whether it has already included these units, and adds them. " +
+			"If the delivery arrived before that count, count again after the import.",
+	}
 	repeatedDatedRestockWarning = &api.ImportWarning{
 		Code: api.ImportWarningQuantityNotApplied,
 		Detail: "This delivery was already recorded under its reference, and keeps the time that it had then. " +
@@ -58,10 +63,7 @@ func (im *Import) planRestock(s *step, row *stockfile.Row, current *currentSKU) 
 	if errs := im.validateTime("/happened_at", happenedAt); errs != nil {
 		return &router.Invalid{Errors: row.AddColumnNames(errs)}
 	}
-	s.restock = &api.RestockRequest{Quantity: *row.InitialOrRestockUnits, Reference: im.RestockReference}
-	if current != nil { // A new SKU has no count, and the ledger cannot undo a movement from before the SKU's creation.
-		s.restock.HappenedAt = happenedAt
-	}
+	s.restock = &api.RestockRequest{Quantity: *row.InitialOrRestockUnits, Reference: im.RestockReference, HappenedAt: happenedAt}
 	return nil
 }
 
@@ -109,6 +111,9 @@ func (s *step) planStockAfterRestock() {
 	}
 	onHand := s.current.levels.Booked + int64(s.current.counts.Correction) // Unlike Before, this level can be negative.
 	s.After = max(0, onHand+s.restock.Quantity)
+	if router.MayBeInUntimedCount(s.restock.HappenedAt, s.current.counts, s.current.asOf) {
+		s.Warning = untimedCountWarning
+	}
 	if s.restock.HappenedAt == 0 {
 		s.RecentCountAt = router.RecentCountTime(s.current.counts, s.current.asOf)
 	}

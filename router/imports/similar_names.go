@@ -102,7 +102,9 @@ func (im *Import) warnAboutSimilarGroups(ctx context.Context) {
 		}
 	})
 	for _, s := range joining {
-		if other := spellings.add(s.put.LimitGroup); other != "" {
+		// A result has one warning. The summary still has the one about buyer IDs if any other row needs it.
+		mayReplace := s.Warning == nil || s.Warning == buyerNotRequiredWarning
+		if other := spellings.add(s.put.LimitGroup); other != "" && mayReplace {
 			s.Warning = &api.ImportWarning{
 				Code: api.ImportWarningSimilarLimitGroup,
 				Detail: fmt.Sprintf("The limit group %q differs from the group %q only in case, so a buyer can use the limit "+

@@ -165,7 +165,7 @@ var codesThatListSKUs = []string{
 	api.ImportWarningUntracked, api.ImportWarningStillTracked, api.ImportWarningQuantityNotApplied,
 	api.ImportWarningBuyerNotRequired, api.ImportWarningPossiblyAlteredSKU, api.ImportWarningRowsDiffer,
 	api.ImportWarningRecentCount, api.ImportWarningIncludedInCount, api.ImportWarningShippedIgnored,
-	api.ImportWarningSimilarLimitGroup,
+	api.ImportWarningUntimedCount, api.ImportWarningSimilarLimitGroup,
 }
 
 // codesDerivedFromResults are the codes of the warnings with a hint that warningsOfRow derives from a result.

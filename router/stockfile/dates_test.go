@@ -10,7 +10,7 @@ func TestTimeOfRestock(t *testing.T) {
 		{"a fraction", "sku,qty,Happened at\nA,5,2026-11-27T18:00:00.000Z\n", "delivery=1", "2026-11-27T18:00:00.000Z"},
 		{"a time zone", "sku,qty,happened_at\nA,5,27.11.2026 19:00\n", "delivery=1&time_zone=Europe/Berlin", want},
 		{"a mapped column", "sku,qty,Date\nA,5,2026-11-27T18:00:00Z\n", "delivery=1&columns=happened_at=Date", want},
-		{"merged rows", "sku,qty,happened_at\nA,1,\nA,5,2026-11-27T18:00:00Z\n", "delivery=1&rows=add", want},
+		{"merged rows", "sku,qty,happened_at\nA,0,\nA,5,2026-11-27T18:00:00Z\n", "delivery=1&rows=add", want},
 		{"another heading", "sku,qty,Date\nA,5,2026-11-27T18:00:00Z\n", "delivery=1", ""},
 		{"no restock", file, "", ""},
 		{"a mapped column without a restock", file, "columns=happened_at=#3", ""},
@@ -42,6 +42,7 @@ func TestInvalidMovementTimes(t *testing.T) {
 		{"a count before 1970", oldCount, "existing=count", "A! …must be a time after 1970"},
 		{"an unused count time", oldCount, "", "A=5"},
 		{"a date", restock + "2026-11-27\n", "delivery=1", "A! …add the time of day"},
+		{"a time and none", restock + "2026-11-27T18:00:00Z\nA,1,\n", "delivery=1&rows=add", "A! …arrived at different times…"},
 		{
 			"two times", restock + "2026-11-27T18:00:00Z\nA,1,2026-11-27T19:00:00Z\n", "delivery=1&rows=add",
 			"A! …arrived at different times…",

@@ -187,6 +187,7 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 	if keepFirst && r.InitialOrRestockUnits != nil && other.InitialOrRestockUnits != nil {
 		return
 	}
+	r.mergeRestockTime(other)
 	r.trackingMarks |= other.trackingMarks
 	r.trackingColumn = cmp.Or(r.trackingColumn, other.trackingColumn)
 	r.AvailableWasEdited = r.AvailableWasEdited || other.AvailableWasEdited
@@ -214,15 +215,23 @@ func (r *Row) mergeFrom(other *Row, keepFirst bool) {
 		r.addSKUProblem(&cellProblem{text: "whose rows have different policy fields, metadata, or count times: " +
 			"use the same values in every row"})
 	}
-	if bothSetAndDifferent(r.HappenedAt, other.HappenedAt) {
-		r.addSKUProblem(&cellProblem{text: "whose rows arrived at different times: use one restock reference for each time"})
-	}
 	r.CountedAt = cmp.Or(r.CountedAt, other.CountedAt)
-	r.HappenedAt = cmp.Or(r.HappenedAt, other.HappenedAt)
 	if r.Policy == nil {
 		r.Policy = other.Policy
 	}
 	r.metadata = cmp.Or(r.metadata, other.metadata)
+}
+
+// mergeRestockTime takes the time of the row that has units. An empty cell means the import's time, so it cannot be merged
+// with another time either.
+func (r *Row) mergeRestockTime(other *Row) {
+	switch {
+	case !other.mayHaveUnits():
+	case !r.mayHaveUnits():
+		r.HappenedAt = other.HappenedAt
+	case r.HappenedAt != other.HappenedAt:
+		r.addSKUProblem(&cellProblem{text: "whose rows arrived at different times: use one restock reference for each time"})
+	}
 }
 
 // addUnitsOf adds the quantity and the excess reserved units of another row of the SKU. The sum includes the safety

@@ -41,6 +41,13 @@ func (d *Dispatcher) PreviewCounts(
 	return response.OnHandAfterCounts, err
 }
 
+// ReadMaxBooked returns the highest book inventory that a count of each SKU may state. The result is empty if the leader
+// runs an earlier release.
+func (d *Dispatcher) ReadMaxBooked(ctx context.Context, anchor allocator.ShardID, skus []allocator.SKU) ([]allocator.Quantity, error) {
+	response, err := d.lookupSKUs(ctx, SKULookupRequest{Shard: anchor, SKUs: skus, WithMaxBooked: true})
+	return response.MaxBooked, err
+}
+
 // PreviewShipments returns the unshipped units of each SKU that one shard sold before the SKU's cutoff. The result is
 // empty if the leader runs an earlier release.
 func (d *Dispatcher) PreviewShipments(

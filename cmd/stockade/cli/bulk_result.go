@@ -22,7 +22,7 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	default:
 		fmt.Fprintf(w, "%d of %s changed, %d already up to date, %d rejected\n", r.Changed, wording.Count(r.Total, "SKU"), r.Same, r.Refused)
 	}
-	ShowIncludedInCount(w, r)
+	ShowEffectOfCounts(w, r)
 	ShowShortfall(w, r, "This change left")
 	ShowBulkProblems(w, r)
 	if req.Paused != nil && *req.Paused {
@@ -89,10 +89,14 @@ func ShowBulkProblems(w io.Writer, r *api.BulkResult) {
 	}
 }
 
-// ShowIncludedInCount prints for how many SKUs a dated bulk change leaves the stock on hand as it is.
-func ShowIncludedInCount(w io.Writer, r *api.BulkResult) {
+// ShowEffectOfCounts prints how the inventory counts of the SKUs affect a bulk change of their stock.
+func ShowEffectOfCounts(w io.Writer, r *api.BulkResult) {
 	if r.IncludedInCount > 0 {
 		fmt.Fprintf(w, "The stock on hand of %s does not change, because a count after --happened-at already includes these units.\n",
 			wording.Count(r.IncludedInCount, "SKU"))
+	}
+	if r.UntimedCounts > 0 {
+		fmt.Fprintf(w, "Warning: The last count of %s had no time. If the movement came before that count, the stock changes twice, so count again.\n",
+			wording.Count(r.UntimedCounts, "SKU"))
 	}
 }

@@ -308,6 +308,11 @@ export interface BulkResult {
    */
   included_in_count?: number
   /**
+   * The number of SKUs whose stock may change twice, because the movement may have come before a count that had
+   * `booked` instead of a time. Absent in a retry.
+   */
+  untimed_counts?: number
+  /**
    * Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could not
    * be checked. Present only in a dry run.
    */
@@ -2347,8 +2352,8 @@ export interface ChangeSkusRequest {
   delete?: boolean | undefined
   /**
    * When the units of `delta` arrived or were lost, or when those of `sold_before` left the warehouse. The default is
-   * now. If a SKU has been counted since that time, its stock on hand does not change. A retry uses the time of the
-   * first attempt.
+   * now. If a SKU has a count with a later `counted_at`, its stock on hand does not change. A retry uses the time of
+   * the first attempt.
    */
   happened_at?: string | undefined
 }

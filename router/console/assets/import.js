@@ -75,7 +75,7 @@ export function importer(/** @type {() => void} */ done) {
     const counts = f.numbers === 'count';
     const query = Object.entries({
       ...read.parameters(), ...more, existing: [f.policy && 'policy', counts && 'count'].filter(Boolean).join(','), booked: !booked.hidden && f.booked && 'now', counted_at: counts && wholeSecond(f.counted_at),
-      shipped: shipmentAnswer(firstCount), recount_shipped: counts && (shipmentAnswer(recount) ?? 'none'), happened_at: arrivalAnswer().happened_at,
+      shipped: shipmentAnswer(firstCount), recount_shipped: shipmentAnswer(recount), happened_at: arrivalAnswer().happened_at,
       delivery: f.numbers === 'delivery' && f.delivery.trim(), paused: f.paused && 1, opens_at: moment(f.opens_at),
     }).filter(([, value]) => value);
     const headers = {'Content-Type': 'application/octet-stream', Accept: 'application/json, application/x-ndjson'}; // with NDJSON, Import-Id comes before the changes
@@ -109,7 +109,9 @@ export function importer(/** @type {() => void} */ done) {
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
     // A count with a time is recorded even if it matches the stock, because it includes the movements before that time.
-    const hasCountTime = form.elements.counted_at.value || s?.reading.columns?.some((column) => column.field === 'counted_at');
+    // An unedited row of an export is no count, unless the row has its own time.
+    const hasColumn = (field) => s?.reading.columns?.some((column) => column.field === field);
+    const hasCountTime = hasColumn('counted_at') || (form.elements.counted_at.value && !hasColumn('exported_on_hand'));
     const confirmsStock = !counted.hidden && hasCountTime && s?.same > 0;
     go.hidden = !(s?.created + s?.changed || confirmsStock) || lacks || doubts || Boolean(unanswered);
     if (s) text(go, s.created + s.changed ? `Import ${units(s.created + s.changed, 'SKU')}` : 'Record count');
@@ -173,7 +175,7 @@ function initialStock({units: stock, rules}) {
 const status = (outcome, shortfall) => (shortfall > 0 ? fixedBadge(shortfallStatus(shortfall)) : outcome);
 
 // ASKED_WARNINGS come with a question, which the page shows instead.
-const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale', 'recent-count'];
+const ASKED_WARNINGS = ['possible-deduction', 'possibly-untracked', 'possibly-not-stock', 'possibly-not-for-sale', 'recent-count', 'shipped-ignored'];
 
 // unaskedCountNotice warns about a count that was recorded between the preview of a restock and its import.
 function unaskedCountNotice({recent_counts: counts}, preview) {

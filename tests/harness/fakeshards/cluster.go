@@ -474,6 +474,9 @@ func (n *node) LookupSKUs(_ context.Context, r shardrpc.SKULookupRequest) (a sha
 		if r.ShipmentCutoffs != nil && !n.cluster.OmitsNewerFields {
 			a.UnitsSoldBefore = append(a.UnitsSoldBefore, s.UnshippedUnitsSoldBefore(sku, r.ShipmentCutoffs[i]))
 		}
+		if r.WithMaxBooked && !n.cluster.OmitsNewerFields {
+			a.MaxBooked = append(a.MaxBooked, s.MaxBookedOfCount(sku))
+		}
 		if r.IdempotencyKeys != nil {
 			a.Fingerprints = append(a.Fingerprints, s.SKUOperationFingerprint(r.IdempotencyKeys[i]))
 		}

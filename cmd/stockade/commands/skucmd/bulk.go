@@ -200,7 +200,7 @@ func previewAndConfirmBulkSelection(cmd *cobra.Command, body *api.BulkRequest, k
 			fmt.Fprintln(w, "Deleting a SKU discards its stock, and cannot be undone.")
 		}
 		cli.ShowBuyerLimitWarning(w, body)
-		cli.ShowIncludedInCount(w, r)
+		cli.ShowEffectOfCounts(w, r)
 		cli.ShowShortfall(w, r, "This change would leave")
 		showShipments(w, r.Shipments)
 		cli.NewOpeningWarning(r.Warning, r.Divergence).Show(w)

@@ -18,11 +18,6 @@ const (
 	adviceAfterShipment  = "In that case, count again. Next time, pass --happened-at."
 )
 
-// limitedRecountsWarning is the warning for an import whose retry has replaced --recount-shipped.
-const limitedRecountsWarning cli.ChangeWarning = "The retry has used the value of --shipped for --recount-shipped too, because " +
-	"it cannot distinguish first counts from later ones. If orders that have left are still committed, mark them with " +
-	"stockade sku ship, and pass the time of the count as --happened-at."
-
 // recentCountsWarning returns the warning for a stock movement without a time. It is empty if counts is nil.
 func recentCountsWarning(counts *api.RecentCounts, advice string) cli.ChangeWarning {
 	if counts == nil {
@@ -33,7 +28,7 @@ func recentCountsWarning(counts *api.RecentCounts, advice string) cli.ChangeWarn
 		subject = fmt.Sprintf("%s were counted in the last 24 hours, most recently %q at %s",
 			wording.Count(counts.SKUs, "SKU"), counts.SKU, formatCountTime(counts.CountedAt))
 	}
-	return cli.ChangeWarning(subject + ". If the units moved before such a count, they apply twice. " + advice)
+	return cli.ChangeWarning(subject + ". If the movement came before that count, the stock changes twice. " + advice)
 }
 
 // formatCountTime formats the time of a count in the user's time zone.

@@ -132,23 +132,3 @@ func TestRetryAddsOnlyItsOwnCounts(t *testing.T) {
 		t.Errorf("the recent counts are %+v, want %+v", got, want)
 	}
 }
-
-// TestRetryShipsNoMoreThanFirstCount checks that a retry does not apply --recount-shipped to a first count whose shipment
-// the failed attempt may have reported.
-func TestRetryShipsNoMoreThanFirstCount(t *testing.T) {
-	for shipped, want := range map[string]string{"--shipped none": "none", "--shipped all": "all", "": "all"} {
-		args := "- --existing count --counted-at 2026-11-27T18:00:00Z --recount-shipped all " + shipped
-		_, stderr, err := runAgainstStub(t, newSKUImportCommand(), args, "sku,on_hand\nmug,5\n", func(w http.ResponseWriter, r *http.Request) {
-			if r.Header.Get("Content-Type") != "application/x-ndjson" {
-				panic(http.ErrAbortHandler) // The response to the upload is lost.
-			}
-			if got := r.URL.Query().Get("recount_shipped"); got != want {
-				t.Errorf("with %q, the retry has recount_shipped=%s, want %s", shipped, got, want)
-			}
-			fmt.Fprint(w, `{"sku":"mug","outcome":"same"}`)
-		})
-		if warns := strings.Contains(stderr, "--recount-shipped"); err != nil || warns != (want == "none") {
-			t.Errorf("with %q, the command printed %q with the error %v, want a warning only for a replaced value", shipped, stderr, err)
-		}
-	}
-}

@@ -113,9 +113,6 @@ an import: existing SKUs are not changed unless you pass --existing or --deliver
 			rows := wording.Count(s.Created+s.Changed+s.Same+s.Refused, "row")
 			err = fmt.Errorf("%d of %s in %s %s rejected", s.Refused, rows, args[0], wording.ByCount(s.Refused, "was", "were"))
 		}
-		if im.limitsRecounts {
-			err = limitedRecountsWarning.Report(cmd, err)
-		}
 		advice := adviceAfterMovement
 		if im.dryRun {
 			advice = adviceBeforeMovement
@@ -135,9 +132,6 @@ type importer struct {
 
 	// unknownOutcomeAt is the time of the upload if batches repeat rows that it may have applied, and otherwise 0.
 	unknownOutcomeAt api.Time
-
-	// limitsRecounts is set once a retry has replaced --recount-shipped. See parametersOfBatch.
-	limitsRecounts bool
 
 	results  []api.ImportResult // One result for each row of a file that is sent in batches.
 	rowsSent int                // The number of rows in completed batches.

@@ -214,7 +214,7 @@ func (im *importer) sendWithRetries(rows []int) error {
 		if isRetry && im.NoMovementsSinceCount && im.DefaultCountedAt == 0 {
 			countedAt = firstAttemptAt
 		}
-		err := im.postRows(rows, countedAt, im.parametersOfBatch(isRetry))
+		err := im.postRows(rows, countedAt)
 		if err == nil {
 			rows = slices.DeleteFunc(slices.Clone(rows), func(i int) bool {
 				r := &im.results[i]
@@ -239,18 +239,6 @@ func (im *importer) sendWithRetries(rows []int) error {
 	}
 }
 
-// parametersOfBatch returns the query of a batch. An earlier attempt may have reported the shipment of a first count, so
-// that the node now takes the row for a later count. A retry must therefore not mark more orders than --shipped does.
-func (im *importer) parametersOfBatch(isRetry bool) map[string]string {
-	query := im.query(imports.Parameters)
-	if !isRetry || im.dryRun || im.ShipmentCutoff == 0 || im.RecountCutoff <= im.ShipmentCutoff {
-		return query
-	}
-	query["recount_shipped"] = query["shipped"]
-	im.limitsRecounts = true
-	return query
-}
-
 // alreadyExistsAsImported reports whether row i was rejected because its SKU exists, although the SKU has exactly the
 // stock, policy and pause state that the row would give it.
 func (im *importer) alreadyExistsAsImported(i int) bool {
@@ -269,7 +257,7 @@ func (im *importer) alreadyExistsAsImported(i int) bool {
 // postRows sends rows once as JSON lines, and records their results with the line numbers and column headings of the
 // file. If the response breaks off, it records the results that have arrived. If countedAt is not 0, it is the time of
 // the counts that have neither a time nor a book inventory.
-func (im *importer) postRows(rows []int, countedAt api.Time, query map[string]string) error {
+func (im *importer) postRows(rows []int, countedAt api.Time) error {
 	var body []byte
 	for _, i := range rows {
 		row := *im.File.Rows[i]
@@ -279,7 +267,7 @@ func (im *importer) postRows(rows []int, countedAt api.Time, query map[string]st
 		body = row.AppendJSON(body, im.RecordsInventoryCounts)
 	}
 	response, err := im.client.Stream(im.cmd.Context(), admin.Request{
-		Method: http.MethodPost, Path: importRoute, Query: query,
+		Method: http.MethodPost, Path: importRoute, Query: im.query(imports.Parameters),
 		Header:    map[string]string{"Content-Type": "application/x-ndjson", "Accept": "application/x-ndjson"},
 		Body:      bytes.NewReader(body),
 		OnSuccess: im.undo.readHeader,

@@ -28,7 +28,7 @@ namespace Stockade;
  * @phpstan-type Bucket array{shard: int, available: int, reserved: int, committed: int}
  * @phpstan-type BulkReason array{code: ProblemCode, sku: string, detail: string, count: int}
  * @phpstan-type BulkRejection array{sku: string, code: ProblemCode, detail: string}
- * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, recent_counts?: RecentCounts, included_in_count?: int, warning?: string, divergence?: string, pending_shards?: list<int>}
+ * @phpstan-type BulkResult array{id?: string, done: bool, total: int, changed: int, same: int, refused: int, retryable?: int, skus: list<string>, reasons: list<BulkReason>, rejected?: list<BulkRejection>, deleted?: int, shortfall?: int, ready_preorder_skus?: list<string>, goes_on_sale?: GoesOnSale, shipments?: ShipmentReport, recent_counts?: RecentCounts, included_in_count?: int, untimed_counts?: int, warning?: string, divergence?: string, pending_shards?: list<int>}
  * @phpstan-type Buyer array{sku: string, buyer_id: string, counted: int, max_per_buyer: int}
  * @phpstan-type CartLine array{sku?: string, any_of?: list<string>, quantity: int, split?: bool, at_least?: int}
  * @phpstan-type ClearedWaitlist array{sku: string, canceled: int, effective_at?: string, pending_shards?: list<int>}
@@ -1594,8 +1594,8 @@ class Stockade extends Client
      * @param bool|null $delete Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`.
      *     Selected bundles are deleted before their components. This action cannot be undone.
      * @param string|null $happened_at When the units of `delta` arrived or were lost, or when those of `sold_before`
-     *     left the warehouse. The default is now. If a SKU has been counted since that time, its stock on hand does not
-     *     change. A retry uses the time of the first attempt.
+     *     left the warehouse. The default is now. If a SKU has a count with a later `counted_at`, its stock on hand
+     *     does not change. A retry uses the time of the first attempt.
      * @return BulkResult
      */
     public function changeSkus(

@@ -354,6 +354,10 @@ class BulkResult(TypedDict):
     """The number of SKUs whose stock on hand does not change, because they were counted at or after `happened_at`.
     Absent in a retry.
     """
+    untimed_counts: NotRequired[int]
+    """The number of SKUs whose stock may change twice, because the movement may have come before a count that had
+    `booked` instead of a time. Absent in a retry.
+    """
     warning: NotRequired[str]
     """Says that the change or the undo admits waiting buyers, as `POST /v1/bulk/check` does, or that an effect could
     not be checked. Present only in a dry run.
@@ -2266,7 +2270,7 @@ class ChangeSkusRequest(TypedDict):
     """
     happened_at: NotRequired[str]
     """When the units of `delta` arrived or were lost, or when those of `sold_before` left the warehouse. The default is
-    now. If a SKU has been counted since that time, its stock on hand does not change. A retry uses the time of the
+    now. If a SKU has a count with a later `counted_at`, its stock on hand does not change. A retry uses the time of the
     first attempt.
     """
 
@@ -3608,8 +3612,8 @@ class Stockade(Client):
             delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
                 are deleted before their components. This action cannot be undone.
             happened_at: When the units of `delta` arrived or were lost, or when those of `sold_before` left the
-                warehouse. The default is now. If a SKU has been counted since that time, its stock on hand does not
-                change. A retry uses the time of the first attempt.
+                warehouse. The default is now. If a SKU has a count with a later `counted_at`, its stock on hand does
+                not change. A retry uses the time of the first attempt.
         """
         return self._make(SingleCall(Route("POST", "/v1/bulk", "action", keyed=True, query=["dry_run", "list_rejected"]), {**request}, ["done", "total"]))
 
@@ -5066,8 +5070,8 @@ class AsyncStockade(AsyncClient):
             delete: Set to `true` to delete the SKUs, under the conditions of `DELETE /v1/skus/{sku}`. Selected bundles
                 are deleted before their components. This action cannot be undone.
             happened_at: When the units of `delta` arrived or were lost, or when those of `sold_before` left the
-                warehouse. The default is now. If a SKU has been counted since that time, its stock on hand does not
-                change. A retry uses the time of the first attempt.
+                warehouse. The default is now. If a SKU has a count with a later `counted_at`, its stock on hand does
+                not change. A retry uses the time of the first attempt.
         """
         return await self._make(SingleCall(Route("POST", "/v1/bulk", "action", keyed=True, query=["dry_run", "list_rejected"]), {**request}, ["done", "total"]))
 
