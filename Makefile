@@ -223,9 +223,9 @@ test-commands: ## Run the full suite's tests of the command line, the load gener
 	@$(TEST) ./bench ./deploy/dashboards
 	@cd bench/peers && $(TEST) -run '^Test(LoadClientReconnects|RemainingUnits|Simulation.*)$$' . && $(TEST) ./internal/slowclock
 
-test-state: ## Run the long tests of the state machine, of stock files, of placement, and of a node's memory use
+test-state: ## Run the long tests of the state machine, of stock files, of placement, and of a node's memory use and automatic upgrade
 	@$(TEST) -timeout 30m ./allocator/... ./router/stockfile/... ./shard/cluster/placement
-	@$(TEST) -timeout 30m -run 'Keeps?OneState|DropsAnUnfinishedRestore' ./shard
+	@$(TEST) -timeout 30m -run 'Keeps?OneState|DropsAnUnfinishedRestore|^TestAutomaticUpgrade$$' ./shard
 
 SHOP_TEST = env PYTHONPATH='$(CURDIR)/router/client/python' python3 -B -W ignore::ResourceWarning -m unittest
 

@@ -18,7 +18,7 @@ const oldFormat, newFormat = format.Newest, format.Newest + 1
 // TestAutomaticUpgrade restarts a node with support for a newer format. The cluster must switch to that format a
 // day later.
 func TestAutomaticUpgrade(t *testing.T) {
-	suite.Require(t, suite.Slow)
+	suite.Require(t, suite.Full) // It simulates a day. TestPostponedUpgrade runs the same code with the race detector.
 	simtime.Test(t, func(t *testing.T) {
 		c := newTestCluster(t, 1, 1, nil)
 		c.startAll()

@@ -43,10 +43,18 @@ var loadOpenAPI = sync.OnceValue(func() *openapitest.Document {
 // openAPIPath converts a route's path to its form in the OpenAPI document.
 func openAPIPath(path string) string { return strings.Replace(path, "*", "{page}", 1) }
 
+// sharedRouteTables has the routes of the data port under true, and those of the admin port under false. Building a table
+// takes much longer than serving a request.
+var sharedRouteTables = sync.OnceValue(func() map[bool]*routeTable {
+	return map[bool]*routeTable{
+		true:  newRouteTable(allRoutes(true), NewMetrics(newRegistry())),
+		false: newRouteTable(allRoutes(false), NewMetrics(newRegistry())),
+	}
+})
+
 // routeOf returns the route that serves a request, or nil.
 func routeOf(r *http.Request) *endpoint {
-	t := newRouteTable(allRoutes(isForDataPort(r)), NewMetrics(newRegistry()))
-	found, _, _ := t.find(r.Method, r.URL.EscapedPath())
+	found, _, _ := sharedRouteTables()[isForDataPort(r)].find(r.Method, r.URL.EscapedPath())
 	return found
 }
 

@@ -228,6 +228,10 @@ func (w *writer) checkNoFramesAfterEnd() error {
 // findValidFrame returns the offset of the first valid frame at or after from, or -1 if there is none. The argument
 // begin is the WAL position of the segment's start, which determines the position that a frame must have at each
 // offset.
+//
+// No other goroutine has the content, and the race detector would spend seconds on it whenever a test starts a node.
+//
+//go:norace
 func findValidFrame(content []byte, from int64, begin uint64, id []byte) int64 {
 	for at := from; at+frameHeaderLen <= int64(len(content)); at += frameAlign {
 		if binary.LittleEndian.Uint64(content[at+8:]) != begin+uint64(at) {
