@@ -40,8 +40,23 @@ type Port struct {
 	udp net.PacketConn
 }
 
+// maxFreePortAttempts limits the search for a port number that is free for both TCP and UDP.
+const maxFreePortAttempts = 10
+
 // Listen opens a gossip port on addr. Port 0 selects a free port.
-func Listen(ctx context.Context, addr string) (*Port, error) {
+func Listen(ctx context.Context, addr string) (port *Port, err error) {
+	_, number, _ := net.SplitHostPort(addr) // listenOnce reports an invalid address.
+	for range maxFreePortAttempts {
+		// The system chooses a number that is free for TCP, but another program may use it for UDP.
+		port, err = listenOnce(ctx, addr)
+		if err == nil || number != "0" {
+			break
+		}
+	}
+	return port, err
+}
+
+func listenOnce(ctx context.Context, addr string) (*Port, error) {
 	var config net.ListenConfig
 	tcp, err := config.Listen(ctx, "tcp", addr)
 	if err != nil {
