@@ -59,7 +59,7 @@ func RecentCountTime(counts allocator.CountState, now api.Time) api.Time {
 // MayBeInUntimedCount reports whether a movement may have come before a count that had only a book inventory. Such a
 // count includes no movement that is reported later, so the stock then changes twice, whatever the movement's time.
 func MayBeInUntimedCount(happenedAt api.Time, counts allocator.CountState, now api.Time) bool {
-	if counts.UntimedAt == 0 || IsIncludedInCount(happenedAt, counts) {
+	if counts.UntimedAt <= counts.TimedAt || IsIncludedInCount(happenedAt, counts) {
 		return false
 	}
 	earliest := cmp.Or(happenedAt, api.TimeOf(now.Time().Add(-recentCountAge)))

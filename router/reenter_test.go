@@ -18,5 +18,7 @@ func TestAdmissionWeighsReenteredOrders(t *testing.T) {
 		t.Errorf("an order with 100 lines holds %d permits, want 100", got)
 	}
 	c.ApplyHeldProposals()
-	<-collector.finished
+	if err := <-collector.finished; err != nil {
+		t.Errorf("the batch returned %v, want no error", err)
+	}
 }

@@ -26,7 +26,7 @@ func (s *shelfSimulation) checkShelves(shop *shelfShop) {
 			"available": max(0, product.units-sold),
 			"short":     max(0, sold-product.units),
 		})
-		s.tally["comparisons with a shelf of the shop "+string(shop.habit)]++
+		s.tally[shelfComparisons(shop)]++
 	}
 }
 
@@ -106,4 +106,9 @@ func (s *shelfSimulation) checkPreview(sku string, preview, response any) {
 		got, _ := json.Marshal(response)
 		s.failf(sku, "the response differs from the preview:\nresponse %s\npreview  %s", got, want)
 	}
+}
+
+// shelfComparisons is the situation under which the tally counts the comparisons with the shelves of a shop.
+func shelfComparisons(shop *shelfShop) string {
+	return "comparisons with a shelf of the shop " + string(shop.habit)
 }

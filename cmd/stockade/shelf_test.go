@@ -69,6 +69,11 @@ func TestShelf(t *testing.T) {
 			for shift := 1; shift <= days*shiftsPerDay; shift++ {
 				s.runShift(shift%shiftsPerWeek == 0 || shift == days*shiftsPerDay)
 			}
+			for _, shop := range s.shops {
+				if s.tally[shelfComparisons(shop)] == 0 {
+					t.Errorf("there were no %s, want at least one", shelfComparisons(shop))
+				}
+			}
 			for _, situation := range slices.Sorted(maps.Keys(s.tally)) {
 				t.Logf("%5d %s", s.tally[situation], situation)
 			}

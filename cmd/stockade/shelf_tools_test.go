@@ -348,7 +348,14 @@ func (s *shelfSimulation) enterByImport(e *paperEntry) toolResult {
 		parameters = map[string]string{"existing": "count", "shipped": e.shipped, "recount_shipped": e.recountShipped}
 	}
 	if !e.isUndated && !e.usesTimeColumn {
-		parameters[timeField] = formatPaperTime(e.rows[len(e.rows)-1].at)
+		// An invalid happened_at rejects the whole import, so the parameter has the time of the last valid row, if any.
+		at := e.rows[0].at
+		for _, row := range e.rows {
+			if !e.invalidRows[row.product.sku] {
+				at = row.at
+			}
+		}
+		parameters[timeField] = formatPaperTime(at)
 	}
 	withoutTimes, withTimes := headings+"\n", headings+","+timeField+"\n"
 	needsTimeColumn := false

@@ -25,7 +25,7 @@ var otherCodes = []string{
 	api.ImportWarningPossibleDeduction, api.ImportWarningPossiblyNotForSale, api.ImportWarningPossiblyNotStock,
 	api.ImportWarningPossiblyUntracked, api.ImportWarningStillTracked, api.ImportWarningAdmitsWaitingBuyers,
 	api.ImportWarningShortfall, api.ImportWarningRecentCount, api.ImportWarningIncludedInCount,
-	api.ImportWarningLimitGroupDiverges,
+	api.ImportWarningLimitGroupDiverges, api.ImportWarningShippedIgnored,
 }
 
 func TestScriptsUseOnlyExistingCodes(t *testing.T) {

@@ -78,6 +78,20 @@ func TestMatchingRecountIsAskedAbout(t *testing.T) {
 	}
 }
 
+// TestUndoOfRecountWithEarlierCutoff marks 4 mugs as shipped that were sold before the previous count, and left after it.
+// That count found them in the warehouse, so it must not include their shipment.
+func TestUndoOfRecountWithEarlierCutoff(t *testing.T) {
+	h := newHarness(t)
+	h.sellFourMugs()
+	deadline := h.moment()
+	h.importForUndo("existing=count&shipped=none&counted_at="+h.moment(), "sku,counted\nmug,10\n")
+	recount := h.importFile("existing=count&recount_shipped="+deadline+"&counted_at="+h.moment(), "sku,counted\nmug,60\n")
+	h.do("POST", "/v1/bulk/undo", `{"id":"`+recount.ID+`"}`).wantStatus(http.StatusOK)
+	if got := h.stockLevels("mug"); got.OnHand != 6 || got.Available != 6 {
+		t.Errorf("the stock is %+v, want 6 mugs on hand and available", got)
+	}
+}
+
 // TestUnchangedCountStillShips counts as many mugs as are on hand, although orders have left.
 func TestUnchangedCountStillShips(t *testing.T) {
 	h := newHarness(t)

@@ -77,7 +77,7 @@ func New(parameter func(name string) string) (im *Import, conflicts []api.FieldE
 		conflicts = append(conflicts, api.FieldError{
 			Parameter: "recount_shipped",
 			Detail: "must not cover later orders than those of the first counts, because a repeated import would mark " +
-				"too many orders as shipped. Import the SKUs without a reported shipment in a file of their own",
+				"too many orders as shipped. Split the file into first counts and later ones, so that no SKU is in both imports",
 		})
 	}
 	// booked=now dates a count at the import, so "all" would include the orders that were paid after the real count.

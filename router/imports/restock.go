@@ -33,7 +33,7 @@ var (
 	repeatedDatedRestockWarning = &api.ImportWarning{
 		Code: api.ImportWarningQuantityNotApplied,
 		Detail: "This delivery was already recorded under its reference, and keeps the time that it had then. " +
-			"To correct that time, undo the earlier import, and import the file again with a new reference.",
+			"If that time was wrong, undo the earlier import, and import the file again with a new reference.",
 	}
 )
 

@@ -35,7 +35,8 @@ func ShowBulkResult(w io.Writer, r *api.BulkResult, req *api.BulkRequest) {
 	if r.Changed+r.Same > 0 {
 		ShowBuyerLimitWarning(w, req)
 	}
-	if r.ID != "" && r.Changed > r.IncludedInCount { // An undo skips the SKUs whose count includes the change.
+	isAllIncluded := r.IncludedInCount == r.Total // An undo skips the SKUs whose count includes the change.
+	if r.ID != "" && r.Changed > 0 && !isAllIncluded {
 		fmt.Fprintf(w, "To undo this change, run: stockade sku undo %s\n", r.ID)
 	}
 }

@@ -10,7 +10,7 @@ import {drawChange, drawField} from './draw.js';
 import {limitScopeChange, limitScopeQuestion} from './limit-scope.js';
 import {usesFormat6} from './live.js';
 import {menu} from './menu.js';
-import {describeCountsSince, movementTimeQuestion} from './movement-time.js';
+import {describeCountsSince, describeUntimedCounts, movementTimeQuestion} from './movement-time.js';
 import {confirmChange} from './opening.js';
 import {POLICY_LABELS} from './policy-fields.js';
 import {removeEndOption} from './sale-end.js';
@@ -64,13 +64,13 @@ export function tell(/** @type {object} */ r, /** @type {string | Function} */ d
   const said = [
     r.changed && sentence(what(r.changed), r.changed), r.same && `${what(r.same)} needed no change.`, r.refused && `${what(r.refused)} ${rejection}.`, ...reasons,
     retryUndo && `A temporary error stopped the undo for ${what(r.retryable)}.`,
-    describeShortfall(r), r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
+    describeShortfall(r), describeUntimedCounts(r), r.pending_shards && pendingShards(r.pending_shards), !r.total && 'No SKUs selected.',
   ];
   const message = said.filter(Boolean).join(' ');
   const undoChange = r.id && r.changed ? () => undo(r.id, said[0]) : null;
   if (retryUndo) say(message, true, retryUndo, RETRY_UNDO);
   else if (isPause && (r.retryable || r.pending_shards)) say(withSalesWarning(message), true, undoChange);
-  else say(message, r.refused > 0 || r.shortfall > 0, undoChange);
+  else say(message, r.refused > 0 || r.shortfall > 0 || r.untimed_counts > 0, undoChange);
 }
 
 const RETRY_UNDO = 'Retry undo';

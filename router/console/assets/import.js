@@ -109,9 +109,7 @@ export function importer(/** @type {() => void} */ done) {
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
     // A count with a time is recorded even if it matches the stock, because it includes the movements before that time.
-    // An unedited row of an export is no count, unless the row has its own time.
-    const hasColumn = (field) => s?.reading.columns?.some((column) => column.field === field);
-    const hasCountTime = hasColumn('counted_at') || (form.elements.counted_at.value && !hasColumn('exported_on_hand'));
+    const hasCountTime = form.elements.counted_at.value || s?.reading.columns?.some((column) => column.field === 'counted_at');
     const confirmsStock = !counted.hidden && hasCountTime && s?.same > 0;
     go.hidden = !(s?.created + s?.changed || confirmsStock) || lacks || doubts || Boolean(unanswered);
     if (s) text(go, s.created + s.changed ? `Import ${units(s.created + s.changed, 'SKU')}` : 'Record count');

@@ -130,3 +130,9 @@ export async function describeCountsSince({happened_at: happenedAt}, {skus}) {
   const names = counted.length > MAX_NAMED_SKUS ? units(counted.length, 'SKU') : joinWithAnd(counted);
   return `The stock on hand of ${names} is unchanged, because a count already includes the change.`;
 }
+
+// describeUntimedCounts returns the warning about the counts that cannot include a late movement, or '' if there are none.
+export function describeUntimedCounts(/** @type {{untimed_counts?: number}} */ {untimed_counts: skus}) {
+  if (!skus) return '';
+  return `The last count of ${units(skus, 'SKU')} had no time. If this change came before that count, the stock has changed twice, so count again.`;
+}
