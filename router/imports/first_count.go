@@ -23,8 +23,8 @@ import (
 // shippedIgnoredWarning is the warning for a recount if only the parameter shipped says that orders have left.
 var shippedIgnoredWarning = &api.ImportWarning{
 	Code: api.ImportWarningShippedIgnored,
-	Detail: "No orders are marked as shipped, because shipped applies only until a SKU has a reported shipment. " +
-		"To say which orders have left since then without a report, set recount_shipped.",
+	Detail: "No orders are marked as shipped, because the parameter shipped applies only until a SKU has a reported shipment. " +
+		"To say which orders have left since then without a report, set recount_shipped, which must not be later than shipped.",
 	Hint: api.NewHint("recount_shipped", "none", "TIME", "all"),
 }
 

@@ -23,7 +23,8 @@ var (
 	includedInCountWarning = &api.ImportWarning{
 		Code: api.ImportWarningIncludedInCount,
 		Detail: "The stock on hand does not change, because a count after the delivery has already included these units. " +
-			"If the delivery arrived after that count, import it again with the right time and a new reference.",
+			"If the delivery arrived after that count, correct its time. If the import has already run, undo it first, " +
+			"and then use a new reference.",
 	}
 	untimedCountWarning = &api.ImportWarning{
 		Code: api.ImportWarningUntimedCount,

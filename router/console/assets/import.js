@@ -109,8 +109,11 @@ export function importer(/** @type {() => void} */ done) {
     fate.className = s?.on_sale || lacks || doubts || unanswered ? 'bad' : '';
     opening.hidden = !s?.created && !form.elements.paused.checked && !form.elements.opens_at.value;
     // A count with a time is recorded even if it matches the stock, because it includes the movements before that time.
-    const hasCountTime = form.elements.counted_at.value || s?.reading.columns?.some((column) => column.field === 'counted_at');
-    const confirmsStock = !counted.hidden && hasCountTime && s?.same > 0;
+    const hasColumn = (field) => s?.reading.columns?.some((column) => column.field === field);
+    const confirmsStock = !counted.hidden && (form.elements.counted_at.value || hasColumn('counted_at')) && s?.same > 0;
+    if (confirmsStock && hasColumn('exported_on_hand') && !hasColumn('counted_at')) {
+      fate.append(' Rows that you have not edited record no count. To record them too, add a counted_at column with the time.');
+    }
     go.hidden = !(s?.created + s?.changed || confirmsStock) || lacks || doubts || Boolean(unanswered);
     if (s) text(go, s.created + s.changed ? `Import ${units(s.created + s.changed, 'SKU')}` : 'Record count');
     if (doubts || unanswered) text(head, `${file.name}: answer needed`);

@@ -17,6 +17,7 @@ const LABELS = new Map(Object.entries({
   on_hand: 'On hand',
   opens_at: POLICY_LABELS.sale_starts_at,
   reason: 'Reason',
+  recount_shipped: 'Which of those orders had left the warehouse when you counted?',
   reference: 'Reference',
   sku: 'SKU',
 }));

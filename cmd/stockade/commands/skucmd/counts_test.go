@@ -132,3 +132,14 @@ func TestRetryAddsOnlyItsOwnCounts(t *testing.T) {
 		t.Errorf("the recent counts are %+v, want %+v", got, want)
 	}
 }
+
+func TestRetryKeepsWarningsAboutCounts(t *testing.T) {
+	for _, code := range []string{api.ImportWarningRecentCount, api.ImportWarningIncludedInCount, api.ImportWarningUntimedCount} {
+		var upload, retry api.ImportSummary
+		retry.Warnings = append(retry.Warnings, api.ImportWarning{Code: code})
+		(&importer{Import: new(imports.Import)}).addRetriedCounts(&upload, &retry)
+		if len(upload.Warnings) != 1 {
+			t.Errorf("after a retry with the warning %s, the warnings are %+v, want that warning", code, upload.Warnings)
+		}
+	}
+}

@@ -30,7 +30,7 @@ var importStringFlagNamesAndHelp = [][2]string{
 	{"existing", "what to update in existing SKUs: policy, count, or both as `policy,count`"},
 	{"booked", "pass `now` to state that no stock has moved since the count; for files without a booked column"},
 	{"shipped", "for the first count of SKUs with sales, the orders that had left the warehouse, `none|TIME|all`; they are marked as shipped, which cannot be undone"},
-	{"recount_shipped", "like --shipped, but for SKUs that already have a reported shipment, `none|TIME|all`; do not pass it if you report each order's shipment"},
+	{"recount_shipped", "like --shipped, but for SKUs that already have a reported shipment, `none|TIME|all`; must not be later than --shipped; do not pass it if you report each order's shipment"},
 	{"delivery", "treat the file as a goods receipt with this `REFERENCE`, and add its units; each reference is applied once per SKU"},
 	{"encoding", "`NAME` of the file's character encoding, such as windows-1250"},
 	{"separator", "column `SEPARATOR`: comma, semicolon, tab, spaces, or a single character"},

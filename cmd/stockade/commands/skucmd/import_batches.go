@@ -98,7 +98,8 @@ func (im *importer) addRetriedCounts(s, retry *api.ImportSummary) {
 		}
 	}
 	for _, warning := range retry.Warnings {
-		if warning.Code == api.ImportWarningRecentCount || warning.Code == api.ImportWarningIncludedInCount {
+		switch warning.Code {
+		case api.ImportWarningRecentCount, api.ImportWarningIncludedInCount, api.ImportWarningUntimedCount:
 			s.Warnings = append(s.Warnings, warning)
 		}
 	}
