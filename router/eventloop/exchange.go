@@ -21,6 +21,22 @@ type Exchange struct {
 	Pending interface{ Abandon() }
 }
 
+// Go runs a handler that may block on a goroutine, while the connection stays on its loop. It replaces the call of
+// Finish. The handler fills in Response, and must return soon after Request.Context has ended. If it panics, the loop
+// closes the connection.
+func (x *Exchange) Go(handler func()) {
+	go func() {
+		respond := func() {}
+		defer func() { x.Finish(respond) }()
+		defer func() {
+			if value := recover(); value != nil {
+				respond = func() { panic(value) }
+			}
+		}()
+		handler()
+	}()
+}
+
 // Request is an HTTP request. Unlike an http.Request, it needs no maps.
 type Request struct {
 	Method     string

@@ -8,12 +8,12 @@ import (
 	"stockade/allocator"
 )
 
-// Handler is an http.Handler that can serve some requests without blocking.
+// Handler is an http.Handler that can serve requests while their connections stay on an event loop.
 type Handler interface {
 	http.Handler
 	// ServeAsync starts to serve a request, or returns false to leave it to ServeHTTP. It must not block. If it
-	// returns true, the handler must call x.Finish once the response is decided. If the client disconnects, which
-	// Request.Context and x.Pending report, the handler must call x.Finish immediately.
+	// returns true, the handler must call x.Go, or else x.Finish once the response is decided. If the client
+	// disconnects, which Request.Context and x.Pending report, the handler must finish immediately.
 	ServeAsync(x *Exchange) bool
 	// Class returns the class of the requests with a method and an escaped path. It must not block. A server that is
 	// short of CPU time starts urgent requests at once, and queues the others, with new demand before reads.

@@ -23,7 +23,8 @@ import (
 	"stockade/internal/testutil/suite"
 )
 
-// echoHandler responds with a description of the request. It serves paths below /async without blocking.
+// echoHandler responds with a description of the request. It serves paths below /async on the loop, and those
+// below /async/go with Exchange.Go.
 type echoHandler struct {
 	pathClasses
 	disconnected chan struct{} // It receives a value when the client of a /wait request disconnects.
@@ -72,21 +73,30 @@ func (e *echoHandler) serve(x *Exchange, addHeader func(name, value string), bod
 		x.Response.Status = http.StatusAccepted
 		x.Response.Body = append(x.Response.Body, text...)
 	}
-	switch {
-	case strings.HasSuffix(r.Path, "/wait"):
+	wait := func() {
+		if !strings.HasSuffix(r.Path, "/wait") {
+			return
+		}
 		e.started <- struct{}{}
-		go func() {
-			select {
-			case <-r.Context.Done():
-				e.disconnected <- struct{}{}
-			case <-e.release:
-			}
-			finish(response)
-		}()
+		select {
+		case <-r.Context.Done():
+			e.disconnected <- struct{}{}
+		case <-e.release:
+		}
+	}
+	switch {
 	case strings.HasSuffix(r.Path, "/now"):
 		finish(response)
+	case strings.HasPrefix(r.Path, "/async/go/"):
+		x.Go(func() {
+			wait()
+			response()
+		})
 	default:
-		go finish(response)
+		go func() {
+			wait()
+			finish(response)
+		}()
 	}
 }
 
@@ -145,6 +155,7 @@ func testSameAsNetHTTP(t *testing.T, tr transport) {
 		"head, then body":   {"POST /async" + host + "Content-Length: 2\r\n\r\n", "xy", last},
 		"pipelined":         {"GET /async/1" + host + "\r\nGET /2" + host + "\r\nGET /async/3" + host + "\r\nPOST /4" + host + "Content-Length: 2\r\n\r\nab" + last},
 		"pipelined at once": {strings.Repeat("GET /async/now"+host+"\r\n", 300) + last},
+		"on goroutines":     {strings.Repeat("POST /async/go/a"+host+"Content-Length: 2\r\n\r\nab", 50) + "GET /async/go/close" + host + "\r\n"},
 		"alternating":       {"GET /a" + host + "\r\n", "GET /async" + host + "\r\n", "GET /b" + host + "\r\n", last},
 		"HEAD":              {"HEAD /async" + host + "\r\n" + last},
 		"PUT, DELETE":       {"PUT /async" + host + "Content-Length: 1\r\n\r\nxDELETE /async" + host + "\r\n" + slow},
@@ -259,6 +270,7 @@ func testClientDisconnects(t *testing.T, tr transport) {
 	s := tr.serve(t, newHTTPServer(e), 100)
 	for _, request := range []string{
 		"GET /async/wait HTTP/1.1\r\nHost: a\r\n\r\n",
+		"GET /async/go/wait HTTP/1.1\r\nHost: a\r\n\r\n",
 		"GET /wait HTTP/1.1\r\nHost: a\r\n\r\n",
 		"GET /async/wait HTTP/1.1\r\nHost: a\r\n\r\nGET /async/wait HTTP/1.1\r\nHost: a\r\n\r\n",
 	} {
@@ -316,18 +328,20 @@ func testPanic(t *testing.T, tr transport) {
 	server := newHTTPServer(newEchoHandler())
 	server.ErrorLog = log.New(&text, "", 0)
 	s := tr.serve(t, server, 100)
-	c := s.dial(t)
-	send(t, c, "GET /async/panic HTTP/1.1\r\nHost: a\r\n\r\n")
-	if got := readUntilClosed(t, c); got != "" {
-		t.Errorf("the request that panicked got %q, want no response", got)
+	for _, path := range []string{"/async/panic", "/async/go/panic"} {
+		c := s.dial(t)
+		send(t, c, "GET "+path+" HTTP/1.1\r\nHost: a\r\n\r\n")
+		if got := readUntilClosed(t, c); got != "" {
+			t.Errorf("%s got %q, want no response", path, got)
+		}
 	}
-	c = s.dial(t)
+	c := s.dial(t)
 	send(t, c, "GET /async/close HTTP/1.1\r\nHost: a\r\n\r\n")
 	if got := readUntilClosed(t, c); !strings.HasPrefix(got, "HTTP/1.1 202") {
 		t.Errorf("the next connection got %q, want status 202", got)
 	}
-	if err := s.Shutdown(t.Context()); err != nil || !strings.Contains(text.String(), "on purpose") {
-		t.Errorf("Shutdown returned %v and the log is %q, want nil and the panic logged", err, text.String())
+	if err := s.Shutdown(t.Context()); err != nil || strings.Count(text.String(), "on purpose") != 2 {
+		t.Errorf("Shutdown returned %v and the log is %q, want nil and both panics logged", err, text.String())
 	}
 }
 
@@ -346,7 +360,7 @@ func testShutdown(t *testing.T, tr transport) {
 		t.Fatalf("the first request got %v, %v, want status 202", r, err)
 	}
 	var busy []net.Conn
-	for _, path := range []string{"/async/wait", "/wait"} {
+	for _, path := range []string{"/async/wait", "/async/go/wait", "/wait"} {
 		c := s.dial(t)
 		send(t, c, "GET "+path+" HTTP/1.1\r\nHost: a\r\n\r\n")
 		<-e.started
@@ -383,7 +397,7 @@ func TestCloseAfterShutdownTimeout(t *testing.T) { eachTransport(t, testCloseAft
 func testCloseAfterShutdownTimeout(t *testing.T, tr transport) {
 	e := newEchoHandler()
 	s := tr.serve(t, newHTTPServer(e), 100)
-	for _, path := range []string{"/async/wait", "/wait"} {
+	for _, path := range []string{"/async/wait", "/async/go/wait", "/wait"} {
 		send(t, s.dial(t), "GET "+path+" HTTP/1.1\r\nHost: a\r\n\r\n")
 		<-e.started
 	}
@@ -395,8 +409,9 @@ func testCloseAfterShutdownTimeout(t *testing.T, tr transport) {
 	if err := s.Close(); err != nil {
 		t.Error(err)
 	}
-	<-e.disconnected
-	<-e.disconnected
+	for range 3 {
+		<-e.disconnected
+	}
 }
 
 // TestTimeouts checks that clients that send nothing or half a head are disconnected, and that a request with half

@@ -69,6 +69,7 @@ func (c *call) release() {
 		return
 	}
 	c.decoder.Errors, c.decoder.BatchItemErrors = nil, nil
+	c.body.Reset()
 	c.request = request{body: c.body, decoder: c.decoder}
 	c.response = response{id: c.id[:0], out: c.out}
 	c.runOnLoop = nil

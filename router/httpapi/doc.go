@@ -9,7 +9,6 @@
 //   - encode.go encodes the most frequent responses by hand. The json package encodes all others.
 //   - Package problems defines the error responses.
 //
-// The handlers are safe for concurrent use, and keep no data of a request after its response. Event loops can serve
-// the operations that only wait for a shard (see portHandler.ServeAsync). The handler of such an operation starts a
-// goroutine only if it must look up a reservation for a token that is restricted to a SKU prefix.
+// The handlers are safe for concurrent use, and keep no data of a request after its response. On the data port, the
+// connection of a request stays on its event loop, unless the response is a stream (see portHandler.ServeAsync).
 package httpapi

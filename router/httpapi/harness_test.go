@@ -74,9 +74,10 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// serveInCurrentMode serves a request through ServeAsync or ServeHTTP, depending on useEventLoops.
+// serveInCurrentMode serves a request through ServeAsync or ServeHTTP, depending on useEventLoops. The admin port has
+// no event loops.
 func serveInCurrentMode(h http.Handler, w http.ResponseWriter, r *http.Request) {
-	if async, ok := h.(eventloop.Handler); !ok || !useEventLoops || !serveOnLoop(async, w, r) {
+	if port, ok := h.(*portHandler); !ok || port.servesManual || !useEventLoops || !serveOnLoop(port, w, r) {
 		h.ServeHTTP(w, r)
 	}
 }

@@ -57,8 +57,13 @@ func TestDelayedRequests(t *testing.T) {
 			return w
 		}
 		const reservation = `{"sku":"demo","quantity":1}`
+		reserved := h.do("POST", "/v1/reservations", reservation).wantReservation(http.StatusCreated)
 		for _, r := range [][3]string{
 			{"GET", "/v1/skus/demo/availability"},
+			{"POST", "/v1/availability", `{"skus":["demo"]}`},
+			{"GET", "/v1/availability"},
+			{"GET", "/v1/reservations/" + reserved.ID},
+			{"POST", "/v1/waitlist", `{"sku":"demo","quantity":1,"buyer_id":"ann"}`},
 			{"POST", "/v1/tokens", `{"sku":"demo"}`},
 			{"POST", "/v1/tokens/batch", `{"tokens":[{"sku":"demo"}]}`},
 			{"POST", "/v1/turns/batch", `{"turns":[{"sku":"demo","buyer_id":"ann"}]}`},
@@ -78,6 +83,6 @@ func TestDelayedRequests(t *testing.T) {
 				t.Errorf("%s returned %d and had %v left, want success and 600ms", r[1], w.Code, h.lastTimeout)
 			}
 		}
-		overloadtest.ExpectOnly(t, overload.SharedCounter(h.reg), overload.CPUQueue, 12)
+		overloadtest.ExpectOnly(t, overload.SharedCounter(h.reg), overload.CPUQueue, 20)
 	})
 }

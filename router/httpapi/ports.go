@@ -48,7 +48,7 @@ type Config struct {
 	Demo http.Handler
 }
 
-// New returns the handlers of the data port and the admin port. The data handler also implements eventloop.Handler.
+// New returns the handlers of the data port and the admin port. Only the data handler can be used as an eventloop.Handler.
 func New(c Config) (data, admin http.Handler) {
 	routes := adminRoutes
 	if c.Backups != nil {
@@ -145,12 +145,12 @@ const (
 var dataRoutes = []route{
 	{
 		method: "POST", path: "/v1/reservations", op: opReserve, class: classDemand, role: roleSell,
-		handlerChecksSKUPrefix: true, noDefaultTimeout: true, canRunOnEventLoop: true,
+		handlerChecksSKUPrefix: true, noDefaultTimeout: true, neverBlocks: true,
 		acceptsLines: true, handle: withBody(reserve),
 	},
 	{
 		method: "POST", path: "/v1/reservations/batch", op: opReserveBatch, class: classDemand, role: roleSell,
-		handlerChecksSKUPrefix: true, noDefaultTimeout: true, canRunOnEventLoop: true, body: bodyBatch,
+		handlerChecksSKUPrefix: true, noDefaultTimeout: true, neverBlocks: true, body: bodyBatch,
 		handle: withBody(reserveBatch),
 	},
 	{
@@ -167,54 +167,54 @@ var dataRoutes = []route{
 	},
 	{
 		method: "POST", path: reservationPath + "/confirm", op: opConfirm, class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
+		handlerChecksSKUPrefix: true, neverBlocks: true, idempotent: true, body: bodyOptionalJSON,
 		acceptsLines: true, handle: withBody(confirmReservation),
 	},
 	{
 		method: "POST", path: reservationPath + "/cancel", op: opCancel, class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
+		handlerChecksSKUPrefix: true, neverBlocks: true, idempotent: true, body: bodyOptionalJSON,
 		handle: withBody(cancelReservation),
 	},
 	{
 		method: "POST", path: reservationPath + "/extend", op: "extend", class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, handle: withBody(extendReservation),
+		handlerChecksSKUPrefix: true, neverBlocks: true, idempotent: true, handle: withBody(extendReservation),
 	},
 	{
 		method: "POST", path: reservationPath + "/change", op: opChangeReservation, class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true,
+		handlerChecksSKUPrefix: true, neverBlocks: true, requiresIdempotencyKey: true,
 		acceptsLines: true, handle: withBody(changeReservation),
 	},
 	{
 		method: "POST", path: reservationPath + "/exchange", op: opExchange, class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true,
+		handlerChecksSKUPrefix: true, neverBlocks: true, requiresIdempotencyKey: true,
 		acceptsLines: true, handle: withBody(exchangeUnits),
 	},
 	{
 		method: "POST", path: reservationPath + "/return", op: opReturn, class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, body: bodyOptionalJSON,
+		handlerChecksSKUPrefix: true, neverBlocks: true, body: bodyOptionalJSON,
 		acceptsLines: true, handle: withBody(returnUnits),
 	},
 	{
 		method: "POST", path: reservationPath + "/ship", op: opShip, class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyOptionalJSON,
+		handlerChecksSKUPrefix: true, neverBlocks: true, idempotent: true, body: bodyOptionalJSON,
 		acceptsLines: true, handle: withBody(shipReservation),
 	},
 	{
 		method: "POST", path: reservationPath + "/cancel-shipment", op: "cancel_shipment", class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, requiresIdempotencyKey: true,
+		handlerChecksSKUPrefix: true, neverBlocks: true, requiresIdempotencyKey: true,
 		acceptsLines: true, handle: withBody(cancelShipment),
 	},
 	{
 		method: "POST", path: "/v1/actions/batch", op: opActionsBatch, class: classAction, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, body: bodyBatch, handle: withBody(applyActionBatch),
+		handlerChecksSKUPrefix: true, neverBlocks: true, body: bodyBatch, handle: withBody(applyActionBatch),
 	},
 	{
 		method: "GET", path: skuPath + "/availability", op: opAvailability, class: classRead, role: roleRead,
-		canRunOnEventLoop: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
+		neverBlocks: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
 	},
 	{
 		method: "POST", path: "/v1/turns/batch", op: opTurnsBatch, class: classRead, role: roleRead,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyBatch,
+		handlerChecksSKUPrefix: true, neverBlocks: true, idempotent: true, body: bodyBatch,
 		handle: withBody(readTurnBatch),
 	},
 	{
@@ -227,15 +227,15 @@ var dataRoutes = []route{
 	},
 	{
 		method: "GET", path: skuPath + "/admission", op: "admission", class: classRead, role: roleRead,
-		canRunOnEventLoop: true, handle: getWaitingRoomAdmission,
+		neverBlocks: true, handle: getWaitingRoomAdmission,
 	},
 	{
 		method: "POST", path: "/v1/tokens", op: opCreatePurchaseToken, class: classRead, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, handle: withBody(createPurchaseToken),
+		handlerChecksSKUPrefix: true, neverBlocks: true, idempotent: true, handle: withBody(createPurchaseToken),
 	},
 	{
 		method: "POST", path: "/v1/tokens/batch", op: opTokensBatch, class: classRead, role: roleSell,
-		handlerChecksSKUPrefix: true, canRunOnEventLoop: true, idempotent: true, body: bodyBatch,
+		handlerChecksSKUPrefix: true, neverBlocks: true, idempotent: true, body: bodyBatch,
 		handle: withBody(createPurchaseTokenBatch),
 	},
 	// Every client needs the node list, even one with a restricted token.
@@ -246,7 +246,7 @@ var dataRoutes = []route{
 	{
 		method: "GET", path: "/v1/events", op: "events", class: classInternal, role: roleRead,
 		handlerChecksSKUPrefix: true, noDefaultTimeout: true, queryParams: []string{"after", "sku", "full"},
-		handle: streamEvents,
+		isStream: true, handle: streamEvents,
 	},
 	{method: "GET", path: "/problems", op: "list_problems", class: classRead, role: rolePublic, handle: listErrorCodes},
 	// The client libraries probe this page, and would leave a node that is only busy if the probe had to queue.
@@ -331,7 +331,7 @@ var adminRoutes = []route{
 	},
 	{
 		method: "GET", path: skuPath + "/availability", op: opAvailability, class: classRead, role: roleRead,
-		canRunOnEventLoop: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
+		neverBlocks: true, queryParams: []string{"consistency", "buyer_id"}, handle: getAvailability,
 	},
 	{
 		method: "GET", path: skuPath + "/buyers/{buyer}", op: "get_buyer", class: classRead, role: roleRead,

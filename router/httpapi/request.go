@@ -19,8 +19,8 @@ import (
 // request holds the parsed parameters, headers and body of a request, and collects their validation errors. The
 // parsing of parameters and headers is in params.go.
 type request struct {
-	head           *eventloop.Request // Operations that run on an event loop must use this instead of r.
-	r              *http.Request      // r is nil on an event loop.
+	head           *eventloop.Request // The operations of the data port must use this instead of r.
+	r              *http.Request      // r is nil if an event loop has the connection.
 	ctx            context.Context    // ctx carries the request's deadline.
 	route          *endpoint
 	allowedMethods string // If route is nil, it lists the methods that the path supports.
@@ -47,10 +47,7 @@ type request struct {
 // readBody reads the whole body into c.body, and reports whether there is a body to decode. It records a validation
 // error if the body cannot be read, or if a required body is empty.
 func (c *call) readBody() bool {
-	c.body.Reset()
-	if c.r == nil {
-		c.body.Write(c.head.Body) // An event loop has read it, and takes only small bodies.
-	} else if !c.receiveBody() {
+	if c.r != nil && !c.receiveBody() { // An event loop has already received the body.
 		return false
 	}
 	switch {

@@ -12,10 +12,10 @@ import (
 )
 
 // response holds the state of the response to a request. Most handlers call one of its write methods, which send
-// the whole response. Handlers that stream their response use w directly, and cannot run on an event loop.
+// the whole response. Handlers that stream their response use w directly, which only net/http provides.
 type response struct {
-	loopResponse *eventloop.Response // loopResponse is nil unless the request is served on an event loop.
-	w            http.ResponseWriter // w is nil on an event loop.
+	loopResponse *eventloop.Response // loopResponse is nil unless an event loop has the connection.
+	w            http.ResponseWriter // w is nil if loopResponse is set.
 
 	id                 []byte // The value of the Request-Id header.
 	isHeadRequest      bool   // The method is HEAD.
@@ -66,10 +66,9 @@ func (r *response) writeHTML(name string, data any) error {
 		return err
 	}
 	r.out = append(r.out[:0], b.Bytes()...)
-	h := r.w.Header()
-	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
-	h.Set("X-Content-Type-Options", "nosniff")
-	h.Set("Vary", "Accept")
+	r.setHeader("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'")
+	r.setHeader("X-Content-Type-Options", "nosniff")
+	r.setHeader("Vary", "Accept")
 	r.write(http.StatusOK, htmlUTF8Type)
 	return nil
 }

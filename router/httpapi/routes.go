@@ -36,8 +36,12 @@ type route struct {
 
 	// Without X-Timeout-Ms, the request has no deadline, or the router derives one from the body.
 	noDefaultTimeout bool
-	// The handler never blocks, so it can run on an event loop. It may return errResponsePending.
-	canRunOnEventLoop      bool
+	// The handler runs on the event loop itself, instead of a goroutine. It may return errResponsePending.
+	neverBlocks bool
+	// The handler writes its response in parts, so an event loop lends its connection to net/http. The other handlers
+	// of the data port must not use call.w or call.r.
+	isStream bool
+
 	body                   bodyKind
 	acceptsLines           bool // The body can contain a cart, and may therefore be larger.
 	requiresIdempotencyKey bool // The Idempotency-Key header is required.
@@ -95,7 +99,7 @@ func newRouteTable(routes []route, m *Metrics) *routeTable {
 			}
 		}
 		r.responses = newResponseCounters(r.op)
-		if r.canRunOnEventLoop || r.role == clusterconfig.RoleSell {
+		if r.neverBlocks || r.role == clusterconfig.RoleSell {
 			r.durations = m.durations.WithLabelValues(r.op)
 		}
 		if strings.ContainsAny(r.path, "{*") {

@@ -54,24 +54,30 @@ func (a *portHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	discardUnreadBody(w, r)
 }
 
-// ServeAsync implements eventloop.Handler. It serves a request if its route is asynchronous, and returns false
-// otherwise.
+// ServeAsync implements eventloop.Handler for the data port. It leaves streams and unknown paths to net/http.
 func (a *portHandler) ServeAsync(x *eventloop.Exchange) bool {
 	route, args, _ := a.routes.find(x.Request.Method, x.Request.Path)
-	if route == nil || !route.canRunOnEventLoop {
+	if route == nil || route.isStream {
 		return false
 	}
 	c := newCall(a)
 	c.loopResponse, c.runOnLoop = &x.Response, x.Finish
 	c.begin(&x.Request)
 	c.route, c.pathArgs = route, args
-	if c.runHandlerOrResponder(c.dispatch) {
+	c.body.Write(x.Request.Body) // The loop reuses its buffer.
+	switch {
+	case !route.neverBlocks:
+		x.Go(c.dispatchBlocking)
+	case c.runHandlerOrResponder(c.dispatch):
 		x.Finish(func() {})
-	} else {
+	default:
 		x.Pending = c.inFlight
 	}
 	return true
 }
+
+// dispatchBlocking serves a request whose handler has written the response when it returns.
+func (c *call) dispatchBlocking() { c.runHandlerOrResponder(c.dispatch) }
 
 // Class implements eventloop.Handler. A request that matches no route counts as a read.
 func (a *portHandler) Class(method, path string) allocator.Class {
@@ -179,7 +185,7 @@ func (c *call) dispatch() error {
 	}
 	switch {
 	case !given && c.route.noDefaultTimeout:
-	case c.route.canRunOnEventLoop:
+	case c.route.neverBlocks:
 		c.ctx = deadlineOnlyContext{c.ctx, c.record.startedAt.Add(timeout)}
 	default:
 		ctx, cancel := context.WithTimeout(c.ctx, timeout-c.head.Delay.QueueTime)

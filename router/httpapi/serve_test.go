@@ -404,11 +404,29 @@ func TestMetricsAndProfilePages(t *testing.T) {
 
 // TestClientGone checks that a pending operation ends when its client disconnects.
 func TestClientGone(t *testing.T) {
+	for _, path := range []string{"/v1/reservations", "/v1/waitlist"} {
+		h := newHarness(t)
+		ctx, cancel := context.WithCancel(t.Context())
+		h.shards.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
+			cancel()
+			return fakeshards.HoldProposal
+		})
+		request := newRequest("POST", path, `{"sku":"demo","quantity":1,"buyer_id":"ann"}`)
+		h.send(request.WithContext(ctx)).wantProblem(http.StatusGatewayTimeout, problems.UnknownOutcome)
+	}
+}
+
+// TestOnlyStreamsLeaveTheLoop also shows that no other handler of the data port needs net/http for an error or a page.
+func TestOnlyStreamsLeaveTheLoop(t *testing.T) {
 	h := newHarness(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	h.shards.InjectFaults(func(*shardrpc.Proposal) fakeshards.Fault {
-		cancel()
-		return fakeshards.HoldProposal
-	})
-	h.send(newRequest("POST", "/v1/reservations", reserveOneDemo).WithContext(ctx)).wantProblem(http.StatusGatewayTimeout, problems.UnknownOutcome)
+	values := strings.NewReplacer("{id}", "r-1", "{sku}", "demo", "{code}", "overloaded")
+	for _, r := range dataRoutes {
+		for _, accept := range []string{jsonType, htmlType} {
+			w := httptest.NewRecorder()
+			staysOnLoop := serveOnLoop(h.data.(*portHandler), w, newRequest(r.method, values.Replace(r.path), "", "Accept: "+accept))
+			if staysOnLoop != (r.op != "events") || w.Code == http.StatusInternalServerError {
+				t.Errorf("%s %s returned %d, and stays on the loop: %t, want only events to leave it", r.method, r.path, w.Code, staysOnLoop)
+			}
+		}
+	}
 }
