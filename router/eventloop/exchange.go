@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"net/http"
 	"strconv"
+
+	"stockade/internal/stack"
 )
 
 // Exchange is one request on an event loop, and its response. A connection reuses it for its next request.
@@ -26,6 +28,7 @@ type Exchange struct {
 // closes the connection.
 func (x *Exchange) Go(handler func()) {
 	go func() {
+		stack.Grow()
 		respond := func() {}
 		defer func() { x.Finish(respond) }()
 		defer func() {

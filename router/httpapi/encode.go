@@ -10,7 +10,7 @@ import (
 	"stockade/router/api"
 )
 
-// This file encodes the most frequent responses by hand: a reservation, an availability, and the rejection for
+// This file encodes the most frequent responses by hand: a reservation, availabilities, and the rejection for
 // insufficient stock. That takes a sixth of the time that the json package needs. Tests check that both produce the
 // same bytes.
 
@@ -67,7 +67,7 @@ func appendReservation(b []byte, ids allocator.IDSalt, r *allocator.Reservation)
 	return append(b, '}')
 }
 
-func appendSKUs(b []byte, skus []allocator.SKU) []byte {
+func appendSKUs[Name ~string](b []byte, skus []Name) []byte {
 	b = append(b, '[')
 	for i, sku := range skus {
 		if i > 0 {
@@ -116,6 +116,21 @@ func appendAvailability(b []byte, a *api.Availability) []byte {
 		b = strconv.AppendBool(append(b, `,"tracked":`...), *a.Tracked)
 	}
 	return append(b, '}')
+}
+
+// appendAvailabilityList appends a list in the JSON form of api.AvailabilityList.
+func appendAvailabilityList(b []byte, list *api.AvailabilityList) []byte {
+	b = append(b, `{"data":[`...)
+	for i := range list.Data {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		b = appendAvailability(b, &list.Data[i])
+	}
+	b = appendSKUs(append(b, `],"unknown":`...), list.Unknown)
+	b = strconv.AppendInt(append(b, `,"total":{"available":`...), list.Total.Available, 10)
+	b = strconv.AppendInt(append(b, `,"in_stock":`...), list.Total.InStock, 10)
+	return append(b, "}}"...)
 }
 
 // appendPurchaseToken appends the JSON of a purchase token.

@@ -51,6 +51,14 @@ func TestAppendAvailability(t *testing.T) {
 	})
 }
 
+// TestAppendAvailabilityList does the same for the response to a product page.
+func TestAppendAvailabilityList(t *testing.T) {
+	testseed.Check(t, func(t *rapid.T) {
+		list := rapid.Make[api.AvailabilityList]().Draw(t, "list")
+		checkMatchesJSONPackage(t, appendAvailabilityList(nil, &list), list)
+	})
+}
+
 // checkMatchesJSONPackage fails unless got equals the json package's encoding of document.
 func checkMatchesJSONPackage[T any](t *rapid.T, got []byte, document T) {
 	want, err := json.Marshal(&document)

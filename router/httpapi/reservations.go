@@ -205,7 +205,12 @@ func getAvailabilities(c *call, body *api.AvailabilityRequest) error {
 		return err
 	}
 	known, unknown, err := c.Router.Availabilities(c.ctx, names, c.query.Get("buyer_id"))
-	return c.writeJSONOrFail(api.AvailabilityList{Data: known, Unknown: unknown, Total: api.TotalOf(known)}, err)
+	if err != nil {
+		return err
+	}
+	c.out = appendAvailabilityList(c.out[:0], &api.AvailabilityList{Data: known, Unknown: unknown, Total: api.TotalOf(known)})
+	c.write(http.StatusOK, jsonType)
+	return nil
 }
 
 // listAvailability handles GET /v1/availability.

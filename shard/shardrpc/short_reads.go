@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"stockade/internal/overload"
+	"stockade/internal/stack"
 	"stockade/shard/transport/peerhttp"
 	"stockade/shard/transport/peernet"
 )
@@ -172,6 +173,7 @@ func (s *shortReadServer) handle(r peernet.Request) error {
 	default:
 		s.pending.add(r.From, 1)
 		err = s.endpoint.Go(func(context.Context) {
+			stack.Grow()
 			defer s.pending.add(r.From, -1)
 			ctx, cancel := context.WithDeadline(r.From.Context(), deadline)
 			defer cancel()
