@@ -71,7 +71,7 @@ func (c *Client) sendBatch(route *batchRoute, batch []*queuedAttempt, s *slot) {
 	r := &request{method: http.MethodPost, path: route.path, body: route.encode(batch), group: batch[0].call.group(), slot: s}
 	r.deadline, r.connectBy = batchDeadline(deadline), connectBy
 	r.isAbandoned = func() bool {
-		return !slices.ContainsFunc(batch, func(a *queuedAttempt) bool { return a.ctx.Err() == nil })
+		return !slices.ContainsFunc(batch, func(a *queuedAttempt) bool { return a.call.err() == nil })
 	}
 	r.timeout = min(time.Until(r.deadline), c.attemptTimeout)
 	result, body := c.send(c.lifetime, batch[0].call.pickNode(r, time.Now(), nodeToAvoid), r, delay)

@@ -41,7 +41,7 @@ func (r *itemResult) hasOnlyProblem() bool {
 // decodeBatchResults returns the results in the response to a batch of count items. It treats an invalid body as
 // decodeResponse does.
 func decodeBatchResults(result *attemptResult, body []byte, count int) []itemResult {
-	if items := decodeRepeatedResults(body, count); items != nil {
+	if items := decodeResultsOneByOne(body, count); items != nil {
 		return items
 	}
 	response := decodeResponseInto(&batchResponse{Results: make([]itemResult, 0, count)}, result, body)
@@ -51,10 +51,10 @@ func decodeBatchResults(result *attemptResult, body []byte, count int) []itemRes
 	return response.Results
 }
 
-// decodeRepeatedResults decodes each distinct rejection only once. It returns nil unless the body has a rejection, and
-// exactly count valid results in the server's own layout.
-func decodeRepeatedResults(body []byte, count int) []itemResult {
-	if !bytes.Contains(body, []byte(`"problem":`)) {
+// decodeResultsOneByOne scans plain reservations, and decodes each distinct rejection only once. It returns nil unless
+// the body has one of these, and exactly count valid results in the server's own layout.
+func decodeResultsOneByOne(body []byte, count int) []itemResult {
+	if !bytes.Contains(body, []byte(`"reservation":`)) && !bytes.Contains(body, []byte(`"problem":`)) {
 		return nil
 	}
 	reader := resultReader{rest: body}
@@ -100,6 +100,10 @@ func (r *resultReader) read(item *itemResult) bool {
 			r.rest = rest
 			return true
 		}
+	}
+	if rest, ok := scanPlainResult(r.rest, item); ok {
+		r.rest = rest
+		return true
 	}
 	r.decoder.Reset(bytes.NewBuffer(r.rest)) // The decoder reads a bytes.Buffer without copying it.
 	if json.UnmarshalDecode(&r.decoder, item) != nil {

@@ -20,7 +20,7 @@ func TestRepeatedResultsMatchPlainDecoding(t *testing.T) {
 	held := api.BatchResult{Status: http.StatusCreated, Reservation: &api.Reservation{ID: "r-1", Status: api.StatusReserved}}
 	items := []api.BatchResult{soldOutResult("a"), held, soldOutResult(`a"}},`), soldOutResult("a")}
 	valid := string(mustMarshal(t, api.BatchAnswer{Results: items})) + "\n"
-	if decodeRepeatedResults([]byte(valid), len(items)) == nil {
+	if decodeResultsOneByOne([]byte(valid), len(items)) == nil {
 		t.Fatalf("the layout of %s was not recognized, want %d results", valid, len(items))
 	}
 	bodies := []string{valid, valid + "x", strings.Replace(valid, "]}\n", `],"later":1}`, 1)}
@@ -56,7 +56,7 @@ func TestRepeatedRejectionsShareNoMemory(t *testing.T) {
 			t.Fatalf("the field %s has the kind %s, want a kind that this test can fill", field.Name, field.Type.Kind())
 		}
 		body := mustMarshal(t, api.BatchAnswer{Results: slices.Repeat([]api.BatchResult{item}, 2)})
-		got := decodeRepeatedResults(body, 2)
+		got := decodeResultsOneByOne(body, 2)
 		if len(got) != 2 || !reflect.DeepEqual(got[0], got[1]) || fieldOf(got[0].Problem).Pointer() == fieldOf(got[1].Problem).Pointer() {
 			t.Errorf("with the field %s, got %+v, want two equal results that share no memory", field.Name, got)
 		}

@@ -24,10 +24,10 @@ type call struct {
 	idempotencyKey string
 	startedAt      time.Time
 	deadline       time.Time
-	ctx            context.Context
-	cancel         context.CancelFunc
-	probeDelay     time.Duration // How long an attempt waits for a response before it checks the node.
-	waitForUnits   time.Duration // How long the server may wait for units in the next attempt.
+	ctx            context.Context // The caller's context.
+	needsTimer     bool            // The context has no deadline, so every wait must end at the call's own deadline.
+	probeDelay     time.Duration   // How long an attempt waits for a response before it checks the node.
+	waitForUnits   time.Duration   // How long the server may wait for units in the next attempt.
 
 	// The call is a PATCH, which has no idempotency key, so a rejection says nothing about earlier attempts.
 	isPatch            bool
@@ -39,18 +39,52 @@ type call struct {
 	deadRoutes         []string // The base URLs at which a proxy has returned 404.
 }
 
-// newCall starts a call. The caller must call its cancel function.
+// newCall starts a call. It derives no context for the default deadline, because that would cost a call in a batch a
+// sixth of its CPU time.
 func (c *Client) newCall(ctx context.Context, class requestClass, op, key string) *call {
-	k := &call{client: c, op: op, class: class, idempotencyKey: key, startedAt: time.Now()}
+	k := &call{client: c, op: op, class: class, idempotencyKey: key, startedAt: time.Now(), ctx: ctx}
 	if deadline, hasDeadline := ctx.Deadline(); hasDeadline {
 		k.deadline = deadline
-		k.ctx, k.cancel = ctx, func() {} // A derived context would start a second timer.
 	} else {
-		k.deadline = k.startedAt.Add(c.defaultCallTimeout)
-		k.ctx, k.cancel = context.WithDeadline(ctx, k.deadline)
+		k.deadline, k.needsTimer = k.startedAt.Add(c.defaultCallTimeout), true
 	}
 	k.probeDelay = probeDelay(k.timeout())
 	return k
+}
+
+// err returns the reason why the call has ended, as a context with the call's deadline would. Until then, it returns nil.
+func (k *call) err() error {
+	if err := k.ctx.Err(); err != nil {
+		return err
+	}
+	if k.needsTimer && time.Until(k.deadline) <= 0 {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+// await waits until done is closed. It returns false if the call or ctx ends first. The context must be the call's own,
+// or be derived from it.
+func (k *call) await(ctx context.Context, done <-chan struct{}) bool {
+	var deadline <-chan time.Time
+	if k.needsTimer {
+		timer, isReused := k.client.idleTimers.Get().(*time.Timer)
+		if isReused {
+			timer.Reset(time.Until(k.deadline))
+		} else {
+			timer = time.NewTimer(time.Until(k.deadline))
+		}
+		defer k.client.idleTimers.Put(timer)
+		defer timer.Stop()
+		deadline = timer.C
+	}
+	select {
+	case <-done:
+		return true
+	case <-ctx.Done():
+	case <-deadline:
+	}
+	return false
 }
 
 // timeout returns the time limit of the whole call.
@@ -120,12 +154,12 @@ func (k *call) lastRetryTime() time.Time {
 	return k.deadline
 }
 
-// abortReason returns an error if the client is closed or the call's context has ended. Otherwise, it returns nil.
+// abortReason returns an error if the client is closed or the call has ended. Otherwise, it returns nil.
 func (k *call) abortReason() error {
 	if k.client.lifetime.Err() != nil {
 		return ErrClosed
 	}
-	return k.ctx.Err()
+	return k.err()
 }
 
 // retryDelay returns how long to wait before the attempt that follows the given result.
@@ -212,7 +246,13 @@ func (k *call) sendUnbatched(r *request) (attemptResult, []byte) {
 	if k.waitForUnits == 0 { // A request with wait_ms returns to its lane instead, because the wait in its body gets outdated.
 		r.deadline, r.connectBy = k.deadline, k.connectBy()
 	}
-	return k.client.send(k.ctx, k.pickNode(r, now, k.lastResult.node), r, k.probeDelay)
+	ctx := k.ctx
+	if k.needsTimer {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, k.deadline)
+		defer cancel()
+	}
+	return k.client.send(ctx, k.pickNode(r, now, k.lastResult.node), r, k.probeDelay)
 }
 
 // group returns the connections for the call's requests.

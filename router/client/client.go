@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 	"unicode"
@@ -91,6 +92,7 @@ type Client struct {
 	batchableCalls     atomic.Int64 // The number of calls in progress that can join a batch.
 	lanes              lanes
 	sharedReads        sharedReads
+	idleTimers         sync.Pool // It holds the stopped timers of call.await.
 
 	lifetime      context.Context // Close cancels this context.
 	endLifetime   context.CancelFunc

@@ -68,7 +68,6 @@ func FuzzAnswer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, status int, retryAfter string, body []byte) {
 		c := newFixedClient(t, &fixedTransport{status, retryAfter, body})
 		k := c.newCall(t.Context(), classAction, "cancel", "")
-		defer k.cancel()
 		write := &actionWrite{Op: api.ActionCancel, ID: "r-1"}
 		attempts := make([]*queuedAttempt, 3)
 		for i := range attempts {

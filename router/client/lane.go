@@ -55,8 +55,8 @@ type queuedAttempt struct {
 	document        any // The pointer that batchRoute.document has returned, if the item has succeeded.
 }
 
-// admit queues an attempt of a call, and waits until the attempt is done or ctx ends. If the returned attempt has a
-// slot, the caller must release it.
+// admit queues an attempt of a call, and waits until the attempt is done, or the call or ctx ends. If the returned
+// attempt has a slot, the caller must release it.
 func (l *lane) admit(ctx context.Context, k *call, item []byte) *queuedAttempt {
 	a := &queuedAttempt{call: k, ctx: ctx, item: item, nodeToAvoid: k.lastResult.node, isUrgent: k.isUrgent(), done: make(chan struct{})}
 	a.connectBy = k.connectBy()
@@ -68,12 +68,10 @@ func (l *lane) admit(ctx context.Context, k *call, item []byte) *queuedAttempt {
 		l.dispatch()
 	}
 	l.mu.Unlock()
-	select {
-	case <-a.done:
-		return a
-	case <-ctx.Done():
+	if !k.await(ctx, a.done) {
 		return l.abandon(a)
 	}
+	return a
 }
 
 // enqueue adds an attempt behind those of the same rank. The caller must hold l.mu.
@@ -113,7 +111,7 @@ func (l *lane) gather() {
 	l.isGathering = false
 }
 
-// abandon returns the result of an attempt whose context has ended. The attempt can stay in the queue, because
+// abandon returns the result of an attempt whose wait has ended. The attempt can stay in the queue, because
 // takeNext drops it. If the attempt is not done, a batch may still write to it, so abandon returns a new one.
 func (l *lane) abandon(a *queuedAttempt) *queuedAttempt {
 	l.mu.Lock()
@@ -123,7 +121,7 @@ func (l *lane) abandon(a *queuedAttempt) *queuedAttempt {
 		return a
 	default:
 	}
-	switch err := a.call.ctx.Err(); {
+	switch err := a.call.err(); {
 	case a.isInBatch:
 		return &queuedAttempt{result: attemptResult{outcome: outcomeUnknown, err: err}}
 	case err != nil:
@@ -186,7 +184,7 @@ func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 		}
 		timeout := a.call.attemptTimeoutAt(now)
 		switch {
-		case timeout <= 0: // The end of its context wakes the call.
+		case timeout <= 0: // The call wakes at its deadline.
 		case !a.isUrgent && !a.waitingSince.IsZero() && l.policy.drops(a.call, a.waitingSince, now):
 			a.result = resultDropped
 			close(a.done)

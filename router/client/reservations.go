@@ -32,7 +32,6 @@ func (c *Client) Reserve(ctx context.Context, key string, r api.ReserveRequest) 
 		key = NewKey()
 	}
 	k := c.newCall(ctx, classDemand, "reserve", key)
-	defer k.cancel()
 	write := &reserveWrite{IdempotencyKey: key, ReserveRequest: r}
 	if r.WaitMS > 0 {
 		return k.reserveWithWait(write)
@@ -54,14 +53,12 @@ func (c *Client) JoinWaitlist(ctx context.Context, key string, r api.WaitlistReq
 		return nil, err
 	}
 	k := c.newCall(ctx, classDemand, "join waitlist", key)
-	defer k.cancel()
 	return sendAndDecode[api.Reservation](k, req)
 }
 
 // writeUnbatched sends a write that cannot be part of a batch, with retries, and returns the decoded response.
 func writeUnbatched[T any](ctx context.Context, c *Client, op string, req *request) (*T, error) {
 	k := c.newCall(ctx, classAction, op, req.idempotencyKey)
-	defer k.cancel()
 	k.isPatch = req.method == http.MethodPatch
 	return sendAndDecode[T](k, req)
 }
@@ -284,7 +281,6 @@ func (c *Client) CancelShipment(
 // performAction sends an action on a reservation, with retries.
 func (c *Client) performAction(ctx context.Context, a api.Action) (*api.Reservation, error) {
 	k := c.newCall(ctx, classAction, string(a.Op), a.IdempotencyKey)
-	defer k.cancel()
 	return sendBatchable[api.Reservation](k, c.lanes.actionBatches, (*actionWrite)(&a))
 }
 
@@ -352,14 +348,12 @@ func (c *Client) Admission(ctx context.Context, sku string) (*api.Admission, err
 // that is never nil.
 func get[T any](ctx context.Context, c *Client, op, path string) (*T, error) {
 	k := c.newCall(ctx, classRead, op, "")
-	defer k.cancel()
 	return orEmpty(sendAndDecode[T](k, &request{method: http.MethodGet, path: path}))
 }
 
 // readBatchable is like get for a read that can join a batch of the given lane.
 func readBatchable[T any](ctx context.Context, l *lane, op string, read batchable) (*T, error) {
 	k := l.client.newCall(ctx, classRead, op, "")
-	defer k.cancel()
 	return orEmpty(sendBatchable[T](k, l, read))
 }
 

@@ -50,10 +50,8 @@ func (s *sharedReads) send(k *call, r *request) (attemptResult, []byte) {
 		defer s.finish(reads)
 		return k.sendInLane(r, false)
 	}
-	select {
-	case <-k.ctx.Done():
-		return attemptResult{outcome: outcomeNotExecuted, err: k.ctx.Err()}, nil
-	case <-shared.done:
+	if !k.await(k.ctx, shared.done) {
+		return attemptResult{outcome: outcomeNotExecuted, err: k.err()}, nil
 	}
 	result := shared.result
 	if result.outcome == outcomeDropped && k.deadline.After(shared.queuedDeadline) {
@@ -130,7 +128,6 @@ func (s *sharedReads) sendNext(reads *pathReads, shared *sharedRead, queued call
 	defer close(shared.done)
 	defer s.finish(reads)
 	queued.detachContext()
-	defer queued.cancel()
 	a := queued.client.lanes.reads.admit(queued.ctx, &queued, nil)
 	s.mu.Lock()
 	reads.next = nil
@@ -141,13 +138,12 @@ func (s *sharedReads) sendNext(reads *pathReads, shared *sharedRead, queued call
 	}
 	defer a.slot.release()
 	shared.sender.detachContext()
-	defer shared.sender.cancel()
 	shared.result, shared.body = shared.sender.sendUnbatched(&request{method: http.MethodGet, path: reads.path, slot: a.slot})
 }
 
-// detachContext gives a copy of a call a context of its own, which ends only at the copy's deadline.
+// detachContext makes a copy of a call end only at the copy's deadline.
 func (k *call) detachContext() {
-	k.ctx, k.cancel = context.WithDeadline(context.Background(), k.deadline)
+	k.ctx, k.needsTimer = context.Background(), true
 }
 
 // finish records that a request of a path has ended.
