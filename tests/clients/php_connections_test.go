@@ -417,7 +417,7 @@ func TestPHPUsesProxyForAbsoluteName(t *testing.T) {
 	node := startPHPNode(t, "http", nil)
 	expectPHPOutput(t, node, `
 client();
-$transport = new Stockade\SocketTransport('http://stockade.invalid.', null);
+$transport = new Stockade\SocketTransport('http://stockade.invalid.', null, 0.25);
 var_export((new ReflectionMethod($transport, 'mayNeedProxy'))->invoke($transport));`, "true", "http_proxy="+node.URL)
 }
 
@@ -427,6 +427,33 @@ func TestPHPNeedsNoAutoloader(t *testing.T) {
 	expectPHPOutput(t, startPHPNode(t, "https", nil), `
 spl_autoload_register(fn (string $class) => require "classes/$class.php");
 echo cancel('a');`, "a")
+}
+
+// TestPHPBuildsMonitorOnlyWhenNeeded checks whether a web request loads the monitor's class. It sets the probe delay, so
+// that the machine's speed does not decide which responses are prompt. A late response must not be requested again.
+func TestPHPBuildsMonitorOnlyWhenNeeded(t *testing.T) {
+	t.Parallel()
+	var requests atomic.Int64
+	node := startPHPNode(t, "https", func(_ http.ResponseWriter, r *http.Request) bool {
+		requests.Add(1)
+		if r.PathValue("id") == "late" {
+			time.Sleep(50 * time.Millisecond)
+		}
+		return false
+	})
+	worker := startPHPWorker(t, node)
+	const call = `
+$client = client();
+(new ReflectionProperty(Stockade\Client::class, 'probeDelay'))->setValue($client, %g);
+echo cancel('%s', $client);`
+	const report = `echo class_exists(Stockade\NodeMonitor::class, false) ? ', monitored' : '';`
+	worker.expectOutput(fmt.Sprintf(call+report, 60.0, "cold"), "cold, monitored")
+	worker.expectOutput(fmt.Sprintf(call+report, 60.0, "warm"), "warm")
+	worker.expectOutput(fmt.Sprintf(call+report, 60.0, "unauthorized"), "unauthorized")
+	worker.expectOutput(fmt.Sprintf(call, 0.001, "late"), "late")
+	if got := requests.Load(); got != 4 {
+		t.Errorf("the node received %d requests, want 4", got)
+	}
 }
 
 func TestPHPFallsBackToCurl(t *testing.T) {
@@ -464,6 +491,7 @@ func TestPHPReadsEveryResponseFraming(t *testing.T) {
 		"interim response": {response: "HTTP/1.1 100 Continue\r\n\r\n" + ok + sized, connections: 1},
 		"connection close": {response: ok + "Connection: close\r\n" + sized, connections: 2},
 		"version 1.0":      {response: "HTTP/1.0 200 OK\r\n" + sized, connections: 2},
+		"repeated length":  {response: ok + fmt.Sprintf("Content-Length: %[1]d, %[1]d\r\n", len(body)) + sized, connections: 1},
 		"surplus response": {response: ok + sized + ok + sized, connections: 2},
 		"no length":        {response: ok + "\r\n" + body, closes: true, connections: 2},
 	}
@@ -492,6 +520,19 @@ func TestPHPReadsEveryResponseFraming(t *testing.T) {
 			node.expectConnections(t, c.connections)
 		})
 	}
+}
+
+func TestPHPRejectsInvalidContentLength(t *testing.T) {
+	t.Parallel()
+	expectPHPOutput(t, startPHPNode(t, "http", nil), `
+client();
+foreach (['2', '', '-2', '2x', '2, 3', "2\r\nContent-Length: 3", "2\r\nContent-Length: 20", str_repeat('9', 16)] as $length) {
+    try {
+        (new Stockade\ResponseParser())->feed("HTTP/1.1 200 OK\r\nContent-Length: $length\r\n\r\n{}");
+        echo "accepted $length";
+    } catch (Stockade\TransportError) {
+    }
+}`, "accepted 2")
 }
 
 // TestPHPSendsLargeRequest sends more than the buffers of a socket hold. The stub rejects the second request unread.

@@ -46,18 +46,14 @@ abstract class Client
     private const HEADERS = ['key' => 'Idempotency-Key', 'if_match' => 'If-Match', 'if_none_match' => 'If-None-Match'];
     /** Unlike a probe, this read fails at a node that cannot reach the leaders. The SKU need not exist. */
     private const RECOVERY_CHECK_PATH = '/v1/skus/stockade-probe/availability';
-    /** The constructor loads these classes, so that an application without an autoloader need not know them. */
-    private const INTERNAL_CLASSES = [
-        'NodeMonitor', 'NodeSelector', 'PersistentSocket', 'RecoveryCheck', 'ResponseParser', 'SocketProbe',
-        'SocketTransport', 'TlsSettings', 'TransportError',
-    ];
+    /** The probe delay is the timeout divided by PROBE_DELAY_DIVISOR, and at most MAX_PROBE_DELAY seconds. */
+    private const PROBE_DELAY_DIVISOR = 5;
+    private const MAX_PROBE_DELAY = 0.25;
 
     /** @var list<string> */
     private array $nodes = [];
     private NodeSelector $selector;
     private float $probeDelay;
-    /** @var array<int, mixed> The options of every cURL connection. Nodes serve HTTP/1.1 faster than HTTP/2. */
-    private array $curlOptions = [\CURLOPT_HTTP_VERSION => \CURL_HTTP_VERSION_1_1];
     /** @var array<int, true> The nodes whose addresses cURL has rejected. */
     private array $malformed = [];
     /** @var array<int, SocketTransport> The transports of the nodes that the client has used, by node. */
@@ -89,15 +85,18 @@ abstract class Client
                 $this->nodes[] = $address;
             }
         }
-        foreach (self::INTERNAL_CLASSES as $name) {
-            if (!\class_exists(__NAMESPACE__ . "\\$name", autoload: false)) {
+        self::load('NodeSelector', 'PersistentSocket', 'ResponseParser', 'SocketTransport', 'TlsSettings', 'TransportError');
+        $this->selector = new NodeSelector($this->nodes, $randomStart);
+        $this->probeDelay = \min($timeout / self::PROBE_DELAY_DIVISOR, self::MAX_PROBE_DELAY);
+    }
+
+    /** Loads internal classes, so that an application without an autoloader need not know them. */
+    private static function load(string ...$names): void
+    {
+        foreach ($names as $name) {
+            if (!\class_exists(__NAMESPACE__ . "\\$name", false)) {
                 require __DIR__ . "/$name.php";
             }
-        }
-        $this->selector = new NodeSelector($this->nodes, $randomStart);
-        $this->probeDelay = NodeMonitor::probeDelay($timeout);
-        if ($ca !== null) {
-            $this->curlOptions[\CURLOPT_CAINFO] = $ca;
         }
     }
 
@@ -357,11 +356,14 @@ abstract class Client
         if ($node !== null) {
             $this->startRecoveryCheck($node);
         }
-        RecoveryCheck::advanceAll();
+        if (\class_exists(RecoveryCheck::class, false)) { // Otherwise, this script has started no check.
+            RecoveryCheck::advanceAll();
+        }
     }
 
     private function startRecoveryCheck(int $node): void
     {
+        self::load('RecoveryCheck');
         if (!RecoveryCheck::isSupported()) {
             $this->selector->tryAgain($node);
             return;
@@ -369,7 +371,7 @@ abstract class Client
         [$url, $headers] = $this->compose('GET', self::RECOVERY_CHECK_PATH, ['consistency' => 'strong']);
         $options = $this->options($node, $url) + [\CURLOPT_HTTPHEADER => $headers];
         RecoveryCheck::start($options, function (int $status, string $text, bool $wasTooSlow) use ($node): void {
-            if (self::passesRecoveryCheck(self::answer($status, [], $text))) {
+            if (self::passesRecoveryCheck(self::answer($status, $text))) {
                 $this->selector->returnTo($node);
             } elseif ($wasTooSlow) { // A script that calls rarely cannot finish a TLS handshake in time.
                 $this->selector->tryAgain($node);
@@ -575,12 +577,15 @@ abstract class Client
         if ($method === 'GET') {
             return [$path . '?' . \http_build_query($rest), $headers, ''];
         }
-        $parameters = \array_intersect_key($rest, \array_flip($query));
+        $parameters = $query ? \array_intersect_key($rest, \array_flip($query)) : [];
         if ($parameters) {
             $path .= '?' . \http_build_query($parameters);
             $rest = \array_diff_key($rest, $parameters);
         }
-        foreach (\array_intersect_key(self::HEADERS, $rest) as $name => $header) {
+        foreach (self::HEADERS as $name => $header) {
+            if (!\array_key_exists($name, $rest)) {
+                continue;
+            }
             if (\preg_match('/[[:cntrl:]]/', $rest[$name])) {
                 throw new \InvalidArgumentException("invalid $name: it must not contain control characters");
             }
@@ -616,36 +621,33 @@ abstract class Client
     private function roundTrip(int $node, string $method, array $request, float $deadline, bool $isAction): array
     {
         $started = \microtime(true);
-        $monitor = $this->monitor($node, $this->socketTransport(...));
-        $response = $this->socketTransport($node)->send($method, $request, $deadline, $monitor, $isAction);
+        $newMonitor = fn (): NodeMonitor => $this->monitor($node, $started, $this->socketTransport(...));
+        $response = $this->socketTransport($node)->send($method, $request, $deadline, $newMonitor, $isAction);
         if ($method === 'POST') { // With cURL, a second node would cost each web request another connection.
-            $this->selector->prefer($response?->headers['x-preferred-node'] ?? '');
+            $this->selector->prefer($response->preferredNode ?? '');
         }
         if ($response !== null) {
-            return self::answer($response->status, $response->headers, $response->body);
+            return self::answer($response->status, $response->body, $response->requestId, $response->retryAfter);
         }
-        $monitor = $this->monitor($node);
+        $monitor = $this->monitor($node, \microtime(true));
         $monitor->countWait(\min(\microtime(true) - $started, $this->probeDelay));
         return $this->roundTripWithCurl($node, $method, $request, $deadline, $monitor);
     }
 
     private function socketTransport(int $node): SocketTransport
     {
-        return $this->sockets[$node] ??= new SocketTransport($this->nodes[$node], $this->ca);
+        return $this->sockets[$node] ??= new SocketTransport($this->nodes[$node], $this->ca, $this->probeDelay);
     }
 
-    /**
-     * @param array<string, string> $headers The headers of the response, with their names in lower case.
-     * @return Answer
-     */
-    private static function answer(int $status, array $headers, string $text): array
+    /** @return Answer */
+    private static function answer(int $status, string $text, ?string $requestId = null, int $retryAfter = 0): array
     {
         return [
             'status' => $status,
             'text' => $text,
             'body' => \json_decode($text, true),
-            'id' => $headers['request-id'] ?? null,
-            'retryAfter' => (int) ($headers['retry-after'] ?? 0),
+            'id' => $requestId,
+            'retryAfter' => $retryAfter,
             'unsent' => false,
         ];
     }
@@ -679,7 +681,8 @@ abstract class Client
         ]);
         $this->execute($this->curl, $monitor);
         $status = \curl_getinfo($this->curl, \CURLINFO_RESPONSE_CODE);
-        return self::answer($status, $received, (string) \curl_multi_getcontent($this->curl));
+        $text = (string) \curl_multi_getcontent($this->curl);
+        return self::answer($status, $text, $received['request-id'] ?? null, (int) ($received['retry-after'] ?? 0));
     }
 
     /** Runs a prepared cURL request. Throws a TransportError if no complete response arrives. */
@@ -736,9 +739,10 @@ abstract class Client
      *
      * @param ?\Closure(int): SocketTransport $socketTransport Without it, the probes use cURL.
      */
-    private function monitor(int $node, ?\Closure $socketTransport = null): NodeMonitor
+    private function monitor(int $node, float $startedAt, ?\Closure $socketTransport = null): NodeMonitor
     {
-        return new NodeMonitor($this->selector, $node, $this->probeDelay, $this->curlOptions, $socketTransport);
+        self::load('NodeMonitor', 'SocketProbe');
+        return new NodeMonitor($this->selector, $node, $startedAt, $this->probeDelay, $this->curlOptions(), $socketTransport);
     }
 
     /** Waits briefly for a monitored cURL attempt. Returns the node to switch to if its node is unresponsive. */
@@ -768,7 +772,13 @@ abstract class Client
     /** @return array<int, mixed> */
     private function options(int $node, string $url): array
     {
-        return [\CURLOPT_URL => $this->nodes[$node] . $url] + $this->curlOptions;
+        return [\CURLOPT_URL => $this->nodes[$node] . $url] + $this->curlOptions();
+    }
+
+    /** @return array<int, mixed> The options of every cURL connection. Nodes serve HTTP/1.1 faster than HTTP/2. */
+    private function curlOptions(): array
+    {
+        return [\CURLOPT_HTTP_VERSION => \CURL_HTTP_VERSION_1_1] + ($this->ca === null ? [] : [\CURLOPT_CAINFO => $this->ca]);
     }
 
     /**
@@ -864,7 +874,7 @@ abstract class Client
         ]);
         $transfer = \curl_multi_init();
         \curl_multi_add_handle($transfer, $curl);
-        $monitor = \count($this->nodes) > 1 ? $this->monitor($node) : null;
+        $monitor = \count($this->nodes) > 1 ? $this->monitor($node, \microtime(true)) : null;
         $monitor?->join($transfer);
         do {
             $running = self::advance($transfer, $curl) === null;
@@ -905,7 +915,15 @@ abstract class Client
      */
     private static function hasFields(mixed $body, array $fields): bool
     {
-        return \is_array($body) && !\array_diff_key(\array_flip($fields), $body);
+        if (!\is_array($body)) {
+            return false;
+        }
+        foreach ($fields as $field) {
+            if (!\array_key_exists($field, $body)) {
+                return false;
+            }
+        }
+        return true;
     }
 
     /** @param array{status: int, text: string, body: mixed, ...} $answer */

@@ -15,9 +15,6 @@ namespace Stockade;
 final class NodeMonitor
 {
     public const UNRESPONSIVE = 'the node is unresponsive';
-    /** The probe delay is the timeout divided by PROBE_DELAY_DIVISOR, and at most MAX_PROBE_DELAY seconds. */
-    private const PROBE_DELAY_DIVISOR = 5;
-    private const MAX_PROBE_DELAY = 0.25;
     /** The time between the checks of a node during a long attempt, in seconds. */
     private const RECHECK_INTERVAL = 1.0;
     /** The time limit of a check in which no node responds, in seconds. */
@@ -45,6 +42,7 @@ final class NodeMonitor
 
     /**
      * @param int $node The index of the attempt's node.
+     * @param float $startedAt The start of the attempt, in the seconds of microtime.
      * @param array<int, mixed> $curlOptions The options that every cURL connection needs.
      * @param ?\Closure(int): SocketTransport $socketTransport Returns the transport of a node. With it, probes use
      *     persistent sockets where possible, so that a slow call costs no TLS handshake.
@@ -52,18 +50,13 @@ final class NodeMonitor
     public function __construct(
         private NodeSelector $selector,
         private int $node,
-        public readonly float $probeDelay,
+        float $startedAt,
+        private float $probeDelay,
         private array $curlOptions,
         private ?\Closure $socketTransport,
     ) {
         $this->elapsed = -$probeDelay;
-        $this->servedAt = \microtime(true);
-    }
-
-    /** Returns the probe delay for a call's timeout, in seconds. */
-    public static function probeDelay(float $timeout): float
-    {
-        return \min($timeout / self::PROBE_DELAY_DIVISOR, self::MAX_PROBE_DELAY);
+        $this->servedAt = $startedAt;
     }
 
     /** Makes the probes join the transfers of a cURL attempt, so that a retry reuses their connections. */
@@ -150,7 +143,7 @@ final class NodeMonitor
     private function probeWithSocket(int $node): ?SocketProbe
     {
         $transport = $this->socketTransport?->__invoke($node);
-        return $transport?->startProbe(self::PROBE_PATH, $this->probeDelay);
+        return $transport?->startProbe(self::PROBE_PATH);
     }
 
     private function probeWithCurl(int $node): \CurlHandle

@@ -15,6 +15,8 @@ final class NodeSelector
 {
     /** A node is neither preferred nor checked for recovery for this many seconds after a failure. */
     private const FAILURE_MEMORY = 60;
+    /** A node's time of service is renewed only after this many seconds, because a write to APCu blocks all workers. */
+    private const SERVICE_PRECISION = 0.01;
 
     /** The client returns to this node, because a rolling restart would otherwise gather all clients at one node. */
     private int $start;
@@ -157,7 +159,11 @@ final class NodeSelector
     public function recordService(int $node, bool $hasReachedLeader): void
     {
         $record = $hasReachedLeader ? 'reached-leader' : 'served-alone';
-        $this->share("$record:{$this->addresses[$node]}", \microtime(true));
+        $name = "$record:{$this->addresses[$node]}";
+        $now = \microtime(true);
+        if ($now - $this->sharedTime($name) >= self::SERVICE_PRECISION) {
+            $this->share($name, $now);
+        }
     }
 
     /** Returns when a node last served a call of any worker, in the seconds of microtime, or 0 if that is unknown. */

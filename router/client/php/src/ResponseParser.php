@@ -14,14 +14,29 @@ final class ResponseParser
     /** The size limit of the header section, and of a line in a chunked body. */
     private const MAX_HEADER_BYTES = 300 * 1024;
 
-    /** Matches the lines of the headers that the parser and the client use. */
-    private const USED_HEADERS
-        = '/^(connection|content-length|transfer-encoding|request-id|retry-after|x-preferred-node):(.*)/im';
+    /**
+     * Matches a header section, and captures what the parser and the client use. One expression needs much less CPU time
+     * than a loop over the lines. Repeated lengths must be equal.
+     */
+    private const HEADER_SECTION = <<<'REGEX'
+        ~^HTTP/1\.([01])\ ([1-9]\d\d)\b.*\n
+        (?i:(?:
+            content-length:\h*(?(3)\3|(\d{1,15}))(?:,\ ?\3)*\h*\r?
+            | connection:.*(close).*
+            | (transfer-encoding):(?:.*(chunked))?.*
+            | request-id:\h*(\S*).*
+            | retry-after:\h*(\d*).*
+            | x-preferred-node:\h*(\S*).*
+            | (?!content-length:|\r\n).+
+        )\n)*+
+        \r?\n~x
+        REGEX;
 
     /** The status is 0 until the header section is complete. */
     public int $status = 0;
-    /** @var array<string, string> The used headers, with their names in lower case. */
-    public array $headers = [];
+    public ?string $requestId = null;
+    public int $retryAfter = 0;
+    public string $preferredNode = '';
     public string $body = '';
     public bool $isComplete = false;
 
@@ -70,37 +85,27 @@ final class ResponseParser
     /** Returns false if the header section is incomplete. */
     private function parseHeaderSection(): bool
     {
-        $parts = \preg_split('/\n\r?\n/', $this->buffer, 2);
-        self::limitSize(\strlen($parts[0]));
-        if (\count($parts) < 2) {
+        if (!\preg_match(self::HEADER_SECTION, $this->buffer, $found, \PREG_UNMATCHED_AS_NULL)) {
+            if (\preg_match('/\n\r?\n/', $this->buffer)) {
+                throw new TransportError('the response is not valid HTTP/1.1');
+            }
+            self::limitSize(\strlen($this->buffer));
             return false;
         }
-        $this->buffer = $parts[1];
-        if (!\preg_match('~^HTTP/1\.([01]) ([1-9]\d\d)\b~', $parts[0], $statusLine)) {
-            throw new TransportError('the response is not HTTP/1.1');
-        }
-        $headers = [];
-        \preg_match_all(self::USED_HEADERS, $parts[0], $lines, \PREG_SET_ORDER);
-        foreach ($lines as [, $name, $value]) {
-            $name = \strtolower($name);
-            $value = \trim($value);
-            $headers[$name] = isset($headers[$name]) ? "$headers[$name], $value" : $value;
-        }
-        $this->status = (int) $statusLine[2];
-        $this->headers = $headers;
-        $this->keepAlive = $statusLine[1] === '1' && \stripos($headers['connection'] ?? '', 'close') === false;
-        $this->isChunked = false;
-        $this->length = null;
-        if ($this->status < 200 || $this->status === 204 || $this->status === 304) {
-            $this->length = 0;
-        } elseif (isset($headers['transfer-encoding'])) {
-            $this->isChunked = \stripos($headers['transfer-encoding'], 'chunked') !== false;
-        } elseif (isset($headers['content-length'])) {
-            if (!\preg_match('/^(\d{1,15})(?:, ?\1)*$/D', $headers['content-length'], $length)) {
-                throw new TransportError('the response has an invalid Content-Length');
-            }
-            $this->length = (int) $length[1];
-        }
+        [$section, $version, $status, $length, $close, $encoding, $chunked, $requestId, $retryAfter, $preferred] = $found;
+        $this->buffer = \substr($this->buffer, \strlen($section));
+        $this->status = (int) $status;
+        $this->requestId = $requestId;
+        $this->retryAfter = (int) $retryAfter;
+        $this->preferredNode = (string) $preferred;
+        $this->keepAlive = $version === '1' && $close === null;
+        $hasBody = $this->status >= 200 && $this->status !== 204 && $this->status !== 304;
+        $this->isChunked = $hasBody && $chunked !== null;
+        $this->length = match (true) {
+            !$hasBody => 0,
+            $encoding === null && $length !== null => (int) $length,
+            default => null,
+        };
         return true;
     }
 

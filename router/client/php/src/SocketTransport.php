@@ -18,11 +18,6 @@ final class SocketTransport
     private const PLAIN_ADDRESS = '~^(?:(https?)://)?([\w.-]+|\[[0-9a-f:]+\])(?::(\d{1,5}))?((?:/[\w-][\w.-]*)*)$~iD';
     /** A TLS record has at most this many bytes, so a read leaves no decrypted data that stream_select would miss. */
     private const BLOCK_BYTES = 16384;
-    /** Hosting providers can disable these functions, which a request with cURL does not need. */
-    private const REQUIRED_FUNCTIONS = [
-        'getenv', 'getmypid', 'inet_pton', 'ini_get', 'stream_context_create', 'stream_select', 'stream_set_blocking',
-        'stream_set_chunk_size', 'stream_socket_client', 'stream_socket_enable_crypto',
-    ];
 
     private string $host;
     /** The host and the port to connect to. It is null once the transport declines all requests. */
@@ -32,14 +27,9 @@ final class SocketTransport
     private bool $isSecure;
     private ?TlsSettings $tls = null;
 
-    public function __construct(string $node, private readonly ?string $ca)
+    public function __construct(string $node, private readonly ?string $ca, private readonly float $probeDelay)
     {
-        foreach (self::REQUIRED_FUNCTIONS as $function) {
-            if (!\function_exists($function)) {
-                return;
-            }
-        }
-        if (!\preg_match(self::PLAIN_ADDRESS, $node, $parts)) {
+        if (!self::hasRequiredFunctions() || !\preg_match(self::PLAIN_ADDRESS, $node, $parts)) {
             return;
         }
         [, $scheme, $host, $port, $this->basePath] = $parts;
@@ -54,18 +44,37 @@ final class SocketTransport
     }
 
     /**
+     * Hosting providers can disable these functions, which a request with cURL does not need. The names are literals, so
+     * that OPcache evaluates the checks only once.
+     */
+    private static function hasRequiredFunctions(): bool
+    {
+        return \function_exists('getenv')
+            && \function_exists('getmypid')
+            && \function_exists('inet_pton')
+            && \function_exists('ini_get')
+            && \function_exists('stream_context_create')
+            && \function_exists('stream_select')
+            && \function_exists('stream_set_blocking')
+            && \function_exists('stream_set_chunk_size')
+            && \function_exists('stream_socket_client')
+            && \function_exists('stream_socket_enable_crypto');
+    }
+
+    /**
      * Sends a request and returns its response. Returns null if the transport declines the request, which is then
      * unsent. Throws a TransportError if no complete response arrives.
      *
      * @param array{string, list<string>, string} $request The path with the query, the header lines, and the body.
      *     A header line must not contain a line break, or the server could see two requests.
      * @param float $deadline The end of the attempt, in the seconds of microtime.
+     * @param \Closure(): NodeMonitor $newMonitor A prompt response on an open connection needs no monitor.
      */
     public function send(
         string $method,
         array $request,
         float $deadline,
-        NodeMonitor $monitor,
+        \Closure $newMonitor,
         bool $isAction,
     ): ?ResponseParser {
         if ($this->address === null || $this->mayNeedProxy()) {
@@ -75,6 +84,7 @@ final class SocketTransport
         $message = "$method $this->basePath$path HTTP/1.1\r\nHost: $this->hostHeader\r\nAccept: */*\r\n"
             . \implode("\r\n", $headers) . "\r\nContent-Length: " . \strlen($body) . "\r\n\r\n$body";
         $socket = null;
+        $monitor = null;
         $response = new ResponseParser();
         $isSent = false;
         // Socket functions report failures as warnings, which the application's handler might turn into exceptions.
@@ -82,37 +92,45 @@ final class SocketTransport
         try {
             do {
                 $socket?->release(false);
-                $socket = $this->borrowSocket($monitor->probeDelay);
+                $socket = $this->borrowSocket();
                 $isReady = $socket?->isNew
-                    ? $this->secure($socket->stream, $deadline, $monitor, $isAction)
+                    ? $this->secure($socket->stream, $deadline, $monitor ??= $newMonitor(), $isAction)
                     : $socket !== null;
             } while ($isReady === null);
             if (!$isReady) {
                 $this->address = null;
                 return null;
             }
-            $isSent = self::write($socket->stream, $message, $response, $deadline, $monitor);
-            while (!$response->isComplete) {
-                self::await($socket->stream, $deadline, $monitor);
+            $written = (int) \fwrite($socket->stream, \substr($message, 0, self::BLOCK_BYTES));
+            $isSent = $written === \strlen($message)
+                || self::write($socket->stream, \substr($message, $written), $response, $deadline, $monitor ??= $newMonitor());
+            $waited = 0.0;
+            if ($monitor === null) {
+                $waited = self::select($socket->stream, \min($deadline - \microtime(true), $this->probeDelay));
                 self::read($socket->stream, $response);
+            }
+            if (!$response->isComplete) {
+                $monitor ??= $newMonitor();
+                $monitor->countWait($waited);
+                self::readRest($socket->stream, $response, $deadline, $monitor);
             }
             return $response;
         } finally {
             $socket?->release($isSent && $response->allowsReuse());
-            $monitor->stop();
+            $monitor?->stop();
             \restore_error_handler();
         }
     }
 
     /** Starts a probe without waiting for the connection. Returns null if the transport declines it. */
-    public function startProbe(string $path, float $connectTimeout): ?SocketProbe
+    public function startProbe(string $path): ?SocketProbe
     {
         if ($this->address === null || $this->mayNeedProxy()) {
             return null;
         }
-        $socket = $this->borrowSocket($connectTimeout, forProbe: true);
+        $socket = $this->borrowSocket(forProbe: true);
         $message = "HEAD $this->basePath$path HTTP/1.1\r\nHost: $this->hostHeader\r\n\r\n";
-        return $socket === null ? null : new SocketProbe($socket, $message, $this->tls, $connectTimeout);
+        return $socket === null ? null : new SocketProbe($socket, $message, $this->tls, $this->probeDelay);
     }
 
     /** Reports whether cURL might use a proxy. Only the plain forms of no_proxy are recognized as exceptions. */
@@ -137,7 +155,7 @@ final class SocketTransport
     }
 
     /** Connecting for a call blocks, so it gets only the time until the monitor would start to check the node. */
-    private function borrowSocket(float $connectTimeout, bool $forProbe = false): ?PersistentSocket
+    private function borrowSocket(bool $forProbe = false): ?PersistentSocket
     {
         $settings = 'plain';
         if ($this->isSecure) {
@@ -147,7 +165,7 @@ final class SocketTransport
         if ($settings === null) {
             return null;
         }
-        return PersistentSocket::borrow($this->address, $settings, $connectTimeout, $forProbe);
+        return PersistentSocket::borrow($this->address, $settings, $this->probeDelay, $forProbe);
     }
 
     /**
@@ -165,7 +183,7 @@ final class SocketTransport
         $this->tls->configure($stream, $isAction);
         $socketResponses = $monitor->socketResponses;
         try {
-            while (($isVerified = $this->tls->advanceHandshake($stream, $monitor->probeDelay)) === null) {
+            while (($isVerified = $this->tls->advanceHandshake($stream, $this->probeDelay)) === null) {
                 if ($monitor->socketResponses > $socketResponses) {
                     return null;
                 }
@@ -178,7 +196,7 @@ final class SocketTransport
     }
 
     /**
-     * Sends a request. Returns false if the server responds before it has read the whole request.
+     * Sends the rest of a request. Returns false if the server responds before it has read the whole request.
      *
      * @param resource $stream
      */
@@ -200,6 +218,15 @@ final class SocketTransport
             }
         }
         return true;
+    }
+
+    /** @param resource $stream */
+    private static function readRest(mixed $stream, ResponseParser $response, float $deadline, NodeMonitor $monitor): void
+    {
+        while (!$response->isComplete) {
+            self::await($stream, $deadline, $monitor);
+            self::read($stream, $response);
+        }
     }
 
     /**
@@ -236,11 +263,20 @@ final class SocketTransport
         if ($monitor->socketResponses > $socketResponses) {
             return; // The caller may prefer the socket of the probe.
         }
+        $monitor->countWait(self::select($stream, \min($remaining, $monitor->timeToNextCheck()), $orWritable));
+    }
+
+    /**
+     * Waits for at most the given time until the socket is readable. Returns the seconds that it has waited.
+     *
+     * @param resource $stream
+     */
+    private static function select(mixed $stream, float $seconds, bool $orWritable = false): float
+    {
         $readable = [$stream];
         $writable = $orWritable ? [$stream] : null;
-        $microseconds = (int) \ceil(\min($remaining, $monitor->timeToNextCheck()) * 1e6);
         $started = \microtime(true);
-        \stream_select($readable, $writable, $none, 0, $microseconds);
-        $monitor->countWait(\microtime(true) - $started);
+        \stream_select($readable, $writable, $none, 0, $seconds > 0 ? (int) ($seconds * 1e6) + 1 : 0);
+        return \microtime(true) - $started;
     }
 }
