@@ -221,7 +221,7 @@ test-commands: ## Run the full suite's tests of the command line, the load gener
 	@scripts/install.sh $(COMMAND_TOOLS)
 	@$(TEST) -timeout 30m -run '^(TestDev|TestFreshClone|TestRehearsalOfDrop|TestShelf)$$' ./cmd/stockade
 	@$(TEST) ./bench ./deploy/dashboards
-	@cd bench/peers && $(TEST) -run '^Test(LoadClientReconnects|RemainingUnits|Simulation.*)$$' . && $(TEST) ./internal/slowclock
+	@cd bench/peers && $(TEST) -run '^Test(LoadClientReconnects|RemainingUnits|Samples.*|Simulation.*)$$' . && $(TEST) ./internal/slowclock
 
 test-state: ## Run the long tests of the state machine, of stock files, of placement, and of a node's memory use and automatic upgrade
 	@$(TEST) -timeout 30m ./allocator/... ./router/stockfile/... ./shard/cluster/placement
@@ -412,8 +412,8 @@ bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS
 
 growth: PART = (mix|checkouts|few|before|sales)
 growth: ROUNDS = 3
-growth: SECONDS = 0.3
-growth: ## Measure a sale on 3 to 24 simulated machines and redraw docs/evaluating/growth.svg (15 minutes, requires root); PART=cpu measures the CPU times for sizing instead, and bench/GROWTH.md lists the other parts
+growth: SECONDS =
+growth: ## Measure a sale on 3 to 24 simulated machines and redraw docs/evaluating/growth.svg (40 minutes, requires root); PART=cpu measures the CPU times for sizing instead, and bench/GROWTH.md lists the other parts
 	@export GROWTH_PICTURE='$(abspath docs/evaluating/growth.svg)' && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)

@@ -41,7 +41,7 @@ func drawGrowthChart(results comparison, paths []growthPath) string {
 		draw(`<rect x="%.0f" y="58" width="14" height="14" fill="%s"/><text x="%.0f" y="70">%s</text>`, left, pathColors[i], left+20, path.name)
 	}
 	for rate := 0.0; rate <= top; rate += step {
-		draw(`<text x="%.0f" y="%.1f" text-anchor="end">%s</text>`, plotLeft-8, y(rate)+4, formatRate(rate))
+		draw(`<text x="%.0f" y="%.1f" text-anchor="end">%s</text>`, plotLeft-8, y(rate)+4, formatToPlace(rate, 0))
 		draw(`<path d="M%.0f %.1fH%.0f" stroke="#ddd"/>`, plotLeft, y(rate), plotRight)
 	}
 

@@ -13,9 +13,6 @@ import (
 // callerCounts lists the numbers of concurrent callers with which the client libraries are measured.
 var callerCounts = []int{1, 64, 512}
 
-// clientWarmUp is how long each contender runs before it is measured.
-const clientWarmUp = time.Second
-
 // compareClients compares checkouts through Stockade's client libraries and through the Redis libraries. It records
 // the ratios, and prints the other figures as a table of its own.
 func (b *benchmark) compareClients() {
@@ -25,11 +22,12 @@ func (b *benchmark) compareClients() {
 	for _, l := range languages {
 		b.subtest(l.id, withEachDelays(func(b *benchmark) {
 			versions = append(versions, l.versions(b))
-			servers, stop := b.startCheckoutServers()
-			defer stop()
 			for _, callers := range callerCounts {
 				b.subtest(fmt.Sprintf("callers=%d,%s", callers, b.delays), func(b *benchmark) {
-					ours, peers := b.measureClients(l, callers, servers)
+					ours, peers := b.measureClients(l, callers)
+					if b.Failed() {
+						return
+					}
 					for _, c := range ours {
 						b.recordClientRatios(l, callers, c, peers)
 					}
@@ -47,7 +45,7 @@ func (b *benchmark) compareClients() {
 	fmt.Println(table.String())
 }
 
-// checkoutServers are the servers of one language's measurements.
+// checkoutServers are the servers that one process of each configuration uses.
 type checkoutServers struct {
 	settings     driverSettings // The addresses and credentials.
 	stockadeSold func() (int, error)
@@ -87,43 +85,56 @@ func (b *benchmark) startCheckoutServers() (servers checkoutServers, stop func()
 
 // contender is one configuration of a client library, with its results in each round.
 type contender struct {
-	*driver
-	name string
-	mode driverMode
-	sold func() (int, error) // It returns the units that the server has sold to all contenders.
+	redisConfig // For Stockade, only the mode is set.
+	name        string
+
+	*driver                     // The process that is being measured.
+	sold    func() (int, error) // It returns the units that its server has sold to all contenders.
 
 	rates, p50s, p99s, memory samples
 	failures                  int // It includes the turns that are not measured.
 }
 
-// measureClients interleaves the configurations of Stockade's client and of the Redis library.
-func (b *benchmark) measureClients(l language, callers int, servers checkoutServers) (ours, peers []*contender) {
-	start := func(name string, config redisConfig, sold func() (int, error)) *contender {
-		settings := servers.settings
-		settings.Mode, settings.Connections, settings.Callers = config.mode, config.connections, callers
-		c := &contender{driver: l.start(b, settings), name: name, mode: config.mode, sold: sold}
-		b.runVerifiedTurn(c, 0) // A slow start must not shorten the warm-up.
-		b.runVerifiedTurn(c, clientWarmUp+l.compileTime)
-		return c
-	}
-	ours = append(ours, start("Stockade", redisConfig{mode: stockadeMode}, servers.stockadeSold))
+// measureClients measures the configurations of Stockade's client and of the Redis library.
+func (b *benchmark) measureClients(l language, callers int) (ours, peers []*contender) {
+	ours = append(ours, &contender{name: "Stockade", redisConfig: redisConfig{mode: stockadeMode}})
 	for _, mode := range l.options {
-		ours = append(ours, start("Stockade with "+string(mode), redisConfig{mode: mode}, servers.stockadeSold))
+		ours = append(ours, &contender{name: "Stockade with " + string(mode), redisConfig: redisConfig{mode: mode}})
 	}
 	for _, config := range l.redisConfigs(callers) {
-		peers = append(peers, start(fmt.Sprintf("%s: %s", l.redisLibrary, config), config, servers.redisSold))
+		peers = append(peers, &contender{name: fmt.Sprintf("%s: %s", l.redisLibrary, config), redisConfig: config})
 	}
+	for process := range l.processes() {
+		b.subtest(fmt.Sprint("process=", process+1), func(b *benchmark) { b.measureProcesses(l, callers, ours, peers) })
+	}
+	return ours, peers
+}
+
+// measureProcesses starts new servers and a new process of each contender, and interleaves their rounds.
+func (b *benchmark) measureProcesses(l language, callers int, ours, peers []*contender) {
+	servers, stop := b.startCheckoutServers()
+	defer stop()
 	all := slices.Concat(ours, peers)
+	for _, c := range all {
+		settings := servers.settings
+		settings.Mode, settings.Connections, settings.Callers = c.mode, c.connections, callers
+		c.driver, c.sold = l.start(b, settings), servers.redisSold
+		if slices.Contains(ours, c) {
+			c.sold = servers.stockadeSold
+		}
+		b.runVerifiedTurn(c, 0) // A slow start must not shorten the warm-up.
+		b.runVerifiedTurn(c, l.warmUp())
+	}
 	for range rounds {
 		for _, i := range rand.Perm(len(all)) {
 			b.measureTurn(all[i])
 		}
 	}
-	return ours, peers
 }
 
 // measureTurn adds one round to a contender's results.
 func (b *benchmark) measureTurn(c *contender) {
+	b.runVerifiedTurn(c, 0) // A library may have closed its idle connections since its last turn.
 	turn := b.runVerifiedTurn(c, measurementDuration)
 	if len(turn.Latencies) == 0 {
 		b.Fatalf("%s: every checkout failed", c.name)

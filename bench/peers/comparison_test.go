@@ -12,7 +12,7 @@ import (
 const (
 	// leadInTime lets the queues fill before the first round.
 	leadInTime = 50 * time.Millisecond
-	// healthCheckInterval is much shorter than HAProxy's, because a whole measurement lasts less than a second.
+	// healthCheckInterval is much shorter than HAProxy's, because a whole measurement lasts only seconds.
 	healthCheckInterval = 50 * time.Millisecond
 )
 
@@ -48,7 +48,7 @@ func (s simulator) compare(ctx context.Context, part string, layouts []layout) c
 		clusters = append(clusters, c)
 	}
 	fmt.Printf("%v: measuring\n", time.Since(began).Round(time.Second))
-	return s.measureTogether(ctx, clusters)
+	return s.measureTogether(ctx, clusters, secondsFromEnv("PEERS_SECONDS", trafficByName[part].roundTime))
 }
 
 // startQuietCluster returns a cluster that has its stock, and is slowed for the warm-up.
@@ -82,12 +82,12 @@ func inParallel(clusters []*simulatedCluster, f func(*simulatedCluster) error) e
 }
 
 // measureTogether returns the results of consecutive rounds of one uninterrupted load.
-func (s simulator) measureTogether(ctx context.Context, clusters []*simulatedCluster) comparison {
+func (s simulator) measureTogether(ctx context.Context, clusters []*simulatedCluster, roundTime time.Duration) comparison {
 	elections := make([]float64, len(clusters))
 	for i, c := range clusters {
 		elections[i] = c.countElections()
 	}
-	readings := s.readEachRound(ctx, clusters)
+	readings := s.readEachRound(ctx, clusters, roundTime)
 
 	var results comparison
 	for i, c := range clusters {
@@ -111,7 +111,7 @@ func (s simulator) measureTogether(ctx context.Context, clusters []*simulatedClu
 }
 
 // readEachRound runs the load, and returns each cluster's readings from before the first round and after every round.
-func (s simulator) readEachRound(ctx context.Context, clusters []*simulatedCluster) [][]reading {
+func (s simulator) readEachRound(ctx context.Context, clusters []*simulatedCluster, roundTime time.Duration) [][]reading {
 	for _, c := range clusters {
 		c.limitCPU()
 	}
@@ -130,7 +130,7 @@ func (s simulator) readEachRound(ctx context.Context, clusters []*simulatedClust
 	readAfter(leadInTime)
 	for round := range rounds {
 		machinesIdle, generatorsIdle := s.watchIdleShare(s.cores.machines), s.watchIdleShare(s.cores.generators)
-		readAfter(measurementDuration)
+		readAfter(roundTime)
 		s.checkIdle(round, "the machines", machinesIdle())
 		s.checkIdle(round, "the load generators", generatorsIdle())
 	}

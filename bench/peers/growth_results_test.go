@@ -103,8 +103,8 @@ func (c comparison) table() string {
 	text.WriteString(" Other machines, µs per request | Leaders busy | Others busy | Shed |\n|---|---|---|---|---|---|---|---|---|\n")
 	for _, r := range c {
 		median := func(figure func(roundResult) float64) float64 { return r.column(figure).median() }
-		fmt.Fprintf(&text, "| %v | %s | %s | %.0f | %.1f | %.1f | %.0f%% | %.0f%% | %.1f%% |\n",
-			r.layout, formatRate(r.rates().median()), formatRatios(r.relativeTo(c[0])),
+		fmt.Fprintf(&text, "| %v | %v | %v | %.0f | %.1f | %.1f | %.0f%% | %.0f%% | %.1f%% |\n",
+			r.layout, r.rates(), r.relativeTo(c[0]),
 			median(func(round roundResult) float64 { return round.targets }),
 			median(func(round roundResult) float64 { return round.leaderMicros }),
 			median(func(round roundResult) float64 { return round.otherMicros }),
@@ -117,7 +117,7 @@ func (c comparison) table() string {
 
 // ratioLine formats the throughput of one layout relative to another.
 func (c comparison) ratioLine(l, baseline layout) string {
-	return fmt.Sprintf("%v ÷ %v: %s", l, baseline, formatRatios(c.of(l).relativeTo(c.of(baseline))))
+	return fmt.Sprintf("%v ÷ %v: %v", l, baseline, c.of(l).relativeTo(c.of(baseline)))
 }
 
 func TestSimulationSummarizesARound(t *testing.T) {

@@ -117,7 +117,8 @@ func (s simulator) compareShards(ctx context.Context, part string) {
 	fmt.Printf("\n%s\n", s.compare(ctx, part, shardLayouts).table())
 }
 
-// compareBuilds sends the mix to the smallest and the largest cluster with one shard, of this build and of another checkout.
+// compareBuilds sends the mix to the smallest and the largest cluster of the advised path, of this build and of another
+// checkout.
 func (s simulator) compareBuilds(ctx context.Context, checkout string) {
 	if _, err := os.Stat(filepath.Join(checkout, "go.mod")); err != nil {
 		s.Fatalf("BEFORE must be the directory of a checkout, because make growth compiles it with a slow clock: %v", err)
@@ -126,8 +127,9 @@ func (s simulator) compareBuilds(ctx context.Context, checkout string) {
 	s.must(slowclock.Build(ctx, checkout, s.beforeProgram))
 
 	var layouts []layout
-	for _, machines := range []int{3, 24} {
-		layouts = append(layouts, layout{machines: machines, shards: 1, isBefore: true}, layout{machines: machines, shards: 1})
+	advised := growthPaths[0].layouts
+	for _, l := range []layout{advised[0], advised[len(advised)-1]} {
+		layouts = append(layouts, layout{machines: l.machines, shards: l.shards, isBefore: true}, l)
 	}
 	results := s.compare(ctx, "mix", layouts)
 	fmt.Printf("\n%s\n", results.table())

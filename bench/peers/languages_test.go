@@ -22,11 +22,28 @@ type language struct {
 	// options lists the modes of Stockade's client that are measured in addition to its defaults.
 	options []driverMode
 	// ordinary returns the configurations of the Redis library that can be the fastest for concurrent callers.
-	ordinary    func(callers int) []redisConfig
-	canBatch    bool          // Whether callers share a process, so that an application can batch their calls.
-	compileTime time.Duration // It extends the warm-up, for a just-in-time compiler.
-	start       func(*benchmark, driverSettings) *driver
-	versions    func(*benchmark) string
+	ordinary func(callers int) []redisConfig
+	canBatch bool // Whether callers share a process, so that an application can batch their calls.
+	hasJIT   bool // Whether a just-in-time compiler optimizes the code while it runs.
+	start    func(*benchmark, driverSettings) *driver
+	versions func(*benchmark) string
+}
+
+// warmUp returns how long each process runs before it is measured. Node.js keeps getting faster for about eight seconds.
+func (l language) warmUp() time.Duration {
+	if l.hasJIT {
+		return 10 * time.Second
+	}
+	return time.Second
+}
+
+// processes returns how many processes of each configuration are measured. A just-in-time compiler treats every process
+// differently, so that their CPU times can differ by half.
+func (l language) processes() int {
+	if l.hasJIT {
+		return 3
+	}
+	return 1
 }
 
 // redisConfig is a way to use a Redis library.
@@ -65,10 +82,9 @@ var languages = []language{
 		versions: func(*benchmark) string { return runtime.Version() + ", go-redis " + redis.Version() },
 	},
 	{
-		id: "node", name: "Node.js", redisLibrary: "ioredis", canBatch: true,
-		compileTime: time.Second,
-		options:     []driverMode{nodeHTTPMode},
-		ordinary:    func(int) []redisConfig { return []redisConfig{{autoMode, 1}, {autoMode, 2}} },
+		id: "node", name: "Node.js", redisLibrary: "ioredis", canBatch: true, hasJIT: true,
+		options:  []driverMode{nodeHTTPMode},
+		ordinary: func(int) []redisConfig { return []redisConfig{{autoMode, 1}, {autoMode, 2}} },
 		start: func(b *benchmark, s driverSettings) *driver {
 			return b.startDriver(s, "node", "drivers/node/driver.mjs")
 		},

@@ -3,7 +3,6 @@ package peers
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,7 +21,8 @@ const (
 // crashSafePeers lists the peers that must handle killed clients correctly.
 var crashSafePeers = map[string]bool{
 	"pg-order": true, "pg-for-update": true, "pg-skip-locked": true, "pg-skip-locked-standby": true, "pg-cleanup": true,
-	"redis-lua": true, "redis-lua-wait": true, "queue": true, "etcd-txn": true, "etcd-txn-three": true, "stockade": true,
+	"redis-lua": true, "redis-lua-wait": true, "queue": true, "etcd-txn": true, "etcd-txn-three": true,
+	"stockade": true, "stockade-go": true,
 }
 
 // patternResult contains the correctness and the throughput of one reservation pattern.
@@ -71,7 +71,7 @@ func measurePeerRate(t *testing.T, p Peer) float64 {
 		t.Fatal(err)
 	}
 	runCallers(t, func(int) error { // Open the connections before the measurement.
-		if s, ok := p.(*stockadePeer); ok {
+		if s, ok := p.(interface{ connect(context.Context) error }); ok {
 			return s.connect(t.Context())
 		}
 		_, err := p.ReadState(t.Context())
@@ -111,8 +111,7 @@ func runCallers(t *testing.T, do func(caller int) error) {
 func patternTable(results []patternResult) string {
 	var text strings.Builder
 	text.WriteString("| Pattern | Replicated | Abandoned requests | Orders accepted | Oversold | Stranded | Duplicated | Lost |")
-	text.WriteString(" Reservations/s | Relative to Stockade |\n|---|---|---|---|---|---|---|---|---|---|\n")
-	stockade := slices.IndexFunc(results, func(r patternResult) bool { return r.servers&stockadeCluster != 0 })
+	text.WriteString(" Reservations/s | Relative to the first row |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, r := range results {
 		isReplicated := "No"
 		if r.servers&replicated != 0 {
@@ -122,13 +121,14 @@ func patternTable(results []patternResult) string {
 		if r.crash.storesOrders {
 			duplicated, lost = strconv.Itoa(r.crash.duplicated), strconv.Itoa(r.crash.lost)
 		}
-		relative := "n/a"
-		if stockade >= 0 {
-			relative = fmt.Sprintf("%.2f", r.rates.median()/results[stockade].rates.median())
+		// The rounds of two patterns are unrelated, so each rate is divided by the first row's median.
+		var relative samples
+		for _, rate := range r.rates {
+			relative = append(relative, rate/results[0].rates.median())
 		}
-		fmt.Fprintf(&text, "| %s | %s | %d | %d | %d | %d | %s | %s | %s (%s–%s) | %s |\n",
+		fmt.Fprintf(&text, "| %s | %s | %d | %d | %d | %d | %s | %s | %v | %s |\n",
 			r.About, isReplicated, r.crash.killed, r.crash.sold, r.crash.oversold, r.crash.stranded, duplicated, lost,
-			formatRate(r.rates.median()), formatRate(slices.Min(r.rates)), formatRate(slices.Max(r.rates)), relative)
+			r.rates, relative.format(relative.median()))
 	}
 	return text.String()
 }

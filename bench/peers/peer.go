@@ -43,7 +43,8 @@ type Kind struct {
 // Kinds returns all peers, in the order in which the results list them.
 func Kinds() []Kind {
 	return []Kind{
-		{"stockade", "Stockade: three nodes", openStockade, stockadeCluster | replicated},
+		{"stockade", "Stockade: plain HTTP", openStockade, stockadeCluster | replicated},
+		{"stockade-go", "Stockade: the Go client", openStockadeClient, stockadeCluster | replicated},
 		{"pg-update", "PostgreSQL: conditional `UPDATE`, without an order row", openPGUpdate, postgres},
 		{"pg-order", "PostgreSQL: conditional `UPDATE` and an order row", openPGOrder, postgres},
 		{"pg-cleanup", "PostgreSQL: order rows, and a job that releases expired reservations", openPGCleanUp, postgres},

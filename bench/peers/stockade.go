@@ -165,8 +165,8 @@ func sendHTTP(
 
 // stockadePeer reserves units with one HTTP request each, sent to the nodes in turn as a load balancer would.
 //
-// It uses net/http instead of Stockade's Go client. That client batches and retries requests, which the clients
-// of the other peers do not. When a request's context ends, net/http closes the connection, as a killed client does.
+// Like the clients of the other peers, it neither batches nor retries requests. When a request's context ends, net/http
+// closes the connection, as a killed client does.
 type stockadePeer struct {
 	servers  *Servers
 	client   *http.Client
@@ -177,10 +177,12 @@ type stockadePeer struct {
 // stockadeIdleConns is the number of idle connections kept to each node. It exceeds the number of callers in any run.
 const stockadeIdleConns = 256
 
-func openStockade(ctx context.Context, s *Servers) (Peer, error) {
+func openStockade(ctx context.Context, s *Servers) (Peer, error) { return newStockadePeer(ctx, s), nil }
+
+func newStockadePeer(ctx context.Context, s *Servers) *stockadePeer {
 	p := &stockadePeer{servers: s, client: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: stockadeIdleConns}}}
 	context.AfterFunc(ctx, p.client.CloseIdleConnections)
-	return p, nil
+	return p
 }
 
 func (p *stockadePeer) sku() string { return fmt.Sprint("sale-", p.sale.Load()) }

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"testing"
+	"time"
 )
 
 // requestKind is one step of a buyer.
@@ -28,6 +29,9 @@ const (
 type traffic struct {
 	percents map[requestKind]int
 	stock    []*catalog
+	// roundTime is the default length of a round, in simulated time. A steady rate needs several garbage collections
+	// of every machine.
+	roundTime time.Duration
 }
 
 // trafficByName contains the traffic of each measurement of make growth.
@@ -37,23 +41,28 @@ var trafficByName = map[string]traffic{
 			viewHotSKU: 20, viewSoldOut: 20, viewCatalog: 25,
 			reserveSoldOut: 20, requestToken: 5, reserveInStock: 6, confirmReservation: 4,
 		},
-		stock: []*catalog{hotSKUs, soldOutSKUs, shopCatalog},
+		stock:     []*catalog{hotSKUs, soldOutSKUs, shopCatalog},
+		roundTime: 2 * time.Second,
 	},
 	"checkouts": {
-		percents: map[requestKind]int{reserveInStock: 50, confirmReservation: 50},
-		stock:    []*catalog{hotSKUs, shopCatalog},
+		percents:  map[requestKind]int{reserveInStock: 50, confirmReservation: 50},
+		stock:     []*catalog{hotSKUs, shopCatalog},
+		roundTime: time.Second,
 	},
 	"views": {
-		percents: map[requestKind]int{viewCatalog: 100},
-		stock:    []*catalog{shopCatalog},
+		percents:  map[requestKind]int{viewCatalog: 100},
+		stock:     []*catalog{shopCatalog},
+		roundTime: time.Second,
 	},
 	"rejections": {
-		percents: map[requestKind]int{reserveSoldOut: 100},
-		stock:    []*catalog{soldOutSKUs},
+		percents:  map[requestKind]int{reserveSoldOut: 100},
+		stock:     []*catalog{soldOutSKUs},
+		roundTime: time.Second,
 	},
 	"few": {
-		percents: map[requestKind]int{reserveFewUnits: 100},
-		stock:    []*catalog{fewUnitSKUs},
+		percents:  map[requestKind]int{reserveFewUnits: 100},
+		stock:     []*catalog{fewUnitSKUs},
+		roundTime: 300 * time.Millisecond, // Longer rounds would sell out the catalog.
 	},
 }
 
