@@ -24,8 +24,8 @@ type call struct {
 	idempotencyKey string
 	startedAt      time.Time
 	deadline       time.Time
-	ctx            context.Context // The caller's context.
-	needsTimer     bool            // The context has no deadline, so every wait must end at the call's own deadline.
+	ctx            context.Context // It has the call's deadline, unless needsTimer is set.
+	needsTimer     bool            // Every wait needs a timer for the deadline.
 	probeDelay     time.Duration   // How long an attempt waits for a response before it checks the node.
 	waitForUnits   time.Duration   // How long the server may wait for units in the next attempt.
 
@@ -74,8 +74,11 @@ func (k *call) await(ctx context.Context, done <-chan struct{}) bool {
 		} else {
 			timer = time.NewTimer(time.Until(k.deadline))
 		}
-		defer k.client.idleTimers.Put(timer)
-		defer timer.Stop()
+		defer func() {
+			if timer.Stop() { // With GODEBUG=asynctimerchan=1, a timer that has fired could end its next wait early.
+				k.client.idleTimers.Put(timer)
+			}
+		}()
 		deadline = timer.C
 	}
 	select {

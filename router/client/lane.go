@@ -37,8 +37,8 @@ type lane struct {
 
 // queuedAttempt is one attempt of one call in a lane.
 type queuedAttempt struct {
-	call         *call           // While ctx is live, the lane may read the fields that attempts do not change.
-	ctx          context.Context // The attempt leaves the queue when this context ends.
+	call         *call           // Until the attempt has ended, the lane may read the fields that attempts do not change.
+	ctx          context.Context // The attempt ends with this context, or when it is abandoned.
 	item         []byte          // The JSON of the call as an item of a batch.
 	nodeToAvoid  *node
 	connectBy    time.Time
@@ -47,6 +47,7 @@ type queuedAttempt struct {
 	done         chan struct{} // It is closed when the attempt has a slot or a result, or needs its own request.
 	waitingSince time.Time     // It is zero if the attempt found a free slot.
 	isInBatch    bool          // It is guarded by lane.mu.
+	isAbandoned  bool          // The call no longer waits. It is guarded by lane.mu.
 
 	// These fields may be read after done is closed.
 	slot            *slot // It is set if the attempt left the queue alone. The call must then send its own request.
@@ -121,6 +122,7 @@ func (l *lane) abandon(a *queuedAttempt) *queuedAttempt {
 		return a
 	default:
 	}
+	a.isAbandoned = true
 	switch err := a.call.err(); {
 	case a.isInBatch:
 		return &queuedAttempt{result: attemptResult{outcome: outcomeUnknown, err: err}}
@@ -179,7 +181,7 @@ func (l *lane) takeNext(maxSize int) []*queuedAttempt {
 	for ; visited < len(l.queue) && len(taken) < maxSize; visited++ {
 		a := l.queue[visited]
 		l.queue[visited] = nil
-		if a.ctx.Err() != nil {
+		if a.isAbandoned || a.ctx.Err() != nil {
 			continue
 		}
 		timeout := a.call.attemptTimeoutAt(now)

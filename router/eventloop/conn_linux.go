@@ -301,12 +301,16 @@ func (c *conn) callHandler() (accepted, ok bool) {
 
 // initExchange prepares the connection for its first request.
 func (c *conn) initExchange() {
-	ctx, cancel := context.WithCancel(context.Background())
-	c.cancel = cancel
 	c.exchange = &Exchange{
-		Request: Request{Context: ctx, RemoteAddr: c.socket.remote.String(), TLS: c.tlsState},
+		Request: Request{RemoteAddr: c.socket.remote.String(), TLS: c.tlsState},
 		Finish:  func(respond func()) { c.loop.post(task{conn: c, do: respond}) },
 	}
+	c.renewContext()
+}
+
+// renewContext gives the connection's next requests a new context. No request may be in progress.
+func (c *conn) renewContext() {
+	c.exchange.Request.Context, c.cancel = context.WithCancel(context.Background())
 }
 
 // abandonRequest notifies the handler that the client no longer waits for the response.
@@ -336,6 +340,9 @@ func (c *conn) sendResponse() {
 		response.AddHeader(keepAliveHeader, l.server.keepAlive)
 	}
 	l.output = response.AppendTo(l.output[:0], l.httpDate())
+	if response.dropsMemory {
+		c.renewContext() // A context keeps memory once another has been derived from it.
+	}
 	response.Reset() // An idle connection must not keep a large body.
 	c.hasServed = true
 	c.write(l.output)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"net/http"
+	"runtime/debug"
 	"strconv"
 
 	"stockade/internal/stack"
@@ -27,17 +28,25 @@ type Exchange struct {
 // Finish. The handler fills in Response, and must return soon after Request.Context has ended. If it panics, the loop
 // closes the connection.
 func (x *Exchange) Go(handler func()) {
+	x.Response.dropsMemory = true
 	go func() {
 		stack.Grow()
 		respond := func() {}
 		defer func() { x.Finish(respond) }()
 		defer func() {
 			if value := recover(); value != nil {
-				respond = func() { panic(value) }
+				failure := goroutinePanic{value: value, stack: debug.Stack()}
+				respond = func() { panic(failure) }
 			}
 		}()
 		handler()
 	}()
+}
+
+// goroutinePanic carries a panic from a handler's goroutine to the loop, whose own stack would not show the cause.
+type goroutinePanic struct {
+	value any
+	stack []byte
 }
 
 // Request is an HTTP request. Unlike an http.Request, it needs no maps.
@@ -82,10 +91,15 @@ type Response struct {
 	Close  bool // The connection is closed after the response.
 
 	header []byte // It has the encoded fields, each preceded by a line break.
+	// The response comes from a goroutine. Product pages and lists are large, and their connections are mostly idle.
+	dropsMemory bool
 }
 
-// Reset empties the response and keeps its memory.
+// Reset empties the response. It keeps the memory of a small response that was filled in on the loop.
 func (r *Response) Reset() {
+	if r.dropsMemory {
+		r.Body, r.header = nil, nil
+	}
 	if cap(r.Body) > maxReusedBodyBytes {
 		r.Body = nil
 	}

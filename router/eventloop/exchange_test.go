@@ -12,3 +12,17 @@ func TestResetReleasesLargeBody(t *testing.T) {
 		}
 	}
 }
+
+func TestResetReleasesResponseOfGoroutine(t *testing.T) {
+	finished := make(chan struct{})
+	x := &Exchange{Finish: func(func()) { close(finished) }}
+	x.Go(func() {
+		x.Response.AddHeader("Content-Type", "text/plain")
+		x.Response.Body = append(x.Response.Body, "a product page"...)
+	})
+	<-finished
+	x.Response.Reset()
+	if kept := cap(x.Response.Body) + cap(x.Response.header); kept != 0 {
+		t.Errorf("Reset kept %d bytes, want none", kept)
+	}
+}

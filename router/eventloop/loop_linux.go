@@ -143,11 +143,18 @@ func (l *loop) callRecovering(do func()) (ok bool) {
 
 // logPanic logs a value that was recovered from a handler, unless it is nil or http.ErrAbortHandler.
 func (l *loop) logPanic(panicValue any) {
+	var stack []byte
+	if carried, ok := panicValue.(goroutinePanic); ok {
+		panicValue, stack = carried.value, carried.stack
+	}
 	if err, ok := panicValue.(error); panicValue == nil || ok && errors.Is(err, http.ErrAbortHandler) {
 		return
 	}
+	if stack == nil {
+		stack = debug.Stack()
+	}
 	if log := l.server.http.ErrorLog; log != nil {
-		log.Printf("http: panic in event loop: %v\n%s", panicValue, debug.Stack())
+		log.Printf("http: panic in event loop: %v\n%s", panicValue, stack)
 	}
 }
 

@@ -343,6 +343,9 @@ func testPanic(t *testing.T, tr transport) {
 	if err := s.Shutdown(t.Context()); err != nil || strings.Count(text.String(), "on purpose") != 2 {
 		t.Errorf("Shutdown returned %v and the log is %q, want nil and both panics logged", err, text.String())
 	}
+	if !strings.Contains(text.String(), "created by stockade/router/eventloop.(*Exchange).Go") {
+		t.Errorf("the log is %q, want the stack of the handler's goroutine", text.String())
+	}
 }
 
 // TestShutdown checks that requests that outlast the drain complete, on loops and with net/http, and that idle

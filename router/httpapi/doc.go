@@ -10,5 +10,6 @@
 //   - Package problems defines the error responses.
 //
 // The handlers are safe for concurrent use, and keep no data of a request after its response. On the data port, the
-// connection of a request stays on its event loop, unless the response is a stream (see portHandler.ServeAsync).
+// connection of a request stays on its event loop, unless the request is large or unusual, or the response is a stream
+// (see portHandler.ServeAsync).
 package httpapi

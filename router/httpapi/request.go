@@ -19,7 +19,7 @@ import (
 // request holds the parsed parameters, headers and body of a request, and collects their validation errors. The
 // parsing of parameters and headers is in params.go.
 type request struct {
-	head           *eventloop.Request // The operations of the data port must use this instead of r.
+	head           *eventloop.Request // An operation that an event loop can serve must use this instead of r.
 	r              *http.Request      // r is nil if an event loop has the connection.
 	ctx            context.Context    // ctx carries the request's deadline.
 	route          *endpoint
@@ -47,7 +47,7 @@ type request struct {
 // readBody reads the whole body into c.body, and reports whether there is a body to decode. It records a validation
 // error if the body cannot be read, or if a required body is empty.
 func (c *call) readBody() bool {
-	if c.r != nil && !c.receiveBody() { // An event loop has already received the body.
+	if c.r != nil && !c.receiveBody() { // Without c.r, ServeAsync has filled c.body.
 		return false
 	}
 	switch {

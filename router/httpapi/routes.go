@@ -36,7 +36,8 @@ type route struct {
 
 	// Without X-Timeout-Ms, the request has no deadline, or the router derives one from the body.
 	noDefaultTimeout bool
-	// The handler runs on the event loop itself, instead of a goroutine. It may return errResponsePending.
+	// The handler may return errResponsePending, and its context has no timer. On the data port, it runs on the event
+	// loop itself, instead of a goroutine.
 	neverBlocks bool
 	// The handler writes its response in parts, so an event loop lends its connection to net/http. The other handlers
 	// of the data port must not use call.w or call.r.

@@ -77,7 +77,11 @@ func (a *portHandler) ServeAsync(x *eventloop.Exchange) bool {
 }
 
 // dispatchBlocking serves a request whose handler has written the response when it returns.
-func (c *call) dispatchBlocking() { c.runHandlerOrResponder(c.dispatch) }
+func (c *call) dispatchBlocking() {
+	if !c.runHandlerOrResponder(c.dispatch) {
+		panic("a handler returned errResponsePending, but its route lacks neverBlocks")
+	}
+}
 
 // Class implements eventloop.Handler. A request that matches no route counts as a read.
 func (a *portHandler) Class(method, path string) allocator.Class {

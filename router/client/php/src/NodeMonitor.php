@@ -9,6 +9,7 @@ namespace Stockade;
  *
  * All clients follow the same rule, which router/client/DESIGN.md describes. Until the response arrives, a transport
  * calls check, waits for at most timeToNextCheck, and reports that wait to countWait. It then calls stop.
+ * A transport may wait for one probe delay before it builds the monitor, and then reports that wait first.
  *
  * @internal
  */

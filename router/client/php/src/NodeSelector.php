@@ -15,7 +15,7 @@ final class NodeSelector
 {
     /** A node is neither preferred nor checked for recovery for this many seconds after a failure. */
     private const FAILURE_MEMORY = 60;
-    /** A node's time of service is renewed only after this many seconds, because a write to APCu blocks all workers. */
+    /** The time of a node's last served call is renewed only after this many seconds. A write to APCu blocks all workers. */
     private const SERVICE_PRECISION = 0.01;
 
     /** The client returns to this node, because a rolling restart would otherwise gather all clients at one node. */

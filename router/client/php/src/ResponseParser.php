@@ -24,7 +24,7 @@ final class ResponseParser
             content-length:\h*(?(3)\3|(\d{1,15}))(?:,\ ?\3)*\h*\r?
             | connection:.*(close).*
             | (transfer-encoding):(?:.*(chunked))?.*
-            | request-id:\h*(\S*).*
+            | request-id:\h*(.*\S)?.*
             | retry-after:\h*(\d*).*
             | x-preferred-node:\h*(\S*).*
             | (?!content-length:|\r\n).+
