@@ -113,7 +113,7 @@ func (b *benchmark) measureClients(l language, callers int) (ours, peers []*cont
 // measureProcesses starts new servers and a new process of each contender, and interleaves their rounds.
 func (b *benchmark) measureProcesses(l language, callers int, ours, peers []*contender) {
 	servers, stop := b.startCheckoutServers()
-	defer stop()
+	b.Cleanup(stop) // The drivers end first, or they would report their lost connections.
 	all := slices.Concat(ours, peers)
 	for _, c := range all {
 		settings := servers.settings
