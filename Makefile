@@ -388,7 +388,7 @@ PART_PEERS = $(if $(PART),,redis valkey haproxy ioredis redis-py phpredis) \
 	$(if $(filter clients clients/asyncio% clients/threads%,$(PART)),redis-py) \
 	$(if $(filter clients clients/php%,$(PART)),phpredis)
 
-bench: ## Compare Stockade with Redis and Valkey, and measure overload and memory, for docs/evaluating/performance.md (about 1 hour); PART=clients, PART=hot or (as root) PART=overload runs one part, and DELAYS=cloud or DELAYS=loopback one setup
+bench: ## Compare Stockade with Redis and Valkey, and measure overload and memory, for docs/evaluating/performance.md (about 90 minutes); PART=clients, PART=hot or (as root) PART=overload runs one part, and DELAYS=cloud or DELAYS=loopback one setup
 	@$(if $(strip $(PART_PEERS)),bench/peers/install.sh $(PART_PEERS))
 	@export $(OVERLOAD) && $(PEERS) -run '^TestParts$$/$(PART)'
 
@@ -413,7 +413,7 @@ bench-reports: ## Measure sales reports and order lists of a cluster with ORDERS
 growth: PART = (mix|checkouts|few|before|sales)
 growth: ROUNDS = 3
 growth: SECONDS =
-growth: ## Measure a sale on 3 to 24 simulated machines and redraw docs/evaluating/growth.svg (40 minutes, requires root); PART=cpu measures the CPU times for sizing instead, and bench/GROWTH.md lists the other parts
+growth: ## Measure a sale on 3 to 24 simulated machines and redraw docs/evaluating/growth.svg (35 minutes, requires root); PART=cpu measures the CPU times for sizing instead, and bench/GROWTH.md lists the other parts
 	@export GROWTH_PICTURE='$(abspath docs/evaluating/growth.svg)' && $(PEERS) -run '^TestGrowth$$/$(PART)'
 
 failover: ## Measure failover time: kill a leader KILLS times (default 50) under load, sent through ROUTERS standalone routers (default 0)
