@@ -1,0 +1,20 @@
+package router
+
+import (
+	"testing"
+
+	"stockade/allocator"
+)
+
+// TestTimedCountEndsDoubtAboutUntimedCount has a movement without a time, shortly after two counts.
+func TestTimedCountEndsDoubtAboutUntimedCount(t *testing.T) {
+	const now = 1_800_000_000_000
+	for counts, want := range map[allocator.CountState]bool{
+		{TimedAt: now - 2000, UntimedAt: now - 1000}: true,
+		{TimedAt: now - 1000, UntimedAt: now - 2000}: false,
+	} {
+		if got := MayBeInUntimedCount(0, counts, now); got != want {
+			t.Errorf("after the counts %+v, MayBeInUntimedCount returned %t, want %t", counts, got, want)
+		}
+	}
+}
