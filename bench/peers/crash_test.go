@@ -56,7 +56,7 @@ func (c *crashSale) run(t *testing.T, p Peer) {
 }
 
 // buyUntilResponse retries an order until it is sold or sold out. Ending the context of an attempt simulates
-// killing the client, because it closes the connection.
+// killing the client, because it closes the connection of every client that does not batch.
 func (c *crashSale) buyUntilResponse(t *testing.T, p Peer, order string, random *rand.Rand) {
 	for try := range crashMaxAttempts {
 		life := time.Duration(random.Int64N(int64(20 * time.Millisecond)))

@@ -37,7 +37,7 @@ type lane struct {
 
 // queuedAttempt is one attempt of one call in a lane.
 type queuedAttempt struct {
-	call         *call           // Until the attempt has ended, the lane may read the fields that attempts do not change.
+	call         *call           // The lane may read the fields that attempts do not change.
 	ctx          context.Context // The attempt ends with this context, or when it is abandoned.
 	item         []byte          // The JSON of the call as an item of a batch.
 	nodeToAvoid  *node

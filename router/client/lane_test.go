@@ -123,3 +123,16 @@ func TestBurstSurvivesElection(t *testing.T) {
 		reserveBurst(t, c, 5000, reserveOneUnit)()
 	})
 }
+
+// TestAbandonedAttemptIsNotSent abandons an attempt whose deadline has not passed, as after a step of the clock.
+func TestAbandonedAttemptIsNotSent(t *testing.T) {
+	runInVirtualTime(t, Config{}, new(fakeNodes), func(t *testing.T, c *Client) {
+		l, k := c.lanes.reserveBatches, c.newCall(t.Context(), classDemand, "reserve", "key")
+		a := &queuedAttempt{call: k, ctx: k.ctx, done: make(chan struct{})}
+		l.queue = append(l.queue, a)
+		l.abandon(a)
+		if taken := l.takeNext(1); len(taken) != 0 {
+			t.Error("the lane took the abandoned attempt, want it dropped")
+		}
+	})
+}

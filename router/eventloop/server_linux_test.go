@@ -521,3 +521,30 @@ func TestLoopCount(t *testing.T) {
 		}
 	}
 }
+
+// contextRecorder reports the context of each request on a loop.
+type contextRecorder struct {
+	*echoHandler
+	contexts chan context.Context
+}
+
+func (r contextRecorder) ServeAsync(x *Exchange) bool {
+	r.contexts <- x.Request.Context
+	return r.echoHandler.ServeAsync(x)
+}
+
+// TestContextIsRenewedAfterGoroutine checks that a connection drops a context from which a handler may have derived others.
+func TestContextIsRenewedAfterGoroutine(t *testing.T) {
+	eachTransport(t, testContextIsRenewedAfterGoroutine)
+}
+
+func testContextIsRenewedAfterGoroutine(t *testing.T, tr transport) {
+	recorder := contextRecorder{echoHandler: newEchoHandler(), contexts: make(chan context.Context, 3)}
+	c := tr.serve(t, newHTTPServer(recorder), 100).dial(t)
+	const head = " HTTP/1.1\r\nHost: a\r\n\r\n"
+	send(t, c, "GET /async/now"+head+"GET /async/go/page"+head+"GET /async/close"+head)
+	readUntilClosed(t, c)
+	if first, second, third := <-recorder.contexts, <-recorder.contexts, <-recorder.contexts; first != second || second == third {
+		t.Errorf("the requests had the contexts %p, %p and %p, want a new one only for the third", first, second, third)
+	}
+}
