@@ -1,7 +1,7 @@
 // Package stack prepares the stack of a goroutine that serves one short request.
 package stack
 
-// frameBytes makes a new stack grow to 16 KiB, which fits a request. The runtime caches no larger stacks per processor.
+// frameBytes makes a new stack grow to 16 KiB, which fits a request. The runtime caches no larger stacks per core.
 const frameBytes = 12 << 10
 
 // Grow enlarges the stack of a goroutine that has just started. Otherwise, the runtime doubles the stack several times

@@ -310,6 +310,7 @@ func (c *conn) initExchange() {
 
 // renewContext gives the connection's next requests a new context. No request may be in progress.
 func (c *conn) renewContext() {
+	//nolint:fatcontext // The new context does not derive from the old one.
 	c.exchange.Request.Context, c.cancel = context.WithCancel(context.Background())
 }
 
