@@ -83,7 +83,7 @@ fmt: ## Format the Go files
 
 lint: lint-clients lint-go ## Run all linters
 
-check: ## Run everything that CI runs (about an hour on two cores); ".ci/run --help" lists its parts
+check: ## Run everything that CI runs (35 to 70 minutes on two cores); ".ci/run --help" lists its parts
 	@.ci/run
 
 clean: ## Remove bin and dist
@@ -131,7 +131,7 @@ GO_UNLINTED = \
 	$(patsubst %,deploy/kubernetes/%_test.go,chart manifests render)
 lint_module = GO='$(GO)' scripts/lint-module.sh $1 $(filter-out $(GO_UNLINTED),$(call source_files,$1/*.go))
 
-lint-go: ## Lint and vet the Go code (the first run also builds the linter, and takes ten minutes)
+lint-go: ## Lint and vet the Go code (the first run also builds the linter, and takes five minutes or more)
 	@$(LINT) run ./...
 	@$(call lint_module,bench/peers)
 	@$(call lint_module,tests/browser)
